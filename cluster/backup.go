@@ -35,9 +35,7 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 	if err := a.peers.checkBackup(); err != nil {
 		return 0, nil, err
 	}
-	shards := a.shards.all()
-	head := backup.Head{DataShards: len(shards) - 1, Added: len(shards) - 1 - a.shards.named}
-	head.ID, head.CreatedMs = rand.Text(), a.shards.meta().clock.NowMs()
+	head := backup.Head{Identity: backup.Identity{ID: rand.Text(), CreatedMs: a.shards.meta().clock.NowMs()}}
 	var old past
 	if since != "" {
 		if old, err = a.past(ctx, since); err != nil {
@@ -45,10 +43,11 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 		}
 		head.Since = &backup.Identity{ID: since, CreatedMs: old.CreatedMs}
 	}
-	cut, err := a.cut(ctx, shards)
+	cut, err := a.cut(ctx)
 	if err != nil {
 		return 0, nil, err
 	}
+	head.DataShards, head.Added = len(cut)-1, len(cut)-1-a.shards.named
 	now := past{CreatedMs: head.CreatedMs}
 	for i, s := range cut {
 		now.LogTimesMs = append(now.LogTimesMs, s.LogTimeMs())
@@ -156,14 +155,9 @@ func release(cut []backup.Cut) {
 // shard has committed anything while the snapshots were made. For these milliseconds the leaders hold back other
 // proposals. That makes success likely but does not guarantee it: after a change of leaders, other entries may lie
 // between the marks. Then cut tries again until ctx ends.
-func (a *Admin) cut(ctx context.Context, shards []*shard) ([]backup.Cut, error) {
+func (a *Admin) cut(ctx context.Context) ([]backup.Cut, error) {
 	for ctx.Err() == nil {
-		for _, s := range shards { // before the leaders hold back proposals, which shortens that time
-			if err := s.confirm(ctx); err != nil {
-				return nil, err
-			}
-		}
-		cut, err := a.tryCut(ctx, shards)
+		cut, err := a.tryCut(ctx, a.shards.all()) // between two attempts, shards may be added and replicas may move
 		if cut != nil || err != nil && fault.KindOf(err) != fault.Unavailable && fault.KindOf(err) != fault.Timeout {
 			return cut, err
 		}
@@ -178,8 +172,15 @@ func (a *Admin) cut(ctx context.Context, shards []*shard) ([]backup.Cut, error) 
 var errUnsteady = errors.New("the shards change their leaders, or a node does not answer")
 
 // tryCut makes one attempt at a cut. It fails with Unavailable if a shard has committed other entries between the
-// marks.
+// marks, or if the cluster has more shards than the given ones.
 func (a *Admin) tryCut(ctx context.Context, shards []*shard) (cut []backup.Cut, err error) {
+	for _, s := range shards { // before the leaders hold back proposals, which shortens that time
+		confirming, cancel := context.WithTimeout(ctx, confirmTimeout)
+		err := s.confirm(confirming)
+		if cancel(); err != nil {
+			return nil, err
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, longestHold)
 	defer cancel()
 	first, err := a.markAll(ctx, shards, longestHold)
@@ -194,11 +195,24 @@ func (a *Admin) tryCut(ctx context.Context, shards []*shard) (cut []backup.Cut, 
 			}
 		}
 	}
+	if err == nil {
+		err = a.checkComplete(shards)
+	}
 	if err != nil {
 		release(cut)
 		return nil, err
 	}
 	return cut, nil
+}
+
+// checkComplete returns an error unless the cluster has only these shards. Call it after the metadata shard has been
+// cut: partitions move only to shards that the member list has, so the topic table of the cut names no others.
+func (a *Admin) checkComplete(shards []*shard) error {
+	list, _, err := a.peers.stored()
+	if err == nil && 1+a.shards.named+len(list.Shards) > len(shards) {
+		err = raftfault.NoQuorum(errUnsteady)
+	}
+	return err
 }
 
 // snapshots makes a snapshot of every shard, on this node or on the leader, after the mark of the shard was applied

@@ -95,8 +95,11 @@ func TestAddedShards(t *testing.T) {
 		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r.Consumers.CanFence(ctx) != nil })
 	})
 	g.stop(2)
+	few := g.nodes[0].shards.all()
 	g.addShards(3)
 	g.addShards(3)
+	_, err = g.nodes[0].Node.Admin.tryCut(ctx, few) // a backup that began before must not leave out the new shards
+	kind(t, err, fault.Unavailable, "no_quorum")
 	g.createTopic("new", 3)
 	g.do(bus.MetaShard, func(n *running) error {
 		_, err := n.GrowTopic(within(t, testenv.Patience), "old", 6)
@@ -127,7 +130,7 @@ func TestAddedShards(t *testing.T) {
 }
 
 // TestShardThatIsNotOpen: another node may create a topic in a shard that this one still has to open. Until then, calls
-// that need the shard fail as if it had no leader.
+// that need the shard fail as if it had no leader. A backup that lacks the shard is not restored.
 func TestShardThatIsNotOpen(t *testing.T) {
 	t.Parallel()
 	r := start(t, Config{Dir: t.TempDir()})
@@ -143,4 +146,6 @@ func TestShardThatIsNotOpen(t *testing.T) {
 			kind(t, err, fault.Unavailable, "no_quorum")
 		}
 	}
+	_, err = Open(Config{Dir: t.TempDir(), Restore: r.backUp(t)})
+	kind(t, err, fault.Invalid, "invalid_backup")
 }

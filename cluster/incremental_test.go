@@ -85,9 +85,7 @@ func (c *changing) join(id string) {
 // in between, and whichever node answers.
 func TestIncrementalBackups(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Log("seed", seed)
-	c := &changing{group: startGroup(t, 3), rng: rand.New(rand.NewPCG(seed, 1))}
+	c := &changing{group: startGroup(t, 3), rng: testenv.Rand(t)}
 	c.createTopic("kept", 2)
 	c.createTopic("again", 2)
 	rounds := []func(){

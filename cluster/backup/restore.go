@@ -161,6 +161,11 @@ func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64
 		}
 		shards = append(shards, s)
 	}
+	for _, topic := range topics {
+		if last := slices.Max(topic.Shards); last > uint64(len(shards)) {
+			return nil, newest.damaged(fmt.Sprintf("it lacks shard %d, which has partitions of topic %q", last, topic.Name))
+		}
+	}
 	for _, name := range older {
 		if err := restoreOlder(shards, name); err != nil {
 			return nil, err
