@@ -80,6 +80,14 @@ func (e *Expr) Kinds() Kinds { return e.kinds }
 // IsField reports whether the expression is nothing but a field, and returns its column.
 func (e *Expr) IsField() (column int, is bool) { return e.col, e.op == opField }
 
+// IsEither reports whether the expression is a ?? b of two fields, and returns their columns.
+func (e *Expr) IsEither() (a, b int, is bool) {
+	if e.op != opCoalesce {
+		return 0, 0, false
+	}
+	return e.args[0].col, e.args[1].col, e.args[0].op == opField && e.args[1].op == opField
+}
+
 // Field returns the first field that the expression reads; the zero Path if there is none.
 func (e *Expr) Field() codecs.Path {
 	switch {

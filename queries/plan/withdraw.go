@@ -115,7 +115,10 @@ func (b *binder) uniqueKey() {
 			continue
 		}
 		hint := ""
-		if b.spec.Select == nil && b.spec.Window == nil && identity[part].Expr != "" {
+		if b.spec.Window == nil && b.spec.EitherKey() {
+			hint = fmt.Sprintf(`, or be that of either side, as "select": {"id": "%s ?? %s"}`,
+				identity[0].Text, identity[1].Text)
+		} else if b.spec.Select == nil && b.spec.Window == nil && identity[part].Expr != "" {
 			hint = fmt.Sprintf(`: give it a name, as "select": {"id": "%s"}`, identity[part].Text)
 		}
 		b.Invalid(keys[0].At, "several rows of this query may have the same %q, so the key has to have %s too%s",
@@ -140,6 +143,10 @@ func (b *bound) names(field spec.Field, part int) bool {
 	e := b.outputMember(name)
 	if e == nil {
 		return false
+	}
+	if first, second, is := e.IsEither(); is && b.Spec.Window == nil && b.Spec.EitherKey() {
+		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
+		return first != second && slices.Contains(b.identity, first) && slices.Contains(b.identity, second)
 	}
 	column, is := e.IsField()
 	if b.Spec.Window == nil {

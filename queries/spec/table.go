@@ -30,7 +30,19 @@ func (q *Query) Identity() []Field {
 // RowKey returns the fields that tell the rows of tables apart before they are grouped: the key of the table. Joined
 // rows need the keys of both sides, unless each row of a side has at most one partner.
 func (q *Query) RowKey() []Field {
-	fields := q.Sources[0].Table.Key
+	fields, _ := q.rowKey()
+	return fields
+}
+
+// EitherKey reports whether RowKey is two fields of which the one that is not null tells the rows apart too. So it is
+// after a full join by nothing but the keys of both sides: two rows with equal keys always become one.
+func (q *Query) EitherKey() bool {
+	_, either := q.rowKey()
+	return either
+}
+
+func (q *Query) rowKey() (fields []Field, either bool) {
+	fields = q.Sources[0].Table.Key
 	if q.Join != nil {
 		fields = keyOf("left", fields)
 	}
@@ -46,12 +58,13 @@ func (q *Query) RowKey() []Field {
 		switch {
 		case rightOnce && (j.Type == "inner" || j.Type == "left"):
 		case leftOnce && (j.Type == "inner" || j.Type == "right"):
-			fields = right
+			fields, either = right, false
 		default:
+			either = leftOnce && rightOnce && len(fields)+len(right) == 2 && len(j.On) == 1 && j.Filter == nil
 			fields = append(slices.Clip(fields), right...)
 		}
 	}
-	return fields
+	return fields, either
 }
 
 // keyOf returns the key of a table as fields of joined rows.
