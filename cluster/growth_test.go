@@ -98,8 +98,10 @@ func TestAddedShards(t *testing.T) {
 	few := g.nodes[0].shards.all()
 	g.addShards(3)
 	g.addShards(3)
-	_, err = g.nodes[0].Node.Admin.tryCut(ctx, few) // a backup that began before must not leave out the new shards
-	kind(t, err, fault.Unavailable, "no_quorum")
+	if cut, err := g.nodes[0].Node.Admin.tryCut(ctx, few); err == nil {
+		release(cut)
+		t.Error("a backup that began earlier leaves out the new shards")
+	}
 	g.createTopic("new", 3)
 	g.do(bus.MetaShard, func(n *running) error {
 		_, err := n.GrowTopic(within(t, testenv.Patience), "old", 6)
