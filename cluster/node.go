@@ -26,6 +26,7 @@ type Node struct {
 	// Forwarding are the same services, but they forward writes to the leader of the shard.
 	Forwarding Services
 	Leaders    *Leaders
+	Workers    *Workers
 
 	config   *Config
 	identity *membership.Identity
@@ -94,6 +95,7 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir))
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
 	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, disk: n.disk, life: n.life}
+	n.Workers = &Workers{peers: n.peers, leaders: n.Leaders}
 	moved := make(chan struct{})
 	n.Leaders.moved.Store(&moved)
 	direct := &router{shards: n.shards, peers: n.peers, disk: n.disk}

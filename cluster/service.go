@@ -27,6 +27,7 @@ type service struct {
 	comparison *comparison
 	life       *lifecycle
 	config     *Config
+	workers    *Workers
 	cuts       backup.Cuts
 }
 
@@ -151,6 +152,7 @@ type Status struct {
 	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
 	// replicas of the shard match. Nodes of version 58672c28 do not report them.
 	Leads, Settled map[uint64]uint64
+	Program        string // see Config
 
 	own   map[uint64]uint64 // Applied of the polling node at the same time
 	asked time.Time         // when the status arrived, by the clock of the polling node
@@ -166,7 +168,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Applied: shards.applied(), Digests: make(map[uint64][]fsm.Digest),
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
-		Commands: uint8(proposal.LastKind), Services: s.config.Services,
+		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
 	}
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
 	for _, shard := range shards.here() {
@@ -272,6 +274,24 @@ func (s *service) ReadCut(r *CutRead, p *CutPiece) (err error) {
 		p.Refusal = refusalOf(err)
 	}
 	return nil
+}
+
+// Task is work of a query on another node.
+type Task struct {
+	Program   string // of that node
+	Body      []byte
+	TimeoutMs int64
+}
+
+// Compute computes a task, see Workers.
+func (s *service) Compute(t *Task, result *[]byte) (err error) {
+	if !s.life.isReady() || s.workers.compute == nil || t.Program != s.config.Program {
+		return errNotServing
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(t.TimeoutMs)*time.Millisecond)
+	defer cancel()
+	*result, err = s.workers.compute(ctx, t.Body)
+	return err
 }
 
 // Keep announces that an operator is making this node the leader of a shard. The node then remains the leader

@@ -307,6 +307,32 @@ func (g *Graph) Merge(copy *Graph) {
 	}
 }
 
+// Export moves what the operators have kept to an encoding for each node.
+func (g *Graph) Export() [][]byte {
+	all := make([][]byte, len(g.nodes))
+	for i, n := range g.nodes {
+		if op, ok := n.op.(Divisible); ok && op.Divides() {
+			all[i] = op.Export()
+		}
+	}
+	return all
+}
+
+// Import is like Merge, for a copy that was exported. After an error the state is undefined.
+func (g *Graph) Import(exported [][]byte) error {
+	if len(exported) != len(g.nodes) {
+		return fmt.Errorf("the exported graph has %d nodes, not %d", len(exported), len(g.nodes))
+	}
+	for i, n := range g.nodes {
+		if op, ok := n.op.(Divisible); ok && op.Divides() {
+			if err := op.Import(exported[i]); err != nil {
+				return fmt.Errorf("import the state of %s: %w", n.name, err)
+			}
+		}
+	}
+	return nil
+}
+
 // port is the Emitter of a node for the output that one source causes.
 type port struct {
 	graph *Graph

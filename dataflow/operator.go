@@ -118,6 +118,11 @@ type Divisible interface {
 	Divides() bool
 	// Merge moves what a copy has kept of its batches to the operator, and leaves the copy without state.
 	Merge(copy Operator)
+	// Export encodes what a copy has kept of its batches, for the same version of the program on another node, and leaves
+	// the copy without state.
+	Export() []byte
+	// Import is like Merge, for the result of Export. After an error the state is undefined.
+	Import(exported []byte) error
 }
 
 // Sink takes the output of a graph. It is called by one goroutine at a time.

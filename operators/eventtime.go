@@ -1,11 +1,13 @@
 package operators
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/internal/entry"
 )
 
 // AppendTime instead of a column makes the append time of a record its event time.
@@ -68,10 +70,28 @@ func (e *EventTime) Merge(from dataflow.Operator) {
 	c := from.(*EventTime)
 	for source, unit := range c.misread {
 		e.highest[source] = max(e.highest[source], c.highest[source])
-		if unit != codecs.UnstatedUnit {
-			e.misread[source] = unit
-		}
+		e.misread[source] = cmp.Or(unit, e.misread[source])
 	}
+}
+
+// Export implements dataflow.Divisible. It has the doubted units, but not the highest event times: those belong to the
+// positions in the partitions, and have to be passed on with them.
+func (e *EventTime) Export() (exported []byte) {
+	for _, unit := range e.misread {
+		exported = append(exported, byte(unit))
+	}
+	return exported
+}
+
+// Import implements dataflow.Divisible.
+func (e *EventTime) Import(exported []byte) error {
+	if len(exported) != len(e.misread) {
+		return entry.ErrDamaged
+	}
+	for source, unit := range exported {
+		e.misread[source] = cmp.Or(codecs.TimeUnit(unit), e.misread[source])
+	}
+	return nil
 }
 
 // Mark is the last idle marker of a partition, MinTime for none.

@@ -5,6 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/operators/aggregates"
+	"leat/operators/internal/entry"
 )
 
 // share is the state of an Aggregate for one source partition, or for all of them. Process accesses no other state, so
@@ -32,8 +33,9 @@ const maxSpareBytes = 16 << 20
 
 // keep keeps the memory of panes if there is room for it.
 func (s *spares) keep(p *panes) {
-	size := p.settled
+	size := p.Bytes()
 	p.settled = 0
+	p.Dirty.Clear()
 	p.Recycle()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +103,6 @@ func (s *share) drop(p *panes) {
 	if s.last == p {
 		s.last = nil
 	}
-	p.Dirty.Clear()
 	s.spares.keep(p)
 }
 
@@ -141,31 +142,69 @@ func (a *Aggregate) Merge(from dataflow.Operator) {
 // merge adds the panes of the same share of a copy of a, and leaves that empty.
 func (s *share) merge(a *Aggregate, from *share) {
 	for _, p := range from.fresh {
-		own := s.panes[p.pane]
-		if own == nil {
+		if s.panes[p.pane] == nil {
 			s.adopt(p, a.changes)
 			continue
 		}
-		for slot := range uint32(p.Len()) {
-			into := own.Find(p.Hash(slot), p.Key(slot))
-			a.list.Join(own.Groups, into, p.Partial(slot, 0))
-			s.markChanged(own, into)
-			if a.changes {
-				s.markDirty(own, into)
-			}
-		}
-		s.last = own
-		a.settle(s)
-		p.Dirty.Clear()
+		s.join(a, p.pane, p.Groups)
 		s.spares.keep(p)
 	}
 	from.spares = s.spares
-	clear(from.panes)
-	clear(from.fresh)
-	clear(from.changed)
-	clear(from.dirty)
-	from.fresh, from.changed, from.dirty = from.fresh[:0], from.changed[:0], from.dirty[:0]
-	from.last, from.bytes, from.written = nil, 0, 0
+	from.forget()
+}
+
+// forget empties a share of a copy, whose panes have been taken over or kept as spares.
+func (s *share) forget() {
+	clear(s.panes)
+	clear(s.fresh)
+	clear(s.changed)
+	clear(s.dirty)
+	s.fresh, s.changed, s.dirty = s.fresh[:0], s.changed[:0], s.dirty[:0]
+	s.last, s.bytes, s.written = nil, 0, 0
+}
+
+// join adds partial results to those of a pane.
+func (s *share) join(a *Aggregate, of pane, from *aggregates.Groups) {
+	own := a.use(s, of)
+	for slot := range uint32(from.Len()) {
+		into := own.Find(from.Hash(slot), from.Key(slot))
+		a.list.Join(own.Groups, into, from.Partial(slot, 0))
+		s.markChanged(own, into)
+		if a.changes {
+			s.markDirty(own, into)
+		}
+	}
+	a.settle(s)
+}
+
+// Export implements dataflow.Divisible. For each pane there are the ends of its first and last window, and its groups.
+func (a *Aggregate) Export() []byte {
+	s := a.shares[0] // the only one in use
+	exported := make([]byte, 0, s.written)
+	for _, p := range s.fresh {
+		exported = a.list.Export(entry.AppendTime(entry.AppendTime(exported, p.first), p.last), p.Groups)
+		s.spares.keep(p)
+	}
+	s.forget()
+	return exported
+}
+
+// Import implements dataflow.Divisible.
+func (a *Aggregate) Import(exported []byte) (err error) {
+	s := a.shares[0]
+	read := s.spares.take(pane{}, a.list)
+	defer s.spares.keep(read)
+	for len(exported) > 0 {
+		if len(exported) < 16 {
+			return entry.ErrDamaged
+		}
+		of := pane{entry.ReadTime(exported), entry.ReadTime(exported[8:])}
+		if exported, err = a.list.Import(exported[16:], read.Groups); err != nil {
+			return err
+		}
+		s.join(a, of, read.Groups)
+	}
+	return nil
 }
 
 // adopt takes over panes with what has changed in them: everything.

@@ -31,8 +31,10 @@ type ManagerConfig struct {
 	Formats plan.Formats
 	// Leaders decides which queries run on this node; nil if all do.
 	Leaders Leaders
-	Clock   engine.Clock
-	Logger  *slog.Logger // nil = silent
+	// Peers compute portions of the queries of this node. Their Compute has to call that of another Manager. nil = none.
+	Peers  engine.Peers
+	Clock  engine.Clock
+	Logger *slog.Logger // nil = silent
 	// Owner must be unique among all managers ever created, also across restarts.
 	Owner string
 	// Storage enforces the retention of the logs of queries; nil keeps everything.
@@ -78,6 +80,7 @@ type Manager struct {
 	history   *history
 	logs      *semaphore.Weighted // excludes trimming while a deleted query is cleaned up, as trimming may create a topic
 	progress  progressReader
+	tasks     *semaphore.Weighted // of other nodes that are being computed
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -90,6 +93,7 @@ func NewManager(c ManagerConfig) *Manager {
 	}
 	m := &Manager{config: c, catalogue: newCatalogue(c.Topics, c.Docs), logs: semaphore.NewWeighted(1)}
 	m.progress = progressReader{topics: c.Topics, clock: c.Clock}
+	m.tasks = semaphore.NewWeighted(maxTasks)
 	m.views = newViews(c.StateBytes)
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,6 +72,7 @@ type stations struct {
 	founder []membership.Node
 	all     map[string]*station // that run
 	written int
+	tasks   atomic.Int64 // that nodes have computed for others
 }
 
 const patience = testenv.Patience
@@ -113,7 +115,7 @@ func (c *stations) listen() net.Listener {
 
 // open starts a node and its queries; nil where that fails.
 func (c *stations) open(config cluster.Config) *station {
-	config.Dir, config.URL = c.t.TempDir(), "http://"+config.NodeID
+	config.Dir, config.URL, config.Program = c.t.TempDir(), "http://"+config.NodeID, "test"
 	node, err := cluster.Open(config)
 	if err != nil {
 		c.t.Error(err)
@@ -124,7 +126,14 @@ func (c *stations) open(config cluster.Config) *station {
 	s.held = gate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), came: make(chan error, 1)}
 	s.manager = NewManager(ManagerConfig{
 		Topics: own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: bubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: roomy{own.Storage},
-		Options: engine.Options{EpochInterval: 10 * time.Millisecond},
+		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, Peers: node.Workers,
+	})
+	node.Workers.Serve(func(ctx context.Context, task []byte) ([]byte, error) {
+		result, err := s.manager.Compute(ctx, task)
+		if err == nil {
+			c.tasks.Add(1)
+		}
+		return result, err
 	})
 	running, end := context.WithCancel(context.Background())
 	querying, rest := context.WithCancel(context.Background())
@@ -301,6 +310,12 @@ func (c *stations) wantSums(s *station, what, topic string) {
 	for w := 0; w+10 < c.written; w += 10 {
 		want = append(want, fmt.Sprintf(`{"n":10,"s":%d,"window_start":%d,"window_end":%d}`, 10*w+45, w, w+10))
 	}
+	c.wantRows(s, what, topic, want)
+}
+
+// wantRows waits until a log has these rows on a node.
+func (c *stations) wantRows(s *station, what, topic string, want []string) {
+	c.t.Helper()
 	c.eventually(fmt.Sprintf("%s on %s", what, s.id), func() error {
 		rows, err := readLog(s.own.Topics, topic, 0, 1000)
 		if err != nil {

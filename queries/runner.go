@@ -152,6 +152,7 @@ func (u *runner) runJob(r *queryRun, attempt int) (err error) {
 		StateNumbers: r.query.StateNumbers,
 		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:         p, Topics: u.Topics, Docs: u.Docs, Values: u.Values, Clock: u.Clock, Options: u.Options,
+		Peers:  u.peersOf(r.query),
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.ctx)
 }

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leat/codecs/formats"
@@ -18,6 +19,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/querytest"
 )
 
 // observed is what a query has left behind.
@@ -27,6 +29,7 @@ type observed struct {
 	counts           Counts
 	stateBytes       int64
 	marks            []Mark
+	tasks            int64 // that other nodes have computed
 }
 
 // schedule is one way to run a case. None of it may show in what is observed.
@@ -37,6 +40,7 @@ type schedule struct {
 	chunk   int     // records in one append
 	before  float64 // of a live query: part of the log that is there when it starts
 	rival   bool    // of a bounded query: two jobs fight for it
+	peers   int     // other nodes that compute portions
 	*rand.Rand
 }
 
@@ -79,6 +83,8 @@ type caseRun struct {
 	s    *schedule
 	plan *plan.Plan
 	held *fakebus.Values
+
+	tasks atomic.Int64 // that other nodes have computed
 
 	mu     sync.Mutex
 	at     []log.Offset // where each lane of a live query waits
@@ -305,10 +311,22 @@ func (e *caseRun) job(n int) *engine.Job {
 	if options.ReadSeed != 0 {
 		options.ReadSeed += uint64(n)
 	}
-	return engine.NewJob(engine.Config{
+	c := engine.Config{
 		ID: queryID, Owner: fmt.Sprint("owner ", n), Shard: fakebus.DataShard, Plan: e.plan,
 		Topics: e, Docs: e, Values: e.held, Clock: &hurry{random: rand.New(rand.NewPCG(e.c.Seed, uint64(n)))}, Options: options,
-	})
+	}
+	there := engine.Config{Plan: e.plan, Topics: e.Bus, Clock: c.Clock, Options: options}
+	c.Peers = &querytest.Peers{
+		Nodes: e.s.peers, Seed: e.c.Seed + uint64(n), Trouble: e.s.trouble,
+		Work: func(ctx context.Context, task []byte) ([]byte, error) {
+			result, err := engine.Compute(ctx, there, task)
+			if err == nil {
+				e.tasks.Add(1)
+			}
+			return result, err
+		},
+	}
+	return engine.NewJob(c)
 }
 
 // grow appends behind the end of a bounded query that has begun: nothing of it counts.
@@ -368,16 +386,21 @@ func (c *Case) reads(topic string) bool {
 
 // hurry is a clock on which all waits are over at once, and time passes in leaps.
 type hurry struct {
+	mu     sync.Mutex
 	random *rand.Rand
 	now    time.Time
 }
 
 func (h *hurry) Now() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	h.now = h.now.Add(time.Duration(h.random.IntN(300)) * time.Millisecond)
 	return h.now
 }
 
 func (h *hurry) After(time.Duration) <-chan time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	c := make(chan time.Time, 1)
 	c <- h.now
 	return c
@@ -385,7 +408,10 @@ func (h *hurry) After(time.Duration) <-chan time.Time {
 
 func (e *caseRun) observe() (*observed, error) {
 	o, err := observe(e.Bus, queryID)
-	if err == nil && e.marks != nil {
+	if err != nil {
+		return nil, err
+	}
+	if o.tasks = e.tasks.Load(); e.marks != nil {
 		o.marks, err = e.marks.marks, e.marks.err
 	}
 	return o, err

@@ -78,7 +78,7 @@ func Open(c Settings, listener net.Listener, logger *slog.Logger, abort func(err
 	}
 	config.Restore = c.Restore
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
-	config.Services = c.Kafka.services()
+	config.Services, config.Program = c.Kafka.services(), c.Version
 	limitFiles(&c.Limits, &config)
 	if e.kafkaListener, err = c.listenKafka(); err != nil {
 		return nil, errors.Join(err, e.closeListeners())

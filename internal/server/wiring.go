@@ -42,6 +42,7 @@ var (
 	_ plan.Formats       = (*schemaFormats)(nil)
 	_ queries.Leaders    = (*cluster.Leaders)(nil)
 	_ queries.Storage    = (*cluster.Storage)(nil)
+	_ engine.Peers       = (*cluster.Workers)(nil)
 	_ engine.Clock       = WallClock{}
 
 	_ oneshot.Decoders = inline.Formats{}
@@ -62,7 +63,9 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Logger:     logger.With("component", "queries"),
 		Options:    engine.Options{GrowthCheck: 2 * time.Second},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
+		Peers: e.node.Workers,
 	})
+	e.node.Workers.Serve(e.manager.Compute)
 	limits := c.Limits
 	limits.Drain = drainTime
 	e.server, err = api.New(api.Config{

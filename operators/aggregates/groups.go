@@ -74,12 +74,17 @@ func (p *Groups) Lookup(hash uint64, key []byte) (slot uint32, found bool) {
 func (p *Groups) insert(at, hash uint64, key []byte) uint32 {
 	slot := p.AddSlot(hash)
 	p.table[at] = slot + 1
-	p.keys = append(p.keys, key...)
-	p.ends = append(p.ends, len(p.keys))
+	p.setKey(key)
 	if crowded(len(p.hashes), len(p.table)) {
 		p.grow()
 	}
 	return slot
+}
+
+// setKey sets the key of the slot that was added last.
+func (p *Groups) setKey(key []byte) {
+	p.keys = append(p.keys, key...)
+	p.ends = append(p.ends, len(p.keys))
 }
 
 // AddSlot adds a slot without a key.

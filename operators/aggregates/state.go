@@ -42,17 +42,20 @@ func readerOf(src []byte) reader { return reader{entry.Reader{Src: src}} }
 // Restore sets the partial results of a slot from the result of Append.
 func (l *List) Restore(src []byte, p *Groups, slot uint32) error {
 	r := readerOf(src)
-	for i := range l.all {
-		if a := &l.all[i]; a.bag != nil {
-			a.restoreBag(&r, p, slot)
-		} else {
-			a.words.restore(&r, p, a.of(p, slot))
-		}
-	}
-	if r.Bad || len(r.Src) > 0 {
+	if l.restore(&r, p, slot); r.Bad || len(r.Src) > 0 {
 		return errors.New("damaged accumulators")
 	}
 	return nil
+}
+
+func (l *List) restore(r *reader, p *Groups, slot uint32) {
+	for i := range l.all {
+		if a := &l.all[i]; a.bag != nil {
+			a.restoreBag(r, p, slot)
+		} else {
+			a.words.restore(r, p, a.of(p, slot))
+		}
+	}
 }
 
 // value decodes a value that entry.AppendValue has encoded. Its text is a view.

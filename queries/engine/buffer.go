@@ -62,12 +62,12 @@ func (r rejectedRow) compare(other rejectedRow) int {
 	return r.row - other.row
 }
 
-func (j *Job) newOutputBuffer() outputBuffer {
+func (j *Job) newOutputBuffer(of *dataflow.Graph) outputBuffer {
 	routed := map[output.Log]bool{}
 	for _, s := range j.plan.Sinks {
 		routed[s.Log] = true
 	}
-	steps := newStepWork(len(j.epoch.steps.busy))
+	steps := newStepWork(len(of.Steps()))
 	return outputBuffer{
 		steps: steps, timer: stepClock{clock: j.clock, busy: steps.busy}, atOnce: 1,
 		passed: make([]passedRows, len(steps.passed)),
@@ -108,8 +108,8 @@ func (o *outputBuffer) end() {
 	}
 	o.rows.add(o.pending)
 	for i, p := range o.passed {
-		o.steps.passed[i].in += p.in
-		o.steps.passed[i].out += p.out
+		o.steps.passed[i].In += p.In
+		o.steps.passed[i].Out += p.Out
 	}
 }
 
@@ -169,8 +169,8 @@ func (o *outputBuffer) Enter(step int) (before int) { return o.timer.enter(step)
 
 // Passed implements dataflow.Sink.
 func (o *outputBuffer) Passed(from, to, rows int) {
-	o.passed[from].out += int64(rows)
-	o.passed[to].in += int64(rows)
+	o.passed[from].Out += int64(rows)
+	o.passed[to].In += int64(rows)
 }
 
 // Filtered implements dataflow.Sink.

@@ -17,7 +17,7 @@ import (
 	"leat/queries/spec"
 )
 
-// Config has what a job needs. Only Values, Options, Budget, Feeds and Yields may be zero.
+// Config has what a job needs. Only Values, Peers, Options, Budget, Feeds and Yields may be zero.
 type Config struct {
 	ID     string // of the query: names its logs and its checkpoint
 	Owner  string // unique among all jobs ever created
@@ -26,6 +26,7 @@ type Config struct {
 	Topics Topics
 	Docs   Documents
 	Values Values // namespaces for lookups; nil for a plan without lookups
+	Peers  Peers  // nil = the job computes everything on this node
 	// StateNumbers are the numbers of the operators in a state log that another plan has started, see
 	// dataflow.Graph.NumberState; nil = the numbers of Plan.
 	StateNumbers []int
@@ -51,6 +52,7 @@ type Job struct {
 	store   store
 	topics  Topics
 	values  Values
+	peers   Peers
 	clock   Clock
 	feeds   *feeds.Cache
 	options Options
@@ -88,7 +90,7 @@ type Job struct {
 func NewJob(c Config) *Job {
 	j := &Job{
 		owner: c.Owner, plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, values: c.Values, clock: c.Clock,
-		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted,
+		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted, peers: c.Peers,
 		budget: reservation{budget: c.Budget, yields: c.Yields},
 		store:  store{id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock},
 	}
@@ -160,7 +162,7 @@ func (j *Job) run(ctx context.Context) error {
 		case taken:
 			err = j.step(ctx, nil)
 		case len(sources) > 0 && j.helpers.useful():
-			err = j.helpers.start(ctx)
+			j.helpers.start(ctx)
 		case len(sources) > 0:
 			err = j.step(ctx, sources)
 		case j.sources.finished():
@@ -327,14 +329,9 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 	}
 }
 
-// drainedBytes is the output after which an epoch ends while operators hold more. A join has more room: the rows of a
-// window that it has finished need not be saved.
-func (j *Job) drainedBytes() int {
-	if len(j.plan.Sources) > 1 {
-		return j.options.EpochBytes * 3 / 2
-	}
-	return j.options.EpochBytes
-}
+// drainedBytes is the output after which an epoch ends while operators hold more. It is more than that at which an
+// epoch is due, because the state of a window that has been emitted need not be saved.
+func (j *Job) drainedBytes() int { return j.options.EpochBytes * 3 / 2 }
 
 // changedFactor is how much larger the changed state of an epoch may be than its output. It is written in chunks, and
 // much of it may not last until then.

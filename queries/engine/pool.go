@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
+	"leat/queries/plan"
 )
 
 // pool lets several workers process the backlog of the sources, if the aggregates of the plan give the same result in
@@ -18,19 +19,23 @@ import (
 // worker. The batches are divided into portions. The job merges the results of all workers for a portion into its own
 // operators, then closes windows and commits, while the workers process the next portions.
 //
+// Other nodes take part by borrowing whole sources for a while, see borrower. Their results are portions too.
+//
 // If a batch fails for any reason, the pool ends, and the job continues alone after the last portion that it has taken.
 //
 // Who owns what:
 //   - mu guards readers, portions and buffers. A worker holds it in next, where it ends one batch and reads the
 //     following one, so batches are read in the order of the log.
 //   - A worker owns its batch, and its part of the portion, until its call of next.
-//   - The job owns the oldest portion once that is full and no batch of it is being processed: from oldest to taken.
-//     Then the parts belong to their workers again. Portions are taken in order.
+//   - The job owns a portion once that is full and no batch of it is being processed: from due to taken. Then the parts
+//     belong to their workers again. Portions that share a source are taken in order.
 //   - A batch waits for the highest event time of the one before it in its source, never for one after it.
 type pool struct {
-	job     *Job // what does not change while it runs
+	job     *Job           // what does not change while it runs
+	topic   SourceProgress // identifies the topic
 	ctx     context.Context
 	stop    context.CancelFunc
+	room    int            // for so many portions of the workers, and of each other node
 	workers []*poolWorker  // the first one is the job itself
 	running sync.WaitGroup // the others
 
@@ -41,17 +46,21 @@ type pool struct {
 	batches  int        // read so far
 	buffers  [][]byte   // not used by any batch
 	ended    bool       // no batch follows
+	remote   int        // portions of other nodes
+	loans    int        // tasks that other nodes are computing
 }
 
 // portion has consecutive batches and their results.
 type portion struct {
 	rows    int
-	bytes   int          // of records
-	next    []log.Offset // by source
-	parts   []*part      // by worker; nil for one without a batch
-	full    bool         // no batch follows
-	working int          // batches that are being processed
-	failed  bool         // the job has to process it again, alone
+	bytes   int            // of records
+	sources uint64         // a bit for each source of which it has records
+	next    []log.Offset   // by source, valid for these
+	parts   []*part        // by worker; nil for one without a batch
+	full    bool           // no batch follows
+	working int            // batches that are being processed
+	failed  bool           // the job has to process it again, alone
+	remote  *remotePortion // instead of parts, if another node has computed it
 }
 
 // part has the results of one worker for a portion.
@@ -71,12 +80,18 @@ type batchBlocks struct {
 }
 
 const (
-	maxPortions    = 4         // at the same time
-	portionBatches = 16        // full batches in a portion, about
+	portionBatches = 4         // full batches in a portion for each worker, about
 	portionBytes   = 16 << 20  // of records, about: it bounds the groups that a portion can have
 	retryAfterRows = 256 << 10 // that the job processes alone after a portion has failed
 	minPoolBatches = 64        // before a pool ends because a source has new records
 	maxPoolWorkers = 8         // reading, which they do one after the other, takes an eighth of the time
+)
+
+// The portions of the workers that may exist at the same time. If other nodes take part, the workers need to go on for
+// as long as a task takes.
+const (
+	maxPortions       = 4
+	maxSharedPortions = 16
 )
 
 // poolReader reads a source for all workers. Its fields but moved belong to the one that holds pool.mu.
@@ -85,6 +100,8 @@ type poolReader struct {
 	current *readBuffer
 	highest chan dataflow.Time // gets the highest event time before the next batch
 	read    int64              // batches
+	lent    bool               // another node has it, and highest is nil
+	mark    dataflow.Time      // the last idle marker; it does not change
 
 	moved struct {
 		batches atomic.Int64 // whose highest event time is known
@@ -97,7 +114,7 @@ type poolReader struct {
 type poolWorker struct {
 	*pool
 	number  int
-	free    []*part // as many as there may be portions
+	free    []*part // not in a portion
 	decode  codecs.Decoder
 	framed  codecs.FramedDecoder // nil if decode needs no preparation
 	records recordBatch
@@ -112,8 +129,8 @@ type poolWorker struct {
 }
 
 // newPool returns a pool for the records from the position of the job to the current ends of the partitions.
-func newPool(ctx context.Context, j *Job) (*pool, error) {
-	p := &pool{job: j}
+func newPool(ctx context.Context, j *Job) *pool {
+	p := &pool{job: j, topic: j.store.saved.Sources[0], room: maxPortions}
 	p.changed.L = &p.mu
 	p.ctx, p.stop = context.WithCancel(ctx)
 	for i, r := range j.sources.readers {
@@ -121,6 +138,7 @@ func newPool(ctx context.Context, j *Job) (*pool, error) {
 		from := &poolReader{highest: make(chan dataflow.Time, 1), current: &readBuffer{refs: 1}}
 		from.partitionReader = partitionReader{topic: r.topic, partition: r.partition, next: r.next,
 			stop: r.next + log.Offset(r.backlog()), headers: r.headers, keys: r.keys}
+		from.mark = j.sources.times[i].Mark(i)
 		from.highest <- j.sources.times[i].Highest(i)
 		from.moved.highest.Store(int64(j.sources.times[i].Highest(i)))
 		p.readers = append(p.readers, from)
@@ -128,30 +146,29 @@ func newPool(ctx context.Context, j *Job) (*pool, error) {
 	for n := range min(j.options.Workers, maxPoolWorkers) {
 		w := &poolWorker{pool: p, number: n}
 		w.decode, w.framed = j.plan.Sources[0].Decoder()
-		for range maxPortions {
-			made, err := w.newPart()
-			if err != nil {
-				return nil, err
-			}
-			w.free = append(w.free, made)
-		}
 		p.workers = append(p.workers, w)
 	}
-	return p, nil
+	return p
 }
 
-func (w *poolWorker) newPart() (*part, error) {
+// takePart returns an empty part.
+func (w *poolWorker) takePart() (*part, error) {
+	if last := len(w.free) - 1; last >= 0 {
+		taken := w.free[last]
+		w.free = w.free[:last]
+		return taken, nil
+	}
 	j := w.job
-	built, err := j.plan.Build(j.store.saved.partitions(), j.values)
+	built, err := j.plan.Build([]plan.Partitions{w.topic.counts()}, j.values)
 	if err != nil {
 		return nil, err
 	}
 	built.Graph.StopAt(w.ctx.Done())
 	for i, times := range built.Times {
 		times.OnMoved(w.moved)
-		times.SetMark(i, j.sources.times[i].Mark(i))
+		times.SetMark(i, w.readers[i].mark)
 	}
-	made := &part{graph: built.Graph, times: built.Times, output: j.newOutputBuffer()}
+	made := &part{graph: built.Graph, times: built.Times, output: j.newOutputBuffer(built.Graph)}
 	made.output.atOnce = min(j.options.Workers, maxPoolWorkers)
 	return made, nil
 }
@@ -159,14 +176,11 @@ func (w *poolWorker) newPart() (*part, error) {
 // begin starts a portion.
 func (p *pool) begin() {
 	next := &portion{next: make([]log.Offset, len(p.readers)), parts: make([]*part, len(p.workers))}
-	for i, r := range p.readers {
-		next.next[i] = r.next
-	}
 	p.portions = append(p.portions, next)
 }
 
-// next ends the last batch of the worker and reads the next one of the log. It returns false if there is none, or if
-// the job would have to wait until it has taken a portion.
+// next ends the last batch of the worker and reads the next one of the log. It returns false if there is none. Without
+// wait it also does so until the job has taken a portion, or another node has returned a source.
 func (w *poolWorker) next(wait bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -177,50 +191,73 @@ func (w *poolWorker) next(wait bool) bool {
 		w.portion = nil
 		w.release(w.memory)
 	}
-	o := &w.job.options
 	for !w.ended {
-		if len(w.portions) > 0 {
-			last := w.portions[len(w.portions)-1]
-			if last.rows < min(portionBatches*o.BatchRows, o.EpochRows) && last.bytes < portionBytes {
-				break
+		switch source := w.pick(); {
+		case source == noSource || w.ctx.Err() != nil:
+			w.end()
+		case source == allLent:
+			w.closePortion()
+		case w.makeRoom():
+			if w.take(source) {
+				return true
 			}
-			if !last.full {
-				last.full = true
-				w.changed.Broadcast()
-			}
+			w.end()
 		}
-		if len(w.portions) < maxPortions {
-			w.begin()
+		if w.ended || !wait {
 			break
-		}
-		if !wait {
-			return false
 		}
 		w.changed.Wait()
 	}
-	if !w.ended && (w.ctx.Err() != nil || !w.take()) {
-		w.end()
+	return false
+}
+
+// makeRoom reports whether the last portion takes another batch. It begins a new one if that is necessary and allowed.
+func (p *pool) makeRoom() bool {
+	if o := &p.job.options; len(p.portions) > 0 {
+		last := p.portions[len(p.portions)-1]
+		rows := min(portionBatches*len(p.workers)*o.BatchRows, o.EpochRows)
+		if !last.full && last.rows < rows && last.bytes < portionBytes {
+			return true
+		}
 	}
-	return !w.ended
+	if p.closePortion(); len(p.portions)-p.remote >= p.room {
+		return false
+	}
+	p.begin()
+	return true
+}
+
+// closePortion marks the last portion as full.
+func (p *pool) closePortion() {
+	if last := len(p.portions) - 1; last >= 0 && !p.portions[last].full {
+		p.portions[last].full = true
+		p.changed.Broadcast()
+	}
 }
 
 // end closes the last portion, so that no batch follows.
 func (p *pool) end() {
 	p.ended = true
-	if len(p.portions) > 0 {
-		p.portions[len(p.portions)-1].full = true
-	}
+	p.closePortion()
 	p.changed.Broadcast()
 }
 
-// oldest returns the next portion to take if it is complete. Otherwise it is nil, or oldest waits for it; then nil
-// means that there is none left.
-func (p *pool) oldest(wait bool) *portion {
+// finish is end for a caller that does not hold mu.
+func (p *pool) finish() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.portions) > 0 {
-		if first := p.portions[0]; first.full && first.working == 0 {
-			return first
+	p.end()
+}
+
+// due returns the next portion to take if it is complete. Otherwise it is nil, or due waits for it; then nil means that
+// there is none left. It is the one with which the source behind goes on: any other would open more windows, whose
+// state would have to be saved.
+func (p *pool) due(behind int, wait bool) *portion {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.portions) > 0 || p.loans > 0 {
+		if next := p.leadingTo(behind); next != nil && next.full && next.working == 0 {
+			return next
 		}
 		if !wait {
 			return nil
@@ -230,27 +267,55 @@ func (p *pool) oldest(wait bool) *portion {
 	return nil
 }
 
-// taken makes room for a portion, once the parts of the oldest one are free again.
-func (p *pool) taken() {
+// leadingTo returns the first portion that has to be taken for a source to go on, nil if another node is computing it.
+// If the source has no portion, the result is the oldest one.
+func (p *pool) leadingTo(source int) *portion {
+	at := slices.IndexFunc(p.portions, func(of *portion) bool { return of.has(source) })
+	if len(p.portions) == 0 || at < 0 && p.readers[source].lent {
+		return nil
+	}
+	at = max(at, 0)
+	for before := at - 1; before >= 0; before-- {
+		if p.portions[before].sources&p.portions[at].sources != 0 {
+			at = before
+		}
+	}
+	return p.portions[at]
+}
+
+func (p *portion) has(source int) bool { return p.sources>>source&1 != 0 }
+
+// extend notes that the portion has the records of a source before an offset.
+func (p *portion) extend(source int, next log.Offset) {
+	p.sources |= 1 << source
+	p.next[source] = next
+}
+
+// taken removes a portion whose parts are empty again.
+func (p *pool) taken(done *portion) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i, of := range p.portions[0].parts {
+	for i, of := range done.parts {
 		if of != nil {
 			p.workers[i].free = append(p.workers[i].free, of)
 		}
 	}
-	p.portions = append(p.portions[:0], p.portions[1:]...)
+	if done.remote != nil {
+		p.remote--
+	}
+	p.portions = slices.DeleteFunc(p.portions, func(of *portion) bool { return of == done })
 	p.changed.Broadcast()
 }
 
-// take gives the worker the next batch of the source that is behind the others. It returns false at the end.
-func (w *poolWorker) take() bool {
-	source := w.pick()
-	if source < 0 {
-		return false
-	}
+// take gives the worker the next batch of a source. It returns false if that cannot be read.
+func (w *poolWorker) take(source int) bool {
 	r, b := w.readers[source], &w.records
-	if !w.read(r, b) {
+	last := w.portions[len(w.portions)-1]
+	var err error
+	if last.parts[w.number] == nil {
+		last.parts[w.number], err = w.takePart()
+	}
+	if err != nil || !w.read(r, b) {
 		w.stop()
 		return false
 	}
@@ -259,17 +324,13 @@ func (w *poolWorker) take() bool {
 	r.next = b.offsets[len(b.offsets)-1] + 1
 	r.read++
 	w.batches++
-	w.batch, w.source, w.reader, w.portion = w.batches, source, r, w.portions[len(w.portions)-1]
+	w.batch, w.source, w.reader, w.portion = w.batches, source, r, last
 	w.before, w.after = r.highest, make(chan dataflow.Time, 1)
 	r.highest = w.after
 	w.portion.rows += len(b.values)
 	w.portion.bytes += b.bytes
-	w.portion.next[source] = r.next
+	w.portion.extend(source, r.next)
 	w.portion.working++
-	if w.portion.parts[w.number] == nil {
-		last := len(w.free) - 1
-		w.portion.parts[w.number], w.free = w.free[last], w.free[:last]
-	}
 	w.part = w.portion.parts[w.number]
 	return true
 }
@@ -305,15 +366,28 @@ func (p *pool) release(m *readBuffer) {
 	}
 }
 
-// pick returns the source that is behind the others in event time, about; -1 if there is nothing more to read, or if a
-// source has records that came after the pool has begun. Idle markers may have to be applied before these are read.
+// The results of pick that are no source.
+const (
+	noSource = -1 - iota
+	allLent  // other nodes have all sources that are not finished
+)
+
+// pick returns the source that is behind the others in event time, about. The result is noSource if there is nothing
+// more to read, or if a source has records that came after the pool has begun. Idle markers may have to be applied
+// before these are read.
 func (p *pool) pick() int {
-	best, lowest, waiting := -1, dataflow.MaxTime, int64(0)
+	best, lowest, waiting := noSource, dataflow.MaxTime, int64(0)
+	if p.loans > 0 {
+		best = allLent
+	}
 	for i, r := range p.readers {
+		if r.lent {
+			continue
+		}
 		if r.finished() {
 			if p.batches >= minPoolBatches && p.job.sources.readers[i].stop < 0 {
 				if at, err := p.job.topics.Partition(r.topic, r.partition); err != nil || at.Next > r.next {
-					return -1
+					return noSource
 				}
 			}
 			continue
@@ -398,6 +472,9 @@ func (p *part) keepBlocks(batch int) {
 
 // blocks returns the output of all batches of a portion, in the order of the log.
 func (p *portion) blocks() (all []batchBlocks, bytes int) {
+	if p.remote != nil {
+		all = []batchBlocks{{blocks: p.remote.Blocks}}
+	}
 	for _, of := range p.parts {
 		if of != nil {
 			all = append(all, of.blocks...)

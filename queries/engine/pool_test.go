@@ -1,17 +1,23 @@
 package engine
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/queries/fakebus"
 	"leat/queries/querytest"
 )
 
 // TestPoolGivesTheResultsOfOneWorker: rows, late rows, dead letters and counters do not depend on how many workers
-// share the batches of a partition, or on where portions and epochs end.
+// share the batches of a partition, on which nodes compute portions or fail, or on where portions and epochs end.
 func TestPoolGivesTheResultsOfOneWorker(t *testing.T) {
 	t.Parallel()
 	seed := testenv.Seed(t)
@@ -31,31 +37,89 @@ func TestPoolGivesTheResultsOfOneWorker(t *testing.T) {
 					}
 					logs = append(logs, rows)
 				}
-				run := func(o Options) Trial {
+				run := func(o Options, peers *querytest.Peers) Trial {
 					b := querytest.Bus(t, logs...)
-					got, err := RunTrial(t.Context(), trialConfig(b, querytest.Plan(t, b, spec), o), nil)
+					got, err := RunTrial(t.Context(), withPeers(trialConfig(b, querytest.Plan(t, b, spec), o), peers), nil)
 					if err != nil {
 						t.Fatal(err)
 					}
 					checkConservation(t, got)
 					return got
 				}
-				want := run(Options{Workers: 1})
+				want := run(Options{Workers: 1}, &querytest.Peers{})
 				if len(want.Results) < 1000 || len(want.Late) < 100 || len(want.DeadLetters) < 100 {
 					t.Fatalf("%d results, %d late rows and %d dead letters show nothing",
 						len(want.Results), len(want.Late), len(want.DeadLetters))
 				}
-				for range 4 {
+				for nodes := range 4 {
+					peers := &querytest.Peers{Nodes: nodes, Seed: random.Uint64(), Trouble: 0.3}
 					o := Options{
-						Workers: 2 + random.IntN(3), Backlog: 1, BatchRows: 20 + random.IntN(100), ReadBytes: 500 + random.IntN(8000),
+						Workers: max(1, 2-nodes) + random.IntN(3), Backlog: 1, BatchRows: 20 + random.IntN(100), ReadBytes: 500 + random.IntN(8000),
 						EpochRows: 200 + random.IntN(3000),
 					}
-					if compareTrials(t, run(o), want); t.Failed() {
+					if compareTrials(t, run(o, peers), want); t.Failed() {
 						t.Fatalf("seed %d, %+v", seed, o)
 					}
 				}
 			})
 		}
+	}
+}
+
+// withPeers lets other nodes compute. Their tasks end after some batches.
+func withPeers(c Config, peers *querytest.Peers) Config {
+	there := Config{Plan: c.Plan, Topics: c.Topics, Clock: new(ticking), Options: c.Options}
+	peers.Work = func(ctx context.Context, task []byte) ([]byte, error) { return Compute(ctx, there, task) }
+	c.Peers = peers
+	return c
+}
+
+// ticking is a clock that moves on by a millisecond whenever it is read.
+type ticking struct {
+	querytest.Clock
+	ms atomic.Int64
+}
+
+func (c *ticking) Now() time.Time { return time.UnixMilli(c.ms.Add(1)) }
+
+// everywhere is another node that keeps all partitions, as this one does.
+type everywhere struct{ *querytest.Peers }
+
+func (everywhere) Keepers(string, int32) ([]string, bool) { return []string{"other"}, true }
+
+// TestAllAggregatesOfAnotherNode: every aggregate that allows it comes back from another node, also with more values
+// than the entry of a group holds. The state with these results is saved whole: the job dies after each epoch.
+func TestAllAggregatesOfAnotherNode(t *testing.T) {
+	t.Parallel()
+	const spec = `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"group_by":["k"],` +
+		`"window":{"tumbling":1000000},"aggregate":{"n":"count()","s":"sum(v / 3)","a":"avg(v)","d":"count_distinct(v)",` +
+		`"ad":"approx_count_distinct(v)","p":"percentile(v, 90)","ap":"approx_percentile(v, 50)","m":"mode(v % 11)",` +
+		`"top":"top_k(v % 7, 3)","most":"max_k(v, 2)","least":"min_k(v, 2)","set":"collect_set(v % 5)"}}`
+	logs := make([][]string, 2)
+	for i := range 4 * 12_000 {
+		logs[i%2] = append(logs[i%2], fmt.Sprintf(`{"t":%d,"k":%t,"v":%d}`, i, i%100 == 0, i))
+	}
+	b := querytest.Bus(t, logs...)
+	want := runTrial(t, b, spec, Options{Workers: 1})
+
+	b = querytest.Bus(t, logs...)
+	b.Interfere(func(_ int, txn bus.Txn) fakebus.Outcome {
+		if len(txn.Puts) > 0 && len(txn.Appends) > 0 {
+			return fakebus.KillAfter
+		}
+		return fakebus.Pass
+	})
+	c := trialConfig(b, querytest.Plan(t, b, spec), Options{Workers: 1, Backlog: 1, EpochRows: 12_000})
+	there, peers := c, &querytest.Peers{}
+	peers.Work = func(ctx context.Context, task []byte) ([]byte, error) { return Compute(ctx, there, task) }
+	c.Peers = everywhere{peers}
+	got, err := RunTrial(t.Context(), c, func(err error) bool { return errors.Is(err, fakebus.ErrKilled) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	querytest.WantRows(t, "results", got.Results, stringsOf(want.Results)...)
+	if peers.Computed.Load() == 0 || got.Runs == 1 {
+		t.Errorf("%d tasks in %d runs show nothing", peers.Computed.Load(), got.Runs)
 	}
 }
 
@@ -79,9 +143,7 @@ func TestPoolTakesPortions(t *testing.T) {
 			if _, err := j.pick(); err != nil || !j.helpers.useful() {
 				t.Fatalf("a pool is not useful, %v", err)
 			}
-			if err := j.helpers.start(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			j.helpers.start(t.Context())
 			taken, err := j.helpers.take(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -112,10 +174,7 @@ func TestStoppedPoolHasNoDeadLetters(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 20 { // a stopped worker may or may not begin with its batch
-		p, err := newPool(t.Context(), j)
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := newPool(t.Context(), j)
 		w := p.workers[0]
 		if !w.next(false) {
 			t.Fatal("there is no batch")

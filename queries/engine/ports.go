@@ -54,6 +54,15 @@ type Values interface {
 	plan.KeyValues
 }
 
+// Peers are the other nodes, which compute portions of a backlog.
+type Peers interface {
+	// Keepers returns the names of those that can compute and keep a partition, and whether this node keeps it.
+	Keepers(topic string, p int32) (others []string, here bool)
+	// Compute returns the result of the function Compute on another node, for the same plan. It waits for some seconds
+	// at most.
+	Compute(ctx context.Context, node string, task []byte) (result []byte, err error)
+}
+
 // Clock times epochs and retries. It never affects results.
 type Clock interface {
 	Now() time.Time

@@ -187,7 +187,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.idle = idleDetector{sources: j.sources, topics: j.topics, clock: j.clock, stateful: j.stateful,
 		silence: silence{holds: func() bool { return releasableBytes(j.graph, j.endless) > 0 }}}
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.graph.Steps()))}
-	j.output = j.newOutputBuffer()
+	j.output = j.newOutputBuffer(j.graph)
 	j.advanced, j.changes.pending = dataflow.MinTime, true
 	return nil
 }
@@ -196,10 +196,13 @@ func (j *Job) build(ctx context.Context) error {
 func (c *Checkpoint) partitions() []plan.Partitions {
 	list := make([]plan.Partitions, len(c.Sources))
 	for i := range list {
-		n := len(c.Sources[i].Partitions)
-		list[i] = plan.Partitions{Count: n, Began: cmp.Or(c.Sources[i].Began, n)}
+		list[i] = c.Sources[i].counts()
 	}
 	return list
+}
+
+func (s *SourceProgress) counts() plan.Partitions {
+	return plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
 }
 
 // replay applies the state log from one offset to another and returns the offset after the last complete epoch. Entries

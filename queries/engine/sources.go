@@ -55,6 +55,17 @@ func (s *sources) watermark() dataflow.Time {
 	return w
 }
 
+// behind returns the source that holds back the watermark, any one if all are finished.
+func (s *sources) behind() (source int) {
+	w := s.watermark()
+	for i, r := range s.readers {
+		if !r.finished() && s.times[i].Watermark(i) == w {
+			return i
+		}
+	}
+	return 0
+}
+
 // finished reports whether a bounded run has read everything.
 func (s *sources) finished() bool {
 	for _, r := range s.readers {

@@ -47,7 +47,7 @@ type stepWork struct {
 	busy   []time.Duration
 }
 
-type passedRows struct{ in, out int64 }
+type passedRows struct{ In, Out int64 }
 
 func newStepWork(steps int) stepWork {
 	return stepWork{make([]passedRows, steps), make([]time.Duration, steps)}
@@ -62,8 +62,8 @@ func (w *stepWork) reset() {
 // divided by it.
 func (w *stepWork) take(o *stepWork, atOnce int) {
 	for i := range o.passed {
-		w.passed[i].in += o.passed[i].in
-		w.passed[i].out += o.passed[i].out
+		w.passed[i].In += o.passed[i].In
+		w.passed[i].Out += o.passed[i].Out
 		w.busy[i] += o.busy[i] / time.Duration(atOnce)
 	}
 	o.reset()
@@ -95,8 +95,8 @@ func (c *Checkpoint) addSteps(steps []dataflow.Step, work *stepWork, span time.D
 	}
 	for i, step := range steps[1:] {
 		passed, p := work.passed[i+1], c.Steps[step.Name]
-		p.RowsIn += passed.in
-		p.RowsOut += passed.out
+		p.RowsIn += passed.In
+		p.RowsOut += passed.Out
 		p.StateBytes = step.StateBytes
 		if w := int64(step.Watermark); step.Watermark != dataflow.MinTime && (p.Watermark == nil || w > *p.Watermark) {
 			p.Watermark = &w

@@ -57,7 +57,7 @@ func (j *Job) shareOf(n int) share {
 // the first source that has one.
 func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 	for len(j.workers) < len(sources) {
-		j.workers = append(j.workers, &worker{job: j, output: j.newOutputBuffer()})
+		j.workers = append(j.workers, &worker{job: j, output: j.newOutputBuffer(j.graph)})
 	}
 	share := j.shareOf(len(sources))
 	var others sync.WaitGroup

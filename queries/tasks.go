@@ -1,0 +1,66 @@
+package queries
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/queries/engine"
+)
+
+// maxTasks is how many tasks of other nodes a node computes at the same time. Each uses all processors.
+const maxTasks = 2
+
+// task is work of a job for another node. It has the version of the query, so that both nodes compile the same plan,
+// even if one of them has not seen the latest catalogue.
+type task struct {
+	Name    string          `json:"name"`
+	Version queryVersion    `json:"version"`
+	Work    json.RawMessage `json:"work"` // see engine.Compute
+}
+
+// queryPeers are the engine.Peers of one query.
+type queryPeers struct {
+	engine.Peers
+	query *storedQuery
+}
+
+func (c *ManagerConfig) peersOf(q *storedQuery) engine.Peers {
+	if c.Peers == nil {
+		return nil
+	}
+	return queryPeers{c.Peers, q}
+}
+
+// Compute implements engine.Peers.
+func (p queryPeers) Compute(ctx context.Context, node string, work []byte) ([]byte, error) {
+	encoded, err := json.Marshal(task{Name: p.query.Name, Version: p.query.queryVersion, Work: work})
+	if err != nil {
+		return nil, fmt.Errorf("encode a task: %w", err)
+	}
+	return p.Peers.Compute(ctx, node, encoded)
+}
+
+// Compute computes a task of a query that runs on another node. It refuses at once if this node has enough of them.
+func (m *Manager) Compute(ctx context.Context, encoded []byte) (result []byte, err error) {
+	if !m.tasks.TryAcquire(1) {
+		return nil, fault.New(fault.Unavailable, "overloaded", "the node is computing %d other tasks", maxTasks)
+	}
+	defer m.tasks.Release(1)
+	var t task
+	if err := json.Unmarshal(encoded, &t); err != nil {
+		return nil, fmt.Errorf("decode a task: %w", err)
+	}
+	defer func() {
+		if p := recover(); p != nil {
+			err = fault.New(fault.Internal, "internal", "query %q: %v", t.Name, p)
+		}
+	}()
+	c := &m.config
+	p, err := c.compile(ctx, parseVersion(entry{Name: t.Name, queryVersion: t.Version}))
+	if err != nil {
+		return nil, err
+	}
+	return engine.Compute(ctx, engine.Config{Plan: p, Topics: c.Topics, Clock: c.Clock, Options: c.Options}, t.Work)
+}
