@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,7 +98,7 @@ const most = 9
 // killed on its way in. What was acknowledged is there once, and each partition is the same
 // on three nodes. Three queries run all the while, move with the members, and give what they would
 // have given without. LEAT_FAULT_ROUNDS says how often; if it is set, the cluster grows to nine nodes,
-// and other faults happen while the shards move.
+// it replaces a dead one by itself before that is taken out, and other faults happen while the shards move.
 func TestMembersUnderLoad(t *testing.T) {
 	t.Parallel()
 	if !apart(t) {
@@ -108,7 +109,11 @@ func TestMembersUnderLoad(t *testing.T) {
 	w := newWorld()
 	told := w.summarize(t)
 	w.registers.late = lateParted
-	f := startApart(t, 3, most-3)
+	var args []string
+	if long {
+		args = []string{"--replace-after", "3s"}
+	}
+	f := startApart(t, 3, most-3, args...)
 	raft := make(map[int]string)
 	for i, entry := range strings.Split(f.lists[0], ",") {
 		raft[i] = strings.Join(strings.Split(entry, ":")[1:3], ":")
@@ -131,7 +136,7 @@ func TestMembersUnderLoad(t *testing.T) {
 			victim, raft[len(f.nodes)] = f.newcomer(t)
 		} else {
 			victim, fault = f.leader(t, w.plain.place), fmt.Sprintf("R15 the leader is replaced, dead: %t", round%2 == 1)
-			f.take(t, victim, round%2 == 1)
+			f.take(t, victim, round%2 == 1, long)
 		}
 		a.produce(t, 20)
 		f.seat(t, victim, raft[victim])
@@ -147,7 +152,7 @@ func TestMembersUnderLoad(t *testing.T) {
 		told.round(fault, still)
 	}
 	a.check(t, "R15 members come and go", 2*rounds+1)
-	f.rest(t)
+	f.rest(t, 3*time.Second)
 	f.end(t)
 	f.sameRecords(t, 3) // many have had a snapshot
 }
@@ -194,12 +199,15 @@ func (f *fleet) strike(t *testing.T, r *rand.Rand) (fault string) {
 }
 
 // take takes a node out of the cluster, after it was killed or while it runs, and waits
-// until it is gone.
-func (f *fleet) take(t *testing.T, i int, dead bool) {
+// until it is gone. With replaced, it first waits until others keep the shards of the dead node.
+func (f *fleet) take(t *testing.T, i int, dead, replaced bool) {
 	t.Helper()
 	n := f.nodes[i]
 	if dead {
 		f.kill(i)
+	}
+	if dead && replaced {
+		f.rest(t, 0)
 	}
 	c := f.dial(t)
 	testenv.Succeeds(t, fmt.Sprintf("node %d is to be taken out", i), func() error {
@@ -216,17 +224,18 @@ func (f *fleet) take(t *testing.T, i int, dead bool) {
 	f.nodes[i] = nil
 }
 
-// rest waits until each data shard has been on three nodes for a while, so that nothing is being copied.
-func (f *fleet) rest(t *testing.T) {
+// rest waits until each data shard has been on three running nodes for a span, so that nothing is being copied.
+func (f *fleet) rest(t *testing.T, span time.Duration) {
 	t.Helper()
 	c, since := f.dial(t), time.Now()
 	testenv.Succeeds(t, "the shards stay on three nodes", func() error {
+		type replica struct {
+			ID string `json:"id"`
+		}
 		var d struct {
 			Shards []struct {
-				Kind     string `json:"kind"`
-				Replicas []struct {
-					ID string `json:"id"`
-				} `json:"replicas"`
+				Kind     string    `json:"kind"`
+				Replicas []replica `json:"replicas"`
 			} `json:"shards"`
 		}
 		a := c.call(t.Context(), "GET", "/cluster", nil, "")
@@ -234,11 +243,18 @@ func (f *fleet) rest(t *testing.T) {
 			return fmt.Errorf("%d %s", a.status, a.body)
 		}
 		for _, s := range d.Shards {
-			if s.Kind == "data" && len(s.Replicas) != 3 {
+			running := 0
+			for i, n := range f.nodes {
+				if n != nil && slices.Contains(s.Replicas, replica{fmt.Sprintf("n%d", i)}) {
+					running++
+				}
+			}
+			if s.Kind == "data" && (len(s.Replicas) != 3 || running != 3) {
 				since = time.Now()
+				return fmt.Errorf("one is on %v", s.Replicas)
 			}
 		}
-		if still := time.Since(since); still < 3*time.Second {
+		if still := time.Since(since); still < span {
 			return fmt.Errorf("they have been there for %s", still)
 		}
 		return nil
