@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
+
+	"github.com/tidwall/btree"
 )
 
 // docWrites are writes of documents that are not applied yet. In the order of their keys they take a fraction of the
@@ -97,31 +99,52 @@ func sharedPrefix(a, b string) int {
 	return min(len(a), len(b))
 }
 
-// docReplay applies the writes of documents that a State replays from a file, in batches and on another goroutine.
-type docReplay struct {
-	state    *State
-	silent   bool  // changes are not recorded
-	dueMs    int64 // State.expire has nothing to do before this log time
-	pending  docWrites
-	applying sync.WaitGroup // changes the documents
+// sorted returns the writes by key, those of the same key as they were made.
+func (w docWrites) sorted() []docWrite {
+	places := w.inKeyOrder()
+	run := make([]docWrite, len(places))
+	for i, p := range places {
+		run[i] = *w.at(p.at)
+	}
+	return run
 }
+
+// docReplay applies the writes of documents that a State replays from a file. Other goroutines sort them in runs, and
+// settle merges these.
+type docReplay struct {
+	state   *State
+	silent  bool  // changes are not recorded
+	dueMs   int64 // State.expire has nothing to do before this log time
+	pending docWrites
+	runs    []*[]docWrite // as they were made; complete once sorting is done
+	sorting sync.WaitGroup
+}
+
+const (
+	// maxDocRuns bounds the memory of the writes that are not applied yet.
+	maxDocRuns = 8
+	// rebuildShare is how many documents the tree may have for each write, to be built again instead of changed. Adding
+	// a document at the end of a tree takes a tenth of the time of finding its place.
+	rebuildShare = 8
+)
 
 func (r *docReplay) add(w docWrite) {
 	if w.expiresMs > 0 {
 		r.dueMs = min(r.dueMs, w.expiresMs)
 	}
-	r.pending.add(w)
-	if len(r.pending) > docWriteBlocks {
-		r.flush()
+	if r.pending.add(w); len(r.pending) <= docWriteBlocks {
+		return
+	}
+	if r.flush(); len(r.runs) == maxDocRuns {
+		r.settle()
 	}
 }
 
-// flush begins to apply the writes that wait, once those before them are applied.
+// flush begins to sort the pending writes.
 func (r *docReplay) flush() {
-	r.applying.Wait()
-	writes := r.pending
-	r.pending = nil
-	r.applying.Go(func() { r.apply(writes) })
+	writes, run := r.pending, new([]docWrite)
+	r.pending, r.runs = nil, append(r.runs, run)
+	r.sorting.Go(func() { *run = writes.sorted() })
 }
 
 // settle applies all writes. It has to come before everything that reads or changes documents.
@@ -129,26 +152,46 @@ func (r *docReplay) settle() {
 	if len(r.pending) > 0 {
 		r.flush()
 	}
-	r.applying.Wait()
-}
-
-func (r *docReplay) apply(w docWrites) {
-	places := w.inKeyOrder()
-	set := r.state.docs.Set
-	if last, _, ok := r.state.docs.Max(); !ok || last < w.at(places[0].at).key {
-		set = r.state.docs.Load
+	r.sorting.Wait()
+	s, writes := r.state, 0
+	for _, run := range r.runs {
+		writes += len(*run)
 	}
-	for i, p := range places {
-		write, next := w.at(p.at), places[i+1:]
-		replaced := len(next) > 0 && next[0].part == p.part && w.at(next[0].at).key == write.key
-		switch {
-		case replaced && write.doc != "":
-			r.state.forgetExpired(write.key)
-		case replaced:
-		case write.doc != "":
-			r.state.storeDoc(write, set)
-		default:
-			r.state.unputDoc(write.key)
+	var old btree.Map[string, storedDoc]
+	set := s.docs.Set
+	if writes*rebuildShare > s.docs.Len() {
+		old, s.docs, set = s.docs, old, s.docs.Load
+	}
+	kept := old.Iter()
+	more := kept.First()
+	for w := r.next(); w != nil; w = r.next() {
+		for ; more && kept.Key() <= w.key; more = kept.Next() {
+			s.docs.Load(kept.Key(), kept.Value())
+		}
+		if w.doc != "" {
+			s.storeDoc(w, set)
+		} else {
+			s.unputDoc(w.key)
 		}
 	}
+	for ; more; more = kept.Next() {
+		s.docs.Load(kept.Key(), kept.Value())
+	}
+	r.runs = nil
+}
+
+// next removes the write with the lowest key from the runs, of several the oldest. It returns nil if there is none.
+func (r *docReplay) next() *docWrite {
+	var lowest *[]docWrite
+	for _, run := range r.runs {
+		if len(*run) > 0 && (lowest == nil || (*run)[0].key < (*lowest)[0].key) {
+			lowest = run
+		}
+	}
+	if lowest == nil {
+		return nil
+	}
+	w := &(*lowest)[0]
+	*lowest = (*lowest)[1:]
+	return w
 }

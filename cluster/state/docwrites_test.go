@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"strconv"
 	"testing"
+
+	"leat/internal/testenv"
 )
 
 // TestRestoredStateIsTheSame replays documents that are put, deleted and expire under few keys that resemble each
@@ -51,6 +54,34 @@ func TestRestoredStateIsTheSame(t *testing.T) {
 		}
 		if got, want := restored.TakeChanges(), live.TakeChanges(); !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: the changes are %v, want %v", seed, got, want)
+		}
+	}
+}
+
+// TestManyReplayedWrites: writes of the same keys in several runs, replayed into no documents, into fewer than there are
+// writes, and into far more.
+func TestManyReplayedWrites(t *testing.T) {
+	t.Parallel()
+	rng := testenv.Rand(t)
+	live, restored := New(), New()
+	for _, writes := range []int{30_000, 2*docWriteBlocks*docWriteBlock + 1000, 100} {
+		var ops []byte
+		for range writes {
+			key, version := strconv.Itoa(rng.IntN(100_000)), live.DocVersion()+1
+			var op Op = Put{Key: key, Doc: Doc{Value: []byte(key), Version: version}}
+			if live.Doc(key).Version > 0 && rng.IntN(4) == 0 {
+				op = Delete{Key: key, Version: version}
+			}
+			ops = op.Append(ops)
+			op.Apply(live)
+		}
+		restored.SetReplaying(true)
+		if err := restored.Replay(ops); err != nil {
+			t.Fatal(err)
+		}
+		restored.SetReplaying(false)
+		if !restored.Equal(live) || restored.DocBytes() != live.DocBytes() {
+			t.Fatalf("after %d more writes the restored state differs", writes)
 		}
 	}
 }
