@@ -186,7 +186,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 			}
 			s.use(n.host)
 			n.shards.put(s)
-			for _, task := range append(n.tasksOf(s), func(ctx context.Context) { _ = s.awaitLeader(ctx) }) {
+			for _, task := range append(n.tasksOf(s), func(ctx context.Context) { _ = n.awaitLeader(ctx, s) }) {
 				running.Go(func() { task(ctx) })
 			}
 			if err := n.startShard(s, m.Shards); err != nil {

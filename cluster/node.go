@@ -34,6 +34,7 @@ type Node struct {
 	lock     *os.File
 	files    *log.FileCache // Config.FS, with the files of all partitions
 	host     *dragonboat.NodeHost
+	alone    host.NoTransport // unused in a cluster
 	raftLog  *host.RaftLog
 	shards   *shards
 	peers    *peers
@@ -207,7 +208,7 @@ func (n *Node) start(ctx context.Context) error {
 func (n *Node) awaitLeaders(ctx context.Context) error {
 	var waiting errgroup.Group
 	for _, s := range n.shards.here() {
-		waiting.Go(func() error { return s.awaitLeader(ctx) })
+		waiting.Go(func() error { return n.awaitLeader(ctx, s) })
 	}
 	if err := waiting.Wait(); err != nil {
 		return err
@@ -228,7 +229,7 @@ func (n *Node) awaitLeaders(ctx context.Context) error {
 const leaderPoll = 10 * time.Millisecond
 
 // awaitLeader waits until the shard has a leader and this node has caught up with it, or has given up its replica.
-func (s *shard) awaitLeader(ctx context.Context) error {
+func (n *Node) awaitLeader(ctx context.Context, s *shard) error {
 	tick := time.NewTicker(leaderPoll)
 	defer tick.Stop()
 	for ctx.Err() == nil && !s.store.Closed() {
@@ -241,6 +242,8 @@ func (s *shard) awaitLeader(ctx context.Context) error {
 			if err == nil || fault.KindOf(err) != fault.Unavailable {
 				return err
 			}
+		} else if !n.config.clustered() {
+			n.alone.Campaign(s.id, s.replica)
 		}
 		select {
 		case <-ctx.Done():

@@ -31,8 +31,8 @@ import (
 )
 
 // The raft timing. An election starts after one to two times electionTicks without a heartbeat, which is 0.75 to 1.5 s
-// in a cluster. With shorter times, nodes on a busy machine would start unnecessary elections. A single node only waits
-// for its own election, when it starts. Every tick wakes all shards, also of an idle node.
+// in a cluster. With shorter times, nodes on a busy machine would start unnecessary elections. A single node
+// campaigns as soon as it starts. Every tick wakes all shards, also of an idle node.
 const (
 	tickMs         = 50
 	heartbeatTicks = 2
@@ -248,7 +248,7 @@ func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 		RaftEventListener: leaderEvents{n.Leaders},
 		Expert: dbconfig.ExpertConfig{
 			LogDBFactory:     n.raftLog,
-			TransportFactory: host.NoTransport{},
+			TransportFactory: &n.alone,
 			Engine:           engineConfig(),
 			LogDB:            dbconfig.GetTinyMemLogDBConfig(),
 		},
