@@ -32,6 +32,9 @@ func (r *partitionReader) readShared(ctx context.Context, b *recordBatch, rows, 
 	c := r.chunk
 	from, _ := slices.BinarySearch(c.Offsets, r.next)
 	to := from
+	if n := len(c.Values); from == 0 && n <= rows && c.ValueBytes <= bytes && (r.stop < 0 || c.Offsets[n-1] < r.stop) {
+		to, b.bytes = n, c.ValueBytes // most batches are whole chunks
+	}
 	for ; to < len(c.Values) && to-from < rows && (r.stop < 0 || c.Offsets[to] < r.stop); to++ {
 		if to > from && b.bytes+len(c.Values[to]) > bytes {
 			break

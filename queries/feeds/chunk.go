@@ -2,6 +2,7 @@ package feeds
 
 import (
 	"context"
+	"unsafe"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -16,6 +17,8 @@ type Chunk struct {
 	Headers []log.Headers   // nil if no reader needs them
 	Keys    [][]byte        // the same
 
+	ValueBytes int // of all records
+
 	projection *projection
 	columns    codecs.Columns
 	bad        []codecs.RowError
@@ -23,6 +26,7 @@ type Chunk struct {
 	decode     codecs.Decoder
 	framed     codecs.FramedDecoder // nil if decode needs no preparation
 	buf        []byte
+	texts      []byte // see packTexts
 
 	ready  chan struct{} // closed when the chunk has been loaded, or could not be
 	failed bool          // it could not be loaded
@@ -50,7 +54,7 @@ func (c *Chunk) load(ctx context.Context, r *Reader) (ok bool) {
 	}
 	c.buf = frames.Bytes()
 	c.Values, c.Offsets, c.Times = c.Values[:0], c.Offsets[:0], c.Times[:0]
-	c.Headers, c.Keys = c.Headers[:0], c.Keys[:0]
+	c.Headers, c.Keys, c.ValueBytes = c.Headers[:0], c.Keys[:0], 0
 	cursor := frames.Records(c.from)
 	most := max(1, min(maxRows, maxCells/max(1, len(c.projection.paths))))
 	var before log.Cursor
@@ -64,6 +68,7 @@ func (c *Chunk) load(ctx context.Context, r *Reader) (ok bool) {
 		}
 		c.Values, c.Offsets, c.Times = append(c.Values, value), append(c.Offsets, offset),
 			append(c.Times, dataflow.Time(timeMs))
+		c.ValueBytes += len(value)
 		if c.projection.headers {
 			c.Headers = append(c.Headers, cursor.Headers())
 		}
@@ -82,11 +87,30 @@ func (c *Chunk) load(ctx context.Context, r *Reader) (ok bool) {
 	if c.framed != nil {
 		c.misfits = c.framed.Misfits()
 	}
+	c.packTexts()
 	return true
+}
+
+// maxPackedText is the length up to which texts are packed.
+const maxPackedText = 24
+
+// packTexts copies the short texts of each column next to each other. In the records each of them has a cache line of
+// its own, which every reader would have to load.
+func (c *Chunk) packTexts() {
+	c.texts = c.texts[:0]
+	for k := range c.columns.Cols {
+		texts := c.columns.Cols[k].Strs
+		for row, text := range texts {
+			if len(text) > 0 && len(text) <= maxPackedText {
+				c.texts = append(c.texts, text...) // if it grows, earlier texts keep the old memory
+				texts[row] = unsafe.String(&c.texts[len(c.texts)-len(text)], len(text))
+			}
+		}
+	}
 }
 
 // size is the approximate memory of the chunk.
 func (c *Chunk) size() int64 {
 	const row, cell = 24 + 8 + 8, 1 + 8 + 16
-	return int64(cap(c.buf) + cap(c.Values)*row + cap(c.Values)*len(c.projection.paths)*cell)
+	return int64(cap(c.buf) + cap(c.texts) + cap(c.Values)*row + cap(c.Values)*len(c.projection.paths)*cell)
 }
