@@ -128,15 +128,28 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 		s = a.shares[max(b.Source, 0)]
 	}
 	used, missed := 0, int64(0)
+	columns := a.list.TakesColumns(b)
 	for _, row := range b.Selected {
-		if reason := a.evaluate(in, b, int(row)); reason != "" {
+		reason := a.evaluateKey(in, b, int(row))
+		if reason == "" && !columns {
+			reason = a.evaluateOperands(in, b, int(row))
+		}
+		if reason != "" {
 			out.Dead(b, int(row), reason)
 			continue
 		}
 		of, late := a.paneOf(b.Windows[row], b.Times[row])
-		p := a.use(s, of)
+		p := s.last
+		if p == nil || p.pane != of {
+			a.addColumns(in, s, b)
+			p = a.use(s, of)
+		}
 		slot := p.Find(codecs.KeyHash(in.key), in.key)
-		a.list.Add(p.Groups, slot, in.operands)
+		if columns {
+			in.rows, in.slots = append(in.rows, row), append(in.slots, slot)
+		} else {
+			a.list.Add(p.Groups, slot, in.operands)
+		}
 		s.markChanged(p, slot)
 		if a.changes {
 			s.markDirty(p, slot)
@@ -144,12 +157,21 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 		used++
 		missed += late
 	}
+	a.addColumns(in, s, b)
 	a.settle(s)
 	if b.Source >= 0 {
 		out.Used(used)
 		out.LateWindows(missed)
 	}
 	return nil
+}
+
+// addColumns adds the rows that wait to the panes that were used last.
+func (a *Aggregate) addColumns(in *given, s *share, b *dataflow.Batch) {
+	if len(in.rows) > 0 {
+		a.list.AddColumns(s.last.Groups, in.slots, b, in.rows, in.operands)
+		in.rows, in.slots = in.rows[:0], in.slots[:0]
+	}
 }
 
 // paneOf returns the pane of a row that belongs to the window from start on and to all later windows that contain t.

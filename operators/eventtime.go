@@ -126,9 +126,10 @@ func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	b.Times = resize(b.Times, b.Rows)
 	b.Watermarks = resize(b.Watermarks, b.Rows)
 	highest := e.highest[b.Source]
+	plain, highest := e.processPlain(b, highest)
 	w := e.watermark(b.Source, highest)
-	kept := b.Selected[:0]
-	for _, row := range b.Selected {
+	kept := b.Selected[:plain]
+	for _, row := range b.Selected[plain:] {
 		t := b.Times[row]
 		moves := t // event time that counts for the watermark
 		if e.c.Column != AppendTime {
@@ -159,6 +160,26 @@ func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	}
 	b.Selected = kept
 	return out.Emit(b)
+}
+
+// processPlain does the work of Process for the first selected rows, as long as their event times are plausible
+// integers in milliseconds. It returns their number, and the highest event time after them.
+func (e *EventTime) processPlain(b *dataflow.Batch, highest dataflow.Time) (rows int, after dataflow.Time) {
+	if unit := e.c.Instants.Unit; e.c.Column == AppendTime || unit != codecs.UnstatedUnit {
+		return 0, highest
+	}
+	column := &b.Columns.Cols[e.c.Column]
+	kinds, numbers, times, marks := column.Kinds, column.Nums, b.Times, b.Watermarks
+	w, ahead, delay := e.watermark(b.Source, highest), e.c.MaxAheadMs, e.c.DelayMs
+	for i, row := range b.Selected {
+		t := dataflow.Time(numbers[row])
+		if kinds[row] != codecs.Int || t < firstPlausible || t >= lastPlausible || ahead > 0 && int64(t-times[row]) > ahead {
+			return i, highest
+		}
+		times[row], marks[row] = t, w
+		highest, w = max(highest, t), max(w, t-dataflow.Time(delay))
+	}
+	return len(b.Selected), highest
 }
 
 // The years 1990 to 2099. A number outside of this range may be in another unit.

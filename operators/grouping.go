@@ -62,6 +62,8 @@ type groupRow struct {
 type given struct {
 	key      []byte // canonical
 	operands aggregates.Operands
+	rows     []int32  // that wait for List.AddColumns
+	slots    []uint32 // of these rows
 }
 
 // evaluate computes the key and the operands from a row. If that fails, it returns the reason for the dead letter.
