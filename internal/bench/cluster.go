@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 )
 
 // clusterTopic has one partition per leading node.
@@ -45,9 +46,12 @@ func (c *clusterBench) cluster() (err error) {
 }
 
 // startTrio starts a cluster. It returns once the preferred nodes are the leaders and the topic exists.
-func (c *clusterBench) startTrio(name string, priorities [3]int) (*trio, error) {
+func (c *clusterBench) startTrio(name string, priorities [3]int, change ...func(*trio)) (*trio, error) {
 	t, err := newTrio(c.binary, filepath.Join(c.data, name), priorities)
 	if err == nil {
+		for _, f := range change {
+			f(t)
+		}
 		err = t.start(c.ctx)
 	}
 	if err == nil {
@@ -109,6 +113,40 @@ func (c *clusterBench) clusterLines(t *trio) error {
 	}
 	c.report.add(rowOf(fmt.Sprintf("3 nodes: produce %d records a call, %d connections", batch, connections),
 		"records/s", batch, all[0], ""))
+	return nil
+}
+
+// portions measures a query in a cluster in which two nodes compute, beside one in which a single node does. Only nodes
+// of the highest priority compute. Each process runs Go code on one processor.
+func (c *clusterBench) portions() error {
+	const topic, partitions, events = "events", 12, 2 * eventsToRead
+	e := &engineBench{settings: c.settings}
+	var clusters []*trio
+	for i, priorities := range [][3]int{{2, 1, 1}, {2, 2, 1}} {
+		t, err := c.startTrio(fmt.Sprint("portions-", i), priorities, func(t *trio) { t.procs = 1 })
+		if err != nil {
+			return err
+		}
+		defer t.kill()
+		if err := e.fillEvents(t.nodes[0], topic, partitions, events); err != nil {
+			return fmt.Errorf("%w: %s", err, t.lastWords())
+		}
+		clusters = append(clusters, t)
+	}
+	syscall.Sync() // otherwise the first round would share the disk with these records
+	for _, window := range []string{"10m", "10s"} {
+		on := func(name string, t *trio) contestant {
+			return contestant{name, func() (outcome, error) {
+				return e.runQuery(t.nodes[0], fmt.Sprintf(windowQuery, topic, window), "")
+			}}
+		}
+		all, err := alternate(c.rounds, on("a query on one node", clusters[0]), on("a query on two nodes", clusters[1]))
+		if err != nil {
+			return err
+		}
+		c.report.add(eventRow("3 nodes: query on two of them, 12 partitions, windows of "+window, all[1],
+			fmt.Sprintf("%.2f of one node", all[1].ratio(all[0]))))
+	}
 	return nil
 }
 

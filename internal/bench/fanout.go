@@ -15,7 +15,7 @@ const queriesAtOnce = 50
 // manyQueries measures different queries over one topic, all at once beside one after the other.
 func (e *engineBench) manyQueries() error {
 	const topic = "events-shared"
-	if err := e.fillEvents(e.leat, topic, 1, eventsToScan); err != nil {
+	if err := e.fillEvents(e.leat, topic, 2, eventsToScan); err != nil {
 		return err
 	}
 	all, err := alternate(e.rounds,

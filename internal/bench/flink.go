@@ -14,59 +14,93 @@ import (
 	"syscall"
 )
 
-// flinkTables is a process in which Flink joins two tables on one core, see testdata/flink/Tables.java.
-type flinkTables struct {
+// flinkProgram is a process that runs a job of Flink for each line that it gets, and answers with its nanoseconds.
+type flinkProgram struct {
 	cmd     *exec.Cmd
 	ask     io.WriteCloser
 	answers *bufio.Scanner
 }
 
-// startFlink starts Flink for tables whose changes are the given lines. It returns nil and the reason if Java, Maven or
-// the download is missing.
-func (e *engineBench) startFlink(lines []byte) (f *flinkTables, missing string, err error) {
+// startFlink starts a program of testdata/flink. If Java, Maven or the download is missing, it says so and returns nil.
+func (e *engineBench) startFlink(program, collector string, args ...string) (f *flinkProgram, err error) {
 	source, err := e.testdata("flink")
 	if err != nil {
-		return nil, "", err
+		return nil, err
 	}
-	jars, rows := filepath.Join(e.data, "flink-jars"), filepath.Join(e.data, "rows.json")
+	jars := filepath.Join(e.data, "flink-jars")
 	maven := exec.CommandContext(e.ctx, "mvn", "-q", "-B", "-f", source, "dependency:copy-dependencies",
 		"-DoutputDirectory="+jars)
 	if err := maven.Run(); err != nil {
-		return nil, "Flink is missing: mvn: " + err.Error(), e.ctx.Err()
+		fmt.Fprintln(os.Stderr, "Flink is missing: mvn:", err)
+		return nil, e.ctx.Err()
 	}
-	if err := os.WriteFile(rows, lines, 0o600); err != nil {
-		return nil, "", fmt.Errorf("write the rows for Flink: %w", err)
-	}
-	f = &flinkTables{cmd: exec.CommandContext(e.ctx, "java", "-Xmx4G", "-XX:+UseSerialGC",
-		"--add-opens=java.base/java.util=ALL-UNNAMED", "-cp", filepath.Join(jars, "*"),
-		filepath.Join(source, "Tables.java"), rows)}
+	f = &flinkProgram{cmd: exec.CommandContext(e.ctx, "java", append([]string{"-Xmx4G", "-XX:+Use" + collector + "GC",
+		"--add-opens=java.base/java.util=ALL-UNNAMED", "-cp", filepath.Join(jars, "*"), filepath.Join(source, program)},
+		args...)...)}
 	f.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	f.cmd.Stderr = os.Stderr
 	f.ask, err = f.cmd.StdinPipe()
 	out, err2 := f.cmd.StdoutPipe()
 	if err = errors.Join(err, err2); err == nil {
-		err = onOneCore(f.cmd.Start)
+		err = f.cmd.Start()
 	}
 	if err != nil {
-		return nil, "", fmt.Errorf("start Flink: %w", err)
+		return nil, fmt.Errorf("start Flink: %w", err)
 	}
 	f.answers = bufio.NewScanner(out)
-	return f, "", nil
+	return f, nil
 }
 
-// join joins the tables once.
-func (f *flinkTables) join() (out outcome, err error) {
-	if _, err := fmt.Fprintln(f.ask); err != nil {
-		return out, fmt.Errorf("ask Flink: %w", err)
-	}
-	if !f.answers.Scan() {
-		return out, errors.Join(errors.New("the program of Flink has ended"), f.answers.Err())
-	}
-	nanoseconds, err := strconv.ParseFloat(f.answers.Text(), 64)
-	return outcome{perSecond: 2 * rowsToJoin / nanoseconds * 1e9}, err
+// job returns a contestant that asks for a job over so many events.
+func (f *flinkProgram) job(line string, events float64) contestant {
+	return contestant{"Flink", func() (out outcome, err error) {
+		if _, err := fmt.Fprintln(f.ask, line); err != nil {
+			return out, fmt.Errorf("ask Flink: %w", err)
+		}
+		if !f.answers.Scan() {
+			return out, errors.Join(errors.New("the program of Flink has ended"), f.answers.Err())
+		}
+		nanoseconds, err := strconv.ParseFloat(f.answers.Text(), 64)
+		return outcome{perSecond: events / nanoseconds * 1e9}, err
+	}}
 }
 
-func (f *flinkTables) stop() {
+func (f *flinkProgram) stop() {
 	_ = f.ask.Close()
 	_ = f.cmd.Wait()
+}
+
+// flink measures the query with windows on all cores beside Flink SQL, which reads the same events from a file, and
+// from the topic by Kafka's protocol.
+func (e *engineBench) flink() error {
+	port, err := freePort()
+	if err != nil {
+		return err
+	}
+	node, err := start(e.ctx, "leat ready http://", e.binary, "serve", "--port", "0", "--data-dir",
+		filepath.Join(e.data, "for-flink"), "--kafka-port", strconv.Itoa(port))
+	if err != nil {
+		return err
+	}
+	defer node.kill()
+	full, empty := filepath.Join(e.data, "full.json"), filepath.Join(e.data, "empty.json")
+	err = errors.Join(e.fillEvents(node, "full", partitions, eventsToRead), e.fillEvents(node, "empty", partitions, 0),
+		os.WriteFile(full, newEvents().append(nil, eventsToRead), 0o600), os.WriteFile(empty, nil, 0o600))
+	if err != nil {
+		return err
+	}
+	flink, err := e.startFlink("Windows.java", "Parallel", full, empty, "127.0.0.1:"+strconv.Itoa(port), "full", "empty")
+	if flink == nil {
+		return err
+	}
+	defer flink.stop()
+	query := func() (outcome, error) { return e.runQuery(node, fmt.Sprintf(windowQuery, "full", "10s"), "") }
+	all, err := alternate(e.rounds, flink.job("file", eventsToRead), flink.job("topic", eventsToRead),
+		contestant{"a query", query})
+	if err != nil {
+		return err
+	}
+	e.report.add(eventRow("the query with windows beside Flink, 8 partitions, all cores", all[2], fmt.Sprintf(
+		"%.1f of Flink SQL over a file, %.1f of it over Kafka's protocol", all[2].ratio(all[0]), all[2].ratio(all[1]))))
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 )
@@ -89,13 +90,21 @@ func (e *engineBench) tables() error {
 			return e.runQuery(node, fmt.Sprintf(tablesQuery, `"until":"end",`), "")
 		}},
 	}
-	flink, missing, err := e.startFlink(text)
+	rows := filepath.Join(e.data, "rows.json")
+	if err := os.WriteFile(rows, text, 0o600); err != nil {
+		return fmt.Errorf("write the rows for Flink: %w", err)
+	}
+	var flink *flinkProgram
+	err = onOneCore(func() (err error) {
+		flink, err = e.startFlink("Tables.java", "Serial", rows)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	if flink != nil {
 		defer flink.stop()
-		contestants = append(contestants, contestant{"Flink", flink.join})
+		contestants = append(contestants, flink.job("", 2*rowsToJoin))
 	}
 	all, err := alternate(e.rounds, contestants...)
 	if err != nil {
@@ -104,8 +113,6 @@ func (e *engineBench) tables() error {
 	against := fmt.Sprintf("%.2f of hash tables written by hand", all[1].ratio(all[0]))
 	if flink != nil {
 		against += fmt.Sprintf(", %.1f of Flink SQL", all[1].ratio(all[2]))
-	} else {
-		fmt.Fprintln(os.Stderr, missing)
 	}
 	e.report.add(eventRow("join of two tables of 1 M rows with groups, 1 core", all[1], against))
 	return nil

@@ -26,6 +26,8 @@ type trio struct {
 	ports      []int  // HTTP ports
 	list       string // value of the flag --nodes
 	nodes      []*server
+	flags      []string // further ones of all nodes
+	procs      int      // GOMAXPROCS of the nodes, 0 = the default
 }
 
 // newTrio chooses the ports for a cluster whose nodes have these priorities. It does not start the nodes.
@@ -55,8 +57,12 @@ func (t *trio) startNode(ctx context.Context, i int, others ...string) (err erro
 	if others == nil {
 		others = []string{"--nodes", t.list}
 	}
-	t.nodes[i], err = start(ctx, "leat ready http://", t.binary, append([]string{"serve", "--port",
-		strconv.Itoa(t.ports[i]), "--data-dir", t.nodeDir(i), "--node-id", "n" + strconv.Itoa(i+1)}, others...)...)
+	command := slices.Concat([]string{t.binary, "serve", "--port", strconv.Itoa(t.ports[i]), "--data-dir", t.nodeDir(i),
+		"--node-id", "n" + strconv.Itoa(i+1)}, others, t.flags)
+	if t.procs > 0 {
+		command = append([]string{"env", "GOMAXPROCS=" + strconv.Itoa(t.procs)}, command...)
+	}
+	t.nodes[i], err = start(ctx, "leat ready http://", command[0], command[1:]...)
 	return err
 }
 
