@@ -67,6 +67,9 @@ func (b *borrower) start(p *pool) {
 	p.running.Go(func() {
 		for loans = b.await(p, loans); loans != nil; loans = b.await(p, nil) {
 			result := b.compute(p, loans)
+			if result == nil {
+				p.lost.Store(true)
+			}
 			if p.giveBack(loans, result); result != nil {
 				continue
 			}

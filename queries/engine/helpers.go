@@ -78,7 +78,7 @@ func (h *helpers) take(ctx context.Context) (taken bool, err error) {
 	}
 	p := h.await()
 	if p == nil {
-		h.end(h.pool.ctx.Err() != nil)
+		h.end(h.pool.ctx.Err() != nil || h.pool.lost.Load()) // the next pool would lend the same sources at once
 		return false, context.Cause(ctx)
 	}
 	blocks, bytes := p.blocks()

@@ -38,6 +38,7 @@ type pool struct {
 	room    int            // for so many portions of the workers, and of each other node
 	workers []*poolWorker  // the first one is the job itself
 	running sync.WaitGroup // the others
+	lost    atomic.Bool    // another node has failed a task
 
 	mu       sync.Mutex // of what follows
 	changed  sync.Cond  // a portion is complete, or has been taken

@@ -123,6 +123,37 @@ func TestAllAggregatesOfAnotherNode(t *testing.T) {
 	}
 }
 
+// elsewhere is another node that keeps all partitions, of which this one has none.
+type elsewhere struct{ *querytest.Peers }
+
+func (elsewhere) Keepers(string, int32) ([]string, bool) { return []string{"other"}, false }
+
+// TestNodeThatFailsEveryTask: the job reads the partition itself, instead of asking again and again.
+func TestNodeThatFailsEveryTask(t *testing.T) {
+	t.Parallel()
+	rows := randomRows(testenv.Rand(t), 500)
+	want := runTrial(t, querytest.Bus(t, rows), sharedSpec, Options{Workers: 1})
+	b := querytest.Bus(t, rows)
+	c := trialConfig(b, querytest.Plan(t, b, sharedSpec), Options{Workers: 1, Backlog: 1})
+	var tasks atomic.Int64
+	c.Clock, c.Peers = patient{}, elsewhere{&querytest.Peers{Work: func(context.Context, []byte) ([]byte, error) {
+		tasks.Add(1)
+		return nil, errors.New("overloaded")
+	}}}
+	got, err := RunTrial(t.Context(), c, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if compareTrials(t, got, want); tasks.Load() != 1 {
+		t.Errorf("the node got %d tasks", tasks.Load())
+	}
+}
+
+// patient is a clock on which no wait ends.
+type patient struct{ querytest.Clock }
+
+func (patient) After(time.Duration) <-chan time.Time { return nil }
+
 // TestPoolTakesPortions: a backlog is processed by a pool, and what a portion cannot hold by the job alone.
 func TestPoolTakesPortions(t *testing.T) {
 	t.Parallel()
