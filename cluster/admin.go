@@ -14,8 +14,8 @@ import (
 	"leat/internal/fault"
 )
 
-// replicas is how many members keep a data shard, once there are more members.
-const replicas = 3
+// leastReplicas is how many members keep a data shard, once there are more members, unless Config.Replicas is higher.
+const leastReplicas = 3
 
 // maxMembers is the maximum number of members.
 const maxMembers = 64

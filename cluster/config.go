@@ -78,6 +78,8 @@ type Config struct {
 	// CompareEvery is the interval at which the leader of a shard proposes a comparison of the replicas, and at which the
 	// leader of the metadata shard compares the topics with the stored partitions. It is 30 s by default.
 	CompareEvery time.Duration
+	// Replicas is how many members keep a data shard. The highest value of all members counts, and at least 3.
+	Replicas int
 	// ReplaceAfter is how long a member may not answer before others keep its shards in its place; 0 = never.
 	ReplaceAfter time.Duration
 	// Clock is the wall clock. Log time follows it on a single node; in a cluster, log time follows the time that the

@@ -55,7 +55,7 @@ func (a *Admin) AddShards(ctx context.Context) (dataShards int, err error) {
 // place begins to distribute the data shards if there are more members than a shard needs, and reports whether it did.
 // Before that, every member keeps everything.
 func (a *Admin) place(l *members) bool {
-	if l.Placements != nil || len(l.Members) <= replicas {
+	if l.Placements != nil || len(l.Members) <= a.peers.replicas() {
 		return false
 	}
 	l.Place(len(a.shards.data()))

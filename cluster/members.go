@@ -29,6 +29,7 @@ type remote struct {
 	// reachable.
 	continuesSinks atomic.Bool
 	commands       atomic.Uint32 // the highest kind of command that the node has reported to support
+	replicas       atomic.Int32  // its Config.Replicas at the last answer
 	diverged       sync.Map      // shard → raft index at which its state differed from that of the majority
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
@@ -80,6 +81,16 @@ func (m *members) keepers(shard uint64) (all []uint64) {
 
 // members returns the member list that this node currently uses.
 func (p *peers) members() *members { return p.current.Load() }
+
+// replicas returns how many members should keep a data shard. It is the highest setting of any node, so that shards lose
+// no replicas when a node that lacks the setting becomes the leader of the metadata shard.
+func (p *peers) replicas() int {
+	most := max(leastReplicas, p.config.Replicas)
+	for _, other := range p.members().others {
+		most = max(most, int(other.replicas.Load()))
+	}
+	return most
+}
 
 // use replaces the member list of this node if the given one is newer.
 func (p *peers) use(list membership.List, version uint64) {

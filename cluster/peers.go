@@ -199,6 +199,7 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 		other.continuesSinks.Store(true)
 	}
 	other.commands.Store(max(other.commands.Load(), uint32(status.Commands)))
+	other.replicas.Store(int32(status.Replicas))
 	status.own, status.asked = p.shards.applied(), p.config.Clock()
 	for id, term := range status.Leads {
 		if s := p.shards.find(id); s != nil && !s.isHere() && term >= s.leader.Load().term {

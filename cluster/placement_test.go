@@ -13,7 +13,7 @@ import (
 	"leat/internal/testenv"
 )
 
-// placed waits until each data shard has three voters, and the members keep almost the same number of shards.
+// placed waits until each data shard has the voters that it should, and the members keep almost the same number of shards.
 func (g *group) placed(shards int, members ...string) {
 	g.t.Helper()
 	load := make(map[string]int)
@@ -25,7 +25,7 @@ func (g *group) placed(shards int, members ...string) {
 		}
 		for _, s := range r.shards.data() {
 			voters := g.voters(s.id)
-			if len(voters) != replicas {
+			if len(voters) != r.peers.replicas() {
 				return false
 			}
 			for _, name := range voters {
@@ -39,6 +39,29 @@ func (g *group) placed(shards int, members ...string) {
 		return high-low <= 1 && len(load) == len(members)
 	})
 	g.t.Log(load)
+}
+
+// TestFiveReplicas: if one node asks for it, five of six members keep each shard, which then takes writes while two of
+// them are down.
+func TestFiveReplicas(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 5, func(c *Config) {
+		if c.DataShards = 5; c.NodeID == "e" {
+			c.Replicas = 5
+		}
+	})
+	testenv.Eventually(t, "the nodes know the setting", func() bool {
+		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r.peers.replicas() != 5 })
+	})
+	g.add("f")
+	g.settled("a", "b", "c", "d", "e", "f")
+	g.placed(6, "a", "b", "c", "d", "e", "f")
+	g.createTopic("orders", 6)
+	g.stop(3)
+	g.stop(4)
+	for p := range int32(6) {
+		g.append("orders", p, "x")
+	}
 }
 
 // TestPlacedShards: when there are more than three members, each data shard is kept by three of them. Every node still

@@ -188,7 +188,7 @@ func (r *reconfigurer) place(ctx context.Context, m *members) error {
 	}
 	isLeaving := func(one membership.Member) bool { return one.State == membership.Leaving }
 	staying := slices.DeleteFunc(slices.Clone(m.Members), isLeaving)
-	changes := placement.Plan(shards, nodes, min(replicas, len(staying)))
+	changes := placement.Plan(shards, nodes, min(r.peers.replicas(), len(staying)))
 	if len(changes) == 0 {
 		return nil
 	}

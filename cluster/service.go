@@ -153,6 +153,7 @@ type Status struct {
 	// replicas of the shard match. Nodes of version 58672c28 do not report them.
 	Leads, Settled map[uint64]uint64
 	Program        string // see Config
+	Replicas       int    // the same
 
 	own   map[uint64]uint64 // Applied of the polling node at the same time
 	asked time.Time         // when the status arrived, by the clock of the polling node
@@ -169,6 +170,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
 		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
+		Replicas: s.config.Replicas,
 	}
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
 	for _, shard := range shards.here() {

@@ -35,9 +35,9 @@ func newClusterBalance(s *session) *cobra.Command {
 		Use:   "balance",
 		Short: "Distribute topics and new queries over all nodes",
 		Long: `Add shards to the cluster until every node can lead one. Some existing partitions move to them. Then
-they get their share of new topics and queries. If there are more than three nodes, three of them keep each
-shard from then on. "leat cluster status" shows the progress. The command can be repeated. Needs the scope
-admin.`,
+they get their share of new topics and queries. From then on, each shard is kept by as many nodes as
+--replicas of leat serve says. "leat cluster status" shows the progress. The command can be repeated. Needs
+the scope admin.`,
 		Example:     "  leat cluster balance",
 		Annotations: map[string]string{clusterAnnotation: "yes"},
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {

@@ -24,6 +24,7 @@ type Replication struct {
 	WriteConcern string
 	ProxyWrites  bool
 	ReplaceAfter string // as configured
+	Replicas     int    // 0 = the default
 	InsecureRaft bool
 	RaftTLS      raftTLS
 	Join         string                 // address of a cluster to join
@@ -63,6 +64,9 @@ func (r *Replication) check(getenv func(string) string) (warnings []string, err 
 	members, err := ParseNodes(r.Nodes)
 	if err != nil {
 		return nil, wrongSetting("read the nodes: %v", err)
+	}
+	if !slices.Contains([]int{0, 3, 5, 7}, r.Replicas) {
+		return nil, wrongSetting("--replicas is 3, 5 or 7, not %d", r.Replicas)
 	}
 	if r.ReplaceAfter != "" && r.ReplaceAfter != "0" {
 		ms, err := spec.ParseDuration(r.ReplaceAfter)

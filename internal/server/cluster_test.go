@@ -43,6 +43,7 @@ func TestReplicationOnOneNode(t *testing.T) {
 		"none of three":  {r: Replication{NodeID: "d", Nodes: "a:127.0.0.1:1:1,b:h:2:1,c:h:3:1"}},
 		"nameless":       {r: Replication{Nodes: "a:127.0.0.1:1:1,b:h:2:1,c:h:3:1"}},
 		"off loopback":   {r: Replication{NodeID: "b", Nodes: "a:127.0.0.1:1:1,b:h:2:1,c:h:3:1"}},
+		"two replicas":   {r: Replication{Replicas: 2}},
 		"insecure":       {r: Replication{NodeID: "b", InsecureRaft: true, Nodes: "a:127.0.0.1:1:1,b:h:2:1,c:h:3:1"}, nodeID: "b", ok: true},
 		"two":            {r: Replication{NodeID: "a", Nodes: "a:localhost:1:1,b:h:2:1"}, nodeID: "a", warns: "an odd number", ok: true},
 		"eight":          {r: Replication{NodeID: "a", Nodes: "a:localhost:1:1,b:h:2:1,c:h:3:1,d:h:4:1,e:h:5:1,f:h:6:1,g:h:7:1,i:h:8:1"}, nodeID: "a", warns: "an odd number", ok: true},
