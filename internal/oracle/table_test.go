@@ -44,6 +44,17 @@ func TestTables(t *testing.T) {
 	}
 }
 
+// TestLookupsOfUnnestedRows has cases in which a join replaces the rows of an array one by one, after a key has got or
+// lost its value.
+func TestLookupsOfUnnestedRows(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{30238, 52834} {
+		if _, err := checkTable(t.Context(), GenerateTable(seed)); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 // checkTable runs a case. withdrawn reports whether a row has been withdrawn.
 func checkTable(ctx context.Context, c *TableCase) (withdrawn bool, err error) {
 	live := &Case{Seed: c.Seed, Query: c.Query, Logs: make([][]Record, len(c.Rounds[0])), Left: c.Left, Third: c.Third,

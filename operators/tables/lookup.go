@@ -16,11 +16,13 @@ import (
 // Lookup adds the value of a key to each row of tables, as operators.Lookup does. It keeps the cells that a row has
 // got, so that the row is taken back with the same ones, although the value may have changed meanwhile.
 //
-// Rows with equal Identity columns and equal keys, such as the elements of an array, have the same cells as long as one
-// of them exists.
+// The rows of an array's elements have the same identity, and a join replaces them one by one. So these are told apart by
+// all their cells: otherwise an old row that has found nothing would take back a new one that has. Rows that are equal
+// in everything have the same cells as long as one of them exists.
 type Lookup struct {
 	operators.LookupConfig
 	identity []int // columns that tell the rows of the tables apart
+	unnested bool  // several rows may have one identity
 
 	found   rows.Rows // see appendFound
 	byKey   rows.Index
@@ -40,7 +42,8 @@ type found struct {
 
 // The state of a Lookup has an entry for each key that rows have:
 //
-//	key    'l' | canonical identity | 00 if the row has no key to look up, otherwise 01 and the text of the key
+//	key    'l' | canonical identity | if rows are unnested, a hash of the cells, 8 bytes |
+//	       00 if the row has no key to look up, otherwise 01 and the text of the key
 //	value  number of rows uvarint | cells
 //
 // In memory it is the length of the key without 'l', that key, and the value.
@@ -48,9 +51,10 @@ type found struct {
 const lookupEntry = 'l'
 
 // NewLookup returns a Lookup without rows. identity are the columns that tell the rows of the tables apart.
-func NewLookup(c operators.LookupConfig, identity []int) *Lookup {
+func NewLookup(c operators.LookupConfig, identity []int, unnested bool) *Lookup {
 	return &Lookup{
-		LookupConfig: c, identity: identity, unsaved: map[string]struct{}{}, batch: map[string]*found{},
+		LookupConfig: c, identity: identity, unnested: unnested,
+		unsaved: map[string]struct{}{}, batch: map[string]*found{},
 	}
 }
 
@@ -94,6 +98,9 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	for _, c := range l.identity {
 		key = codecs.AppendKey(key, b.Columns.Cols[c].Value(row))
 	}
+	if l.unnested {
+		key = binary.BigEndian.AppendUint64(key, l.hashCells(b, row))
+	}
 	from := len(key) + 1
 	key, ok, err := l.AppendKey(append(key, 0), b, row)
 	if l.key = key; err != nil {
@@ -131,6 +138,17 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	f.rows++
 	l.fill(b, row, f.cells)
 	return true, nil
+}
+
+// hashCells returns a hash of the cells that a row comes with.
+func (l *Lookup) hashCells(b *dataflow.Batch, row int) uint64 {
+	l.data = l.data[:0]
+	for c := range b.Columns.Cols {
+		if !slices.Contains(l.Columns, c) {
+			l.data = entry.AppendValue(l.data, b.Columns.Cols[c].Value(row))
+		}
+	}
+	return codecs.KeyHash(l.data)
 }
 
 func (l *Lookup) fill(b *dataflow.Batch, row int, cells []byte) {

@@ -236,7 +236,7 @@ func (p *Lookup) build(b *building) error {
 		b.add("lookup", p.title(), operators.NewLookup(c))
 		return nil
 	}
-	b.add("lookup", p.title(), tables.NewLookup(c, p.identity))
+	b.add("lookup", p.title(), tables.NewLookup(c, p.identity, b.plan.Unnests))
 	b.Endless = append(b.Endless, b.last)
 	return nil
 }
