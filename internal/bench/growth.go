@@ -61,7 +61,7 @@ func (c *clusterBench) growth() error {
 			average := median(n.averages)
 			r := row{
 				what: fmt.Sprintf("%d nodes: %s", size, n.what),
-				rate: n.text(average) + " a node, largest " + n.text(median(n.largest)),
+				rate: n.text(average) + " a node, largest " + n.text(median(n.largest)), detail: true,
 			}
 			if size > 3 {
 				r.against = fmt.Sprintf("%.2f of 3 nodes; 3/%d is %.2f", average/median(three[i].averages), size,
