@@ -44,7 +44,7 @@ func (a *Aggregate) fold(rows [][]entry, i int) (value, bool) {
 		fold = func(in input) value { return of(in.all) }
 	}
 	if v := fold(input{parts, all, a.Param}); v.kind != missing {
-		if a.OfTable && slices.Contains(inKeysOfTables, a.Fn) {
+		if a.OfTable && slices.Contains(inKeysOfTables, a.Fn) && a.Fn != "collect" {
 			v = v.common()
 		}
 		if a.Arg.isDecimal() && (slices.Contains(inKeys, a.Fn) || a.OfTable && slices.Contains(inKeysOfTables, a.Fn)) {
@@ -345,7 +345,13 @@ func relate(list []related) (total related) {
 
 // ofTables has the functions whose results over a table differ from those over a stream: its rows have no order.
 var ofTables = map[string]func(all []cell) value{
-	"collect":               func(all []cell) value { return list(inOrder(all, compare)) },
+	"collect": func(all []cell) value { // not from the text of an array, in which a decimal would be read as a float
+		var elements []value
+		for _, c := range all {
+			elements = append(elements, c.v.common())
+		}
+		return arrayOf(elements)
+	},
 	"approx_count_distinct": func(all []cell) value { return ofInt(int64(len(tally(all)))) },
 	"stddev": func(all []cell) value {
 		if len(all) < 2 {

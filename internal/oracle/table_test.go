@@ -44,11 +44,13 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// TestLookupsOfUnnestedRows has cases in which a join replaces the rows of an array one by one, after a key has got or
-// lost its value.
-func TestLookupsOfUnnestedRows(t *testing.T) {
+// TestRareTables has cases that few seeds reach.
+func TestRareTables(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{30238, 52834} {
+	for _, seed := range []uint64{
+		30238, 52834, // a join replaces the rows of an array one by one, after a key that they look up has got a value
+		71977, 99010, // collect has decimals that are no floats
+	} {
 		if _, err := checkTable(t.Context(), GenerateTable(seed)); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
