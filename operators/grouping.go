@@ -66,14 +66,7 @@ type given struct {
 	slots    []uint32 // of these rows
 }
 
-// evaluate computes the key and the operands from a row. If that fails, it returns the reason for the dead letter.
-func (g *grouping) evaluate(in *given, b *dataflow.Batch, row int) (reason string) {
-	if reason = g.evaluateKey(in, b, row); reason != "" {
-		return reason
-	}
-	return g.evaluateOperands(in, b, row)
-}
-
+// evaluateKey computes the key of a row. If that fails, it returns the reason for the dead letter.
 func (g *grouping) evaluateKey(in *given, b *dataflow.Batch, row int) (reason string) {
 	in.key = in.key[:0]
 	for _, c := range g.keys {
@@ -85,6 +78,7 @@ func (g *grouping) evaluateKey(in *given, b *dataflow.Batch, row int) (reason st
 	return ""
 }
 
+// evaluateOperands does the same for the operands of the aggregates.
 func (g *grouping) evaluateOperands(in *given, b *dataflow.Batch, row int) (reason string) {
 	b.BeginRow()
 	return g.list.Evaluate(in.operands, b, row)
