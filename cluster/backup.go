@@ -208,6 +208,9 @@ func (a *Admin) tryCut(ctx context.Context, shards []*shard) (cut []backup.Cut, 
 // checkComplete returns an error unless the cluster has only these shards. Call it after the metadata shard has been
 // cut: partitions move only to shards that the member list has, so the topic table of the cut names no others.
 func (a *Admin) checkComplete(shards []*shard) error {
+	if !a.peers.config.clustered() { // a single node adds no shards
+		return nil
+	}
 	list, _, err := a.peers.stored()
 	if err == nil && 1+a.shards.named+len(list.Shards) > len(shards) {
 		err = raftfault.NoQuorum(errUnsteady)
