@@ -82,8 +82,8 @@ func (m *members) keepers(shard uint64) (all []uint64) {
 // members returns the member list that this node currently uses.
 func (p *peers) members() *members { return p.current.Load() }
 
-// replicas returns how many members should keep a data shard. It is the highest setting of any node, so that shards lose
-// no replicas when a node that lacks the setting becomes the leader of the metadata shard.
+// replicas returns how many members should keep a data shard. It is the highest setting of any node, so that shards
+// lose no replicas when a node that lacks the setting becomes the leader of the metadata shard.
 func (p *peers) replicas() int {
 	most := max(leastReplicas, p.config.Replicas)
 	for _, other := range p.members().others {

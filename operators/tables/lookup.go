@@ -16,9 +16,9 @@ import (
 // Lookup adds the value of a key to each row of tables, as operators.Lookup does. It keeps the cells that a row has
 // got, so that the row is taken back with the same ones, although the value may have changed meanwhile.
 //
-// The rows of an array's elements have the same identity, and a join replaces them one by one. So these are told apart by
-// all their cells: otherwise an old row that has found nothing would take back a new one that has. Rows that are equal
-// in everything have the same cells as long as one of them exists.
+// The rows of an array's elements have the same identity, and a join replaces them one by one. So these are told apart
+// by all their cells: otherwise an old row that has found nothing would take back a new one that has. Rows that are
+// equal in everything have the same cells as long as one of them exists.
 type Lookup struct {
 	operators.LookupConfig
 	identity []int // columns that tell the rows of the tables apart
