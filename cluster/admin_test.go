@@ -205,8 +205,8 @@ func TestLeavingStaysOut(t *testing.T) {
 		r := n.peers.members()
 		next := &members{List: r.Clone()}
 		next.Members = append(next.Members, membership.Member{ID: "gone", ReplicaID: 99, State: membership.Leaving})
-		if complete, err := n.reconfigurer.step(within(t, testenv.Patience), next, n.shards.of(s.id)); err != nil || !complete {
-			t.Errorf("shard %d: complete %t, %v", s.id, complete, err)
+		if reached, err := n.reconfigurer.step(within(t, testenv.Patience), next, n.shards.of(s.id)); err != nil || reached != complete {
+			t.Errorf("shard %d: progress %d, %v", s.id, reached, err)
 		}
 	}
 }

@@ -162,3 +162,40 @@ func TestNineMembers(t *testing.T) {
 		}
 	}
 }
+
+// TestDeathDuringCopy: a member that dies while a shard is being copied to it can be removed, or is replaced.
+func TestDeathDuringCopy(t *testing.T) {
+	t.Parallel()
+	for name, replaceAfter := range map[string]time.Duration{"removed": 0, "replaced": 2 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			after := func(c *Config) { c.ReplaceAfter = replaceAfter }
+			g := startGroup(t, 3, after)
+			dead := g.add("d", after)
+			g.settled("a", "b", "c", "d")
+			g.placed(4, "a", "b", "c", "d")
+			g.stop(dead)
+			g.do(bus.MetaShard, func(n *running) error {
+				_, err := n.changeList(within(t, 10*time.Second), func(l *members) (changed bool, err error) {
+					for shard := range l.Placements {
+						if _, keeps := l.ReplicaOf(l.Node("d").ReplicaID, shard); !keeps {
+							l.Keep(l.Node("d"), shard)
+						}
+					}
+					return true, nil
+				})
+				return err
+			})
+			if replaceAfter == 0 {
+				g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
+				g.settled("a", "b", "c")
+			}
+			g.placed(4, "a", "b", "c")
+			testenv.Eventually(t, "no shard waits for the member", func() bool {
+				return !slices.ContainsFunc(g.up().peers.members().Placements, func(kept membership.Placement) bool {
+					return len(kept) != 3
+				})
+			})
+		})
+	}
+}

@@ -73,11 +73,15 @@ func (r *reconfigurer) run(ctx context.Context) {
 			if lead.id != s.self || done[s.id] == now {
 				continue
 			}
-			complete, err := r.step(ctx, m, s)
+			reached, err := r.step(ctx, m, s)
 			log(s.id, err, "the members of a shard could not be changed yet", "shard", s.id)
-			if complete {
+			if reached == complete {
 				done[s.id] = now
+			}
+			if reached != underWay {
 				s.settled.Store(m.version)
+			} else if err == nil { // a stalled copy may continue
+				s.settled.CompareAndSwap(m.version, m.version-1)
 			}
 		}
 		if m.Placements != nil && r.shards.leads(bus.MetaShard) {
@@ -105,31 +109,41 @@ func (r *reconfigurer) leaveEarly(m *members) {
 	}
 }
 
-// step makes at most one change to the replicas of a shard whose leader is this node. complete is true if no change was
-// necessary.
-func (r *reconfigurer) step(ctx context.Context, m *members, s *shard) (complete bool, err error) {
+// progress says how far the replicas of a shard match the member list.
+type progress int
+
+const (
+	underWay progress = iota
+	// stalled shards only wait for copies to members that are gone. They count as settled, so that the planner can take
+	// these members out of them.
+	stalled
+	complete
+)
+
+// step makes at most one change to the replicas of a shard whose leader is this node.
+func (r *reconfigurer) step(ctx context.Context, m *members, s *shard) (reached progress, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reconfigureTimeout)
 	defer cancel()
 	votes, err := r.replicas(ctx, s.id)
 	if err != nil {
-		return false, err
+		return underWay, err
 	}
 	wanted := m.replicas(s.id)
-	complete = true
+	reached = complete
 	for _, replica := range slices.Sorted(maps.Keys(votes)) {
 		if wanted[replica] != nil {
 			continue
 		}
 		if s.id == bus.MetaShard && r.hasData(ctx, m, replica) {
-			complete = false
+			reached = underWay
 			continue // others may have to join before they can take that data
 		}
 		// Refresh the list before removing a replica that is not in it, because raft never accepts a removed replica
 		// again.
 		if latest, err := r.latest(ctx); err != nil || latest != m {
-			return false, err
+			return underWay, err
 		}
-		return false, r.remove(ctx, m, s, votes, replica)
+		return underWay, r.remove(ctx, m, s, votes, replica)
 	}
 	for _, replica := range slices.Sorted(maps.Keys(wanted)) {
 		member := wanted[replica]
@@ -137,20 +151,24 @@ func (r *reconfigurer) step(ctx context.Context, m *members, s *shard) (complete
 		if there && (votes[replica] || !m.votes(member.ReplicaID, s.id)) {
 			continue
 		}
-		complete = false
+		if s.id != bus.MetaShard && m.Placements != nil && r.isGone(m, member) {
+			reached = min(reached, stalled)
+			continue
+		}
+		reached = underWay
 		if !there {
 			if !r.peers.reaches(m, member.ReplicaID) {
 				continue // the node is not running yet
 			}
 			err := r.host.SyncRequestAddNonVoting(ctx, s.id, replica, member.ID, 0)
-			return false, r.changed("a member joins a shard", s, replica, err)
+			return underWay, r.changed("a member joins a shard", s, replica, err)
 		}
 		if r.peers.hasCaughtUp(member.ReplicaID, s) && r.staysAvailable(m, votes, replica) {
 			err := r.host.SyncRequestAddReplica(ctx, s.id, replica, member.ID, 0)
-			return false, r.changed("a member has caught up and votes", s, replica, err)
+			return underWay, r.changed("a member has caught up and votes", s, replica, err)
 		}
 	}
-	return complete, nil
+	return reached, nil
 }
 
 // place changes which members keep the data shards, by placement.Plan. While partitions move between shards, it waits.
@@ -172,6 +190,9 @@ func (r *reconfigurer) place(ctx context.Context, m *members) error {
 				forgot = true
 			}
 			one.Nodes = append(one.Nodes, member)
+		}
+		if n := len(one.Nodes); n > r.peers.replicas() && r.mayReturn(m, one.Nodes[n-1]) {
+			one.Settled = false // the leader may take the member for gone, and its copy must not replace a complete one
 		}
 		shards = append(shards, one)
 	}
@@ -206,6 +227,18 @@ func (r *reconfigurer) place(ctx context.Context, m *members) error {
 func (r *reconfigurer) isLost(m *members, member uint64) bool {
 	other := m.others[member]
 	return other != nil && other.isLost(r.config.ReplaceAfter)
+}
+
+// isGone reports whether a member does not answer and has to give up its shards.
+func (r *reconfigurer) isGone(m *members, member *membership.Member) bool {
+	id := member.ReplicaID
+	return !r.peers.reaches(m, id) && (member.State == membership.Leaving || r.isLost(m, id))
+}
+
+// mayReturn reports whether a member does not answer but keeps its shards.
+func (r *reconfigurer) mayReturn(m *members, id uint64) bool {
+	member := m.Replica(id)
+	return member != nil && !r.peers.reaches(m, id) && !r.isGone(m, member)
 }
 
 // write writes the list unless it has changed meanwhile.
