@@ -171,8 +171,9 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 				continue // another node has to lead first
 			}
 			s.contents.SetLacking(true)
-			// Raft closes the state machine of a removed replica, unless it has not learnt of its removal.
-			if !s.store.Closed() && !n.peers.hasSettled(s.id, m.version) {
+			// Raft closes the state machine of a removed replica, unless it has not learnt of its removal. The list
+			// gives a member a new replica only after the old one has been removed.
+			if !keeps && !s.store.Closed() && !n.peers.hasSettled(s.id, m.version) {
 				continue
 			}
 			n.shards.put(n.absentShard(s.id))

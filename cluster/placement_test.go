@@ -199,3 +199,43 @@ func TestDeathDuringCopy(t *testing.T) {
 		})
 	}
 }
+
+// TestNewReplicaAfterAbsence: a member that was removed from a shard and added again while it was down replaces its old
+// replica.
+func TestNewReplicaAfterAbsence(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	absent := g.add("d")
+	g.settled("a", "b", "c", "d")
+	g.placed(4, "a", "b", "c", "d")
+	shard := slices.IndexFunc(g.nodes[absent].shards.data(), (*shard).isHere)
+	id := firstDataShard + uint64(shard)
+	g.stop(absent)
+	testenv.Eventually(t, "the planner cannot choose the member", func() bool {
+		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.unreachable() == "" })
+	})
+	edit := func(change func(*members)) {
+		g.do(bus.MetaShard, func(n *running) error {
+			_, err := n.changeList(within(t, 10*time.Second), func(l *members) (changed bool, err error) {
+				l.GiveUp(l.Node("d").ReplicaID, shard)
+				change(l)
+				return true, nil
+			})
+			return err
+		})
+	}
+	edit(func(*members) {})
+	testenv.Eventually(t, "the others keep the shard", func() bool {
+		voters := g.voters(id)
+		return len(voters) == 3 && !slices.Contains(voters, "d")
+	})
+	for range maxLag + 1 { // so that the old replica does not pass for one that has caught up
+		g.do(id, func(n *running) error {
+			_, err := n.Transact(within(t, 10*time.Second), bus.Txn{Shard: id, Puts: []bus.Doc{{Key: "key"}}})
+			return err
+		})
+	}
+	edit(func(l *members) { l.Keep(l.Node("d"), shard) })
+	g.reopen(absent)
+	g.placed(4, "a", "b", "c", "d")
+}
