@@ -73,12 +73,7 @@ func (f *flinkProgram) stop() {
 // flink measures the query with windows on all cores beside Flink SQL, which reads the same events from a file, and
 // from the topic by Kafka's protocol.
 func (e *engineBench) flink() error {
-	port, err := freePort()
-	if err != nil {
-		return err
-	}
-	node, err := start(e.ctx, "leat ready http://", e.binary, "serve", "--port", "0", "--data-dir",
-		filepath.Join(e.data, "for-flink"), "--kafka-port", strconv.Itoa(port))
+	node, port, err := e.startWithKafkaPort("for-flink")
 	if err != nil {
 		return err
 	}

@@ -44,12 +44,7 @@ func (b *bench) kafka() error {
 		return err
 	}
 	began := time.Now()
-	port, err := freePort()
-	if err != nil {
-		return err
-	}
-	leat, err := start(b.ctx, "leat ready http://", b.binary, "serve", "--port", "0", "--data-dir",
-		filepath.Join(b.data, "with-kafka-port"), "--kafka-port", strconv.Itoa(port))
+	leat, port, err := b.startWithKafkaPort("with-kafka-port")
 	if err != nil {
 		return err
 	}
@@ -207,4 +202,14 @@ func (l *kafkaLoads) at(name, broker string, load kafkaLoad) contestant {
 func (l *kafkaLoads) stop() {
 	_ = l.ask.Close()
 	_ = l.cmd.Wait()
+}
+
+// startWithKafkaPort starts a node that serves Kafka's protocol on a free port. dir is relative to the data directory.
+func (s *settings) startWithKafkaPort(dir string) (node *server, port int, err error) {
+	if port, err = freePort(); err != nil {
+		return nil, 0, err
+	}
+	node, err = start(s.ctx, "leat ready http://", s.binary, "serve", "--port", "0", "--data-dir",
+		filepath.Join(s.data, dir), "--kafka-port", strconv.Itoa(port))
+	return node, port, err
 }
