@@ -105,13 +105,13 @@ func (b *borrower) borrow(p *pool) (loans []loan) {
 		loans = append(loans, loan{source: source, next: r.next, before: r.highest})
 		r.lent, r.highest, r.cursor = true, nil, log.Cursor{}
 	}
-	p.closePortion() // so that it does not mix these sources with those that have just come back
+	p.closePortion() // a portion must not contain both borrowed and returned sources
 	b.last = chosen
 	p.loans++
 	return loans
 }
 
-// choose returns the node's share of the sources, or none if these have few records left. It prefers those that are
+// choose returns the sources for the node's next task, or none if their backlog is small. It prefers those that are
 // behind in event time. Sources of the last task come last if this node keeps them: so they alternate between the
 // nodes, and a slow node holds back no watermark for long. The workers are left one source that they can read here.
 func (b *borrower) choose(p *pool) (chosen []int) {

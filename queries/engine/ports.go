@@ -56,7 +56,7 @@ type Values interface {
 
 // Peers are the other nodes, which compute portions of a backlog.
 type Peers interface {
-	// Keepers returns the names of those that can compute and keep a partition, and whether this node keeps it.
+	// Keepers returns the other nodes that have a replica of a partition and accept tasks, and whether this node has one.
 	Keepers(topic string, p int32) (others []string, here bool)
 	// Compute returns the result of the function Compute on another node, for the same plan. It waits for some seconds
 	// at most.
