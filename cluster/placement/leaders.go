@@ -3,15 +3,14 @@ package placement
 import "slices"
 
 // Leaders chooses a leader for each shard among its candidates, so that the nodes lead almost the same number of
-// shards. The same candidates give the same leaders. The leader of a shard without candidates is 0.
+// shards. As far as possible it is the first one. The same candidates give the same leaders. The leader of a shard
+// without candidates is 0.
 func Leaders(candidates [][]uint64) []uint64 {
 	a := assignment{candidates: candidates, leaders: make([]uint64, len(candidates)), load: make(map[uint64]int)}
 	var nodes []uint64
 	for shard, all := range candidates {
 		for _, node := range all {
-			if best := a.leaders[shard]; best == 0 || a.load[node] < a.load[best] {
-				a.leaders[shard] = node
-			}
+			a.leaders[shard] = all[0]
 			if !slices.Contains(nodes, node) {
 				nodes = append(nodes, node)
 			}

@@ -53,7 +53,7 @@ func (c *cluster) apply(changes []Change) {
 // alive returns how many nodes of a shard answer.
 func (c *cluster) alive(s *Shard) (n int) {
 	for _, id := range s.Nodes {
-		if node := c.node(id); node != nil && (node.Usable || node.Leaving) {
+		if node := c.node(id); node != nil && (node.Usable || node.Leaving || node.Full) {
 			n++
 		}
 	}
@@ -131,6 +131,62 @@ func TestPlan(t *testing.T) {
 			}
 			c.checkLoads()
 		}
+	}
+}
+
+// TestPlanCopiesNoMoreThanItMust: a node joins with a new shard, which the two with the fewest replicas keep too. Two
+// replicas move to it, one from each of them, and no leader changes.
+func TestPlanCopiesNoMoreThanItMust(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1, 3, 3)
+	for id := uint64(4); id <= 64; id++ {
+		first := 1 + c.random.Uint64N(id-2)
+		c.nodes = append(c.nodes, Node{ID: id, Usable: true})
+		c.shards = append(c.shards, Shard{ID: 1 + id, Nodes: []uint64{id, first, first + 1}, Settled: true})
+		if changes := c.rest(); changes != 4 {
+			t.Fatalf("node %d: %d replicas are added or removed", id, changes)
+		}
+		for i, s := range c.shards {
+			if s.Nodes[0] != uint64(1+i) {
+				t.Fatalf("node %d: shard %d has lost its leader, and is on %v", id, s.ID, s.Nodes)
+			}
+		}
+		c.checkLoads()
+	}
+}
+
+// TestPlanOfFullDisks: a full node gives up a replica and does not get it back. No replica goes to a node without room,
+// not even if a shard lacks one.
+func TestPlanOfFullDisks(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1, 6, 6)
+	for i := range 6 {
+		c.shards[i].Bytes, c.nodes[i].RoomBytes = 100, 150
+	}
+	kept := func(node uint64) (n int) {
+		for _, s := range c.shards {
+			if slices.Contains(s.Nodes, node) {
+				n++
+			}
+		}
+		return n
+	}
+	c.nodes[0] = Node{ID: 1, Full: true}
+	if changes := c.rest(); changes != 0 {
+		t.Fatalf("%d changes although no node has room", changes)
+	}
+	c.nodes[3].RoomBytes = 1000
+	for steps := 0; kept(1) == 3 && steps < 100; steps++ {
+		c.apply(Plan(c.shards, c.nodes, 3))
+		c.settle()
+	}
+	c.nodes[0] = Node{ID: 1, Usable: true, RoomBytes: 100}
+	if c.rest(); kept(1) != 2 || kept(4) != 4 {
+		t.Fatalf("the shards are on %v", c.shards)
+	}
+	c.nodes[3].RoomBytes, c.nodes[5] = 150, Node{ID: 6, Leaving: true}
+	if changes, stranded := c.rest(), Stranded(c.shards, c.nodes, 3); changes != 0 || len(stranded) != 3 {
+		t.Fatalf("%d changes although no node has room, and %v lack a replica", changes, stranded)
 	}
 }
 
