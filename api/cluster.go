@@ -122,17 +122,21 @@ type ShardState struct {
 	*ShardDamage
 	Arriving *arriving    `json:"arriving,omitempty"`
 	Replicas []replicaLag `json:"replicas,omitempty"`
+	// CopyingTo is the node that gets a replica, to take the place of another one.
+	CopyingTo *string `json:"copying_to,omitempty"`
 }
 
 // ShardRecords describes the partitions of users' topics in a shard.
 type ShardRecords struct {
 	Partitions  int   `json:"partitions"`
-	RecordBytes int64 `json:"record_bytes"` // on the disk of this node
+	RecordBytes int64 `json:"record_bytes"` // of one replica
 }
 
-// arriving describes the partitions that are moving to a new shard.
+// arriving describes what is moving to a new shard. The counts are of what has yet to arrive.
 type arriving struct {
 	Partitions  int   `json:"partitions"`
+	Queries     int   `json:"queries"`
+	Slots       int   `json:"slots"` // groups of namespaces
 	Bytes       int64 `json:"bytes"`
 	CopiedBytes int64 `json:"copied_bytes"`
 }
@@ -188,7 +192,6 @@ func (h *clusterHandler) state(*transport.Request) (ClusterState, error) {
 	for _, shard := range h.node.Shards() {
 		a.Shards = append(a.Shards, h.shard(&shard, all))
 	}
-	h.countRecords(a.Shards)
 	for i := range all {
 		m := &all[i]
 		n := NodeState{ID: m.ID, URL: h.node.URLOf(all, m.ReplicaID)}
@@ -213,20 +216,6 @@ func (h *clusterHandler) state(*transport.Request) (ClusterState, error) {
 	return a, nil
 }
 
-func (h *clusterHandler) countRecords(shards []ShardState) {
-	for _, t := range h.node.ListTopics() {
-		for i := range t.Partitions {
-			p, err := h.node.Partition(t.Name, i)
-			at := slices.IndexFunc(shards, func(s ShardState) bool { return s.Shard == p.Shard })
-			if err != nil || at < 0 {
-				continue // the topic was deleted meanwhile
-			}
-			shards[at].Partitions++
-			shards[at].RecordBytes += p.Bytes
-		}
-	}
-}
-
 func (h *clusterHandler) shard(s *bus.Shard, all []bus.Member) ShardState {
 	a := ShardState{
 		Shard: s.ID, Kind: "data", Role: h.role(s),
@@ -236,15 +225,18 @@ func (h *clusterHandler) shard(s *bus.Shard, all []bus.Member) ShardState {
 	}
 	if s.ID == bus.MetaShard {
 		a.Kind = "metadata"
+	} else if s.LeaderID != 0 || slices.Contains(s.Members, h.node.ID()) { // otherwise no node can be asked
+		a.Partitions, a.RecordBytes = h.node.Records(s.ID)
 	}
+	a.CopyingTo = h.node.NameOf(all, s.CopyingTo)
 	if s.Repaired > 0 || len(s.Damaged) > 0 {
 		a.ShardDamage = &ShardDamage{s.Repaired, []damagedPlace{}}
 		for _, d := range s.Damaged {
 			a.Damaged = append(a.Damaged, damagedPlace{d.File, d.Byte, d.Topic, d.Partition, d.From, d.To})
 		}
 	}
-	if s.Arriving.Partitions > 0 {
-		a.Arriving = &arriving{s.Arriving.Partitions, s.Arriving.Bytes, s.Arriving.CopiedBytes}
+	if s.Arriving != (bus.Arriving{}) {
+		a.Arriving = new(arriving(s.Arriving))
 	}
 	for i := range all {
 		if len(all) > 1 && slices.Contains(s.Members, all[i].ReplicaID) {

@@ -46,6 +46,8 @@ func newFakeDocuments() *fakeDocuments {
 
 func (f *fakeDocuments) DataShard(string) uint64 { return 2 }
 
+func (f *fakeDocuments) NamespaceShard(string) uint64 { return 2 }
+
 func (f *fakeDocuments) Confirm(context.Context, uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -220,6 +222,8 @@ func (f fakeCluster) DocBytes(shard uint64) (int64, error) {
 	}
 	return f.documents.bytes, nil
 }
+
+func (f fakeCluster) Records(uint64) (int, int64) { return 0, 0 }
 
 func (f fakeCluster) RaftLogBytes() int64 { return 4096 }
 

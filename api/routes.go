@@ -76,7 +76,7 @@ func routeTable(h handlers) []route {
 			"Add a node to the cluster."},
 		{"DELETE", "/cluster/members/:node", access.Admin, nil, answers(h.members.remove), "Remove a node from the cluster."},
 		{"POST", "/cluster/balance", access.Admin, nil, answers(h.members.balance),
-			"Add shards, so that every node can lead its share of topics and queries."},
+			"Add shards, so that every node can lead its share of topics, keys and queries."},
 		{"POST", "/cluster/transfer", access.Admin, nil, answersTo(shardTransfer(), h.cluster.transfer),
 			"Make another node the leader of a shard."},
 		{"GET", "/cluster/backup", access.Admin, []string{"since"}, sendsText(transport.TypeBytes, h.cluster.backup),

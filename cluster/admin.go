@@ -10,6 +10,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
+	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
 )
@@ -29,6 +30,7 @@ type Admin struct {
 	documents *Documents
 	commands  *commands
 	raftLog   *host.RaftLog
+	filler    *Filler
 }
 
 // ID returns the node's replica ID, which is the same in every shard.
@@ -40,7 +42,8 @@ func (a *Admin) Shards() []bus.Shard {
 	for _, s := range a.shards.all() {
 		lead, status := s.leader.Load(), s.store.Status()
 		status.ID, status.LeaderID, status.Term = s.id, lead.id, lead.term
-		status.Members = a.peers.members().keepers(s.id)
+		status.Members, status.Arriving = a.peers.members().keepers(s.id), a.arriving(s)
+		status.CopyingTo = a.peers.copyingTo(s.id)
 		if !s.isHere() {
 			status.LogTimeMs = s.clock.NowMs()
 			all = append(all, status)
@@ -52,7 +55,6 @@ func (a *Admin) Shards() []bus.Shard {
 		for i := range damaged {
 			status.Damaged = append(status.Damaged, a.describe(&damaged[i]))
 		}
-		status.Arriving = a.arriving(s)
 		all = append(all, status)
 	}
 	return all
@@ -66,6 +68,20 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 		}
 	}
 	return out
+}
+
+// Records returns the number and size of the partitions of users' topics in a shard, zeros if it cannot be read.
+func (a *Admin) Records(shard uint64) (partitions int, bytes int64) {
+	sizes, _ := reads.Do(a.shards.of(shard).contents, reads.Sizes{})
+	for _, t := range a.shards.meta().store.Topics() {
+		for p, at := range t.Shards {
+			size, open := sizes.Partitions[state.PartitionID{Topic: t.ID, Partition: int32(p)}]
+			if open && at == shard && !t.Internal {
+				partitions, bytes = partitions+1, bytes+size
+			}
+		}
+	}
+	return partitions, bytes
 }
 
 // DocBytes returns the approximate memory of a shard's documents, including those that are remembered as expired.
@@ -145,7 +161,7 @@ func (a *Admin) AddMember(ctx context.Context, m bus.Member, replaces uint64) (b
 		}
 		limit, size := maxMembers, len(l.Members)
 		replica = l.Add(nodeOf(&m))
-		if a.commands.everywhere(ctx, proposal.KindRemovePartitions) == nil {
+		if a.commands.everywhere(ctx, proposal.KindSwitch) == nil {
 			a.place(l) // so that the new member gets its share instead of everything
 		}
 		if l.Placements == nil {

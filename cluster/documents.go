@@ -9,6 +9,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/split"
 	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
@@ -63,10 +64,24 @@ func (d *Documents) DocsChanged(shard uint64) <-chan struct{} {
 // DataShard returns the data shard for a name. It is the same on every call.
 func (d *Documents) DataShard(hint string) uint64 { return d.shards.forName(hint) }
 
+// NamespaceShard returns the shard of the documents with the prefix of a namespace. If the namespace moves, reads and
+// transactions fail with bus.CodeMoving until the result is the new shard.
+func (d *Documents) NamespaceShard(prefix string) uint64 {
+	return split.TableOf(d.shards.meta().store, d.shards.named).ShardOf(prefix)
+}
+
 // NewShard returns a data shard for something new, whose shard the caller stores. Later calls may return another one.
 func (d *Documents) NewShard(name string) uint64 {
 	usable := d.router.peers.usableShards()
 	return usable[hashName(name)%uint64(len(usable))].id
+}
+
+// AddedShards returns the data shards that were added to the running cluster.
+func (d *Documents) AddedShards() (ids []uint64) {
+	for _, s := range d.shards.data()[d.shards.named:] {
+		ids = append(ids, s.id)
+	}
+	return ids
 }
 
 // Confirm waits until this node has applied everything that any node acknowledged in the shard before the call. Reads
@@ -177,7 +192,22 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 		c.Trims = append(c.Trims, state.Trim{ID: id, First: min(trim.Before, p.Next)})
 		size += 32
 	}
+	if t.Reassign != nil {
+		c.Reassign = d.resolveReassign(t.Reassign)
+		size += 32 + 20*len(c.Reassign.Partitions)
+	}
 	return c, size, nil
+}
+
+// resolveReassign converts a change of the topic table. It leaves out the topics that were deleted or have moved.
+func (d *Documents) resolveReassign(r *bus.Reassign) *proposal.Reassign {
+	c := &proposal.Reassign{To: r.To}
+	for _, name := range r.Topics {
+		if t := d.shards.topic(name); t != nil && t.Shards[0] < r.To {
+			c.From, c.Partitions = t.Shards[0], append(c.Partitions, state.PartitionID{Topic: t.ID})
+		}
+	}
+	return c
 }
 
 // resolveCopy converts the copy of a transaction. This node has to have the records to copy, so that every replica has

@@ -73,7 +73,7 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 	if err := c.commands.everywhere(ctx, proposal.KindDeleteGroup); err != nil {
 		return false, err
 	}
-	return retryMoving(ctx, func() (bool, error) {
+	return bus.RetryMoving(ctx, func() (bool, error) {
 		found, err := c.shards.latestTopic(ctx, topic)
 		if err != nil {
 			return false, err
@@ -96,7 +96,7 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 func (c *Consumers) setGroup(
 	ctx context.Context, g bus.GroupOffset, size int, encode func(dst []byte, id state.GroupID) []byte,
 ) (log.Offset, error) {
-	return retryMoving(ctx, func() (log.Offset, error) { return c.trySetGroup(ctx, g, size, encode) })
+	return bus.RetryMoving(ctx, func() (log.Offset, error) { return c.trySetGroup(ctx, g, size, encode) })
 }
 
 func (c *Consumers) trySetGroup(
@@ -236,7 +236,7 @@ func (c *Consumers) Leasable(g bus.GroupOffset, limit int) (records int, dueMs i
 // Lease leases up to limit records of a partition to a worker for forMs milliseconds. Until the lease ends, no other
 // worker of the group receives them. Only records that this node has applied are leased.
 func (c *Consumers) Lease(ctx context.Context, g bus.GroupOffset, limit int, forMs int64) ([]bus.Leased, error) {
-	return retryMoving(ctx, func() ([]bus.Leased, error) { return c.tryLease(ctx, g, limit, forMs) })
+	return bus.RetryMoving(ctx, func() ([]bus.Leased, error) { return c.tryLease(ctx, g, limit, forMs) })
 }
 
 func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, forMs int64) ([]bus.Leased, error) {
@@ -275,7 +275,7 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 // leased again since the given attempt. It returns the number of the others; if the outcome is Processed, those already
 // acknowledged count too, so that a repeated call has the same result.
 func (c *Consumers) EndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error) {
-	return retryMoving(ctx, func() (int, error) { return c.tryEndLeases(ctx, g, s) })
+	return bus.RetryMoving(ctx, func() (int, error) { return c.tryEndLeases(ctx, g, s) })
 }
 
 func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error) {

@@ -190,6 +190,7 @@ func (l *Leaders) preferred(shard uint64) uint64 {
 		candidates := make([][]uint64, len(l.shards.data()))
 		for i, s := range l.shards.data() {
 			candidates[i], _ = l.candidates(m, s.id)
+			slices.SortFunc(candidates[i], func(a, b uint64) int { return m.Rank(a, i) - m.Rank(b, i) })
 		}
 		return cmp.Or(placement.Leaders(candidates)[shard-firstDataShard], l.peers.identity.ReplicaID)
 	}

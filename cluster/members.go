@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/cluster/membership"
+	"leat/cluster/peer"
 	"leat/cluster/proposal"
 	"leat/internal/bus"
 	"leat/internal/fault"
@@ -77,6 +78,18 @@ func (m *members) keepers(shard uint64) (all []uint64) {
 		}
 	}
 	return all
+}
+
+// copyingTo returns the member that gets a replica of a shard in place of another one, 0 if none does.
+func (p *peers) copyingTo(shard uint64) uint64 {
+	all, at := p.members().Placements, int(shard)-int(firstDataShard)
+	if at < 0 || at >= len(all) || len(all[at]) <= p.replicas() {
+		return 0
+	}
+	if last := all[at][len(all[at])-1].ReplicaID; last != peer.MemberOf(last) { // the first replicas are not copied
+		return peer.MemberOf(last)
+	}
+	return 0
 }
 
 // members returns the member list that this node currently uses.
@@ -250,14 +263,17 @@ type commands struct {
 	follow *router // forwards to the leader
 }
 
+// recorded reports whether the metadata says that all nodes support a kind of command, also those that join later.
+func (c *commands) recorded(kind proposal.Kind) bool {
+	d, _ := c.shards.meta().store.Doc(commandsKey)
+	return len(d.Value) == 1 && d.Value[0] >= byte(kind)
+}
+
 // everywhere returns nil if all nodes of the cluster are known to support a kind of command that version 9c1b0f3 does
 // not have. The state of a node that cannot apply a command would diverge.
 func (c *commands) everywhere(ctx context.Context, kind proposal.Kind) error {
 	others := c.follow.peers.members().others
-	if len(others) == 0 {
-		return nil
-	}
-	if d, ok := c.shards.meta().store.Doc(commandsKey); ok && len(d.Value) == 1 && d.Value[0] >= byte(kind) {
+	if len(others) == 0 || c.recorded(kind) {
 		return nil
 	}
 	lowest := proposal.LastKind

@@ -27,6 +27,7 @@ type Node struct {
 	Forwarding Services
 	Leaders    *Leaders
 	Workers    *Workers
+	Filler     *Filler
 
 	config   *Config
 	identity *membership.Identity
@@ -103,6 +104,7 @@ func newNode(config *Config, lock *os.File) *Node {
 	forwarding := &router{shards: n.shards, peers: n.peers, disk: n.disk, forwards: true}
 	shared := &topicState{changes: newChangeLock()}
 	known := &commands{shards: n.shards, follow: forwarding}
+	n.Filler = &Filler{direct: direct, life: n.life, config: config}
 	services := func(r *router) Services {
 		documents := &Documents{router: r, shards: n.shards}
 		storage := &Storage{
@@ -119,11 +121,12 @@ func newNode(config *Config, lock *os.File) *Node {
 			Storage:   storage,
 			Admin: &Admin{
 				router: r, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: documents, commands: known,
-				raftLog: n.raftLog,
+				raftLog: n.raftLog, filler: n.Filler,
 			},
 		}
 	}
 	n.Services, n.Forwarding = services(direct), services(forwarding)
+	n.Filler.admin = n.Forwarding.Admin
 	n.reconfigurer = &reconfigurer{
 		config: config, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: n.Documents, commands: known,
 		life: n.life,
@@ -177,7 +180,7 @@ func (n *Node) tasks() []func(context.Context) {
 		return tasks
 	}
 	return append(tasks,
-		n.followMembers, n.fillShards, n.reconfigurer.run, n.Leaders.rebalance, n.Leaders.watch, n.Leaders.succeed,
+		n.followMembers, n.Filler.run, n.reconfigurer.run, n.Leaders.rebalance, n.Leaders.watch, n.Leaders.succeed,
 		n.comparison.run, n.maintenance.removeLateSnapshots,
 	)
 }

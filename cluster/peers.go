@@ -343,6 +343,9 @@ func (p *peers) hasCaughtUp(replica uint64, s *shard) bool {
 		return false
 	}
 	applied, keeps := status.Applied[s.id]
+	if wanted, _ := p.members().ReplicaOf(replica, int(s.id)-int(firstDataShard)); status.Numbers != nil {
+		keeps = keeps && status.Numbers[s.id] == wanted // it may still have a replica that was removed
+	}
 	return keeps && applied+maxLag >= status.own[s.id]
 }
 

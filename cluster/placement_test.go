@@ -163,6 +163,36 @@ func TestNineMembers(t *testing.T) {
 	}
 }
 
+// TestFullMemberGivesUpShards: others take over the shards of a member whose disk is full. Once it has space, it gets its
+// share again.
+func TestFullMemberGivesUpShards(t *testing.T) {
+	t.Parallel()
+	g, disk := startGroup(t, 3), newTightDisk(60<<20)
+	g.createTopic("orders", 4)
+	for p := range int32(4) {
+		g.append("orders", p, "x")
+	}
+	g.add("d", func(c *Config) { c.FS = disk })
+	g.settled("a", "b", "c", "d")
+	g.placed(4, "a", "b", "c", "d")
+	disk.set(reserve - 1)
+	g.placed(4, "a", "b", "c")
+	disk.set(60 << 20)
+	g.placed(4, "a", "b", "c", "d")
+}
+
+// editList changes the list of members.
+func (g *group) editList(change func(*members)) {
+	g.t.Helper()
+	g.do(bus.MetaShard, func(n *running) error {
+		_, err := n.changeList(within(g.t, 10*time.Second), func(l *members) (changed bool, err error) {
+			change(l)
+			return true, nil
+		})
+		return err
+	})
+}
+
 // TestDeathDuringCopy: a member that dies while a shard is being copied to it can be removed, or is replaced.
 func TestDeathDuringCopy(t *testing.T) {
 	t.Parallel()
@@ -175,16 +205,12 @@ func TestDeathDuringCopy(t *testing.T) {
 			g.settled("a", "b", "c", "d")
 			g.placed(4, "a", "b", "c", "d")
 			g.stop(dead)
-			g.do(bus.MetaShard, func(n *running) error {
-				_, err := n.changeList(within(t, 10*time.Second), func(l *members) (changed bool, err error) {
-					for shard := range l.Placements {
-						if _, keeps := l.ReplicaOf(l.Node("d").ReplicaID, shard); !keeps {
-							l.Keep(l.Node("d"), shard)
-						}
+			g.editList(func(l *members) {
+				for shard := range l.Placements {
+					if _, keeps := l.ReplicaOf(l.Node("d").ReplicaID, shard); !keeps {
+						l.Keep(l.Node("d"), shard)
 					}
-					return true, nil
-				})
-				return err
+				}
 			})
 			if replaceAfter == 0 {
 				g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
@@ -209,33 +235,27 @@ func TestNewReplicaAfterAbsence(t *testing.T) {
 	g.settled("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
 	shard := slices.IndexFunc(g.nodes[absent].shards.data(), (*shard).isHere)
-	id := firstDataShard + uint64(shard)
+	id, old := firstDataShard+uint64(shard), g.nodes[absent].shards.data()[shard].replica
 	g.stop(absent)
 	testenv.Eventually(t, "the planner cannot choose the member", func() bool {
 		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.unreachable() == "" })
 	})
-	edit := func(change func(*members)) {
-		g.do(bus.MetaShard, func(n *running) error {
-			_, err := n.changeList(within(t, 10*time.Second), func(l *members) (changed bool, err error) {
-				l.GiveUp(l.Node("d").ReplicaID, shard)
-				change(l)
-				return true, nil
-			})
-			return err
-		})
-	}
-	edit(func(*members) {})
+	g.editList(func(l *members) { l.GiveUp(l.Node("d").ReplicaID, shard) })
 	testenv.Eventually(t, "the others keep the shard", func() bool {
 		voters := g.voters(id)
 		return len(voters) == 3 && !slices.Contains(voters, "d")
 	})
-	for range maxLag + 1 { // so that the old replica does not pass for one that has caught up
-		g.do(id, func(n *running) error {
-			_, err := n.Transact(within(t, 10*time.Second), bus.Txn{Shard: id, Puts: []bus.Doc{{Key: "key"}}})
-			return err
-		})
-	}
-	edit(func(l *members) { l.Keep(l.Node("d"), shard) })
+	g.editList(func(l *members) {
+		l.GiveUp(l.Node("d").ReplicaID, shard) // in case the call is repeated
+		l.Keep(l.Node("d"), shard)
+	})
+	testenv.Eventually(t, "the old replica does not pass for a new one that has caught up", func() bool {
+		r := g.nodes[g.leader(id)]
+		d := r.peers.members().others[r.peers.members().Node("d").ReplicaID]
+		d.status.Store(&Status{Applied: map[uint64]uint64{id: 1}, Numbers: map[uint64]uint64{id: old}})
+		defer d.status.Store(nil)
+		return !r.peers.hasCaughtUp(d.ReplicaID, r.shards.of(id)) && d.status.Load() != nil
+	})
 	g.reopen(absent)
 	g.placed(4, "a", "b", "c", "d")
 }

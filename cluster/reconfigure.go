@@ -160,6 +160,7 @@ func (r *reconfigurer) step(ctx context.Context, m *members, s *shard) (reached 
 			if !r.peers.reaches(m, member.ReplicaID) {
 				continue // the node is not running yet
 			}
+			r.preferSnapshot(ctx, s)
 			err := r.host.SyncRequestAddNonVoting(ctx, s.id, replica, member.ID, 0)
 			return underWay, r.changed("a member joins a shard", s, replica, err)
 		}
@@ -171,9 +172,28 @@ func (r *reconfigurer) step(ctx context.Context, m *members, s *shard) (reached 
 	return reached, nil
 }
 
-// place changes which members keep the data shards, by placement.Plan. While partitions move between shards, it waits.
+// snapshotBytes is the size of a shard from which a new replica always begins with a snapshot.
+const snapshotBytes = 4 << 20
+
+// preferSnapshot removes the first entry of a shard's raft log, so that a new replica gets a snapshot, whose rate is
+// limited. Raft would send it the log at full speed, and read that while it could commit the writes of clients.
+func (r *reconfigurer) preferSnapshot(ctx context.Context, s *shard) {
+	reader, err := r.host.GetLogReader(s.id)
+	if err != nil || s.store.Moves().SizeBytes() < snapshotBytes {
+		return
+	}
+	if first, _ := reader.GetRange(); first == 1 {
+		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: 1}
+		_, _ = r.host.SyncRequestSnapshot(ctx, s.id, option) // after an error, the replica gets the log
+	}
+}
+
+// place changes which members keep the data shards, by placement.Plan. While a new shard is filled, only nodes
+// that leave or are full are a reason for that.
 func (r *reconfigurer) place(ctx context.Context, m *members) error {
-	if slices.ContainsFunc(m.Shards, func(s membership.Shard) bool { return s.Filling }) {
+	nodes := r.nodes(m)
+	if slices.ContainsFunc(m.Shards, func(s membership.Shard) bool { return s.Filling }) &&
+		!slices.ContainsFunc(nodes, func(n placement.Node) bool { return n.Leaving || n.Full }) {
 		return nil
 	}
 	var shards []placement.Shard
@@ -182,7 +202,7 @@ func (r *reconfigurer) place(ctx context.Context, m *members) error {
 		if i >= len(m.Placements) {
 			return nil // it was just added
 		}
-		one := placement.Shard{ID: s.id, Settled: r.isSettled(ctx, m, s)}
+		one := placement.Shard{ID: s.id, Settled: r.isSettled(ctx, m, s), Bytes: r.peers.sizeOf(s)}
 		for _, replica := range m.Placements[i] {
 			member := peer.MemberOf(replica.ReplicaID)
 			if one.Settled && m.isReplaced(member) {
@@ -199,18 +219,14 @@ func (r *reconfigurer) place(ctx context.Context, m *members) error {
 	if forgot {
 		return r.write(ctx, &next, m.version)
 	}
-	var nodes []placement.Node
-	for _, member := range m.Members {
-		id := member.ReplicaID
-		nodes = append(nodes, placement.Node{
-			ID: id, Leaving: member.State == membership.Leaving || r.isLost(m, id),
-			Usable: member.State == membership.Voting && r.peers.reaches(m, id) && r.leaders.hasSpace(m, id),
-		})
-	}
 	isLeaving := func(one membership.Member) bool { return one.State == membership.Leaving }
 	staying := slices.DeleteFunc(slices.Clone(m.Members), isLeaving)
-	changes := placement.Plan(shards, nodes, min(r.peers.replicas(), len(staying)))
+	copies := min(r.peers.replicas(), len(staying))
+	changes := placement.Plan(shards, nodes, copies)
 	if len(changes) == 0 {
+		if ids := placement.Stranded(shards, nodes, copies); len(ids) > 0 {
+			return fmt.Errorf("shards %v lack a replica, and no other node answers and has twice their size free", ids)
+		}
 		return nil
 	}
 	for _, c := range changes {
@@ -221,6 +237,19 @@ func (r *reconfigurer) place(ctx context.Context, m *members) error {
 		}
 	}
 	return r.write(ctx, &next, m.version)
+}
+
+// nodes describes the members for the planner.
+func (r *reconfigurer) nodes(m *members) (nodes []placement.Node) {
+	for _, member := range m.Members {
+		id := member.ReplicaID
+		nodes = append(nodes, placement.Node{
+			ID: id, Leaving: member.State == membership.Leaving || r.isLost(m, id),
+			Usable: member.State == membership.Voting && r.peers.reaches(m, id) && r.leaders.hasSpace(m, id),
+			Full:   !r.leaders.hasSpace(m, id), RoomBytes: r.peers.room(m, id),
+		})
+	}
+	return nodes
 }
 
 // isLost reports whether other members take the place of one that has not answered for long.
@@ -428,7 +457,7 @@ func (r *reconfigurer) finish(ctx context.Context, m *members) error {
 		return nil
 	}
 	if next.Changing("") == nil && slices.Contains(slices.Collect(maps.Values(joined)), true) &&
-		r.commands.everywhere(ctx, proposal.KindRemovePartitions) == nil {
+		r.commands.everywhere(ctx, proposal.KindSwitch) == nil {
 		r.peers.grow(&next)
 	}
 	return r.write(ctx, &next, m.version)

@@ -26,7 +26,7 @@ import (
 // "quota_exceeded" if a recent idempotency key would be dropped for a new one, DiskFull "disk_full" on the leader,
 // Unavailable if nothing was written, Timeout "unknown_outcome" if the records may have been written.
 func (t *Topics) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
-	return retryMoving(ctx, func() (bus.Appended, error) { return t.append(ctx, a) })
+	return bus.RetryMoving(ctx, func() (bus.Appended, error) { return t.append(ctx, a) })
 }
 
 func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error) {
@@ -58,7 +58,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if c.Keyed {
 		keyed = &Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
 	}
-	if a.Async && s.leads() && s.store.MoveState(c.Partition) == state.Settled {
+	if a.Async && s.leads() && s.store.Moves().State(c.Partition) == state.Settled {
 		if err := s.admit(keyed); err != nil {
 			return bus.Appended{}, err
 		}
@@ -120,7 +120,7 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 func (t *Topics) ContinuesSinks() bool {
 	for _, other := range t.router.peers.members().others {
 		if !other.continuesSinks.Load() {
-			return false
+			return t.commands.recorded(proposal.KindCopy) // it may be about to join
 		}
 	}
 	return true
@@ -288,7 +288,7 @@ func (t *Topics) Wait(topic string, partition int32, after log.Offset) (<-chan s
 	if err != nil {
 		return nil, err
 	}
-	if s.store.HasFenced() && t.shards.isFenced(topic, partition) { // the next record is appended in another shard
+	if s.store.Moves().HasFenced() && t.shards.isFenced(topic, partition) { // the next record is appended in another shard
 		soon := make(chan struct{})
 		time.AfterFunc(retryEvery, func() { close(soon) })
 		return soon, nil

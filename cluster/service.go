@@ -28,6 +28,7 @@ type service struct {
 	life       *lifecycle
 	config     *Config
 	workers    *Workers
+	filler     *Filler
 	cuts       backup.Cuts
 }
 
@@ -152,8 +153,11 @@ type Status struct {
 	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
 	// replicas of the shard match. Nodes of version 58672c28 do not report them.
 	Leads, Settled map[uint64]uint64
-	Program        string // see Config
-	Replicas       int    // the same
+	Program        string            // see Config
+	Replicas       int               // the same
+	Numbers        map[uint64]uint64 // of its replicas in raft, by shard
+	Sizes          map[uint64]int64  // in bytes, of the shards whose leader the node is
+	Arriving       bus.Arriving      // in the new shard whose leader the node is
 
 	own   map[uint64]uint64 // Applied of the polling node at the same time
 	asked time.Time         // when the status arrived, by the clock of the polling node
@@ -170,14 +174,16 @@ func (s *service) Stand(_ int, status *Status) error {
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
 		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
-		Replicas: s.config.Replicas,
+		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(),
 	}
+	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
 	for _, shard := range shards.here() {
 		if lead := shard.leader.Load(); lead.id == shard.self {
 			status.Leads[shard.id], status.Settled[shard.id] = lead.term, shard.settled.Load()
+			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
 		}
-		status.Digests[shard.id] = shard.machine.Digests()
+		status.Digests[shard.id], status.Numbers[shard.id] = shard.machine.Digests(), shard.replica
 		if shard.repairs.IsDamaged() {
 			status.Damaged = append(status.Damaged, shard.id)
 		}
@@ -213,7 +219,7 @@ func (s *service) Read(r *reads.Request, a *Contents) (err error) {
 	if err == nil && !shard.store.AwaitApplied(ctx, r.Index) {
 		err = raftfault.NoQuorum(errNoConfirmation)
 	}
-	a.Result.Index, a.Result.Fenced = shard.store.Applied(), shard.store.HasFenced()
+	a.Result.Index, a.Result.Fenced = shard.store.Applied(), shard.store.Moves().HasFenced()
 	if err == nil && r.Question != nil {
 		a.Result.Answer, err = r.Question.Answer(shard.contents.Replica())
 	}

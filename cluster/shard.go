@@ -64,7 +64,9 @@ func newShard(
 	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
 		return peers.read(ctx, s.leader.Load().id, r)
 	}
-	s.contents = reads.NewReader(&reads.Replica{Shard: id, Store: store, Clock: clock, Places: places}, leader, earlier)
+	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: places}
+	own.Added = peers != nil && peers.shards.added(s) >= 0
+	s.contents = reads.NewReader(own, leader, earlier)
 	s.leader.Store(&leadership{changed: make(chan struct{})})
 	s.coalescer = batch.NewCoalescer(s, clock.NowMs)
 	s.reads = batch.NewReadGate(s.readIndex)

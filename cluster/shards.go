@@ -147,29 +147,10 @@ func (s *shards) settle(ctx context.Context, id uint64) {
 	}
 }
 
-// retryMoving calls try until it does not fail because a partition is moving to another shard, or until ctx ends. try
-// has to look up the shard each time.
-func retryMoving[T any](ctx context.Context, try func() (T, error)) (T, error) {
-	for {
-		result, err := try()
-		if err == nil {
-			return result, nil
-		}
-		if f := fault.As(err); f == nil || f.Code != raftfault.CodeMoving {
-			return result, err
-		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
-			return result, err
-		}
-	}
-}
-
 // isFenced reports whether a partition is fenced in the shard where this node expects it.
 func (s *shards) isFenced(topic string, partition int32) bool {
 	t, in, err := s.locate(topic, partition)
-	return err == nil && in.store.MoveState(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
+	return err == nil && in.store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
 }
 
 // notOpen returns the error for a command whose partition was not in the shard: it has moved, or its topic was deleted.
@@ -186,6 +167,19 @@ func (s *shards) ofTopic(t *state.Topic) (all []*shard) {
 		all = append(all, s.of(id))
 	}
 	return all
+}
+
+// places returns the shard of each partition in the topic table, except those of internal topics.
+func (s *shards) places() map[state.PartitionID]uint64 {
+	places := make(map[state.PartitionID]uint64)
+	for _, t := range s.meta().store.Topics() {
+		for partition, shard := range t.Shards {
+			if !t.Internal {
+				places[state.PartitionID{Topic: t.ID, Partition: int32(partition)}] = shard
+			}
+		}
+	}
+	return places
 }
 
 // topic returns a topic by name, nil if this node does not know it.

@@ -278,7 +278,7 @@ func (s *Storage) Reclaim(shard uint64) error {
 func (s *Storage) DeleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
-	records, err = retryMoving(ctx, func() (n int64, err error) {
+	records, err = bus.RetryMoving(ctx, func() (n int64, err error) {
 		n, freed, err = s.deleteBefore(ctx, topic, partition, before)
 		return n, err
 	})

@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -8,7 +9,6 @@ import (
 
 	"leat/internal/bus"
 	"leat/internal/fault"
-	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/sink"
 )
@@ -17,7 +17,9 @@ import (
 type cleanupRecord struct {
 	ID    string `json:"id"`
 	Shard uint64 `json:"shard"`
-	// KVShard is another shard with the progress of a sink, 0 if there is none.
+	// KV is the namespace in whose shard the progress of a sink is kept, and KVShard that shard for older versions, if
+	// it is another one.
+	KV      string `json:"kv,omitempty"`
 	KVShard uint64 `json:"kv_shard,omitempty"`
 }
 
@@ -29,6 +31,7 @@ func (c *ManagerConfig) putCleanup(t *bus.Txn, versions ...*storedQuery) {
 			if shard := q.sinks[i].ProgressShard(c.Spaces, q.Shard); shard != q.Shard {
 				left.KVShard = shard
 			}
+			left.KV = cmp.Or(q.sinks[i].Namespace, left.KV)
 		}
 		t.Puts = append(t.Puts, bus.Doc{Key: cleanupPrefix + q.ID, Value: bus.EncodeDoc(left)})
 	}
@@ -77,9 +80,11 @@ func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if err := sink.DeletePositions(ctx, m.config.Docs, left.Shard, left.ID); err != nil {
 		return fmt.Errorf("clean up after query %s: %w", left.ID, err)
 	}
-	keys := append(sink.Keys(left.ID), engine.CheckpointKey(left.ID), failureKey(left.ID), viewRowsKey(left.ID))
-	txns := []bus.Txn{{Shard: left.Shard, Deletes: keys}}
-	if left.KVShard != 0 {
+	txns := []bus.Txn{{Shard: left.Shard, Deletes: documentsOf(left.ID)}}
+	if left.KV != "" {
+		shard, prefix := m.config.Spaces.Space(left.KV) // with the prefix, it is refused while the namespace moves
+		txns = append(txns, bus.Txn{Shard: shard, Deletes: append(sink.Keys(left.ID), prefix)})
+	} else if left.KVShard != 0 {
 		txns = append(txns, bus.Txn{Shard: left.KVShard, Deletes: sink.Keys(left.ID)})
 	}
 	for _, t := range append(txns, bus.Txn{Shard: bus.MetaShard, Deletes: []string{doc.Key}}) {

@@ -33,8 +33,10 @@ type Documents interface {
 	Docs(shard uint64, prefix string) ([]bus.Doc, error)
 	// DocsChanged returns a channel that is closed when any document of the shard changes.
 	DocsChanged(shard uint64) <-chan struct{}
-	// DataShard returns the shard for the logs and the checkpoint of a new query.
+	// NewShard returns the shard for the logs and the checkpoint of a new query.
 	NewShard(name string) uint64
+	// AddedShards returns the data shards that were added to the running cluster.
+	AddedShards() []uint64
 }
 
 // Leaders knows which shards this node leads. A query runs on the leader of its shard.

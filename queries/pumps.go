@@ -84,10 +84,12 @@ func (u *runner) pump(r *queryRun, s versionSink) {
 			r.stop()
 			return
 		}
-		u.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
-		r.setSinkError(to.Log, err)
 		if p.Progressed() {
 			delay = firstRunBackoff
+		}
+		if isTrouble(err, delay) {
+			u.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
+			r.setSinkError(to.Log, err)
 		}
 		if delay = u.backOff(r.ctx, max(delay, config.Patience.Wait())); r.ctx.Err() != nil {
 			return

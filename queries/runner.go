@@ -54,12 +54,12 @@ func (u *runner) start(ctx context.Context, q *storedQuery) {
 }
 
 // stopOthers stops all queries except the given ones, and returns their ids. A query that has been paused and resumed
-// since then does not count as given, so it is stopped and started again.
+// since then, or has moved to another shard, does not count as given, so it is stopped and started again.
 func (u *runner) stopOthers(running map[string]*storedQuery) (stopped []string) {
 	u.mu.Lock()
 	var list []*queryRun
 	for id, r := range u.runs {
-		if q := running[id]; q == nil || q.Resumes != r.query.Resumes {
+		if q := running[id]; q == nil || q.Resumes != r.query.Resumes || q.Shard != r.query.Shard {
 			list, stopped = append(list, r), append(stopped, id)
 		}
 	}
@@ -101,15 +101,23 @@ func (u *runner) supervise(r *queryRun) {
 			u.recordFailure(r, err)
 			return
 		}
-		u.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
-		r.setError(err)
 		if u.Clock.Now().Sub(began) > time.Minute {
 			delay = firstRunBackoff
+		}
+		if isTrouble(err, delay) {
+			u.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
+			r.setError(err)
 		}
 		if delay = u.backOff(r.ctx, delay); r.ctx.Err() != nil {
 			return
 		}
 	}
+}
+
+// isTrouble reports whether users should learn of an error that is retried after a delay. A move to another shard is
+// none, unless it takes long.
+func isTrouble(err error, delay time.Duration) bool {
+	return !bus.IsMoving(err) || delay >= maxRunBackoff
 }
 
 // backOff waits for a delay, or until ctx ends, and returns the next delay.

@@ -51,6 +51,9 @@ func (t *trimmer) run(ctx context.Context) {
 		case <-t.Clock.After(trimEvery):
 		}
 		err := t.round(ctx)
+		if bus.IsMoving(err) { // the leader of the new shard continues
+			continue
+		}
 		if err != nil && !troubled && ctx.Err() == nil {
 			t.Logger.Warn("queries: results could not be trimmed, which is tried again", "err", err)
 		}

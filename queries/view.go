@@ -50,9 +50,12 @@ func (v *views) of(topics Topics, docs Documents, shard uint64, id string) *quer
 	at := slices.IndexFunc(v.list, func(view *queryView) bool { return view.id == id })
 	var view *queryView
 	switch {
-	case at >= 0:
+	case at >= 0 && v.list[at].shard == shard:
 		view = v.list[at]
 		v.list = slices.Delete(v.list, at, at+1)
+	case at >= 0: // the query has moved
+		v.list = slices.Delete(v.list, at, at+1)
+		fallthrough
 	default:
 		view = newQueryView(topics, docs, shard, id)
 		view.most = max(1<<16, int(v.most/8/viewGroupBytes))

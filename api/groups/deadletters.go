@@ -101,11 +101,15 @@ func (d *DeadLetters) Bury(
 }
 
 func runKey(topic uint64, partition int32, group string) string {
-	return fmt.Sprintf("queue/%d/%d/%s", topic, partition, group)
+	return fmt.Sprintf(bus.QueuePrefix+"%d/%d/%s", topic, partition, group)
 }
 
 // run returns the current run of a queue in a partition, and begins one if there is none.
 func (d *DeadLetters) run(ctx context.Context, topic bus.Topic, partition int32, group string) (string, error) {
+	return bus.RetryMoving(ctx, func() (string, error) { return d.tryRun(ctx, topic, partition, group) })
+}
+
+func (d *DeadLetters) tryRun(ctx context.Context, topic bus.Topic, partition int32, group string) (string, error) {
 	p, err := d.node.AwaitPartition(ctx, topic.Name, partition)
 	if err == nil {
 		err = d.node.Confirm(ctx, p.Shard)
@@ -135,6 +139,13 @@ func (d *DeadLetters) run(ctx context.Context, topic bus.Topic, partition int32,
 
 // EndRuns ends the runs of a queue in some partitions, because the group is about to be reset there.
 func (d *DeadLetters) EndRuns(ctx context.Context, topic bus.Topic, group string, partitions ...int32) error {
+	_, err := bus.RetryMoving(ctx, func() (struct{}, error) {
+		return struct{}{}, d.tryEndRuns(ctx, topic, group, partitions)
+	})
+	return err
+}
+
+func (d *DeadLetters) tryEndRuns(ctx context.Context, topic bus.Topic, group string, partitions []int32) error {
 	ended := make(map[uint64][]string) // keys, by shard
 	for _, partition := range partitions {
 		p, err := d.node.AwaitPartition(ctx, topic.Name, partition)
@@ -220,8 +231,8 @@ func (d *DeadLetters) retry(
 		return 0, 0, err
 	}
 	for target, letters := range targets {
-		key := fmt.Sprintf("retried/%d/%d/%d", dead.ID, partition, target)
-		n, err := d.putBack(ctx, topic, target, key, run, letters)
+		key := fmt.Sprintf(bus.RetriedPrefix+"%d/%d/%d", dead.ID, partition, target)
+		n, err := bus.RetryMoving(ctx, func() (int, error) { return d.putBack(ctx, topic, target, key, run, letters) })
 		if err != nil {
 			return appended, 0, err
 		}

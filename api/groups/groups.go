@@ -83,14 +83,16 @@ type Assignment struct {
 	busy       []int32 // partitions that are assigned to the member, and on which another one still works
 }
 
-func (m *Member) prefix() string { return fmt.Sprintf("member/%d/%s/", m.Topic.ID, m.Group) }
+func (m *Member) prefix() string { return fmt.Sprintf(bus.MemberPrefix+"%d/%s/", m.Topic.ID, m.Group) }
 
 func (m *Member) presence() string { return m.prefix() + m.Name }
 
-func (m *Member) assigned() string { return fmt.Sprintf("assigned/%d/%s", m.Topic.ID, m.Group) }
+func (m *Member) assigned() string {
+	return fmt.Sprintf(bus.AssignedPrefix+"%d/%s", m.Topic.ID, m.Group)
+}
 
 func (m *Member) owner(partition int32) string {
-	return fmt.Sprintf("owner/%d/%d/%s", m.Topic.ID, partition, m.Group)
+	return fmt.Sprintf(bus.OwnerPrefix+"%d/%d/%s", m.Topic.ID, partition, m.Group)
 }
 
 // owner is the value of an owner document.
@@ -114,6 +116,10 @@ func (g *Groups) home(ctx context.Context, topic bus.Topic) (uint64, error) {
 // Join makes a consumer a member, if it is none, and returns its partitions. This node has then applied every offset
 // that was committed in these partitions before. Give has to follow.
 func (g *Groups) Join(ctx context.Context, m *Member) (Assignment, error) {
+	return bus.RetryMoving(ctx, func() (Assignment, error) { return g.tryJoin(ctx, m) })
+}
+
+func (g *Groups) tryJoin(ctx context.Context, m *Member) (Assignment, error) {
 	if err := g.node.CanFence(ctx); err != nil {
 		return Assignment{}, err
 	}
@@ -346,6 +352,10 @@ func (g *Groups) ownerOf(shard uint64, key string) (d bus.Doc, o owner, err erro
 // Leave ends a membership at once. It reports whether there was one. If another consumer has replaced this one as the
 // member, it stays.
 func (g *Groups) Leave(ctx context.Context, m *Member) (bool, error) {
+	return bus.RetryMoving(ctx, func() (bool, error) { return g.tryLeave(ctx, m) })
+}
+
+func (g *Groups) tryLeave(ctx context.Context, m *Member) (bool, error) {
 	home, err := g.home(ctx, m.Topic)
 	if err == nil {
 		err = g.node.Confirm(ctx, home)
@@ -362,7 +372,9 @@ func (g *Groups) Leave(ctx context.Context, m *Member) (bool, error) {
 			Shard: home, Fence: &bus.Fence{Key: d.Key, Version: d.Version}, Deletes: []string{d.Key},
 		})
 		if err == nil {
-			_, err = g.balance(ctx, home, m)
+			if _, err = g.balance(ctx, home, m); bus.IsMoving(err) {
+				err = nil // the other members notice that it has gone
+			}
 			return true, err
 		}
 		if bus.IsFenced(err) {
@@ -374,6 +386,10 @@ func (g *Groups) Leave(ctx context.Context, m *Member) (bool, error) {
 
 // Delete forgets the members of a group, and reports whether there were any lately. Those that read again join it anew.
 func (g *Groups) Delete(ctx context.Context, topic bus.Topic, group string) (bool, error) {
+	return bus.RetryMoving(ctx, func() (bool, error) { return g.tryDelete(ctx, topic, group) })
+}
+
+func (g *Groups) tryDelete(ctx context.Context, topic bus.Topic, group string) (bool, error) {
 	home, err := g.home(ctx, topic)
 	if err != nil {
 		return false, err
@@ -405,6 +421,10 @@ func (g *Groups) Delete(ctx context.Context, topic bus.Topic, group string) (boo
 // Commit moves the committed offset of a partition forward and returns it. It also renews the membership. The error is
 // Conflict "not_assigned" if the member has lost the partition.
 func (g *Groups) Commit(ctx context.Context, m *Member, partition int32, offset log.Offset) (log.Offset, error) {
+	return bus.RetryMoving(ctx, func() (log.Offset, error) { return g.tryCommit(ctx, m, partition, offset) })
+}
+
+func (g *Groups) tryCommit(ctx context.Context, m *Member, partition int32, offset log.Offset) (log.Offset, error) {
 	home, err := g.home(ctx, m.Topic)
 	if err != nil {
 		return 0, err

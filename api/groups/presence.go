@@ -82,10 +82,12 @@ func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[in
 }
 
 // Give records which records a member gets, by partition the offset after the last one, and renews its membership. It
-// returns false if the partitions have been assigned anew since the member joined: another one may get the records, so
-// it has to join again.
+// returns false if the partitions have been assigned anew since the member joined, so that another one may get the
+// records, or if the group moves to another shard. The member has to join again then.
 func (g *Groups) Give(ctx context.Context, m *Member, a *Assignment, given map[int32]log.Offset) (bool, error) {
-	if err := g.enter(ctx, a.home, m, given); err != nil {
+	if err := g.enter(ctx, a.home, m, given); bus.IsMoving(err) && ctx.Err() == nil {
+		return false, nil
+	} else if err != nil {
 		return false, err
 	}
 	// This node has applied the transaction, and so every assignment before it. Whoever is assigned a partition later

@@ -89,7 +89,7 @@ func Table() []Entry {
 		{"overloaded", "503", "There are too many connections, bodies, unread answers or one-time queries.",
 			"Try again later."},
 		{"partition_closed", "503", "The topic is being deleted, or the server stops.", "Try again."},
-		{"partition_moving", "503", "The partition is moving to another shard.", "Try again."},
+		{"partition_moving", "503", "The partition, namespace or query is still moving to another shard.", "Try again."},
 		{"precondition_failed", "412", "`If-Match` or `If-None-Match` does not hold.", "Read the key and decide again."},
 		{"query_exists", "409", "A query of this name has another spec.",
 			"Change it with `PUT /queries/NAME`, or choose another name."},

@@ -30,7 +30,7 @@ type Offsets interface {
 type generations struct{ node Node }
 
 // generationKey returns the key of the document with the generation of a group.
-func generationKey(group string) string { return "generation/" + group }
+func generationKey(group string) string { return bus.GenerationPrefix + group }
 
 // Begin implements coordinator.Generations.
 func (s generations) Begin(ctx context.Context, group string) (coordinator.Generation, error) {

@@ -31,24 +31,28 @@ func New(n *node.Node, spaces *kv.Namespaces, limits node.Limits) *Handler {
 
 // document identifies the document that the path of a key-value request names.
 type document struct {
-	shard     uint64
 	namespace string
+	prefix    string // of the keys of its documents
 	key       string // as in the request
 	full      string // in the shard, with the prefix of the namespace
 }
 
-// space reads the namespace from the path and returns its shard, its name and the key prefix of its documents.
-func (h *Handler) space(req *transport.Request) (shard uint64, namespace, prefix string, err error) {
+// space reads the namespace from the path and returns its name and the key prefix of its documents.
+func (h *Handler) space(req *transport.Request) (namespace, prefix string, err error) {
 	namespace, ok := req.Path("namespace")
 	if !ok || !node.ValidName(namespace, node.MaxNameBytes) {
-		return 0, "", "", fault.New(fault.Invalid, "invalid_namespace", "%q is not a valid name of a namespace",
+		return "", "", fault.New(fault.Invalid, "invalid_namespace", "%q is not a valid name of a namespace",
 			httperror.Clip(namespace))
 	}
 	if err := covers(namespace)(req.Grants); err != nil {
-		return 0, "", "", err
+		return "", "", err
 	}
-	shard, prefix = h.spaces.Space(namespace)
-	return shard, namespace, prefix, nil
+	return namespace, kv.PrefixOf(namespace), nil
+}
+
+// inShard calls try with the shard of the namespace with a prefix, and again if the namespace is moving to another one.
+func inShard[T any](h *Handler, req *transport.Request, prefix string, try func(shard uint64) (T, error)) (T, error) {
+	return bus.RetryMoving(req.SharedDeadline(), func() (T, error) { return try(h.node.NamespaceShard(prefix)) })
 }
 
 // covers checks that grants cover a namespace.
@@ -66,7 +70,7 @@ func covers(namespace string) func(access.Grants) error {
 // document reads the namespace and key of the path. A path that ends in a literal "/meta" names the metadata of a key,
 // which can only be read: unless meta is true, it is refused as MethodNotAllowed.
 func (h *Handler) document(req *transport.Request, meta bool) (d document, err error) {
-	shard, namespace, prefix, err := h.space(req)
+	namespace, prefix, err := h.space(req)
 	if err != nil {
 		return d, err
 	}
@@ -82,7 +86,7 @@ func (h *Handler) document(req *transport.Request, meta bool) (d document, err e
 	if err := kv.CheckKey(key); err != nil {
 		return d, err
 	}
-	return document{shard: shard, namespace: namespace, key: key, full: prefix + key}, nil
+	return document{prefix: prefix, namespace: namespace, key: key, full: prefix + key}, nil
 }
 
 // upToDate makes the following reads linearizable, unless the client accepts stale ones.
@@ -95,13 +99,17 @@ func (h *Handler) upToDate(req *transport.Request, shard uint64) error {
 
 // find reads a document.
 func (h *Handler) find(req *transport.Request, d document) (bus.Doc, error) {
-	if err := h.upToDate(req, d.shard); err != nil {
+	return inShard(h, req, d.prefix, func(shard uint64) (bus.Doc, error) { return h.findIn(req, shard, d) })
+}
+
+func (h *Handler) findIn(req *transport.Request, shard uint64, d document) (bus.Doc, error) {
+	if err := h.upToDate(req, shard); err != nil {
 		return bus.Doc{}, err
 	}
-	if doc, err := h.node.Doc(d.shard, d.full); err != nil || doc.Version != 0 {
+	if doc, err := h.node.Doc(shard, d.full); err != nil || doc.Version != 0 {
 		return doc, err
 	}
-	expired, err := h.node.DocExpired(d.shard, d.full)
+	expired, err := h.node.DocExpired(shard, d.full)
 	if err != nil {
 		return bus.Doc{}, err
 	}
@@ -162,7 +170,7 @@ func (h *Handler) Meta(req *transport.Request) (m Meta, err error) {
 	if err != nil {
 		return m, err
 	}
-	return metaOf(&doc, h.logTime(req, d.shard)), nil
+	return metaOf(&doc, h.logTime(req, h.node.NamespaceShard(d.prefix))), nil
 }
 
 func metaOf(doc *bus.Doc, logTimeMs int64) Meta {
@@ -221,11 +229,12 @@ func (h *Handler) Put(req *transport.Request) (w Written, err error) {
 	if err != nil {
 		return w, err
 	}
-	if err := h.spaces.Room(d.shard); err != nil {
-		return w, err
-	}
-	txn := bus.Txn{Shard: d.shard, Puts: []bus.Doc{{Key: d.full, Value: body, TTLMs: ttlMs}}}
-	done, err := h.change(req, d, conditions, txn)
+	done, err := inShard(h, req, d.prefix, func(shard uint64) (bus.TxnResult, error) {
+		if err := h.spaces.Room(shard); err != nil {
+			return bus.TxnResult{}, err
+		}
+		return h.change(req, d, conditions, bus.Txn{Shard: shard, Puts: []bus.Doc{{Key: d.full, Value: body, TTLMs: ttlMs}}})
+	})
 	if err != nil {
 		return w, err
 	}
@@ -251,12 +260,14 @@ func (h *Handler) Delete(req *transport.Request) (a Deleted, err error) {
 	if err != nil {
 		return a, err
 	}
-	done, err := h.change(req, d, conditions, bus.Txn{Shard: d.shard, Deletes: []string{d.full}})
-	if err != nil {
-		return a, err
-	}
-	version, err := h.node.DocVersion(d.shard)
-	return Deleted{Deleted: done.Deleted[0], Sealed: sealed(version)}, err
+	return inShard(h, req, d.prefix, func(shard uint64) (Deleted, error) {
+		done, err := h.change(req, d, conditions, bus.Txn{Shard: shard, Deletes: []string{d.full}})
+		if err != nil {
+			return a, err
+		}
+		version, err := h.node.DocVersion(shard)
+		return Deleted{Deleted: done.Deleted[0], Sealed: sealed(version)}, err
+	})
 }
 
 // change commits a transaction under the conditions of the request.
@@ -267,7 +278,7 @@ func (h *Handler) change(req *transport.Request, d document, w conditions, txn b
 			txn.Fence = &bus.Fence{Key: d.full, Version: uint64(w.cas)}
 		}
 		if w.headers() {
-			current, err := h.check(ctx, d, w)
+			current, err := h.check(ctx, txn.Shard, d, w)
 			if err != nil {
 				return bus.TxnResult{}, err
 			}
@@ -278,7 +289,7 @@ func (h *Handler) change(req *transport.Request, d document, w conditions, txn b
 		case !bus.IsFenced(err):
 			return done, err
 		case !w.headers():
-			current, err := h.version(d)
+			current, err := h.version(txn.Shard, d)
 			if err != nil {
 				return done, err
 			}
@@ -292,11 +303,11 @@ func (h *Handler) change(req *transport.Request, d document, w conditions, txn b
 }
 
 // check reads the current version, checks the conditions against it and returns it.
-func (h *Handler) check(ctx context.Context, d document, w conditions) (uint64, error) {
-	if err := h.node.Confirm(ctx, d.shard); err != nil {
+func (h *Handler) check(ctx context.Context, shard uint64, d document, w conditions) (uint64, error) {
+	if err := h.node.Confirm(ctx, shard); err != nil {
 		return 0, err
 	}
-	current, err := h.version(d)
+	current, err := h.version(shard, d)
 	switch {
 	case err != nil:
 		return 0, err
@@ -309,8 +320,8 @@ func (h *Handler) check(ctx context.Context, d document, w conditions) (uint64, 
 }
 
 // version is the number of a document's last change, 0 if there is none.
-func (h *Handler) version(d document) (uint64, error) {
-	doc, err := h.node.Doc(d.shard, d.full)
+func (h *Handler) version(shard uint64, d document) (uint64, error) {
+	doc, err := h.node.Doc(shard, d.full)
 	return doc.Version, err
 }
 

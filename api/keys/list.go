@@ -2,6 +2,7 @@ package keys
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"leat/api/access"
@@ -36,7 +37,7 @@ func (h *Handler) List(req *transport.Request) error {
 	if watch {
 		return h.watch(req)
 	}
-	shard, _, prefix, err := h.space(req)
+	_, prefix, err := h.space(req)
 	if err != nil {
 		return err
 	}
@@ -44,18 +45,27 @@ func (h *Handler) List(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
+	a, err := inShard(h, req, prefix, func(shard uint64) (Page, error) { return h.page(req, shard, prefix, limit) })
+	if err != nil {
+		return err
+	}
+	return req.SendValue(http.StatusOK, transport.TypeJSON, a)
+}
+
+// page reads the keys of the namespace with a prefix.
+func (h *Handler) page(req *transport.Request, shard uint64, prefix string, limit int) (a Page, err error) {
 	wanted, _ := req.Params.Get("prefix")
 	after, _ := req.Params.Get("after")
 	if err := h.upToDate(req, shard); err != nil {
-		return err
+		return a, err
 	}
-	a := Page{Keys: []Listed{}}
+	a.Keys = []Listed{}
 	if a.Version, err = h.node.DocVersion(shard); err != nil {
-		return err
+		return a, err
 	}
 	page, err := h.node.DocsPage(shard, prefix+wanted, prefix+after, limit+1)
 	if err != nil {
-		return err
+		return a, err
 	}
 	if len(page) > limit {
 		page = page[:limit]
@@ -66,7 +76,7 @@ func (h *Handler) List(req *transport.Request) error {
 		a.Keys = append(a.Keys, Listed{page[i].Key[len(prefix):], metaOf(&page[i], logTimeMs)})
 	}
 	a.Count = len(page)
-	return req.SendValue(http.StatusOK, transport.TypeJSON, a)
+	return a, nil
 }
 
 // Names is a part of the namespaces.
@@ -92,7 +102,8 @@ func (h *Handler) Namespaces(req *transport.Request) (a Names, err error) {
 		}
 		names = append(names, more...)
 	}
-	names, next := transport.PageOf(names, limit)
+	slices.Sort(names) // one may have moved meanwhile
+	names, next := transport.PageOf(slices.Compact(names), limit)
 	return Names{Namespaces: transport.NotNil(names), NextAfter: transport.OrNull(next)}, nil
 }
 
@@ -112,7 +123,7 @@ func (h *Handler) spacesOf(
 			return names, err
 		}
 		name, _, _ := strings.Cut(strings.TrimPrefix(first[0].Key, kv.Prefix), "\x00")
-		if req.Grants.Allow(access.KV, name) {
+		if req.Grants.Allow(access.KV, name) && h.node.NamespaceShard(kv.PrefixOf(name)) == shard.ID {
 			names = append(names, name)
 		}
 		from = kv.Prefix + name + pastKeys

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"math"
 	"strconv"
+	"time"
 
 	"leat/api/access"
 	"leat/api/httperror"
@@ -38,7 +39,7 @@ type watcher struct {
 
 // watch answers GET /kv/{namespace}?watch=1: it streams the changes after a version, or those after the request.
 func (h *Handler) watch(req *transport.Request) error {
-	shard, namespace, prefix, err := h.space(req)
+	namespace, prefix, err := h.space(req)
 	if err != nil {
 		return err
 	}
@@ -50,21 +51,15 @@ func (h *Handler) watch(req *transport.Request) error {
 	if after, _, err = req.ResumeFrom(after, 0); err != nil {
 		return err
 	}
-	if err := h.upToDate(req, shard); err != nil {
-		return err
-	}
-	w := &watcher{node: h.node, shard: shard, namespace: namespace, prefix: prefix, only: prefix + wanted}
-	present, err := h.node.DocVersion(shard)
+	w := &watcher{node: h.node, namespace: namespace, prefix: prefix, only: prefix + wanted}
+	w.version, err = inShard(h, req, prefix, func(shard uint64) (uint64, error) {
+		if err := h.upToDate(req, shard); err != nil {
+			return 0, err
+		}
+		w.shard = shard
+		return w.start(after)
+	})
 	if err != nil {
-		return err
-	}
-	if w.version = uint64(after); after < 0 {
-		w.version = present
-	}
-	if w.version > present {
-		return httperror.InvalidParameter("after", "has to be at most %d, the last change there was, not %d", present, after)
-	}
-	if _, _, err := h.node.DocChanges(shard, w.version, w.only); err != nil {
 		return err
 	}
 	return req.Stream(access.KV, covers(namespace), func(s *transport.Stream) {
@@ -72,6 +67,28 @@ func (h *Handler) watch(req *transport.Request) error {
 		w.run()
 	})
 }
+
+// start returns the version after which the changes are sent: after, or the present one if that is negative.
+func (w *watcher) start(after int64) (version uint64, err error) {
+	if version, err = w.node.DocVersion(w.shard); err != nil {
+		return 0, err
+	}
+	if _, err := w.node.Doc(w.shard, w.prefix); err != nil { // the version may not be that of the namespace's shard
+		return 0, err
+	}
+	if after > int64(version) {
+		return 0, httperror.InvalidParameter("after", "has to be at most %d, the last change there was, not %d", version,
+			after)
+	}
+	if after >= 0 {
+		version = uint64(after)
+	}
+	_, _, err = w.node.DocChanges(w.shard, version, w.only)
+	return version, err
+}
+
+// movingEvery is the interval at which a watcher looks for the new shard of its namespace.
+const movingEvery = 10 * time.Millisecond
 
 // run writes the changes until the client disconnects, the server shuts down or the client is so far behind that its
 // next changes have been dropped.
@@ -85,6 +102,11 @@ func (w *watcher) run() {
 	for {
 		arrived := w.node.DocsChanged(w.shard)
 		changes, next, err := w.node.DocChanges(w.shard, w.version, w.only)
+		if bus.IsMoving(err) { // everything from the old shard has been sent
+			soon := make(chan struct{})
+			time.AfterFunc(movingEvery, func() { close(soon) })
+			w.shard, arrived, err = w.node.NamespaceShard(w.prefix), soon, nil
+		}
 		if err != nil {
 			w.Fail(err)
 			return

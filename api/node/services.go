@@ -78,6 +78,9 @@ type Consumers interface {
 type Documents interface {
 	// DataShard returns the shard for a name. It is the same on every call.
 	DataShard(hint string) uint64
+	// NamespaceShard returns the shard of the documents with the prefix of a namespace. While the namespace moves, calls
+	// for them fail with bus.CodeMoving.
+	NamespaceShard(prefix string) uint64
 	// Confirm returns once everything acknowledged before it, by any node, can be
 	// read here.
 	Confirm(ctx context.Context, shard uint64) error
@@ -117,6 +120,8 @@ type Cluster interface {
 	ID() uint64
 	Shards() []bus.Shard // the metadata shard first
 	DocBytes(shard uint64) (int64, error)
+	// Records returns the number and size of the partitions of users' topics in a shard, zeros if it cannot be read.
+	Records(shard uint64) (partitions int, bytes int64)
 	RaftLogBytes() int64
 	// Members are the nodes of the cluster, none for a lone node.
 	Members() []bus.Member

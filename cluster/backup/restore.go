@@ -15,6 +15,7 @@ import (
 	"leat/cluster/internal/durable"
 	"leat/cluster/membership"
 	"leat/cluster/raftlog"
+	"leat/cluster/split"
 	"leat/cluster/state"
 	"leat/internal/fault"
 )
@@ -142,6 +143,7 @@ func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64
 	}()
 	newest.buffer()
 	var topics []*state.Topic
+	var table split.Table
 	for i := range newest.head.DataShards + 1 {
 		m := t.Shard(uint64(i + 1))
 		if _, err := m.Open(nil); err != nil {
@@ -149,12 +151,12 @@ func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64
 		}
 		machines = append(machines, m)
 		s, err := m.Restore(newest, func(s *state.State) {
-			if i == 0 {
-				forgetCluster(s)
-				topics = s.Topics()
+			if i > 0 {
+				split.EndMoves(s, uint64(i+1), topics, table)
 				return
 			}
-			endMoves(s, uint64(i+1), topics)
+			forgetCluster(s)
+			topics, table = s.Topics(), split.NewTable(t.Settings.DataShards, s.Doc(split.TableKey).Value, 0)
 		})
 		if err != nil {
 			return nil, newest.explain(err)
@@ -181,22 +183,6 @@ func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64
 		indexes = append(indexes, machines[i].Store().Applied())
 	}
 	return indexes, nil
-}
-
-// endMoves leaves each partition in the shard where the topic table has it. When the backup was made, some may have
-// been on their way to another shard.
-func endMoves(s *state.State, shard uint64, topics []*state.Topic) {
-	for _, t := range topics {
-		for partition, at := range t.Shards {
-			id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-			switch {
-			case at == shard:
-				state.SetMoveState{ID: id, To: state.Settled}.Apply(s)
-			case s.Partition(id) != nil:
-				state.RemovePartition{ID: id}.Apply(s)
-			}
-		}
-	}
 }
 
 // restoreOlder restores the records of a backup that the newest one continues.

@@ -141,7 +141,7 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		if c := proposal.DecodeProduce(r); r.Err == nil {
 			code, body = a.append(index, &c)
 		}
-	case proposal.KindTxn, proposal.KindCopy:
+	case proposal.KindTxn, proposal.KindCopy, proposal.KindSwitch:
 		if c := proposal.DecodeTxn(r, kind); r.Err == nil {
 			code, body, err = a.transact(index, &c)
 		}
@@ -205,7 +205,7 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 			code = a.compact(c)
 		}
 	case proposal.KindOpenImport, proposal.KindImport, proposal.KindImportState, proposal.KindSetMoveState,
-		proposal.KindReassign, proposal.KindRemovePartitions:
+		proposal.KindReassign, proposal.KindRemovePartitions, proposal.KindSetSlots, proposal.KindImportDocs:
 		code, err = mover{a}.command(index, kind, r)
 	case proposal.KindTick:
 		code = proposal.OK

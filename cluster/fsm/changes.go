@@ -34,9 +34,6 @@ func (l *changeLog) add(changes []state.Change) {
 			l.reset(changes[i].Version)
 			continue
 		}
-		if changes[i].Version <= l.last { // it came from another shard, where nobody watches it
-			continue
-		}
 		l.kept = append(l.kept, changes[i])
 		l.bytes += changeBytes(&changes[i])
 		l.last = changes[i].Version

@@ -82,6 +82,9 @@ func (a *applier) appended(base log.Offset, duplicate bool, count int) []byte {
 // the number of records for each trim. If any part is invalid, the whole transaction is refused before anything is
 // changed.
 func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, body []byte, err error) {
+	if (mover{a}).isMoving(c) {
+		return proposal.Moving, nil, nil
+	}
 	if c.Fence != nil {
 		if code, body := a.check(c.Fence); code != proposal.OK {
 			return code, body, nil
@@ -125,6 +128,9 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 		}
 		for _, key := range c.Deletes {
 			body = wire.AppendUint(body, a.delete(key))
+		}
+		if c.Reassign != nil {
+			mover{a}.reassign(c.Reassign)
 		}
 	})
 	for _, trim := range c.Trims {

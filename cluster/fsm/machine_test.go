@@ -77,7 +77,9 @@ func (s *script) entries(n int) []sm.Entry {
 
 func (s *script) command(dst []byte) []byte {
 	id := state.PartitionID{Topic: s.base + s.rng.Uint64N(3), Partition: s.rng.Int32N(2)}
-	switch s.rng.IntN(24) {
+	switch s.rng.IntN(30) {
+	case 24, 25, 26, 27, 28, 29:
+		return s.slotCommand(dst)
 	case 20, 21, 22, 23:
 		return s.arriving.command(dst, s)
 	case 0, 1:

@@ -10,7 +10,7 @@ import (
 	"leat/log"
 )
 
-// mover applies the commands that move partitions from one shard to another.
+// mover applies the commands that move partitions and slots from one shard to another.
 type mover struct{ *applier }
 
 func (a mover) command(index uint64, kind proposal.Kind, r *wire.Reader) (code proposal.Code, err error) {
@@ -25,8 +25,16 @@ func (a mover) command(index uint64, kind proposal.Kind, r *wire.Reader) (code p
 			code, err = a.importRecords(index, &c)
 		}
 	case proposal.KindImportState:
-		if state.CheckOps(r.Rest) == nil {
-			code, err = a.importState(r.Rest)
+		if id := state.ReadPartitionID(r); r.Err == nil && state.CheckOps(r.Rest) == nil {
+			code = a.importState(id, r.Rest)
+		}
+	case proposal.KindSetSlots:
+		if c := state.ReadSetSlots(r); r.Err == nil {
+			code = a.setSlots(c)
+		}
+	case proposal.KindImportDocs:
+		if c := proposal.DecodeImportDocs(r); r.Err == nil && state.CheckOps(c.Ops) == nil {
+			code = a.importDocs(&c)
 		}
 	case proposal.KindSetMoveState:
 		to := state.MoveState(r.Byte())
@@ -42,10 +50,9 @@ func (a mover) command(index uint64, kind proposal.Kind, r *wire.Reader) (code p
 			}
 		}
 	case proposal.KindReassign:
-		from, to := r.Uint(), r.Uint()
-		if ids := proposal.DecodePartitions(r); r.Err == nil {
+		if c := proposal.DecodeReassign(r); r.Err == nil {
 			code = proposal.OK
-			a.reassign(from, to, ids)
+			a.publish(func() { a.reassign(&c) })
 		}
 	}
 	return code, err
@@ -88,7 +95,9 @@ func (a mover) setMoveState(ids []state.PartitionID, to state.MoveState) {
 	}
 	a.publish(func() {
 		for _, id := range ids {
-			a.doLocked(state.SetMoveState{ID: id, To: to, ArrivedMs: arrived})
+			if to != state.Settled || a.isImporting(id) { // a delayed command must not lift the fence of a later move
+				a.doLocked(state.SetMoveState{ID: id, To: to, ArrivedMs: arrived})
+			}
 		}
 	})
 	for _, id := range ids {
@@ -141,18 +150,17 @@ func (a mover) importRecords(index uint64, c *proposal.Import) (proposal.Code, e
 }
 
 // importState applies operations that state.CheckOps has accepted.
-func (a mover) importState(ops []byte) (code proposal.Code, err error) {
-	if !slices.ContainsFunc(a.store.state.Partitions(), a.isImporting) {
-		return proposal.NotOpen, nil
+func (a mover) importState(of state.PartitionID, ops []byte) proposal.Code {
+	if !a.isImporting(of) {
+		return proposal.NotOpen
 	}
-	a.ops = append(a.ops, ops...)
-	a.publish(func() { err = a.store.state.Replay(ops) })
+	a.do(state.Import{Ops: ops})
 	for id, p := range a.store.logs {
 		if first := a.store.state.Partition(id).First; first > p.First() {
 			p.Trim(first)
 		}
 	}
-	return proposal.OK, err
+	return proposal.OK
 }
 
 // removePartition removes a partition from the shard, as drop does with all of a topic.
@@ -164,20 +172,19 @@ func (a mover) removePartition(id state.PartitionID) {
 	a.do(state.RemovePartition{ID: id})
 }
 
-// reassign changes the shard of partitions in the topic table. It ignores partitions of deleted topics.
-func (a mover) reassign(from, to uint64, ids []state.PartitionID) {
-	a.publish(func() {
-		for _, t := range a.store.state.Topics() {
-			moved := *t
-			moved.Shards = slices.Clone(t.Shards)
-			for _, id := range ids {
-				if id.Topic == t.ID && int(id.Partition) < len(t.Shards) && t.Shards[id.Partition] == from {
-					moved.Shards[id.Partition] = to
-				}
-			}
-			if !slices.Equal(moved.Shards, t.Shards) {
-				a.doLocked(state.CreateTopic{Topic: moved})
+// reassign changes the shard of partitions in the topic table. It ignores partitions of deleted topics. The caller
+// holds store.mu.
+func (a mover) reassign(c *proposal.Reassign) {
+	for _, t := range a.store.state.Topics() {
+		moved := *t
+		moved.Shards = slices.Clone(t.Shards)
+		for _, id := range c.Partitions {
+			if id.Topic == t.ID && int(id.Partition) < len(t.Shards) && t.Shards[id.Partition] == c.From {
+				moved.Shards[id.Partition] = c.To
 			}
 		}
-	})
+		if !slices.Equal(moved.Shards, t.Shards) {
+			a.doLocked(state.CreateTopic{Topic: moved})
+		}
+	}
 }

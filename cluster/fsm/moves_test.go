@@ -49,7 +49,7 @@ func (a *arrival) command(dst []byte, s *script) []byte {
 	case 2:
 		ops := state.Commit{ID: state.GroupID{PartitionID: id, Group: "g"}, Offset: a.next}.Append(nil)
 		ops = state.Put{Key: fmt.Sprint("arrived", a.number), Doc: state.Doc{Version: 7, Value: []byte("x")}}.Append(ops)
-		return proposal.EncodeImportState(dst, ops)
+		return proposal.EncodeImportState(dst, id, ops)
 	}
 	c := proposal.Import{Partition: id}
 	for range 1 + s.rng.IntN(3) {
@@ -93,4 +93,20 @@ func TestArrivedRecordsAreInTheNextBackup(t *testing.T) {
 	if !next.HasBefore(id, 1) {
 		t.Error("the backup lacks what came after the last one")
 	}
+}
+
+// slotCommand makes a command that moves a slot or uses its keys. Many come in the wrong order, and are refused.
+func (s *script) slotCommand(dst []byte) []byte {
+	const count = 3
+	key := fmt.Sprintf("%sn%d\x00k%d", state.NamespacePrefix, s.rng.IntN(4), s.rng.IntN(2))
+	slot, _ := state.SlotOf(key, count)
+	switch s.rng.IntN(4) {
+	case 0:
+		to := state.Slot{MoveState: state.MoveState(s.rng.IntN(5)), Attempt: s.rng.Uint64N(2), Left: s.rng.Uint64N(50)}
+		return proposal.EncodeSetSlots(dst, state.SetSlots{Count: count, Numbers: []int{slot}, To: to})
+	case 1:
+		put := state.Put{Key: key, Doc: state.Doc{Version: 1 + s.rng.Uint64N(50), ExpiresMs: 1_000_000 + s.rng.Int64N(500)}}
+		return (&proposal.ImportDocs{Slot: slot, Attempt: s.rng.Uint64N(2), Ops: put.Append(nil)}).Encode(dst)
+	}
+	return (&proposal.Txn{Puts: []proposal.Put{{Key: key, Value: []byte("x"), TTLMs: s.rng.Int64N(50)}}}).Encode(dst)
 }

@@ -165,11 +165,6 @@ func (c *Snapshot) SaveState(w io.Writer) error {
 	return err
 }
 
-// Export encodes what another shard needs to take partitions over, see state.View.Export. It can be called once.
-func (c *Snapshot) Export(e *state.Export, emit func(ops []byte) error) error {
-	return c.view.Export(e, emit)
-}
-
 // SaveRecords writes the second half of a snapshot stream. It stops with an error once done is closed.
 func (c *Snapshot) SaveRecords(w io.Writer, done <-chan struct{}) error {
 	for i := range c.parts {

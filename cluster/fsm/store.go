@@ -54,8 +54,10 @@ func (s *Store) publish(applied uint64) {
 	defer s.mu.Unlock()
 	s.applied = applied
 	s.wakeAdvanced()
-	if changes := s.state.TakeChanges(); len(changes) > 0 {
+	// The version also grows without a change when documents come from another shard.
+	if changes := s.state.TakeChanges(); len(changes) > 0 || s.state.DocVersion() > s.changes.last {
 		s.changes.add(changes)
+		s.changes.last = s.state.DocVersion()
 		s.wakeWatchers()
 	}
 }
@@ -207,19 +209,6 @@ func (s *Store) Compaction(
 	}
 	return c, s.logs[id], s.settled[id], log.RaftIndex(s.checkpointed)
 }
-
-// MoveState returns the state.MoveState of a partition.
-func (s *Store) MoveState(id state.PartitionID) state.MoveState {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if p := s.state.Partition(id); p != nil {
-		return p.MoveState
-	}
-	return state.Settled
-}
-
-// HasFenced reports whether partitions have moved to another shard, or are about to.
-func (s *Store) HasFenced() bool { return look(s, (*state.State).HasFenced) }
 
 // exclusively calls replace, which replaces files of a partition, unless a snapshot needs them.
 func (s *Store) exclusively(replace func() error) error {

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
 )
@@ -24,7 +25,7 @@ type Limits struct {
 
 // Documents has the methods of a node that Namespaces uses.
 type Documents interface {
-	DataShard(hint string) uint64
+	NamespaceShard(prefix string) uint64
 	Confirm(ctx context.Context, shard uint64) error
 	Doc(shard uint64, key string) (bus.Doc, error)
 }
@@ -47,12 +48,16 @@ func New(documents Documents, memory Memory, limits Limits) *Namespaces {
 }
 
 // Prefix begins the keys of the documents of all namespaces. The name of the namespace, a zero byte and the key follow.
-const Prefix = "kv/"
+const Prefix = state.NamespacePrefix
 
-// Space returns the shard of a namespace and the key prefix of its documents.
+// PrefixOf returns the key prefix of the documents of a namespace.
+func PrefixOf(namespace string) string { return Prefix + namespace + "\x00" }
+
+// Space returns the present shard of a namespace and the key prefix of its documents. While the namespace moves, calls
+// for these documents fail with bus.CodeMoving.
 func (n *Namespaces) Space(namespace string) (shard uint64, prefix string) {
-	name := Prefix + namespace
-	return n.documents.DataShard(name), name + "\x00"
+	prefix = PrefixOf(namespace)
+	return n.documents.NamespaceShard(prefix), prefix
 }
 
 // Fresh waits until Value reflects every write that any node acknowledged before the call. If that takes longer than
@@ -60,16 +65,29 @@ func (n *Namespaces) Space(namespace string) (shard uint64, prefix string) {
 func (n *Namespaces) Fresh(ctx context.Context, namespace string) error {
 	ctx, cancel := context.WithTimeout(ctx, n.limits.Wait)
 	defer cancel()
-	shard, _ := n.Space(namespace)
-	return n.documents.Confirm(ctx, shard)
+	_, err := bus.RetryMoving(ctx, func() (bus.Doc, error) {
+		shard, prefix := n.Space(namespace)
+		if err := n.documents.Confirm(ctx, shard); err != nil {
+			return bus.Doc{}, err
+		}
+		return n.documents.Doc(shard, prefix) // fails if the writes have gone to another shard
+	})
+	return err
 }
 
 // Value returns the value of a key in the state of this node and its version, which is never reused for another value
 // of the key: 0 if the key does not exist or has expired.
 func (n *Namespaces) Value(namespace, key string) (value []byte, version uint64, err error) {
-	shard, prefix := n.Space(namespace)
-	doc, err := n.documents.Doc(shard, prefix+key)
-	return doc.Value, doc.Version, err
+	for {
+		shard, prefix := n.Space(namespace)
+		doc, err := n.documents.Doc(shard, prefix+key)
+		if !bus.IsMoving(err) {
+			return doc.Value, doc.Version, err
+		}
+		if err := n.Fresh(context.Background(), namespace); err != nil {
+			return nil, 0, err
+		}
+	}
 }
 
 // Check returns the error for an invalid key or a value that is too large: Invalid "invalid_key" or TooLarge

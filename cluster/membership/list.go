@@ -72,7 +72,8 @@ type List struct {
 	Generation uint64 `json:"generation,omitempty"`
 }
 
-// Placement is the members that keep a replica of a shard, with the numbers of these replicas in raft.
+// Placement is the members that keep a replica of a shard, with the numbers of these replicas in raft. The first
+// one should lead it.
 type Placement []Replica
 
 // Shard is a data shard that was added to a running cluster.
@@ -115,7 +116,19 @@ func (l *List) Place(shards int) {
 	for _, m := range l.Voting() {
 		all = append(all, Replica{ID: m.ID, ReplicaID: m.ReplicaID})
 	}
-	l.Placements, l.Format = slices.Repeat([]Placement{all}, shards), placedFormat
+	l.Placements, l.Format = nil, placedFormat
+	for shard := range shards {
+		first := (1 + shard) % len(all) // its leader so far, if the priorities are equal
+		l.Placements = append(l.Placements, slices.Concat(all[first:], all[:first]))
+	}
+}
+
+// Rank returns the position of a member in the Placement of a data shard, -1 if it has none.
+func (l *List) Rank(member uint64, shard int) int {
+	if shard >= len(l.Placements) {
+		return -1
+	}
+	return slices.IndexFunc(l.Placements[shard], func(r Replica) bool { return peer.MemberOf(r.ReplicaID) == member })
 }
 
 // Keep adds a replica of a data shard on a member, with a number that no replica of the shard has had.

@@ -45,13 +45,18 @@ const (
 	// These move partitions to another shard.
 	KindOpenImport       Kind = 21 // n, n × (topic, partition, first offset): opens them in the new shard
 	KindImport           Kind = 22 // topic, partition, n, n × (first offset, time, count, block)
-	KindImportState      Kind = 23 // operations on the state, see state.View.Export
+	KindImportState      Kind = 23 // topic, partition, then operations on the state, see state.View.Export
 	KindSetMoveState     Kind = 24 // state.MoveState u8, n, n × (topic, partition)
 	KindReassign         Kind = 25 // old shard, new shard, n, n × (topic, partition): changes the topic table
 	KindRemovePartitions Kind = 26 // n, n × (topic, partition): removes them from the old shard
 
+	// These move namespaces and queries to another shard.
+	KindSetSlots   Kind = 27 // the fields of state.SetSlots
+	KindImportDocs Kind = 28 // slot, attempt, then operations on the state, see state.SlotDocs
+	KindSwitch     Kind = 29 // as KindReassign, then as KindTxn: the topic table changes only with the transaction
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindRemovePartitions
+	LastKind = KindSwitch
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.
@@ -132,6 +137,8 @@ type Txn struct {
 	Puts    []Put
 	Deletes []string
 	Trims   []state.Trim
+	// Reassign is applied with the rest, nil = none. It does not go with Copy.
+	Reassign *Reassign
 }
 
 // Copy appends records with the values of other records of the shard.
@@ -156,11 +163,16 @@ type Put struct {
 
 // Encode appends the command to a proposal.
 func (c *Txn) Encode(dst []byte) []byte {
-	start, kind := len(dst), KindTxn
-	if c.Copy != nil {
-		kind = KindCopy
+	start := len(dst)
+	switch {
+	case c.Reassign != nil:
+		dst = c.Reassign.encodeBody(begin(dst, KindSwitch))
+	case c.Copy != nil:
+		dst = begin(dst, KindCopy)
+	default:
+		dst = begin(dst, KindTxn)
 	}
-	dst = wire.AppendBool(begin(dst, kind), c.Fence != nil)
+	dst = wire.AppendBool(dst, c.Fence != nil)
 	if c.Fence != nil {
 		dst = wire.AppendUint(wire.AppendBytes(dst, c.Fence.Key), c.Fence.Version)
 	}
@@ -204,9 +216,12 @@ func decodeCopy(r *wire.Reader) *Copy {
 	return c
 }
 
-// DecodeTxn reads the body of a KindTxn or KindCopy. The values of its documents are copies.
+// DecodeTxn reads the body of a KindTxn, KindCopy or KindSwitch. The values of its documents are copies.
 func DecodeTxn(r *wire.Reader, kind Kind) Txn {
 	var c Txn
+	if kind == KindSwitch {
+		c.Reassign = new(DecodeReassign(r))
+	}
 	if r.Bool() {
 		c.Fence = &Fence{Key: r.String(), Version: r.Uint()}
 	}

@@ -44,8 +44,7 @@ func appendPartitions(dst []byte, ids []state.PartitionID) []byte {
 	return dst
 }
 
-// DecodePartitions reads the partitions at the end of the body of a KindSetMoveState, KindReassign or
-// KindRemovePartitions.
+// DecodePartitions reads the partitions at the end of the body of a KindSetMoveState or KindRemovePartitions.
 func DecodePartitions(r *wire.Reader) (ids []state.PartitionID) {
 	for range r.Count() {
 		ids = append(ids, state.ReadPartitionID(r))
@@ -53,17 +52,59 @@ func DecodePartitions(r *wire.Reader) (ids []state.PartitionID) {
 	return ids
 }
 
-// EncodeReassign appends a command that changes the shard of partitions in the topic table from one to another. It has
-// no effect on partitions that are in a third one.
-func EncodeReassign(dst []byte, from, to uint64, ids []state.PartitionID) []byte {
-	start := len(dst)
-	return end(appendPartitions(wire.AppendUint(wire.AppendUint(begin(dst, KindReassign), from), to), ids), start)
+// Reassign changes the shard of partitions in the topic table from one to another. It has no effect on partitions that
+// are in a third one.
+type Reassign struct {
+	From, To   uint64
+	Partitions []state.PartitionID
 }
 
-// EncodeImportState appends a command that applies the operations of a state.View.Export.
-func EncodeImportState(dst, ops []byte) []byte {
+// Encode appends the command to a proposal.
+func (c *Reassign) Encode(dst []byte) []byte {
 	start := len(dst)
-	return end(append(begin(dst, KindImportState), ops...), start)
+	return end(c.encodeBody(begin(dst, KindReassign)), start)
+}
+
+func (c *Reassign) encodeBody(dst []byte) []byte {
+	return appendPartitions(wire.AppendUint(wire.AppendUint(dst, c.From), c.To), c.Partitions)
+}
+
+// DecodeReassign reads the body of a KindReassign.
+func DecodeReassign(r *wire.Reader) Reassign {
+	return Reassign{From: r.Uint(), To: r.Uint(), Partitions: DecodePartitions(r)}
+}
+
+// EncodeImportState appends a command that applies the operations of a state.View.Export, if the partition is
+// importing.
+func EncodeImportState(dst []byte, id state.PartitionID, ops []byte) []byte {
+	start := len(dst)
+	return end(append(state.AppendPartitionID(begin(dst, KindImportState), id), ops...), start)
+}
+
+// EncodeSetSlots appends a command that takes slots to their next state. The shard sets the versions that it knows.
+func EncodeSetSlots(dst []byte, c state.SetSlots) []byte {
+	start := len(dst)
+	return end(c.AppendFields(begin(dst, KindSetSlots)), start)
+}
+
+// ImportDocs applies operations on documents, unless clients use the slot in the shard or it has another attempt.
+type ImportDocs struct {
+	Slot    int
+	Attempt uint64
+	Ops     []byte
+}
+
+// Encode appends the command to a proposal.
+func (c *ImportDocs) Encode(dst []byte) []byte {
+	start := len(dst)
+	return end(append(wire.AppendUint(wire.AppendUint(begin(dst, KindImportDocs), c.Slot), c.Attempt), c.Ops...), start)
+}
+
+// DecodeImportDocs reads the body of a KindImportDocs.
+func DecodeImportDocs(r *wire.Reader) ImportDocs {
+	c := ImportDocs{Slot: int(r.Uint()), Attempt: r.Uint()}
+	c.Ops = r.Rest
+	return c
 }
 
 // Import adds records of another shard to a partition, with their offsets and times. Records that the partition has are

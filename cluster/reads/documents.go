@@ -1,26 +1,57 @@
 package reads
 
 import (
+	"strings"
 	"time"
 
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
 )
+
+// slotOf returns the slot of a key, or prefix of keys. Outside of namespaces it is the zero value.
+func (r *Replica) slotOf(key string) state.Slot {
+	if !strings.HasPrefix(key, state.NamespacePrefix) || !strings.Contains(key, "\x00") {
+		return state.Slot{}
+	}
+	slot, known := r.Store.Moves().SlotOf(key)
+	if r.Added && !known {
+		slot.MoveState = state.Importing
+	}
+	return slot
+}
+
+// served returns the result of read, or the error raftfault.Moving if the key is in a namespace that has left the shard
+// or has not arrived yet.
+func served[A any](r *Replica, key string, read func() A) (a A, err error) {
+	if !r.slotOf(key).Serves() {
+		return a, raftfault.Moving()
+	}
+	if a = read(); !r.slotOf(key).Serves() {
+		return a, raftfault.Moving()
+	}
+	return a, nil
+}
 
 // Doc reads a document. If there is none, the version of the answer is 0.
 type Doc struct{ Key string }
 
 // In implements Read.
 func (d Doc) In(r *Replica) (bus.Doc, error) {
-	doc, _ := r.Store.Doc(d.Key)
-	return doc, nil
+	return served(r, d.Key, func() bus.Doc {
+		doc, _ := r.Store.Doc(d.Key)
+		return doc
+	})
 }
 
 // Expired reads whether a missing document has expired within the last minutes of log time.
 type Expired struct{ Key string }
 
 // In implements Read.
-func (e Expired) In(r *Replica) (bool, error) { return r.Store.DocExpired(e.Key), nil }
+func (e Expired) In(r *Replica) (bool, error) {
+	return served(r, e.Key, func() bool { return r.Store.DocExpired(e.Key) })
+}
 
 // Docs reads up to Limit documents whose key begins with Prefix and is greater than After, sorted by key.
 type Docs struct {
@@ -29,7 +60,9 @@ type Docs struct {
 }
 
 // In implements Read.
-func (d Docs) In(r *Replica) ([]bus.Doc, error) { return r.Store.Docs(d.Prefix, d.After, d.Limit), nil }
+func (d Docs) In(r *Replica) ([]bus.Doc, error) {
+	return served(r, d.Prefix, func() []bus.Doc { return r.Store.Docs(d.Prefix, d.After, d.Limit) })
+}
 
 // Changes reads the changes after the version Since of documents whose key begins with Prefix.
 type Changes struct {
@@ -43,10 +76,25 @@ type Changed struct {
 	Next    uint64 // the version from which the next read continues
 }
 
-// In implements Read. The error is OutOfRange "changes_gone" if some of the changes have been dropped.
+// In implements Read. The error is OutOfRange "changes_gone" if some of the changes have been dropped. Of a
+// namespace that has left the shard, it returns the changes until then, and after those raftfault.Moving: the new shard
+// continues from that version.
 func (c Changes) In(r *Replica) (a Changed, err error) {
-	changes, next, whole := r.Store.DocChanges(c.Since, c.Prefix)
-	if !whole {
+	slot, since := r.slotOf(c.Prefix), c.Since
+	if slot.MoveState == state.Importing {
+		return a, raftfault.Moving()
+	}
+	if slot.Serves() && since >= slot.Left {
+		since = max(since, slot.Arrived) // its documents have no change in between
+	}
+	changes, next, whole := r.Store.DocChanges(since, c.Prefix)
+	if now := r.slotOf(c.Prefix); !now.Serves() {
+		if c.Since >= now.Left {
+			return a, raftfault.Moving()
+		}
+		next = min(next, now.Left)
+	}
+	if !whole || since < slot.Arrived {
 		return a, fault.New(fault.OutOfRange, "changes_gone",
 			"The changes after version %d have been dropped: list the keys again", c.Since)
 	}

@@ -85,7 +85,7 @@ func (r *Reader) IsCurrent() bool {
 }
 
 // HasFenced reports whether partitions have moved from the shard, or are about to.
-func (r *Reader) HasFenced() bool { return r.replica.Store.HasFenced() || r.fenced.Load() }
+func (r *Reader) HasFenced() bool { return r.replica.Store.Moves().HasFenced() || r.fenced.Load() }
 
 // Confirm makes reads include everything that was acknowledged before the call, without the replica of this node.
 func (r *Reader) Confirm(ctx context.Context) error {

@@ -16,6 +16,8 @@ type Replica struct {
 	Store *fsm.Store
 	Clock interface{ NowMs() int64 }
 	Shard uint64
+	// Added is true for a shard that was added to the running cluster. It only has the slots that have moved to it.
+	Added bool
 	// Places returns the shard of each partition. A moving partition is also in another one.
 	Places func() map[state.PartitionID]uint64
 }
@@ -72,6 +74,10 @@ func Register() {
 	register[Leases]("leasable", Leasable{})
 	register[Leases]("leased", Leased{})
 	register[Tally]("progress", Progress(0))
+	register[Sized]("sizes", Sizes{})
+	register[[]Extent]("leaving", Leaving{})
+	register[Exported]("export", Export{})
+	register[SlotPage]("slot docs", SlotDocs{})
 }
 
 func register[A any, R Read[A]](name string, read R) {

@@ -30,10 +30,10 @@ func (p Partition) In(r *Replica) (bus.Partition, error) {
 	if err != nil {
 		return bus.Partition{}, err
 	}
-	c, _, _, _ := r.Store.Compaction(p.ID)
+	have := r.Store.Moves().Partition(p.ID)
 	return bus.Partition{
 		Partition: p.ID.Partition, First: found.First(), Next: found.Next(), Bytes: found.SizeBytes(),
-		Deletions: c.Deletions,
+		Deletions: have.Compaction.Deletions, Moved: have.ArrivedMs > 0,
 	}, nil
 }
 

@@ -1,52 +1,114 @@
-// Package split moves some partitions of a shard to a new one, while clients use them.
 package split
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
-
-	"leat/cluster/state"
 )
 
-// Load is the size of a partition.
-type Load struct {
-	ID    state.PartitionID
-	Shard uint64
-	Bytes int64
+// load is something that can move to another shard.
+type load[T any] struct {
+	what  T
+	shard uint64
+	bytes int64
+	// family is the same for loads that should be in different shards, such as the partitions of a topic.
+	family uint64
 }
 
-// partitionBytes is what a partition counts in addition to its records: it needs a leader even if it is empty.
-const partitionBytes = 1 << 20
+// baseBytes is what a load counts in addition to its size: it needs a leader even if it is empty.
+const baseBytes = 64 << 10
 
-// Plan chooses the partitions to move to a new shard, all from the largest one. The new shard gets an equal share of
-// everything, but at most half of what the largest one has. shards is the number of data shards with the new one.
-//
-// They all come from one shard, because the documents that go along with partitions, such as the position of a sink,
-// are about all partitions of a shard.
-func Plan(all []Load, shards int) (from uint64, ids []state.PartitionID) {
-	total, of := 0.0, make(map[uint64]float64)
+func (l *load[T]) weight() int64 { return l.bytes + baseBytes }
+
+// plan chooses what moves to the shard to, one of so many: a share of the bytes, and a share of the loads that are
+// nearly empty, because these get the writes of the future.
+func plan[T any](all []load[T], to uint64, shards int) []load[T] {
+	var large, small []load[T]
+	for _, l := range all {
+		if l.bytes > baseBytes {
+			large = append(large, l)
+		} else {
+			small = append(small, l)
+		}
+	}
+	return append(shareOf(large, to, shards), shareOf(small, to, shards)...)
+}
+
+// shareOf takes from the largest shard, until to has an equal share or nothing would make the two more equal.
+func shareOf[T any](all []load[T], to uint64, shards int) (chosen []load[T]) {
+	var total int64
+	weights, offers := make(map[uint64]int64), make(map[uint64][]load[T])
 	for _, l := range all {
 		total += l.weight()
-		of[l.Shard] += l.weight()
-	}
-	for shard, weight := range of {
-		if weight > of[from] || weight == of[from] && shard < from {
-			from = shard
+		weights[l.shard] += l.weight()
+		if l.shard < to { // nothing moves to an older shard
+			offers[l.shard] = append(offers[l.shard], l)
 		}
 	}
-	all = slices.DeleteFunc(slices.Clone(all), func(l Load) bool { return l.Shard != from })
-	slices.SortFunc(all, func(a, b Load) int {
-		return cmp.Or(cmp.Compare(a.ID.Topic, b.ID.Topic), cmp.Compare(a.ID.Partition, b.ID.Partition))
-	})
-	// Choose them at equal distances, so that each topic is divided.
-	share, due := min(total/float64(shards)/of[from], 0.5), 0.0
-	for _, l := range all {
-		if due += share * l.weight(); due > l.weight()/2 {
-			due -= l.weight()
-			ids = append(ids, l.ID)
-		}
+	for shard := range offers {
+		interleave(offers[shard], to<<32|shard)
 	}
-	return from, ids
+	for share := total / int64(shards); weights[to] < share && len(offers) > 0; {
+		var from uint64
+		for shard := range offers {
+			if from == 0 || cmp.Or(cmp.Compare(weights[shard], weights[from]), cmp.Compare(from, shard)) > 0 {
+				from = shard
+			}
+		}
+		// The difference between the shards only shrinks, so a load that is too large for it stays so.
+		i := slices.IndexFunc(offers[from], func(l load[T]) bool { return l.weight() < weights[from]-weights[to] })
+		if i < 0 {
+			delete(offers, from)
+			continue
+		}
+		l := offers[from][i]
+		chosen, offers[from] = append(chosen, l), offers[from][i+1:]
+		weights[from] -= l.weight()
+		weights[to] += l.weight()
+	}
+	return chosen
 }
 
-func (l *Load) weight() float64 { return float64(l.Bytes + partitionBytes) }
+// interleave orders the loads of a shard so that any first part has about the same share of each family. It begins at a
+// place that depends on seed, or the few loads that each shard gives would all be of the largest family.
+func interleave[T any](loads []load[T], seed uint64) {
+	type ranked struct {
+		load[T]
+		at float64
+	}
+	sizes, seen := make(map[uint64]int), make(map[uint64]int)
+	for _, l := range loads {
+		sizes[l.family]++
+	}
+	all := make([]ranked, len(loads))
+	for i, l := range loads {
+		all[i] = ranked{l, (float64(seen[l.family]) + 0.5) / float64(sizes[l.family])}
+		seen[l.family]++
+	}
+	slices.SortStableFunc(all, func(a, b ranked) int { return cmp.Compare(a.at, b.at) })
+	first := rand.New(rand.NewPCG(seed, 0)).IntN(len(all))
+	for i := range all {
+		loads[i] = all[(first+i)%len(all)].load
+	}
+}
+
+// batch is what moves together, from one shard.
+type batch[T any] struct {
+	from  uint64
+	what  []T
+	bytes int64
+}
+
+// batches divides loads into batches of at most size.
+func batches[T any](loads []load[T], size int) (all []batch[T]) {
+	loads = slices.Clone(loads)
+	slices.SortStableFunc(loads, func(a, b load[T]) int { return cmp.Compare(a.shard, b.shard) })
+	for _, l := range loads {
+		if len(all) == 0 || all[len(all)-1].from != l.shard || len(all[len(all)-1].what) == size {
+			all = append(all, batch[T]{from: l.shard})
+		}
+		last := &all[len(all)-1]
+		last.what, last.bytes = append(last.what, l.what), last.bytes+l.bytes
+	}
+	return all
+}

@@ -1,77 +1,107 @@
 package split
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
-	"leat/cluster/state"
 	"leat/internal/testenv"
 )
 
-// even returns partitions of equal size, by topic and then by number.
-func even(topics, partitions int, shard uint64) (all []Load) {
-	for t := range topics {
-		for p := range partitions {
-			all = append(all, Load{ID: state.PartitionID{Topic: uint64(t + 1), Partition: int32(p)}, Shard: shard, Bytes: 1 << 30})
-		}
+// even returns partitions of equal size in shard 2, numbered by topic and then by partition.
+func even(topics, partitions int) (all []load[int]) {
+	for i := range topics * partitions {
+		all = append(all, load[int]{what: i, shard: 2, bytes: 1 << 30, family: uint64(i / partitions)})
 	}
 	return all
 }
 
-// TestPlanDividesEachTopic: from one shard to three, each new one gets a third, and no topic goes as a whole.
+// grow moves the share of a new shard, and returns the weights of all.
+func grow(all []load[int], to uint64, shards int) map[uint64]int64 {
+	for _, l := range plan(all, to, shards) {
+		all[l.what].shard = to
+	}
+	weights := make(map[uint64]int64)
+	for _, l := range all {
+		weights[l.shard] += l.weight()
+	}
+	return weights
+}
+
+// TestPlanDividesEachTopic: from one shard to three, each new one gets a third of each topic.
 func TestPlanDividesEachTopic(t *testing.T) {
 	t.Parallel()
-	all := even(4, 6, 2)
-	for shard := uint64(3); shard <= 4; shard++ {
-		from, ids := Plan(all, 3)
-		if from != 2 || len(ids) != 8 {
-			t.Fatalf("shard %d takes %d partitions from shard %d", shard, len(ids), from)
+	all := even(4, 6)
+	grow(all, 3, 3)
+	grow(all, 4, 3)
+	of := make(map[[2]uint64]int)
+	for _, l := range all {
+		of[[2]uint64{l.shard, l.family}]++
+	}
+	if counts := slices.Collect(maps.Values(of)); len(of) != 12 || slices.Max(counts) != 2 {
+		t.Errorf("by shard and topic: %v", of)
+	}
+}
+
+// TestPlanKeepsShardsEqual: while one shard after the other is added, all have an equal share within 20 %, as long as
+// each has several partitions.
+func TestPlanKeepsShardsEqual(t *testing.T) {
+	t.Parallel()
+	r := testenv.Rand(t)
+	for range 20 {
+		all, total := even(1+r.IntN(4), 300), int64(0)
+		for i := range all {
+			all[i].bytes = 1<<29 + r.Int64N(1<<29)
+			total += all[i].weight()
 		}
-		of := make(map[uint64]int)
-		for _, id := range ids {
-			of[id.Topic]++
-			i := slices.IndexFunc(all, func(l Load) bool { return l.ID == id })
-			all[i].Shard = shard
-		}
-		if len(of) != 4 {
-			t.Errorf("shard %d takes partitions of %d topics", shard, len(of))
+		for shards := 2; shards <= 30; shards++ {
+			weights := slices.Collect(maps.Values(grow(all, uint64(1+shards), shards)))
+			share := total / int64(shards)
+			if len(weights) != shards || slices.Min(weights) < share*8/10 || slices.Max(weights) > share*12/10 {
+				t.Fatalf("%d shards have %v", shards, weights)
+			}
 		}
 	}
 }
 
-// TestPlanLeavesLittle: a shard never gives all that it has, and a new one never gets more than it leaves.
-func TestPlanLeavesLittle(t *testing.T) {
+// TestPlanMovesEmptyPartitionsToo: beside a large topic, the partitions of a new one are distributed as well.
+func TestPlanMovesEmptyPartitionsToo(t *testing.T) {
+	t.Parallel()
+	all := even(2, 12)
+	for i := range 12 {
+		all[i].bytes = 0
+	}
+	for shards := 2; shards <= 6; shards++ {
+		grow(all, uint64(1+shards), shards)
+	}
+	of := make(map[[2]uint64]int)
+	for _, l := range all {
+		of[[2]uint64{l.shard, l.family}]++
+	}
+	if counts := slices.Collect(maps.Values(of)); len(of) != 12 || slices.Max(counts) != 2 {
+		t.Errorf("by shard and topic: %v", of)
+	}
+}
+
+// TestPlanOnlyImproves: whatever the sizes, the new shard does not become larger than the largest one was.
+func TestPlanOnlyImproves(t *testing.T) {
 	t.Parallel()
 	r := testenv.Rand(t)
-	if _, ids := Plan(even(1, 1, 2), 2); ids != nil {
-		t.Errorf("the only partition moves: %v", ids)
+	if chosen := plan(even(1, 1), 3, 2); chosen != nil {
+		t.Errorf("the only partition moves: %v", chosen)
 	}
-	if from, ids := Plan(nil, 2); from != 0 || ids != nil {
-		t.Errorf("without partitions: %v of shard %d", ids, from)
+	if chosen := plan[int](nil, 3, 2); chosen != nil {
+		t.Errorf("without partitions: %v", chosen)
 	}
 	for range 1000 {
-		all := even(1+r.IntN(5), 1+r.IntN(5), 0)
-		shards := 1 + r.IntN(5)
-		largest := 0.0
+		all, shards, before := even(1+r.IntN(5), 1+r.IntN(5)), 1+r.IntN(5), make(map[uint64]int64)
 		for i := range all {
-			all[i].Shard, all[i].Bytes = uint64(2+r.IntN(shards)), r.Int64N(1<<uint(10+r.IntN(30)))
-			largest = max(largest, all[i].weight())
+			all[i].shard, all[i].bytes = uint64(2+r.IntN(shards)), 1+baseBytes+r.Int64N(1<<uint(10+r.IntN(30)))
+			before[all[i].shard] += all[i].weight()
 		}
-		from, ids := Plan(all, shards+1)
-		taken, left := 0.0, 0.0
-		for _, l := range all {
-			switch {
-			case slices.Contains(ids, l.ID):
-				taken += l.weight()
-				if l.Shard != from {
-					t.Fatalf("partition %v is in shard %d, not %d", l.ID, l.Shard, from)
-				}
-			case l.Shard == from:
-				left += l.weight()
-			}
-		}
-		if taken > left+largest {
-			t.Fatalf("of %+v, %.0f moves and %.0f stays", all, taken, left)
+		after := grow(all, uint64(2+shards), shards+1)
+		if len(after) < len(before) || after[uint64(2+shards)] >= slices.Max(slices.Collect(maps.Values(before))) {
+			t.Fatalf("%v becomes %v", before, after)
 		}
 	}
 }

@@ -109,8 +109,9 @@ func (s *State) SetReplaying(is bool) {
 }
 
 func (s *State) note(c Change) {
-	if s.replay == nil || !s.replay.silent {
+	if !s.silent {
 		s.changes = append(s.changes, c)
+		s.Slots.track(&c)
 	}
 }
 
@@ -188,6 +189,11 @@ func (s *State) expire() {
 		atMs, key := splitDue(first)
 		if atMs > s.logTimeMs {
 			break
+		}
+		if s.Slots.Refuses(key) {
+			s.expiring.Delete(first)
+			s.Slots.held = append(s.Slots.held, first)
+			continue
 		}
 		s.unputDoc(key)
 		s.rememberExpired(key, atMs)

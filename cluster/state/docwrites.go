@@ -113,7 +113,6 @@ func (w docWrites) sorted() []docWrite {
 // settle merges these.
 type docReplay struct {
 	state   *State
-	silent  bool  // changes are not recorded
 	dueMs   int64 // State.expire has nothing to do before this log time
 	pending docWrites
 	runs    []*[]docWrite // as they were made; complete once sorting is done

@@ -23,6 +23,7 @@ type View struct {
 	groups     *btree.BTreeG[groupOffset]
 	leases     leases
 	producers  ProducerSet
+	slots      Slots
 	docs       *btree.Map[string, storedDoc]
 	expired    *btree.Map[string, int64]
 }
@@ -38,6 +39,7 @@ func (s *State) Freeze() *View {
 		logTimeMs: s.logTimeMs, lastTopic: s.lastTopic, docVersion: s.docVersion,
 		topics: s.topics.Copy(), groups: s.groups.Copy(), leases: s.leases.freeze(),
 		producers: ProducerSet{s.Producers.all.Copy()},
+		slots:     Slots{count: s.Slots.count, known: s.Slots.All()},
 		docs:      s.docs.Copy(), expired: s.expired.Copy(),
 		partitions: make([]partitionView, 0, len(s.partitions)),
 	}
@@ -70,6 +72,7 @@ func (v *View) Image(pieceBytes int, emit func(piece []byte) error) error {
 	})
 	v.imagePartitions(&w)
 	v.producers.image(&w)
+	v.slots.image(&w)
 	v.groups.Scan(func(g groupOffset) bool {
 		w.piece = Commit{ID: g.id, Offset: g.offset}.Append(w.piece)
 		return w.full()
@@ -142,7 +145,7 @@ func (w *imageWriter) flush() error {
 func ReadImage(next func() ([]byte, error)) (*State, error) {
 	s := New()
 	s.SetReplaying(true)
-	s.replay.silent = true
+	s.silent = true
 	defer s.SetReplaying(false)
 	var lastTopic, docVersion uint64
 	for first := true; ; first = false {
@@ -164,7 +167,7 @@ func ReadImage(next func() ([]byte, error)) (*State, error) {
 			return nil, err
 		}
 	}
-	s.lastTopic, s.docVersion = lastTopic, docVersion
+	s.lastTopic, s.docVersion, s.Slots.changedAfter, s.silent = lastTopic, docVersion, docVersion, false
 	return s, nil
 }
 

@@ -1,19 +1,16 @@
 package state
 
-import (
-	"strings"
+import "leat/cluster/internal/wire"
 
-	"leat/cluster/internal/wire"
-)
-
-// MoveState is the state of a partition that moves from one shard to another.
+// MoveState is the state of a partition or slot that moves from one shard to another.
 type MoveState uint8
 
 const (
 	Settled   MoveState = iota // it does not move
-	Copying                    // in the old shard: records are being copied, and clients still use the partition here
-	Fenced                     // in the old shard: the partition accepts no writes
-	Importing                  // in the new shard: clients do not use the partition here yet
+	Copying                    // in the old shard: it is being copied, and clients still use it here
+	Fenced                     // in the old shard: it accepts no writes
+	Importing                  // in the new shard: clients do not use it here yet
+	Removed                    // in the old shard, of a slot: its documents have been deleted
 )
 
 // SetMoveState sets the MoveState of a partition. Only Settled can follow a later state.
@@ -59,22 +56,16 @@ func (o RemovePartition) Apply(s *State) {
 	s.forget(o.ID.Topic, func(id PartitionID) bool { return id == o.ID })
 }
 
-// Export says what to export to the shard to which partitions move.
-type Export struct {
-	Partitions []PartitionID
-	Prefixes   []string              // of the keys of the documents to export
-	Has        func(key string) bool // reports whether the other shard has a document, which is not exported then
-	PieceBytes int
-}
-
 // Export encodes the state of partitions, without their records, as operations for another shard. It passes them to
-// emit in pieces, as Image does. The pieces can be applied more than once.
-func (v *View) Export(e *Export, emit func(piece []byte) error) error {
+// emit in pieces, as Image does. The pieces can be applied more than once. They also advance the log time and the
+// version of documents of that shard to those of this one, so that neither goes back for what moves.
+func (v *View) Export(ids []PartitionID, pieceBytes int, emit func(piece []byte) error) error {
 	wanted := make(map[PartitionID]bool)
-	for _, id := range e.Partitions {
+	for _, id := range ids {
 		wanted[id] = true
 	}
-	w := imageWriter{most: e.PieceBytes, emit: emit, piece: Clock{TimeMs: v.logTimeMs}.Append(nil)}
+	w := imageWriter{most: pieceBytes, emit: emit}
+	w.piece = Delete{Version: v.docVersion}.Append(Clock{TimeMs: v.logTimeMs}.Append(nil))
 	for i := range v.partitions {
 		if p := &v.partitions[i]; wanted[p.id] {
 			p.image(&w)
@@ -99,18 +90,22 @@ func (v *View) Export(e *Export, emit func(piece []byte) error) error {
 		}
 		return w.full()
 	})
-	for _, prefix := range e.Prefixes {
-		v.docs.Ascend(prefix, func(key string, d storedDoc) bool {
-			if !strings.HasPrefix(key, prefix) {
-				return false
-			}
-			if !e.Has(key) {
-				w.piece = append(append(w.piece, tagPut), d...)
-			}
-			return w.full()
-		})
-	}
 	return w.flush()
+}
+
+// Import applies operations that add what comes from another shard, or remove what has moved there. Clients use neither
+// here, so these are no changes for watchers. CheckOps has to accept them.
+type Import struct{ Ops []byte }
+
+// Append implements Op.
+func (o Import) Append(dst []byte) []byte { return wire.AppendBytes(append(dst, tagImport), o.Ops) }
+
+// Apply implements Op.
+func (o Import) Apply(s *State) {
+	was := s.silent
+	s.silent = true
+	_ = s.Replay(o.Ops) // they have been checked
+	s.silent = was
 }
 
 // CheckOps returns an error if Replay would not accept the operations.

@@ -31,6 +31,8 @@ import (
 //	16 compact   topic, partition, through, since, deletions
 //	17 movestate topic, partition, state (1 byte), arrived
 //	18 remove    topic, partition
+//	19 slots     count, state (1 byte), attempt, left, arrived, n, n × slot
+//	20 import    operations
 //
 // A state record of the shard's state log is the operations of one or more raft
 // entries, back to back.
@@ -53,6 +55,8 @@ const (
 	tagCompact
 	tagMoveState
 	tagRemovePartition
+	tagSlots
+	tagImport
 )
 
 // Op is a validated change of the state: applying it cannot fail.
@@ -115,13 +119,13 @@ type Put struct {
 	Doc Doc
 }
 
-// Expired adds the record of an expired document. Only images have it.
+// Expired adds the record of an expired document. Only images and imports have it.
 type Expired struct {
 	Key  string
 	AtMs int64
 }
 
-// Delete removes a document. Version is the version of this change.
+// Delete removes a document. Version is the version of this change, 0 if it is part of a move between shards.
 type Delete struct {
 	Key     string
 	Version uint64
@@ -382,6 +386,13 @@ func decodeOp(src []byte) (Op, []byte, error) {
 		op = SetMoveState{ID: ReadPartitionID(r), To: MoveState(r.Byte()), ArrivedMs: r.Int()}
 	case tagRemovePartition:
 		op = RemovePartition{ID: ReadPartitionID(r)}
+	case tagSlots:
+		op = ReadSetSlots(r)
+	case tagImport:
+		ops := r.View()
+		if op = (Import{ops}); r.Err == nil {
+			r.Err = CheckOps(ops)
+		}
 	case tagForgetProducer:
 		op = ForgetProducer{Partition: ReadPartitionID(r), ID: int64(r.Uint())}
 	default:

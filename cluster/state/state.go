@@ -64,6 +64,7 @@ type Partition struct {
 // State is the state of one shard. The zero value is not usable; see New.
 type State struct {
 	Producers ProducerSet
+	Slots     Slots
 
 	logTimeMs  int64
 	lastTopic  uint64
@@ -80,6 +81,7 @@ type State struct {
 	expired    btree.Map[string, int64] // when documents expired, by key
 	forgetting btree.Set[string]        // due(time, key) of when to remove these
 	changes    []Change
+	silent     bool       // changes are not recorded
 	replay     *docReplay // nil unless operations are replayed from a file
 }
 

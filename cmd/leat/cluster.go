@@ -33,11 +33,10 @@ func newCluster(s *session) *cobra.Command {
 func newClusterBalance(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:   "balance",
-		Short: "Distribute topics and new queries over all nodes",
-		Long: `Add shards to the cluster until every node can lead one. Some existing partitions move to them. Then
-they get their share of new topics and queries. From then on, each shard is kept by as many nodes as
---replicas of leat serve says. "leat cluster status" shows the progress. The command can be repeated. Needs
-the scope admin.`,
+		Short: "Distribute topics, keys and queries over all nodes",
+		Long: `Add shards to the cluster until every node can lead one. A share of the partitions, namespaces and queries
+moves to them. From then on, each shard is kept by as many nodes as --replicas of leat serve says.
+"leat cluster status" shows the progress. The command can be repeated. Needs the scope admin.`,
 		Example:     "  leat cluster balance",
 		Annotations: map[string]string{clusterAnnotation: "yes"},
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
@@ -131,20 +130,58 @@ func drawCluster(w io.Writer, view *clusterView) error {
 	if err := shards.Write(w); err != nil {
 		return err
 	}
+	if err := drawShares(w, &cluster); err != nil {
+		return err
+	}
 	_, err := fmt.Fprintf(w, "\nraft log: %s bytes\n", usertext.Thousands(cluster.RaftLogBytes))
-	for _, h := range cluster.Shards {
-		if m := h.Arriving; m != nil && err == nil {
-			_, err = fmt.Fprintf(w, "%s moving to shard %d: %s of %s bytes copied\n",
-				plural(m.Partitions, "partition"), h.Shard, usertext.Thousands(m.CopiedBytes), usertext.Thousands(m.Bytes))
-		}
-		if h.ShardDamage == nil {
-			continue
-		}
-		for _, d := range h.Damaged {
-			_, err = fmt.Fprintf(w, "damaged: %s\n", d.File)
+	for i := range cluster.Shards {
+		for _, note := range notesOn(&cluster.Shards[i]) {
+			_, err = fmt.Fprintln(w, note)
 		}
 	}
 	return err
+}
+
+// drawShares shows what each node keeps and leads, if there are so many that not all keep everything.
+func drawShares(w io.Writer, cluster *api.ClusterState) error {
+	if len(cluster.Nodes) <= 3 {
+		return nil
+	}
+	kept, led, bytes := make(map[string]int), make(map[string]int), make(map[string]int64)
+	for _, h := range cluster.Shards[1:] {
+		for _, r := range h.Replicas {
+			kept[r.ID]++
+			bytes[r.ID] += h.RecordBytes
+		}
+		if h.LeaderID != nil {
+			led[*h.LeaderID]++
+		}
+	}
+	shares := &output.Table{Header: []string{"NODE", "DATA SHARDS", "LEADS", "RECORD BYTES"}}
+	for _, n := range cluster.Nodes {
+		shares.Add(n.ID, kept[n.ID], led[n.ID], bytes[n.ID])
+	}
+	fmt.Fprintln(w)
+	return shares.Write(w)
+}
+
+// notesOn describes the moves and the damage of a shard.
+func notesOn(h *api.ShardState) (notes []string) {
+	if m := h.Arriving; m != nil {
+		notes = append(notes, fmt.Sprintf(
+			"moving to shard %d: %s of %s bytes copied; still to arrive: partitions %d, queries %d, slots of namespaces %d",
+			h.Shard, usertext.Thousands(m.CopiedBytes), usertext.Thousands(m.Bytes), m.Partitions, m.Queries, m.Slots))
+	}
+	if h.CopyingTo != nil {
+		notes = append(notes, fmt.Sprintf("copying shard %d to node %s: %s bytes of records",
+			h.Shard, *h.CopyingTo, usertext.Thousands(h.RecordBytes)))
+	}
+	if h.ShardDamage != nil {
+		for _, d := range h.Damaged {
+			notes = append(notes, "damaged: "+d.File)
+		}
+	}
+	return notes
 }
 
 func newClusterMembers(s *session) *cobra.Command {

@@ -41,6 +41,7 @@ type Partition struct {
 	Shard     uint64     // the raft group that replicates it
 	Sealed    bool       // no more records will come; always false in a replicated log
 	Deletions log.Offset // records before it that delete a key may have been removed by compaction
+	Moved     bool       // it was created in another shard
 }
 
 // Append asks for a block of records to become durable in one partition, all or
@@ -168,6 +169,8 @@ type Txn struct {
 	Puts    []Doc    // Version is ignored on input
 	Deletes []string // document keys
 	Trims   []Trim   // logical truncations
+	// Reassign goes with a transaction of the metadata shard, nil = none.
+	Reassign *Reassign
 	// Frees admits the transaction even if the disk is almost full, because it belongs to an operation that frees more
 	// space than the transaction takes.
 	Frees bool
@@ -242,12 +245,6 @@ const (
 // Compacts reports whether a topic keeps only the newest record of each key.
 func (c Cleanup) Compacts() bool { return c == CleanupCompact || c == CleanupBoth }
 
-// PartitionDocs returns the prefixes of the keys of documents that are kept in the shard of a partition. If the
-// partition moves to another shard, they go along.
-func PartitionDocs() []string {
-	return []string{"assigned/", "generation/", "member/", "owner/", "queue/", "retried/", "sink-position/"}
-}
-
 // Shard is the status of a raft group as this node sees it.
 type Shard struct {
 	ID           uint64
@@ -259,18 +256,12 @@ type Shard struct {
 	LogTimeMs    int64
 	DocBytes     int64 // memory of the documents, about
 	// Compared is the last raft index at which this node's state was found equal to that of a majority, 0 = none yet.
-	Compared uint64
-	Damaged  []Damage // records that are damaged on this node and could not be replaced yet
-	Repaired int      // number of damaged places repaired since the start
-	Arriving Arriving
-	Members  []uint64 // numbers of the nodes that keep a replica; empty if this node runs alone
-}
-
-// Arriving describes the partitions that are moving to a new shard.
-type Arriving struct {
-	Partitions  int
-	Bytes       int64
-	CopiedBytes int64
+	Compared  uint64
+	Damaged   []Damage // records that are damaged on this node and could not be replaced yet
+	Repaired  int      // number of damaged places repaired since the start
+	Arriving  Arriving
+	CopyingTo uint64   // number of the node that gets a replica in place of another one, 0 = none
+	Members   []uint64 // numbers of the nodes that keep a replica; empty if this node runs alone
 }
 
 // Damage is a part of a partition that is damaged on a node.

@@ -66,6 +66,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Peers: e.node.Workers,
 	})
 	e.node.Workers.Serve(e.manager.Compute)
+	e.node.Filler.MoveQueries(e.manager.Mover())
 	limits := c.Limits
 	limits.Drain = drainTime
 	e.server, err = api.New(api.Config{

@@ -325,7 +325,8 @@ func (c *client) touch(ctx context.Context, r *touched) error {
 	if r.cas >= 0 {
 		query.Set("cas", strconv.FormatInt(r.cas, 10))
 	}
-	a := c.call(ctx, method, "/kv/torture/"+r.key, query, body)
+	// The keys of a round are in several namespaces, so that some of them move when shards are added.
+	a := c.call(ctx, method, "/kv/torture"+r.key[len(r.key)-1:]+"/"+r.key, query, body)
 	if r.kind == get && a.status == http.StatusNotFound {
 		r.outcome = refused
 	} else if o, err := a.result(); err != nil {

@@ -102,8 +102,7 @@ func TestParted(t *testing.T) {
 		w.probeBut(t, f, w.plain, alone)
 		resumed := time.Since(began)
 		if alone >= 0 {
-			w.setMark(t, f, alone)
-			w.checkAlone(t, f, alone, old)
+			w.checkAlone(t, f, alone, old, w.setMark(t, f, alone))
 		} else {
 			<-time.After(2*time.Second + time.Duration(r.Int64N(int64(time.Second))))
 		}
@@ -182,8 +181,8 @@ func (w *world) setMark(t *testing.T, f *fleet, but int) (version int64) {
 
 // checkAlone asks a node that no majority reaches, and that had the mark at a version
 // before: it acknowledges no write and answers no linearizable read, and soon says why.
-// It still tells what it has to who asks for that.
-func (w *world) checkAlone(t *testing.T, f *fleet, alone int, old int64) {
+// It still tells what it has to who asks for that: the later version if it can still hear the others.
+func (w *world) checkAlone(t *testing.T, f *fleet, alone int, old, later int64) {
 	t.Helper()
 	asked := make(chan error, 2)
 	go func() {
@@ -211,7 +210,7 @@ func (w *world) checkAlone(t *testing.T, f *fleet, alone int, old int64) {
 	var body struct {
 		Cas int64 `json:"cas"`
 	}
-	if err := c.must(t, http.MethodGet, "/kv/torture/mark", url.Values{"stale": {"1"}}, "").read(&body); err != nil || body.Cas != old {
+	if err := c.must(t, http.MethodGet, "/kv/torture/mark", url.Values{"stale": {"1"}}, "").read(&body); err != nil || body.Cas != old && body.Cas != later {
 		t.Errorf("a stale read: version %d where %d was the last before: %v", body.Cas, old, err)
 	}
 	if _, ok, err := c.consume(t.Context(), w.plain.place, reader, 0, 10); !ok || err != nil {

@@ -355,5 +355,8 @@ func (b *Bus) DocsChanged(shard uint64) <-chan struct{} {
 // NewShard implements queries.Documents.
 func (b *Bus) NewShard(string) uint64 { return DataShard }
 
+// AddedShards implements queries.Documents.
+func (b *Bus) AddedShards() []uint64 { return nil }
+
 // DataShard implements groups.Letters.
 func (b *Bus) DataShard(string) uint64 { return DataShard }

@@ -178,6 +178,13 @@ func (b *Bus) apply(t bus.Txn) (bus.TxnResult, error) {
 			topic.parts[trim.Partition].Trim(trim.Before)
 		}
 	}
+	if t.Reassign != nil {
+		for _, name := range t.Reassign.Topics {
+			if topic := b.topics[name]; topic != nil {
+				topic.shard = t.Reassign.To
+			}
+		}
+	}
 	if b.applied != nil {
 		b.applied(t)
 	}

@@ -67,7 +67,8 @@ func (d namespaceDriver) writer(c Config) writer {
 
 // Namespaces are the key-value namespaces to write to. Errors are faults.
 type Namespaces interface {
-	// Space returns the shard of a namespace and the prefix of its keys there. Both never change.
+	// Space returns the present shard of a namespace and the prefix of its keys. Transactions with such keys fail once
+	// the namespace has left that shard.
 	Space(namespace string) (shard uint64, prefix string)
 	// Check returns an error for a key or value that the namespace would not accept from a client.
 	Check(key string, value []byte) error
@@ -75,7 +76,8 @@ type Namespaces interface {
 	Room(shard uint64) error
 }
 
-// namespaceProgress is the document "sink/{id}/results" in the shard of the namespace.
+// namespaceProgress is the document "sink/{id}/results" in the shard of the namespace. It moves with the namespace,
+// which has to be its first member, see bus.NamespaceOfProgress.
 //
 // It is written in the same transaction as the rows that it covers, and its version fences that
 // transaction. So each row takes effect once and in the order of the log, even if transactions
@@ -202,6 +204,9 @@ func (t *namespaceWriter) put(row int, value []byte, withdrawn bool) error {
 // commit writes the batch.
 func (t *namespaceWriter) commit(ctx context.Context) error {
 	txn := bus.Txn{Shard: t.shard, Puts: t.batch.kept(t.prefix), Deletes: t.batch.deletes(t.prefix)}
+	if len(txn.Puts)+len(txn.Deletes) == 0 {
+		txn.Deletes = []string{t.prefix} // there is no such key, but the progress must not stay behind if the namespace moves
+	}
 	if err := t.save(ctx, txn, key(t.ID, t.Sink.Log), &t.version, t.batch.next); err != nil {
 		return fmt.Errorf("write to namespace %q: %w", t.Sink.Namespace, err)
 	}

@@ -99,7 +99,7 @@ func (t *outsideWriter) save(ctx context.Context, next outsideProgress, letters 
 	if next.From == t.saved.End && (next.From == 0 || restored) {
 		next.Run = "-" + rand.Text()[:10]
 	}
-	txn := bus.Txn{Shard: t.Shard}
+	txn := t.ownTxn()
 	if letters.Count > 0 {
 		txn.Appends = []bus.Append{{Topic: output.Dead.Topic(t.DeadLetters), Block: letters}}
 	}

@@ -14,42 +14,55 @@ import (
 )
 
 // position is the document "sink-position/{id}/{log}" in a shard of the target topic. All rows of the log before Next
-// that belong to partitions in this shard have been appended.
+// that belong to partitions that were created in this shard have been appended. A partition that has moved to another
+// shard has a position of its own there, see bus.OwnPosition.
 //
 // It is written in the same transaction as the rows, and its version fences that transaction. So each row is appended
 // exactly once, even if transactions are repeated, and independently of other producers.
 type position struct {
 	Next    log.Offset `json:"next"`
-	version uint64     // of the document
-	near    bool       // the shard also has the log
+	TopicID uint64     `json:"topic_id,omitempty"`
+	place
+	version uint64 // of the document
+	near    bool   // rows can be copied from the log, which is in the same shard
 }
 
-func positionKey(id string, of output.Log) string { return "sink-position/" + id + "/" + string(of) }
+// place says where a position is stored.
+type place struct {
+	shard uint64
+	key   string
+}
+
+func positionKey(id string, of output.Log) string { return bus.PositionPrefix + id + "/" + string(of) }
+
+func (t *topicWriter) hasNear() bool {
+	return slices.ContainsFunc(t.positions, func(p *position) bool { return p.near })
+}
 
 // changeOver switches from idempotency keys to positions for the next batches. The last batch must have been appended.
 func (t *topicWriter) changeOver(ctx context.Context) error {
-	of, err := t.shards(ctx)
+	of, err := t.places(ctx)
 	if err != nil {
 		return err
 	}
-	slices.Sort(of)
-	before := t.saved.Shards
-	t.saved.Shards = slices.Compact(of)
-	if err := t.save(ctx, t.saved.End, t.saved.End); err != nil {
-		t.saved.Shards = before
+	if err := t.addShards(ctx, of, t.saved.End); err != nil {
 		return err
 	}
 	return t.openPositions(ctx)
 }
 
-// shards returns the shard of each partition of the topic.
-func (t *topicWriter) shards(ctx context.Context) (of []uint64, err error) {
+// places returns the place of the position of each partition.
+func (t *topicWriter) places(ctx context.Context) (of []place, err error) {
 	for p := range t.partitions {
 		one, err := t.Logs.Partition(t.saved.Topic, p)
 		if err != nil {
 			return nil, t.explainMissing(ctx, err)
 		}
-		of = append(of, one.Shard)
+		at := place{one.Shard, positionKey(t.ID, t.Sink.Log)}
+		if one.Moved {
+			at.key += bus.OwnPosition(t.saved.TopicID, p)
+		}
+		of = append(of, at)
 	}
 	return of, nil
 }
@@ -57,58 +70,69 @@ func (t *topicWriter) shards(ctx context.Context) (of []uint64, err error) {
 // openPositions loads the positions, and writes those that are missing without any rows: if such a
 // transaction arrives after the query has been deleted, it must not add any.
 func (t *topicWriter) openPositions(ctx context.Context) error {
-	of, err := t.shards(ctx)
+	of, err := t.places(ctx)
 	if err == nil {
-		err = t.addShards(ctx, of)
+		err = t.addShards(ctx, of, t.saved.From)
 	}
 	if err != nil {
 		return err
 	}
-	t.positions, t.done, t.at = map[uint64]*position{}, nil, t.saved.From
+	t.positions, t.done, t.at = nil, nil, t.saved.From
 	t.saved.Skips = 0 // those rows are processed again
-	key := positionKey(t.ID, t.Sink.Log)
-	for _, shard := range t.saved.Shards {
-		p := &position{}
-		doc, err := t.Docs.Doc(shard, key)
-		if err != nil {
-			return err
-		}
-		if doc.Version != 0 {
-			if *p, err = bus.DecodeDoc[position](doc); err != nil {
+	known := make(map[place]*position)
+	for _, at := range of {
+		if known[at] == nil {
+			if known[at], err = t.openPosition(ctx, at); err != nil {
 				return err
 			}
-			p.version = doc.Version
-		} else if err := t.advance(ctx, shard, p, 0, bus.Txn{}); err != nil {
-			return err
+			t.positions = append(t.positions, known[at])
 		}
-		p.near = shard == t.Shard
-		t.positions[shard] = p
-	}
-	for _, shard := range of {
-		t.done = append(t.done, t.positions[shard])
+		t.done = append(t.done, known[at])
 	}
 	return nil
 }
 
-// addShards records the shards to which partitions have moved. A position of the shard where they were has moved along.
-func (t *topicWriter) addShards(ctx context.Context, of []uint64) error {
-	before := t.saved.Shards
-	all := slices.Compact(slices.Sorted(slices.Values(append(slices.Clip(before), of...))))
-	if len(all) == len(before) {
+func (t *topicWriter) openPosition(ctx context.Context, at place) (*position, error) {
+	doc, err := t.Docs.Doc(at.shard, at.key)
+	if err != nil {
+		return nil, err
+	}
+	var p position
+	if doc.Version != 0 {
+		if p, err = bus.DecodeDoc[position](doc); err != nil {
+			return nil, err
+		}
+	}
+	// Each transaction that copies reads all rows of the batch, so only one does.
+	p.place, p.version, p.near = at, doc.Version, at == place{t.Shard, positionKey(t.ID, t.Sink.Log)}
+	if doc.Version == 0 {
+		return &p, t.advance(ctx, &p, 0, bus.Txn{})
+	}
+	return &p, nil
+}
+
+// addShards records the shards of the positions, if there are new ones, and the start of the next batch.
+func (t *topicWriter) addShards(ctx context.Context, of []place, next log.Offset) error {
+	before, all := t.saved.Shards, slices.Clone(t.saved.Shards)
+	for _, at := range of {
+		all = append(all, at.shard)
+	}
+	slices.Sort(all)
+	if all = slices.Compact(all); len(all) == len(before) {
 		return nil
 	}
 	t.saved.Shards = all
-	err := t.save(ctx, t.saved.From, t.saved.From)
+	err := t.save(ctx, next, next)
 	if err != nil {
 		t.saved.Shards = before
 	}
 	return err
 }
 
-// advance commits a transaction with rows for partitions of a shard, and updates its position.
-func (t *topicWriter) advance(ctx context.Context, shard uint64, p *position, next log.Offset, rows bus.Txn) error {
-	rows.Shard = shard
-	err := t.Config.save(ctx, rows, positionKey(t.ID, t.Sink.Log), &p.version, position{Next: next})
+// advance commits a transaction with rows for the partitions of a position, and updates it.
+func (t *topicWriter) advance(ctx context.Context, p *position, next log.Offset, rows bus.Txn) error {
+	rows.Shard = p.shard
+	err := t.Config.save(ctx, rows, p.key, &p.version, position{Next: next, TopicID: t.saved.TopicID})
 	if err == nil {
 		p.Next = next
 	}
@@ -126,15 +150,15 @@ func (t *topicWriter) appendOnce(ctx context.Context, end log.Offset) error {
 			rows[p] = append(rows[p], bus.Append{Topic: t.saved.Topic, Partition: int32(i), Block: block})
 		}
 	}
-	errs := make([]error, len(t.saved.Shards))
+	errs := make([]error, len(t.positions))
 	var all sync.WaitGroup
-	for i, shard := range t.saved.Shards {
-		if p := t.positions[shard]; len(rows[p]) > 0 {
+	for i, p := range t.positions {
+		if len(rows[p]) > 0 {
 			txn := bus.Txn{Appends: rows[p]}
 			if t.copies && p.near {
 				txn = bus.Txn{Copy: &bus.Copy{Topic: t.log(), From: t.at, To: end, Bytes: t.copied, Appends: rows[p]}}
 			}
-			all.Go(func() { errs[i] = t.advance(ctx, shard, p, end, txn) })
+			all.Go(func() { errs[i] = t.advance(ctx, p, end, txn) })
 		}
 	}
 	all.Wait()
@@ -163,9 +187,18 @@ func (t *topicWriter) explainMissing(ctx context.Context, err error) error {
 	return fault.New(fault.Unavailable, "not_ready", "the partitions of topic %q were not open yet: %v", topic.Name, err)
 }
 
+// Positions are the documents among which the positions of sinks are. Errors are faults.
+type Positions interface {
+	Documents
+	Docs(shard uint64, prefix string) ([]bus.Doc, error)
+	// AddedShards returns the shards to which partitions may have moved.
+	AddedShards() []uint64
+}
+
 // DeletePositions deletes the positions of all sinks of a query, which are in the shards of their topics. It must be
 // called before the documents in Keys are deleted.
-func DeletePositions(ctx context.Context, docs Documents, shard uint64, id string) error {
+func DeletePositions(ctx context.Context, docs Positions, shard uint64, id string) error {
+	keys := make(map[uint64][]string) // by shard
 	for _, of := range []output.Log{output.Results, output.Late, output.Dead} {
 		doc, err := docs.Doc(shard, key(id, of))
 		if err != nil {
@@ -179,9 +212,21 @@ func DeletePositions(ctx context.Context, docs Documents, shard uint64, id strin
 			return err
 		}
 		for _, at := range saved.Shards {
-			if _, err := docs.Transact(ctx, bus.Txn{Shard: at, Deletes: []string{positionKey(id, of)}}); err != nil {
-				return fmt.Errorf("delete the position of a sink: %w", err)
-			}
+			keys[at] = append(keys[at], positionKey(id, of))
+		}
+	}
+	for _, at := range docs.AddedShards() {
+		moved, err := docs.Docs(at, positionKey(id, ""))
+		if err != nil {
+			return err
+		}
+		for _, doc := range moved {
+			keys[at] = append(keys[at], doc.Key)
+		}
+	}
+	for at, deletes := range keys {
+		if _, err := docs.Transact(ctx, bus.Txn{Shard: at, Deletes: deletes}); err != nil {
+			return fmt.Errorf("delete the position of a sink: %w", err)
 		}
 	}
 	return nil

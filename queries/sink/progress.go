@@ -60,8 +60,14 @@ func (c *Config) save(ctx context.Context, t bus.Txn, key string, version *uint6
 	return err
 }
 
+// ownTxn returns a transaction in the shard of the query. Its trim removes nothing, but is refused while the query
+// moves, so that no progress is recorded that the new shard lacks.
+func (c *Config) ownTxn() bus.Txn {
+	return bus.Txn{Shard: c.Shard, Trims: []bus.Trim{{Topic: c.log()}}}
+}
+
 // key returns the key of the document with the progress of a sink.
-func key(id string, of output.Log) string { return "sink/" + id + "/" + string(of) }
+func key(id string, of output.Log) string { return bus.ProgressPrefix + id + "/" + string(of) }
 
 // Keys returns the keys of the progress documents of all sinks that a query may have.
 func Keys(id string) []string {

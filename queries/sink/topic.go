@@ -136,12 +136,12 @@ type topicWriter struct {
 	partitions int32 // number of partitions that are written to
 	keyHash    bus.KeyHash
 	saved      topicProgress
-	version    uint64               // of its document
-	positions  map[uint64]*position // by shard
-	done       []*position          // by partition; nil without positions
-	copies     bool                 // use bus.Copy in the shard of the log
-	at         log.Offset           // offset of the next row, if there are positions
-	busy       bool                 // there were more rows after the last write
+	version    uint64 // of its document
+	positions  []*position
+	done       []*position // by partition; nil without positions
+	copies     bool        // use bus.Copy in the shard of the log
+	at         log.Offset  // offset of the next row, if there are positions
+	busy       bool        // there were more rows after the last write
 
 	blocks   []log.Block // current batch, by partition
 	copied   int         // bytes of the values to which the blocks refer
@@ -293,7 +293,7 @@ func (t *topicWriter) write(ctx context.Context, to log.Offset) error {
 	from, rows, bytes := t.next(), log.Offset(batchRows), batchBytes
 	if len(t.saved.Shards) > 0 {
 		rows, bytes = 2*rows, 2*bytes
-		if t.copies = t.writer == nil && t.positions[t.Shard] != nil && t.Topics.CopiesRecords(ctx); t.copies {
+		if t.copies = t.writer == nil && t.hasNear() && t.Topics.CopiesRecords(ctx); t.copies {
 			rows, bytes = copiedRows, copiedBytes
 			to = t.gather(ctx, to)
 			t.busy = true
@@ -336,7 +336,7 @@ func (t *topicWriter) save(ctx context.Context, from, end log.Offset) error {
 		next.LastSkip = t.lastSkip
 	}
 	t.skips, t.lastSkip = 0, nil
-	if err := t.Config.save(ctx, bus.Txn{Shard: t.Shard}, key(t.ID, t.Sink.Log), &t.version, next); err != nil {
+	if err := t.Config.save(ctx, t.ownTxn(), key(t.ID, t.Sink.Log), &t.version, next); err != nil {
 		return fmt.Errorf("write the progress of a sink: %w", err)
 	}
 	t.saved = next

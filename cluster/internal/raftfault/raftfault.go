@@ -2,7 +2,10 @@
 // retry.
 package raftfault
 
-import "leat/internal/fault"
+import (
+	"leat/internal/bus"
+	"leat/internal/fault"
+)
 
 // The codes that a node distinguishes in the responses of other nodes.
 const (
@@ -10,13 +13,11 @@ const (
 	CodeShuttingDown = "shutting_down"
 	// CodeUnknownOutcome is the code of a write that was not confirmed and may still be applied.
 	CodeUnknownOutcome = "unknown_outcome"
-	// CodeMoving is the code of a write that was refused because the partition is moving to another shard.
-	CodeMoving = "partition_moving"
 )
 
-// Moving returns the error for a write to a partition that is moving to another shard. It was not executed.
+// Moving returns the error for a call about something that is moving to another shard. It was not executed.
 func Moving() error {
-	return fault.New(fault.Unavailable, CodeMoving, "the partition is moving to another shard")
+	return fault.New(fault.Unavailable, bus.CodeMoving, "the data is moving to another shard")
 }
 
 // ShuttingDown returns the error for a request that arrives during shutdown. It was not executed.

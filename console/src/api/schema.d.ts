@@ -530,7 +530,7 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Add shards, so that every node can lead its share of topics and queries.
+         * Add shards, so that every node can lead its share of topics, keys and queries.
          * @description Needs a token with the scope admin, unless the server has no tokens.
          */
         post: operations["post_cluster_balance"];
@@ -3051,8 +3051,11 @@ export interface operations {
                                 bytes: number;
                                 copied_bytes: number;
                                 partitions: number;
+                                queries: number;
+                                slots: number;
                             };
                             checkpointed_index: number;
+                            copying_to?: string;
                             damaged?: {
                                 byte_offset: number;
                                 file: string;
@@ -3133,7 +3136,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Add shards, so that every node can lead its share of topics and queries. */
+            /** @description Add shards, so that every node can lead its share of topics, keys and queries. */
             200: {
                 headers: {
                     [name: string]: unknown;

@@ -37,6 +37,7 @@ export function Cluster() {
                 <th scope="col">Node</th>
                 <th scope="col">State</th>
                 <th scope="col">Leads shards</th>
+                <th scope="col">Keeps shards</th>
                 <th scope="col" class="right">Their records</th>
                 <th scope="col">Free disk</th>
                 <th scope="col" class="right">Entries behind</th>
@@ -48,6 +49,7 @@ export function Cluster() {
                 const node = nodes.get(m.id)
                 const behind = node?.entries_behind
                 const led = cluster.shards.filter((shard) => shard.leader_id === m.id)
+                const kept = cluster.shards.filter((shard) => shard.kind === 'data' && (shard.replicas?.some((r) => r.id === m.id) ?? true))
                 return (
                   <tr key={m.id}>
                     <td class="nowrap">
@@ -56,7 +58,8 @@ export function Cluster() {
                     </td>
                     <td>{!m.reachable ? <State state="failed" word="unreachable" /> : m.state === 'voting' ? <State state="running" /> : <State state="waiting" word={m.state} />}</td>
                     <td>{led.length === 0 ? <span class="quiet">none</span> : led.map((shard) => shard.shard).join(', ')}</td>
-                    <td class="right nowrap">{bytes(led.reduce((sum, shard) => sum + shard.record_bytes, 0))}</td>
+                    <td>{kept.length === 0 ? <span class="quiet">none</span> : kept.map((shard) => (shard.copying_to === m.id ? `${shard.shard} (being copied)` : shard.shard)).join(', ')}</td>
+                    <td class="right nowrap">{bytes(kept.reduce((sum, shard) => sum + shard.record_bytes, 0))}</td>
                     <td class="nowrap">
                       <Disk free={node?.disk_free_bytes} total={node?.disk_bytes} reserve={node?.disk_reserve_bytes ?? 0} />
                     </td>
@@ -94,7 +97,7 @@ export function Cluster() {
                     {count(shard.partitions)}
                     {shard.arriving && (
                       <span class="quiet">
-                        , {count(shard.arriving.partitions)} moving here: {bytes(shard.arriving.copied_bytes)} of {bytes(shard.arriving.bytes)}
+                        , moving here: {bytes(shard.arriving.copied_bytes)} of {bytes(shard.arriving.bytes)}
                       </span>
                     )}
                   </td>
@@ -118,7 +121,7 @@ function Balance({ nodes, shards, done }: { nodes: number; shards: number; done:
   const missing = nodes - shards
   if (missing <= 0) return <span class="quiet small">Every node can lead one with data.</span>
   const balance = async () => {
-    const what = `${plural(missing, 'shard')} will be added, so that each of the ${nodes} nodes can lead one. Some existing partitions move to them while they are used; then they get their share of new topics and queries. A shard cannot be removed again.`
+    const what = `${plural(missing, 'shard')} will be added, so that each of the ${nodes} nodes can lead one. A share of the partitions, namespaces and queries moves to them while they are used. A shard cannot be removed again.`
     if (!(await ask('Balance the cluster?', what, 'Balance', false))) return
     try {
       tell(`The cluster has ${plural((await call('post', '/cluster/balance')).data_shards, 'shard')} with data`)

@@ -1,0 +1,156 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"leat/cluster/kv"
+	"leat/cluster/proposal"
+	"leat/internal/bus"
+	"leat/internal/testenv"
+)
+
+// tenant uses a namespace, and knows what it has.
+type tenant struct {
+	t      *testing.T
+	prefix string
+	keys   map[string]uint64 // versions of those that do not expire
+	last   uint64            // version
+	writes int
+}
+
+// write puts a key and deletes an older one; some expire soon. Versions have to grow.
+func (n *tenant) write(r *running) {
+	ctx, docs := within(n.t, testenv.Patience), r.Forwarding().Documents
+	put := bus.Doc{Key: fmt.Sprint(n.prefix, n.writes), Value: make([]byte, 2000)}
+	gone := fmt.Sprint(n.prefix, n.writes/2)
+	if n.writes++; n.writes%3 == 0 {
+		put.TTLMs = 50
+	}
+	done, err := bus.RetryMoving(ctx, func() (bus.TxnResult, error) {
+		return docs.Transact(ctx, bus.Txn{Shard: docs.NamespaceShard(n.prefix), Puts: []bus.Doc{put}, Deletes: []string{gone}})
+	})
+	if err != nil || done.Versions[0] <= n.last {
+		n.t.Errorf("%q after version %d: %v, %v", put.Key, n.last, done.Versions, err)
+		return
+	}
+	if n.last = done.Versions[0]; put.TTLMs == 0 {
+		n.keys[put.Key] = n.last
+	}
+	delete(n.keys, gone)
+}
+
+// read returns the versions of the keys on a node.
+func (n *tenant) read(r *running) map[string]uint64 {
+	ctx, keys := within(n.t, testenv.Patience), make(map[string]uint64)
+	docs, err := bus.RetryMoving(ctx, func() ([]bus.Doc, error) {
+		shard := r.NamespaceShard(n.prefix)
+		if err := r.Confirm(ctx, shard); err != nil {
+			return nil, err
+		}
+		return r.Docs(shard, n.prefix)
+	})
+	must(n.t, err)
+	for _, doc := range docs {
+		keys[doc.Key] = doc.Version
+	}
+	return keys
+}
+
+// use writes through one node and reads at another, until ctx ends.
+func (n *tenant) use(ctx context.Context, g *group) {
+	for ctx.Err() == nil && !n.t.Failed() {
+		n.write(g.nodes[n.writes%3])
+		got := n.read(g.nodes[n.writes%3])
+		if maps.DeleteFunc(got, func(key string, _ uint64) bool { return n.keys[key] == 0 }); !maps.Equal(got, n.keys) {
+			n.t.Errorf("%q has %v, want %v", n.prefix, got, n.keys)
+		}
+		<-time.After(5 * time.Millisecond)
+	}
+}
+
+// TestMovedNamespaces: when shards are added, namespaces move to them while clients write. Each read has the last write,
+// keys expire, the progress of sinks goes along, and backups from that time have each key once.
+func TestMovedNamespaces(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
+	r := g.nodes[0]
+	testenv.Eventually(t, "the nodes know each other", func() bool {
+		return r.Admin.commands.everywhere(t.Context(), proposal.LastKind) == nil
+	})
+	var tenants []*tenant
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	for i := range 9 {
+		n := &tenant{t: t, prefix: kv.PrefixOf(fmt.Sprint("n", i)), keys: make(map[string]uint64)}
+		tenants = append(tenants, n)
+		_, err := r.Forwarding().Transact(within(t, testenv.Patience), bus.Txn{Shard: firstDataShard, Puts: []bus.Doc{
+			{Key: fmt.Sprintf("sink/%d/results", i), Value: fmt.Appendf(nil, `{"kv":"n%d"}`, i)},
+			{Key: n.prefix + "first", Value: []byte("x")},
+		}})
+		must(t, err)
+		n.keys = n.read(r)
+		clients.Go(func() { n.use(ctx, g) })
+	}
+	during := ""
+	clients.Go(func() { // the last of these backups may be of the moment when slots move
+		for during == "" || ctx.Err() == nil && len(r.shards.store(firstDataShard).Moves().Slots()) == 0 {
+			during = r.backUp(t)
+		}
+	})
+	g.addShards(3)
+	stop()
+	clients.Wait()
+	check := func(g *group) {
+		t.Helper()
+		shards := make(map[uint64]bool)
+		for i, n := range tenants {
+			shard := g.nodes[0].NamespaceShard(n.prefix)
+			shards[shard] = true
+			testenv.Eventually(t, n.prefix+" has the keys that do not expire", func() bool { return maps.Equal(n.read(g.nodes[1]), n.keys) })
+			if _, ok := g.nodes[1].doc(shard, fmt.Sprintf("sink/%d/results", i)); !ok {
+				t.Errorf("shard %d lacks the progress of the sink in %q", shard, n.prefix)
+			}
+		}
+		if len(shards) != 3 {
+			t.Errorf("the namespaces are in %v", shards)
+		}
+		g.nodes[0].awaitOnce(t)
+	}
+	check(g)
+	after := r.backUp(t)
+	for i := range g.nodes {
+		g.stop(i)
+		g.restart(i)
+	}
+	check(g)
+	g = startGroup(t, 3, func(c *Config) { c.Restore = after })
+	check(g)
+	restored := start(t, Config{Dir: t.TempDir(), Restore: during})
+	restored.awaitOnce(t)
+	for _, n := range tenants {
+		if n.write(restored); n.read(restored)[n.prefix+"first"] == 0 {
+			t.Errorf("the backup lacks %q", n.prefix)
+		}
+	}
+}
+
+// awaitOnce waits until the documents of each namespace are only in its shard.
+func (r *running) awaitOnce(t *testing.T) {
+	t.Helper()
+	testenv.Succeeds(t, "the old shards have removed what has moved", func() error {
+		for _, s := range r.shards.data() {
+			for _, doc := range r.docs(s.id, kv.Prefix) {
+				if name, _, _ := strings.Cut(doc.Key, "\x00"); r.NamespaceShard(name+"\x00") != s.id {
+					return fmt.Errorf("shard %d has %q", s.id, doc.Key)
+				}
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,145 @@
+package reads
+
+import (
+	"slices"
+
+	"leat/cluster/state"
+	"leat/internal/bus"
+	"leat/log"
+)
+
+// Sizes reads the sizes of what can move to another shard. Slots is the number of slots of all shards, or 0
+// for the partitions alone.
+type Sizes struct{ Slots int }
+
+// Sized is the answer to Sizes, in bytes.
+type Sized struct {
+	Partitions map[state.PartitionID]int64
+	Slots      []int64
+}
+
+// In implements Read.
+func (s Sizes) In(r *Replica) (Sized, error) {
+	a := Sized{Partitions: make(map[state.PartitionID]int64)}
+	if s.Slots > 0 {
+		a.Slots = r.Store.Moves().Freeze().SlotBytes(s.Slots)
+	}
+	for _, id := range r.Store.Partitions() {
+		p, err := r.Store.Partition(id)
+		if err != nil {
+			return a, err
+		}
+		if p != nil {
+			a.Partitions[id] = p.SizeBytes()
+		}
+	}
+	return a, nil
+}
+
+// Leaving reads how far partitions reach that move to another shard. The answer lacks those that are not open.
+type Leaving struct{ IDs []state.PartitionID }
+
+// Extent is a part of the answer to Leaving.
+type Extent struct {
+	ID          state.PartitionID
+	First, Next log.Offset
+	Compaction  state.Compaction
+	Fenced      bool
+	Moved       bool // it came from another shard
+}
+
+// In implements Read.
+func (l Leaving) In(r *Replica) (all []Extent, err error) {
+	for _, id := range l.IDs {
+		have := r.Store.Moves().Partition(id) // first, so that Next is final if it is fenced
+		p, err := r.Store.Partition(id)
+		if err != nil {
+			return nil, err
+		}
+		if p != nil {
+			all = append(all, Extent{
+				id, p.First(), p.Next(), have.Compaction, have.MoveState == state.Fenced, have.ArrivedMs > 0,
+			})
+		}
+	}
+	return all, nil
+}
+
+// Export reads the state of partitions without their records, and the documents with some prefixes.
+type Export struct {
+	IDs        []state.PartitionID
+	Prefixes   []string
+	PieceBytes int
+}
+
+// Exported is the answer to Export.
+type Exported struct {
+	Pieces [][]byte // see state.View.Export
+	Docs   []bus.Doc
+}
+
+// In implements Read.
+func (e Export) In(r *Replica) (a Exported, err error) {
+	for _, prefix := range e.Prefixes {
+		a.Docs = append(a.Docs, r.Store.Docs(prefix, "", noLimit)...)
+	}
+	err = r.Store.Moves().Freeze().Export(e.IDs, e.PieceBytes, func(piece []byte) error {
+		a.Pieces = append(a.Pieces, slices.Clone(piece))
+		return nil
+	})
+	return a, err
+}
+
+const noLimit = 1 << 62
+
+// SlotDocs reads a page of the documents of slots, as operations for another shard.
+type SlotDocs struct {
+	Scan  state.SlotScan
+	Part  SlotPart
+	After uint64 // the version for ChangedDocs
+}
+
+// SlotPart says what SlotDocs reads.
+type SlotPart int
+
+// The values of SlotPart, see state.SlotDocs.
+const (
+	PresentDocs SlotPart = iota
+	ExpiredDocs
+	ChangedDocs
+	NoDocs
+)
+
+// SlotPage is the answer to SlotDocs.
+type SlotPage struct {
+	Ops       []byte
+	Next      string // SlotScan.From of the next page, "" after the last one
+	Lost      bool   // the replica does not know what has changed
+	Fenced    bool   // some of the slots are
+	Left      uint64 // the last version at which one of them was fenced
+	Version   uint64 // of the last change in the shard
+	LogTimeMs int64
+}
+
+// In implements Read.
+func (d SlotDocs) In(r *Replica) (a SlotPage, err error) {
+	r.Store.Moves().Read(func(s *state.State) {
+		for _, number := range d.Scan.Numbers {
+			if slot, _ := s.Slots.Find(number); !slot.Serves() {
+				a.Fenced, a.Left = true, max(a.Left, slot.Left)
+			}
+		}
+		a.Version, a.LogTimeMs = s.DocVersion(), s.LogTimeMs()
+		switch d.Part {
+		case PresentDocs:
+			a.Ops, a.Next = s.SlotDocs().Present(&d.Scan)
+		case ExpiredDocs:
+			a.Ops, a.Next = s.SlotDocs().Expired(&d.Scan)
+		case ChangedDocs:
+			var known bool
+			a.Ops, a.Next, known = s.SlotDocs().Changed(&d.Scan, d.After)
+			a.Lost = !known
+		}
+	})
+	return a, nil
+}

@@ -1,0 +1,228 @@
+package split
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"leat/cluster/fsm"
+	"leat/cluster/proposal"
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/internal/bus"
+)
+
+// fill moves a share of everything to a new shard.
+type fill struct {
+	*Cluster
+	To       uint64
+	count    int // of data shards
+	progress *Progress
+}
+
+const (
+	// batchPartitions and batchSlots are how many are fenced at the same time.
+	batchPartitions = 8
+	batchSlots      = 256
+	// settleTimeout is how long the other nodes get to apply the new shard's log before clients use it.
+	settleTimeout = 500 * time.Millisecond
+)
+
+// Fill moves a share of everything to a new shard, one of count data shards. It first completes the moves that an
+// earlier call has begun, also on another node. This node has to lead the shard, and its metadata has to be current.
+func (c *Cluster) Fill(ctx context.Context, to uint64, count int, progress *Progress) error {
+	f := &fill{c, to, count, progress}
+	defer progress.set(bus.Arriving{})
+	if err := f.move(ctx, f.unfinished()); err != nil {
+		return err
+	}
+	next, err := f.plan()
+	if err != nil {
+		return err
+	}
+	return f.move(ctx, next)
+}
+
+// moves is what is to move to the new shard.
+type moves struct {
+	partitions []batch[state.PartitionID]
+	slots      []batch[int]
+	queries    []batch[[]string] // one in each, with its logs
+}
+
+func (f *fill) move(ctx context.Context, all moves) error {
+	var left bus.Arriving
+	for _, b := range all.partitions {
+		left.Partitions, left.Bytes = left.Partitions+len(b.what), left.Bytes+b.bytes
+	}
+	for _, b := range all.slots {
+		left.Slots, left.Bytes = left.Slots+len(b.what), left.Bytes+b.bytes
+	}
+	for _, b := range all.queries {
+		left.Queries, left.Bytes = left.Queries+1, left.Bytes+b.bytes
+	}
+	f.progress.set(left)
+	for _, b := range all.partitions {
+		if err := f.movePartitions(ctx, b.from, b.what); err != nil {
+			return err
+		}
+		f.progress.arrived(bus.Arriving{Partitions: len(b.what)})
+	}
+	for _, b := range all.slots {
+		if err := f.moveSlots(ctx, b.from, b.what); err != nil {
+			return err
+		}
+		f.progress.arrived(bus.Arriving{Slots: len(b.what)})
+	}
+	for _, b := range all.queries {
+		if err := f.moveQuery(ctx, b.from, b.what[0]); err != nil {
+			return err
+		}
+		f.progress.arrived(bus.Arriving{Queries: 1})
+	}
+	return nil
+}
+
+// lacking returns those of the partitions that are not complete in the new shard.
+func (f *fill) lacking(ids []state.PartitionID) []state.PartitionID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id state.PartitionID) bool {
+		return f.store().HasPartition(id) && f.store().Moves().State(id) != state.Importing
+	})
+}
+
+func (f *fill) movePartitions(ctx context.Context, from uint64, ids []state.PartitionID) error {
+	if lacking := f.lacking(ids); len(lacking) > 0 {
+		if err := (&partitions{f, from, lacking, topicDocs(lacking)}).run(ctx); err != nil {
+			return err
+		}
+	}
+	f.settle(ctx)
+	c := proposal.Reassign{From: from, To: f.To, Partitions: ids}
+	return f.call(ctx, bus.MetaShard, 20*len(ids), c.Encode)
+}
+
+func (f *fill) moveSlots(ctx context.Context, from uint64, numbers []int) error {
+	if slot, known := f.store().Moves().Slots()[numbers[0]]; !known || !slot.Serves() {
+		if err := (&slots{fill: f, from: from, numbers: numbers}).run(ctx); err != nil {
+			return err
+		}
+	}
+	_, err := f.Shards.Transact(ctx, f.table().assign(numbers, f.To))
+	return err
+}
+
+func (f *fill) moveQuery(ctx context.Context, from uint64, logs []string) error {
+	return f.Queries.Move(ctx, logs, f.To, func(all []string) error {
+		var ids []state.PartitionID
+		for _, name := range all {
+			if t := f.metadata().Topic(name); t != nil && t.Shards[0] == from {
+				ids = append(ids, state.PartitionID{Topic: t.ID})
+			}
+		}
+		if ids = f.lacking(ids); len(ids) > 0 {
+			if err := (&partitions{f, from, ids, queryDocs(f.Queries.DocumentsOf(all))}).run(ctx); err != nil {
+				return err
+			}
+		}
+		f.settle(ctx)
+		return nil
+	})
+}
+
+// unfinished returns what the new shard has, or a part of, although clients do not use it there.
+func (f *fill) unfinished() (all moves) {
+	var partitions []load[state.PartitionID]
+	logs := make(map[uint64][]string) // by shard
+	for _, t := range f.metadata().Topics() {
+		for p, shard := range t.Shards {
+			switch id := (state.PartitionID{Topic: t.ID, Partition: int32(p)}); {
+			case shard == f.To || !f.store().HasPartition(id):
+			case t.Internal:
+				logs[shard] = append(logs[shard], t.Name)
+			default:
+				partitions = append(partitions, load[state.PartitionID]{what: id, shard: shard})
+			}
+		}
+	}
+	all.partitions = batches(partitions, len(partitions))
+	for shard, names := range logs {
+		all.queries = append(all.queries, batch[[]string]{from: shard, what: [][]string{names}})
+	}
+	// Slots that were in a batch have the same state, and they have to stay together.
+	type origin struct {
+		shard uint64
+		slot  state.Slot
+	}
+	table, known, begun := f.table(), f.store().Moves().Slots(), make(map[origin][]int)
+	for _, number := range slices.Sorted(maps.Keys(known)) {
+		if of := (origin{table.ShardOfSlot(number), known[number]}); of.shard != f.To {
+			begun[of] = append(begun[of], number)
+		}
+	}
+	for of, numbers := range begun {
+		all.slots = append(all.slots, batch[int]{from: of.shard, what: numbers})
+	}
+	return all
+}
+
+// plan chooses a share of each kind, so that bytes, writes and the work of queries are all divided.
+func (f *fill) plan() (all moves, err error) {
+	table, sizes := f.table(), make(map[uint64]reads.Sized)
+	for shard := bus.MetaShard + 1; shard <= bus.MetaShard+uint64(f.count); shard++ {
+		if sizes[shard], err = reads.Do(f.Shards.Contents(shard), reads.Sizes{Slots: table.count()}); err != nil {
+			return all, err
+		}
+	}
+	var partitions []load[state.PartitionID]
+	for _, t := range f.metadata().Topics() {
+		for p, shard := range t.Shards {
+			id := state.PartitionID{Topic: t.ID, Partition: int32(p)}
+			if bytes, open := sizes[shard].Partitions[id]; open && !t.Internal {
+				partitions = append(partitions, load[state.PartitionID]{id, shard, bytes, t.ID})
+			}
+		}
+	}
+	all.partitions = batches(plan(partitions, f.To, f.count), batchPartitions)
+	var slots []load[int]
+	for number := range table.count() {
+		shard := table.ShardOfSlot(number)
+		slots = append(slots, load[int]{what: number, shard: shard, bytes: sizes[shard].Slots[number]})
+	}
+	all.slots = batches(plan(slots, f.To, f.count), batchSlots)
+	all.queries = batches(plan(f.queryLoads(sizes), f.To, f.count), 1)
+	return all, nil
+}
+
+// queryLoads returns the queries that have logs.
+func (f *fill) queryLoads(sizes map[uint64]reads.Sized) (all []load[[]string]) {
+	if f.Queries == nil {
+		return nil
+	}
+	for _, logs := range f.Queries.Logs() {
+		l := load[[]string]{what: logs}
+		for _, name := range logs {
+			if t := f.metadata().Topic(name); t != nil {
+				l.shard = t.Shards[0]
+				l.bytes += sizes[l.shard].Partitions[state.PartitionID{Topic: t.ID}]
+			}
+		}
+		if l.shard != 0 {
+			all = append(all, l)
+		}
+	}
+	return all
+}
+
+func (f *fill) store() *fsm.Store { return f.replica(f.To) }
+
+func (f *fill) settle(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	f.Shards.Settle(ctx, f.To)
+}
+
+// add executes a command that adds something to the new shard.
+func (f *fill) add(ctx context.Context, size int, grows bool, encode func([]byte) []byte) error {
+	return accepted(f.Shards.Call(ctx, f.To, commandBytes+size, grows, encode))
+}

@@ -1,0 +1,57 @@
+package split
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// pieceBytes is how much is read and proposed at a time. Writes of clients to the new shard wait for one piece.
+	pieceBytes = 128 << 10
+	// statePieceBytes is the same while partitions are fenced, when few round trips matter more.
+	statePieceBytes = 1 << 20
+	// bytesPerSecond is the rate of a copy.
+	bytesPerSecond = 16 << 20
+	// maxFencedBytes is how much may remain to be copied at the fence.
+	maxFencedBytes = 256 << 10
+	// maxFastRounds is how often a copy tries to catch up at full speed. After that, clients wait at the fence.
+	maxFastRounds = 8
+)
+
+// pace limits the rate of a copy. nil is no limit.
+type pace struct{ due time.Time }
+
+// wait waits until the time for so many bytes has passed since the last call.
+func (p *pace) wait(ctx context.Context, bytes int64) error {
+	if p == nil {
+		return context.Cause(ctx)
+	}
+	pause := time.Until(p.due.Add(time.Duration(bytes) * time.Second / bytesPerSecond))
+	select {
+	case <-time.After(pause):
+	case <-ctx.Done():
+	}
+	p.due = time.Now()
+	return context.Cause(ctx)
+}
+
+// follow repeats a round of copying until little remains for the next one. The rate is limited while each round takes
+// at most half of what the last one did.
+func (f *fill) follow(ctx context.Context, round func(context.Context, *pace) (copied int64, err error)) error {
+	limit, last, fast := &pace{due: time.Now()}, int64(0), 0
+	for fast < maxFastRounds {
+		copied, err := round(ctx, limit)
+		if err != nil {
+			return err
+		}
+		if copied <= maxFencedBytes {
+			break
+		}
+		if limit == nil || last > 0 && copied > last/2 {
+			limit, fast = nil, fast+1
+		}
+		last = copied
+	}
+	f.settle(ctx) // so that the other nodes have little left to apply at the fence
+	return nil
+}

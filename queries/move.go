@@ -1,0 +1,132 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/internal/bus"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/sink"
+)
+
+// Mover moves queries to another shard, where its leader runs them. A query runs in the old shard until its logs are
+// fenced there. What it writes after that without appending to a log is lost, and computed again in the new shard.
+type Mover struct{ manager *Manager }
+
+// Mover returns the Mover of the queries.
+func (m *Manager) Mover() Mover { return Mover{m} }
+
+// Logs returns the topics of the logs of each query, also those that do not exist yet.
+func (m Mover) Logs() (all [][]string) {
+	list, _ := m.manager.catalogue.all() // a query that cannot be decoded stays where it is
+	for _, q := range list {
+		all = append(all, q.logs())
+	}
+	return all
+}
+
+// logs returns the topics of all versions.
+func (q *storedQuery) logs() (topics []string) {
+	for _, v := range q.versions() {
+		topics = append(topics, output.Topics(v.ID)...)
+		if v.spec == nil || v.spec.HasView() {
+			topics = append(topics, output.View.Topic(v.ID))
+		}
+	}
+	return topics
+}
+
+// idsOf returns the IDs of the versions to which logs belong.
+func idsOf(logs []string) (ids []string) {
+	for _, topic := range logs {
+		_, id, _ := strings.Cut(topic, "/")
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// DocumentsOf returns the keys of the documents that are kept in the shard of logs.
+func (Mover) DocumentsOf(logs []string) (keys []string) {
+	for _, id := range idsOf(logs) {
+		keys = append(keys, documentsOf(id)...)
+	}
+	return keys
+}
+
+// documentsOf returns the keys of the documents in the shard of a version.
+func documentsOf(id string) []string {
+	return append(sink.Keys(id), engine.CheckpointKey(id), failureKey(id), viewRowsKey(id))
+}
+
+// Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue
+// changes meanwhile. Then it changes the catalogue and the topic table in one transaction.
+func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
+	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // grows, because what was fenced has to move
+	err := m.manager.catalogue.change(ctx, func(t *bus.Txn, _ *idSequence) (bool, error) {
+		t.Frees, t.Reassign = true, moving
+		gone := idsOf(moving.Topics)
+		list, unreadable := m.manager.catalogue.all()
+		for _, q := range list {
+			if !slices.ContainsFunc(gone, q.has) {
+				continue
+			}
+			gone = slices.DeleteFunc(gone, q.has)
+			if err := m.reassign(ctx, t, q); err != nil {
+				return true, err
+			}
+		}
+		if len(gone) > 0 && unreadable != nil {
+			return true, unreadable
+		}
+		for _, id := range gone {
+			if err := m.reassignCleanup(t, id); err != nil {
+				return true, err
+			}
+		}
+		slices.Sort(moving.Topics)
+		moving.Topics = slices.Compact(moving.Topics)
+		return false, copyLogs(moving.Topics)
+	})
+	if err != nil {
+		return fmt.Errorf("move a query to shard %d: %w", to, err)
+	}
+	return nil
+}
+
+// reassign adds a query to the transaction of a move. It creates the missing logs, because a job in the old shard could
+// otherwise create them there later.
+func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *storedQuery) error {
+	for _, topic := range q.logs() {
+		if err := output.Open(ctx, m.manager.config.Topics, topic, q.Shard); err != nil {
+			return err
+		}
+		t.Reassign.Topics = append(t.Reassign.Topics, topic)
+	}
+	e, to := q.entry, t.Reassign.To
+	e.Shard, e.Earlier = to, slices.Clone(e.Earlier)
+	for i := range e.Earlier {
+		e.Earlier[i].Shard = to
+	}
+	if e.Rebuild != nil {
+		e.Rebuild = new(*e.Rebuild)
+		e.Rebuild.Shard = to
+	}
+	return putEntry(t, e)
+}
+
+// reassignCleanup has the new shard clean up after a version that was deleted during its move. The old one may have
+// done so already, but not for what the move has created since.
+func (m Mover) reassignCleanup(t *bus.Txn, id string) error {
+	left := cleanupRecord{ID: id}
+	doc, err := m.manager.config.Docs.Doc(bus.MetaShard, cleanupPrefix+id)
+	if err == nil && doc.Version != 0 {
+		left, err = bus.DecodeDoc[cleanupRecord](doc)
+	}
+	left.Shard = t.Reassign.To
+	t.Puts = append(t.Puts, bus.Doc{Key: cleanupPrefix + id, Value: bus.EncodeDoc(left)})
+	return err
+}

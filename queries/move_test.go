@@ -1,0 +1,99 @@
+package queries
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/internal/bus"
+	"leat/queries/fakebus"
+	"leat/queries/querytest"
+)
+
+const newShard = fakebus.DataShard + 1
+
+// move moves the only query to newShard. It calls meanwhile before the logs are copied for the first time, and returns
+// those of the last time.
+func (m *managed) move(b *fakebus.Bus, meanwhile func()) (copied []string) {
+	m.t.Helper()
+	mover, ctx := m.Mover(), m.t.Context()
+	err := mover.Move(ctx, mover.Logs()[0], newShard, func(all []string) error {
+		if copied == nil {
+			meanwhile()
+		}
+		copied = slices.Clone(all)
+		t := bus.Txn{Shard: newShard}
+		for _, key := range mover.DocumentsOf(all) {
+			if doc, _ := b.Doc(fakebus.DataShard, key); doc.Version != 0 {
+				t.Puts = append(t.Puts, doc)
+			}
+		}
+		_, err := b.Transact(ctx, t)
+		return err
+	})
+	if err == nil {
+		_, err = b.Transact(ctx, bus.Txn{Shard: fakebus.DataShard, Deletes: mover.DocumentsOf(copied)})
+	}
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	time.Sleep(3 * time.Second)
+	synctest.Wait()
+	return copied
+}
+
+// TestQueryIsRebuiltWhileItMoves: all versions move together, and the query continues with its state and its sink.
+func TestQueryIsRebuiltWhileItMoves(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a","v":9}`, `{"t":12,"k":"a"}`, `{"t":21,"k":"a"}`})
+		m := sinkManager(t, b, b.Sinks(), "one")
+		defer m.stop()
+		m.create(withSink(liveSpec))
+		m.wantResults(firstRow, secondRow)
+		logs := m.move(b, func() {
+			if _, err := m.rebuild(withSink(rebuiltSpec)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		for _, topic := range logs {
+			if p, err := b.Partition(topic, 0); err != nil || p.Shard != newShard || len(idsOf(logs)) != 2 {
+				t.Errorf("%s of %v is in shard %d: %v", topic, logs, p.Shard, err)
+			}
+		}
+		if q, err := m.catalogue.find("q"); err != nil || q.Shard != newShard || q.earlier[0].Shard != newShard {
+			t.Errorf("the catalogue has %+v: %v", q, err)
+		}
+		querytest.Append(t, b, 0, `{"t":41,"k":"a"}`)
+		time.Sleep(3 * time.Second)
+		m.wantResults(firstRow, secondRow, `{"k":"a","n":2,"window_start":0,"window_end":20}`,
+			`{"k":"a","n":1,"window_start":20,"window_end":40}`)
+		if s := m.status("q"); s.Error != "" || s.Sinks[0].Written != 4 {
+			t.Errorf("status %+v", s)
+		}
+	})
+}
+
+// TestQueryIsDeletedWhileItMoves: nothing of it is left, not even a log that the move creates after the deletion.
+func TestQueryIsDeletedWhileItMoves(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
+		m := startManager(t, b, "one")
+		defer m.stop()
+		m.create(liveSpec)
+		synctest.Wait()
+		late := m.Mover().Logs()[0][0]
+		m.move(b, func() {
+			if err := m.Delete(t.Context(), "q"); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if _, err := b.CreateInternal(t.Context(), late, fakebus.DataShard); err != nil {
+				t.Fatal(err)
+			}
+		})
+		checkClean(t, b)
+	})
+}
