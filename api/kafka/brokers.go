@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"net"
+	"slices"
 	"strconv"
 )
 
@@ -55,6 +56,19 @@ func (b brokers) leaders() map[uint64]broker {
 		}
 	}
 	return leaders
+}
+
+// replicas returns the brokers that keep each shard. Clients expect the one that leaders has named among them.
+func (b brokers) replicas(leaders map[uint64]broker) map[uint64][]int32 {
+	replicas, all := make(map[uint64][]int32), b.all()
+	for _, s := range b.cluster.Shards() {
+		for _, one := range all {
+			if one == leaders[s.ID] || slices.Contains(s.Members, uint64(one.id)) {
+				replicas[s.ID] = append(replicas[s.ID], one.id)
+			}
+		}
+	}
+	return replicas
 }
 
 // elsewhere returns the broker that clients should ask for a shard, as leaders does, and whether that is another node.

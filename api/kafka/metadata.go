@@ -19,12 +19,11 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	answer := kmsg.NewPtrMetadataResponse()
 	answer.ClusterID, answer.AuthorizedOperations = new("leat"), math.MinInt32
 	answer.ControllerID = r.server.brokers.self().id
-	replicas := []int32{}
 	for _, b := range r.server.brokers.all() {
 		answer.Brokers = append(answer.Brokers, kmsg.MetadataResponseBroker{NodeID: b.id, Host: b.host, Port: b.port})
-		replicas = append(replicas, b.id)
 	}
 	leaders := r.server.brokers.leaders()
+	replicas := r.server.brokers.replicas(leaders)
 	if q.Topics == nil || q.Version == 0 && len(q.Topics) == 0 {
 		for _, t := range r.server.config.Node.ListTopics() {
 			if r.grants.Allow(access.Admin|access.Produce|access.Consume, t.Name) {
@@ -83,16 +82,18 @@ func (r *call) findTopic(ctx context.Context, name string, create bool) (bus.Top
 }
 
 func (r *call) describeTopic(
-	ctx context.Context, t bus.Topic, leaders map[uint64]broker, replicas []int32,
+	ctx context.Context, t bus.Topic, leaders map[uint64]broker, replicas map[uint64][]int32,
 ) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic = &t.Name
 	for i := range t.Partitions {
 		p := kmsg.NewMetadataResponseTopicPartition()
-		p.Partition, p.Replicas, p.ISR, p.Leader = i, replicas, replicas, r.server.brokers.self().id
+		p.Partition, p.Leader = i, r.server.brokers.self().id
+		p.Replicas = []int32{p.Leader}
 		if have, err := r.server.config.Node.AwaitPartition(ctx, t.Name, i); err == nil {
-			p.Leader = leaders[have.Shard].id
+			p.Leader, p.Replicas = leaders[have.Shard].id, replicas[have.Shard]
 		}
+		p.ISR = p.Replicas
 		out.Partitions = append(out.Partitions, p)
 	}
 	return out
