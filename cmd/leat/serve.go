@@ -110,6 +110,7 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	flags.BoolVar(&c.ProxyWrites, "proxy-writes", false,
 		"forward writes to the leader, instead of answering 307 with its address")
 	flags.IntVar(&c.Replicas, "replicas", 3, "how many nodes keep a shard: 3, 5 or 7; the highest value of any node counts")
+	flags.StringVar(&c.CompareEvery, "compare-every", "30s", "how often replicas compare checksums of their state")
 	flags.StringVar(&c.ReplaceAfter, "replace-after", "30m",
 		"how long a node of a cluster of four or more may not answer before others keep its shards; 0 for ever")
 	flags.BoolVar(&c.InsecureRaft, "insecure-raft", false,
@@ -142,7 +143,7 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	for _, name := range []string{"webhook-allow", "host", "port", "url", "data-dir", "dev", "auto-create", "open-metrics",
 		"log-level", "max-body-bytes", "max-record-bytes", "max-partitions", "max-state-bytes", "results-ttl",
 		"results-max-bytes", "cors-origin", "webhook-env", "postgres", "join", "restore", "proxy-writes", "kafka-port",
-		"kafka-address", "replicas", "replace-after", "insecure-raft", "tls-cert", "tls-key"} {
+		"kafka-address", "replicas", "replace-after", "compare-every", "insecure-raft", "tls-cert", "tls-key"} {
 		configurable(flags, name, "LEAT_"+strings.ToUpper(configKey(name)))
 	}
 	configurable(flags, "node-id", "LEAT_NODE_ID", "RF_HA_NODE_ID")

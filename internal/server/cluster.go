@@ -24,6 +24,7 @@ type Replication struct {
 	WriteConcern string
 	ProxyWrites  bool
 	ReplaceAfter string // as configured
+	CompareEvery string // the same
 	Replicas     int    // 0 = the default
 	InsecureRaft bool
 	RaftTLS      raftTLS
@@ -34,6 +35,7 @@ type Replication struct {
 	rocket       bool                   // from WriteConcern: answer once the leader has queued the records
 	everywhere   bool                   // from WriteConcern: answer once all nodes have them
 	replaceAfter time.Duration
+	compareEvery time.Duration // 0 = the default
 }
 
 // Own returns this node's entry in the cluster, nil for a lone node.
@@ -67,6 +69,13 @@ func (r *Replication) check(getenv func(string) string) (warnings []string, err 
 	}
 	if !slices.Contains([]int{0, 3, 5, 7}, r.Replicas) {
 		return nil, wrongSetting("--replicas is 3, 5 or 7, not %d", r.Replicas)
+	}
+	if r.CompareEvery != "" {
+		ms, err := spec.ParseDuration(r.CompareEvery)
+		if err != nil || ms < 1000 {
+			return nil, wrongSetting("--compare-every is a duration of at least 1s, not %q", r.CompareEvery)
+		}
+		r.compareEvery = time.Duration(ms) * time.Millisecond
 	}
 	if r.ReplaceAfter != "" && r.ReplaceAfter != "0" {
 		ms, err := spec.ParseDuration(r.ReplaceAfter)

@@ -111,7 +111,7 @@ func (c *Settings) cluster(httpPort string) (cluster.Config, error) {
 		return cluster.Config{}, nil
 	}
 	config := cluster.Config{NodeID: c.NodeID, URL: c.URL, Credentials: c.RaftTLS.credentials, Invitation: c.Invitation,
-		ReplaceAfter: c.replaceAfter, Replicas: c.Replicas}
+		ReplaceAfter: c.replaceAfter, CompareEvery: c.compareEvery, Replicas: c.Replicas}
 	if config.URL == "" {
 		host := c.Host
 		if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {

@@ -35,7 +35,7 @@ func TestBadMemory(t *testing.T) {
 	r := testenv.Rand(t)
 	w := newWorld()
 	told := w.summarize(t)
-	f := startApart(t, 5, 0)
+	f := startApart(t, 5, 0, "--compare-every", "3s")
 	f.dial(t).must(t, http.MethodPost, "/broker/topics", nil, `{"name":"events","partitions":2}`)
 	f.level(t, "events")
 	for w.round = range rounds {
