@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -17,63 +18,101 @@ const (
 	movesNodes   = 9
 	movesRecords = 3_000_000 // in the topic before anything moves
 	pacedWriters = 64
-	steadyRun    = 10 * time.Second
+	steadyRun    = 6 * time.Second
+	// movesPoll is the interval at which a node is asked whether the moves are over. Each time it asks the others.
+	movesPoll = 500 * time.Millisecond
 )
 
+// disturbance is what happens to a cluster while its latency is measured.
+type disturbance struct {
+	what   string
+	before func(*trio) // nil = nothing
+	do     func(context.Context, *trio) error
+	during series    // by round
+	ratios []float64 // of the P99 to that of the undisturbed cluster, by round
+}
+
 // moves measures the latency of writes at a quarter of the highest rate while a tenth node takes its share, and while
-// the others replace a node that has died, beside that of the undisturbed cluster.
+// the others replace a node that has died. The speed of the machine drifts, so the undisturbed cluster is measured
+// before and after each.
 func (c *clusterBench) moves() error {
-	t, err := c.startTrio("moves", [3]int{1, 1, 1}, func(t *trio) { t.flags = []string{"--replace-after", "5s"} })
-	if err != nil {
-		return err
+	all := []disturbance{{
+		what: "a tenth takes its share",
+		do: func(ctx context.Context, t *trio) error {
+			return errors.Join(t.join(ctx), t.awaitEvery(ctx, movesPoll))
+		},
+	}, {
+		what: "a dead one is replaced",
+		before: func(t *trio) { // the pause of its shard is in the rows of gaps
+			t.nodes[movesNodes].kill()
+			time.Sleep(gapRest)
+		},
+		do: func(ctx context.Context, t *trio) error { return t.awaitReplaced(ctx, movesNodes) },
+	}}
+	for round := range c.rounds {
+		t, err := c.startTrio(fmt.Sprint("moves", round), [3]int{1, 1, 1}, func(t *trio) {
+			t.flags = []string{"--replace-after", "5s"}
+		})
+		if err != nil {
+			return err
+		}
+		if err = c.measureMoves(t, all); err != nil {
+			err = fmt.Errorf("%w: %s", err, t.lastWords())
+		}
+		if t.kill(); err != nil {
+			return err
+		}
 	}
-	defer t.kill()
-	if err := c.measureMoves(t); err != nil {
-		return fmt.Errorf("%w: %s", err, t.lastWords())
+	for _, d := range all {
+		c.report.add(rowOf(fmt.Sprintf("%d nodes: produce at a quarter of the highest rate while %s", movesNodes, d.what),
+			"req/s", 1, d.during, fmt.Sprintf("P99 %.2f of that before and after; rounds %.2f to %.2f",
+				median(d.ratios), slices.Min(d.ratios), slices.Max(d.ratios))))
 	}
 	return nil
 }
 
-func (c *clusterBench) measureMoves(t *trio) error {
-	if _, err := c.enlarge(t, movesNodes); err != nil {
+// measureMoves adds a round to each disturbance.
+func (c *clusterBench) measureMoves(t *trio, all []disturbance) error {
+	leaders, err := c.enlarge(t, movesNodes)
+	if err != nil {
 		return err
 	}
-	if _, err := c.fillTrio(t, movesRecords); err != nil {
-		return err
+	body := bytes.Repeat(append(record(), '\n'), batch)
+	for call := range movesRecords / batch {
+		p := call % len(leaders)
+		if _, err := leaders[p].ProduceLines(c.ctx, clusterTopic, body, client.ProduceOptions{Partition: &p}); err != nil {
+			return err
+		}
 	}
 	highest, err := t.write(c.ctx, 0, func() error { time.Sleep(growthRun); return nil })
 	if err != nil {
 		return err
 	}
 	rate := highest.perSecond / 4
-	steady, err := t.write(c.ctx, rate, func() error { time.Sleep(steadyRun); return nil })
+	steady := func() (outcome, error) {
+		return t.write(c.ctx, rate, func() error { time.Sleep(steadyRun); return nil })
+	}
+	before, err := steady()
 	if err != nil {
 		return err
 	}
-	for _, step := range []struct {
-		what       string
-		before, do func() error
-	}{
-		{"a tenth takes its share", func() error { return nil }, func() error {
-			return errors.Join(t.join(c.ctx), t.await(c.ctx))
-		}},
-		{"a dead one is replaced", func() error { // the pause of its shard is in the rows of gaps
-			t.nodes[movesNodes].kill()
-			time.Sleep(gapRest)
-			return nil
-		}, func() error { return t.awaitReplaced(c.ctx, movesNodes) }},
-	} {
-		if err := step.before(); err != nil {
+	for i := range all {
+		d := &all[i]
+		if d.before != nil {
+			d.before(t)
+		}
+		during, err := t.write(c.ctx, rate, func() error { return d.do(c.ctx, t) })
+		if err != nil {
+			return fmt.Errorf("%s: %w", d.what, err)
+		}
+		after, err := steady()
+		if err != nil {
 			return err
 		}
-		during, err := t.write(c.ctx, rate, step.do)
-		if err != nil {
-			return fmt.Errorf("%s: %w", step.what, err)
-		}
-		p99 := steady.latency.quantile(0.99)
-		c.report.add(rowOf(fmt.Sprintf("%d nodes: produce at a quarter of the highest rate while %s", movesNodes, step.what),
-			"req/s", 1, series{during}, fmt.Sprintf("P99 %.2f of that before, %s",
-				float64(during.latency.quantile(0.99))/float64(p99), latency(p99))))
+		usual := slices.Concat(before.latency, after.latency).quantile(0.99)
+		d.during = append(d.during, during)
+		d.ratios = append(d.ratios, float64(during.latency.quantile(0.99))/float64(usual))
+		before = after
 	}
 	return nil
 }
@@ -120,7 +159,7 @@ func (t *trio) write(ctx context.Context, rate float64, do func() error) (out ou
 
 // awaitReplaced waits until three nodes keep each shard, and node i is not among them.
 func (t *trio) awaitReplaced(ctx context.Context, i int) error {
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+	for began := time.Now(); ; time.Sleep(movesPoll) {
 		all, err := t.shards(ctx, 0)
 		done := err == nil
 		for _, s := range all {

@@ -137,8 +137,11 @@ func (t *trio) shards(ctx context.Context, i int) (all []shardState, err error) 
 
 // await waits until each of the preferred nodes leads a shard and no other node does, and until all nodes keep equally
 // many replicas, three of each shard.
-func (t *trio) await(ctx context.Context) error {
-	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+func (t *trio) await(ctx context.Context) error { return t.awaitEvery(ctx, 50*time.Millisecond) }
+
+// awaitEvery is await with an interval between the questions.
+func (t *trio) awaitEvery(ctx context.Context, interval time.Duration) error {
+	for began := time.Now(); ; time.Sleep(interval) {
 		all, err := t.shards(ctx, 0)
 		led, kept := make(map[string]bool), make(map[string]int)
 		done := err == nil
