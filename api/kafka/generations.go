@@ -94,6 +94,27 @@ func (s generations) Last(group, member string) (last coordinator.Generation, ok
 	return last, true
 }
 
+// fence returns the condition for a commit of a generation in a shard, nil for a commit without one. A shard that was
+// added since the generation began has got the document with its partitions.
+func (s generations) fence(
+	ctx context.Context, shard uint64, group string, of coordinator.Generation,
+) (*bus.Fence, error) {
+	if of.Fences == nil {
+		return nil, nil
+	}
+	version, known := of.Fences[shard]
+	if !known {
+		number, present, err := s.read(ctx, shard, group)
+		if err != nil {
+			return nil, err
+		}
+		if number <= of.Number {
+			version = present
+		}
+	}
+	return &bus.Fence{Key: generationKey(group), Version: version}, nil
+}
+
 // copy writes a generation to a further shard, unless that has a newer one.
 func (s generations) copy(ctx context.Context, shard uint64, group string, number int32) (version uint64, err error) {
 	for {

@@ -67,11 +67,17 @@ func (r groupCall) commit(
 	if next < 0 {
 		return codeOffsetOutOfRange
 	}
-	var fence *bus.Fence
-	if generation.Fences != nil {
-		fence = &bus.Fence{Key: generationKey(g.Group), Version: generation.Fences[p.Shard]}
+	node := r.server.config.Node
+	fence, err := generations{node}.fence(ctx, p.Shard, g.Group, generation)
+	if err == nil {
+		err = node.ResetGroup(ctx, g, next-nextToLast, fence)
 	}
-	return codeOf(r.server.config.Node.ResetGroup(ctx, g, next-nextToLast, fence))
+	if bus.IsFenced(err) {
+		if now, failed := r.partition(ctx, g.Topic, g.Partition); failed == nil && now.Shard != p.Shard {
+			return r.commit(ctx, g, next, generation) // the partition has moved meanwhile
+		}
+	}
+	return codeOf(err)
 }
 
 // topicsOf returns the topics in which a group has committed and that the client may read.
