@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"leat/cluster/membership"
@@ -152,9 +153,14 @@ func (s splitShards) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, er
 }
 
 func (s splitShards) Settle(ctx context.Context, shard uint64) {
-	// A node that needs longer does not see the latest records for a while.
-	in := s.admin.shards.of(shard)
-	_ = s.admin.router.awaitEverywhere(ctx, in, in.store.Applied())
+	m, place := s.admin.peers.members(), Place{Shard: shard, Index: s.admin.shards.store(shard).Applied()}
+	var waits sync.WaitGroup
+	for id, other := range m.others {
+		if m.keeps(id, shard) && s.admin.peers.reaches(m, id) { // clients wait meanwhile
+			waits.Go(func() { s.admin.router.awaitAt(ctx, other.ID, place) })
+		}
+	}
+	waits.Wait()
 }
 
 // arriving describes what is moving to a shard, as its leader has reported it.

@@ -96,7 +96,7 @@ func (m *slots) copyAll(ctx context.Context, limit *pace) (copied int64, err err
 				err = errLostChanges
 			}
 			if err == nil && len(page.Ops) > 0 {
-				err = m.importDocs(ctx, page.Ops, !page.Fenced) // only then can it wait for free disk space
+				err = m.importDocs(ctx, page.Ops, !page.Fenced) // a fenced slot cannot wait for free disk space
 			}
 			if err == nil {
 				err = limit.wait(ctx, int64(len(page.Ops)))

@@ -20,7 +20,8 @@ type Shards interface {
 	// the disk is almost full.
 	Call(ctx context.Context, shard uint64, size int, grows bool, encode func([]byte) []byte) (proposal.Code, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-	// Settle waits until the nodes that keep a shard have applied what this one has, or ctx ends.
+	// Settle waits until the reachable nodes that keep a shard have applied what this one has, or ctx ends. A node that
+	// needs longer does not see the latest records for a while.
 	Settle(ctx context.Context, shard uint64)
 }
 
