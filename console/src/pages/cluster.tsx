@@ -97,7 +97,7 @@ export function Cluster() {
                     {count(shard.partitions)}
                     {shard.arriving && (
                       <span class="quiet">
-                        , moving here: {bytes(shard.arriving.copied_bytes)} of {bytes(shard.arriving.bytes)}
+                        , {shard.arriving.partitions > 0 ? count(shard.arriving.partitions) : 'keys or queries'} moving here: {bytes(shard.arriving.copied_bytes)} of {bytes(shard.arriving.bytes)}
                       </span>
                     )}
                   </td>
