@@ -10,7 +10,6 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
-	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
 )
@@ -73,12 +72,9 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 // Records returns the number and size of the partitions of users' topics in a shard, zeros if it cannot be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64) {
 	sizes, _ := reads.Do(a.shards.of(shard).contents, reads.Sizes{})
-	for _, t := range a.shards.meta().store.Topics() {
-		for p, at := range t.Shards {
-			size, open := sizes.Partitions[state.PartitionID{Topic: t.ID, Partition: int32(p)}]
-			if open && at == shard && !t.Internal {
-				partitions, bytes = partitions+1, bytes+size
-			}
+	for id, at := range a.shards.places() {
+		if size, open := sizes.Partitions[id]; open && at == shard {
+			partitions, bytes = partitions+1, bytes+size
 		}
 	}
 	return partitions, bytes

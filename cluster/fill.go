@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"leat/cluster/membership"
@@ -153,14 +152,11 @@ func (s splitShards) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, er
 }
 
 func (s splitShards) Settle(ctx context.Context, shard uint64) {
-	m, place := s.admin.peers.members(), Place{Shard: shard, Index: s.admin.shards.store(shard).Applied()}
-	var waits sync.WaitGroup
-	for id, other := range m.others {
-		if m.keeps(id, shard) && s.admin.peers.reaches(m, id) { // clients wait meanwhile
-			waits.Go(func() { s.admin.router.awaitAt(ctx, other.ID, place) })
-		}
-	}
-	waits.Wait()
+	in, now := s.admin.shards.of(shard), s.admin.peers.members()
+	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
+		return m.ReplicaID == in.self || !now.keeps(m.ReplicaID, shard) || !s.admin.peers.reaches(now, m.ReplicaID)
+	})
+	s.admin.router.awaitAtAll(ctx, others, Place{Shard: shard, Index: in.store.Applied()})
 }
 
 // arriving describes what is moving to a shard, as its leader has reported it.

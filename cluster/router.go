@@ -190,22 +190,7 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) er
 	others := slices.DeleteFunc(now.Voting(), func(m membership.Member) bool {
 		return m.ReplicaID == s.self || !now.keeps(m.ReplicaID, s.id)
 	})
-	lacks := make(chan string, len(others))
-	for _, m := range others {
-		go func() {
-			if r.awaitAt(ctx, m.ID, Place{Shard: s.id, Index: index}) {
-				lacks <- ""
-				return
-			}
-			lacks <- m.ID
-		}()
-	}
-	var missing []string
-	for range others {
-		if id := <-lacks; id != "" {
-			missing = append(missing, id)
-		}
-	}
+	missing := r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: index})
 	if len(missing) == 0 {
 		return nil
 	}
@@ -213,6 +198,26 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) er
 	return fault.New(fault.Timeout, "unknown_outcome",
 		"The write is committed, but not yet on every node: it is missing on %s",
 		strings.Join(missing, ", ")).With("committed", true).With("missing", missing)
+}
+
+// awaitAtAll calls awaitAt for several members at once. It returns the names of those that lack the entry.
+func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
+	lacks := make(chan string, len(members))
+	for _, m := range members {
+		go func() {
+			if r.awaitAt(ctx, m.ID, place) {
+				lacks <- ""
+				return
+			}
+			lacks <- m.ID
+		}()
+	}
+	for range members {
+		if id := <-lacks; id != "" {
+			missing = append(missing, id)
+		}
+	}
+	return missing
 }
 
 // awaitAt reports whether a node applies an entry before ctx ends. If the node does not answer, it may be starting, so

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 
 	"leat/api/access"
@@ -102,8 +101,7 @@ func (h *Handler) Namespaces(req *transport.Request) (a Names, err error) {
 		}
 		names = append(names, more...)
 	}
-	slices.Sort(names) // one may have moved meanwhile
-	names, next := transport.PageOf(slices.Compact(names), limit)
+	names, next := transport.PageOf(names, limit)
 	return Names{Namespaces: transport.NotNil(names), NextAfter: transport.OrNull(next)}, nil
 }
 

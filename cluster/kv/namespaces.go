@@ -51,7 +51,7 @@ func New(documents Documents, memory Memory, limits Limits) *Namespaces {
 const Prefix = state.NamespacePrefix
 
 // PrefixOf returns the key prefix of the documents of a namespace.
-func PrefixOf(namespace string) string { return Prefix + namespace + "\x00" }
+func PrefixOf(namespace string) string { return state.PrefixOf(namespace) }
 
 // Space returns the present shard of a namespace and the key prefix of its documents. While the namespace moves, calls
 // for these documents fail with bus.CodeMoving.

@@ -99,15 +99,11 @@ func (l *List) ReplicaOf(member uint64, shard int) (replica uint64, ok bool) {
 	if shard < 0 || l.Placements == nil {
 		return member, true
 	}
-	if shard >= len(l.Placements) {
-		return 0, false // the list is from before the shard was added
+	rank := l.Rank(member, shard)
+	if rank < 0 {
+		return 0, false
 	}
-	for _, r := range l.Placements[shard] {
-		if peer.MemberOf(r.ReplicaID) == member {
-			return r.ReplicaID, true
-		}
-	}
-	return 0, false
+	return l.Placements[shard][rank].ReplicaID, true
 }
 
 // Place begins to place data shards: until then, every member keeps all of them.
@@ -126,7 +122,7 @@ func (l *List) Place(shards int) {
 // Rank returns the position of a member in the Placement of a data shard, -1 if it has none.
 func (l *List) Rank(member uint64, shard int) int {
 	if shard >= len(l.Placements) {
-		return -1
+		return -1 // the list is from before the shard was added
 	}
 	return slices.IndexFunc(l.Placements[shard], func(r Replica) bool { return peer.MemberOf(r.ReplicaID) == member })
 }

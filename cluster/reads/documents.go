@@ -25,7 +25,7 @@ func (r *Replica) slotOf(key string) state.Slot {
 // served returns the result of read, or the error raftfault.Moving if the key is in a namespace that has left the shard
 // or has not arrived yet.
 func served[A any](r *Replica, key string, read func() A) (a A, err error) {
-	if !r.slotOf(key).Serves() {
+	if r.Added && !r.slotOf(key).Serves() { // slots only arrive in added shards
 		return a, raftfault.Moving()
 	}
 	if a = read(); !r.slotOf(key).Serves() {

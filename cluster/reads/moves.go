@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"math"
 	"slices"
 
 	"leat/cluster/state"
@@ -81,7 +82,7 @@ type Exported struct {
 // In implements Read.
 func (e Export) In(r *Replica) (a Exported, err error) {
 	for _, prefix := range e.Prefixes {
-		a.Docs = append(a.Docs, r.Store.Docs(prefix, "", noLimit)...)
+		a.Docs = append(a.Docs, r.Store.Docs(prefix, "", math.MaxInt)...)
 	}
 	err = r.Store.Moves().Freeze().Export(e.IDs, e.PieceBytes, func(piece []byte) error {
 		a.Pieces = append(a.Pieces, slices.Clone(piece))
@@ -89,8 +90,6 @@ func (e Export) In(r *Replica) (a Exported, err error) {
 	})
 	return a, err
 }
-
-const noLimit = 1 << 62
 
 // SlotDocs reads a page of the documents of slots, as operations for another shard.
 type SlotDocs struct {

@@ -16,7 +16,7 @@ import (
 // fill moves a share of everything to a new shard.
 type fill struct {
 	*Cluster
-	To       uint64
+	to       uint64
 	count    int // of data shards
 	progress *Progress
 }
@@ -98,7 +98,7 @@ func (f *fill) movePartitions(ctx context.Context, from uint64, ids []state.Part
 		}
 	}
 	f.settle(ctx)
-	c := proposal.Reassign{From: from, To: f.To, Partitions: ids}
+	c := proposal.Reassign{From: from, To: f.to, Partitions: ids}
 	return f.call(ctx, bus.MetaShard, 20*len(ids), c.Encode)
 }
 
@@ -108,12 +108,12 @@ func (f *fill) moveSlots(ctx context.Context, from uint64, numbers []int) error 
 			return err
 		}
 	}
-	_, err := f.Shards.Transact(ctx, f.table().assign(numbers, f.To))
+	_, err := f.Shards.Transact(ctx, f.table().assign(numbers, f.to))
 	return err
 }
 
 func (f *fill) moveQuery(ctx context.Context, from uint64, logs []string) error {
-	return f.Queries.Move(ctx, logs, f.To, func(all []string) error {
+	return f.Queries.Move(ctx, logs, f.to, func(all []string) error {
 		var ids []state.PartitionID
 		for _, name := range all {
 			if t := f.metadata().Topic(name); t != nil && t.Shards[0] == from {
@@ -137,7 +137,7 @@ func (f *fill) unfinished() (all moves) {
 	for _, t := range f.metadata().Topics() {
 		for p, shard := range t.Shards {
 			switch id := (state.PartitionID{Topic: t.ID, Partition: int32(p)}); {
-			case shard == f.To || !f.store().HasPartition(id):
+			case shard == f.to || !f.store().HasPartition(id):
 			case t.Internal:
 				logs[shard] = append(logs[shard], t.Name)
 			default:
@@ -156,7 +156,7 @@ func (f *fill) unfinished() (all moves) {
 	}
 	table, known, begun := f.table(), f.store().Moves().Slots(), make(map[origin][]int)
 	for _, number := range slices.Sorted(maps.Keys(known)) {
-		if of := (origin{table.ShardOfSlot(number), known[number]}); of.shard != f.To {
+		if of := (origin{table.ShardOfSlot(number), known[number]}); of.shard != f.to {
 			begun[of] = append(begun[of], number)
 		}
 	}
@@ -183,14 +183,14 @@ func (f *fill) plan() (all moves, err error) {
 			}
 		}
 	}
-	all.partitions = batches(plan(partitions, f.To, f.count), batchPartitions)
+	all.partitions = batches(plan(partitions, f.to, f.count), batchPartitions)
 	var slots []load[int]
 	for number := range table.count() {
 		shard := table.ShardOfSlot(number)
 		slots = append(slots, load[int]{what: number, shard: shard, bytes: sizes[shard].Slots[number]})
 	}
-	all.slots = batches(plan(slots, f.To, f.count), batchSlots)
-	all.queries = batches(plan(f.queryLoads(sizes), f.To, f.count), 1)
+	all.slots = batches(plan(slots, f.to, f.count), batchSlots)
+	all.queries = batches(plan(f.queryLoads(sizes), f.to, f.count), 1)
 	return all, nil
 }
 
@@ -214,15 +214,15 @@ func (f *fill) queryLoads(sizes map[uint64]reads.Sized) (all []load[[]string]) {
 	return all
 }
 
-func (f *fill) store() *fsm.Store { return f.replica(f.To) }
+func (f *fill) store() *fsm.Store { return f.replica(f.to) }
 
 func (f *fill) settle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	f.Shards.Settle(ctx, f.To)
+	f.Shards.Settle(ctx, f.to)
 }
 
 // add executes a command that adds something to the new shard.
 func (f *fill) add(ctx context.Context, size int, grows bool, encode func([]byte) []byte) error {
-	return accepted(f.Shards.Call(ctx, f.To, commandBytes+size, grows, encode))
+	return accepted(f.Shards.Call(ctx, f.to, commandBytes+size, grows, encode))
 }

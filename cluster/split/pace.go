@@ -19,26 +19,26 @@ const (
 )
 
 // pace limits the rate of a copy. nil is no limit.
-type pace struct{ due time.Time }
+type pace struct{ last time.Time }
 
 // wait waits until the time for so many bytes has passed since the last call.
 func (p *pace) wait(ctx context.Context, bytes int64) error {
 	if p == nil {
 		return context.Cause(ctx)
 	}
-	pause := time.Until(p.due.Add(time.Duration(bytes) * time.Second / bytesPerSecond))
+	pause := time.Until(p.last.Add(time.Duration(bytes) * time.Second / bytesPerSecond))
 	select {
 	case <-time.After(pause):
 	case <-ctx.Done():
 	}
-	p.due = time.Now()
+	p.last = time.Now()
 	return context.Cause(ctx)
 }
 
 // follow repeats a round of copying until little remains for the next one. The rate is limited while each round takes
 // at most half of what the last one did.
 func (f *fill) follow(ctx context.Context, round func(context.Context, *pace) (copied int64, err error)) error {
-	limit, last, fast := &pace{due: time.Now()}, int64(0), 0
+	limit, last, fast := &pace{last: time.Now()}, int64(0), 0
 	for fast < maxFastRounds {
 		copied, err := round(ctx, limit)
 		if err != nil {

@@ -49,7 +49,7 @@ func (m *partitions) run(ctx context.Context) error {
 	if slices.ContainsFunc(extents, func(e reads.Extent) bool { return !e.Fenced || m.next(e.ID) != e.Next }) {
 		return errIncomplete
 	}
-	return m.setMoveState(ctx, m.To, state.Settled)
+	return m.setMoveState(ctx, m.to, state.Settled)
 }
 
 var errIncomplete = errors.New("the new shard does not have all records yet")
@@ -77,7 +77,7 @@ func (m *partitions) open(ctx context.Context) ([]reads.Extent, error) {
 	for _, e := range extents {
 		first = append(first, state.Trim{ID: e.ID, First: e.First})
 	}
-	return extents, m.call(ctx, m.To, 30*len(first), func(dst []byte) []byte {
+	return extents, m.call(ctx, m.to, 30*len(first), func(dst []byte) []byte {
 		return proposal.EncodeOpenImport(dst, first)
 	})
 }
@@ -101,7 +101,7 @@ func (m *partitions) copyAll(ctx context.Context, limit *pace) (copied int64, er
 				err = limit.wait(ctx, n)
 			}
 			if err != nil {
-				return copied, fmt.Errorf("copy partition %v to shard %d: %w", e.ID, m.To, err)
+				return copied, fmt.Errorf("copy partition %v to shard %d: %w", e.ID, m.to, err)
 			}
 			copied += n
 			m.progress.copied(n)

@@ -28,12 +28,9 @@ func grow(all []load[int], to uint64, shards int) map[uint64]int64 {
 	return weights
 }
 
-// TestPlanDividesEachTopic: from one shard to three, each new one gets a third of each topic.
-func TestPlanDividesEachTopic(t *testing.T) {
-	t.Parallel()
-	all := even(4, 6)
-	grow(all, 3, 3)
-	grow(all, 4, 3)
+// wantPairs checks that 24 partitions are divided so that each shard has two of each topic.
+func wantPairs(t *testing.T, all []load[int]) {
+	t.Helper()
 	of := make(map[[2]uint64]int)
 	for _, l := range all {
 		of[[2]uint64{l.shard, l.family}]++
@@ -41,6 +38,15 @@ func TestPlanDividesEachTopic(t *testing.T) {
 	if counts := slices.Collect(maps.Values(of)); len(of) != 12 || slices.Max(counts) != 2 {
 		t.Errorf("by shard and topic: %v", of)
 	}
+}
+
+// TestPlanDividesEachTopic: from one shard to three, each new one gets a third of each topic.
+func TestPlanDividesEachTopic(t *testing.T) {
+	t.Parallel()
+	all := even(4, 6)
+	grow(all, 3, 3)
+	grow(all, 4, 3)
+	wantPairs(t, all)
 }
 
 // TestPlanKeepsShardsEqual: while one shard after the other is added, all have an equal share within 20 %, as long as
@@ -74,13 +80,7 @@ func TestPlanMovesEmptyPartitionsToo(t *testing.T) {
 	for shards := 2; shards <= 6; shards++ {
 		grow(all, uint64(1+shards), shards)
 	}
-	of := make(map[[2]uint64]int)
-	for _, l := range all {
-		of[[2]uint64{l.shard, l.family}]++
-	}
-	if counts := slices.Collect(maps.Values(of)); len(of) != 12 || slices.Max(counts) != 2 {
-		t.Errorf("by shard and topic: %v", of)
-	}
+	wantPairs(t, all)
 }
 
 // TestPlanOnlyImproves: whatever the sizes, the new shard does not become larger than the largest one was.

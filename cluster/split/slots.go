@@ -29,10 +29,10 @@ type slots struct {
 // there, and reads and writes wait until the caller has changed the table of slots.
 func (m *slots) run(ctx context.Context) error {
 	m.attempt = rand.Uint64N(math.MaxInt64) + 1
-	if err := m.set(ctx, m.To, state.Slot{MoveState: state.Importing, Attempt: m.attempt}); err != nil {
+	if err := m.set(ctx, m.to, state.Slot{MoveState: state.Importing, Attempt: m.attempt}); err != nil {
 		return err
 	}
-	if err := m.clear(ctx, m.To, m.numbers, m.attempt); err != nil {
+	if err := m.clear(ctx, m.to, m.numbers, m.attempt); err != nil {
 		return err
 	}
 	if err := m.set(ctx, m.from, state.Slot{MoveState: state.Copying}); err != nil {
@@ -61,7 +61,7 @@ func (m *slots) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return m.set(ctx, m.To, state.Slot{MoveState: state.Settled, Attempt: m.attempt, Left: last.Left})
+	return m.set(ctx, m.to, state.Slot{MoveState: state.Settled, Attempt: m.attempt, Left: last.Left})
 }
 
 func (m *slots) set(ctx context.Context, shard uint64, to state.Slot) error {
@@ -102,7 +102,7 @@ func (m *slots) copyAll(ctx context.Context, limit *pace) (copied int64, err err
 				err = limit.wait(ctx, int64(len(page.Ops)))
 			}
 			if err != nil {
-				return copied, fmt.Errorf("copy namespaces to shard %d: %w", m.To, err)
+				return copied, fmt.Errorf("copy namespaces to shard %d: %w", m.to, err)
 			}
 			copied += int64(len(page.Ops))
 			m.progress.copied(int64(len(page.Ops)))
@@ -122,7 +122,7 @@ func (c *Cluster) progressOf(docs []bus.Doc, numbers []int) []bus.Doc {
 	count := c.table().count()
 	return slices.DeleteFunc(docs, func(doc bus.Doc) bool {
 		namespace, ok := bus.NamespaceOfProgress(doc)
-		slot, _ := state.SlotOf(state.NamespacePrefix+namespace+"\x00", count)
+		slot, _ := state.SlotOf(state.PrefixOf(namespace), count)
 		return !ok || !slices.Contains(numbers, slot)
 	})
 }

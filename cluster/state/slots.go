@@ -15,6 +15,9 @@ import (
 // key follow.
 const NamespacePrefix = "kv/"
 
+// PrefixOf returns the key prefix of the documents of a namespace.
+func PrefixOf(namespace string) string { return NamespacePrefix + namespace + "\x00" }
+
 // SlotOf returns the slot of a document's namespace, one of count. ok is false if the key, or prefix of keys, is not
 // within a namespace. The namespaces of a slot are in the same shard, and move together.
 func SlotOf(key string, count int) (slot int, ok bool) {

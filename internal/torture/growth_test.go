@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -99,23 +98,14 @@ func (f *fleet) shared(t *testing.T) {
 	c := f.dial(t)
 	var shares []string
 	testenv.Succeeds(t, fmt.Sprintf("%d nodes have equal shares", len(f.nodes)), func() error {
-		var d struct {
-			Shards []struct {
-				Kind     string `json:"kind"`
-				Leader   string `json:"leader_id"`
-				Bytes    int64  `json:"record_bytes"`
-				Arriving any    `json:"arriving"`
-				Replicas []any  `json:"replicas"`
-			} `json:"shards"`
-		}
-		a := c.call(t.Context(), "GET", "/cluster", nil, "")
-		if a.status != 200 || a.read(&d) != nil {
-			return fmt.Errorf("%d %s", a.status, a.body)
+		shards, err := shardsOf(t, c)
+		if err != nil {
+			return err
 		}
 		total, leaders := int64(0), make(map[string]bool)
-		for _, s := range d.Shards[1:] {
+		for _, s := range shards[1:] {
 			if total, leaders[s.Leader] = total+s.Bytes, true; len(s.Replicas) != 3 || s.Arriving != nil || s.Bytes == 0 {
-				return errors.New(string(a.body))
+				return fmt.Errorf("a shard is %+v", s)
 			}
 		}
 		if len(leaders) != len(f.nodes) || leaders[""] {

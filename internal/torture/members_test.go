@@ -224,25 +224,41 @@ func (f *fleet) take(t *testing.T, i int, dead, replaced bool) {
 	f.nodes[i] = nil
 }
 
+// shardState is a shard in the answer of GET /cluster.
+type shardState struct {
+	Kind     string    `json:"kind"`
+	Leader   string    `json:"leader_id"`
+	Bytes    int64     `json:"record_bytes"`
+	Arriving any       `json:"arriving"`
+	Replicas []replica `json:"replicas"`
+}
+
+type replica struct {
+	ID string `json:"id"`
+}
+
+// shardsOf returns the shards of a cluster, the metadata shard first.
+func shardsOf(t *testing.T, c *client) ([]shardState, error) {
+	var d struct {
+		Shards []shardState `json:"shards"`
+	}
+	a := c.call(t.Context(), "GET", "/cluster", nil, "")
+	if a.status != 200 || a.read(&d) != nil {
+		return nil, fmt.Errorf("%d %s", a.status, a.body)
+	}
+	return d.Shards, nil
+}
+
 // rest waits until each data shard has been on three running nodes for a span, so that nothing is being copied.
 func (f *fleet) rest(t *testing.T, span time.Duration) {
 	t.Helper()
 	c, since := f.dial(t), time.Now()
 	testenv.Succeeds(t, "the shards stay on three nodes", func() error {
-		type replica struct {
-			ID string `json:"id"`
+		shards, err := shardsOf(t, c)
+		if err != nil {
+			return err
 		}
-		var d struct {
-			Shards []struct {
-				Kind     string    `json:"kind"`
-				Replicas []replica `json:"replicas"`
-			} `json:"shards"`
-		}
-		a := c.call(t.Context(), "GET", "/cluster", nil, "")
-		if a.status != 200 || a.read(&d) != nil {
-			return fmt.Errorf("%d %s", a.status, a.body)
-		}
-		for _, s := range d.Shards {
+		for _, s := range shards {
 			running := 0
 			for i, n := range f.nodes {
 				if n != nil && slices.Contains(s.Replicas, replica{fmt.Sprintf("n%d", i)}) {
