@@ -263,7 +263,7 @@ type commands struct {
 	follow *router // forwards to the leader
 }
 
-// recorded reports whether the metadata says that all nodes support a kind of command, also those that join later.
+// recorded reports whether the metadata marks a kind of command as supported by the whole cluster.
 func (c *commands) recorded(kind proposal.Kind) bool {
 	d, _ := c.shards.meta().store.Doc(commandsKey)
 	return len(d.Value) == 1 && d.Value[0] >= byte(kind)

@@ -19,7 +19,7 @@ import (
 type tenant struct {
 	t      *testing.T
 	prefix string
-	keys   map[string]uint64 // versions of those that do not expire
+	keys   map[string]uint64 // version by key, of the keys without a TTL
 	last   uint64            // version
 	writes int
 }

@@ -17,8 +17,8 @@ import (
 type cleanupRecord struct {
 	ID    string `json:"id"`
 	Shard uint64 `json:"shard"`
-	// KV is the namespace in whose shard the progress of a sink is kept, and KVShard that shard for older versions, if
-	// it is another one.
+	// KV is the namespace of a sink, whose shard has the sink's progress. Older versions only read and write KVShard:
+	// that shard, or 0 if it is Shard.
 	KV      string `json:"kv,omitempty"`
 	KVShard uint64 `json:"kv_shard,omitempty"`
 }

@@ -114,8 +114,8 @@ func (u *runner) supervise(r *queryRun) {
 	}
 }
 
-// isTrouble reports whether users should learn of an error that is retried after a delay. A move to another shard is
-// none, unless it takes long.
+// isTrouble reports whether a retried error is logged and shown in the status. That of a move to another shard is
+// expected, so it is only reported once the backoff has reached its maximum.
 func isTrouble(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= maxRunBackoff
 }

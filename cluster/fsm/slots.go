@@ -8,7 +8,8 @@ import (
 	"leat/internal/bus"
 )
 
-// setSlots takes slots to their next state. It changes all or none, except those that an earlier attempt has fenced.
+// setSlots applies a state transition to slots atomically: if one may not make it, none does. A slot that is already
+// fenced stays so until it is removed.
 func (a mover) setSlots(c state.SetSlots) proposal.Code {
 	s := a.store.state
 	if c.Count <= 0 || s.Slots.Count() != 0 && s.Slots.Count() != c.Count || len(c.Numbers) == 0 {
@@ -41,8 +42,7 @@ func (a mover) setSlots(c state.SetSlots) proposal.Code {
 	return proposal.OK
 }
 
-// follows reports whether a slot can get the state next. So a delayed command of an earlier attempt changes nothing
-// that matters.
+// follows reports whether a state transition of a slot is allowed. It rejects delayed commands of earlier attempts.
 func follows(next, have state.Slot, known bool) bool {
 	switch next.MoveState {
 	case state.Copying:

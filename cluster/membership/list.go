@@ -80,7 +80,7 @@ type Placement []Replica
 type Shard struct {
 	// Replicas began it. There are none if its contents come from a backup, or if this node has joined later.
 	Replicas []Replica `json:"replicas,omitempty"`
-	// Filling means that existing partitions are moving to it, and that it accepts no new ones until then.
+	// Filling means that existing data is moving to it. It accepts no new partitions or queries until then.
 	Filling bool `json:"filling,omitempty"`
 }
 

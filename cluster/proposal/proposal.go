@@ -90,7 +90,7 @@ const (
 	UnknownProducer Code = 9  // nothing is remembered of a producer whose first records these are not
 	FencedProducer  Code = 10 // the producer has a newer epoch
 	Keyless         Code = 11 // a record for a compacted partition has no key
-	Moving          Code = 12 // the partition moves to another shard
+	Moving          Code = 12 // the partition or slot moves to another shard
 )
 
 // AppendAnswer appends the answer to one command.

@@ -37,10 +37,10 @@ func (s Sizes) In(r *Replica) (Sized, error) {
 	return a, nil
 }
 
-// Leaving reads how far partitions reach that move to another shard. The answer lacks those that are not open.
+// Leaving reads the offset ranges of partitions that are moving to another shard. It omits those that are not open.
 type Leaving struct{ IDs []state.PartitionID }
 
-// Extent is a part of the answer to Leaving.
+// Extent is the offset range and move state of a partition.
 type Extent struct {
 	ID          state.PartitionID
 	First, Next log.Offset
@@ -114,7 +114,7 @@ type SlotPage struct {
 	Ops       []byte
 	Next      string // SlotScan.From of the next page, "" after the last one
 	Lost      bool   // the replica does not know what has changed
-	Fenced    bool   // some of the slots are
+	Fenced    bool   // at least one of the slots is fenced
 	Left      uint64 // the last version at which one of them was fenced
 	Version   uint64 // of the last change in the shard
 	LogTimeMs int64

@@ -16,8 +16,8 @@ import (
 type partitionDocs interface {
 	// prefixes returns the beginnings of the keys of all documents that may be concerned.
 	prefixes() []string
-	// arriving returns the documents for the new shard, of those that the old one has with these prefixes. have returns
-	// the version of a document in the new shard.
+	// arriving selects the documents to write to the new shard. docs are the old shard's documents with the prefixes, and
+	// have returns the version of a key in the new shard.
 	arriving(docs []bus.Doc, of []reads.Extent, have func(key string) uint64) []bus.Doc
 	// owns reports whether the old shard can delete a document after the move.
 	owns(doc *bus.Doc) bool
@@ -59,7 +59,7 @@ func (t topicDocs) arriving(docs []bus.Doc, of []reads.Extent, have func(string)
 		moves := t.owns(&doc)
 		switch {
 		case strings.HasPrefix(doc.Key, bus.GenerationPrefix):
-			// A generation that began before the shard existed must not commit there.
+			// The new shard needs the document to fence commits, but its own copy may be newer.
 			moves = have(doc.Key) == 0
 		case strings.HasPrefix(doc.Key, bus.RetriedPrefix):
 			// The key lacks the topic, so old copies may be anywhere. Versions grow when a partition moves.
@@ -108,7 +108,7 @@ func (q queryDocs) owns(doc *bus.Doc) bool {
 
 func (q queryDocs) arriving(docs []bus.Doc, _ []reads.Extent, have func(string) uint64) []bus.Doc {
 	return slices.DeleteFunc(slices.Clone(docs), func(doc bus.Doc) bool {
-		if doc.Key == bus.RestoredKey { // of all shards, the lowest version tells which documents are from the backup
+		if doc.Key == bus.RestoredKey { // keep the lowest version: documents below it are from the backup
 			return have(doc.Key) != 0 && have(doc.Key) <= doc.Version
 		}
 		return !q.owns(&doc)

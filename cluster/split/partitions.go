@@ -62,7 +62,7 @@ func (m *partitions) next(id state.PartitionID) log.Offset {
 	return -1
 }
 
-// extents returns how far partitions reach in the old shard. Those of deleted topics are missing.
+// extents returns the offset ranges of partitions in the old shard, without those of deleted topics.
 func (m *partitions) extents(ids ...state.PartitionID) ([]reads.Extent, error) {
 	return reads.Do(m.Shards.Contents(m.from), reads.Leaving{IDs: ids})
 }

@@ -15,13 +15,13 @@ type load[T any] struct {
 	family uint64
 }
 
-// baseBytes is what a load counts in addition to its size: it needs a leader even if it is empty.
+// baseBytes is added to the weight of each load, because even an empty one needs a leader.
 const baseBytes = 64 << 10
 
 func (l *load[T]) weight() int64 { return l.bytes + baseBytes }
 
-// plan chooses what moves to the shard to, one of so many: a share of the bytes, and a share of the loads that are
-// nearly empty, because these get the writes of the future.
+// plan chooses the loads that move to the shard to. shards is the number of data shards. Nearly empty loads are
+// balanced separately, because they have no weight yet but will receive writes.
 func plan[T any](all []load[T], to uint64, shards int) []load[T] {
 	var large, small []load[T]
 	for _, l := range all {

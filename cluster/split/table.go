@@ -10,8 +10,8 @@ import (
 // first slots move.
 const TableKey = "cluster/slots"
 
-// slotsPerShard is the number of slots for each data shard that a cluster began with. Slot n begins in the n-th of
-// these shards, counted in a circle: a namespace is then where it is without slots.
+// slotsPerShard is the number of slots for each data shard that a cluster began with. Slot n begins in data shard
+// n modulo their number, which is the shard that the hash of a namespace's name selects.
 const slotsPerShard = 256
 
 // Table says which shard has the namespaces of each slot.

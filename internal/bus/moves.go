@@ -70,7 +70,7 @@ const (
 	PositionPrefix = "sink-position/"
 )
 
-// OwnPosition returns what follows the key of a sink's position in that for a partition that has moved.
+// OwnPosition returns the key suffix of a sink's position in a partition that has moved.
 func OwnPosition(topic uint64, partition int32) string {
 	return "/" + strconv.FormatUint(topic, 10) + "/" + strconv.Itoa(int(partition))
 }
