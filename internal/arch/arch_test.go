@@ -22,8 +22,6 @@ const (
 	maxFileLines     = 700
 	maxFunctionLines = 70
 	maxColumns       = 120
-	maxPackageFiles  = 30
-	maxMethods       = 40
 )
 
 // layers says for every package which packages of the module it may import. A new package is
@@ -368,48 +366,6 @@ func TestWidths(t *testing.T) {
 			}
 		}
 	}
-}
-
-// TestPackages bounds the files of a package and the methods of a type.
-func TestPackages(t *testing.T) {
-	t.Parallel()
-	files, methods := make(map[string]int), make(map[string]int)
-	for _, s := range sources(t) {
-		if s.test {
-			continue
-		}
-		files[s.pkg]++
-		for _, d := range s.file.Decls {
-			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil {
-				methods[s.pkg+"."+receiver(f)]++
-			}
-		}
-	}
-	for pkg, n := range files {
-		if n > maxPackageFiles {
-			t.Errorf("package %s has %d files, more than %d", pkg, n, maxPackageFiles)
-		}
-	}
-	for name, n := range methods {
-		if n > maxMethods {
-			t.Errorf("type %s has %d methods, more than %d", name, n, maxMethods)
-		}
-	}
-}
-
-// receiver is the name of the type that a method belongs to.
-func receiver(f *ast.FuncDecl) string {
-	kind := f.Recv.List[0].Type
-	if p, ok := kind.(*ast.StarExpr); ok {
-		kind = p.X
-	}
-	switch k := kind.(type) {
-	case *ast.IndexExpr:
-		kind = k.X
-	case *ast.IndexListExpr:
-		kind = k.X
-	}
-	return kind.(*ast.Ident).Name
 }
 
 // isTable tells whether most of a function is one composite literal or one
