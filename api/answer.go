@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"leat/api/gate"
 	"leat/api/transport"
 	"leat/log"
 )
@@ -36,7 +37,7 @@ func (h *consumeHandler) sendLong(req *transport.Request, r *consumption, out []
 type partsAnswer struct {
 	writeOnly
 	handler *consumeHandler
-	budget  *transport.Budget
+	budget  *gate.Budget
 	out     []byte // not yet written
 	buffer  []byte // for reading the log
 	next    consumption
@@ -133,7 +134,7 @@ func (writeOnly) Read([]byte) (int, error) {
 type wholeAnswer struct {
 	writeOnly
 	pool   *sync.Pool
-	budget *transport.Budget
+	budget *gate.Budget
 	out    []byte
 	held   int64 // bytes reserved in the budget
 }

@@ -1,54 +1,60 @@
 package kafka
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/api/access"
 )
 
 // served is a call of the protocol.
 type served struct {
-	key      int16
+	key      kmsg.Key
 	min, max int16 // versions that are supported
-	public   bool  // allowed before the client has logged in
-	handle   handler
+	// scope has the scopes of the HTTP route that does the same. A token needs one of them, see call.allow. Calls with
+	// the scope admin are written to the audit log.
+	scope  access.Scope
+	public bool // a part of the login, which is allowed without a token
+	handle handler
 	// raw handles the body itself and appends the answer. It is set instead of handle.
 	raw func(r *call, body []byte) error
 }
 
-// apiVersions is the key of the call with which clients ask for this table.
-const apiVersions = 18
+// reading has the scopes that allow to list and describe topics.
+const reading = access.Admin | access.Produce | access.Consume
 
 // calls lists the calls, by key.
 func calls() []served {
 	return []served{
-		{key: 0, min: 3, max: 12, raw: (*call).produce},
-		{key: 1, min: 4, max: 12, handle: typed((*call).fetch)},
-		{key: 2, min: 1, max: 9, handle: typed((*call).listOffsets)},
-		{key: 3, min: 0, max: 12, handle: typed((*call).metadata)},
-		{key: 8, min: 2, max: 9, handle: ofGroups(groupCall.commitOffsets)},
-		{key: 9, min: 1, max: 9, handle: ofGroups(groupCall.fetchOffsets)},
-		{key: 10, min: 0, max: 5, handle: ofGroups(groupCall.findCoordinator)},
-		{key: 11, min: 0, max: 9, handle: ofGroups(groupCall.joinGroup)},
-		{key: 12, min: 0, max: 4, handle: ofGroups(groupCall.heartbeat)},
-		{key: 13, min: 0, max: 5, handle: ofGroups(groupCall.leaveGroup)},
-		{key: 14, min: 0, max: 5, handle: ofGroups(groupCall.syncGroup)},
-		{key: 15, min: 0, max: 5, handle: ofGroups(groupCall.describeGroups)},
-		{key: 16, min: 0, max: 5, handle: ofGroups(groupCall.listGroups)},
-		{key: 17, min: 0, max: 1, public: true, handle: typed((*call).saslHandshake)},
-		{key: apiVersions, min: 0, max: 4, public: true, handle: typed((*call).versions)},
-		{key: 19, min: 2, max: 6, handle: typed((*call).createTopics)},
-		{key: 20, min: 1, max: 5, handle: typed((*call).deleteTopics)},
-		{key: 21, min: 0, max: 2, handle: typed((*call).deleteRecords)},
-		{key: 22, min: 0, max: 4, handle: typed((*call).initProducerID)},
-		{key: 23, min: 2, max: 4, handle: typed((*call).offsetsForEpochs)},
-		{key: 32, min: 1, max: 4, handle: typed((*call).describeConfigs)},
-		{key: 33, min: 0, max: 2, handle: typed((*call).alterConfigs)},
-		{key: 35, min: 1, max: 4, handle: typed((*call).describeLogDirs)},
-		{key: 36, min: 0, max: 2, public: true, handle: typed((*call).saslAuthenticate)},
-		{key: 37, min: 0, max: 3, handle: typed((*call).createPartitions)},
-		{key: 42, min: 0, max: 2, handle: ofGroups(groupCall.deleteGroups)},
-		{key: 44, min: 0, max: 1, handle: typed((*call).alterSomeConfigs)},
-		{key: 47, min: 0, max: 0, handle: ofGroups(groupCall.deleteOffsets)},
-		{key: 60, min: 0, max: 1, handle: typed((*call).describeCluster)},
+		{key: kmsg.Produce, min: 3, max: 12, scope: access.Produce, raw: (*call).produce},
+		{key: kmsg.Fetch, min: 4, max: 12, scope: access.Consume, handle: typed((*call).fetch)},
+		{key: kmsg.ListOffsets, min: 1, max: 9, scope: reading, handle: typed((*call).listOffsets)},
+		{key: kmsg.Metadata, min: 0, max: 12, scope: reading, handle: typed((*call).metadata)},
+		{key: kmsg.OffsetCommit, min: 2, max: 9, scope: access.Consume, handle: ofGroups(groupCall.commitOffsets)},
+		{key: kmsg.OffsetFetch, min: 1, max: 9, scope: access.Consume, handle: ofGroups(groupCall.fetchOffsets)},
+		{key: kmsg.FindCoordinator, min: 0, max: 5, scope: access.Any, handle: ofGroups(groupCall.findCoordinator)},
+		{key: kmsg.JoinGroup, min: 0, max: 9, scope: access.Consume, handle: ofGroups(groupCall.joinGroup)},
+		{key: kmsg.Heartbeat, min: 0, max: 4, scope: access.Consume, handle: ofGroups(groupCall.heartbeat)},
+		{key: kmsg.LeaveGroup, min: 0, max: 5, scope: access.Consume, handle: ofGroups(groupCall.leaveGroup)},
+		{key: kmsg.SyncGroup, min: 0, max: 5, scope: access.Consume, handle: ofGroups(groupCall.syncGroup)},
+		{key: kmsg.DescribeGroups, min: 0, max: 5, scope: access.Consume, handle: ofGroups(groupCall.describeGroups)},
+		{key: kmsg.ListGroups, min: 0, max: 5, scope: access.Consume, handle: ofGroups(groupCall.listGroups)},
+		{key: kmsg.SASLHandshake, min: 0, max: 1, public: true, handle: typed((*call).saslHandshake)},
+		{key: kmsg.ApiVersions, min: 0, max: 4, public: true, handle: typed((*call).versions)},
+		{key: kmsg.CreateTopics, min: 2, max: 6, scope: access.Admin, handle: typed((*call).createTopics)},
+		{key: kmsg.DeleteTopics, min: 1, max: 5, scope: access.Admin, handle: typed((*call).deleteTopics)},
+		{key: kmsg.DeleteRecords, min: 0, max: 2, scope: access.Admin, handle: typed((*call).deleteRecords)},
+		{key: kmsg.InitProducerID, min: 0, max: 4, scope: access.Any, handle: typed((*call).initProducerID)},
+		{key: kmsg.OffsetForLeaderEpoch, min: 2, max: 4, scope: reading, handle: typed((*call).offsetsForEpochs)},
+		{key: kmsg.DescribeConfigs, min: 1, max: 4, scope: reading, handle: typed((*call).describeConfigs)},
+		{key: kmsg.AlterConfigs, min: 0, max: 2, scope: access.Admin, handle: typed((*call).alterConfigs)},
+		{key: kmsg.DescribeLogDirs, min: 1, max: 4, scope: reading, handle: typed((*call).describeLogDirs)},
+		{key: kmsg.SASLAuthenticate, min: 0, max: 2, public: true, handle: typed((*call).saslAuthenticate)},
+		{key: kmsg.CreatePartitions, min: 0, max: 3, scope: access.Admin, handle: typed((*call).createPartitions)},
+		{key: kmsg.DeleteGroups, min: 0, max: 2, scope: access.Consume, handle: ofGroups(groupCall.deleteGroups)},
+		{key: kmsg.IncrementalAlterConfigs, min: 0, max: 1, scope: access.Admin, handle: typed((*call).alterSomeConfigs)},
+		{key: kmsg.OffsetDelete, min: 0, max: 0, scope: access.Consume, handle: ofGroups(groupCall.deleteOffsets)},
+		{key: kmsg.DescribeCluster, min: 0, max: 1, scope: access.Any, handle: typed((*call).describeCluster)},
 	}
 }
 
@@ -73,11 +79,11 @@ func (r *call) versions(*kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, er
 func versionTable() *kmsg.ApiVersionsResponse {
 	answer := kmsg.NewPtrApiVersionsResponse()
 	for _, c := range calls() {
-		if c.key == 0 {
+		if c.key == kmsg.Produce {
 			c.min = 0 // librdkafka does not compress if the oldest version is higher
 		}
 		answer.ApiKeys = append(answer.ApiKeys,
-			kmsg.ApiVersionsResponseApiKey{ApiKey: c.key, MinVersion: c.min, MaxVersion: c.max})
+			kmsg.ApiVersionsResponseApiKey{ApiKey: c.key.Int16(), MinVersion: c.min, MaxVersion: c.max})
 	}
 	return answer
 }
@@ -86,6 +92,6 @@ func versionTable() *kmsg.ApiVersionsResponse {
 // table.
 func unsupportedVersions() *kmsg.ApiVersionsResponse {
 	answer := versionTable()
-	answer.ErrorCode = codeUnsupportedVersion
+	answer.ErrorCode = kerr.UnsupportedVersion.Code
 	return answer
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
+	"leat/api/gate"
 )
 
 const (
@@ -138,15 +138,6 @@ func (c *conn) reserve(bytes int64) bool {
 	return true
 }
 
-// call is a request with what its handler needs.
-type call struct {
-	*conn
-	ctx     context.Context
-	grants  access.Grants
-	version int16
-	held    int64 // memory of the answer, taken from the budget
-}
-
 // answer appends the answer to the request in c.in to c.out. held is the memory that the answer has taken from the
 // budget.
 func (c *conn) answer() (held int64, err error) {
@@ -157,15 +148,17 @@ func (c *conn) answer() (held int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	served := c.server.calls[key]
-	r := call{conn: c, ctx: c.calls, version: version}
+	served := c.server.calls[kmsg.Key(key)]
+	r := call{conn: c, ctx: c.calls, served: served, version: version}
+	r.requestMemory, r.responseMemory.Budget = &gate.Account{Budget: c.server.memory}, c.server.memory
+	defer func() { held = max(r.responseMemory.Held()-gate.FreeBytes, 0) }()
 	var granted bool
-	if r.grants, granted = c.login.grants(c.server.config.Tokens()); !granted && (served == nil || !served.public) {
+	if r.rights, granted = c.login.grants(c.server.config.Tokens()); !granted && (served == nil || !served.public) {
 		return 0, errClose // Kafka does the same; clients report that they have to log in
 	}
 	c.out = binary.BigEndian.AppendUint32(c.out, correlation)
 	if served == nil || version < served.min || version > served.max {
-		if key == apiVersions {
+		if key == kmsg.ApiVersions.Int16() {
 			c.out = unsupportedVersions().AppendTo(c.out)
 			return 0, nil
 		}
@@ -173,7 +166,7 @@ func (c *conn) answer() (held int64, err error) {
 	}
 	if served.raw != nil {
 		err := served.raw(&r, body)
-		return r.held, err
+		return 0, err
 	}
 	if len(body) > maxOther || len(body) > smallRequest && !c.reserve(expansion*int64(len(body))) {
 		return 0, errors.New(kmsg.NameForKey(key) + " is over the limit of 1 MiB")
@@ -188,14 +181,14 @@ func (c *conn) answer() (held int64, err error) {
 	}
 	response, err := served.handle(&r, request)
 	if err != nil {
-		return r.held, err
+		return 0, err
 	}
 	response.SetVersion(version)
-	if response.IsFlexible() && key != apiVersions { // whose header has no tags, so that every client can read it
+	if response.IsFlexible() && key != kmsg.ApiVersions.Int16() { // its header never has tags
 		c.out = append(c.out, 0)
 	}
 	c.out = response.AppendTo(c.out)
-	return r.held, nil
+	return 0, nil
 }
 
 // readHeader reads the header of the request in c.in.

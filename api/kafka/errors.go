@@ -4,48 +4,10 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"leat/api/kafka/recordbatch"
 	"leat/internal/fault"
-)
-
-// Error codes of the protocol. Package coordinator has those for members of groups.
-const (
-	codeUnknown              = -1
-	codeOffsetOutOfRange     = 1
-	codeCorruptMessage       = 2
-	codeUnknownTopic         = 3
-	codeNotLeader            = 6
-	codeTimedOut             = 7
-	codeTooLarge             = 10
-	codeCoordinatorNotReady  = 15
-	codeNotCoordinator       = 16
-	codeInvalidTopic         = 17
-	codeNotEnoughReplicas    = 19
-	codeIllegalGeneration    = 22
-	codeInconsistentProtocol = 23
-	codeInvalidGroup         = 24
-	codeTopicForbidden       = 29
-	codeGroupForbidden       = 30
-	codeClusterForbidden     = 31
-	codeUnsupportedMechanism = 33
-	codeIllegalSASLState     = 34
-	codeUnsupportedVersion   = 35
-	codeTopicExists          = 36
-	codeInvalidPartitions    = 37
-	codeInvalidConfig        = 40
-	codeInvalidRequest       = 42
-	codeOldFormat            = 43
-	codePolicyViolation      = 44
-	codeInvalidRecord        = 87
-	codeOutOfOrderSequence   = 45
-	codeProducerEpoch        = 47
-	codeNoTransactions       = 53 // that of a transactional.id that is not allowed
-	codeStorage              = 56
-	codeAuthenticationFailed = 58
-	codeUnknownProducer      = 59
-	codeNonEmptyGroup        = 68
-	codeGroupNotFound        = 69
-	codeUnknownCompression   = 76
 )
 
 // refusal is an error that only this protocol has.
@@ -70,59 +32,61 @@ func codeOf(err error) int16 {
 	}
 	f := fault.As(err)
 	if f == nil {
-		return codeUnknown
+		return kerr.UnknownServerError.Code
 	}
 	switch f.Code {
 	case "unknown_topic", "invalid_partition":
-		return codeUnknownTopic
+		return kerr.UnknownTopicOrPartition.Code
 	case "topic_exists":
-		return codeTopicExists
+		return kerr.TopicAlreadyExists.Code
 	case "out_of_order_sequence":
-		return codeOutOfOrderSequence
+		return kerr.OutOfOrderSequenceNumber.Code
 	case "unknown_producer":
-		return codeUnknownProducer
+		return kerr.UnknownProducerID.Code
 	case "producer_fenced":
-		return codeProducerEpoch
+		return kerr.InvalidProducerEpoch.Code
 	case "fenced":
-		return codeIllegalGeneration
+		return kerr.IllegalGeneration.Code
 	case "quota_exceeded":
-		return codePolicyViolation
+		return kerr.PolicyViolation.Code
 	case "missing_key":
-		return codeInvalidRecord
+		return kerr.InvalidRecord.Code
 	}
 	switch f.Kind {
 	case fault.Forbidden: // groups are refused before the node is called
-		return codeTopicForbidden
+		return kerr.TopicAuthorizationFailed.Code
 	case fault.OutOfRange:
-		return codeOffsetOutOfRange
+		return kerr.OffsetOutOfRange.Code
 	case fault.NotLeader:
-		return codeNotLeader
+		return kerr.NotLeaderForPartition.Code
 	case fault.Unavailable: // nothing was written, so clients send it again
-		return codeNotEnoughReplicas
+		return kerr.NotEnoughReplicas.Code
 	case fault.Timeout:
-		return codeTimedOut
+		return kerr.RequestTimedOut.Code
 	case fault.DiskFull, fault.Corrupt:
-		return codeStorage
+		return kerr.KafkaStorageError.Code
 	case fault.TooLarge:
-		return codeTooLarge
+		return kerr.MessageTooLarge.Code
 	case fault.Invalid:
-		return codeInvalidRequest
+		return kerr.InvalidRequest.Code
 	}
-	return codeUnknown
+	return kerr.UnknownServerError.Code
 }
 
 // batchCode returns the error code for a record batch that was refused.
 func batchCode(err error) int16 {
 	for cause, code := range map[error]int16{
-		recordbatch.ErrOldFormat: codeOldFormat, recordbatch.ErrTooLarge: codeTooLarge,
-		recordbatch.ErrTransactional: codeNoTransactions, recordbatch.ErrCompression: codeUnknownCompression,
-		recordbatch.ErrBusy: codeTimedOut,
+		recordbatch.ErrOldFormat:     kerr.UnsupportedForMessageFormat.Code,
+		recordbatch.ErrTooLarge:      kerr.MessageTooLarge.Code,
+		recordbatch.ErrTransactional: kerr.TransactionalIDAuthorizationFailed.Code,
+		recordbatch.ErrCompression:   kerr.UnsupportedCompressionType.Code,
+		recordbatch.ErrBusy:          kerr.RequestTimedOut.Code,
 	} {
 		if errors.Is(err, cause) {
 			return code
 		}
 	}
-	return codeCorruptMessage
+	return kerr.CorruptMessage.Code
 }
 
 // messageOf returns the text of an error for a client, nil for nil.

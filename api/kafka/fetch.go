@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
 	"leat/api/groups"
 	"leat/api/kafka/recordbatch"
 	"leat/log"
@@ -54,8 +54,8 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 
 // gather reads the records that there are.
 func (f *fetching) gather() error {
-	f.server.memory.Give(f.held)
-	f.held, f.bytes, f.urgent, f.idle = 0, 0, false, f.idle[:0]
+	f.refund(f.bytes)
+	f.bytes, f.urgent, f.idle = 0, false, f.idle[:0]
 	f.answer = kmsg.NewPtrFetchResponse()
 	f.left = f.server.limits.AnswerBytes
 	if most := int(f.request.MaxBytes); most > 0 {
@@ -85,8 +85,8 @@ func (f *fetching) partition(
 		out.ErrorCode, f.urgent = code, true
 		return out
 	}
-	if !f.grants.Allow(access.Consume, topic) {
-		return refuse(codeTopicForbidden)
+	if f.allow(topic) != nil {
+		return refuse(kerr.TopicAuthorizationFailed.Code)
 	}
 	node, from := f.server.config.Node, log.Offset(asked.FetchOffset)
 	p, err := f.call.partition(ctx, topic, asked.Partition)
@@ -95,7 +95,7 @@ func (f *fetching) partition(
 	}
 	if leader, other := f.server.brokers.elsewhere(p.Shard); other {
 		out.CurrentLeader.LeaderID = leader.id
-		return refuse(codeNotLeader)
+		return refuse(kerr.NotLeaderForPartition.Code)
 	}
 	if from > p.Next { // this node may not have applied what the client has read elsewhere
 		if err := node.Confirm(ctx, p.Shard); err != nil {
@@ -108,7 +108,7 @@ func (f *fetching) partition(
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(p.Next), int64(p.Next), int64(p.First)
 	switch {
 	case from < p.First || from > p.Next:
-		return refuse(codeOffsetOutOfRange)
+		return refuse(kerr.OffsetOutOfRange.Code)
 	case from == p.Next:
 		if more, err := node.Wait(topic, asked.Partition, from); err == nil {
 			f.idle = append(f.idle, more)
@@ -138,13 +138,14 @@ func (f *fetching) read(topic string, partition int32, from log.Offset, most int
 	if err := records.Err(); err != nil {
 		return nil, err
 	}
-	if f.bytes > 0 && (len(batch) > most || !f.server.memory.Take(int64(len(batch)))) {
+	if f.bytes > 0 && (len(batch) > most || !f.tryCharge(len(batch))) {
 		return []byte{}, nil
 	}
-	if f.bytes == 0 && !f.reserve(int64(len(batch))) {
-		return nil, errClose
+	if f.bytes == 0 {
+		if err := f.charge(len(batch)); err != nil {
+			return nil, err
+		}
 	}
-	f.held += int64(len(batch))
 	f.bytes, f.left = f.bytes+len(batch), f.left-len(batch)
 	return batch, nil
 }

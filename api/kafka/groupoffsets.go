@@ -4,11 +4,10 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
 	"leat/api/kafka/coordinator"
 	"leat/internal/bus"
 	"leat/log"
@@ -35,7 +34,7 @@ func (r groupCall) commitOffsets(q *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommi
 		code = int16(refused)
 	}
 	answer := kmsg.NewPtrOffsetCommitResponse()
-	var commits sync.WaitGroup
+	commits := r.workers()
 	for _, asked := range q.Topics {
 		topic := kmsg.OffsetCommitResponseTopic{Topic: asked.Topic}
 		topic.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(asked.Partitions))
@@ -57,15 +56,15 @@ func (r groupCall) commitOffsets(q *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommi
 func (r groupCall) commit(
 	ctx context.Context, g bus.GroupOffset, next log.Offset, generation coordinator.Generation,
 ) int16 {
-	if !r.grants.Allow(access.Consume, g.Topic) {
-		return codeTopicForbidden
+	if r.allow(g.Topic) != nil {
+		return kerr.TopicAuthorizationFailed.Code
 	}
 	p, err := r.partition(ctx, g.Topic, g.Partition)
 	if err != nil {
 		return codeOf(err)
 	}
 	if next < 0 {
-		return codeOffsetOutOfRange
+		return kerr.OffsetOutOfRange.Code
 	}
 	node := r.server.config.Node
 	fence, err := generations{node}.fence(ctx, p.Shard, g.Group, generation)
@@ -83,7 +82,7 @@ func (r groupCall) commit(
 // topicsOf returns the topics in which a group has committed and that the client may read.
 func (r groupCall) topicsOf(group string) (topics []string, err error) {
 	for _, t := range r.server.config.Node.ListTopics() {
-		if !r.grants.Allow(access.Consume, t.Name) {
+		if !r.sees(t.Name) {
 			continue
 		}
 		for p := range t.Partitions {
@@ -165,8 +164,8 @@ func (r groupCall) groupOffsets(ctx context.Context, asked kmsg.OffsetFetchReque
 		for _, p := range t.Partitions {
 			found := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new("")}
 			committed, ok, err := node.Committed(bus.GroupOffset{Group: asked.Group, Topic: t.Topic, Partition: p})
-			if found.ErrorCode = codeOf(err); !r.grants.Allow(access.Consume, t.Topic) {
-				found.ErrorCode, ok = codeTopicForbidden, false
+			if found.ErrorCode = codeOf(err); r.allow(t.Topic) != nil {
+				found.ErrorCode, ok = kerr.TopicAuthorizationFailed.Code, false
 			}
 			if ok {
 				found.Offset = int64(committed + nextToLast)
@@ -189,13 +188,13 @@ func (r groupCall) deleteOffsets(q *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDelet
 		return answer, nil
 	}
 	if d, ok := r.server.groups.Describe(q.Group); ok && len(d.Members) > 0 {
-		answer.ErrorCode = codeNonEmptyGroup
+		answer.ErrorCode = kerr.NonEmptyGroup.Code
 		return answer, nil
 	}
 	for _, asked := range q.Topics {
 		var err error
-		code := int16(codeTopicForbidden)
-		if r.grants.Allow(access.Consume, asked.Topic) {
+		code := kerr.TopicAuthorizationFailed.Code
+		if r.allow(asked.Topic) == nil {
 			_, err = r.server.config.Node.DeleteGroup(ctx, asked.Topic, q.Group)
 			code = codeOf(err)
 		}
@@ -212,8 +211,8 @@ func (r groupCall) deleteOffsets(q *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDelet
 // listGroups answers ListGroups with the groups that this node coordinates, including those that only have offsets.
 func (r groupCall) listGroups(q *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 	answer := kmsg.NewPtrListGroupsResponse()
-	if !r.grants.Have(access.Consume) {
-		answer.ErrorCode = codeClusterForbidden
+	if r.allowAny() != nil {
+		answer.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return answer, nil
 	}
 	names := make(map[string]bool)
@@ -221,7 +220,7 @@ func (r groupCall) listGroups(q *kmsg.ListGroupsRequest) (*kmsg.ListGroupsRespon
 		names[name] = true
 	}
 	for _, t := range r.server.config.Node.ListTopics() {
-		if r.grants.Allow(access.Consume, t.Name) {
+		if r.sees(t.Name) {
 			stored, err := r.server.config.Node.Groups(t.Name, "", listedGroups)
 			if err != nil {
 				answer.ErrorCode = codeOf(err)

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
 	"leat/api/groups"
 	"leat/api/kafka/coordinator"
 )
@@ -17,8 +17,8 @@ const (
 	maxGroupName     = 1 << 10
 	groupCoordinator = 0 // the type of coordinator for groups; 1 is that for transactions
 	needsIDFrom      = 4 // first version of JoinGroup in which a new member is given an ID before it joins
-	// textFrom is the first version of FindCoordinator in which clients show the text of codeInvalidRequest. For older
-	// ones, such as librdkafka, only codeNoTransactions is a reason not to ask again.
+	// textFrom is the first version of FindCoordinator in which clients show the text of INVALID_REQUEST. For older
+	// ones, such as librdkafka, only TRANSACTIONAL_ID_AUTHORIZATION_FAILED is a reason not to ask again.
 	textFrom  = 4
 	skipsFrom = 9 // first version of JoinGroup that understands a leader with nothing to divide
 )
@@ -37,12 +37,12 @@ func orEmpty(text *string) string {
 func (r groupCall) checkGroup(group string) int16 {
 	switch {
 	case group == "" || len(group) > maxGroupName:
-		return codeInvalidGroup
-	case !r.grants.Have(access.Consume):
-		return codeGroupForbidden
+		return kerr.InvalidGroupID.Code
+	case r.allowAny() != nil:
+		return kerr.GroupAuthorizationFailed.Code
 	}
 	if _, other := r.server.brokers.elsewhere(r.server.config.Node.DataShard(group)); other {
-		return codeNotCoordinator
+		return kerr.NotCoordinator.Code
 	}
 	return 0
 }
@@ -58,9 +58,10 @@ func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCo
 		found := kmsg.NewFindCoordinatorResponseCoordinator()
 		found.Key, found.NodeID, found.Port = key, -1, -1
 		if q.CoordinatorType != groupCoordinator {
-			found.ErrorCode, found.ErrorMessage = codeNoTransactions, new("Leat does not support transactions")
+			found.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+			found.ErrorMessage = new("Leat does not support transactions")
 			if q.Version >= textFrom {
-				found.ErrorCode = codeInvalidRequest
+				found.ErrorCode = kerr.InvalidRequest.Code
 			}
 		} else {
 			b, _ := r.server.brokers.elsewhere(r.server.config.Node.DataShard(key))
@@ -97,9 +98,9 @@ func (r groupCall) joinGroup(q *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse,
 	end, err := r.server.clients.enter(r.polls, q.Group)
 	if err != nil {
 		r.server.config.Logger.Warn("a client cannot join a group", "group", q.Group, "client", r.client, "error", err)
-		answer.ErrorCode = codeCoordinatorNotReady // with which clients try again
+		answer.ErrorCode = kerr.CoordinatorNotAvailable.Code // with which clients try again
 		if errors.Is(err, errOverHTTP) {
-			answer.ErrorCode = codeInconsistentProtocol
+			answer.ErrorCode = kerr.InconsistentGroupProtocol.Code
 		}
 		return answer, nil
 	}
@@ -229,18 +230,18 @@ func (r groupCall) deleteGroup(ctx context.Context, name string) int16 {
 	}
 	has, err := groups.HasMembers(r.server.config.Node, name)
 	if has {
-		return codeNonEmptyGroup
+		return kerr.NonEmptyGroup.Code
 	}
 	topics, failed := r.topicsOf(name)
 	if err := cmp.Or(err, failed); err != nil {
 		return codeOf(err)
 	}
 	if len(topics) == 0 {
-		return codeGroupNotFound
+		return kerr.GroupIDNotFound.Code
 	}
 	for _, topic := range topics {
-		if !r.grants.Allow(access.Consume, topic) {
-			return codeTopicForbidden
+		if r.allow(topic) != nil {
+			return kerr.TopicAuthorizationFailed.Code
 		}
 		if _, err := r.server.config.Node.DeleteGroup(ctx, topic, name); err != nil {
 			return codeOf(err)

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
@@ -49,7 +50,7 @@ func (r *call) saslHandshake(q *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeR
 	answer := kmsg.NewPtrSASLHandshakeResponse()
 	answer.SupportedMechanisms = []string{plain}
 	if q.Mechanism != plain {
-		answer.ErrorCode = codeUnsupportedMechanism
+		answer.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		return answer, nil
 	}
 	r.login = login{begun: true, raw: r.version == 0}
@@ -61,9 +62,9 @@ func (r *call) saslAuthenticate(q *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuth
 	answer.SASLAuthBytes = []byte{}
 	switch {
 	case !r.login.begun:
-		answer.ErrorCode = codeIllegalSASLState
+		answer.ErrorCode = kerr.IllegalSaslState.Code
 	case !r.login.check(q.SASLAuthBytes, r.server.config.Tokens()):
-		answer.ErrorCode = codeAuthenticationFailed
+		answer.ErrorCode = kerr.SaslAuthenticationFailed.Code
 		answer.ErrorMessage = new("The password is not a valid token")
 	}
 	return answer, nil

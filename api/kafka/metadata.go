@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
@@ -26,7 +27,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	replicas := r.server.brokers.replicas(leaders)
 	if q.Topics == nil || q.Version == 0 && len(q.Topics) == 0 {
 		for _, t := range r.server.config.Node.ListTopics() {
-			if r.grants.Allow(access.Admin|access.Produce|access.Consume, t.Name) {
+			if r.sees(t.Name) {
 				answer.Topics = append(answer.Topics, r.describeTopic(ctx, t, leaders, replicas))
 			}
 		}
@@ -35,7 +36,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	for _, asked := range q.Topics {
 		if asked.Topic == nil { // by an ID, which topics do not have here
 			answer.Topics = append(answer.Topics, kmsg.MetadataResponseTopic{
-				TopicID: asked.TopicID, ErrorCode: codeUnknownTopic, AuthorizedOperations: math.MinInt32,
+				TopicID: asked.TopicID, ErrorCode: kerr.UnknownTopicOrPartition.Code, AuthorizedOperations: math.MinInt32,
 			})
 			continue
 		}
@@ -54,8 +55,8 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 // findTopic returns a topic. If create is true and the token allows to write to it, it creates a missing one.
 func (r *call) findTopic(ctx context.Context, name string, create bool) (bus.Topic, error) {
 	node := r.server.config.Node
-	if !r.grants.Allow(access.Admin|access.Produce|access.Consume, name) {
-		return bus.Topic{}, access.Forbidden(access.Admin|access.Produce|access.Consume, name)
+	if err := r.allow(name); err != nil {
+		return bus.Topic{}, err
 	}
 	if t, ok := node.Topic(name); ok && !t.Internal {
 		return t, nil
@@ -69,7 +70,7 @@ func (r *call) findTopic(ctx context.Context, name string, create bool) (bus.Top
 	if t, ok := node.Topic(name); ok {
 		return t, nil
 	}
-	if !create || !r.server.config.AutoCreate || !r.grants.Allow(access.Admin|access.Produce, name) {
+	if !create || !r.server.config.AutoCreate || !r.holds(access.Admin|access.Produce, name) {
 		return bus.Topic{}, fault.New(fault.NotFound, "unknown_topic", "There is no topic %q", name)
 	}
 	t, err := node.CreateHashedTopic(ctx, name, int32(r.server.limits.DefaultPartitions), keyHash)
@@ -114,7 +115,7 @@ func (r *call) describeLogDirs(q *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLo
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir = "leat"
 	for _, t := range r.server.config.Node.ListTopics() {
-		if !r.grants.Allow(access.Admin|access.Produce|access.Consume, t.Name) {
+		if !r.sees(t.Name) {
 			continue
 		}
 		asked := slices.IndexFunc(q.Topics, func(of kmsg.DescribeLogDirsRequestTopic) bool { return of.Topic == t.Name })

@@ -5,7 +5,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
 	"leat/internal/fault"
 	"leat/log"
 )
@@ -46,8 +45,8 @@ func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespons
 // findOffset returns the offset at a time or place, and the timestamp of its record if the client asked for a time.
 // Both are -1 if there is no such record.
 func (r *call) findOffset(ctx context.Context, topic string, partition int32, at int64) (log.Offset, int64, error) {
-	if !r.grants.Allow(access.Consume|access.Produce, topic) {
-		return 0, 0, access.Forbidden(access.Consume, topic)
+	if err := r.allow(topic); err != nil {
+		return 0, 0, err
 	}
 	p, err := r.partition(ctx, topic, partition)
 	if err != nil {

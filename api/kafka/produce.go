@@ -3,14 +3,12 @@ package kafka
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
-	"leat/api/kafka/recordbatch"
 	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
@@ -18,8 +16,6 @@ import (
 
 const (
 	produceFlexible = 9 // first version with compact fields
-	// unpackedShare is how many times the size of the largest request its records may take when they are unpacked.
-	unpackedShare = 4
 	// maxTimeout is the longest time that a client can ask to wait for an answer.
 	maxTimeout = 5 * time.Minute
 )
@@ -41,13 +37,13 @@ func (r *call) produce(body []byte) error {
 	timeout := time.Duration(q.TimeoutMillis) * time.Millisecond
 	ctx, cancel := context.WithTimeout(r.ctx, min(max(timeout, time.Millisecond), maxTimeout))
 	defer cancel()
-	var appends sync.WaitGroup
+	appends := r.workers()
 	for i := range batches {
 		b := &batches[i]
 		b.answer = kmsg.NewProduceResponseTopicPartition()
 		b.answer.Partition, b.answer.BaseOffset = b.partition, -1
 		if q.TransactionID != nil {
-			b.answer.ErrorCode = codeNoTransactions
+			b.answer.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 			continue
 		}
 		if i == len(batches)-1 {
@@ -106,8 +102,8 @@ func (r *call) append(ctx context.Context, b *pending) {
 	fail := func(code int16, err error) {
 		b.answer.ErrorCode, b.answer.ErrorMessage = code, messageOf(err)
 	}
-	if !r.grants.Allow(access.Produce, b.topic) {
-		fail(codeTopicForbidden, access.Forbidden(access.Produce, b.topic))
+	if err := r.allow(b.topic); err != nil {
+		fail(codeOf(err), err)
 		return
 	}
 	p, err := r.partition(ctx, b.topic, b.partition)
@@ -116,15 +112,12 @@ func (r *call) append(ctx context.Context, b *pending) {
 		return
 	}
 	if leader, other := r.server.brokers.elsewhere(p.Shard); other {
-		b.answer.ErrorCode, b.answer.CurrentLeader.LeaderID = codeNotLeader, leader.id
+		b.answer.ErrorCode, b.answer.CurrentLeader.LeaderID = kerr.NotLeaderForPartition.Code, leader.id
 		return
 	}
 	var block log.Block
-	unpacked := unpackedShare * r.server.limits.RequestBytes
-	batch, err := recordbatch.Decode(&block, b.records, recordbatch.Limits{
-		RecordBytes: r.server.limits.RecordBytes, BatchBytes: unpacked, Memory: r.server.memory,
-	})
-	defer r.server.memory.Give(batch.HeldBytes)
+	batch, err := r.decodeBatch(ctx, &block, b.records)
+	defer r.requestMemory.Give(batch.HeldBytes)
 	if err != nil {
 		fail(batchCode(err), err)
 		return

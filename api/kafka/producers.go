@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -12,7 +13,8 @@ import (
 func (r *call) initProducerID(q *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
 	answer := kmsg.NewPtrInitProducerIDResponse()
 	if q.TransactionalID != nil {
-		answer.ErrorCode, answer.ProducerID, answer.ProducerEpoch = codeNoTransactions, -1, -1
+		answer.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+		answer.ProducerID, answer.ProducerEpoch = -1, -1
 		return answer, nil
 	}
 	var random [8]byte

@@ -9,19 +9,21 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/api/gate"
 	"leat/api/kafka/coordinator"
-	"leat/api/transport"
 )
 
 // Server serves Kafka's protocol. It is safe for concurrent use.
 type Server struct {
 	config  Config
 	limits  Limits
-	calls   map[int16]*served // by key
+	calls   map[kmsg.Key]*served // by key
 	brokers brokers
 	groups  *coordinator.Groups
 	clients *clients
-	memory  *transport.Budget // for requests and answers in progress
+	memory  *gate.Budget // for requests and answers in progress
 
 	mu       sync.Mutex
 	open     map[*conn]struct{}
@@ -33,8 +35,8 @@ type Server struct {
 func New(c Config) *Server {
 	c = c.withDefaults()
 	s := &Server{
-		config: c, limits: c.Limits, memory: transport.NewBudget(c.Limits.InFlightBytes), open: make(map[*conn]struct{}),
-		calls:   make(map[int16]*served),
+		config: c, limits: c.Limits, memory: gate.NewBudget(c.Limits.InFlightBytes), open: make(map[*conn]struct{}),
+		calls:   make(map[kmsg.Key]*served),
 		brokers: brokers{cluster: c.Node, address: c.Address},
 	}
 	for _, c := range calls() {

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
 	"leat/internal/bus"
 )
 
@@ -137,7 +137,7 @@ func cleanup(c change) (bus.Cleanup, error) {
 }
 
 func unsupported(c change, reason string) error {
-	return refuse(codeInvalidConfig, "The setting %s cannot be %q: %s", c.name, orEmpty(c.value), reason)
+	return refuse(kerr.InvalidConfig.Code, "The setting %s cannot be %q: %s", c.name, orEmpty(c.value), reason)
 }
 
 // describeConfigs answers DescribeConfigs: the settings of topics, and none of nodes.
@@ -160,9 +160,8 @@ func (r *call) describeConfigs(q *kmsg.DescribeConfigsRequest) (*kmsg.DescribeCo
 }
 
 func (r *call) describeSettings(topic string) (values []kmsg.DescribeConfigsResponseResourceConfig, err error) {
-	const reading = access.Admin | access.Produce | access.Consume
-	if !r.grants.Allow(reading, topic) {
-		return nil, access.Forbidden(reading, topic)
+	if err := r.allow(topic); err != nil {
+		return nil, err
 	}
 	policy, err := r.server.config.Node.Retention(topic)
 	if err != nil {
@@ -242,7 +241,7 @@ func (r *call) alterSomeConfigs(q *kmsg.IncrementalAlterConfigsRequest) (*kmsg.I
 
 func (r *call) changeSettings(kind kmsg.ConfigResourceType, topic string, changes []change, check bool) error {
 	if kind != kmsg.ConfigResourceTypeTopic {
-		return refuse(codeInvalidRequest, "Only topics have settings that can be changed here")
+		return refuse(kerr.InvalidRequest.Code, "Only topics have settings that can be changed here")
 	}
 	if err := r.mayChange(topic); err != nil {
 		return err

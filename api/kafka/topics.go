@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/access"
 	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
@@ -17,8 +17,8 @@ const keyHash = bus.Murmur2
 
 func checkTopicName(name string) error {
 	if !bus.ValidTopic(name) {
-		return refuse(codeInvalidTopic, "A topic's name has up to %d letters, digits, dots, underscores and hyphens, "+
-			"and begins with a letter, digit or underscore", bus.MaxTopicName)
+		return refuse(kerr.InvalidTopicException.Code, "A topic's name has up to %d letters, digits, dots, "+
+			"underscores and hyphens, and begins with a letter, digit or underscore", bus.MaxTopicName)
 	}
 	return nil
 }
@@ -71,8 +71,8 @@ func (r *call) checkNewTopic(asked *kmsg.CreateTopicsRequestTopic) (partitions i
 	if err := checkTopicName(asked.Topic); err != nil {
 		return 0, policy, err
 	}
-	if !r.grants.Allow(access.Admin, asked.Topic) {
-		return 0, policy, access.Forbidden(access.Admin, asked.Topic)
+	if err := r.allow(asked.Topic); err != nil {
+		return 0, policy, err
 	}
 	if _, exists := r.server.config.Node.Topic(asked.Topic); exists {
 		return 0, policy, fault.New(fault.Conflict, "topic_exists", "Topic %q exists", asked.Topic)
@@ -92,7 +92,7 @@ func (r *call) checkNewTopic(asked *kmsg.CreateTopicsRequestTopic) (partitions i
 		partitions = int32(r.server.limits.DefaultPartitions)
 	}
 	if partitions < 1 || int(partitions) > r.server.limits.Partitions {
-		err = refuse(codeInvalidPartitions, "A topic has 1 to %d partitions", r.server.limits.Partitions)
+		err = refuse(kerr.InvalidPartitions.Code, "A topic has 1 to %d partitions", r.server.limits.Partitions)
 	}
 	return partitions, policy, err
 }
@@ -116,8 +116,8 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 
 // mayChange returns an error if the client cannot change a topic.
 func (r *call) mayChange(topic string) error {
-	if !r.grants.Allow(access.Admin, topic) {
-		return access.Forbidden(access.Admin, topic)
+	if err := r.allow(topic); err != nil {
+		return err
 	}
 	if t, ok := r.server.config.Node.Topic(topic); !ok || t.Internal {
 		return fault.New(fault.NotFound, "unknown_topic", "There is no topic %q", topic)
@@ -136,7 +136,7 @@ func (r *call) createPartitions(q *kmsg.CreatePartitionsRequest) (*kmsg.CreatePa
 		if err == nil {
 			t, _ = r.server.config.Node.Topic(asked.Topic)
 			if asked.Count <= t.Partitions || int(asked.Count) > r.server.limits.Partitions {
-				err = refuse(codeInvalidPartitions, "Topic %q has %d partitions and can get up to %d",
+				err = refuse(kerr.InvalidPartitions.Code, "Topic %q has %d partitions and can get up to %d",
 					t.Name, t.Partitions, r.server.limits.Partitions)
 			}
 		}

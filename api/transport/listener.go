@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/api/gate"
 	"leat/api/httperror"
 )
 
@@ -34,7 +35,7 @@ type listener struct {
 	tls      *tls.Config // nil = connections are not encrypted
 	limit    int
 	timeout  time.Duration // for the client to read one part of a response
-	answers  *Budget       // budget of the responses that are being written
+	answers  *gate.Budget  // budget of the responses that are being written
 	logger   *slog.Logger
 	refused  refusedLog
 	draining atomic.Bool
@@ -51,7 +52,7 @@ type listener struct {
 func newListener(inner net.Listener, config *tls.Config, limit int, timeout time.Duration,
 	logger *slog.Logger) *listener {
 	l := &listener{
-		answers: new(Budget), Listener: inner, tls: config, limit: limit, timeout: timeout, logger: logger,
+		answers: new(gate.Budget), Listener: inner, tls: config, limit: limit, timeout: timeout, logger: logger,
 		closed: make(chan struct{}),
 		conns:  make(map[*conn]struct{}), refusing: make(chan struct{}, 16),
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"leat/api/access"
+	"leat/api/gate"
 	"leat/api/httperror"
 	"leat/internal/fault"
 )
@@ -237,7 +238,7 @@ func setHead(response *fasthttp.Response, status int, contentType string) {
 }
 
 // Answers returns the budget for responses that clients have not read yet. Every large response counts against it.
-func (r *Request) Answers() *Budget { return &r.server.answers }
+func (r *Request) Answers() *gate.Budget { return r.server.answers }
 
 // AnswersFull returns the error for a response that does not fit into the budget of answers.
 func AnswersFull() *fault.Error {

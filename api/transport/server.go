@@ -21,6 +21,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"leat/api/access"
+	"leat/api/gate"
 	"leat/internal/fault"
 )
 
@@ -104,8 +105,8 @@ type Server struct {
 	stopping  chan struct{}  // closed when shutdown begins: long polls and streams then end
 	running   sync.WaitGroup // streams and downloads
 	streams   atomic.Int64
-	bodies    Budget // for large request bodies
-	answers   Budget // for large responses that clients have not read yet
+	bodies    *gate.Budget // for large request bodies
+	answers   *gate.Budget // for large responses that clients have not read yet
 	buffers   Buffers
 	requests  sync.Pool
 	deadlines deadlines
@@ -118,7 +119,7 @@ type Server struct {
 func New(c Config) *Server {
 	c.Limits = c.Limits.WithDefaults()
 	s := &Server{config: c, limits: c.Limits, logger: c.Logger, all: access.All(), stopping: make(chan struct{})}
-	s.bodies.limit, s.answers.limit = c.Limits.InFlightBytes, c.Limits.AnswerBytes
+	s.bodies, s.answers = gate.NewBudget(c.Limits.InFlightBytes), gate.NewBudget(c.Limits.AnswerBytes)
 	if c.URL != "" {
 		s.url.Store(&c.URL)
 	}
@@ -169,7 +170,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	address := scheme + inner.Addr().String()
 	s.url.CompareAndSwap(nil, &address)
 	l := newListener(inner, s.config.TLS, s.limits.Connections, s.limits.WriteTimeout, s.logger)
-	l.answers = &s.answers
+	l.answers = s.answers
 	defer l.refusals.Wait()
 	s.listener.Store(l)
 	server := s.app.Server()
