@@ -43,14 +43,15 @@ func (a *Admin) Shards() []bus.Shard {
 		status.ID, status.LeaderID, status.Term = s.id, lead.id, lead.term
 		status.Members, status.Arriving = a.peers.members().keepers(s.id), a.arriving(s)
 		status.CopyingTo = a.peers.copyingTo(s.id)
-		if !s.isHere() {
+		local, here := s.local()
+		if !here {
 			status.LogTimeMs = s.clock.NowMs()
 			all = append(all, status)
 			continue
 		}
 		status.QueuedBytes, status.Compared = s.coalescer.QueuedBytes(), s.compared.Load()
 		var damaged []repair.Damage
-		damaged, status.Repaired = s.repairs.Damaged()
+		damaged, status.Repaired = local.repairs.Damaged()
 		for i := range damaged {
 			status.Damaged = append(status.Damaged, a.describe(&damaged[i]))
 		}

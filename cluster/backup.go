@@ -223,8 +223,8 @@ func (a *Admin) checkComplete(shards []*shard) error {
 func (a *Admin) snapshots(ctx context.Context, shards []*shard, marks []uint64) (cut []backup.Cut, err error) {
 	for i, s := range shards {
 		var one backup.Cut
-		if s.isHere() {
-			one, err = s.cut(ctx, marks[i])
+		if local, ok := s.local(); ok {
+			one, err = local.cut(ctx, marks[i])
 		} else {
 			one, err = a.cutElsewhere(ctx, s, marks[i])
 		}
@@ -238,7 +238,7 @@ func (a *Admin) snapshots(ctx context.Context, shards []*shard, marks []uint64) 
 }
 
 // cut makes a snapshot of the replica of this node once it has applied an entry.
-func (s *shard) cut(ctx context.Context, index uint64) (backup.Cut, error) {
+func (s *localShard) cut(ctx context.Context, index uint64) (backup.Cut, error) {
 	if !s.store.AwaitApplied(ctx, index) {
 		return nil, raftfault.NoQuorum(errUnsteady)
 	}

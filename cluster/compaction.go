@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
@@ -38,10 +39,14 @@ func (s *Storage) compact(ctx context.Context) {
 				continue
 			}
 			for partition, shard := range t.Shards {
+				in := s.shards.findHere(shard)
+				if in == nil {
+					continue
+				}
 				id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-				err := s.shards.of(shard).compactFiles(ctx, id, deletions)
-				if err == nil && s.shards.leads(shard) {
-					err = s.continueCompaction(ctx, s.shards.of(shard), id, policy.DeletionsMs)
+				err := in.compactFiles(ctx, id, deletions)
+				if err == nil && in.leads() {
+					err = s.continueCompaction(ctx, in.shard, id, policy.DeletionsMs)
 				}
 				kind := fault.KindOf(err) // another attempt follows if it is busy or changes
 				if err != nil && ctx.Err() == nil && kind != fault.Unavailable && kind != fault.Conflict {
@@ -58,7 +63,11 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic) error {
 	for partition, shard := range t.Shards {
 		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
 		in := s.shards.of(shard)
-		if c, p, _, _ := in.store.Compaction(id); in.isHere() && (c.Began() || p == nil) {
+		now, err := reads.Do(in.contents, reads.Leaving{IDs: []state.PartitionID{id}})
+		if err != nil {
+			return err
+		}
+		if len(now) == 0 || now[0].Compaction.Began() { // the command would reset its progress
 			continue
 		}
 		if err := s.proposeCompaction(ctx, in, id, 0, 0); err != nil {
@@ -71,7 +80,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic) error {
 func (s *Storage) proposeCompaction(
 	ctx context.Context, shard *shard, id state.PartitionID, through, deletions log.Offset,
 ) error {
-	_, err := s.documents.router.call(ctx, shard, 64, func(dst []byte) []byte {
+	_, err := s.commands.follow.call(ctx, shard, 64, func(dst []byte) []byte {
 		return proposal.EncodeCompact(dst, id, through, deletions)
 	})
 	return err
@@ -93,7 +102,7 @@ func (s *Storage) continueCompaction(ctx context.Context, shard *shard, id state
 
 // compactFiles compacts the files of a partition if that is worth it. deletions has the value of state.Compaction for
 // which that was last done.
-func (s *shard) compactFiles(
+func (s *localShard) compactFiles(
 	ctx context.Context, id state.PartitionID, deletions map[state.PartitionID]log.Offset,
 ) error {
 	c, p, until, m := s.store.Compaction(id)

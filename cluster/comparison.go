@@ -47,7 +47,7 @@ func (c *comparison) run(ctx context.Context) {
 func (c *comparison) check() {
 	for _, s := range c.shards.here() {
 		for _, d := range slices.Backward(s.machine.Digests()) {
-			if c.checkAt(s, d) {
+			if c.checkAt(s.shard, d) {
 				break
 			}
 		}

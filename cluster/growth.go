@@ -202,7 +202,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 				continue
 			}
 			n.shards.put(n.absentShard(s.id))
-			if err := n.removeReplica(ctx, s); err != nil && ctx.Err() == nil {
+			if err := n.removeReplica(ctx, s.kept); err != nil && ctx.Err() == nil {
 				n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.id, "error", err)
 			}
 		case keeps && !s.isHere():
@@ -215,7 +215,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 			for _, task := range append(n.tasksOf(s), func(ctx context.Context) { _ = n.awaitLeader(ctx, s) }) {
 				running.Go(func() { task(ctx) })
 			}
-			if err := n.startShard(s, m.Shards); err != nil {
+			if err := n.startShard(s.kept, m.Shards); err != nil {
 				return err
 			}
 			n.config.Logger.Info("this node keeps another shard", "shard", s.id)
@@ -225,7 +225,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 }
 
 // removeReplica removes the data of a replica that raft has removed from its shard.
-func (n *Node) removeReplica(ctx context.Context, s *shard) error {
+func (n *Node) removeReplica(ctx context.Context, s *localShard) error {
 	ctx, cancel := context.WithTimeout(ctx, reconfigureTimeout)
 	defer cancel()
 	if err := n.host.StopReplica(s.id, s.replica); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {

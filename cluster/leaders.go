@@ -105,7 +105,7 @@ func (l *Leaders) succeed(ctx context.Context) {
 		case node := <-l.peers.network.Ended:
 			for _, s := range l.shards.here() {
 				if lead := s.leader.Load(); l.peers.name(lead.id) == node {
-					campaigns.Go(func() { l.campaign(ctx, s, lead.id) })
+					campaigns.Go(func() { l.campaign(ctx, s.shard, lead.id) })
 				}
 			}
 		}
@@ -157,7 +157,7 @@ func (l *Leaders) rebalance(ctx context.Context) {
 				continue
 			}
 			to := l.preferred(s.id)
-			if to == s.self || !l.stillPrefers(ctx, s.id, to) || !l.peers.hasCaughtUp(to, s) {
+			if to == s.self || !l.stillPrefers(ctx, s.id, to) || !l.peers.hasCaughtUp(to, s.shard) {
 				continue
 			}
 			if short {
@@ -169,7 +169,7 @@ func (l *Leaders) rebalance(ctx context.Context) {
 					"shard", id, "node", l.peers.name(to))
 			}
 			moved[id] = time.Now()
-			l.request(s, to)
+			l.request(s.shard, to)
 		}
 	}
 }
@@ -246,8 +246,8 @@ func (l *Leaders) hasSpace(m *members, replica uint64) bool {
 // opened the shard yet.
 func (l *Leaders) isDamaged(m *members, replica, shard uint64) bool {
 	if replica == l.peers.identity.ReplicaID {
-		own := l.shards.find(shard)
-		return own != nil && (!own.isHere() || own.repairs.IsDamaged())
+		own := l.shards.findHere(shard)
+		return l.shards.find(shard) != nil && (own == nil || own.repairs.IsDamaged())
 	}
 	other := m.others[replica]
 	if other == nil {
@@ -282,8 +282,8 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 		lead := s.leader.Load()
 		switch {
 		case lead.id == replica:
-			if lead.id == s.self {
-				s.pin()
+			if local, ok := s.local(); ok && lead.id == s.self {
+				local.pin()
 			}
 			return nil
 		case lead.id == s.self:
@@ -346,7 +346,7 @@ func (l *Leaders) handOver(ctx context.Context) {
 	}
 	var leaving sync.WaitGroup
 	for _, s := range l.shards.here() {
-		leaving.Go(func() { l.giveUp(ctx, s) })
+		leaving.Go(func() { l.giveUp(ctx, s.shard) })
 	}
 	leaving.Wait()
 	<-asked

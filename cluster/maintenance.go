@@ -93,7 +93,7 @@ func (m *maintenance) compact(ctx context.Context) {
 // removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
 // quarter of them, so that a follower that was briefly unavailable needs no snapshot. Large entries are fewer, because
 // they would fill the disk. Unless the disk is short of space, it also keeps what other nodes need.
-func (m *maintenance) removable(s *shard) uint64 {
+func (m *maintenance) removable(s *localShard) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
 	if reader, err := m.host.GetLogReader(s.id); err == nil && m.config.clustered() {
@@ -114,7 +114,7 @@ func (m *maintenance) removable(s *shard) uint64 {
 //
 // A node that restores a snapshot needs the entries after it. Without them it would need another snapshot, and never
 // catch up with a busy cluster.
-func (m *maintenance) needed(s *shard, first uint64) uint64 {
+func (m *maintenance) needed(s *localShard, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.machine.Streamed(), false
 	for _, other := range m.peers.members().others {
 		status := other.status.Load()

@@ -71,7 +71,7 @@ func TestNodeMakesImages(t *testing.T) {
 	size := int64(0)
 	testenv.Eventually(t, "an image is made and a checkpoint names it", func() bool {
 		files, err := filepath.Glob(images)
-		if err != nil || len(files) != 1 || filepath.Ext(files[0]) == ".tmp" || r.shards.of(firstDataShard).machine.CheckpointDue() {
+		if err != nil || len(files) != 1 || filepath.Ext(files[0]) == ".tmp" || r.shards.findHere(firstDataShard).machine.CheckpointDue() {
 			return false
 		}
 		info, err := os.Stat(files[0])
@@ -94,7 +94,7 @@ func TestNodeMakesImages(t *testing.T) {
 	if got := again.docs(firstDataShard, "key-"); len(got) != docs+1 {
 		t.Errorf("%d of %d documents after a start", len(got), docs+1)
 	}
-	if replayed := again.shards.of(firstDataShard).machine.NextImageBytes() - size; replayed > imageEvery {
+	if replayed := again.shards.findHere(firstDataShard).machine.NextImageBytes() - size; replayed > imageEvery {
 		t.Errorf("the start applied %d bytes of the state log", replayed)
 	}
 	if err := again.stop(); err != nil {
@@ -170,7 +170,7 @@ func TestCompactionKeepsNeededEntries(t *testing.T) {
 	g := startLed(t, func(c *Config) { c.RaftLogBytes, c.CheckpointEvery = 1<<20, 20*time.Millisecond })
 	g.createTopic("orders", 1)
 	leader, shard := g.nodes[0], uint64(firstDataShard)
-	machine := leader.shards.of(shard).machine
+	machine := leader.shards.findHere(shard).machine
 	value := strings.Repeat("x", 64<<10)
 	// write appends more than a compaction keeps otherwise, and returns the first entry in the log after a compaction.
 	write := func() (first uint64) {

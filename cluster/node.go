@@ -174,7 +174,7 @@ func (n *Node) tasks() []func(context.Context) {
 		n.reconcileTopics, n.checkRecords,
 	}
 	for _, s := range n.shards.here() {
-		tasks = append(tasks, n.tasksOf(s)...)
+		tasks = append(tasks, n.tasksOf(s.shard)...)
 	}
 	if !n.config.clustered() {
 		return tasks
@@ -211,7 +211,7 @@ func (n *Node) start(ctx context.Context) error {
 func (n *Node) awaitLeaders(ctx context.Context) error {
 	var waiting errgroup.Group
 	for _, s := range n.shards.here() {
-		waiting.Go(func() error { return n.awaitLeader(ctx, s) })
+		waiting.Go(func() error { return n.awaitLeader(ctx, s.shard) })
 	}
 	if err := waiting.Wait(); err != nil {
 		return err

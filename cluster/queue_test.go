@@ -99,7 +99,7 @@ func TestQueue(t *testing.T) {
 		}
 		q.want("a failed record", q.lease(1, 1), bus.Leased{Offset: 3, Attempt: round + 2})
 		if round == 1 {
-			if err := r.shards.of(q.shard()).machine.SaveImage(nil); err != nil {
+			if err := r.shards.findHere(q.shard()).machine.SaveImage(nil); err != nil {
 				t.Fatal(err)
 			}
 		}

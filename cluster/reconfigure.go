@@ -73,7 +73,7 @@ func (r *reconfigurer) run(ctx context.Context) {
 			if lead.id != s.self || done[s.id] == now {
 				continue
 			}
-			reached, err := r.step(ctx, m, s)
+			reached, err := r.step(ctx, m, s.shard)
 			log(s.id, err, "the members of a shard could not be changed yet", "shard", s.id)
 			if reached == complete {
 				done[s.id] = now
@@ -102,8 +102,8 @@ func (r *reconfigurer) leaveEarly(m *members) {
 	}
 	for _, s := range r.shards.here() {
 		if s.leads() {
-			if to := r.leaders.successor(s); to != 0 {
-				r.leaders.request(s, to)
+			if to := r.leaders.successor(s.shard); to != 0 {
+				r.leaders.request(s.shard, to)
 			}
 		}
 	}

@@ -193,10 +193,20 @@ func (s *service) Stand(_ int, status *Status) error {
 
 // Records returns records to a node that has lost them by damage.
 func (s *service) Records(r *repair.Range, a *repair.Run) error {
-	if !s.life.serving.Load() || s.router.shards.findHere(r.Shard) == nil {
+	shard := s.router.shards.findHere(r.Shard)
+	if !s.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
-	return s.router.shards.of(r.Shard).repairs.Records(r, a)
+	return shard.repairs.Records(r, a)
+}
+
+// Reclaim frees the disk space of trimmed records, for a node that reads the shard at this one.
+func (s *service) Reclaim(id uint64, _ *int) error {
+	shard := s.router.shards.findHere(id)
+	if !s.life.serving.Load() || shard == nil {
+		return errNotServing
+	}
+	return shard.reclaim()
 }
 
 // Contents is what was read of a shard for another node, or the reason why that was refused.
@@ -305,10 +315,11 @@ func (s *service) Compute(t *Task, result *[]byte) (err error) {
 // Keep announces that an operator is making this node the leader of a shard. The node then remains the leader
 // regardless of the priorities.
 func (s *service) Keep(id uint64, _ *int) error {
-	if !s.life.serving.Load() || s.life.ending.Load() || s.router.shards.findHere(id) == nil {
+	shard := s.router.shards.findHere(id)
+	if !s.life.serving.Load() || s.life.ending.Load() || shard == nil {
 		return errNotServing
 	}
-	s.router.shards.of(id).pin()
+	shard.pin()
 	return nil
 }
 

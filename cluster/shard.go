@@ -16,7 +16,6 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
-	"leat/cluster/repair"
 	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
@@ -36,9 +35,8 @@ type shard struct {
 	compared  atomic.Uint64 // latest raft index at which the state was equal to that of a majority
 	host      *dragonboat.NodeHost
 	session   *client.Session
-	machine   *fsm.Machine
-	store     *fsm.Store // of the machine
-	repairs   *repair.Shard
+	kept      *localShard // see local
+	store     *fsm.Store  // of the replica; closed and empty if this node keeps none
 	coalescer *batch.Coalescer
 	reads     *batch.ReadGate
 	clock     *batch.Clock
@@ -82,13 +80,13 @@ func (s *shard) leads() bool { return s.leader.Load().id == s.self }
 
 // pin lets this node remain the leader regardless of the priorities, because an operator has chosen it. It may be
 // called shortly before the node becomes the leader, when setLeader may not have been called for the present one.
-func (s *shard) pin() {
+func (s *localShard) pin() {
 	_, term, _, _ := s.host.GetLeaderID(s.id) // an error means that the node is stopping
 	s.pinned.Store(max(term, 1))
 }
 
 // isHere reports whether this node keeps a replica of the shard.
-func (s *shard) isHere() bool { return s.replica != 0 }
+func (s *shard) isHere() bool { return s.kept != nil }
 
 // setLeader records the leader of the shard, and reports whether it has changed.
 func (s *shard) setLeader(id, term uint64) bool {

@@ -51,14 +51,19 @@ func (s *shards) add(next *shard) {
 func (s *shards) all() []*shard { return *s.list.Load() }
 
 // here returns the shards of which this node keeps a replica.
-func (s *shards) here() []*shard {
-	return slices.DeleteFunc(slices.Clone(s.all()), func(s *shard) bool { return !s.isHere() })
+func (s *shards) here() (kept []*localShard) {
+	for _, one := range s.all() {
+		if local, ok := one.local(); ok {
+			kept = append(kept, local)
+		}
+	}
+	return kept
 }
 
 // findHere returns a shard, nil if this node does not keep a replica of it.
-func (s *shards) findHere(id uint64) *shard {
-	if found := s.find(id); found != nil && found.isHere() {
-		return found
+func (s *shards) findHere(id uint64) *localShard {
+	if found := s.find(id); found != nil {
+		return found.kept
 	}
 	return nil
 }

@@ -184,7 +184,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 	}
 	clock := batch.NewClock(n.config.Clock, n.peers.agreedMs, m.Store().LogTimeMs())
 	s := newShard(id, n.identity.ReplicaID, replica, m.Store(), clock, n.peers, n.readerOf(id))
-	s.machine, s.repairs = m, repairs
+	s.kept = &localShard{shard: s, machine: m, repairs: repairs}
 	return s, nil
 }
 
@@ -363,16 +363,16 @@ func (n *Node) askOthers() error {
 }
 
 // startShard starts raft in a shard. added are the shards that were added to the running cluster.
-func (n *Node) startShard(s *shard, added []membership.Shard) error {
+func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 	create := func(uint64, uint64) sm.IOnDiskStateMachine {
 		if n.config.intercept != nil {
 			return n.config.intercept(s.id, s.machine)
 		}
 		return s.machine
 	}
-	first := n.firstReplicas(s, added)
+	first := n.firstReplicas(s.shard, added)
 	joined := first == nil // the replicas come from a snapshot
-	votes, err := n.votesInSnapshot(s)
+	votes, err := n.votesInSnapshot(s.shard)
 	if err != nil {
 		return err
 	}

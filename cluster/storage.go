@@ -264,12 +264,31 @@ func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.
 	return first, s.shards.explainClosed(topic, shard, err)
 }
 
-// Reclaim frees the disk space of the trimmed records of a shard. Only whole segments are removed, see
-// log.Partition.DropTrimmed.
+// Reclaim frees the disk space of the trimmed records of a shard on this node, if it keeps a replica.
 func (s *Storage) Reclaim(shard uint64) error {
-	if err := s.shards.of(shard).machine.Sync(); err != nil {
+	if local := s.shards.findHere(shard); local != nil {
+		return local.reclaim()
+	}
+	return nil
+}
+
+// reclaim frees the disk space of trimmed records. Only whole segments are removed, see log.Partition.DropTrimmed.
+func (s *localShard) reclaim() error {
+	if err := s.machine.Sync(); err != nil && !s.store.Closed() {
 		return fault.New(fault.Internal, "internal", "free what was deleted: %w", err)
 	}
+	return nil
+}
+
+// reclaimWhereRead frees the disk space of trimmed records in the replica that answers the reads of this node: its own
+// or the leader's. The other replicas follow at their next checkpoint.
+func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
+	in := s.shards.of(id)
+	if in.contents.IsCurrent() || s.peers.network == nil {
+		return s.Reclaim(id)
+	}
+	// The records are deleted even if the call fails, for example because the leader has an older version.
+	_ = s.peers.network.Call(ctx, s.peers.name(in.leader.Load().id), "Reclaim", id, new(int))
 	return nil
 }
 
@@ -298,7 +317,7 @@ func (s *Storage) deleteBefore(
 		return 0, 0, fmt.Errorf("delete before %d in %s/%d: %w", before, topic, partition, err)
 	}
 	if done.Trimmed[0] > 0 {
-		if err := s.Reclaim(old.Shard); err != nil {
+		if err := s.reclaimWhereRead(ctx, old.Shard); err != nil {
 			return 0, 0, err
 		}
 	}
