@@ -44,6 +44,8 @@ func group0(p int32, name string) bus.GroupOffset {
 	return bus.GroupOffset{Group: name, Topic: "moving", Partition: p}
 }
 
+var noted = bus.Commit{Offset: -1, Metadata: "text", Negative: -2}
+
 // begin gives each partition records, keys, producers, groups, a queue and a document. All records of the last one are
 // deleted.
 func (k *known) begin() {
@@ -55,6 +57,7 @@ func (k *known) begin() {
 		k.append(bus.Append{Partition: p, Block: block("third")})
 		_, err := services.Consumers.CommitGroup(ctx, group0(p, "g"), 1)
 		must(k.g.t, err)
+		must(k.g.t, services.Consumers.SetCommit(ctx, group0(p, "noted"), noted, nil))
 		leased, err := services.Consumers.Lease(ctx, group0(p, "queue"), 2, 3_600_000)
 		if err != nil || len(leased) != 2 {
 			k.g.t.Fatal(leased, err)
@@ -90,6 +93,9 @@ func (k *known) check(next []log.Offset) {
 		next[p]++
 		if offset, ok := r.committed(group0(p, "g")); !ok || offset != 1 {
 			t.Errorf("partition %d: the group is at %d, %t", p, offset, ok)
+		}
+		if got, err := r.Commits(ctx, []bus.GroupOffset{group0(p, "noted")}); err != nil || got[0] == nil || *got[0] != noted {
+			t.Errorf("partition %d: the commit with metadata is %+v, %v", p, got, err)
 		}
 		if leased, _ := r.leased(group0(p, "queue")); leased != 2 && p < movingPartitions-1 {
 			t.Errorf("partition %d: %d records are leased", p, leased)

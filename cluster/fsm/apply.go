@@ -145,32 +145,9 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		if c := proposal.DecodeTxn(r, kind); r.Err == nil {
 			code, body, err = a.transact(index, &c)
 		}
-	case proposal.KindCommit:
-		if id, offset := proposal.DecodeCommit(r); r.Err == nil {
-			code, body = a.commit(id, offset)
-		}
-	case proposal.KindFencedCommit:
-		fence := proposal.DecodeFence(r)
-		if id, offset := proposal.DecodeCommit(r); r.Err == nil {
-			if code, body = a.check(&fence); code == proposal.OK {
-				code, body = a.commit(id, offset)
-			}
-		}
-	case proposal.KindResetGroup:
-		if id, offset := proposal.DecodeResetGroup(r); r.Err == nil {
-			code, body = a.resetGroup(id, offset)
-		}
-	case proposal.KindFencedReset:
-		fence := proposal.DecodeFence(r)
-		if id, offset := proposal.DecodeResetGroup(r); r.Err == nil {
-			if code, body = a.check(&fence); code == proposal.OK {
-				code, body = a.resetGroup(id, offset)
-			}
-		}
-	case proposal.KindDeleteGroup:
-		if topic, group := r.Uint(), r.String(); r.Err == nil {
-			code, body = a.deleteGroup(topic, group)
-		}
+	case proposal.KindCommit, proposal.KindFencedCommit, proposal.KindResetGroup, proposal.KindFencedReset,
+		proposal.KindNotedReset, proposal.KindDeleteGroup, proposal.KindDeleteCommit:
+		code, body = a.groupCommand(kind, r)
 	case proposal.KindLease:
 		if c := proposal.DecodeLease(r); r.Err == nil {
 			code, body = a.lease(&c)

@@ -188,45 +188,6 @@ func (a *applier) trim(trim state.Trim) uint64 {
 	return moved
 }
 
-// commit moves the committed offset of a group forward, never back, and returns the current one.
-func (a *applier) commit(id state.GroupID, offset log.Offset) (proposal.Code, []byte) {
-	if code := a.store.writable(id.PartitionID); code != proposal.OK {
-		return code, nil
-	}
-	have, ok := a.store.state.Groups().Committed(id)
-	if !ok || offset > have {
-		a.do(state.Commit{ID: id, Offset: offset})
-		have = offset
-	}
-	return proposal.OK, wire.AppendUint(nil, have)
-}
-
-// resetGroup sets the committed offset of a group and returns it. Its queue hands out all records after that again.
-func (a *applier) resetGroup(id state.GroupID, offset log.Offset) (proposal.Code, []byte) {
-	if code := a.store.writable(id.PartitionID); code != proposal.OK {
-		return code, nil
-	}
-	a.publish(func() {
-		a.doLocked(state.Commit{ID: id, Offset: -1})
-		a.doLocked(state.Commit{ID: id, Offset: offset})
-	})
-	return proposal.OK, wire.AppendUint(nil, offset)
-}
-
-// deleteGroup deletes the committed offsets of a group in this shard. The result tells if there were any.
-func (a *applier) deleteGroup(topic uint64, group string) (proposal.Code, []byte) {
-	for _, id := range a.store.state.Partitions() {
-		if id.Topic == topic && a.store.writable(id) == proposal.Moving {
-			return proposal.Moving, nil
-		}
-	}
-	known := a.store.state.Groups().Has(topic, group)
-	if known {
-		a.do(state.DeleteGroup{Topic: topic, Group: group})
-	}
-	return proposal.OK, wire.AppendBool(nil, known)
-}
-
 // createTopic creates a topic. The result has its ID and its number of partitions, even if the topic already exists.
 func (a *applier) createTopic(t state.Topic) (proposal.Code, []byte) {
 	s, code := a.store.state, proposal.TopicExists

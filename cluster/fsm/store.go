@@ -241,6 +241,14 @@ func (s *Store) Group(id state.GroupID) (offset log.Offset, ok bool) {
 	return s.state.Groups().Committed(id)
 }
 
+// GroupCommit is like Group, with the note of the offset. noteBytes is the length of all metadata in the shard.
+func (s *Store) GroupCommit(id state.GroupID) (c state.Commit, ok bool, noteBytes int64) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	c, ok = s.state.Groups().Commit(id)
+	return c, ok, s.state.Groups().NoteBytes()
+}
+
 // GroupNames returns up to limit names of groups that have committed in any partition of a topic, sorted, beginning
 // after the name in after.
 func (s *Store) GroupNames(topic uint64, after string, limit int) []string {

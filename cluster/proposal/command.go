@@ -55,8 +55,12 @@ const (
 	KindImportDocs Kind = 28 // slot, attempt, then operations on the state, see state.SlotDocs
 	KindSwitch     Kind = 29 // as KindReassign, then as KindTxn: the topic table changes only with the transaction
 
+	// Nodes of version cc6a6faf do not support these.
+	KindNotedReset   Kind = 30 // fenced u8 [, document, version], then as KindResetGroup, then metadata, -negative
+	KindDeleteCommit Kind = 31 // topic, partition, group
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindSwitch
+	LastKind = KindDeleteCommit
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

@@ -37,30 +37,22 @@ type Settled struct {
 	Attempt int
 }
 
-func appendGroupID(dst []byte, id state.GroupID) []byte {
-	return wire.AppendBytes(state.AppendPartitionID(dst, id.PartitionID), id.Group)
-}
-
-func readGroupID(r *wire.Reader) state.GroupID {
-	return state.GroupID{PartitionID: state.ReadPartitionID(r), Group: r.String()}
-}
-
 // Encode appends the command to a proposal.
 func (c *Lease) Encode(dst []byte) []byte {
 	start := len(dst)
-	dst = wire.AppendUint(appendGroupID(begin(dst, KindLease), c.ID), c.End)
+	dst = wire.AppendUint(state.AppendGroupID(begin(dst, KindLease), c.ID), c.End)
 	return end(wire.AppendUint(wire.AppendUint(dst, c.Limit), c.ForMs), start)
 }
 
 // DecodeLease reads the body of a KindLease.
 func DecodeLease(r *wire.Reader) Lease {
-	return Lease{ID: readGroupID(r), End: log.Offset(r.Uint()), Limit: int(r.Uint()), ForMs: r.Int()}
+	return Lease{ID: state.ReadGroupID(r), End: log.Offset(r.Uint()), Limit: int(r.Uint()), ForMs: r.Int()}
 }
 
 // Encode appends the command to a proposal.
 func (c *Settle) Encode(dst []byte) []byte {
 	start := len(dst)
-	dst = append(appendGroupID(begin(dst, KindSettle), c.ID), byte(c.Outcome))
+	dst = append(state.AppendGroupID(begin(dst, KindSettle), c.ID), byte(c.Outcome))
 	dst = wire.AppendUint(wire.AppendUint(dst, c.DelayMs), len(c.Records))
 	for _, r := range c.Records {
 		dst = wire.AppendUint(wire.AppendUint(dst, r.Offset), r.Attempt)
@@ -70,7 +62,7 @@ func (c *Settle) Encode(dst []byte) []byte {
 
 // DecodeSettle reads the body of a KindSettle.
 func DecodeSettle(r *wire.Reader) Settle {
-	c := Settle{ID: readGroupID(r), Outcome: Outcome(r.Byte()), DelayMs: r.Int()}
+	c := Settle{ID: state.ReadGroupID(r), Outcome: Outcome(r.Byte()), DelayMs: r.Int()}
 	for range r.Count() {
 		c.Records = append(c.Records, Settled{Offset: log.Offset(r.Uint()), Attempt: int(r.Uint())})
 	}

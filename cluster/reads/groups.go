@@ -10,14 +10,21 @@ type Committed struct{ Group state.GroupID }
 
 // Offset is the answer to Committed.
 type Offset struct {
-	Offset log.Offset
-	Known  bool // the group has committed
-	Groups int  // the number of committed offsets in the shard, if the group is not known
+	Offset    log.Offset
+	Known     bool // the group has committed
+	Groups    int  // the number of committed offsets in the shard, if the group is not known
+	Note      state.Note
+	NoteBytes int64 // the length of the metadata of all committed offsets in the shard
 }
 
 // In implements Read.
 func (c Committed) In(r *Replica) (a Offset, err error) {
-	if a.Offset, a.Known = r.Store.Group(c.Group); !a.Known {
+	commit, known, noteBytes := r.Store.GroupCommit(c.Group)
+	a = Offset{Offset: commit.Offset, Known: known, NoteBytes: noteBytes}
+	if commit.Note != nil {
+		a.Note = *commit.Note
+	}
+	if !known {
 		a.Groups = r.Store.GroupCount()
 	}
 	return a, nil

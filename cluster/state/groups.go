@@ -18,6 +18,15 @@ func (g Groups) Committed(id GroupID) (offset log.Offset, ok bool) {
 	return found.offset, ok
 }
 
+// Commit returns a group's committed offset with its note; ok is false before its first commit.
+func (g Groups) Commit(id GroupID) (c Commit, ok bool) {
+	found, ok := g.state.groups.Get(groupOffset{id: id})
+	return Commit{ID: id, Offset: found.offset, Note: found.note}, ok
+}
+
+// NoteBytes returns the total length of the metadata of all committed offsets.
+func (g Groups) NoteBytes() int64 { return g.state.noteBytes }
+
 // Has reports whether a group has committed an offset, or its work queue has leased a record, in any partition of
 // a topic in this shard.
 func (g Groups) Has(topic uint64, group string) bool {

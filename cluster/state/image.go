@@ -74,7 +74,7 @@ func (v *View) Image(pieceBytes int, emit func(piece []byte) error) error {
 	v.producers.image(&w)
 	v.slots.image(&w)
 	v.groups.Scan(func(g groupOffset) bool {
-		w.piece = Commit{ID: g.id, Offset: g.offset}.Append(w.piece)
+		w.piece = Commit{ID: g.id, Offset: g.offset, Note: g.note}.Append(w.piece)
 		return w.full()
 	})
 	v.leases.scan(func(id GroupID, r Record) bool { // after the commits, which remove them

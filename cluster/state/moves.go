@@ -80,7 +80,7 @@ func (v *View) Export(ids []PartitionID, pieceBytes int, emit func(piece []byte)
 	})
 	v.groups.Scan(func(g groupOffset) bool {
 		if wanted[g.id.PartitionID] {
-			w.piece = Commit{ID: g.id, Offset: g.offset}.Append(w.piece)
+			w.piece = Commit{ID: g.id, Offset: g.offset, Note: g.note}.Append(w.piece)
 		}
 		return w.full()
 	})

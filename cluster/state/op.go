@@ -33,6 +33,8 @@ import (
 //	18 remove    topic, partition
 //	19 slots     count, state (1 byte), attempt, left, arrived, n, n × slot
 //	20 import    operations
+//	21 noted     topic, partition, group, offset, metadata, -negative
+//	22 uncommit  topic, partition, group
 //
 // A state record of the shard's state log is the operations of one or more raft
 // entries, back to back.
@@ -57,6 +59,8 @@ const (
 	tagRemovePartition
 	tagSlots
 	tagImport
+	tagNotedCommit
+	tagUncommit
 )
 
 // Op is a validated change of the state: applying it cannot fail.
@@ -86,12 +90,6 @@ type Drop struct{ Topic uint64 }
 type Trim struct {
 	ID    PartitionID
 	First log.Offset
-}
-
-// Commit sets the committed offset of a group. Back, and to -1, before the first record, its queue begins anew.
-type Commit struct {
-	ID     GroupID
-	Offset log.Offset
 }
 
 // DeleteGroup removes the committed offsets and the leases of a group in all partitions of a topic.
@@ -202,7 +200,7 @@ func (s *State) forget(topic uint64, gone func(PartitionID) bool) {
 		return g.id.Topic == topic
 	})
 	for _, g := range offsets {
-		s.groups.Delete(g)
+		DeleteCommit{g.id}.Apply(s)
 	}
 	for _, id := range slices.Collect(s.leases.queuesOf(topic)) {
 		if gone(id.PartitionID) {
@@ -221,22 +219,8 @@ func (o Trim) Apply(s *State) {
 	}
 }
 
-func (o Commit) Append(dst []byte) []byte {
-	dst = wire.AppendBytes(AppendPartitionID(append(dst, tagCommit), o.ID.PartitionID), o.ID.Group)
-	return wire.AppendUint(dst, o.Offset)
-}
-
-func (o Commit) Apply(s *State) {
-	had, ok := s.groups.Set(groupOffset{o.ID, o.Offset})
-	last := o.Offset
-	if o.Offset < 0 || ok && had.offset > o.Offset {
-		last = math.MaxInt64
-	}
-	s.leases.remove(o.ID, last)
-}
-
 func (o Lease) Append(dst []byte) []byte {
-	dst = wire.AppendBytes(AppendPartitionID(append(dst, tagLease), o.ID.PartitionID), o.ID.Group)
+	dst = AppendGroupID(append(dst, tagLease), o.ID)
 	untilMs := o.UntilMs
 	if untilMs == Acknowledged {
 		untilMs = 0
@@ -245,7 +229,7 @@ func (o Lease) Append(dst []byte) []byte {
 }
 
 func readLease(r *wire.Reader) Lease {
-	o := Lease{ID: GroupID{PartitionID: ReadPartitionID(r), Group: r.String()}}
+	o := Lease{ID: ReadGroupID(r)}
 	o.Offset, o.Attempt, o.UntilMs = log.Offset(r.Uint()), int(r.Uint()), int64(r.Uint())
 	if o.UntilMs == 0 {
 		o.UntilMs = Acknowledged
@@ -266,9 +250,7 @@ func (o DeleteGroup) Append(dst []byte) []byte {
 func (o DeleteGroup) Apply(s *State) {
 	for id := range s.partitions {
 		if id.Topic == o.Topic {
-			queue := GroupID{PartitionID: id, Group: o.Group}
-			s.groups.Delete(groupOffset{id: queue})
-			s.leases.remove(queue, math.MaxInt64)
+			DeleteCommit{GroupID{PartitionID: id, Group: o.Group}}.Apply(s)
 		}
 	}
 }
@@ -366,8 +348,11 @@ func decodeOp(src []byte) (Op, []byte, error) {
 	case tagTrim:
 		op = Trim{ID: ReadPartitionID(r), First: log.Offset(r.Uint())}
 	case tagCommit:
-		id := GroupID{PartitionID: ReadPartitionID(r), Group: r.String()}
-		op = Commit{ID: id, Offset: log.Offset(r.Uint())}
+		op = Commit{ID: ReadGroupID(r), Offset: log.Offset(r.Uint())}
+	case tagNotedCommit:
+		op = Commit{ID: ReadGroupID(r), Offset: log.Offset(r.Uint()), Note: ReadNote(r)}
+	case tagUncommit:
+		op = DeleteCommit{ID: ReadGroupID(r)}
 	case tagLease:
 		op = readLease(r)
 	case tagKey:

@@ -73,6 +73,7 @@ type State struct {
 	keyed      int // partitions that remember idempotency keys
 	fenced     int // partitions whose MoveState is Fenced
 	groups     *btree.BTreeG[groupOffset]
+	noteBytes  int64 // of the metadata in groups
 	leases     leases
 	docs       btree.Map[string, storedDoc]
 	docBytes   int64
@@ -89,6 +90,7 @@ type State struct {
 type groupOffset struct {
 	id     GroupID
 	offset log.Offset
+	note   *Note // nil = none
 }
 
 // groupsOf returns the first possible key of the group offsets of a topic.

@@ -23,7 +23,14 @@ func randomOp(rng *rand.Rand) Op {
 	case 4:
 		return Trim{ID: id, First: log.Offset(rng.IntN(100))}
 	case 5:
-		return Commit{ID: GroupID{PartitionID: id, Group: fmt.Sprint("g", rng.IntN(3))}, Offset: log.Offset(rng.IntN(100) - 1)}
+		c := Commit{ID: GroupID{PartitionID: id, Group: fmt.Sprint("g", rng.IntN(3))}, Offset: log.Offset(rng.IntN(100) - 1)}
+		switch rng.IntN(4) {
+		case 0:
+			return DeleteCommit{ID: c.ID}
+		case 1:
+			c.Note = &Note{Metadata: fmt.Sprint(rng.IntN(1000)), Negative: -rng.Int64N(3)}
+		}
+		return c
 	case 6:
 		return Remember{ID: id, Key: HashKey(fmt.Sprint(rng.IntN(50))), Entry: KeyEntry{Base: log.Offset(rng.IntN(99)), Count: 2}}
 	case 7:

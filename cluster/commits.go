@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/proposal"
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/internal/bus"
+	"leat/internal/fault"
+)
+
+// maxMetadataBytes is how much metadata of committed offsets a shard keeps. It is all in memory.
+const maxMetadataBytes = 256 << 20
+
+// SetCommit is like ResetGroup, and also stores the other fields of a commit. If one of them is set, it fails with
+// Unavailable "not_ready" while a node of the cluster may run a version that does not support them.
+func (c *Consumers) SetCommit(ctx context.Context, g bus.GroupOffset, commit bus.Commit, fence *bus.Fence) error {
+	note := &state.Note{Metadata: commit.Metadata, Negative: commit.Negative}
+	if *note == (state.Note{}) {
+		return c.ResetGroup(ctx, g, commit.Offset, fence)
+	}
+	if err := c.commands.everywhere(ctx, proposal.KindNotedReset); err != nil {
+		return err
+	}
+	if err := c.admitMetadata(g, note.Metadata); err != nil {
+		return err
+	}
+	reset, size := proposal.NotedReset{}, len(note.Metadata)+16
+	if fence != nil {
+		reset.Fence, size = &proposal.Fence{Key: fence.Key, Version: fence.Version}, size+len(fence.Key)
+	}
+	_, err := c.setGroup(ctx, g, size, func(dst []byte, id state.GroupID) []byte {
+		reset.Commit = state.Commit{ID: id, Offset: commit.Offset, Note: note}
+		return reset.Encode(dst)
+	})
+	return err
+}
+
+// admitMetadata returns an error if the metadata of a commit would grow beyond the limit of its shard.
+func (c *Consumers) admitMetadata(g bus.GroupOffset, metadata string) error {
+	topic, s, err := c.shards.locate(g.Topic, g.Partition)
+	if err != nil {
+		return err
+	}
+	have, err := reads.Do(s.contents, reads.Committed{Group: groupID(topic, g)})
+	if more := int64(len(metadata) - len(have.Note.Metadata)); err == nil && more > 0 &&
+		have.NoteBytes+more > maxMetadataBytes {
+		err = fault.New(fault.Exhausted, "quota_exceeded",
+			"The group offsets of this shard have %d MiB of metadata, which is the limit", maxMetadataBytes>>20)
+	}
+	return err
+}
+
+// Commits returns the commit at each place, or nil where there is no commit or no such partition. The result includes
+// everything that any node acknowledged before the call. Only the shards of these partitions need a majority.
+func (c *Consumers) Commits(ctx context.Context, places []bus.GroupOffset) ([]*bus.Commit, error) {
+	commits, confirmed := make([]*bus.Commit, len(places)), make(map[uint64]bool)
+	confirm := func(shard uint64) (err error) {
+		if !confirmed[shard] {
+			err = c.shards.confirm(ctx, shard)
+			confirmed[shard] = err == nil
+		}
+		return err
+	}
+	for i, g := range places {
+		var err error
+		commits[i], err = bus.RetryMoving(ctx, func() (*bus.Commit, error) { return c.readCommit(g, confirm) })
+		if err != nil {
+			return nil, fmt.Errorf("read the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
+		}
+	}
+	return commits, nil
+}
+
+// readCommit reads a commit from the shard of its partition, after it has called confirm for that shard.
+func (c *Consumers) readCommit(g bus.GroupOffset, confirm func(shard uint64) error) (*bus.Commit, error) {
+	topic, s, err := c.shards.locate(g.Topic, g.Partition)
+	if err != nil { // the partition may be newer than this node's topic table
+		if err := confirm(bus.MetaShard); err != nil {
+			return nil, err
+		}
+		if topic, s, err = c.shards.locate(g.Topic, g.Partition); err != nil {
+			return nil, nil //nolint:nilerr // there is no such partition
+		}
+	}
+	if err := confirm(s.id); err != nil {
+		return nil, err
+	}
+	a, err := reads.Do(c.shards.of(s.id).contents, reads.Committed{Group: groupID(topic, g)})
+	if now, ok := c.PartitionShard(g.Topic, g.Partition); ok && now != s.id {
+		return nil, raftfault.Moving() // the old shard's offset is out of date or already removed
+	}
+	if err != nil || !a.Known {
+		return nil, err
+	}
+	return &bus.Commit{Offset: a.Offset, Metadata: a.Note.Metadata, Negative: a.Note.Negative}, nil
+}
+
+// DeleteCommit removes the committed offset of a group in one partition, if there is one. It fails with Unavailable
+// "not_ready" while a node of the cluster may run a version that does not support it.
+func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
+	if err := c.commands.everywhere(ctx, proposal.KindDeleteCommit); err != nil {
+		return err
+	}
+	_, err := bus.RetryMoving(ctx, func() (none struct{}, err error) {
+		topic, s, err := c.shards.locate(g.Topic, g.Partition)
+		if err != nil {
+			return none, err
+		}
+		r, err := c.router.call(ctx, s, len(g.Group)+64, func(dst []byte) []byte {
+			return proposal.EncodeDeleteCommit(dst, groupID(topic, g))
+		})
+		if err != nil {
+			return none, fmt.Errorf("delete the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
+		}
+		if r.Code == proposal.NotOpen {
+			err = c.shards.notOpen(g.Topic, g.Partition, s)
+		}
+		return none, err
+	})
+	return err
+}
+
+// PartitionShard returns the shard of a partition according to this node's topic table. It never asks another node.
+func (c *Consumers) PartitionShard(topic string, partition int32) (shard uint64, ok bool) {
+	_, s, err := c.shards.locate(topic, partition)
+	if err != nil {
+		return 0, false
+	}
+	return s.id, true
+}
+
+// ShardLeader returns the leader of a shard and its raft term, as far as this node knows. leader is 0 if there is none.
+func (c *Consumers) ShardLeader(shard uint64) (leader, term uint64) {
+	lead := c.shards.of(shard).leader.Load()
+	return lead.id, lead.term
+}

@@ -1,0 +1,80 @@
+package state
+
+import (
+	"math"
+
+	"leat/cluster/internal/wire"
+	"leat/log"
+)
+
+// Note is what a client stores beside a committed offset, see bus.Commit. It is not changed once it is in a State.
+type Note struct {
+	Metadata string
+	Negative int64 // 0 or less
+}
+
+// size returns the length of the metadata; n may be nil.
+func (n *Note) size() int64 {
+	if n == nil {
+		return 0
+	}
+	return int64(len(n.Metadata))
+}
+
+// AppendNote appends the fields of a note.
+func AppendNote(dst []byte, n *Note) []byte {
+	return wire.AppendUint(wire.AppendBytes(dst, n.Metadata), -n.Negative)
+}
+
+// ReadNote reads what AppendNote has appended.
+func ReadNote(r *wire.Reader) *Note { return &Note{Metadata: r.String(), Negative: -int64(r.Uint())} }
+
+// Commit sets the committed offset of a group, and replaces its note. If the offset goes back, or to -1, before the
+// first record, the group's queue begins anew.
+type Commit struct {
+	ID     GroupID
+	Offset log.Offset
+	Note   *Note // nil = none
+}
+
+// Append implements Op.
+func (o Commit) Append(dst []byte) []byte {
+	if o.Note == nil {
+		return wire.AppendUint(AppendGroupID(append(dst, tagCommit), o.ID), o.Offset)
+	}
+	return AppendNote(wire.AppendUint(AppendGroupID(append(dst, tagNotedCommit), o.ID), o.Offset), o.Note)
+}
+
+// Apply implements Op.
+func (o Commit) Apply(s *State) {
+	had, ok := s.groups.Set(groupOffset{o.ID, o.Offset, o.Note})
+	s.noteBytes += o.Note.size() - had.note.size()
+	last := o.Offset
+	if o.Offset < 0 || ok && had.offset > o.Offset {
+		last = math.MaxInt64
+	}
+	s.leases.remove(o.ID, last)
+}
+
+// DeleteCommit removes the committed offset and the leases of a group in one partition.
+type DeleteCommit struct{ ID GroupID }
+
+// Append implements Op.
+func (o DeleteCommit) Append(dst []byte) []byte { return AppendGroupID(append(dst, tagUncommit), o.ID) }
+
+// Apply implements Op.
+func (o DeleteCommit) Apply(s *State) {
+	had, _ := s.groups.Delete(groupOffset{id: o.ID})
+	s.noteBytes -= had.note.size()
+	s.leases.remove(o.ID, math.MaxInt64)
+}
+
+// AppendGroupID appends the topic, partition and name of a group.
+func AppendGroupID(dst []byte, id GroupID) []byte {
+	return wire.AppendBytes(AppendPartitionID(dst, id.PartitionID), id.Group)
+}
+
+// ReadGroupID reads what AppendGroupID has appended.
+func ReadGroupID(r *wire.Reader) GroupID {
+	return GroupID{PartitionID: ReadPartitionID(r), Group: r.String()}
+}
