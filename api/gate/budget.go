@@ -21,8 +21,10 @@ type Budget struct {
 	waiting atomic.Int32 // calls of Account.Wait that are blocked
 
 	mu       sync.Mutex
-	freed    chan struct{} // closed when memory is released; nil if nobody has waited since
-	overdraw *Account      // the account that may exceed the limit, see Account.Wait
+	freed    chan struct{}      // closed when memory is released; nil if nobody has waited since
+	overdraw *Account           // the account that may exceed the limit, see Account.Wait
+	shortage context.Context    // see Shortage; nil if nobody has asked since the last one
+	announce context.CancelFunc // ends shortage
 }
 
 // NewBudget returns a budget of limit bytes.
@@ -32,10 +34,16 @@ func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 func (b *Budget) Take(bytes int64) bool { return b.TakeWithin(bytes, 1) }
 
 // TakeWithin is like Take, but with a lower limit: 1/share of the budget.
-func (b *Budget) TakeWithin(bytes, share int64) bool {
+func (b *Budget) TakeWithin(bytes, share int64) bool { return b.takeBelow(bytes, b.limit/share) }
+
+// accountsLimit is the part of the budget that accounts fill before they wait. Waiting requests would take all memory
+// as soon as it is free, so the rest is kept for requests that are refused instead of waiting, as HTTP's are.
+func (b *Budget) accountsLimit() int64 { return b.limit - b.limit/4 }
+
+func (b *Budget) takeBelow(bytes, limit int64) bool {
 	for {
 		used := b.used.Load()
-		if used+bytes > b.limit/share {
+		if used+bytes > limit {
 			return false
 		}
 		if b.used.CompareAndSwap(used, used+bytes) {
@@ -65,6 +73,22 @@ func (b *Budget) wake() {
 	}
 }
 
+// Shortage returns a context that ends when an account finds too little memory. A long poll that holds memory ends with
+// it, so that it does not keep other requests waiting.
+func (b *Budget) Shortage() context.Context {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.shortage == nil {
+		b.shortage, b.announce = context.WithCancel(context.Background())
+	}
+	shortage := b.shortage
+	if b.overdraw != nil {
+		b.announce()
+		b.shortage = nil
+	}
+	return shortage
+}
+
 // Used returns the number of reserved bytes.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
@@ -89,7 +113,7 @@ func (a *Account) Take(bytes int64) bool {
 }
 
 func (a *Account) take(bytes int64) bool {
-	if more := counted(a.held+bytes) - counted(a.held); more > 0 && !a.Budget.Take(more) {
+	if more := counted(a.held+bytes) - counted(a.held); more > 0 && !a.Budget.takeBelow(more, a.Budget.accountsLimit()) {
 		return false
 	}
 	a.held += bytes
@@ -129,9 +153,14 @@ func (a *Account) takeOrOverdraw(bytes int64) (freed <-chan struct{}, err error)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch {
-	case a.take(bytes):
+	if a.take(bytes) {
 		return nil, nil
+	}
+	if b.shortage != nil {
+		b.announce()
+		b.shortage = nil
+	}
+	switch {
 	case b.overdraw == nil || a.overdrawn:
 		b.overdraw, a.overdrawn = a, true
 		b.used.Add(counted(a.held+bytes) - counted(a.held))

@@ -1,2 +1,74 @@
-// Package gate admits the clients of a node, in the same way for HTTP and for Kafka's protocol.
+// Package gate admits the clients of a node, in the same way for HTTP and for Kafka's protocol. It accepts their
+// connections (Listener), identifies them by their tokens (Credentials), bounds the memory of their requests (Budget
+// and Account), and writes the audit log (Gate.Audit).
 package gate
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"leat/api/access"
+	"leat/internal/fault"
+)
+
+// Gate has what the servers of all protocols share. It is safe for concurrent use.
+type Gate struct {
+	Requests  *Budget // for requests that are being received or processed
+	Responses *Budget // for responses that are being built, or that clients have not read yet
+
+	credentials atomic.Pointer[Credentials] // never nil
+	replacing   sync.Mutex                  // held while credentials is replaced
+	refusals    refusals
+	complaints  refusals
+}
+
+// New returns a gate with budgets of the given sizes. If there are no tokens, every client may do everything.
+func New(tokens access.Tokens, requestBytes, responseBytes int64) *Gate {
+	g := &Gate{Requests: NewBudget(requestBytes), Responses: NewBudget(responseBytes)}
+	g.credentials.Store(newCredentials(tokens))
+	return g
+}
+
+// Credentials returns the tokens that are accepted at the moment.
+func (g *Gate) Credentials() *Credentials { return g.credentials.Load() }
+
+// SetTokens replaces all tokens at once. If the gate has tokens and the new list is empty, the error is Invalid
+// "invalid_tokens", because the node would then accept everybody.
+func (g *Gate) SetTokens(tokens access.Tokens) error {
+	g.replacing.Lock()
+	defer g.replacing.Unlock()
+	old := g.credentials.Load()
+	if tokens.Empty() && !old.Open() {
+		return fault.New(fault.Invalid, "invalid_tokens",
+			"there are no tokens any more, which would open the server to everybody")
+	}
+	g.credentials.Store(newCredentials(tokens))
+	close(old.replaced)
+	return nil
+}
+
+// Credentials are the tokens of a node until they are replaced. They are immutable.
+type Credentials struct {
+	tokens   access.Tokens
+	all      access.Grants // of every client if there are no tokens
+	replaced chan struct{}
+}
+
+func newCredentials(tokens access.Tokens) *Credentials {
+	return &Credentials{tokens: tokens, all: access.All(), replaced: make(chan struct{})}
+}
+
+// Open reports whether there are no tokens.
+func (c *Credentials) Open() bool { return c.tokens.Empty() }
+
+// Replaced returns a channel that is closed when the tokens are replaced.
+func (c *Credentials) Replaced() <-chan struct{} { return c.replaced }
+
+// Login returns the grants of a client. token is the digest of what the client has sent, or the zero Digest if it has
+// sent nothing. ok is false if the client is not accepted.
+func (c *Credentials) Login(token access.Digest) (grants access.Grants, ok bool) {
+	if c.Open() {
+		return c.all, true
+	}
+	return c.tokens.Find(token)
+}

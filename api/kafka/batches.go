@@ -2,19 +2,42 @@ package kafka
 
 import (
 	"context"
+	"sync"
 
 	"leat/api/kafka/recordbatch"
 	"leat/log"
 )
 
-// unpackedShare is how many times the size of the largest request its records may take when they are unpacked.
+// unpackedShare is how many times the size of the largest request a batch may take when it is unpacked.
 const unpackedShare = 4
+
+// unpacking lets a request unpack one batch at a time.
+type unpacking struct {
+	sync.Mutex
+	wasted int // bytes that were unpacked from batches that were then refused
+}
 
 // decodeBatch decodes the batch of a Produce request into a block, whose memory is charged to the request. The caller
 // gives Batch.HeldBytes back to requestMemory when it no longer needs the block, also after an error.
-func (r *call) decodeBatch(_ context.Context, block *log.Block, records []byte) (recordbatch.Batch, error) {
-	return recordbatch.Decode(block, records, recordbatch.Limits{
+//
+// A few kilobytes can unpack to more than the limit. Once a request has wasted that much work, its other compressed
+// batches get an error after which clients send them again.
+func (r *call) decodeBatch(ctx context.Context, block *log.Block, records []byte) (recordbatch.Batch, error) {
+	limits := recordbatch.Limits{
 		RecordBytes: r.server.limits.RecordBytes, BatchBytes: unpackedShare * r.server.limits.RequestBytes,
-		Memory: r.requestMemory,
-	})
+		Memory: &r.requestMemory,
+	}
+	if !recordbatch.Compressed(records) {
+		return recordbatch.Decode(ctx, block, records, limits)
+	}
+	r.unpacking.Lock()
+	defer r.unpacking.Unlock()
+	if r.unpacking.wasted > limits.BatchBytes || ctx.Err() != nil {
+		return recordbatch.Batch{}, recordbatch.ErrBusy
+	}
+	batch, err := recordbatch.Decode(ctx, block, records, limits)
+	if err != nil {
+		r.unpacking.wasted += batch.UnpackedBytes
+	}
+	return batch, err
 }

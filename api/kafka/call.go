@@ -2,41 +2,62 @@ package kafka
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
 	"leat/api/gate"
 	"leat/internal/fault"
 )
 
-// call is a request with what its handler needs. A handler has two duties:
+// call is a request with what its handler needs. For every call in the table, the connection checks the login, keeps
+// the topics of other tokens out of reach (see handle), charges the decoded request and one entry of the response for
+// each of its entries (see decode), and writes the audit log. A handler has two duties:
 //
-//   - It passes every topic that the request names to allow, and filters with sees the topics that it lists by itself.
+//   - It checks the token with allow or sees wherever it acts on a topic that the request does not name, and with
+//     allowAny or checkGroup where it acts on something else.
 //   - It calls charge before it builds a part of the response whose size does not follow from the request's, such as
 //     records or the partitions of a topic.
-//
-// The connection does the rest for every call in the table: the login, the memory for the decoded request and for one
-// entry of the response per entry of the request, and the audit log.
 type call struct {
 	*conn
-	ctx     context.Context
-	served  *served
-	version int16
+	ctx   context.Context
+	polls context.Context // ends when a long poll has to end: at shutdown, or if others wait for its memory
 
-	rights  access.Grants               // of the client's token; handlers use allow, sees and holds
-	refused atomic.Pointer[fault.Error] // the first refusal because of the token, for the audit log
+	served      *served // nil until the header has been read
+	version     int16
+	correlation int32
+	client      string // name that the client gives itself
+	request     kmsg.Request
+	password    []byte // instead of a request, see login.raw
 
-	requestMemory  *gate.Account // the request, and what it is decoded and unpacked to
-	responseMemory gate.Account  // the response, until the client has read it
+	token       access.Digest
+	credentials *gate.Credentials           // that the token was checked against
+	rights      access.Grants               // of the token; handlers use allow, sees and holds
+	refused     atomic.Pointer[fault.Error] // the first refusal because of the token, for the audit log
+
+	requestMemory  gate.Account // the request, and what it is decoded and unpacked to
+	responseMemory gate.Account // the response, until the client has read it
+	unpacking      unpacking
 }
+
+// maxTopicBytes is the length above which the name of a topic is not looked up. Errors quote the name for each of its
+// partitions.
+const maxTopicBytes = 1 << 10
 
 // allow returns an error unless the token has the scope of the call for a topic. The audit log gets the refusal.
 func (r *call) allow(topic string) error {
-	if r.sees(topic) {
-		return nil
+	switch {
+	case !r.sees(topic):
+		return r.forbid(access.Forbidden(r.served.scope, clip(strings.TrimPrefix(topic, masked), maxTopicBytes)))
+	case len(topic) > maxTopicBytes:
+		return refuse(kerr.InvalidTopicException.Code, "The name of the topic is too long")
 	}
-	return r.forbid(access.Forbidden(r.served.scope, topic))
+	return nil
 }
 
 // allowAny returns an error unless the token has the scope of the call for at least one prefix.
@@ -68,9 +89,12 @@ func (r *call) charge(bytes int) error {
 	if r.tryCharge(bytes) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.polls, r.server.limits.CallTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
 	defer cancel()
-	return r.responseMemory.Wait(ctx, responseCopies*int64(bytes))
+	if err := r.responseMemory.Wait(ctx, responseCopies*int64(bytes)); err != nil {
+		return fmt.Errorf("build the response: %w", err)
+	}
+	return nil
 }
 
 // tryCharge is like charge for a part that the response can do without. It does not wait.
@@ -91,7 +115,7 @@ type workers struct {
 	running sync.WaitGroup
 }
 
-func (r *call) workers() *workers { return &workers{memory: r.requestMemory} }
+func (r *call) workers() *workers { return &workers{memory: &r.requestMemory} }
 
 // Go calls work in a new goroutine. If there are too many, or memory is short, it calls work itself.
 func (w *workers) Go(work func()) {

@@ -16,8 +16,9 @@ type served struct {
 	scope  access.Scope
 	public bool // a part of the login, which is allowed without a token
 	handle handler
-	// raw handles the body itself and appends the answer. It is set instead of handle.
-	raw func(r *call, body []byte) error
+	// decode, if it is set, reads the body instead of package kmsg. It charges the memory with call.reserve, and the
+	// handler passes every topic to call.allow.
+	decode func(r *call, body []byte) (kmsg.Request, error)
 }
 
 // reading has the scopes that allow to list and describe topics.
@@ -26,7 +27,8 @@ const reading = access.Admin | access.Produce | access.Consume
 // calls lists the calls, by key.
 func calls() []served {
 	return []served{
-		{key: kmsg.Produce, min: 3, max: 12, scope: access.Produce, raw: (*call).produce},
+		{key: kmsg.Produce, min: 3, max: 12, scope: access.Produce, handle: typed((*call).produce),
+			decode: (*call).readProduce},
 		{key: kmsg.Fetch, min: 4, max: 12, scope: access.Consume, handle: typed((*call).fetch)},
 		{key: kmsg.ListOffsets, min: 1, max: 9, scope: reading, handle: typed((*call).listOffsets)},
 		{key: kmsg.Metadata, min: 0, max: 12, scope: reading, handle: typed((*call).metadata)},
@@ -71,12 +73,9 @@ func ofGroups[Q kmsg.Request, A kmsg.Response](handle func(groupCall, Q) (A, err
 	return typed(func(r *call, request Q) (A, error) { return handle(groupCall{r}, request) })
 }
 
-// versions answers with the calls and their versions.
+// versions answers with the calls and their versions. A client that asks in a newer version than this server knows gets
+// an error in version 0, and asks again in a version of the table.
 func (r *call) versions(*kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
-	return versionTable(), nil
-}
-
-func versionTable() *kmsg.ApiVersionsResponse {
 	answer := kmsg.NewPtrApiVersionsResponse()
 	for _, c := range calls() {
 		if c.key == kmsg.Produce {
@@ -85,13 +84,8 @@ func versionTable() *kmsg.ApiVersionsResponse {
 		answer.ApiKeys = append(answer.ApiKeys,
 			kmsg.ApiVersionsResponseApiKey{ApiKey: c.key.Int16(), MinVersion: c.min, MaxVersion: c.max})
 	}
-	return answer
-}
-
-// unsupportedVersions answers a client that asks in a newer version than this server knows. It asks again in one of the
-// table.
-func unsupportedVersions() *kmsg.ApiVersionsResponse {
-	answer := versionTable()
-	answer.ErrorCode = kerr.UnsupportedVersion.Code
-	return answer
+	if r.version < r.served.min || r.version > r.served.max {
+		answer.ErrorCode, r.version = kerr.UnsupportedVersion.Code, 0
+	}
+	return answer, nil
 }

@@ -4,206 +4,187 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"leat/api/gate"
+	"leat/internal/fault"
 )
 
 const (
-	// smallRequest is the size up to which a request takes nothing from the budget of the server.
+	// smallRequest is the size of the largest request that is read into the connection's own buffer. It is also the
+	// limit for a client that has not logged in.
 	smallRequest = 16 << 10
-	// maxOther is the largest request other than Produce. The arrays of a decoded request take up to expansion times
-	// the memory of its bytes.
-	maxOther  = 1 << 20
-	expansion = 64
+	sizeBytes    = 4 // the size in front of every request and response
 )
 
-// conn is a connection of a client. Its requests are answered one after the other, in order, as Kafka does.
+// chunk holds a part of a large request while it arrives.
+type chunk [32 << 10]byte
+
+// conn is a connection of a client. Its requests are answered in order, as Kafka does. Apart from busy, only the
+// goroutine of serve changes it.
 type conn struct {
 	net.Conn
 	server *Server
 	calls  context.Context // ends when requests in progress have to end
-	polls  context.Context // ends when long polls have to end
+	polls  context.Context // ends when the server begins to shut down
 	busy   atomic.Int32    // requests in progress
 
-	overlapping []*overlapped // Produce requests that may be in progress, the oldest first; only serve uses it
-
-	turn   <-chan struct{} // if it is not nil, it is closed when the answer may be written
-	login  login
-	in     []byte // buffer of the request
-	out    []byte // buffer of the answer
-	client string // name that the client gives itself
+	overlapping []*overlapped // Produce requests that may be in progress, the oldest first
+	login       login
+	buffer      []byte // for small requests
 }
 
-// errClose closes the connection, because the client cannot be answered.
+// errClose closes the connection without a log line of its own.
 var errClose = errors.New("the request cannot be answered")
 
 // serve answers requests until the connection ends.
 func (c *conn) serve() {
 	defer c.await(nil, 0)
-	for ; ; c.busy.Add(-1) {
-		if c.server.ending() {
-			return
-		}
+	for ; c.polls.Err() == nil; c.busy.Add(-1) {
 		_ = c.SetReadDeadline(time.Now().Add(c.server.limits.IdleTimeout))
-		var head [4]byte
+		var head [sizeBytes]byte
 		if _, err := io.ReadFull(c, head[:]); err != nil {
 			return
 		}
 		c.busy.Add(1)
-		size := int64(int32(binary.BigEndian.Uint32(head[:])))
-		if size < 0 || size > int64(c.server.limits.RequestBytes) {
-			c.server.config.Logger.Warn("a client sent a request over the limit, or does not speak Kafka's protocol",
-				"address", c.RemoteAddr(), "size_bytes", size, "limit_bytes", c.server.limits.RequestBytes)
-			return
-		}
-		if !c.request(int(size)) {
+		if !c.request(int(int32(binary.BigEndian.Uint32(head[:])))) {
 			return
 		}
 	}
 }
 
-// request reads, answers and writes one request. It returns false if the connection has to end.
+// request reads and answers one request. It returns false if the connection has to end.
 func (c *conn) request(size int) bool {
-	reserved := int64(0)
-	if size > smallRequest {
-		if !c.reserve(int64(size)) {
-			return false
-		}
-		reserved = int64(size)
-	}
-	defer func() { c.server.memory.Give(reserved) }()
-	_ = c.SetReadDeadline(time.Now().Add(c.server.limits.ReadTimeout))
-	if cap(c.in) < size {
-		c.in = make([]byte, size)
-	}
-	c.in = c.in[:size]
-	if _, err := io.ReadFull(c, c.in); err != nil {
+	r := c.newCall()
+	if !r.try(func() error { return r.read(size) }) {
+		r.release()
 		return false
 	}
-	if reserved > 0 && c.overlap(reserved) {
-		reserved = 0
+	if size > smallRequest && c.overlap(r) {
 		return true
 	}
 	c.await(nil, 0)
-	return c.respond()
+	return r.respond(nil) && !c.login.failed
 }
 
-// respond answers the request in c.in. It returns false if the connection has to end.
-func (c *conn) respond() bool {
-	c.out = append(c.out[:0], 0, 0, 0, 0) // its size
-	held, err := c.answer()
-	defer c.server.memory.Give(held)
-	if err != nil {
-		if !errors.Is(err, errClose) {
-			c.server.config.Logger.Warn("a request of Kafka's protocol could not be read", "address", c.RemoteAddr(),
-				"client", c.client, "error", err)
+func (c *conn) newCall() *call {
+	g := c.server.config.Gate
+	r := &call{conn: c, ctx: c.calls, polls: c.polls}
+	r.requestMemory.Budget, r.responseMemory.Budget = g.Requests, g.Responses
+	return r
+}
+
+// try runs a step of a request and reports whether it succeeded. A panic ends only this connection.
+func (r *call) try(step func() error) (ok bool) {
+	logger := r.server.config.Logger
+	defer func() {
+		if cause := recover(); cause != nil {
+			logger.Error("a call failed", "call", r.name(), "panic", cause, "stack", string(debug.Stack()))
 		}
+	}()
+	err := step()
+	if f := fault.As(err); f != nil && f.Kind == fault.Unauthorized {
+		r.auditRefusal(f)
+	} else if err != nil && !errors.Is(err, errClose) && r.conn.polls.Err() == nil {
+		r.server.config.Gate.Complain(time.Now(), logger, "a request of Kafka's protocol cannot be answered",
+			"address", r.RemoteAddr(), "client", r.client, "call", r.name(), "error", err)
+	}
+	return err == nil
+}
+
+// receive reads a request of the size that the client has announced. The announcement itself holds no memory: the first
+// half of a large request is read in chunks, and only then is a buffer for the whole of it allocated.
+func (r *call) receive(size int) ([]byte, error) {
+	deadline := time.Now().Add(r.server.limits.ReadTimeout)
+	fill := func(buffer []byte) error {
+		_ = r.SetReadDeadline(deadline)
+		if _, err := io.ReadFull(r.Conn, buffer); err != nil {
+			return errClose
+		}
+		return nil
+	}
+	if size <= smallRequest {
+		if cap(r.buffer) < size {
+			r.buffer = make([]byte, size)
+		}
+		return r.buffer[:size], fill(r.buffer[:size])
+	}
+	reserve := func(bytes int) error { // the time spent waiting for memory does not count against the client
+		began := time.Now()
+		err := r.reserve(bytes)
+		deadline = deadline.Add(time.Since(began))
+		return err
+	}
+	var chunks []*chunk
+	defer func() {
+		for _, c := range chunks {
+			r.server.chunks.Put(c)
+		}
+		r.requestMemory.Give(int64(len(chunks) * len(chunk{})))
+	}()
+	for size > gate.FreeBytes && len(chunks)*len(chunk{}) < size/2 {
+		if err := reserve(len(chunk{})); err != nil {
+			return nil, err
+		}
+		chunks = append(chunks, r.server.chunks.Get().(*chunk))
+		if err := fill(chunks[len(chunks)-1][:]); err != nil {
+			return nil, err
+		}
+	}
+	if err := reserve(size - len(chunks)*len(chunk{})); err != nil {
+		return nil, err
+	}
+	request := make([]byte, 0, size)
+	for _, c := range chunks {
+		request = append(request, c[:]...)
+		r.server.chunks.Put(c)
+	}
+	chunks = nil // their charge now stands for the copy
+	return request[:size], fill(request[len(request):size])
+}
+
+// reserve charges memory for reading a request. If memory is short, it waits, and the client is not read meanwhile.
+// Only the goroutine of serve calls it.
+func (r *call) reserve(bytes int) error {
+	if r.requestMemory.Take(int64(bytes)) {
+		return nil
+	}
+	r.await(nil, 0) // this request will wait for the earlier ones, so it must not take the memory that they wait for
+	if err := r.requestMemory.Wait(r.conn.polls, int64(bytes)); err != nil {
+		return fmt.Errorf("read the request: %w", err)
+	}
+	return nil
+}
+
+// respond handles a request that has been read, and writes the response once turn is closed, if it is not nil. It
+// returns false if the connection has to end.
+func (r *call) respond(turn <-chan struct{}) bool {
+	defer r.release()
+	var out []byte
+	if !r.try(func() (err error) { out, err = r.answer(); return err }) {
 		return false
 	}
-	if len(c.out) > 4 { // produce requests with acks=0 have no answer
-		binary.BigEndian.PutUint32(c.out, uint32(len(c.out)-4))
-		if c.turn != nil {
-			<-c.turn
-		}
-		_ = c.SetWriteDeadline(time.Now().Add(c.server.limits.WriteTimeout))
-		if _, err := c.Write(c.out); err != nil {
-			return false
-		}
+	r.request = nil
+	r.requestMemory.Set(0) // a client that reads slowly holds only its response
+	r.responseMemory.Set(int64(cap(out)))
+	if out == nil {
+		return true
 	}
-	if cap(c.in) > smallRequest {
-		c.in = nil
+	if turn != nil {
+		<-turn
 	}
-	if cap(c.out) > smallRequest {
-		c.out = nil
-	}
-	return true
+	_ = r.SetWriteDeadline(time.Now().Add(r.server.limits.WriteTimeout))
+	_, err := r.Write(out)
+	return err == nil
 }
 
-// reserve waits for memory, and does not read from the client until then. It returns false if the server stops.
-func (c *conn) reserve(bytes int64) bool {
-	for !c.server.memory.Take(bytes) {
-		select {
-		case <-c.polls.Done():
-			return false
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
-	return true
-}
-
-// answer appends the answer to the request in c.in to c.out. held is the memory that the answer has taken from the
-// budget.
-func (c *conn) answer() (held int64, err error) {
-	if c.login.raw {
-		return 0, c.login.answerRaw(c)
-	}
-	key, version, correlation, body, err := c.readHeader()
-	if err != nil {
-		return 0, err
-	}
-	served := c.server.calls[kmsg.Key(key)]
-	r := call{conn: c, ctx: c.calls, served: served, version: version}
-	r.requestMemory, r.responseMemory.Budget = &gate.Account{Budget: c.server.memory}, c.server.memory
-	defer func() { held = max(r.responseMemory.Held()-gate.FreeBytes, 0) }()
-	var granted bool
-	if r.rights, granted = c.login.grants(c.server.config.Tokens()); !granted && (served == nil || !served.public) {
-		return 0, errClose // Kafka does the same; clients report that they have to log in
-	}
-	c.out = binary.BigEndian.AppendUint32(c.out, correlation)
-	if served == nil || version < served.min || version > served.max {
-		if key == kmsg.ApiVersions.Int16() {
-			c.out = unsupportedVersions().AppendTo(c.out)
-			return 0, nil
-		}
-		return 0, errors.New("client asks for " + kmsg.NameForKey(key) + " in a version that is not supported")
-	}
-	if served.raw != nil {
-		err := served.raw(&r, body)
-		return 0, err
-	}
-	if len(body) > maxOther || len(body) > smallRequest && !c.reserve(expansion*int64(len(body))) {
-		return 0, errors.New(kmsg.NameForKey(key) + " is over the limit of 1 MiB")
-	}
-	if len(body) > smallRequest {
-		defer c.server.memory.Give(expansion * int64(len(body)))
-	}
-	request := kmsg.RequestForKey(key)
-	request.SetVersion(version)
-	if err := request.ReadFrom(body); err != nil {
-		return 0, err
-	}
-	response, err := served.handle(&r, request)
-	if err != nil {
-		return 0, err
-	}
-	response.SetVersion(version)
-	if response.IsFlexible() && key != kmsg.ApiVersions.Int16() { // its header never has tags
-		c.out = append(c.out, 0)
-	}
-	c.out = response.AppendTo(c.out)
-	return 0, nil
-}
-
-// readHeader reads the header of the request in c.in.
-func (c *conn) readHeader() (key, version int16, correlation uint32, body []byte, err error) {
-	r := kbin.Reader{Src: c.in}
-	key, version, correlation = r.Int16(), r.Int16(), uint32(r.Int32())
-	c.client = orEmpty(r.NullableString())
-	if request := kmsg.RequestForKey(key); request != nil {
-		request.SetVersion(version)
-		if request.IsFlexible() {
-			kmsg.SkipTags(&r)
-		}
-	}
-	if !r.Ok() {
-		err = errors.New("the header of the request is cut short")
-	}
-	return key, version, correlation, r.Src, err
+// release gives back all memory of the request.
+func (r *call) release() {
+	r.requestMemory.Set(0)
+	r.responseMemory.Set(0)
 }

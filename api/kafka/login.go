@@ -3,7 +3,6 @@ package kafka
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,34 +15,21 @@ const plain = "PLAIN"
 
 // login is how far a client has logged in on its connection.
 type login struct {
-	begun bool // the mechanism was agreed
-	raw   bool // the next request is the password without a header, as old clients send it
-	done  bool
-	token access.Digest
+	begun  bool          // the mechanism was agreed
+	raw    bool          // the next request is the password without a header, as old clients send it
+	failed bool          // the connection ends after the response
+	token  access.Digest // zero until the client has sent a password
 }
 
-// grants returns the rights of the client with the tokens that are valid at the moment. granted is false if it has to
-// log in first.
-func (l *login) grants(tokens access.Tokens) (grants access.Grants, granted bool) {
-	if tokens.Empty() {
-		return access.All(), true
+// logIn logs the client in with what it sent: an identity to act for, a user and a password, separated by zeros.
+func (r *call) logIn(text []byte) bool {
+	ok := false
+	if parts := bytes.SplitN(text, []byte{0}, 4); len(parts) == 3 {
+		r.token = sha256.Sum256(parts[2])
+		_, ok = r.server.config.Gate.Credentials().Login(r.token)
 	}
-	if !l.done {
-		return nil, false
-	}
-	return tokens.Find(l.token)
-}
-
-// check logs the client in with what it sent: an identity to act for, a user and a password, separated by zeros.
-func (l *login) check(text []byte, tokens access.Tokens) bool {
-	parts := bytes.Split(text, []byte{0})
-	if len(parts) != 3 {
-		return false
-	}
-	l.token = sha256.Sum256(parts[2])
-	_, known := tokens.Find(l.token)
-	l.done = known || tokens.Empty()
-	return l.done
+	r.login = login{begun: true, failed: !ok, token: r.token}
+	return ok
 }
 
 func (r *call) saslHandshake(q *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
@@ -63,21 +49,19 @@ func (r *call) saslAuthenticate(q *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuth
 	switch {
 	case !r.login.begun:
 		answer.ErrorCode = kerr.IllegalSaslState.Code
-	case !r.login.check(q.SASLAuthBytes, r.server.config.Tokens()):
+	case !r.logIn(q.SASLAuthBytes):
+		_ = r.forbid(access.Unauthorized())
 		answer.ErrorCode = kerr.SaslAuthenticationFailed.Code
 		answer.ErrorMessage = new("The password is not a valid token")
 	}
 	return answer, nil
 }
 
-// answerRaw handles a password that comes without a header, and has an empty answer. A wrong one ends the connection.
-func (l *login) answerRaw(c *conn) error {
-	l.raw = false
-	if !l.check(c.in, c.server.config.Tokens()) {
-		return errClose
+// answerPassword handles a password that comes without a header. The response is empty.
+func (r *call) answerPassword() ([]byte, error) {
+	r.served = r.server.calls[kmsg.SASLAuthenticate]
+	if !r.logIn(r.password) {
+		return nil, access.Unauthorized()
 	}
-	c.out = binary.BigEndian.AppendUint32(c.out[:0], 0)
-	_, err := c.Write(c.out)
-	c.out = c.out[:4]
-	return err
+	return make([]byte, sizeBytes), nil
 }

@@ -9,37 +9,39 @@ const maxOverlapping = 5
 // overlapped is a Produce request that is stored while further ones are received. Its answer comes after those to
 // earlier requests.
 type overlapped struct {
-	batches []pending // only their partitions are used
-	done    chan struct{}
+	partitions map[topicPartition]bool
+	done       chan struct{}
 }
 
-// overlap answers the request in c.in in the background, if it is a Produce request. Those with a partition in common
-// are stored one after the other. The memory that is reserved for the request is given back with the answer.
-func (c *conn) overlap(reserved int64) bool {
-	key, version, _, body, err := c.readHeader()
-	if err != nil || key != 0 || c.login.raw {
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// overlap answers a request in the background, if it is a Produce request. Those with a partition in common are stored
+// one after the other.
+func (c *conn) overlap(r *call) bool {
+	q, ok := r.request.(*produceRequest)
+	if !ok {
 		return false
 	}
-	_, batches, err := readProduce(body, version)
-	if err != nil {
-		return false
-	}
-	c.await(batches, maxOverlapping-1)
-	own := &conn{Conn: c.Conn, server: c.server, calls: c.calls, polls: c.polls, login: c.login, in: c.in}
-	c.in = nil
+	c.await(q.batches, maxOverlapping-1)
+	var turn <-chan struct{}
 	if n := len(c.overlapping); n > 0 {
-		own.turn = c.overlapping[n-1].done
+		turn = c.overlapping[n-1].done
 	}
-	o := &overlapped{batches, make(chan struct{})}
+	o := &overlapped{make(map[topicPartition]bool), make(chan struct{})}
+	for i := range q.batches {
+		o.partitions[topicPartition{q.batches[i].topic, q.batches[i].partition}] = true
+	}
 	c.overlapping = append(c.overlapping, o)
 	c.busy.Add(1)
-	go func() {
-		answered := own.respond()
-		if own.turn != nil {
-			<-own.turn
+	go func() { // serve waits for done
+		answered := r.respond(turn)
+		if turn != nil {
+			<-turn
 		}
-		c.server.memory.Give(reserved)
-		if c.busy.Add(-1) == 0 && c.server.ending() || !answered {
+		if c.busy.Add(-1) == 0 && c.polls.Err() != nil || !answered {
 			_ = c.Close() // which ends serve
 		}
 		close(o.done)
@@ -50,12 +52,13 @@ func (c *conn) overlap(reserved int64) bool {
 // await waits until at most limit requests overlap, and none has a partition of the batches.
 func (c *conn) await(batches []pending, limit int) {
 	conflict := func(o *overlapped) bool {
-		return slices.ContainsFunc(o.batches, func(a pending) bool {
-			return slices.ContainsFunc(batches, func(b pending) bool { return a.partition == b.partition && a.topic == b.topic })
+		return slices.ContainsFunc(batches, func(b pending) bool {
+			return o.partitions[topicPartition{b.topic, b.partition}]
 		})
 	}
 	for len(c.overlapping) > limit || slices.ContainsFunc(c.overlapping, conflict) {
 		<-c.overlapping[0].done
+		c.overlapping[0] = nil
 		c.overlapping = c.overlapping[1:]
 	}
 }

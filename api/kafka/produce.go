@@ -28,12 +28,15 @@ type pending struct {
 	answer    kmsg.ProduceResponseTopicPartition
 }
 
-// produce answers Produce. It reads the body itself, because records are most of what a node receives.
-func (r *call) produce(body []byte) error {
-	q, batches, err := readProduce(body, r.version)
-	if err != nil {
-		return err
-	}
+// produceRequest is a Produce request with its batches in one list instead of Topics.
+type produceRequest struct {
+	kmsg.ProduceRequest
+	batches []pending
+}
+
+// produce answers Produce.
+func (r *call) produce(q *produceRequest) (*kmsg.ProduceResponse, error) {
+	batches := q.batches
 	timeout := time.Duration(q.TimeoutMillis) * time.Millisecond
 	ctx, cancel := context.WithTimeout(r.ctx, min(max(timeout, time.Millisecond), maxTimeout))
 	defer cancel()
@@ -54,14 +57,12 @@ func (r *call) produce(body []byte) error {
 	}
 	appends.Wait()
 	if q.Acks == 0 { // the client expects no answer; an error ends the connection, as in Kafka
-		r.out = r.out[:4]
 		if slices.ContainsFunc(batches, func(b pending) bool { return b.answer.ErrorCode != 0 }) {
-			return errClose
+			return nil, errClose
 		}
-		return nil
+		return nil, errNoResponse
 	}
 	answer := kmsg.NewPtrProduceResponse()
-	answer.SetVersion(r.version)
 	for i := range batches {
 		if last := len(answer.Topics) - 1; last < 0 || answer.Topics[last].Topic != batches[i].topic {
 			answer.Topics = append(answer.Topics, kmsg.ProduceResponseTopic{Topic: batches[i].topic})
@@ -69,19 +70,18 @@ func (r *call) produce(body []byte) error {
 		topic := &answer.Topics[len(answer.Topics)-1]
 		topic.Partitions = append(topic.Partitions, batches[i].answer)
 	}
-	if r.version >= produceFlexible {
-		r.out = append(r.out, 0)
-	}
-	r.out = answer.AppendTo(r.out)
-	return nil
+	return answer, nil
 }
 
-// readProduce reads a produce request, and its partitions without arrays of them that a short request could make long.
-func readProduce(body []byte, version int16) (q kmsg.ProduceRequest, batches []pending, err error) {
+// readProduce decodes a Produce request. It may be much larger than other requests, so each partition is charged as it
+// is read.
+func (r *call) readProduce(body []byte) (kmsg.Request, error) {
+	const batchBytes = 4 * entryBytes // with the message of an error
+	q := new(produceRequest)
 	in := kbin.Reader{Src: body}
 	count, text, bytes := (*kbin.Reader).ArrayLen, (*kbin.Reader).NullableString, (*kbin.Reader).NullableBytes
 	skipTags := func() {}
-	if version >= produceFlexible {
+	if r.version >= produceFlexible {
 		count, text = (*kbin.Reader).CompactArrayLen, (*kbin.Reader).CompactNullableString
 		bytes, skipTags = (*kbin.Reader).CompactNullableBytes, func() { kmsg.SkipTags(&in) }
 	}
@@ -89,12 +89,15 @@ func readProduce(body []byte, version int16) (q kmsg.ProduceRequest, batches []p
 	for topics := count(&in); topics > 0 && in.Ok(); topics-- {
 		topic := orEmpty(text(&in))
 		for partitions := count(&in); partitions > 0 && in.Ok(); partitions-- {
-			batches = append(batches, pending{topic: topic, partition: in.Int32(), records: bytes(&in)})
+			if err := r.reserve(batchBytes); err != nil {
+				return nil, err
+			}
+			q.batches = append(q.batches, pending{topic: topic, partition: in.Int32(), records: bytes(&in)})
 			skipTags()
 		}
 		skipTags()
 	}
-	return q, batches, in.Complete()
+	return q, in.Complete()
 }
 
 // append appends a batch and sets its answer.

@@ -3,11 +3,9 @@ package kafka
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,19 +21,14 @@ type Server struct {
 	brokers brokers
 	groups  *coordinator.Groups
 	clients *clients
-	memory  *gate.Budget // for requests and answers in progress
-
-	mu       sync.Mutex
-	open     map[*conn]struct{}
-	stopping bool
-	running  sync.WaitGroup // connections
+	chunks  sync.Pool // of *chunk
 }
 
 // New returns a server. It does not listen yet.
 func New(c Config) *Server {
 	c = c.withDefaults()
 	s := &Server{
-		config: c, limits: c.Limits, memory: gate.NewBudget(c.Limits.InFlightBytes), open: make(map[*conn]struct{}),
+		config: c, limits: c.Limits, chunks: sync.Pool{New: func() any { return new(chunk) }},
 		calls:   make(map[kmsg.Key]*served),
 		brokers: brokers{cluster: c.Node, address: c.Address},
 	}
@@ -50,114 +43,53 @@ func New(c Config) *Server {
 
 // Run serves the listener until ctx ends. Then it ends long polls, completes the other requests in progress, and closes
 // all connections.
-func (s *Server) Run(ctx context.Context, listener net.Listener) error {
-	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer cancel()
-	polls, endPolls := context.WithCancel(calls)
+func (s *Server) Run(ctx context.Context, inner net.Listener) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	calls, endCalls := context.WithCancel(context.WithoutCancel(ctx))
+	defer endCalls()
+	polls, endPolls := context.WithCancel(ctx)
 	defer endPolls()
-	stopped := context.AfterFunc(ctx, func() {
-		endPolls()
-		s.stop()
-		_ = listener.Close()
-	})
-	defer stopped()
-	s.running.Go(func() { s.clients.run(polls) })
-	err := s.accept(listener, calls, polls)
-	if ctx.Err() == nil {
-		return fmt.Errorf("serve Kafka's protocol: %w", err)
-	}
-	done := make(chan struct{})
-	go func() {
-		s.running.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-time.After(s.limits.Drain):
-	}
-	cancel()
-	s.closeAll()
-	<-done
-	return nil
-}
+	listener := gate.Listen[*conn](inner, s.limits.Connections, s.config.Logger)
+	context.AfterFunc(polls, func() { _ = listener.Close() })
+	running.Go(func() { s.clients.run(polls) })
 
-// accept serves each connection in a goroutine. It returns when the listener is closed.
-func (s *Server) accept(listener net.Listener, calls, polls context.Context) error {
-	pause := time.Millisecond
-	for {
-		inner, err := listener.Accept()
-		switch {
-		case errors.Is(err, net.ErrClosed):
-			return err
-		case err != nil: // perhaps too few file descriptors
-			s.config.Logger.Warn("a connection was not accepted", "error", err)
-			select {
-			case <-polls.Done():
-				return err
-			case <-time.After(pause):
-			}
-			pause = min(2*pause, time.Second)
-			continue
-		}
-		pause = time.Millisecond
+	wrap := func(accepted net.Conn) *conn {
 		if s.config.TLS != nil {
-			inner = tls.Server(inner, s.config.TLS)
+			accepted = tls.Server(accepted, s.config.TLS)
 		}
-		c := &conn{Conn: inner, server: s, calls: calls, polls: polls}
-		if !s.add(c) {
-			_ = inner.Close()
-			continue
+		return &conn{Conn: accepted, server: s, calls: calls, polls: polls}
+	}
+	for {
+		c, err := listener.Admit(wrap, func(c *conn) { _ = c.Close() })
+		if err != nil {
+			endPolls()
+			s.drain(calls, listener)
+			if ctx.Err() == nil {
+				return fmt.Errorf("serve Kafka's protocol: %w", err)
+			}
+			return nil
 		}
-		go func() {
-			defer s.remove(c)
+		running.Go(func() {
+			defer listener.Remove(c)
+			defer c.Close()
 			c.serve()
-		}()
+		})
 	}
 }
 
-// add registers a connection. It returns false if there are too many, or the server stops.
-func (s *Server) add(c *conn) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stopping || len(s.open) >= s.limits.Connections {
-		return false
-	}
-	s.open[c] = struct{}{}
-	s.running.Add(1)
-	return true
-}
-
-func (s *Server) remove(c *conn) {
-	_ = c.Close()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.open, c)
-	s.running.Done()
-}
-
-// stop closes the connections without a request in progress. The others close after their answer.
-func (s *Server) stop() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.stopping = true
-	for c := range s.open {
+// drain closes all connections. Those with a request in progress have until Limits.Drain to answer it.
+func (s *Server) drain(ctx context.Context, listener *gate.Listener[*conn]) {
+	for _, c := range listener.All() {
 		if c.busy.Load() == 0 {
 			_ = c.Close()
 		}
 	}
-}
-
-func (s *Server) ending() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.stopping
-}
-
-func (s *Server) closeAll() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.open {
-		_ = c.Close()
+	ctx, cancel := context.WithTimeout(ctx, s.limits.Drain)
+	defer cancel()
+	if listener.Wait(ctx) != nil {
+		for _, c := range listener.All() {
+			_ = c.Close()
+		}
 	}
 }

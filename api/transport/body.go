@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/api/gate"
 	"leat/api/httperror"
 	"leat/codecs/compression"
 	"leat/internal/fault"
@@ -16,8 +17,8 @@ import (
 )
 
 const (
-	firstBody = 4 << 10  // buffer size before any of a body has arrived
-	freeBytes = 64 << 10 // bodies and responses up to this size do not count against the budgets
+	firstBody = 4 << 10 // buffer size before any of a body has arrived
+	freeBytes = gate.FreeBytes
 	// PooledBytes is the size of the largest buffer that pools keep for later requests.
 	PooledBytes = 4 << 20
 
@@ -123,7 +124,7 @@ func (in *incoming) unpack(method compression.Method) ([]byte, error) {
 	in.body, in.other = in.server.buffers.Get(), in.reserved
 	defer func() {
 		in.server.buffers.Put(packed)
-		in.server.bodies.Give(in.other)
+		in.server.gate.Requests.Give(in.other)
 		in.reserved -= in.other
 	}()
 	b, err := method.Unpack((*in.body)[:0], *packed, in.limit, in.grow)
@@ -159,7 +160,7 @@ func (r *Request) Reserve(bytes int64) error {
 	if bytes <= freeBytes {
 		return nil
 	}
-	if !r.server.bodies.Take(bytes) {
+	if !r.server.gate.Requests.Take(bytes) {
 		return httperror.Overloaded("The memory for request bodies is used up")
 	}
 	r.reserved += bytes

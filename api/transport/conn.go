@@ -173,7 +173,7 @@ func (c *conn) Close() error {
 			_, _ = io.CopyN(io.Discard, c.Conn, lingerBytes)
 		}
 		c.closeErr = c.Conn.Close()
-		c.listener.remove(c)
+		c.listener.Remove(c)
 	})
 	return c.closeErr
 }

@@ -54,7 +54,7 @@ func TestConnectionKeepsItsDeadline(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
 		c := &conn{Conn: near, listener: newListener(nil, nil, 1, time.Minute, nil)}
-		c.listener.conns[c] = struct{}{}
+		c.listener.Add(c)
 		c.state.Store(stateReceiving)
 		start := time.Now()
 		for _, s := range []int{10, 25} {
@@ -84,7 +84,7 @@ func TestArrivedRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		c := &conn{Conn: near, listener: newListener(nil, nil, 1, time.Minute, nil)}
-		c.listener.conns[c] = struct{}{}
+		c.listener.Add(c)
 		go func() { _, _ = far.Write([]byte("GET")) }()
 		c.listener.drain()
 		time.Sleep(time.Second)

@@ -1,9 +1,7 @@
 package transport
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -28,133 +26,46 @@ const (
 	handshakeTime = 5 * time.Second        // for a client over the limit, including its answer
 )
 
-// listener accepts client connections and tracks them. It keeps accepting after a shortage of file descriptors, and
-// answers connections over its limit with an error body.
+// listener accepts client connections for fasthttp. It answers connections over its limit with an error body.
 type listener struct {
-	net.Listener
-	tls      *tls.Config // nil = connections are not encrypted
-	limit    int
+	*gate.Listener[*conn]
+	tls      *tls.Config   // nil = connections are not encrypted
 	timeout  time.Duration // for the client to read one part of a response
 	answers  *gate.Budget  // budget of the responses that are being written
-	logger   *slog.Logger
-	refused  refusedLog
 	draining atomic.Bool
-	closed   chan struct{}
-	once     sync.Once
 	refusing chan struct{} // has an element for every refusal in progress that needs a TLS handshake
 	refusals sync.WaitGroup
-
-	mu    sync.Mutex
-	conns map[*conn]struct{}
-	empty *sync.Cond
 }
 
 func newListener(inner net.Listener, config *tls.Config, limit int, timeout time.Duration,
 	logger *slog.Logger) *listener {
-	l := &listener{
-		answers: new(gate.Budget), Listener: inner, tls: config, limit: limit, timeout: timeout, logger: logger,
-		closed: make(chan struct{}),
-		conns:  make(map[*conn]struct{}), refusing: make(chan struct{}, 16),
+	return &listener{
+		Listener: gate.Listen[*conn](inner, limit, logger), answers: new(gate.Budget), tls: config, timeout: timeout,
+		refusing: make(chan struct{}, 16),
 	}
-	l.empty = sync.NewCond(&l.mu)
-	return l
 }
 
 // Accept waits for a connection. It fails only when the listener is closed.
 func (l *listener) Accept() (net.Conn, error) {
-	for {
-		inner, err := l.Listener.Accept()
-		switch {
-		case errors.Is(err, net.ErrClosed):
-			return nil, io.EOF
-		case err != nil:
-			// Out of file descriptors or memory: closing connections may free some, so wait and try again.
-			l.refused.add(l, err)
-			if !l.pause(50 * time.Millisecond) {
-				return nil, io.EOF
-			}
-			continue
-		}
-		c := &conn{Conn: inner, listener: l}
-		if l.tls != nil {
-			c.Conn, c.exact = secure(inner, l.tls), true
-		}
-		if l.add(c) {
-			return c, nil
-		}
-		l.refused.add(l, nil)
-		l.refuse(c.Conn)
+	c, err := l.Admit(l.wrap, func(c *conn) { l.refuse(c.Conn) })
+	if err != nil {
+		return nil, io.EOF
 	}
+	return c, nil
 }
 
-// refusedLog counts the connections that were refused since the last log line about them.
-// Only Accept uses it.
-type refusedLog struct {
-	count  int
-	logged time.Time
-}
-
-// refusedEvery is the minimum time between two log lines about refused connections.
-const refusedEvery = 10 * time.Second
-
-func (r *refusedLog) add(l *listener, err error) {
-	r.count++
-	if now := time.Now(); now.Sub(r.logged) >= refusedEvery {
-		l.logger.Warn("client connections were refused", "count", r.count, "limit", l.limit, "error", err)
-		r.count, r.logged = 0, now
+func (l *listener) wrap(inner net.Conn) *conn {
+	c := &conn{Conn: inner, listener: l}
+	if l.tls != nil {
+		c.Conn, c.exact = secure(inner, l.tls), true
 	}
-}
-
-// pause sleeps for d. It returns false at once if the listener is closed.
-func (l *listener) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-l.closed:
-		return false
-	}
-}
-
-func (l *listener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.Listener.Close()
-}
-
-func (l *listener) add(c *conn) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.conns) >= l.limit {
-		return false
-	}
-	l.conns[c] = struct{}{}
-	return true
-}
-
-func (l *listener) remove(c *conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.conns, c)
-	if len(l.conns) == 0 {
-		l.empty.Broadcast()
-	}
-}
-
-func (l *listener) all() []*conn {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	out := make([]*conn, 0, len(l.conns))
-	for c := range l.conns {
-		out = append(out, c)
-	}
-	return out
+	return c
 }
 
 // drain ends idle connections, and gives clients that are sending a request a short time to complete it.
 func (l *listener) drain() {
 	l.draining.Store(true)
-	for _, c := range l.all() {
+	for _, c := range l.All() {
 		_ = c.SetReadDeadline(time.Time{})
 	}
 }
@@ -164,7 +75,7 @@ func (l *listener) drain() {
 // stop, it would not read that.
 func (l *listener) awaitAnswers() {
 	end := time.Now().Add(answerGrace)
-	for _, c := range l.all() {
+	for _, c := range l.All() {
 		for c.state.Load() == stateAnswering && !c.stream.Load() && !c.over.Load() && time.Now().Before(end) {
 			time.Sleep(time.Millisecond)
 		}
@@ -172,9 +83,9 @@ func (l *listener) awaitAnswers() {
 }
 
 // revoke ends the streams that the given tokens do not permit. Their clients have the grace time to read the rest.
-func (l *listener) revoke(c *credentials, grace time.Duration) {
+func (l *listener) revoke(c *gate.Credentials, grace time.Duration) {
 	end := time.Now().Add(grace)
-	for _, open := range l.all() {
+	for _, open := range l.All() {
 		if p := open.permit.Load(); p != nil && p.check(c) != nil && open.revoked.CompareAndSwap(nil, &end) {
 			_ = open.SetWriteDeadline(end)
 		}
@@ -183,32 +94,11 @@ func (l *listener) revoke(c *credentials, grace time.Duration) {
 
 // closeAll closes every connection at once, even during a request.
 func (l *listener) closeAll() {
-	for _, c := range l.all() {
+	for _, c := range l.All() {
 		c.linger.Store(false)
 		c.over.Store(true)
 		_ = c.Conn.Close()
 	}
-}
-
-// wait waits at most d until every connection has been closed.
-func (l *listener) wait(d time.Duration) error {
-	expired := false
-	timer := time.AfterFunc(d, func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		expired = true
-		l.empty.Broadcast()
-	})
-	defer timer.Stop()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for len(l.conns) > 0 {
-		if expired {
-			return context.DeadlineExceeded
-		}
-		l.empty.Wait()
-	}
-	return nil
 }
 
 // refuse answers a connection over the limit with an error. With TLS this takes a handshake, so only a few such

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/api/access"
+	"leat/api/gate"
 )
 
 // A shortage of descriptors must not end the server.
@@ -68,12 +69,12 @@ func (c *timedConn) SetWriteDeadline(t time.Time) error {
 func TestRevokedAsItWrites(t *testing.T) {
 	t.Parallel()
 	inner := &timedConn{}
-	l := &listener{conns: map[*conn]struct{}{}}
+	l := newListener(nil, nil, 1, time.Minute, nil)
 	c := &conn{Conn: inner, listener: l, exact: true}
-	l.conns[c] = struct{}{}
+	l.Add(c)
 	c.permit.Store(&grounds{scopes: access.KV})
 	began := time.Now()
-	inner.before = func() { l.revoke(newCredentials(tokens(t, "other")), time.Second) }
+	inner.before = func() { l.revoke(gate.New(tokens(t, "other"), 0, 0).Credentials(), time.Second) }
 	if err := c.SetWriteDeadline(began.Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +83,7 @@ func TestRevokedAsItWrites(t *testing.T) {
 		t.Errorf("the write has %s", first.Sub(began))
 	}
 	// Once it has been revoked, more tokens that are replaced give it no more time.
-	l.revoke(newCredentials(tokens(t, "another")), time.Hour)
+	l.revoke(gate.New(tokens(t, "another"), 0, 0).Credentials(), time.Hour)
 	if err := c.SetWriteDeadline(began.Add(time.Hour)); err != nil || !inner.end.Equal(first) {
 		t.Errorf("the write has %s, %v", inner.end.Sub(began), err)
 	}

@@ -4,18 +4,8 @@ import (
 	"context"
 
 	"leat/api/access"
-	"leat/internal/fault"
+	"leat/api/gate"
 )
-
-// credentials are the tokens of the server until they are replaced.
-type credentials struct {
-	access.Tokens
-	replaced chan struct{} // closed when the tokens are replaced
-}
-
-func newCredentials(tokens access.Tokens) *credentials {
-	return &credentials{Tokens: tokens, replaced: make(chan struct{})}
-}
 
 // SetTokens replaces all tokens at once. Requests that begin later need one of the new ones. A stream or long poll
 // continues if its token is still accepted and allows it. Otherwise it ends with the error Unauthorized "unauthorized"
@@ -26,29 +16,23 @@ func (s *Server) SetTokens(tokens access.Tokens) error {
 	if s.config.Dev {
 		tokens = tokens.With(devToken)
 	}
-	s.replacing.Lock()
-	defer s.replacing.Unlock()
-	old, fresh := s.credentials.Load(), newCredentials(tokens)
-	if tokens.Empty() && !old.Empty() {
-		return fault.New(fault.Invalid, "invalid_tokens",
-			"there are no tokens any more, which would open the server to everybody")
+	if err := s.gate.SetTokens(tokens); err != nil {
+		return err
 	}
-	s.credentials.Store(fresh)
-	close(old.replaced)
 	if l := s.listener.Load(); l != nil {
-		l.revoke(fresh, s.limits.RevokedGrace)
+		l.revoke(s.gate.Credentials(), s.limits.RevokedGrace)
 	}
 	return nil
 }
 
-// Tokens returns the tokens that are accepted at the moment.
-func (s *Server) Tokens() access.Tokens { return s.credentials.Load().Tokens }
+// Gate returns the tokens, budgets and audit log of the server, for the servers of other protocols to share.
+func (s *Server) Gate() *gate.Gate { return s.gate }
 
 // Permit is the authorization of a stream, long poll or download. It is checked again when the tokens are replaced.
 // Only the goroutine of the request uses it.
 type Permit struct {
 	server  *Server
-	seen    *credentials // the tokens that it was last checked against
+	seen    *gate.Credentials // the tokens that it was last checked against
 	grounds grounds
 }
 
@@ -62,15 +46,15 @@ type grounds struct {
 // Permit returns the permit of a request that was accepted with the scopes. allow is a further check of the grants.
 func (r *Request) Permit(scopes access.Scope, allow func(access.Grants) error) *Permit {
 	return &Permit{server: r.server, seen: r.credentials,
-		grounds: grounds{access.Sent(r.Header("Authorization")), scopes, allow}}
+		grounds: grounds{r.token(), scopes, allow}}
 }
 
 // check returns the error that a request would get with the given tokens, nil if it would be allowed.
-func (g *grounds) check(c *credentials) error {
-	if c.Empty() {
+func (g *grounds) check(c *gate.Credentials) error {
+	if c.Open() {
 		return nil
 	}
-	grants, ok := c.Find(g.token)
+	grants, ok := c.Login(g.token)
 	if !ok {
 		return access.Unauthorized()
 	}
@@ -81,7 +65,7 @@ func (g *grounds) check(c *credentials) error {
 }
 
 // Replaced returns a channel that is closed once the tokens have been replaced since the last Renew.
-func (p *Permit) Replaced() <-chan struct{} { return p.seen.replaced }
+func (p *Permit) Replaced() <-chan struct{} { return p.seen.Replaced() }
 
 // Await waits until woken is closed, and returns false if ctx ends or the server begins to shut down first. It returns
 // an error if the tokens are replaced and the new ones do not allow the request.
@@ -105,7 +89,7 @@ func (p *Permit) Await(ctx context.Context, woken <-chan struct{}) (bool, error)
 
 // Renew checks the request against the current tokens.
 func (p *Permit) Renew() error {
-	current := p.server.credentials.Load()
+	current := p.server.gate.Credentials()
 	if current == p.seen {
 		return nil
 	}

@@ -38,13 +38,13 @@ type Request struct {
 
 	server      *Server
 	http        *fiber.Ctx
-	credentials *credentials // the tokens that the request was checked against
-	body        *[]byte      // pooled
-	reserved    int64        // bytes reserved in the budget of bodies
-	consumed    bool         // the body was read to its end
-	isUpload    bool         // the body was the field of a form
-	uploaded    string       // name of the file in that field
-	ends        []func()     // see AtEnd
+	credentials *gate.Credentials // the tokens that the request was checked against
+	body        *[]byte           // pooled
+	reserved    int64             // bytes reserved in the budget of bodies
+	consumed    bool              // the body was read to its end
+	isUpload    bool              // the body was the field of a form
+	uploaded    string            // name of the file in that field
+	ends        []func()          // see AtEnd
 }
 
 // finish releases the buffers and the budget of the request, and returns it to the pool.
@@ -56,7 +56,7 @@ func (r *Request) finish() {
 	if r.body != nil {
 		s.buffers.Put(r.body)
 	}
-	s.bodies.Give(r.reserved)
+	s.gate.Requests.Give(r.reserved)
 	if r.consumed && s.longBody(r.http.Context()) {
 		r.http.Context().SetUserValue(bodyConsumed{}, true)
 	}
@@ -66,16 +66,12 @@ func (r *Request) finish() {
 
 // authorize determines the grants of the request and checks that they include one of the scopes, whatever its prefix.
 func (r *Request) authorize(scopes access.Scope) error {
-	r.credentials = r.server.credentials.Load()
-	if r.credentials.Empty() {
-		if !r.server.sameOrigin(r.Header("Host"), r.Header("Origin")) {
-			return fault.New(fault.Forbidden, "cross_origin",
-				"A server without tokens accepts requests to a loopback address only, and none from web pages of other origins")
-		}
-		r.Grants = r.server.all
-		return nil
+	r.credentials = r.server.gate.Credentials()
+	if r.credentials.Open() && !r.server.sameOrigin(r.Header("Host"), r.Header("Origin")) {
+		return fault.New(fault.Forbidden, "cross_origin",
+			"A server without tokens accepts requests to a loopback address only, and none from web pages of other origins")
 	}
-	grants, ok := r.credentials.Find(access.Sent(r.Header("Authorization")))
+	grants, ok := r.credentials.Login(r.token())
 	if !ok && r.server.config.Redirects() {
 		return fault.New(fault.Unauthorized, "unauthorized", "A valid token is required: Authorization: Bearer TOKEN. "+
 			"Many clients leave it out when a node redirects them to another; nodes started with --proxy-writes do not redirect")
@@ -90,8 +86,16 @@ func (r *Request) authorize(scopes access.Scope) error {
 	return nil
 }
 
+// token returns the digest of the request's token, the zero Digest if it has none.
+func (r *Request) token() access.Digest {
+	if header := r.Header("Authorization"); len(header) > 0 {
+		return access.Sent(header)
+	}
+	return access.Digest{}
+}
+
 // Open reports whether the server has no tokens.
-func (r *Request) Open() bool { return r.credentials.Empty() }
+func (r *Request) Open() bool { return r.credentials.Open() }
 
 // sameOrigin is like access.SameOrigin, with a cache of the last accepted host. The configured origins count as the
 // server's own.
@@ -238,7 +242,7 @@ func setHead(response *fasthttp.Response, status int, contentType string) {
 }
 
 // Answers returns the budget for responses that clients have not read yet. Every large response counts against it.
-func (r *Request) Answers() *gate.Budget { return r.server.answers }
+func (r *Request) Answers() *gate.Budget { return r.server.gate.Responses }
 
 // AnswersFull returns the error for a response that does not fit into the budget of answers.
 func AnswersFull() *fault.Error {

@@ -1,5 +1,6 @@
-// Package transport is the HTTP server below the API. It implements connections, TLS, deadlines, memory limits and
-// tokens, and the parameters, bodies, streams and errors of requests. Package api defines the routes.
+// Package transport is the HTTP server below the API. It implements connections, TLS and deadlines, and the
+// parameters, bodies, streams and errors of requests. Package gate admits the clients, and package api defines the
+// routes.
 //
 // The HTTP library reuses the strings and bytes of a request once its handler has returned. They must not be kept, so
 // handlers pass copies, except to functions that do not keep them after they return.
@@ -92,10 +93,8 @@ type Server struct {
 	logger *slog.Logger
 	url    atomic.Pointer[string]
 
-	credentials atomic.Pointer[credentials] // never nil
-	replacing   sync.Mutex                  // held while credentials is replaced
-	all         access.Grants               // grants of every request to a server without tokens
-	ownHost     atomic.Pointer[string]      // see sameOrigin
+	gate    *gate.Gate
+	ownHost atomic.Pointer[string] // see sameOrigin
 
 	app       *fiber.App
 	route     fasthttp.RequestHandler  // the router of app
@@ -105,12 +104,9 @@ type Server struct {
 	stopping  chan struct{}  // closed when shutdown begins: long polls and streams then end
 	running   sync.WaitGroup // streams and downloads
 	streams   atomic.Int64
-	bodies    *gate.Budget // for large request bodies
-	answers   *gate.Budget // for large responses that clients have not read yet
 	buffers   Buffers
 	requests  sync.Pool
 	deadlines deadlines
-	refusals  refusals
 	connected connectedClients
 	ran       atomic.Bool
 }
@@ -118,15 +114,14 @@ type Server struct {
 // New returns a server without routes. It does not listen yet.
 func New(c Config) *Server {
 	c.Limits = c.Limits.WithDefaults()
-	s := &Server{config: c, limits: c.Limits, logger: c.Logger, all: access.All(), stopping: make(chan struct{})}
-	s.bodies, s.answers = gate.NewBudget(c.Limits.InFlightBytes), gate.NewBudget(c.Limits.AnswerBytes)
+	s := &Server{config: c, limits: c.Limits, logger: c.Logger, stopping: make(chan struct{})}
 	if c.URL != "" {
 		s.url.Store(&c.URL)
 	}
 	if c.Dev {
 		c.Tokens = c.Tokens.With(devToken)
 	}
-	s.credentials.Store(newCredentials(c.Tokens))
+	s.gate = gate.New(c.Tokens, c.Limits.InFlightBytes, c.Limits.AnswerBytes)
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.app = fiber.New(fiber.Config{
 		DisableStartupMessage:        true,
@@ -170,7 +165,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	address := scheme + inner.Addr().String()
 	s.url.CompareAndSwap(nil, &address)
 	l := newListener(inner, s.config.TLS, s.limits.Connections, s.limits.WriteTimeout, s.logger)
-	l.answers = s.answers
+	l.answers = s.gate.Responses
 	defer l.refusals.Wait()
 	s.listener.Store(l)
 	server := s.app.Server()
@@ -198,7 +193,9 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	l.closeAll()
 	s.running.Wait()
 	<-served
-	if waitErr := l.wait(s.limits.Drain); err == nil {
+	closed, stop := context.WithTimeout(context.Background(), s.limits.Drain)
+	defer stop()
+	if waitErr := l.Wait(closed); err == nil {
 		err = waitErr
 	}
 	if err != nil {
@@ -237,5 +234,5 @@ type Usage struct {
 
 // Usage returns the resources that requests currently hold.
 func (s *Server) Usage() Usage {
-	return Usage{BodyBytes: s.bodies.Used(), AnswerBytes: s.answers.Used(), Streams: s.streams.Load()}
+	return Usage{BodyBytes: s.gate.Requests.Used(), AnswerBytes: s.gate.Responses.Used(), Streams: s.streams.Load()}
 }

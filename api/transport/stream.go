@@ -164,7 +164,7 @@ func (s *Stream) refuse(err error) {
 // the budget is exhausted, the stream ends with an error and the client can resume it.
 func (s *Stream) write() bool {
 	held := int64(cap(s.out) + cap(s.Buffer))
-	if held > freeBytes && !s.server.answers.Take(held) {
+	if held > freeBytes && !s.server.gate.Responses.Take(held) {
 		s.out, s.Buffer = nil, nil
 		s.end("error", httperror.Append(nil, AnswersFull()))
 		_, _ = s.w.Write(s.out)
@@ -180,7 +180,7 @@ func (s *Stream) write() bool {
 		err = s.w.Flush()
 	}
 	if held > freeBytes {
-		s.server.answers.Give(held)
+		s.server.gate.Responses.Give(held)
 	}
 	return err == nil
 }

@@ -78,7 +78,7 @@ func (s *Server) holdAnswer(c *fasthttp.RequestCtx, connection *conn) {
 	size := int64(cap(body))
 	switch {
 	case len(body) <= freeBytes: // sent at once, however large its buffer is
-	case s.answers.Take(size):
+	case s.gate.Responses.Take(size):
 		connection.held.Store(size)
 	default:
 		c.Response.SwapBody(nil)

@@ -17,7 +17,7 @@ func TestHoldAnswer(t *testing.T) {
 	t.Parallel()
 	s := New(Config{Limits: Limits{AnswerBytes: 1 << 20}, Logger: slog.New(slog.DiscardHandler),
 		ErrorBody: func(dst []byte, _ string, f *fault.Error) ([]byte, string) { return httperror.Append(dst, f), TypeJSON }})
-	s.answers.Take(1 << 20)
+	s.gate.Responses.Take(1 << 20)
 	for size, want := range map[int]int{2: http.StatusOK, freeBytes: http.StatusOK, freeBytes + 1: http.StatusServiceUnavailable} {
 		var c fasthttp.RequestCtx
 		c.Response.SwapBody(make([]byte, size, 1<<20))

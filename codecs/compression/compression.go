@@ -58,6 +58,8 @@ func (m Method) Unpack(dst, packed []byte, limit int, grow func(full []byte) ([]
 			return dst, ErrTooLong
 		case errors.Is(err, io.EOF):
 			return dst, nil
+		case errors.Is(err, zstd.ErrWindowSizeExceeded) || errors.Is(err, zstd.ErrDecoderSizeExceeded):
+			return unpackWide(dst, packed, limit, grow)
 		case err != nil:
 			return dst, fmt.Errorf("decompress %s: %w", m, err)
 		}
@@ -83,7 +85,8 @@ func (m Method) open(packed []byte) (io.ReadCloser, error) {
 }
 
 // A decoder of Zstandard needs memory for the window that the data asks for. HTTP allows 8 MiB (RFC 9659), so maxShared
-// decoders take about 32 MiB. They work on data in memory, so nobody waits long for one.
+// decoders take about 32 MiB. They work on data in memory, so nobody waits long for one. For larger windows, see
+// unpackWide.
 const (
 	maxWindow = 8 << 20
 	maxShared = 4

@@ -88,7 +88,7 @@ func (k *Kafka) services() map[string]string {
 	return map[string]string{kafka.ServiceName: k.Address}
 }
 
-// newKafka returns the server for Kafka's protocol. It uses the tokens of the HTTP server, also once they are replaced.
+// newKafka returns the server for Kafka's protocol. It shares the tokens and memory budgets of the HTTP server.
 func (e *runningNode) newKafka(c *Settings, logger *slog.Logger) *kafka.Server {
 	const framing = 64 << 10 // what a request has besides its records
 	tls := c.TLS.server()
@@ -96,12 +96,11 @@ func (e *runningNode) newKafka(c *Settings, logger *slog.Logger) *kafka.Server {
 		tls.NextProtos = nil
 	}
 	return kafka.New(kafka.Config{
-		Node: asKafkaNode(e.node.Forwarding, e.node.Leaders), Tokens: e.server.Tokens, TLS: tls, Address: c.Kafka.Address,
+		Node: asKafkaNode(e.node.Forwarding, e.node.Leaders), Gate: e.server.Gate(), TLS: tls, Address: c.Kafka.Address,
 		AutoCreate: c.AutoCreate, Logger: logger.With("component", "kafka"),
 		Limits: kafka.Limits{
 			RequestBytes: c.Limits.BodyBytes + framing, RecordBytes: c.Limits.RecordBytes, Partitions: c.Limits.Partitions,
 			DefaultPartitions: c.Limits.DefaultPartitions, Connections: c.Limits.Connections, Drain: drainTime,
-			InFlightBytes: c.Limits.InFlightBytes,
 		},
 	})
 }

@@ -3,10 +3,10 @@
 package recordbatch
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +22,7 @@ const (
 	headerBytes = 61
 	lengthEnd   = 12 // of the field length, from whose end it counts
 	magicAt     = 16
+	flagsAt     = 22 // the low byte of the attributes
 	checksumAt  = 17
 	checkedFrom = 21 // the checksum covers the bytes from here on
 	magic       = 2
@@ -47,10 +48,11 @@ var (
 
 // Batch describes a decoded batch.
 type Batch struct {
-	ProducerID int64 // -1 = the producer is not idempotent
-	Epoch      int16
-	Sequence   int32 // of the first record
-	HeldBytes  int64 // taken from Limits.Memory; the caller gives them back
+	ProducerID    int64 // -1 = the producer is not idempotent
+	Epoch         int16
+	Sequence      int32 // of the first record
+	HeldBytes     int64 // of the block, taken from Limits.Memory; the caller gives them back
+	UnpackedBytes int   // size of the records, as far as they were unpacked
 }
 
 // Limits bound what one batch may hold.
@@ -60,11 +62,22 @@ type Limits struct {
 	Memory      Memory
 }
 
-// Memory bounds the memory of all batches. Take returns false if there is too little.
-type Memory interface{ Take(bytes int64) bool }
+// Memory bounds the memory of all batches. Every buffer is taken from it before it is allocated.
+type Memory interface {
+	// Take returns false if there is too little memory at the moment.
+	Take(bytes int64) bool
+	// Wait is like Take, but waits for the memory.
+	Wait(ctx context.Context, bytes int64) error
+	Give(bytes int64)
+}
+
+// Compressed reports whether the records of a batch have to be unpacked.
+func Compressed(src []byte) bool {
+	return len(src) > flagsAt && src[flagsAt]&compressionMask != uncompressed
+}
 
 // Decode appends the records of the only batch in src to a block. After an error the block is not usable.
-func Decode(block *log.Block, src []byte, limits Limits) (Batch, error) {
+func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (Batch, error) {
 	if len(src) > magicAt && src[magicAt] < magic {
 		return Batch{}, ErrOldFormat
 	}
@@ -79,8 +92,10 @@ func Decode(block *log.Block, src []byte, limits Limits) (Batch, error) {
 		return Batch{}, ErrTransactional
 	}
 	b := Batch{ProducerID: header.ProducerID, Epoch: header.ProducerEpoch, Sequence: header.FirstSequence}
-	records, held, err := unpack(header.Records, uint16(header.Attributes)&compressionMask, limits)
-	b.HeldBytes = held
+	u := unpacker{limits: limits}
+	defer u.release()
+	records, err := u.unpack(ctx, header.Records, uint16(header.Attributes)&compressionMask)
+	b.UnpackedBytes = max(len(records), int(u.held))
 	if err != nil {
 		return b, err
 	}
@@ -89,16 +104,45 @@ func Decode(block *log.Block, src []byte, limits Limits) (Batch, error) {
 		return b, fmt.Errorf("%w: it counts %d records", ErrCorrupt, count)
 	}
 	d := decoder{rest: kbin.Reader{Src: records}, firstMs: header.FirstTimestamp, limit: limits.RecordBytes}
-	block.Bytes = slices.Grow(block.Bytes, len(records)+storedOverhead*int(count))
 	for i := range count {
-		if err := d.record(block, i); err != nil {
+		r, err := d.record(i)
+		if err != nil {
 			return b, err
 		}
+		if size := storedBytes(&r); size > cap(block.Bytes)-len(block.Bytes) {
+			rest := len(d.rest.Src) + storedOverhead*int(count-i+1)
+			if err := b.grow(ctx, block, size, rest, limits); err != nil {
+				return b, err
+			}
+		}
+		block.AddRecord(&r)
 	}
 	if len(d.rest.Src) > 0 {
 		return b, fmt.Errorf("%w: %d bytes follow the last record", ErrCorrupt, len(d.rest.Src))
 	}
 	return b, nil
+}
+
+// storedBytes returns an upper bound for the size of a record in a block.
+func storedBytes(r *log.Record) int {
+	const lengths = 32
+	return len(r.Key) + len(r.Value) + len(r.Headers) + len(r.Attributes) + lengths
+}
+
+// grow makes room in a block for the next record, and for the estimated size of the others.
+func (b *Batch) grow(ctx context.Context, block *log.Block, next, others int, limits Limits) error {
+	most := limits.BatchBytes + limits.BatchBytes/2 // records take more room in a block than in a batch
+	if len(block.Bytes)+next > most {
+		return ErrTooLarge
+	}
+	size := min(len(block.Bytes)+len(block.Bytes)/8+next+others, most)
+	if limits.Memory.Wait(ctx, int64(size)) != nil {
+		return ErrBusy
+	}
+	block.Bytes = append(make([]byte, 0, size), block.Bytes...)
+	limits.Memory.Give(b.HeldBytes)
+	b.HeldBytes = int64(size)
+	return nil
 }
 
 // decoder reads records.
@@ -112,43 +156,52 @@ type decoder struct {
 	null       []int
 }
 
-// record appends record number i of the batch to the block.
-func (d *decoder) record(block *log.Block, i int32) error {
+// record returns record number i of the batch. It is valid until the next call.
+func (d *decoder) record(i int32) (log.Record, error) {
 	r := kbin.Reader{Src: d.rest.VarintBytes()}
 	r.Int8() // attributes, which no version uses
 	delta, offset := r.Varlong(), r.Varint()
 	key, value := r.VarintBytes(), r.VarintBytes()
-	if !d.readHeaders(&r) || len(r.Src) > 0 || offset != i {
-		return fmt.Errorf("%w: record %d", ErrCorrupt, i)
+	err := d.readHeaders(&r, d.limit-len(key)-len(value))
+	if err == nil && (len(r.Src) > 0 || offset != i) {
+		err = ErrCorrupt
 	}
-	if len(key)+len(value)+len(d.headers) > d.limit {
-		return fmt.Errorf("%w: record %d", ErrTooLarge, i)
+	if err != nil {
+		return log.Record{}, fmt.Errorf("%w: record %d", err, i)
 	}
 	o := log.Origin{TimestampMs: -1, EmptyValue: value != nil && len(value) == 0, NullHeaders: d.null}
 	if d.firstMs >= 0 {
 		o.TimestampMs = max(d.firstMs+delta, 0)
 	}
 	d.attributes = log.AppendAttributes(d.attributes[:0], o)
-	block.AddRecord(&log.Record{Key: key, Value: value, Headers: d.headers, Attributes: d.attributes})
-	return nil
+	return log.Record{Key: key, Value: value, Headers: d.headers, Attributes: d.attributes}, nil
 }
 
-// readHeaders reads the headers of a record into d.headers and d.null. ok is false if the record is malformed.
-func (d *decoder) readHeaders(r *kbin.Reader) (ok bool) {
+// readHeaders reads the headers of a record into d.headers and d.null. They may take up to room bytes.
+func (d *decoder) readHeaders(r *kbin.Reader, room int) error {
 	d.headers, d.null = d.headers[:0], d.null[:0]
 	count := int(r.Varint())
 	if count < 0 || count > len(r.Src)/2 {
-		return false
+		return ErrCorrupt
 	}
 	for i := range count {
 		name, value := r.VarintBytes(), r.VarintBytes()
 		if name == nil {
-			return false
+			return ErrCorrupt
+		}
+		if len(d.headers)+len(name)+len(value) > room {
+			return ErrTooLarge
 		}
 		if value == nil {
 			d.null = append(d.null, i)
 		}
 		d.headers = d.headers.Append(name, value)
 	}
-	return r.Ok()
+	switch {
+	case !r.Ok():
+		return ErrCorrupt
+	case len(d.headers) > room:
+		return ErrTooLarge
+	}
+	return nil
 }

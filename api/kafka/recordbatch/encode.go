@@ -75,7 +75,8 @@ func appendRecord(dst []byte, r *log.Record, timeDelta, offsetDelta int64) []byt
 	dst = binary.AppendVarint(dst, int64(count))
 	place := 0
 	for name, value := range r.Headers.All() {
-		dst = appendBytes(appendBytes(dst, name, false), value, slices.Contains(null, place))
+		_, isNull := slices.BinarySearch(null, place)
+		dst = appendBytes(appendBytes(dst, name, false), value, isNull)
 		place++
 	}
 	var length [binary.MaxVarintLen32]byte

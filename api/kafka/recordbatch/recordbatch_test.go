@@ -2,6 +2,7 @@ package recordbatch_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -20,6 +21,14 @@ import (
 type memory bool
 
 func (m memory) Take(int64) bool { return bool(m) }
+func (m memory) Give(int64)      {}
+
+func (m memory) Wait(context.Context, int64) error {
+	if !m {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
 
 func limits() recordbatch.Limits {
 	return recordbatch.Limits{RecordBytes: 1 << 20, BatchBytes: 1 << 20, Memory: memory(true)}
@@ -75,7 +84,7 @@ func TestRoundTrip(t *testing.T) {
 		}
 		batch, want := batchOf(records...)
 		var got log.Block
-		b, err := recordbatch.Decode(&got, batch, limits())
+		b, err := recordbatch.Decode(t.Context(), &got, batch, limits())
 		if err != nil || !reflect.DeepEqual(got, want) || b.ProducerID != -1 {
 			t.Fatalf("seed %d: %+v, %v", seed, b, err)
 		}
@@ -94,10 +103,10 @@ func TestDamage(t *testing.T) {
 		var block log.Block
 		damaged := bytes.Clone(batch)
 		damaged[i] ^= 1 << rng.IntN(8)
-		if _, err := recordbatch.Decode(&block, damaged, limits()); err == nil {
+		if _, err := recordbatch.Decode(t.Context(), &block, damaged, limits()); err == nil {
 			t.Errorf("byte %d was changed unnoticed", i)
 		}
-		if _, err := recordbatch.Decode(&block, batch[:i], limits()); err == nil {
+		if _, err := recordbatch.Decode(t.Context(), &block, batch[:i], limits()); err == nil {
 			t.Errorf("%d of %d bytes are taken for a batch", i, len(batch))
 		}
 	}
@@ -130,30 +139,30 @@ func TestCompression(t *testing.T) {
 	for kind := byte(1); kind <= 4; kind++ {
 		batch := compress(t, large, kind)
 		var got log.Block
-		if _, err := recordbatch.Decode(&got, batch, limits()); err != nil || got.Count != want.Count || len(got.Bytes) < 250_000 {
+		if _, err := recordbatch.Decode(t.Context(), &got, batch, limits()); err != nil || got.Count != want.Count || len(got.Bytes) < 250_000 {
 			t.Errorf("compression %d: %d bytes, %v", kind, len(got.Bytes), err)
 		}
 		small := limits()
 		small.BatchBytes = 200_000
-		if _, err := recordbatch.Decode(new(log.Block), batch, small); !errors.Is(err, recordbatch.ErrTooLarge) {
+		if _, err := recordbatch.Decode(t.Context(), new(log.Block), batch, small); !errors.Is(err, recordbatch.ErrTooLarge) {
 			t.Errorf("compression %d beyond the limit of a batch: %v", kind, err)
 		}
 		busy := limits()
 		busy.Memory = memory(false)
-		if _, err := recordbatch.Decode(new(log.Block), batch, busy); !errors.Is(err, recordbatch.ErrBusy) {
+		if _, err := recordbatch.Decode(t.Context(), new(log.Block), batch, busy); !errors.Is(err, recordbatch.ErrBusy) {
 			t.Errorf("compression %d without memory: %v", kind, err)
 		}
 		batch = seal(batch[:len(batch)-len(batch)/2], kind)
-		if _, err := recordbatch.Decode(new(log.Block), batch, limits()); !errors.Is(err, recordbatch.ErrCorrupt) {
+		if _, err := recordbatch.Decode(t.Context(), new(log.Block), batch, limits()); !errors.Is(err, recordbatch.ErrCorrupt) {
 			t.Errorf("compression %d cut short: %v", kind, err)
 		}
 	}
-	if _, err := recordbatch.Decode(new(log.Block), seal(bytes.Clone(large), 5), limits()); !errors.Is(err, recordbatch.ErrCompression) {
+	if _, err := recordbatch.Decode(t.Context(), new(log.Block), seal(bytes.Clone(large), 5), limits()); !errors.Is(err, recordbatch.ErrCompression) {
 		t.Errorf("an unknown compression: %v", err)
 	}
 	small := limits()
 	small.RecordBytes = 1000
-	if _, err := recordbatch.Decode(new(log.Block), large, small); !errors.Is(err, recordbatch.ErrTooLarge) {
+	if _, err := recordbatch.Decode(t.Context(), new(log.Block), large, small); !errors.Is(err, recordbatch.ErrTooLarge) {
 		t.Errorf("a record beyond the limit: %v", err)
 	}
 }
@@ -168,7 +177,7 @@ func FuzzDecode(f *testing.F) {
 		binary.BigEndian.PutUint32(src[57:], uint32(count))
 		binary.BigEndian.PutUint32(src[23:], uint32(count-1))
 		var block log.Block
-		if _, err := recordbatch.Decode(&block, seal(src, 0), limits()); err != nil {
+		if _, err := recordbatch.Decode(t.Context(), &block, seal(src, 0), limits()); err != nil {
 			return
 		}
 		if err := block.Check(); err != nil || block.Count != int(count) {

@@ -2,6 +2,7 @@ package recordbatch
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,41 +20,74 @@ const (
 	zstandard
 )
 
-// unpack returns the records of a batch, and how many bytes it has taken from the memory.
-func unpack(src []byte, kind uint16, limits Limits) (records []byte, held int64, err error) {
-	most := limits.BatchBytes
-	grow := func(full []byte) ([]byte, error) {
-		size := min(max(2*cap(full), 4*len(src), 1<<10), most+1)
-		if !limits.Memory.Take(int64(size - cap(full))) {
-			return full, ErrBusy
-		}
-		held += int64(size - cap(full))
-		return append(make([]byte, 0, size), full...), nil
+// unpacker decompresses the records of one batch.
+type unpacker struct {
+	limits Limits
+	first  int   // size of the first buffer
+	held   int64 // size of the current buffer, taken from the memory
+	wanted int   // size of the buffer for which there was no memory
+}
+
+// unpack returns the records of a batch. They are valid until release is called.
+func (u *unpacker) unpack(ctx context.Context, src []byte, kind uint16) (records []byte, err error) {
+	switch {
+	case kind > zstandard:
+		return nil, ErrCompression
+	case kind == uncompressed && len(src) > u.limits.BatchBytes:
+		return nil, ErrTooLarge
+	case kind == uncompressed:
+		return src, nil
 	}
-	switch kind {
-	case uncompressed:
-		if len(src) > most {
-			return nil, 0, ErrTooLarge
+	u.first = max(4*len(src), 1<<10)
+	records, err = u.decompress(nil, src, kind)
+	// A decompressor has buffers of its own and may be shared, so none is open while the batch waits for memory.
+	for errors.Is(err, ErrBusy) {
+		if u.release(); u.limits.Memory.Wait(ctx, int64(u.wanted)) != nil {
+			return nil, ErrBusy
 		}
-		return src, 0, nil
-	case gzipped:
-		records, err = compression.Gzip.Unpack(nil, src, most, grow)
-	case snappy:
-		records, err = unpackSnappy(src, most, grow)
-	case lz4:
-		records, err = compression.LZ4.Unpack(nil, src, most, grow)
-	case zstandard:
-		records, err = compression.Zstandard.Unpack(nil, src, most, grow)
-	default:
-		return nil, 0, ErrCompression
+		u.held = int64(u.wanted)
+		records, err = u.decompress(make([]byte, 0, u.wanted), src, kind)
 	}
 	switch {
 	case errors.Is(err, compression.ErrTooLong):
-		err = ErrTooLarge
-	case err != nil && !errors.Is(err, ErrBusy):
-		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+		return nil, ErrTooLarge
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	return records, held, err
+	return records, nil
+}
+
+func (u *unpacker) decompress(dst, src []byte, kind uint16) ([]byte, error) {
+	method := compression.Zstandard
+	switch kind {
+	case snappy:
+		return unpackSnappy(dst, src, u.limits.BatchBytes, u.grow)
+	case gzipped:
+		method = compression.Gzip
+	case lz4:
+		method = compression.LZ4
+	}
+	return method.Unpack(dst, src, u.limits.BatchBytes, u.grow)
+}
+
+// grow returns a larger copy of a buffer, or ErrBusy.
+func (u *unpacker) grow(full []byte) ([]byte, error) {
+	size := max(2*cap(full), u.first)
+	if size > u.limits.BatchBytes/2 { // the last step is not a small one, for which both buffers would be large
+		size = u.limits.BatchBytes + 1
+	}
+	if !u.limits.Memory.Take(int64(size)) {
+		u.wanted = size
+		return nil, ErrBusy
+	}
+	u.release()
+	u.held = int64(size)
+	return append(make([]byte, 0, size), full...), nil
+}
+
+func (u *unpacker) release() {
+	u.limits.Memory.Give(u.held)
+	u.held = 0
 }
 
 // xerialMagic begins the form in which Java clients write snappy: two versions, then blocks, each behind its length.
@@ -61,9 +95,9 @@ var xerialMagic = []byte("\x82SNAPPY\x00")
 
 const xerialHeader = 16
 
-func unpackSnappy(src []byte, limit int, grow func([]byte) ([]byte, error)) (records []byte, err error) {
+func unpackSnappy(records, src []byte, limit int, grow func([]byte) ([]byte, error)) (_ []byte, err error) {
 	if !bytes.HasPrefix(src, xerialMagic) || len(src) < xerialHeader {
-		return compression.UnpackSnappy(nil, src, limit, grow)
+		return compression.UnpackSnappy(records, src, limit, grow)
 	}
 	for rest := src[xerialHeader:]; len(rest) > 0; {
 		if len(rest) < 4 || uint64(binary.BigEndian.Uint32(rest)) > uint64(len(rest)-4) {

@@ -1,0 +1,163 @@
+package kafka
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/api/access"
+	"leat/api/gate"
+)
+
+const (
+	// maxOther is the size of the largest request other than Produce.
+	maxOther = 1 << 20
+	// expansion bounds how many times its size a request takes when kmsg decodes it. The worst case is an array whose
+	// elements have four bytes and a tag, for which kmsg makes a map.
+	expansion = 128
+	// maxClientName is how much of the name that a client gives itself is kept.
+	maxClientName = 255
+)
+
+// errNoResponse is returned by the handler of a request for which the client expects no response.
+var errNoResponse = errors.New("the request has no response")
+
+// read receives and decodes a request. A client that has not logged in can send only small requests, and nothing but
+// the calls of the login is decoded for it.
+func (r *call) read(size int) error {
+	_, loggedIn := r.server.config.Gate.Credentials().Login(r.login.token)
+	switch {
+	case size < 0 || size > r.server.limits.RequestBytes:
+		return fmt.Errorf("its size of %d bytes is over the limit of %d, or the client speaks another protocol",
+			size, r.server.limits.RequestBytes)
+	case size > smallRequest && !loggedIn:
+		return access.Unauthorized()
+	}
+	in, err := r.receive(size)
+	if err != nil {
+		return err
+	}
+	if r.login.raw {
+		r.password = in
+		return nil
+	}
+	header := kbin.Reader{Src: in}
+	r.served, r.version, r.correlation = r.server.calls[kmsg.Key(header.Int16())], header.Int16(), header.Int32()
+	if length := int(header.Int16()); length > 0 {
+		name := header.Span(length)
+		r.client = string(name[:min(len(name), maxClientName)])
+	}
+	r.credentials = r.server.config.Gate.Credentials()
+	r.token = r.login.token
+	r.rights, loggedIn = r.credentials.Login(r.token)
+	switch {
+	case !header.Ok():
+		return errors.New("the header is cut short")
+	case !loggedIn && (r.served == nil || !r.served.public):
+		return access.Unauthorized() // Kafka also closes the connection; clients report that they have to log in
+	case r.served == nil:
+		return fmt.Errorf("%s is not supported", kmsg.NameForKey(int16(binary.BigEndian.Uint16(in))))
+	case r.served.key == kmsg.ApiVersions: // the answer does not depend on the body
+		r.request = kmsg.NewPtrApiVersionsRequest()
+		return nil
+	case r.version < r.served.min || r.version > r.served.max:
+		return fmt.Errorf("version %d is not supported", r.version)
+	}
+	r.request = r.served.key.Request()
+	if r.request.SetVersion(r.version); r.request.IsFlexible() {
+		kmsg.SkipTags(&header)
+	}
+	if r.served.decode != nil {
+		r.request, err = r.served.decode(r, header.Src)
+		return err
+	}
+	return r.decode(header.Src, loggedIn)
+}
+
+// decode decodes the body of a request, and charges what the decoded request and the entries of its response take.
+func (r *call) decode(body []byte, loggedIn bool) error {
+	if len(body) > maxOther {
+		return errors.New("it is over the limit of 1 MiB")
+	}
+	bound := 0
+	if len(body) > smallRequest { // a small request is decoded in microseconds, so few are at the same time
+		bound = expansion * len(body)
+		if err := r.reserve(bound); err != nil {
+			return err
+		}
+	}
+	if err := r.request.ReadFrom(body); err != nil {
+		return err
+	}
+	needed := measure(r.request).ofRequest()
+	switch {
+	case !loggedIn && needed > gate.FreeBytes:
+		return access.Unauthorized()
+	case needed > bound:
+		return r.reserve(needed - bound)
+	}
+	r.requestMemory.Give(int64(bound - needed))
+	return nil
+}
+
+// answer runs the handler and returns the encoded response, or nil if there is none.
+func (r *call) answer() ([]byte, error) {
+	if r.served == nil {
+		return r.answerPassword()
+	}
+	if r.served.key != kmsg.Produce && r.requestMemory.Held() > gate.FreeBytes {
+		var cancel context.CancelFunc
+		r.polls, cancel = context.WithCancel(r.polls)
+		defer cancel()
+		defer context.AfterFunc(r.requestMemory.Budget.Shortage(), cancel)()
+	}
+	response, err := r.handle()
+	r.audit(response)
+	switch {
+	case errors.Is(err, errNoResponse):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case r.served.scope == access.Consume && r.revoked():
+		return nil, access.Unauthorized()
+	}
+	return r.encode(response)
+}
+
+// revoked reports whether the token has lost its grants while the request was waiting.
+func (r *call) revoked() bool {
+	current := r.server.config.Gate.Credentials()
+	if current == r.credentials {
+		return false
+	}
+	grants, _ := current.Login(r.token)
+	return slices.ContainsFunc(r.rights.Prefixes(r.served.scope), func(prefix string) bool {
+		return !grants.Allow(r.served.scope, prefix)
+	})
+}
+
+// encode returns a response with its size and header. It first charges whatever the handler has not.
+func (r *call) encode(response kmsg.Response) ([]byte, error) {
+	const headerBytes = sizeBytes + 4 + 1
+	size := headerBytes + measure(response).bytes()
+	if missing := size - int(r.responseMemory.Held()/responseCopies); missing > 0 {
+		if err := r.charge(missing); err != nil {
+			return nil, err
+		}
+	}
+	response.SetVersion(r.version)
+	out := kbin.AppendInt32(make([]byte, sizeBytes, size), r.correlation)
+	if response.IsFlexible() && r.served.key != kmsg.ApiVersions { // whose header never has tags
+		out = append(out, 0)
+	}
+	if out = response.AppendTo(out); out == nil {
+		return nil, errors.New("a name in the response is too long")
+	}
+	binary.BigEndian.PutUint32(out, uint32(len(out)-sizeBytes))
+	return out, nil
+}
