@@ -94,9 +94,11 @@ type Stateful interface {
 	Snapshot(w *StateWriter)
 	// Restore applies an entry. Entries come in the order in which they were written.
 	Restore(e StateEntry) error
-	// StateBytes is the memory that the state takes, ChangedBytes roughly how much the next
-	// incremental Snapshot will write.
+	// StateBytes is the memory that the state takes. It depends only on what the state contains, so a restored operator
+	// reports the same number once it has acted on the same watermark. Spare capacity and garbage do not count; the
+	// operator keeps them within a small multiple of the state.
 	StateBytes() int64
+	// ChangedBytes is roughly how much the next incremental Snapshot will write.
 	ChangedBytes() int64
 }
 

@@ -49,6 +49,7 @@ type Aggregate struct {
 	closing  *closing
 	changed  []*segment // since the last snapshot
 	dropped  []pane
+	roomy    oversized
 
 	giving   bool                 // changes are being emitted, see OnChanges
 	given    dataflow.Time        // end of the window whose changes are being emitted, or of the last closed window
@@ -97,7 +98,7 @@ func NewAggregate(c AggregateConfig) (*Aggregate, error) {
 	g := newGrouping(c.Keys, c.Types, list, c.Having)
 	a := &Aggregate{
 		grouping: g, size: c.SizeMs, every: c.EveryMs, calendar: c.Calendar,
-		segments: map[pane]*segment{},
+		segments: map[pane]*segment{}, roomy: oversized{},
 		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime},
 	}
 	if a.changes = c.Changes; a.changes && a.having != nil {
@@ -206,6 +207,7 @@ func (a *Aggregate) drop(s *segment) {
 	delete(a.segments, s.pane)
 	for source, p := range s.bySource {
 		if p != nil {
+			delete(a.roomy, p)
 			a.shares[source].drop(p)
 		}
 	}

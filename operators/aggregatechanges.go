@@ -143,9 +143,23 @@ func (a *Aggregate) changesGiven() {
 	for _, s := range a.shares {
 		for _, p := range s.dirty {
 			p.Dirty.Clear()
+			a.recount(a.segments[p.pane])
 		}
 		clear(s.dirty)
 		s.dirty = s.dirty[:0]
+	}
+}
+
+// recount updates the memory of a segment after results were computed from it, because large groups keep what their
+// last result has found. of may be nil.
+func (a *Aggregate) recount(of *segment) {
+	if of == nil {
+		return
+	}
+	for source, p := range of.bySource {
+		if p != nil {
+			a.shares[source].recount(p)
+		}
 	}
 }
 

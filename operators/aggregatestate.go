@@ -83,9 +83,11 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 		for _, p := range s.bySource {
 			if p != nil {
 				p.ForgetChanges()
+				a.roomy.note(p)
 			}
 		}
 	}
+	a.roomy.trim()
 	clear(a.changed)
 	a.changed, a.dropped = a.changed[:0], a.dropped[:0]
 	for _, s := range a.shares {
@@ -231,11 +233,17 @@ const segmentBytes = 192
 
 // StateBytes implements dataflow.Stateful.
 func (a *Aggregate) StateBytes() int64 {
-	total := a.shown.bytes() + int64(len(a.segments)*(segmentBytes+8*len(a.shares)))
-	for _, s := range a.shares {
+	total, segments := a.shown.bytes(), len(a.segments)
+	for i, s := range a.shares {
 		total += s.bytes
+		for _, p := range s.fresh { // gather will make the missing segments
+			has := func(other *share) bool { return other.panes[p.pane] != nil }
+			if a.segments[p.pane] == nil && !slices.ContainsFunc(a.shares[:i], has) {
+				segments++
+			}
+		}
 	}
-	return total
+	return total + int64(segments*(segmentBytes+8*len(a.shares)))
 }
 
 // ChangedBytes implements dataflow.Stateful.

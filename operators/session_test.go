@@ -346,12 +346,16 @@ func TestManySessionsOfAKey(t *testing.T) {
 		run := sessionRun{T: t, Rand: r, logs: logs, delay: delay, restores: restores, make: func() *SessionAggregate {
 			return newSessionAggregate(t, nil, "count", "sum", "collect")
 		}}
-		run.watch = func() { indexed = max(indexed, run.a.stores[0].indexed) }
+		run.watch = func() {
+			for _, x := range run.a.stores[0].indexes {
+				indexed = max(indexed, len(slices.Concat(x...)))
+			}
+		}
 		if got, want := run.rows(), naiveSessions(logs); !slices.Equal(got, want) {
 			t.Fatalf("%d rows, want %d", len(got), len(want))
 		}
-		if run.a.StateBytes() != 0 || run.a.stores[0].indexMemory() != 0 {
-			t.Errorf("%d bytes of state and %d of the index are left", run.a.StateBytes(), run.a.stores[0].indexMemory())
+		if run.a.StateBytes() != 0 || len(run.a.stores[0].indexes) != 0 {
+			t.Errorf("%d bytes of state and %d indexes are left", run.a.StateBytes(), len(run.a.stores[0].indexes))
 		}
 	}
 	if indexed <= indexBlock {

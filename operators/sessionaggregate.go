@@ -244,6 +244,7 @@ func (a *SessionAggregate) tidy() {
 	for _, s := range a.stores {
 		s.reset()
 		s.shrink()
+		s.settle()
 	}
 }
 

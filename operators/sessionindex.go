@@ -65,7 +65,6 @@ func (s *sessions) buildIndex(newest uint32) {
 		s.indexes = map[string]sessionIndex{}
 	}
 	s.indexes[string(s.groupKey(newest))] = x
-	s.indexed += len(slots)
 }
 
 // addToIndex adds a new session to the index of its key.
@@ -80,7 +79,6 @@ func (s *sessions) addToIndex(slot uint32) {
 		s.indexes[string(key)] = slices.Insert(x, block+1, slices.Clone(full[half:]))
 	}
 	s.slots[slot].indexed = true
-	s.indexed++
 }
 
 // removeFromIndex removes a session from the index of its key.
@@ -96,7 +94,6 @@ func (s *sessions) removeFromIndex(slot uint32) {
 	default:
 		delete(s.indexes, string(key))
 	}
-	s.indexed--
 }
 
 // renumberIndexes updates the indexes after slots have moved.
@@ -109,6 +106,3 @@ func (s *sessions) renumberIndexes(moved []uint32) {
 		}
 	}
 }
-
-// indexMemory returns the approximate memory of the indexes.
-func (s *sessions) indexMemory() int { return 8*s.indexed + 256*len(s.indexes) }

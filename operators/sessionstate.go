@@ -156,7 +156,9 @@ func (s *sessions) restore(key []byte, born, first, last dataflow.Time, words []
 	if newer.born > born && newer.first < last+gap || older.born < born && first < older.last+gap {
 		return entry.ErrDamaged
 	}
-	s.arm(slot)
+	if x.due == dataflow.MinTime || x.due > s.end(slot) { // an earlier timer is set again when it fires
+		s.arm(slot)
+	}
 	if err := s.list.Restore(words, s.cells, slot); err != nil {
 		return err
 	}

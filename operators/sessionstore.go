@@ -32,7 +32,6 @@ type sessions struct {
 	unusedKeys int // bytes of keys no longer referred to
 	timers     timers
 	indexes    map[string]sessionIndex // by group key; only of keys with many sessions
-	indexed    int                     // sessions in indexes
 
 	dropped []droppedSession // sessions that were joined, or left without rows, and still have an entry in the state log
 	written int64            // bytes the next incremental snapshot will take
@@ -251,12 +250,12 @@ func (s *sessions) settle() {
 	s.keys, s.unusedKeys = keys, 0
 }
 
-// With more slots than these, memory is freed once three quarters of them are unused.
+// With more slots than these, memory is freed once half of them are unused.
 const minSlots = 1024
 
 // shrink frees the memory of unused slots. No session may be in SessionAggregate.closing.
 func (s *sessions) shrink() {
-	if len(s.slots) <= minSlots || 4*s.len() > len(s.slots) {
+	if len(s.slots) <= minSlots || 2*s.len() > len(s.slots) {
 		return
 	}
 	moved := s.cells.Retain(func(slot uint32) bool { return s.slots[slot].live })
@@ -295,7 +294,7 @@ func (s *sessions) reset() {
 	for _, d := range s.dropped {
 		s.written += int64(len(d.key))
 	}
-	if s.memory() > maxSpareSessions {
+	if s.capacity() > maxSpareSessions {
 		s.cells, s.slots, s.unused, s.keys, s.timers = s.list.NewGroups(), nil, nil, nil, nil
 	} else {
 		s.cells.Dirty.Clear()
@@ -308,15 +307,20 @@ func (s *sessions) reset() {
 // maxSpareSessions limits the memory that a partition without sessions keeps.
 const maxSpareSessions = 1 << 20
 
-// bytes returns the memory of the sessions, 0 if there are none.
+// sessionBytes is the memory of a session besides its key and accumulators: its slot, its timer and its place in the
+// index of the newest sessions.
+const sessionBytes = int(unsafe.Sizeof(session{})+unsafe.Sizeof(timer{})) + 12
+
+// bytes returns the size of the sessions, 0 if there are none. Free slots, unused keys and invalid timers do not count;
+// settle and shrink keep each of them below the size of what is in use.
 func (s *sessions) bytes() int64 {
 	if s.len() == 0 {
 		return 0
 	}
-	return s.memory()
+	return s.cells.SlotBytes(s.len()) + int64(s.len()*sessionBytes+len(s.keys)-s.unusedKeys)
 }
 
-func (s *sessions) memory() int64 {
-	return s.cells.Bytes() + int64(int(unsafe.Sizeof(session{}))*cap(s.slots)+4*cap(s.unused)+s.newest.Bytes()+cap(s.keys)+
-		int(unsafe.Sizeof(timer{}))*cap(s.timers)+s.indexMemory())
+// capacity returns the approximate memory that has been allocated.
+func (s *sessions) capacity() int64 {
+	return s.cells.Capacity() + int64(cap(s.slots)*sessionBytes+cap(s.keys))
 }

@@ -33,7 +33,7 @@ const maxSpareBytes = 16 << 20
 
 // keep keeps the memory of panes if there is room for it.
 func (s *spares) keep(p *panes) {
-	size := p.Bytes()
+	size := p.Capacity()
 	p.settled = 0
 	p.Dirty.Clear()
 	p.Recycle()
@@ -82,10 +82,45 @@ func (a *Aggregate) use(s *share, of pane) *panes {
 func (a *Aggregate) settle(s *share) {
 	if p := s.last; p != nil {
 		a.list.Compact(p.Groups)
-		n := p.Bytes()
-		s.bytes += n - p.settled
-		p.settled = n
+		s.recount(p)
 	}
+}
+
+// recount updates the memory of the share after the size of some of its panes has changed.
+func (s *share) recount(p *panes) {
+	n := p.Bytes()
+	s.bytes += n - p.settled
+	p.settled = n
+}
+
+// oversized has panes that have inherited much more memory from spares than they use. That memory does not count as
+// state, so it is freed when it adds up to more than maxSpareBytes.
+type oversized map[*panes]struct{}
+
+func isOversized(p *panes) bool { return p.Capacity() > 3*p.Bytes() }
+
+func (o oversized) note(p *panes) {
+	if isOversized(p) {
+		o[p] = struct{}{}
+	}
+}
+
+func (o oversized) trim() {
+	var spare int64
+	for p := range o {
+		if isOversized(p) {
+			spare += p.Capacity() - p.Bytes()
+		} else {
+			delete(o, p)
+		}
+	}
+	if spare <= maxSpareBytes {
+		return
+	}
+	for p := range o {
+		p.Trim()
+	}
+	clear(o)
 }
 
 func (s *share) markChanged(p *panes, slot uint32) {

@@ -10,15 +10,26 @@ import (
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/joins"
+	"leat/operators/tables"
 )
 
 // ignore takes all that an operator reports of a batch that has no bad rows.
 type ignore struct{ dataflow.Emitter }
 
-func (ignore) Used(int)          {}
-func (ignore) Waiting(int)       {}
-func (ignore) LateWindows(int64) {}
-func (ignore) Unnested(int)      {}
+func (ignore) Emit(*dataflow.Batch) error { return nil }
+func (ignore) Filtered(int)               {}
+func (ignore) Used(int)                   {}
+func (ignore) Waiting(int)                {}
+func (ignore) LateWindows(int64)          {}
+func (ignore) Unnested(int)               {}
+
+// heap returns the memory that is in use.
+func heap() int64 {
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
 
 // TestSemantics04StateIsCounted: StateBytes, by which state is bounded, is not much less
 // than the memory that state takes, however it is made up.
@@ -51,12 +62,6 @@ func TestSemantics04StateIsCounted(t *testing.T) {
 		"tallies": {hour(aggregates.Spec{Fn: "count_distinct", Arg: x, Text: "count_distinct(x)"}), 0},
 		"lists":   {hour(aggregates.Spec{Fn: "collect", Arg: x, Text: "collect(x)"}), 0},
 	} {
-		heap := func() int64 {
-			runtime.GC()
-			var m runtime.MemStats
-			runtime.ReadMemStats(&m)
-			return int64(m.HeapAlloc)
-		}
 		b := &dataflow.Batch{Rows: many, Times: make([]dataflow.Time, many)}
 		b.Columns.Reset(many, 1)
 		b.Watermarks, b.Windows, b.Order = make([]dataflow.Time, many), make([]dataflow.Time, many), make([]log.Offset, many)
@@ -80,5 +85,93 @@ func TestSemantics04StateIsCounted(t *testing.T) {
 		}
 		runtime.KeepAlive(tt.state)
 		runtime.KeepAlive(b)
+	}
+}
+
+// pairsAt returns a batch of n rows with two integers and an event time each. Their windows are 1 ms long.
+func pairsAt(n int, row func(i int) (key, x int, t dataflow.Time)) *dataflow.Batch {
+	b := &dataflow.Batch{Rows: n, Values: make([][]byte, n), Offsets: make([]log.Offset, n)}
+	b.Columns.Reset(n, 2)
+	for i := range n {
+		key, x, t := row(i)
+		b.Columns.Cols[0].Set(i, codecs.IntValue(int64(key)))
+		b.Columns.Cols[1].Set(i, codecs.IntValue(int64(x)))
+		b.Times, b.Watermarks = append(b.Times, t), append(b.Watermarks, dataflow.MinTime)
+		b.Selected = append(b.Selected, int32(i))
+	}
+	b.Windows = b.Times
+	return b
+}
+
+// TestGarbageIsFreed: what StateBytes does not count, such as values that were taken back and memory that was kept for
+// reuse, does not pile up while the state changes.
+func TestGarbageIsFreed(t *testing.T) {
+	type operator interface {
+		dataflow.Operator
+		dataflow.Stateful
+		dataflow.WatermarkHandler
+		dataflow.ChangeHandler
+	}
+	must := func(op operator, err error) operator {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return op
+	}
+	greatest := []aggregates.Spec{{Fn: "max", Arg: dataflow.Column(1), Text: "max(x)"}}
+	const rows = 10_000
+	for name, tt := range map[string]struct {
+		op    operator
+		spare int64 // memory that the operator may keep for reuse
+		round func(n int) (b *dataflow.Batch, watermark dataflow.Time)
+	}{
+		"values that are replaced": {
+			op: must(operators.NewSessionAggregate(operators.SessionAggregateConfig{GapMs: operators.Endless, Keys: []int{0},
+				Aggregates: greatest, Running: true, Changes: true, Table: true})),
+			round: func(n int) (*dataflow.Batch, dataflow.Time) {
+				b := pairsAt(rows, func(i int) (int, int, dataflow.Time) { return i / 2, n + i%2, 0 })
+				for i := range rows {
+					b.TakenBack = append(b.TakenBack, n > 0 && i%2 == 0)
+				}
+				return b, 0
+			},
+		},
+		"small windows that inherit the memory of large ones": {
+			op:    must(operators.NewAggregate(operators.AggregateConfig{SizeMs: 1, EveryMs: 1, Keys: []int{0}, Aggregates: greatest})),
+			spare: 18 << 20,
+			round: func(n int) (*dataflow.Batch, dataflow.Time) {
+				if n%2 == 1 { // a window that stays open
+					return pairsAt(1, func(int) (int, int, dataflow.Time) { return 0, 0, dataflow.Time(1000 + n) }), 0
+				}
+				return pairsAt(2*rows, func(i int) (int, int, dataflow.Time) { return i, 0, dataflow.Time(n) }), dataflow.Time(n + 1)
+			},
+		},
+		"keys that are deleted again and again": {
+			op: tables.New(tables.Config{Keys: []int{0}, Width: 2, Op: -1, RecordKey: -1, Partitions: 2}),
+			round: func(n int) (*dataflow.Batch, dataflow.Time) {
+				return pairsAt(rows, func(i int) (int, int, dataflow.Time) { return i % 100, 0, dataflow.Time(n*rows + i) }), 0
+			},
+		},
+	} {
+		before := heap()
+		for n := range 50 {
+			b, w := tt.round(n)
+			err := tt.op.Process(0, b, ignore{})
+			for done := false; !done && err == nil; {
+				done, err = tt.op.OnChanges(ignore{})
+			}
+			for done := false; !done && err == nil; {
+				done, err = tt.op.OnWatermark(w, ignore{})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			tt.op.Snapshot(&dataflow.StateWriter{ChunkBytes: 1 << 20})
+		}
+		taken, counted := heap()-before, tt.op.StateBytes()
+		t.Logf("%s: %d bytes, counted %d", name, taken, counted)
+		if taken > 2*counted+tt.spare+1<<20 {
+			t.Errorf("%s take %d bytes, and %d are counted", name, taken, counted)
+		}
 	}
 }

@@ -273,8 +273,12 @@ func (e *caseRun) run(ctx context.Context, feed *feeding) error {
 	defer feeder.Wait()
 	for n := range 60 {
 		err := e.jobs(ctx, n)
+		ended := err == nil || live && errors.Is(err, context.Canceled)
+		if err := e.checkAccounted(!ended); err != nil {
+			return err
+		}
 		switch {
-		case err == nil || live && errors.Is(err, context.Canceled):
+		case ended:
 			feeder.Wait()
 			return feedErr
 		case errors.Is(err, fakebus.ErrKilled):

@@ -71,11 +71,11 @@ func (b *bag) size() int {
 	return n
 }
 
-// memory returns the memory of the bag in bytes.
+// memory returns the bytes that the bag counts for in Groups.Bytes. Writing the bag to a snapshot does not change them.
 func (b *bag) memory() int64 {
-	n := int64(cap(b.list)) + b.reading
+	n := int64(len(b.list)) + b.reading
 	if b.tally != nil {
-		n += b.tally.Bytes()
+		n += b.tally.liveBytes()
 	}
 	if b.sketch != nil {
 		n += int64(b.sketch.memory())
@@ -149,7 +149,7 @@ func (a *accumulator) restoreBag(r *reader, p *Groups, slot uint32) {
 	b := p.bag(slot, a.bagAt)
 	memory := b.memory()
 	flag := r.Byte()
-	if flag != bagApart {
+	if flag != bagApart || !b.apart { // when a bag becomes apart, entries of all its values follow
 		*b = bag{}
 	}
 	switch _, divides := a.bag.(divisible); {

@@ -1,5 +1,7 @@
 package aggregates
 
+import "slices"
+
 // Slots is a set of slots in the order in which they were added.
 type Slots struct {
 	list []uint32
@@ -33,7 +35,21 @@ func (s *Slots) Clear() {
 	for _, slot := range s.list {
 		s.bits[slot>>6] = 0
 	}
-	s.list = s.list[:0]
+	if s.list = s.list[:0]; cap(s.list) > maxSpareSlots {
+		s.list = nil
+	}
+}
+
+// maxSpareSlots is the longest list whose memory is reused. After a restore, all slots are in a list once.
+const maxSpareSlots = 1 << 18
+
+// trim frees the spare capacity.
+func (s *Slots) trim() {
+	used := len(s.bits)
+	for used > 0 && s.bits[used-1] == 0 {
+		used--
+	}
+	s.list, s.bits = slices.Clone(s.list), slices.Clone(s.bits[:used])
 }
 
 // renumber updates the set after the slots for which live is true have moved, and the others have been removed.

@@ -105,7 +105,7 @@ func (items) restoreValue(_ *accumulator, key, value []byte, b *bag) (ok bool) {
 		return false
 	}
 	number := binary.BigEndian.Uint64(key)
-	if number == uint64(b.items) { // an earlier one is already there, from before the bag was apart
+	if number == uint64(b.items) { // the state log may repeat an earlier one
 		b.list = append(b.list, value...)
 		b.items++
 		b.saved = place{b.items, len(b.list)}

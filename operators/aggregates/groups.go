@@ -32,8 +32,11 @@ type Groups struct {
 	Dirty        Slots // changed since their last results, if changes are emitted
 }
 
+// minPlaces is the length of the smallest hash table.
+const minPlaces = 8
+
 func newGroups(size layout) *Groups {
-	return &Groups{width: size.words, bagWidth: size.bags, table: make([]uint32, 8)}
+	return &Groups{width: size.words, bagWidth: size.bags, table: make([]uint32, minPlaces)}
 }
 
 // Recycle removes all groups and keeps the memory. No slot may be dirty.
@@ -76,7 +79,7 @@ func (p *Groups) insert(at, hash uint64, key []byte) uint32 {
 	p.table[at] = slot + 1
 	p.setKey(key)
 	if crowded(len(p.hashes), len(p.table)) {
-		p.grow()
+		p.rehash(2 * len(p.table))
 	}
 	return slot
 }
@@ -103,15 +106,18 @@ func (p *Groups) AddSlot(hash uint64) uint32 {
 // crowded reports whether a table of groups has to grow. With a third of its places in use, most keys are found at the
 // first try. For many groups that would take too much memory.
 func crowded(groups, places int) bool {
-	const few = 1 << 16
-	if groups > few {
+	if groups > fewGroups {
 		return 3*groups > 2*places
 	}
 	return 3*groups > places
 }
 
-func (p *Groups) grow() {
-	p.table = make([]uint32, 2*len(p.table))
+// fewGroups is the number of groups up to which a hash table is kept sparse.
+const fewGroups = 1 << 16
+
+// rehash makes a new hash table. places is a power of two.
+func (p *Groups) rehash(places int) {
+	p.table = make([]uint32, places)
 	mask := uint64(len(p.table) - 1)
 	for slot, hash := range p.hashes {
 		i := hash & mask
@@ -144,11 +150,39 @@ func (p *Groups) row(slot uint32) []uint64 {
 // KeyGroup is the key group of a slot, by which state can be divided.
 func (p *Groups) KeyGroup(slot uint32) byte { return byte(p.hashes[slot] % dataflow.KeyGroups) }
 
-// Bytes returns the memory of p. It includes the struct itself, because there may be many panes with few rows and many
-// groups with a tally.
-func (p *Groups) Bytes() int64 {
+// Bytes returns the size of the groups, which depends only on what they contain: spare capacity and unused texts do not
+// count. It includes the struct itself, because there may be many panes with few rows and many groups with a tally.
+func (p *Groups) Bytes() int64 { return p.keyedBytes(p.Len(), len(p.keys)) }
+
+// keyedBytes is like Bytes, if only n slots with so many bytes of keys are in use.
+func (p *Groups) keyedBytes(n, keys int) int64 {
+	table := 12*min(n, fewGroups) + 6*max(0, n-fewGroups) // see crowded
+	return p.SlotBytes(n) + int64(8*n+keys+table)
+}
+
+// SlotBytes is like Bytes for slots without keys, of which n are in use. The others must have been reset.
+func (p *Groups) SlotBytes(n int) int64 {
+	slot := 8 + 8*p.width + int(unsafe.Sizeof(bag{}))*p.bagWidth
+	return p.bagBytes + int64(int(unsafe.Sizeof(*p))+n*slot+len(p.text)-p.unused)
+}
+
+// Capacity returns the memory that p has allocated. It is much more than Bytes if p was recycled from many groups.
+func (p *Groups) Capacity() int64 {
 	return p.bagBytes + int64(int(unsafe.Sizeof(*p))+4*cap(p.table)+8*cap(p.hashes)+8*cap(p.ends)+cap(p.keys)+
 		8*cap(p.words)+cap(p.text)+p.Changed.bytes()+p.Dirty.bytes()+int(unsafe.Sizeof(bag{}))*cap(p.bags))
+}
+
+// Trim frees the spare capacity. The slots must have keys, and they keep their numbers.
+func (p *Groups) Trim() {
+	p.hashes, p.ends, p.keys = slices.Clone(p.hashes), slices.Clone(p.ends), slices.Clone(p.keys)
+	p.words, p.text, p.bags = slices.Clone(p.words), slices.Clone(p.text), slices.Clone(p.bags)
+	p.Changed.trim()
+	p.Dirty.trim()
+	places := minPlaces
+	for crowded(p.Len(), places) {
+		places *= 2
+	}
+	p.rehash(places)
 }
 
 const (
@@ -183,9 +217,10 @@ func (p *Groups) store(place uint64, s string) uint64 {
 	return at<<textLengthBits | uint64(len(s))
 }
 
-// Compact rewrites the texts of p once more than half of them are unused.
+// Compact rewrites the texts of p once more than half of them are unused, and there are enough of these to pay
+// for a pass over all slots.
 func (l *List) Compact(p *Groups) {
-	if p.unused < 64<<10 || 2*p.unused < len(p.text) {
+	if p.unused < 1<<10+p.Len() || 2*p.unused < len(p.text) {
 		return
 	}
 	text := make([]byte, 0, 2*(len(p.text)-p.unused))

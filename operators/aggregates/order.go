@@ -135,6 +135,5 @@ func (o *order) slots() (all []uint32) {
 	return all
 }
 
-func (o *order) bytes() int64 {
-	return 8*int64(cap(o.counted)) + int64(len(o.blocks))*(4*maxBlock+32)
-}
+// orderBytes is the approximate memory of a value in an order.
+const orderBytes = 16

@@ -158,7 +158,7 @@ func (s *sketch) size() int {
 }
 
 // memory returns the memory of the sketch in bytes.
-func (s *sketch) memory() int { return sparseLength*cap(s.sparse) + cap(s.dense) }
+func (s *sketch) memory() int { return sparseLength*len(s.sparse) + len(s.dense) }
 
 func (s *sketch) append(dst []byte) []byte {
 	if s.dense == nil {

@@ -68,6 +68,8 @@ func (t tallies) result(a *accumulator, parts []Partial) codecs.Value {
 	result := t.of(a, r)
 	if r.kept() {
 		r.total.Dirty.Clear()
+	}
+	if a.repeated {
 		r.measure(a, parts)
 	}
 	return result
@@ -78,11 +80,20 @@ type tally struct {
 	Groups
 	reading *reading // the one that is kept, which has not seen the changes of Dirty slots yet; nil = none
 	gone    int      // values that have been taken back: their count is 0
+	unkeyed int      // bytes of their keys
 	shrunk  bool     // a count has fallen since the last result
 }
 
 // live returns the number of values.
 func (t *tally) live() int { return t.Len() - t.gone }
+
+// liveBytes returns the size of the tally without the values that are gone. An empty tally counts as none.
+func (t *tally) liveBytes() int64 {
+	if t.live() == 0 {
+		return 0
+	}
+	return t.keyedBytes(t.live(), len(t.keys)-t.unkeyed)
+}
 
 func newTally() *tally { return &tally{Groups: *newGroups(layout{words: 1})} }
 
@@ -92,9 +103,11 @@ func (t *tally) add(hash uint64, key []byte, n uint64) uint32 {
 	slot := t.Find(hash, key)
 	if t.Len() == known && t.words[slot] == 0 {
 		t.gone--
+		t.unkeyed -= len(key)
 	}
 	if t.words[slot] += n; t.words[slot] == 0 {
 		t.gone++
+		t.unkeyed += len(key)
 	}
 	t.shrunk = t.shrunk || int64(n) < 0
 	if t.reading != nil {
@@ -140,13 +153,13 @@ func (a *accumulator) read(parts []Partial) *reading {
 	for _, part := range parts {
 		if t := part.bag(a).tally; t != nil {
 			tallies = append(tallies, t)
-			values += t.Len()
+			values += t.live()
 		}
 	}
 	if len(tallies) == 0 {
 		return &reading{total: newTally()}
 	}
-	if r := tallies[0].reading; r != nil && slices.Equal(r.parts, tallies) &&
+	if r := tallies[0].reading; r != nil && values > fewValues && slices.Equal(r.parts, tallies) &&
 		!slices.ContainsFunc(tallies, func(t *tally) bool { return t.reading != r }) {
 		r.sum()
 		return r
@@ -158,14 +171,18 @@ func (a *accumulator) read(parts []Partial) *reading {
 			r.total.addAll(t)
 		}
 	}
-	if !a.repeated || values <= fewValues {
+	if !a.repeated {
 		return r
 	}
+	kept := r
+	if values <= fewValues {
+		kept = nil
+	}
 	for _, t := range tallies {
-		t.reading = r
+		t.reading = kept
 		t.Dirty.Clear()
 	}
-	r.total.reading = r
+	r.total.reading = kept
 	return r
 }
 
@@ -195,21 +212,21 @@ func (r *reading) kept() bool { return r.total.reading == r }
 
 // bytes returns the memory of the reading besides that of the parts.
 func (r *reading) bytes() int64 {
-	n := 4 * int64(cap(r.most))
+	n := 4 * int64(len(r.most))
 	if r.order != nil {
-		n += r.order.bytes()
+		n += orderBytes * int64(r.total.live())
 	}
 	if len(r.parts) > 1 {
-		n += r.total.Bytes()
+		n += r.total.liveBytes()
 	}
 	return n
 }
 
-// measure counts the memory of a reading as that of the first bag.
+// measure counts the memory of a reading as that of the first bag, if the reading is kept.
 func (r *reading) measure(a *accumulator, parts []Partial) {
 	for _, part := range parts {
 		b, held := part.bag(a), int64(0)
-		if b.tally == r.parts[0] {
+		if r.kept() && b.tally == r.parts[0] {
 			held = r.bytes()
 		}
 		part.Groups.bagBytes += held - b.reading
@@ -265,7 +282,7 @@ func (tallies) append(dst []byte, b *bag) []byte {
 	if b.tally == nil {
 		return append(dst, 0)
 	}
-	b.forgetGone()
+	b.tally.forgetGone()
 	dst = binary.AppendUvarint(dst, uint64(b.tally.live()))
 	for _, slot := range b.tally.slots() {
 		key := b.tally.Key(slot)
@@ -313,6 +330,9 @@ func (a *accumulator) isValue(key []byte) bool {
 }
 
 func (tallies) write(p *Groups, b *bag, all bool, name []byte, put func(name, value []byte)) {
+	if b.tally == nil {
+		return // it was restored without values
+	}
 	slots := b.tally.Changed.List()
 	if all {
 		slots = b.tally.slots()
@@ -322,20 +342,27 @@ func (tallies) write(p *Groups, b *bag, all bool, name []byte, put func(name, va
 		put(append(name, b.tally.Key(slot)...), p.scratch)
 	}
 	b.tally.Changed.Clear()
-	b.forgetGone()
+	b.tally.forgetGone()
 }
 
-// forgetGone frees the memory of values that were taken back, once they are more than the others. It is called when the
-// snapshot has their counts.
-func (b *bag) forgetGone() {
-	old := b.tally
-	if old.gone < 64 || old.gone < old.live() {
+// forgetGone removes the values that were taken back, once they are more than half as many as the others, or their keys
+// take more room. The state log must have their counts. The remaining values get new slots.
+func (t *tally) forgetGone() {
+	if 2*t.gone <= t.live() && 2*t.unkeyed <= len(t.keys) {
 		return
 	}
-	b.tally = newTally()
-	for _, slot := range old.slots() {
-		b.tally.add(old.hashes[slot], old.Key(slot), old.words[slot])
+	to, from, end := 0, 0, 0
+	for slot, next := range t.ends {
+		if t.words[slot] > 0 {
+			end += copy(t.keys[end:], t.keys[from:next])
+			t.hashes[to], t.words[to], t.ends[to] = t.hashes[slot], t.words[slot], end
+			to++
+		}
+		from = next
 	}
+	t.hashes, t.words, t.ends, t.keys = t.hashes[:to], t.words[:to], t.ends[:to], t.keys[:end]
+	t.gone, t.unkeyed, t.reading, t.Dirty = 0, 0, nil, Slots{}
+	t.Trim()
 }
 
 func (t tallies) restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool) {
@@ -352,5 +379,6 @@ func (t tallies) restoreValue(a *accumulator, key, value []byte, b *bag) (ok boo
 		before = b.tally.words[slot]
 	}
 	b.tally.add(hash, key, count-before)
+	b.tally.forgetGone()
 	return true
 }

@@ -425,17 +425,17 @@ func (j *Join) compact(side int) {
 	}
 }
 
-// StateBytes implements dataflow.Stateful.
+// StateBytes implements dataflow.Stateful. Dead rows and gaps do not count; compact and closeGaps remove them.
 func (j *Join) StateBytes() int64 {
 	if j.restored {
 		j.gather() // remove obsolete rows from the state log first
 	}
 	var total int64
 	for _, s := range j.shares {
-		total += s.bytes + int64(unsafe.Sizeof(waitingRow{}))*int64(len(s.waiting.all()))
+		total += s.live + int64(unsafe.Sizeof(waitingRow{}))*int64(len(s.waiting.all()))
 	}
 	for side := range j.sides {
-		total += int64(unsafe.Sizeof(listRow{})) * int64(j.sides[side].len())
+		total += int64(unsafe.Sizeof(listRow{})) * int64(j.sides[side].len()-j.sides[side].gaps)
 	}
 	return total + int64(unsafe.Sizeof(keyLists{}))*int64(j.index.len())
 }

@@ -220,6 +220,7 @@ func (l *Lag) Restore(e dataflow.StateEntry) error {
 	if in.Bad || len(in.Src) > 0 {
 		return entry.ErrDamaged
 	}
+	l.expire(p.t) // the log may have many times more expired keys than live ones
 	l.put(p)
 	return nil
 }

@@ -198,7 +198,7 @@ func (t *Table) unlist(number uint32) {
 		return
 	}
 	last := len(t.changes) - 1
-	t.bytes -= int64(len(t.changes[at].before)) + changeBytes
+	t.bytes -= changeSize(t.changes[at].before)
 	t.changes[at] = t.changes[last]
 	t.restored[t.changes[at].row] = at
 	delete(t.restored, number)

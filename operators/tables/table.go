@@ -46,6 +46,7 @@ type Table struct {
 	byKey   rows.Index                  // has rows by the hash of their keys
 	marks   []mark                      // by row
 	deleted graves                      // kept, because other partitions may have older records
+	reached dataflow.Time               // the last watermark
 	changes []change                    // not yet emitted, in the order of the first change of their key
 	bytes   int64                       // of rows and changes
 	again   map[int]map[string]struct{} // by partition that is read again: the keys that have come
@@ -76,7 +77,7 @@ const (
 )
 
 // New returns a Table without rows.
-func New(c Config) *Table { return &Table{Config: c} }
+func New(c Config) *Table { return &Table{Config: c, reached: dataflow.MinTime} }
 
 // Shares implements dataflow.Sharer.
 func (t *Table) Shares() bool { return t.Partitions > 1 }
@@ -219,8 +220,12 @@ func (t *Table) put(number uint32, known bool, key []byte, p place, cells []byte
 func (t *Table) wait(number uint32, before []byte) {
 	t.marks[number] |= waits
 	t.changes = append(t.changes, change{number, before})
-	t.bytes += int64(len(before)) + changeBytes
+	t.bytes += changeSize(before)
 }
+
+// changeSize returns the memory of a change. Only the cells of the row before count, because the state log has
+// nothing else of it.
+func changeSize(before []byte) int64 { return int64(len(cellsOf(before))) + changeBytes }
 
 // set sets the row of a key, and returns its number.
 func (t *Table) set(number uint32, known bool, key []byte, p place, cells []byte) uint32 {
@@ -239,9 +244,28 @@ func (t *Table) set(number uint32, known bool, key []byte, p place, cells []byte
 	}
 	t.bytes += int64(len(t.row))
 	if len(cells) == 0 {
-		heap.Push(&t.deleted, grave{p, number})
+		t.bury(grave{p, number})
 	}
 	return number
+}
+
+// bury lists a deleted row. While the watermark stands still, the same keys may be deleted again and again, so it also
+// removes the graves of rows that have changed since.
+func (t *Table) bury(g grave) {
+	if len(t.deleted) > 2*t.rows.Len() {
+		t.deleted = slices.DeleteFunc(t.deleted, func(g grave) bool { return !t.isBuried(g) })
+		heap.Init(&t.deleted)
+	}
+	heap.Push(&t.deleted, g)
+}
+
+// isBuried reports whether the deletion is still the newest record of its row.
+func (t *Table) isBuried(g grave) bool {
+	if int(g.row) >= t.rows.Len() || !t.rows.Has(g.row) {
+		return false
+	}
+	row := t.rows.Get(g.row)
+	return isDeleted(row) && placeOf(row) == g.place
 }
 
 // remove removes a row that does not wait.
@@ -291,6 +315,7 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		}
 		limit = n / 2
 	}
+	t.forgetDeleted()
 	return true, nil
 }
 
@@ -300,22 +325,26 @@ func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, e
 	if w == dataflow.MaxTime {
 		return t.OnChanges(out)
 	}
-	for len(t.deleted) > 0 && t.deleted[0].t < w {
+	t.reached = w
+	t.forgetDeleted()
+	return true, nil
+}
+
+// forgetDeleted removes the deleted rows that the watermark has passed.
+func (t *Table) forgetDeleted() {
+	for len(t.deleted) > 0 && t.deleted[0].t < t.reached {
 		g := t.deleted[0]
-		if t.marks[g.row]&waits != 0 {
-			break // its previous row has not been taken back yet
+		buried := t.isBuried(g)
+		if buried && t.marks[g.row]&waits != 0 {
+			return // its previous row has not been taken back yet
 		}
-		heap.Pop(&t.deleted)
-		if !t.rows.Has(g.row) {
-			continue
-		}
-		if row := t.rows.Get(g.row); isDeleted(row) && placeOf(row) == g.place {
-			t.gone = append(t.gone, bytes.Clone(keyOf(row)))
-			t.changed += int64(len(keyOf(row)) + entryBytes)
+		if heap.Pop(&t.deleted); buried {
+			key := keyOf(t.rows.Get(g.row))
+			t.gone = append(t.gone, bytes.Clone(key))
+			t.changed += int64(len(key) + entryBytes)
 			t.remove(g.row)
 		}
 	}
-	return true, nil
 }
 
 // fill fills the batch with the first changes, at most limit, and returns their number.
@@ -348,7 +377,7 @@ func (t *Table) fill(limit int) (n int) {
 // emitted is called when the first n changes have been emitted.
 func (t *Table) emitted(n int) {
 	for i, c := range t.changes[:n] {
-		t.bytes -= int64(len(c.before)) + changeBytes
+		t.bytes -= changeSize(c.before)
 		t.changes[i] = change{}
 		if t.marks[c.row] &^= waits; t.marks[c.row]&hasBefore != 0 {
 			t.touch(c.row)

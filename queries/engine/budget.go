@@ -95,11 +95,18 @@ func withFullState(all spec.Warnings, held, most int64) spec.Warnings {
 	return all
 }
 
+// stateBytes returns the size of the state that counts against its limits. A restored state may have entries that had
+// expired, because the state log does not record that. They do not count, and the first watermark removes them.
+func (j *Job) stateBytes() int64 {
+	held := j.graph.StateBytes()
+	return max(held-j.expired, min(held, j.store.saved.StateBytes))
+}
+
 // checkStateLimit fails if the state takes more memory than the query may use, or than all
 // queries of the node may use together. The epoch is then not committed, so a resumed query
 // continues from the one before.
 func (j *Job) checkStateLimit() error {
-	most, held := j.options.stateLimit(j.plan), j.graph.StateBytes()
+	most, held := j.options.stateLimit(j.plan), j.stateBytes()
 	if held > most {
 		return fault.New(fault.Unprocessable, codeStateLimit,
 			"query %q holds %d bytes of state, more than the %d it may hold",

@@ -115,7 +115,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	next := j.store.saved
 	next.Epoch++
 	next.Rows = j.epoch.rows
-	next.StateBytes = j.graph.StateBytes()
+	next.StateBytes = j.stateBytes()
 	next.Warnings = withFullState(j.warnings(), next.StateBytes, j.options.stateLimit(j.plan))
 	next.Advanced = nil
 	if t := int64(j.advanced); j.advanced != dataflow.MinTime {

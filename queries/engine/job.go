@@ -83,6 +83,7 @@ type Job struct {
 	lastCommit       time.Time
 	measured         time.Time // when the work of the steps was last added to a checkpoint
 	needFullSnapshot bool      // the state log ends with records that must not count
+	expired          int64     // bytes of the restored state that the first watermark removes, see stateBytes
 	stateMemory      []byte    // buffer of the last snapshot, for reuse
 }
 
@@ -285,6 +286,7 @@ func (j *Job) advance(ctx context.Context) error {
 		}
 		j.advanced = w
 	}
+	j.expired = 0
 	return nil
 }
 
@@ -353,8 +355,8 @@ func (j *Job) finish(ctx context.Context) error {
 	return j.commit(ctx, true)
 }
 
-// rest is called when there is nothing to read. It commits new idle markers, or waits if there
-// are none.
+// rest is called when there is nothing to read. It commits new idle markers, or the size of a state that has changed
+// without any output, as when keys expire. Otherwise it waits.
 func (j *Job) rest(ctx context.Context) error {
 	if err := j.store.finish(); err != nil {
 		return err
@@ -363,7 +365,7 @@ func (j *Job) rest(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case markers != nil:
+	case markers != nil, !j.options.FixedEpochs && j.stateBytes() != j.store.saved.StateBytes:
 		return j.commit(ctx, false)
 	}
 	return j.wait(ctx)

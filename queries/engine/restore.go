@@ -151,6 +151,7 @@ func (j *Job) restore(ctx context.Context) error {
 		}
 		j.needFullSnapshot = true
 	}
+	j.expired = max(0, j.graph.StateBytes()-j.store.saved.StateBytes)
 	return nil
 }
 
