@@ -55,8 +55,12 @@ type Batch struct {
 	TakenBack []bool
 	Acts      []Act // what to do with each row of a group; nil = write all
 	Final     bool  // no later rows of these groups and windows follow
+	// Indivisible means that the rows come from a single record or a single change of a table, so that they cannot be
+	// offered in smaller batches.
+	Indivisible bool
 
-	effort effort // work that expressions have done for the rows
+	effort  effort  // work that expressions have done for the rows
+	account Account // of the graph; nil = none
 }
 
 // Act says how the row of a group changes the output. With "emit": "changes", the rows of a group and window form a

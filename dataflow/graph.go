@@ -21,6 +21,7 @@ type Graph struct {
 	entries []int    // by source: the node of its input
 	sinks   []Sink   // by source + 1: the sink of the current call
 	done    <-chan struct{}
+	account Account
 }
 
 // Input is where the batches of some source partitions enter. Text describes it in plans. Source
@@ -379,6 +380,7 @@ func (p *port) pass(outputs []edge, b *Batch) error {
 func (p *port) deliver(to edge, b *Batch) error {
 	n := p.graph.nodes[to.node]
 	b.StopAt(p.graph.done)
+	b.account = p.graph.account
 	if n.step == p.graph.nodes[p.node].step {
 		return n.op.Process(to.input, b, &n.ports[b.Source+1])
 	}

@@ -21,6 +21,7 @@ const stopSteps = 1 << 20
 type effort struct {
 	row     int64 // steps spent on the current row
 	unseen  int64 // steps since the last check of done
+	memory  int   // bytes that are reserved for the current row
 	done    <-chan struct{}
 	stopped bool
 }
@@ -29,8 +30,8 @@ type effort struct {
 // given number of steps.
 func Foldable(steps int64) *Batch { return &Batch{effort: effort{row: MaxRowWork - steps}} }
 
-// BeginRow resets the steps. An operator calls it before the first expression of each row.
-func (b *Batch) BeginRow() { b.effort.row = 0 }
+// BeginRow resets the counters. An operator calls it before the first expression of each row.
+func (b *Batch) BeginRow() { b.effort.row, b.effort.memory = 0, 0 }
 
 // ContinueWork continues the step count of another batch's current row.
 func (b *Batch) ContinueWork(from *Batch) { b.effort = from.effort }

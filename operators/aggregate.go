@@ -128,7 +128,7 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	if !a.shared {
 		s = a.shares[max(b.Source, 0)]
 	}
-	used, missed := 0, int64(0)
+	used, missed, meter := 0, int64(0), growthMeter{s.bytes, s.bytes}
 	columns := a.list.TakesColumns(b)
 	for _, row := range b.Selected {
 		reason := a.evaluateKey(in, b, int(row))
@@ -155,16 +155,23 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 		if a.changes {
 			s.markDirty(p, slot)
 		}
-		used++
 		missed += late
+		if used++; used%meterRows == 0 && meter.due(s.bytes-p.settled+p.Capacity()) {
+			a.addColumns(in, s, b)
+			a.settle(s)
+			if err := meter.charge(b, s.bytes); err != nil {
+				return err
+			}
+		}
 	}
 	a.addColumns(in, s, b)
 	a.settle(s)
+	in.release()
 	if b.Source >= 0 {
 		out.Used(used)
 		out.LateWindows(missed)
 	}
-	return nil
+	return meter.charge(b, s.bytes)
 }
 
 // addColumns adds the rows that wait to the panes that were used last.

@@ -1,6 +1,9 @@
 package operators
 
-import "leat/dataflow"
+import (
+	"leat/codecs"
+	"leat/dataflow"
+)
 
 // Computed is a column with the values of an expression.
 type Computed struct {
@@ -16,30 +19,41 @@ func NewCompute(columns []Computed) *Compute { return &Compute{columns: columns}
 
 // Process implements dataflow.Operator.
 func (c *Compute) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	dead := c.add(b)
-	if err := out.Emit(b); err != nil {
+	dead, err := c.add(b)
+	if err == nil {
+		err = out.Emit(b)
+	}
+	if err != nil {
 		return err // rows that come through an exchange are offered again
 	}
 	report(dead, b, out)
 	return nil
 }
 
-// Add adds the columns to a source batch without emitting it.
-func (c *Compute) Add(b *dataflow.Batch, out dataflow.Emitter) { report(c.add(b), b, out) }
+// Add adds the columns to a batch without emitting it. The error is dataflow.ErrLargeBatch.
+func (c *Compute) Add(b *dataflow.Batch, out dataflow.Emitter) error {
+	dead, err := c.add(b)
+	report(dead, b, out)
+	return err
+}
 
 // add computes the columns. It returns the rows for which an expression failed, and deselects them.
-func (c *Compute) add(b *dataflow.Batch) (dead []rejected) {
+func (c *Compute) add(b *dataflow.Batch) (dead []rejected, err error) {
 	c.widen(b)
-	kept := b.Selected[:0]
+	kept, size := b.Selected[:0], 0
 	for _, row := range b.Selected {
-		if err := c.addRow(b, int(row)); err != nil {
+		if err := b.CheckSize(size); err != nil {
+			return nil, err
+		}
+		bytes, err := c.addRow(b, int(row))
+		if size += bytes; err != nil {
 			dead = append(dead, rejected{int(row), err.Error()})
 			continue
 		}
 		kept = append(kept, row)
 	}
 	b.Selected = kept
-	return dead
+	return dead, nil
 }
 
 // widen makes room for the columns.
@@ -49,14 +63,23 @@ func (c *Compute) widen(b *dataflow.Batch) {
 	}
 }
 
-func (c *Compute) addRow(b *dataflow.Batch, row int) error {
+// addRow computes the columns of a row. It returns the size of the values that it has set, also after an error.
+func (c *Compute) addRow(b *dataflow.Batch, row int) (bytes int, err error) {
 	b.BeginRow()
 	for _, column := range c.columns {
 		v, err := column.Expr.Eval(b, row)
 		if err != nil {
-			return err
+			return bytes, err
 		}
-		b.Columns.Cols[column.Column].Set(row, v)
+		b.Columns.Cols[column.Column].Set(row, b.Detach(v))
+		bytes += len(v.Str)
 	}
-	return nil
+	return bytes, nil
+}
+
+// clearRow removes the values of a row, so that their memory can be freed.
+func (c *Compute) clearRow(b *dataflow.Batch, row int) {
+	for _, column := range c.columns {
+		b.Columns.Cols[column.Column].Set(row, codecs.Value{})
+	}
 }

@@ -66,6 +66,12 @@ type given struct {
 	slots    []uint32 // of these rows
 }
 
+// release drops the values of the last row, which may be large.
+func (in *given) release() {
+	in.key = Reusable(in.key)
+	clear(in.operands)
+}
+
 // evaluateKey computes the key of a row. If that fails, it returns the reason for the dead letter.
 func (g *grouping) evaluateKey(in *given, b *dataflow.Batch, row int) (reason string) {
 	in.key = in.key[:0]

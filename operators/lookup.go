@@ -24,8 +24,10 @@ type LookupConfig struct {
 
 // LookupTable has the values of keys. One goroutine at a time uses it.
 type LookupTable interface {
-	// Begin starts a batch. Until the next one, the value of a key does not change.
-	Begin()
+	// End ends a batch. Within a batch, the value of a key does not change.
+	End()
+	// Added returns the memory that Find has allocated in this batch.
+	Added() int
 	// Find returns the result for a key, a cell for each of Columns, or nil if the key has no value. The cells are
 	// never changed later. The error is the reason why the value cannot be used.
 	Find(key []byte) ([]codecs.Value, error)
@@ -53,10 +55,13 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	for _, c := range l.Columns {
 		b.Columns.Widen(c + 1)
 	}
-	table.Begin()
-	kept, dropped := b.Selected[:0], 0
+	defer table.End()
+	kept, dropped, repeated := b.Selected[:0], 0, 0
 	var dead []rejected
 	for _, row := range b.Selected {
+		if err := b.CheckSize(max(table.Added(), repeated)); err != nil {
+			return err
+		}
 		cells, err := l.find(table, b, int(row))
 		switch {
 		case err != nil:
@@ -66,6 +71,9 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		default:
 			for i, c := range cells {
 				b.Columns.Cols[l.Columns[i]].Set(int(row), c)
+				if b.Source < 0 { // rows share their cells, but the dead letter of a joined row has a copy
+					repeated += len(c.Str)
+				}
 			}
 			kept = append(kept, row)
 		}
@@ -82,8 +90,8 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 }
 
 func (l *Lookup) find(table LookupTable, b *dataflow.Batch, row int) (cells []codecs.Value, err error) {
-	key, ok, err := l.AppendKey(l.keys[b.Source+1][:0], b, row)
-	if l.keys[b.Source+1] = key; !ok {
+	key, ok, err := l.AppendKey(l.keys[b.Source+1], b, row)
+	if l.keys[b.Source+1] = Reusable(key); !ok {
 		return nil, err
 	}
 	return table.Find(key)

@@ -37,11 +37,13 @@ func TestLookupKeys(t *testing.T) {
 
 // table is a LookupTable of fixed cells that counts batches.
 type table struct {
-	cells  map[string][]codecs.Value
-	begins int
+	cells   map[string][]codecs.Value
+	batches int
 }
 
-func (t *table) Begin() { t.begins++ }
+func (t *table) End() { t.batches++ }
+
+func (t *table) Added() int { return 0 }
 
 func (t *table) Find(key []byte) ([]codecs.Value, error) { return t.cells[string(key)], nil }
 
@@ -72,12 +74,12 @@ func TestLookupFillsColumns(t *testing.T) {
 			b.Columns.Cols[0].Set(i, codecs.StringValue(k))
 			b.Selected = append(b.Selected, int32(i))
 		}
-		begins := tables[c.source+1].begins
+		batches := tables[c.source+1].batches
 		if err := l.Process(0, b, &collector{}); err != nil {
 			t.Fatal(err)
 		}
-		if got := tables[c.source+1].begins; got != begins+1 {
-			t.Errorf("a batch has begun %d times", got-begins)
+		if got := tables[c.source+1].batches; got != batches+1 {
+			t.Errorf("a batch has begun %d times", got-batches)
 		}
 		for i, want := range c.want {
 			if got := b.Columns.Cols[1].Value(i); got != want {

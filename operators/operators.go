@@ -15,7 +15,52 @@ const (
 	MaxKeyBytes = 64 << 10
 	// MaxRowBytes bounds an output row as JSON.
 	MaxRowBytes = 1 << 20
+	// MaxRowDepth bounds the nesting of arrays and objects in an output row, because common JSON parsers refuse a whole
+	// page of results if it is nested about 1,000 deep. It leaves room for what a query builds around a record, which
+	// may be nested 512 deep.
+	MaxRowDepth = 640
 )
+
+// Reusable returns a buffer for keys without its contents, or nil if an unusually long key has made it large. Operators
+// have such a buffer for each source partition.
+func Reusable(key []byte) []byte {
+	if cap(key) > 2*MaxKeyBytes {
+		return nil
+	}
+	return key[:0]
+}
+
+// keptBytes returns the size of a buffer that an operator may keep between batches for each of its sources.
+func keptBytes(sources int) int { return max(256<<10, 64<<20/sources) }
+
+// growthMeter charges the growth of an operator's groups while it processes a batch. The operator cannot know in
+// advance what a row adds, because that depends on whether the group exists and on what its aggregates keep.
+type growthMeter struct {
+	charged   int64 // size of the state at the last call of charge
+	allocated int64 // the least memory since due last returned true
+}
+
+const (
+	meterRows  = 32      // rows between two measurements
+	meterBytes = 1 << 20 // less growth is not charged yet
+)
+
+// due reports whether the groups have allocated so much that the operator should free their garbage and call charge.
+func (m *growthMeter) due(allocated int64) bool {
+	if allocated-m.allocated <= meterBytes {
+		m.allocated = min(m.allocated, allocated)
+		return false
+	}
+	m.allocated = allocated
+	return true
+}
+
+// charge charges the growth since the last call.
+func (m *growthMeter) charge(b *dataflow.Batch, bytes int64) error {
+	grown := bytes - m.charged
+	m.charged = bytes
+	return b.Charge(int(grown))
+}
 
 // resize returns s with length n; the contents are not kept.
 func resize[T any](s []T, n int) []T {

@@ -103,6 +103,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	o := p.outputs[b.Source+1]
 	o.text, o.ends, o.dead = o.text[:0], o.ends[:0], o.dead[:0]
 	o.keys.text, o.keys.ends = o.keys.text[:0], o.keys.ends[:0]
+	defer o.release(len(p.outputs))
 	if b.TakenBack != nil {
 		return o.processTable(p, b, out)
 	}
@@ -142,6 +143,13 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	return nil
 }
 
+// release drops the text of the rows if it takes more than the share of one of the sources.
+func (o *projection) release(sources int) {
+	if cap(o.text) > keptBytes(sources) {
+		o.text, o.out.Values = nil, nil
+	}
+}
+
 // act appends the row or its withdrawal. It returns PutOut or Withdraw accordingly, and OnlyTry if it appended neither.
 func (o *projection) act(p *Project, b *dataflow.Batch, row int, act dataflow.Act) dataflow.Act {
 	from := len(o.text)
@@ -166,18 +174,29 @@ func (o *projection) act(p *Project, b *dataflow.Batch, row int, act dataflow.Ac
 	return dataflow.Withdraw
 }
 
-// appendWhole appends a row that is not too long.
+var (
+	errLongRow = fmt.Errorf("the output row has more than %d bytes", MaxRowBytes)
+	errDeepRow = fmt.Errorf("the output row has arrays and objects nested more than %d deep", MaxRowDepth)
+)
+
+// appendWhole appends a row that is neither too long nor too deeply nested.
 func (o *projection) appendWhole(p *Project, b *dataflow.Batch, row int) error {
 	from := len(o.text)
 	err := o.appendRow(p, b, row)
-	if n := len(o.text) - from; err == nil && n > MaxRowBytes {
-		err = fmt.Errorf("the output row has %d bytes, more than %d", n, MaxRowBytes)
+	switch text := o.text[from:]; {
+	case err != nil:
+		return err
+	case len(text) > MaxRowBytes:
+		return fmt.Errorf("the output row has %d bytes, more than %d", len(text), MaxRowBytes)
+	case codecs.NestsDeeper(text, MaxRowDepth):
+		return errDeepRow
 	}
-	return err
+	return nil
 }
 
 func (o *projection) appendWithdrawn(p *Project, b *dataflow.Batch, row int) error {
-	if from := len(o.text); len(p.members) == 0 { // the record of a table
+	from := len(o.text)
+	if len(p.members) == 0 { // the record of a table
 		if err := o.appendRow(p, b, row); err != nil {
 			return err
 		}
@@ -194,9 +213,14 @@ func (o *projection) appendWithdrawn(p *Project, b *dataflow.Batch, row int) err
 			}
 		}
 		o.text = append(o.text, p.prefixes[i]...)
-		o.text = codecs.AppendJSON(o.text, v)
+		if o.text = codecs.AppendJSON(o.text, v); len(o.text)-from > 8*MaxRowBytes {
+			return errLongRow
+		}
 	}
 	o.text = append(o.text, `,"`+WithdrawnMember+`":true}`...)
+	if codecs.NestsDeeper(o.text[from:], MaxRowDepth) {
+		return errDeepRow
+	}
 	return nil
 }
 
@@ -223,7 +247,7 @@ func (o *projection) appendRow(p *Project, b *dataflow.Batch, row int) error {
 		o.text = append(o.text, p.prefixes[i]...)
 		o.text = codecs.AppendJSON(o.text, v)
 		if len(o.text)-from > 8*MaxRowBytes {
-			return fmt.Errorf("the output row has more than %d bytes", MaxRowBytes)
+			return errLongRow
 		}
 	}
 	o.text = append(o.text, '}')
@@ -241,7 +265,9 @@ func (o *projection) appendWith(p *Project, b *dataflow.Batch, row int) error {
 		if i > 0 {
 			record = codecs.ObjectValue(string(o.text[from:]))
 		}
-		o.text = codecs.AppendJSONWith(o.text[:from], record, p.with[i].Name, v)
+		if o.text = codecs.AppendJSONWith(o.text[:from], record, p.with[i].Name, v); len(o.text)-from > 8*MaxRowBytes {
+			return errLongRow
+		}
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ func (a *SessionAggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitte
 	}
 	s := a.stores[max(b.Source, 0)]
 	a.compute.widen(b)
-	used := 0
+	used, meter := 0, growthMeter{s.bytes(), s.capacity()}
 	for _, row := range b.Selected {
 		t := b.Times[row]
 		reason := a.evaluateKey(&s.given, b, int(row))
@@ -151,22 +151,38 @@ func (a *SessionAggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitte
 		if a.changes {
 			s.cells.Dirty.Add(slot)
 		}
-		used++
+		if used++; used%meterRows == 0 && meter.due(s.capacity()) {
+			s.settle()
+			if err := meter.charge(b, s.bytes()); err != nil {
+				return err
+			}
+		}
 	}
 	s.settle()
+	s.given.release()
 	if b.Source >= 0 {
 		out.Used(used)
 	}
-	return nil
+	return meter.charge(b, s.bytes())
 }
 
 // evaluateKey computes the key of a row. If that fails, it returns the reason.
 func (a *SessionAggregate) evaluateKey(in *given, b *dataflow.Batch, row int) (reason string) {
-	if err := a.compute.addRow(b, row); err != nil {
-		return err.Error()
+	bytes, err := a.compute.addRow(b, row)
+	if err != nil {
+		reason = err.Error()
+	} else {
+		reason = a.grouping.evaluateKey(in, b, row)
 	}
-	return a.grouping.evaluateKey(in, b, row)
+	if bytes > maxLingering {
+		a.compute.clearRow(b, row)
+	}
+	return reason
 }
+
+// maxLingering is the size up to which the computed keys of a row stay in the batch, where a dead letter shows them.
+// Rows are added to the state one by one, so the batch cannot be refused when their keys turn out to be large.
+const maxLingering = 1 << 10
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (a *SessionAggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {

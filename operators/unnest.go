@@ -26,6 +26,8 @@ const _ = uint(1<<elementBits - MaxElements)
 // after its last element. All results are valid until the next call.
 type Elements interface {
 	Elements(arrays []string, into *codecs.Columns) (ends []int, err error)
+	// Len returns the number of elements of an array without decoding them.
+	Len(array string) (int, error)
 }
 
 // UnnestConfig configures an Unnest.
@@ -72,7 +74,12 @@ func NewUnnest(c UnnestConfig) *Unnest {
 // Process implements dataflow.Operator.
 func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	s := u.sources[b.Source+1]
-	s.collect(u, b)
+	if size := s.collect(u, b); u.mostCellBytes(size) > dataflow.MaxIndivisibleBytes/2 {
+		if err := s.countFirst(u, b); err != nil {
+			return err
+		}
+	}
+	defer s.release(b, len(u.sources))
 	ends, err := u.Elements[b.Source+1].Elements(s.arrays, &s.cells)
 	if err != nil {
 		return fmt.Errorf("unnest: %w", err)
@@ -86,16 +93,63 @@ func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		return dataflow.ErrManyRows
 	}
 	s.fill(u, b, ends, total)
+	if err := out.Emit(&s.out); err != nil {
+		return err // rows of tables are offered again
+	}
 	if b.Source >= 0 {
 		out.Filtered(empty)
 		out.Unnested(total - given)
 	}
 	report(s.dead, b, out)
-	return out.Emit(&s.out)
+	return nil
 }
 
-// collect lists the arrays of the batch.
-func (s *unnested) collect(u *Unnest, b *dataflow.Batch) {
+// mostCellBytes returns an upper bound of the memory for the decoded elements of arrays whose text has the given size.
+func (u *Unnest) mostCellBytes(size int) int {
+	return size / len("0,") * (1 + len(u.Columns)) * dataflow.CellBytes
+}
+
+// countFirst counts the elements before they are decoded. It removes the arrays with too many, and returns
+// dataflow.ErrManyRows if the others do not fit in a batch.
+func (s *unnested) countFirst(u *Unnest, b *dataflow.Batch) error {
+	kept, total := 0, 0
+	for k, array := range s.arrays {
+		n, err := u.Elements[b.Source+1].Len(array)
+		switch {
+		case err != nil:
+			return fmt.Errorf("unnest: %w", err)
+		case n > MaxElements:
+			s.dead = append(s.dead, tooManyElements(int(s.records[k]), n))
+			continue
+		}
+		if total += n; total > b.MaxRows {
+			return dataflow.ErrManyRows
+		}
+		s.arrays[kept], s.records[kept] = array, s.records[k]
+		kept++
+	}
+	clear(s.arrays[kept:])
+	s.arrays, s.records = s.arrays[:kept], s.records[:kept]
+	return nil
+}
+
+func tooManyElements(row, n int) rejected {
+	return rejected{row, fmt.Sprintf("%d elements, more than %d", n, MaxElements)}
+}
+
+// release drops the values that later operators have added to the rows, and the decoded elements if they take more than
+// the share of one of the sources.
+func (s *unnested) release(b *dataflow.Batch, sources int) {
+	if b.Source >= 0 { // the dead letter of a table's row has its columns
+		s.out.Columns.Reset(0, 0)
+	}
+	if s.cells.Rows*len(s.cells.Cols)*dataflow.CellBytes > keptBytes(sources) {
+		s.cells = codecs.Columns{}
+	}
+}
+
+// collect lists the arrays of the batch, and returns the size of their text.
+func (s *unnested) collect(u *Unnest, b *dataflow.Batch) (size int) {
 	clear(s.arrays)
 	s.arrays, s.records, s.dead = s.arrays[:0], s.records[:0], s.dead[:0]
 	for _, row := range b.Selected {
@@ -112,7 +166,9 @@ func (s *unnested) collect(u *Unnest, b *dataflow.Batch) {
 			text = "[null]"
 		}
 		s.arrays, s.records = append(s.arrays, text), append(s.records, row)
+		size += len(text)
 	}
+	return size
 }
 
 // count returns the total number of rows, the number of records with rows, the number of empty records, and the size of
@@ -130,7 +186,7 @@ func (s *unnested) count(u *Unnest, b *dataflow.Batch, ends []int) (total, given
 		case n == 0:
 			empty++
 		case n > MaxElements:
-			s.dead = append(s.dead, rejected{row, fmt.Sprintf("%d elements, more than %d", n, MaxElements)})
+			s.dead = append(s.dead, tooManyElements(row, n))
 			n = 0
 		case bytes > maxWholeBytes:
 			s.dead = append(s.dead, rejected{row, fmt.Sprintf(
@@ -148,7 +204,7 @@ func (s *unnested) count(u *Unnest, b *dataflow.Batch, ends []int) (total, given
 // fill makes the rows.
 func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 	o, width := &s.out, len(b.Columns.Cols)
-	o.Source, o.Rows, o.MaxRows = b.Source, total, b.MaxRows
+	o.Source, o.Rows, o.MaxRows, o.Indivisible = b.Source, total, b.MaxRows, b.Indivisible
 	o.Columns.Reset(total, max(width, u.Whole+1, slices.Max(append(slices.Clip(u.Columns), 0))+1))
 	o.Values, o.Times = resize(o.Values, total), resize(o.Times, total)
 	o.Offsets, o.Order = resize(o.Offsets, total), resize(o.Order, total)

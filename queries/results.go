@@ -52,7 +52,7 @@ func readLog(topics Topics, topic string, from log.Offset, limit int) (Rows, err
 	for {
 		next, err := output.Scan(topics, topic, rows.Next, to, maxRowsBytes, &buf, func(_ log.Offset, values, _ [][]byte) {
 			for _, value := range values {
-				rows.Rows = append(rows.Rows, slices.Clone(value))
+				rows.Rows = append(rows.Rows, slices.Clone(output.Readable(value)))
 			}
 		})
 		rows.Next = next

@@ -116,7 +116,7 @@ func (m *Manager) View(ctx context.Context, name string, keys []string, windowSt
 	if !found {
 		return nil, none
 	}
-	return row, nil
+	return output.Readable(row), nil
 }
 
 // viewable checks whether the query has a view with this number of keys, and with windows if window is true.

@@ -174,6 +174,7 @@ func unusable(counts engine.RowCounts, dead []json.RawMessage) error {
 
 func (r fileRun) config(s *session) (filerun.Config, error) {
 	c := filerun.Config{Partitions: r.partitions, Clock: server.WallClock{}}
+	c.Options.StateLimit = server.FileRunStateBytes()
 	if r.partitions < 1 || r.partitions > filerun.MaxPartitions {
 		return c, usage("--partitions has to be from 1 to %d", filerun.MaxPartitions)
 	}

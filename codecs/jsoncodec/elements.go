@@ -51,6 +51,9 @@ func Len(array string) (int, error) {
 	return len(d.starts), err
 }
 
+// Len is the function Len, for interfaces.
+func (*Decoder) Len(array string) (int, error) { return Len(array) }
+
 // split appends the index of each element of an array to d.starts.
 func (d *Decoder) split(text string) error {
 	b := viewBytes(text)

@@ -1,36 +1,32 @@
 package server
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"io/fs"
 	"math"
+	"os"
 	"path"
 	"strconv"
 	"strings"
 )
 
+// FileRunStateBytes returns the limit for the state of a query that runs over files: that of a query in a node, unless
+// the process has little memory.
+func FileRunStateBytes() int64 { return min(1<<30, defaultStateBytes(os.DirFS("/"))) }
+
 // defaultStateBytes is the default limit for the state of all queries: half the available memory, 1 GiB if that is
 // unknown.
 func defaultStateBytes(root fs.FS) int64 { return cmp.Or(availableMemory(root)/2, 1<<30) }
 
-// availableMemory returns the memory of the machine in bytes, or the lowest limit of the process's control groups if
-// that is less; 0 if neither can be read. root is the file system of the machine.
+// availableMemory returns the memory of the machine in bytes, or the lowest limit of the process's control groups or
+// of its address space if that is less; 0 if none can be read. root is the file system of the machine.
 func availableMemory(root fs.FS) int64 {
 	const unknown = math.MaxInt64
-	most := int64(unknown)
-	if text, err := fs.ReadFile(root, "proc/meminfo"); err == nil {
-		lines := bufio.NewScanner(bytes.NewReader(text))
-		for lines.Scan() {
-			words := strings.Fields(lines.Text())
-			if len(words) < 2 || words[0] != "MemTotal:" {
-				continue
-			}
-			if kib, err := strconv.ParseInt(words[1], 10, 64); err == nil && kib > 0 {
-				most = kib << 10
-			}
-		}
+	most := cmp.Or(numberAfter(root, "proc/meminfo", "MemTotal:")<<10, unknown)
+	if limit := numberAfter(root, "proc/self/limits", "Max address space"); limit > 0 {
+		// The runtime reserves much address space at its start. It never returns any, and a large slice that grows needs
+		// a new range, so only half of the rest can be counted on.
+		most = min(most, max(limit-numberAfter(root, "proc/self/status", "VmSize:")<<10, 128<<20)/2)
 	}
 	for _, group := range controlGroups(root) {
 		for _, name := range []string{
@@ -50,6 +46,19 @@ func availableMemory(root fs.FS) int64 {
 		return 0
 	}
 	return most
+}
+
+// numberAfter returns the number that follows a label at the beginning of a line of a file; 0 if there is none.
+func numberAfter(root fs.FS, file, label string) int64 {
+	text, _ := fs.ReadFile(root, file)
+	for line := range strings.Lines(string(text)) {
+		if rest, ok := strings.CutPrefix(line, label); ok {
+			word, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
+			n, _ := strconv.ParseInt(word, 10, 64)
+			return max(n, 0)
+		}
+	}
+	return 0
 }
 
 // controlGroups returns the paths of the control groups whose limits apply to the process: its own, those around it and

@@ -146,9 +146,13 @@ func (h *Rows) hold(b *dataflow.Batch, out dataflow.Emitter) error {
 			out.Dead(b, int(at), err.Error())
 			continue
 		}
+		size := rowBytes(key, b, int(at))
+		if err := b.Charge(size); err != nil {
+			return err
+		}
 		count++
 		h.fresh[b.Source] = append(h.fresh[b.Source], &row{
-			place: place{b.Times[at], b.Source, int64(b.Order[at])}, data: appendRow(key, b, int(at)),
+			place: place{b.Times[at], b.Source, int64(b.Order[at])}, data: appendRow(make([]byte, 0, size), key, b, int(at)),
 		})
 	}
 	out.Waiting(count)
@@ -163,8 +167,9 @@ func (h *Rows) Key(b *dataflow.Batch, at int) ([]byte, error) {
 	for _, c := range h.By {
 		*key = codecs.AppendKey(*key, b.Columns.Cols[c].Value(at))
 	}
-	if len(*key) > operators.MaxKeyBytes {
-		return nil, fmt.Errorf("the key of %q has %d bytes, more than %d", h.Step, len(*key), operators.MaxKeyBytes)
+	if size := len(*key); size > operators.MaxKeyBytes {
+		*key = operators.Reusable(*key)
+		return nil, fmt.Errorf("the key of %q has %d bytes, more than %d", h.Step, size, operators.MaxKeyBytes)
 	}
 	return *key, nil
 }

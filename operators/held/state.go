@@ -41,12 +41,8 @@ func readPlace(src []byte) place {
 
 // appendRow encodes a row: the length of its key and the key, its offset, the length of the record and the record, then
 // its columns as package entry writes them.
-func appendRow(key []byte, b *dataflow.Batch, at int) []byte {
-	value, size := b.Values[at], 0
-	for c := range b.Columns.Cols {
-		size += 12 + len(b.Columns.Cols[c].Strs[at])
-	}
-	data := make([]byte, 0, len(key)+len(value)+size+3*binary.MaxVarintLen32)
+func appendRow(data, key []byte, b *dataflow.Batch, at int) []byte {
+	value := b.Values[at]
 	data = append(binary.AppendUvarint(data, uint64(len(key))), key...)
 	data = binary.AppendUvarint(data, uint64(b.Offsets[at]))
 	data = append(binary.AppendUvarint(data, uint64(len(value))), value...)
@@ -54,6 +50,15 @@ func appendRow(key []byte, b *dataflow.Batch, at int) []byte {
 		data = entry.AppendValue(data, b.Columns.Cols[c].Value(at))
 	}
 	return data
+}
+
+// rowBytes returns an upper bound of what appendRow appends.
+func rowBytes(key []byte, b *dataflow.Batch, at int) int {
+	size := len(key) + len(b.Values[at]) + 3*binary.MaxVarintLen32
+	for c := range b.Columns.Cols {
+		size += 12 + len(b.Columns.Cols[c].Strs[at])
+	}
+	return size
 }
 
 // keyOf returns the key of an encoded row, a view.

@@ -183,7 +183,9 @@ func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	}
 	if compute := j.compute[s.side]; compute != nil {
 		j.dropLate(s.side, b, out) // late rows need no keys
-		compute.Add(b, out)
+		if err := compute.Add(b, out); err != nil {
+			return err
+		}
 	}
 	used := 0
 	for _, row := range b.Selected {
@@ -208,6 +210,9 @@ func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		}
 		for _, c := range j.cells[s.side] {
 			data = entry.AppendValue(data, b.Columns.Cols[c].Value(int(row)))
+		}
+		if err := b.Charge(len(data) - len(chunk.data)); err != nil {
+			return err
 		}
 		offset := s.next
 		if j.behind && s.side == Left {

@@ -68,8 +68,11 @@ type emitter struct {
 
 // Emit implements dataflow.Emitter.
 func (e emitter) Emit(b *dataflow.Batch) error {
-	rows := e.lag.fill(b)
-	if err := e.Emitter.Emit(b); err != nil {
+	rows, err := e.lag.fill(b)
+	if err == nil {
+		err = e.Emitter.Emit(b)
+	}
+	if err != nil {
 		return err // the rows come again
 	}
 	for _, p := range rows {
@@ -79,12 +82,16 @@ func (e emitter) Emit(b *dataflow.Batch) error {
 }
 
 // fill adds the values to the rows of a batch, and returns what the next rows of their keys need.
-func (l *Lag) fill(b *dataflow.Batch) (rows []*previous) {
+func (l *Lag) fill(b *dataflow.Batch) (rows []*previous, err error) {
 	for _, c := range l.Columns {
 		b.Columns.Widen(c + 1)
 	}
 	latest := map[string]*previous{} // of this batch
+	size := 0
 	for _, at := range b.Selected {
+		if err := b.CheckSize(size); err != nil {
+			return nil, err
+		}
 		key, _ := l.rows.Key(b, int(at)) // not too long: it has been computed before
 		p := latest[string(key)]
 		if p == nil {
@@ -102,6 +109,7 @@ func (l *Lag) fill(b *dataflow.Batch) (rows []*previous) {
 		if p != nil {
 			in.Src = p.values
 		}
+		size += len(next.key) + len(next.values) + len(in.Src)
 		for _, c := range l.Columns {
 			v := codecs.NullValue()
 			if p != nil {
@@ -110,7 +118,7 @@ func (l *Lag) fill(b *dataflow.Batch) (rows []*previous) {
 			b.Columns.Cols[c].Set(int(at), v)
 		}
 	}
-	return rows
+	return rows, nil
 }
 
 // put sets the last row of its key. Keys are mostly put in the order of their times.

@@ -70,11 +70,16 @@ func New(c joins.Config) *Join {
 func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error {
 	j.settle()
 	if compute := j.Computed[side]; compute != nil {
-		compute.Add(b, out)
+		if err := compute.Add(b, out); err != nil {
+			return err
+		}
 	}
 	var old []byte
 	for _, row := range b.Selected {
 		data, size := j.encode(side, &b.Columns, int(row))
+		if err := b.Charge(len(data)); err != nil {
+			return err
+		}
 		switch {
 		case size > operators.MaxKeyBytes:
 			out.Dead(b, int(row), fmt.Sprintf("the join key has %d bytes, more than %d", size, operators.MaxKeyBytes))

@@ -30,8 +30,9 @@ type Lookup struct {
 	unsaved map[string]struct{} // keys whose entries in the state log are outdated
 	changed int64               // roughly the bytes of the next snapshot
 
-	batch     map[string]*found // what the rows of the batch change in found, by key
-	key, data []byte
+	batch      map[string]*found // what the rows of the batch change in found, by key
+	batchBytes int               // memory of batch, counting cells for each row that has them
+	key, data  []byte
 }
 
 // found has what rows with the same key have got.
@@ -63,11 +64,15 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	for _, c := range l.Columns {
 		b.Columns.Widen(c + 1)
 	}
-	l.Tables[0].Begin()
+	defer l.Tables[0].End()
 	clear(l.batch)
+	l.batchBytes = 0
 	kept := b.Selected[:0]
 	dead := map[int32]string{}
 	for _, row := range b.Selected {
+		if err := b.CheckSize(l.batchBytes); err != nil {
+			return err
+		}
 		switch stays, err := l.add(b, int(row)); {
 		case err != nil:
 			dead[row] = err.Error()
@@ -109,6 +114,7 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	if ok {
 		key[from-1] = 1
 	}
+	l.batchBytes += len(key)
 	f := l.inBatch(key)
 	if b.TakenBack[row] {
 		if f.rows == 0 {
@@ -152,6 +158,7 @@ func (l *Lookup) hashCells(b *dataflow.Batch, row int) uint64 {
 }
 
 func (l *Lookup) fill(b *dataflow.Batch, row int, cells []byte) {
+	l.batchBytes += len(cells)
 	r := entry.Reader{Src: cells}
 	for _, c := range l.Columns {
 		b.Columns.Cols[c].Set(row, r.Value())

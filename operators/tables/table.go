@@ -85,7 +85,9 @@ func (t *Table) Shares() bool { return t.Partitions > 1 }
 // Process implements dataflow.Operator.
 func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if t.Computed != nil {
-		t.Computed.Add(b, out)
+		if err := t.Computed.Add(b, out); err != nil {
+			return err
+		}
 	}
 	b.Columns.Widen(t.Width)
 	used, passed := 0, 0
@@ -370,7 +372,7 @@ func (t *Table) fill(limit int) (n int) {
 			size += len(cells)
 		}
 	}
-	o.Rows, o.Columns.Rows = len(o.Selected), len(o.Selected)
+	o.Rows, o.Columns.Rows, o.Indivisible = len(o.Selected), len(o.Selected), n == 1
 	return n
 }
 

@@ -88,9 +88,13 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 			t.remove(string(t.key))
 			continue
 		}
+		before := t.bytes
 		if err := t.set(b, int(row)); err != nil {
 			t.remove(string(t.key))
 			out.Dead(b, int(row), err.Error())
+		}
+		if err := b.Charge(int(t.bytes - before)); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -67,8 +67,12 @@ func New(c Config) *Top { return &Top{Config: c} }
 // Process implements dataflow.Operator.
 func (t *Top) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	for _, row := range b.Selected {
+		before := t.bytes
 		if err := t.add(b, int(row), false); err != nil {
 			out.Dead(b, int(row), err.Error())
+		}
+		if err := b.Charge(int(t.bytes - before)); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 
-	"leat/internal/fault"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -106,17 +105,5 @@ func (j *Job) stateBytes() int64 {
 // queries of the node may use together. The epoch is then not committed, so a resumed query
 // continues from the one before.
 func (j *Job) checkStateLimit() error {
-	most, held := j.options.stateLimit(j.plan), j.stateBytes()
-	if held > most {
-		return fault.New(fault.Unprocessable, codeStateLimit,
-			"query %q holds %d bytes of state, more than the %d it may hold",
-			j.plan.Name, held, most)
-	}
-	if others, ok := j.budget.resize(held); !ok {
-		return fault.New(fault.Unprocessable, codeStateLimit,
-			"query %q holds %d bytes of state and the other queries of this node %d, together more than the %d that "+
-				"all may hold",
-			j.plan.Name, held, others, j.budget.budget.max)
-	}
-	return nil
+	return j.account.settle(j.stateBytes())
 }

@@ -59,7 +59,7 @@ type Job struct {
 	once    bool       // Config.ReadOnce
 	skips   bool       // Config.SkipDeleted
 	random  *rand.Rand // nil: partitions are read by watermark
-	budget  reservation
+	account stateAccount
 
 	graph     *dataflow.Graph
 	decoders  []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
@@ -92,8 +92,8 @@ func NewJob(c Config) *Job {
 	j := &Job{
 		owner: c.Owner, plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, values: c.Values, clock: c.Clock,
 		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted, peers: c.Peers,
-		budget: reservation{budget: c.Budget, yields: c.Yields},
-		store:  store{id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock},
+		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
+		store:   store{id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock},
 	}
 	j.changes = changes{plan: c.Plan, clock: c.Clock}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
@@ -110,7 +110,7 @@ func NewJob(c Config) *Job {
 // source topic is gone. The caller decides by the kind whether to start another job from the
 // checkpoint.
 func (j *Job) Run(ctx context.Context) error {
-	defer j.budget.release()
+	defer j.account.budget.release()
 	defer func() { j.sources.leave() }()
 	defer j.stopReadingAhead()
 	defer j.helpers.stop()
@@ -326,7 +326,11 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 				return err
 			}
 		case !progress:
-			return fault.New(fault.Internal, "internal", "query %q cannot put out a row", j.plan.Name)
+			return fault.New(fault.Unprocessable, "row_failed",
+				"query %q cannot put out a row: the rows of one change take too much memory", j.plan.Name)
+		}
+		if err := j.account.correct(j.stateBytes()); err != nil { // an operator may keep the output of another
+			return err
 		}
 	}
 }

@@ -39,6 +39,7 @@ type pool struct {
 	workers []*poolWorker  // the first one is the job itself
 	running sync.WaitGroup // the others
 	lost    atomic.Bool    // another node has failed a task
+	grown   atomic.Int64   // memory of the partial results, see partAccount
 
 	mu       sync.Mutex // of what follows
 	changed  sync.Cond  // a portion is complete, or has been taken
@@ -66,10 +67,11 @@ type portion struct {
 
 // part has the results of one worker for a portion.
 type part struct {
-	graph  *dataflow.Graph
-	times  []*operators.EventTime
-	output outputBuffer
-	blocks []batchBlocks
+	graph   *dataflow.Graph
+	times   []*operators.EventTime
+	output  outputBuffer
+	blocks  []batchBlocks
+	account partAccount
 	// misfits are those of the decoder: see codecs.FramedDecoder.
 	misfits []string
 }
@@ -170,6 +172,8 @@ func (w *poolWorker) takePart() (*part, error) {
 		times.SetMark(i, w.readers[i].mark)
 	}
 	made := &part{graph: built.Graph, times: built.Times, output: j.newOutputBuffer(built.Graph)}
+	made.account.pool = &w.grown
+	built.Graph.ChargeTo(&made.account)
 	made.output.atOnce = min(j.options.Workers, maxPoolWorkers)
 	return made, nil
 }
@@ -298,6 +302,7 @@ func (p *pool) taken(done *portion) {
 	defer p.mu.Unlock()
 	for i, of := range done.parts {
 		if of != nil {
+			of.account.clear()
 			p.workers[i].free = append(p.workers[i].free, of)
 		}
 	}

@@ -28,6 +28,8 @@ type partitionReader struct {
 	head      *prepared     // the batch from ahead that is being processed
 	misfits   []string      // reported by the decoders of ahead
 
+	fitting int // records of a batch after dataflow.ErrLargeBatch; 0 = there is no such limit
+
 	// Progress of the current epoch: the offset after the last record, and the highest event time.
 	covered log.Offset
 	highest dataflow.Time
@@ -180,7 +182,7 @@ func (b *recordBatch) reset() {
 // ofSource returns the batch for the operators.
 func (b *recordBatch) ofSource(source, maxRows int) *dataflow.Batch {
 	rows := &b.batch
-	rows.Source, rows.Rows = source, len(b.values)
+	rows.Source, rows.Rows, rows.Indivisible = source, len(b.values), len(b.values) == 1
 	rows.Values, rows.Offsets, rows.Order, rows.MaxRows = b.values, b.offsets, b.offsets, maxRows
 	rows.Times, rows.Headers, rows.RecordKeys = append(rows.Times[:0], b.times...), b.headers, b.keys
 	return rows

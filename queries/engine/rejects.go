@@ -69,6 +69,10 @@ func (e *rejectEncoder) value(v []byte) []byte {
 	return e.buf
 }
 
+// maxDeadRowBytes bounds the values of a grouped or joined row in its dead letter. Values that do not fit are written
+// as null. Without a bound, the result of collect could be larger than a record can be, or than clients read.
+const maxDeadRowBytes = 4 << 20
+
 func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int) []byte {
 	e.row = append(e.row[:0], '{')
 	names := e.grouped
@@ -80,7 +84,11 @@ func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int) []byte {
 			e.row = append(e.row, ',')
 		}
 		e.row = append(codecs.AppendJSONString(e.row, name), ':')
-		e.row = codecs.AppendJSON(e.row, b.Columns.Cols[i].Value(row))
+		v := b.Columns.Cols[i].Value(row)
+		if len(e.row)+len(v.Str) > maxDeadRowBytes {
+			v = codecs.NullValue()
+		}
+		e.row = codecs.AppendJSON(e.row, v)
 	}
 	e.row = append(e.row, '}')
 	return e.row

@@ -168,6 +168,8 @@ func (j *Job) build(ctx context.Context) error {
 		}
 	}
 	built.Graph.StopAt(ctx.Done())
+	built.Graph.ChargeTo(&j.account)
+	j.account.limit = j.options.stateLimit(j.plan)
 	j.graph, j.decoders, j.endless = built.Graph, built.Decoders, built.Endless
 	j.stateful = j.graph.Stateful()
 	j.helpers = helpers{job: j}

@@ -96,6 +96,9 @@ func (w *worker) process(ctx context.Context) error {
 	defer w.output.Enter(w.output.Enter(j.graph.EntryStep(w.source)))
 	for most := w.share.batch.rows; !r.finished() && int(w.output.rows.In) < w.share.rows; {
 		rows, bytes := w.nextBatchSize(most)
+		if r.fitting > 0 {
+			rows = min(rows, r.fitting)
+		}
 		if rows == 0 {
 			return nil
 		}
@@ -124,33 +127,55 @@ func (w *worker) process(ctx context.Context) error {
 			}
 		}
 		err := w.processInSlot(ctx, r)
-		switch {
-		case ctx.Err() != nil:
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
-		case errors.Is(err, dataflow.ErrFull) && w.output.rows.In > 0:
-			r.unread(&w.records)
-			return nil
-		case errors.Is(err, dataflow.ErrFull) && n > 1:
-			r.unread(&w.records)
-			most = n / 2
-		case errors.Is(err, dataflow.ErrManyRows):
-			r.unread(&w.records)
-			r.alone = true
-			return nil
-		case errors.Is(err, dataflow.ErrFull) && j.plan.Unnests:
-			if err := w.rejectRecord(); err != nil {
-				return err
-			}
-			r.advance(&w.records)
-		case err != nil:
-			return fmt.Errorf("process %s at offset %d: %w", r, r.next, err)
-		default:
-			r.advance(&w.records)
-			j.readAhead(ctx, r)
-			runtime.Gosched() // the epoch before is being committed
+		}
+		var ends bool
+		if most, ends, err = w.conclude(ctx, r, most, err); ends || err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// conclude moves the reader past a batch, or back before it, depending on the result of processing it. It returns the
+// most records of the next batch, and whether the worker's part of the step ends.
+func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, result error) (int, bool, error) {
+	j, n := w.job, len(w.records.values)
+	large, full := errors.Is(result, dataflow.ErrLargeBatch), errors.Is(result, dataflow.ErrFull)
+	switch {
+	case result == nil:
+		r.advance(&w.records)
+		j.readAhead(ctx, r)
+		runtime.Gosched() // the epoch before is being committed
+		// Batches of large values end the step, so that the state is measured.
+		ends := r.fitting > 0 || j.account.grown.Load() > stepGrowth
+		if r.fitting += (r.fitting + 3) / 4; r.fitting >= j.options.BatchRows {
+			r.fitting = 0
+		}
+		return most, ends, nil
+	case large && n > 1:
+		r.unread(&w.records)
+		r.fitting = n / 2
+		return most, false, nil
+	case large:
+		return most, false, w.rejectRecord(r, "the values that are computed for its rows take too much memory")
+	case full && w.output.rows.In > 0:
+		r.unread(&w.records)
+		return most, true, nil
+	case full && n > 1:
+		r.unread(&w.records)
+		return n / 2, false, nil
+	case errors.Is(result, dataflow.ErrManyRows):
+		r.unread(&w.records)
+		r.alone = true
+		return most, true, nil
+	case full && j.plan.Unnests:
+		return most, false, w.rejectRecord(r, "its rows are more output than an epoch has room for")
+	case fault.KindOf(result) == fault.Unprocessable && fault.As(result).Code == codeStateLimit:
+		return most, true, result
+	}
+	return most, true, fmt.Errorf("process %s at offset %d: %w", r, r.next, result)
 }
 
 // processInSlot processes the batch. If it belongs to a shared chunk, it first waits for a slot, see feeds.
@@ -199,7 +224,7 @@ func (w *worker) processBatch() error {
 		err = dataflow.ErrFull
 	}
 	if errors.Is(err, dataflow.ErrFull) {
-		if j.stateful && !errors.Is(err, dataflow.ErrManyRows) {
+		if j.stateful && !errors.Is(err, dataflow.ErrManyRows) && !errors.Is(err, dataflow.ErrLargeBatch) {
 			return fault.New(fault.Internal, "internal", "an operator with state found no room for its output")
 		}
 		w.output.undo()
@@ -216,14 +241,15 @@ func (w *worker) processBatch() error {
 	return nil
 }
 
-// rejectRecord turns the only record of the batch into a dead letter, because its rows do not fit in an epoch.
-func (w *worker) rejectRecord() error {
+// rejectRecord turns the only record of the batch into a dead letter, because unnest makes too much of it.
+func (w *worker) rejectRecord(r *partitionReader, reason string) error {
 	w.output.begin(1)
-	w.output.Dead(w.records.ofSource(w.source, 1), 0, "unnest", "its rows are more output than an epoch has room for")
+	w.output.Dead(w.records.ofSource(w.source, 1), 0, "unnest", reason)
 	if err := w.job.stopOnError(&w.output); err != nil {
 		return err
 	}
 	w.output.end()
+	r.advance(&w.records)
 	return nil
 }
 

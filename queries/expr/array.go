@@ -315,6 +315,7 @@ type each struct {
 	whole       int // column of the elements themselves
 	accumulated int // column of #acc, -1 if the expression does not use it
 	rest        int // index of the first argument after the expression
+	taken       int // number of columns with fields of the surrounding row
 }
 
 // Len implements functions.List.
@@ -345,11 +346,34 @@ func (l *elements) Accumulate(i int, v codecs.Value) {
 func (l *elements) Spend(steps int) error { return l.rows.Spend(steps) }
 
 // elementsPool keeps the memory of arrays for expressions that run at the same time.
-type elementsPool struct{ pool sync.Pool }
+type elementsPool struct {
+	pool    sync.Pool
+	columns int // of the batch of elements
+}
 
 // newElementsPool makes a pool for arrays of whose elements the parts at some paths are read.
 func newElementsPool(paths []codecs.Path, of *each) *elementsPool {
-	return &elementsPool{sync.Pool{New: func() any { return &elements{decoder: jsoncodec.New(paths), each: of} }}}
+	p := &elementsPool{columns: len(paths)}
+	if of != nil {
+		p.columns += of.taken
+	}
+	p.pool.New = func() any { return &elements{decoder: jsoncodec.New(paths), each: of} }
+	return p
+}
+
+// maxPooledBytes is the memory up to which a batch of elements is reused.
+const maxPooledBytes = 4 << 20
+
+// bytesFor returns the memory of a batch with the elements of an array. If that is little, the result is only an upper
+// bound, which saves counting the elements.
+func (p *elementsPool) bytesFor(array string) (int, error) {
+	const placeBytes = 8 // of the element in the text
+	element := placeBytes + p.columns*dataflow.CellBytes
+	if most := len(array) / len("0,") * element; most <= maxPooledBytes {
+		return most, nil
+	}
+	n, err := jsoncodec.Len(array)
+	return n * element, err
 }
 
 // with calls use with the elements of an array. Their work counts for the current row of b.
@@ -363,8 +387,18 @@ func (p *elementsPool) with(
 	if err := b.Spend(callWork + 2*len(array.Str)); err != nil {
 		return codecs.Value{}, err
 	}
+	bytes, err := p.bytesFor(array.Str)
+	if err == nil {
+		err = b.Reserve(bytes)
+	}
+	if err != nil {
+		return codecs.Value{}, err
+	}
+	defer b.Release(bytes)
 	list := p.pool.Get().(*elements)
-	defer p.pool.Put(list)
+	if bytes <= maxPooledBytes {
+		defer p.pool.Put(list)
+	}
 	list.array[0] = array.Str
 	if _, err := list.decoder.Elements(list.array[:], &list.rows.Columns); err != nil {
 		return codecs.Value{}, err
@@ -391,6 +425,7 @@ func newEach(e *Expr) *each {
 		of.value = compileValue(e.body)
 	}
 	taken := e.args[1+e.more:]
+	of.taken = len(taken)
 	of.accumulated = slices.IndexFunc(taken, func(a *Expr) bool { return a.path.Equal(accumulated) })
 	if of.accumulated >= 0 {
 		of.accumulated += len(e.elements)

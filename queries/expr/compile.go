@@ -364,8 +364,12 @@ func compileMany(e *Expr, args []valueFunc, eval functions.Many) valueFunc {
 	nulls, work := e.call.Nulls, max(1, e.call.Work)
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		values, size, null := make([]codecs.Value, len(args)), 0, false
+		defer func() { b.Release(size) }()
 		for i, argument := range args {
 			v, err := argument(b, row)
+			if err == nil {
+				err = e.at(b.Reserve(len(v.Str)))
+			}
 			if err != nil {
 				return v, err
 			}

@@ -24,8 +24,8 @@ type Options struct {
 	// Windows is true if a row may be withdrawn so that the row of another window is the latest one of its group. Then
 	// After has to be zero, and Window nil.
 	Windows bool
-	// MaxBytes limits the memory. Rows at the end that do not fit are left out, but never the first MinRows. With
-	// Windows, no rows are kept if they do not all fit.
+	// MaxBytes limits the memory. Rows at the end that do not fit are left out, but never the first MinRows, unless
+	// these are more than a page can have. With Windows, no rows are kept if they do not all fit.
 	MaxBytes int
 	MinRows  int
 }
@@ -76,6 +76,8 @@ const (
 	// unused ends of allocations. rowBytes is that of an older row.
 	groupBytes = 170
 	rowBytes   = 60
+	// maxPageBytes is the memory of rows at which a page ends before its limit.
+	maxPageBytes = 16 << 20
 )
 
 // New returns an empty set of rows.
@@ -117,8 +119,8 @@ func (r *Rows) Add(values, keys [][]byte) {
 		if !ok || r.options.Window != nil && start != *r.options.Window {
 			continue
 		}
-		r.changes = append(r.changes, change{group, start, output.IsWithdrawal(key)})
-		r.values = append(r.values, values[i])
+		r.changes = append(r.changes, change{shortGroup(group), start, output.IsWithdrawal(key)})
+		r.values = append(r.values, output.Readable(values[i]))
 	}
 	if r.decoder != nil {
 		r.decoder.Decode(r.values, &r.columns) // a row that is not an object has no value
@@ -141,7 +143,7 @@ func (r *Rows) by(i int) []byte {
 		return []byte(null)
 	}
 	r.key = codecs.AppendKey(r.key[:0], r.columns.Cols[0].Value(i))
-	return r.key
+	return shortValue(r.key)
 }
 
 func (r *Rows) put(c change, by, text []byte) {
@@ -298,7 +300,7 @@ func (r *Rows) shrink() {
 		return
 	}
 	r.sort()
-	for r.bytes > r.options.MaxBytes/8*7 && len(r.groups) > r.options.MinRows {
+	for r.bytes > r.options.MaxBytes/8*7 && (len(r.groups) > r.options.MinRows || r.bytes > 2*maxPageBytes) {
 		last, _ := r.sorted.Max()
 		r.remove(last)
 		if last, ok := r.sorted.Max(); ok {
@@ -314,13 +316,14 @@ func (r *Rows) Page(after Place, limit int) (rows []json.RawMessage, next Place,
 		return nil, Place{}, false
 	}
 	r.sort()
-	more := false
+	more, size := false, 0
 	r.sorted.Ascend(&group{key: after.Group, row: row{by: after.By}}, func(g *group) bool {
 		if g.place() == after {
 			return true
 		}
-		if more = len(rows) == limit; !more {
+		if more = len(rows) == limit || size >= maxPageBytes; !more {
 			rows, next = append(rows, json.RawMessage(g.text)), g.place()
+			size += groupBytes + len(g.key) + len(g.by) + len(g.text)
 		}
 		return !more
 	})

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"leat/codecs"
+	"leat/dataflow"
 	"leat/log"
 	"leat/queries/expr"
 	"leat/queries/spec"
@@ -117,7 +118,7 @@ func (j *Join) Run(ctx context.Context, reader Reader, ranges [2]Range, limits L
 		scan := &scan{source: source}
 		kept := 0
 		take := func() (bool, error) {
-			kept += j.keep(scan, &j.sides[i], &rows[i])
+			kept += j.keep(scan, &j.sides[i], &rows[i], limits.Bytes-kept)
 			return kept < limits.Bytes, nil
 		}
 		var err error
@@ -130,10 +131,15 @@ func (j *Join) Run(ctx context.Context, reader Reader, ranges [2]Range, limits L
 	return out, nil
 }
 
-// keep adds the rows of a batch and returns roughly how much memory they take.
-func (j *Join) keep(scan *scan, side *joinSide, rows *[]joinRow) (kept int) {
+// keep adds the rows of a batch and returns roughly how much memory they take. If they exceed room by far, it
+// leaves the rest of the batch.
+func (j *Join) keep(scan *scan, side *joinSide, rows *[]joinRow, room int) (kept int) {
 	var key, text []byte
 	for row := range scan.batch.Rows {
+		if kept > room+dataflow.MaxBatchBytes {
+			scan.rest = scan.batch.Rows - row
+			break
+		}
 		if scan.bad[row] {
 			continue
 		}

@@ -61,7 +61,7 @@ type scan struct {
 	source *Source
 	batch  dataflow.Batch
 	bad    []bool // by row of the batch
-	rest   int    // rows of the batch that were not taken because ctx had ended
+	rest   int    // rows of the batch that were not taken because ctx had ended or a limit was reached
 }
 
 // run reads the range and calls take for every batch, until take returns false or fails. It
@@ -111,7 +111,7 @@ func (s *scan) run(
 			}
 			s.decode()
 			more, err := take()
-			if s.rest > 0 {
+			if s.rest > 0 && err == nil {
 				next, consumed = s.batch.Offsets[s.batch.Rows-s.rest], consumed-s.rest
 				return next, consumed, unfinished(ctx, consumed)
 			}

@@ -233,12 +233,7 @@ func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) 
 	}
 	var err error
 	a.out.Next, a.out.Consumed, err = scan.run(ctx, reader, r, limits.Records, func() (bool, error) {
-		if err := q.selectRows(scan); err != nil {
-			return false, err
-		}
-		held, err := rows.take(&scan.batch)
-		kept := a.kept + int(a.cells.Bytes()) + held
-		return scan.rest == 0 && kept < limits.Bytes && (a.bytes < limits.Answer || q.grouped), err
+		return a.take(scan, rows)
 	})
 	if err == nil {
 		err = rows.end()
@@ -255,30 +250,61 @@ func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) 
 	return a.out, nil
 }
 
-// selectRows selects the rows of a batch that pass the filter. It ends at the row at which the expressions were
-// stopped.
-func (q *Query) selectRows(s *scan) error {
-	b := &s.batch
+// take passes the rows of a batch on, in several parts if their values are large. more is false if a limit has been
+// reached or the expressions were stopped; then s.rest has the number of rows that are left.
+func (a *answer) take(s *scan, to rowTaker) (more bool, err error) {
+	q, b := a.query, &s.batch
+	all := b.Rows
+	defer func() { b.Rows = all }()
+	for from := 0; ; from = b.Rows {
+		end, stopped, err := q.selectRows(s, from, all)
+		if err != nil {
+			return false, err
+		}
+		b.Rows = end
+		held, err := to.take(b)
+		for _, row := range b.Selected {
+			release(q.computed, b, int(row))
+		}
+		kept := a.kept + int(a.cells.Bytes()) + held
+		more = !stopped && kept < a.limits.Bytes && (a.bytes < a.limits.Answer || q.grouped)
+		if err != nil || !more || end == all {
+			s.rest = all - end
+			return more, err
+		}
+	}
+}
+
+// selectRows selects the rows of a range that pass the filter. It ends early, before row end, when their values have
+// become large, or at the row at which the expressions were stopped.
+func (q *Query) selectRows(s *scan, from, to int) (end int, stopped bool, err error) {
+	b, size := &s.batch, 0
 	b.Selected = b.Selected[:0]
 	if n := len(q.computed); n > 0 {
 		b.Columns.Widen(q.computed[n-1].column + 1)
 	}
-	for row := range b.Rows {
+	for row := from; row < to; row++ {
+		if size > dataflow.MaxBatchBytes {
+			return row, false, nil
+		}
 		if s.bad[row] {
 			continue
 		}
 		holds, err := q.holds(b, row)
 		switch {
 		case errors.Is(err, dataflow.ErrStopped):
-			s.rest = b.Rows - row
-			return nil
+			return row, true, nil
 		case err != nil:
-			return err
+			return row, false, err
 		case holds:
 			b.Selected = append(b.Selected, int32(row))
+			size += len(b.Values[row]) * len(q.calls) // each aggregate may keep a part of the record
+			for _, c := range q.computed {
+				size += len(b.Columns.Cols[c.column].Strs[row])
+			}
 		}
 	}
-	return nil
+	return to, false, nil
 }
 
 // answer gathers the result of a query.

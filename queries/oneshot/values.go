@@ -1,6 +1,7 @@
 package oneshot
 
 import (
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/expr"
 	"leat/queries/spec"
@@ -50,14 +51,22 @@ func (v *values) computed() (all []computed) {
 	return all
 }
 
-// compute adds the values of a row. The columns have to be there.
+// compute adds the values of a row. The columns have to be there. After an error the row has none of them.
 func compute(all []computed, b *dataflow.Batch, row int) error {
 	for _, c := range all {
 		v, err := c.expr.Eval(b, row)
 		if err != nil {
+			release(all, b, row)
 			return err
 		}
-		b.Columns.Cols[c.column].Set(row, v)
+		b.Columns.Cols[c.column].Set(row, b.Detach(v))
 	}
 	return nil
+}
+
+// release removes the values of a row, so that their memory can be freed.
+func release(all []computed, b *dataflow.Batch, row int) {
+	for _, c := range all {
+		b.Columns.Cols[c.column].Set(row, codecs.Value{})
+	}
 }

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"leat/codecs"
 	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/operators"
 )
 
 // Log is one of a query's own logs. The value is its name in documents and plans.
@@ -65,6 +67,19 @@ func Truncate(s string, n int) string {
 		n--
 	}
 	return s[:n]
+}
+
+// maxReadableDepth is the nesting up to which a row can be part of an answer: encoding/json, which also many clients
+// use, refuses text that is nested more than 10,000 deep.
+const maxReadableDepth = 9_990
+
+// Readable returns a stored row as it is given to clients. Releases up to 0.3 have stored rows of any depth. What is
+// nested too deeply in them is replaced by null, because a single such row would make its whole page unreadable.
+func Readable(row []byte) []byte {
+	if codecs.NestsDeeper(row, maxReadableDepth) {
+		return codecs.CutDeeper(row, operators.MaxRowDepth)
+	}
+	return row
 }
 
 // ReadBytes is the amount of a log that is read at once.

@@ -291,6 +291,7 @@ type lookupTable struct {
 	known map[string]*lookedUpValue
 	batch uint64
 	bytes int // memory of known
+	added int // part of it that the current batch has allocated
 	most  int
 }
 
@@ -313,14 +314,18 @@ func newLookupTable(p *Lookup, values KeyValues, most int) *lookupTable {
 	}
 }
 
-// Begin implements operators.LookupTable.
-func (t *lookupTable) Begin() {
+// End implements operators.LookupTable.
+func (t *lookupTable) End() {
 	t.batch++
 	if t.bytes > t.most {
 		clear(t.known)
-		t.bytes = 0
+		t.bytes, t.wrapped = 0, nil
 	}
+	t.added = 0
 }
+
+// Added implements operators.LookupTable.
+func (t *lookupTable) Added() int { return t.added }
 
 // Find implements operators.LookupTable.
 func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
@@ -336,6 +341,7 @@ func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
 		e = &lookedUpValue{}
 		t.known[string(key)] = e
 		t.bytes += len(key) + 160
+		t.added += len(key) + 160
 	}
 	e.batch = t.batch
 	if e.version != version {
@@ -345,6 +351,7 @@ func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
 			e.cells, e.err = t.decode(key, value)
 		}
 		t.bytes += e.size()
+		t.added += e.size()
 	}
 	return e.cells, e.err
 }

@@ -22,7 +22,7 @@ func TestLookupForgets(t *testing.T) {
 	for i := range 1000 {
 		key := fmt.Sprint(i)
 		v.Put("ns", key, `"`+strings.Repeat("x", 100)+key+`"`)
-		table.Begin()
+		table.End()
 		if cells, err := table.Find([]byte(key)); err != nil || !strings.HasSuffix(cells[0].Str, "x"+key) {
 			t.Fatalf("key %s: %v, %v", key, cells, err)
 		}
@@ -43,7 +43,7 @@ func TestLookupOfFiles(t *testing.T) {
 	table := newLookupTable(plan.Lookups[0], v, 10_000)
 	for key, want := range map[string]string{"object": `{"a":1}`, "number": "7"} {
 		v.Put("ns", key, "\ufeff"+want+"\r\n")
-		table.Begin()
+		table.End()
 		cells, err := table.Find([]byte(key))
 		if err != nil || string(codecs.AppendJSON(nil, cells[0])) != want {
 			t.Errorf("%s: %v, %v", key, cells, err)

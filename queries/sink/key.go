@@ -1,6 +1,8 @@
 package sink
 
 import (
+	"slices"
+
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
@@ -19,7 +21,14 @@ func newKeyReader(s *Sink) *keyReader {
 
 // decode decodes the next rows.
 func (k *keyReader) decode(values [][]byte) {
-	k.decoder.Decode(values, &k.rows.Columns)
+	if bad := k.decoder.Decode(values, &k.rows.Columns); len(bad) > 0 {
+		// A row may be nested deeper than the decoder allows. Its key is hardly ever in the deep part.
+		values = slices.Clone(values)
+		for _, e := range bad {
+			values[e.Row] = codecs.CutDeeper(values[e.Row], codecs.MaxRecordDepth)
+		}
+		k.decoder.Decode(values, &k.rows.Columns)
+	}
 	k.rows.Rows = len(values)
 }
 

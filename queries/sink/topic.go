@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"sync"
 
@@ -382,7 +383,17 @@ func (t *topicWriter) append(ctx context.Context) error {
 // offset after the last row.
 func (t *topicWriter) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
 	t.emptyBlocks()
-	return output.Scan(t.Logs, t.log(), from, to, maxBytes, &t.buf, t.add)
+	room, taken := math.MaxInt, from // a computed key or an encoded record may be much larger than its row
+	if maxBytes > 0 {
+		room = 4 * maxBytes
+	}
+	_, err = output.Scan(t.Logs, t.log(), from, to, maxBytes, &t.buf, func(first log.Offset, values, keys [][]byte) {
+		if room > 0 {
+			rows, bytes := t.add(first, values, keys, room)
+			taken, room = first+log.Offset(rows), room-bytes
+		}
+	})
+	return taken, err
 }
 
 // emptyBlocks starts a new batch. It reuses the memory of the last batch, which has been appended, unless that is much
@@ -401,12 +412,16 @@ func (t *topicWriter) emptyBlocks() {
 	}
 }
 
-// add adds rows to the blocks of their partitions. first is the offset of the first row.
-func (t *topicWriter) add(first log.Offset, values, keys [][]byte) {
+// add adds rows to the blocks of their partitions. first is the offset of the first row. It stops once the records
+// have filled room, and returns the number of rows that it has handled and the size of their records.
+func (t *topicWriter) add(first log.Offset, values, keys [][]byte, room int) (rows, bytes int) {
 	if t.keys != nil {
 		t.keys.decode(values)
 	}
 	for i, value := range values {
+		if bytes >= room {
+			return i, bytes
+		}
 		key, err := t.keyOf(i)
 		if err != nil {
 			t.skip(first+log.Offset(i), err)
@@ -431,7 +446,9 @@ func (t *topicWriter) add(first log.Offset, values, keys [][]byte) {
 			value = t.record
 		}
 		t.addRecord(partition, first+log.Offset(i), key, value)
+		bytes += len(key) + len(value)
 	}
+	return len(values), bytes
 }
 
 // addRecord adds the record of a row to the block of a partition, unless it has been appended before.

@@ -201,33 +201,35 @@ func reduce(l List) (codecs.Value, error) {
 			return v, err
 		}
 		result = v
+		l.Accumulate(i, codecs.Value{}) // otherwise all intermediate results would stay in memory
 	}
 	return result.Clone(), nil // the memory of the elements is reused
 }
 
-// keys has the keys of values one after the other. Their order is that of the values.
-type keys struct {
-	text []byte
-	ends []int
-}
+// keyBlockBytes is the size from which a block of memory takes no further keys, so that large blocks are never copied.
+const keyBlockBytes = 4 << 10
 
-func keysOf(l List) (k keys, err error) {
+// keysOf computes the keys of all elements. It spends the work of sorting them while it does so, which also bounds
+// their memory: 1,000 keys can have about 50 MB together.
+func keysOf(l List) ([][]byte, error) {
+	keys, block := make([][]byte, l.Len()), []byte(nil)
+	comparisons := 1 + bits.Len(uint(l.Len()))
 	for i := range l.Len() {
 		v, err := l.Value(i)
 		if err != nil {
-			return k, err
+			return nil, err
 		}
-		k.text = codecs.AppendKey(k.text, v)
-		k.ends = append(k.ends, len(k.text))
+		if len(block) > keyBlockBytes {
+			block = make([]byte, 0, keyBlockBytes+keyBlockBytes/4)
+		}
+		from := len(block)
+		block = codecs.AppendKey(block, v)
+		if err := l.Spend((len(block) - from) * comparisons); err != nil {
+			return nil, err
+		}
+		keys[i] = block[from:]
 	}
-	return k, l.Spend(len(k.text) * (1 + bits.Len(uint(l.Len()))))
-}
-
-func (k *keys) at(i int) []byte {
-	if i == 0 {
-		return k.text[:k.ends[0]]
-	}
-	return k.text[k.ends[i-1]:k.ends[i]]
+	return keys, nil
 }
 
 // sorted returns the elements in the order of their values. Elements with equal values keep their order.
@@ -252,7 +254,7 @@ func sorted(l List) (codecs.Value, error) {
 	for i := range places {
 		places[i] = i
 	}
-	slices.SortStableFunc(places, func(a, b int) int { return sign * bytes.Compare(k.at(a), k.at(b)) })
+	slices.SortStableFunc(places, func(a, b int) int { return sign * bytes.Compare(k[a], k[b]) })
 	var w arrayWriter
 	for _, i := range places {
 		if err := w.add(l.Element(i)); err != nil {
@@ -270,10 +272,10 @@ func uniq(l List) (codecs.Value, error) {
 	var w arrayWriter
 	seen := make(map[string]struct{}, l.Len())
 	for i := range l.Len() {
-		if _, again := seen[string(k.at(i))]; again {
+		if _, again := seen[string(k[i])]; again {
 			continue
 		}
-		seen[string(k.at(i))] = struct{}{}
+		seen[string(k[i])] = struct{}{}
 		if err := w.add(l.Element(i)); err != nil {
 			return codecs.Value{}, err
 		}

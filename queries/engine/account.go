@@ -1,0 +1,88 @@
+package engine
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"leat/internal/fault"
+)
+
+// The state of a job is measured after each step. Within a step, few records can add gigabytes to it, so the operators
+// charge a stateAccount while they work.
+const (
+	// stepGrowth is the growth of the state after which a step ends early.
+	stepGrowth = 16 << 20
+	// uncheckedGrowth is how much the state may grow within a step regardless of its limit. The watermark at the end of
+	// the step may release state again.
+	uncheckedGrowth = 32 << 20
+	// maxPoolGrowth is the memory of the partial results that the workers of a pool may have together.
+	maxPoolGrowth = 128 << 20
+)
+
+// stateAccount enforces the limits on the state of a job. Charge is safe for concurrent use; the other methods are
+// called while no operator is running.
+type stateAccount struct {
+	query    string
+	limit    int64
+	budget   reservation
+	measured int64        // state at the last call of settle
+	grown    atomic.Int64 // since then
+}
+
+// Charge implements dataflow.Account.
+func (a *stateAccount) Charge(bytes int64) error {
+	if grown := a.grown.Add(bytes); grown > uncheckedGrowth {
+		return a.check(a.measured + grown)
+	}
+	return nil
+}
+
+// correct replaces the charges since the last call of settle by the real growth of the state.
+func (a *stateAccount) correct(held int64) error {
+	a.grown.Store(held - a.measured)
+	return a.Charge(0)
+}
+
+// settle checks the memory that the state takes at the end of a step.
+func (a *stateAccount) settle(held int64) error {
+	a.measured = held
+	a.grown.Store(0)
+	return a.check(held)
+}
+
+func (a *stateAccount) check(held int64) error {
+	if held > a.limit {
+		return fault.New(fault.Unprocessable, codeStateLimit,
+			"query %q holds %d bytes of state, more than the %d it may hold", a.query, held, a.limit)
+	}
+	if others, ok := a.budget.resize(held); !ok {
+		return fault.New(fault.Unprocessable, codeStateLimit,
+			"query %q holds %d bytes of state and the other queries of this node %d, together more than the %d that "+
+				"all may hold",
+			a.query, held, others, a.budget.budget.max)
+	}
+	return nil
+}
+
+// errPoolGrowth fails a portion, which the job then processes alone.
+var errPoolGrowth = errors.New("the partial results of the pool take too much memory")
+
+// partAccount is the dataflow.Account of a part. It belongs to the owner of the part.
+type partAccount struct {
+	pool  *atomic.Int64 // sum over all parts
+	bytes int64
+}
+
+// Charge implements dataflow.Account.
+func (a *partAccount) Charge(bytes int64) error {
+	if a.bytes += bytes; a.pool.Add(bytes) > maxPoolGrowth {
+		return errPoolGrowth
+	}
+	return nil
+}
+
+// clear is called when the job has taken the results of the part.
+func (a *partAccount) clear() {
+	a.pool.Add(-a.bytes)
+	a.bytes = 0
+}
