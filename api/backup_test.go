@@ -61,3 +61,45 @@ func TestBackupDownload(t *testing.T) {
 		t.Error("the backup is still being made")
 	}
 }
+
+// TestSlowBackupDownload: a client that reads slowly or pauses gets the whole backup, although the kernel's buffers take
+// it longer than the timeouts. One that has stopped reading is disconnected.
+func TestSlowBackupDownload(t *testing.T) {
+	t.Parallel()
+	const timeout, size = 2 * time.Second, 16 << 20
+	for name, c := range map[string]struct {
+		pause time.Duration // after each of the first reads
+		reads int
+		whole bool
+	}{
+		"slow": {timeout / 10, 15, true}, "pausing": {timeout / 4, 1, true}, "stopped": {testenv.Patience, 1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			documents, ended := newFakeDocuments(), make(chan struct{})
+			documents.backup = func(w io.Writer) error {
+				defer close(ended)
+				_, err := w.Write(make([]byte, size))
+				return err
+			}
+			s := serve(t, func(c *Config) {
+				c.Limits.WriteTimeout, c.Limits.DownloadTimeout = timeout/10, timeout
+				c.Forwarding = fakeNode(newFakeTopics(t), documents)
+			})
+			_, body := s.open("/cluster/backup")
+			var got int64
+			for range c.reads {
+				n, _ := io.CopyN(io.Discard, body, 64<<10)
+				got += n
+				select {
+				case <-time.After(c.pause):
+				case <-ended:
+				}
+			}
+			n, err := io.Copy(io.Discard, body)
+			if (err == nil && got+n == size) != c.whole {
+				t.Errorf("%d of %d bytes, %v", got+n, size, err)
+			}
+		})
+	}
+}

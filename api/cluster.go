@@ -290,7 +290,7 @@ func (h *clusterHandler) backup(req *transport.Request) error {
 	if given && since == "" {
 		return httperror.InvalidParameter("since", "has to be the id of a backup")
 	}
-	size, write, err := h.node.Forwarding.Backup(req.Deadline(), since)
+	size, write, err := h.node.Forwarding.Backup(req.UntilShutdown(), since)
 	if err != nil {
 		return err
 	}

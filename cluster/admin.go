@@ -30,6 +30,7 @@ type Admin struct {
 	commands  *commands
 	raftLog   *host.RaftLog
 	filler    *Filler
+	backups   *backups
 }
 
 // ID returns the node's replica ID, which is the same in every shard.

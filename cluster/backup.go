@@ -5,7 +5,10 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,56 +20,108 @@ import (
 	"leat/internal/fault"
 )
 
-// longestHold is the maximum time for which a backup stops a shard from proposing. It also applies if the node that
-// makes the backup fails.
-const longestHold = time.Second
+const (
+	// firstHold is the maximum time for which the first attempt at a cut stops the shards from proposing. It also applies
+	// if the node that makes the backup fails. Where the disks or the network are too slow for that, each further attempt
+	// gets as much again, up to longestHold, which is below the timeout of a client's write.
+	firstHold, longestHold = time.Second, 3 * time.Second
+	// cutPause is the time between two attempts to cut all shards at the same point in time.
+	cutPause = 100 * time.Millisecond
+	// cutTimeout limits all attempts together, and the other steps of a backup that need a majority. None of them takes
+	// longer for more records.
+	cutTimeout = 10 * time.Second
+	// continuable is the time for which an incremental backup can continue another backup, in log time.
+	continuable = 366 * 24 * time.Hour
+)
 
-// cutPause is the time between two attempts to cut all shards at the same point in time.
-const cutPause = 100 * time.Millisecond
+// backups are the backups in progress that depend on this node.
+type backups struct {
+	own  atomic.Int32 // number of those that it writes
+	cuts backup.Cuts  // that it keeps for those of other nodes
+}
 
-// continuable is the time for which an incremental backup can continue another backup, in log time.
-const continuable = 366 * 24 * time.Hour
+// inProgress returns the number of backups that this node writes and of cuts that it keeps for others.
+func (b *backups) inProgress() int { return int(b.own.Load()) + b.cuts.Len() }
+
+// needs reports whether a backup would fail if a member ended now. self is the number of this node. A member that
+// cannot be reached is not needed.
+func (b *backups) needs(m *members, member, self uint64) bool {
+	if other := m.others[member]; other != nil {
+		status := other.status.Load()
+		return status != nil && status.Backups > 0
+	}
+	return member == self && b.inProgress() > 0
+}
+
+func errBackupNeeds(node string) error {
+	return fault.New(fault.Unavailable, "not_ready", "node %q leaves once the backup that it takes part in has ended", node)
+}
+
+// backupRun is one backup, from its cut to the end of its file.
+type backupRun struct {
+	*Admin
+	life context.Context // ends when the backup is cancelled, has lost a cut, or is complete
+	fail context.CancelCauseFunc
+}
 
 // Backup creates a backup of everything that was acknowledged before the call. If since is the ID of an older backup,
-// it has the whole state, but only the newer records. The caller has to call write exactly once: until it returns, no
-// file of a partition is removed. size is the approximate number of bytes that write produces. Errors: Conflict
-// "unknown_backup"; Unavailable "no_quorum".
+// it has the whole state, but only the newer records. size is the approximate number of bytes that write produces.
+//
+// The caller has to call write exactly once: until it returns, the files of the partitions are kept, also those of
+// replicas that move away. There is no limit on how long that takes, but write fails once ctx has ended.
+//
+// Errors: Conflict "unknown_backup"; Unavailable "no_quorum".
 func (a *Admin) Backup(ctx context.Context, since string) (size int64, write func(io.Writer) error, err error) {
 	if err := a.peers.checkBackup(); err != nil {
 		return 0, nil, err
 	}
-	head := backup.Head{Identity: backup.Identity{ID: rand.Text(), CreatedMs: a.shards.meta().clock.NowMs()}}
+	b := &backupRun{Admin: a}
+	b.life, b.fail = context.WithCancelCause(ctx)
+	a.backups.own.Add(1)
+	head, cut, err := b.prepare(since)
+	end := func() {
+		b.fail(nil)
+		release(cut)
+		a.backups.own.Add(-1)
+	}
+	if err != nil {
+		end()
+		return 0, nil, err
+	}
+	for _, s := range cut {
+		size += s.SizeBytes()
+	}
+	return size, func(to io.Writer) error {
+		defer end()
+		return backup.Write(&yielding{ctx: b.life, to: to, applied: a.shards.entries, resumed: time.Now()}, head, cut)
+	}, nil
+}
+
+// prepare makes the cut and records the backup. The caller has to release the cut, also after an error.
+func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, err error) {
+	head.Identity = backup.Identity{ID: rand.Text(), CreatedMs: b.shards.meta().clock.NowMs()}
 	var old past
 	if since != "" {
-		if old, err = a.past(ctx, since); err != nil {
-			return 0, nil, err
+		if old, err = b.past(b.life, since); err != nil {
+			return head, nil, err
 		}
 		head.Since = &backup.Identity{ID: since, CreatedMs: old.CreatedMs}
 	}
-	cut, err := a.cut(ctx)
-	if err != nil {
-		return 0, nil, err
+	if cut, err = b.cut(); err != nil {
+		return head, nil, err
 	}
-	head.DataShards, head.Added = len(cut)-1, len(cut)-1-a.shards.named
+	head.DataShards, head.Added = len(cut)-1, len(cut)-1-b.shards.named
 	now := past{CreatedMs: head.CreatedMs}
 	for i, s := range cut {
 		now.LogTimesMs = append(now.LogTimesMs, s.LogTimeMs())
-		if i < len(old.LogTimesMs) && err == nil {
-			err = s.Skip(old.LogTimesMs[i])
+		if i >= len(old.LogTimesMs) {
+			continue
 		}
-		size += s.SizeBytes()
+		if err := s.Skip(old.LogTimesMs[i]); err != nil { // reads the index of each partition, which may take long
+			return head, cut, err
+		}
 	}
-	if err == nil {
-		err = a.remember(ctx, head.ID, now)
-	}
-	if err != nil {
-		release(cut)
-		return 0, nil, err
-	}
-	return size, func(to io.Writer) error {
-		defer release(cut)
-		return backup.Write(&yielding{to: to, applied: a.shards.entries, resumed: time.Now()}, head, cut)
-	}, nil
+	return head, cut, b.remember(b.life, head.ID, now)
 }
 
 // checkBackup returns an error if a reachable node has version 9c1b0f3, which cannot mark its shards.
@@ -88,6 +143,8 @@ type past struct {
 }
 
 func (a *Admin) past(ctx context.Context, id string) (p past, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
 	if err := a.shards.confirm(ctx, bus.MetaShard); err != nil {
 		return p, err
 	}
@@ -103,6 +160,8 @@ func (a *Admin) past(ctx context.Context, id string) (p past, err error) {
 }
 
 func (a *Admin) remember(ctx context.Context, id string, p past) error {
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
 	value, err := json.Marshal(p)
 	if err != nil {
 		return err
@@ -113,13 +172,18 @@ func (a *Admin) remember(ctx context.Context, id string, p past) error {
 	return err
 }
 
-// yieldShare is how many times as long as it took to prepare a write a backup pauses while the node applies entries.
-const yieldShare = 32
+const (
+	// yieldShare is how many times as long as it took to prepare a write a backup pauses while the node applies entries.
+	yieldShare = 32
+	// longestYield limits one pause. If a write took long to prepare, the time was spent waiting for a disk or a node.
+	longestYield = time.Second
+)
 
 // yielding is a writer that runs at full speed while the node applies no entries, and otherwise pauses most of the
 // time, so that a backup hardly slows down clients. They notice many short pauses more than a few long ones, so that a
-// write should not be small.
+// write should not be small. It fails once ctx has ended.
 type yielding struct {
+	ctx     context.Context
 	to      io.Writer
 	applied func() uint64 // returns the number of entries applied so far
 	seen    uint64
@@ -127,21 +191,29 @@ type yielding struct {
 }
 
 func (y *yielding) Write(p []byte) (int, error) {
+	if y.ctx.Err() != nil {
+		return 0, context.Cause(y.ctx)
+	}
 	began := time.Now()
 	n, err := y.to.Write(p)
 	if now := y.applied(); now != y.seen {
 		y.seen = now
 		// Waiting for a slow receiver is a pause, too.
-		time.Sleep(yieldShare*began.Sub(y.resumed) - time.Since(began))
+		time.Sleep(min(yieldShare*began.Sub(y.resumed), longestYield) - time.Since(began))
 	}
 	y.resumed = time.Now()
 	return n, err
 }
 
+// release releases cuts, of which some may be nil. Other nodes may not answer, so it calls them all at once.
 func release(cut []backup.Cut) {
+	var releasing sync.WaitGroup
 	for _, s := range cut {
-		s.Release()
+		if s != nil {
+			releasing.Go(s.Release)
+		}
 	}
+	releasing.Wait()
 }
 
 // cut makes a snapshot of every shard, all at the same point in time.
@@ -154,16 +226,26 @@ func release(cut []backup.Cut) {
 // then proposes a second mark in every shard. If the second mark directly follows the first one in every raft log, no
 // shard has committed anything while the snapshots were made. For these milliseconds the leaders hold back other
 // proposals. That makes success likely but does not guarantee it: after a change of leaders, other entries may lie
-// between the marks. Then cut tries again until ctx ends.
-func (a *Admin) cut(ctx context.Context) ([]backup.Cut, error) {
-	for ctx.Err() == nil {
-		cut, err := a.tryCut(ctx, a.shards.all()) // between two attempts, shards may be added and replicas may move
+// between the marks. Then cut tries again, for up to cutTimeout.
+func (b *backupRun) cut() ([]backup.Cut, error) {
+	ctx, cancel := context.WithTimeout(b.life, cutTimeout)
+	defer cancel()
+	for hold := firstHold; ctx.Err() == nil; {
+		var cut []backup.Cut
+		shards, pause := b.shards.all(), cutPause // between two attempts, shards may be added and replicas may move
+		err := confirmAll(ctx, shards)            // before the leaders hold back proposals, which shortens that time
+		if err == nil {
+			began := time.Now()
+			if cut, err = b.tryCut(ctx, shards, hold); time.Since(began) >= hold {
+				hold, pause = min(hold+firstHold, longestHold), firstHold
+			}
+		}
 		if cut != nil || err != nil && fault.KindOf(err) != fault.Unavailable && fault.KindOf(err) != fault.Timeout {
 			return cut, err
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(cutPause): // let the leaders propose what they have held back
+		case <-time.After(pause): // let the leaders propose what they have held back
 		}
 	}
 	return nil, raftfault.NoQuorum(errUnsteady)
@@ -171,23 +253,27 @@ func (a *Admin) cut(ctx context.Context) ([]backup.Cut, error) {
 
 var errUnsteady = errors.New("the shards change their leaders, or a node does not answer")
 
-// tryCut makes one attempt at a cut. It fails with Unavailable if a shard has committed other entries between the
-// marks, or if the cluster has more shards than the given ones.
-func (a *Admin) tryCut(ctx context.Context, shards []*shard) (cut []backup.Cut, err error) {
-	for _, s := range shards { // before the leaders hold back proposals, which shortens that time
-		confirming, cancel := context.WithTimeout(ctx, confirmTimeout)
-		err := s.confirm(confirming)
-		if cancel(); err != nil {
-			return nil, err
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, longestHold)
+// confirmAll confirms several shards at once.
+func confirmAll(ctx context.Context, shards []*shard) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
-	first, err := a.markAll(ctx, shards, longestHold)
-	if err == nil {
-		cut, err = a.snapshots(ctx, shards, first)
+	var confirming errgroup.Group
+	for _, s := range shards {
+		confirming.Go(func() error { return s.confirm(ctx) })
 	}
-	second, markErr := a.markAll(ctx, shards, 0)
+	return confirming.Wait()
+}
+
+// tryCut makes one attempt at a cut, which takes at most hold. It fails with Unavailable if a shard has committed other
+// entries between the marks, or if the cluster has more shards than the given ones.
+func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Duration) (cut []backup.Cut, err error) {
+	ctx, cancel := context.WithTimeout(ctx, hold)
+	defer cancel()
+	first, err := b.markAll(ctx, shards, hold)
+	if err == nil {
+		cut, err = b.snapshots(ctx, shards, first)
+	}
+	second, markErr := b.markAll(ctx, shards, 0)
 	if err = errors.Join(err, markErr); err == nil {
 		for i := range first {
 			if second[i] != first[i]+1 || cut[i].Index() != first[i] {
@@ -196,7 +282,7 @@ func (a *Admin) tryCut(ctx context.Context, shards []*shard) (cut []backup.Cut, 
 		}
 	}
 	if err == nil {
-		err = a.checkComplete(shards)
+		err = b.checkComplete(shards)
 	}
 	if err != nil {
 		release(cut)
@@ -218,23 +304,22 @@ func (a *Admin) checkComplete(shards []*shard) error {
 	return err
 }
 
-// snapshots makes a snapshot of every shard, on this node or on the leader, after the mark of the shard was applied
-// there.
-func (a *Admin) snapshots(ctx context.Context, shards []*shard, marks []uint64) (cut []backup.Cut, err error) {
+// snapshots makes a snapshot of every shard after its mark was applied: on this node, or on the leader if this node has
+// no replica or one that is still being copied. The caller has to release them, also after an error.
+func (b *backupRun) snapshots(ctx context.Context, shards []*shard, marks []uint64) ([]backup.Cut, error) {
+	cut := make([]backup.Cut, len(shards))
+	var cutting errgroup.Group
 	for i, s := range shards {
-		var one backup.Cut
-		if local, ok := s.local(); ok {
-			one, err = local.cut(ctx, marks[i])
-		} else {
-			one, err = a.cutElsewhere(ctx, s, marks[i])
-		}
-		if err != nil {
-			release(cut)
-			return nil, err
-		}
-		cut = append(cut, one)
+		cutting.Go(func() (err error) {
+			if local, ok := s.local(); ok && (s.leads() || !s.isBehind()) {
+				cut[i], err = local.cut(ctx, marks[i])
+			} else {
+				cut[i], err = b.cutElsewhere(ctx, s, marks[i])
+			}
+			return err
+		})
 	}
-	return cut, nil
+	return cut, cutting.Wait()
 }
 
 // cut makes a snapshot of the replica of this node once it has applied an entry.
@@ -253,48 +338,29 @@ func (s *localShard) cut(ctx context.Context, index uint64) (backup.Cut, error) 
 	return cut, nil
 }
 
-func (a *Admin) cutElsewhere(ctx context.Context, s *shard, index uint64) (backup.Cut, error) {
-	node := a.peers.name(s.leader.Load().id)
+// cutElsewhere has the leader of a shard make a snapshot and keep it for this backup.
+func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (backup.Cut, error) {
+	node, network := b.peers.name(s.leader.Load().id), b.peers.network
 	var made CutMade
 	place := Place{Shard: s.id, Index: index, TimeoutMs: timeoutMs(ctx)}
-	if err := a.peers.network.Call(ctx, node, "Cut", &place, &made); err != nil {
+	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
 		return nil, raftfault.NoQuorum(err)
 	}
 	if err := made.Refusal.err(); err != nil {
 		return nil, err
 	}
-	return &backup.Away{
-		ID: made.ID, RaftIndex: made.Index, TimeMs: made.LogTimeMs, RecordBytes: made.SizeBytes,
-		Call: cutCalls{a.peers, node},
-	}, nil
-}
-
-// cutCalls implements backup.AwayCalls.
-type cutCalls struct {
-	peers *peers
-	node  string
-}
-
-func (c cutCalls) read(r CutRead) (p CutPiece, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), proposeTimeout)
-	defer cancel()
-	if err := c.peers.network.CallLarge(ctx, c.node, "ReadCut", &r, &p); err != nil {
-		return p, raftfault.NoQuorum(err)
+	call := func(ctx context.Context, r backup.Request) (backup.Reply, error) {
+		var p CutPiece
+		if err := network.CallLarge(ctx, node, "ReadCut", &r, &p); err != nil {
+			return backup.Reply{}, raftfault.NoQuorum(fmt.Errorf("%w: %w", backup.ErrUnanswered, err))
+		}
+		return backup.Reply{Piece: p.Piece, SizeBytes: p.SizeBytes}, p.Refusal.err()
 	}
-	return p, p.Refusal.err()
+	return backup.NewRemote(b.life, backup.Holder{
+		Node: node, ID: made.ID, Index: made.Index, LogTimeMs: made.LogTimeMs, SizeBytes: made.SizeBytes,
+		Renews: made.Renews, Call: call,
+	}, b.fail), nil
 }
-
-func (c cutCalls) SkipCut(id uint64, timeMs int64) (sizeBytes int64, err error) {
-	p, err := c.read(CutRead{ID: id, SkipMs: timeMs})
-	return p.SizeBytes, err
-}
-
-func (c cutCalls) NextPiece(id uint64, records bool) (backup.Piece, error) {
-	p, err := c.read(CutRead{ID: id, Records: records})
-	return p.Piece, err
-}
-
-func (c cutCalls) ReleaseCut(id uint64) { _, _ = c.read(CutRead{ID: id, Release: true}) }
 
 // markAll proposes a mark in every shard, through its leader, and returns the raft indexes of the marks.
 func (a *Admin) markAll(ctx context.Context, shards []*shard, hold time.Duration) ([]uint64, error) {

@@ -277,17 +277,18 @@ func TestBackupYields(t *testing.T) {
 	t.Parallel()
 	const writes, work = 10, time.Millisecond
 	for _, c := range []struct {
-		receiver time.Duration
-		idle     bool
-		want     time.Duration
+		receiver, work time.Duration
+		idle           bool
+		want           time.Duration
 	}{
-		{0, false, writes * (yieldShare + 1) * work},
-		{0, true, writes * work},
-		{time.Second, false, writes * (work + time.Second)},
+		{0, work, false, writes * (yieldShare + 1) * work},
+		{0, work, true, writes * work},
+		{time.Second, work, false, writes * (work + time.Second)},
+		{0, time.Minute, false, writes * (time.Minute + longestYield)}, // it has waited for another node
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			entries := uint64(0)
-			y := &yielding{to: receiver(c.receiver), resumed: time.Now(), applied: func() uint64 {
+			y := &yielding{ctx: t.Context(), to: receiver(c.receiver), resumed: time.Now(), applied: func() uint64 {
 				if !c.idle {
 					entries++
 				}
@@ -295,7 +296,7 @@ func TestBackupYields(t *testing.T) {
 			}}
 			began := time.Now()
 			for range writes {
-				time.Sleep(work)
+				time.Sleep(c.work)
 				_, err := y.Write(nil)
 				must(t, err)
 			}

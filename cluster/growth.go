@@ -234,9 +234,11 @@ func (n *Node) removeReplica(ctx context.Context, s *localShard) error {
 	if err := n.host.SyncRemoveData(ctx, s.id, s.replica); err != nil {
 		return fmt.Errorf("remove the raft log of shard %d: %w", s.id, host.RequestError(err))
 	}
-	if err := s.machine.Remove(); err != nil {
-		return err
-	}
+	s.machine.AfterSnapshots(func() { // a backup may still read the files
+		if err := s.machine.Remove(); err != nil {
+			n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.id, "error", err)
+		}
+	})
 	n.config.Logger.Info("this node has given up a shard", "shard", s.id)
 	return nil
 }

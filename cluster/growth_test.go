@@ -99,7 +99,7 @@ func TestAddedShards(t *testing.T) {
 	few := g.nodes[0].shards.all()
 	g.addShards(3)
 	g.addShards(3)
-	if cut, err := g.nodes[0].Node.Admin.tryCut(ctx, few); err == nil {
+	if cut, err := (&backupRun{Admin: g.nodes[0].Node.Admin, life: ctx}).tryCut(ctx, few, firstHold); err == nil {
 		release(cut)
 		t.Error("a backup that began earlier leaves out the new shards")
 	}

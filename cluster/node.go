@@ -40,6 +40,7 @@ type Node struct {
 	shards   *shards
 	peers    *peers
 	disk     *disk.Space
+	backups  backups
 
 	reconfigurer *reconfigurer
 	comparison   *comparison
@@ -121,7 +122,7 @@ func newNode(config *Config, lock *os.File) *Node {
 			Storage:   storage,
 			Admin: &Admin{
 				router: r, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: documents, commands: known,
-				raftLog: n.raftLog, filler: n.Filler,
+				raftLog: n.raftLog, filler: n.Filler, backups: &n.backups,
 			},
 		}
 	}
@@ -129,7 +130,7 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.Filler.admin = n.Forwarding.Admin
 	n.reconfigurer = &reconfigurer{
 		config: config, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: n.Documents, commands: known,
-		life: n.life,
+		life: n.life, backups: &n.backups,
 	}
 	n.comparison = &comparison{config: config, shards: n.shards, peers: n.peers, life: n.life}
 	n.maintenance = &maintenance{
@@ -163,6 +164,7 @@ func (n *Node) Run(ctx context.Context) error {
 	stop() // also stop the tasks after an error
 	err = errors.Join(err, group.Wait())
 	n.host.Close()
+	n.backups.cuts.ReleaseAll()
 	return disk.Explain(n.config.FS, n.config.Dir, errors.Join(err, n.lock.Close()))
 }
 

@@ -41,6 +41,7 @@ type reconfigurer struct {
 	documents *Documents
 	commands  *commands
 	life      *lifecycle
+	backups   *backups
 	host      *dragonboat.NodeHost // set once raft runs
 }
 
@@ -137,6 +138,9 @@ func (r *reconfigurer) step(ctx context.Context, m *members, s *shard) (reached 
 		if s.id == bus.MetaShard && r.hasData(ctx, m, replica) {
 			reached = underWay
 			continue // others may have to join before they can take that data
+		}
+		if s.id == bus.MetaShard && r.backups.needs(m, replica, s.self) {
+			return underWay, errBackupNeeds(r.peers.name(replica))
 		}
 		// Refresh the list before removing a replica that is not in it, because raft never accepts a removed replica
 		// again.

@@ -29,7 +29,7 @@ type service struct {
 	config     *Config
 	workers    *Workers
 	filler     *Filler
-	cuts       backup.Cuts
+	backups    *backups
 }
 
 var errNotServing = errors.New("the node is starting or shutting down")
@@ -158,6 +158,7 @@ type Status struct {
 	Numbers        map[uint64]uint64 // of its replicas in raft, by shard
 	Sizes          map[uint64]int64  // in bytes, of the shards whose leader the node is
 	Arriving       bus.Arriving      // in the new shard whose leader the node is
+	Backups        int               // see backups.inProgress
 
 	own   map[uint64]uint64 // Applied of the polling node at the same time
 	asked time.Time         // when the status arrived, by the clock of the polling node
@@ -174,7 +175,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
 		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
-		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(),
+		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Backups: s.backups.inProgress(),
 	}
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
@@ -243,6 +244,7 @@ func (s *service) Read(r *reads.Request, a *Contents) (err error) {
 type CutMade struct {
 	ID, Index            uint64
 	LogTimeMs, SizeBytes int64
+	Renews               bool // see backup.Holder
 	Refusal              Refusal
 }
 
@@ -259,36 +261,22 @@ func (s *service) Cut(p *Place, made *CutMade) error {
 		made.Refusal = refusalOf(err)
 		return nil
 	}
-	made.ID, made.Index, made.LogTimeMs, made.SizeBytes = s.cuts.Add(cut), cut.Index(), cut.LogTimeMs(), cut.SizeBytes()
+	*made = CutMade{Index: cut.Index(), LogTimeMs: cut.LogTimeMs(), SizeBytes: cut.SizeBytes(), Renews: true}
+	made.ID = s.backups.cuts.Add(cut)
 	return nil
 }
 
-// CutRead reads the next piece of a snapshot, skips records or releases it.
-type CutRead struct {
-	ID      uint64
-	Records bool  // the second half
-	SkipMs  int64 // skip the records before this log time; 0 = none
-	Release bool
-}
-
-// CutPiece is the answer to a CutRead.
+// CutPiece is a backup.Reply, or the reason why the request was refused.
 type CutPiece struct {
-	backup.Piece
+	Piece     backup.Piece
 	SizeBytes int64
 	Refusal   Refusal
 }
 
-// ReadCut reads a snapshot for the backup of another node.
-func (s *service) ReadCut(r *CutRead, p *CutPiece) (err error) {
-	switch {
-	case r.Release:
-		s.cuts.Release(r.ID)
-	case r.SkipMs != 0:
-		p.SizeBytes, err = s.cuts.Skip(r.ID, r.SkipMs)
-	default:
-		p.Piece, err = s.cuts.Next(r.ID, r.Records)
-	}
-	if err != nil {
+// ReadCut serves a snapshot to the backup of another node.
+func (s *service) ReadCut(r *backup.Request, p *CutPiece) error {
+	reply, err := s.backups.cuts.Serve(*r)
+	if p.Piece, p.SizeBytes = reply.Piece, reply.SizeBytes; err != nil {
 		p.Refusal = refusalOf(err)
 	}
 	return nil

@@ -97,7 +97,7 @@ func (n *Node) open() error {
 	*n.identity = id
 	handler := &service{
 		router: n.Topics.router, leaders: n.Leaders, comparison: n.comparison, life: n.life, config: n.config,
-		workers: n.Workers, filler: n.Filler,
+		workers: n.Workers, filler: n.Filler, backups: &n.backups,
 	}
 	if err := n.peers.connect(isNew, handler, n.life.fail); err != nil {
 		return err

@@ -34,6 +34,7 @@ type handles struct {
 	repair func(segment Offset, pos int64) (*Damage, error)
 
 	failed syncFailure
+	moved  movedFiles
 
 	// loading is held while a file is opened and its index loaded, and by drop, so that nothing opened before an unlink
 	// enters the table after the drop. It is locked before mu.

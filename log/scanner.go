@@ -7,7 +7,7 @@ import (
 // scanner walks the frames of one segment in order and verifies each. It
 // belongs to one goroutine.
 type scanner struct {
-	file      File
+	file      io.ReaderAt
 	pos       int64     // where the next frame begins
 	end       int64     // where the segment ends
 	next      Offset    // offset that the next frame has to begin with

@@ -55,7 +55,10 @@ func (s *Snapshot) Skip(timeMs int64) error {
 // seek finds the frame to begin with in the first segment.
 func (s *Snapshot) seek(timeMs int64) (found bool, err error) {
 	first := &s.segments[0]
-	x, _ := readIndex(s.handles.files, s.handles.dir, first.base, s.handles.every, first.sizeBytes)
+	var x *index
+	s.handles.inDir(func(dir string) {
+		x, _ = readIndex(s.handles.files, dir, first.base, s.handles.every, first.sizeBytes)
+	})
 	begin, base := int64(segmentHeaderBytes), x.base
 	if i := max(x.byOffset(s.from), x.byTime(timeMs)); i > 0 {
 		begin, base = int64(x.entries[i].pos), x.offset(i)
@@ -112,8 +115,8 @@ func (s *Snapshot) Read(visit func(base Offset, timeMs int64, b Block) error) er
 
 // scan calls visit for the frames of the first segment from a position on, where a frame begins with the record base.
 func (s *Snapshot) scan(pos int64, base Offset, chunk int, visit func(f frame, pos int64, payload []byte) error) error {
-	file := s.handles.file(segmentName(s.handles.dir, s.segments[0].base), false)
-	defer func() { _ = file.Close() }() // only read
+	file := &snapshotFile{handles: s.handles, base: s.segments[0].base}
+	defer file.close()
 	scan := scanner{file: file, pos: pos, end: s.segments[0].sizeBytes, next: base, chunk: chunk}
 	scan.indexed = pos != segmentHeaderBytes
 	for repairs := maxRepairs; ; {
@@ -121,6 +124,9 @@ func (s *Snapshot) scan(pos int64, base Offset, chunk int, visit func(f frame, p
 		f, err := scan.frame()
 		if errors.Is(err, io.EOF) {
 			return nil
+		}
+		if err != nil && file.hasMoved() {
+			return corruptOr(err, segmentName(file.dir, file.base), pos)
 		}
 		if err != nil {
 			if err := s.handles.mend(s.segments[0].base, pos, err, &repairs); err != nil {

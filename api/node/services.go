@@ -134,7 +134,7 @@ type Cluster interface {
 	Transfer(ctx context.Context, shard, replica uint64) error
 	// Backup creates a backup of everything that was acknowledged before the call. If since is the ID of an older
 	// backup, it only has newer records. The caller has to call write exactly once. size is the approximate number of
-	// bytes that write produces. Errors: Conflict "unknown_backup".
+	// bytes that write produces; write fails once ctx has ended. Errors: Conflict "unknown_backup".
 	Backup(ctx context.Context, since string) (size int64, write func(io.Writer) error, err error)
 	// Membership returns the members after every change that was acknowledged before; none for a
 	// lone node.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -30,6 +31,7 @@ type conn struct {
 	held     atomic.Int64              // bytes reserved in the budget of answers until the client has read the response
 	linger   atomic.Bool               // part of the request is unread: drain it before closing
 	stream   atomic.Bool               // the answer is a Stream
+	patience time.Duration             // for the client to read a part of a download; 0 = the write timeout
 	over     atomic.Bool               // the last read failed, or the connection is closed: nothing more can be read
 	permit   atomic.Pointer[grounds]   // of the stream, nil if there is none
 	revoked  atomic.Pointer[time.Time] // when a revoked stream ends, even if the client has not read all of it
@@ -89,7 +91,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 		return c.write(p)
 	}
 	for err == nil && len(p) > 0 {
-		if err := c.SetWriteDeadline(time.Now().Add(c.listener.timeout)); err != nil {
+		if err := c.SetWriteDeadline(time.Now().Add(cmp.Or(c.patience, c.listener.timeout))); err != nil {
 			return n, err
 		}
 		var written int

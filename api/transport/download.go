@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"io"
 	"net"
 	"net/http"
@@ -19,6 +20,8 @@ const TypeBytes = "application/octet-stream"
 // any size. If write fails or the token is revoked, the connection is closed before the end of the chunked response, so
 // that the client notices that the file is incomplete. allow is called again when the tokens change.
 //
+// A download may take any time. Only a client that takes no data for Limits.DownloadTimeout is disconnected.
+//
 // fasthttp would send the file in pieces of 4 KiB, so the connection is hijacked.
 func (r *Request) Download(scopes access.Scope, allow func(access.Grants) error, write func(io.Writer) error) {
 	request, s := r.http.Context(), r.server
@@ -30,6 +33,10 @@ func (r *Request) Download(scopes access.Scope, allow func(access.Grants) error,
 	if c, ok := request.Conn().(*conn); ok {
 		c.stream.Store(true)
 		c.permit.Store(&permit.grounds)
+		c.patience = s.limits.DownloadTimeout
+	}
+	if socket, ok := clientSocket(r); ok {
+		limitUnsent(socket, 2*writePart)
 	}
 	s.running.Add(1)
 	s.streams.Add(1)
@@ -53,6 +60,9 @@ func (r *Request) Download(scopes access.Scope, allow func(access.Grants) error,
 		}
 	})
 }
+
+// UntilShutdown returns a context for the work of a download, which continues after the handler has returned.
+func (r *Request) UntilShutdown() context.Context { return r.server.base }
 
 // permitted is a writer that fails once the token of the request is no longer valid.
 type permitted struct {

@@ -37,3 +37,10 @@ func cancelHungUp(clients []*connected) {
 		}
 	}
 }
+
+// limitUnsent limits the bytes that wait in a socket for the client's window to open. Without the limit, the kernel
+// wakes a blocked writer only after megabytes have been sent, and a slow client would look like one that has stopped.
+// It does not limit the bytes in flight.
+func limitUnsent(socket int32, bytes int) {
+	_ = unix.SetsockoptInt(int(socket), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) // the download works without it
+}

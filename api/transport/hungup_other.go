@@ -10,3 +10,5 @@ import (
 func socketOf(net.Conn) (socket int32, ok bool) { return 0, false }
 
 func cancelHungUp([]*connected) {}
+
+func limitUnsent(int32, int) {}

@@ -46,6 +46,10 @@ type Limits struct {
 	Heartbeat     time.Duration // between heartbeats of a stream, 5 s
 	Drain         time.Duration // for requests in flight at shutdown, 5 s
 	RevokedGrace  time.Duration // for the client to read the end of a stream whose token was revoked, 2 s
+
+	// DownloadTimeout is for the client to read one part of a download, 2 min. It is longer than WriteTimeout because a
+	// download cannot be resumed, and its receiver may pause, for example to upload what it has.
+	DownloadTimeout time.Duration
 }
 
 // WithDefaults sets the fields that are zero.
@@ -56,6 +60,7 @@ func (l Limits) WithDefaults() Limits {
 	l.Connections = cmp.Or(l.Connections, 16384)
 	l.ReadTimeout = cmp.Or(l.ReadTimeout, 30*time.Second)
 	l.WriteTimeout = cmp.Or(l.WriteTimeout, 30*time.Second)
+	l.DownloadTimeout = cmp.Or(l.DownloadTimeout, 2*time.Minute)
 	l.IdleTimeout = cmp.Or(l.IdleTimeout, 2*time.Minute)
 	l.CallTimeout = cmp.Or(l.CallTimeout, 5*time.Second)
 	l.Heartbeat = cmp.Or(l.Heartbeat, 5*time.Second)

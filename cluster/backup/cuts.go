@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -19,15 +20,36 @@ type Cut interface {
 	// SaveState and SaveRecords write the halves of a snapshot stream, once each, in this order.
 	SaveState(to io.Writer) error
 	SaveRecords(to io.Writer, done <-chan struct{}) error
+	// Release frees what the cut holds. Further calls have no effect.
 	Release()
 }
 
 const (
 	// pieceBytes is the size of a piece of a cut that another node reads.
 	pieceBytes = 1 << 20
-	// abandoned is how long a cut is kept for another node that does not read it.
-	abandoned = time.Minute
+	// lease is how long a node keeps a cut for another one after the last request for it. The other node renews the
+	// lease for as long as its backup runs, so it only expires if that node has failed or cannot be reached.
+	lease = time.Minute
 )
+
+// Request is a request for a cut that another node keeps. Unless a field asks for something else, it reads a piece.
+// Nodes of different versions exchange it, so the fields must not be renamed.
+type Request struct {
+	ID      uint64
+	Release bool
+	Renew   bool  // only renew the lease
+	SkipMs  int64 // exclude the records before this log time; 0 = none
+	Records bool  // the piece belongs to the second half of the stream
+	// Piece is the number of the piece, from 1 on. The last piece can be requested again if its reply was lost. Nodes of
+	// release 0.3 send 0, which means the next one.
+	Piece uint64
+}
+
+// Reply is the reply to a Request.
+type Reply struct {
+	Piece     Piece
+	SizeBytes int64 // of the records that remain after SkipMs
+}
 
 // Piece is a part of a cut for another node.
 type Piece struct {
@@ -35,155 +57,147 @@ type Piece struct {
 	Last bool // of its half
 }
 
-// Cuts keeps cuts for other nodes. It is safe for concurrent use.
+// Cuts keeps cuts for other nodes, see Remote. The zero value is ready for use. It is safe for concurrent use.
 type Cuts struct {
 	mu   sync.Mutex
-	last uint64
 	open map[uint64]*openCut
 }
 
 type openCut struct {
 	Cut
-	reading sync.Mutex
+	expiry *time.Timer
+
+	reading sync.Mutex     // guards the Cut and the fields below
 	stream  *io.PipeReader // of the half that is being read, nil before
-	unused  *time.Timer
+	saving  sync.WaitGroup // the goroutine that writes to stream
+	pieces  uint64         // number of pieces read
+	last    Piece
+	closed  bool
 }
 
-// Add keeps a cut until Release, or until it is not read for a while, and returns its number.
+// Add keeps a cut until it is released or its lease expires, and returns its ID. IDs are random, so that a request
+// from before a restart of this node does not find the cut of another backup.
 func (c *Cuts) Add(cut Cut) (id uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.open == nil {
 		c.open = make(map[uint64]*openCut)
 	}
-	c.last++
-	id = c.last
-	c.open[id] = &openCut{Cut: cut, unused: time.AfterFunc(abandoned, func() { c.Release(id) })}
+	id = rand.Uint64()
+	c.open[id] = &openCut{Cut: cut, expiry: time.AfterFunc(lease, func() { c.release(id) })}
 	return id
 }
 
-func (c *Cuts) find(id uint64) (*openCut, error) {
+// Len returns the number of cuts.
+func (c *Cuts) Len() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.open)
+}
+
+// Serve answers a request and renews the lease of its cut.
+func (c *Cuts) Serve(r Request) (reply Reply, err error) {
+	if r.Release {
+		c.release(r.ID)
+		return reply, nil
+	}
+	cut, err := c.renew(r.ID)
+	if err != nil || r.Renew {
+		return reply, err
+	}
+	cut.reading.Lock()
+	defer cut.reading.Unlock()
+	switch {
+	case cut.closed:
+		err = errGone()
+	case r.SkipMs != 0 && cut.pieces == 0:
+		err = cut.Skip(r.SkipMs)
+		reply.SizeBytes = cut.SizeBytes()
+	case r.SkipMs == 0 && (r.Piece == 0 || r.Piece == cut.pieces+1):
+		reply.Piece, err = cut.next(r.Records)
+	case r.SkipMs == 0 && r.Piece == cut.pieces:
+		reply.Piece = cut.last
+	default: // it was delayed, and has been repeated since
+		err = fault.New(fault.Internal, "internal", "the request for a part of the snapshot is out of order")
+	}
+	return reply, err
+}
+
+func errGone() error {
+	return fault.New(fault.Unavailable, "not_ready",
+		"the node no longer has the snapshot, because it was restarted or could not be reached for %v", lease)
+}
+
+func (c *Cuts) renew(id uint64) (*openCut, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cut := c.open[id]
 	if cut == nil {
-		return nil, fault.New(fault.Unavailable, "not_ready", "the node has no such snapshot any more")
+		return nil, errGone()
 	}
-	cut.unused.Reset(abandoned)
+	cut.expiry.Reset(lease)
 	return cut, nil
 }
 
-// Skip is Cut.Skip. It returns the size of the rest.
-func (c *Cuts) Skip(id uint64, timeMs int64) (sizeBytes int64, err error) {
-	cut, err := c.find(id)
-	if err != nil {
-		return 0, err
-	}
-	err = cut.Skip(timeMs)
-	return cut.SizeBytes(), err
-}
-
-// Next returns the next piece of the state, or of the records, which follow.
-func (c *Cuts) Next(id uint64, records bool) (p Piece, err error) {
-	cut, err := c.find(id)
-	if err != nil {
-		return p, err
-	}
-	cut.reading.Lock()
-	defer cut.reading.Unlock()
-	if cut.stream == nil {
-		save := cut.SaveState
+// next reads the next piece of the state, or of the records. The caller holds reading.
+func (c *openCut) next(records bool) (p Piece, err error) {
+	if c.stream == nil {
+		save := c.SaveState
 		if records {
-			save = func(to io.Writer) error { return cut.SaveRecords(to, nil) }
+			save = func(to io.Writer) error { return c.SaveRecords(to, nil) }
 		}
 		from, to := io.Pipe()
-		cut.stream = from
-		go func() {
+		c.stream = from
+		c.saving.Go(func() {
 			err := save(to)
 			if err != nil {
 				err = fmt.Errorf("read the snapshot: %w", err) // which may wrap io.EOF, but is not the end of the stream
 			}
 			_ = to.CloseWithError(err)
-		}()
+		})
 	}
 	p.Data = make([]byte, pieceBytes)
-	n, err := io.ReadFull(cut.stream, p.Data)
+	n, err := io.ReadFull(c.stream, p.Data)
 	p.Data = p.Data[:n]
 	if p.Last = err == io.EOF || err == io.ErrUnexpectedEOF; p.Last { //nolint:errorlint // see above
-		cut.stream, err = nil, nil
+		c.stream, err = nil, nil
 	}
-	return p, err
+	if err != nil {
+		return Piece{}, err
+	}
+	c.pieces, c.last = c.pieces+1, p
+	return p, nil
 }
 
-// Release forgets a cut.
-func (c *Cuts) Release(id uint64) {
+func (c *Cuts) release(id uint64) {
 	c.mu.Lock()
 	cut := c.open[id]
 	delete(c.open, id)
 	c.mu.Unlock()
-	if cut == nil {
-		return
-	}
-	cut.unused.Stop()
-	cut.reading.Lock()
-	defer cut.reading.Unlock()
-	if cut.stream != nil {
-		_ = cut.stream.Close() // ends the writer
-	}
-	cut.Release()
-}
-
-// Away is a cut of another node.
-type Away struct {
-	ID          uint64
-	RaftIndex   uint64
-	TimeMs      int64
-	RecordBytes int64
-	Call        AwayCalls
-}
-
-// AwayCalls are calls to the node with a cut.
-type AwayCalls interface {
-	SkipCut(id uint64, timeMs int64) (sizeBytes int64, err error)
-	NextPiece(id uint64, records bool) (Piece, error)
-	ReleaseCut(id uint64)
-}
-
-// Index implements Cut.
-func (a *Away) Index() uint64 { return a.RaftIndex }
-
-// LogTimeMs implements Cut.
-func (a *Away) LogTimeMs() int64 { return a.TimeMs }
-
-// SizeBytes implements Cut.
-func (a *Away) SizeBytes() int64 { return a.RecordBytes }
-
-// Skip implements Cut.
-func (a *Away) Skip(timeMs int64) (err error) {
-	if timeMs == 0 { // no record is older, and a CutRead without a time reads the state
-		return nil
-	}
-	a.RecordBytes, err = a.Call.SkipCut(a.ID, timeMs)
-	return err
-}
-
-// SaveState implements Cut.
-func (a *Away) SaveState(to io.Writer) error { return a.save(to, false) }
-
-// SaveRecords implements Cut.
-func (a *Away) SaveRecords(to io.Writer, _ <-chan struct{}) error { return a.save(to, true) }
-
-func (a *Away) save(to io.Writer, records bool) error {
-	for {
-		p, err := a.Call.NextPiece(a.ID, records)
-		if err != nil {
-			return err
-		}
-		if _, err := to.Write(p.Data); err != nil || p.Last {
-			return err
-		}
+	if cut != nil {
+		cut.close()
 	}
 }
 
-// Release implements Cut.
-func (a *Away) Release() { a.Call.ReleaseCut(a.ID) }
+// ReleaseAll releases all cuts.
+func (c *Cuts) ReleaseAll() {
+	c.mu.Lock()
+	all := c.open
+	c.open = nil
+	c.mu.Unlock()
+	for _, cut := range all {
+		cut.close()
+	}
+}
+
+func (c *openCut) close() {
+	c.expiry.Stop()
+	c.reading.Lock()
+	defer c.reading.Unlock()
+	c.closed = true
+	if c.stream != nil {
+		_ = c.stream.Close() // ends the writer
+	}
+	c.saving.Wait()
+	c.Release()
+}

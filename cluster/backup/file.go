@@ -92,7 +92,8 @@ func (s *summed) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write writes a backup of the shards. The metadata shard has to be the first one.
+// Write writes a backup of the shards. The metadata shard has to be the first one. It releases each cut as soon as
+// it is written; after an error, the caller has to release the others.
 func Write(to io.Writer, head Head, shards []Cut) error {
 	all := &summed{to: to}
 	w := bufio.NewWriterSize(all, writeSize)
@@ -116,6 +117,7 @@ func Write(to io.Writer, head Head, shards []Cut) error {
 		if err := s.SaveRecords(w, nil); err != nil {
 			return err
 		}
+		s.Release()
 	}
 	if err := w.Flush(); err != nil {
 		return err

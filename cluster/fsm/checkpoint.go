@@ -114,7 +114,7 @@ func (c *checkpointer) removeObsolete(now *cut) error {
 	for _, p := range now.partitions {
 		s.settled[p.id] = p.point.Segment
 	}
-	streaming := s.snapshots > 0
+	streaming := len(s.snapshots) > 0
 	s.obsolete = streaming
 	if !streaming {
 		s.dropped = slices.DeleteFunc(s.dropped, func(id state.PartitionID) bool { return slices.Contains(now.dropped, id) })
@@ -125,6 +125,11 @@ func (c *checkpointer) removeObsolete(now *cut) error {
 	}
 	if streaming {
 		return nil
+	}
+	if c.dir.retirements > 0 {
+		if err := c.dir.removeRetired(); err != nil {
+			return err
+		}
 	}
 	for _, id := range now.dropped {
 		if err := c.removePartition(id); err != nil {

@@ -24,6 +24,7 @@ const restoringName = "recovering"
 //	state/              the state log
 //	image-INDEX         the state at a raft index
 //	checkpoint          the name of the image, and how far the other files are durable
+//	retired/NUMBER/     a partition from before the last restore that a backup still reads
 type directory struct {
 	shard uint64
 	path  string
@@ -34,6 +35,8 @@ type directory struct {
 	exclusively  func(replace func() error) error // see log.Options
 
 	mu sync.Mutex // held to open a new partition, and to remove one
+
+	retirements int // the last number in retired/, 0 = it is empty; guarded by checkpointer.mu
 }
 
 func (d *directory) partitions() string { return filepath.Join(d.path, "p") }
@@ -151,7 +154,7 @@ func (d *directory) clearInterrupted() error {
 
 // remove removes the directory with everything in it.
 func (d *directory) remove() error {
-	if err := d.clear(); err != nil {
+	if err := errors.Join(d.clear(), d.removeRetired()); err != nil {
 		return err
 	}
 	for _, name := range []string{d.partitions(), d.path} {
@@ -162,7 +165,7 @@ func (d *directory) remove() error {
 	return d.fs.SyncDir(filepath.Dir(d.path))
 }
 
-// clear removes all files except the mark of a restore.
+// clear removes all files except the mark of a restore and the retired ones.
 func (d *directory) clear() error {
 	names, err := d.fs.List(d.partitions())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -86,7 +86,7 @@ func New(c Config) *Machine {
 	return m
 }
 
-// Remove removes all files of a closed Machine.
+// Remove removes all files of a closed Machine, also those that a Snapshot reads: see AfterSnapshots.
 func (m *Machine) Remove() error {
 	if err := m.dir.remove(); err != nil {
 		return fmt.Errorf("remove the files of shard %d: %w", m.dir.shard, err)
@@ -153,7 +153,7 @@ func (m *Machine) CheckpointDue() bool {
 	s := m.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.applied != s.checkpointed || s.obsolete && s.snapshots == 0 || !m.images.isNamed()
+	return s.applied != s.checkpointed || s.obsolete && len(s.snapshots) == 0 || !m.images.isNamed()
 }
 
 // Close closes the files. It does not sync them, because durability does not depend on it.

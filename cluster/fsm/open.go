@@ -32,7 +32,7 @@ func (m *Machine) open() error {
 	if err := durable.MkdirAll(m.dir.fs, m.dir.partitions()); err != nil {
 		return err
 	}
-	if err := m.dir.clearInterrupted(); err != nil {
+	if err := errors.Join(m.dir.clearInterrupted(), m.dir.removeRetired()); err != nil {
 		return err
 	}
 	c, err := m.dir.readCheckpoint()

@@ -175,8 +175,8 @@ func (m *Machine) exclusively(change func() error) error {
 	return change()
 }
 
-// discard marks the directory, then closes and removes all files. Until the snapshot has been restored, readers see the
-// old state but cannot read records.
+// discard marks the directory, then closes and removes all files that no Snapshot reads. Until the snapshot has been
+// restored, readers see the old state but cannot read records.
 func (m *Machine) discard() error {
 	if err := m.dir.beginRestore(); err != nil {
 		return err
@@ -188,7 +188,9 @@ func (m *Machine) discard() error {
 	s.checkpointed = 0 // the restored raft index may be lower
 	m.images.reset()
 	s.mu.Unlock()
-	return errors.Join(closeLogs(stateLog, logs), m.dir.clear())
+	err := closeLogs(stateLog, logs)
+	m.retireFiles()
+	return errors.Join(err, m.dir.clear())
 }
 
 // records appends the runs of a snapshot to the partitions.

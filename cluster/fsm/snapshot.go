@@ -40,6 +40,7 @@ type snapshotPart struct {
 	id        state.PartitionID
 	records   *log.Snapshot
 	compacted bool
+	importing bool
 	arrivedMs int64 // see state.Partition
 }
 
@@ -58,7 +59,7 @@ func (m *Machine) Streamed() uint64 { return m.streamed.Load() }
 func (m *Machine) ForgetStreamed(index uint64) bool {
 	m.store.mu.RLock()
 	defer m.store.mu.RUnlock()
-	return m.store.snapshots == 0 && m.streamed.CompareAndSwap(index, 0)
+	return len(m.store.snapshots) == 0 && m.streamed.CompareAndSwap(index, 0)
 }
 
 // Cut returns a Snapshot. It can be called concurrently with Update. The caller has to call Release.
@@ -74,12 +75,13 @@ func (m *Machine) Cut() (*Snapshot, error) {
 func (s *Store) cut() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.snapshots++
 	now := &Snapshot{store: s, index: s.applied, logTimeMs: s.state.LogTimeMs(), view: s.state.Freeze()}
+	s.snapshots[now] = true
 	for _, id := range s.state.Partitions() {
 		p := s.state.Partition(id)
 		now.parts = append(now.parts, snapshotPart{
 			id: id, records: s.logs[id].Snapshot(p.First), compacted: p.Compaction.Began(), arrivedMs: p.ArrivedMs,
+			importing: p.MoveState == state.Importing,
 		})
 	}
 	return now
@@ -121,10 +123,11 @@ func (c *Snapshot) Index() uint64 { return c.index }
 func (c *Snapshot) LogTimeMs() int64 { return c.logTimeMs }
 
 // Skip excludes the records that were appended before a log time. It excludes nothing from compacted partitions, whose
-// older records may have been removed since then, and from partitions that have moved here since then.
+// older records may have been removed since then, and from partitions that have moved here since then or are still
+// moving: their records keep the times of the old shard.
 func (c *Snapshot) Skip(timeMs int64) error {
 	for i := range c.parts {
-		if c.parts[i].compacted || c.parts[i].arrivedMs >= timeMs {
+		if c.parts[i].compacted || c.parts[i].importing || c.parts[i].arrivedMs >= timeMs {
 			continue
 		}
 		if err := c.parts[i].records.Skip(timeMs); err != nil {
@@ -148,11 +151,18 @@ func (c *Snapshot) SizeBytes() (n int64) {
 	return n
 }
 
-// Release allows the files of the partitions to be removed again.
+// Release allows the files of the partitions to be removed again. Further calls have no effect.
 func (c *Snapshot) Release() {
-	c.store.mu.Lock()
-	defer c.store.mu.Unlock()
-	c.store.snapshots--
+	s := c.store
+	var then func()
+	s.mu.Lock()
+	if delete(s.snapshots, c); len(s.snapshots) == 0 {
+		then, s.afterSnapshots = s.afterSnapshots, nil
+	}
+	s.mu.Unlock()
+	if then != nil {
+		then()
+	}
 }
 
 // SaveState writes the first half of a snapshot stream. It can be called once.

@@ -34,8 +34,10 @@ type Store struct {
 	restoring    bool // a snapshot is replacing the contents: records cannot be read
 
 	dropped   []state.PartitionID // their files are removed after the next checkpoint
-	snapshots int                 // number of unreleased snapshots; no partition file is removed until it is 0
+	snapshots map[*Snapshot]bool  // the unreleased ones; no partition file is removed while there are any
 	obsolete  bool                // a checkpoint has kept files because of a snapshot; the next one removes them
+
+	afterSnapshots func() // see Machine.AfterSnapshots
 }
 
 func newStore(shard uint64) *Store {
@@ -44,6 +46,7 @@ func newStore(shard uint64) *Store {
 		state:       state.New(),
 		logs:        make(map[state.PartitionID]*log.Partition),
 		docsChanged: make(chan struct{}),
+		snapshots:   make(map[*Snapshot]bool),
 	}
 }
 
@@ -214,7 +217,7 @@ func (s *Store) Compaction(
 func (s *Store) exclusively(replace func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.snapshots > 0 {
+	if len(s.snapshots) > 0 {
 		return fault.New(fault.Unavailable, "not_ready", "the files are needed for a snapshot")
 	}
 	return replace()
