@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -113,6 +114,7 @@ type workers struct {
 	memory  *gate.Account
 	active  atomic.Int32
 	running sync.WaitGroup
+	failure atomic.Pointer[string] // the first panic, with its stack
 }
 
 func (r *call) workers() *workers { return &workers{memory: &r.requestMemory} }
@@ -127,9 +129,19 @@ func (w *workers) Go(work func()) {
 	w.running.Go(func() {
 		defer w.active.Add(-1)
 		defer w.memory.Give(workerBytes)
+		defer func() {
+			if cause := recover(); cause != nil {
+				w.failure.CompareAndSwap(nil, new(fmt.Sprintf("%v\n%s", cause, debug.Stack())))
+			}
+		}()
 		work()
 	})
 }
 
-// Wait waits until all work is done.
-func (w *workers) Wait() { w.running.Wait() }
+// Wait waits until all work is done. It passes on a panic of the work, so that the connection ends without a response.
+func (w *workers) Wait() {
+	w.running.Wait()
+	if failure := w.failure.Load(); failure != nil {
+		panic(*failure)
+	}
+}

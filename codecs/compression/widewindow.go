@@ -7,8 +7,10 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// widestWindow is the largest window that the reference implementation of Zstandard writes.
-const widestWindow = 1 << 31
+const (
+	widestWindow = 1 << 31 // the largest that the reference implementation of Zstandard writes
+	largestBlock = 128 << 10
+)
 
 // unpackWide is Unpack for Zstandard with a window over maxWindow. The high levels of compression announce such a
 // window even for a few bytes. The result itself serves as the window, so that the announcement takes no memory, but
@@ -23,7 +25,8 @@ func unpackWide(dst, packed []byte, limit int, grow func(full []byte) ([]byte, e
 	for {
 		clear(dst[:cap(dst)])
 		out, err := d.DecodeAll(packed, dst[:0])
-		tooSmall := errors.Is(err, zstd.ErrDecoderSizeExceeded) || len(out) > cap(dst)
+		// A block that does not fit can cause the same errors as a damaged one.
+		tooSmall := errors.Is(err, zstd.ErrDecoderSizeExceeded) || err != nil && len(out)+largestBlock > cap(dst)
 		switch {
 		case len(out) > limit && !tooSmall || tooSmall && cap(dst) > limit:
 			return dst[:limit+1], ErrTooLong
