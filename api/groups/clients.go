@@ -28,38 +28,30 @@ const ClientsPrefix = "clients/"
 // of them sees the other, and withdraws.
 func ClientsKey(group string) string { return ClientsPrefix + group }
 
-// HasClient reports whether a group has a client with this ID, as far as the node knows.
-func HasClient(node interface {
-	DataShard(hint string) uint64
-	Doc(shard uint64, key string) (bus.Doc, error)
-}, group, id string) bool {
-	d, err := node.Doc(node.DataShard(group), ClientsKey(group))
-	if err != nil || d.Version == 0 {
-		return false
-	}
-	all, err := bus.DecodeDoc[[]Client](d)
-	return err == nil && slices.ContainsFunc(all, func(c Client) bool { return c.ID == id })
-}
-
 // Present has the methods of a node that HasMembers needs.
 type Present interface {
 	ListTopics() []bus.Topic
-	Partition(topic string, p int32) (bus.Partition, error)
+	PartitionShard(topic string, partition int32) (shard uint64, ok bool)
+	ShardLeader(shard uint64) (leader, term uint64)
 	DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error)
 }
 
-// HasMembers reports whether a group has members over HTTP in any topic, as far as the node knows.
+// HasMembers reports whether a group has members over HTTP in any topic, as far as the node knows. It leaves out the
+// shards without a leader, whose members cannot read or commit.
 func HasMembers(node Present, group string) (bool, error) {
 	if strings.Contains(group, "/") { // no such group can have members over HTTP
 		return false, nil
 	}
 	for _, t := range node.ListTopics() {
-		first, err := node.Partition(t.Name, 0)
-		if err != nil {
+		shard, ok := node.PartitionShard(t.Name, 0)
+		if !ok {
 			continue // the topic was deleted meanwhile
 		}
+		if leader, _ := node.ShardLeader(shard); leader == 0 {
+			continue
+		}
 		m := Member{Topic: t, Group: group}
-		found, err := node.DocsPage(first.Shard, m.prefix(), "", 1)
+		found, err := node.DocsPage(shard, m.prefix(), "", 1)
 		if err != nil || len(found) > 0 {
 			return len(found) > 0, err
 		}

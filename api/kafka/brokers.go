@@ -83,3 +83,32 @@ func (b brokers) elsewhere(shard uint64) (broker, bool) {
 	}
 	return own, false
 }
+
+// coordinator returns the broker that coordinates the groups of a shard: its leader or, if that does not serve the
+// protocol, the reachable broker with the lowest ID, so that all nodes name the same. ok is false without a leader.
+func (b brokers) coordinator(shard uint64) (chosen broker, ok bool) {
+	leader, _ := b.cluster.ShardLeader(shard)
+	chosen = b.self()
+	if leader == 0 || leader == b.cluster.ID() {
+		return chosen, leader != 0
+	}
+	for _, m := range b.cluster.Members() {
+		switch other, serves := newBroker(m.ReplicaID, m.Services[ServiceName]); {
+		case serves && m.ReplicaID == leader:
+			return other, true
+		case serves && m.Reachable && other.id < chosen.id:
+			chosen = other
+		}
+	}
+	return chosen, true
+}
+
+// coordinates reports whether this node coordinates the groups of a shard, and returns the shard's raft term.
+func (b brokers) coordinates(shard uint64) (term uint64, ok bool) {
+	leader, term := b.cluster.ShardLeader(shard)
+	if leader == b.cluster.ID() {
+		return term, true
+	}
+	chosen, ok := b.coordinator(shard)
+	return term, ok && chosen.id == int32(b.cluster.ID())
+}

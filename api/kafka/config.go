@@ -46,6 +46,10 @@ type Cluster interface {
 	Members() []bus.Member // none for a lone node
 	// Leads reports whether this node is the leader of a shard.
 	Leads(shard uint64) bool
+	// ShardLeader returns the leader of a shard, 0 if there is none, and its raft term.
+	ShardLeader(shard uint64) (leader, term uint64)
+	// Settle is like Confirm, but returns at once while the shard has no leader.
+	Settle(ctx context.Context, shard uint64)
 	// Confirm returns once everything acknowledged before it, by any node, can be read here.
 	Confirm(ctx context.Context, shard uint64) error
 }

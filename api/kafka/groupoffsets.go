@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
-	"maps"
+	"errors"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,28 +12,49 @@ import (
 
 	"leat/api/kafka/coordinator"
 	"leat/internal/bus"
+	"leat/internal/fault"
 	"leat/log"
 )
 
-// The offset that a group commits is that of the next record to Kafka's clients, and that of the last processed one in
-// the log and over HTTP.
-const nextToLast = 1
+// Offsets has the methods of a node for the committed offsets of groups, and for the documents about groups.
+type Offsets interface {
+	// SetCommit sets a group's offset, forward or back. With more than an offset it fails with "not_ready" during an
+	// upgrade from release 0.3, and so does DeleteCommit.
+	SetCommit(ctx context.Context, g bus.GroupOffset, c bus.Commit, fence *bus.Fence) error
+	// Commits returns the latest commit at each place, nil where there is none.
+	Commits(ctx context.Context, places []bus.GroupOffset) ([]*bus.Commit, error)
+	DeleteCommit(ctx context.Context, g bus.GroupOffset) error
+	DeleteGroup(ctx context.Context, topic, group string) (known bool, err error)
+	Groups(topic, after string, limit int) ([]string, error)
+	Doc(shard uint64, key string) (bus.Doc, error)
+	DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error)
+	DataShard(hint string) uint64
+	PartitionShard(topic string, partition int32) (shard uint64, ok bool)
+	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
+}
 
-// listedGroups is how many groups of a topic are listed at most.
-const listedGroups = 10_000
+const (
+	// The offset that a group commits is that of the next record to Kafka's clients, and that of the last processed one
+	// in the log and over HTTP.
+	nextToLast = 1
+	// maxCommitMetadata is the longest string that every version of OffsetFetch can return.
+	maxCommitMetadata = math.MaxInt16
+	// notFoundFrom is the first version of OffsetCommit in which an unknown group is not an illegal generation.
+	notFoundFrom = 9
+	// groupErrorFrom is the first version of OffsetFetch with an error code for the whole group.
+	groupErrorFrom = 2
+)
 
 // commitOffsets answers OffsetCommit.
 func (r groupCall) commitOffsets(q *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
 	defer cancel()
-	code := r.checkGroup(q.Group)
-	var generation coordinator.Generation
+	member, code := memberOf(q.Group, q.MemberID, q.InstanceID, q.Generation), r.checkGroup(q.Group)
 	if code == 0 {
-		var refused coordinator.Code
-		generation, refused = r.server.groups.Committing(coordinator.Member{
-			Group: q.Group, ID: q.MemberID, Instance: orEmpty(q.InstanceID), Generation: q.Generation,
-		})
-		code = int16(refused)
+		code = int16(r.server.groups.Committing(ctx, member))
+	}
+	if code == kerr.GroupIDNotFound.Code && q.Version < notFoundFrom {
+		code = kerr.IllegalGeneration.Code
 	}
 	answer := kmsg.NewPtrOffsetCommitResponse()
 	commits := r.workers()
@@ -41,11 +64,9 @@ func (r groupCall) commitOffsets(q *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommi
 		for i := range asked.Partitions {
 			p, out := &asked.Partitions[i], &topic.Partitions[i]
 			out.Partition, out.ErrorCode = p.Partition, code
-			if code != 0 {
-				continue
+			if code == 0 {
+				commits.Go(func() { out.ErrorCode = r.commit(ctx, member, asked.Topic, p) })
 			}
-			place := bus.GroupOffset{Group: q.Group, Topic: asked.Topic, Partition: p.Partition}
-			commits.Go(func() { out.ErrorCode = r.commit(ctx, place, log.Offset(p.Offset), generation) })
 		}
 		answer.Topics = append(answer.Topics, topic)
 	}
@@ -53,60 +74,103 @@ func (r groupCall) commitOffsets(q *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommi
 	return answer, nil
 }
 
+// commit commits the offset of one partition, and returns the error code.
 func (r groupCall) commit(
-	ctx context.Context, g bus.GroupOffset, next log.Offset, generation coordinator.Generation,
+	ctx context.Context, m coordinator.Member, topic string, p *kmsg.OffsetCommitRequestTopicPartition,
 ) int16 {
-	if r.allow(g.Topic) != nil {
+	if r.allow(topic) != nil {
 		return kerr.TopicAuthorizationFailed.Code
 	}
-	p, err := r.partition(ctx, g.Topic, g.Partition)
-	if err != nil {
-		return codeOf(err)
+	c := bus.Commit{Offset: log.Offset(max(p.Offset, 0) - nextToLast), Negative: min(p.Offset, 0)}
+	if c.Metadata = orEmpty(p.Metadata); len(c.Metadata) > maxCommitMetadata {
+		return kerr.OffsetMetadataTooLarge.Code
 	}
-	if next < 0 {
-		return kerr.OffsetOutOfRange.Code
+	g := bus.GroupOffset{Group: m.Group, Topic: topic, Partition: p.Partition}
+	// The fence fails if a generation has just begun, but also if the partition has moved or this node was behind.
+	err := r.tryCommit(ctx, g, c, m.Generation, false)
+	for bus.IsFenced(err) && ctx.Err() == nil {
+		err = r.tryCommit(ctx, g, c, m.Generation, true)
 	}
-	node := r.server.config.Node
-	fence, err := generations{node}.fence(ctx, p.Shard, g.Group, generation)
-	if err == nil {
-		err = node.ResetGroup(ctx, g, next-nextToLast, fence)
+	if errors.Is(err, errSuperseded) {
+		return int16(r.server.groups.Fenced(ctx, m))
 	}
-	if bus.IsFenced(err) {
-		if now, failed := r.partition(ctx, g.Topic, g.Partition); failed == nil && now.Shard != p.Shard {
-			return r.commit(ctx, g, next, generation) // the partition has moved meanwhile
-		}
-	}
-	return codeOf(err)
+	return groupCode(err)
 }
 
-// topicsOf returns the topics in which a group has committed and that the client may read.
-func (r groupCall) topicsOf(group string) (topics []string, err error) {
-	for _, t := range r.server.config.Node.ListTopics() {
-		if !r.sees(t.Name) {
-			continue
+// tryCommit stores a commit on the condition that its generation, unless that is negative, is still the group's.
+func (r groupCall) tryCommit(ctx context.Context, g bus.GroupOffset, c bus.Commit, generation int32, again bool) error {
+	node := r.server.config.Node
+	shard, err := r.shardOf(ctx, g)
+	var fence *bus.Fence
+	if err == nil && generation >= 0 {
+		fence, err = generations{node}.fence(ctx, shard, g.Group, generation, again)
+	}
+	if err != nil {
+		return err
+	}
+	err = node.SetCommit(ctx, g, c, fence)
+	if isNotReady(err) && c.Metadata != "" { // consumers must be able to commit during an upgrade
+		r.server.groupStore.warn("the metadata of a commit is dropped until all nodes are upgraded", "group", g.Group)
+		c.Metadata = ""
+		err = node.SetCommit(ctx, g, c, fence)
+	}
+	return err
+}
+
+// shardOf returns the shard of a partition that users can reach. It only waits if this node does not know it.
+func (r groupCall) shardOf(ctx context.Context, g bus.GroupOffset) (uint64, error) {
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	if t, _ := r.server.config.Node.Topic(g.Topic); !t.Internal {
+		if shard, ok := r.server.config.Node.PartitionShard(g.Topic, g.Partition); ok {
+			return shard, nil
 		}
-		for p := range t.Partitions {
-			_, ok, err := r.server.config.Node.Committed(bus.GroupOffset{Group: group, Topic: t.Name, Partition: p})
-			if err != nil {
-				return nil, err
-			}
-			if ok {
-				topics = append(topics, t.Name)
-				break
+	}
+	p, err := r.partition(ctx, g.Topic, g.Partition)
+	return p.Shard, err
+}
+
+// isNotReady reports whether a command was refused because another node may be too old for it.
+func isNotReady(err error) bool {
+	f := fault.As(err)
+	return f != nil && f.Code == "not_ready"
+}
+
+// allCommits returns the commits of a group in all topics that the client may read, sorted by topic and partition.
+func (r groupCall) allCommits(ctx context.Context, group string) ([]bus.GroupOffset, []*bus.Commit, error) {
+	var places []bus.GroupOffset
+	r.server.config.Node.Settle(ctx, bus.MetaShard)
+	for _, t := range r.server.config.Node.ListTopics() {
+		if r.sees(t.Name) {
+			for p := range t.Partitions {
+				places = append(places, bus.GroupOffset{Group: group, Topic: t.Name, Partition: p})
 			}
 		}
 	}
-	return topics, nil
+	commits, err := r.server.config.Node.Commits(ctx, places)
+	found := 0
+	for i, c := range commits {
+		if c != nil {
+			places[found], commits[found] = places[i], c
+			found++
+		}
+	}
+	return places[:found], commits[:found], err
 }
 
 // fetchOffsets answers OffsetFetch. Without topics, it is asked for all offsets of a group.
 func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
 	defer cancel()
 	answer := kmsg.NewPtrOffsetFetchResponse()
 	if q.Version >= 8 {
 		for _, asked := range q.Groups {
-			answer.Groups = append(answer.Groups, r.groupOffsets(ctx, asked))
+			found, err := r.groupOffsets(ctx, asked)
+			if err != nil {
+				return nil, err
+			}
+			answer.Groups = append(answer.Groups, found)
 		}
 		return answer, nil
 	}
@@ -117,130 +181,178 @@ func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRe
 	for _, t := range q.Topics {
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	found := r.groupOffsets(ctx, asked)
-	answer.ErrorCode = found.ErrorCode
+	found, err := r.groupOffsets(ctx, asked)
+	if answer.ErrorCode = found.ErrorCode; found.ErrorCode != 0 && q.Version < groupErrorFrom {
+		found.Topics = offsetsAsked(asked.Topics, func(string) int16 { return found.ErrorCode })
+	}
 	for _, t := range found.Topics {
 		topic := kmsg.OffsetFetchResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseTopicPartition{
-				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: -1, Metadata: p.Metadata, ErrorCode: p.ErrorCode,
-			})
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetFetchResponseTopicPartition(p))
 		}
 		answer.Topics = append(answer.Topics, topic)
 	}
-	return answer, nil
+	return answer, err
 }
 
-func (r groupCall) groupOffsets(ctx context.Context, asked kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
-	out := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: r.checkGroup(asked.Group)}
-	if out.ErrorCode != 0 {
-		return out
+// groupOffsets returns the answer to OffsetFetch for one group. A failure is always that of the whole group, and is
+// NOT_COORDINATOR: Java's consumer gives up after any code for a partition, and older ones after most other codes.
+func (r groupCall) groupOffsets(
+	ctx context.Context, asked kmsg.OffsetFetchRequestGroup,
+) (out kmsg.OffsetFetchResponseGroup, err error) {
+	if out.Group, out.ErrorCode = asked.Group, r.checkGroup(asked.Group); out.ErrorCode != 0 {
+		return out, nil
 	}
-	node := r.server.config.Node
-	for _, s := range node.Shards() { // commits through any node are seen
-		if err := node.Confirm(ctx, s.ID); err != nil {
-			out.ErrorCode = codeOf(err)
-			return out
-		}
+	if asked.Topics == nil {
+		out.Topics, err = r.allOffsets(ctx, asked.Group)
+	} else {
+		out.Topics, err = r.someOffsets(ctx, asked)
 	}
-	all := asked.Topics == nil
-	if all {
-		topics, err := r.topicsOf(asked.Group)
-		if err != nil {
-			out.ErrorCode = codeOf(err)
-			return out
-		}
-		for _, name := range topics {
-			t, _ := node.Topic(name)
-			topic := kmsg.OffsetFetchRequestGroupTopic{Topic: name}
-			for p := range t.Partitions {
-				topic.Partitions = append(topic.Partitions, p)
-			}
-			asked.Topics = append(asked.Topics, topic)
-		}
+	if err != nil {
+		out.ErrorCode, out.Topics = kerr.NotCoordinator.Code, nil
 	}
-	for _, t := range asked.Topics {
-		topic := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
+	size := 0
+	for _, t := range out.Topics {
 		for _, p := range t.Partitions {
-			found := kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p, Offset: -1, LeaderEpoch: -1, Metadata: new("")}
-			committed, ok, err := node.Committed(bus.GroupOffset{Group: asked.Group, Topic: t.Topic, Partition: p})
-			if found.ErrorCode = codeOf(err); r.allow(t.Topic) != nil {
-				found.ErrorCode, ok = kerr.TopicAuthorizationFailed.Code, false
-			}
-			if ok {
-				found.Offset = int64(committed + nextToLast)
-			}
-			if ok || !all || err != nil {
-				topic.Partitions = append(topic.Partitions, found)
-			}
+			size += groupEntryBytes + len(*p.Metadata)
 		}
-		out.Topics = append(out.Topics, topic)
 	}
-	return out
+	return out, r.charge(size)
 }
 
-// deleteOffsets answers OffsetDelete: it deletes the offsets of a group in whole topics.
+func (r groupCall) allOffsets(ctx context.Context, group string) (all []kmsg.OffsetFetchResponseGroupTopic, _ error) {
+	places, commits, err := r.allCommits(ctx, group)
+	for i, g := range places {
+		if i == 0 || places[i-1].Topic != g.Topic {
+			all = append(all, kmsg.OffsetFetchResponseGroupTopic{Topic: g.Topic})
+		}
+		topic := &all[len(all)-1]
+		topic.Partitions = append(topic.Partitions, fetchedOffset(g.Partition, commits[i]))
+	}
+	return all, err
+}
+
+func (r groupCall) someOffsets(
+	ctx context.Context, asked kmsg.OffsetFetchRequestGroup,
+) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
+	all := offsetsAsked(asked.Topics, func(topic string) int16 { return codeOf(r.allow(topic)) })
+	var places []bus.GroupOffset
+	var entries []*kmsg.OffsetFetchResponseGroupTopicPartition
+	for _, t := range all {
+		for i, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				places = append(places, bus.GroupOffset{Group: asked.Group, Topic: t.Topic, Partition: p.Partition})
+				entries = append(entries, &t.Partitions[i])
+			}
+		}
+	}
+	commits, err := r.server.config.Node.Commits(ctx, places)
+	for i, c := range commits {
+		if c != nil {
+			*entries[i] = fetchedOffset(places[i].Partition, c)
+		}
+	}
+	return all, err
+}
+
+// offsetsAsked returns an entry without an offset for each partition of a request, with the error code of its topic.
+func offsetsAsked(
+	asked []kmsg.OffsetFetchRequestGroupTopic, codeFor func(topic string) int16,
+) (all []kmsg.OffsetFetchResponseGroupTopic) {
+	for _, t := range asked {
+		topic, none := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}, fetchedOffset(0, nil)
+		none.ErrorCode = codeFor(t.Topic)
+		for _, none.Partition = range t.Partitions {
+			topic.Partitions = append(topic.Partitions, none)
+		}
+		all = append(all, topic)
+	}
+	return all
+}
+
+// fetchedOffset returns the entry of a partition in the answer to OffsetFetch; c is nil if there is no commit.
+func fetchedOffset(partition int32, c *bus.Commit) kmsg.OffsetFetchResponseGroupTopicPartition {
+	if c == nil {
+		c = &bus.Commit{Negative: -1}
+	}
+	return kmsg.OffsetFetchResponseGroupTopicPartition{
+		Partition: partition, Offset: cmp.Or(c.Negative, int64(c.Offset+nextToLast)), LeaderEpoch: -1, Metadata: &c.Metadata,
+	}
+}
+
+// deleteOffsets answers OffsetDelete. A group of consumers may have members, if none of them subscribes to the topic.
 func (r groupCall) deleteOffsets(q *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
 	defer cancel()
 	answer := kmsg.NewPtrOffsetDeleteResponse()
-	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode != 0 {
-		return answer, nil
-	}
-	if d, ok := r.server.groups.Describe(q.Group); ok && len(d.Members) > 0 {
+	d, code := r.describe(ctx, q.Group)
+	switch {
+	case code != 0:
+		answer.ErrorCode = code
+	case !d.Exists:
+		answer.ErrorCode = kerr.GroupIDNotFound.Code
+	case len(d.Members) > 0 && d.ProtocolType != consumerProtocol:
 		answer.ErrorCode = kerr.NonEmptyGroup.Code
+	}
+	if answer.ErrorCode != 0 {
 		return answer, nil
 	}
+	deletions := r.workers()
 	for _, asked := range q.Topics {
-		var err error
-		code := kerr.TopicAuthorizationFailed.Code
-		if r.allow(asked.Topic) == nil {
-			_, err = r.server.config.Node.DeleteGroup(ctx, asked.Topic, q.Group)
-			code = codeOf(err)
-		}
 		topic := kmsg.OffsetDeleteResponseTopic{Topic: asked.Topic}
-		for _, p := range asked.Partitions {
-			topic.Partitions = append(topic.Partitions,
-				kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
+		topic.Partitions = make([]kmsg.OffsetDeleteResponseTopicPartition, len(asked.Partitions))
+		code := codeOf(r.allow(asked.Topic))
+		if code == 0 && subscribes(d.Members, asked.Topic) {
+			code = kerr.GroupSubscribedToTopic.Code
+		}
+		for i, p := range asked.Partitions {
+			g, out := bus.GroupOffset{Group: q.Group, Topic: asked.Topic, Partition: p.Partition}, &topic.Partitions[i]
+			if out.Partition, out.ErrorCode = p.Partition, code; code == 0 {
+				deletions.Go(func() { out.ErrorCode = groupCode(r.deleteOffset(ctx, g, asked.Partitions)) })
+			}
 		}
 		answer.Topics = append(answer.Topics, topic)
+	}
+	deletions.Wait()
+	for _, t := range answer.Topics { // clients only try again after a code for the whole group
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.CoordinatorNotAvailable.Code {
+				answer.ErrorCode, answer.Topics = p.ErrorCode, nil
+			}
+		}
 	}
 	return answer, nil
 }
 
-// listGroups answers ListGroups with the groups that this node coordinates, including those that only have offsets.
-func (r groupCall) listGroups(q *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
-	answer := kmsg.NewPtrListGroupsResponse()
-	if r.allowAny() != nil {
-		answer.ErrorCode = kerr.ClusterAuthorizationFailed.Code
-		return answer, nil
+// subscribes reports whether one of the members reads a topic, or may do so because its subscription is not known.
+func subscribes(members []coordinator.MemberState, topic string) bool {
+	return slices.ContainsFunc(members, func(m coordinator.MemberState) bool {
+		return m.Protocols == nil || slices.ContainsFunc(m.Protocols, func(p coordinator.Protocol) bool {
+			_, found := slices.BinarySearch(p.Topics, topic)
+			return found
+		})
+	})
+}
+
+// deleteOffset deletes the offset of one partition. asked has all partitions of the topic that the request names: until
+// all nodes are upgraded from release 0.3, offsets can only be deleted in a whole topic.
+func (r groupCall) deleteOffset(
+	ctx context.Context, g bus.GroupOffset, asked []kmsg.OffsetDeleteRequestTopicPartition,
+) error {
+	node := r.server.config.Node
+	if _, err := r.shardOf(ctx, g); err != nil {
+		return err
 	}
-	names := make(map[string]bool)
-	for _, name := range r.server.groups.Names() {
-		names[name] = true
+	err := node.DeleteCommit(ctx, g)
+	if !isNotReady(err) {
+		return err
 	}
-	for _, t := range r.server.config.Node.ListTopics() {
-		if r.sees(t.Name) {
-			stored, err := r.server.config.Node.Groups(t.Name, "", listedGroups)
-			if err != nil {
-				answer.ErrorCode = codeOf(err)
-				return answer, nil
-			}
-			for _, name := range stored {
-				names[name] = true
-			}
+	t, _ := node.Topic(g.Topic)
+	for p := range t.Partitions {
+		if !slices.ContainsFunc(asked, func(a kmsg.OffsetDeleteRequestTopicPartition) bool { return a.Partition == p }) {
+			return err
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if r.checkGroup(name) != 0 {
-			continue
-		}
-		d, _ := r.server.groups.Describe(name)
-		if len(q.StatesFilter) == 0 || slices.Contains(q.StatesFilter, d.State) {
-			answer.Groups = append(answer.Groups, kmsg.ListGroupsResponseGroup{
-				Group: name, ProtocolType: d.ProtocolType, GroupState: d.State, GroupType: "classic",
-			})
-		}
-	}
-	return answer, nil
+	_, err = node.DeleteGroup(ctx, g.Topic, g.Group)
+	return err
 }

@@ -1,15 +1,16 @@
 package kafka
 
 import (
-	"cmp"
+	"bytes"
 	"context"
-	"errors"
+	"net"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/api/groups"
 	"leat/api/kafka/coordinator"
 )
 
@@ -19,8 +20,13 @@ const (
 	needsIDFrom      = 4 // first version of JoinGroup in which a new member is given an ID before it joins
 	// textFrom is the first version of FindCoordinator in which clients show the text of INVALID_REQUEST. For older
 	// ones, such as librdkafka, only TRANSACTIONAL_ID_AUTHORIZATION_FAILED is a reason not to ask again.
-	textFrom  = 4
-	skipsFrom = 9 // first version of JoinGroup that understands a leader with nothing to divide
+	textFrom         = 4
+	skipsFrom        = 9          // first version of JoinGroup that understands a leader with nothing to divide
+	severalLeaveFrom = 3          // first version of LeaveGroup with a list of members
+	consumerProtocol = "consumer" // the protocol type of consumers; the workers of Kafka Connect have another one
+	// groupTimeout is how long a call about a group waits for a majority, as in Kafka. Clients wait 30 s for the answer,
+	// and a member's heartbeats queue behind it on the same connection.
+	groupTimeout = 5 * time.Second
 )
 
 // groupCall is a call about groups.
@@ -33,6 +39,30 @@ func orEmpty(text *string) string {
 	return *text
 }
 
+func orNil(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
+}
+
+func memberOf(group, id string, instance *string, generation int32) coordinator.Member {
+	return coordinator.Member{Group: group, ID: id, Instance: orEmpty(instance), Generation: generation}
+}
+
+// groupCode returns the error code for an error of the node in a call about a group. Unless the request is at fault, it
+// is COORDINATOR_NOT_AVAILABLE, after which clients try again. The codes that producers get for a lost majority, a
+// timeout or a full disk would end a consumer.
+func groupCode(err error) int16 {
+	switch code := codeOf(err); code {
+	case 0, kerr.UnknownTopicOrPartition.Code, kerr.TopicAuthorizationFailed.Code:
+		return code
+	case kerr.PolicyViolation.Code: // a shard's limit of offsets
+		return kerr.InvalidCommitOffsetSize.Code
+	}
+	return kerr.CoordinatorNotAvailable.Code
+}
+
 // checkGroup returns the error code for a group that the client cannot use on this node; 0 if it can.
 func (r groupCall) checkGroup(group string) int16 {
 	switch {
@@ -41,7 +71,7 @@ func (r groupCall) checkGroup(group string) int16 {
 	case r.allowAny() != nil:
 		return kerr.GroupAuthorizationFailed.Code
 	}
-	if _, other := r.server.brokers.elsewhere(r.server.config.Node.DataShard(group)); other {
+	if _, here := r.server.groupStore.Term(group); !here {
 		return kerr.NotCoordinator.Code
 	}
 	return 0
@@ -63,9 +93,10 @@ func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCo
 			if q.Version >= textFrom {
 				found.ErrorCode = kerr.InvalidRequest.Code
 			}
-		} else {
-			b, _ := r.server.brokers.elsewhere(r.server.config.Node.DataShard(key))
+		} else if b, ok := r.server.brokers.coordinator(r.server.config.Node.DataShard(key)); ok {
 			found.NodeID, found.Host, found.Port = b.id, b.host, b.port
+		} else {
+			found.ErrorCode, found.ErrorMessage = kerr.CoordinatorNotAvailable.Code, new("The group's shard has no leader")
 		}
 		answer.Coordinators = append(answer.Coordinators, found)
 	}
@@ -80,31 +111,23 @@ func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCo
 // joinGroup answers JoinGroup.
 func (r groupCall) joinGroup(q *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
 	answer := kmsg.NewPtrJoinGroupResponse()
-	answer.Generation, answer.MemberID, answer.Protocol = -1, q.MemberID, new("")
+	answer.Generation, answer.MemberID = -1, q.MemberID
 	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode != 0 {
 		return answer, nil
 	}
+	host, _, _ := net.SplitHostPort(r.RemoteAddr().String())
 	request := coordinator.JoinRequest{
-		Member: coordinator.Member{Group: q.Group, ID: q.MemberID, Instance: orEmpty(q.InstanceID)},
-		Client: r.client, Host: r.RemoteAddr().String(), NeedsID: q.Version >= needsIDFrom,
+		Member: memberOf(q.Group, q.MemberID, q.InstanceID, 0),
+		Client: r.client, Host: "/" + host, NeedsID: q.Version >= needsIDFrom,
 		SkipsAssignment: q.Version >= skipsFrom, ProtocolType: q.ProtocolType,
 		Session:   time.Duration(q.SessionTimeoutMillis) * time.Millisecond,
 		Rebalance: time.Duration(q.RebalanceTimeoutMillis) * time.Millisecond,
 	}
 	for _, p := range q.Protocols { // the buffer of the request is reused
-		request.Protocols = append(request.Protocols,
-			coordinator.Protocol{Name: p.Name, Metadata: append([]byte{}, p.Metadata...)})
+		request.Protocols = append(request.Protocols, coordinator.Protocol{
+			Name: p.Name, Metadata: bytes.Clone(p.Metadata), Topics: subscription(q.ProtocolType, p.Metadata),
+		})
 	}
-	end, err := r.server.clients.enter(r.polls, q.Group)
-	if err != nil {
-		r.server.config.Logger.Warn("a client cannot join a group", "group", q.Group, "client", r.client, "error", err)
-		answer.ErrorCode = kerr.CoordinatorNotAvailable.Code // with which clients try again
-		if errors.Is(err, errOverHTTP) {
-			answer.ErrorCode = kerr.InconsistentGroupProtocol.Code
-		}
-		return answer, nil
-	}
-	defer end()
 	joined := r.server.groups.Join(r.polls, request)
 	answer.ErrorCode, answer.MemberID, answer.LeaderID = int16(joined.Code), joined.Member, joined.Leader
 	if joined.Code != coordinator.OK {
@@ -112,140 +135,86 @@ func (r groupCall) joinGroup(q *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse,
 	}
 	answer.Generation, answer.SkipAssignment = joined.Generation, joined.Assigned && q.Version >= skipsFrom
 	answer.ProtocolType, answer.Protocol = &joined.ProtocolType, &joined.Protocol
+	size := 0
 	for _, m := range joined.Members {
-		member := kmsg.JoinGroupResponseMember{MemberID: m.ID, ProtocolMetadata: m.Metadata}
-		if m.Instance != "" {
-			member.InstanceID = &m.Instance
-		}
-		answer.Members = append(answer.Members, member)
+		metadata := m.Metadata(joined.Protocol)
+		answer.Members = append(answer.Members,
+			kmsg.JoinGroupResponseMember{MemberID: m.ID, InstanceID: orNil(m.Instance), ProtocolMetadata: metadata})
+		size += groupEntryBytes + len(m.ID) + len(m.Instance) + len(metadata)
 	}
-	return answer, nil
+	return answer, r.charge(size)
+}
+
+// subscription returns the topics in the metadata of a consumer, sorted and each once. Other members have none.
+func subscription(protocolType string, metadata []byte) (topics []string) {
+	if protocolType != consumerProtocol {
+		return nil
+	}
+	r := kbin.Reader{Src: metadata}
+	r.Int16() // the version; all begin with the topics
+	for range r.ArrayLen() {
+		topic := r.String()
+		if !r.Ok() {
+			return nil
+		}
+		topics = append(topics, topic)
+	}
+	slices.Sort(topics)
+	return slices.Clone(slices.Compact(topics))
 }
 
 // syncGroup answers SyncGroup.
 func (r groupCall) syncGroup(q *kmsg.SyncGroupRequest) (*kmsg.SyncGroupResponse, error) {
 	answer := kmsg.NewPtrSyncGroupResponse()
-	answer.MemberAssignment = []byte{}
 	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode != 0 {
 		return answer, nil
 	}
 	request := coordinator.SyncRequest{
-		Member: coordinator.Member{
-			Group: q.Group, ID: q.MemberID, Instance: orEmpty(q.InstanceID), Generation: q.Generation,
-		},
+		Member:       memberOf(q.Group, q.MemberID, q.InstanceID, q.Generation),
 		ProtocolType: orEmpty(q.ProtocolType), Protocol: orEmpty(q.Protocol), Shares: make(map[string][]byte),
 	}
 	for _, share := range q.GroupAssignment {
-		request.Shares[share.MemberID] = append([]byte{}, share.MemberAssignment...)
+		request.Shares[share.MemberID] = bytes.Clone(share.MemberAssignment)
 	}
 	synced := r.server.groups.Sync(r.polls, request)
-	r.server.clients.look()
-	answer.ErrorCode = int16(synced.Code)
-	answer.ProtocolType, answer.Protocol = &synced.ProtocolType, &synced.Protocol
-	if synced.Share != nil {
-		answer.MemberAssignment = synced.Share
-	}
-	return answer, nil
+	answer.ErrorCode, answer.MemberAssignment = int16(synced.Code), synced.Share
+	answer.ProtocolType, answer.Protocol = orNil(synced.ProtocolType), orNil(synced.Protocol)
+	return answer, r.charge(len(synced.Share))
 }
 
 // heartbeat answers Heartbeat.
 func (r groupCall) heartbeat(q *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 	answer := kmsg.NewPtrHeartbeatResponse()
 	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode == 0 {
-		answer.ErrorCode = int16(r.server.groups.Heartbeat(coordinator.Member{
-			Group: q.Group, ID: q.MemberID, Instance: orEmpty(q.InstanceID), Generation: q.Generation,
-		}))
+		answer.ErrorCode = int16(r.server.groups.Heartbeat(r.ctx, memberOf(q.Group, q.MemberID, q.InstanceID, q.Generation)))
 	}
 	return answer, nil
 }
 
 // leaveGroup answers LeaveGroup.
 func (r groupCall) leaveGroup(q *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse, error) {
-	defer r.server.clients.look()
+	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
+	defer cancel()
 	answer := kmsg.NewPtrLeaveGroupResponse()
 	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode != 0 {
 		return answer, nil
 	}
-	if q.Version < 3 {
-		answer.ErrorCode = int16(r.server.groups.Leave(coordinator.Member{Group: q.Group, ID: q.MemberID}))
-		return answer, nil
+	if q.Version < severalLeaveFrom {
+		q.Members = []kmsg.LeaveGroupRequestMember{{MemberID: q.MemberID}}
 	}
+	var leaving []coordinator.Member
 	for _, m := range q.Members {
-		code := r.server.groups.Leave(coordinator.Member{Group: q.Group, ID: m.MemberID, Instance: orEmpty(m.InstanceID)})
+		leaving = append(leaving, memberOf(q.Group, m.MemberID, m.InstanceID, 0))
+	}
+	codes, failed := r.server.groups.Leave(ctx, q.Group, leaving...)
+	answer.ErrorCode = int16(failed)
+	for i, code := range codes {
 		answer.Members = append(answer.Members, kmsg.LeaveGroupResponseMember{
-			MemberID: m.MemberID, InstanceID: m.InstanceID, ErrorCode: int16(code),
+			MemberID: q.Members[i].MemberID, InstanceID: q.Members[i].InstanceID, ErrorCode: int16(code),
 		})
+		if q.Version < severalLeaveFrom {
+			answer.ErrorCode = int16(code)
+		}
 	}
 	return answer, nil
-}
-
-// describeGroups answers DescribeGroups.
-func (r groupCall) describeGroups(q *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
-	answer := kmsg.NewPtrDescribeGroupsResponse()
-	for _, name := range q.Groups {
-		out := kmsg.NewDescribeGroupsResponseGroup()
-		out.Group = name
-		if out.ErrorCode = r.checkGroup(name); out.ErrorCode == 0 {
-			d, known := r.server.groups.Describe(name)
-			out.State, out.ProtocolType, out.Protocol = d.State, d.ProtocolType, d.Protocol
-			if topics, err := r.topicsOf(name); !known {
-				if out.ErrorCode = codeOf(err); len(topics) == 0 {
-					out.State = "Dead"
-				}
-			}
-			for _, m := range d.Members {
-				member := kmsg.DescribeGroupsResponseGroupMember{
-					MemberID: m.ID, ClientID: m.Client, ClientHost: m.Host,
-					ProtocolMetadata: m.Metadata, MemberAssignment: m.Assignment,
-				}
-				if m.Instance != "" {
-					member.InstanceID = &m.Instance
-				}
-				out.Members = append(out.Members, member)
-			}
-		}
-		answer.Groups = append(answer.Groups, out)
-	}
-	return answer, nil
-}
-
-// deleteGroups answers DeleteGroups: it deletes the offsets of groups without members.
-func (r groupCall) deleteGroups(q *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
-	defer cancel()
-	answer := kmsg.NewPtrDeleteGroupsResponse()
-	for _, name := range q.Groups {
-		out := kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: r.checkGroup(name)}
-		if out.ErrorCode == 0 {
-			out.ErrorCode = r.deleteGroup(ctx, name)
-		}
-		answer.Groups = append(answer.Groups, out)
-	}
-	return answer, nil
-}
-
-func (r groupCall) deleteGroup(ctx context.Context, name string) int16 {
-	if code := r.server.groups.Forget(name); code != coordinator.OK {
-		return int16(code)
-	}
-	has, err := groups.HasMembers(r.server.config.Node, name)
-	if has {
-		return kerr.NonEmptyGroup.Code
-	}
-	topics, failed := r.topicsOf(name)
-	if err := cmp.Or(err, failed); err != nil {
-		return codeOf(err)
-	}
-	if len(topics) == 0 {
-		return kerr.GroupIDNotFound.Code
-	}
-	for _, topic := range topics {
-		if r.allow(topic) != nil {
-			return kerr.TopicAuthorizationFailed.Code
-		}
-		if _, err := r.server.config.Node.DeleteGroup(ctx, topic, name); err != nil {
-			return codeOf(err)
-		}
-	}
-	return codeOf(generations{r.server.config.Node}.forget(ctx, name))
 }

@@ -15,13 +15,13 @@ import (
 
 // Server serves Kafka's protocol. It is safe for concurrent use.
 type Server struct {
-	config  Config
-	limits  Limits
-	calls   map[kmsg.Key]*served // by key
-	brokers brokers
-	groups  *coordinator.Groups
-	clients *clients
-	chunks  sync.Pool // of *chunk
+	config     Config
+	limits     Limits
+	calls      map[kmsg.Key]*served // by key
+	brokers    brokers
+	groups     *coordinator.Groups
+	groupStore *groupStore
+	chunks     sync.Pool // of *chunk
 }
 
 // New returns a server. It does not listen yet.
@@ -35,9 +35,8 @@ func New(c Config) *Server {
 	for _, c := range calls() {
 		s.calls[c.key] = &c
 	}
-	s.groups = coordinator.New(generations{c.Node}, coordinator.Limits{})
-	s.clients = &clients{node: c.Node, groups: s.groups, brokers: s.brokers, known: make(map[string]*announced),
-		leads: make(map[uint64]bool), changed: make(chan struct{}, 1)}
+	s.groupStore = &groupStore{node: c.Node, brokers: s.brokers, logger: c.Logger}
+	s.groups = coordinator.New(s.groupStore, coordinator.Limits{Store: groupTimeout})
 	return s
 }
 
@@ -52,7 +51,8 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	defer endPolls()
 	listener := gate.Listen[*conn](inner, s.limits.Connections, s.config.Logger)
 	context.AfterFunc(polls, func() { _ = listener.Close() })
-	running.Go(func() { s.clients.run(polls) })
+	running.Go(func() { s.groups.Run(polls) })
+	running.Go(func() { groupUpkeep{s.groupStore, s.groups}.run(polls) })
 
 	wrap := func(accepted net.Conn) *conn {
 		if s.config.TLS != nil {

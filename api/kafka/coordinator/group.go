@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -13,7 +12,7 @@ import (
 //	empty → preparing → completing → stable
 //	            ↑___________|___________|      when a member comes, leaves or changes
 //
-// While a group prepares, it waits for all members to join; while it completes, for the division of its leader.
+// While a group prepares, it waits for all members to join; while it completes, for the assignment of its leader.
 type state int
 
 const (
@@ -24,103 +23,182 @@ const (
 )
 
 func (s state) String() string {
-	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable"}[s]
+	return [...]string{Empty, "PreparingRebalance", "CompletingRebalance", Stable}[s]
 }
 
 // group has the members of one group. Its methods are called with Groups.mu held.
 type group struct {
-	owner        *Groups
-	name         string
+	owner *Groups
+	name  string
+	term  uint64 // see Store.Term
+
+	loaded, unloaded bool
+	version          uint64        // of the record
+	storing          chan struct{} // closed when the operation in progress ends, nil if there is none
+	saves            []func(Code)  // wait for the next write
+	unsaved          bool          // the last write has failed
+	savedAt          time.Time
+	claimed          bool // see Store.Claim; it is true whenever there are members
+
 	state        state
-	generation   Generation
-	first        int32 // number of the first generation since this node has coordinated the group
+	generation   int32 // that the members have been told
+	latest       int32 // generation that the Store has or is about to get; the members are told once it is there
 	protocolType string
 	protocol     string
-	leader       string // ID of the member that divides the partitions
+	leader       string // ID of the member that assigns the partitions
 	members      map[string]*member
-	instances    map[string]string      // IDs of the static members
-	pending      map[string]*time.Timer // IDs that were given out and have not joined yet
-	joined       int                    // number of joins ever, which orders the members
-	round        int                    // number of rebalances ever, so that old timers have no effect
-	timer        *time.Timer            // ends the phase
-	gathering    bool                   // a new group waits for further members
-	beginning    bool                   // the next generation is becoming durable
+	instances    map[string]string // IDs of the static members
+	pending      map[string]*timer // IDs that were given out and have not joined yet
+	joined       int               // number of joins ever, which orders the members
+	round        int               // number of rebalances ever, so that late outcomes of saves have no effect
+	phase        timer             // limits the wait for the members to join, and then to sync
+	gathering    bool              // a new group waits for further members
+	beginning    bool              // the next generation is being saved
+	assigned     bool              // the leader has assigned the partitions, and no rebalance has begun since
 }
 
 type member struct {
-	id, instance string
-	client, host string
-	order        int
-	session      time.Duration
-	rebalance    time.Duration
-	protocols    []Protocol // in order of preference
-	assignment   []byte
-	expiry       *time.Timer     // ends the session; stopped while the member waits for an answer
-	joining      chan JoinAnswer // nil unless a join waits
-	syncing      chan SyncAnswer // nil unless a sync waits
+	MemberState
+	order   int
+	synced  bool            // it has asked for its share in this generation
+	expiry  timer           // ends the session; stopped while the member waits for an answer
+	joining chan JoinAnswer // nil unless a join waits
+	syncing chan SyncAnswer // nil unless a sync waits
 }
 
-// Protocol is a way to divide partitions that a member supports, with what it tells the leader.
-type Protocol struct {
-	Name     string
-	Metadata []byte
-}
-
-func (m *member) metadata(protocol string) []byte {
-	for _, p := range m.protocols {
-		if p.Name == protocol {
-			return p.Metadata
-		}
+func newGroup(owner *Groups, name string, term uint64) *group {
+	return &group{
+		owner: owner, name: name, term: term,
+		members: make(map[string]*member), instances: make(map[string]string), pending: make(map[string]*timer),
 	}
-	return nil
 }
 
-func sameProtocols(a, b []Protocol) bool {
-	return slices.EqualFunc(a, b, func(a, b Protocol) bool {
-		return a.Name == b.Name && string(a.Metadata) == string(b.Metadata)
-	})
+// timer is a timeout of a group. Once it has been stopped or started again it has no effect, even if it has already
+// fired and waits for the lock. The zero value is stopped.
+type timer struct{ running *time.Timer }
+
+func (t *timer) stop() {
+	if t.running != nil {
+		t.running.Stop()
+		t.running = nil
+	}
 }
+
+// start makes a timer call f with the lock held, once d has passed.
+func (g *group) start(t *timer, d time.Duration, f func()) {
+	t.stop()
+	var running *time.Timer
+	running = time.AfterFunc(d, func() {
+		g.owner.mu.Lock()
+		defer g.owner.mu.Unlock()
+		if t.running == running {
+			f()
+			g.release()
+		}
+	})
+	t.running = running
+}
+
+// exists reports whether the group has or had members.
+func (g *group) exists() bool { return g.version != 0 || g.latest > 0 || len(g.members)+len(g.pending) > 0 }
 
 // sorted returns the members in the order in which they came.
 func (g *group) sorted() []*member {
 	return slices.SortedFunc(maps.Values(g.members), func(a, b *member) int { return cmp.Compare(a.order, b.order) })
 }
 
+func (g *group) states() (all []MemberState) {
+	for _, m := range g.sorted() {
+		all = append(all, m.MemberState)
+	}
+	return all
+}
+
+// find returns the member that a call names, or the reason why the call is refused.
+func (g *group) find(m Member) (*member, Code) {
+	if id, known := g.instances[m.Instance]; known && id != m.ID {
+		return nil, FencedInstance
+	}
+	found := g.members[m.ID]
+	if found == nil || m.Instance != "" && found.Instance != m.Instance && found.Protocols != nil {
+		return nil, UnknownMember
+	}
+	return found, OK
+}
+
+// findCurrent is like find, and also checks the generation.
+func (g *group) findCurrent(m Member) (*member, Code) {
+	found, code := g.find(m)
+	if code == OK && m.Generation != g.generation {
+		return nil, IllegalGeneration
+	}
+	return found, code
+}
+
 // renew begins the session timeout of a member again.
 func (g *group) renew(m *member) {
-	m.expiry.Stop()
+	m.expiry.stop()
 	if m.joining == nil && m.syncing == nil {
-		m.expiry = g.after(m.session, func() {
-			if g.members[m.id] == m && m.joining == nil && m.syncing == nil {
-				g.remove(m)
-			}
-		})
+		g.start(&m.expiry, m.Session, func() { g.remove(m) })
 	}
 }
 
-// after calls f with the lock held, once d has passed.
-func (g *group) after(d time.Duration, f func()) *time.Timer {
-	return time.AfterFunc(d, func() {
-		g.owner.mu.Lock()
-		defer g.owner.mu.Unlock()
-		f()
-	})
+func (g *group) insert(s MemberState) *member {
+	g.joined++
+	m := &member{MemberState: s, order: g.joined}
+	g.members[m.ID] = m
+	if m.Instance != "" {
+		g.instances[m.Instance] = m.ID
+	}
+	return m
 }
 
-// remove removes a member, and divides its partitions among the others.
+// drop takes a member out of the group, and answers the calls that it has in progress.
+func (g *group) drop(m *member, code Code) {
+	delete(g.members, m.ID)
+	delete(g.instances, m.Instance)
+	m.dismiss(code)
+}
+
+// remove removes a member, and has its partitions assigned to the others.
 func (g *group) remove(m *member) {
-	m.expiry.Stop()
-	delete(g.members, m.id)
-	if g.instances[m.instance] == m.id {
-		delete(g.instances, m.instance)
+	g.drop(m, UnknownMember)
+	g.changed()
+}
+
+// changed continues after a change of the members.
+func (g *group) changed() {
+	if g.state != preparing {
+		g.rebalance()
 	}
-	m.answerJoin(JoinAnswer{Code: UnknownMember})
-	m.answerSync(SyncAnswer{Code: UnknownMember})
-	if g.state == preparing {
+	g.tryBegin()
+}
+
+func (g *group) leave(m Member) Code {
+	if g.pending[m.ID] != nil {
+		g.forgetPending(m.ID)
 		g.tryBegin()
-		return
+		return OK
 	}
-	g.rebalance()
+	if m.ID == "" {
+		m.ID = g.instances[m.Instance]
+	}
+	found, code := g.find(m)
+	if code == OK {
+		g.remove(found)
+	}
+	return code
+}
+
+func (g *group) forgetPending(id string) {
+	g.pending[id].stop()
+	delete(g.pending, id)
+}
+
+func (m *member) dismiss(code Code) {
+	m.expiry.stop()
+	m.answerJoin(JoinAnswer{Code: code, Member: m.ID})
+	m.answerSync(SyncAnswer{Code: code})
 }
 
 func (m *member) answerJoin(a JoinAnswer) {
@@ -135,175 +213,4 @@ func (m *member) answerSync(a SyncAnswer) {
 		m.syncing <- a
 		m.syncing = nil
 	}
-}
-
-// rebalance makes all members join again.
-func (g *group) rebalance() {
-	first := g.state == empty
-	g.state, g.round, g.gathering = preparing, g.round+1, first
-	for _, m := range g.members {
-		if m.syncing != nil {
-			m.answerSync(SyncAnswer{Code: Rebalancing})
-			g.renew(m)
-		}
-	}
-	wait := g.owner.limits.InitialDelay
-	if !first {
-		wait = 0
-		for _, m := range g.members {
-			wait = max(wait, m.rebalance)
-		}
-	}
-	g.endPhase(wait, func() {
-		g.gathering = false
-		for _, m := range g.sorted() {
-			if m.joining == nil && !first {
-				m.expiry.Stop()
-				delete(g.members, m.id)
-				delete(g.instances, m.instance)
-			}
-		}
-		g.begin()
-	})
-	if !first {
-		g.tryBegin()
-	}
-}
-
-// endPhase calls f after the time, unless another phase has begun by then.
-func (g *group) endPhase(d time.Duration, f func()) {
-	if g.timer != nil {
-		g.timer.Stop()
-	}
-	round, state := g.round, g.state
-	g.timer = g.after(d, func() {
-		if g.round == round && g.state == state {
-			f()
-		}
-	})
-}
-
-func (g *group) forgetPending(id string) {
-	g.pending[id].Stop()
-	delete(g.pending, id)
-}
-
-// tryBegin begins the next generation if all members have joined. A new group first waits for further members.
-func (g *group) tryBegin() {
-	if g.gathering && len(g.members) > 0 || len(g.pending) > 0 {
-		return
-	}
-	for _, m := range g.members {
-		if m.joining == nil {
-			return
-		}
-	}
-	g.begin()
-}
-
-// begin makes the next generation durable, and then answers the members.
-func (g *group) begin() {
-	if g.beginning {
-		return
-	}
-	if len(g.members) == 0 {
-		g.state, g.protocol, g.leader = empty, "", ""
-		g.timer.Stop()
-		if len(g.pending) == 0 {
-			delete(g.owner.groups, g.name)
-		}
-		return
-	}
-	g.beginning = true
-	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), g.owner.limits.Begin)
-		defer cancel()
-		next, err := g.owner.generations.Begin(ctx, g.name)
-		g.owner.mu.Lock()
-		defer g.owner.mu.Unlock()
-		g.beginning = false
-		if err != nil {
-			for _, m := range g.members {
-				m.answerJoin(JoinAnswer{Code: NotAvailable})
-				g.renew(m)
-			}
-			return
-		}
-		g.generation = next
-		if g.first == 0 {
-			g.first = next.Number
-		}
-		g.answerJoins()
-	}()
-}
-
-// answerJoins tells the members of a new generation who they are, and its leader who the others are.
-func (g *group) answerJoins() {
-	members := g.sorted()
-	members = slices.DeleteFunc(members, func(m *member) bool { return m.joining == nil })
-	if len(members) < len(g.members) || len(members) == 0 { // one has left or lost its answer meanwhile
-		g.tryBegin()
-		return
-	}
-	if g.members[g.leader] == nil {
-		g.leader = members[0].id
-	}
-	g.state, g.protocol = completing, g.choose(members)
-	longest := time.Duration(0)
-	for _, m := range members {
-		m.assignment = nil
-		m.answerJoin(g.joinAnswer(m))
-		g.renew(m)
-		longest = max(longest, m.rebalance)
-	}
-	g.endPhase(longest, func() { // without its leader's division, the group has to begin again
-		if leader := g.members[g.leader]; leader != nil {
-			g.remove(leader)
-		}
-	})
-}
-
-// choose returns the protocol that all members support and most prefer.
-func (g *group) choose(members []*member) string {
-	votes := make(map[string]int)
-	for _, m := range members {
-		for _, p := range m.protocols {
-			if g.supported(p.Name) {
-				votes[p.Name]++
-				break
-			}
-		}
-	}
-	best := ""
-	for _, p := range members[0].protocols {
-		if votes[p.Name] > votes[best] {
-			best = p.Name
-		}
-	}
-	return best
-}
-
-// supported reports whether all members support a protocol.
-func (g *group) supported(protocol string) bool {
-	for _, m := range g.members {
-		if !slices.ContainsFunc(m.protocols, func(p Protocol) bool { return p.Name == protocol }) {
-			return false
-		}
-	}
-	return true
-}
-
-// joinAnswer describes the generation to a member.
-func (g *group) joinAnswer(m *member) JoinAnswer {
-	a := JoinAnswer{
-		Generation: g.generation.Number, Member: m.id, Leader: g.leader, Protocol: g.protocol, ProtocolType: g.protocolType,
-	}
-	if m.id == g.leader {
-		for _, other := range g.sorted() {
-			a.Members = append(a.Members, Described{
-				ID: other.id, Instance: other.instance, Metadata: other.metadata(g.protocol),
-			})
-		}
-	}
-	return a
 }

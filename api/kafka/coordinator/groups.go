@@ -1,13 +1,13 @@
 // Package coordinator keeps the members of consumer groups, as Kafka's classic protocol has them: members join, one of
-// them divides the partitions, and each learns its share. The members are in the memory of one node. After a restart
-// they join again.
+// them assigns the partitions, and each learns its share. A group with members is in the memory of the node that
+// coordinates it, and has a record in a Store. After a restart or a change of the coordinator the members continue in
+// the same generation.
 package coordinator
 
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -19,30 +19,21 @@ type Code int16
 const (
 	OK                   Code = 0
 	NotAvailable         Code = 15
+	NotCoordinator       Code = 16
 	IllegalGeneration    Code = 22
 	InconsistentProtocol Code = 23
 	UnknownMember        Code = 25
 	InvalidTimeout       Code = 26
 	Rebalancing          Code = 27
 	NonEmptyGroup        Code = 68
+	GroupNotFound        Code = 69
 	MemberIDRequired     Code = 79
 	GroupFull            Code = 81
 	FencedInstance       Code = 82
 )
 
-// Generation is one division of the partitions among members.
-type Generation struct {
-	Number int32
-	Fences map[uint64]uint64 // by shard, the version of the document that commits of this generation depend on
-}
-
-// Generations makes generations durable.
-type Generations interface {
-	// Begin begins a generation with a higher number than all before it. From then on, commits of those are refused.
-	Begin(ctx context.Context, group string) (Generation, error)
-	// Last returns the last generation of a group if that had the member. It only reads, and does not wait.
-	Last(group, member string) (Generation, bool)
-}
+// Error lets a Store return a Code.
+func (c Code) Error() string { return "error code " + strconv.Itoa(int(c)) + " of Kafka's protocol" }
 
 // Limits bound groups. A zero field means its default.
 type Limits struct {
@@ -51,7 +42,8 @@ type Limits struct {
 	Session      time.Duration // longest session timeout, 30 min
 	Rebalance    time.Duration // longest rebalance timeout, 30 min
 	InitialDelay time.Duration // how long a new group waits for further members, 200 ms
-	Begin        time.Duration // for a generation to become durable, 10 s
+	Store        time.Duration // how long a call waits for the Store, 5 s
+	Refresh      time.Duration // how often a group with members is saved although it has not changed, 2 min
 }
 
 func (l Limits) withDefaults() Limits {
@@ -60,22 +52,126 @@ func (l Limits) withDefaults() Limits {
 	l.Session = cmp.Or(l.Session, 30*time.Minute)
 	l.Rebalance = cmp.Or(l.Rebalance, 30*time.Minute)
 	l.InitialDelay = cmp.Or(l.InitialDelay, 200*time.Millisecond)
-	l.Begin = cmp.Or(l.Begin, 10*time.Second)
+	l.Store = cmp.Or(l.Store, 5*time.Second)
+	l.Refresh = cmp.Or(l.Refresh, 2*time.Minute)
 	return l
 }
 
+// maintainEvery is how often Run looks at all groups.
+const maintainEvery = time.Second
+
 // Groups has the groups that this node coordinates. It is safe for concurrent use.
 type Groups struct {
-	generations Generations
-	limits      Limits
+	store  Store
+	limits Limits
+
+	writes    sync.WaitGroup  // saves in progress
+	writing   context.Context // of the saves; it ends with Run
+	endWrites context.CancelFunc
 
 	mu     sync.Mutex // guards all groups and members
 	groups map[string]*group
 }
 
-// New returns a coordinator without groups.
-func New(g Generations, l Limits) *Groups {
-	return &Groups{generations: g, limits: l.withDefaults(), groups: make(map[string]*group)}
+// New returns a coordinator. It loads each group when it is first used. The caller has to call Run.
+func New(store Store, l Limits) *Groups {
+	s := &Groups{store: store, limits: l.withDefaults(), groups: make(map[string]*group)}
+	s.writing, s.endWrites = context.WithCancel(context.Background())
+	return s
+}
+
+// Run repeats saves that have failed, and unloads the groups that have moved to another node, until ctx ends. After
+// that all calls return NotCoordinator.
+func (s *Groups) Run(ctx context.Context) {
+	defer s.writes.Wait()
+	tick := time.NewTicker(maintainEvery)
+	defer tick.Stop()
+	for s.writing.Err() == nil {
+		select {
+		case <-ctx.Done():
+			s.endWrites()
+		case <-tick.C:
+		}
+		s.maintain()
+	}
+}
+
+func (s *Groups) maintain() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.groups {
+		switch {
+		case s.writing.Err() != nil || !g.isCurrent():
+			g.unload()
+		case g.storing == nil && (g.unsaved || g.claimed && time.Since(g.savedAt) >= s.limits.Refresh):
+			g.save(nil)
+		}
+	}
+}
+
+// use calls f with a loaded group and the lock held. If f returns an operation, use runs that first and calls f again.
+// The code is OK once f has returned nil.
+func (s *Groups) use(ctx context.Context, name string, f func(*group) operation) Code {
+	ctx, cancel := context.WithTimeout(ctx, s.limits.Store)
+	defer cancel()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for {
+		g := s.current(name)
+		if g == nil {
+			return NotCoordinator
+		}
+		op, code := operation(g.load), OK
+		if g.loaded {
+			op = f(g)
+		}
+		switch {
+		case op == nil:
+		case g.storing != nil:
+			code = g.awaitStore(ctx)
+		default:
+			code = g.run(ctx, op)
+		}
+		if op == nil || code != OK {
+			g.release()
+			return code
+		}
+	}
+}
+
+// current returns a group, which may have yet to be loaded, or nil if this node does not coordinate it.
+func (s *Groups) current(name string) *group {
+	term, ok := s.store.Term(name)
+	ok = ok && s.writing.Err() == nil
+	if g := s.groups[name]; g != nil && (!ok || g.term != term) {
+		g.unload()
+	}
+	if ok && s.groups[name] == nil {
+		s.groups[name] = newGroup(s, name, term)
+	}
+	return s.groups[name]
+}
+
+// awaitStore releases the lock until the operation in progress has ended.
+func (g *group) awaitStore(ctx context.Context) Code {
+	done := g.storing
+	g.owner.mu.Unlock()
+	defer g.owner.mu.Lock()
+	select {
+	case <-done:
+		return OK
+	case <-ctx.Done():
+		return NotAvailable
+	}
+}
+
+// ask is like use for a function that only needs the loaded group, and returns its code.
+func (s *Groups) ask(ctx context.Context, name string, f func(*group) Code) (code Code) {
+	failed := s.use(ctx, name, func(g *group) operation {
+		code = f(g)
+		return nil
+	})
+	return cmp.Or(failed, code)
 }
 
 // Member identifies a member in a call.
@@ -86,141 +182,142 @@ type Member struct {
 	Generation int32
 }
 
-// find returns a group and its member, or the reason why the call is refused. The caller holds mu.
-func (s *Groups) find(m Member) (*group, *member, Code) {
-	g := s.groups[m.Group]
-	if g == nil {
-		return nil, nil, UnknownMember
-	}
-	if m.Instance != "" {
-		if id, known := g.instances[m.Instance]; known && m.ID != "" && id != m.ID {
-			return nil, nil, FencedInstance
+// Heartbeat keeps a member in its group. The code is Rebalancing if it has to join again, and UnknownMember if it has
+// lost its place and with it its partitions.
+func (s *Groups) Heartbeat(ctx context.Context, m Member) Code {
+	return s.ask(ctx, m.Group, func(g *group) Code {
+		found, code := g.findCurrent(m)
+		if code != OK {
+			return code
 		}
-	}
-	found := g.members[m.ID]
-	if found == nil {
-		return nil, nil, UnknownMember
-	}
-	return g, found, OK
-}
-
-// Heartbeat keeps a member in its group. The code is Rebalancing if it has to join again, as after a restart of this
-// node, which has forgotten the members.
-func (s *Groups) Heartbeat(m Member) Code {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if g := s.groups[m.Group]; g == nil || m.Generation < g.first || g.first == 0 {
-		return Rebalancing
-	}
-	g, found, code := s.find(m)
-	if code != OK {
-		return code
-	}
-	if m.Generation != g.generation.Number {
-		return IllegalGeneration
-	}
-	g.renew(found)
-	if g.state == preparing {
-		return Rebalancing
-	}
-	return OK
-}
-
-// Leave removes a member. A static one may be named by its instance alone.
-func (s *Groups) Leave(m Member) Code {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if g := s.groups[m.Group]; g != nil && m.Instance != "" && m.ID == "" {
-		m.ID = g.instances[m.Instance]
-	}
-	if g := s.groups[m.Group]; g != nil && g.pending[m.ID] != nil {
-		g.forgetPending(m.ID)
+		g.renew(found)
+		if g.state == preparing {
+			return Rebalancing
+		}
 		return OK
-	}
-	g, found, code := s.find(m)
-	if code == OK {
-		g.remove(found)
-	}
-	return code
+	})
 }
 
-// Committing returns the generation that a commit belongs to. A client that is no member has no ID and a negative
-// generation, and may commit while the group has no members; then there is nothing to fence it. After a restart of this
-// node, members can commit what they have processed until the next generation begins.
-func (s *Groups) Committing(m Member) (Generation, Code) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	g := s.groups[m.Group]
-	if m.Generation < 0 && m.ID == "" {
-		if g != nil && len(g.members) > 0 {
-			return Generation{}, UnknownMember
+// Leave removes members from a group, and returns a code for each. A static member may be named by its instance alone.
+// If the group is empty afterwards, Leave waits for that to be saved, but succeeds even if the save fails.
+func (s *Groups) Leave(ctx context.Context, name string, members ...Member) (codes []Code, code Code) {
+	var saved chan struct{}
+	code = s.ask(ctx, name, func(g *group) Code {
+		for _, m := range members {
+			codes = append(codes, g.leave(m))
 		}
-		return Generation{}, OK
-	}
-	if g == nil || g.first == 0 {
-		if last, was := s.generations.Last(m.Group, m.ID); was && last.Number == m.Generation {
-			return last, OK
+		if g.state == empty {
+			saved = g.storing
 		}
-		return Generation{}, IllegalGeneration
+		return OK
+	})
+	if saved != nil {
+		select {
+		case <-saved:
+		case <-ctx.Done():
+		}
 	}
-	g, found, code := s.find(m)
-	switch {
-	case code != OK:
-		return Generation{}, code
-	case m.Generation != g.generation.Number:
-		return Generation{}, IllegalGeneration
-	case g.state == completing:
-		return Generation{}, Rebalancing
-	}
-	g.renew(found)
-	return g.generation, OK
+	return codes, code
+}
+
+// Committing returns OK if a client may commit offsets. A client that is no member has a negative generation, and may
+// commit while the group has no members. A member's commit has to be fenced with its generation, see Store.Save.
+func (s *Groups) Committing(ctx context.Context, m Member) Code {
+	return s.ask(ctx, m.Group, func(g *group) Code {
+		switch {
+		case m.Generation < 0 && len(g.members) == 0:
+			return OK
+		case !g.exists():
+			return GroupNotFound
+		}
+		found, code := g.findCurrent(m)
+		if code != OK {
+			return code
+		}
+		if g.state == completing {
+			return Rebalancing
+		}
+		g.renew(found)
+		return OK
+	})
+}
+
+// Fenced returns the code for a commit that was refused because the Store has a newer generation than the member's.
+func (s *Groups) Fenced(ctx context.Context, m Member) Code {
+	return s.ask(ctx, m.Group, func(g *group) Code {
+		if _, code := g.find(m); code != OK {
+			return code
+		}
+		if g.latest > m.Generation {
+			return Rebalancing
+		}
+		g.unload() // another node has begun that generation
+		return NotCoordinator
+	})
 }
 
 // Description describes a group.
 type Description struct {
-	Name, State, ProtocolType, Protocol string
-	Members                             []Described
+	Exists                        bool // it has or had members
+	State, ProtocolType, Protocol string
+	Members                       []MemberState
 }
 
-// Described describes a member of a group.
-type Described struct {
-	ID, Instance, Client, Host string
-	Metadata, Assignment       []byte
-	Session                    time.Duration // how long it may be silent
+// The states in a Description.
+const (
+	Empty  = "Empty"
+	Stable = "Stable"
+)
+
+// Describe returns a group. It loads the group if necessary, which begins the session timeouts of its members.
+func (s *Groups) Describe(ctx context.Context, name string) (d Description, code Code) {
+	code = s.ask(ctx, name, func(g *group) Code {
+		d = Description{
+			Exists: g.exists(), State: g.state.String(), ProtocolType: g.protocolType, Protocol: g.protocol,
+			Members: g.states(),
+		}
+		return OK
+	})
+	return d, code
 }
 
-// Describe returns a group. ok is false if it has had no members since the node became its coordinator.
-func (s *Groups) Describe(name string) (d Description, ok bool) {
+// Names returns the names of the groups in memory, in no particular order. The Store may not have them yet.
+func (s *Groups) Names() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	g := s.groups[name]
-	if g == nil {
-		return Description{Name: name, State: "Empty"}, false
+	for name, g := range s.groups {
+		if g.exists() {
+			names = append(names, name)
+		}
 	}
-	d = Description{Name: name, State: g.state.String(), ProtocolType: g.protocolType, Protocol: g.protocol}
-	for _, m := range g.sorted() {
-		d.Members = append(d.Members, Described{
-			ID: m.id, Instance: m.instance, Client: m.client, Host: m.host,
-			Metadata: m.metadata(g.protocol), Assignment: m.assignment, Session: m.session,
-		})
-	}
-	return d, true
+	return names
 }
 
-// Names returns the names of the groups, sorted.
-func (s *Groups) Names() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Sorted(maps.Keys(s.groups))
-}
-
-// Forget removes a group without members.
-func (s *Groups) Forget(name string) Code {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if g := s.groups[name]; g != nil && len(g.members) > 0 {
-		return NonEmptyGroup
+// Delete deletes a group without members. It calls remove to delete the record and whatever else belongs to the group,
+// and no member can join until that has returned. exists is as in Description.
+func (s *Groups) Delete(ctx context.Context, name string, remove func(ctx context.Context, exists bool) error) Code {
+	var code Code
+	removed := false
+	failed := s.use(ctx, name, func(g *group) operation {
+		if len(g.members) > 0 && !removed {
+			code = NonEmptyGroup
+		}
+		if removed || code != OK {
+			return nil
+		}
+		exists := g.exists()
+		return func(ctx context.Context) func() Code {
+			err := remove(ctx, exists)
+			return func() Code {
+				if removed = err == nil; removed {
+					g.unload()
+				}
+				return codeOf(err)
+			}
+		}
+	})
+	if removed {
+		return OK
 	}
-	delete(s.groups, name)
-	return OK
+	return cmp.Or(failed, code)
 }

@@ -1,8 +1,11 @@
 package coordinator
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
+	"slices"
 	"time"
 )
 
@@ -26,187 +29,150 @@ type JoinAnswer struct {
 	Generation             int32
 	Member, Leader         string
 	ProtocolType, Protocol string
-	Members                []Described
-	// Assigned says that the partitions are divided already, so that the leader does not have to.
+	Members                []MemberState
+	// Assigned says that the partitions are assigned already, so that the leader does not have to do it.
 	Assigned bool
 }
 
 // Join adds a member to a group, or lets one join again, and waits until all others have.
 func (s *Groups) Join(ctx context.Context, r JoinRequest) JoinAnswer {
-	answer, wait := s.join(&r)
-	if wait == nil {
-		return answer
+	if r.Session <= 0 || r.Session > s.limits.Session {
+		return JoinAnswer{Code: InvalidTimeout, Member: r.ID}
+	}
+	if len(r.Protocols) == 0 || r.ProtocolType == "" {
+		return JoinAnswer{Code: InconsistentProtocol, Member: r.ID}
+	}
+	r.Rebalance = min(cmp.Or(max(r.Rebalance, 0), r.Session), s.limits.Rebalance)
+	answer := make(chan JoinAnswer, 1)
+	if code := s.use(ctx, r.Group, func(g *group) operation { return g.join(&r, answer) }); code != OK {
+		return JoinAnswer{Code: code, Member: r.ID}
 	}
 	select {
-	case answer = <-wait:
-		return answer
+	case a := <-answer:
+		return a
 	case <-ctx.Done():
 		return JoinAnswer{Code: NotAvailable, Member: r.ID}
 	}
 }
 
-// join returns the answer, or a channel that will have it.
-func (s *Groups) join(r *JoinRequest) (JoinAnswer, <-chan JoinAnswer) {
-	refuse := func(code Code) (JoinAnswer, <-chan JoinAnswer) { return JoinAnswer{Code: code, Member: r.ID}, nil }
-	if r.Session <= 0 || r.Session > s.limits.Session {
-		return refuse(InvalidTimeout)
-	}
-	if len(r.Protocols) == 0 || r.ProtocolType == "" {
-		return refuse(InconsistentProtocol)
-	}
-	if r.Rebalance <= 0 {
-		r.Rebalance = r.Session
-	}
-	r.Rebalance = min(r.Rebalance, s.limits.Rebalance)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	g := s.groups[r.Group]
-	if g == nil {
-		if len(s.groups) >= s.limits.Groups {
-			return refuse(GroupFull)
-		}
-		g = &group{
-			owner: s, name: r.Group, members: make(map[string]*member), instances: make(map[string]string),
-			pending: make(map[string]*time.Timer), timer: time.NewTimer(time.Hour),
-		}
-		g.timer.Stop()
-		s.groups[r.Group] = g
-	}
-	if !g.admits(r) {
-		return refuse(InconsistentProtocol)
-	}
-	switch _, m, code := s.find(r.Member); code {
-	case OK:
-		return g.joinAgain(m, r)
-	case FencedInstance:
-		return refuse(code)
-	}
-	if r.ID == "" && r.Instance != "" && g.instances[r.Instance] != "" {
-		return g.replace(g.members[g.instances[r.Instance]], r)
-	}
-	if len(g.members)+len(g.pending) >= s.limits.Members && g.pending[r.ID] == nil {
-		return refuse(GroupFull)
-	}
+// join sees to it that a request gets its answer, or returns the operation that has to come first.
+func (g *group) join(r *JoinRequest, answer chan JoinAnswer) operation {
+	known, code := g.admit(r)
 	switch {
+	case code != OK:
+		answer <- JoinAnswer{Code: code, Member: r.ID}
+	case known != nil && r.ID == "":
+		g.replace(known, r, answer)
+	case known != nil:
+		g.joinAgain(known, r, answer)
+	case r.ID == "" && r.NeedsID && r.Instance == "":
+		id := newID(r)
+		g.pending[id] = new(timer)
+		g.start(g.pending[id], r.Session, func() { g.leave(Member{ID: id}) })
+		answer <- JoinAnswer{Code: MemberIDRequired, Member: id}
+	case !g.claimed:
+		return g.claim
 	case r.ID == "":
-		r.ID = newID(r)
-		if r.NeedsID && r.Instance == "" {
-			id := r.ID
-			g.pending[id] = g.after(r.Session, func() {
-				delete(g.pending, id)
-				g.pendingGone()
-			})
-			return refuse(MemberIDRequired)
-		}
-	case g.pending[r.ID] != nil:
+		g.await(g.insert(MemberState{ID: newID(r), Instance: r.Instance}), r, answer)
+	default:
 		g.forgetPending(r.ID)
+		g.await(g.insert(MemberState{ID: r.ID}), r, answer)
 	}
-	// Otherwise the member has its ID from before a restart of this node, or was silent for too long, and goes on with it.
-	return g.add(r)
+	return nil
 }
 
-// pendingGone continues without a client that was given an ID and did not join.
-func (g *group) pendingGone() {
-	if g.state == preparing || len(g.members) == 0 {
-		g.tryBegin()
+// admit checks a request. It returns the member that has the place already, if there is one: the one with the ID, or
+// else the one with the instance.
+func (g *group) admit(r *JoinRequest) (known *member, code Code) {
+	limits := &g.owner.limits
+	switch {
+	case r.ID == "":
+		known = g.members[g.instances[r.Instance]]
+		if !g.claimed && len(g.owner.groups) > limits.Groups ||
+			known == nil && len(g.members)+len(g.pending) >= limits.Members {
+			return nil, GroupFull
+		}
+	case g.pending[r.ID] == nil || r.Instance != "":
+		if known, code = g.find(r.Member); code != OK {
+			return nil, code
+		}
 	}
+	if len(g.members) == 0 || known != nil && len(g.members) == 1 {
+		return known, OK
+	}
+	shared := slices.ContainsFunc(r.Protocols, func(p Protocol) bool { return g.supported(p.Name, known) })
+	if !shared || g.protocolType != "" && g.protocolType != r.ProtocolType {
+		return nil, InconsistentProtocol
+	}
+	return known, OK
 }
 
 // newID returns an ID that no other member ever gets.
-func newID(r *JoinRequest) string {
-	name := r.Client
+func newID(r *JoinRequest) string { return cmp.Or(r.Instance, r.Client) + "-" + rand.Text() }
+
+// update copies a request to its member, which then waits for the answer.
+func (g *group) update(m *member, r *JoinRequest, answer chan JoinAnswer) {
+	m.Client, m.Host, m.Session, m.Rebalance, m.Protocols = r.Client, r.Host, r.Session, r.Rebalance, r.Protocols
 	if r.Instance != "" {
-		name = r.Instance
+		m.Instance, g.instances[r.Instance] = r.Instance, m.ID
 	}
-	return name + "-" + rand.Text()
-}
-
-// admits reports whether the protocols of a request fit those of the other members.
-func (g *group) admits(r *JoinRequest) bool {
-	others := len(g.members)
-	if g.members[r.ID] != nil {
-		others--
-	}
-	if others == 0 {
-		return true
-	}
-	if g.protocolType != r.ProtocolType {
-		return false
-	}
-	for _, p := range r.Protocols {
-		shared := true
-		for id, m := range g.members {
-			if id != r.ID && (m.instance == "" || m.instance != r.Instance) && m.metadata(p.Name) == nil {
-				shared = false
-			}
-		}
-		if shared {
-			return true
-		}
-	}
-	return false
-}
-
-// add adds a new member, for which the others join again.
-func (g *group) add(r *JoinRequest) (JoinAnswer, <-chan JoinAnswer) {
-	g.joined++
-	m := &member{id: r.ID, instance: r.Instance, order: g.joined, expiry: time.NewTimer(time.Hour)}
-	m.expiry.Stop()
-	g.members[m.id] = m
-	if m.instance != "" {
-		g.instances[m.instance] = m.id
-	}
-	return JoinAnswer{}, g.await(m, r)
+	g.protocolType = r.ProtocolType
+	m.answerJoin(JoinAnswer{Code: Rebalancing, Member: m.ID}) // of a connection that was lost
+	m.expiry.stop()
+	m.joining = answer
 }
 
 // await lets a member wait for the next generation.
-func (g *group) await(m *member, r *JoinRequest) <-chan JoinAnswer {
-	m.client, m.host, m.session, m.rebalance, m.protocols = r.Client, r.Host, r.Session, r.Rebalance, r.Protocols
-	g.protocolType = r.ProtocolType
-	m.answerJoin(JoinAnswer{Code: Rebalancing}) // of a connection that was lost
-	m.expiry.Stop()
-	answer := make(chan JoinAnswer, 1)
-	m.joining = answer
-	if g.state != preparing {
-		g.rebalance()
-		return answer
-	}
-	g.tryBegin()
-	return answer
+func (g *group) await(m *member, r *JoinRequest, answer chan JoinAnswer) {
+	g.update(m, r, answer)
+	g.changed()
 }
 
-// joinAgain answers a member that joins again. If nothing has changed for it, its generation goes on.
-func (g *group) joinAgain(m *member, r *JoinRequest) (JoinAnswer, <-chan JoinAnswer) {
-	same := sameProtocols(m.protocols, r.Protocols)
-	if same && (g.state == completing || g.state == stable && m.id != g.leader) {
+// joinAgain answers a member that joins again. If nothing has changed for it, its generation goes on. The leader of a
+// stable group always gets a new one, because that is how it reacts to new partitions.
+func (g *group) joinAgain(m *member, r *JoinRequest, answer chan JoinAnswer) {
+	same := slices.EqualFunc(m.Protocols, r.Protocols, func(a, b Protocol) bool {
+		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
+	})
+	if same && (g.state == completing || g.state == stable && m.ID != g.leader) {
 		g.renew(m)
-		return g.joinAnswer(m), nil
+		answer <- g.joinAnswer(m)
+		return
 	}
-	return JoinAnswer{}, g.await(m, r)
+	g.await(m, r, answer)
 }
 
-// replace gives the place of a static member to the same instance after its restart. The partitions stay with it.
-func (g *group) replace(old *member, r *JoinRequest) (JoinAnswer, <-chan JoinAnswer) {
-	old.expiry.Stop()
-	old.answerJoin(JoinAnswer{Code: FencedInstance})
-	old.answerSync(SyncAnswer{Code: FencedInstance})
-	m := *old
-	m.id = newID(r)
-	delete(g.members, old.id)
-	g.members[m.id], g.instances[m.instance] = &m, m.id
-	leads := g.leader == old.id
-	if leads {
-		g.leader = m.id
+// replace gives the place of a static member to the same instance after its restart, under a new ID that fences the
+// old process. It keeps its partitions without a rebalance, unless it changes its subscription or the group's protocol.
+// The rest of its metadata does not count: a restarted consumer no longer reports the partitions that it owns.
+func (g *group) replace(old *member, r *JoinRequest, answer chan JoinAnswer) {
+	g.drop(old, FencedInstance)
+	m := g.insert(MemberState{ID: newID(r), Instance: r.Instance, Assignment: old.Assignment})
+	m.order, m.synced = old.order, old.synced
+	if g.leader == old.ID {
+		g.leader = m.ID
 	}
-	r.ID = m.id
-	if g.state != stable || !sameProtocols(m.protocols, r.Protocols) {
-		return JoinAnswer{}, g.await(&m, r)
+	sameType := g.protocolType == r.ProtocolType
+	g.update(m, r, answer)
+	before, _ := findProtocol(old.Protocols, g.protocol)
+	after, _ := findProtocol(m.Protocols, g.protocol)
+	if g.state != stable || !sameType || g.choose() != g.protocol || !slices.Equal(before.Topics, after.Topics) {
+		g.changed()
+		return
 	}
-	m.client, m.host, m.session, m.rebalance = r.Client, r.Host, r.Session, r.Rebalance
-	g.renew(&m)
-	answer := g.joinAnswer(&m)
-	if answer.Assigned = leads; leads && !r.SkipsAssignment {
-		answer.Leader, answer.Members = old.id, nil // so it does not divide the partitions again
-	}
-	return answer, nil
+	round := g.round
+	g.save(func(code Code) {
+		if g.round != round || m.joining == nil { // the rebalance answers it, or it has been replaced again
+			return
+		}
+		a := g.joinAnswer(m)
+		if a.Assigned = m.ID == g.leader; a.Assigned && !r.SkipsAssignment {
+			a.Leader, a.Members = old.ID, nil // so that it does not assign the partitions again
+		}
+		if code != OK {
+			a = JoinAnswer{Code: code}
+		}
+		m.answerJoin(a)
+		g.renew(m)
+	})
 }

@@ -16,54 +16,68 @@ type SyncAnswer struct {
 	Share                  []byte
 }
 
-// Sync returns the share of a member, once the leader has divided the partitions.
+// Sync returns the share of a member, once the leader has assigned the partitions and the assignment is saved.
 func (s *Groups) Sync(ctx context.Context, r SyncRequest) SyncAnswer {
-	answer, wait := s.sync(&r)
-	if wait == nil {
-		return answer
+	answer := make(chan SyncAnswer, 1)
+	if code := s.ask(ctx, r.Group, func(g *group) Code { return g.sync(&r, answer) }); code != OK {
+		return SyncAnswer{Code: code}
 	}
 	select {
-	case answer = <-wait:
-		return answer
+	case a := <-answer:
+		return a
 	case <-ctx.Done():
 		return SyncAnswer{Code: NotAvailable}
 	}
 }
 
-func (s *Groups) sync(r *SyncRequest) (SyncAnswer, <-chan SyncAnswer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	g, m, code := s.find(r.Member)
+// sync sees to it that a request gets its answer, unless it returns a code other than OK.
+func (g *group) sync(r *SyncRequest, answer chan SyncAnswer) Code {
+	m, code := g.findCurrent(r.Member)
 	switch {
 	case code != OK:
-		return SyncAnswer{Code: code}, nil
-	case r.Generation != g.generation.Number:
-		return SyncAnswer{Code: IllegalGeneration}, nil
+		return code
+	case g.state == preparing: // before the protocols, which a record from the start of a generation lacks
+		return Rebalancing
 	case r.ProtocolType != "" && r.ProtocolType != g.protocolType, r.Protocol != "" && r.Protocol != g.protocol:
-		return SyncAnswer{Code: InconsistentProtocol}, nil
-	case g.state == preparing:
-		return SyncAnswer{Code: Rebalancing}, nil
+		return InconsistentProtocol
+	}
+	m.answerSync(SyncAnswer{Code: Rebalancing}) // of a connection that was lost
+	m.expiry.stop()
+	m.syncing, m.synced = answer, true
+	switch {
 	case g.state == stable:
-		g.renew(m)
-		return g.syncAnswer(m), nil
+		g.answerShare(m)
+	case m.ID == g.leader && !g.assigned:
+		g.assign(r.Shares)
 	}
-	if m.id != g.leader {
-		m.expiry.Stop()
-		m.answerSync(SyncAnswer{Code: Rebalancing}) // of a connection that was lost
-		wait := make(chan SyncAnswer, 1)
-		m.syncing = wait
-		return SyncAnswer{}, wait
-	}
-	g.state = stable
-	g.timer.Stop()
-	for _, other := range g.members {
-		other.assignment = r.Shares[other.id]
-		other.answerSync(g.syncAnswer(other))
-		g.renew(other)
-	}
-	return g.syncAnswer(m), nil
+	return OK
 }
 
-func (g *group) syncAnswer(m *member) SyncAnswer {
-	return SyncAnswer{ProtocolType: g.protocolType, Protocol: g.protocol, Share: m.assignment}
+// assign saves the leader's assignment, and then gives the waiting members their shares.
+func (g *group) assign(shares map[string][]byte) {
+	for _, m := range g.members {
+		m.Assignment = shares[m.ID]
+	}
+	g.assigned = true
+	round := g.round
+	g.save(func(code Code) {
+		switch {
+		case g.round != round:
+		case code != OK:
+			g.failSyncs(code)
+			g.rebalance()
+		default:
+			g.state = stable
+			for _, m := range g.members {
+				if m.syncing != nil {
+					g.answerShare(m)
+				}
+			}
+		}
+	})
+}
+
+func (g *group) answerShare(m *member) {
+	m.answerSync(SyncAnswer{ProtocolType: g.protocolType, Protocol: g.protocol, Share: m.Assignment})
+	g.renew(m)
 }

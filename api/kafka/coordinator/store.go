@@ -1,0 +1,230 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Store keeps the records of groups, so that they survive a restart and a change of the coordinator. If an error of a
+// method is a Code, clients get that code, and otherwise NotAvailable.
+type Store interface {
+	// Term reports whether this node coordinates a group. The term changes whenever another node may have coordinated
+	// it in between. Term does not wait.
+	Term(group string) (term uint64, ok bool)
+	// Load returns the latest record of a group, or the zero Record if there is none.
+	Load(ctx context.Context, group string) (Record, error)
+	// Claim reserves a group for members of this protocol, until a record without members is saved. The error is
+	// InconsistentProtocol if the group has members of another kind.
+	Claim(ctx context.Context, group string) error
+	// Save replaces the record that has r.Version, and returns the new version. From then on, commits of generations
+	// before r.Generation are refused. The error is NotCoordinator if another node has changed the group.
+	Save(ctx context.Context, group string, r *Record) (version uint64, err error)
+}
+
+// Record is the durable state of a group. It is saved when a generation begins, when its leader has assigned the
+// partitions, when a static member is replaced, and when the last member has left. Its JSON is a format on disk.
+type Record struct {
+	Version    uint64 `json:"-"` // set by the Store, 0 = not stored
+	Generation int32  `json:"generation"`
+	// Stable says that the members have their assignments and can continue. Otherwise they have to join again.
+	Stable       bool          `json:"stable,omitempty"`
+	ProtocolType string        `json:"protocol_type"`
+	Protocol     string        `json:"protocol,omitempty"`
+	Leader       string        `json:"leader,omitempty"`
+	Members      []MemberState `json:"members,omitempty"` // in the order in which they came
+}
+
+// MemberState is the durable state of a member. The contents of its slices are never changed.
+type MemberState struct {
+	ID        string        `json:"id"`
+	Instance  string        `json:"instance,omitempty"` // "" = it is not static
+	Client    string        `json:"client"`
+	Host      string        `json:"host"`
+	Session   time.Duration `json:"session_ns"`   // how long it may be silent
+	Rebalance time.Duration `json:"rebalance_ns"` // how long it may take to join again
+	// Protocols are in the order of the member's preference. They are nil if the Store has not kept them, and then the
+	// instance may be missing too. The member supplies both when it joins again.
+	Protocols  []Protocol `json:"protocols,omitempty"`
+	Assignment []byte     `json:"assignment,omitempty"`
+}
+
+// Protocol is a way to assign partitions that a member supports, with what it tells the leader.
+type Protocol struct {
+	Name     string   `json:"name"`
+	Metadata []byte   `json:"metadata"`
+	Topics   []string `json:"topics,omitempty"` // the subscription in Metadata, sorted; nil if it is not a consumer's
+}
+
+// Metadata returns what the member tells the leader for a protocol.
+func (m *MemberState) Metadata(protocol string) []byte {
+	p, _ := findProtocol(m.Protocols, protocol)
+	return p.Metadata
+}
+
+func findProtocol(all []Protocol, name string) (Protocol, bool) {
+	for _, p := range all {
+		if p.Name == name {
+			return p, true
+		}
+	}
+	return Protocol{}, false
+}
+
+// codeOf returns the code for an error of the Store.
+func codeOf(err error) Code {
+	if err == nil {
+		return OK
+	}
+	if code, ok := errors.AsType[Code](err); ok {
+		return code
+	}
+	return NotAvailable
+}
+
+// operation is a use of the Store for one group. It runs without Groups.mu, and returns a function that applies the
+// result to the group with the lock held. A group has at most one operation in progress.
+type operation func(ctx context.Context) (apply func() Code)
+
+// run runs an operation and waits for it. The caller holds the lock, and g.storing is nil.
+func (g *group) run(ctx context.Context, op operation) Code {
+	g.storing = make(chan struct{})
+	g.owner.mu.Unlock()
+	apply := op(ctx)
+	g.owner.mu.Lock()
+	return g.finish(apply)
+}
+
+// finish ends the operation in progress, and starts the save that has waited for it.
+func (g *group) finish(apply func() Code) Code {
+	close(g.storing)
+	g.storing = nil
+	if g.unloaded {
+		return NotCoordinator
+	}
+	code := apply()
+	g.flush()
+	return code
+}
+
+// load is the operation that fills a new group from its record.
+func (g *group) load(ctx context.Context) func() Code {
+	r, err := g.owner.store.Load(ctx, g.name)
+	return func() Code {
+		if err == nil {
+			g.restore(&r)
+		}
+		return codeOf(err)
+	}
+}
+
+// restore continues from a record. The sessions of its members begin again, because they could not reach this node.
+func (g *group) restore(r *Record) {
+	g.loaded, g.version, g.generation, g.latest = true, r.Version, r.Generation, r.Generation
+	g.protocolType, g.protocol, g.leader = r.ProtocolType, r.Protocol, r.Leader
+	if len(r.Members) == 0 {
+		return
+	}
+	for _, stored := range r.Members {
+		g.renew(g.insert(stored))
+	}
+	g.state, g.claimed, g.assigned = stable, true, true
+	if !r.Stable {
+		g.rebalance()
+	}
+}
+
+// claim is the operation that precedes the first member of a group.
+func (g *group) claim(ctx context.Context) func() Code {
+	code := codeOf(g.owner.store.Claim(ctx, g.name))
+	return func() Code {
+		g.claimed, g.savedAt = code == OK, time.Now()
+		g.unsaved = g.unsaved || code == NotAvailable // the claim may be stored nevertheless, and a save removes it
+		return code
+	}
+}
+
+// save saves the group in the background. If then is not nil, it is called with the outcome and the lock held, unless
+// the group has been unloaded by then.
+func (g *group) save(then func(Code)) {
+	g.saves = append(g.saves, then)
+	g.flush()
+}
+
+// flush starts one write for all saves that wait, unless an operation is in progress.
+func (g *group) flush() {
+	if g.storing != nil || len(g.saves) == 0 || g.unloaded {
+		return
+	}
+	s, r, saves := g.owner, g.record(), g.saves
+	g.storing, g.saves, g.claimed = make(chan struct{}), nil, len(r.Members) > 0
+	s.writes.Go(func() {
+		ctx, cancel := context.WithTimeout(s.writing, s.limits.Store)
+		defer cancel()
+		version, err := uint64(0), error(NotCoordinator)
+		if g.isCurrent() {
+			version, err = s.store.Save(ctx, g.name, r)
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		g.finish(func() Code { return g.saved(version, codeOf(err), saves) })
+		g.release()
+	})
+}
+
+// saved applies the outcome of a save.
+func (g *group) saved(version uint64, code Code, saves []func(Code)) Code {
+	if code == NotCoordinator {
+		g.unload()
+		return code
+	}
+	if g.unsaved = code != OK; code == OK {
+		g.version, g.savedAt = version, time.Now()
+	}
+	for _, then := range saves {
+		if then != nil {
+			then(code)
+		}
+	}
+	return code
+}
+
+func (g *group) record() *Record {
+	return &Record{
+		Version: g.version, Generation: g.latest, Stable: g.assigned,
+		ProtocolType: g.protocolType, Protocol: g.protocol, Leader: g.leader, Members: g.states(),
+	}
+}
+
+// isCurrent reports whether this node has coordinated the group ever since it was loaded. It needs no lock.
+func (g *group) isCurrent() bool {
+	term, ok := g.owner.store.Term(g.name)
+	return ok && term == g.term
+}
+
+// release unloads a group without members, once the Store knows that it has none.
+func (g *group) release() {
+	switch {
+	case g.unloaded || g.storing != nil || len(g.members)+len(g.pending) > 0:
+	case g.claimed:
+		g.save(nil)
+	case !g.unsaved:
+		g.unload()
+	}
+}
+
+// unload removes a group from memory. Members that wait for an answer are told to look for the coordinator again.
+func (g *group) unload() {
+	if g.unloaded {
+		return
+	}
+	g.unloaded = true
+	delete(g.owner.groups, g.name)
+	g.phase.stop()
+	for _, timeout := range g.pending {
+		timeout.stop()
+	}
+	for _, m := range g.members {
+		m.dismiss(NotCoordinator)
+	}
+}
