@@ -14,7 +14,7 @@ const FreeBytes = 64 << 10
 // ErrOverBudget is the error for a request that alone needs more memory than the whole budget.
 var ErrOverBudget = errors.New("the request needs more memory than all requests together may take")
 
-// Budget bounds memory that many requests hold together. It is safe for concurrent use.
+// Budget bounds what many requests hold together, usually bytes of memory. It is safe for concurrent use.
 type Budget struct {
 	limit   int64
 	used    atomic.Int64

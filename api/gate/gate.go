@@ -13,8 +13,9 @@ import (
 
 // Gate has what the servers of all protocols share. It is safe for concurrent use.
 type Gate struct {
-	Requests  *Budget // for requests that are being received or processed
-	Responses *Budget // for responses that are being built, or that clients have not read yet
+	Connections *Budget // counts the connections of all listeners, which share the file descriptors of the process
+	Requests    *Budget // for requests that are being received or processed
+	Responses   *Budget // for responses that are being built, or that clients have not read yet
 
 	credentials atomic.Pointer[Credentials] // never nil
 	replacing   sync.Mutex                  // held while credentials is replaced
@@ -22,9 +23,18 @@ type Gate struct {
 	complaints  refusals
 }
 
-// New returns a gate with budgets of the given sizes. If there are no tokens, every client may do everything.
-func New(tokens access.Tokens, requestBytes, responseBytes int64) *Gate {
-	g := &Gate{Requests: NewBudget(requestBytes), Responses: NewBudget(responseBytes)}
+// Limits are the sizes of the budgets of a Gate.
+type Limits struct {
+	Connections                 int
+	RequestBytes, ResponseBytes int64
+}
+
+// New returns a gate. If there are no tokens, every client may do everything.
+func New(tokens access.Tokens, l Limits) *Gate {
+	g := &Gate{
+		Connections: NewBudget(int64(l.Connections)),
+		Requests:    NewBudget(l.RequestBytes), Responses: NewBudget(l.ResponseBytes),
+	}
 	g.credentials.Store(newCredentials(tokens))
 	return g
 }

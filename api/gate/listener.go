@@ -22,7 +22,7 @@ const (
 // one goroutine may call Admit; the other methods are safe for concurrent use.
 type Listener[C comparable] struct {
 	net.Listener
-	limit  int
+	budget *Budget // of connections
 	logger *slog.Logger
 	closed chan struct{}
 	once   sync.Once
@@ -35,10 +35,10 @@ type Listener[C comparable] struct {
 	empty *sync.Cond
 }
 
-// Listen returns a Listener for at most limit connections at once.
-func Listen[C comparable](inner net.Listener, limit int, logger *slog.Logger) *Listener[C] {
+// Listen returns a Listener that takes 1 from the budget for each open connection.
+func Listen[C comparable](inner net.Listener, budget *Budget, logger *slog.Logger) *Listener[C] {
 	l := &Listener[C]{
-		Listener: inner, limit: limit, logger: logger, closed: make(chan struct{}), open: make(map[C]struct{}),
+		Listener: inner, budget: budget, logger: logger, closed: make(chan struct{}), open: make(map[C]struct{}),
 	}
 	l.empty = sync.NewCond(&l.mu)
 	return l
@@ -74,7 +74,7 @@ func (l *Listener[C]) Admit(wrap func(net.Conn) C, refuse func(C)) (none C, err 
 func (l *Listener[C]) logRefusal(err error) {
 	l.refused++
 	if now := time.Now(); now.Sub(l.logged) >= refusedEvery {
-		l.logger.Warn("client connections were refused", "count", l.refused, "limit", l.limit, "error", err)
+		l.logger.Warn("client connections were refused", "count", l.refused, "limit", l.budget.limit, "error", err)
 		l.refused, l.logged = 0, now
 	}
 }
@@ -89,7 +89,7 @@ func (l *Listener[C]) Close() error {
 func (l *Listener[C]) Add(c C) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.open) >= l.limit {
+	if !l.budget.Take(1) {
 		return false
 	}
 	l.open[c] = struct{}{}
@@ -100,7 +100,10 @@ func (l *Listener[C]) Add(c C) bool {
 func (l *Listener[C]) Remove(c C) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	delete(l.open, c)
+	if _, open := l.open[c]; open {
+		delete(l.open, c)
+		l.budget.Give(1)
+	}
 	if len(l.open) == 0 {
 		l.empty.Broadcast()
 	}

@@ -66,7 +66,6 @@ type Limits struct {
 	RequestBytes      int           // of one request, 16 MiB and 64 KiB
 	RecordBytes       int           // key, headers and value of one record, 1 MiB
 	AnswerBytes       int           // of the records in one answer, 16 MiB
-	Connections       int           // at once, 16384
 	Partitions        int           // of a topic, 256
 	DefaultPartitions int           // of a topic that is created without a number, 8
 	ReadTimeout       time.Duration // for a request to arrive, 30 s
@@ -80,7 +79,6 @@ func (l Limits) withDefaults() Limits {
 	l.RequestBytes = cmp.Or(l.RequestBytes, 16<<20+64<<10)
 	l.RecordBytes = cmp.Or(l.RecordBytes, 1<<20)
 	l.AnswerBytes = cmp.Or(l.AnswerBytes, 16<<20)
-	l.Connections = cmp.Or(l.Connections, 16384)
 	l.Partitions = cmp.Or(l.Partitions, 256)
 	l.DefaultPartitions = cmp.Or(l.DefaultPartitions, min(8, l.Partitions))
 	l.ReadTimeout = cmp.Or(l.ReadTimeout, 30*time.Second)
@@ -94,7 +92,7 @@ func (l Limits) withDefaults() Limits {
 // Config has the parts of a Server.
 type Config struct {
 	Node       Node
-	Gate       *gate.Gate  // has the tokens and the memory budgets; if there are no tokens, clients do not log in
+	Gate       *gate.Gate  // has the tokens and the budgets; if there are no tokens, clients do not log in
 	TLS        *tls.Config // nil = connections are not encrypted
 	Address    string      // HOST:PORT that clients are told
 	Limits     Limits

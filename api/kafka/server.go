@@ -49,7 +49,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	defer endCalls()
 	polls, endPolls := context.WithCancel(ctx)
 	defer endPolls()
-	listener := gate.Listen[*conn](inner, s.limits.Connections, s.config.Logger)
+	listener := gate.Listen[*conn](inner, s.config.Gate.Connections, s.config.Logger)
 	context.AfterFunc(polls, func() { _ = listener.Close() })
 	running.Go(func() { s.groups.Run(polls) })
 	running.Go(func() { groupUpkeep{s.groupStore, s.groups}.run(polls) })

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"leat/api/gate"
 )
 
 // A timer is set only where it would end too late, and a deadline holds all the same.
@@ -53,7 +55,7 @@ func TestConnectionKeepsItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		c := &conn{Conn: near, listener: newListener(nil, nil, 1, time.Minute, nil)}
+		c := &conn{Conn: near, listener: newListener(nil, nil, gate.NewBudget(1), time.Minute, nil)}
 		c.listener.Add(c)
 		c.state.Store(stateReceiving)
 		start := time.Now()
@@ -83,7 +85,7 @@ func TestArrivedRequest(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		c := &conn{Conn: near, listener: newListener(nil, nil, 1, time.Minute, nil)}
+		c := &conn{Conn: near, listener: newListener(nil, nil, gate.NewBudget(1), time.Minute, nil)}
 		c.listener.Add(c)
 		go func() { _, _ = far.Write([]byte("GET")) }()
 		c.listener.drain()

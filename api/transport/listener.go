@@ -37,7 +37,7 @@ type listener struct {
 	refusals sync.WaitGroup
 }
 
-func newListener(inner net.Listener, config *tls.Config, limit int, timeout time.Duration,
+func newListener(inner net.Listener, config *tls.Config, limit *gate.Budget, timeout time.Duration,
 	logger *slog.Logger) *listener {
 	return &listener{
 		Listener: gate.Listen[*conn](inner, limit, logger), answers: new(gate.Budget), tls: config, timeout: timeout,

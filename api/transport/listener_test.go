@@ -18,7 +18,7 @@ func TestAcceptSurvivesErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := newListener(&shortListener{Listener: inner, failures: 3}, nil, 10, time.Second, slog.New(slog.DiscardHandler))
+	l := newListener(&shortListener{Listener: inner, failures: 3}, nil, gate.NewBudget(10), time.Second, slog.New(slog.DiscardHandler))
 	c, err := net.Dial("tcp", inner.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -69,12 +69,12 @@ func (c *timedConn) SetWriteDeadline(t time.Time) error {
 func TestRevokedAsItWrites(t *testing.T) {
 	t.Parallel()
 	inner := &timedConn{}
-	l := newListener(nil, nil, 1, time.Minute, nil)
+	l := newListener(nil, nil, gate.NewBudget(1), time.Minute, nil)
 	c := &conn{Conn: inner, listener: l, exact: true}
 	l.Add(c)
 	c.permit.Store(&grounds{scopes: access.KV})
 	began := time.Now()
-	inner.before = func() { l.revoke(gate.New(tokens(t, "other"), 0, 0).Credentials(), time.Second) }
+	inner.before = func() { l.revoke(gate.New(tokens(t, "other"), gate.Limits{}).Credentials(), time.Second) }
 	if err := c.SetWriteDeadline(began.Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestRevokedAsItWrites(t *testing.T) {
 		t.Errorf("the write has %s", first.Sub(began))
 	}
 	// Once it has been revoked, more tokens that are replaced give it no more time.
-	l.revoke(gate.New(tokens(t, "another"), 0, 0).Credentials(), time.Hour)
+	l.revoke(gate.New(tokens(t, "another"), gate.Limits{}).Credentials(), time.Hour)
 	if err := c.SetWriteDeadline(began.Add(time.Hour)); err != nil || !inner.end.Equal(first) {
 		t.Errorf("the write has %s, %v", inner.end.Sub(began), err)
 	}

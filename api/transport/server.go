@@ -126,7 +126,9 @@ func New(c Config) *Server {
 	if c.Dev {
 		c.Tokens = c.Tokens.With(devToken)
 	}
-	s.gate = gate.New(c.Tokens, c.Limits.InFlightBytes, c.Limits.AnswerBytes)
+	s.gate = gate.New(c.Tokens, gate.Limits{
+		Connections: c.Limits.Connections, RequestBytes: c.Limits.InFlightBytes, ResponseBytes: c.Limits.AnswerBytes,
+	})
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.app = fiber.New(fiber.Config{
 		DisableStartupMessage:        true,
@@ -169,7 +171,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	}
 	address := scheme + inner.Addr().String()
 	s.url.CompareAndSwap(nil, &address)
-	l := newListener(inner, s.config.TLS, s.limits.Connections, s.limits.WriteTimeout, s.logger)
+	l := newListener(inner, s.config.TLS, s.gate.Connections, s.limits.WriteTimeout, s.logger)
 	l.answers = s.gate.Responses
 	defer l.refusals.Wait()
 	s.listener.Store(l)

@@ -88,7 +88,7 @@ func (k *Kafka) services() map[string]string {
 	return map[string]string{kafka.ServiceName: k.Address}
 }
 
-// newKafka returns the server for Kafka's protocol. It shares the tokens and memory budgets of the HTTP server.
+// newKafka returns the server for Kafka's protocol. It shares the tokens and budgets of the HTTP server.
 func (e *runningNode) newKafka(c *Settings, logger *slog.Logger) *kafka.Server {
 	const framing = 64 << 10 // what a request has besides its records
 	tls := c.TLS.server()
@@ -100,7 +100,7 @@ func (e *runningNode) newKafka(c *Settings, logger *slog.Logger) *kafka.Server {
 		AutoCreate: c.AutoCreate, Logger: logger.With("component", "kafka"),
 		Limits: kafka.Limits{
 			RequestBytes: c.Limits.BodyBytes + framing, RecordBytes: c.Limits.RecordBytes, Partitions: c.Limits.Partitions,
-			DefaultPartitions: c.Limits.DefaultPartitions, Connections: c.Limits.Connections, Drain: drainTime,
+			DefaultPartitions: c.Limits.DefaultPartitions, Drain: drainTime,
 		},
 	})
 }

@@ -100,7 +100,9 @@ func (g *group) start(t *timer, d time.Duration, f func()) {
 }
 
 // exists reports whether the group has or had members.
-func (g *group) exists() bool { return g.version != 0 || g.latest > 0 || len(g.members)+len(g.pending) > 0 }
+func (g *group) exists() bool {
+	return g.version != 0 || g.latest > 0 || len(g.members)+len(g.pending) > 0
+}
 
 // sorted returns the members in the order in which they came.
 func (g *group) sorted() []*member {
