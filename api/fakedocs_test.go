@@ -301,14 +301,21 @@ func (f *fakeTopics) Retention(topic string) (policy bus.Retention, err error) {
 	return policy, nil
 }
 
-func (f *fakeTopics) SetRetention(_ context.Context, topic string, p int32, r bus.Retention) error {
+func (f *fakeTopics) ChangeSettings(_ context.Context, topic string, p int32, change func(*bus.TopicSettings) error) error {
 	if _, ok := f.Topic(topic); !ok && topic != "*" {
 		return node.UnknownTopic(topic)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.retention = append(f.retention, setRetention{topic, p, r})
-	return nil
+	var own bus.TopicSettings
+	for _, set := range f.retention {
+		if set.topic == topic && set.partition == p {
+			own.Retention = set.policy
+		}
+	}
+	err := change(&own)
+	f.retention = append(f.retention, setRetention{topic, p, own.Retention})
+	return err
 }
 
 type setRetention struct {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"math"
 
 	"leat/api/access"
@@ -87,10 +88,10 @@ func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a r
 		return a, err
 	}
 	switch policy.Cleanup = bus.Cleanup(o.String("cleanup")); policy.Cleanup {
-	case "", bus.CleanupDelete, bus.CleanupCompact, bus.CleanupBoth:
+	case "", bus.CleanupDelete, bus.CleanupCompact, bus.CleanupBoth, bus.CleanupNone:
 	default:
-		return a, fault.New(fault.Invalid, "invalid_member", `"cleanup" is "delete", "compact" or "compact,delete"`).
-			With("pointer", "/cleanup")
+		return a, fault.New(fault.Invalid, "invalid_member",
+			`"cleanup" is "delete", "compact", "compact,delete" or "none"`).With("pointer", "/cleanup")
 	}
 	if !o.Has("ttl_ms") && !o.Has("max_bytes") && policy.Cleanup == "" {
 		return a, fault.New(fault.Invalid, "missing_retention", "ttl_ms, max_bytes or both are required").
@@ -111,13 +112,34 @@ func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a r
 	if err != nil {
 		return a, err
 	}
-	a = retentionAnswer{
-		Topic: topic, TTLMs: max(0, policy.TTLMs), MaxBytes: max(0, policy.MaxBytes), Cleanup: policy.Cleanup,
-	}
+	a = retentionAnswer{Topic: topic, Cleanup: policy.Cleanup}
 	if partition != bus.AnyPartition {
 		a.Partition = &partition
 	}
-	return a, h.node.Writer(req).SetRetention(req.Deadline(), topic, partition, policy)
+	err = h.node.Writer(req).ChangeSettings(req.Deadline(), topic, partition, func(own *bus.TopicSettings) error {
+		changePolicy(&own.Retention, policy, o.Has("ttl_ms"), o.Has("max_bytes"))
+		a.TTLMs, a.MaxBytes = max(0, own.Retention.TTLMs), max(0, own.Retention.MaxBytes)
+		return nil
+	})
+	return a, err
+}
+
+// changePolicy applies a request to a policy. hasTTL and hasBytes say which bounds the request names, even as null.
+//
+// The bounds of a request replace both old ones, and a request without bounds leaves them. As an exception, setting one
+// bound does not remove "for ever" from the other: the policy for all topics would then delete the records.
+func changePolicy(own *bus.Retention, asked bus.Retention, hasTTL, hasBytes bool) {
+	own.Cleanup = cmp.Or(asked.Cleanup, own.Cleanup)
+	if !hasTTL && !hasBytes {
+		return
+	}
+	if !hasTTL && asked.MaxBytes != 0 && own.TTLMs == bus.NoBound {
+		asked.TTLMs = bus.NoBound
+	}
+	if !hasBytes && asked.TTLMs != 0 && own.MaxBytes == bus.NoBound {
+		asked.MaxBytes = bus.NoBound
+	}
+	own.TTLMs, own.MaxBytes = asked.TTLMs, asked.MaxBytes
 }
 
 // bound reads a member of a retention policy. It returns bus.NoBound for 0, which keeps records forever, and 0 if the

@@ -68,7 +68,12 @@ func (h *topicHandler) create(req *transport.Request, o *transport.Object) (a to
 	}
 	t, err := create(ctx, name, int32(partitions))
 	if err == nil && o.True("compact") {
-		err = h.node.Writer(req).SetRetention(ctx, name, bus.AnyPartition, bus.Retention{Cleanup: bus.CleanupCompact})
+		err = h.node.Writer(req).ChangeSettings(ctx, name, bus.AnyPartition, func(own *bus.TopicSettings) error {
+			if !own.Retention.Cleanup.Compacts() { // the topic may exist already, with "compact,delete"
+				own.Retention.Cleanup = bus.CleanupCompact
+			}
+			return nil
+		})
 	}
 	return topicAnswer{Topic: t.Name, Partitions: t.Partitions}, err
 }

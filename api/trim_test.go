@@ -62,6 +62,31 @@ func TestRetention(t *testing.T) {
 	s.wantError(404, "unknown_topic", "POST", path, `{"topic":"no","ttl_ms":1}`)
 }
 
+// A request changes no more of a policy than it has to.
+func TestRetentionChangesNothingElse(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, nil)
+	const forEver, both = bus.NoBound, bus.CleanupBoth
+	for _, step := range []struct {
+		path, body string
+		want       bus.Retention
+	}{
+		{"retention", `{"topic":"t","ttl_ms":0}`, bus.Retention{TTLMs: forEver}},
+		{"retention", `{"topic":"t","max_bytes":9}`, bus.Retention{TTLMs: forEver, MaxBytes: 9}},
+		{"retention", `{"topic":"t","cleanup":"compact,delete"}`, bus.Retention{TTLMs: forEver, MaxBytes: 9, Cleanup: both}},
+		{"topics", `{"name":"t","partitions":4,"compact":true}`, bus.Retention{TTLMs: forEver, MaxBytes: 9, Cleanup: both}},
+		{"retention", `{"topic":"t","ttl_ms":5}`, bus.Retention{TTLMs: 5, Cleanup: both}},
+		{"retention", `{"topic":"t","max_bytes":0}`, bus.Retention{MaxBytes: forEver, Cleanup: both}},
+		{"retention", `{"topic":"t","ttl_ms":5}`, bus.Retention{TTLMs: 5, MaxBytes: forEver, Cleanup: both}},
+		{"retention", `{"topic":"t","ttl_ms":null}`, bus.Retention{Cleanup: both}},
+	} {
+		s.want(200, "", "POST", "/broker/"+step.path, step.body)
+		if got, _ := s.topics.Retention("t"); got != step.want {
+			t.Errorf("after %s the policy is %+v, want %+v", step.body, got, step.want)
+		}
+	}
+}
+
 // Who administers some topics sets no policy for all.
 func TestTrimmingScopes(t *testing.T) {
 	t.Parallel()

@@ -115,7 +115,8 @@ type Retained struct {
 	MaxBytes  int64  `json:"max_bytes"`
 }
 
-// SetRetention replaces the policy of a topic or partition.
+// SetRetention replaces the limits of a topic or partition. If only Cleanup is set, they stay as they are, and setting
+// one limit does not remove "no limit" from the other.
 func (c *Client) SetRetention(ctx context.Context, r Retention) (set Retained, err error) {
 	policy := map[string]any{"topic": r.Topic}
 	if r.Partition != nil {

@@ -3,10 +3,10 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"math"
 	"time"
 
 	"leat/cluster/proposal"
-	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/bus"
 	"leat/internal/fault"
@@ -25,17 +25,30 @@ func errKeyless() error {
 	return fault.New(fault.Invalid, "missing_key", "The topic is compacted: each of its records needs a key")
 }
 
+// compactionRules are the settings of a topic that concern compaction. Times are in milliseconds.
+type compactionRules struct {
+	on             bool
+	minLag, maxLag int64 // see bus.MinCompactionLag and bus.MaxCompactionLag
+	deletions      int64 // how long the records that delete a key are kept
+}
+
+func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
+	settings, _, err := s.readSettings(retentionKey(t, bus.AnyPartition))
+	return compactionRules{
+		on:        settings.Retention.Cleanup.Compacts(),
+		minLag:    settings.Named.Number(bus.MinCompactionLag, 0),
+		maxLag:    settings.Named.Number(bus.MaxCompactionLag, math.MaxInt64),
+		deletions: cmp.Or(settings.Retention.DeletionsMs, bus.DefaultDeletionsMs),
+	}, err
+}
+
 // compact compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
 // itself. The leader of a shard only decides which records that delete a key are old enough to go.
 func (s *Storage) compact(ctx context.Context) {
 	deletions := make(map[state.PartitionID]log.Offset) // as they were at the last look
 	for range every(ctx, s.config.CheckpointEvery) {
-		if len(s.shards.metaDocs(retentionPrefix)) == 0 {
-			continue
-		}
 		for _, t := range s.shards.meta().store.Topics() {
-			policy, err := s.policy(t, bus.AnyPartition)
-			if err != nil || t.Internal || !policy.Cleanup.Compacts() {
+			if t.Internal {
 				continue
 			}
 			for partition, shard := range t.Shards {
@@ -44,10 +57,7 @@ func (s *Storage) compact(ctx context.Context) {
 					continue
 				}
 				id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-				err := in.compactFiles(ctx, id, deletions)
-				if err == nil && in.leads() {
-					err = s.continueCompaction(ctx, in.shard, id, policy.DeletionsMs)
-				}
+				err := s.compactPartition(ctx, t, in, id, deletions)
 				kind := fault.KindOf(err) // another attempt follows if it is busy or changes
 				if err != nil && ctx.Err() == nil && kind != fault.Unavailable && kind != fault.Conflict {
 					s.config.Logger.Warn("a partition could not be compacted",
@@ -58,60 +68,146 @@ func (s *Storage) compact(ctx context.Context) {
 	}
 }
 
-// beginCompaction begins the compaction of all partitions of a topic, so that they refuse records without a key.
-func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic) error {
-	for partition, shard := range t.Shards {
-		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-		in := s.shards.of(shard)
-		now, err := reads.Do(in.contents, reads.Leaving{IDs: []state.PartitionID{id}})
+// compactPartition does what is due in one partition. It reads the rules itself, because they may have changed while
+// the partition before was compacted.
+func (s *Storage) compactPartition(
+	ctx context.Context, t *state.Topic, shard *localShard, id state.PartitionID,
+	deletions map[state.PartitionID]log.Offset,
+) error {
+	c, p, _, _ := shard.store.Compaction(id)
+	if p == nil {
+		return nil
+	}
+	rules, err := s.compactionRules(t)
+	switch {
+	case err != nil:
+		return err
+	case rules.on != c.Active() && shard.leads():
+		return s.alignCompaction(ctx, t, shard.shard, id)
+	case !rules.on || !c.Active():
+		return nil
+	}
+	if err := shard.compactFiles(ctx, id, rules, deletions); err != nil || !shard.leads() {
+		return err
+	}
+	// The replicas may remove deletions once everybody has had time to read them. That time begins when the records that
+	// they replace are removed, which is minLag after Through was set.
+	c, _, _, _ = shard.store.Compaction(id)
+	age := shard.clock.NowMs() - c.SinceMs
+	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.deletions || c.Deletions == p.Next() {
+		return nil
+	}
+	return proposeCompaction(ctx, s.documents.router, shard.shard, id, p.Next(), c.Through)
+}
+
+// alignCompaction begins or ends the compaction of a partition as the settings of its topic say. It completes a change
+// of settings that was interrupted, or that was made while the cluster had older nodes.
+func (s *Storage) alignCompaction(ctx context.Context, t *state.Topic, shard *shard, id state.PartitionID) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	// Settings change before partitions do. So settings that are confirmed after reading the partition are not older.
+	c, p, _, _ := shard.store.Compaction(id)
+	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	rules, err := s.compactionRules(t)
+	switch {
+	case err != nil || p == nil || rules.on == c.Active():
+		return err
+	case rules.on:
+		return proposeCompaction(ctx, s.documents.router, shard, id, p.Next(), c.Deletions)
+	}
+	if err := s.commands.everywhere(ctx, proposal.KindEndCompaction); err != nil {
+		return err
+	}
+	return proposeEndOfCompaction(ctx, s.documents.router, shard, id)
+}
+
+// compactNew begins the compaction of the new partitions of a topic, from the given one on, if the topic is compacted.
+func (s *Storage) compactNew(ctx context.Context, t *state.Topic, first int) error {
+	if rules, err := s.compactionRules(t); err != nil || !rules.on {
+		return err
+	}
+	return s.beginCompaction(ctx, t, first)
+}
+
+// beginCompaction begins the compaction of the partitions of a topic from the given one on, so that they refuse records
+// without a key.
+func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int) error {
+	for partition := int32(first); int(partition) < len(t.Shards); partition++ {
+		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.of(t.Shards[partition])
+		// If the partition was compacted before, queries still have to learn which deletions it may lack.
+		p, err := s.shards.awaitStatus(ctx, t.Name, partition)
+		if err == nil {
+			err = proposeCompaction(ctx, s.commands.follow, shard, id, p.Deletions, p.Deletions)
+		}
 		if err != nil {
-			return err
-		}
-		if len(now) == 0 || now[0].Compaction.Began() { // the command would reset its progress
-			continue
-		}
-		if err := s.proposeCompaction(ctx, in, id, 0, 0); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *Storage) proposeCompaction(
-	ctx context.Context, shard *shard, id state.PartitionID, through, deletions log.Offset,
+// endCompaction ends the compaction of the partitions of a topic, so that they accept records without a key.
+func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
+	if s.commands.everywhere(ctx, proposal.KindEndCompaction) != nil {
+		return nil // the settings already keep all records, and alignCompaction does the rest after the upgrade
+	}
+	for partition, shard := range t.Shards {
+		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
+		if err := proposeEndOfCompaction(ctx, s.commands.follow, s.shards.of(shard), id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func proposeCompaction(
+	ctx context.Context, r *router, shard *shard, id state.PartitionID, through, deletions log.Offset,
 ) error {
-	_, err := s.commands.follow.call(ctx, shard, 64, func(dst []byte) []byte {
+	_, err := r.call(ctx, shard, 64, func(dst []byte) []byte {
 		return proposal.EncodeCompact(dst, id, through, deletions)
 	})
 	return err
 }
 
-// continueCompaction lets the replicas remove deletions once everybody has had time to read them: keptMs after the
-// records that they replace were removed.
-func (s *Storage) continueCompaction(ctx context.Context, shard *shard, id state.PartitionID, keptMs int64) error {
-	c, p, _, _ := shard.store.Compaction(id)
+func proposeEndOfCompaction(ctx context.Context, r *router, shard *shard, id state.PartitionID) error {
+	_, err := r.call(ctx, shard, 32, func(dst []byte) []byte { return proposal.EncodeEndCompaction(dst, id) })
+	return err
+}
+
+// lagOffsets returns the offsets at which the records begin that are younger than the minimum lag, and those that are
+// younger than the maximum lag.
+func (s *localShard) lagOffsets(p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
+	now := s.clock.NowMs()
+	young = math.MaxInt64
+	if rules.minLag > 0 {
+		if young, err = p.OffsetAtTime(max(0, now-rules.minLag)); err != nil {
+			return 0, 0, err
+		}
+	}
+	if lag := max(rules.maxLag, rules.minLag); lag < now {
+		overdue, err = p.OffsetAtTime(now - lag)
+	}
+	return young, overdue, err
+}
+
+// compactFiles compacts the files of a partition if that is worth it or due. deletions has the value of
+// state.Compaction for which that was last done.
+func (s *localShard) compactFiles(
+	ctx context.Context, id state.PartitionID, rules compactionRules, deletions map[state.PartitionID]log.Offset,
+) error {
+	c, p, until, m := s.store.Compaction(id)
 	if p == nil {
 		return nil
 	}
-	old := shard.clock.NowMs()-c.SinceMs >= cmp.Or(keptMs, bus.DefaultDeletionsMs)
-	if c.Began() && (!old || c.Deletions == p.Next()) {
-		return nil
-	}
-	return s.proposeCompaction(ctx, shard, id, p.Next(), c.Through)
-}
-
-// compactFiles compacts the files of a partition if that is worth it. deletions has the value of state.Compaction for
-// which that was last done.
-func (s *localShard) compactFiles(
-	ctx context.Context, id state.PartitionID, deletions map[state.PartitionID]log.Offset,
-) error {
-	c, p, until, m := s.store.Compaction(id)
-	if p == nil || !c.Began() {
-		return nil
+	young, overdue, err := s.lagOffsets(p, rules)
+	if err != nil {
+		return err
 	}
 	sealed, end := p.Sealed(until, m), p.End()
 	worth := max(compactLeast, sealed.CompactBytes/2)
-	if end.Next > end.Segment && (end.SizeBytes >= worth || end.Segment < c.Through) {
+	if end.Next > end.Segment && (end.SizeBytes >= worth || end.Segment < max(c.Through, overdue)) {
 		// The segment can be compacted once a checkpoint does not need it.
 		if err := p.Seal(); err != nil {
 			return err
@@ -120,16 +216,18 @@ func (s *localShard) compactFiles(
 			return err
 		}
 		_, _, until, m = s.store.Compaction(id)
-		sealed = p.Sealed(until, m)
 	}
+	until = min(until, young) // a segment with a young record stays as it is
+	sealed = p.Sealed(until, m)
 	last, known := deletions[id]
 	fresh := sealed.Bytes - sealed.CompactBytes
-	if (fresh == 0 || fresh < worth && sealed.Compact >= c.Through) && (!known || last == c.Deletions) {
+	due := sealed.Compact < overdue || sealed.Compact < c.Through && c.Through <= young
+	if (fresh == 0 || fresh < worth && !due) && (!known || last == c.Deletions) {
 		deletions[id] = c.Deletions
 		return nil
 	}
 	began, done := time.Now(), int64(0)
-	_, err := compaction.Run(p, compaction.Options{
+	_, err = compaction.Run(p, compaction.Options{
 		Until: until, RaftIndex: m, Deletions: c.Deletions,
 		Pace: func(n int) error {
 			done += int64(n)

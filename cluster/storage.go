@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -46,67 +45,6 @@ func retentionKey(t *state.Topic, partition int32) string {
 	return retentionPrefix + strconv.FormatUint(t.ID, 10) + "/" + strconv.Itoa(int(partition))
 }
 
-// SetRetention sets the retention policy of a topic or of one of its partitions. If topic is "*", it sets the policy
-// for all topics without their own. A policy without bounds removes the existing one. Without a Cleanup, that of the
-// existing policy stays.
-func (s *Storage) SetRetention(ctx context.Context, topic string, partition int32, r bus.Retention) error {
-	var t *state.Topic
-	if topic != "*" {
-		var err error
-		if t, err = s.shards.latestTopic(ctx, topic); err != nil {
-			return err
-		}
-		if partition != bus.AnyPartition && (partition < 0 || int(partition) >= len(t.Shards)) {
-			return errUnknownPartition(topic, partition, int32(len(t.Shards)))
-		}
-	}
-	txn := bus.Txn{Shard: bus.MetaShard}
-	key := retentionKey(t, partition)
-	if r.Cleanup == "" {
-		old, err := s.ownPolicy(key)
-		if err != nil {
-			return err
-		}
-		r.Cleanup, r.DeletionsMs = old.Cleanup, old.DeletionsMs
-	}
-	if r.Cleanup == bus.CleanupDelete {
-		r.Cleanup, r.DeletionsMs = "", 0
-	}
-	if r.Cleanup.Compacts() {
-		if err := s.commands.everywhere(ctx, proposal.KindCompact); err != nil {
-			return err
-		}
-	}
-	if r == (bus.Retention{}) {
-		txn.Deletes = []string{key}
-	} else {
-		value, err := json.Marshal(r)
-		if err != nil {
-			return fault.New(fault.Internal, "internal", "encode retention: %w", err)
-		}
-		txn.Puts = []bus.Doc{{Key: key, Value: value}}
-	}
-	if _, err := s.documents.Transact(ctx, txn); err != nil {
-		return fmt.Errorf("set retention of %q: %w", topic, err)
-	}
-	if r.Cleanup.Compacts() && t != nil {
-		return s.beginCompaction(ctx, t)
-	}
-	return nil
-}
-
-// ownPolicy returns the policy in a document, the zero value if there is none.
-func (s *Storage) ownPolicy(key string) (policy bus.Retention, err error) {
-	d, ok := s.shards.meta().store.Doc(key)
-	if !ok {
-		return policy, nil
-	}
-	if err := json.Unmarshal(d.Value, &policy); err != nil {
-		return policy, fault.New(fault.Corrupt, "corrupt", "retention document %q: %w", key, err)
-	}
-	return policy, nil
-}
-
 // Retention returns the policy that a topic itself has, or otherwise that for all topics. A bound of 0 means no limit.
 func (s *Storage) Retention(topic string) (bus.Retention, error) {
 	t := s.shards.topic(topic)
@@ -120,7 +58,7 @@ func (s *Storage) Retention(topic string) (bus.Retention, error) {
 func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error) {
 	var policy bus.Retention
 	for _, key := range []string{retentionKey(nil, 0), retentionKey(t, bus.AnyPartition), retentionKey(t, partition)} {
-		specific, err := s.ownPolicy(key)
+		specific, _, err := readSettingsDoc[bus.Retention](s, key)
 		if err != nil {
 			return policy, err
 		}
@@ -131,7 +69,10 @@ func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error)
 			policy.MaxBytes = specific.MaxBytes
 		}
 		if specific.Cleanup != "" {
-			policy.Cleanup, policy.DeletionsMs = specific.Cleanup, specific.DeletionsMs
+			policy.Cleanup = specific.Cleanup
+		}
+		if specific.DeletionsMs != 0 {
+			policy.DeletionsMs = specific.DeletionsMs
 		}
 	}
 	policy.TTLMs, policy.MaxBytes = max(0, policy.TTLMs), max(0, policy.MaxBytes)
@@ -222,7 +163,7 @@ func (s *Storage) dueTrim(t *state.Topic, partition int32) (trim state.Trim, err
 	policy, err := s.policy(t, partition)
 	shard := s.shards.of(t.Shards[partition])
 	p, _ := shard.store.Partition(trim.ID)
-	if err != nil || policy == (bus.Retention{}) || policy.Cleanup == bus.CleanupCompact || p == nil {
+	if err != nil || policy == (bus.Retention{}) || !policy.Cleanup.Deletes() || p == nil {
 		return trim, err
 	}
 	first := p.First()

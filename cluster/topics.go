@@ -117,11 +117,19 @@ func (t *Topics) createOpen(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
 	if t.shards.topic(name) == nil {
-		if err := t.checkPartitions(int(partitions)); err != nil {
+		if err := t.checkNewTopic(name, partitions); err != nil {
 			return bus.Topic{}, err
 		}
 	}
 	return t.create(ctx, state.Topic{Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash)})
+}
+
+// checkNewTopic returns an error if a topic that does not exist cannot be created.
+func (t *Topics) checkNewTopic(name string, partitions int32) error {
+	if bus.ReservedTopic(name) {
+		return fault.New(fault.Invalid, "invalid_topic", "The name %q is reserved for an internal topic of Kafka", name)
+	}
+	return t.checkPartitions(int(partitions))
 }
 
 // placement distributes the partitions of a topic over the data shards.
@@ -155,8 +163,8 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	if err := t.commands.everywhere(ctx, proposal.KindGrowTopic); err != nil {
 		return fail(err)
 	}
-	shards := t.placement(name, partitions)
-	if len(topic.Shards) < len(shards) {
+	shards, before := t.placement(name, partitions), len(topic.Shards)
+	if before < len(shards) {
 		// Open the new partitions before they are added to the table, because clients can use them from then on.
 		grown := *topic
 		grown.Shards = append(slices.Clip(topic.Shards), shards[len(topic.Shards):]...)
@@ -179,6 +187,9 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 			"Topic %q has %d partitions, and can only get more", name, len(topic.Shards))
 	}
 	if err := t.openPartitions(ctx, topic); err != nil {
+		return fail(err)
+	}
+	if err := t.storage.compactNew(ctx, topic, before); err != nil {
 		return fail(err)
 	}
 	return busTopic(topic), nil
@@ -206,25 +217,35 @@ func (t *Topics) CreateInternal(ctx context.Context, name string, shard uint64) 
 	return t.create(ctx, state.Topic{Name: name, Internal: true, Shards: []uint64{shard}})
 }
 
-// create adds a topic to the table, then opens its partitions in their shards. If a crash interrupts this, reconcile or
-// the first append completes it.
+// create creates a topic, unless it exists with the same number of partitions.
 func (t *Topics) create(ctx context.Context, added state.Topic) (bus.Topic, error) {
+	topic, _, err := t.proposeTopic(ctx, &added, len(added.Name)+10*len(added.Shards)+32, func(dst []byte) []byte {
+		return proposal.EncodeCreateTopic(dst, added)
+	})
+	return topic, err
+}
+
+// proposeTopic adds a topic to the table with the command that encode appends, then opens its partitions in their
+// shards. If a crash interrupts this, reconcile or the first append completes it.
+func (t *Topics) proposeTopic(
+	ctx context.Context, added *state.Topic, size int, encode func([]byte) []byte,
+) (_ bus.Topic, existed bool, _ error) {
 	name, shards := added.Name, added.Shards
-	fail := func(err error) (bus.Topic, error) { return bus.Topic{}, fmt.Errorf("create topic %q: %w", name, err) }
+	fail := func(err error) (bus.Topic, bool, error) {
+		return bus.Topic{}, false, fmt.Errorf("create topic %q: %w", name, err)
+	}
 	if err := t.shared.changes.lock(ctx, oneCreation); err != nil {
 		return fail(err)
 	}
 	defer t.shared.changes.slots.Release(oneCreation)
-	answer, err := t.router.add(ctx, t.shards.meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
-		return proposal.EncodeCreateTopic(dst, added)
-	})
+	answer, err := t.router.add(ctx, t.shards.meta(), size, encode)
 	if err != nil {
 		return fail(err)
 	}
 	r := &wire.Reader{Rest: answer.Body}
 	id, partitions := r.Uint(), int(r.Uint())
 	if answer.Code == proposal.TopicExists && partitions != len(shards) {
-		return bus.Topic{}, fault.New(fault.Conflict, "topic_exists",
+		return bus.Topic{}, true, fault.New(fault.Conflict, "topic_exists",
 			"Topic %q exists with %d partitions, not %d", name, partitions, len(shards))
 	}
 	topic := t.shards.topic(name)
@@ -232,12 +253,12 @@ func (t *Topics) create(ctx context.Context, added state.Topic) (bus.Topic, erro
 	case topic == nil && ctx.Err() != nil: // created through another node, but not applied here yet
 		return fail(raftfault.UnknownOutcome(context.Cause(ctx)))
 	case topic == nil || topic.ID != id: // the topic was deleted meanwhile
-		return bus.Topic{}, errUnknownTopic(name)
+		return bus.Topic{}, false, errUnknownTopic(name)
 	}
 	if err := t.openPartitions(ctx, topic); err != nil {
 		return fail(err)
 	}
-	return busTopic(topic), nil
+	return busTopic(topic), answer.Code == proposal.TopicExists, nil
 }
 
 // openPartitions opens the partitions of a topic in the data shards, unless they are already open.

@@ -71,6 +71,9 @@ func (a Attributes) Origin() Origin {
 	return o
 }
 
+// LackTimestamp reports whether there are attributes, but no timestamp of the producer among them.
+func (a Attributes) LackTimestamp() bool { return len(a) > 0 && a[0]&flagTimestamp == 0 }
+
 // TimestampMs returns the producer's timestamp, or otherwise that of the append.
 func (r *Record) TimestampMs() int64 {
 	if len(r.Attributes) > 1 && r.Attributes[0]&flagTimestamp != 0 {

@@ -22,10 +22,12 @@ type unpacking struct {
 //
 // A few kilobytes can unpack to more than the limit. Once a request has wasted that much work, its other compressed
 // batches get an error after which clients send them again.
-func (r *call) decodeBatch(ctx context.Context, block *log.Block, records []byte) (recordbatch.Batch, error) {
+func (r *call) decodeBatch(
+	ctx context.Context, block *log.Block, records []byte, appendTime bool,
+) (recordbatch.Batch, error) {
 	limits := recordbatch.Limits{
 		RecordBytes: r.server.limits.RecordBytes, BatchBytes: unpackedShare * r.server.limits.RequestBytes,
-		Memory: &r.requestMemory,
+		Memory: &r.requestMemory, AppendTime: appendTime,
 	}
 	if !recordbatch.Compressed(records) {
 		return recordbatch.Decode(ctx, block, records, limits)

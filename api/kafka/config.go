@@ -34,9 +34,22 @@ type Topics interface {
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 	DeleteBefore(ctx context.Context, topic string, partition int32, before log.Offset) (records, freed int64, err error)
-	// Retention returns the policy that applies to a topic. A bound of 0 means no limit.
-	Retention(topic string) (bus.Retention, error)
-	SetRetention(ctx context.Context, topic string, partition int32, r bus.Retention) error
+}
+
+// Settings has the methods of a node for the settings of topics.
+type Settings interface {
+	// CreateTopicWith creates a topic together with its settings. It fails if the topic exists.
+	CreateTopicWith(
+		ctx context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
+	) (bus.Topic, error)
+	// Settings returns the settings that a topic has itself, or for "*" those that all topics inherit.
+	Settings(topic string) (bus.TopicSettings, error)
+	// NamedSettings returns a part of Settings, fast enough for every batch of a producer.
+	NamedSettings(topic string) (bus.NamedSettings, error)
+	// ChangeSettings calls change with the current settings, and again if they are changed concurrently.
+	ChangeSettings(ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error) error
+	// Settle is like Cluster.Confirm, but returns at once if the shard has no leader.
+	Settle(ctx context.Context, shard uint64)
 }
 
 // Cluster has the shards and members of a node.
@@ -57,6 +70,7 @@ type Cluster interface {
 // Node is a cluster node as the handlers see it. Its writes are forwarded to the leader.
 type Node interface {
 	Topics
+	Settings
 	Offsets
 	Cluster
 }

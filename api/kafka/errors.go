@@ -38,6 +38,8 @@ func codeOf(err error) int16 {
 	switch f.Code {
 	case "unknown_topic", "invalid_partition":
 		return kerr.UnknownTopicOrPartition.Code
+	case "invalid_topic":
+		return kerr.InvalidTopicException.Code
 	case "topic_exists":
 		return kerr.TopicAlreadyExists.Code
 	case "out_of_order_sequence":
@@ -76,6 +78,9 @@ func codeOf(err error) int16 {
 
 // batchCode returns the error code for a record batch that was refused.
 func batchCode(err error) int16 {
+	if r := new(refusal); errors.As(err, &r) {
+		return r.code
+	}
 	for cause, code := range map[error]int16{
 		recordbatch.ErrOldFormat:     kerr.UnsupportedForMessageFormat.Code,
 		recordbatch.ErrTooLarge:      kerr.MessageTooLarge.Code,

@@ -70,8 +70,8 @@ func (r *call) findTopic(ctx context.Context, name string, create bool) (bus.Top
 	if t, ok := node.Topic(name); ok {
 		return t, nil
 	}
-	if !create || !r.server.config.AutoCreate || !r.holds(access.Admin|access.Produce, name) {
-		return bus.Topic{}, fault.New(fault.NotFound, "unknown_topic", "There is no topic %q", name)
+	if !create || !r.server.config.AutoCreate || !r.holds(access.Admin|access.Produce, name) || bus.ReservedTopic(name) {
+		return bus.Topic{}, errNoTopic(name)
 	}
 	t, err := node.CreateHashedTopic(ctx, name, int32(r.server.limits.DefaultPartitions), keyHash)
 	if fault.KindOf(err) == fault.Conflict { // created at the same time in another way

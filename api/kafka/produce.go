@@ -25,6 +25,7 @@ type pending struct {
 	topic     string
 	partition int32
 	records   []byte
+	acks      int16
 	answer    kmsg.ProduceResponseTopicPartition
 }
 
@@ -92,7 +93,7 @@ func (r *call) readProduce(body []byte) (kmsg.Request, error) {
 			if err := r.reserve(batchBytes); err != nil {
 				return nil, err
 			}
-			q.batches = append(q.batches, pending{topic: topic, partition: in.Int32(), records: bytes(&in)})
+			q.batches = append(q.batches, pending{topic: topic, partition: in.Int32(), records: bytes(&in), acks: q.Acks})
 			skipTags()
 		}
 		skipTags()
@@ -118,14 +119,20 @@ func (r *call) append(ctx context.Context, b *pending) {
 		b.answer.ErrorCode, b.answer.CurrentLeader.LeaderID = kerr.NotLeaderForPartition.Code, leader.id
 		return
 	}
+	rules, err := r.produceRules(b.topic)
+	if err != nil {
+		fail(codeOf(err), err)
+		return
+	}
 	var block log.Block
-	batch, err := r.decodeBatch(ctx, &block, b.records)
+	batch, err := r.acceptBatch(ctx, &block, b.records, rules)
 	defer r.requestMemory.Give(batch.HeldBytes)
 	if err != nil {
 		fail(batchCode(err), err)
 		return
 	}
 	a := bus.Append{Topic: b.topic, Partition: b.partition, Block: block}
+	a.Everywhere = rules.everywhere && b.acks == allReplicas
 	if batch.ProducerID >= 0 {
 		a.Producer = &bus.Producer{ID: batch.ProducerID, Epoch: batch.Epoch, Sequence: batch.Sequence}
 	}
@@ -135,6 +142,9 @@ func (r *call) append(ctx context.Context, b *pending) {
 		return
 	}
 	b.answer.BaseOffset, b.answer.LogStartOffset = int64(done.Base), int64(p.First)
+	if rules.appendTime {
+		b.answer.LogAppendTime = r.appendTimeOf(b.topic, b.partition, done.Base)
+	}
 }
 
 // partition returns a partition of a topic that users can reach.

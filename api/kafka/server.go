@@ -22,6 +22,8 @@ type Server struct {
 	groups     *coordinator.Groups
 	groupStore *groupStore
 	chunks     sync.Pool // of *chunk
+
+	settings []setting // of topics, read-only
 }
 
 // New returns a server. It does not listen yet.
@@ -32,6 +34,7 @@ func New(c Config) *Server {
 		calls:   make(map[kmsg.Key]*served),
 		brokers: brokers{cluster: c.Node, address: c.Address},
 	}
+	s.settings = topicSettings(c.Limits)
 	for _, c := range calls() {
 		s.calls[c.key] = &c
 	}

@@ -1,13 +1,12 @@
 package kafka
 
 import (
-	"cmp"
-	"context"
+	"errors"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/internal/bus"
@@ -15,246 +14,213 @@ import (
 
 // setting is a setting of a topic in Kafka.
 type setting struct {
-	name  string
-	kind  kmsg.ConfigType
-	value string // what Leat does, in Kafka's terms
-	// fixed settings accept no other value. The others only tune Kafka's storage: any value is accepted, without effect.
-	fixed bool
+	name     string
+	nodeName string // of the broker's setting that is its default in Kafka, "" if there is none
+	kind     kmsg.ConfigType
+	usual    string // what Leat does for a topic without the setting, in Kafka's terms; "" for a number = not listed
+	// check returns the reason why a value is refused. Without it, a value of the wrong type only causes a warning,
+	// because release 0.3 accepted it.
+	check func(value string) error
+	// field is set for the settings that are stored in the retention policy, which HTTP changes too.
+	field *policyField
 }
 
+// policyField converts between a setting and its field in a retention policy.
+type policyField struct {
+	get func(bus.Retention) (value string, isSet bool)
+	set func(policy *bus.Retention, value *string) error // nil unsets the field
+}
+
+// The settings that apply to produced batches, see produceRules.
 const (
-	retentionTime = "retention.ms"
-	retentionSize = "retention.bytes"
-	largestRecord = "max.message.bytes"
-	cleanupPolicy = "cleanup.policy"
-	deletionsTime = "delete.retention.ms"
+	largestBatch    = "max.message.bytes"
+	leastReplicas   = "min.insync.replicas"
+	timestampType   = "message.timestamp.type"
+	timestampBefore = "message.timestamp.before.max.ms"
+	timestampAfter  = "message.timestamp.after.max.ms"
+	timestampApart  = "message.timestamp.difference.max.ms" // both of these, before Kafka 4
+
+	createTime, appendTime = "CreateTime", "LogAppendTime"
 )
 
-// settings lists the settings of a topic, without those for retention, compaction and the largest record.
-func settings() []setting {
-	const (
-		number, text = kmsg.ConfigTypeLong, kmsg.ConfigTypeString
-		truth, list  = kmsg.ConfigTypeBoolean, kmsg.ConfigTypeList
-	)
+const (
+	whole, long, fraction = kmsg.ConfigTypeInt, kmsg.ConfigTypeLong, kmsg.ConfigTypeDouble
+	word, truth, wordList = kmsg.ConfigTypeString, kmsg.ConfigTypeBoolean, kmsg.ConfigTypeList
+
+	unlimited = "9223372036854775807"
+)
+
+// topicSettings lists the topic settings of Kafka 4.1, and those that Kafka 4.0 has removed.
+func topicSettings(limits Limits) []setting {
+	ttl := boundField(func(p *bus.Retention) *int64 { return &p.TTLMs }, bus.NoBound)
+	size := boundField(func(p *bus.Retention) *int64 { return &p.MaxBytes }, bus.NoBound)
+	deletions := boundField(func(p *bus.Retention) *int64 { return &p.DeletionsMs }, math.MaxInt64)
+	day := strconv.FormatInt(bus.DefaultDeletionsMs, 10)
+	return append([]setting{
+		{"cleanup.policy", "log.cleanup.policy", wordList, "delete", nil, &policyField{getCleanup, setCleanup}},
+		{"retention.ms", "log.retention.ms", long, "-1", nil, ttl},
+		{"retention.bytes", "log.retention.bytes", long, "-1", nil, size},
+		{"delete.retention.ms", "log.cleaner.delete.retention.ms", long, day, nil, deletions},
+		{bus.MinCompactionLag, "log.cleaner.min.compaction.lag.ms", long, "0", nil, nil},
+		{bus.MaxCompactionLag, "log.cleaner.max.compaction.lag.ms", long, unlimited, nil, nil},
+		{largestBatch, "message.max.bytes", whole, strconv.Itoa(limits.RecordBytes), checkWhole, nil},
+		{leastReplicas, leastReplicas, whole, "1", nil, nil},
+		{timestampType, "log." + timestampType, word, createTime, checkTimestampType, nil},
+		{timestampBefore, "log." + timestampBefore, long, unlimited, nil, nil},
+		{timestampAfter, "log." + timestampAfter, long, unlimited, nil, nil},
+		{timestampApart, "", long, unlimited, nil, nil},
+		{"remote.storage.enable", "", truth, "false", checkNoRemoteStorage, nil},
+	}, storageSettings()...)
+}
+
+// storageSettings lists the settings that tune how Kafka stores and replicates records. Leat keeps their values for
+// the tools that compare them, and has nothing to apply them to.
+func storageSettings() []setting {
 	return []setting{
-		{"message.timestamp.type", text, "CreateTime", true},
-		{"remote.storage.enable", truth, "false", true},
-		{"compression.type", text, "uncompressed", false},
-		{"file.delete.delay.ms", number, "0", false},
-		{"flush.messages", number, "1", false},
-		{"flush.ms", number, "0", false},
-		{"follower.replication.throttled.replicas", list, "", false},
-		{"index.interval.bytes", number, "16384", false},
-		{"leader.replication.throttled.replicas", list, "", false},
-		{"local.retention.bytes", number, "-2", false},
-		{"local.retention.ms", number, "-2", false},
-		{"max.compaction.lag.ms", number, "9223372036854775807", false},
-		{"message.downconversion.enable", truth, "false", false},
-		{"message.format.version", text, "3.0-IV1", false},
-		{"message.timestamp.after.max.ms", number, "9223372036854775807", false},
-		{"message.timestamp.before.max.ms", number, "9223372036854775807", false},
-		{"message.timestamp.difference.max.ms", number, "9223372036854775807", false},
-		{"min.cleanable.dirty.ratio", kmsg.ConfigTypeDouble, "0.5", false},
-		{"min.compaction.lag.ms", number, "0", false},
-		{"min.insync.replicas", number, "1", false},
-		{"preallocate", truth, "false", false},
-		{"segment.bytes", number, "67108864", false},
-		{"segment.index.bytes", number, "10485760", false},
-		{"segment.jitter.ms", number, "0", false},
-		{"segment.ms", number, "9223372036854775807", false},
-		{"unclean.leader.election.enable", truth, "false", false},
+		{"compression.type", "compression.type", word, "uncompressed", nil, nil},
+		{"compression.gzip.level", "compression.gzip.level", whole, "-1", checkWhole, nil},
+		{"compression.lz4.level", "compression.lz4.level", whole, "9", checkWhole, nil},
+		{"compression.zstd.level", "compression.zstd.level", whole, "3", checkWhole, nil},
+		{"file.delete.delay.ms", "log.segment.delete.delay.ms", long, "0", nil, nil},
+		{"flush.messages", "log.flush.interval.messages", long, "1", nil, nil},
+		{"flush.ms", "log.flush.interval.ms", long, "0", nil, nil},
+		{"follower.replication.throttled.replicas", "", wordList, "", nil, nil},
+		{"index.interval.bytes", "log.index.interval.bytes", whole, "16384", nil, nil},
+		{"internal.segment.bytes", "", whole, "", checkWhole, nil},
+		{"leader.replication.throttled.replicas", "", wordList, "", nil, nil},
+		{"local.retention.bytes", "log.local.retention.bytes", long, "-2", nil, nil},
+		{"local.retention.ms", "log.local.retention.ms", long, "-2", nil, nil},
+		{"message.downconversion.enable", "", truth, "false", nil, nil},
+		{"message.format.version", "", word, "3.0-IV1", nil, nil},
+		{"min.cleanable.dirty.ratio", "log.cleaner.min.cleanable.ratio", fraction, "0.5", nil, nil},
+		{"preallocate", "log.preallocate", truth, "false", nil, nil},
+		{"remote.log.copy.disable", "", truth, "false", checkTruth, nil},
+		{"remote.log.delete.on.disable", "", truth, "false", checkTruth, nil},
+		{"segment.bytes", "log.segment.bytes", whole, "67108864", nil, nil},
+		{"segment.index.bytes", "log.index.size.max.bytes", whole, "10485760", nil, nil},
+		{"segment.jitter.ms", "log.roll.jitter.ms", long, "0", nil, nil},
+		{"segment.ms", "log.roll.ms", long, unlimited, nil, nil},
+		{"unclean.leader.election.enable", "unclean.leader.election.enable", truth, "false", nil, nil},
 	}
 }
 
-// change is a value for a setting of a topic, nil for the default.
-type change struct {
-	name  string
-	value *string
+// own returns the value that a topic itself has for the setting.
+func (s *setting) own(of bus.TopicSettings) (value string, isSet bool) {
+	text, named := of.Named[s.name]
+	if s.field == nil {
+		return text, named
+	}
+	// The text is only how a client spelled the value, such as "delete,compact". HTTP may have set another one since.
+	if spelled := of.Retention; named && s.field.set(&spelled, &text) == nil && spelled == of.Retention {
+		return text, true
+	}
+	return s.field.get(of.Retention)
 }
 
-// apply returns a retention policy with the changes that concern it, or an error for the first change that is not
-// supported.
-func (r *call) apply(policy bus.Retention, changes []change) (bus.Retention, error) {
-	for _, c := range changes {
-		var err error
-		switch c.name {
-		case retentionTime:
-			policy.TTLMs, err = retentionBound(c)
-		case retentionSize:
-			policy.MaxBytes, err = retentionBound(c)
-		case cleanupPolicy:
-			policy.Cleanup, err = cleanup(c)
-		case deletionsTime:
-			policy.DeletionsMs, err = retentionBound(c)
-			policy.DeletionsMs = max(0, policy.DeletionsMs)
-		case largestRecord:
-			most := r.server.limits.RecordBytes
-			if n, wrong := strconv.Atoi(orEmpty(c.value)); c.value != nil && (wrong != nil || n > most) {
-				err = unsupported(c, "the limit of the node is "+strconv.Itoa(most)+" bytes, --max-record-bytes")
-			}
-		default:
-			at := slices.IndexFunc(settings(), func(s setting) bool { return s.name == c.name })
-			if at < 0 {
-				err = unsupported(c, "it is not known")
-			} else if s := settings()[at]; s.fixed && c.value != nil && *c.value != s.value {
-				err = unsupported(c, "it is always "+s.value)
-			}
-		}
-		if err != nil {
-			return policy, err
+// normalize removes the differences between values that Kafka does not keep either.
+func (s *setting) normalize(value string) string {
+	switch s.kind {
+	case wordList:
+		return strings.Join(splitList(value), ",")
+	case truth:
+		value = strings.ToLower(value)
+	}
+	return strings.TrimSpace(value)
+}
+
+// checkType returns an error if a value does not have the type of the setting.
+func (s *setting) checkType(value string) error {
+	switch s.kind {
+	case whole, long:
+		return checkWhole(value)
+	case truth:
+		return checkTruth(value)
+	case fraction:
+		if _, err := strconv.ParseFloat(value, 64); err != nil {
+			return errors.New("it is a number")
 		}
 	}
-	return policy, nil
+	return nil
 }
 
-// retentionBound converts a bound of Kafka, where -1 keeps everything.
-func retentionBound(c change) (int64, error) {
-	if c.value == nil {
-		return 0, nil
+func splitList(value string) (items []string) {
+	for item := range strings.SplitSeq(value, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
 	}
-	n, err := strconv.ParseInt(*c.value, 10, 64)
-	switch {
-	case err != nil || n < -1:
-		return 0, unsupported(c, "it is a number, -1 for no limit")
-	case n == -1:
-		return bus.NoBound, nil
-	}
-	return max(n, 1), nil
+	return items
 }
 
-// cleanup converts the setting cleanup.policy.
-func cleanup(c change) (bus.Cleanup, error) {
-	if c.value == nil {
-		return bus.CleanupDelete, nil
+func checkWhole(value string) error {
+	if _, err := strconv.ParseInt(value, 10, 64); err != nil {
+		return errors.New("it is a whole number")
 	}
-	names := strings.Split(strings.ReplaceAll(*c.value, " ", ""), ",")
+	return nil
+}
+
+func checkTruth(value string) error {
+	if value != "true" && value != "false" {
+		return errors.New("it is true or false")
+	}
+	return nil
+}
+
+func checkTimestampType(value string) error {
+	if value != createTime && value != appendTime {
+		return errors.New("it is " + createTime + " or " + appendTime)
+	}
+	return nil
+}
+
+func checkNoRemoteStorage(value string) error {
+	if value != "false" {
+		return errors.New("there is no remote storage")
+	}
+	return nil
+}
+
+// boundField converts a limit of Kafka, where -1 keeps everything, to a field, where that is noLimit and 0 is unset.
+func boundField(in func(*bus.Retention) *int64, noLimit int64) *policyField {
+	return &policyField{
+		get: func(policy bus.Retention) (string, bool) {
+			return strconv.FormatInt(*in(&policy), 10), *in(&policy) != 0
+		},
+		set: func(policy *bus.Retention, value *string) error {
+			switch n, err := strconv.ParseInt(orEmpty(value), 10, 64); {
+			case value == nil:
+				*in(policy) = 0
+			case err != nil || n < -1:
+				return errors.New("it is a number, -1 for no limit")
+			case n == -1:
+				*in(policy) = noLimit
+			default:
+				*in(policy) = max(n, 1)
+			}
+			return nil
+		},
+	}
+}
+
+func getCleanup(policy bus.Retention) (string, bool) {
+	if policy.Cleanup == bus.CleanupNone {
+		return "", true
+	}
+	return string(policy.Cleanup), policy.Cleanup != ""
+}
+
+func setCleanup(policy *bus.Retention, value *string) error {
+	names := splitList(strings.ReplaceAll(orEmpty(value), " ", ""))
 	slices.Sort(names)
-	switch value := bus.Cleanup(strings.Join(slices.Compact(names), ",")); value {
-	case bus.CleanupDelete, bus.CleanupCompact, bus.CleanupBoth:
-		return value, nil
+	switch cleanup := bus.Cleanup(strings.Join(slices.Compact(names), ",")); {
+	case value == nil:
+		policy.Cleanup = ""
+	case cleanup == "":
+		policy.Cleanup = bus.CleanupNone
+	case cleanup == bus.CleanupDelete || cleanup.Compacts():
+		policy.Cleanup = cleanup
+	default:
+		return errors.New("it is a list of delete and compact")
 	}
-	return "", unsupported(c, "it is delete, compact or compact,delete")
-}
-
-func unsupported(c change, reason string) error {
-	return refuse(kerr.InvalidConfig.Code, "The setting %s cannot be %q: %s", c.name, orEmpty(c.value), reason)
-}
-
-// describeConfigs answers DescribeConfigs: the settings of topics, and none of nodes.
-func (r *call) describeConfigs(q *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
-	answer := kmsg.NewPtrDescribeConfigsResponse()
-	for _, asked := range q.Resources {
-		out := kmsg.DescribeConfigsResponseResource{ResourceType: asked.ResourceType, ResourceName: asked.ResourceName}
-		if asked.ResourceType == kmsg.ConfigResourceTypeTopic {
-			values, err := r.describeSettings(asked.ResourceName)
-			out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
-			for _, s := range values {
-				if asked.ConfigNames == nil || slices.Contains(asked.ConfigNames, s.Name) {
-					out.Configs = append(out.Configs, s)
-				}
-			}
-		}
-		answer.Resources = append(answer.Resources, out)
-	}
-	return answer, nil
-}
-
-func (r *call) describeSettings(topic string) (values []kmsg.DescribeConfigsResponseResourceConfig, err error) {
-	if err := r.allow(topic); err != nil {
-		return nil, err
-	}
-	policy, err := r.server.config.Node.Retention(topic)
-	if err != nil {
-		return nil, err
-	}
-	return r.settingsWith(policy), nil
-}
-
-// settingsWith returns the settings of a topic with a retention policy.
-func (r *call) settingsWith(policy bus.Retention) (values []kmsg.DescribeConfigsResponseResourceConfig) {
-	add := func(name, value string, kind kmsg.ConfigType, source kmsg.ConfigSource) {
-		values = append(values, kmsg.DescribeConfigsResponseResourceConfig{
-			Name: name, Value: &value, ConfigType: kind, Source: source, IsDefault: source == kmsg.ConfigSourceDefaultConfig,
-		})
-	}
-	for name, bound := range map[string]int64{retentionTime: policy.TTLMs, retentionSize: policy.MaxBytes} {
-		if bound == 0 {
-			add(name, "-1", kmsg.ConfigTypeLong, kmsg.ConfigSourceDefaultConfig)
-			continue
-		}
-		add(name, strconv.FormatInt(bound, 10), kmsg.ConfigTypeLong, kmsg.ConfigSourceDynamicTopicConfig)
-	}
-	setting := func(name, value, usual string, kind kmsg.ConfigType) {
-		source := kmsg.ConfigSourceDynamicTopicConfig
-		if value == usual {
-			source = kmsg.ConfigSourceDefaultConfig
-		}
-		add(name, value, kind, source)
-	}
-	setting(cleanupPolicy, string(cmp.Or(policy.Cleanup, bus.CleanupDelete)), string(bus.CleanupDelete),
-		kmsg.ConfigTypeList)
-	setting(deletionsTime, strconv.FormatInt(cmp.Or(policy.DeletionsMs, bus.DefaultDeletionsMs), 10),
-		strconv.FormatInt(bus.DefaultDeletionsMs, 10), kmsg.ConfigTypeLong)
-	add(largestRecord, strconv.Itoa(r.server.limits.RecordBytes), kmsg.ConfigTypeInt, kmsg.ConfigSourceDefaultConfig)
-	for _, s := range settings() {
-		add(s.name, s.value, s.kind, kmsg.ConfigSourceDefaultConfig)
-	}
-	return values
-}
-
-// alterConfigs answers AlterConfigs, which sets all settings of a topic: those that are missing get their default.
-func (r *call) alterConfigs(q *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
-	answer := kmsg.NewPtrAlterConfigsResponse()
-	for _, asked := range q.Resources {
-		changes := []change{{name: retentionTime}, {name: retentionSize}, {name: cleanupPolicy}, {name: deletionsTime}}
-		for _, c := range asked.Configs {
-			changes = append(changes, change{c.Name, c.Value})
-		}
-		err := r.changeSettings(asked.ResourceType, asked.ResourceName, changes, q.ValidateOnly)
-		answer.Resources = append(answer.Resources, kmsg.AlterConfigsResponseResource{
-			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
-			ErrorCode: codeOf(err), ErrorMessage: messageOf(err),
-		})
-	}
-	return answer, nil
-}
-
-// alterSomeConfigs answers IncrementalAlterConfigs.
-func (r *call) alterSomeConfigs(q *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
-	answer := kmsg.NewPtrIncrementalAlterConfigsResponse()
-	for _, asked := range q.Resources {
-		var changes []change
-		for _, c := range asked.Configs {
-			if c.Op == kmsg.IncrementalAlterConfigOpDelete {
-				c.Value = nil
-			}
-			changes = append(changes, change{c.Name, c.Value})
-		}
-		err := r.changeSettings(asked.ResourceType, asked.ResourceName, changes, q.ValidateOnly)
-		answer.Resources = append(answer.Resources, kmsg.IncrementalAlterConfigsResponseResource{
-			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
-			ErrorCode: codeOf(err), ErrorMessage: messageOf(err),
-		})
-	}
-	return answer, nil
-}
-
-func (r *call) changeSettings(kind kmsg.ConfigResourceType, topic string, changes []change, check bool) error {
-	if kind != kmsg.ConfigResourceTypeTopic {
-		return refuse(kerr.InvalidRequest.Code, "Only topics have settings that can be changed here")
-	}
-	if err := r.mayChange(topic); err != nil {
-		return err
-	}
-	old, err := r.server.config.Node.Retention(topic)
-	if err != nil {
-		return err
-	}
-	policy, err := r.apply(old, changes)
-	if err != nil || check || policy == old {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
-	defer cancel()
-	return r.server.config.Node.SetRetention(ctx, topic, bus.AnyPartition, policy)
+	return nil
 }

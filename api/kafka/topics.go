@@ -32,57 +32,75 @@ func (r *call) deadline(timeoutMs int32) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(r.ctx, min(timeout, maxTimeout))
 }
 
-// createTopics answers CreateTopics. Any replication factor is accepted: every node of the cluster has a replica.
+func errNoTopic(name string) error {
+	return fault.New(fault.NotFound, "unknown_topic", "There is no topic %q", name)
+}
+
+// createTopics answers CreateTopics. Any replication factor is accepted: the cluster decides where its shards are.
 func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
 	ctx, cancel := r.deadline(q.TimeoutMillis)
 	defer cancel()
 	answer := kmsg.NewPtrCreateTopicsResponse()
 	for i := range q.Topics {
-		asked := &q.Topics[i]
 		out := kmsg.NewCreateTopicsResponseTopic()
-		out.Topic = asked.Topic
-		partitions, policy, err := r.checkNewTopic(asked)
-		if err == nil && !q.ValidateOnly {
-			_, err = r.server.config.Node.CreateHashedTopic(ctx, asked.Topic, partitions, keyHash)
-			if err == nil && policy != (bus.Retention{}) {
-				err = r.server.config.Node.SetRetention(ctx, asked.Topic, bus.AnyPartition, policy)
-			}
+		partitions, values, err := r.createTopic(ctx, &q.Topics[i], q.ValidateOnly)
+		out.Topic, out.ErrorCode, out.ErrorMessage = q.Topics[i].Topic, codeOf(err), messageOf(err)
+		if err == nil {
+			out.NumPartitions, out.ReplicationFactor = partitions, int16(r.server.replicationFactor())
 		}
-		if err != nil {
-			out.ErrorCode, out.ErrorMessage = codeOf(err), messageOf(err)
-		} else {
-			out.NumPartitions, out.ReplicationFactor = partitions, int16(len(r.server.brokers.all()))
-			if applied, err := r.server.config.Node.Retention(asked.Topic); err == nil { // also that of all topics
-				policy = applied
-			}
-			for _, s := range r.settingsWith(policy) { // Java's client expects them
-				out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{
-					Name: s.Name, Value: s.Value, Source: int8(s.Source),
-				})
-			}
+		if err := r.chargeSettings(values); err != nil {
+			return nil, err
+		}
+		for _, s := range values { // Java's client expects them
+			out.Configs = append(out.Configs, kmsg.CreateTopicsResponseTopicConfig{
+				Name: s.Name, Value: s.Value, Source: int8(s.Source),
+			})
 		}
 		answer.Topics = append(answer.Topics, out)
 	}
 	return answer, nil
 }
 
-// checkNewTopic returns the number of partitions and the retention policy of a topic to be created.
-func (r *call) checkNewTopic(asked *kmsg.CreateTopicsRequestTopic) (partitions int32, policy bus.Retention, err error) {
-	if err := checkTopicName(asked.Topic); err != nil {
-		return 0, policy, err
-	}
-	if err := r.allow(asked.Topic); err != nil {
-		return 0, policy, err
-	}
-	if _, exists := r.server.config.Node.Topic(asked.Topic); exists {
-		return 0, policy, fault.New(fault.Conflict, "topic_exists", "Topic %q exists", asked.Topic)
+// createTopic creates a topic, or only checks that it could. It returns the number of its partitions and its settings.
+func (r *call) createTopic(
+	ctx context.Context, asked *kmsg.CreateTopicsRequestTopic, validateOnly bool,
+) (int32, []described, error) {
+	partitions, err := r.checkNewTopic(asked)
+	if err != nil {
+		return 0, nil, err
 	}
 	var changes []change
 	for _, c := range asked.Configs {
-		changes = append(changes, change{c.Name, c.Value})
+		changes = append(changes, change{name: c.Name, value: c.Value})
 	}
-	if policy, err = r.apply(policy, changes); err != nil {
-		return 0, policy, err
+	own := bus.TopicSettings{Named: make(bus.NamedSettings)}
+	warnings, err := r.server.edit(&own, changes)
+	if err != nil {
+		return 0, nil, err
+	}
+	if !validateOnly {
+		if _, err := r.server.config.Node.CreateTopicWith(ctx, asked.Topic, partitions, keyHash, own); err != nil {
+			return 0, nil, err
+		}
+		r.server.warnAbout(asked.Topic, warnings)
+	}
+	values, err := r.server.describeSettings(own)
+	return partitions, values, err
+}
+
+// checkNewTopic returns the number of partitions of a topic to be created.
+func (r *call) checkNewTopic(asked *kmsg.CreateTopicsRequestTopic) (partitions int32, err error) {
+	if err := checkTopicName(asked.Topic); err != nil {
+		return 0, err
+	}
+	if err := r.allow(asked.Topic); err != nil {
+		return 0, err
+	}
+	if _, exists := r.server.config.Node.Topic(asked.Topic); exists {
+		return 0, fault.New(fault.Conflict, "topic_exists", "Topic %q exists", asked.Topic)
+	}
+	if bus.ReservedTopic(asked.Topic) {
+		return 0, refuse(kerr.InvalidTopicException.Code, "The name is reserved for an internal topic of Kafka")
 	}
 	partitions = asked.NumPartitions
 	if n := len(asked.ReplicaAssignment); n > 0 {
@@ -94,7 +112,7 @@ func (r *call) checkNewTopic(asked *kmsg.CreateTopicsRequestTopic) (partitions i
 	if partitions < 1 || int(partitions) > r.server.limits.Partitions {
 		err = refuse(kerr.InvalidPartitions.Code, "A topic has 1 to %d partitions", r.server.limits.Partitions)
 	}
-	return partitions, policy, err
+	return partitions, err
 }
 
 // deleteTopics answers DeleteTopics.
@@ -103,7 +121,7 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 	defer cancel()
 	answer := kmsg.NewPtrDeleteTopicsResponse()
 	for _, name := range q.TopicNames {
-		err := r.mayChange(name)
+		err := r.mayChange(ctx, name)
 		if err == nil {
 			err = r.server.config.Node.DeleteTopic(ctx, name)
 		}
@@ -115,12 +133,16 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 }
 
 // mayChange returns an error if the client cannot change a topic.
-func (r *call) mayChange(topic string) error {
+func (r *call) mayChange(ctx context.Context, topic string) error {
 	if err := r.allow(topic); err != nil {
 		return err
 	}
-	if t, ok := r.server.config.Node.Topic(topic); !ok || t.Internal {
-		return fault.New(fault.NotFound, "unknown_topic", "There is no topic %q", topic)
+	node := r.server.config.Node
+	if _, ok := node.Topic(topic); !ok {
+		node.Settle(ctx, bus.MetaShard) // another node may just have created it
+	}
+	if t, ok := node.Topic(topic); !ok || t.Internal {
+		return errNoTopic(topic)
 	}
 	return nil
 }
@@ -131,7 +153,7 @@ func (r *call) createPartitions(q *kmsg.CreatePartitionsRequest) (*kmsg.CreatePa
 	defer cancel()
 	answer := kmsg.NewPtrCreatePartitionsResponse()
 	for _, asked := range q.Topics {
-		err := r.mayChange(asked.Topic)
+		err := r.mayChange(ctx, asked.Topic)
 		var t bus.Topic
 		if err == nil {
 			t, _ = r.server.config.Node.Topic(asked.Topic)
@@ -171,7 +193,7 @@ func (r *call) deleteRecords(q *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsR
 }
 
 func (r *call) deleteBefore(ctx context.Context, topic string, partition int32, before log.Offset) (log.Offset, error) {
-	if err := r.mayChange(topic); err != nil {
+	if err := r.mayChange(ctx, topic); err != nil {
 		return 0, err
 	}
 	p, err := r.partition(ctx, topic, partition)

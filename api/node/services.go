@@ -108,9 +108,9 @@ type Documents interface {
 type Trimming interface {
 	// DeleteBefore returns the number of records it deleted and the disk space it freed in bytes.
 	DeleteBefore(ctx context.Context, topic string, partition int32, before log.Offset) (records, freed int64, err error)
-	// SetRetention sets the policy of a topic, of one of its partitions, or of all topics without one of their own
-	// ("*"). A policy without bounds removes the existing one.
-	SetRetention(ctx context.Context, topic string, partition int32, r bus.Retention) error
+	// ChangeSettings changes the settings of a topic, or the retention policy of one of its partitions or of all topics
+	// ("*"). change gets the current settings. It is called again if they are changed concurrently.
+	ChangeSettings(ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error) error
 	// Retention returns the policy that applies to a topic.
 	Retention(topic string) (bus.Retention, error)
 }

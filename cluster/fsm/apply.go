@@ -177,10 +177,8 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 			code = proposal.OK
 			a.drop(topic)
 		}
-	case proposal.KindCompact:
-		if c := proposal.DecodeCompact(r); r.Err == nil {
-			code = a.compact(c)
-		}
+	case proposal.KindCompact, proposal.KindEndCompaction, proposal.KindCreateWithDocs:
+		code, body = a.settingsCommand(kind, r)
 	case proposal.KindOpenImport, proposal.KindImport, proposal.KindImportState, proposal.KindSetMoveState,
 		proposal.KindReassign, proposal.KindRemovePartitions, proposal.KindSetSlots, proposal.KindImportDocs:
 		code, err = mover{a}.command(index, kind, r)

@@ -50,7 +50,7 @@ func (a *applier) append(index uint64, c *proposal.Append) (proposal.Code, []byt
 
 // lacksKeys reports whether the partition is compacted and one of the records has no key.
 func (a *applier) lacksKeys(c *proposal.Append) bool {
-	if p := a.store.state.Partition(c.Partition); p == nil || !p.Compaction.Began() {
+	if p := a.store.state.Partition(c.Partition); p == nil || !p.Compaction.Active() {
 		return false
 	}
 	records := c.Block.Records(0, 0)
@@ -60,16 +60,6 @@ func (a *applier) lacksKeys(c *proposal.Append) bool {
 		}
 	}
 	return false
-}
-
-// compact begins or continues the compaction of a partition. The replicas compact their files later.
-func (a *applier) compact(c state.Compact) proposal.Code {
-	if code := a.store.writable(c.ID); code != proposal.OK {
-		return code
-	}
-	c.SinceMs = max(1, a.store.state.LogTimeMs())
-	a.do(c)
-	return proposal.OK
 }
 
 // appended encodes the result of an append.

@@ -59,8 +59,12 @@ const (
 	KindNotedReset   Kind = 30 // fenced u8 [, document, version], then as KindResetGroup, then metadata, -negative
 	KindDeleteCommit Kind = 31 // topic, partition, group
 
+	// These are for the settings of topics.
+	KindEndCompaction  Kind = 32 // topic, partition
+	KindCreateWithDocs Kind = 33 // as KindCreateTopic, then prefix, n, n × (key, value): see CreateWithDocs
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindDeleteCommit
+	LastKind = KindCreateWithDocs
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

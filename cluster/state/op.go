@@ -35,6 +35,7 @@ import (
 //	20 import    operations
 //	21 noted     topic, partition, group, offset, metadata, -negative
 //	22 uncommit  topic, partition, group
+//	23 ended     as compact, of a partition whose compaction has ended
 //
 // A state record of the shard's state log is the operations of one or more raft
 // entries, back to back.
@@ -61,6 +62,7 @@ const (
 	tagImport
 	tagNotedCommit
 	tagUncommit
+	tagCompactEnded
 )
 
 // Op is a validated change of the state: applying it cannot fail.
@@ -365,8 +367,8 @@ func decodeOp(src []byte) (Op, []byte, error) {
 		op = DeleteGroup{Topic: r.Uint(), Group: r.String()}
 	case tagProduced:
 		op = readProduced(r)
-	case tagCompact:
-		op = Compact{ID: ReadPartitionID(r), Compaction: readCompaction(r)}
+	case tagCompact, tagCompactEnded:
+		op = Compact{ID: ReadPartitionID(r), Compaction: readCompaction(r, src[0] == tagCompactEnded)}
 	case tagMoveState:
 		op = SetMoveState{ID: ReadPartitionID(r), To: MoveState(r.Byte()), ArrivedMs: r.Int()}
 	case tagRemovePartition:

@@ -8,11 +8,9 @@ import (
 	"net"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -73,35 +71,6 @@ func TestKafkaCalls(t *testing.T) {
 	}
 	if groups, err := dial(t, n.url).Groups(t.Context(), "t"); err != nil || len(groups) != 0 {
 		t.Errorf("after OffsetDelete: %+v, %v", groups, err)
-	}
-}
-
-// TestKafkaSettings creates topics with settings that are applied, have no effect, or are refused by name.
-func TestKafkaSettings(t *testing.T) {
-	t.Parallel()
-	n := startKafka(t, t.TempDir(), 0)
-	c := n.client(t)
-	for i, s := range []struct {
-		name, value string
-		want        error
-	}{
-		{"retention.ms", "60000", nil}, {"segment.bytes", "1000000", nil}, {"min.insync.replicas", "2", nil},
-		{"message.timestamp.type", "CreateTime", nil}, {"message.timestamp.type", "LogAppendTime", kerr.InvalidConfig},
-		{"cleanup.policy", "archive", kerr.InvalidConfig}, {"retention.ms", "a day", kerr.InvalidConfig},
-		{"max.message.bytes", "2000000000", kerr.InvalidConfig}, {"no.such.setting", "1", kerr.InvalidConfig},
-	} {
-		create, topic := kmsg.NewPtrCreateTopicsRequest(), kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t"+strconv.Itoa(i), 1, 3
-		topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: s.name, Value: &s.value}}
-		create.Topics = []kmsg.CreateTopicsRequestTopic{topic}
-		a, err := create.RequestWith(deadline(t), c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := kerr.ErrorForCode(a.Topics[0].ErrorCode)
-		if !errors.Is(got, s.want) || got != nil && !strings.Contains(*a.Topics[0].ErrorMessage, s.name) {
-			t.Errorf("a topic with %s=%s: %+v", s.name, s.value, a.Topics[0])
-		}
 	}
 }
 

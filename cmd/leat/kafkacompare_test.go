@@ -21,6 +21,7 @@ func scenarios() []scenario {
 	return slices.Concat(
 		recordScenarios(),
 		topicScenarios(),
+		settingScenarios(),
 	)
 }
 

@@ -122,7 +122,7 @@ func newTopicRetention(s *session) *cobra.Command {
 		Long: `Limit the age (--ttl) and the size (--max-bytes) of each partition of a topic or, with --partition,
 of one. The topic '*' stands for all that have no limits of their own. The new limits replace the
 old ones. For a limit that a partition does not have, that of the topic applies, then that of '*'.
-0 keeps records for ever.
+0 keeps records for ever, and stays until that limit is set again or --inherit removes it.
 
 With --cleanup compact, a topic keeps the newest record of each key instead, and with "compact,delete"
 both rules apply.`,

@@ -240,10 +240,14 @@ const (
 	CleanupDelete  Cleanup = "delete"         // those outside of the bounds
 	CleanupCompact Cleanup = "compact"        // those with a newer record of the same key
 	CleanupBoth    Cleanup = "compact,delete" // both
+	CleanupNone    Cleanup = "none"           // none, whatever the bounds are; in Kafka an empty list
 )
 
 // Compacts reports whether a topic keeps only the newest record of each key.
 func (c Cleanup) Compacts() bool { return c == CleanupCompact || c == CleanupBoth }
+
+// Deletes reports whether a topic deletes the records outside of its bounds.
+func (c Cleanup) Deletes() bool { return c != CleanupCompact && c != CleanupNone }
 
 // Shard is the status of a raft group as this node sees it.
 type Shard struct {

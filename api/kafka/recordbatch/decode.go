@@ -60,6 +60,8 @@ type Limits struct {
 	RecordBytes int // key, headers and value of a record
 	BatchBytes  int // records, unpacked
 	Memory      Memory
+	// AppendTime drops the timestamps of the producer, so that the records get the time of their append.
+	AppendTime bool
 }
 
 // Memory bounds the memory of all batches. Every buffer is taken from it before it is allocated.
@@ -104,6 +106,9 @@ func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (B
 		return b, fmt.Errorf("%w: it counts %d records", ErrCorrupt, count)
 	}
 	d := decoder{rest: kbin.Reader{Src: records}, firstMs: header.FirstTimestamp, limit: limits.RecordBytes}
+	if limits.AppendTime {
+		d.firstMs = -1
+	}
 	for i := range count {
 		r, err := d.record(i)
 		if err != nil {

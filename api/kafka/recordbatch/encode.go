@@ -12,13 +12,32 @@ import (
 	"leat/log"
 )
 
-// Append appends the next records of a cursor to dst as one batch: at least one, and no more than fit into maxBytes.
-// next is the offset after the last of them; it is 0 if there was no record.
+// Append appends the next records of a cursor to dst: at least one, and no more than fit into maxBytes. next is the
+// offset after the last of them; it is 0 if there was no record.
+//
+// The records form one batch, except for those that a producer sent and that have the time of their append. A batch of
+// the type LogAppendTime has one timestamp for all its records, so these need a batch for each time.
 func Append(dst []byte, records *log.Cursor, maxBytes int) (out []byte, next log.Offset) {
+	end := len(dst) + maxBytes
+	out, next, more := appendBatch(dst, records, maxBytes)
+	for more {
+		whole, before := len(out), *records
+		var after log.Offset
+		if out, after, more = appendBatch(out, records, end-whole); len(out) > end {
+			*records = before
+			return out[:whole], next
+		}
+		next = after
+	}
+	return out, next
+}
+
+// appendBatch is like Append for one batch. more reports that it ended at a record that needs another batch.
+func appendBatch(dst []byte, records *log.Cursor, maxBytes int) (out []byte, next log.Offset, more bool) {
 	start := len(dst)
 	var base log.Offset
 	var firstMs, maxMs int64
-	count := int32(0)
+	count, appendTime := int32(0), false
 	for {
 		before := *records
 		r, ok := records.Next()
@@ -27,8 +46,11 @@ func Append(dst []byte, records *log.Cursor, maxBytes int) (out []byte, next log
 		}
 		ms := r.TimestampMs()
 		if count == 0 {
-			base, firstMs, maxMs = r.Offset, ms, ms
+			base, firstMs, maxMs, appendTime = r.Offset, ms, ms, r.Attributes.LackTimestamp()
 			dst = append(dst, make([]byte, headerBytes)...)
+		} else if r.Attributes.LackTimestamp() != appendTime || appendTime && ms != firstMs {
+			*records, more = before, true
+			break
 		}
 		whole := len(dst)
 		dst = appendRecord(dst, &r, ms-firstMs, int64(r.Offset-base))
@@ -39,7 +61,7 @@ func Append(dst []byte, records *log.Cursor, maxBytes int) (out []byte, next log
 		count, next, maxMs = count+1, r.Offset+1, max(maxMs, ms)
 	}
 	if count == 0 {
-		return dst, 0
+		return dst, 0, false
 	}
 	b := dst[start:]
 	header := kmsg.RecordBatch{
@@ -47,9 +69,12 @@ func Append(dst []byte, records *log.Cursor, maxBytes int) (out []byte, next log
 		LastOffsetDelta: int32(next - base - 1), FirstTimestamp: firstMs, MaxTimestamp: maxMs,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count,
 	}
+	if appendTime {
+		header.Attributes = flagAppendTime
+	}
 	header.AppendTo(b[:0])
 	binary.BigEndian.PutUint32(b[checksumAt:], crc32.Checksum(b[checkedFrom:], crc32.MakeTable(crc32.Castagnoli)))
-	return dst, next
+	return dst, next, more
 }
 
 // usualOverhead is how many bytes a record usually has besides its key, value and headers.

@@ -1,0 +1,177 @@
+package kafka
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/internal/bus"
+)
+
+// described is a setting in an answer. Its synonyms are the values that it has on each level, the one that applies
+// first.
+type (
+	described = kmsg.DescribeConfigsResponseResourceConfig
+	synonym   = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
+)
+
+// describedBytes is about the memory of a described setting with its synonyms, without the text of its value.
+const describedBytes = 400
+
+// describeConfigs answers DescribeConfigs: the settings of topics and of nodes. Other resources have none.
+func (r *call) describeConfigs(q *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
+	defer cancel()
+	r.server.config.Node.Settle(ctx, bus.MetaShard) // the client may have made a change through another node
+	answer := kmsg.NewPtrDescribeConfigsResponse()
+	for _, asked := range q.Resources {
+		var values []described
+		var err error
+		switch asked.ResourceType {
+		case kmsg.ConfigResourceTypeTopic:
+			values, err = r.settingsOfTopic(asked.ResourceName)
+		case kmsg.ConfigResourceTypeBroker:
+			values, err = r.settingsOfNode(asked.ResourceName)
+		}
+		out := kmsg.DescribeConfigsResponseResource{
+			ResourceType: asked.ResourceType, ResourceName: asked.ResourceName,
+			ErrorCode: codeOf(err), ErrorMessage: messageOf(err),
+		}
+		for _, s := range values {
+			if !q.IncludeSynonyms {
+				s.ConfigSynonyms = nil
+			}
+			if len(asked.ConfigNames) == 0 || slices.Contains(asked.ConfigNames, s.Name) {
+				out.Configs = append(out.Configs, s)
+			}
+		}
+		if err := r.chargeSettings(out.Configs); err != nil {
+			return nil, err
+		}
+		answer.Resources = append(answer.Resources, out)
+	}
+	return answer, nil
+}
+
+// chargeSettings reserves the memory for settings in the response.
+func (r *call) chargeSettings(values []described) error {
+	bytes := 0
+	for _, s := range values {
+		bytes += describedBytes + len(*s.Value)
+	}
+	return r.charge(bytes)
+}
+
+func (r *call) settingsOfTopic(name string) ([]described, error) {
+	if err := r.allow(name); err != nil {
+		return nil, err
+	}
+	if t, ok := r.server.config.Node.Topic(name); !ok || t.Internal {
+		return nil, errNoTopic(name)
+	}
+	own, err := r.server.config.Node.Settings(name)
+	if err != nil {
+		return nil, err
+	}
+	return r.server.describeSettings(own)
+}
+
+// describeSettings returns all settings of a topic, given those that it has itself.
+func (s *Server) describeSettings(own bus.TopicSettings) (values []described, err error) {
+	all, err := s.config.Node.Settings("*")
+	if err != nil {
+		return nil, err
+	}
+	for i := range s.settings {
+		setting := &s.settings[i]
+		levels := setting.defaults(all)
+		if value, isSet := setting.own(own); isSet {
+			levels = slices.Insert(levels, 0,
+				synonym{Name: setting.name, Value: &value, Source: kmsg.ConfigSourceDynamicTopicConfig})
+		}
+		if len(levels) > 0 {
+			values = append(values, describeLevels(setting.name, setting.kind, levels))
+		}
+	}
+	return values, nil
+}
+
+// defaults returns the values that a topic inherits, given the policy for all topics.
+func (s *setting) defaults(all bus.TopicSettings) (levels []synonym) {
+	name := s.nodeName
+	if name == "" {
+		name = s.name
+	}
+	if value, isSet := s.own(all); isSet {
+		levels = append(levels, synonym{Name: name, Value: &value, Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig})
+	}
+	if s.usual != "" || s.kind == wordList {
+		levels = append(levels, synonym{Name: name, Value: &s.usual, Source: kmsg.ConfigSourceDefaultConfig})
+	}
+	return levels
+}
+
+func describeLevels(name string, kind kmsg.ConfigType, levels []synonym) described {
+	return described{
+		Name: name, ConfigType: kind, Value: levels[0].Value, Source: levels[0].Source,
+		IsDefault: levels[0].Source == kmsg.ConfigSourceDefaultConfig, ConfigSynonyms: levels,
+	}
+}
+
+// settingsOfNode returns the settings of the node with an ID. The name "" stands for the whole cluster, which has only
+// what the policy for all topics sets. None of them can be changed over this protocol.
+func (r *call) settingsOfNode(name string) (values []described, err error) {
+	all, err := r.server.config.Node.Settings("*")
+	if err != nil {
+		return nil, err
+	}
+	for i := range r.server.settings {
+		s := &r.server.settings[i]
+		if _, isSet := s.own(all); isSet || name != "" && s.nodeName != "" {
+			values = append(values, describeLevels(s.nodeName, s.kind, s.defaults(all)))
+		}
+	}
+	if name != "" {
+		nodes := r.server.brokers.all()
+		at := slices.IndexFunc(nodes, func(b broker) bool { return strconv.Itoa(int(b.id)) == name })
+		if at < 0 {
+			return nil, refuse(kerr.InvalidRequest.Code, "There is no node with the ID %.100q", name)
+		}
+		values = append(values, r.server.staticSettings(nodes[at])...)
+	}
+	for i := range values {
+		values[i].ReadOnly = true
+	}
+	return values, nil
+}
+
+// staticSettings returns the settings of a node that are not defaults for topic settings. The limits are those of this
+// node, because clients ask each node for its own.
+func (s *Server) staticSettings(of broker) (values []described) {
+	add := func(name string, kind kmsg.ConfigType, value string) {
+		values = append(values, describeLevels(name, kind,
+			[]synonym{{Name: name, Value: &value, Source: kmsg.ConfigSourceStaticBrokerConfig}}))
+	}
+	add("auto.create.topics.enable", truth, strconv.FormatBool(s.config.AutoCreate))
+	add("broker.id", whole, strconv.Itoa(int(of.id)))
+	add("connections.max.idle.ms", long, strconv.FormatInt(s.limits.IdleTimeout.Milliseconds(), 10))
+	add("default.replication.factor", whole, strconv.Itoa(s.replicationFactor()))
+	add("delete.topic.enable", truth, "true")
+	add("fetch.max.bytes", whole, strconv.Itoa(s.limits.AnswerBytes))
+	add("group.coordinator.rebalance.protocols", wordList, "classic")
+	add("log.cleaner.enable", truth, "true")
+	add("node.id", whole, strconv.Itoa(int(of.id)))
+	add("num.partitions", whole, strconv.Itoa(s.limits.DefaultPartitions))
+	add("offsets.topic.replication.factor", kmsg.ConfigTypeShort, strconv.Itoa(s.replicationFactor()))
+	add("socket.request.max.bytes", whole, strconv.Itoa(s.limits.RequestBytes))
+	return values
+}
+
+// replicationFactor returns how many nodes keep each partition.
+func (s *Server) replicationFactor() int {
+	const most = 3
+	return min(max(len(s.config.Node.Members()), 1), most)
+}

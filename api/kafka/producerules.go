@@ -1,0 +1,79 @@
+package kafka
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"leat/api/kafka/recordbatch"
+	"leat/log"
+)
+
+// allReplicas is the value of acks=all in a request.
+const allReplicas = -1
+
+// produceRules are the settings of a topic that apply to the batches of producers.
+type produceRules struct {
+	batchBytes        int64 // of a batch as the producer sent it
+	beforeMs, afterMs int64 // how far a timestamp may be from the node's clock
+	appendTime        bool  // records get the time of their append instead of the producer's timestamp
+	everywhere        bool  // with acks=all, a majority of the replicas is not enough
+}
+
+func (r *call) produceRules(topic string) (produceRules, error) {
+	named, err := r.server.config.Node.NamedSettings(topic)
+	apart := named.Number(timestampApart, math.MaxInt64)
+	const majority = 2 // of three replicas
+	return produceRules{
+		batchBytes: named.Number(largestBatch, math.MaxInt64),
+		beforeMs:   named.Number(timestampBefore, apart), afterMs: named.Number(timestampAfter, apart),
+		appendTime: named[timestampType] == appendTime,
+		everywhere: named.Number(leastReplicas, 1) > majority,
+	}, err
+}
+
+// acceptBatch is decodeBatch for a topic with these rules.
+func (r *call) acceptBatch(
+	ctx context.Context, block *log.Block, records []byte, rules produceRules,
+) (recordbatch.Batch, error) {
+	if int64(len(records)) > rules.batchBytes {
+		return recordbatch.Batch{}, refuse(kerr.MessageTooLarge.Code, "The batch has %d bytes, and the topic has %s=%d",
+			len(records), largestBatch, rules.batchBytes)
+	}
+	batch, err := r.decodeBatch(ctx, block, records, rules.appendTime)
+	if err != nil {
+		return batch, err
+	}
+	return batch, rules.checkTimestamps(block, time.Now().UnixMilli())
+}
+
+// checkTimestamps returns an error if the topic does not accept the timestamp of one of the records.
+func (p produceRules) checkTimestamps(block *log.Block, nowMs int64) error {
+	if p.beforeMs == math.MaxInt64 && p.afterMs == math.MaxInt64 {
+		return nil
+	}
+	records := block.Records(0, nowMs)
+	for record, ok := records.Next(); ok; record, ok = records.Next() {
+		if ms := record.TimestampMs(); nowMs-ms > p.beforeMs || ms-nowMs > p.afterMs {
+			return refuse(kerr.InvalidTimestamp.Code,
+				"Record %d has the timestamp %d, which is further from the node's time %d than the topic allows",
+				record.Offset, ms, nowMs)
+		}
+	}
+	return nil
+}
+
+// appendTimeOf returns the time at which a record was appended, -1 if it can no longer be read.
+func (r *call) appendTimeOf(topic string, partition int32, offset log.Offset) int64 {
+	frames, err := r.server.config.Node.Read(topic, partition, offset, 1, nil)
+	if err != nil {
+		return -1
+	}
+	records := frames.Records(offset)
+	if record, ok := records.Next(); ok {
+		return record.TimeMs
+	}
+	return -1
+}

@@ -1,0 +1,204 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strconv"
+
+	"leat/cluster/proposal"
+	"leat/cluster/state"
+	"leat/internal/bus"
+	"leat/internal/fault"
+)
+
+// namedSuffix follows the key of a topic's retention policy in the key of the document with its bus.NamedSettings, as
+// in "retention/7/named". That is a document of its own because nodes of release 0.3 rewrite a policy without the
+// members that they do not know. Every change writes the policy too, so the version of the policy covers both.
+const namedSuffix = "/named"
+
+// ChangeSettings changes the settings of a topic. With a partition, or with the topic "*" for all topics, it changes a
+// retention policy, of which only the bounds count.
+//
+// change gets the current settings, with a map that it may modify. If they are changed concurrently, it is called
+// again with the newer ones, so no change is lost. If it returns an error, nothing is changed.
+func (s *Storage) ChangeSettings(
+	ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error,
+) error {
+	for {
+		t, err := s.settingsOwner(ctx, topic, partition)
+		if err != nil {
+			return err
+		}
+		if err := s.tryChange(ctx, t, retentionKey(t, partition), change); !bus.IsFenced(err) {
+			return err
+		}
+	}
+}
+
+// settingsOwner returns the topic whose settings are to be changed, nil for "*". When it returns, this node has all
+// changes that were acknowledged before the call.
+func (s *Storage) settingsOwner(ctx context.Context, topic string, partition int32) (*state.Topic, error) {
+	if topic == "*" {
+		return nil, s.shards.confirm(ctx, bus.MetaShard)
+	}
+	t, err := s.shards.latestTopic(ctx, topic)
+	if err == nil && partition != bus.AnyPartition && (partition < 0 || int(partition) >= len(t.Shards)) {
+		return nil, errUnknownPartition(topic, partition, int32(len(t.Shards)))
+	}
+	return t, err
+}
+
+// tryChange changes the settings under a key. The error is Conflict "fenced" if they have changed since it read them.
+func (s *Storage) tryChange(
+	ctx context.Context, t *state.Topic, key string, change func(*bus.TopicSettings) error,
+) error {
+	old, version, err := s.readSettings(key)
+	if err != nil {
+		return err
+	}
+	changed := bus.TopicSettings{Retention: old.Retention, Named: make(bus.NamedSettings)}
+	maps.Copy(changed.Named, old.Named)
+	if err := change(&changed); err != nil {
+		return err
+	}
+	if changed.Retention == old.Retention && maps.Equal(changed.Named, old.Named) {
+		return nil
+	}
+	if err := s.checkCleanup(ctx, changed.Retention.Cleanup); err != nil {
+		return err
+	}
+	// A full disk admits the change, because a shorter retention is how space is freed.
+	txn := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: key, Version: version}, Frees: true}
+	docs := settingsDocs(changed)
+	for _, d := range docs {
+		txn.Puts = append(txn.Puts, bus.Doc{Key: key + d.Key, Value: d.Value})
+	}
+	txn.Deletes = []string{key, key + namedSuffix}[len(docs):]
+	if _, err := s.documents.Transact(ctx, txn); err != nil {
+		return fmt.Errorf("change %s: %w", key, err)
+	}
+	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
+	case t != nil && is && !was:
+		return s.beginCompaction(ctx, t, 0)
+	case t != nil && was && !is:
+		return s.endCompaction(ctx, t)
+	}
+	return nil
+}
+
+// checkCleanup returns an error if a node of the cluster would misread a policy and delete records that it keeps.
+func (s *Storage) checkCleanup(ctx context.Context, cleanup bus.Cleanup) error {
+	switch {
+	case cleanup.Compacts():
+		return s.commands.everywhere(ctx, proposal.KindCompact)
+	case cleanup == bus.CleanupNone:
+		return s.commands.everywhere(ctx, proposal.KindEndCompaction)
+	}
+	return nil
+}
+
+// settingsDocs returns the documents that store settings: none, the policy, or the policy and the named settings. Their
+// keys are relative to that of the policy.
+func settingsDocs(settings bus.TopicSettings) []proposal.Put {
+	policy, _ := json.Marshal(settings.Retention) // numbers and strings can always be encoded
+	named, _ := json.Marshal(settings.Named)
+	switch {
+	case len(settings.Named) > 0:
+		return []proposal.Put{{Value: policy}, {Key: namedSuffix, Value: named}}
+	case settings.Retention != bus.Retention{}:
+		return []proposal.Put{{Value: policy}}
+	}
+	return nil
+}
+
+// Settings returns the settings that a topic has itself, or for "*" the policy for all topics.
+func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
+	t := s.shards.topic(topic)
+	if t == nil && topic != "*" {
+		return bus.TopicSettings{}, errUnknownTopic(topic)
+	}
+	settings, _, err := s.readSettings(retentionKey(t, bus.AnyPartition))
+	return settings, err
+}
+
+// NamedSettings returns only the field Named of Settings. It is fast enough to be called for every request.
+func (s *Storage) NamedSettings(topic string) (bus.NamedSettings, error) {
+	t := s.shards.topic(topic)
+	if t == nil {
+		return nil, errUnknownTopic(topic)
+	}
+	named, _, err := readSettingsDoc[bus.NamedSettings](s, retentionPrefix+strconv.FormatUint(t.ID, 10)+namedSuffix)
+	return named, err
+}
+
+// readSettings returns the settings under a key as they were at one moment, and their version.
+func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version uint64, err error) {
+	for {
+		if settings.Retention, version, err = readSettingsDoc[bus.Retention](s, key); err != nil {
+			return settings, 0, err
+		}
+		if settings.Named, _, err = readSettingsDoc[bus.NamedSettings](s, key+namedSuffix); err != nil {
+			return settings, 0, err
+		}
+		if now, _ := s.shards.meta().store.Doc(key); now.Version == version {
+			return settings, version, nil
+		}
+	}
+}
+
+// readSettingsDoc decodes a document of the metadata shard. If there is none, it returns zero values.
+func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, err error) {
+	d, ok := s.shards.meta().store.Doc(key)
+	if !ok {
+		return value, 0, nil
+	}
+	var decoded T // on the heap, so it is only declared when it is needed
+	if err := json.Unmarshal(d.Value, &decoded); err != nil {
+		return value, 0, fault.New(fault.Corrupt, "corrupt", "document %q: %w", key, err)
+	}
+	return decoded, d.Version, nil
+}
+
+// CreateTopicWith creates a topic together with its settings, so that no client or crash finds it without them. If the
+// topic exists, the error is Conflict "topic_exists" and its settings stay as they are.
+func (t *Topics) CreateTopicWith(
+	ctx context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
+) (bus.Topic, error) {
+	if t.shards.topic(name) != nil {
+		return bus.Topic{}, errTopicExists(name)
+	}
+	if t.commands.everywhere(ctx, proposal.KindCreateWithDocs) != nil { // older nodes need two steps
+		topic, err := t.CreateHashedTopic(ctx, name, partitions, hash)
+		if err != nil {
+			return topic, err
+		}
+		return topic, t.storage.ChangeSettings(ctx, name, bus.AnyPartition, func(have *bus.TopicSettings) error {
+			*have = settings
+			return nil
+		})
+	}
+	if err := t.checkNewTopic(name, partitions); err != nil {
+		return bus.Topic{}, err
+	}
+	c := proposal.CreateWithDocs{
+		Topic:  state.Topic{Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash)},
+		Prefix: retentionPrefix, Docs: settingsDocs(settings),
+	}
+	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
+	if err != nil {
+		return topic, err
+	}
+	if existed {
+		return bus.Topic{}, errTopicExists(name)
+	}
+	if created := t.shards.topic(name); created != nil {
+		err = t.storage.compactNew(ctx, created, 0)
+	}
+	return topic, err
+}
+
+func errTopicExists(name string) error {
+	return fault.New(fault.Conflict, "topic_exists", "Topic %q exists", name)
+}
