@@ -33,6 +33,9 @@ func (r groupCall) describeGroups(q *kmsg.DescribeGroupsRequest) (*kmsg.Describe
 		out.Group = name
 		var d coordinator.Description
 		if d, out.ErrorCode = r.describe(ctx, name); out.ErrorCode == 0 {
+			out.ErrorCode = r.restrict(ctx, name, &d)
+		}
+		if out.ErrorCode == 0 {
 			if err := r.charge(fillDescription(&out, &d)); err != nil {
 				return nil, err
 			}
@@ -54,7 +57,7 @@ func (r groupCall) describe(ctx context.Context, name string) (d coordinator.Des
 	if failed != coordinator.OK || d.Exists {
 		return d, int16(failed)
 	}
-	places, _, err := r.allCommits(ctx, name)
+	places, _, err := r.allCommits(ctx, name, r.sees)
 	d.Exists = len(places) > 0
 	return d, groupCode(err)
 }
@@ -91,13 +94,16 @@ func (r groupCall) listGroups(q *kmsg.ListGroupsRequest) (*kmsg.ListGroupsRespon
 	}
 	names, err := r.groupNames(ctx)
 	answer.ErrorCode = groupCode(err)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		d, code := r.server.groups.Describe(ctx, name)
 		if code == coordinator.NotAvailable {
 			answer.ErrorCode, answer.Groups = int16(code), nil
 			break
 		}
 		if code != coordinator.OK || !passes(q.StatesFilter, d.State) || !passes(q.TypesFilter, classicType) {
+			continue
+		}
+		if r.limited() && !names[name] && !r.readsOwnTopics(&d) {
 			continue
 		}
 		if err := r.charge(groupEntryBytes + len(name) + len(d.ProtocolType)); err != nil {
@@ -110,8 +116,9 @@ func (r groupCall) listGroups(q *kmsg.ListGroupsRequest) (*kmsg.ListGroupsRespon
 	return answer, nil
 }
 
-// groupNames returns the names of the groups that this node coordinates, sorted.
-func (r groupCall) groupNames(ctx context.Context) ([]string, error) {
+// groupNames returns the names of the groups that this node coordinates. The value is true for those with offsets in
+// topics that the client may read.
+func (r groupCall) groupNames(ctx context.Context) (map[string]bool, error) {
 	store := r.server.groupStore
 	shards := store.shards()
 	if len(shards) == 0 {
@@ -122,15 +129,20 @@ func (r groupCall) groupNames(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	maps.DeleteFunc(names, func(name string, _ bool) bool { return shards[store.node.DataShard(name)] == 0 })
+	add := func(name string) {
+		if !names[name] {
+			names[name] = false
+		}
+	}
 	for shard := range shards {
-		if err := store.scan(ctx, shard, recordPrefix, func(name string, _ bus.Doc) { names[name] = true }); err != nil {
+		if err := store.scan(ctx, shard, recordPrefix, func(name string, _ bus.Doc) { add(name) }); err != nil {
 			return nil, err
 		}
 	}
 	for _, name := range r.server.groups.Names() {
-		names[name] = true
+		add(name)
 	}
-	return slices.Sorted(maps.Keys(names)), nil
+	return names, nil
 }
 
 // passes reports whether a filter of ListGroups is empty or has a value, in whatever case.
@@ -145,7 +157,7 @@ func (r groupCall) deleteGroups(q *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroups
 	defer cancel()
 	answer := kmsg.NewPtrDeleteGroupsResponse()
 	for _, name := range q.Groups {
-		out := kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: r.checkGroup(name)}
+		out := kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: r.checkMembers(name)}
 		if out.ErrorCode == 0 {
 			out.ErrorCode = int16(r.server.groups.Delete(ctx, name, func(ctx context.Context, exists bool) error {
 				return r.deleteGroup(ctx, name, exists)
@@ -162,7 +174,11 @@ func (r groupCall) deleteGroups(q *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroups
 // deleteGroup deletes a group that has no members in this protocol. exists says that it has had some.
 func (r groupCall) deleteGroup(ctx context.Context, name string, exists bool) error {
 	node := r.server.config.Node
-	places, _, err := r.allCommits(ctx, name)
+	places, _, err := r.allCommits(ctx, name, r.sees)
+	if err != nil {
+		return err
+	}
+	shared, err := r.hasOtherCommits(ctx, name) // then only the offsets in the token's topics are deleted
 	if err != nil {
 		return err
 	}
@@ -171,7 +187,7 @@ func (r groupCall) deleteGroup(ctx context.Context, name string, exists bool) er
 		return err
 	case taken:
 		return coordinator.NonEmptyGroup
-	case !exists && len(places) == 0:
+	case (!exists || shared) && len(places) == 0:
 		return coordinator.GroupNotFound
 	}
 	for _, g := range slices.CompactFunc(places, func(a, b bus.GroupOffset) bool { return a.Topic == b.Topic }) {
@@ -179,6 +195,9 @@ func (r groupCall) deleteGroup(ctx context.Context, name string, exists bool) er
 		if err != nil && groupCode(err) != kerr.UnknownTopicOrPartition.Code {
 			return err
 		}
+	}
+	if shared {
+		return nil
 	}
 	return r.server.groupStore.delete(ctx, name)
 }

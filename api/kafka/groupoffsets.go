@@ -137,12 +137,14 @@ func isNotReady(err error) bool {
 	return f != nil && f.Code == "not_ready"
 }
 
-// allCommits returns the commits of a group in all topics that the client may read, sorted by topic and partition.
-func (r groupCall) allCommits(ctx context.Context, group string) ([]bus.GroupOffset, []*bus.Commit, error) {
+// allCommits returns the commits of a group in the topics that are wanted, sorted by topic and partition.
+func (r groupCall) allCommits(
+	ctx context.Context, group string, wanted func(topic string) bool,
+) ([]bus.GroupOffset, []*bus.Commit, error) {
 	var places []bus.GroupOffset
 	r.server.config.Node.Settle(ctx, bus.MetaShard)
 	for _, t := range r.server.config.Node.ListTopics() {
-		if r.sees(t.Name) {
+		if wanted(t.Name) {
 			for p := range t.Partitions {
 				places = append(places, bus.GroupOffset{Group: group, Topic: t.Name, Partition: p})
 			}
@@ -221,7 +223,7 @@ func (r groupCall) groupOffsets(
 }
 
 func (r groupCall) allOffsets(ctx context.Context, group string) (all []kmsg.OffsetFetchResponseGroupTopic, _ error) {
-	places, commits, err := r.allCommits(ctx, group)
+	places, commits, err := r.allCommits(ctx, group, r.sees)
 	for i, g := range places {
 		if i == 0 || places[i-1].Topic != g.Topic {
 			all = append(all, kmsg.OffsetFetchResponseGroupTopic{Topic: g.Topic})
@@ -237,19 +239,23 @@ func (r groupCall) someOffsets(
 ) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
 	all := offsetsAsked(asked.Topics, func(topic string) int16 { return codeOf(r.allow(topic)) })
 	var places []bus.GroupOffset
-	var entries []*kmsg.OffsetFetchResponseGroupTopicPartition
+	// A partition is read once, however often it is named: its metadata may be large.
+	entries := make(map[bus.GroupOffset][]*kmsg.OffsetFetchResponseGroupTopicPartition)
 	for _, t := range all {
 		for i, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				places = append(places, bus.GroupOffset{Group: asked.Group, Topic: t.Topic, Partition: p.Partition})
-				entries = append(entries, &t.Partitions[i])
+			if p.ErrorCode != 0 {
+				continue
+			}
+			g := bus.GroupOffset{Group: asked.Group, Topic: t.Topic, Partition: p.Partition}
+			if entries[g] = append(entries[g], &t.Partitions[i]); len(entries[g]) == 1 {
+				places = append(places, g)
 			}
 		}
 	}
 	commits, err := r.server.config.Node.Commits(ctx, places)
 	for i, c := range commits {
-		if c != nil {
-			*entries[i] = fetchedOffset(places[i].Partition, c)
+		for _, entry := range entries[places[i]] {
+			*entry = fetchedOffset(places[i].Partition, c)
 		}
 	}
 	return all, err

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/api/access"
 	"leat/api/kafka/coordinator"
 )
 
@@ -112,7 +113,7 @@ func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCo
 func (r groupCall) joinGroup(q *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
 	answer := kmsg.NewPtrJoinGroupResponse()
 	answer.Generation, answer.MemberID = -1, q.MemberID
-	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode != 0 {
+	if answer.ErrorCode = r.checkMembers(q.Group); answer.ErrorCode != 0 {
 		return answer, nil
 	}
 	host, _, _ := net.SplitHostPort(r.RemoteAddr().String())
@@ -128,7 +129,17 @@ func (r groupCall) joinGroup(q *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse,
 			Name: p.Name, Metadata: bytes.Clone(p.Metadata), Topics: subscription(q.ProtocolType, p.Metadata),
 		})
 	}
+	if q.ProtocolType != consumerProtocol {
+		request.Prefixes = r.rights.Prefixes(access.Consume)
+	}
+	own := coordinator.MemberState{Protocols: request.Protocols, Prefixes: request.Prefixes}
+	if answer.ErrorCode = r.checkCovered(q.Group, q.ProtocolType, own); answer.ErrorCode != 0 {
+		return answer, nil
+	}
 	joined := r.server.groups.Join(r.polls, request)
+	if answer.ErrorCode = r.checkCovered(q.Group, joined.ProtocolType, joined.Members...); answer.ErrorCode != 0 {
+		return answer, nil // they have joined while this request was waiting
+	}
 	answer.ErrorCode, answer.MemberID, answer.LeaderID = int16(joined.Code), joined.Member, joined.Leader
 	if joined.Code != coordinator.OK {
 		return answer, nil
@@ -166,7 +177,7 @@ func subscription(protocolType string, metadata []byte) (topics []string) {
 // syncGroup answers SyncGroup.
 func (r groupCall) syncGroup(q *kmsg.SyncGroupRequest) (*kmsg.SyncGroupResponse, error) {
 	answer := kmsg.NewPtrSyncGroupResponse()
-	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode != 0 {
+	if answer.ErrorCode = r.checkMembers(q.Group); answer.ErrorCode != 0 {
 		return answer, nil
 	}
 	request := coordinator.SyncRequest{
@@ -185,7 +196,7 @@ func (r groupCall) syncGroup(q *kmsg.SyncGroupRequest) (*kmsg.SyncGroupResponse,
 // heartbeat answers Heartbeat.
 func (r groupCall) heartbeat(q *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 	answer := kmsg.NewPtrHeartbeatResponse()
-	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode == 0 {
+	if answer.ErrorCode = r.checkMembers(q.Group); answer.ErrorCode == 0 {
 		answer.ErrorCode = int16(r.server.groups.Heartbeat(r.ctx, memberOf(q.Group, q.MemberID, q.InstanceID, q.Generation)))
 	}
 	return answer, nil
@@ -196,7 +207,7 @@ func (r groupCall) leaveGroup(q *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupRespon
 	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
 	defer cancel()
 	answer := kmsg.NewPtrLeaveGroupResponse()
-	if answer.ErrorCode = r.checkGroup(q.Group); answer.ErrorCode != 0 {
+	if answer.ErrorCode = r.checkMembers(q.Group); answer.ErrorCode != 0 {
 		return answer, nil
 	}
 	if q.Version < severalLeaveFrom {

@@ -21,6 +21,7 @@ type JoinRequest struct {
 	// SkipsAssignment says that the client understands JoinAnswer.Assigned.
 	SkipsAssignment bool
 	Protocols       []Protocol
+	Prefixes        []string // see MemberState
 }
 
 // JoinAnswer is a place in a generation. Only the leader gets the members.
@@ -113,6 +114,7 @@ func newID(r *JoinRequest) string { return cmp.Or(r.Instance, r.Client) + "-" + 
 // update copies a request to its member, which then waits for the answer.
 func (g *group) update(m *member, r *JoinRequest, answer chan JoinAnswer) {
 	m.Client, m.Host, m.Session, m.Rebalance, m.Protocols = r.Client, r.Host, r.Session, r.Rebalance, r.Protocols
+	m.Prefixes = r.Prefixes
 	if r.Instance != "" {
 		m.Instance, g.instances[r.Instance] = r.Instance, m.ID
 	}

@@ -47,6 +47,8 @@ type MemberState struct {
 	// instance may be missing too. The member supplies both when it joins again.
 	Protocols  []Protocol `json:"protocols,omitempty"`
 	Assignment []byte     `json:"assignment,omitempty"`
+	// Prefixes begin the topics that the member's token may consume, if the member is not a consumer.
+	Prefixes []string `json:"prefixes,omitempty"`
 }
 
 // Protocol is a way to assign partitions that a member supports, with what it tells the leader.
