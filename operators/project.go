@@ -244,6 +244,9 @@ func (o *projection) appendRow(p *Project, b *dataflow.Batch, row int) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.Name, err)
 		}
+		if len(v.Str) > 16*MaxRowBytes { // not worth copying, as the result of collect may be
+			return errLongRow
+		}
 		o.text = append(o.text, p.prefixes[i]...)
 		o.text = codecs.AppendJSON(o.text, v)
 		if len(o.text)-from > 8*MaxRowBytes {

@@ -53,14 +53,18 @@ func (items) result(a *accumulator, parts []Partial) codecs.Value {
 
 // arrayValue returns an array of n elements.
 func arrayValue(n int, element func(i int) codecs.Value) codecs.Value {
-	text := []byte{'['}
+	size := len("[]")
+	for i := range n { // the array may be as large as the whole state, so it is not grown and copied step by step
+		size += len(element(i).Str) + len(`"",`)
+	}
+	text := append(make([]byte, 0, size), '[')
 	for i := range n {
 		if i > 0 {
 			text = append(text, ',')
 		}
 		text = codecs.AppendElement(text, element(i))
 	}
-	return codecs.ArrayValue(string(append(text, ']')))
+	return codecs.ArrayValue(view(append(text, ']')))
 }
 
 // Stored are the number of items, the length of the list, and the list.

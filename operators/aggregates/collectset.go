@@ -6,6 +6,10 @@ var collectSet = Function{
 	Name: "collect_set", Doc: "an array of the different values in ascending order", InAnyOrder: true, Type: anArray,
 	bag: tallies{of: func(a *accumulator, r *reading) codecs.Value {
 		slots := r.sorted().slots()
-		return arrayValue(len(slots), func(i int) codecs.Value { return a.keyValue(r.total.Key(slots[i])) })
+		values := make([]codecs.Value, len(slots))
+		for i, slot := range slots {
+			values[i] = a.keyValue(r.total.Key(slot))
+		}
+		return arrayValue(len(values), func(i int) codecs.Value { return values[i] })
 	}},
 }
