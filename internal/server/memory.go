@@ -25,8 +25,8 @@ func availableMemory(root fs.FS) int64 {
 	most := cmp.Or(numberAfter(root, "proc/meminfo", "MemTotal:")<<10, unknown)
 	if limit := numberAfter(root, "proc/self/limits", "Max address space"); limit > 0 {
 		// The runtime reserves much address space at its start. It never returns any, and a large slice that grows needs
-		// a new range, so only half of the rest can be counted on.
-		most = min(most, max(limit-numberAfter(root, "proc/self/status", "VmSize:")<<10, 128<<20)/2)
+		// a new range, so only a third of the rest can be counted on.
+		most = min(most, max(limit-numberAfter(root, "proc/self/status", "VmSize:")<<10, 128<<20)/3)
 	}
 	for _, group := range controlGroups(root) {
 		for _, name := range []string{

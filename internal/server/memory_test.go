@@ -20,7 +20,7 @@ func TestDefaultStateBytes(t *testing.T) {
 		"one of version 1":    {fstest.MapFS{"sys/fs/cgroup/memory/memory.limit_in_bytes": text("1073741824")}, 512 << 20},
 		"one above the whole": {fstest.MapFS{"proc/meminfo": machine, "sys/fs/cgroup/memory/memory.limit_in_bytes": text("9223372036854771712")}, 4 << 30},
 		"an address space": {fstest.MapFS{"proc/meminfo": machine, "proc/self/status": text("VmSize:\t 1048576 kB\n"),
-			"proc/self/limits": text("Max address space         3221225472           unlimited            bytes\n")}, 512 << 20},
+			"proc/self/limits": text("Max address space         4294967296           unlimited            bytes\n")}, 512 << 20},
 		"an unlimited one": {fstest.MapFS{"proc/meminfo": machine,
 			"proc/self/limits": text("Max address space         unlimited            unlimited            bytes\n")}, 4 << 30},
 		"a service": {fstest.MapFS{"proc/meminfo": machine, "proc/self/cgroup": text("0::/system.slice/leat.service\n"),
