@@ -22,6 +22,7 @@ func scenarios() []scenario {
 		recordScenarios(),
 		topicScenarios(),
 		settingScenarios(),
+		groupScenarios(),
 	)
 }
 

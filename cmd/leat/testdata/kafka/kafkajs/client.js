@@ -35,7 +35,17 @@ async function main() {
 
   const [committed] = await admin.fetchOffsets({ groupId, topics: [topic] });
   assert.equal(committed.partitions.reduce((sum, p) => sum + Number(p.offset), 0), records);
-  await admin.deleteGroups([groupId]);
+  await admin.resetOffsets({ groupId, topic, earliest: true }); // commits -2
+  const [reset] = await admin.fetchOffsets({ groupId, topics: [topic] });
+  assert.deepEqual(reset.partitions.map((p) => p.offset), ['-2', '-2', '-2']);
+
+  const idle = kafka.consumer({ groupId: 'idle' }); // leaves without a commit
+  await idle.connect();
+  await idle.subscribe({ topics: [topic] });
+  await idle.run({ autoCommit: false, eachMessage: async () => {} });
+  await idle.disconnect();
+
+  await admin.deleteGroups([groupId, 'idle']);
   await admin.deleteTopics({ topics: [topic] });
   await admin.disconnect();
 }
