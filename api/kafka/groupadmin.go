@@ -63,7 +63,7 @@ func (r groupCall) describe(ctx context.Context, name string) (d coordinator.Des
 }
 
 // fillDescription fills in the answer for a group, and returns about how many bytes that adds. As in Kafka, only a
-// stable group shows its protocol and the subscriptions and assignments of its members.
+// stable group shows its protocol and the subscriptions of its members.
 func fillDescription(out *kmsg.DescribeGroupsResponseGroup, d *coordinator.Description) (size int) {
 	out.State, out.ProtocolType = d.State, d.ProtocolType
 	if !d.Exists {
@@ -72,9 +72,10 @@ func fillDescription(out *kmsg.DescribeGroupsResponseGroup, d *coordinator.Descr
 	for _, m := range d.Members {
 		member := kmsg.DescribeGroupsResponseGroupMember{
 			MemberID: m.ID, InstanceID: orNil(m.Instance), ClientID: m.Client, ClientHost: m.Host,
+			MemberAssignment: m.Assignment,
 		}
 		if d.State == coordinator.Stable {
-			out.Protocol, member.ProtocolMetadata, member.MemberAssignment = d.Protocol, m.Metadata(d.Protocol), m.Assignment
+			out.Protocol, member.ProtocolMetadata = d.Protocol, m.Metadata(d.Protocol)
 		}
 		out.Members = append(out.Members, member)
 		size += groupEntryBytes + len(m.ID) + len(m.Instance) + len(m.Client)

@@ -146,6 +146,7 @@ func compareRebalance(c *conversation, group, topic string) {
 	noteCalls(a, "the first member while the second joins", topic)
 	c.note("join of the first", a.subscribe(topic, 0, 1, 2).join())
 	c.note("join of the second", b.answer())
+	c.note("the group before the assignment", c.groupState(group))
 	c.note("repeated join before the assignment", b.join())
 	c.note("syncs", a.sync(), a.share, b.sync(), b.share)
 	c.note("join without a change", b.join(), a.heartbeat())

@@ -101,7 +101,7 @@ func (g *group) answerJoins() bool {
 	}
 	g.state, g.generation, g.protocol = completing, g.latest, g.choose()
 	for _, m := range members {
-		m.Assignment, m.synced = nil, false
+		m.synced = false
 	}
 	for _, m := range joined {
 		m.answerJoin(g.joinAnswer(m))
