@@ -86,7 +86,9 @@ type Partition struct {
 	layout  layout
 	reader
 
-	// Lock order: repairing, writer, maintenance, layout.mu, then the locks of handles.
+	timestamps timestampIndex
+
+	// Lock order: timestamps.mu, repairing, writer, maintenance, layout.mu, then the locks of handles.
 	repairing   sync.Mutex // one repair at a time
 	exchanging  Offset     // the segment whose damage can only be repaired by exchanging it; guarded by repairing
 	writer      sync.Mutex // Append, CutAfter, Close

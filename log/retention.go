@@ -156,6 +156,9 @@ func (p *Partition) findCut(m RaftIndex) (cutPoint, error) {
 
 // cut ends the log at c, first for readers, then on disk. The caller must hold writer and maintenance.
 func (p *Partition) cut(c cutPoint) error {
+	if err := p.removeTimestamps(); err != nil {
+		return err
+	}
 	p.layout.mu.Lock()
 	dropped := slices.Clone(p.layout.segments[c.i+1:])
 	p.layout.mu.Unlock()
