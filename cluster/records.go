@@ -48,10 +48,10 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		c.Keyed, c.Key, c.Body = true, state.HashKey(a.IdempotencyKey), state.BodyHash(a.Block.WithoutHeaders().Bytes)
 	}
 	if a.Producer != nil {
-		if err := t.commands.everywhere(ctx, proposal.KindProduce); err != nil {
+		var err error
+		if c.Producer, err = t.commands.producer(ctx, a.Producer); err != nil {
 			return bus.Appended{}, err
 		}
-		c.Producer = &proposal.Producer{ID: a.Producer.ID, Epoch: a.Producer.Epoch, Sequence: a.Producer.Sequence}
 	}
 	s := t.shards.of(topic.Shards[partition])
 	var keyed *Keyed
@@ -97,6 +97,16 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}, w.Err
 }
 
+// producer returns a producer for the newest kind of command that all nodes support.
+func (c *commands) producer(ctx context.Context, p *bus.Producer) (*proposal.Producer, error) {
+	encoded := &proposal.Producer{ID: p.ID, Epoch: p.Epoch, Sequence: p.Sequence, Resumes: p.Resumes}
+	if c.everywhere(ctx, proposal.KindResumable) == nil {
+		return encoded, nil
+	}
+	encoded.Legacy = true
+	return encoded, c.everywhere(ctx, proposal.KindProduce)
+}
+
 // refusedAppend returns the error for the outcome of an append that changed nothing.
 func refusedAppend(code proposal.Code, a *bus.Append) error {
 	switch code {
@@ -115,6 +125,9 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 	}
 	return nil
 }
+
+// Lone reports whether this node runs without a cluster, so that it receives every append.
+func (t *Topics) Lone() bool { return t.router.peers.network == nil }
 
 // ContinuesSinks reports whether all members are known to continue the sinks of queries by their positions.
 func (t *Topics) ContinuesSinks() bool {
@@ -242,6 +255,15 @@ func (s *topicState) forgetTurns(topics []*state.Topic) {
 	})
 }
 
+// Locate returns where a partition is, without asking another node. It returns false if this node does not know it.
+func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
+	_, s, err := t.shards.locate(topic, partition)
+	if err != nil {
+		return bus.Location{}, false
+	}
+	return bus.Location{Shard: s.id, Leader: s.leader.Load().id, Local: s.contents.IsCurrent()}, true
+}
+
 // Read returns complete frames, beginning with the one that contains the offset from: about maxBytes, but at least one
 // frame. It reuses buf if that is large enough. If from is below the first offset, the error is OutOfRange.
 func (t *Topics) Read(topic string, partition int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
@@ -302,6 +324,28 @@ func (t *Topics) OffsetAtTime(topic string, partition int32, ms int64) (log.Offs
 		return reads.OffsetAtTime{ID: id, Ms: ms}
 	})
 	return offset, err
+}
+
+// OffsetAtTimestamp returns the first record whose timestamp is ms or later, see log.Partition.SearchTimestamp. If ctx
+// ends while the partition is being indexed, the error is Unavailable, and the next call continues the work.
+func (t *Topics) OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error) {
+	_, s, err := t.shards.locate(topic, p)
+	if err == nil && !s.contents.IsCurrent() { // the leader has to know this read, which is as new as that command
+		err = t.commands.everywhere(ctx, proposal.KindResumable)
+	}
+	for err == nil && ctx.Err() == nil {
+		var found log.Timestamped
+		found, _, err = readPartition(t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {
+			return reads.OffsetAtTimestamp{ID: id, Ms: ms}
+		})
+		if err == nil && !found.Pending {
+			return found, nil
+		}
+	}
+	if err == nil {
+		err = fault.New(fault.Unavailable, "not_ready", "The timestamps of %s/%d are still being indexed", topic, p)
+	}
+	return log.Timestamped{}, err
 }
 
 // Quiet returns the remaining time in ms until a partition has had no append for spanMs of its shard's log time, and

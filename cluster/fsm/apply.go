@@ -137,8 +137,8 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		if c := proposal.DecodeAppend(r); r.Err == nil {
 			code, body = a.append(index, &c)
 		}
-	case proposal.KindProduce:
-		if c := proposal.DecodeProduce(r); r.Err == nil {
+	case proposal.KindProduce, proposal.KindResumable:
+		if c := proposal.DecodeProduce(r, kind); r.Err == nil {
 			code, body = a.append(index, &c)
 		}
 	case proposal.KindTxn, proposal.KindCopy, proposal.KindSwitch:

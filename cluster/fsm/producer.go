@@ -11,7 +11,7 @@ import (
 func (a *applier) checkProducer(c *proposal.Append) (code proposal.Code, first log.Offset) {
 	known, ok := a.store.state.Producers.Find(c.Partition, c.Producer.ID)
 	switch {
-	case !ok && c.Producer.Sequence != 0:
+	case !ok && c.Producer.Sequence != 0 && !c.Producer.Resumes:
 		return proposal.UnknownProducer, -1
 	case !ok:
 		return proposal.OK, -1
@@ -38,7 +38,7 @@ func (a *applier) checkProducer(c *proposal.Append) (code proposal.Code, first l
 func (a *applier) rememberBatch(c *proposal.Append, base log.Offset) {
 	s, p := a.store.state, c.Producer
 	if _, known := s.Producers.Find(c.Partition, p.ID); !known {
-		for _, old := range s.Producers.Replaced(c.Partition, s.LogTimeMs()) {
+		for _, old := range s.Producers.Replaced(c.Partition, s.LogTimeMs(), !p.Legacy) {
 			a.do(old)
 		}
 	}

@@ -63,8 +63,10 @@ const (
 	KindEndCompaction  Kind = 32 // topic, partition
 	KindCreateWithDocs Kind = 33 // as KindCreateTopic, then prefix, n, n × (key, value): see CreateWithDocs
 
+	KindResumable Kind = 34 // resumes u8, then as KindProduce: see Producer
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindCreateWithDocs
+	LastKind = KindResumable
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.
@@ -90,6 +92,10 @@ type Producer struct {
 	ID       int64
 	Epoch    int16
 	Sequence int32 // of the first record
+	Resumes  bool  // see bus.Producer
+	// Legacy encodes the command as KindProduce, for nodes that have no KindResumable. Resumes is ignored then, and the
+	// partition remembers at most state.Producers producers.
+	Legacy bool
 }
 
 // Encode appends the command to a proposal.
@@ -97,7 +103,12 @@ func (c *Append) Encode(dst []byte) []byte {
 	start, kind := len(dst), KindAppend
 	switch p := c.Producer; {
 	case p != nil:
-		dst = wire.AppendUint(wire.AppendUint(begin(dst, KindProduce), uint64(p.ID)), uint64(p.Epoch))
+		if p.Legacy {
+			dst = begin(dst, KindProduce)
+		} else {
+			dst = wire.AppendBool(begin(dst, KindResumable), p.Resumes)
+		}
+		dst = wire.AppendUint(wire.AppendUint(dst, uint64(p.ID)), uint64(p.Epoch))
 		return end(c.encodeBody(wire.AppendUint(dst, uint64(p.Sequence))), start)
 	case c.Block.Headers:
 		kind = KindAppendHeaded
@@ -129,9 +140,11 @@ func DecodeAppend(r *wire.Reader) Append {
 	return c
 }
 
-// DecodeProduce reads the body of a KindProduce.
-func DecodeProduce(r *wire.Reader) Append {
-	p := &Producer{ID: r.Int(), Epoch: int16(r.Uint()), Sequence: int32(r.Uint())}
+// DecodeProduce reads the body of a KindProduce or KindResumable.
+func DecodeProduce(r *wire.Reader, kind Kind) Append {
+	p := &Producer{Legacy: kind == KindProduce}
+	p.Resumes = !p.Legacy && r.Bool()
+	p.ID, p.Epoch, p.Sequence = r.Int(), int16(r.Uint()), int32(r.Uint())
 	c := DecodeAppend(r)
 	c.Producer = p
 	return c

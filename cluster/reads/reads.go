@@ -66,6 +66,7 @@ func Register() {
 	register[bus.Partition]("partition", Partition{})
 	register[[]byte]("records", Records{})
 	register[log.Offset]("offset at time", OffsetAtTime{})
+	register[log.Timestamped]("offset at timestamp", OffsetAtTimestamp{})
 	register[Silent]("silence", Silence{})
 	register[bool]("arrival", Arrival{})
 	register[[]uint64]("topics", Topics(0))

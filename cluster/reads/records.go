@@ -76,6 +76,21 @@ func (o OffsetAtTime) In(r *Replica) (log.Offset, error) {
 	return p.OffsetAtTime(o.Ms)
 }
 
+// OffsetAtTimestamp takes one step of log.Partition.SearchTimestamp.
+type OffsetAtTimestamp struct {
+	ID state.PartitionID
+	Ms int64
+}
+
+// In implements Read.
+func (o OffsetAtTimestamp) In(r *Replica) (log.Timestamped, error) {
+	p, err := r.open(o.ID)
+	if err != nil {
+		return log.Timestamped{}, err
+	}
+	return p.SearchTimestamp(o.Ms)
+}
+
 // Silence reads since when a partition has had no append.
 type Silence struct{ ID state.PartitionID }
 

@@ -14,8 +14,13 @@ import (
 const (
 	// ProducerBatches is how many batches of a producer are remembered, which is how many it may have in flight.
 	ProducerBatches = 5
-	// Producers is how many producers a partition remembers.
+	// Producers is how many producers a partition remembers, unless more have appended within ProducerRetriesMs.
 	Producers = 1000
+	// ActiveProducers is how many it remembers at most.
+	ActiveProducers = 10_000
+	// ProducerRetriesMs is how long after an append its producer may still repeat it. By default, Java's client gives up
+	// after 2 minutes and librdkafka after 5.
+	ProducerRetriesMs = 15 * 60 * 1000
 	// producerExpiresMs is how long a producer that appends nothing is remembered at least, while there is room.
 	producerExpiresMs = 7 * 24 * 3600 * 1000
 )
@@ -110,25 +115,35 @@ func (s ProducerSet) Find(partition PartitionID, id int64) (Producer, bool) {
 }
 
 // Replaced returns the producers that have to be forgotten for a new one in a partition: those that have been silent
-// for long, and otherwise the one that has been silent for longest if there are too many.
-func (s ProducerSet) Replaced(partition PartitionID, logTimeMs int64) []ForgetProducer {
+// for long, and otherwise those that have been silent for longest if there are too many. With keepActive, producers
+// that may still repeat a batch are only forgotten at the higher limit.
+func (s ProducerSet) Replaced(partition PartitionID, logTimeMs int64, keepActive bool) []ForgetProducer {
 	var old []ForgetProducer
-	var quietest Producer
+	var quietest, second Producer
 	count := 0
 	s.all.Ascend(Producer{Partition: partition, ID: math.MinInt64}, func(p Producer) bool {
 		if p.Partition != partition {
 			return false
 		}
 		if count++; count == 1 || p.Batches[0].Base < quietest.Batches[0].Base {
-			quietest = p
+			quietest, second = p, quietest
+		} else if count == 2 || p.Batches[0].Base < second.Batches[0].Base {
+			second = p
 		}
 		if p.TimeMs < logTimeMs-producerExpiresMs {
 			old = append(old, ForgetProducer{partition, p.ID})
 		}
 		return true
 	})
-	if len(old) == 0 && count >= Producers {
+	if len(old) > 0 || count < Producers {
+		return old
+	}
+	idle := func(p Producer) bool { return p.TimeMs < logTimeMs-ProducerRetriesMs }
+	if !keepActive || idle(quietest) || count >= ActiveProducers {
 		old = append(old, ForgetProducer{partition, quietest.ID})
+	}
+	if keepActive && idle(second) && count > Producers { // two for one, so that the set shrinks again after a burst
+		old = append(old, ForgetProducer{partition, second.ID})
 	}
 	return old
 }

@@ -44,6 +44,13 @@ type Partition struct {
 	Moved     bool       // it was created in another shard
 }
 
+// Location says where a partition is, as far as this node knows.
+type Location struct {
+	Shard  uint64
+	Leader uint64 // of the shard, 0 = none known
+	Local  bool   // this node can read it without the leader
+}
+
 // Append asks for a block of records to become durable in one partition, all or
 // nothing, with one append time.
 type Append struct {
@@ -70,6 +77,9 @@ type Producer struct {
 	ID       int64
 	Epoch    int16
 	Sequence int32 // of the first record
+	// Resumes lets the batch have any sequence if the partition does not know the producer, for example because it has
+	// forgotten it. The caller has to know that the producer will not send an earlier batch.
+	Resumes bool
 }
 
 // Appended is the position of appended records. They are as durable as the node's write concern demands.

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"context"
+	"testing"
+
+	"leat/cluster/proposal"
+	"leat/cluster/state"
+	"leat/internal/bus"
+	"leat/internal/fault"
+	"leat/internal/testenv"
+	"leat/log"
+)
+
+// TestProducerThroughFollower lets a producer resume, and searches its timestamps, on a node that has to ask the leader
+// for both.
+func TestProducerThroughFollower(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3)
+	ctx := within(t, testenv.Patience)
+	if _, err := g.nodes[0].Forwarding().CreateTopic(ctx, "t", 1); err != nil {
+		t.Fatal(err)
+	}
+	at, _ := g.nodes[0].Forwarding().Locate("t", 0)
+	topics := g.nodes[g.follower(at.Shard)].Forwarding().Topics
+	testenv.Succeeds(t, "all nodes know the command", func() error {
+		return topics.commands.everywhere(ctx, proposal.KindResumable)
+	})
+	if _, err := topics.AwaitPartition(ctx, "t", 0); err != nil {
+		t.Fatal(err)
+	}
+	a := bus.Append{Topic: "t", Producer: &bus.Producer{ID: 7, Sequence: 40}}
+	for _, ms := range []int64{1000, 3000, 2000} {
+		a.Block.AddRecord(&log.Record{Attributes: log.AppendAttributes(nil, log.Origin{TimestampMs: ms})})
+	}
+	_, err := topics.Append(ctx, a)
+	kind(t, err, fault.Conflict, "unknown_producer")
+
+	a.Producer.Resumes = true
+	old := proposal.Append{
+		Partition: state.PartitionID{Topic: topics.shards.topic("t").ID}, Block: a.Block,
+		Producer: &proposal.Producer{ID: 7, Sequence: 40, Resumes: true, Legacy: true},
+	}
+	r, err := topics.router.add(ctx, topics.shards.of(at.Shard), old.SizeBytes(), old.Encode)
+	if err != nil || r.Code != proposal.UnknownProducer {
+		t.Errorf("the command for older nodes has code %d, %v", r.Code, err)
+	}
+	for _, duplicate := range []bool{false, true} {
+		if done, err := topics.Append(ctx, a); err != nil || done.Base != 0 || done.Duplicate != duplicate {
+			t.Errorf("a producer that resumes: %+v, %v", done, err)
+		}
+	}
+
+	topics.shards.of(at.Shard).contents.SetLacking(true)
+	want := log.Timestamped{Offset: 1, TimestampMs: 3000}
+	for _, ms := range []int64{1500, log.LargestTimestamp} {
+		if got, err := topics.OffsetAtTimestamp(ctx, "t", 0, ms); err != nil || got != want {
+			t.Errorf("at %d: %+v, %v; want %+v", ms, got, err, want)
+		}
+	}
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	_, err = topics.OffsetAtTimestamp(ended, "t", 0, 0)
+	kind(t, err, fault.Unavailable, "not_ready")
+}
