@@ -28,10 +28,11 @@ type Topics interface {
 	Topic(name string) (bus.Topic, bool)
 	ListTopics() []bus.Topic
 	Partition(topic string, p int32) (bus.Partition, error)
+	Locate(topic string, p int32) (bus.Location, bool)
 	AwaitPartition(ctx context.Context, topic string, p int32) (bus.Partition, error)
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
+	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 	DeleteBefore(ctx context.Context, topic string, partition int32, before log.Offset) (records, freed int64, err error)
 }
@@ -57,6 +58,8 @@ type Cluster interface {
 	ID() uint64
 	Shards() []bus.Shard
 	Members() []bus.Member // none for a lone node
+	// Lone reports whether this node runs without a cluster.
+	Lone() bool
 	// Leads reports whether this node is the leader of a shard.
 	Leads(shard uint64) bool
 	// ShardLeader returns the leader of a shard, 0 if there is none, and its raft term.

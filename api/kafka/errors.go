@@ -82,7 +82,7 @@ func batchCode(err error) int16 {
 		return r.code
 	}
 	for cause, code := range map[error]int16{
-		recordbatch.ErrOldFormat:     kerr.UnsupportedForMessageFormat.Code,
+		recordbatch.ErrInvalid:       kerr.InvalidRecord.Code,
 		recordbatch.ErrTooLarge:      kerr.MessageTooLarge.Code,
 		recordbatch.ErrTransactional: kerr.TransactionalIDAuthorizationFailed.Code,
 		recordbatch.ErrCompression:   kerr.UnsupportedCompressionType.Code,

@@ -9,37 +9,46 @@ import (
 
 	"leat/api/groups"
 	"leat/api/kafka/recordbatch"
+	"leat/internal/bus"
 	"leat/log"
 )
 
-// gatherEvery is how often a fetch that waits for more than one byte looks for them.
-const gatherEvery = 20 * time.Millisecond
+const (
+	// gatherEvery is how often a fetch that waits for more than one byte looks for them.
+	gatherEvery       = 20 * time.Millisecond
+	fetchStorageError = 6 // first version whose clients know KAFKA_STORAGE_ERROR
+)
 
 // fetching is a fetch request while its answer is gathered.
 type fetching struct {
-	*call
+	readCall
 	request *kmsg.FetchRequest
 	answer  *kmsg.FetchResponse
-	left    int  // bytes that the answer may still take
-	bytes   int  // of records in the answer
-	urgent  bool // the answer has an error, which does not wait
-	buffer  []byte
-	idle    []any // channels that are closed when partitions without records have some
+	left    int // bytes that the answer may still take
+	bytes   int // of records in the answer
+	// urgent is true if the answer does not wait for its minimum size, because it has an error or a partition has
+	// further records that did not fit.
+	urgent bool
+	buffer []byte
+	idle   []any // channels that are closed when the partitions have records beyond those in the answer
 }
 
 // fetch answers Fetch. Every answer is complete: it offers the client no session, so clients name all their partitions
 // each time.
 func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	f := fetching{call: r, request: request}
+	if request.SessionEpoch > 0 { // it lists only the changes to a session, which the client had with another server
+		answer := kmsg.NewPtrFetchResponse()
+		answer.ErrorCode = kerr.FetchSessionIDNotFound.Code
+		return answer, nil
+	}
+	f := fetching{readCall: readCall{call: r}, request: request}
 	wait := time.Duration(min(max(f.request.MaxWaitMillis, 0), int32(maxTimeout.Milliseconds()))) * time.Millisecond
 	waiting, cancel := context.WithTimeout(r.polls, wait)
 	defer cancel()
 	for {
-		if err := f.gather(); err != nil {
-			return nil, err
-		}
-		if f.urgent || f.bytes >= int(f.request.MinBytes) || waiting.Err() != nil {
-			break
+		f.gather()
+		if f.urgent || len(f.idle) == 0 || f.bytes >= int(f.request.MinBytes) || waiting.Err() != nil {
+			return f.answer, nil
 		}
 		groups.Receive(append(f.idle, waiting.Done())...)
 		if f.request.MinBytes > 1 {
@@ -49,103 +58,99 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 			}
 		}
 	}
-	return f.answer, nil
 }
 
 // gather reads the records that there are.
-func (f *fetching) gather() error {
+func (f *fetching) gather() {
 	f.refund(f.bytes)
 	f.bytes, f.urgent, f.idle = 0, false, f.idle[:0]
 	f.answer = kmsg.NewPtrFetchResponse()
-	f.left = f.server.limits.AnswerBytes
-	if most := int(f.request.MaxBytes); most > 0 {
-		f.left = min(f.left, most)
-	}
-	ctx, cancel := context.WithTimeout(f.ctx, f.server.limits.CallTimeout)
+	f.left = min(f.server.limits.AnswerBytes, int(f.request.MaxBytes))
+	ctx, cancel := context.WithTimeout(f.ctx, readTimeout)
 	defer cancel()
 	for i := range f.request.Topics {
 		asked := &f.request.Topics[i]
 		topic := kmsg.FetchResponseTopic{Topic: asked.Topic}
 		for j := range asked.Partitions {
-			topic.Partitions = append(topic.Partitions, f.partition(ctx, asked.Topic, &asked.Partitions[j]))
+			out := kmsg.NewFetchResponseTopicPartition()
+			out.Partition = asked.Partitions[j].Partition
+			out.HighWatermark, out.LastStableOffset, out.LogStartOffset = -1, -1, -1
+			out.RecordBatches = []byte{} // some clients do not expect null
+			if err := f.fill(ctx, &out, asked.Topic, &asked.Partitions[j]); err != nil {
+				out.ErrorCode, f.urgent = readCode(err), true
+			}
+			if out.ErrorCode == kerr.KafkaStorageError.Code && f.version < fetchStorageError {
+				out.ErrorCode = kerr.NotLeaderForPartition.Code
+			}
+			topic.Partitions = append(topic.Partitions, out)
 		}
 		f.answer.Topics = append(f.answer.Topics, topic)
 	}
-	return ctx.Err()
 }
 
-// partition reads from one partition.
-func (f *fetching) partition(
-	ctx context.Context, topic string, asked *kmsg.FetchRequestTopicPartition,
-) kmsg.FetchResponseTopicPartition {
-	out := kmsg.NewFetchResponseTopicPartition()
-	out.Partition, out.HighWatermark, out.LastStableOffset, out.LogStartOffset = asked.Partition, -1, -1, -1
-	out.RecordBatches = []byte{} // some clients do not expect null
-	refuse := func(code int16) kmsg.FetchResponseTopicPartition {
-		out.ErrorCode, f.urgent = code, true
-		return out
+// errOutOfRange is the error for an offset that a partition does not have.
+var errOutOfRange = refuse(kerr.OffsetOutOfRange.Code, "The offset is outside the partition")
+
+// fill sets the records and offsets of one partition in the answer.
+func (f *fetching) fill(
+	ctx context.Context, out *kmsg.FetchResponseTopicPartition, topic string, asked *kmsg.FetchRequestTopicPartition,
+) error {
+	from := log.Offset(asked.FetchOffset)
+	p, err := f.status(ctx, topic, asked.Partition)
+	if err == nil && from > p.Next { // this node may not have applied what the client has read elsewhere
+		p, err = f.latest(ctx, topic, asked.Partition)
 	}
-	if f.allow(topic) != nil {
-		return refuse(kerr.TopicAuthorizationFailed.Code)
-	}
-	node, from := f.server.config.Node, log.Offset(asked.FetchOffset)
-	p, err := f.call.partition(ctx, topic, asked.Partition)
 	if err != nil {
-		return refuse(codeOf(err))
+		return err
 	}
-	if leader, other := f.server.brokers.elsewhere(p.Shard); other {
-		out.CurrentLeader.LeaderID = leader.id
-		return refuse(kerr.NotLeaderForPartition.Code)
+	if from < p.First || from > p.Next {
+		return errOutOfRange
 	}
-	if from > p.Next { // this node may not have applied what the client has read elsewhere
-		if err := node.Confirm(ctx, p.Shard); err != nil {
-			return refuse(codeOf(err))
+	next := from
+	if from < p.Next {
+		batch, after, err := f.read(topic, &p, from, int(asked.PartitionMaxBytes))
+		if err != nil {
+			return err
 		}
-		if p, err = f.call.partition(ctx, topic, asked.Partition); err != nil {
-			return refuse(codeOf(err))
-		}
+		out.RecordBatches, next = batch, after
 	}
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(p.Next), int64(p.Next), int64(p.First)
-	switch {
-	case from < p.First || from > p.Next:
-		return refuse(kerr.OffsetOutOfRange.Code)
-	case from == p.Next:
-		if more, err := node.Wait(topic, asked.Partition, from); err == nil {
-			f.idle = append(f.idle, more)
-		}
-		return out
+	end := int64(max(p.Next, next)) // the read may have found newer records
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = end, end, int64(p.First)
+	if next < p.Next {
+		f.urgent = true
+	} else if f.bytes < int(f.request.MinBytes) {
+		more, err := f.server.config.Node.Wait(topic, asked.Partition, next)
+		f.urgent, f.idle = f.urgent || err != nil, append(f.idle, more) // the next fetch gets the error
 	}
-	if out.RecordBatches, err = f.read(topic, asked.Partition, from, int(asked.PartitionMaxBytes)); err != nil {
-		return refuse(codeOf(err))
-	}
-	return out
+	return nil
 }
 
-// read returns records from an offset on as a batch. The first one of an answer is returned whatever its size, so that
-// a client can get past it.
-func (f *fetching) read(topic string, partition int32, from log.Offset, most int) ([]byte, error) {
+// read returns records from an offset on as a batch, and the offset after them. The first record of an answer is
+// returned whatever its size, so that a client can get past it.
+func (f *fetching) read(topic string, p *bus.Partition, from log.Offset, most int) ([]byte, log.Offset, error) {
 	most = min(most, f.left)
 	if most <= 0 && f.bytes > 0 {
-		return []byte{}, nil
+		return []byte{}, from, nil
 	}
-	frames, err := f.server.config.Node.Read(topic, partition, from, max(most, 1), f.buffer)
+	frames, err := f.server.config.Node.Read(topic, p.Partition, from, max(most, 1), f.buffer)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	f.buffer = frames.Bytes()
 	records := frames.Records(from)
-	batch, _ := recordbatch.Append(nil, &records, most)
-	if err := records.Err(); err != nil {
-		return nil, err
-	}
-	if f.bytes > 0 && (len(batch) > most || !f.tryCharge(len(batch))) {
-		return []byte{}, nil
-	}
-	if f.bytes == 0 {
+	batch, next := recordbatch.Append([]byte{}, &records, most)
+	switch {
+	case records.Err() != nil:
+		return nil, 0, records.Err()
+	case len(batch) == 0:
+		return batch, p.Next, nil
+	case f.bytes == 0:
 		if err := f.charge(len(batch)); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
+	case len(batch) > most || !f.tryCharge(len(batch)):
+		return []byte{}, from, nil
 	}
 	f.bytes, f.left = f.bytes+len(batch), f.left-len(batch)
-	return batch, nil
+	return batch, next, nil
 }

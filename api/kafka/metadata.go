@@ -33,13 +33,18 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 		}
 		return answer, nil
 	}
+	named := make(map[string]bool)
 	for _, asked := range q.Topics {
 		if asked.Topic == nil { // by an ID, which topics do not have here
 			answer.Topics = append(answer.Topics, kmsg.MetadataResponseTopic{
-				TopicID: asked.TopicID, ErrorCode: kerr.UnknownTopicOrPartition.Code, AuthorizedOperations: math.MinInt32,
+				TopicID: asked.TopicID, ErrorCode: kerr.UnknownTopicID.Code, AuthorizedOperations: math.MinInt32,
 			})
 			continue
 		}
+		if named[*asked.Topic] {
+			continue
+		}
+		named[*asked.Topic] = true
 		t, err := r.findTopic(ctx, *asked.Topic, q.Version < 4 || q.AllowAutoTopicCreation)
 		if err != nil {
 			answer.Topics = append(answer.Topics, kmsg.MetadataResponseTopic{

@@ -3,36 +3,33 @@ package kafka
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/internal/fault"
 	"leat/log"
 )
 
 // Timestamps in ListOffsets that stand for a place in the log.
 const (
-	atEnd       = -1
-	atStart     = -2
-	atNewest    = -3 // the record with the highest timestamp, of which the last one is taken
-	atLocal     = -4 // the first record on this node's disk, which has all of them
-	atUploaded  = -5 // the last record on remote storage, which does not exist
-	lowestPlace = atUploaded
+	atEnd      = -1
+	atStart    = -2
+	atLargest  = -3 // the first record with the largest timestamp
+	atLocal    = -4 // the first record on this node's disk, which has all of them
+	atUploaded = -5 // the last record on remote storage, which does not exist
 )
 
 // listOffsets answers ListOffsets: the offsets at the start, the end, or a time.
 func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, readTimeout)
 	defer cancel()
-	answer := kmsg.NewPtrListOffsetsResponse()
+	answer, reader := kmsg.NewPtrListOffsetsResponse(), readCall{call: r}
 	for _, asked := range q.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
 		for _, p := range asked.Partitions {
 			out := kmsg.NewListOffsetsResponseTopicPartition()
 			out.Partition, out.Offset, out.Timestamp = p.Partition, -1, -1
-			offset, ms, err := r.findOffset(ctx, asked.Topic, p.Partition, p.Timestamp)
-			if err != nil {
-				out.ErrorCode = codeOf(err)
-			} else {
+			offset, ms, err := reader.findOffset(ctx, asked.Topic, p.Partition, p.Timestamp)
+			if out.ErrorCode = readCode(err); err == nil {
 				out.Offset, out.Timestamp = int64(offset), ms
 			}
 			topic.Partitions = append(topic.Partitions, out)
@@ -44,67 +41,41 @@ func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsRespons
 
 // findOffset returns the offset at a time or place, and the timestamp of its record if the client asked for a time.
 // Both are -1 if there is no such record.
-func (r *call) findOffset(ctx context.Context, topic string, partition int32, at int64) (log.Offset, int64, error) {
-	if err := r.allow(topic); err != nil {
-		return 0, 0, err
+func (r *readCall) findOffset(ctx context.Context, topic string, partition int32, at int64) (log.Offset, int64, error) {
+	if at == atStart || at == atLocal {
+		p, err := r.status(ctx, topic, partition)
+		return p.First, -1, err
 	}
-	p, err := r.partition(ctx, topic, partition)
-	if err != nil {
-		return 0, 0, err
-	}
-	if _, other := r.server.brokers.elsewhere(p.Shard); other {
-		return 0, 0, fault.New(fault.NotLeader, "not_leader", "Another node leads the partition")
-	}
+	p, err := r.latest(ctx, topic, partition)
 	switch {
-	case at == atStart || at == atLocal:
-		return p.First, -1, nil
-	case at == atEnd:
-		if err := r.server.config.Node.Confirm(ctx, p.Shard); err != nil {
-			return 0, 0, err
-		}
-		p, err = r.partition(ctx, topic, partition)
+	case err != nil, at == atEnd:
 		return p.Next, -1, err
-	case at == atUploaded || at == atNewest && p.First == p.Next:
+	case at == atUploaded:
 		return -1, -1, nil
-	case at == atNewest:
-		return r.recordAt(topic, partition, p.Next-1)
-	case at < lowestPlace:
-		return 0, 0, fault.New(fault.Invalid, "invalid_parameter", "%d is not a time", at)
+	case at == atLargest:
+		at = log.LargestTimestamp
+	case at < 0:
+		return -1, -1, refuse(kerr.UnsupportedVersion.Code, "%d is neither a time nor a known place", at)
 	}
-	offset, err := r.server.config.Node.OffsetAtTime(topic, partition, at)
-	if err != nil || offset >= p.Next {
-		return -1, -1, err
-	}
-	return r.recordAt(topic, partition, offset)
-}
-
-// recordAt returns the timestamp of the record with an offset.
-func (r *call) recordAt(topic string, partition int32, offset log.Offset) (log.Offset, int64, error) {
-	frames, err := r.server.config.Node.Read(topic, partition, offset, 1, nil)
-	if err != nil {
-		return 0, 0, err
-	}
-	records := frames.Records(offset)
-	record, ok := records.Next()
-	if !ok {
-		return -1, -1, records.Err()
-	}
-	return offset, record.TimestampMs(), nil
+	found, err := r.server.config.Node.OffsetAtTimestamp(ctx, topic, partition, at)
+	return found.Offset, found.TimestampMs, err
 }
 
 // offsetsForEpochs answers OffsetForLeaderEpoch. The log is never cut behind an acknowledged record, so every epoch
 // ends with the partition.
 func (r *call) offsetsForEpochs(q *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, readTimeout)
 	defer cancel()
-	answer := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	answer, reader := kmsg.NewPtrOffsetForLeaderEpochResponse(), readCall{call: r}
 	for _, asked := range q.Topics {
 		topic := kmsg.OffsetForLeaderEpochResponseTopic{Topic: asked.Topic}
 		for _, p := range asked.Partitions {
 			out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			out.Partition, out.LeaderEpoch = p.Partition, p.LeaderEpoch
-			end, _, err := r.findOffset(ctx, asked.Topic, p.Partition, atEnd)
-			out.ErrorCode, out.EndOffset = codeOf(err), int64(end)
+			out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
+			have, err := reader.latest(ctx, asked.Topic, p.Partition)
+			if out.ErrorCode = readCode(err); err == nil {
+				out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, int64(have.Next)
+			}
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		answer.Topics = append(answer.Topics, topic)

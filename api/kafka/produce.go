@@ -9,13 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/api/kafka/recordbatch"
 	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
 )
 
 const (
-	produceFlexible = 9 // first version with compact fields
+	produceStorageError = 4 // first version whose clients know KAFKA_STORAGE_ERROR
+	produceFlexible     = 9 // first version with compact fields
 	// maxTimeout is the longest time that a client can ask to wait for an answer.
 	maxTimeout = 5 * time.Minute
 )
@@ -38,8 +40,7 @@ type produceRequest struct {
 // produce answers Produce.
 func (r *call) produce(q *produceRequest) (*kmsg.ProduceResponse, error) {
 	batches := q.batches
-	timeout := time.Duration(q.TimeoutMillis) * time.Millisecond
-	ctx, cancel := context.WithTimeout(r.ctx, min(max(timeout, time.Millisecond), maxTimeout))
+	ctx, cancel := r.deadline(q.TimeoutMillis)
 	defer cancel()
 	appends := r.workers()
 	for i := range batches {
@@ -103,47 +104,67 @@ func (r *call) readProduce(body []byte) (kmsg.Request, error) {
 
 // append appends a batch and sets its answer.
 func (r *call) append(ctx context.Context, b *pending) {
-	fail := func(code int16, err error) {
-		b.answer.ErrorCode, b.answer.ErrorMessage = code, messageOf(err)
+	var err error
+	if id, epoch, sequence := recordbatch.Producer(b.records); id < 0 {
+		err = r.store(ctx, b, nil)
+	} else {
+		source := batchSource{b.topic, b.partition, id}
+		producer := &bus.Producer{ID: id, Epoch: epoch, Sequence: sequence}
+		producer.Resumes = r.failed.isOldest(source, producer, r.server.config.Node.Lone())
+		err = r.failed.settle(source, producer, r.store(ctx, b, producer))
 	}
+	b.answer.ErrorCode, b.answer.ErrorMessage = produceCode(err, r.version), messageOf(err)
+}
+
+// store appends a batch and sets the offsets in its answer. producer is nil unless it is idempotent.
+func (r *call) store(ctx context.Context, b *pending, producer *bus.Producer) error {
 	if err := r.allow(b.topic); err != nil {
-		fail(codeOf(err), err)
-		return
+		return err
 	}
 	p, err := r.partition(ctx, b.topic, b.partition)
 	if err != nil {
-		fail(codeOf(err), err)
-		return
+		return err
 	}
 	if leader, other := r.server.brokers.elsewhere(p.Shard); other {
-		b.answer.ErrorCode, b.answer.CurrentLeader.LeaderID = kerr.NotLeaderForPartition.Code, leader.id
-		return
+		b.answer.CurrentLeader.LeaderID = leader.id
+		return errNotLeader
 	}
 	rules, err := r.produceRules(b.topic)
 	if err != nil {
-		fail(codeOf(err), err)
-		return
+		return err
 	}
 	var block log.Block
 	batch, err := r.acceptBatch(ctx, &block, b.records, rules)
 	defer r.requestMemory.Give(batch.HeldBytes)
 	if err != nil {
-		fail(batchCode(err), err)
-		return
+		return refuse(batchCode(err), "%v", err)
 	}
-	a := bus.Append{Topic: b.topic, Partition: b.partition, Block: block}
+	a := bus.Append{Topic: b.topic, Partition: b.partition, Block: block, Producer: producer}
 	a.Everywhere = rules.everywhere && b.acks == allReplicas
-	if batch.ProducerID >= 0 {
-		a.Producer = &bus.Producer{ID: batch.ProducerID, Epoch: batch.Epoch, Sequence: batch.Sequence}
-	}
 	done, err := r.server.config.Node.Append(ctx, a)
 	if err != nil {
-		fail(codeOf(err), err)
-		return
+		return err
 	}
 	b.answer.BaseOffset, b.answer.LogStartOffset = int64(done.Base), int64(p.First)
 	if rules.appendTime {
 		b.answer.LogAppendTime = r.appendTimeOf(b.topic, b.partition, done.Base)
+	}
+	return nil
+}
+
+// errNotLeader makes a client look up the leader of a partition again.
+var errNotLeader = fault.New(fault.NotLeader, "not_leader", "Another node leads the partition")
+
+// produceCode returns the error code for a batch. Clients give up records after a code that they do not know as
+// temporary, so only errors of the request itself may have one.
+func produceCode(err error, version int16) int16 {
+	switch code := codeOf(err); {
+	case code == kerr.UnknownServerError.Code: // the records may have been stored
+		return kerr.RequestTimedOut.Code
+	case code == kerr.KafkaStorageError.Code && version < produceStorageError:
+		return kerr.NotLeaderForPartition.Code
+	default:
+		return code
 	}
 }
 

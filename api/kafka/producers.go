@@ -3,9 +3,15 @@ package kafka
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"hash/maphash"
+	"math"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"leat/internal/bus"
+	"leat/internal/fault"
 )
 
 // initProducerID answers InitProducerId. The number is random, so it is never given twice, not even after a restore
@@ -21,4 +27,114 @@ func (r *call) initProducerID(q *kmsg.InitProducerIDRequest) (*kmsg.InitProducer
 	_, _ = rand.Read(random[:]) // never fails
 	answer.ProducerID = int64(binary.BigEndian.Uint64(random[:]) >> 1)
 	return answer, nil
+}
+
+const (
+	// maxFailures is how many pairs of producer and partition a connection remembers a failed batch for.
+	maxFailures = 1 << 14
+	// maxDeferrals is how many batches are deferred after a failure. A client that pipelines has at most four more in
+	// flight, so only one that never repeats the failed batch reaches the limit.
+	maxDeferrals = 16
+)
+
+// errDeferred makes a client repeat a batch after those before it.
+var errDeferred = fault.New(fault.Unavailable, "not_ready",
+	"The batch was not stored, because an earlier batch of its producer may be missing: send them again in order")
+
+// failedBatches remembers the failed batches of the idempotent producers on a connection.
+//
+// A producer sends batch N+1 before it has the answer for batch N. If N fails, for whatever reason, the partition sees
+// a gap before N+1. Clients take the errors for a gap as proof of lost records: librdkafka stops for good, and others
+// start a new epoch, which can store N twice. So such a batch is deferred instead: it gets an error that all clients
+// retry.
+//
+// The zero value is ready to use, and safe for concurrent use.
+type failedBatches struct {
+	mu     sync.Mutex
+	seed   maphash.Seed
+	oldest map[uint64]failedBatch // by the hash of a batchSource, so that long names take no memory
+}
+
+// batchSource identifies the batches that share a sequence.
+type batchSource struct {
+	topic     string
+	partition int32
+	producer  int64
+}
+
+// failedBatch is the oldest batch of a source that has failed since the last success.
+type failedBatch struct {
+	epoch     int16
+	sequence  int32
+	deferrals int16 // of later batches since the last failure
+}
+
+// follows reports whether sequence a comes after b. Sequences wrap around after the highest int32.
+func follows(a, b int32) bool { return a != b && (a-b)&math.MaxInt32 < 1<<30 }
+
+// find returns the failed batch of a source in an epoch. The caller holds mu.
+func (f *failedBatches) find(source batchSource, epoch int16) (failedBatch, bool) {
+	if len(f.oldest) == 0 {
+		return failedBatch{}, false
+	}
+	failed, ok := f.oldest[maphash.Comparable(f.seed, source)]
+	return failed, ok && failed.epoch == epoch
+}
+
+// remember replaces the failed batch of a source. The caller holds mu.
+func (f *failedBatches) remember(source batchSource, failed failedBatch) {
+	if f.oldest == nil {
+		f.seed, f.oldest = maphash.MakeSeed(), make(map[uint64]failedBatch)
+	}
+	key := maphash.Comparable(f.seed, source)
+	f.oldest[key] = failed
+	for other := range f.oldest {
+		if len(f.oldest) <= maxFailures {
+			break
+		}
+		if other != key {
+			delete(f.oldest, other)
+		}
+	}
+}
+
+// isOldest reports whether a batch is the oldest one for which its producer has no acknowledgement. Only such a batch
+// may be the first that a partition stores of a producer, see bus.Producer.Resumes.
+//
+// Clients repeat their oldest batch first. A lone node gets all batches, so it also knows that none has failed. In a
+// cluster an earlier batch may be in flight to the former leader.
+func (f *failedBatches) isOldest(source batchSource, p *bus.Producer, lone bool) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if failed, ok := f.find(source, p.Epoch); ok {
+		return failed.sequence == p.Sequence || failed.deferrals >= maxDeferrals
+	}
+	return lone
+}
+
+// settle notes the outcome of a batch and returns the error for its client.
+func (f *failedBatches) settle(source batchSource, p *bus.Producer, outcome error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	failed, ok := f.find(source, p.Epoch)
+	later := ok && follows(p.Sequence, failed.sequence)
+	if !later {
+		failed = failedBatch{epoch: p.Epoch, sequence: p.Sequence}
+	}
+	code := codeOf(outcome)
+	gap, unknown := code == kerr.OutOfOrderSequenceNumber.Code, code == kerr.UnknownProducerID.Code
+	switch {
+	case gap && later && failed.deferrals < maxDeferrals, unknown && !p.Resumes:
+		failed.deferrals++
+		f.remember(source, failed)
+		return errDeferred
+	case outcome == nil, gap, unknown:
+		if len(f.oldest) > 0 {
+			delete(f.oldest, maphash.Comparable(f.seed, source))
+		}
+	case code != kerr.InvalidProducerEpoch.Code:
+		failed.deferrals = 0
+		f.remember(source, failed)
+	}
+	return outcome
 }

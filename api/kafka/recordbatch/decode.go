@@ -38,8 +38,8 @@ const (
 
 // Errors of a batch. Clients get a different answer for each.
 var (
-	ErrCorrupt       = errors.New("the record batch is malformed")
-	ErrOldFormat     = errors.New("the records have a format older than Kafka 0.11")
+	ErrCorrupt       = errors.New("the record batch is damaged") // perhaps on its way, so clients send it again
+	ErrInvalid       = errors.New("the record batch is malformed")
 	ErrTransactional = errors.New("transactions are not supported")
 	ErrTooLarge      = errors.New("a record or the unpacked batch is over the limit")
 	ErrCompression   = errors.New("the compression type is not known")
@@ -48,9 +48,6 @@ var (
 
 // Batch describes a decoded batch.
 type Batch struct {
-	ProducerID    int64 // -1 = the producer is not idempotent
-	Epoch         int16
-	Sequence      int32 // of the first record
 	HeldBytes     int64 // of the block, taken from Limits.Memory; the caller gives them back
 	UnpackedBytes int   // size of the records, as far as they were unpacked
 }
@@ -81,19 +78,28 @@ func Compressed(src []byte) bool {
 // Decode appends the records of the only batch in src to a block. After an error the block is not usable.
 func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (Batch, error) {
 	if len(src) > magicAt && src[magicAt] < magic {
-		return Batch{}, ErrOldFormat
+		return Batch{}, fmt.Errorf("%w: its format is older than Kafka 0.11", ErrInvalid)
 	}
 	var header kmsg.RecordBatch
-	if header.ReadFrom(src) != nil || header.Magic != magic || int(header.Length) != len(src)-lengthEnd {
-		return Batch{}, fmt.Errorf("%w: %d bytes are not one batch", ErrCorrupt, len(src))
+	if header.ReadFrom(src) != nil || int(header.Length) != len(src)-lengthEnd {
+		return Batch{}, fmt.Errorf("%w: %d bytes are not one batch", ErrInvalid, len(src))
+	}
+	if header.Magic != magic {
+		return Batch{}, fmt.Errorf("%w: it has format %d", ErrCorrupt, header.Magic)
 	}
 	if crc32.Checksum(src[checkedFrom:], crc32.MakeTable(crc32.Castagnoli)) != uint32(header.CRC) {
 		return Batch{}, fmt.Errorf("%w: the checksum is wrong", ErrCorrupt)
 	}
-	if header.Attributes&(flagTransactional|flagControl) != 0 {
+	if header.Attributes&flagControl != 0 {
+		return Batch{}, fmt.Errorf("%w: only brokers write control batches", ErrInvalid)
+	}
+	if header.ProducerID >= 0 && header.FirstSequence < 0 {
+		return Batch{}, fmt.Errorf("%w: it has a producer but no sequence", ErrInvalid)
+	}
+	if header.Attributes&flagTransactional != 0 {
 		return Batch{}, ErrTransactional
 	}
-	b := Batch{ProducerID: header.ProducerID, Epoch: header.ProducerEpoch, Sequence: header.FirstSequence}
+	var b Batch
 	u := unpacker{limits: limits}
 	defer u.release()
 	records, err := u.unpack(ctx, header.Records, uint16(header.Attributes)&compressionMask)
@@ -103,7 +109,7 @@ func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (B
 	}
 	count := header.NumRecords
 	if count < 1 || int(count) > len(records)/minRecord || int64(count) != int64(header.LastOffsetDelta)+1 {
-		return b, fmt.Errorf("%w: it counts %d records", ErrCorrupt, count)
+		return b, fmt.Errorf("%w: it counts %d records", ErrInvalid, count)
 	}
 	d := decoder{rest: kbin.Reader{Src: records}, firstMs: header.FirstTimestamp, limit: limits.RecordBytes}
 	if limits.AppendTime {
@@ -123,7 +129,7 @@ func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (B
 		block.AddRecord(&r)
 	}
 	if len(d.rest.Src) > 0 {
-		return b, fmt.Errorf("%w: %d bytes follow the last record", ErrCorrupt, len(d.rest.Src))
+		return b, fmt.Errorf("%w: %d bytes follow the last record", ErrInvalid, len(d.rest.Src))
 	}
 	return b, nil
 }
@@ -165,11 +171,12 @@ type decoder struct {
 func (d *decoder) record(i int32) (log.Record, error) {
 	r := kbin.Reader{Src: d.rest.VarintBytes()}
 	r.Int8() // attributes, which no version uses
-	delta, offset := r.Varlong(), r.Varint()
+	delta := r.Varlong()
+	r.Varint() // the offset in the batch, which some clients leave at 0
 	key, value := r.VarintBytes(), r.VarintBytes()
 	err := d.readHeaders(&r, d.limit-len(key)-len(value))
-	if err == nil && (len(r.Src) > 0 || offset != i) {
-		err = ErrCorrupt
+	if err == nil && len(r.Src) > 0 {
+		err = ErrInvalid
 	}
 	if err != nil {
 		return log.Record{}, fmt.Errorf("%w: record %d", err, i)
@@ -187,12 +194,12 @@ func (d *decoder) readHeaders(r *kbin.Reader, room int) error {
 	d.headers, d.null = d.headers[:0], d.null[:0]
 	count := int(r.Varint())
 	if count < 0 || count > len(r.Src)/2 {
-		return ErrCorrupt
+		return ErrInvalid
 	}
 	for i := range count {
 		name, value := r.VarintBytes(), r.VarintBytes()
 		if name == nil {
-			return ErrCorrupt
+			return ErrInvalid
 		}
 		if len(d.headers)+len(name)+len(value) > room {
 			return ErrTooLarge
@@ -204,7 +211,7 @@ func (d *decoder) readHeaders(r *kbin.Reader, room int) error {
 	}
 	switch {
 	case !r.Ok():
-		return ErrCorrupt
+		return ErrInvalid
 	case len(d.headers) > room:
 		return ErrTooLarge
 	}

@@ -85,7 +85,7 @@ func TestRoundTrip(t *testing.T) {
 		batch, want := batchOf(records...)
 		var got log.Block
 		b, err := recordbatch.Decode(t.Context(), &got, batch, limits())
-		if err != nil || !reflect.DeepEqual(got, want) || b.ProducerID != -1 {
+		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: %+v, %v", seed, b, err)
 		}
 	}

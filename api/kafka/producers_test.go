@@ -1,0 +1,149 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"leat/internal/bus"
+	"leat/internal/fault"
+)
+
+// sequencer is a partition with one producer, whose batches have one record each.
+type sequencer struct {
+	stored []int32
+	lone   bool
+	failed failedBatches
+}
+
+// send returns the error code for a batch. If failure is not nil, the batch does not reach the partition.
+func (s *sequencer) send(sequence int32, failure error) int16 {
+	source, p := batchSource{"t", 0, 7}, &bus.Producer{ID: 7, Sequence: sequence}
+	p.Resumes = s.failed.isOldest(source, p, s.lone)
+	switch n := len(s.stored); {
+	case failure != nil, slices.Contains(s.stored, sequence):
+	case n == 0 && sequence != 0 && !p.Resumes:
+		failure = fault.New(fault.Conflict, "unknown_producer", "unknown")
+	case n > 0 && sequence != (s.stored[n-1]+1)&math.MaxInt32:
+		failure = fault.New(fault.Conflict, "out_of_order_sequence", "gap")
+	default:
+		s.stored = append(s.stored, sequence)
+	}
+	return produceCode(s.failed.settle(source, p, failure), 9)
+}
+
+// retried reports whether Java's client, librdkafka, franz-go and sarama all repeat a batch after an error code, with
+// the same sequence.
+func retried(code int16) bool {
+	return slices.Contains([]error{
+		kerr.NotLeaderForPartition, kerr.RequestTimedOut, kerr.NotEnoughReplicas, kerr.KafkaStorageError,
+		kerr.UnknownTopicOrPartition,
+	}, kerr.ErrorForCode(code))
+}
+
+// TestBatchesAfterFailure fails the first of five batches in flight, repeatedly. No batch gets a fatal error, and all
+// are stored in order when they are repeated.
+func TestBatchesAfterFailure(t *testing.T) {
+	t.Parallel()
+	for name, failure := range map[string]error{
+		"unknown outcome":  fault.New(fault.Timeout, "unknown_outcome", "failed"),
+		"no majority":      fault.New(fault.Unavailable, "no_quorum", "failed"),
+		"another leader":   errNotLeader,
+		"moving partition": fault.New(fault.Unavailable, bus.CodeMoving, "failed"),
+		"shutdown":         fault.New(fault.Unavailable, "shutting_down", "failed"),
+		"full disk":        fault.New(fault.DiskFull, "disk_full", "failed"),
+		"damaged disk":     fault.New(fault.Corrupt, "corrupt", "failed"),
+		"busy node":        fault.New(fault.Exhausted, "busy", "failed"),
+		"new topic":        fault.New(fault.NotFound, "unknown_topic", "failed"),
+		"deadline":         context.DeadlineExceeded,
+		"unclassified":     errors.New("failed"),
+	} {
+		for _, start := range []struct {
+			stored []int32
+			first  int32
+		}{{nil, 0}, {nil, 40}, {[]int32{0}, 1}, {[]int32{math.MaxInt32 - 2}, math.MaxInt32 - 1}} {
+			for _, lone := range []bool{true, false} {
+				what := fmt.Sprintf("%s at %d after %v, lone=%t", name, start.first, start.stored, lone)
+				s, want := &sequencer{stored: slices.Clone(start.stored), lone: lone}, slices.Clone(start.stored)
+				for i := range int32(5) {
+					want = append(want, (start.first+i)&math.MaxInt32)
+				}
+				inFlight := want[len(start.stored):]
+				for range 2 * maxDeferrals {
+					codes := []int16{s.send(inFlight[0], failure)}
+					for _, sequence := range inFlight[1:] {
+						codes = append(codes, s.send(sequence, nil))
+					}
+					if slices.ContainsFunc(codes, func(code int16) bool { return !retried(code) }) {
+						t.Fatalf("%s: the codes are %v", what, codes)
+					}
+				}
+				for _, sequence := range inFlight {
+					if code := s.send(sequence, nil); code != 0 {
+						t.Errorf("%s: repeated batch %d gets code %d", what, sequence, code)
+					}
+				}
+				if !slices.Equal(s.stored, want) || len(s.failed.oldest) > 0 {
+					t.Errorf("%s: stored %v, want %v; remembered %v", what, s.stored, want, s.failed.oldest)
+				}
+			}
+		}
+	}
+}
+
+// TestRealGap reports a gap that no failure explains, and one that the client does not close.
+func TestRealGap(t *testing.T) {
+	t.Parallel()
+	gap, s := kerr.OutOfOrderSequenceNumber.Code, &sequencer{stored: []int32{0}}
+	if codes := []int16{s.send(2, nil), s.send(3, nil)}; codes[0] != gap || codes[1] != gap {
+		t.Errorf("without a failure the codes are %v", codes)
+	}
+	s.send(1, context.DeadlineExceeded)
+	for i := range maxDeferrals + 1 {
+		if code := s.send(2, nil); (code == gap) != (i == maxDeferrals) {
+			t.Errorf("attempt %d after a failure gets code %d", i, code)
+		}
+	}
+}
+
+// TestUnknownProducer lets a producer go on in a partition that does not know it. In a cluster its second batch may
+// arrive while the first is in flight to the former leader, and must not be stored before that.
+func TestUnknownProducer(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		lone         bool
+		sent, stored []int32
+	}{
+		{true, []int32{40, 41}, []int32{40, 41}},
+		{false, []int32{40, 41, 40, 41}, []int32{40, 41}},
+		{false, []int32{1, 2, 0, 1, 2}, []int32{0, 1, 2}},
+		{false, []int32{41, 40, 41, 40, 41}, []int32{40, 41}},
+	} {
+		s := &sequencer{lone: c.lone}
+		for _, sequence := range c.sent {
+			if code := s.send(sequence, nil); code != 0 && !retried(code) {
+				t.Errorf("%+v: batch %d gets code %d", c, sequence, code)
+			}
+		}
+		if !slices.Equal(s.stored, c.stored) {
+			t.Errorf("%+v: stored %v", c, s.stored)
+		}
+	}
+}
+
+func TestFailedBatchesAreBounded(t *testing.T) {
+	t.Parallel()
+	var f failedBatches
+	for id := range int64(maxFailures + 100) {
+		source, p := batchSource{"t", 0, id}, &bus.Producer{ID: id}
+		_ = f.settle(source, p, errNotLeader)
+		if !f.isOldest(source, p, false) || len(f.oldest) > maxFailures {
+			t.Fatalf("failure %d is not remembered, or too many are: %d", id, len(f.oldest))
+		}
+	}
+}
