@@ -34,10 +34,11 @@ func (r *call) audit(response kmsg.Response) {
 		asked[nameOf(entry)] = entry
 	}
 	var entries []reflect.Value
-	if whole := reflect.Indirect(reflect.ValueOf(response)); whole.IsValid() {
+	whole := reflect.Indirect(reflect.ValueOf(response))
+	if whole.IsValid() {
 		entries = entriesOf(whole)
 	}
-	if len(entries) == 0 && refusal == nil {
+	if !whole.IsValid() || len(entries) == 0 && refusal == nil {
 		r.auditChange(request, "body", render(request))
 	}
 	for _, entry := range entries {
