@@ -17,6 +17,10 @@ const (
 	// gatherEvery is how often a fetch that waits for more than one byte looks for them.
 	gatherEvery       = 20 * time.Millisecond
 	fetchStorageError = 6 // first version whose clients know KAFKA_STORAGE_ERROR
+	// scarceBytes is how many bytes of records an answer has while the budget of responses is used up.
+	scarceBytes = 16 << 10
+	// skippedShare is how many times the size of the largest answer a fetch may read without using it.
+	skippedShare = 16
 )
 
 // fetching is a fetch request while its answer is gathered.
@@ -26,6 +30,7 @@ type fetching struct {
 	answer  *kmsg.FetchResponse
 	left    int // bytes that the answer may still take
 	bytes   int // of records in the answer
+	skipped int // bytes of records that were read and did not fit
 	// urgent is true if the answer does not wait for its minimum size, because it has an error or a partition has
 	// further records that did not fit.
 	urgent bool
@@ -47,6 +52,7 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	defer cancel()
 	for {
 		f.gather()
+		f.buffer = nil // it is not charged while the request waits
 		if f.urgent || len(f.idle) == 0 || f.bytes >= int(f.request.MinBytes) || waiting.Err() != nil {
 			return f.answer, nil
 		}
@@ -63,7 +69,7 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 // gather reads the records that there are.
 func (f *fetching) gather() {
 	f.refund(f.bytes)
-	f.bytes, f.urgent, f.idle = 0, false, f.idle[:0]
+	f.bytes, f.skipped, f.urgent, f.idle = 0, 0, false, f.idle[:0]
 	f.answer = kmsg.NewPtrFetchResponse()
 	f.left = min(f.server.limits.AnswerBytes, int(f.request.MaxBytes))
 	ctx, cancel := context.WithTimeout(f.ctx, readTimeout)
@@ -126,12 +132,47 @@ func (f *fetching) fill(
 }
 
 // read returns records from an offset on as a batch, and the offset after them. The first record of an answer is
-// returned whatever its size, so that a client can get past it.
+// returned whatever its size, so that a client can get past it. The memory is charged before the records are read.
 func (f *fetching) read(topic string, p *bus.Partition, from log.Offset, most int) ([]byte, log.Offset, error) {
-	most = min(most, f.left)
-	if most <= 0 && f.bytes > 0 {
+	most = max(min(most, f.left), 0)
+	if f.bytes > 0 && (most == 0 || f.skipped > skippedShare*f.server.limits.AnswerBytes) {
 		return []byte{}, from, nil
 	}
+	charged := most
+	if !f.tryCharge(charged) {
+		if f.bytes > 0 {
+			return []byte{}, from, nil
+		}
+		most, charged = min(most, scarceBytes), 0
+	}
+	defer func() { f.refund(charged) }()
+	batch, next, err := f.encode(topic, p, from, most)
+	if err == nil && f.bytes > 0 && len(batch) > most {
+		f.skipped += len(batch)
+		return []byte{}, from, nil
+	}
+	for err == nil && len(batch) > charged {
+		missing := len(batch) - charged
+		if f.tryCharge(missing) {
+			charged += missing
+			break
+		}
+		f.buffer = nil // the records are read again, so that they are not held while the request waits for their memory
+		if f.charge(missing) != nil {
+			return []byte{}, from, nil
+		}
+		charged += missing
+		batch, next, err = f.encode(topic, p, from, most)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	f.bytes, f.left, charged = f.bytes+len(batch), f.left-len(batch), charged-len(batch)
+	return batch, next, nil
+}
+
+// encode returns at least one record from an offset on as a batch, and no more than fit into most bytes.
+func (f *fetching) encode(topic string, p *bus.Partition, from log.Offset, most int) ([]byte, log.Offset, error) {
 	frames, err := f.server.config.Node.Read(topic, p.Partition, from, max(most, 1), f.buffer)
 	if err != nil {
 		return nil, 0, err
@@ -139,18 +180,9 @@ func (f *fetching) read(topic string, p *bus.Partition, from log.Offset, most in
 	f.buffer = frames.Bytes()
 	records := frames.Records(from)
 	batch, next := recordbatch.Append([]byte{}, &records, most)
-	switch {
-	case records.Err() != nil:
-		return nil, 0, records.Err()
-	case len(batch) == 0:
-		return batch, p.Next, nil
-	case f.bytes == 0:
-		if err := f.charge(len(batch)); err != nil {
-			return nil, 0, err
-		}
-	case len(batch) > most || !f.tryCharge(len(batch)):
-		return []byte{}, from, nil
+	f.skipped += max(len(f.buffer)-len(batch), 0) // the log is read in whole frames
+	if len(batch) == 0 {
+		next = p.Next
 	}
-	f.bytes, f.left = f.bytes+len(batch), f.left-len(batch)
-	return batch, next, nil
+	return batch, next, records.Err()
 }

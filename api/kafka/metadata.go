@@ -27,9 +27,13 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	replicas := r.server.brokers.replicas(leaders)
 	if q.Topics == nil || q.Version == 0 && len(q.Topics) == 0 {
 		for _, t := range r.server.config.Node.ListTopics() {
-			if r.sees(t.Name) {
-				answer.Topics = append(answer.Topics, r.describeTopic(ctx, t, leaders, replicas))
+			if !r.sees(t.Name) {
+				continue
 			}
+			if err := r.chargePartitions(t); err != nil {
+				return nil, err
+			}
+			answer.Topics = append(answer.Topics, r.describeTopic(ctx, t, leaders, replicas))
 		}
 		return answer, nil
 	}
@@ -52,9 +56,18 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 			})
 			continue
 		}
+		if err := r.chargePartitions(t); err != nil {
+			return nil, err
+		}
 		answer.Topics = append(answer.Topics, r.describeTopic(ctx, t, leaders, replicas))
 	}
 	return answer, nil
+}
+
+// chargePartitions reserves the memory for a topic with all its partitions in the response.
+func (r *call) chargePartitions(t bus.Topic) error {
+	const partitionBytes = 128
+	return r.charge(len(t.Name) + partitionBytes*int(1+t.Partitions))
 }
 
 // findTopic returns a topic. If create is true and the token allows to write to it, it creates a missing one.
@@ -126,6 +139,9 @@ func (r *call) describeLogDirs(q *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLo
 		asked := slices.IndexFunc(q.Topics, func(of kmsg.DescribeLogDirsRequestTopic) bool { return of.Topic == t.Name })
 		if q.Topics != nil && asked < 0 {
 			continue
+		}
+		if err := r.chargePartitions(t); err != nil {
+			return nil, err
 		}
 		topic := kmsg.DescribeLogDirsResponseDirTopic{Topic: t.Name}
 		for i := range t.Partitions {
