@@ -76,13 +76,16 @@ func (d *Documents) NewShard(name string) uint64 {
 	return usable[hashName(name)%uint64(len(usable))].id
 }
 
-// AddedShards returns the data shards that were added to the running cluster.
-func (d *Documents) AddedShards() (ids []uint64) {
-	for _, s := range d.shards.data()[d.shards.named:] {
+// DataShards returns all data shards.
+func (d *Documents) DataShards() (ids []uint64) {
+	for _, s := range d.shards.data() {
 		ids = append(ids, s.id)
 	}
 	return ids
 }
+
+// AddedShards returns the data shards that were added to the running cluster.
+func (d *Documents) AddedShards() []uint64 { return d.DataShards()[d.shards.named:] }
 
 // Confirm waits until this node has applied everything that any node acknowledged in the shard before the call. Reads
 // of the shard after it are linearizable.

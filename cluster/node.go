@@ -173,7 +173,7 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) tasks() []func(context.Context) {
 	tasks := []func(context.Context){
 		n.maintenance.expire, n.maintenance.watchDisk, n.Storage.enforce, n.Storage.compact,
-		n.reconcileTopics, n.checkRecords,
+		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords,
 	}
 	for _, s := range n.shards.here() {
 		tasks = append(tasks, n.tasksOf(s.shard)...)

@@ -89,6 +89,17 @@ func (t *Topics) ListTopics() []bus.Topic {
 	return list
 }
 
+// InternalTopics returns the shard of each internal topic, by name.
+func (t *Topics) InternalTopics() map[string]uint64 {
+	shards := make(map[string]uint64)
+	for _, topic := range t.shards.meta().store.Topics() {
+		if topic.Internal {
+			shards[topic.Name] = topic.Shards[0]
+		}
+	}
+	return shards
+}
+
 // CreateTopic creates a topic. If it already exists with the same number of partitions, that is not an error; with
 // another number, the error is Conflict "topic_exists".
 func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error) {

@@ -37,6 +37,9 @@ func (c *ManagerConfig) putCleanup(t *bus.Txn, versions ...*storedQuery) {
 	}
 }
 
+// logsOf returns the topics of all logs that a version may have.
+func logsOf(id string) []string { return append(output.Topics(id), output.View.Topic(id)) }
+
 // cleanupTime limits how long cleaning up may delay other queries if a shard has no quorum.
 const cleanupTime = 5 * time.Second
 
@@ -71,7 +74,7 @@ func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 		return fmt.Errorf("clean up after query %s: %w", left.ID, err)
 	}
 	defer m.logs.Release(1)
-	for _, name := range append(output.Topics(left.ID), output.View.Topic(left.ID)) {
+	for _, name := range logsOf(left.ID) {
 		err := m.config.Topics.DeleteTopic(ctx, name)
 		if err != nil && fault.KindOf(err) != fault.NotFound {
 			return fmt.Errorf("delete the log %q: %w", name, err)

@@ -123,6 +123,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	background.Go(func() { (&rebuilder{m.config, m.catalogue, m.status}).run(ctx) })
 	background.Go(func() { m.history.run(ctx) })
+	background.Go(func() { (&strays{m.config, m.catalogue}).run(ctx) })
 	for {
 		changed := m.config.Docs.DocsChanged(bus.MetaShard)
 		var moved <-chan struct{}

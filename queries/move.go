@@ -63,7 +63,8 @@ func documentsOf(id string) []string {
 }
 
 // Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue
-// changes meanwhile. Then it changes the catalogue and the topic table in one transaction.
+// changes meanwhile. Then it changes the catalogue and the topic table in one transaction. If a query is deleted
+// meanwhile, strays finds what the move has created or copied since.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
 	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // grows, because what was fenced has to move
 	err := m.manager.catalogue.change(ctx, func(t *bus.Txn, _ *idSequence) (bool, error) {
@@ -81,11 +82,6 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 		}
 		if len(gone) > 0 && unreadable != nil {
 			return true, unreadable
-		}
-		for _, id := range gone {
-			if err := m.reassignCleanup(t, id); err != nil {
-				return true, err
-			}
 		}
 		slices.Sort(moving.Topics)
 		moving.Topics = slices.Compact(moving.Topics)
@@ -116,17 +112,4 @@ func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *storedQuery) error {
 		e.Rebuild.Shard = to
 	}
 	return putEntry(t, e)
-}
-
-// reassignCleanup has the new shard clean up after a version that was deleted during its move. The old one may have
-// done so already, but not for what the move has created since.
-func (m Mover) reassignCleanup(t *bus.Txn, id string) error {
-	left := cleanupRecord{ID: id}
-	doc, err := m.manager.config.Docs.Doc(bus.MetaShard, cleanupPrefix+id)
-	if err == nil && doc.Version != 0 {
-		left, err = bus.DecodeDoc[cleanupRecord](doc)
-	}
-	left.Shard = t.Reassign.To
-	t.Puts = append(t.Puts, bus.Doc{Key: cleanupPrefix + id, Value: bus.EncodeDoc(left)})
-	return err
 }

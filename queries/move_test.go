@@ -1,7 +1,10 @@
 package queries
 
 import (
+	"context"
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -75,25 +78,54 @@ func TestQueryIsRebuiltWhileItMoves(t *testing.T) {
 	})
 }
 
-// TestQueryIsDeletedWhileItMoves: nothing of it is left, not even a log that the move creates after the deletion.
+// TestQueryIsDeletedWhileItMoves: nothing of it is left, not even a log that the move creates or a document that it
+// copies after the deletion, whether the move is completed or not. Another query keeps everything.
 func TestQueryIsDeletedWhileItMoves(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
-		m := startManager(t, b, "one")
-		defer m.stop()
-		m.create(liveSpec)
-		synctest.Wait()
-		late := m.Mover().Logs()[0][0]
-		m.move(b, func() {
-			if err := m.Delete(t.Context(), "q"); err != nil {
-				t.Fatal(err)
-			}
-			synctest.Wait()
-			if _, err := b.CreateInternal(t.Context(), late, fakebus.DataShard); err != nil {
-				t.Fatal(err)
-			}
+	for name, outcome := range map[string]error{"completed": nil, "interrupted": context.Canceled} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
+				m := startManager(t, b, "one")
+				defer m.stop()
+				stored := func() (all []string) {
+					for _, shard := range append(b.DataShards(), bus.MetaShard) {
+						for _, doc := range b.Stored(shard, "") {
+							all = append(all, doc.Key)
+						}
+					}
+					return append(all, b.TopicNames()...)
+				}
+				m.create(strings.Replace(liveSpec, `"q"`, `"remaining"`, 1))
+				time.Sleep(time.Minute)
+				want := stored()
+				m.create(liveSpec)
+				synctest.Wait()
+				mover, deleted := m.Mover(), false
+				logs := mover.Logs()[0]
+				err := mover.Move(t.Context(), logs, newShard, func([]string) error {
+					if deleted {
+						return nil
+					}
+					deleted = true
+					err := m.Delete(t.Context(), "q")
+					synctest.Wait()
+					_, created := b.CreateInternal(t.Context(), logs[0], fakebus.DataShard)
+					copied := bus.Txn{Shard: newShard}
+					for _, key := range mover.DocumentsOf(logs) {
+						copied.Puts = append(copied.Puts, bus.Doc{Key: key, Value: []byte("{}")})
+					}
+					_, written := b.Transact(t.Context(), copied)
+					return errors.Join(err, created, written, outcome)
+				})
+				if !errors.Is(err, outcome) {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				if got := stored(); !slices.Equal(got, want) {
+					t.Errorf("there are %v, want %v", got, want)
+				}
+			})
 		})
-		checkClean(t, b)
-	})
+	}
 }

@@ -12,6 +12,8 @@ import (
 type Topics interface {
 	engine.Topics
 	DeleteTopic(ctx context.Context, name string) error
+	// InternalTopics returns the shard of each topic that CreateInternal has created, by name.
+	InternalTopics() map[string]uint64
 }
 
 // Storage is the disk space for the logs of queries. Errors are faults.
@@ -35,6 +37,8 @@ type Documents interface {
 	DocsChanged(shard uint64) <-chan struct{}
 	// NewShard returns the shard for the logs and the checkpoint of a new query.
 	NewShard(name string) uint64
+	// DataShards returns all data shards.
+	DataShards() []uint64
 	// AddedShards returns the data shards that were added to the running cluster.
 	AddedShards() []uint64
 }

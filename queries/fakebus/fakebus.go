@@ -216,6 +216,19 @@ func (b *Bus) Topic(name string) (bus.Topic, bool) {
 	return bus.Topic{}, false
 }
 
+// InternalTopics implements queries.Topics.
+func (b *Bus) InternalTopics() map[string]uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	shards := make(map[string]uint64)
+	for name, t := range b.topics {
+		if t.Internal {
+			shards[name] = t.shard
+		}
+	}
+	return shards
+}
+
 // TopicNames lists all topics, internal ones too.
 func (b *Bus) TopicNames() []string {
 	b.mu.Lock()
@@ -354,6 +367,9 @@ func (b *Bus) DocsChanged(shard uint64) <-chan struct{} {
 
 // NewShard implements queries.Documents.
 func (b *Bus) NewShard(string) uint64 { return DataShard }
+
+// DataShards implements queries.Documents. Tests move queries to the second one.
+func (b *Bus) DataShards() []uint64 { return []uint64{DataShard, DataShard + 1} }
 
 // AddedShards implements queries.Documents.
 func (b *Bus) AddedShards() []uint64 { return nil }

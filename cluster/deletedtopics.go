@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/cluster/proposal"
+	"leat/internal/bus"
+)
+
+// strayEvery is the interval at which the leader of a shard looks for partitions of deleted topics.
+const strayEvery = time.Second
+
+// dropStrays drops the partitions of deleted topics from the shards whose leader is this node, until ctx ends.
+//
+// DeleteTopic only drops them from the shards that the topic table names. A partition that is moving is also in a
+// second shard, and the move may open it there after the deletion.
+func (t *Topics) dropStrays(ctx context.Context) {
+	for range every(ctx, strayEvery) {
+		for _, s := range t.shards.data() {
+			if !s.leads() {
+				continue
+			}
+			if err := t.dropDeleted(ctx, s); err != nil && ctx.Err() == nil {
+				t.config.Logger.Debug("partitions of deleted topics not dropped yet", "shard", s.id, "error", err)
+			}
+		}
+	}
+}
+
+// dropDeleted drops the partitions of deleted topics from a shard whose leader is this node.
+func (t *Topics) dropDeleted(ctx context.Context, s *shard) error {
+	unknown := func(ids []uint64) []uint64 {
+		known := make(map[uint64]bool)
+		for _, topic := range t.shards.meta().store.Topics() {
+			known[topic.ID] = true
+		}
+		return slices.DeleteFunc(ids, func(id uint64) bool { return known[id] })
+	}
+	ids := unknown(s.store.TopicIDs())
+	if len(ids) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	// A topic is added to the table before it has partitions. So if the current table lacks it, it was deleted.
+	if err := t.shards.confirm(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	for _, id := range unknown(ids) {
+		if _, err := t.follow.call(ctx, s, 16, func(dst []byte) []byte { return proposal.EncodeDrop(dst, id) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"leat/cluster/proposal"
+	"leat/cluster/state"
+	"leat/internal/bus"
+	"leat/internal/testenv"
+)
+
+// TestTopicDeletedWhileItMoves: at whatever step of a move a topic or the log of a query is deleted, its files are
+// removed from both shards on every node, without waiting for a comparison.
+func TestTopicDeletedWhileItMoves(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, func(c *Config) { c.CompareEvery, c.CheckpointEvery = time.Hour, 50*time.Millisecond })
+	const old, next = firstDataShard, firstDataShard + 1
+	r, ctx := g.nodes[0], within(t, testenv.Patience)
+	call := func(shard uint64, encode func([]byte) []byte) {
+		_, err := r.Node.Topics.follow.call(ctx, r.shards.of(shard), 64, encode)
+		must(t, err)
+	}
+	steps := []func(id state.PartitionID){
+		func(id state.PartitionID) {
+			call(next, func(dst []byte) []byte { return proposal.EncodeOpenImport(dst, []state.Trim{{ID: id}}) })
+		},
+		func(id state.PartitionID) {
+			call(old, func(dst []byte) []byte { return proposal.EncodeSetMoveState(dst, state.Fenced, []state.PartitionID{id}) })
+		},
+		func(id state.PartitionID) {
+			call(next, func(dst []byte) []byte { return proposal.EncodeSetMoveState(dst, state.Settled, []state.PartitionID{id}) })
+		},
+		func(id state.PartitionID) {
+			call(bus.MetaShard, (&proposal.Reassign{From: old, To: next, Partitions: []state.PartitionID{id}}).Encode)
+		},
+	}
+	for before := range len(steps) + 1 {
+		for _, internal := range []bool{false, true} {
+			name := fmt.Sprint("topic", before, internal)
+			topic, err := r.Node.Forwarding.Topics.create(ctx, state.Topic{Name: name, Internal: internal, Shards: []uint64{old}})
+			must(t, err)
+			for _, step := range steps[:before] {
+				step(state.PartitionID{Topic: topic.ID})
+			}
+			must(t, r.Node.Forwarding.Topics.DeleteTopic(ctx, name))
+			for _, step := range steps[before:] {
+				step(state.PartitionID{Topic: topic.ID})
+			}
+		}
+	}
+	g.createTopic("kept", 1)
+	g.append("kept", 0, "x")
+	testenv.Succeeds(t, "only the files of the remaining topic are left", func() error {
+		for _, c := range g.configs {
+			if dirs, _ := filepath.Glob(filepath.Join(c.Dir, "shards", "*", "p", "*")); len(dirs) != 1 {
+				return fmt.Errorf("node %s has %v", c.NodeID, dirs)
+			}
+		}
+		return nil
+	})
+	g.wantValues(0, "kept", 0, []string{"x"})
+}

@@ -1,0 +1,115 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"leat/internal/bus"
+	"leat/queries/engine"
+)
+
+// strayEvery is the interval at which a node looks for strays.
+const strayEvery = 2 * time.Second
+
+// strays finds logs and documents of deleted queries that the cleanup has missed, and schedules another cleanup for
+// them. For example, a move to another shard may create a log or copy a checkpoint after the query was deleted.
+type strays struct {
+	config    ManagerConfig
+	catalogue *catalogue
+}
+
+// run looks for strays in the shards that this node leads, until ctx ends.
+func (s *strays) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.config.Clock.After(strayEvery):
+		}
+		if err := s.schedule(ctx); err != nil && ctx.Err() == nil {
+			s.config.Logger.Debug("queries: the search for what deleted queries have left is repeated", "err", err)
+		}
+	}
+}
+
+// schedule writes a cleanup record for each deleted version that has something in a shard that this node leads.
+func (s *strays) schedule(ctx context.Context) error {
+	stored, err := s.stored()
+	if err != nil {
+		return err
+	}
+	if stored, err = s.deleted(stored); err != nil || len(stored) == 0 {
+		return err
+	}
+	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	defer stop()
+	// Check again with the current catalogue. A version is in the catalogue before it stores anything, and its ID is
+	// never used again. So if it is missing now, it was deleted.
+	return s.catalogue.change(ctx, func(t *bus.Txn, last *idSequence) (bool, error) {
+		gone, err := s.deleted(stored)
+		for _, left := range gone {
+			if id, wrong := strconv.ParseUint(left.ID, 10, 64); wrong == nil && id <= uint64(*last) {
+				t.Puts = append(t.Puts, bus.Doc{Key: cleanupPrefix + left.ID, Value: bus.EncodeDoc(left)})
+			}
+		}
+		t.Frees = true
+		return len(t.Puts) == 0, err
+	})
+}
+
+// stored returns the versions that have logs or documents in the shards that this node leads, each with one of these
+// shards.
+func (s *strays) stored() (all []cleanupRecord, err error) {
+	shards := make(map[string]uint64) // by ID
+	for topic, shard := range s.config.Topics.InternalTopics() {
+		if _, id, _ := strings.Cut(topic, "/"); s.config.leads(shard) && slices.Contains(logsOf(id), topic) {
+			shards[id] = shard
+		}
+	}
+	for _, shard := range s.config.Docs.DataShards() {
+		if !s.config.leads(shard) {
+			continue
+		}
+		for _, prefix := range []string{bus.ProgressPrefix, engine.CheckpointKey(""), failureKey(""), viewRowsKey("")} {
+			docs, err := s.config.Docs.Docs(shard, prefix)
+			if err != nil {
+				return nil, err
+			}
+			for _, doc := range docs {
+				if id, _, _ := strings.Cut(doc.Key[len(prefix):], "/"); slices.Contains(documentsOf(id), doc.Key) {
+					shards[id] = shard
+				}
+			}
+		}
+	}
+	for id, shard := range shards {
+		all = append(all, cleanupRecord{ID: id, Shard: shard})
+	}
+	return all, nil
+}
+
+// deleted returns those of the versions that are neither in the catalogue nor waiting for their cleanup.
+func (s *strays) deleted(versions []cleanupRecord) ([]cleanupRecord, error) {
+	list, err := s.catalogue.all()
+	if err != nil {
+		return nil, fmt.Errorf("a query that cannot be read may own the logs: %w", err)
+	}
+	pending, err := s.config.Docs.Docs(bus.MetaShard, cleanupPrefix)
+	if err != nil {
+		return nil, err
+	}
+	known := make(map[string]bool)
+	for _, q := range list {
+		for _, v := range q.versions() {
+			known[v.ID] = true
+		}
+	}
+	for _, doc := range pending {
+		known[strings.TrimPrefix(doc.Key, cleanupPrefix)] = true
+	}
+	return slices.DeleteFunc(slices.Clone(versions), func(v cleanupRecord) bool { return known[v.ID] }), nil
+}
