@@ -171,7 +171,7 @@ func (t *Topics) choosePartition(topic *state.Topic, a *bus.Append) int32 {
 	case a.IdempotencyKey != "":
 		return int32(hashName(a.IdempotencyKey) % uint64(len(topic.Shards)))
 	}
-	return t.shards.preferLed(topic, t.nextPartition(topic))
+	return t.nextPartition(topic)
 }
 
 // KeyPartition returns the partition for records with a key, in a topic with this hash function and number of
@@ -215,28 +215,31 @@ func (s *shards) preferLed(topic *state.Topic, partition int32) int32 {
 	return partition
 }
 
-// turn is the round-robin state of a topic: in the upper half the batch of the last append, in the lower half how many
-// times the partition has changed.
+// turn is the round-robin state of a topic: in the upper half the batch of the last append, in the lower half its
+// partition.
 type turn struct{ last atomic.Uint64 }
 
 // nextPartition distributes appends round-robin, but all appends of one batch go to the same partition. So many small
 // appends are stored in few frames. For a client that waits for each response, the partition changes with every append.
+//
+// It only uses the partitions that this node leads. If there are none, it uses all, and the partition changes with
+// every append, because the batches are made by other nodes.
 func (t *Topics) nextPartition(topic *state.Topic) int32 {
 	have, ok := t.shared.turns.Load(topic.ID)
 	if !ok {
 		have, _ = t.shared.turns.LoadOrStore(topic.ID, new(turn))
 	}
-	batchOf := func(partition uint32) uint32 { return t.shards.of(topic.Shards[partition]).coalescer.NextBatch() }
-	partitions := uint32(len(topic.Shards))
+	shardOf := func(partition int32) *shard { return t.shards.of(topic.Shards[partition]) }
+	partitions := int32(len(topic.Shards))
 	for last := &have.(*turn).last; ; {
 		old := last.Load()
-		partition := uint32(old) % partitions
-		if batchOf(partition) == uint32(old>>32) {
-			return int32(partition)
+		partition := int32(old) % partitions
+		if s := shardOf(partition); s.leads() && s.coalescer.NextBatch() == uint32(old>>32) {
+			return partition
 		}
-		partition = uint32(old+1) % partitions
-		if last.CompareAndSwap(old, uint64(batchOf(partition))<<32|uint64(uint32(old+1))) {
-			return int32(partition)
+		partition = t.shards.preferLed(topic, (partition+1)%partitions)
+		if last.CompareAndSwap(old, uint64(shardOf(partition).coalescer.NextBatch())<<32|uint64(partition)) {
+			return partition
 		}
 	}
 }
