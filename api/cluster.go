@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"io"
 	"math"
 	"net/http"
@@ -34,14 +35,13 @@ func lagOf(m *bus.Member, shard uint64) *int64 {
 
 // role returns the Raft role of this node in a shard, "none" if it keeps no replica.
 func (h *clusterHandler) role(shard *bus.Shard) string {
-	switch shard.LeaderID {
-	case h.node.ID():
+	switch {
+	case shard.LeaderID == h.node.ID():
 		return "leader"
-	case 0:
-		return "candidate"
-	}
-	if len(shard.Members) > 0 && !slices.Contains(shard.Members, h.node.ID()) {
+	case len(shard.Members) > 0 && !slices.Contains(shard.Members, h.node.ID()):
 		return "none"
+	case shard.LeaderID == 0:
+		return "candidate"
 	}
 	return "follower"
 }
@@ -103,9 +103,26 @@ type ClusterState struct {
 	Shards       []ShardState `json:"shards"`
 	RaftLogBytes int64        `json:"raft_log_bytes"`
 	Nodes        []NodeState  `json:"nodes"`
+	Blocked      []Blocked    `json:"blocked,omitempty"`
 }
 
-// ShardState is the state of a shard.
+// Blocked is a background task with which a node cannot proceed, such as moving replicas.
+type Blocked struct {
+	Node   string `json:"node"`
+	Task   string `json:"task"`
+	Shard  uint64 `json:"shard,omitempty"`
+	Reason string `json:"reason"`
+}
+
+// String returns a sentence about the task for an operator.
+func (b Blocked) String() string {
+	if b.Shard != 0 {
+		return fmt.Sprintf("node %s cannot %s of shard %d: %s", b.Node, b.Task, b.Shard, b.Reason)
+	}
+	return fmt.Sprintf("node %s cannot %s: %s", b.Node, b.Task, b.Reason)
+}
+
+// ShardState is the state of a shard. If the node keeps no replica, the indexes and sizes are those of the leader.
 type ShardState struct {
 	Shard         uint64  `json:"shard"`
 	Kind          string  `json:"kind"` // metadata or data
@@ -120,6 +137,8 @@ type ShardState struct {
 	DocumentBytes int64   `json:"document_bytes"`
 	ShardRecords
 	*ShardDamage
+	// Filling is true for an added shard until it has its share of the data. Such shards are filled one at a time.
+	Filling  bool         `json:"filling,omitempty"`
 	Arriving *arriving    `json:"arriving,omitempty"`
 	Replicas []replicaLag `json:"replicas,omitempty"`
 	// CopyingTo is the node that gets a replica, to take the place of another one.
@@ -159,6 +178,8 @@ type damagedPlace struct {
 type replicaLag struct {
 	ID  string `json:"id"`
 	Lag *int64 `json:"lag"`
+	// NonVoting is true for a replica that does not count towards the majority of the shard.
+	NonVoting bool `json:"non_voting,omitempty"`
 }
 
 // NodeState is the state of a node.
@@ -212,6 +233,9 @@ func (h *clusterHandler) state(*transport.Request) (ClusterState, error) {
 			n.DiskState = &DiskState{m.Disk.Free, m.Disk.Total, m.Disk.Reserve}
 		}
 		a.Nodes = append(a.Nodes, n)
+		for _, o := range m.Obstacles {
+			a.Blocked = append(a.Blocked, Blocked{m.ID, o.Task, o.Shard, o.Reason})
+		}
 	}
 	return a, nil
 }
@@ -221,11 +245,14 @@ func (h *clusterHandler) shard(s *bus.Shard, all []bus.Member) ShardState {
 		Shard: s.ID, Kind: "data", Role: h.role(s),
 		LeaderID: h.node.NameOf(all, s.LeaderID), LeaderURL: h.node.URLOf(all, s.LeaderID), Term: s.Term,
 		Applied: s.Applied, Checkpointed: s.Checkpointed, LogTimeMs: s.LogTimeMs, QueuedBytes: s.QueuedBytes,
-		DocumentBytes: s.DocBytes,
+		DocumentBytes: s.DocBytes, Filling: s.Filling,
+	}
+	if r := s.AtLeader; r != nil {
+		a.Applied, a.Checkpointed, a.DocumentBytes = r.Applied, r.Checkpointed, r.DocBytes
 	}
 	if s.ID == bus.MetaShard {
 		a.Kind = "metadata"
-	} else if s.LeaderID != 0 || slices.Contains(s.Members, h.node.ID()) { // otherwise no node can be asked
+	} else {
 		a.Partitions, a.RecordBytes = h.node.Records(s.ID)
 	}
 	a.CopyingTo = h.node.NameOf(all, s.CopyingTo)
@@ -240,7 +267,8 @@ func (h *clusterHandler) shard(s *bus.Shard, all []bus.Member) ShardState {
 	}
 	for i := range all {
 		if len(all) > 1 && slices.Contains(s.Members, all[i].ReplicaID) {
-			a.Replicas = append(a.Replicas, replicaLag{all[i].ID, lagOf(&all[i], s.ID)})
+			votes := slices.Contains(s.Voters, all[i].ReplicaID) && all[i].ReplicaID != s.CopyingTo
+			a.Replicas = append(a.Replicas, replicaLag{all[i].ID, lagOf(&all[i], s.ID), !votes})
 		}
 	}
 	return a

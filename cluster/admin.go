@@ -43,10 +43,17 @@ func (a *Admin) Shards() []bus.Shard {
 		lead, status := s.leader.Load(), s.store.Status()
 		status.ID, status.LeaderID, status.Term = s.id, lead.id, lead.term
 		status.Members, status.Arriving = a.peers.members().keepers(s.id), a.arriving(s)
+		status.Voters, status.Filling = a.peers.members().voters(s.id), a.peers.isFilling(s)
 		status.CopyingTo = a.peers.copyingTo(s.id)
 		local, here := s.local()
 		if !here {
 			status.LogTimeMs = s.clock.NowMs()
+			if leader := a.peers.leaderStatus(s); leader != nil {
+				led := leader.Led[s.id]
+				status.AtLeader = &bus.Replica{
+					Applied: leader.Applied[s.id], Checkpointed: led.Checkpointed, DocBytes: led.DocBytes,
+				}
+			}
 			all = append(all, status)
 			continue
 		}
@@ -149,7 +156,7 @@ func (a *Admin) AddMember(ctx context.Context, m bus.Member, replaces uint64) (b
 			}
 			return present.ReplicaID, false, nil
 		}
-		if other := l.Changing(""); other != nil {
+		if other := a.blocksAdding(l, ""); other != nil {
 			return 0, false, errChanging(other)
 		}
 		for _, other := range l.Members {
@@ -192,7 +199,7 @@ func (a *Admin) replace(l *members, m *bus.Member, replaces uint64) (replica uin
 		return 0, false, fault.New(fault.Conflict, "member_exists",
 			"Node %q is the one that answers; it has its directory", m.ID)
 	}
-	if other := l.Changing(m.ID); other != nil {
+	if other := a.blocksRemoving(l, m.ID); other != nil {
 		return 0, false, errChanging(other)
 	}
 	if err := a.checkQuorum(l, old); err != nil {
@@ -232,7 +239,7 @@ func (a *Admin) RemoveMember(ctx context.Context, id string) (bus.Member, error)
 		if m.State == membership.Leaving {
 			return m.ReplicaID, false, nil
 		}
-		if other := l.Changing(id); other != nil {
+		if other := a.blocksRemoving(l, id); other != nil {
 			return 0, false, errChanging(other)
 		}
 		if err := a.checkQuorum(l, m); err != nil {
@@ -240,6 +247,22 @@ func (a *Admin) RemoveMember(ctx context.Context, id string) (bus.Member, error)
 		}
 		m.State = membership.Leaving
 		return m.ReplicaID, true, nil
+	})
+}
+
+// blocksAdding returns a member other than except whose change has to be complete before a node is added, or nil.
+// Where shards are placed, a leaving member does not count, because it may need the new node to take its shards.
+func (a *Admin) blocksAdding(l *members, except string) *membership.Member {
+	return l.Changing(func(m *membership.Member) bool {
+		return m.ID == except || m.State == membership.Leaving && l.Placements != nil
+	})
+}
+
+// blocksRemoving is like blocksAdding, for the removal or replacement of a node. A leaving member does not count if it
+// is dead, because it cannot leave a shard that has lost its majority.
+func (a *Admin) blocksRemoving(l *members, except string) *membership.Member {
+	return l.Changing(func(m *membership.Member) bool {
+		return m.ID == except || m.State == membership.Leaving && l.Placements != nil && !a.peers.reaches(l, m.ReplicaID)
 	})
 }
 

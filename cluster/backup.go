@@ -233,7 +233,7 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 	for hold := firstHold; ctx.Err() == nil; {
 		var cut []backup.Cut
 		shards, pause := b.shards.all(), cutPause // between two attempts, shards may be added and replicas may move
-		err := confirmAll(ctx, shards)            // before the leaders hold back proposals, which shortens that time
+		err := b.shards.confirmAll(ctx, shards)   // before the leaders hold back proposals, which shortens that time
 		if err == nil {
 			began := time.Now()
 			if cut, err = b.tryCut(ctx, shards, hold); time.Since(began) >= hold {
@@ -254,12 +254,12 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 var errUnsteady = errors.New("the shards change their leaders, or a node does not answer")
 
 // confirmAll confirms several shards at once.
-func confirmAll(ctx context.Context, shards []*shard) error {
+func (s *shards) confirmAll(ctx context.Context, all []*shard) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	var confirming errgroup.Group
-	for _, s := range shards {
-		confirming.Go(func() error { return s.confirm(ctx) })
+	for _, one := range all {
+		confirming.Go(func() error { return s.confirmShard(ctx, one.id) })
 	}
 	return confirming.Wait()
 }

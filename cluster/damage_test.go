@@ -231,7 +231,7 @@ func (g *damageTrial) write(n int) (acknowledged int) {
 // level waits until all nodes have equally many records, at least atLeast, and compares them with offsets and times.
 func (g *damageTrial) level(atLeast int) int {
 	g.t.Helper()
-	must(g.t.(*testing.T), g.nodes[0].Barrier(within(g.t, testenv.Patience)))
+	must(g.t.(*testing.T), g.nodes[0].Barrier(within(g.t, testenv.Patience), bus.MetaShard))
 	p, err := g.nodes[0].Partition("orders", 0)
 	must(g.t.(*testing.T), err)
 	if int(p.Next) < atLeast {

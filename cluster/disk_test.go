@@ -88,9 +88,9 @@ func TestFullDiskRefusesWritesAndRecovers(t *testing.T) {
 	}
 }
 
-// TestFullDiskOfOneNode: a node whose disk is full hands over its shards, gets none back until it has space again,
-// and sends clients to the new leaders. If all disks are full nothing moves, and writes are refused, forwarded ones
-// too.
+// TestFullDiskOfOneNode: a node whose disk is full hands over its shards and gets none back until it has space again.
+// The new leaders refuse writes that it would have to store, except for metadata. If all disks are full nothing moves,
+// and all writes are refused, forwarded ones too.
 func TestFullDiskOfOneNode(t *testing.T) {
 	t.Parallel()
 	disks := make(map[string]*tightDisk)
@@ -99,6 +99,7 @@ func TestFullDiskOfOneNode(t *testing.T) {
 		c.FS = disks[c.NodeID]
 	})
 	g.createTopic("orders", 3)
+	g.append("orders", 0, "x")
 	full := g.nodes[1]
 	shards := full.shards.all()
 	leads := func() bool { return slices.ContainsFunc(shards, (*shard).leads) }
@@ -120,14 +121,13 @@ func TestFullDiskOfOneNode(t *testing.T) {
 	testenv.Eventually(t, "it leads nothing, and is to lead nothing", func() bool { return !leads() && !steered() })
 	ctx := within(t, 60*time.Second)
 	for p := range int32(3) {
-		g.append("orders", p, "x")
 		write := bus.Append{Topic: "orders", Partition: p, Block: block("y")}
 		_, err := full.Append(ctx, write)
 		kind(t, err, fault.NotLeader, "not_leader")
-		if _, err := full.Forwarding().Append(ctx, write); err != nil {
-			t.Error(err)
-		}
+		_, err = full.Forwarding().Append(ctx, write)
+		kind(t, err, fault.DiskFull, "disk_full")
 	}
+	g.createTopic("metadata-has-room", 1)
 	kind(t, g.nodes[g.leader(shards[1].id)].Transfer(ctx, shards[1].id, full.ID()), fault.Unavailable, "not_ready")
 	for _, d := range disks {
 		d.set(reserve - 1)
@@ -158,7 +158,7 @@ func TestFullDiskOfOneNode(t *testing.T) {
 	}
 	testenv.Eventually(t, "it leads again", leads)
 	for p := range int32(3) {
-		g.append("orders", p, "z")
+		testenv.Eventually(t, "writes are accepted again", func() bool { return !g.writeLarge(p) })
 	}
 }
 

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,15 +12,10 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/split"
 	"leat/internal/bus"
-	"leat/internal/fault"
 )
 
-const (
-	// fillEvery is the interval at which the node looks for something to move.
-	fillEvery = 500 * time.Millisecond
-	// fillWarning is the minimum time between two warnings that something could not be moved.
-	fillWarning = time.Minute
-)
+// fillEvery is the interval at which the node looks for something to move.
+const fillEvery = 500 * time.Millisecond
 
 // Filler moves a share of the partitions, namespaces and queries to each shard that is added.
 type Filler struct {
@@ -35,42 +32,40 @@ func (f *Filler) MoveQueries(queries split.Queries) { f.queries = queries }
 
 // run fills the added shards whose leader is this node, and removes from the others what has left them, until ctx ends.
 func (f *Filler) run(ctx context.Context) {
-	var warned time.Time
-	warn := func(ctx context.Context, message string, err error) {
-		// After a change of leaders, the next one continues.
-		if err != nil && ctx.Err() == nil && fault.KindOf(err) != fault.NotLeader && time.Since(warned) > fillWarning {
-			warned = time.Now()
-			f.config.Logger.Warn(message, "error", err)
-		}
-	}
+	peers := f.admin.peers
 	for range every(ctx, fillEvery) {
 		if !f.life.isReady() {
 			continue
 		}
-		warn(ctx, "what has moved has not been removed from its old shard yet", f.removeMoved(ctx))
-		if to := f.filling(); to != nil && to.isHere() && to.leads() {
+		peers.obstacles.report(taskCleanUp, 0, f.removeMoved(ctx))
+		var err error
+		if to := peers.firstFilling(); to != nil && to.leads() {
 			leading, stop := f.direct.whileLeads(ctx, to, to.self) // after that, another node continues
-			warn(leading, "a new shard has not got its share yet", f.fill(leading, to))
+			if err = f.fill(leading, to); err != nil {
+				err = fmt.Errorf("shard %d: %w", to.id, err)
+			}
 			stop()
+		} else if to != nil && to.isDown() && peers.shards.leads(bus.MetaShard) {
+			err = peers.errNoLeader(to.id)
 		}
+		peers.obstacles.report(taskFill, 0, err)
 	}
 }
 
-// filling returns the first shard that isFilling, nil if there is none.
-func (f *Filler) filling() *shard {
-	a := f.admin
-	i := slices.IndexFunc(a.peers.members().Shards, func(s membership.Shard) bool { return s.Filling })
+// firstFilling returns the first shard that isFilling, nil if there is none. Later ones wait for it.
+func (p *peers) firstFilling() *shard {
+	i := slices.IndexFunc(p.members().Shards, func(s membership.Shard) bool { return s.Filling })
 	if i < 0 {
 		return nil
 	}
-	return a.shards.of(firstDataShard + uint64(a.shards.named+i))
+	return p.shards.of(firstDataShard + uint64(p.shards.named+i))
 }
 
 // fill fills a shard that isFilling and whose leader is this node.
 func (f *Filler) fill(ctx context.Context, to *shard) error {
 	a := f.admin
 	if !slices.Contains(a.peers.openShards(), to) {
-		return nil // a node still has to open it
+		return errors.New("a node that is to keep the shard has not opened it")
 	}
 	for _, id := range []uint64{bus.MetaShard, to.id} {
 		if err := a.shards.confirm(ctx, id); err != nil {
@@ -81,6 +76,9 @@ func (f *Filler) fill(ctx context.Context, to *shard) error {
 		return nil // the last leader has completed it
 	}
 	if err := f.cluster(to.id).Fill(ctx, to.id, len(a.shards.data()), &f.progress); err != nil {
+		if errors.Is(err, split.ErrMoreToMove) {
+			return nil // the next round continues, after the old shards have freed space
+		}
 		return err
 	}
 	i := a.shards.added(to)
@@ -97,9 +95,10 @@ func (f *Filler) removeMoved(ctx context.Context) error {
 	a := f.admin
 	known := func() error {
 		// A node that is not reachable now has to catch up in all shards before it serves clients again.
-		meta := a.shards.meta()
-		if err := a.router.awaitEverywhere(ctx, meta, meta.store.Applied()); err != nil && a.peers.unreachable() == "" {
-			return err
+		waiting, cancel := context.WithTimeout(ctx, reconfigureTimeout)
+		defer cancel()
+		if missing := a.router.awaitReachable(waiting, a.shards.meta()); len(missing) > 0 {
+			return fmt.Errorf("nodes %v do not know of the move yet", missing)
 		}
 		select {
 		case <-time.After(fillEvery): // for the requests that have just looked up the shard
@@ -141,34 +140,38 @@ func (s splitShards) Call(
 	if shard == s.led {
 		router = s.direct
 	}
-	r, err := router.do(ctx, s.admin.shards.of(shard), command{size: size, encode: encode, grows: grows})
+	to := s.admin.shards.of(shard)
+	if to.isDown() {
+		return 0, s.admin.peers.errNoLeader(shard)
+	}
+	r, err := router.do(ctx, to, command{size: size, encode: encode, grows: grows})
+	if err == nil && grows {
+		s.admin.peers.obstacles.report(taskFill, 0, nil) // the copy proceeds, and may take long
+	}
 	return r.Code, err
 }
 
 func (s splitShards) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	return s.admin.documents.Transact(ctx, t)
+	return s.admin.documents.transact(ctx, t, false) // clients wait for the end of a move, so a full disk must not stop it
 }
 
 func (s splitShards) Settle(ctx context.Context, shard uint64) {
-	in, now := s.admin.shards.of(shard), s.admin.peers.members()
-	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
-		return m.ReplicaID == in.self || !now.keeps(m.ReplicaID, shard) || !s.admin.peers.reaches(now, m.ReplicaID)
-	})
-	s.admin.router.awaitAtAll(ctx, others, Place{Shard: shard, Index: in.store.Applied()})
+	s.admin.router.awaitReachable(ctx, s.admin.shards.of(shard))
 }
+
+func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.of(shard).isDown() }
+
+func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.peers.spare(shard) }
 
 // arriving describes what is moving to a shard, as its leader has reported it.
 func (a *Admin) arriving(s *shard) bus.Arriving {
-	m, leader := a.peers.members(), s.leader.Load().id
-	if a.filler.filling() != s {
+	if first := a.peers.firstFilling(); first == nil || first.id != s.id {
 		return bus.Arriving{}
 	}
-	if other := m.others[leader]; other != nil {
-		if status := other.status.Load(); status != nil {
-			return status.Arriving
-		}
+	if status := a.peers.leaderStatus(s); status != nil {
+		return status.Arriving
 	}
 	return a.filler.progress.Left()
 }

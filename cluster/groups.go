@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -191,6 +192,9 @@ func (c *Consumers) progress() (groups []reads.GroupProgress, stored map[uint64]
 	shards := c.shards.data()
 	for _, s := range shards {
 		a, err := reads.Do(s.contents, reads.Progress(0))
+		if errors.Is(err, reads.ErrDown) {
+			continue // the lag in the other shards is still worth knowing
+		}
 		if err != nil {
 			return nil, nil, err
 		}

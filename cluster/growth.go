@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -30,7 +29,7 @@ func (a *Admin) AddShards(ctx context.Context) (dataShards int, err error) {
 		return 0, err
 	}
 	l, err := a.changeList(ctx, func(l *members) (changed bool, err error) {
-		if other := l.Changing(""); other != nil {
+		if other := a.blocksAdding(l, ""); other != nil {
 			return false, errChanging(other)
 		}
 		spread := a.place(l)
@@ -83,7 +82,10 @@ func (p *peers) beginners(l *membership.List) (first []membership.Replica) {
 			load[peer.MemberOf(replica.ReplicaID)]++
 		}
 		for _, one := range all {
-			if !p.reaches(m, one.ReplicaID) || p.room(m, one.ReplicaID) == 0 {
+			switch {
+			case !p.reaches(m, one.ReplicaID):
+				load[one.ReplicaID] += 2 * maxDataShards
+			case p.room(m, one.ReplicaID) == 0:
 				load[one.ReplicaID] += maxDataShards
 			}
 		}
@@ -96,39 +98,25 @@ func (p *peers) beginners(l *membership.List) (first []membership.Replica) {
 	return first
 }
 
-// room returns how many bytes a member can store before it refuses writes, by its last status.
-func (p *peers) room(m *members, member uint64) int64 {
-	space := p.disk.State()
-	if other := m.others[member]; other != nil {
-		status := other.status.Load()
-		if status == nil {
-			return 0
-		}
-		space = status.Disk
-	}
-	if space.Total == 0 { // it cannot measure its disk
-		return math.MaxInt64
-	}
-	return max(0, space.Free-space.Reserve)
-}
-
 // sizeOf returns the bytes of a replica of a shard, by the last status of its leader if this node keeps none.
 func (p *peers) sizeOf(s *shard) int64 {
 	if s.isHere() {
 		return s.store.Moves().SizeBytes()
 	}
-	if leader := p.members().others[s.leader.Load().id]; leader != nil {
-		if status := leader.status.Load(); status != nil {
-			return status.Sizes[s.id]
-		}
+	if status := p.leaderStatus(s); status != nil {
+		return status.Sizes[s.id]
 	}
 	return 0
 }
 
 // usableShards returns the open data shards that accept new topics and queries. An added shard does so once its
-// share of the existing ones has moved to it.
+// share of the existing ones has moved to it. Shards that are down are left out, unless all of them are.
 func (p *peers) usableShards() []*shard {
-	return slices.DeleteFunc(p.openShards(), p.isFilling)
+	usable := slices.DeleteFunc(p.openShards(), p.isFilling)
+	if up := slices.DeleteFunc(slices.Clone(usable), (*shard).isDown); len(up) > 0 {
+		return up
+	}
+	return usable
 }
 
 // isFilling reports whether an added shard still has to get its share of what exists.

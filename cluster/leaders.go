@@ -12,7 +12,6 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/raftio"
 
-	"leat/cluster/disk"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
@@ -39,7 +38,6 @@ type Leaders struct {
 	config *Config
 	shards *shards
 	peers  *peers
-	disk   *disk.Space
 	life   *lifecycle
 	host   *dragonboat.NodeHost          // set once raft runs
 	moved  atomic.Pointer[chan struct{}] // closed at the next change of a leader
@@ -50,8 +48,14 @@ type leaderEvents struct{ leaders *Leaders }
 
 // LeaderUpdated records the leader of a shard.
 func (e leaderEvents) LeaderUpdated(info raftio.LeaderInfo) {
-	if s := e.leaders.shards.find(info.ShardID); s != nil && s.replica == info.ReplicaID &&
-		s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
+	s := e.leaders.shards.find(info.ShardID)
+	if s == nil || s.replica != info.ReplicaID {
+		return
+	}
+	if info.LeaderID == 0 && s.contents.IsLacking() && !s.leads() {
+		return // a replica outside the group hears nothing of the leader, see hearOfLeader
+	}
+	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
 		next := make(chan struct{})
 		close(*e.leaders.moved.Swap(&next))
 	}
@@ -150,7 +154,7 @@ func (l *Leaders) rebalance(ctx context.Context) {
 	moved := make(map[uint64]time.Time)
 	for range every(ctx, pollEvery) {
 		for _, s := range l.shards.here() {
-			id, short := s.id, l.disk.Short()
+			id, short := s.id, l.peers.disk.Short()
 			damaged := s.repairs.IsDamaged()
 			pinned := s.pinned.Load() != 0 && !short && !damaged
 			if !l.life.isReady() || !s.leads() || pinned || time.Since(moved[id]) < rebalanceEvery {
@@ -231,15 +235,8 @@ func (l *Leaders) candidates(m *members, shard uint64) (able, equal []uint64) {
 
 // hasSpace reports whether a node accepts writes, by the last known state of its disk.
 func (l *Leaders) hasSpace(m *members, replica uint64) bool {
-	if replica == l.peers.identity.ReplicaID {
-		return !l.disk.Short()
-	}
-	other := m.others[replica]
-	if other == nil {
-		return true
-	}
-	status := other.status.Load()
-	return status == nil || !status.Short
+	_, full, _ := l.peers.diskOf(m, replica)
+	return !full
 }
 
 // isDamaged reports whether a node has damaged records in a shard, by its last known status, or is this one and has not
@@ -278,7 +275,7 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 	if other := l.peers.members().others[replica]; other != nil && s.leads() {
 		_ = l.peers.ask(ctx, other) // an error is ignored here: checkTarget refuses a node that does not answer
 	}
-	for {
+	for ; ; s = l.shards.of(shard) {
 		lead := s.leader.Load()
 		switch {
 		case lead.id == replica:
@@ -318,7 +315,7 @@ func (l *Leaders) checkTarget(s *shard, replica uint64) error {
 		return fault.New(fault.Unavailable, "not_ready",
 			"node %q is not reachable, or too far behind to lead shard %d", name, s.id)
 	}
-	if !l.hasSpace(l.peers.members(), replica) && !l.disk.Short() {
+	if !l.hasSpace(l.peers.members(), replica) && !l.peers.disk.Short() {
 		return fault.New(fault.Unavailable, "not_ready",
 			"the disk of node %q is almost full: it would refuse writes to shard %d", name, s.id)
 	}

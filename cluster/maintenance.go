@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -92,7 +93,9 @@ func (m *maintenance) compact(ctx context.Context) {
 
 // removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
 // quarter of them, so that a follower that was briefly unavailable needs no snapshot. Large entries are fewer, because
-// they would fill the disk. Unless the disk is short of space, it also keeps what other nodes need.
+// they would fill the disk. It also keeps what other nodes need.
+//
+// If the disk is short of space, it does not keep more for a node that lags, and keeps nothing that all replicas have.
 func (m *maintenance) removable(s *localShard) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
@@ -104,10 +107,14 @@ func (m *maintenance) removable(s *localShard) uint64 {
 	kept = max(1, min(kept, m.raftLog.DB().EntriesWithin(s.id, s.replica, max(leastBytes, m.config.RaftLogBytes))))
 	applied := s.store.Applied()
 	end := applied - min(kept, applied)
-	if m.disk.Lack() > 0 {
+	if m.disk.Lack() == 0 {
+		return min(end, m.needed(s, first))
+	}
+	isSilent := func(other *remote) bool { return other.status.Load() == nil }
+	if applied == 0 || slices.ContainsFunc(m.peers.members().othersIn(s.id), isSilent) {
 		return end
 	}
-	return min(end, m.needed(s, first))
+	return max(end, min(applied-1, m.needed(s, first)))
 }
 
 // needed returns the raft index after which other nodes still need entries. first is the first entry in the log.

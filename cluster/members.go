@@ -2,10 +2,13 @@ package cluster
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"leat/cluster/membership"
 	"leat/cluster/peer"
@@ -20,6 +23,9 @@ type members struct {
 	membership.List
 	version uint64             // version of the document with the list
 	others  map[uint64]*remote // by replica ID
+	// everyOther has the values of others, and placed those that keep each data shard of the Placements.
+	everyOther []*remote
+	placed     [][]*remote
 }
 
 // remote is another node of the cluster.
@@ -34,6 +40,7 @@ type remote struct {
 	diverged       sync.Map      // shard → raft index at which its state differed from that of the majority
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
+	asking singleflight.Group // requests for its status on behalf of writes
 }
 
 // isLost reports whether the node has not answered for so long that others take its place; 0 = never.
@@ -80,6 +87,22 @@ func (m *members) keepers(shard uint64) (all []uint64) {
 	return all
 }
 
+// voters returns those of the keepers of a shard that vote in it, or will.
+func (m *members) voters(shard uint64) []uint64 {
+	return slices.DeleteFunc(m.keepers(shard), func(member uint64) bool { return !m.votes(member, shard) })
+}
+
+// othersIn returns the other nodes that keep a replica of a shard. The caller must not change the result.
+func (m *members) othersIn(shard uint64) []*remote {
+	switch at := int(shard) - int(firstDataShard); {
+	case at < 0 || m.Placements == nil:
+		return m.everyOther
+	case at < len(m.placed):
+		return m.placed[at]
+	}
+	return nil
+}
+
 // copyingTo returns the member that gets a replica of a shard in place of another one, 0 if none does.
 func (p *peers) copyingTo(shard uint64) uint64 {
 	all, at := p.members().Placements, int(shard)-int(firstDataShard)
@@ -123,6 +146,12 @@ func (p *peers) use(list membership.List, version uint64) {
 		if old != nil && old.others[m.ReplicaID] != nil {
 			next.others[m.ReplicaID] = old.others[m.ReplicaID]
 		}
+		next.everyOther = append(next.everyOther, next.others[m.ReplicaID])
+	}
+	for at := range next.Placements {
+		next.placed = append(next.placed, slices.DeleteFunc(slices.Clone(next.everyOther), func(other *remote) bool {
+			return next.Rank(other.ReplicaID, at) < 0
+		}))
 	}
 	if p.admission != nil {
 		p.admission.Use(&next.List)
@@ -204,8 +233,13 @@ func (p *peers) report() []bus.Member {
 			all = append(all, p.describe(&m))
 		}
 	}
-	for _, s := range p.shards.here() {
-		now.addLag(all, s.id)
+	for _, s := range p.shards.all() {
+		lags := p.lags(now, s)
+		for i := range all {
+			if lag, known := lags[all[i].ReplicaID]; known && all[i].Reachable {
+				all[i].Lag[s.id] = lag
+			}
+		}
 	}
 	return all
 }
@@ -213,44 +247,48 @@ func (p *peers) report() []bus.Member {
 func (p *peers) describe(m *membership.Member) bus.Member {
 	out := bus.Member{
 		ReplicaID: m.ReplicaID, ID: m.ID, URL: p.url(m.ReplicaID),
-		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State,
+		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State, Lag: make(map[uint64]int64),
 	}
 	other := p.members().others[m.ReplicaID]
 	if other == nil {
-		out.Disk, out.Services = p.disk.State(), p.config.Services
+		out.Reachable, out.Disk, out.Services, out.Obstacles = true, p.disk.State(), p.config.Services, p.obstacles.list()
 		return out
 	}
 	out.Diverged = other.divergedShards()
 	if status := other.status.Load(); status != nil {
-		out.Disk, out.Services = status.Disk, status.Services
+		out.Reachable, out.Disk, out.Services, out.Obstacles = true, status.Disk, status.Services, status.Obstacles
 	}
 	return out
 }
 
-// addLag sets the number of entries that each member lacks in a shard, compared with the most advanced one. The members
-// reported their raft indexes at different times, so each index is first related to that of this node at the same time.
-func (m *members) addLag(all []bus.Member, shard uint64) {
-	ahead, most := make([]int64, len(all)), int64(0)
-	for i := range all {
-		member := &all[i]
-		if other := m.others[member.ReplicaID]; other == nil {
-			member.Reachable = true
-		} else if status := other.status.Load(); status != nil {
-			if member.Reachable = true; !m.keeps(member.ReplicaID, shard) {
-				continue
-			}
-			ahead[i] = int64(status.Applied[shard]) - int64(status.own[shard])
-			most = max(most, ahead[i])
+// lags returns how many entries each reachable replica of a shard lacks, compared with the most advanced one.
+//
+// The members reported their raft indexes at different times, so each index is first related to that of this node at
+// the same time. A node without a replica cannot do that, and prefers the figures of the leader.
+func (p *peers) lags(m *members, s *shard) map[uint64]int64 {
+	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
+	if m.keeps(s.self, s.id) {
+		ahead[s.self], most = 0, 0
+	}
+	for _, other := range m.othersIn(s.id) {
+		if status := other.status.Load(); status != nil {
+			ahead[other.ReplicaID] = int64(status.Applied[s.id]) - int64(status.own[s.id])
+			most = max(most, ahead[other.ReplicaID])
 		}
 	}
-	for i := range all {
-		if all[i].Lag == nil {
-			all[i].Lag = make(map[uint64]int64)
-		}
-		if all[i].Reachable && m.keeps(all[i].ReplicaID, shard) {
-			all[i].Lag[shard] = most - ahead[i]
-		}
+	var told map[uint64]int64
+	if status := p.leaderStatus(s); status != nil && !s.isHere() {
+		told = status.Led[s.id].Lag
 	}
+	lags := make(map[uint64]int64, len(ahead))
+	for member := range ahead {
+		lag, known := told[member]
+		if !known {
+			lag = most - ahead[member]
+		}
+		lags[member] = lag
+	}
+	return lags
 }
 
 // commandsKey is the key of a document in the metadata shard with the highest kind of command that all nodes of the
@@ -285,8 +323,9 @@ func (c *commands) everywhere(ctx context.Context, kind proposal.Kind) error {
 			"A node of the cluster has not been reached since the start, or has a version that cannot do this")
 	}
 	documents := Documents{router: c.follow, shards: c.shards}
-	_, err := documents.Transact(ctx, bus.Txn{
+	// It is written on a full disk too, because adding a node depends on it.
+	_, err := documents.transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Puts: []bus.Doc{{Key: commandsKey, Value: []byte{byte(lowest)}}},
-	})
+	}, false)
 	return err
 }

@@ -77,7 +77,7 @@ func (k *known) check(next []log.Offset) {
 	t := k.g.t
 	t.Helper()
 	ctx, r := within(t, testenv.Patience), k.g.nodes[0]
-	must(t, r.Barrier(ctx))
+	must(t, r.Barrier(ctx, bus.MetaShard))
 	for p := range int32(movingPartitions) {
 		at, err := r.Partition("moving", p)
 		must(t, err)

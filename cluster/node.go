@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/membership"
 	"leat/cluster/repair"
+	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
 )
@@ -97,7 +100,8 @@ func newNode(config *Config, lock *os.File) *Node {
 	}
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir))
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
-	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, disk: n.disk, life: n.life}
+	n.peers.obstacles, n.shards.peers = &obstacles{logger: config.Logger}, n.peers
+	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life}
 	n.Workers = &Workers{peers: n.peers, leaders: n.Leaders}
 	moved := make(chan struct{})
 	n.Leaders.moved.Store(&moved)
@@ -187,8 +191,20 @@ func (n *Node) tasks() []func(context.Context) {
 	)
 }
 
+// tasksOf returns the tasks of a replica. They end with their context, or when the node gives up the replica.
 func (n *Node) tasksOf(s *shard) []func(context.Context) {
-	return []func(context.Context){func(ctx context.Context) { s.coalescer.Run(ctx, n.config.Depth) }, s.reads.Run}
+	return []func(context.Context){func(ctx context.Context) {
+		ctx, stop := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() { s.coalescer.Run(ctx, n.config.Depth) })
+		running.Go(func() { s.reads.Run(ctx) })
+		select {
+		case <-ctx.Done():
+		case <-s.replaced:
+		}
+		stop()
+		running.Wait()
+	}}
 }
 
 // checkRecords checks the records of all shards in the background, until ctx ends.
@@ -201,32 +217,43 @@ func (n *Node) checkRecords(ctx context.Context) {
 	})
 }
 
-// start makes the node ready once it has caught up with the leaders of all shards.
+// start makes the node ready once it has caught up with the leaders of all its shards. In a cluster it does not wait
+// for a data shard that has lost its majority, and catches up with that shard when it returns.
 func (n *Node) start(ctx context.Context) error {
-	err := n.awaitLeaders(ctx)
-	n.life.ready.Store(err == nil && ctx.Err() == nil)
-	return err
+	waiting, failed := errgroup.WithContext(ctx)
+	own := n.shards.here()
+	for _, s := range own {
+		waiting.Go(func() error { return n.awaitLeader(failed, s.shard) })
+	}
+	if !n.config.clustered() {
+		if err := waiting.Wait(); err != nil {
+			return err
+		}
+		return n.startAlone(ctx)
+	}
+	awaited := func(s *localShard) bool {
+		return !s.caughtUp.Load() && !s.store.Closed() &&
+			(s.id == bus.MetaShard || !n.peers.lacksMajority(n.peers.members(), s.shard))
+	}
+	for range every(failed, leaderPoll) {
+		if !slices.ContainsFunc(own, awaited) {
+			n.life.ready.Store(true)
+			break
+		}
+	}
+	return waiting.Wait()
 }
 
-// awaitLeaders waits until every shard has a leader and this node has caught up with it. A single node without a
-// cluster then completes changes of topics that a crash has interrupted.
-func (n *Node) awaitLeaders(ctx context.Context) error {
-	var waiting errgroup.Group
-	for _, s := range n.shards.here() {
-		waiting.Go(func() error { return n.awaitLeader(ctx, s.shard) })
-	}
-	if err := waiting.Wait(); err != nil {
-		return err
-	}
-	if n.config.clustered() {
-		return nil // in a cluster the leader of the metadata shard does the rest, see reconcileTopics
-	}
+// startAlone makes a single node ready. It first completes changes of topics that a crash has interrupted. In a cluster
+// the leader of the metadata shard does that, see reconcileTopics.
+func (n *Node) startAlone(ctx context.Context) error {
 	if err := n.Topics.reconcile(ctx); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("finish changes of topics: %w", err)
 	}
 	for _, s := range n.shards.here() {
 		s.reads.Open.Store(ctx.Err() == nil)
 	}
+	n.life.ready.Store(ctx.Err() == nil)
 	return nil
 }
 
@@ -264,12 +291,16 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 	meta := n.shards.meta()
 	for ctx.Err() == nil {
 		lead, pause := meta.leader.Load(), n.config.CompareEvery
+		var err error
 		if lead.id == meta.self {
-			if err := n.Forwarding.Topics.reconcile(ctx); err != nil && ctx.Err() == nil {
-				n.config.Logger.Warn("changes of topics not finished yet", "error", err)
+			// It keeps other changes of topics waiting, so it must not wait long for a shard that has just gone down.
+			attempt, cancel := context.WithTimeout(ctx, reconfigureTimeout)
+			if err = n.Forwarding.Topics.reconcile(attempt); err != nil {
 				pause = time.Second
 			}
+			cancel()
 		}
+		n.peers.obstacles.report(taskTopics, 0, err)
 		select {
 		case <-ctx.Done():
 		case <-lead.changed:
@@ -286,7 +317,8 @@ func (n *Node) HandOver(ctx context.Context) {
 	n.Leaders.handOver(ctx)
 }
 
-// Ready returns nil if the node can serve clients, else an error with the reason.
+// Ready returns nil if the node can serve clients, else an error with the reason. A data shard without a leader is no
+// such reason: it would take all nodes out of service at once, although the other shards work.
 func (n *Node) Ready() error {
 	missing := n.peers.unreachable()
 	if !n.life.isReady() {
@@ -297,10 +329,8 @@ func (n *Node) Ready() error {
 		return fault.New(fault.Unavailable, "not_ready", "the node is starting, %d raft entries behind%s", behind, missing).
 			With("entries_behind", behind)
 	}
-	for _, s := range n.shards.all() {
-		if s.begun.Load() && s.leader.Load().id == 0 {
-			return fault.New(fault.Unavailable, "not_ready", "shard %d has no leader%s", s.id, missing)
-		}
+	if n.shards.meta().leader.Load().id == 0 {
+		return fault.New(fault.Unavailable, "not_ready", "shard %d has no leader%s", bus.MetaShard, missing)
 	}
 	return nil
 }

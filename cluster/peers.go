@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"leat/cluster/disk"
-	"leat/cluster/internal/raftfault"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/reads"
@@ -47,6 +46,7 @@ type peers struct {
 	shards    *shards
 	admission *membership.Admission // nil for a single node without a cluster, as is network
 	network   *peer.Network
+	obstacles *obstacles // of this node; the others report theirs in their status
 	current   atomic.Pointer[members]
 	using     sync.Mutex // held while current is replaced
 }
@@ -71,8 +71,11 @@ func (p *peers) connect(isNew bool, handler *service, fail func(error)) error {
 	reads.Register()
 	p.network, err = peer.New(hello, bus.MetaShard+maxDataShards, p.admission, c.RaftListener, handler, c.Credentials,
 		c.Logger)
-	if err != nil || !isNew {
+	if err != nil {
 		return err
+	}
+	if p.network.LimitIntake(&intake{peers: p}); !isNew {
+		return nil
 	}
 	return p.probe(firstProbeTimeout, nil)
 }
@@ -182,9 +185,7 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 	var status Status
 	if err := p.network.Call(ctx, other.ID, "Stand", 0, &status); err != nil {
 		for _, s := range p.shards.all() {
-			if lead := s.leader.Load(); !s.isHere() && lead.id == other.ReplicaID {
-				s.setLeader(0, lead.term)
-			}
+			s.hearOfLeader(other.ReplicaID, 0, 0)
 		}
 		now := time.Now()
 		other.silent.CompareAndSwap(nil, &now)
@@ -201,10 +202,12 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 	other.commands.Store(max(other.commands.Load(), uint32(status.Commands)))
 	other.replicas.Store(int32(status.Replicas))
 	status.own, status.asked = p.shards.applied(), p.config.Clock()
-	for id, term := range status.Leads {
-		if s := p.shards.find(id); s != nil && !s.isHere() && term >= s.leader.Load().term {
-			s.setLeader(other.ReplicaID, term)
+	for _, s := range p.shards.all() {
+		leader := status.Follows[s.id]
+		if term, leads := status.Leads[s.id]; leads {
+			leader = Leader{other.ReplicaID, term}
 		}
+		s.hearOfLeader(other.ReplicaID, leader.Member, leader.Term)
 	}
 	if other.status.Swap(&status) == nil {
 		p.config.Logger.Info("a node is reachable", "node", other.ID)
@@ -212,17 +215,12 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 	return nil
 }
 
-// read sends a Request to the leader of its shard. It fails with NoQuorum if the leader has not answered.
-func (p *peers) read(ctx context.Context, leader uint64, r *reads.Request) (reads.Result, error) {
-	if leader == 0 || leader == p.identity.ReplicaID {
-		return reads.Result{}, raftfault.NoQuorum(errNoLeader)
+// leaderStatus returns the last status of a shard's leader. It is nil if there is no leader, or if it is this node.
+func (p *peers) leaderStatus(s *shard) *Status {
+	if leader := p.members().others[s.leader.Load().id]; leader != nil {
+		return leader.status.Load()
 	}
-	r.TimeoutMs = timeoutMs(ctx)
-	var a Contents
-	if err := p.network.CallLarge(ctx, p.name(leader), "Read", r, &a); err != nil {
-		return reads.Result{}, raftfault.NoQuorum(errors.New(err.Error())) // hide the kind of the cause
-	}
-	return a.Result, a.Refusal.err()
+	return nil
 }
 
 // copies returns the other nodes as the source of records that are damaged on this one, nil if there are none.
@@ -330,6 +328,17 @@ func (p *peers) majority(m *members, voters map[uint64]bool) bool {
 		}
 	}
 	return there > len(voters)/2
+}
+
+// lacksMajority reports whether a shard is down because too few of the members that vote in it are reachable.
+func (p *peers) lacksMajority(m *members, s *shard) bool {
+	voters := make(map[uint64]bool)
+	for _, member := range m.voters(s.id) {
+		voters[member] = true
+	}
+	// A replica that is being added may not vote yet. The shard then needs a majority of the others.
+	delete(voters, p.copyingTo(s.id))
+	return s.isDown() && !p.majority(m, voters)
 }
 
 // hasCaughtUp reports whether another node was at most maxLag entries behind this one in a shard at the last poll.

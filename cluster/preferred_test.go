@@ -22,7 +22,7 @@ func TestPreferredLeaders(t *testing.T) {
 			r.others[s.ReplicaID] = new(remote)
 		}
 	}
-	l := &Leaders{peers: &peers{identity: &membership.Identity{ReplicaID: self}}, disk: new(disk.Space), shards: newShards()}
+	l := &Leaders{peers: &peers{identity: &membership.Identity{ReplicaID: self}, disk: new(disk.Space)}, shards: newShards()}
 	l.peers.current.Store(r)
 	set := func(replica uint64, stand *Status) {
 		if replica == self {
@@ -30,7 +30,7 @@ func TestPreferredLeaders(t *testing.T) {
 			if stand.Short {
 				free = 0
 			}
-			l.disk.Set(free, 1<<30)
+			l.peers.disk.Set(free, 1<<30)
 			return
 		}
 		r.others[replica].status.Store(stand)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -12,7 +13,6 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
-	"leat/cluster/placement"
 	"leat/cluster/proposal"
 	"leat/internal/bus"
 	"leat/internal/fault"
@@ -48,17 +48,6 @@ type reconfigurer struct {
 func (r *reconfigurer) run(ctx context.Context) {
 	// By shard: the version of the list and the term for which no more changes were necessary.
 	done := make(map[uint64][2]uint64)
-	logged := make(map[uint64]string) // the last logged reason why a change has to wait, by shard; 0 for the list
-	log := func(id uint64, err error, message string, args ...any) {
-		reason := ""
-		if err != nil && ctx.Err() == nil {
-			reason = err.Error()
-		}
-		if reason != "" && reason != logged[id] {
-			r.config.Logger.Warn(message, append(args, "error", err)...)
-		}
-		logged[id] = reason
-	}
 	for range every(ctx, reconfigureEvery) {
 		m := r.peers.members()
 		if m.version == 0 {
@@ -68,30 +57,48 @@ func (r *reconfigurer) run(ctx context.Context) {
 			r.leaveEarly(m)
 			continue
 		}
-		for _, s := range r.shards.here() {
-			lead := s.leader.Load()
-			now := [2]uint64{m.version, lead.term}
-			if lead.id != s.self || done[s.id] == now {
-				continue
+		for _, s := range r.shards.all() {
+			var err error
+			if lead := s.leader.Load(); lead.id == s.self && done[s.id] != [2]uint64{m.version, lead.term} {
+				var reached progress
+				if reached, err = r.step(ctx, m, s); reached == complete {
+					done[s.id] = [2]uint64{m.version, lead.term}
+				}
+				if reached != underWay {
+					s.settled.Store(m.version)
+				} else if err == nil { // a stalled copy may continue
+					s.settled.CompareAndSwap(m.version, m.version-1)
+				}
 			}
-			reached, err := r.step(ctx, m, s.shard)
-			log(s.id, err, "the members of a shard could not be changed yet", "shard", s.id)
-			if reached == complete {
-				done[s.id] = now
-			}
-			if reached != underWay {
-				s.settled.Store(m.version)
-			} else if err == nil { // a stalled copy may continue
-				s.settled.CompareAndSwap(m.version, m.version-1)
-			}
+			r.peers.obstacles.report(taskReplicas, s.id, err)
 		}
+		var placing, finishing error
 		if m.Placements != nil && r.shards.leads(bus.MetaShard) {
-			log(0, r.place(ctx, m), "the shards could not be distributed over the members yet")
+			placing = r.place(ctx, m)
 		}
-		if m.Changing("") != nil && r.shards.leads(bus.MetaShard) {
-			log(0, r.finish(ctx, m), "a change of members could not be completed in the list yet")
+		if m.Changing(nil) != nil && r.shards.leads(bus.MetaShard) {
+			finishing = cmp.Or(r.finish(ctx, m), r.explainChange(m))
+		}
+		r.peers.obstacles.report(taskPlace, 0, placing)
+		r.peers.obstacles.report(taskMembers, 0, finishing)
+	}
+}
+
+// explainChange returns the reason why a member cannot finish joining or leaving, or nil if it only takes time.
+func (r *reconfigurer) explainChange(m *members) error {
+	for _, member := range m.Members {
+		if member.State == membership.Joining && !r.peers.reaches(m, member.ReplicaID) {
+			return fmt.Errorf("node %q was added and does not answer at %s: start it, or remove it", member.ID,
+				member.RaftAddress)
+		}
+		for _, s := range r.shards.data() {
+			if member.State == membership.Leaving && r.peers.lacksMajority(m, s) && r.keepsData(m, member.ReplicaID, s) {
+				return fmt.Errorf("node %q cannot leave, because shard %d has no majority and needs the replica of "+
+					"that node to get one again%s", member.ID, s.id, r.peers.unreachable())
+			}
 		}
 	}
+	return nil
 }
 
 // leaveEarly transfers the leadership of all shards from this node if it is leaving the cluster and not ready. It may
@@ -190,70 +197,6 @@ func (r *reconfigurer) preferSnapshot(ctx context.Context, s *shard) {
 		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: 1}
 		_, _ = r.host.SyncRequestSnapshot(ctx, s.id, option) // after an error, the replica gets the log
 	}
-}
-
-// place changes which members keep the data shards, by placement.Plan. While a new shard is filled, only nodes
-// that leave or are full are a reason for that.
-func (r *reconfigurer) place(ctx context.Context, m *members) error {
-	nodes := r.nodes(m)
-	if slices.ContainsFunc(m.Shards, func(s membership.Shard) bool { return s.Filling }) &&
-		!slices.ContainsFunc(nodes, func(n placement.Node) bool { return n.Leaving || n.Full }) {
-		return nil
-	}
-	var shards []placement.Shard
-	next, forgot := m.Clone(), false
-	for i, s := range r.shards.data() {
-		if i >= len(m.Placements) {
-			return nil // it was just added
-		}
-		one := placement.Shard{ID: s.id, Settled: r.isSettled(ctx, m, s), Bytes: r.peers.sizeOf(s)}
-		for _, replica := range m.Placements[i] {
-			member := peer.MemberOf(replica.ReplicaID)
-			if one.Settled && m.isReplaced(member) {
-				next.GiveUp(member, i)
-				forgot = true
-			}
-			one.Nodes = append(one.Nodes, member)
-		}
-		if n := len(one.Nodes); n > r.peers.replicas() && r.mayReturn(m, one.Nodes[n-1]) {
-			one.Settled = false // the leader may take the member for gone, and its copy must not replace a complete one
-		}
-		shards = append(shards, one)
-	}
-	if forgot {
-		return r.write(ctx, &next, m.version)
-	}
-	isLeaving := func(one membership.Member) bool { return one.State == membership.Leaving }
-	staying := slices.DeleteFunc(slices.Clone(m.Members), isLeaving)
-	copies := min(r.peers.replicas(), len(staying))
-	changes := placement.Plan(shards, nodes, copies)
-	if len(changes) == 0 {
-		if ids := placement.Stranded(shards, nodes, copies); len(ids) > 0 {
-			return fmt.Errorf("shards %v lack a replica, and no other node answers and has twice their size free", ids)
-		}
-		return nil
-	}
-	for _, c := range changes {
-		if at := int(c.Shard - firstDataShard); c.Add {
-			next.Keep(next.Replica(c.Node), at)
-		} else {
-			next.GiveUp(c.Node, at)
-		}
-	}
-	return r.write(ctx, &next, m.version)
-}
-
-// nodes describes the members for the planner.
-func (r *reconfigurer) nodes(m *members) (nodes []placement.Node) {
-	for _, member := range m.Members {
-		id := member.ReplicaID
-		nodes = append(nodes, placement.Node{
-			ID: id, Leaving: member.State == membership.Leaving || r.isLost(m, id),
-			Usable: member.State == membership.Voting && r.peers.reaches(m, id) && r.leaders.hasSpace(m, id),
-			Full:   !r.leaders.hasSpace(m, id), RoomBytes: r.peers.room(m, id),
-		})
-	}
-	return nodes
 }
 
 // isLost reports whether other members take the place of one that has not answered for long.
@@ -370,16 +313,33 @@ func (r *reconfigurer) latest(ctx context.Context) (*members, error) {
 // hasData reports whether a member keeps a replica of any data shard, or may do so because a change is under way.
 func (r *reconfigurer) hasData(ctx context.Context, m *members, member uint64) bool {
 	return slices.ContainsFunc(r.shards.data(), func(s *shard) bool {
-		if !r.isSettled(ctx, m, s) {
+		return r.keepsData(m, member, s) || r.isChanging(ctx, m, s)
+	})
+}
+
+// keepsData reports whether a member is to keep a replica of a data shard. If the shard has lost its majority, a
+// replica that the member was about to give up counts too, because raft may still need its vote.
+func (r *reconfigurer) keepsData(m *members, member uint64, s *shard) bool {
+	for _, other := range m.replicas(s.id) {
+		if other.ReplicaID == member {
 			return true
 		}
-		for _, other := range m.replicas(s.id) {
-			if other.ReplicaID == member {
-				return true
-			}
-		}
+	}
+	if !r.peers.lacksMajority(m, s) {
 		return false
-	})
+	}
+	other := m.others[member]
+	if other == nil {
+		return s.isHere()
+	}
+	status := other.status.Load()
+	return status != nil && status.Applied[s.id] > 0
+}
+
+// isChanging reports whether the replicas of a data shard are being changed. Changes of members wait for that, but not
+// for a placed shard that has lost its majority.
+func (r *reconfigurer) isChanging(ctx context.Context, m *members, s *shard) bool {
+	return !r.isSettled(ctx, m, s) && (m.Placements == nil || !r.peers.lacksMajority(m, s))
 }
 
 // isSettled reports whether the leader of a shard has changed its replicas to those of the list.
@@ -430,7 +390,7 @@ func (p *peers) hasSettled(shard, version uint64) bool {
 func (r *reconfigurer) finish(ctx context.Context, m *members) error {
 	joined, left := make(map[uint64]bool), make(map[uint64]bool)
 	for _, s := range r.shards.data() {
-		if !r.isSettled(ctx, m, s) {
+		if r.isChanging(ctx, m, s) {
 			return nil
 		}
 	}
@@ -460,7 +420,8 @@ func (r *reconfigurer) finish(ctx context.Context, m *members) error {
 	if !changed {
 		return nil
 	}
-	if next.Changing("") == nil && slices.Contains(slices.Collect(maps.Values(joined)), true) &&
+	isLeaving := func(m *membership.Member) bool { return m.State == membership.Leaving }
+	if next.Changing(isLeaving) == nil && slices.Contains(slices.Collect(maps.Values(joined)), true) &&
 		r.commands.everywhere(ctx, proposal.KindSwitch) == nil {
 		r.peers.grow(&next)
 	}

@@ -28,7 +28,7 @@ func TestDelayIsLoggedOnce(t *testing.T) {
 		m.Node("c").State = membership.Leaving
 		return n.Documents.writeMembers(within(t, 10*time.Second), &m, version)
 	})
-	const waits = "could not be changed yet"
+	const waits = "cannot change the replicas yet"
 	testenv.Eventually(t, "the change waits", func() bool { return log.count(waits) > 0 })
 	g.restart(1)
 	kind(t, g.ended(2), fault.Conflict, "member_removed")

@@ -23,7 +23,7 @@ import (
 
 // Append appends a block of records. Unless a.Async is set, it returns after the records are committed and applied.
 // Errors: NotFound "unknown_topic", Invalid "invalid_partition", Unprocessable "idempotency_conflict", Exhausted
-// "quota_exceeded" if a recent idempotency key would be dropped for a new one, DiskFull "disk_full" on the leader,
+// "quota_exceeded" if a recent idempotency key would be dropped for a new one, DiskFull "disk_full" of any replica,
 // Unavailable if nothing was written, Timeout "unknown_outcome" if the records may have been written.
 func (t *Topics) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
 	return bus.RetryMoving(ctx, func() (bus.Appended, error) { return t.append(ctx, a) })
@@ -62,7 +62,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		if err := s.admit(keyed); err != nil {
 			return bus.Appended{}, err
 		}
-		if err := t.router.disk.Admit(c.SizeBytes()); err != nil {
+		if err := t.router.admit(ctx, s, c.SizeBytes()); err != nil {
 			return bus.Appended{}, err
 		}
 		err := s.coalescer.Submit(ctx, c.SizeBytes(), c.Encode)
@@ -384,14 +384,4 @@ func (t *Topics) Quiet(
 	}
 	a, silentMs, err = silence()
 	return spanMs - silentMs, a.End, err
-}
-
-// Barrier waits until this node has applied everything that any node acknowledged before the call, in all shards.
-func (t *Topics) Barrier(ctx context.Context) error {
-	for _, s := range t.shards.all() {
-		if err := s.confirm(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -35,7 +35,7 @@ type command struct {
 	size   int // upper bound for the bytes that encode appends
 	encode func([]byte) []byte
 	copies int    // bytes that a node writes in addition when it applies the command
-	grows  bool   // the command needs disk space and is refused if the leader's disk is almost full
+	grows  bool   // the command needs disk space and is refused if the disk of a replica is almost full
 	keyed  *Keyed // the command has an idempotency key and can be repeated; nil = it has none
 }
 
@@ -53,12 +53,12 @@ func (r *router) add(ctx context.Context, s *shard, size int, encode func([]byte
 // example because the shard has no leader, or if it has an idempotency key, do retries until ctx ends.
 func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Result, err error) {
 	var unknown error // the result of an attempt that may have had an effect
-	err = s.retry(ctx, func(leader uint64) (err error) {
+	err = r.shards.retry(ctx, s.id, func(s *shard, leader uint64) (err error) {
 		switch {
 		case leader == s.self:
 			result, err = r.doHere(ctx, s, c)
 		case leader == 0:
-			err = raftfault.NoQuorum(errNoLeader)
+			err = r.peers.errNoLeader(s.id)
 		case !r.forwards:
 			err = r.notLeader(leader)
 		default:
@@ -75,11 +75,11 @@ func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Resu
 	return result, err
 }
 
-// doHere executes a command in a shard whose leader is this node. Only the leader checks its disk space, because
-// followers have to store every committed entry, and only it is sure to know all idempotency keys.
+// doHere executes a command in a shard whose leader is this node. Only the leader can refuse a write for lack of
+// disk space, because followers have to store every committed entry. And only it is sure to know all idempotency keys.
 func (r *router) doHere(ctx context.Context, s *shard, c command) (batch.Result, error) {
 	if c.grows {
-		if err := r.disk.Admit(c.size + c.copies); err != nil {
+		if err := r.admit(ctx, s, c.size+c.copies); err != nil {
 			return batch.Result{}, err
 		}
 	}
@@ -150,9 +150,15 @@ func (r *router) forward(ctx context.Context, s *shard, leader uint64, c command
 func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
 	go func() {
-		for lead := s.leader.Load(); lead.id == leader || lead.id == 0; lead = s.leader.Load() {
+		for {
+			now := r.shards.of(s.id)
+			lead := now.leader.Load()
+			if lead.id != leader && lead.id != 0 {
+				break
+			}
 			select {
 			case <-lead.changed:
+			case <-now.replaced:
 			case <-leading.Done():
 				return
 			}
@@ -198,6 +204,16 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) er
 	return fault.New(fault.Timeout, "unknown_outcome",
 		"The write is committed, but not yet on every node: it is missing on %s",
 		strings.Join(missing, ", ")).With("committed", true).With("missing", missing)
+}
+
+// awaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
+// names of those that have not when ctx ends.
+func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string) {
+	now := r.peers.members()
+	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
+		return m.ReplicaID == s.self || !now.keeps(m.ReplicaID, s.id) || !r.peers.reaches(now, m.ReplicaID)
+	})
+	return r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: s.store.Applied()})
 }
 
 // awaitAtAll calls awaitAt for several members at once. It returns the names of those that lack the entry.

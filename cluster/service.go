@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"leat/cluster/backup"
@@ -158,10 +159,25 @@ type Status struct {
 	Numbers        map[uint64]uint64 // of its replicas in raft, by shard
 	Sizes          map[uint64]int64  // in bytes, of the shards whose leader the node is
 	Arriving       bus.Arriving      // in the new shard whose leader the node is
-	Backups        int               // see backups.inProgress
+	// Nodes of release 0.3 and earlier do not report the following.
+	Follows   map[uint64]Leader   // of the shards that the node keeps and does not lead
+	Led       map[uint64]LedShard // the shards whose leader the node is
+	Obstacles []bus.Obstacle
+	Backups   int // see backups.inProgress
 
-	own   map[uint64]uint64 // Applied of the polling node at the same time
-	asked time.Time         // when the status arrived, by the clock of the polling node
+	own      map[uint64]uint64 // Applied of the polling node at the same time
+	asked    time.Time         // when the status arrived, by the clock of the polling node
+	admitted atomic.Int64      // bytes that the polling node has admitted for that disk since then
+}
+
+// Leader is the leader of a shard in a raft term. Member is 0 if there is none.
+type Leader struct{ Member, Term uint64 }
+
+// LedShard is what the leader of a shard tells the nodes without a replica about it.
+type LedShard struct {
+	Checkpointed uint64
+	DocBytes     int64
+	Lag          map[uint64]int64 // raft entries that each reachable replica lacks, by member
 }
 
 // Stand returns the status of this node.
@@ -169,13 +185,14 @@ func (s *service) Stand(_ int, status *Status) error {
 	if !s.life.serving.Load() || s.life.ending.Load() {
 		return errNotServing
 	}
-	shards, space := s.router.shards, s.router.disk
+	shards, space, peers := s.router.shards, s.router.disk, s.router.peers
 	*status = Status{
 		Applied: shards.applied(), Digests: make(map[uint64][]fsm.Digest),
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
 		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
-		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Backups: s.backups.inProgress(),
+		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.list(),
+		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
 	}
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
@@ -183,6 +200,10 @@ func (s *service) Stand(_ int, status *Status) error {
 		if lead := shard.leader.Load(); lead.id == shard.self {
 			status.Leads[shard.id], status.Settled[shard.id] = lead.term, shard.settled.Load()
 			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
+			own := shard.store.Status()
+			status.Led[shard.id] = LedShard{own.Checkpointed, own.DocBytes, peers.lags(peers.members(), shard.shard)}
+		} else {
+			status.Follows[shard.id] = Leader{lead.id, lead.term}
 		}
 		status.Digests[shard.id], status.Numbers[shard.id] = shard.machine.Digests(), shard.replica
 		if shard.repairs.IsDamaged() {
@@ -224,17 +245,7 @@ func (s *service) Read(r *reads.Request, a *Contents) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(r.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	if r.Confirm {
-		err = shard.reads.Wait(ctx)
-	}
-	if err == nil && !shard.store.AwaitApplied(ctx, r.Index) {
-		err = raftfault.NoQuorum(errNoConfirmation)
-	}
-	a.Result.Index, a.Result.Fenced = shard.store.Applied(), shard.store.Moves().HasFenced()
-	if err == nil && r.Question != nil {
-		a.Result.Answer, err = r.Question.Answer(shard.contents.Replica())
-	}
-	if err != nil {
+	if a.Result, err = shard.answer(ctx, r); err != nil {
 		a.Refusal = refusalOf(err)
 	}
 	return nil

@@ -21,7 +21,8 @@ import (
 	"leat/internal/fault"
 )
 
-// shard is this node's part of a raft group.
+// shard is this node's part of a raft group. It is replaced when the node gets a replica or gives one up, so a caller
+// that waits has to look it up again by its id. See shards.retry.
 type shard struct {
 	id   uint64
 	self uint64 // number of this node among the members
@@ -30,7 +31,6 @@ type shard struct {
 	replica   uint64
 	leader    atomic.Pointer[leadership]
 	leading   sync.Mutex    // held while leader is replaced
-	begun     atomic.Bool   // it has had a leader since this node opened it
 	pinned    atomic.Uint64 // raft term in which pin was called, 0 = another node has been elected since then
 	compared  atomic.Uint64 // latest raft index at which the state was equal to that of a majority
 	host      *dragonboat.NodeHost
@@ -44,28 +44,34 @@ type shard struct {
 
 	settled  atomic.Uint64 // version of the member list that the replicas match, while this node is the leader
 	contents *reads.Reader
-	caughtUp atomic.Bool // this node has caught up with the shard since its start
+	caughtUp atomic.Bool   // this node has caught up with the shard since its start
+	replaced chan struct{} // closed when another value stands for the shard, see shards.put
 }
 
 // leadership is the last known leader of a shard.
 type leadership struct {
 	id, term uint64        // the number of a member, 0 = no leader is known
+	since    time.Time     // when id was last changed
 	changed  chan struct{} // closed when the leader changes
 }
+
+// downAfter is how long a shard has to be without a leader to count as down. An election takes at most 1.5 s, and a
+// node without a replica learns of the result at its next poll.
+const downAfter = 3 * time.Second
 
 // newShard returns a shard without a leader. earlier is that of the shard that it replaces, or nil.
 func newShard(
 	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, peers *peers, earlier *reads.Reader,
 ) *shard {
-	s := &shard{id: id, self: self, replica: replica, store: store, clock: clock}
+	s := &shard{id: id, self: self, replica: replica, store: store, clock: clock, replaced: make(chan struct{})}
 	places := func() map[state.PartitionID]uint64 { return peers.shards.places() }
 	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
-		return peers.read(ctx, s.leader.Load().id, r)
+		return peers.read(ctx, id, r)
 	}
 	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: places}
 	own.Added = peers != nil && peers.shards.added(s) >= 0
 	s.contents = reads.NewReader(own, leader, earlier)
-	s.leader.Store(&leadership{changed: make(chan struct{})})
+	s.leader.Store(&leadership{since: time.Now(), changed: make(chan struct{})})
 	s.coalescer = batch.NewCoalescer(s, clock.NowMs)
 	s.reads = batch.NewReadGate(s.readIndex)
 	s.contents.SetLacking(replica != self && store.Applied() == 0) // one that came later gets its contents from the others
@@ -88,16 +94,42 @@ func (s *localShard) pin() {
 // isHere reports whether this node keeps a replica of the shard.
 func (s *shard) isHere() bool { return s.kept != nil }
 
-// setLeader records the leader of the shard, and reports whether it has changed.
+// isDown reports whether the shard has had no leader for longer than an election takes. Work that spans several shards
+// skips such a shard instead of waiting for it.
+func (s *shard) isDown() bool {
+	lead := s.leader.Load()
+	return lead.id == 0 && time.Since(lead.since) > downAfter
+}
+
+// setLeader records the leader that raft reports, and returns whether it has changed.
 func (s *shard) setLeader(id, term uint64) bool {
 	s.leading.Lock()
 	defer s.leading.Unlock()
+	return s.changeLeader(id, term)
+}
+
+// hearOfLeader records what another node says about the leader, which is 0 if it knows none. It only has an effect
+// while raft does not tell this node: it has no replica, or one that is not part of the group yet or any longer.
+//
+// A node is believed about its own leadership, and about its successor. Nothing but raft makes this node the leader.
+func (s *shard) hearOfLeader(from, leader, term uint64) {
+	if !s.contents.IsLacking() || leader == s.self {
+		return
+	}
+	s.leading.Lock()
+	defer s.leading.Unlock()
+	old := s.leader.Load()
+	claims, resigns := leader == from && term >= old.term, old.id == from && leader != from
+	if old.id != s.self && (claims || resigns) {
+		s.changeLeader(leader, max(term, old.term))
+	}
+}
+
+// changeLeader replaces the leader and returns whether it differs from the old one. The caller holds s.leading.
+func (s *shard) changeLeader(id, term uint64) bool {
 	old := s.leader.Load()
 	if old.id == id && old.term == term {
 		return false
-	}
-	if id != 0 {
-		s.begun.Store(true)
 	}
 	if id == s.self {
 		s.clock.Anchor(s.store.LogTimeMs())
@@ -105,7 +137,11 @@ func (s *shard) setLeader(id, term uint64) bool {
 	if id != 0 && id != s.self && term > s.pinned.Load() {
 		s.pinned.Store(0)
 	}
-	s.leader.Store(&leadership{id: id, term: term, changed: make(chan struct{})})
+	next := &leadership{id: id, term: term, since: old.since, changed: make(chan struct{})}
+	if id != old.id {
+		next.since = time.Now()
+	}
+	s.leader.Store(next)
 	close(old.changed)
 	return true
 }
@@ -156,12 +192,8 @@ func (s *shard) call(ctx context.Context, size int, encode func([]byte) []byte) 
 	return r, err
 }
 
-// confirm waits until this node has applied everything that was acknowledged in the shard before the call. It retries
-// until ctx ends, unless the error is permanent.
-func (s *shard) confirm(ctx context.Context) error {
-	return s.retry(ctx, func(uint64) error { return s.confirmOnce(ctx) })
-}
-
+// confirmOnce makes one attempt to wait until reads on this node include everything that was acknowledged in the shard
+// before the call.
 func (s *shard) confirmOnce(ctx context.Context) error {
 	if s.isBehind() {
 		if err := s.contents.Confirm(ctx); err == nil || s.contents.IsLacking() {
@@ -179,17 +211,6 @@ func (s *shard) confirmOnce(ctx context.Context) error {
 // always reads the metadata itself.
 func (s *shard) isBehind() bool {
 	return s.id != bus.MetaShard && (!s.caughtUp.Load() || s.store.Restoring() || s.contents.IsLacking())
-}
-
-// tryConfirm is like confirm, for reads that are allowed without a quorum: it returns at once while the shard has no
-// leader.
-func (s *shard) tryConfirm(ctx context.Context) {
-	for s.leader.Load().id != 0 && s.confirmOnce(ctx) != nil && ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryEvery):
-		}
-	}
 }
 
 // readIndex makes one raft ReadIndex request. It returns nil once this node has applied everything that was
@@ -226,29 +247,8 @@ func (s *shard) expireOverdue(ctx context.Context) {
 	_, _ = s.call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick)
 }
 
-// retry calls try with the current leader, until it returns nil or another error than NoQuorum, or ctx ends. NoQuorum
-// means that the request was certainly not executed. retry waits for retryEvery before the next attempt, or until the
-// leader changes.
-func (s *shard) retry(ctx context.Context, try func(leader uint64) error) error {
-	for {
-		lead := s.leader.Load()
-		err := try(lead.id)
-		if err == nil {
-			return nil
-		}
-		if f := fault.As(err); f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-lead.changed:
-		case <-time.After(retryEvery):
-		}
-	}
-}
-
 var (
 	errNotLeading     = errors.New("this node no longer leads the shard")
+	errReplicaRemoved = errors.New("the node has given up its replica of the shard")
 	errNoConfirmation = errors.New("the leader did not confirm the read")
 )

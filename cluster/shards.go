@@ -26,6 +26,7 @@ type shards struct {
 	// named is the number of data shards over which names are distributed. It never changes, so that a name stays in
 	// its shard when shards are added.
 	named int
+	peers *peers // reads the shards of which this node has no replica
 }
 
 func newShards(all ...*shard) *shards {
@@ -34,11 +35,17 @@ func newShards(all ...*shard) *shards {
 	return s
 }
 
-// put replaces a shard. Only one goroutine at a time may call put and add.
+// put replaces a shard, and wakes the callers that wait for the old one. Only one goroutine at a time may call put and
+// add.
 func (s *shards) put(changed *shard) {
 	all := slices.Clone(s.all())
+	old := all[changed.id-1]
+	lead := old.leader.Load()
+	changed.hearOfLeader(lead.id, lead.id, lead.term)
 	all[changed.id-1] = changed
 	s.list.Store(&all)
+	old.setLeader(0, math.MaxUint64) // the term makes it a change
+	close(old.replaced)
 }
 
 // add adds the next shard.
@@ -89,7 +96,7 @@ func (s *shards) of(id uint64) *shard {
 	}
 	const nobody = math.MaxUint64 // no member has this number, so that nobody takes this node for the leader
 	unknown := func(time.Time) (int64, bool) { return 0, false }
-	return newShard(id, nobody, nobody, fsm.EmptyStore(), batch.NewClock(time.Now, unknown, 0), nil, nil)
+	return newShard(id, nobody, 0, fsm.EmptyStore(), batch.NewClock(time.Now, unknown, 0), s.peers, nil)
 }
 
 // metaDocs returns the documents of the metadata shard whose key begins with prefix, as this node knows them.
@@ -126,31 +133,6 @@ func (s *shards) store(id uint64) *fsm.Store { return s.of(id).store }
 func (s *shards) forName(name string) uint64 { return firstDataShard + hashName(name)%uint64(s.named) }
 
 func hashName(name string) uint64 { return xxhash.Sum64String(name) }
-
-// confirm waits until this node has applied everything that any node acknowledged in a shard before the call. If
-// partitions have moved to another shard, confirm does the same for all shards, because this node may not know it yet.
-func (s *shards) confirm(ctx context.Context, id uint64) error {
-	err := s.of(id).confirm(ctx)
-	if err != nil || !s.of(id).contents.HasFenced() {
-		return err
-	}
-	for _, other := range s.all() {
-		if err := other.confirm(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// settle is confirm for reads that are allowed without a quorum, see shard.tryConfirm.
-func (s *shards) settle(ctx context.Context, id uint64) {
-	s.of(id).tryConfirm(ctx)
-	if s.of(id).contents.HasFenced() {
-		for _, other := range s.all() {
-			other.tryConfirm(ctx)
-		}
-	}
-}
 
 // isFenced reports whether a partition is fenced in the shard where this node expects it.
 func (s *shards) isFenced(topic string, partition int32) bool {
@@ -274,7 +256,7 @@ func (s *shards) awaitStatus(ctx context.Context, topic string, partition int32)
 	if err != nil {
 		return status, err
 	}
-	if err := in.confirm(ctx); err != nil {
+	if err := s.confirmShard(ctx, in.id); err != nil {
 		return status, err
 	}
 	return s.status(topic, partition)

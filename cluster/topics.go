@@ -272,13 +272,17 @@ func (t *Topics) proposeTopic(
 	return busTopic(topic), answer.Code == proposal.TopicExists, nil
 }
 
-// openPartitions opens the partitions of a topic in the data shards, unless they are already open.
+// openPartitions opens the partitions of a topic in the data shards, unless they are already open. It leaves those of
+// a shard that is down to reconcile.
 func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 	byShard := make(map[uint64][]int32)
 	for p, shard := range topic.Shards {
 		byShard[shard] = append(byShard[shard], int32(p))
 	}
 	for _, shard := range t.shards.ofTopic(topic) {
+		if shard.isDown() {
+			continue
+		}
 		partitions := byShard[shard.id]
 		last := state.PartitionID{Topic: topic.ID, Partition: partitions[len(partitions)-1]}
 		if _, err := reads.Do(shard.contents, reads.Partition{ID: last}); err == nil {
@@ -325,9 +329,12 @@ func (t *Topics) DeleteTopic(ctx context.Context, name string) error {
 }
 
 // drop removes the remains of a topic that has been deleted from the table: its partitions in the given shards, even if
-// this node does not know them yet, and its retention policies.
+// this node does not know them yet, and its retention policies. It leaves a shard that is down to reconcile.
 func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shard) error {
 	for _, s := range shards {
+		if s.isDown() {
+			continue
+		}
 		_, err := t.follow.call(ctx, s, 16, func(dst []byte) []byte {
 			return proposal.EncodeDrop(dst, topic)
 		})
@@ -347,6 +354,9 @@ func (t *Topics) reconcile(ctx context.Context) error {
 	defer t.shared.changes.slots.Release(allChanges)
 	stored, limited := make(map[*shard][]uint64), t.storage.topicsWithPolicies()
 	for _, s := range t.shards.data() {
+		if s.isDown() {
+			continue
+		}
 		ids, err := reads.Do(s.contents, reads.Topics(0))
 		if err != nil {
 			return err

@@ -157,7 +157,7 @@ func TestDeletedEverywhere(t *testing.T) {
 	must(t, <-deleted)
 	for i, n := range g.nodes {
 		testenv.Eventually(t, fmt.Sprintf("node %d has dropped its partitions", i), func() bool {
-			must(t, n.Barrier(within(t, testenv.Patience)))
+			must(t, n.Barrier(within(t, testenv.Patience), bus.MetaShard))
 			return !slices.Contains(n.shards.of(firstDataShard).store.TopicIDs(), made.ID)
 		})
 	}

@@ -248,7 +248,7 @@ func (c *catalogue) parsed(doc bus.Doc) (*storedQuery, error) {
 func (c *catalogue) change(ctx context.Context, prepare func(*bus.Txn, *idSequence) (done bool, err error)) error {
 	const tries = 16
 	for n := 1; ; n++ {
-		if err := c.topics.Barrier(ctx); err != nil {
+		if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
 			return fmt.Errorf("wait for the log to catch up: %w", err)
 		}
 		sequence, err := c.docs.Doc(bus.MetaShard, sequenceKey)

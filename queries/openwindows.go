@@ -115,7 +115,7 @@ func (c *stateCopy) CreateInternal(_ context.Context, name string, _ uint64) (bu
 }
 
 // Barrier implements engine.Topics. The checkpoint that was copied is the latest that counts.
-func (c *stateCopy) Barrier(ctx context.Context) error { return ctx.Err() }
+func (c *stateCopy) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
 // Doc implements engine.Documents. The only document is the checkpoint.
 func (c *stateCopy) Doc(uint64, string) (bus.Doc, error) { return c.doc, nil }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/internal/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -42,7 +43,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	if len(problems) > 0 {
 		return Preview{}, problems.Fault()
 	}
-	if err := m.config.Topics.Barrier(ctx); err != nil {
+	if err := m.config.Topics.Barrier(ctx, bus.MetaShard, compiled.Topics()...); err != nil {
 		return Preview{}, fmt.Errorf("wait for the log to catch up: %w", err)
 	}
 	bounded := untilEnd(compiled)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path/filepath"
 	"sync/atomic"
 
@@ -54,6 +55,8 @@ type Space struct {
 	lack     atomic.Int64 // bytes that should be freed
 	quota    atomic.Int64 // bytes that may be written until the next measurement
 	admitted atomic.Int64 // bytes admitted since the last one
+	received atomic.Int64 // bytes of other nodes' entries accepted since the last one
+	pending  atomic.Int64 // those accepted just before it, which may not have been written then
 }
 
 // Full reports whether writes that add data are refused.
@@ -69,7 +72,7 @@ func (d *Space) Lack() int64 { return d.lack.Load() }
 // the last measurement, because a fast writer could otherwise use up the reserve before the next one.
 func (d *Space) Admit(size int) error {
 	if !d.full.Load() {
-		if !d.measured.Load() || d.admitted.Add(writeCopies*int64(size)) <= d.quota.Load() {
+		if !d.measured.Load() || d.admitted.Add(Cost(size)) <= d.quota.Load() {
 			return nil
 		}
 		d.full.Store(true) // until the next measurement
@@ -77,6 +80,32 @@ func (d *Space) Admit(size int) error {
 	return fault.New(fault.DiskFull, "disk_full",
 		"The disk has %d MiB left, which the node keeps in reserve; reads go on, and writes will once there is space",
 		d.free.Load()>>20)
+}
+
+// Cost returns the disk space that a write of size bytes takes on each replica.
+func Cost(size int) int64 { return writeCopies * int64(size) }
+
+// Fits reports whether bytes can be written without using the last quarter of the reserve. That quarter is for
+// checkpoints and for the deletions that free space.
+func (d *Space) Fits(bytes int64) bool {
+	return !d.measured.Load() || d.free.Load()-d.pending.Load()-d.received.Load()-bytes > Reserve(d.total.Load())/4
+}
+
+// Receive reports whether raft entries of size bytes from another node fit, and counts them if they do.
+func (d *Space) Receive(size int) bool {
+	if !d.Fits(Cost(size)) {
+		return false
+	}
+	d.received.Add(Cost(size))
+	return true
+}
+
+// Spare returns how many bytes can be added to a disk before its node begins to free space.
+func Spare(d bus.Disk) int64 {
+	if d.Total == 0 { // it cannot be measured
+		return math.MaxInt64
+	}
+	return max(0, d.Free-d.Reserve-min(d.Total/earlyShare, mostEarly))
 }
 
 // Reserve returns how many bytes a node keeps free in a file system of total bytes. With less free space it refuses
@@ -110,6 +139,7 @@ func (d *Space) Set(free, total int64) {
 	}
 	// Bytes admitted since the last measurement may not have been written yet.
 	d.quota.Store(free - Reserve(total) - d.admitted.Swap(0))
+	d.pending.Store(d.received.Swap(0))
 	d.measured.Store(true)
 	d.full.Store(free < keep)
 	d.short.Store(free < keep)

@@ -216,10 +216,11 @@ func (l *List) wasRemoved(replica uint64) bool {
 	return slices.ContainsFunc(l.Removed, func(r Replica) bool { return r.ReplicaID == replica })
 }
 
-// Changing returns a member that is joining or leaving and has another name, or nil.
-func (l *List) Changing(except string) *Member {
+// Changing returns a member that is joining or leaving, or nil. It skips the members for which ignore is true; ignore
+// may be nil.
+func (l *List) Changing(ignore func(*Member) bool) *Member {
 	for i := range l.Members {
-		if m := &l.Members[i]; m.State != Voting && m.ID != except {
+		if m := &l.Members[i]; m.State != Voting && (ignore == nil || !ignore(m)) {
 			return m
 		}
 	}

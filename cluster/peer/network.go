@@ -47,6 +47,7 @@ type Network struct {
 	guard      guard
 	logger     *slog.Logger
 	complaints complaints
+	intake     Intake // nil = everything is accepted
 
 	messages raftio.MessageHandler
 	chunks   raftio.ChunkHandler
@@ -389,6 +390,7 @@ func (n *Network) message(from *Hello, body []byte) error {
 	if err := n.checkBatch(from, &batch); err != nil {
 		return err
 	}
+	n.dropExcess(&batch)
 	n.noteAnswers(&batch)
 	n.messages(batch)
 	n.insist(&batch)

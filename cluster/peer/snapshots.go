@@ -23,6 +23,7 @@ type arrival struct {
 	place   *place   // nil before the first chunk
 	first   pb.Chunk // without its data
 	next    uint64   // number of the next chunk
+	bytes   int64    // of the chunks before it
 }
 
 // place returns the place of a shard, a new one for its first snapshot.
@@ -46,6 +47,15 @@ func (s *arrival) chunk(body []byte) error {
 	if err := s.checkChunk(&chunk); err != nil {
 		return err
 	}
+	if chunk.ChunkId == 0 {
+		s.bytes = 0
+	}
+	if intake := s.network.intake; intake != nil {
+		if err := intake.Snapshot(s.network.life, chunk.ShardID, s.bytes); err != nil {
+			return err
+		}
+	}
+	s.bytes += int64(len(chunk.Data))
 	if s.place == nil {
 		s.place = s.network.place(chunk.ShardID)
 	}

@@ -17,6 +17,8 @@ type Node struct {
 	Full bool
 	// RoomBytes is how much a usable node can store before it is full.
 	RoomBytes int64
+	// Tight nodes are short of disk space. They only take a replica that a shard lacks or that a full node gives up.
+	Tight bool
 }
 
 // Shard is a shard with the nodes that are to keep a replica of it. The first one should lead it, and the last one was
@@ -27,6 +29,8 @@ type Shard struct {
 	Bytes int64 // of one replica
 	// Settled is true if the replicas are on these nodes, and each that answers has caught up.
 	Settled bool
+	// Down is true if the shard has lost its majority. Its replicas cannot change until it has one again.
+	Down bool
 }
 
 // Change adds a replica of a shard to a node, or removes it.
@@ -48,15 +52,21 @@ const copyShare = 2
 //   - A shard has copies replicas where there are enough nodes with room for them. Shards that lack some come first.
 //   - A replica is added before another one is removed, and shards that are changing are left alone. So a shard never
 //     has fewer replicas because of a move.
+//   - A shard that is down does not keep the others from changing.
 //   - A full node gives up one replica after the other.
 //   - In the end, no node keeps two more replicas than another one that could take one. A node gets one at a time.
 func Plan(shards []Shard, nodes []Node, copies int) (changes []Change) {
+	shards = slices.Clone(shards)
 	p := newPlan(shards, nodes, copies)
 	var removals []Change
 	var complete []*Shard
 	free := maxMoves(len(nodes))
 	for i := range shards {
 		s := &shards[i]
+		if s.Down {
+			s.Settled = false
+			continue
+		}
 		if !s.Settled {
 			free--
 		}
@@ -72,7 +82,7 @@ func Plan(shards []Shard, nodes []Node, copies int) (changes []Change) {
 		switch s := &shards[i]; {
 		case !s.Settled:
 		case p.staying(s) < copies:
-			if to, found := p.lightest(s); found && len(changes) < free {
+			if to, found := p.lightest(s, true); found && len(changes) < free {
 				changes = append(changes, p.add(s, to))
 			}
 		case len(s.Nodes) == copies:
@@ -95,7 +105,7 @@ func Plan(shards []Shard, nodes []Node, copies int) (changes []Change) {
 func Stranded(shards []Shard, nodes []Node, copies int) (ids []uint64) {
 	p := newPlan(shards, nodes, copies)
 	for i := range shards {
-		if _, found := p.lightest(&shards[i]); !found && p.staying(&shards[i]) < copies {
+		if _, found := p.lightest(&shards[i], true); !found && !shards[i].Down && p.staying(&shards[i]) < copies {
 			ids = append(ids, shards[i].ID)
 		}
 	}
@@ -110,8 +120,9 @@ type plan struct {
 // plannedNode is a node as it will be once the present moves are complete.
 type plannedNode struct {
 	Node
-	load     int  // replicas
-	receives bool // a replica is being copied to it
+	load     int   // replicas
+	bytes    int64 // of these replicas
+	receives bool  // a replica is being copied to it
 }
 
 func newPlan(shards []Shard, nodes []Node, copies int) *plan {
@@ -127,7 +138,8 @@ func newPlan(shards []Shard, nodes []Node, copies int) *plan {
 				p.nodes[id] = &plannedNode{Node: Node{ID: id, Leaving: true}}
 			}
 			n := p.nodes[id]
-			if n.load++; !s.Settled && i >= copies && i == len(s.Nodes)-1 {
+			n.bytes += s.Bytes
+			if n.load++; !s.Settled && !s.Down && i >= copies && i == len(s.Nodes)-1 {
 				n.receives, n.RoomBytes = true, n.RoomBytes-s.Bytes
 			}
 		}
@@ -162,7 +174,7 @@ func (p *plan) add(s *Shard, to uint64) Change {
 // take returns the node that gives up a shard, and counts it as done.
 func (p *plan) take(s *Shard) (from uint64) {
 	n, _ := p.heaviest(s)
-	n.load, n.Full = n.load-1, false
+	n.load, n.bytes, n.Full = n.load-1, n.bytes-s.Bytes, false
 	return n.ID
 }
 
@@ -171,8 +183,8 @@ func (p *plan) take(s *Shard) (from uint64) {
 func (p *plan) mostUseful(shards []*Shard) (best int, to uint64) {
 	best, most := -1, 2*2-1 // a difference of two replicas, in weights
 	for i, s := range shards {
-		target, found := p.lightest(s)
-		if from, weight := p.heaviest(s); found && (!from.Full || s.Bytes > 0) {
+		from, weight := p.heaviest(s)
+		if target, found := p.lightest(s, from.Full); found && (!from.Full || s.Bytes > 0) {
 			if gap := weight - 2*p.nodes[target].load; gap > most {
 				best, to, most = i, target, gap
 			}
@@ -181,10 +193,11 @@ func (p *plan) mostUseful(shards []*Shard) (best int, to uint64) {
 	return best, to
 }
 
-// lightest returns the usable node with the fewest replicas that can get one of the shard.
-func (p *plan) lightest(s *Shard) (id uint64, found bool) {
+// lightest returns the usable node with the fewest replicas that can get one of the shard. A tight node only
+// counts if the move is urgent.
+func (p *plan) lightest(s *Shard, urgent bool) (id uint64, found bool) {
 	for _, n := range p.targets {
-		if n.RoomBytes >= copyShare*s.Bytes && !slices.Contains(s.Nodes, n.ID) {
+		if (urgent || !n.Tight) && n.RoomBytes >= copyShare*s.Bytes && !slices.Contains(s.Nodes, n.ID) {
 			return n.ID, true
 		}
 	}
@@ -193,6 +206,7 @@ func (p *plan) lightest(s *Shard) (id uint64, found bool) {
 
 // heaviest returns the node that gives up the shard first: one that leaves, a full one, or the one with the most
 // replicas. Its weight is twice their number, and one more unless it should lead the shard, so that leaders stay.
+// Of several full nodes it is the one that keeps the most bytes, because each of them needs relief.
 func (p *plan) heaviest(s *Shard) (from *plannedNode, most int) {
 	const full, leaving = 1 << 20, 1 << 30
 	for i, id := range s.Nodes {
@@ -204,7 +218,11 @@ func (p *plan) heaviest(s *Shard) (from *plannedNode, most int) {
 		case n.Full:
 			weight += full
 		}
-		if i == 0 || weight > most {
+		heavier := i == 0 || weight > most
+		if i > 0 && n.Full && from.Full && !n.Leaving && !from.Leaving && n.bytes != from.bytes {
+			heavier = n.bytes > from.bytes
+		}
+		if heavier {
 			from, most = n, weight
 		}
 	}

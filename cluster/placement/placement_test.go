@@ -230,3 +230,39 @@ func (c *cluster) checkLoads() {
 		}
 	}
 }
+
+// TestUrgentAndIdleMoves checks single plans for shards that are down and for nodes that are short of space.
+func TestUrgentAndIdleMoves(t *testing.T) {
+	t.Parallel()
+	roomy, tight := Node{ID: 4, Usable: true, RoomBytes: 1000}, Node{ID: 4, Usable: true, RoomBytes: 1000, Tight: true}
+	shard := func(id uint64, bytes int64, nodes ...uint64) Shard {
+		return Shard{ID: id, Nodes: nodes, Bytes: bytes, Settled: true}
+	}
+	down := func(id uint64) Shard { return Shard{ID: id, Nodes: []uint64{1, 8, 9}, Down: true} }
+	for name, c := range map[string]struct {
+		shards []Shard
+		nodes  []Node
+		want   []Change
+	}{
+		"shards that are down do not use up the moves": {
+			[]Shard{down(2), down(3), shard(4, 1, 1, 2)}, []Node{{ID: 1}, {ID: 2}, roomy, {ID: 8}, {ID: 9}},
+			[]Change{{Shard: 4, Node: 4, Add: true}},
+		},
+		"a tight node gets no replica for balance": {
+			[]Shard{shard(2, 1, 1, 2, 3), shard(3, 1, 1, 2, 3)}, []Node{{ID: 1}, {ID: 2}, {ID: 3}, tight}, nil,
+		},
+		"a tight node relieves a full one": {
+			[]Shard{shard(2, 1, 1, 2, 3)}, []Node{{ID: 1, Full: true}, {ID: 2}, {ID: 3}, tight},
+			[]Change{{Shard: 2, Node: 4, Add: true}},
+		},
+		"the full node with the most bytes is relieved, not the one with the most shards": {
+			[]Shard{shard(2, 900, 1, 2, 3, 4), shard(3, 900, 2, 3, 4), shard(4, 0, 1, 2, 4), shard(5, 0, 1, 2, 4)},
+			[]Node{{ID: 1, Full: true}, {ID: 2}, {ID: 3, Full: true}, roomy},
+			[]Change{{Shard: 2, Node: 3}},
+		},
+	} {
+		if got := Plan(c.shards, c.nodes, 3); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %+v, want %+v", name, got, c.want)
+		}
+	}
+}

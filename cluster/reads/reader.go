@@ -2,6 +2,7 @@ package reads
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,7 @@ const (
 type Request struct {
 	Shard     uint64
 	Index     uint64 // raft index that has to be applied first
+	Seen      uint64 // raft index of earlier answers; a replica that is behind it is not asked
 	Confirm   bool   // as well as everything that was acknowledged before the call
 	TimeoutMs int64
 	Question  Question // nil for a confirmation alone
@@ -33,11 +35,16 @@ type Request struct {
 // Result is the answer to a Request.
 type Result struct {
 	Answer any
-	Index  uint64 // raft index that was applied before the read
+	Index  uint64 // raft index that was applied after the read
 	Fenced bool   // partitions have moved from the shard, or are about to
 }
 
-// Leader sends a Request to the leader of its shard. It fails with NoQuorum if the leader has not answered.
+// ErrDown is the cause of a NoQuorum error for a shard that has had no leader for some time and has no replica that
+// could answer instead. Reads do not wait for such a shard.
+var ErrDown = errors.New("it has no leader, and no replica with its data answers")
+
+// Leader sends a Request to the leader of its shard or, if the shard is down, to another replica. It fails with
+// NoQuorum if nobody has answered.
 type Leader func(ctx context.Context, r *Request) (Result, error)
 
 // Reader reads a shard: the replica of this node or, while that lacks something, the leader's.
@@ -47,6 +54,7 @@ type Reader struct {
 
 	lacking  atomic.Bool    // the replica of this node has no contents
 	promised *atomic.Uint64 // raft index that clients of this node may have seen
+	seen     atomic.Uint64  // highest raft index of an answer from another node
 	fenced   atomic.Bool    // as the leader said last
 	docs     atomic.Uint64  // version up to which changes of documents were reported to those who wait
 
@@ -74,8 +82,11 @@ func (r *Reader) SetLacking(is bool) { r.lacking.Store(is) }
 func (r *Reader) IsLacking() bool { return r.lacking.Load() }
 
 // Promise makes reads include the entry at a raft index.
-func (r *Reader) Promise(index uint64) {
-	for old := r.promised.Load(); old < index && !r.promised.CompareAndSwap(old, index); old = r.promised.Load() {
+func (r *Reader) Promise(index uint64) { raise(r.promised, index) }
+
+// raise sets a value to index unless it is higher already.
+func raise(value *atomic.Uint64, index uint64) {
+	for old := value.Load(); old < index && !value.CompareAndSwap(old, index); old = value.Load() {
 	}
 }
 
@@ -106,10 +117,10 @@ func Do[A any, R Read[A]](r *Reader, read R) (A, error) {
 	defer cancel()
 	q, value := ask[A](read)
 	for {
-		a, err := r.leader(ctx, &Request{Shard: r.replica.Shard, Index: r.promised.Load(), Question: q})
+		a, err := r.send(ctx, q)
 		f := fault.As(err)
 		ending := r.replica.Store.Closed() && !r.IsLacking() // or the replica was just removed from the shard
-		if f == nil || f.Code != raftfault.CodeNoQuorum || ctx.Err() != nil || ending {
+		if f == nil || f.Code != raftfault.CodeNoQuorum || ctx.Err() != nil || ending || errors.Is(err, ErrDown) {
 			return value(a.Answer), err
 		}
 		time.Sleep(retryEvery)
@@ -147,8 +158,15 @@ func once[A any, R Read[A]](r *Reader, read R) (A, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	q, value := ask[A](read)
-	a, err := r.leader(ctx, &Request{Shard: r.replica.Shard, Index: r.promised.Load(), Question: q})
+	a, err := r.send(ctx, q)
 	return value(a.Answer), err
+}
+
+// send asks another node.
+func (r *Reader) send(ctx context.Context, q Question) (Result, error) {
+	a, err := r.leader(ctx, &Request{Shard: r.replica.Shard, Index: r.promised.Load(), Seen: r.seen.Load(), Question: q})
+	raise(&r.seen, a.Index)
+	return a, err
 }
 
 // await returns a channel that is closed when the leader has answered a question. Those who wait for the same thing

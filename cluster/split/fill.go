@@ -2,6 +2,7 @@ package split
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -29,19 +30,34 @@ const (
 	settleTimeout = 500 * time.Millisecond
 )
 
+// ErrMoreToMove means that Fill has moved as much as there was space for. The caller should call it again, because the
+// old shards free the space of what has left them.
+var ErrMoreToMove = errors.New("only a part of the share has moved")
+
 // Fill moves a share of everything to a new shard, one of count data shards. It first completes the moves that an
 // earlier call has begun, also on another node. This node has to lead the shard, and its metadata has to be current.
+//
+// The share is smaller if the nodes of the new shard lack the space for it, and nothing is taken from a shard that is
+// down.
 func (c *Cluster) Fill(ctx context.Context, to uint64, count int, progress *Progress) error {
 	f := &fill{c, to, count, progress}
 	defer progress.set(bus.Arriving{})
 	if err := f.move(ctx, f.unfinished()); err != nil {
 		return err
 	}
-	next, err := f.plan()
+	spare, err := c.Shards.Spare(to)
 	if err != nil {
 		return err
 	}
-	return f.move(ctx, next)
+	space := &budget{left: spare / 2} // what moves is written to the raft log first
+	next, err := f.plan(space)
+	if err == nil {
+		err = f.move(ctx, next)
+	}
+	if err == nil && space.exceeded && space.left < spare/2 {
+		return ErrMoreToMove
+	}
+	return err
 }
 
 // moves is what is to move to the new shard.
@@ -167,9 +183,12 @@ func (f *fill) unfinished() (all moves) {
 }
 
 // plan chooses a share of each kind, so that bytes, writes and the work of queries are all divided.
-func (f *fill) plan() (all moves, err error) {
-	table, sizes := f.table(), make(map[uint64]reads.Sized)
+func (f *fill) plan(space *budget) (all moves, err error) {
+	table, sizes := f.table(), make(map[uint64]reads.Sized) // of the shards that are not down
 	for shard := bus.MetaShard + 1; shard <= bus.MetaShard+uint64(f.count); shard++ {
+		if shard != f.to && f.Shards.IsDown(shard) {
+			continue
+		}
 		if sizes[shard], err = reads.Do(f.Shards.Contents(shard), reads.Sizes{Slots: table.count()}); err != nil {
 			return all, err
 		}
@@ -183,18 +202,20 @@ func (f *fill) plan() (all moves, err error) {
 			}
 		}
 	}
-	all.partitions = batches(plan(partitions, f.to, f.count), batchPartitions)
+	all.partitions = batches(within(space, plan(partitions, f.to, len(sizes))), batchPartitions)
 	var slots []load[int]
 	for number := range table.count() {
 		shard := table.ShardOfSlot(number)
-		slots = append(slots, load[int]{what: number, shard: shard, bytes: sizes[shard].Slots[number]})
+		if sized, up := sizes[shard]; up {
+			slots = append(slots, load[int]{what: number, shard: shard, bytes: sized.Slots[number]})
+		}
 	}
-	all.slots = batches(plan(slots, f.to, f.count), batchSlots)
-	all.queries = batches(plan(f.queryLoads(sizes), f.to, f.count), 1)
+	all.slots = batches(within(space, plan(slots, f.to, len(sizes))), batchSlots)
+	all.queries = batches(within(space, plan(f.queryLoads(sizes), f.to, len(sizes))), 1)
 	return all, nil
 }
 
-// queryLoads returns the queries that have logs.
+// queryLoads returns the queries that have logs in one of the shards of sizes.
 func (f *fill) queryLoads(sizes map[uint64]reads.Sized) (all []load[[]string]) {
 	if f.Queries == nil {
 		return nil
@@ -207,7 +228,7 @@ func (f *fill) queryLoads(sizes map[uint64]reads.Sized) (all []load[[]string]) {
 				l.bytes += sizes[l.shard].Partitions[state.PartitionID{Topic: t.ID}]
 			}
 		}
-		if l.shard != 0 {
+		if _, up := sizes[l.shard]; up {
 			all = append(all, l)
 		}
 	}

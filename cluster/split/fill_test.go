@@ -100,6 +100,10 @@ func (s *simulation) Contents(shard uint64) *reads.Reader { return s.readers[sha
 
 func (s *simulation) Settle(context.Context, uint64) {}
 
+func (s *simulation) IsDown(uint64) bool { return false }
+
+func (s *simulation) Spare(uint64) (int64, error) { return math.MaxInt64, nil }
+
 func (s *simulation) Call(_ context.Context, shard uint64, size int, _ bool, encode func([]byte) []byte) (proposal.Code, error) {
 	command := encode(nil)
 	if len(command) > size+commandBytes {

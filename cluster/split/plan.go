@@ -34,6 +34,25 @@ func plan[T any](all []load[T], to uint64, shards int) []load[T] {
 	return append(shareOf(large, to, shards), shareOf(small, to, shards)...)
 }
 
+// budget is the disk space that the loads of a plan may take.
+type budget struct {
+	left     int64 // bytes
+	exceeded bool  // a load was left out
+}
+
+// within returns the loads that fit into the budget, and deducts their size from it.
+func within[T any](b *budget, loads []load[T]) (fitting []load[T]) {
+	for _, l := range loads {
+		if l.bytes > b.left {
+			b.exceeded = true
+			continue
+		}
+		b.left -= l.bytes
+		fitting = append(fitting, l)
+	}
+	return fitting
+}
+
 // shareOf takes from the largest shard, until to has an equal share or nothing would make the two more equal.
 func shareOf[T any](all []load[T], to uint64, shards int) (chosen []load[T]) {
 	var total int64

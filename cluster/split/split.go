@@ -23,6 +23,11 @@ type Shards interface {
 	// Settle waits until the reachable nodes that keep a shard have applied what this one has, or ctx ends. A node that
 	// needs longer does not see the latest records for a while.
 	Settle(ctx context.Context, shard uint64)
+	// IsDown reports whether a shard has had no leader for longer than an election takes.
+	IsDown(shard uint64) bool
+	// Spare returns how many bytes can move to a shard before one of its nodes gets short of disk space. The error is
+	// DiskFull if one of them is full.
+	Spare(shard uint64) (int64, error)
 }
 
 // Queries are the queries of a cluster. A query moves with its logs, which are internal topics.

@@ -139,6 +139,9 @@ func drawCluster(w io.Writer, view *clusterView) error {
 			_, err = fmt.Fprintln(w, note)
 		}
 	}
+	for _, b := range cluster.Blocked {
+		_, err = fmt.Fprintln(w, "blocked:", b)
+	}
 	return err
 }
 
@@ -171,6 +174,11 @@ func notesOn(h *api.ShardState) (notes []string) {
 		notes = append(notes, fmt.Sprintf(
 			"moving to shard %d: %s of %s bytes copied; still to arrive: partitions %d, queries %d, slots of namespaces %d",
 			h.Shard, usertext.Thousands(m.CopiedBytes), usertext.Thousands(m.Bytes), m.Partitions, m.Queries, m.Slots))
+	} else if h.Filling {
+		notes = append(notes, fmt.Sprintf("shard %d waits to get its share of the data", h.Shard))
+	}
+	if h.LeaderID == nil {
+		notes = append(notes, fmt.Sprintf("shard %d has no leader and takes no writes", h.Shard))
 	}
 	if h.CopyingTo != nil {
 		notes = append(notes, fmt.Sprintf("copying shard %d to node %s: %s bytes of records",

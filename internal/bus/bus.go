@@ -276,6 +276,23 @@ type Shard struct {
 	Arriving  Arriving
 	CopyingTo uint64   // number of the node that gets a replica in place of another one, 0 = none
 	Members   []uint64 // numbers of the nodes that keep a replica; empty if this node runs alone
+	Voters    []uint64 // those of Members that vote in the shard
+	Filling   bool     // the shard was added and has not got its share of the data yet
+	// AtLeader has the figures of the leader's replica if this node keeps none. Otherwise it is nil.
+	AtLeader *Replica
+}
+
+// Replica has figures of another node's replica of a shard. See Shard for their meaning.
+type Replica struct {
+	Applied, Checkpointed uint64
+	DocBytes              int64
+}
+
+// Obstacle is the reason why a node cannot proceed with a background task, such as moving replicas.
+type Obstacle struct {
+	Task   string // what the node tries to do, for example "change the replicas"
+	Shard  uint64 // 0 if the task is not about one shard
+	Reason string
 }
 
 // Damage is a part of a partition that is damaged on a node.
@@ -315,7 +332,8 @@ type Member struct {
 	Diverged []uint64
 	Disk     Disk
 	// Services has the addresses of further services of the node, HOST:PORT by name.
-	Services map[string]string
+	Services  map[string]string
+	Obstacles []Obstacle
 }
 
 // Disk is the file system of a node's data directory, in bytes; zero if it is not known. With less than Reserve free,

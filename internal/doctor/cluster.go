@@ -218,23 +218,57 @@ func joined(shards []uint64) string {
 	return strings.Join(all, ", ")
 }
 
-// checkQuorum reports how many more members may fail.
-func checkQuorum(seen api.ClusterState) Finding {
-	there, voters := 0, 0
+// majority is the state of the voters of one shard.
+type majority struct {
+	shard         uint64
+	there, voters int
+}
+
+// spare returns how many more voters may fail. It is negative if the majority is lost.
+func (m majority) spare() int { return m.there - (m.voters/2 + 1) }
+
+// majorities returns the state of the voters of each shard, the metadata shard first. A joining member does not count
+// yet, and a leaving one only counts in the data shards that it still keeps.
+func majorities(seen api.ClusterState) (all []majority) {
+	nodes := make(map[string]api.NodeState)
 	for _, n := range seen.Nodes {
-		if n.State != "voting" {
-			continue
-		}
-		voters++
-		if n.Reachable && len(n.Diverged) == 0 {
-			there++
-		}
+		nodes[n.ID] = n
 	}
-	message := fmt.Sprintf("%d of %d voting members answer node %s", there, voters, seen.NodeID)
-	switch spare := there - (voters/2 + 1); {
+	for _, s := range seen.Shards {
+		m := majority{shard: s.Shard}
+		for _, r := range s.Replicas {
+			n, known := nodes[r.ID]
+			if !known || r.NonVoting || n.State == "joining" || n.State == "leaving" && len(s.Replicas) == len(nodes) {
+				continue
+			}
+			if m.voters++; n.Reachable && len(n.Diverged) == 0 {
+				m.there++
+			}
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+// checkQuorum reports how many more members may fail, whichever they are. The shard with the fewest spare voters
+// decides that: in a cluster of seven, a shard that three nodes keep survives the loss of only one of them.
+func checkQuorum(seen api.ClusterState) Finding {
+	all := majorities(seen)
+	if len(all) == 0 {
+		return Finding{}
+	}
+	weakest := slices.MinFunc(all, func(a, b majority) int { return a.spare() - b.spare() })
+	message := fmt.Sprintf("%d of %d voting members answer node %s", all[0].there, all[0].voters, seen.NodeID)
+	const restore = `start the others; where their directories are lost, docs/operations.md, "A majority is lost"`
+	if all[0].spare() < 0 {
+		return Finding{"quorum", StatusFail, message + ": nothing can be written", restore}
+	}
+	if weakest != all[0] {
+		message += fmt.Sprintf(", and %d of the %d that keep shard %d", weakest.there, weakest.voters, weakest.shard)
+	}
+	switch spare := weakest.spare(); {
 	case spare < 0:
-		return Finding{"quorum", StatusFail, message + ": nothing can be written",
-			`start the others; where their directories are lost, docs/operations.md, "A majority is lost"`}
+		return Finding{"quorum", StatusFail, message + ": nothing can be written to that shard", restore}
 	case spare == 0:
 		return Finding{"quorum", statusWarn, message + ": one more loss stops writes",
 			"bring the members above back before anything else is restarted; with none missing, add members up to three or five"}
@@ -262,6 +296,9 @@ func checkShards(seen api.ClusterState) (found []Finding) {
 					"it catches up by itself; where the number does not fall, look at its disk, its network and its log"})
 			}
 		}
+	}
+	for _, b := range seen.Blocked {
+		found = append(found, Finding{"blocked", statusWarn, b.String(), "the node goes on once the reason is gone"})
 	}
 	if len(found) == 0 {
 		found = append(found, healthy("shards", "%d shards have leaders; no node is more than %s entries behind",

@@ -163,3 +163,30 @@ func TestDoctorSeesCertificates(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 }
+
+// TestQuorumOfPlacedShards: in a cluster of seven, the shards that three nodes keep decide how many may be lost.
+func TestQuorumOfPlacedShards(t *testing.T) {
+	t.Parallel()
+	const shards = `[{"shard":1,"replicas":[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"d"},{"id":"e"},{"id":"f"},{"id":"g"}]},
+		{"shard":2,"replicas":[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"d","non_voting":true}]}]`
+	for down, want := range map[string]string{
+		"":     "ok: 1 more may be lost",
+		"de":   "ok: 1 more may be lost",
+		"a":    "warn: 2 of the 3 that keep shard 2: one more loss stops writes",
+		"ab":   "fail: nothing can be written to that shard",
+		"defg": "fail: 3 of 7 voting members",
+	} {
+		var seen api.ClusterState
+		if err := json.Unmarshal([]byte(shards), &seen.Shards); err != nil {
+			t.Fatal(err)
+		}
+		for _, id := range strings.Split("abcdefg", "") {
+			state := &api.MemberState{State: "voting", Reachable: !strings.Contains(down, id)}
+			seen.Nodes = append(seen.Nodes, api.NodeState{ID: id, MemberState: state})
+		}
+		status, text, _ := strings.Cut(want, ": ")
+		if got := checkQuorum(seen); string(got.Status) != status || !strings.Contains(got.Message, text) {
+			t.Errorf("without %q: %+v, want %s", down, got, want)
+		}
+	}
+}

@@ -19,13 +19,13 @@ type intruded struct {
 	err     error
 }
 
-func (b *intruded) Barrier(ctx context.Context) error {
+func (b *intruded) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	if saved, _ := b.Doc(fakebus.DataShard, "checkpoint/"+queryID); saved.Version != 0 && b.intrude != nil {
 		intrude := b.intrude
 		b.intrude = nil
 		b.err = intrude()
 	}
-	return b.Bus.Barrier(ctx)
+	return b.Bus.Barrier(ctx, shard, topics...)
 }
 
 // TestTakenOverWhileRestoring: a job whose state log has been trimmed by the owner after

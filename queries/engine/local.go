@@ -112,7 +112,7 @@ func (s *scratch) CreateInternal(_ context.Context, name string, _ uint64) (bus.
 }
 
 // Barrier implements Topics. There is nothing to wait for.
-func (s *scratch) Barrier(ctx context.Context) error { return ctx.Err() }
+func (s *scratch) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
 // Doc implements Documents. The only document is the checkpoint.
 func (s *scratch) Doc(uint64, string) (bus.Doc, error) { return s.doc, nil }

@@ -33,9 +33,9 @@ type Topics interface {
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
 	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
-	// Barrier returns once everything acknowledged before the call is visible to
-	// local reads, in all shards.
-	Barrier(ctx context.Context) error
+	// Barrier returns once everything acknowledged before the call is visible to local reads. It skips
+	// shards that are down, except for the given shard and those of the topics.
+	Barrier(ctx context.Context, shard uint64, topics ...string) error
 }
 
 // Documents are the replicated documents. A missing one has version 0. Errors are faults: Conflict

@@ -52,7 +52,7 @@ func (j *Job) open(ctx context.Context) error {
 }
 
 func (j *Job) claim(ctx context.Context) error {
-	found, err := j.store.load(ctx)
+	found, err := j.store.load(ctx, j.plan.Topics()...)
 	if err == nil && !found {
 		j.store.saved, err = firstCheckpoint(j.topics, j.plan)
 	}

@@ -15,7 +15,7 @@ import (
 //
 // Errors are faults: Conflict "fenced" if a job has committed an epoch meanwhile.
 func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id string) error {
-	if err := topics.Barrier(ctx); err != nil {
+	if err := topics.Barrier(ctx, shard); err != nil {
 		return fmt.Errorf("wait for the log to catch up: %w", err)
 	}
 	saved, version, err := LoadCheckpoint(docs, shard, id)

@@ -41,12 +41,12 @@ type togetherTopics struct {
 }
 
 // Barrier is called for the second time when the job has joined the feeds.
-func (b *togetherTopics) Barrier(ctx context.Context) error {
+func (b *togetherTopics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	if b.barriers++; b.barriers == 2 {
 		b.together.Done()
 		b.together.Wait()
 	}
-	return b.Bus.Barrier(ctx)
+	return b.Bus.Barrier(ctx, shard, topics...)
 }
 
 func (b *togetherTopics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {

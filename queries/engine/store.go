@@ -29,17 +29,18 @@ type store struct {
 	pending   *pendingCommit
 }
 
-// load reads the checkpoint. found is false if there is none yet.
-func (s *store) load(ctx context.Context) (found bool, err error) {
-	if err := s.barrier(ctx); err != nil {
+// load reads the checkpoint. found is false if there is none yet. It first waits for the source topics, so that the
+// job finds all records that the checkpoint counts as read.
+func (s *store) load(ctx context.Context, sources ...string) (found bool, err error) {
+	if err := s.barrier(ctx, sources...); err != nil {
 		return false, err
 	}
 	s.saved, s.version, err = LoadCheckpoint(s.docs, s.shard, s.id)
 	return s.version > 0, err
 }
 
-func (s *store) barrier(ctx context.Context) error {
-	if err := s.topics.Barrier(ctx); err != nil {
+func (s *store) barrier(ctx context.Context, sources ...string) error {
+	if err := s.topics.Barrier(ctx, s.shard, sources...); err != nil {
 		return fmt.Errorf("wait for the log to catch up: %w", err)
 	}
 	return nil

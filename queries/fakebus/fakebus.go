@@ -327,7 +327,7 @@ func (b *Bus) OffsetAtTime(name string, p int32, ms int64) (log.Offset, error) {
 }
 
 // Barrier implements engine.Topics: everything is visible at once.
-func (b *Bus) Barrier(ctx context.Context) error { return ctx.Err() }
+func (b *Bus) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
 // Doc implements queries.Documents.
 func (b *Bus) Doc(shard uint64, key string) (bus.Doc, error) {

@@ -46,6 +46,15 @@ type Plan struct {
 	figures map[string]Figures // by the ids of the nodes, see Live; nil = none
 }
 
+// Topics returns the names of the topics that the query reads.
+func (p *Plan) Topics() []string {
+	names := make([]string, len(p.Sources))
+	for i := range p.Sources {
+		names[i] = p.Sources[i].Topic
+	}
+	return names
+}
+
 // Zones are the rules of the time zones that the query names: see Names.
 func (p *Plan) Zones() codecs.ZoneRules { return p.bound.zones }
 

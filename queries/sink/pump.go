@@ -27,8 +27,9 @@ type Logs interface {
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
 	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
-	// Barrier returns once everything acknowledged before the call is visible to local reads.
-	Barrier(ctx context.Context) error
+	// Barrier returns once everything acknowledged before the call is visible to local reads. It skips
+	// shards that are down, except for the given shard and those of the topics.
+	Barrier(ctx context.Context, shard uint64, topics ...string) error
 }
 
 // Documents hold the progress of sinks. Errors are faults.
@@ -127,7 +128,7 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 	if err := output.Open(ctx, logs, p.config.log(), p.config.Shard); err != nil {
 		return err
 	}
-	if err := logs.Barrier(ctx); err != nil {
+	if err := logs.Barrier(ctx, p.config.Shard); err != nil {
 		return fmt.Errorf("wait for the log to catch up: %w", err)
 	}
 	if err := p.writer.open(ctx); err != nil {

@@ -1,0 +1,166 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"leat/cluster/disk"
+	"leat/internal/bus"
+	"leat/internal/fault"
+)
+
+// No node is written to until its disk is full, because raft ends the process when a write fails. Two checks see to
+// that:
+//
+//  1. The leader of a shard admits a write only if every reachable replica has space for it. See router.admit.
+//  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but goes on
+//     serving. This protects a node that has to catch up with writes that were admitted while it was down. See intake.
+
+// admit returns a DiskFull error if a write of size bytes to a shard, whose leader is this node, does not fit on the
+// disk of this node or of another reachable replica.
+func (r *router) admit(ctx context.Context, s *shard, size int) error {
+	if err := r.disk.Admit(size); err != nil {
+		return err
+	}
+	for _, other := range r.peers.members().othersIn(s.id) {
+		if err := r.peers.admitAt(ctx, other, s.id, disk.Cost(size)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// admitAt returns a DiskFull error if another node has no space for cost more bytes in a shard.
+//
+// The free space is that of the node's last status. The leaders of all its shards use up the same space, so each of
+// them only counts on its share until the next status. A leader that has used its share asks for a new status.
+func (p *peers) admitAt(ctx context.Context, other *remote, shard uint64, cost int64) error {
+	status := other.status.Load()
+	if status == nil || status.Disk.Total == 0 { // it is not reachable, or cannot measure its disk
+		return nil
+	}
+	if room := status.roomFor(shard); room > 0 {
+		if status.admitted.Add(cost) <= room/int64(max(1, len(status.Applied))) {
+			return nil
+		}
+		_, _, _ = other.asking.Do("", func() (any, error) { return nil, p.ask(context.WithoutCancel(ctx), other) })
+		if status = other.status.Load(); status == nil {
+			return nil
+		}
+		// The last write may reach a little into the reserve. Otherwise the node would never notice that it is full.
+		if room = status.roomFor(shard); room > 0 && status.admitted.Add(cost) <= room+status.Disk.Reserve/4 {
+			return nil
+		}
+	}
+	return errNodeFull(other.ID, shard, status.Disk.Free)
+}
+
+func errNodeFull(node string, shard uint64, freeBytes int64) error {
+	return fault.New(fault.DiskFull, "disk_full", "Node %q keeps shard %d, and its disk has only %d MiB left; "+
+		"reads go on, and writes will once records are deleted or a node is added", node, shard, freeBytes>>20)
+}
+
+// roomFor returns how many bytes of a shard the node can store. Every node keeps the metadata, which is small. It may
+// use half of the reserve, so that one full node does not keep the whole cluster from creating topics.
+func (s *Status) roomFor(shard uint64) int64 {
+	switch {
+	case shard == bus.MetaShard:
+		return s.Disk.Free - s.Disk.Reserve/2
+	case s.Short:
+		return 0
+	}
+	return s.Disk.Free - s.Disk.Reserve
+}
+
+// diskOf returns the last known state of a member's disk. known is false if the member is not reachable.
+func (p *peers) diskOf(m *members, member uint64) (state bus.Disk, full, known bool) {
+	other := m.others[member]
+	if other == nil {
+		return p.disk.State(), p.disk.Short(), true
+	}
+	if status := other.status.Load(); status != nil {
+		return status.Disk, status.Short, true
+	}
+	return bus.Disk{}, false, false
+}
+
+// room returns how many bytes a member can store before it refuses writes, by its last status.
+func (p *peers) room(m *members, member uint64) int64 {
+	state, _, known := p.diskOf(m, member)
+	switch {
+	case !known:
+		return 0
+	case state.Total == 0: // it cannot measure its disk
+		return math.MaxInt64
+	}
+	return max(0, state.Free-state.Reserve)
+}
+
+// spare returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
+// is DiskFull if one of them is full already.
+func (p *peers) spare(shard uint64) (int64, error) {
+	m, least := p.members(), int64(math.MaxInt64)
+	for _, member := range m.keepers(shard) {
+		state, full, known := p.diskOf(m, member)
+		if full {
+			return 0, errNodeFull(p.name(member), shard, state.Free)
+		}
+		if known {
+			least = min(least, disk.Spare(state))
+		}
+	}
+	return least, nil
+}
+
+// intake decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
+type intake struct {
+	peers    *peers
+	dropping atomic.Bool // the last entries were refused
+}
+
+// refusalPause is how long a node waits before it refuses a snapshot. The leader sends the next one at once.
+const refusalPause = time.Second
+
+// Entries implements peer.Intake.
+func (i *intake) Entries(bytes int) bool {
+	p := i.peers
+	if !p.disk.Receive(bytes) {
+		i.dropping.Store(true)
+		p.obstacles.report(taskCatchUp, 0, fmt.Errorf("its disk has only %d MiB left", p.disk.State().Free>>20))
+		return false
+	}
+	if i.dropping.Load() {
+		i.dropping.Store(false)
+		p.obstacles.report(taskCatchUp, 0, nil)
+	}
+	return true
+}
+
+// Snapshot implements peer.Intake. A snapshot is first stored as a file. Then the old contents of the replica are
+// deleted, and the file is unpacked.
+func (i *intake) Snapshot(ctx context.Context, shard uint64, received int64) error {
+	p := i.peers
+	s := p.shards.findHere(shard)
+	if s == nil {
+		return nil // raft drops it
+	}
+	size := received
+	if status := p.leaderStatus(s.shard); status != nil && received == 0 {
+		size = status.Sizes[shard]
+	}
+	need := size - received + max(0, size-s.store.Moves().SizeBytes())
+	if p.disk.Fits(need) {
+		p.obstacles.report(taskCopy, shard, nil)
+		return nil
+	}
+	err := fmt.Errorf("the copy needs %d MiB more, and the disk has only %d MiB left", need>>20, p.disk.State().Free>>20)
+	p.obstacles.report(taskCopy, shard, err)
+	select {
+	case <-ctx.Done():
+	case <-time.After(refusalPause):
+	}
+	return err
+}

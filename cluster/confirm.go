@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/internal/bus"
+	"leat/internal/fault"
+)
+
+// retry calls try with a shard and its leader until try returns nil or an error other than NoQuorum, or ctx ends.
+// NoQuorum means that the request was certainly not executed. Between two attempts, retry waits for retryEvery or until
+// the leader changes.
+//
+// The shard is looked up for each attempt, because it is replaced when this node gets a replica or gives one up.
+func (s *shards) retry(ctx context.Context, id uint64, try func(in *shard, leader uint64) error) error {
+	for {
+		in := s.of(id)
+		lead := in.leader.Load()
+		err := try(in, lead.id)
+		if err == nil {
+			return nil
+		}
+		f := fault.As(err)
+		if f != nil && f.Code == raftfault.CodeShuttingDown && in.contents.IsLacking() {
+			err = raftfault.NoQuorum(errReplicaRemoved) // only the replica has stopped, not the node
+		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-lead.changed:
+		case <-time.After(retryEvery):
+		}
+	}
+}
+
+// confirmShard waits until reads on this node include everything that was acknowledged in a shard before the call. It
+// retries until ctx ends, unless the error is permanent.
+func (s *shards) confirmShard(ctx context.Context, id uint64) error {
+	return s.retry(ctx, id, func(in *shard, _ uint64) error { return in.confirmOnce(ctx) })
+}
+
+// confirmUnlessDown is like confirmShard, but gives up without an error if the shard is down.
+func (s *shards) confirmUnlessDown(ctx context.Context, id uint64) error {
+	return s.retry(ctx, id, func(in *shard, _ uint64) error {
+		if in.isDown() {
+			return nil
+		}
+		return in.confirmOnce(ctx)
+	})
+}
+
+// confirm is like confirmShard. If partitions have moved out of the shard, it also confirms the metadata and the shards
+// to which they may have moved, because the caller may not have known of the move.
+func (s *shards) confirm(ctx context.Context, id uint64) error {
+	err := s.confirmShard(ctx, id)
+	if err != nil || !s.of(id).contents.HasFenced() {
+		return err
+	}
+	if err := s.confirmShard(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	for _, target := range s.after(id) {
+		err := s.retry(ctx, target.id, func(in *shard, _ uint64) error {
+			if in.isDown() && !s.mayHaveMoved(id, in.id) {
+				return nil
+			}
+			return in.confirmOnce(ctx)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// after returns the shards to which partitions can move from a shard: those that were added later.
+func (s *shards) after(id uint64) []*shard {
+	return slices.DeleteFunc(slices.Clone(s.data()[s.named:]), func(other *shard) bool { return other.id <= id })
+}
+
+// mayHaveMoved reports whether one shard still has a copy of a partition that the topic table places in another one. It
+// returns true if the first shard cannot be read.
+func (s *shards) mayHaveMoved(from, to uint64) bool {
+	var placed []state.PartitionID
+	for _, t := range s.meta().store.Topics() {
+		for partition, shard := range t.Shards {
+			if shard == to {
+				placed = append(placed, state.PartitionID{Topic: t.ID, Partition: int32(partition)})
+			}
+		}
+	}
+	copies, err := reads.Do(s.of(from).contents, reads.Leaving{IDs: placed})
+	return err != nil || len(copies) > 0
+}
+
+// settle is like confirm, for reads that are allowed without a quorum: it does not wait for a shard without a leader.
+func (s *shards) settle(ctx context.Context, id uint64) {
+	try := func(id uint64) {
+		_ = s.retry(ctx, id, func(in *shard, leader uint64) error { // after an error, the read may be stale
+			if leader == 0 {
+				return nil
+			}
+			return in.confirmOnce(ctx)
+		})
+	}
+	if try(id); s.of(id).contents.HasFenced() {
+		try(bus.MetaShard)
+		for _, target := range s.after(id) {
+			try(target.id)
+		}
+	}
+}
+
+// Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
+// names what it cannot do without: a shard, and the topics that it is going to read. Barrier waits for these and for
+// the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.
+func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
+	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	needed := map[uint64]bool{shard: true}
+	for _, name := range topics {
+		if topic := t.shards.topic(name); topic != nil {
+			for _, id := range topic.Shards {
+				needed[id] = true
+			}
+		}
+	}
+	// The metadata may name a shard that this node has not opened yet.
+	last := uint64(len(t.shards.all()))
+	for id := range needed {
+		last = max(last, id)
+	}
+	for id := firstDataShard; id <= last; id++ {
+		confirm := t.shards.confirmUnlessDown
+		if needed[id] {
+			confirm = t.shards.confirmShard
+		}
+		if err := confirm(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}

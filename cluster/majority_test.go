@@ -1,0 +1,212 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"leat/cluster/membership"
+	"leat/cluster/proposal"
+	"leat/cluster/reads"
+	"leat/internal/bus"
+	"leat/internal/fault"
+	"leat/internal/testenv"
+)
+
+// startPlaced starts five nodes, three of which keep each of five data shards.
+func startPlaced(t *testing.T) *group {
+	t.Helper()
+	g := startGroup(t, 5, func(c *Config) { c.DataShards = 5 })
+	g.addShards(5)
+	g.placed(5, "a", "b", "c", "d", "e")
+	return g
+}
+
+// index returns the position of a node in the group.
+func (g *group) index(name string) int {
+	return slices.IndexFunc(g.configs, func(c Config) bool { return c.NodeID == name })
+}
+
+// without returns a running node that keeps no replica of a shard.
+func (g *group) without(shard uint64) (found *running) {
+	g.t.Helper()
+	testenv.Eventually(g.t, "a node keeps no replica", func() bool {
+		i := slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.findHere(shard) == nil })
+		if i >= 0 {
+			found = g.nodes[i]
+		}
+		return i >= 0
+	})
+	return found
+}
+
+// awaitObstacle waits until every running node shows an obstacle whose reason contains a text.
+func (g *group) awaitObstacle(text string) {
+	g.t.Helper()
+	testenv.Eventually(g.t, fmt.Sprintf("all nodes say %q", text), func() bool {
+		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
+			return r != nil && !slices.ContainsFunc(r.Members(), func(m bus.Member) bool {
+				return slices.ContainsFunc(m.Obstacles, func(o bus.Obstacle) bool { return strings.Contains(o.Reason, text) })
+			})
+		})
+	})
+}
+
+// TestCallsOutliveTheReplica: a call that looked up a shard before this node got a replica, or before it gave one up,
+// goes on with the shard as it is now.
+func TestCallsOutliveTheReplica(t *testing.T) {
+	t.Parallel()
+	g := startPlaced(t)
+	const id = firstDataShard
+	r := g.without(id)
+	name := r.config.NodeID
+	check := func(when string, old *shard) {
+		t.Helper()
+		ctx := within(t, testenv.Patience)
+		_, err := r.Node.Forwarding.Topics.router.call(ctx, old, proposal.CommandHeaderBytes, proposal.EncodeTick)
+		if err != nil && fault.KindOf(err) != fault.Timeout { // a change of leaders may leave the outcome unknown
+			t.Fatalf("%s: a write: %v", when, err)
+		}
+		if _, err := reads.Do(old.contents, reads.DocVersion(0)); err != nil {
+			t.Fatalf("%s: a read: %v", when, err)
+		}
+	}
+	placeholder := r.shards.of(id)
+	gone := g.voters(id)[0]
+	g.editList(func(l *members) {
+		l.GiveUp(l.Node(gone).ReplicaID, 0)
+		l.GiveUp(l.Node(name).ReplicaID, 0) // in case the call is repeated
+		l.Keep(l.Node(name), 0)
+	})
+	var replica *shard
+	testenv.Eventually(t, "the node has a replica", func() bool { replica = r.shards.of(id); return replica.isHere() })
+	testenv.Succeeds(t, "another node than before leads", func() error {
+		g.do(id, func(n *running) error {
+			_ = n.Transfer(within(t, time.Second), id, r.ID()) // refused until the replica has caught up
+			return nil
+		})
+		if !replica.leads() && r.shards.of(id) == replica {
+			return errors.New("the node does not lead yet")
+		}
+		return nil
+	})
+	check("with a replica", placeholder)
+	g.editList(func(l *members) { l.GiveUp(l.Node(name).ReplicaID, 0) })
+	testenv.Eventually(t, "the replica is replaced", func() bool { return r.shards.of(id) != replica })
+	check("without the replica", replica)
+
+	unknown := r.shards.of(uint64(len(r.shards.all())) + 1)
+	confirmed := make(chan error, 1)
+	go func() { confirmed <- r.Confirm(within(t, 2*testenv.Patience), unknown.id) }()
+	g.add("f")
+	must(t, <-confirmed)
+	check("in a shard that was added later", unknown)
+}
+
+// TestStatusFromEveryNode: a node knows the leader, the lag and the size of the shards that it does not keep.
+func TestStatusFromEveryNode(t *testing.T) {
+	t.Parallel()
+	g := startPlaced(t)
+	g.createTopic("orders", 5)
+	for p := range int32(5) {
+		g.append("orders", p, "x")
+	}
+	for _, r := range g.nodes {
+		testenv.Succeeds(t, "the status is complete", func() error {
+			all := r.Members()
+			for _, s := range r.Shards()[1:] {
+				leader := g.nodes[g.leader(s.ID)]
+				applied := s.Applied
+				if s.AtLeader != nil {
+					applied = s.AtLeader.Applied
+				}
+				if s.LeaderID != leader.ID() || applied != leader.shards.store(s.ID).Applied() {
+					return fmt.Errorf("node %d sees %+v", r.ID(), s)
+				}
+				for _, m := range all {
+					if lag, known := m.Lag[s.ID]; known != slices.Contains(s.Members, m.ReplicaID) || lag != 0 {
+						return fmt.Errorf("node %d sees the lags %v of node %s", r.ID(), m.Lag, m.ID)
+					}
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// TestShardWithoutMajority: a shard that has lost two of its three nodes stops nothing else.
+func TestShardWithoutMajority(t *testing.T) {
+	t.Parallel()
+	g := startPlaced(t)
+	g.createTopic("orders", 5)
+	g.createTopic("doomed", 5)
+	for p := range int32(5) {
+		g.append("orders", p, "x")
+	}
+	const lost = firstDataShard
+	inLost := int32(slices.Index(g.up().shardsOf(t, "orders"), lost))
+	keepers := g.voters(lost)
+	first, second, survivor := g.index(keepers[0]), g.index(keepers[1]), g.index(keepers[2])
+	g.stop(first)
+	g.stop(second)
+	other := g.without(lost)
+	testenv.Eventually(t, "all know that the shard is down", func() bool {
+		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r != nil && !r.shards.of(lost).isDown() })
+	})
+	for _, r := range []*running{other, g.nodes[survivor]} {
+		r.awaitReady(t)
+		checkOthersWork(t, g, r, lost, inLost)
+	}
+	g.do(bus.MetaShard, func(n *running) error { return n.DeleteTopic(within(t, testenv.Patience), "doomed") })
+
+	g.stop(survivor) // the metadata has no majority either now
+	testenv.Eventually(t, "a read without any replica fails at once", func() bool {
+		_, err := other.Partition("orders", inLost)
+		return errors.Is(err, reads.ErrDown)
+	})
+	g.reopen(survivor) // it becomes ready although it cannot catch up with the shard
+
+	// The shard can do without the first node, if the second one returns. So that one has to stay a member.
+	for _, name := range keepers[:2] {
+		g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, name) })
+		testenv.Eventually(t, "the first node is removed", func() bool { return other.peers.members().Node(keepers[0]) == nil })
+	}
+	g.awaitObstacle(fmt.Sprintf("node %q cannot leave", keepers[1]))
+	g.add("f")
+	testenv.Eventually(t, "a new node votes and gets shards", func() bool {
+		added := other.peers.members().Node("f")
+		return added != nil && added.State == membership.Voting && len(g.nodes[g.index("f")].shards.here()) > 1
+	})
+
+	g.configs[second].RaftListener = listenOn(t, g.configs[second].RaftListener.Addr().String())
+	g.open(second)
+	kind(t, g.ended(second), fault.Conflict, "member_removed")
+	g.append("orders", inLost, "y")
+	g.wantValues(survivor, "orders", inLost, []string{"x", "y"})
+}
+
+// checkOthersWork checks the calls of a node that span all shards, one of which is down.
+func checkOthersWork(t *testing.T, g *group, r *running, lost uint64, inLost int32) {
+	t.Helper()
+	ctx := within(t, testenv.Patience)
+	must(t, r.Barrier(ctx, bus.MetaShard))
+	kind(t, r.Barrier(within(t, 50*time.Millisecond), lost), fault.Unavailable, "no_quorum")
+	kind(t, r.Barrier(within(t, 50*time.Millisecond), bus.MetaShard, "orders"), fault.Unavailable, "no_quorum")
+	if got := r.values(t, "orders", inLost); len(got) > 1 { // the survivor may not know that "x" is committed
+		t.Errorf("the remaining replica has %v", got)
+	}
+	if _, err := r.GroupLags(10, nil); err != nil {
+		t.Errorf("the lags of groups: %v", err)
+	}
+	name := "new-" + r.config.NodeID
+	g.createTopic(name, 5)
+	must(t, r.Barrier(ctx, r.NewShard(name), name))
+	for p := range int32(5) {
+		g.append(name, p, "x")
+	}
+	must(t, r.Node.Forwarding.Topics.reconcile(ctx))
+}

@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/internal/bus"
+)
+
+// obstaclePatience is how long a control loop has to fail before that is reported. A change of leaders makes single
+// attempts fail, and is over by then.
+const obstaclePatience = 2 * time.Second
+
+// obstacleLife is how long a failure is reported without another attempt. It is longer than any attempt takes.
+const obstacleLife = time.Minute
+
+// The tasks of the control loops, as the status names them.
+const (
+	taskReplicas = "change the replicas"
+	taskPlace    = "distribute the shards over the nodes"
+	taskMembers  = "complete a change of members"
+	taskFill     = "move data to a new shard"
+	taskCleanUp  = "remove data that has moved"
+	taskCatchUp  = "catch up with the other nodes"
+	taskCopy     = "receive a copy"
+	taskTopics   = "complete changes of topics"
+)
+
+// obstacles records why the control loops of this node cannot proceed. Each loop reports the result of every attempt,
+// and reports success when it has nothing to do. It is safe for concurrent use.
+type obstacles struct {
+	logger *slog.Logger
+
+	mu  sync.Mutex
+	all map[obstacleKey]*obstacle
+}
+
+type obstacleKey struct {
+	task  string
+	shard uint64 // 0 if the task is not about one shard
+}
+
+type obstacle struct {
+	since  time.Time // of the first failed attempt in a row
+	reason string    // of the last attempt
+	last   time.Time
+	logged time.Time
+}
+
+// report records the result of an attempt. A lasting failure is logged once a minute.
+func (o *obstacles) report(task string, shard uint64, err error) {
+	key, now := obstacleKey{task, shard}, time.Now()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err == nil {
+		delete(o.all, key)
+		return
+	}
+	one := o.all[key]
+	if one == nil || now.Sub(one.last) > obstacleLife {
+		if o.all == nil {
+			o.all = make(map[obstacleKey]*obstacle)
+		}
+		one = &obstacle{since: now}
+		o.all[key] = one
+	}
+	one.reason, one.last = err.Error(), now
+	if now.Sub(one.since) >= obstaclePatience && now.Sub(one.logged) >= time.Minute {
+		one.logged = now
+		o.logger.Warn("cannot "+task+" yet", "shard", shard, "error", err)
+	}
+}
+
+// list returns the failures that have lasted for obstaclePatience, sorted by shard and task.
+func (o *obstacles) list() (all []bus.Obstacle) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for key, one := range o.all {
+		if one.last.Sub(one.since) >= obstaclePatience && time.Since(one.last) <= obstacleLife {
+			all = append(all, bus.Obstacle{Task: key.task, Shard: key.shard, Reason: one.reason})
+		}
+	}
+	slices.SortFunc(all, func(a, b bus.Obstacle) int {
+		return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.Task, b.Task))
+	})
+	return all
+}

@@ -1,0 +1,58 @@
+package peer
+
+import (
+	"context"
+	"slices"
+
+	pb "github.com/lni/dragonboat/v4/raftpb"
+)
+
+// Intake decides whether a node has disk space for what others replicate to it. It is safe for concurrent use.
+type Intake interface {
+	// Entries reports whether raft entries of this size can be stored, and counts them as stored if so.
+	Entries(bytes int) bool
+	// Snapshot returns an error if the rest of a snapshot cannot be stored and unpacked. received is the number of its
+	// bytes that have been stored so far.
+	Snapshot(ctx context.Context, shard uint64, received int64) error
+}
+
+// smallEntries is the size of the entries of a message that are accepted however full the disk is, because deletions
+// have to reach a full node.
+const smallEntries = 4 << 10
+
+// LimitIntake makes the network drop entries and refuse snapshots for which there is no disk space. Call it before
+// Start.
+func (n *Network) LimitIntake(intake Intake) { n.intake = intake }
+
+// dropExcess removes the entries from a batch that do not fit on the disk. Raft treats them as lost and sends them
+// again.
+func (n *Network) dropExcess(batch *pb.MessageBatch) {
+	if n.intake == nil {
+		return
+	}
+	dropped := false
+	for i := range batch.Requests {
+		if m := &batch.Requests[i]; m.Type == pb.Replicate && len(m.Entries) > 0 {
+			if m.Entries = n.fitting(m.Entries); len(m.Entries) == 0 {
+				m.Type, dropped = pb.NoOP, true
+			}
+		}
+	}
+	if dropped {
+		batch.Requests = slices.DeleteFunc(batch.Requests, func(m pb.Message) bool { return m.Type == pb.NoOP })
+	}
+}
+
+// fitting returns a prefix of the entries for which there is space. It may be empty.
+func (n *Network) fitting(entries []pb.Entry) []pb.Entry {
+	for whole := true; len(entries) > 0; entries, whole = entries[:len(entries)/2], false {
+		bytes := 0
+		for i := range entries {
+			bytes += len(entries[i].Cmd)
+		}
+		if whole && bytes <= smallEntries || n.intake.Entries(bytes) {
+			break
+		}
+	}
+	return entries
+}
