@@ -84,7 +84,7 @@ faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and
 	! grep '^make faults: failed' $$log; failed=$$?; rm $$log; exit $$failed
 
 .PHONY: clients
-clients: ## run each of Kafka's clients and tools once, Connect with Debezium and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
+clients: ## run each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
 	LEAT_KAFKA_CLIENTS=1 $(GO) test ./cmd/leat -run KafkaClient -count=1 -timeout 9m -v
 
 .PHONY: kafka

@@ -293,6 +293,7 @@ func (c *kafkaClients) tools(t *testing.T) {
 		{groups, "--delete --group g", "", "was successful"},
 		{configs, "--alter --topic t --add-config retention.bytes=1000000", "", "Completed"},
 		{configs, "--describe --topic t", "", "retention.bytes=1000000"},
+		{configs, "--describe --broker 1 --all", "", "num.partitions=8"},
 		{"ProducerPerformance", "--topic t --num-records 20000 --record-size 100 --throughput -1", "", "20000 records sent"},
 		{"LogDirsCommand", "--describe --topic-list t", "", `"partition":"t-2","size":`},
 		{topics, "--delete --topic t", "", ""},

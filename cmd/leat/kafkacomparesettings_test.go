@@ -140,7 +140,7 @@ func compareEverySetting(c *conversation) {
 		set := c.alterSettings(topic, "SET "+pair)
 		want[name] = value
 		c.awaitSettings(topic, want)
-		c.note(name, s.ConfigType, s.ReadOnly, s.ConfigSynonyms[0].Name, s.ConfigSynonyms[len(s.ConfigSynonyms)-1].Source, deleted, set)
+		c.note(name, s.ConfigType, s.ReadOnly, s.ConfigSynonyms[0].Name, deleted, set)
 	}
 	removed := []string{"message.downconversion.enable", "message.format.version", "message.timestamp.difference.max.ms"}
 	c.note("other settings", slices.DeleteFunc(slices.Sorted(maps.Keys(described)), func(name string) bool {
@@ -237,9 +237,12 @@ func compareProduceRules(c *conversation) {
 		return strings.Contains(before, " 1 ") && !strings.HasSuffix(before, fmt.Sprint(ms))
 	})
 	var got []string
-	for _, r := range fetchedRecords(c.fetch(fetchRequest(topic, 0))[0], 0) {
-		got = append(got, fmt.Sprint(r.Offset, r.Attrs.TimestampType(), r.Timestamp.UnixMilli()))
-	}
+	testenv.Eventually(c.t, "all records are read", func() bool {
+		for _, r := range fetchedRecords(c.fetch(fetchRequest(topic, int64(len(got))))[0], int64(len(got))) {
+			got = append(got, fmt.Sprint(r.Offset, r.Attrs.TimestampType(), r.Timestamp.UnixMilli()))
+		}
+		return len(got) >= len(want)
+	})
 	if !slices.Equal(got, want) {
 		c.t.Errorf("the offsets, types and values of the timestamps are %q, want %q", got, want)
 	}

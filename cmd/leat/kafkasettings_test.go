@@ -93,6 +93,39 @@ func TestKafkaSettingsAtOnce(t *testing.T) {
 	}
 }
 
+// TestKafkaSettingsInCluster changes a setting through each node and reads it from the next. With
+// min.insync.replicas=3, acks=all is then not answered while a replica is down.
+func TestKafkaSettingsInCluster(t *testing.T) {
+	t.Parallel()
+	nodes := startKafkaCluster(t)
+	c := converse(t, nodes[0].address())
+	testenv.Eventually(t, "the topic is created", func() bool {
+		c.createTopics(topicToCreate("t", 1))
+		return len(c.metadata(false, "t").Topics[0].Partitions) == 1
+	})
+	for i, n := range nodes {
+		change := fmt.Sprint("min.insync.replicas=", i+1)
+		c.expect(change, converse(t, n.address()).alterSettings("t", "SET "+change), "NONE")
+		if got := converse(t, nodes[(i+1)%3].address()).ownSettings("t"); !maps.Equal(got, settingMap(change)) {
+			t.Errorf("after %s, the next node has %v", change, got)
+		}
+	}
+	nodes[2].Kill()
+	left := []*conversation{c, converse(t, nodes[1].address())}
+	answers := func(acks int16) (all string) { // only that of the leader is not NOT_LEADER_OR_FOLLOWER
+		for _, c := range left {
+			request := produceRequest("t", 0, batchOf("a").encode())
+			request.Acks, request.TimeoutMillis = acks, 300
+			all += produceOutcome(c.send(request)) + " "
+		}
+		return all
+	}
+	testenv.Eventually(t, "acks=1 is answered", func() bool { return strings.Contains(answers(1), "NONE") })
+	if got := answers(-1); strings.Contains(got, "NONE") {
+		t.Errorf("with acks=all the answers are %s", got)
+	}
+}
+
 // TestKafkaInternalTopics tries each call that creates topics.
 func TestKafkaInternalTopics(t *testing.T) {
 	t.Parallel()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/kafka/recordbatch"
 	"leat/log"
@@ -184,4 +186,31 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("%d records: %v", block.Count, err)
 		}
 	})
+}
+
+// TestAppendTimeBatches: records without a timestamp of their producer get batches of their own, and the limit on the
+// size applies to all batches together.
+func TestAppendTimeBatches(t *testing.T) {
+	var block log.Block
+	for _, ms := range []int64{1, 2, -1, -1, 3} {
+		block.AddRecord(&log.Record{Value: []byte("v"), Attributes: log.AppendAttributes(nil, log.Origin{TimestampMs: ms})})
+	}
+	want := []string{"0 0 1", "1 0 2", "2 1 50", "3 1 50", "4 0 3"} // offset, type and value of the timestamp
+	for most := range 300 {
+		cursor := block.Records(0, 50)
+		var got []string
+		for out, next := recordbatch.Append(nil, &cursor, most); next > 0; out, next = recordbatch.Append(nil, &cursor, most) {
+			p, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
+				&kmsg.FetchResponseTopicPartition{RecordBatches: out}, kgo.DefaultDecompressor(), nil)
+			for _, r := range p.Records {
+				got = append(got, fmt.Sprint(r.Offset, r.Attrs.TimestampType(), r.Timestamp.UnixMilli()))
+			}
+			if len(out) > most && len(p.Records) > 1 || int(next) != len(got) {
+				t.Fatalf("with a limit of %d: %d bytes, %d records, and the next offset is %d", most, len(out), len(p.Records), next)
+			}
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Fatalf("with a limit of %d: %q, want %q", most, got, want)
+		}
+	}
 }
