@@ -99,7 +99,7 @@ func (f *failedBatches) remember(source batchSource, failed failedBatch) {
 }
 
 // isOldest reports whether a batch is the oldest one for which its producer has no acknowledgement. Only such a batch
-// may be the first that a partition stores of a producer, see bus.Producer.Resumes.
+// can prove a gap, or be the first that a partition stores of a producer (see bus.Producer.Resumes).
 //
 // Clients repeat their oldest batch first. A lone node gets all batches, so it also knows that none has failed. In a
 // cluster an earlier batch may be in flight to the former leader.
@@ -112,23 +112,22 @@ func (f *failedBatches) isOldest(source batchSource, p *bus.Producer, lone bool)
 	return lone
 }
 
-// settle notes the outcome of a batch and returns the error for its client.
+// settle notes the outcome of a batch and returns the error for its client. p.Resumes is the result of isOldest.
 func (f *failedBatches) settle(source batchSource, p *bus.Producer, outcome error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	failed, ok := f.find(source, p.Epoch)
-	later := ok && follows(p.Sequence, failed.sequence)
-	if !later {
+	if !ok || !follows(p.Sequence, failed.sequence) {
 		failed = failedBatch{epoch: p.Epoch, sequence: p.Sequence}
 	}
 	code := codeOf(outcome)
-	gap, unknown := code == kerr.OutOfOrderSequenceNumber.Code, code == kerr.UnknownProducerID.Code
+	gap := code == kerr.OutOfOrderSequenceNumber.Code || code == kerr.UnknownProducerID.Code
 	switch {
-	case gap && later && failed.deferrals < maxDeferrals, unknown && !p.Resumes:
+	case gap && !p.Resumes:
 		failed.deferrals++
 		f.remember(source, failed)
 		return errDeferred
-	case outcome == nil, gap, unknown:
+	case gap, outcome == nil:
 		if len(f.oldest) > 0 {
 			delete(f.oldest, maphash.Comparable(f.seed, source))
 		}

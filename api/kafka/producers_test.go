@@ -99,7 +99,7 @@ func TestBatchesAfterFailure(t *testing.T) {
 // TestRealGap reports a gap that no failure explains, and one that the client does not close.
 func TestRealGap(t *testing.T) {
 	t.Parallel()
-	gap, s := kerr.OutOfOrderSequenceNumber.Code, &sequencer{stored: []int32{0}}
+	gap, s := kerr.OutOfOrderSequenceNumber.Code, &sequencer{stored: []int32{0}, lone: true}
 	if codes := []int16{s.send(2, nil), s.send(3, nil)}; codes[0] != gap || codes[1] != gap {
 		t.Errorf("without a failure the codes are %v", codes)
 	}
@@ -108,6 +108,10 @@ func TestRealGap(t *testing.T) {
 		if code := s.send(2, nil); (code == gap) != (i == maxDeferrals) {
 			t.Errorf("attempt %d after a failure gets code %d", i, code)
 		}
+	}
+	s = &sequencer{stored: []int32{0}} // in a cluster, batch 1 may have failed at the former leader
+	if codes := []int16{s.send(2, nil), s.send(2, nil)}; !retried(codes[0]) || codes[1] != gap {
+		t.Errorf("in a cluster the codes are %v", codes)
 	}
 }
 
