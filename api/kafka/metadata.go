@@ -33,7 +33,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 			if err := r.chargePartitions(t); err != nil {
 				return nil, err
 			}
-			answer.Topics = append(answer.Topics, r.describeTopic(ctx, t, leaders, replicas))
+			answer.Topics = append(answer.Topics, r.describeTopic(t, leaders, replicas))
 		}
 		return answer, nil
 	}
@@ -59,7 +59,7 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 		if err := r.chargePartitions(t); err != nil {
 			return nil, err
 		}
-		answer.Topics = append(answer.Topics, r.describeTopic(ctx, t, leaders, replicas))
+		answer.Topics = append(answer.Topics, r.describeTopic(t, leaders, replicas))
 	}
 	return answer, nil
 }
@@ -101,7 +101,7 @@ func (r *call) findTopic(ctx context.Context, name string, create bool) (bus.Top
 }
 
 func (r *call) describeTopic(
-	ctx context.Context, t bus.Topic, leaders map[uint64]broker, replicas map[uint64][]int32,
+	t bus.Topic, leaders map[uint64]broker, replicas map[uint64][]int32,
 ) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic = &t.Name
@@ -109,8 +109,8 @@ func (r *call) describeTopic(
 		p := kmsg.NewMetadataResponseTopicPartition()
 		p.Partition, p.Leader = i, r.server.brokers.self().id
 		p.Replicas = []int32{p.Leader}
-		if have, err := r.server.config.Node.AwaitPartition(ctx, t.Name, i); err == nil {
-			p.Leader, p.Replicas = leaders[have.Shard].id, replicas[have.Shard]
+		if at, ok := r.server.config.Node.Locate(t.Name, i); ok && replicas[at.Shard] != nil {
+			p.Leader, p.Replicas = leaders[at.Shard].id, replicas[at.Shard]
 		}
 		p.ISR = p.Replicas
 		out.Partitions = append(out.Partitions, p)

@@ -3,10 +3,13 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/internal/bus"
 	"leat/internal/fault"
 )
 
@@ -28,6 +31,43 @@ func TestReadCode(t *testing.T) {
 	} {
 		if got := kerr.ErrorForCode(readCode(err)); got != want {
 			t.Errorf("%v: %v, want %v", err, got, want)
+		}
+	}
+}
+
+// leaderless is a node that does not keep the shard of the topic payroll, and knows no leader of it.
+type leaderless struct {
+	Node
+	t *testing.T
+}
+
+func (n leaderless) Locate(topic string, p int32) (bus.Location, bool) {
+	if topic == "payroll" {
+		return bus.Location{Shard: 99}, true
+	}
+	return n.Node.Locate(topic, p)
+}
+
+func (n leaderless) AwaitPartition(ctx context.Context, topic string, p int32) (bus.Partition, error) {
+	if topic == "payroll" {
+		n.t.Error("a request waits for the shard without a leader")
+	}
+	return n.Node.AwaitPartition(ctx, topic, p)
+}
+
+// TestShardWithoutLeader answers the reads of such a shard at once, with an error that clients retry.
+func TestShardWithoutLeader(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, func(s *Server) { s.config.Node = leaderless{s.config.Node, t} }).dial(t, "boss")
+	retry := []int16{kerr.NotLeaderForPartition.Code}
+	for key, want := range map[kmsg.Key][]int16{
+		kmsg.Fetch: retry, kmsg.ListOffsets: retry, kmsg.OffsetForLeaderEpoch: retry, kmsg.Metadata: nil,
+	} {
+		if got := errorCodes(c.must(example(key, 4, "payroll", ""))); !slices.Equal(got, want) {
+			t.Errorf("%s: codes %v, want %v", key.Name(), got, want)
+		}
+		if got := errorCodes(c.must(example(key, 4, "shop.orders", ""))); got != nil {
+			t.Errorf("%s of another shard: codes %v", key.Name(), got)
 		}
 	}
 }
