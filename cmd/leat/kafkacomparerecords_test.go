@@ -60,6 +60,7 @@ func compareRecords(c *conversation) {
 	c.note("a record without a timestamp", c.produce(topic, batchAt(-1)))
 	c.differs("without a timestamp", "it is read without one", c.timestampAt(topic, 5) == -1)
 	c.note("a batch that begins without a timestamp", c.produce(topic, batchAt(-1, someTime)))
+	c.note("the timestamp of its second record", c.timestampAt(topic, 7))
 	c.note("a timestamp before 1970", c.produce(topic, batchAt(-5000)))
 	c.differs("before 1970", "it is read as it was sent", c.timestampAt(topic, 8) == -5000)
 }

@@ -112,9 +112,7 @@ func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (B
 		return b, fmt.Errorf("%w: it counts %d records", ErrInvalid, count)
 	}
 	d := decoder{rest: kbin.Reader{Src: records}, firstMs: header.FirstTimestamp, limit: limits.RecordBytes}
-	if limits.AppendTime {
-		d.firstMs = -1
-	}
+	d.appendTime = limits.AppendTime
 	for i := range count {
 		r, err := d.record(i)
 		if err != nil {
@@ -158,9 +156,10 @@ func (b *Batch) grow(ctx context.Context, block *log.Block, next, others int, li
 
 // decoder reads records.
 type decoder struct {
-	rest    kbin.Reader
-	firstMs int64 // timestamp that the records count from; -1 = they have none
-	limit   int
+	rest       kbin.Reader
+	firstMs    int64 // timestamp that the records count from
+	appendTime bool  // their timestamps are dropped
+	limit      int
 
 	attributes []byte // buffers
 	headers    log.Headers
@@ -182,8 +181,8 @@ func (d *decoder) record(i int32) (log.Record, error) {
 		return log.Record{}, fmt.Errorf("%w: record %d", err, i)
 	}
 	o := log.Origin{TimestampMs: -1, EmptyValue: value != nil && len(value) == 0, NullHeaders: d.null}
-	if d.firstMs >= 0 {
-		o.TimestampMs = max(d.firstMs+delta, 0)
+	if !d.appendTime {
+		o.TimestampMs = max(d.firstMs+delta, -1)
 	}
 	d.attributes = log.AppendAttributes(d.attributes[:0], o)
 	return log.Record{Key: key, Value: value, Headers: d.headers, Attributes: d.attributes}, nil
