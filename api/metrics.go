@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -137,7 +138,7 @@ type collector struct {
 func newCollector(n *node.Node, queries queries.Service, readiness Readiness) *collector {
 	c := &collector{node: n, queries: queries, readiness: readiness, descs: make(map[string]*prometheus.Desc)}
 	for _, m := range metricTable() {
-		if m.kind == "gauge" || m.name == queryRows {
+		if m.kind == "gauge" || strings.HasPrefix(m.name, "leat_query_") {
 			c.descs[m.name] = prometheus.NewDesc(m.name, m.help, m.labels, nil)
 		}
 	}

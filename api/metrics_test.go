@@ -32,6 +32,10 @@ func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {
 func joined(q *fakeQuery) {
 	q.alter = func(status *queries.Status) {
 		status.StateBytes, status.LateBytes = 7, 11
+		status.Waiting = []queries.Wait{{Reason: "sink"}}
+		status.Sinks = []queries.SinkStatus{
+			{Log: "results", Kind: "kv", Name: "n", SinkProgress: queries.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
+		}
 		status.Partitions = []queries.PartitionStatus{
 			{Topic: "t", Lag: 1, LagMs: 100, Watermark: new(int64(5))},
 			{Topic: "t", Lag: 3, LagMs: 1500, Watermark: new(int64), Holds: true},
@@ -95,7 +99,8 @@ func TestMetricsCount(t *testing.T) {
 	for _, name := range []string{
 		"leat_http_requests_total", "leat_partition_next_offset", "leat_shard_queued_bytes", "leat_ready", "leat_query_rows_total",
 		"leat_query_running", "leat_query_failed", "leat_query_state_bytes", "leat_query_log_bytes", "leat_query_lag_records", "leat_query_lag_seconds",
-		"leat_query_holds", "leat_query_watermark_seconds",
+		"leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting",
+		"leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
 	} {
 		for _, m := range families[name].GetMetric() {
 			key := name
@@ -116,6 +121,11 @@ func TestMetricsCount(t *testing.T) {
 		"leat_ready":                                                              1,
 		"leat_query_rows_total q in":                                              2,
 		"leat_query_rows_total q filtered":                                        1,
+		"leat_query_waiting q sink":                                               1,
+		"leat_query_waiting q partition":                                          0,
+		"leat_query_sink_written_total results q":                                 4,
+		"leat_query_sink_lag_rows results q":                                      5,
+		"leat_query_sink_skipped_total results q":                                 6,
 		"leat_query_running q":                                                    1,
 		"leat_query_failed q":                                                     0,
 		"leat_query_state_bytes q":                                                7,

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strconv"
 
 	"leat/queries"
@@ -13,6 +14,7 @@ const queryRows = "leat_query_rows_total"
 // queryMetrics are the lines of metricTable about queries.
 func queryMetrics() []metric {
 	query, partition := []string{"query"}, []string{"query", "topic", "partition"}
+	sink := []string{"query", "log"}
 	return []metric{
 		{"leat_query_failed", "gauge", query, "1 if the query has failed."},
 		{"leat_query_holds", "gauge", partition, "1 if the partition keeps windows open."},
@@ -22,7 +24,12 @@ func queryMetrics() []metric {
 		{queryRows, "counter", []string{"query", "rows"},
 			"Rows read: in = used + filtered + late + dead_lettered; failed_panes: rows of groups or joins that failed."},
 		{"leat_query_running", "gauge", query, "1 if the query is running."},
+		{"leat_query_sink_lag_rows", "gauge", sink, "Rows that the sink has yet to write."},
+		{"leat_query_sink_skipped_total", "counter", sink, "Rows that the sink could not write, and has passed over."},
+		{"leat_query_sink_written_total", "counter", sink, "Rows that the sink has written."},
 		{"leat_query_state_bytes", "gauge", query, "Memory of the query's state."},
+		{"leat_query_waiting", "gauge", []string{"query", "reason"},
+			"1 if the query or its sink does not advance: partition, sink, error, leader, start or stalled."},
 		{"leat_query_watermark_seconds", "gauge", partition, "Watermark in event time, since 1970."},
 	}
 }
@@ -52,6 +59,15 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 			"out": q.Rows.Out,
 		} {
 			show(queryRows, prometheus.CounterValue, float64(n), q.Name, what)
+		}
+		for _, reason := range queries.WaitReasons() {
+			waits := slices.ContainsFunc(q.Waiting, func(w queries.Wait) bool { return w.Reason == reason })
+			gauge("leat_query_waiting", float64(oneIf(waits)), q.Name, reason)
+		}
+		for _, s := range q.Sinks {
+			gauge("leat_query_sink_lag_rows", float64(s.Lag), q.Name, string(s.Log))
+			show("leat_query_sink_skipped_total", prometheus.CounterValue, float64(s.Skipped), q.Name, string(s.Log))
+			show("leat_query_sink_written_total", prometheus.CounterValue, float64(s.Written), q.Name, string(s.Log))
 		}
 		for _, p := range onePerPartition(q.Partitions) {
 			labels := []string{q.Name, p.Topic, strconv.Itoa(int(p.Partition))}

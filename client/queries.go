@@ -74,6 +74,7 @@ type Query struct {
 	DeadBytes    int64 `json:"dead_letter_bytes"`
 
 	Error    any             `json:"error"`
+	Waiting  []Wait          `json:"waiting"`
 	Warnings []string        `json:"warnings"`
 	Spec     json.RawMessage `json:"spec"`
 	// Text is the spec as it was written, if that had comments or line breaks. Only Get returns it.
@@ -82,6 +83,13 @@ type Query struct {
 	ResultsFrom int64 `json:"results_from"`
 	// Rebuild is the status of the new spec during a rebuild, else nil.
 	Rebuild *Query `json:"rebuild"`
+}
+
+// Wait is a reason why a query, or one of its sinks, does not advance.
+type Wait struct {
+	Reason  string `json:"reason"` // partition, sink, error, leader, start or stalled
+	Message string `json:"message"`
+	Advice  string `json:"advice"`
 }
 
 // Sink is the progress of a query in copying one of its logs to a target.
@@ -94,6 +102,7 @@ type Sink struct {
 	KV      string `json:"kv"`
 	Webhook string `json:"webhook"`
 	Written int64  `json:"written"`
+	Lag     int64  `json:"lag"` // rows that are still to be written
 	Skipped int64  `json:"skipped"`
 	Error   string `json:"error"` // why the next rows have to wait
 }

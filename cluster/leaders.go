@@ -64,6 +64,9 @@ func (e leaderEvents) LeaderUpdated(info raftio.LeaderInfo) {
 // Leads reports whether this node is the leader of a shard.
 func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }
 
+// HasLeader reports whether this node knows a leader of a shard.
+func (l *Leaders) HasLeader(shard uint64) bool { return l.shards.of(shard).leader.Load().id != 0 }
+
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
 func (l *Leaders) LeadersChanged() <-chan struct{} { return *l.moved.Load() }
 

@@ -26,13 +26,12 @@ func (m *Manager) Edit(
 	}
 	ended := false
 	err = m.catalogue.alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *idSequence, q *storedQuery) (bool, error) {
-		changed := spec.ChangedMembers(q.Spec, text)
-		if existing = len(changed) == 0; existing && q.rebuild == nil {
+		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.rebuild == nil {
 			return putText(t, q, body)
 		}
 		e, err := m.config.withoutRebuild(t, q)
 		if err == nil && !existing {
-			err = m.edit(ctx, q, &e, text, changed)
+			err = m.edit(ctx, q, &e, text)
 		}
 		if err != nil {
 			return true, err
@@ -67,8 +66,8 @@ func putText(t *bus.Txn, q *storedQuery, body []byte) (done bool, err error) {
 	return false, putEntry(t, e)
 }
 
-// edit changes the spec in the entry of a query. changed has the members that differ.
-func (m *Manager) edit(ctx context.Context, q *storedQuery, e *entry, text []byte, changed []string) error {
+// edit changes the spec in the entry of a query.
+func (m *Manager) edit(ctx context.Context, q *storedQuery, e *entry, text []byte) error {
 	saved, _, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
 	if err != nil {
 		return err
@@ -88,7 +87,7 @@ func (m *Manager) edit(ctx context.Context, q *storedQuery, e *entry, text []byt
 	if len(problems) > 0 {
 		return problems.Fault()
 	}
-	if bad := incompatible(old, next, changed); len(bad) > 0 {
+	if bad := incompatible(old, next, spec.ChangedButForIdleness(q.Spec, text)); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the state of the query does not fit the new spec because of %s: state=rebuild (leat query edit --rebuild) "+
 				"computes it anew",

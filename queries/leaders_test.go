@@ -44,6 +44,12 @@ func (s nodeLeadership) Leads(uint64) bool {
 	return s.leader == s.name
 }
 
+func (s nodeLeadership) HasLeader(uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.leader != ""
+}
+
 func (s nodeLeadership) LeadersChanged() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -213,6 +219,7 @@ func claimElsewhere(t *testing.T, b *fakebus.Bus, m *managed, owner string) {
 type parted struct{ queries bool }
 
 func (p parted) Leads(shard uint64) bool         { return (shard == fakebus.DataShard) == p.queries }
+func (p parted) HasLeader(uint64) bool           { return true }
 func (p parted) LeadersChanged() <-chan struct{} { return nil }
 
 // slowBus takes its time to make a log, whatever becomes of who asked.

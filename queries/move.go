@@ -59,7 +59,7 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 
 // documentsOf returns the keys of the documents in the shard of a version.
 func documentsOf(id string) []string {
-	return append(sink.Keys(id), engine.CheckpointKey(id), failureKey(id), viewRowsKey(id))
+	return append(sink.Keys(id), engine.CheckpointKey(id), failureKey(id), reportKey(id), viewRowsKey(id))
 }
 
 // Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue

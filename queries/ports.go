@@ -46,6 +46,8 @@ type Documents interface {
 // Leaders knows which shards this node leads. A query runs on the leader of its shard.
 type Leaders interface {
 	Leads(shard uint64) bool
+	// HasLeader reports whether this node knows a leader of the shard.
+	HasLeader(shard uint64) bool
 	// LeadersChanged returns a channel that is closed when the result of Leads may change.
 	LeadersChanged() <-chan struct{}
 }

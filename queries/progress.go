@@ -40,6 +40,14 @@ func (r *progressReader) addCheckpoint(s *Status, q *storedQuery, saved *engine.
 	}
 }
 
+// isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,
+// while it has committed nothing for a long time. This shows without a report from the node that should run it.
+func (r *progressReader) isStalled(s *Status, saved *engine.Checkpoint) bool {
+	limit := stallReportedAfter.Milliseconds()
+	return r.clock.Now().UnixMilli()-max(saved.MeasuredMs, s.CreatedMs) > limit && (saved.Generation == 0 ||
+		slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.LagMs > limit }))
+}
+
 // logBytes returns the size of a log on the disk of this node, with those of earlier versions.
 func (r *progressReader) logBytes(q *storedQuery, of output.Log) (bytes int64) {
 	for _, v := range q.withEarlier() {

@@ -53,7 +53,7 @@ func (u *runner) pump(r *queryRun, s versionSink) {
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.Topics, Docs: u.Docs, Topics: u.Sinks,
 		Spaces: u.Spaces, Formats: u.Formats, Name: v.Name, Outside: u.Outside, Patience: &sink.Patience{}, Clock: u.Clock,
 		StopOnError: v.spec.StopOnError,
-		Healthy:     func() { r.setSinkError(to.Log, nil) },
+		Healthy:     func() { r.monitor.sinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) {
 			p, err := u.compile(ctx, v)
 			if err != nil {
@@ -65,6 +65,8 @@ func (u *runner) pump(r *queryRun, s versionSink) {
 	for i := range v.spec.Sources {
 		config.Sources = append(config.Sources, v.spec.Sources[i].Topic)
 	}
+	r.monitor.sinkWaits(to, nil)
+	defer r.monitor.sinkWorks(to)
 	delay := firstRunBackoff
 	for {
 		p := sink.New(config)
@@ -89,7 +91,7 @@ func (u *runner) pump(r *queryRun, s versionSink) {
 		}
 		if isTrouble(err, delay) {
 			u.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
-			r.setSinkError(to.Log, err)
+			r.monitor.sinkWaits(to, err)
 		}
 		if delay = u.backOff(r.ctx, max(delay, config.Patience.Wait())); r.ctx.Err() != nil {
 			return

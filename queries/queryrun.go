@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"leat/log"
-	"leat/queries/output"
+	"leat/queries/engine"
 )
 
 // The states of a query.
@@ -27,24 +27,25 @@ type queryRun struct {
 	found      atomic.Uint64 // generation of the query before a job of this run claims it
 	ended      chan struct{} // closed once state is not running any more
 	gone       chan struct{} // closed once it has been stopped and its goroutines have ended
+	monitor    *monitor
 
 	mu      sync.Mutex
 	state   string
-	err     error // why it has failed or, while it runs, why the job is being retried
+	err     error // why it has failed
 	waiters map[log.Offset]chan struct{}
-	sinks   map[output.Log]error // by log: why a sink is being retried
 }
 
-func newQueryRun(ctx context.Context, q *storedQuery) *queryRun {
+func newQueryRun(ctx context.Context, q *storedQuery, clock engine.Clock) *queryRun {
 	r := &queryRun{
 		query: q, ended: make(chan struct{}), gone: make(chan struct{}), state: stateRunning,
-		waiters: map[log.Offset]chan struct{}{}, sinks: map[output.Log]error{},
+		waiters: map[log.Offset]chan struct{}{}, monitor: newMonitor(q.Name, clock),
 	}
 	r.ctx, r.stop = context.WithCancel(ctx)
 	return r
 }
 
 func (r *queryRun) end(state string, err error) {
+	r.monitor.jobEnded()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch r.state {
@@ -54,31 +55,6 @@ func (r *queryRun) end(state string, err error) {
 		close(r.ended)
 	}
 	r.state, r.err = state, err
-}
-
-// setError records why the job is being retried; nil if it is not.
-func (r *queryRun) setError(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.state == stateRunning {
-		r.err = err
-	}
-}
-
-// setSinkError records why a sink is waiting; nil if it is not.
-func (r *queryRun) setSinkError(of output.Log, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.sinks[of] = err
-}
-
-func (r *queryRun) sinkError(of output.Log) string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err := r.sinks[of]; err != nil {
-		return err.Error()
-	}
-	return ""
 }
 
 func (r *queryRun) status() (state string, err error) {

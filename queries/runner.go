@@ -42,7 +42,7 @@ func (u *runner) start(ctx context.Context, q *storedQuery) {
 	defer u.mu.Unlock()
 	r, runs := u.runs[q.ID]
 	if !runs {
-		r = newQueryRun(ctx, q)
+		r = newQueryRun(ctx, q, u.Clock)
 		u.runs[q.ID] = r
 	}
 	if q.role == current && r.current.CompareAndSwap(false, true) {
@@ -50,6 +50,7 @@ func (u *runner) start(ctx context.Context, q *storedQuery) {
 	}
 	if !runs {
 		r.goroutines.Go(func() { u.supervise(r) })
+		r.goroutines.Go(func() { u.publish(r) })
 	}
 }
 
@@ -106,7 +107,7 @@ func (u *runner) supervise(r *queryRun) {
 		}
 		if isTrouble(err, delay) {
 			u.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
-			r.setError(err)
+			r.monitor.jobFailed(err)
 		}
 		if delay = u.backOff(r.ctx, delay); r.ctx.Err() != nil {
 			return
@@ -154,13 +155,12 @@ func (u *runner) runJob(r *queryRun, attempt int) (err error) {
 			err = fault.New(fault.Internal, "internal", "query %q: %v", r.query.Name, p)
 		}
 	}()
-	r.setError(nil)
 	return engine.NewJob(engine.Config{
 		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
 		StateNumbers: r.query.StateNumbers,
 		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:         p, Topics: u.Topics, Docs: u.Docs, Values: u.Values, Clock: u.Clock, Options: u.Options,
-		Peers:  u.peersOf(r.query),
+		Peers: u.peersOf(r.query), Report: r.monitor.jobIs,
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.ctx)
 }

@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -29,6 +30,7 @@ type Status struct {
 
 	Checkpoint CheckpointStatus `json:"checkpoint"`
 	Error      string           `json:"error,omitempty"`
+	Waiting    []Wait           `json:"waiting,omitempty"` // also in Warnings, as text
 	Warnings   spec.Warnings    `json:"warnings,omitempty"`
 	CreatedMs  int64            `json:"created_ms"`
 	Spec       json.RawMessage  `json:"spec"`
@@ -76,6 +78,7 @@ type SinkStatus struct {
 // SinkProgress is the part of SinkStatus that does not depend on the kind of the target.
 type SinkProgress struct {
 	Written  log.Offset `json:"written"`           // rows of the log that certainly have been
+	Lag      int64      `json:"lag,omitempty"`     // rows that are still to be written
 	Skipped  int64      `json:"skipped,omitempty"` // rows that could not be written
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
 	Error    string     `json:"error,omitempty"` // why the next ones have to wait
@@ -86,7 +89,8 @@ func (SinkStatus) JSONSchema() map[string]any {
 	text, number := map[string]any{"type": "string"}, map[string]any{"type": "integer"}
 	skip := map[string]any{"type": "object", "required": []any{"offset", "reason"},
 		"properties": map[string]any{"offset": number, "reason": text}}
-	members := map[string]any{"log": text, "written": number, "skipped": number, "last_skip": skip, "error": text}
+	members := map[string]any{"log": text, "written": number, "lag": number, "skipped": number, "last_skip": skip,
+		"error": text}
 	for i := range sink.Kinds {
 		members[sink.Kinds[i].Members[0].Name] = text
 	}
@@ -157,10 +161,6 @@ func (m *Manager) status(q *storedQuery, ages bool) (Status, error) {
 		return s, nil
 	}
 	s.Touched = q.touched()
-	var err error
-	if s.Sinks, err = m.sinkStatus(q, r); err != nil {
-		return s, err
-	}
 	saved, version, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
 	if err != nil {
 		return s, err
@@ -177,7 +177,37 @@ func (m *Manager) status(q *storedQuery, ages bool) (Status, error) {
 	if version > 0 {
 		m.progress.addCheckpoint(&s, q, &saved, ages)
 	}
-	return s, nil
+	return s, m.addWaits(&s, q, r, &saved)
+}
+
+// addWaits adds the sinks, and what keeps them or the query from advancing. r is nil if the query does not run here.
+func (m *Manager) addWaits(s *Status, q *storedQuery, r *queryRun, saved *engine.Checkpoint) (err error) {
+	var now report
+	switch {
+	case q.Paused || s.State == stateFailed:
+	case r != nil:
+		now = r.monitor.report()
+	case s.State == stateRunning && m.config.Leaders != nil && !m.config.Leaders.HasLeader(q.Shard):
+		now.Waits = []Wait{leaderWait(q.Shard)}
+	default:
+		if now, err = m.config.reportOf(q, saved); err != nil {
+			return err
+		}
+		if now.Waits == nil && s.State == stateRunning && m.progress.isStalled(s, saved) {
+			now.Waits = []Wait{stalledWait(q.Name)}
+		}
+	}
+	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
+	for _, w := range now.Waits {
+		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
+	}
+	s.Sinks, err = m.sinkStatus(q, now.Sinks)
+	for i := range s.Sinks {
+		if s.Sinks[i].Skipped > 0 {
+			s.Warnings = append(s.Warnings, skipWarning(q.Name, &s.Sinks[i]))
+		}
+	}
+	return err
 }
 
 // addVersions adds the other versions of the query.
@@ -199,21 +229,26 @@ func (m *Manager) addVersions(s *Status, q *storedQuery, ages bool) error {
 	return err
 }
 
-// sinkStatus returns the status of the sinks that have started. r is nil if the query does not run here.
-func (m *Manager) sinkStatus(q *storedQuery, r *queryRun) ([]SinkStatus, error) {
+// sinkStatus returns the status of the sinks that have started, or have failed to. errors are by sinkKey.
+func (m *Manager) sinkStatus(q *storedQuery, errors map[string]string) ([]SinkStatus, error) {
 	var list []SinkStatus
 	for _, to := range q.sinks {
-		p, found, err := m.config.sinkProgress(q, to)
+		parts, err := m.config.partsOf(q, to.Log)
 		if err != nil {
 			return nil, err
 		}
-		if !found {
-			continue
+		p, found, err := m.config.sinkProgress(q, to, parts)
+		if err != nil {
+			return nil, err
 		}
 		one := SinkStatus{Log: to.Log, Kind: to.Kind, Name: to.Name, SinkProgress: SinkProgress{
-			Written: p.Done - log.Offset(p.Skipped), Skipped: p.Skipped, LastSkip: p.LastSkip}}
-		if r != nil {
-			one.Error = r.sinkError(to.Log)
+			Written: p.Done - log.Offset(p.Skipped), Skipped: p.Skipped, LastSkip: p.LastSkip, Error: errors[sinkKey(to)]}}
+		if !found && one.Error == "" {
+			continue
+		}
+		last := parts[len(parts)-1]
+		if own, err := m.config.Topics.Partition(last.topic, 0); err == nil { // otherwise the log does not exist yet
+			one.Lag = max(0, int64(last.base+own.Next-p.Done))
 		}
 		list = append(list, one)
 	}
@@ -222,11 +257,9 @@ func (m *Manager) sinkStatus(q *storedQuery, r *queryRun) ([]SinkStatus, error) 
 
 // sinkProgress returns how far the rows of all versions have been written to a sink. Those of a version are written
 // after those of the earlier ones.
-func (c *ManagerConfig) sinkProgress(q *storedQuery, to sink.Sink) (p sink.Progress, found bool, err error) {
-	parts, err := c.partsOf(q, to.Log)
-	if err != nil {
-		return p, false, err
-	}
+func (c *ManagerConfig) sinkProgress(
+	q *storedQuery, to sink.Sink, parts []part,
+) (p sink.Progress, found bool, err error) {
 	versions := q.withEarlier()
 	for i, part := range slices.Backward(parts) {
 		for _, same := range versions[i].sinks {

@@ -21,8 +21,9 @@ func newDoctor(s *session) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check whether a node can run on this machine, and the state of a running one",
 		Long: `Check what a node needs on this machine: settings, data directory, disk space and speed, open
-files, port and clock. If a node runs, check whether it answers, and whether the results of its
-queries may fill the disk. In a cluster, with the scope admin, check whether every member is ready,
+files, port and clock. If a node runs, check whether it answers, whether a query has failed or
+stands still, whether a sink has skipped rows, and whether the results of queries may fill the
+disk. In a cluster, with the scope admin, check whether every member is ready,
 up to date and in the right state, how many more may fail, the leaders, versions, clocks and
 certificates, and whether the data directory belongs to this node.
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -87,20 +88,68 @@ func newQueryValidate(s *session) *cobra.Command {
 
 func newQueryList(s *session) *cobra.Command {
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List the queries with their counters",
+		Use:   "list",
+		Short: "List the queries with their counters",
+		Long: `List the queries with their counters. If a query has failed or stands still, or one of its sinks
+waits or has skipped rows, the column NOTE says so, and the reason follows on the standard error.`,
 		Example: "  leat query list\n  leat query list -o yaml",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			list, err := c.Queries().List(cmd.Context())
-			g := &output.Table{Header: []string{"QUERY", "STATE", "LAG", "IN", "USED", "FILTERED", "LATE", "DEAD", "OUT"}}
-			for i := range list.Queries {
-				q := &list.Queries[i]
-				g.Add(q.Name, q.State, q.Lag(), q.Rows.In, q.Rows.Used, q.Rows.Filtered, q.Rows.Late,
-					q.Rows.Dead+q.Rows.FailedPanes, q.Rows.Out)
-			}
-			return s.answer(list.JSON(), err, g.Write)
+			return s.answer(list.JSON(), err, func(w io.Writer) error { return drawQueries(w, s.err, list.Queries) })
 		}),
 	}
+}
+
+// drawQueries writes the table of the queries to w, and the reasons for its notes to warnings.
+func drawQueries(w, warnings io.Writer, list []client.Query) error {
+	g := &output.Table{Header: []string{"QUERY", "STATE", "LAG", "IN", "USED", "FILTERED", "LATE", "DEAD", "OUT"}}
+	noted := slices.ContainsFunc(list, func(q client.Query) bool { return noteOf(&q) != "" })
+	if noted {
+		g.Header = append(g.Header, "NOTE")
+	}
+	var reasons []string
+	for i := range list {
+		q := &list[i]
+		row := []any{q.Name, q.State, q.Lag(), q.Rows.In, q.Rows.Used, q.Rows.Filtered, q.Rows.Late,
+			q.Rows.Dead + q.Rows.FailedPanes, q.Rows.Out}
+		if noted {
+			row = append(row, noteOf(q))
+		}
+		if g.Add(row...); noteOf(q) == "" {
+			continue
+		}
+		for v := q; v != nil; v = v.Rebuild {
+			if v.State == "failed" {
+				reasons = append(reasons, fmt.Sprintf("%s: %v", q.Name, v.Error))
+			}
+			for _, warning := range v.Warnings {
+				reasons = append(reasons, q.Name+": "+warning)
+			}
+		}
+	}
+	err := g.Write(w)
+	for _, reason := range reasons {
+		fmt.Fprintf(warnings, "warning: %s\n", reason)
+	}
+	return err
+}
+
+// noteOf says in a few words what is wrong with a query; "" if nothing is.
+func noteOf(q *client.Query) string {
+	var notes []string
+	if q.State == "failed" {
+		notes = append(notes, "has failed")
+	}
+	for _, w := range q.Waiting {
+		notes = append(notes, "waiting ("+w.Reason+")")
+	}
+	if slices.ContainsFunc(q.Sinks, func(s client.Sink) bool { return s.Skipped > 0 }) {
+		notes = append(notes, "sink skipped rows")
+	}
+	if q.Rebuild != nil && noteOf(q.Rebuild) != "" {
+		notes = append(notes, "rebuild "+noteOf(q.Rebuild))
+	}
+	return strings.Join(slices.Compact(notes), ", ")
 }
 
 func newQueryShow(s *session) *cobra.Command {
@@ -125,6 +174,9 @@ func drawQuery(w io.Writer, q *client.Query) error {
 			usertext.Thousands(next.Lag()))
 		if next.Error != nil {
 			fmt.Fprintf(w, "  because of: %v\n", next.Error)
+		}
+		for _, wait := range next.Waiting {
+			fmt.Fprintf(w, "  waiting: %s; %s\n", wait.Message, wait.Advice)
 		}
 	}
 	for _, warning := range q.Warnings {

@@ -7,6 +7,7 @@ import { count, duration, localTime, plural, short } from './ui/format'
 export type Trouble = { level: 'red' | 'amber'; text: string; brief: string; remedy?: string; fix?: 'idle_timeout' | 'retry' | 'letters' }
 
 const text = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
+const capital = (words: string): string => words.charAt(0).toUpperCase() + words.slice(1)
 const member = (value: Json | undefined, name: string): Json | undefined => (isObject(value) ? value[name] : undefined)
 
 export const specOf = (q: QueryStatus): JsonObject => (isObject(q.spec) ? q.spec : {})
@@ -75,17 +76,15 @@ export function troublesOf(q: QueryStatus): Trouble[] {
   const found: Trouble[] = []
   if (q.state === 'failed') {
     found.push({ level: 'red', text: q.error ?? 'The query failed.', brief: 'failed', remedy: 'Its results stay. Retry goes on from the last checkpoint.', fix: 'retry' })
-  } else if (q.error) {
-    found.push({ level: 'amber', text: q.error, brief: q.error })
   }
-  for (const sink of q.sinks ?? []) {
-    const error = (sink as JsonObject)['error']
-    if (error) found.push({ level: 'amber', text: `A sink waits: ${text(error)}`, brief: 'its sink waits' })
+  for (const { reason, message, advice } of q.waiting ?? []) {
+    const fix = reason === 'partition' && advice.includes('add "idle_timeout"') ? { fix: 'idle_timeout' as const } : {}
+    found.push({ level: 'amber', text: capital(message), brief: reason === 'sink' ? 'its sink waits' : message, remedy: `${capital(advice)}.`, ...fix })
   }
   if ((q.state === 'running' || q.state === 'completed') && allFail(q.rows)) {
     found.push({ level: 'red', text: `No row has come out, and ${count(deadOf(q.rows))} ${deadOf(q.rows) === 1 ? 'has' : 'have'} failed.`, brief: 'every row fails', remedy: 'The dead letters have the reasons.', fix: 'letters' })
   }
-  const held = holdingBack(q)
+  const held = q.waiting?.some((wait) => wait.reason === 'partition') ? undefined : holdingBack(q)
   const brief = held ? `waits for ${held.holds.topic}/${held.holds.partition}` : ''
   if (held && held.holds.lag > 0) {
     found.push({ level: 'amber', text: `Windows wait for ${named(held.holds)}, which has ${plural(held.holds.lag, 'record')} to be read.`, brief, remedy: 'They close as it catches up.' })

@@ -58,6 +58,17 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	return others, true
 }
 
+// halfFree reports whether at least half of the budget is free.
+func (r *reservation) halfFree() bool {
+	b := r.budget
+	if b == nil {
+		return true
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.reserved <= b.max/2
+}
+
 func (r *reservation) release() { r.resize(0) }
 
 const codeStateLimit = "state_limit"
@@ -99,6 +110,12 @@ func withFullState(all spec.Warnings, held, most int64) spec.Warnings {
 func (j *Job) stateBytes() int64 {
 	held := j.graph.StateBytes()
 	return max(held-j.expired, min(held, j.store.saved.StateBytes))
+}
+
+// hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
+// another one of the node fails.
+func (j *Job) hasRoom() bool {
+	return j.stateBytes() < j.options.stateLimit(j.plan)/100*fullPercent && j.account.budget.halfFree()
 }
 
 // checkStateLimit fails if the state takes more memory than the query may use, or than all

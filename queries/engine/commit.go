@@ -29,7 +29,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		j.helpers.help(j.store.pending.done)
 	}
 	began := j.clock.Now()
-	if err := j.store.finish(); err != nil {
+	if err := j.finishCommit(); err != nil {
 		return err
 	}
 	markers, err := j.idle.newMarkers(ctx)
@@ -68,7 +68,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	}
 	j.store.begin(ctx, next, txn)
 	if completed || markers != nil {
-		if err := j.store.finish(); err != nil {
+		if err := j.finishCommit(); err != nil {
 			return err
 		}
 		j.sources.applyIdleMarkers()
@@ -78,6 +78,16 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	j.lastCommit = j.clock.Now()
 	j.epoch.steps.busy[len(j.epoch.steps.busy)-1] += j.lastCommit.Sub(began) // time of the results step
 	return nil
+}
+
+// finishCommit waits until the commit of an epoch is durable, if one is in progress.
+func (j *Job) finishCommit() error {
+	pending := j.store.pending != nil
+	err := j.store.finish()
+	if pending && err == nil {
+		j.report(Committed)
+	}
+	return err
 }
 
 // snapshot writes the changed state, or all of it if the state log has grown too long, and records its position in the

@@ -17,7 +17,7 @@ import (
 	"leat/queries/spec"
 )
 
-// Config has what a job needs. Only Values, Peers, Options, Budget, Feeds and Yields may be zero.
+// Config has what a job needs. Only Values, Peers, Options, Budget, Feeds, Yields and Report may be zero.
 type Config struct {
 	ID     string // of the query: names its logs and its checkpoint
 	Owner  string // unique among all jobs ever created
@@ -39,6 +39,8 @@ type Config struct {
 	Feeds   *feeds.Cache // decoded records that jobs share; nil = none
 	// Yields reports whether the job gives up its part of the budget when others need it; nil = never.
 	Yields func() bool
+	// Report is called by the goroutine of the job at every change of its phase, and after each epoch. It must not block.
+	Report func(Activity)
 	// ReadOnce is true if Topics may drop records once they have been read. Then other processors do not help the job,
 	// because it could not read again what they have read in vain.
 	ReadOnce bool
@@ -60,6 +62,7 @@ type Job struct {
 	skips   bool       // Config.SkipDeleted
 	random  *rand.Rand // nil: partitions are read by watermark
 	account stateAccount
+	reports func(Activity) // Config.Report
 
 	graph     *dataflow.Graph
 	decoders  []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
@@ -94,6 +97,7 @@ func NewJob(c Config) *Job {
 		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted, peers: c.Peers,
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store:   store{id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock},
+		reports: c.Report,
 	}
 	j.changes = changes{plan: c.Plan, clock: c.Clock}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
@@ -198,8 +202,22 @@ func (j *Job) explainLoss(err error) error {
 
 // pick chooses the sources of the next step. Above a soft limit on the state that watermarks
 // release, only sources at the watermark of the query are read.
+//
+// A query that has results without a watermark does not wait for a partition that has nothing to read, as long as its
+// state is far enough from its limits.
 func (j *Job) pick() ([]int, error) {
-	return j.schedule.pick(j.parallel, releasableBytes(j.graph, j.endless) > j.options.LeadBytes)
+	large := releasableBytes(j.graph, j.endless) > j.options.LeadBytes
+	sources, err := j.schedule.pick(j.parallel, large)
+	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.hasRoom() {
+		return j.schedule.pick(j.parallel, false)
+	}
+	return sources, err
+}
+
+// emitsEarly reports whether rows lead to results before the watermark has passed them: the query emits changes, and
+// its rows do not wait in a join or another step.
+func (j *Job) emitsEarly() bool {
+	return j.plan.Changes && len(j.plan.Sources) == 1 && j.epoch.rows.Waiting == 0
 }
 
 // releasableBytes returns the memory of the state that watermarks release: all but that of the nodes endless.
@@ -405,6 +423,8 @@ func (j *Job) wait(ctx context.Context) error {
 			}
 		})
 	}
+	j.report(Resting)
+	defer j.report(Working)
 	select {
 	case <-waiting.Done():
 	case <-j.idle.timer():

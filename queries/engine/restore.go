@@ -34,6 +34,7 @@ const maxClaims = 3
 // open loads the checkpoint, or makes the first one, and claims the query. From then on all other
 // owners are refused.
 func (j *Job) open(ctx context.Context) error {
+	j.report(Starting)
 	if err := j.store.createLogs(ctx); err != nil {
 		return err
 	}
@@ -136,6 +137,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.store.findStateEnd(); err != nil {
 		return err
 	}
+	j.report(Restoring)
 	from, next := j.store.saved.StateFrom, j.store.stateNext
 	end, err := j.replay(ctx, from, next)
 	if err != nil {
@@ -152,6 +154,7 @@ func (j *Job) restore(ctx context.Context) error {
 		j.needFullSnapshot = true
 	}
 	j.expired = max(0, j.graph.StateBytes()-j.store.saved.StateBytes)
+	j.report(Working)
 	return nil
 }
 

@@ -92,6 +92,9 @@ type driver interface {
 // String returns the kind and the name.
 func (t Target) String() string { return t.Kind + " " + t.Name }
 
+// IsOutside reports whether the target is outside of the cluster, as a webhook or a database is.
+func (t *Target) IsOutside() bool { return t.Topic == "" && t.Namespace == "" }
+
 // Check returns an error if this node would not write to the target for a new query. before are the targets of the
 // query that it replaces.
 func (t *Target) Check(o *Outside, before []Target) error { return t.driver.check(o, before) }

@@ -22,11 +22,17 @@ func Differences(a, b []byte) []string {
 
 // ChangedMembers lists the names of the top-level members that differ between two specs, by the rules
 // of Differences.
-func ChangedMembers(a, b []byte) (names []string) {
+func ChangedMembers(a, b []byte) []string { return changedMembers(a, b, false) }
+
+// ChangedButForIdleness is like ChangedMembers, but ignores "idle_timeout" and "idle_advance" in the sources. They only
+// decide about future idle markers, so the state of a query does not depend on them.
+func ChangedButForIdleness(a, b []byte) []string { return changedMembers(a, b, true) }
+
+func changedMembers(a, b []byte, anyIdleness bool) (names []string) {
 	left, _ := readDocument(a)
 	right, _ := readDocument(b)
 	for _, m := range left.root.Children {
-		var d differences
+		d := differences{anyIdleness: anyIdleness && (m.Name == "source" || m.Name == "join")}
 		if d.compare(m, right.root.Member(m.Name)); d.pointers != nil {
 			names = append(names, m.Name)
 		}
@@ -39,9 +45,15 @@ func ChangedMembers(a, b []byte) (names []string) {
 	return names
 }
 
-type differences struct{ pointers []string }
+type differences struct {
+	pointers    []string
+	anyIdleness bool // the members of sources about idle partitions may differ
+}
 
 func (d *differences) add(n *Node) {
+	if d.anyIdleness && (n.Name == "idle_timeout" || n.Name == "idle_advance") && n.Parent.Member("topic") != nil {
+		return
+	}
 	if len(d.pointers) < maxDifferences {
 		d.pointers = append(d.pointers, n.pointer())
 	}

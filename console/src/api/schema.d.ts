@@ -1687,6 +1687,7 @@ export interface components {
             sinks?: {
                 error?: string;
                 kv?: string;
+                lag?: number;
                 last_skip?: {
                     offset: number;
                     reason: string;
@@ -1702,6 +1703,11 @@ export interface components {
             state: string;
             state_bytes: number;
             text?: string;
+            waiting?: {
+                advice: string;
+                message: string;
+                reason: string;
+            }[];
             warnings?: string[];
         };
         RowCounts: {

@@ -1,0 +1,38 @@
+package doctor
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestDoctorOfQueries(t *testing.T) {
+	t.Parallel()
+	const waits = `{"name":"q","state":"running","waiting":[{"reason":"sink","message":"it is down","advice":"start it"}]}`
+	for _, c := range []struct {
+		queries              string
+		findings             int
+		status, message, fix string // of the last one
+	}{
+		{`{"name":"q","state":"running"},{"name":"p","state":"paused"}`, 1, StatusOK, "none", ""},
+		{waits, 1, statusWarn, `query "q": it is down`, "start it"},
+		{`{"name":"q","state":"failed","error":"too much state"}`, 1, statusWarn, "too much state", "leat query resume q"},
+		{`{"name":"q","sinks":[{"log":"results","kv":"n","skipped":1200}]}`, 1, statusWarn, "kv n has skipped 1,200", "query show q"},
+		{`{"name":"q","rebuild":` + waits + "}", 1, statusWarn, `the rebuild of query "q": it is down`, "start it"},
+		{strings.Repeat(waits+",", 29) + waits, 11, statusWarn, "20 more", "leat query list"},
+	} {
+		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"ok":true,"queries":[%s]}`, c.queries)
+		}))
+		found := (&Doctor{Client: dial(t, web.URL)}).checkQueries(t.Context())
+		web.Close()
+		if len(found) != c.findings {
+			t.Fatalf("%s: %+v", c.queries, found)
+		}
+		if f := found[len(found)-1]; f.Status != c.status || !strings.Contains(f.Message, c.message) || !strings.Contains(f.Fix, c.fix) {
+			t.Errorf("%s: %+v", c.queries, f)
+		}
+	}
+}

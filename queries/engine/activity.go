@@ -1,0 +1,78 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"leat/dataflow"
+)
+
+// Phase is what a job is doing.
+type Phase uint8
+
+// The phases. Committed and Resting show that the job has overcome whatever made an earlier one fail.
+const (
+	Starting  Phase = iota // waits for its shards, and claims the query
+	Restoring              // reads the state log
+	Working                // processes rows
+	Committed              // an epoch has become durable, and the job continues to work
+	Resting                // has nothing that it may read
+)
+
+// Activity is what a job reports about itself, so that the status of its query can say why it stands still.
+type Activity struct {
+	Phase Phase
+	Hold  Hold // zero if there is none
+}
+
+// Hold is a partition that has no new records and keeps the watermark of the query behind that of other partitions.
+type Hold struct {
+	Topic     string
+	Partition int32
+	Watermark dataflow.Time // MinTime if it has had no record
+	IdleMs    int64         // the idle timeout of its source, 0 for none
+	// Stops is true if the state has become so large that the other partitions are no longer read.
+	Stops bool
+}
+
+// minHoldMs is the distance in event time from which a partition counts as being behind the others.
+const minHoldMs = int64(time.Minute / time.Millisecond)
+
+// report passes the activity of the job to Config.Report.
+func (j *Job) report(phase Phase) {
+	if j.reports == nil {
+		return
+	}
+	a := Activity{Phase: phase}
+	if phase > Restoring {
+		a.Hold = j.hold()
+	}
+	j.reports(a)
+}
+
+// hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
+// no idle timeout, is at least a window behind, and keeps results from being written.
+func (j *Job) hold() (h Hold) {
+	lowest, highest := j.sources.watermark(), dataflow.MinTime
+	for i, r := range j.sources.readers {
+		w := j.sources.times[i].Watermark(i)
+		highest = max(highest, w)
+		idle := r.idleMs > 0 && r.quietAt == r.next
+		if w == lowest && !r.ready && !r.finished() && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
+			h = Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs}
+		}
+	}
+	if h.Topic == "" {
+		return h
+	}
+	h.Stops = slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.heldBack })
+	span := minHoldMs
+	if w := j.plan.Window; w != nil {
+		span = max(span, w.LongestMs(), w.TTLMs)
+	}
+	behind := h.IdleMs == 0 && highest.Minus(span) > lowest
+	if h.Stops || behind && !j.emitsEarly() && releasableBytes(j.graph, j.endless) > 0 {
+		return h
+	}
+	return Hold{}
+}

@@ -1,0 +1,142 @@
+package queries
+
+import (
+	"fmt"
+	"time"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Wait is a reason why a query that is neither paused nor failed does not advance, or why one of its sinks does not.
+type Wait struct {
+	Reason  string `json:"reason"` // one of WaitReasons
+	Message string `json:"message"`
+	Advice  string `json:"advice"`
+}
+
+// The reasons of a Wait.
+const (
+	waitPartition = "partition" // a source partition without new records holds back the watermark
+	waitSink      = "sink"      // a sink cannot write
+	waitError     = "error"     // the job fails with an error that may pass, and is started again
+	waitLeader    = "leader"    // the shard of the query has no leader, so no node runs it
+	waitStart     = "start"     // the job waits for its shards, or restores its state
+	waitStalled   = "stalled"   // no epoch is committed, for none of the other reasons
+)
+
+// WaitReasons returns all values of Wait.Reason.
+func WaitReasons() []string {
+	return []string{waitPartition, waitSink, waitError, waitLeader, waitStart, waitStalled}
+}
+
+// How long a condition lasts before it is reported. Errors and a missing leader are reported at once.
+const (
+	stopReportedAfter  = time.Second      // a partition stops the reading of the others
+	holdReportedAfter  = time.Minute      // a partition keeps windows open
+	startReportedAfter = 10 * time.Second // a job or a sink is starting
+	stallReportedAfter = time.Minute      // there is work, and no epoch
+)
+
+// maxWaitErrorBytes limits the text of an error in a report.
+const maxWaitErrorBytes = 1024
+
+func errorText(err error) string { return output.Truncate(err.Error(), maxWaitErrorBytes) }
+
+const checkCluster = `"leat cluster status" shows nodes that are down and shards without a leader`
+
+// holdWait describes a partition that the query waits for.
+func holdWait(query string, h engine.Hold) Wait {
+	w := Wait{Reason: waitPartition}
+	w.Message = fmt.Sprintf("partition %d of topic %q has no records with an event time", h.Partition, h.Topic)
+	if h.Watermark != dataflow.MinTime {
+		w.Message = fmt.Sprintf("partition %d of topic %q has no new records and holds the watermark at %s",
+			h.Partition, h.Topic, plan.InstantText(int64(h.Watermark)))
+	}
+	if h.Stops {
+		w.Message = "the query has stopped reading because its state is large, and " + w.Message
+	} else {
+		w.Message = "rows wait for event time to pass, because " + w.Message
+	}
+	change := `add "idle_timeout" to the source`
+	if !h.Stops { // the others may have no new records either, and then the timeout alone closes nothing
+		change += ` (and "idle_advance": true if all partitions may be quiet)`
+	}
+	if h.IdleMs > 0 {
+		change = fmt.Sprintf(`wait for the "idle_timeout" of %s, or shorten it`, spec.FormatDuration(h.IdleMs))
+	}
+	w.Advice = fmt.Sprintf(`produce a newer record to that partition, or %s; "leat query edit %s" keeps the state`,
+		change, query)
+	return w
+}
+
+// errorWait describes the error after which a job is started again.
+func errorWait(err error) Wait {
+	advice := checkCluster
+	if fault.KindOf(err) == fault.DiskFull {
+		advice = freeDisk
+	}
+	return Wait{waitError, "the query cannot continue: " + errorText(err), advice + "; the query then continues by itself"}
+}
+
+const freeDisk = "free disk space, for example by deleting records or shortening their retention"
+
+// sinkWait describes a sink that does not write. err is nil if it has not got as far as an error.
+func sinkWait(to sink.Sink, err error) Wait {
+	w := Wait{Reason: waitSink, Advice: checkCluster}
+	if to.IsOutside() {
+		w.Advice = "make sure that the target is running, reachable from every node, and accepts the rows"
+	}
+	if err == nil {
+		w.Message = fmt.Sprintf("sink %s has not written anything since it was started", to)
+		return w
+	}
+	w.Message = fmt.Sprintf("sink %s cannot write: %s", to, errorText(err))
+	switch kind := fault.KindOf(err); {
+	case kind == fault.DiskFull:
+		w.Advice = freeDisk
+	case kind == fault.Exhausted && to.Namespace != "":
+		w.Advice = "delete keys to make room in the key-value store"
+	}
+	w.Advice += "; the sink then continues by itself"
+	return w
+}
+
+// phaseWait describes a job that has been in a phase for some time. ok is false if that is not unusual.
+func phaseWait(query string, phase engine.Phase, lasted time.Duration) (w Wait, ok bool) {
+	switch phase {
+	case engine.Starting:
+		return Wait{waitStart, "the query is waiting for the shards that it needs to start", checkCluster},
+			lasted >= startReportedAfter
+	case engine.Restoring:
+		return Wait{waitStart, "the query is restoring its state", "it continues by itself; a large state takes a while"},
+			lasted >= startReportedAfter
+	}
+	return stalledWait(query), phase != engine.Resting && lasted >= stallReportedAfter
+}
+
+func stalledWait(query string) Wait {
+	return Wait{waitStalled, "the query has work to do, but has committed nothing for more than a minute",
+		fmt.Sprintf(`%s; if all is well there, "leat query pause %s" and "leat query resume %[2]s" start it again from `+
+			`its last epoch`, checkCluster, query)}
+}
+
+func leaderWait(shard uint64) Wait {
+	return Wait{waitLeader, fmt.Sprintf("no node runs the query, because its shard %d has no leader", shard),
+		`start the nodes that "leat cluster status" shows as down; the query then continues by itself`}
+}
+
+// skipWarning describes the rows that a sink has skipped.
+func skipWarning(query string, s *SinkStatus) string {
+	text := fmt.Sprintf("sink %s %s has skipped %d of its rows", s.Kind, s.Name, s.Skipped)
+	if s.LastSkip != nil {
+		text += fmt.Sprintf(", the last at offset %d: %s", s.LastSkip.Offset, s.LastSkip.Reason)
+	}
+	return text + fmt.Sprintf(`; to write them again, correct the query with "leat query edit %s --rebuild", or correct `+
+		`the target and run "leat query restart %[1]s"`, query)
+}
