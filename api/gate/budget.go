@@ -83,10 +83,17 @@ func (b *Budget) Shortage() context.Context {
 	}
 	shortage := b.shortage
 	if b.overdraw != nil {
+		b.announceShortage()
+	}
+	return shortage
+}
+
+// announceShortage ends the context that Shortage has returned. The caller holds mu.
+func (b *Budget) announceShortage() {
+	if b.shortage != nil {
 		b.announce()
 		b.shortage = nil
 	}
-	return shortage
 }
 
 // Used returns the number of reserved bytes.
@@ -109,7 +116,13 @@ func counted(held int64) int64 { return max(held-FreeBytes, 0) }
 func (a *Account) Take(bytes int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.take(bytes)
+	if a.take(bytes) {
+		return true
+	}
+	a.Budget.mu.Lock()
+	defer a.Budget.mu.Unlock()
+	a.Budget.announceShortage()
+	return false
 }
 
 func (a *Account) take(bytes int64) bool {
@@ -155,10 +168,6 @@ func (a *Account) takeOrOverdraw(bytes int64) (freed <-chan struct{}, err error)
 	defer b.mu.Unlock()
 	if a.take(bytes) {
 		return nil, nil
-	}
-	if b.shortage != nil {
-		b.announce()
-		b.shortage = nil
 	}
 	switch {
 	case b.overdraw == nil || a.overdrawn:

@@ -144,6 +144,26 @@ func TestLongPollYields(t *testing.T) {
 	}
 }
 
+// TestGatheringFetchYields has a fetch hold records while it waits for more. It returns when memory gets short.
+func TestGatheringFetchYields(t *testing.T) {
+	t.Parallel()
+	g := newRig(t, nil)
+	c, q := g.dial(t, "boss"), example(kmsg.Fetch, 4, "shop.orders", "").(*kmsg.FetchRequest)
+	c.must(produceOf(400 << 10))
+	q.MinBytes, q.MaxWaitMillis = 1<<20, 300_000
+	_, _ = c.Write(frame(q))
+	answered := make(chan error, 1)
+	go func() {
+		_, err := c.receive(q)
+		answered <- err
+	}()
+	other := gate.Account{Budget: g.config.Gate.Responses}
+	testenv.Eventually(t, "the fetch returns", func() bool { return !other.Take(rigBudget) && len(answered) > 0 })
+	if err := <-answered; err != nil {
+		t.Error(err)
+	}
+}
+
 // TestSharedConnections refuses a client while another protocol has all connections.
 func TestSharedConnections(t *testing.T) {
 	t.Parallel()

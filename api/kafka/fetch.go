@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/api/gate"
 	"leat/api/groups"
 	"leat/api/kafka/recordbatch"
 	"leat/internal/bus"
@@ -56,7 +57,14 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		if f.urgent || len(f.idle) == 0 || f.bytes >= int(f.request.MinBytes) || waiting.Err() != nil {
 			return f.answer, nil
 		}
-		groups.Receive(append(f.idle, waiting.Done())...)
+		if r.responseMemory.Held() > gate.FreeBytes { // it does not wait for more while others need this memory
+			shortage := r.responseMemory.Budget.Shortage()
+			if groups.Receive(append(f.idle, waiting.Done(), shortage.Done())...); shortage.Err() != nil {
+				return f.answer, nil
+			}
+		} else {
+			groups.Receive(append(f.idle, waiting.Done())...)
+		}
 		if f.request.MinBytes > 1 {
 			select {
 			case <-waiting.Done():

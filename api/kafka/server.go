@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"hash/maphash"
 	"net"
 	"sync"
 
@@ -22,6 +23,7 @@ type Server struct {
 	groups     *coordinator.Groups
 	groupStore *groupStore
 	chunks     sync.Pool // of *chunk
+	seed       maphash.Seed
 
 	settings []setting // of topics, read-only
 }
@@ -31,6 +33,7 @@ func New(c Config) *Server {
 	c = c.withDefaults()
 	s := &Server{
 		config: c, limits: c.Limits, chunks: sync.Pool{New: func() any { return new(chunk) }},
+		seed:    maphash.MakeSeed(),
 		calls:   make(map[kmsg.Key]*served),
 		brokers: brokers{cluster: c.Node, address: c.Address},
 	}
