@@ -130,7 +130,9 @@ func TestSweep(t *testing.T) {
 		err := groupUpkeep{g.groupStore, g.groups}.sweep(t.Context(), time.Now().Add(step.before))
 		var listed []string
 		for _, group := range c.must(&kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse).Groups {
-			listed = append(listed, group.Group)
+			if group.ProtocolType == consumerProtocol { // without its record, a group with offsets has no type
+				listed = append(listed, group.Group)
+			}
 		}
 		if err != nil || !slices.Equal(listed, step.want) {
 			t.Errorf("groups %v, want %v: %v", listed, step.want, err)
