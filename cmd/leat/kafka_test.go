@@ -201,8 +201,12 @@ func TestKafkaGroup(t *testing.T) {
 	if err := n.client(t).ProduceSync(deadline(t), &kgo.Record{Topic: "work", Value: []byte("after the restart")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if got := poll(t, first, 1); len(got) != 1 || string(got[0].Value) != "after the restart" {
-		t.Errorf("after a restart of the node, the group goes on with %d records, first %s", len(got), got[0].Value)
+	var got []*kgo.Record
+	for ctx := deadline(t); len(got) == 0 && ctx.Err() == nil; { // a poll may first report that the node was away
+		got = first.PollFetches(ctx).Records()
+	}
+	if len(got) != 1 || string(got[0].Value) != "after the restart" {
+		t.Errorf("after a restart of the node, the group goes on with %d records: %v", len(got), got)
 	}
 }
 

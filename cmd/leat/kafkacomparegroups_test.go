@@ -31,7 +31,8 @@ func groupScenarios() []scenario {
 		{"limits of groups", compareGroupLimits},
 	} {
 		all = append(all, scenario{s.name, func(c *conversation) {
-			s.run(c.coordinatorOf(c.name("g")), c.name("g"), c.topic("t", 3))
+			c.awaitGroups(c.name("g"))
+			s.run(c, c.name("g"), c.topic("t", 3))
 		}})
 	}
 	return all

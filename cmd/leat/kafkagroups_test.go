@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,13 +12,13 @@ import (
 	"leat/internal/testenv"
 )
 
-// startKafkaCluster starts three nodes that serve Kafka's protocol.
+// startKafkaCluster starts three nodes that serve Kafka's protocol. The first one that runs is the preferred leader.
 func startKafkaCluster(t *testing.T) (nodes []*kafkaNode) {
 	t.Helper()
 	port, dir := testenv.Ports(t, 9), t.TempDir()
 	var list []string
 	for i := range 3 {
-		list = append(list, fmt.Sprintf("n%d:127.0.0.1:%d:1:%d", i, port+3*i, port+3*i+1))
+		list = append(list, fmt.Sprintf("n%d:127.0.0.1:%d:%d:%d", i, port+3*i, 3-i, port+3*i+1))
 	}
 	for i := range 3 {
 		id, kafka := fmt.Sprint("n", i), port+3*i+2
@@ -30,6 +29,14 @@ func startKafkaCluster(t *testing.T) (nodes []*kafkaNode) {
 		n.url = n.Ready(t)
 	}
 	return nodes
+}
+
+// awaitCoordinator returns a connection to a node once that coordinates the group "g".
+func awaitCoordinator(t *testing.T, n *kafkaNode) *conversation {
+	t.Helper()
+	c := converse(t, n.address())
+	c.awaitGroups("g")
+	return c
 }
 
 // again repeats a call while its answer asks a client to do so, and returns the last answer.
@@ -43,8 +50,8 @@ func again(t *testing.T, call func() string) (answer string) {
 }
 
 // checkTakeOver has the coordinator of a group with two members replaced, and checks that they continue as they were.
-// replace returns a connection to a running node.
-func checkTakeOver(c *conversation, replace func(coordinator string) *conversation) (a *wireMember) {
+// replace returns a connection to the new one.
+func checkTakeOver(c *conversation, replace func() *conversation) (a *wireMember) {
 	t := c.t
 	t.Helper()
 	a, b := c.member("g", "", "t"), c.member("g", "static", "t").subscribe("t", 1)
@@ -52,7 +59,7 @@ func checkTakeOver(c *conversation, replace func(coordinator string) *conversati
 	again(t, func() string { return a.commit("t", 0, 5, "text") })
 	again(t, func() string { return a.commit("t", 1, -2, "") })
 	before := c.groupState("g")
-	c = replace(c.address).coordinatorOf("g")
+	c = replace()
 	a.conversation, b.conversation = c.another(), c.another()
 	restarted := c.member("g", "static", "t")
 	for _, step := range []struct {
@@ -84,13 +91,13 @@ func TestKafkaGroupRestart(t *testing.T) {
 	n := startKafka(t, dir, 0)
 	c := converse(t, n.address())
 	c.topic("t", 2)
-	restart := func(string) *conversation {
+	restart := func() *conversation {
 		n.Kill()
 		n = startKafka(t, dir, n.port)
 		return c.another()
 	}
 	checkTakeOver(c, restart).leave()
-	c = restart("")
+	c = restart()
 	if got, want := c.groupState("g")+" "+c.deleteGroup("g"), `NONE Empty "consumer" "" [] NONE`; got != want {
 		t.Errorf("after the members have left: %s, want %s", got, want)
 	}
@@ -104,16 +111,11 @@ func TestKafkaGroupFailover(t *testing.T) {
 	if _, err := dial(t, nodes[0].url).CreateTopic(t.Context(), "t", new(2)); err != nil {
 		t.Fatal(err)
 	}
-	kill := func(chosen func(*kafkaNode) bool) {
-		i := slices.IndexFunc(nodes, chosen)
-		nodes[i].Kill()
-		nodes = slices.Delete(nodes, i, i+1)
-	}
-	m := checkTakeOver(converse(t, nodes[0].address()).coordinatorOf("g"), func(coordinator string) *conversation {
-		kill(func(n *kafkaNode) bool { return n.address() == coordinator })
-		return converse(t, nodes[0].address())
+	m := checkTakeOver(awaitCoordinator(t, nodes[0]), func() *conversation {
+		nodes[0].Kill()
+		return awaitCoordinator(t, nodes[1])
 	})
-	kill(func(n *kafkaNode) bool { return n.address() != m.address })
+	nodes[2].Kill()
 	var calls sync.WaitGroup
 	for name, call := range map[string]func(m *wireMember) string{
 		"OffsetCommit": func(m *wireMember) string { return m.commit("t", 0, 7, "") },

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,25 +13,12 @@ import (
 	"leat/internal/testenv"
 )
 
-// coordinatorOf returns a new connection to the coordinator of a group, once that has loaded its groups.
-func (c *conversation) coordinatorOf(group string) *conversation {
+// awaitGroups waits until this broker coordinates a group. Kafka first has to create its topic for offsets.
+func (c *conversation) awaitGroups(group string) {
 	c.t.Helper()
-	var at *conversation
-	testenv.Succeeds(c.t, "the group has a coordinator", func() error {
-		found := c.findCoordinator(group)
-		if found.ErrorCode != 0 {
-			return kerr.ErrorForCode(found.ErrorCode)
-		}
-		at = c.another()
-		at.address = net.JoinHostPort(found.Host, strconv.Itoa(int(found.Port)))
-		probe, err := net.Dial("tcp", at.address) // it may have been killed
-		if err != nil {
-			return err
-		}
-		_ = probe.Close()
-		return kerr.ErrorForCode(at.describeGroup(group).ErrorCode)
+	testenv.Eventually(c.t, "the group has a coordinator", func() bool {
+		return c.findCoordinator(group).ErrorCode == 0 && c.describeGroup(group).ErrorCode == 0
 	})
-	return at
 }
 
 func (c *conversation) findCoordinator(group string) kmsg.FindCoordinatorResponseCoordinator {
