@@ -32,6 +32,7 @@ type Table struct {
 
 // group is a group with its columns, as package entry writes them.
 type group struct {
+	size    int // of its cells and the values computed from them
 	key     string
 	in      *leaders // nil if the group is gone, and its row has yet to be withdrawn
 	by      codecs.Value
@@ -129,7 +130,9 @@ func (t *Table) set(b *dataflow.Batch, row int) error {
 		return nil
 	}
 	t.leave(g)
-	t.bytes += int64(len(t.row) - len(g.cells))
+	size := len(t.row) + len(by.Str) + len(t.per) // as if no other group had the same values of Per
+	t.bytes += int64(size - g.size)
+	g.size = size
 	g.by, g.cells, g.fresh, g.failed = by.Clone(), bytes.Clone(t.row), true, false
 	in := t.rankings[string(t.per)]
 	if in == nil {
@@ -160,7 +163,7 @@ func (t *Table) remove(key string) {
 func (t *Table) drop(g *group) {
 	if g.in == nil && !g.written {
 		delete(t.groups, g.key)
-		t.bytes -= int64(len(g.key)+len(g.cells)) + groupBytes
+		t.bytes -= int64(len(g.key)+g.size) + groupBytes
 	}
 }
 

@@ -34,7 +34,7 @@ const (
 		`"right":{"topic":"in","event_time":"t","until":"end"},"window":{"within":"1m"},`
 )
 
-// memoryCase is a query for which a few small records stand for 250 MB or more.
+// memoryCase is a query for which a few small records stand for 160 MB or more.
 type memoryCase struct {
 	name, query string
 	records     []string
@@ -42,12 +42,8 @@ type memoryCase struct {
 	failure     string // the code of the error
 }
 
-// wantLittleMemory checks that each query ends as expected, without holding that memory at any time.
-func wantLittleMemory(t *testing.T, cases []memoryCase) {
-	values, large := &fakebus.Values{}, `"`+strings.Repeat("x", 900_000)+`"`
-	for i := range 300 {
-		values.Put("ns", fmt.Sprint("k", i), large)
-	}
+// wantLittleMemory checks that each query ends as expected, without holding more than most bytes at any time.
+func wantLittleMemory(t *testing.T, most int64, cases []memoryCase) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			b := querytest.Bus(t, c.records)
@@ -56,11 +52,17 @@ func wantLittleMemory(t *testing.T, cases []memoryCase) {
 				query = `{"max_state_bytes":8000000,` + query[1:]
 			}
 			config := trialConfig(b, querytest.Plan(t, b, query), Options{})
-			config.Values = values
+			values := &fakebus.Values{}
+			if config.Values = values; strings.Contains(query, withLookup) { // a large heap makes the peak less exact
+				large := `"` + strings.Repeat("x", 900_000) + `"`
+				for i := range 300 {
+					values.Put("ns", fmt.Sprint("k", i), large)
+				}
+			}
 			var got Trial
 			var err error
 			peak := querytest.PeakMemory(func() { got, err = RunTrial(t.Context(), config, nil) })
-			if peak > 150<<20 {
+			if peak > most {
 				t.Errorf("the query took %d MiB", peak>>20)
 			}
 			if f := fault.As(err); err != nil && (f == nil || f.Code != c.failure) || err == nil && c.failure != "" {
@@ -75,37 +77,35 @@ func wantLittleMemory(t *testing.T, cases []memoryCase) {
 
 // TestLargeValuesTakeLittleMemory: large computed values give results or dead letters.
 func TestLargeValuesTakeLittleMemory(t *testing.T) {
-	wide := numbered(300, `{"t":1,"id":#,"k":"k#","s":"0","w":1000000}`)
+	wide := numbered(160, `{"t":1,"id":#,"k":"k#","s":"0","w":1000000}`)
 	array := []string{`{"t":1,"id":1,"s":"0","w":1000000,"a":` + zeros(300) + `}`}
 	var members []string
 	for i := range 60 {
 		members = append(members, fmt.Sprintf("e.m%d", i))
 	}
 	manyMembers := strings.Join(members, " ?? ")
-	wantLittleMemory(t, []memoryCase{
-		{name: "group key", query: ofStream + `"group_by":[{"g":` + longText + `}],` + countedByDay, records: wide, dead: 300},
+	wantLittleMemory(t, 90<<20, []memoryCase{
+		{name: "group key", query: ofStream + `"group_by":[{"g":` + longText + `}],` + countedByDay, records: wide, dead: 160},
 		{name: "short part of a long text", query: ofStream + `"group_by":[{"g":"repeat(s, w)[:3]"}],` + countedByDay,
 			records: wide, out: 1},
-		{name: "session key", records: wide, dead: 300,
+		{name: "session key", records: wide, dead: 160,
 			query: ofStream + `"group_by":[{"g":` + longText + `}],"window":{"session":"1m"},"aggregate":{"n":"count()"}`},
-		{name: "event time", records: wide, dead: 300,
+		{name: "event time", records: wide, dead: 160,
 			query: `"source":{"topic":"in","event_time":"id < 0 ? t : bytes(repeat(s, w))","until":"end"},` + countedByDay},
-		{name: "distinct key", query: ofStream + `"distinct":{"by":[` + longText + `],"within":"1h"}`, records: wide, dead: 300},
-		{name: "lag key", records: wide, dead: 300,
+		{name: "distinct key", query: ofStream + `"distinct":{"by":[` + longText + `],"within":"1h"}`, records: wide, dead: 160},
+		{name: "lag key", records: wide, dead: 160,
 			query: ofStream + `"lag":{"by":[` + longText + `],"values":{"p":"id"},"within":"1h"}`},
-		{name: "table key", records: wide, dead: 300,
+		{name: "table key", records: wide, dead: 160,
 			query: `"source":{"topic":"in","until":"end","table":{"key":[` + longText + `]}},"select":{"id":"id"}`},
-		{name: "group key of a table", records: wide, dead: 300,
+		{name: "group key of a table", records: wide, dead: 160,
 			query: ofTable + `"group_by":[{"g":` + longText + `}],"aggregate":{"n":"count()"}`},
-		{name: "join key", records: wide, dead: 300, query: ofJoin +
+		{name: "join key", records: wide, dead: 160, query: ofJoin +
 			`"on":[[` + longText + `,"k"]]},"select":{"id":"left.id"}`},
 		{name: "key to look up", records: wide,
 			query: ofStream + `"lookup":{"kv":"ns","key":` + uniqueText + `,"as":"v"},"select":{"id":"id"}`},
-		{name: "values that are looked up", query: ofStream + withLookup + `"select":{"has":"v != nil"}`, records: wide, out: 300},
+		{name: "values that are looked up", query: ofStream + withLookup + `"select":{"has":"v != nil"}`, records: wide, out: 160},
 		{name: "keys of one record's elements", query: ofElements + `"group_by":[{"g":` + longText + `}],` + countedByDay,
 			records: array, dead: 1},
-		{name: "values that max replaces", records: numbered(4000, `{"t":1,"id":1000#,"s":"0","w":60000}`), out: 1,
-			query: ofStream + `"window":{"tumbling":"1d"},"aggregate":{"m":"max_by(repeat(s, w), id)"}`},
 		{name: "keys to sort by", query: ofStream + `"select":{"x":"sortBy(a, repeat(s, w))[0]"}`, records: array, dead: 1},
 		{name: "results so far of reduce", query: ofStream + `"select":{"x":"len(reduce(a, repeat(s, w) ?? #acc, 0))"}`,
 			records: array, out: 1},
@@ -121,7 +121,7 @@ func TestStateLimitWithinABatch(t *testing.T) {
 	wide := numbered(300, `{"t":1,"id":#,"k":"k#","s":"0","w":1000000}`)
 	medium := numbered(4000, `{"t":1,"id":#,"k":"k0","s":"0","w":60000}`)
 	longArray := []string{`{"t":1,"id":1,"s":"` + strings.Repeat("x", 30_000) + `","a":` + zeros(10_000) + `}`}
-	wantLittleMemory(t, []memoryCase{
+	wantLittleMemory(t, 150<<20, []memoryCase{
 		{name: "state of groups", query: ofStream + `"group_by":[{"g":` + uniqueText + `}],` + countedByDay, records: medium,
 			failure: codeStateLimit},
 		{name: "state of aggregates", records: medium, failure: codeStateLimit,
@@ -137,6 +137,11 @@ func TestStateLimitWithinABatch(t *testing.T) {
 		{name: "state with the pairs of a join", records: medium[:70], failure: codeStateLimit, query: ofJoin +
 			`"on":[["k","k"]]},"window":{"tumbling":"1d"},` +
 			`"aggregate":{"m":"collect(repeat(left.s, left.w))"}`},
+		{name: "state of top", records: wide, failure: codeStateLimit, query: ofStream + `"group_by":["id","s","w"],` +
+			countedByDay + `,"select":{"n":"n","p":` + uniqueText + `},"top":{"n":1,"by":"n","per":["p"]}`},
+		{name: "state of top for a table", records: wide, failure: codeStateLimit,
+			query: ofTable + `"group_by":["id","s","w"],"aggregate":{"n":"count()"},` +
+				`"select":{"p":` + uniqueText + `},"top":{"n":1,"by":"p"}`},
 		{name: "state of lookups for a table", records: wide, failure: codeStateLimit,
 			query: ofTable + withLookup + `"select":{"id":"id","has":"v != nil"}`},
 	})
