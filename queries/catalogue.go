@@ -31,9 +31,9 @@ const (
 	sequenceKey   = "query-sequence"
 )
 
-// entry is the document of a query. Paused and Resumes may change, and an edit changes Spec too. A restart gives the
-// query a new version, with the same spec. When a rebuild is complete, the replaced version is added to the end of
-// Earlier.
+// entry is the document of a query. Paused, Resumes and Crashes may change, and an edit changes Spec too. A restart
+// gives the query a new version, with the same spec. When a rebuild is complete, the replaced version is added to the
+// end of Earlier.
 type entry struct {
 	Name      string `json:"name"`
 	CreatedMs int64  `json:"created_ms"`
@@ -41,6 +41,8 @@ type entry struct {
 	// Resumes grows whenever the query is resumed or edited: its job has to be started again, also
 	// by a node that has missed a pause.
 	Resumes uint64 `json:"resumes,omitempty"`
+	// Crashes counts how often a node has crashed since the query last caught up; absent if none has.
+	Crashes *crashRecord `json:"crashes,omitempty"`
 	queryVersion
 	// Rebuild is the version that is being built to replace the current one.
 	Rebuild *queryVersion `json:"rebuild,omitempty"`
@@ -122,7 +124,7 @@ func newStoredQuery(doc bus.Doc) (*storedQuery, error) {
 
 func (q *storedQuery) withVersion(v queryVersion, r role) *storedQuery {
 	other := parseVersion(entry{
-		Name: q.Name, CreatedMs: q.CreatedMs, Paused: q.Paused, Resumes: q.Resumes, queryVersion: v,
+		Name: q.Name, CreatedMs: q.CreatedMs, Paused: q.Paused, Resumes: q.Resumes, Crashes: q.Crashes, queryVersion: v,
 	})
 	other.version, other.role = q.version, r
 	return other

@@ -166,7 +166,7 @@ func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool)
 		}
 		e := q.entry
 		if e.Paused = paused; !paused {
-			e.Resumes++
+			e.Resumes, e.Crashes = e.Resumes+1, e.Crashes.resumed()
 		}
 		return false, putEntry(t, e)
 	})
@@ -179,7 +179,7 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 	return m.catalogue.alter(ctx, "restart", name, func(t *bus.Txn, ids *idSequence, q *storedQuery) (_ bool, err error) {
 		m.config.putCleanup(t, q.withEarlier()...)
 		e := q.entry
-		e.Earlier, e.Before, e.Run = nil, nil, ""
+		e.Earlier, e.Before, e.Run, e.Crashes = nil, nil, "", nil
 		if e.Formats, e.Zones, err = m.currentPins(ctx, q); err != nil {
 			return true, err
 		}

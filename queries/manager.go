@@ -42,6 +42,8 @@ type ManagerConfig struct {
 	Storage Storage
 	// Results is the retention of a query's logs if its spec has none.
 	Results bus.Retention
+	// Crashes tells whether the node crashed, so that a query that causes crashes is paused; nil = none ever is.
+	Crashes CrashLog
 	// Options apply to all jobs. They may be zero.
 	Options engine.Options
 	// StateBytes limits the memory for the state of all queries on this node together. A query
@@ -99,7 +101,7 @@ func NewManager(c ManagerConfig) *Manager {
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)
 	}
-	m.runner = newRunner(c, m.budget)
+	m.runner = newRunner(c, m.budget, newCrashGuard(c, m.catalogue))
 	m.history = &history{catalogue: m.catalogue, status: m.status, clock: c.Clock}
 	if c.Storage != nil {
 		m.trimmer = newTrimmer(c, m.catalogue, m.logs)
@@ -124,6 +126,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	background.Go(func() { (&rebuilder{m.config, m.catalogue, m.status}).run(ctx) })
 	background.Go(func() { m.history.run(ctx) })
 	background.Go(func() { (&strays{m.config, m.catalogue}).run(ctx) })
+	background.Go(func() { m.runner.guard.countCrash(ctx) })
 	for {
 		changed := m.config.Docs.DocsChanged(bus.MetaShard)
 		var moved <-chan struct{}

@@ -34,6 +34,9 @@ func (u *runner) startSinks(r *queryRun, q *storedQuery) {
 	}
 	for _, at := range order {
 		r.goroutines.Go(func() { // continues after the job has ended
+			if !r.awaitAdmission() {
+				return
+			}
 			for _, s := range sinks[at] {
 				u.pump(r, s)
 			}

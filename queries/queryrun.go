@@ -25,6 +25,8 @@ type queryRun struct {
 	goroutines sync.WaitGroup
 	current    atomic.Bool   // false while the version is being built; then its sinks have been started
 	found      atomic.Uint64 // generation of the query before a job of this run claims it
+	admitted   chan struct{} // closed when its job and its sinks may start
+	blamed     chan struct{} // signals that the catalogue counts crashes for it
 	ended      chan struct{} // closed once state is not running any more
 	gone       chan struct{} // closed once it has been stopped and its goroutines have ended
 	monitor    *monitor
@@ -38,10 +40,21 @@ type queryRun struct {
 func newQueryRun(ctx context.Context, q *storedQuery, clock engine.Clock) *queryRun {
 	r := &queryRun{
 		query: q, ended: make(chan struct{}), gone: make(chan struct{}), state: stateRunning,
+		admitted: make(chan struct{}), blamed: make(chan struct{}, 1),
 		waiters: map[log.Offset]chan struct{}{}, monitor: newMonitor(q.Name, clock),
 	}
 	r.ctx, r.stop = context.WithCancel(ctx)
 	return r
+}
+
+// awaitAdmission waits until the crashGuard lets the run start. It returns false if the run is stopped first.
+func (r *queryRun) awaitAdmission() bool {
+	select {
+	case <-r.admitted:
+		return true
+	case <-r.ctx.Done():
+		return false
+	}
 }
 
 func (r *queryRun) end(state string, err error) {

@@ -32,6 +32,7 @@ type monitor struct {
 	activity   engine.Activity
 	phaseSince time.Time
 	holdSince  time.Time
+	rested     bool                   // a job has had nothing to read
 	ended      bool                   // the job has completed or failed
 	err        error                  // of the last job, until another one has made progress
 	sinks      map[string]waitingSink // by sinkKey
@@ -62,7 +63,7 @@ func (m *monitor) jobIs(a engine.Activity) {
 	if a.Phase != engine.Starting || m.activity.Phase != engine.Starting { // attempts to start add up
 		m.phaseSince = now
 	}
-	m.activity = a
+	m.activity, m.rested = a, m.rested || a.Phase == engine.Resting
 }
 
 // jobFailed records why the job is started again.

@@ -17,6 +17,7 @@ type runner struct {
 	ManagerConfig
 	budget *engine.Budget // nil = none
 	feeds  *feeds.Cache
+	guard  *crashGuard
 
 	mu   sync.Mutex
 	runs map[string]*queryRun // by id
@@ -25,8 +26,10 @@ type runner struct {
 // feedBytes bounds the decoded records that are kept for queries which are behind others.
 const feedBytes = 64 << 20
 
-func newRunner(c ManagerConfig, budget *engine.Budget) *runner {
-	return &runner{ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), runs: map[string]*queryRun{}}
+func newRunner(c ManagerConfig, budget *engine.Budget, guard *crashGuard) *runner {
+	return &runner{
+		ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), guard: guard, runs: map[string]*queryRun{},
+	}
 }
 
 // find returns the run of a query by its id; nil if it does not run here.
@@ -48,7 +51,14 @@ func (u *runner) start(ctx context.Context, q *storedQuery) {
 	if q.role == current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
 	}
+	if q.Crashes != nil && q.Crashes.ID == q.ID {
+		select {
+		case r.blamed <- struct{}{}:
+		default:
+		}
+	}
 	if !runs {
+		r.goroutines.Go(func() { u.guard.watch(r) })
 		r.goroutines.Go(func() { u.supervise(r) })
 		r.goroutines.Go(func() { u.publish(r) })
 	}
@@ -70,6 +80,7 @@ func (u *runner) stopOthers(running map[string]*storedQuery) (stopped []string) 
 	}
 	for _, r := range list {
 		r.goroutines.Wait()
+		u.guard.unlist(r)
 		u.mu.Lock()
 		delete(u.runs, r.query.ID)
 		u.mu.Unlock()
@@ -86,6 +97,9 @@ const (
 
 // supervise runs jobs of a query until it is completed, has failed permanently or is stopped.
 func (u *runner) supervise(r *queryRun) {
+	if !r.awaitAdmission() {
+		return
+	}
 	delay := firstRunBackoff
 	for attempt := 1; ; attempt++ {
 		began := u.Clock.Now()

@@ -201,6 +201,7 @@ func (m *Manager) addWaits(s *Status, q *storedQuery, r *queryRun, saved *engine
 	for _, w := range now.Waits {
 		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
 	}
+	q.Crashes.describe(s, q)
 	s.Sinks, err = m.sinkStatus(q, now.Sinks)
 	for i := range s.Sinks {
 		if s.Sinks[i].Skipped > 0 {

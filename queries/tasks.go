@@ -27,7 +27,7 @@ type queryPeers struct {
 }
 
 func (c *ManagerConfig) peersOf(q *storedQuery) engine.Peers {
-	if c.Peers == nil {
+	if c.Peers == nil || q.Crashes != nil { // a query that may have crashed a node gets no help from others
 		return nil
 	}
 	return queryPeers{c.Peers, q}

@@ -119,7 +119,7 @@ func drawQueries(w, warnings io.Writer, list []client.Query) error {
 			continue
 		}
 		for v := q; v != nil; v = v.Rebuild {
-			if v.State == "failed" {
+			if v.State == "failed" || v.State == "paused" && v.Error != nil {
 				reasons = append(reasons, fmt.Sprintf("%s: %v", q.Name, v.Error))
 			}
 			for _, warning := range v.Warnings {
@@ -139,6 +139,9 @@ func noteOf(q *client.Query) string {
 	var notes []string
 	if q.State == "failed" {
 		notes = append(notes, "has failed")
+	}
+	if q.State == "paused" && q.Error != nil {
+		notes = append(notes, "paused after crashes")
 	}
 	for _, w := range q.Waiting {
 		notes = append(notes, "waiting ("+w.Reason+")")

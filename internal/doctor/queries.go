@@ -43,6 +43,9 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 		warn(fmt.Sprintf("it has failed: %v", q.Error), fmt.Sprintf(`remove the cause; then "leat query pause %s" and `+
 			`"leat query resume %[1]s" continue it from its last epoch`, q.Name))
 	}
+	if q.State == "paused" && q.Error != nil {
+		warn(fmt.Sprint(q.Error), "the log of the node that crashed has the details")
+	}
 	for _, w := range q.Waiting {
 		warn(w.Message, w.Advice)
 	}

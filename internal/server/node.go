@@ -31,6 +31,7 @@ type runningNode struct {
 	URL      string
 	node     *cluster.Node
 	manager  *queries.Manager
+	crashes  *crashLog
 	server   *transport.Server
 	listener net.Listener
 	logger   *slog.Logger
@@ -158,6 +159,7 @@ func closeNode(n *cluster.Node) error {
 func (e *runningNode) Run(ctx context.Context, ready func() error, further ...stage) error {
 	stages := append([]stage{
 		{"log", e.node.Run},
+		{"crashes", e.crashes.run},
 		{"queries", e.manager.Run},
 		{"http", e.serveHTTP},
 	}, further...)

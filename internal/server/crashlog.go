@@ -1,0 +1,178 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The files of a crashLog in the data directory. They only have to outlast the process, not the machine, so they are
+// not synced. A missing or damaged one means that there was no crash.
+const (
+	catchingUpFile  = "catching-up.json" // see catchingUp; absent while no query is catching up
+	crashOutputFile = "crash.txt"        // what the Go runtime prints when it ends the process; empty until then
+)
+
+// catchingUp is the content of catchingUpFile.
+type catchingUp struct {
+	IDs []string `json:"ids"`
+	// OOMKills is how many processes the kernel had killed for lack of memory when the file was written.
+	OOMKills int64 `json:"oom_kills"`
+	// Short means that the process was using nearly all of its memory.
+	Short bool `json:"short_of_memory,omitempty"`
+}
+
+const (
+	shortPercent = 80 // of the available memory
+	memoryPoll   = 100 * time.Millisecond
+)
+
+// crashLog implements queries.CrashLog. A process that the kernel kills for lack of memory gets the same signal as one
+// that an operator kills. So the end of a process counts as a crash only if there is evidence: output of the runtime,
+// a kill in the counter of the kernel, or a shortage of memory just before.
+type crashLog struct {
+	dir     string
+	machine fs.FS // has /proc and /sys
+	logger  *slog.Logger
+	cause   string   // how the previous process crashed; "" if it did not
+	ids     []string // its list, if it crashed
+
+	mu     sync.Mutex
+	now    catchingUp
+	failed bool // the last write
+}
+
+// openCrashLog reads what the previous process has left in a data directory, which the caller must have locked.
+func openCrashLog(dir string, machine fs.FS, logger *slog.Logger) *crashLog {
+	l := &crashLog{dir: dir, machine: machine, logger: logger}
+	var before catchingUp
+	if text, err := os.ReadFile(filepath.Join(dir, catchingUpFile)); err != nil || json.Unmarshal(text, &before) != nil {
+		before = catchingUp{}
+	}
+	switch l.cause = causeIn(filepath.Join(dir, crashOutputFile)); {
+	case l.cause != "":
+	case l.oomKills() > before.OOMKills:
+		l.cause = "was killed when the machine or its control group ran out of memory"
+	case before.Short:
+		l.cause = "was killed while it was short of memory"
+	}
+	if l.cause != "" {
+		l.ids = before.IDs
+	}
+	l.Set(nil)
+	if err := os.WriteFile(filepath.Join(dir, crashOutputFile), nil, 0o600); err != nil {
+		logger.Warn("crashes of the node cannot be recorded", "error", err)
+	}
+	return l
+}
+
+// causeIn describes the crash whose output is in a file. It returns "" if there is none.
+func causeIn(file string) string {
+	f, err := os.Open(file)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, 4<<10))
+	text := strings.TrimSpace(string(head))
+	has := func(part string) bool { return strings.Contains(text, part) }
+	switch {
+	case !has("goroutine ") && !has("runtime stack:"):
+		return ""
+	case strings.HasPrefix(text, "SIGQUIT"), strings.HasPrefix(text, "SIGABRT"):
+		return "" // these signals are how operators ask for the stacks
+	case has("out of memory"), has("runtime.sysMap"), has("runtime.(*mcache).alloc"), has("runtime.(*mcache).refill"):
+		return "ran out of memory"
+	}
+	return "ended with a panic or a fatal error, which is in its log"
+}
+
+func (l *crashLog) oomKills() int64 { return numberAfter(l.machine, "proc/vmstat", "oom_kill ") }
+
+// Crash implements queries.CrashLog.
+func (l *crashLog) Crash() (cause string, ids []string) { return l.cause, l.ids }
+
+// Set implements queries.CrashLog.
+func (l *crashLog) Set(ids []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.now.IDs = ids
+	l.write()
+}
+
+// write stores the list. If it cannot, queries run unguarded, which is better than not at all.
+func (l *crashLog) write() {
+	name := filepath.Join(l.dir, catchingUpFile)
+	var err error
+	if len(l.now.IDs) > 0 {
+		l.now.OOMKills = l.oomKills()
+		text, _ := json.Marshal(l.now) // cannot fail
+		if err = os.WriteFile(name+".part", text, 0o600); err == nil {
+			err = os.Rename(name+".part", name)
+		}
+	}
+	if len(l.now.IDs) == 0 || err != nil { // an outdated list could blame the wrong queries
+		if gone := os.Remove(name); !errors.Is(gone, fs.ErrNotExist) {
+			err = errors.Join(err, gone)
+		}
+	}
+	if err != nil && !l.failed {
+		l.logger.Warn("the queries that are catching up cannot be recorded", "error", err)
+	}
+	l.failed = err != nil
+}
+
+// run collects the evidence of a crash until ctx ends.
+func (l *crashLog) run(ctx context.Context) error {
+	if err := l.captureOutput(); err != nil {
+		l.logger.Warn("crashes of the node cannot be recorded", "error", err)
+	}
+	defer func() { _ = debug.SetCrashOutput(nil, debug.CrashOptions{}) }() // cannot fail without a file
+	available := availableMemory(l.machine)
+	tick := time.NewTicker(memoryPoll)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			l.checkMemory(available)
+		}
+	}
+}
+
+// captureOutput makes the runtime print a crash to crashOutputFile, in addition to the standard error.
+func (l *crashLog) captureOutput() error {
+	f, err := os.OpenFile(filepath.Join(l.dir, crashOutputFile), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close() // the runtime has its own descriptor
+	if err := debug.SetCrashOutput(f, debug.CrashOptions{}); err != nil {
+		return fmt.Errorf("redirect the output of crashes: %w", err)
+	}
+	return nil
+}
+
+// checkMemory records whether memory is short. That is the only evidence of killers that the kernel does not count,
+// such as systemd-oomd.
+func (l *crashLog) checkMemory(available int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	short := len(l.now.IDs) > 0 && available > 0 &&
+		numberAfter(l.machine, "proc/self/status", "RssAnon:")<<10 > available/100*shortPercent
+	if short != l.now.Short {
+		l.now.Short = short
+		l.write()
+	}
+}

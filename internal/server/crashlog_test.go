@@ -1,0 +1,65 @@
+package server
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// TestCrashLog: the end of a process counts as a crash only with evidence, and only once.
+func TestCrashLog(t *testing.T) {
+	t.Parallel()
+	const stack = "\n\ngoroutine 7 [running]:\nmain.f()\n"
+	for _, c := range []struct {
+		name       string
+		output     string
+		kills      int
+		usedKiB    []int // of 1000, at each check
+		list, want string
+	}{
+		{name: "kill -9", usedKiB: []int{500}},
+		{name: "kill -QUIT", output: "SIGQUIT: quit" + stack},
+		{name: "damaged output", output: "\x00\xff"},
+		{name: "damaged list", list: `{"ids":["7"`, kills: 1},
+		{name: "shortage that has passed", usedKiB: []int{900, 500}},
+		{name: "reboot", kills: -2},
+		{name: "panic", output: "panic: boom" + stack, want: "panic"},
+		{name: "failed allocation", output: "\nruntime stack:\nruntime.throw()\nruntime.sysMapOS()" + stack, want: "ran out"},
+		{name: "OOM killer", kills: 1, want: "control group"},
+		{name: "another killer", usedKiB: []int{500, 900}, want: "short of memory"},
+	} {
+		dir, logger, machine := t.TempDir(), slog.New(slog.DiscardHandler), fstest.MapFS{}
+		set := func(name, format string, n int) { machine[name] = &fstest.MapFile{Data: fmt.Appendf(nil, format, n)} }
+		write := func(name, text string) {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		set("proc/vmstat", "pgfault 9\noom_kill %d\n", 2)
+		l := openCrashLog(dir, machine, logger)
+		l.Set([]string{"7", "3"})
+		for _, used := range c.usedKiB {
+			set("proc/self/status", "RssAnon:\t %d kB\n", used)
+			l.checkMemory(1000 << 10)
+		}
+		if write(crashOutputFile, c.output); c.list != "" {
+			write(catchingUpFile, c.list)
+		}
+		set("proc/vmstat", "oom_kill %d\n", 2+c.kills)
+
+		next := openCrashLog(dir, machine, logger)
+		cause, ids := next.Crash()
+		if c.want == "" && ids != nil || c.want != "" && !(strings.Contains(cause, c.want) && slices.Equal(ids, []string{"7", "3"})) {
+			t.Errorf("%s: %q with %v", c.name, cause, ids)
+		}
+		next.Set([]string{"7"})
+		if cause, ids := openCrashLog(dir, machine, logger).Crash(); ids != nil {
+			t.Errorf("%s: the kill -9 after it counts as %q", c.name, cause)
+		}
+	}
+}

@@ -1,0 +1,300 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/internal/bus"
+)
+
+// A query that crashes its node does so again after each restart, because it continues with the same records. In a
+// cluster it also crashes the next node that runs it. The crashGuard ends such a loop:
+//
+//   - From its start until it has caught up with its sources, a run is listed in the CrashLog of the node.
+//   - After a crash, the node counts it in the catalogue for the queries that were listed. So the crashes of all nodes
+//     add up.
+//   - From isolateAfter crashes on, a query starts only when no other one is catching up on the node. That separates
+//     the query that is to blame from those that happened to start with it.
+//   - From pauseAfter crashes on, a query is paused if no other one was listed.
+//   - A query that catches up loses its count.
+
+// CrashLog keeps a list of IDs beyond the end of the process.
+type CrashLog interface {
+	// Crash returns how the previous process crashed, such as "ran out of memory", and the list that it had then. The
+	// list is empty if that process was stopped, or was killed for no reason that the node can see.
+	Crash() (cause string, ids []string)
+	// Set replaces the list. It takes ownership of ids.
+	Set(ids []string)
+}
+
+const (
+	isolateAfter = 2
+	pauseAfter   = 3
+	// pauseAllAfter is the count at which a query is paused although others were catching up, too.
+	pauseAllAfter = 6
+)
+
+const (
+	// settleTime is how often runs are checked, and how long a node has to survive after one has caught up.
+	settleTime = 250 * time.Millisecond
+	// trustAfter is the time after which a run is removed from the list although it is still behind.
+	trustAfter = 10 * time.Minute
+	// turnTime is the longest that an isolated query waits after the start of another one. It doubles with each
+	// further crash.
+	turnTime = 30 * time.Second
+)
+
+// crashRecord is the part of a query's entry that counts the crashes since the query last caught up.
+type crashRecord struct {
+	Count int    `json:"count"`
+	ID    string `json:"id"`    // of the version that was catching up
+	Cause string `json:"cause"` // of the last crash
+	// Last means that no query had started after this one, which makes it the likeliest cause. It gets the first turn.
+	Last bool `json:"last,omitempty"`
+	// Paused means that the query is paused because of the crashes.
+	Paused bool `json:"paused,omitempty"`
+	// By is the owner name of the manager that counted the last crash, so that it does not count it twice.
+	By string `json:"by"`
+}
+
+// isolates reports whether a version has to start alone. c may be nil.
+func (c *crashRecord) isolates(id string) bool {
+	return c != nil && c.ID == id && c.Count >= isolateAfter
+}
+
+// resumed returns the record for a query that is resumed. One more crash pauses it again. c may be nil.
+func (c *crashRecord) resumed() *crashRecord {
+	if c == nil {
+		return nil
+	}
+	next := *c
+	next.Paused = false
+	return &next
+}
+
+// describe adds the crashes to the status of a version. c may be nil.
+func (c *crashRecord) describe(s *Status, q *storedQuery) {
+	if !c.isolates(q.ID) && (c == nil || !c.Paused) {
+		return
+	}
+	what := fmt.Sprintf("a node crashed %d times in a row while the query was catching up, and the last time it %s",
+		c.Count, c.Cause)
+	if !c.Paused {
+		s.Warnings = append(s.Warnings, what+"; the query starts when no other one is catching up")
+		return
+	}
+	s.Error = fmt.Sprintf(`paused because %s; change the query or give the node more memory, then "leat query resume %s"`,
+		what, q.Name)
+}
+
+// crashGuard decides when the runs of a node start. It is safe for concurrent use.
+type crashGuard struct {
+	ManagerConfig
+	catalogue *catalogue
+	cause     string
+	suspects  []string      // IDs of the versions that were listed when the previous process crashed
+	counted   chan struct{} // closed once that crash is in the catalogue
+
+	mu        sync.Mutex
+	listed    []string // IDs, in the order in which their runs started
+	lastStart time.Time
+}
+
+func newCrashGuard(c ManagerConfig, catalogue *catalogue) *crashGuard {
+	g := &crashGuard{ManagerConfig: c, catalogue: catalogue, counted: make(chan struct{})}
+	if c.Crashes != nil {
+		g.cause, g.suspects = c.Crashes.Crash()
+	}
+	return g
+}
+
+// countCrash counts the crash of the previous process. It tries until it has succeeded or ctx ends.
+func (g *crashGuard) countCrash(ctx context.Context) {
+	if len(g.suspects) == 0 {
+		return
+	}
+	counted := g.retry(ctx, func() error {
+		if err := g.catalogue.change(ctx, g.blame); err != nil {
+			return err
+		}
+		return g.Topics.Barrier(ctx, bus.MetaShard) // the runs that wait read the new counts
+	})
+	if !counted {
+		return
+	}
+	for _, q := range g.suspectedQueries() {
+		if c := q.Crashes; c != nil && c.Paused {
+			g.Logger.Error("queries: a query is paused because the node crashed repeatedly while it was catching up",
+				"query", q.Name, "crashes", c.Count, "cause", c.Cause)
+		} else if c != nil {
+			g.Logger.Warn("queries: the node crashed while a query was catching up",
+				"query", q.Name, "crashes", c.Count, "cause", c.Cause)
+		}
+	}
+	close(g.counted)
+}
+
+// retry calls try until it succeeds. It returns false if ctx ends first.
+func (g *crashGuard) retry(ctx context.Context, try func() error) bool {
+	for delay := firstRunBackoff; try() != nil; delay = min(2*delay, maxRunBackoff) {
+		if !g.sleep(ctx, delay) {
+			return false
+		}
+	}
+	return true
+}
+
+// sleep returns false if ctx ends before the time has passed.
+func (g *crashGuard) sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-g.Clock.After(d):
+		return true
+	}
+}
+
+func (g *crashGuard) suspectedQueries() []*storedQuery {
+	all, _ := g.catalogue.all() // a query that cannot be decoded does not run
+	return slices.DeleteFunc(all, func(q *storedQuery) bool { return !slices.ContainsFunc(g.suspects, q.has) })
+}
+
+// blame adds the crash of the previous process to the entries of the suspects.
+func (g *crashGuard) blame(t *bus.Txn, _ *idSequence) (done bool, err error) {
+	t.Frees = true // a full disk must not keep the suspects from starting
+	suspected := g.suspectedQueries()
+	for _, q := range suspected {
+		before := q.Crashes
+		if q.Paused || before != nil && before.By == g.Owner {
+			continue
+		}
+		c := crashRecord{Count: 1, Cause: g.cause, By: g.Owner}
+		if before != nil && q.has(before.ID) {
+			c.Count += before.Count
+		}
+		for i, id := range g.suspects {
+			if q.has(id) {
+				c.ID, c.Last = id, i == len(g.suspects)-1
+			}
+		}
+		c.Paused = c.Count >= pauseAfter && len(suspected) == 1 || c.Count >= pauseAllAfter
+		e := q.entry
+		e.Crashes, e.Paused = &c, c.Paused
+		if err := putEntry(t, e); err != nil {
+			return true, err
+		}
+	}
+	return len(t.Puts) == 0, nil
+}
+
+// watch lets a run start, lists it until it has caught up, and from then on removes crashes that are counted for it. It
+// returns when the run is stopped. The caller calls unlist once all goroutines of the run have ended.
+func (g *crashGuard) watch(r *queryRun) {
+	if g.Crashes == nil {
+		close(r.admitted)
+		return
+	}
+	if !g.admit(r) {
+		return
+	}
+	close(r.admitted)
+	began := g.Clock.Now()
+	for caughtUp := false; !caughtUp; {
+		caughtUp = r.monitor.hasCaughtUp() || g.Clock.Now().Sub(began) >= trustAfter
+		if !g.sleep(r.ctx, settleTime) {
+			return
+		}
+	}
+	g.unlist(r)
+	for {
+		select {
+		case <-r.blamed: // possibly for an old crash, which another node has counted only now
+			g.retry(r.ctx, func() error { return g.acquit(r) })
+		case <-r.ctx.Done():
+			return
+		}
+	}
+}
+
+// admit waits until a run may start, and lists it. It returns false if the run is not to start.
+func (g *crashGuard) admit(r *queryRun) bool {
+	id, c := r.query.ID, r.query.Crashes
+	if slices.Contains(g.suspects, id) {
+		select {
+		case <-g.counted:
+		case <-r.ctx.Done():
+			return false
+		}
+		if q, err := g.catalogue.find(r.query.Name); err == nil {
+			if c = q.Crashes; q.Paused {
+				return false // reconcile stops the run
+			}
+		}
+	}
+	if !c.isolates(id) {
+		return g.list(id, 0)
+	}
+	wait := 2 * settleTime // lets the other queries go first
+	if c.Last {
+		wait = settleTime
+	}
+	for ; g.sleep(r.ctx, wait); wait = settleTime {
+		if g.list(id, turnTime<<min(c.Count-isolateAfter, 4)) {
+			return true
+		}
+		if !c.Last && !g.sleep(r.ctx, settleTime) {
+			break
+		}
+	}
+	return false
+}
+
+// list adds a run to the list, unless that has others of which one started less than patience ago.
+func (g *crashGuard) list(id string, patience time.Duration) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.Clock.Now()
+	if patience > 0 && len(g.listed) > 0 && now.Sub(g.lastStart) < patience {
+		return false
+	}
+	g.listed, g.lastStart = append(g.listed, id), now
+	g.Crashes.Set(slices.Clone(g.listed))
+	return true
+}
+
+// unlist removes a run from the list, if it is there.
+func (g *crashGuard) unlist(r *queryRun) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if at := slices.Index(g.listed, r.query.ID); at >= 0 {
+		g.listed = slices.Delete(g.listed, at, at+1)
+		g.Crashes.Set(slices.Clone(g.listed))
+	}
+}
+
+// acquit removes the count of a run that has caught up.
+func (g *crashGuard) acquit(r *queryRun) error {
+	return g.catalogue.alter(r.ctx, "change", r.query.Name, func(t *bus.Txn, _ *idSequence, q *storedQuery) (bool, error) {
+		if q.Paused || q.Crashes == nil || q.Crashes.ID != r.query.ID {
+			return true, nil
+		}
+		e := q.entry
+		e.Crashes, t.Frees = nil, true
+		return false, putEntry(t, e)
+	})
+}
+
+// hasCaughtUp reports whether the job has once had nothing to read, or has ended, and each sink has written or failed.
+func (m *monitor) hasCaughtUp() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.sinks {
+		if s.err == nil {
+			return false
+		}
+	}
+	return m.rested || m.ended
+}
