@@ -87,6 +87,10 @@ func (g *Table) Add(values ...any) {
 	g.Rows = append(g.Rows, row)
 }
 
+// maxCellWidth is the width from which a cell is wrapped. All rows are padded to the widest cell, so one value of a
+// megabyte would otherwise make a gigabyte of a thousand rows.
+const maxCellWidth = 4096
+
 func (g *Table) alignRight(column int) {
 	if g.Right == nil {
 		g.Right = make(map[int]bool)
@@ -114,7 +118,11 @@ func (g *Table) Write(w io.Writer) error {
 	for _, cells := range g.Rows {
 		row := make(table.Row, len(cells))
 		for i, cell := range cells {
-			row[i] = Printable(cell)
+			printable := Printable(cell)
+			if len(printable) > maxCellWidth {
+				printable = text.WrapText(printable, maxCellWidth)
+			}
+			row[i] = printable
 		}
 		t.AppendRow(row)
 	}
