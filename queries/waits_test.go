@@ -52,9 +52,9 @@ func (b *faultyBus) Read(topic string, p int32, from log.Offset, maxBytes int, b
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
 }
 
-func (b *faultyBus) Barrier(ctx context.Context) error {
+func (b *faultyBus) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	b.hang(ctx, "barrier")
-	return b.Bus.Barrier(ctx)
+	return b.Bus.Barrier(ctx, shard, topics...)
 }
 
 // wantWait checks that the query "q" is running and has a wait whose text contains all parts, and no other reason. The
