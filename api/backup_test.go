@@ -72,7 +72,7 @@ func TestSlowBackupDownload(t *testing.T) {
 		reads int
 		whole bool
 	}{
-		"slow": {timeout / 10, 15, true}, "pausing": {timeout / 4, 1, true}, "stopped": {testenv.Patience, 1, false},
+		"slow": {timeout / 10, 23, true}, "pausing": {timeout / 4, 1, true}, "stopped": {testenv.Patience, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -12,25 +13,29 @@ import (
 // strayEvery is the interval at which the leader of a shard looks for partitions of deleted topics.
 const strayEvery = time.Second
 
-// dropStrays drops the partitions of deleted topics from the shards whose leader is this node, until ctx ends.
+// dropStrays calls dropDeleted periodically, until ctx ends.
 //
-// DeleteTopic only drops them from the shards that the topic table names. A partition that is moving is also in a
-// second shard, and the move may open it there after the deletion.
+// DeleteTopic may be interrupted, and only drops partitions from the shards that the topic table names. A partition
+// that is moving is also in a second shard, and the move may open it there after the deletion.
 func (t *Topics) dropStrays(ctx context.Context) {
 	for range every(ctx, strayEvery) {
-		for _, s := range t.shards.data() {
-			if !s.leads() {
-				continue
-			}
-			if err := t.dropDeleted(ctx, s); err != nil && ctx.Err() == nil {
-				t.config.Logger.Debug("partitions of deleted topics not dropped yet", "shard", s.id, "error", err)
-			}
+		if err := t.dropDeleted(ctx); err != nil && ctx.Err() == nil {
+			t.config.Logger.Debug("partitions of deleted topics not dropped yet", "error", err)
 		}
 	}
 }
 
-// dropDeleted drops the partitions of deleted topics from a shard whose leader is this node.
-func (t *Topics) dropDeleted(ctx context.Context, s *shard) error {
+// dropDeleted drops the partitions of deleted topics from the shards whose leader is this node.
+func (t *Topics) dropDeleted(ctx context.Context) (err error) {
+	for _, s := range t.shards.data() {
+		if s.leads() {
+			err = errors.Join(err, t.dropDeletedIn(ctx, s))
+		}
+	}
+	return err
+}
+
+func (t *Topics) dropDeletedIn(ctx context.Context, s *shard) error {
 	unknown := func(ids []uint64) []uint64 {
 		known := make(map[uint64]bool)
 		for _, topic := range t.shards.meta().store.Topics() {

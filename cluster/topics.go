@@ -329,7 +329,7 @@ func (t *Topics) DeleteTopic(ctx context.Context, name string) error {
 }
 
 // drop removes the remains of a topic that has been deleted from the table: its partitions in the given shards, even if
-// this node does not know them yet, and its retention policies. It leaves a shard that is down to reconcile.
+// this node does not know them yet, and its retention policies. It leaves a shard that is down to dropStrays.
 func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shard) error {
 	for _, s := range shards {
 		if s.isDown() {
@@ -346,25 +346,15 @@ func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shard) error 
 }
 
 // reconcile completes changes of topics that a crash has interrupted between the metadata shard and the data shards. It
-// opens the partitions of topics that are in the table, and drops those of topics that are not.
+// opens the partitions of topics that are in the table, and deletes the policies of topics that are not.
 func (t *Topics) reconcile(ctx context.Context) error {
 	if err := t.shared.changes.lock(ctx, allChanges); err != nil {
 		return err
 	}
 	defer t.shared.changes.slots.Release(allChanges)
-	stored, limited := make(map[*shard][]uint64), t.storage.topicsWithPolicies()
-	for _, s := range t.shards.data() {
-		if s.isDown() {
-			continue
-		}
-		ids, err := reads.Do(s.contents, reads.Topics(0))
-		if err != nil {
-			return err
-		}
-		stored[s] = ids
-	}
-	// Read the table after the stored partitions and policies: a topic is added to the table before these exist, so a
-	// topic that has some but is not in the table was deleted.
+	// Read the table after the policies: a topic is added to the table before it has any, so a topic that has some but
+	// is not in the table was deleted.
+	limited := t.storage.topicsWithPolicies()
 	if err := t.shards.confirm(ctx, bus.MetaShard); err != nil {
 		return err
 	}
@@ -375,16 +365,6 @@ func (t *Topics) reconcile(ctx context.Context) error {
 			return err
 		}
 	}
-	for s, topics := range stored {
-		for _, id := range topics {
-			if known[id] {
-				continue
-			}
-			if err := t.drop(ctx, id, []*shard{s}); err != nil {
-				return err
-			}
-		}
-	}
 	for _, id := range limited {
 		if known[id] {
 			continue
@@ -393,7 +373,7 @@ func (t *Topics) reconcile(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return t.dropDeleted(ctx)
 }
 
 // Partition returns the status of a partition on this node. The error is also NotFound "unknown_topic" if this node

@@ -137,7 +137,8 @@ func (a Arrival) In(r *Replica) (bool, error) {
 	return p.Next() > a.After, nil
 }
 
-// Topics reads the IDs of the topics with partitions in the shard. It has no arguments.
+// Topics reads the IDs of the topics with partitions in the shard. It has no arguments. Only nodes of release 0.3
+// send it.
 type Topics int
 
 // In implements Read.
