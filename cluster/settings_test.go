@@ -128,12 +128,14 @@ func TestCompactionLags(t *testing.T) {
 	for name, test := range map[string]struct {
 		named     bus.NamedSettings
 		deletions time.Duration
+		large     int           // further records of a MiB, which make a compaction worthwhile at once
 		kept, due time.Duration // all records are there at the first age, and compacted at the second
 	}{
-		"neither":              {nil, 24 * time.Hour, 23 * time.Hour, 25 * time.Hour},
-		"a minimum":            {bus.NamedSettings{bus.MinCompactionLag: day}, time.Minute, 23 * time.Hour, 25 * time.Hour},
-		"a maximum":            {bus.NamedSettings{bus.MaxCompactionLag: hour}, 24 * time.Hour, 50 * time.Minute, 2 * time.Hour},
-		"a minimum above that": {bus.NamedSettings{bus.MinCompactionLag: day, bus.MaxCompactionLag: hour}, time.Minute, 23 * time.Hour, 25 * time.Hour},
+		"neither":              {nil, 24 * time.Hour, 0, 23 * time.Hour, 25 * time.Hour},
+		"a minimum":            {bus.NamedSettings{bus.MinCompactionLag: day}, time.Minute, 0, 23 * time.Hour, 25 * time.Hour},
+		"a minimum, many new":  {bus.NamedSettings{bus.MinCompactionLag: day}, 24 * time.Hour, 5, 23 * time.Hour, 25 * time.Hour},
+		"a maximum":            {bus.NamedSettings{bus.MaxCompactionLag: hour}, 24 * time.Hour, 0, 50 * time.Minute, 2 * time.Hour},
+		"a minimum above that": {bus.NamedSettings{bus.MinCompactionLag: day, bus.MaxCompactionLag: hour}, time.Minute, 0, 23 * time.Hour, 25 * time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -146,6 +148,13 @@ func TestCompactionLags(t *testing.T) {
 			})
 			must(t, err)
 			c.write(written)
+			for range test.large {
+				var b log.Block
+				c.values["0"] = string(make([]byte, 1<<20))
+				b.Add([]byte("0"), []byte(c.values["0"]))
+				_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
+				must(t, err)
+			}
 			topic, deletions := n.shards.topic("prices"), make(map[state.PartitionID]log.Offset)
 			recordsAfter := func(d time.Duration) int {
 				clock.advance(d)
@@ -154,12 +163,12 @@ func TestCompactionLags(t *testing.T) {
 				}
 				values, records, _ := n.read(t)
 				if !reflect.DeepEqual(values, c.values) {
-					t.Errorf("the table is %v, want %v", values, c.values)
+					t.Errorf("the table is %.20q, want %.20q", values, c.values)
 				}
 				return records
 			}
-			if got := recordsAfter(test.kept); got != written {
-				t.Errorf("after %s, %d of %d records are left", test.kept, got, written)
+			if got := recordsAfter(test.kept); got != written+test.large {
+				t.Errorf("after %s, %d of %d records are left", test.kept, got, written+test.large)
 			}
 			if got := recordsAfter(test.due - test.kept); got > 21 {
 				t.Errorf("after %s, %d records are left for 20 keys", test.due, got)
