@@ -154,8 +154,14 @@ func TestShardWithoutMajority(t *testing.T) {
 	g.stop(first)
 	g.stop(second)
 	other := g.without(lost)
-	testenv.Eventually(t, "all know that the shard is down", func() bool {
-		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r != nil && !r.shards.of(lost).isDown() })
+	testenv.Eventually(t, "all know which shards are down", func() bool {
+		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
+			return r != nil && slices.ContainsFunc(r.shards.data(), func(s *shard) bool {
+				m := r.peers.members()
+				return m.keeps(m.Node(keepers[0]).ReplicaID, s.id) && m.keeps(m.Node(keepers[1]).ReplicaID, s.id) &&
+					!s.isDown()
+			})
+		})
 	})
 	for _, r := range []*running{other, g.nodes[survivor]} {
 		r.awaitReady(t)
@@ -201,6 +207,15 @@ func checkOthersWork(t *testing.T, g *group, r *running, lost uint64, inLost int
 	}
 	if _, err := r.GroupLags(10, nil); err != nil {
 		t.Errorf("the lags of groups: %v", err)
+	}
+	for range 10 { // records without a key
+		done, err := r.Forwarding().Append(ctx, bus.Append{Topic: "doomed", Partition: bus.AnyPartition, Block: block("x")})
+		if err != nil && fault.KindOf(err) != fault.Timeout { // a change of leaders may leave the outcome unknown
+			t.Errorf("an append to partition %d: %v", done.Partition, err)
+		}
+	}
+	if at, _ := r.Locate("orders", inLost); !at.Offline {
+		t.Errorf("the partition of the lost shard is %+v", at)
 	}
 	name := "new-" + r.config.NodeID
 	g.createTopic(name, 5)

@@ -205,10 +205,16 @@ func murmur2(key []byte) uint32 {
 }
 
 // preferLed returns the first partition, from the given one on, of which this node is the leader. If there is none, it
-// returns the given one.
+// returns the first one whose shard is not down, or else the given one.
 func (s *shards) preferLed(topic *state.Topic, partition int32) int32 {
-	for i := range int32(len(topic.Shards)) {
-		if next := (partition + i) % int32(len(topic.Shards)); s.leads(topic.Shards[next]) {
+	count := int32(len(topic.Shards))
+	for i := range count {
+		if next := (partition + i) % count; s.leads(topic.Shards[next]) {
+			return next
+		}
+	}
+	for i := range count {
+		if next := (partition + i) % count; !s.of(topic.Shards[next]).isDown() {
 			return next
 		}
 	}
@@ -264,7 +270,10 @@ func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
 	if err != nil {
 		return bus.Location{}, false
 	}
-	return bus.Location{Shard: s.id, Leader: s.leader.Load().id, Local: s.contents.IsCurrent()}, true
+	return bus.Location{
+		Shard: s.id, Leader: s.leader.Load().id, Local: s.contents.IsCurrent(),
+		Offline: s.isDown() && t.shards.meta().leader.Load().id != 0,
+	}, true
 }
 
 // Read returns complete frames, beginning with the one that contains the offset from: about maxBytes, but at least one

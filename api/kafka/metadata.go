@@ -109,10 +109,14 @@ func (r *call) describeTopic(
 		p := kmsg.NewMetadataResponseTopicPartition()
 		p.Partition, p.Leader = i, r.server.brokers.self().id
 		p.Replicas = []int32{p.Leader}
-		if at, ok := r.server.config.Node.Locate(t.Name, i); ok && replicas[at.Shard] != nil {
+		at, known := r.server.config.Node.Locate(t.Name, i)
+		if known && replicas[at.Shard] != nil {
 			p.Leader, p.Replicas = leaders[at.Shard].id, replicas[at.Shard]
 		}
 		p.ISR = p.Replicas
+		if at.Offline { // producers then send records without a key to the other partitions
+			p.Leader, p.ISR, p.ErrorCode = -1, nil, kerr.LeaderNotAvailable.Code
+		}
 		out.Partitions = append(out.Partitions, p)
 	}
 	return out

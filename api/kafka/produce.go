@@ -121,6 +121,9 @@ func (r *call) store(ctx context.Context, b *pending, producer *bus.Producer) er
 	if err := r.allow(b.topic); err != nil {
 		return err
 	}
+	if at, _ := r.server.config.Node.Locate(b.topic, b.partition); at.Offline {
+		return errNotLeader // waiting would delay the later requests of the connection, for whichever partitions
+	}
 	p, err := r.partition(ctx, b.topic, b.partition)
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ type leaderless struct {
 
 func (n leaderless) Locate(topic string, p int32) (bus.Location, bool) {
 	if topic == "payroll" {
-		return bus.Location{Shard: 99}, true
+		return bus.Location{Shard: 99, Offline: true}, true
 	}
 	return n.Node.Locate(topic, p)
 }
@@ -55,13 +55,14 @@ func (n leaderless) AwaitPartition(ctx context.Context, topic string, p int32) (
 	return n.Node.AwaitPartition(ctx, topic, p)
 }
 
-// TestShardWithoutLeader answers the reads of such a shard at once, with an error that clients retry.
+// TestShardWithoutLeader answers the calls for such a shard at once, with an error that clients retry.
 func TestShardWithoutLeader(t *testing.T) {
 	t.Parallel()
 	c := newRig(t, func(s *Server) { s.config.Node = leaderless{s.config.Node, t} }).dial(t, "boss")
 	retry := []int16{kerr.NotLeaderForPartition.Code}
 	for key, want := range map[kmsg.Key][]int16{
-		kmsg.Fetch: retry, kmsg.ListOffsets: retry, kmsg.OffsetForLeaderEpoch: retry, kmsg.Metadata: nil,
+		kmsg.Fetch: retry, kmsg.ListOffsets: retry, kmsg.OffsetForLeaderEpoch: retry, kmsg.Produce: retry,
+		kmsg.Metadata: {kerr.LeaderNotAvailable.Code},
 	} {
 		if got := errorCodes(c.must(example(key, 4, "payroll", ""))); !slices.Equal(got, want) {
 			t.Errorf("%s: codes %v, want %v", key.Name(), got, want)

@@ -49,6 +49,9 @@ type Location struct {
 	Shard  uint64
 	Leader uint64 // of the shard, 0 = none known
 	Local  bool   // this node can read it without the leader
+	// Offline is true if the shard has had no leader for longer than an election takes, while the cluster has a
+	// majority. Clients should then use the other partitions instead of waiting for this one.
+	Offline bool
 }
 
 // Append asks for a block of records to become durable in one partition, all or
