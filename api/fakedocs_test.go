@@ -209,8 +209,8 @@ func (f fakeCluster) Shards() []bus.Shard {
 	f.documents.mu.Lock()
 	defer f.documents.mu.Unlock()
 	return []bus.Shard{
-		{ID: bus.MetaShard, LeaderID: f.documents.leader, Term: 3, Applied: 9, Checkpointed: 8, LogTimeMs: f.documents.nowMs, Members: []uint64{1, 2, 3}},
-		{ID: 2, LeaderID: f.documents.leader, Term: 4, Applied: 21, Checkpointed: 20, QueuedBytes: 5, LogTimeMs: f.documents.nowMs, DocBytes: f.documents.bytes, Members: []uint64{1, 2, 3}},
+		{ID: bus.MetaShard, LeaderID: f.documents.leader, Term: 3, Applied: 9, Checkpointed: 8, LogTimeMs: f.documents.nowMs, Members: []uint64{1, 2, 3}, Voters: []uint64{1, 2, 3}},
+		{ID: 2, LeaderID: f.documents.leader, Term: 4, Applied: 21, Checkpointed: 20, QueuedBytes: 5, LogTimeMs: f.documents.nowMs, DocBytes: f.documents.bytes, Members: []uint64{1, 2, 3}, Voters: []uint64{1, 2, 3}},
 	}
 }
 

@@ -28,10 +28,14 @@ func TestTopicDeletedWhileItMoves(t *testing.T) {
 			call(next, func(dst []byte) []byte { return proposal.EncodeOpenImport(dst, []state.Trim{{ID: id}}) })
 		},
 		func(id state.PartitionID) {
-			call(old, func(dst []byte) []byte { return proposal.EncodeSetMoveState(dst, state.Fenced, []state.PartitionID{id}) })
+			call(old, func(dst []byte) []byte {
+				return proposal.EncodeSetMoveState(dst, state.Fenced, []state.PartitionID{id})
+			})
 		},
 		func(id state.PartitionID) {
-			call(next, func(dst []byte) []byte { return proposal.EncodeSetMoveState(dst, state.Settled, []state.PartitionID{id}) })
+			call(next, func(dst []byte) []byte {
+				return proposal.EncodeSetMoveState(dst, state.Settled, []state.PartitionID{id})
+			})
 		},
 		func(id state.PartitionID) {
 			call(bus.MetaShard, (&proposal.Reassign{From: old, To: next, Partitions: []state.PartitionID{id}}).Encode)

@@ -3035,6 +3035,12 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        blocked?: {
+                            node: string;
+                            reason: string;
+                            shard?: number;
+                            task: string;
+                        }[];
                         node_id: string;
                         nodes: {
                             disk_bytes?: number;
@@ -3071,6 +3077,7 @@ export interface operations {
                                 topic: string;
                             }[];
                             document_bytes: number;
+                            filling?: boolean;
                             kind: string;
                             leader_id: string | null;
                             leader_url: string | null;
@@ -3082,6 +3089,7 @@ export interface operations {
                             replicas?: {
                                 id: string;
                                 lag: number | null;
+                                non_voting?: boolean;
                             }[];
                             role: string;
                             shard: number;

@@ -13,7 +13,13 @@ export function Cluster() {
   if (!live.data) return live.error === undefined ? <p class="empty">Loading…</p> : <Problem error={live.error} />
   const { cluster, members } = live.data
   const voting = members.filter((m) => m.state !== 'joining')
-  const risk = riskOf(voting.length, voting.filter((m) => m.reachable).length)
+  const reachable = new Set(voting.filter((m) => m.reachable).map((m) => m.id))
+  // The metadata shard comes first. In a large cluster, each data shard has fewer voters than it.
+  const majorities = cluster.shards.map((shard) => {
+    const voters = voting.filter((m) => shard.replicas?.some((r) => r.id === m.id && !r.non_voting) ?? true)
+    return { shard: shard.shard, spare: voters.filter((m) => reachable.has(m.id)).length - (Math.floor(voters.length / 2) + 1) }
+  })
+  const risk = riskOf(voting.length, reachable.size, majorities)
   const leaders = voting.filter((m) => m.priority === Math.max(...voting.map((other) => other.priority ?? 0)))
   const nodes = new Map(cluster.nodes.map((node) => [node.id, node]))
   return (
@@ -29,6 +35,12 @@ export function Cluster() {
       <p class={`note ${risk.level}`} style={{ marginBottom: '14px' }}>
         {risk.text}
       </p>
+      {cluster.blocked?.map((b) => (
+        <p key={`${b.node} ${b.task} ${b.shard}`} class="note amber" style={{ marginBottom: '14px' }}>
+          Node {b.node} cannot {b.task}
+          {b.shard === undefined ? '' : ` of shard ${b.shard}`}: {b.reason}
+        </p>
+      ))}
       <Panel title="Nodes">
         <div class="scroll" tabIndex={0} role="region" aria-label="Nodes">
           <table>
@@ -95,6 +107,7 @@ export function Cluster() {
                   <td class="nowrap">{shard.leader_id === null ? <span class="state failed">none: writes wait</span> : `node ${shard.leader_id}`}</td>
                   <td class="right nowrap">
                     {count(shard.partitions)}
+                    {shard.filling && !shard.arriving && <span class="quiet">, waiting for its share</span>}
                     {shard.arriving && (
                       <span class="quiet">
                         , {shard.arriving.partitions > 0 ? count(shard.arriving.partitions) : 'keys or queries'} moving here: {bytes(shard.arriving.copied_bytes)} of {bytes(shard.arriving.bytes)}
@@ -154,12 +167,13 @@ export function Disk({ free, total, reserve }: { free: number | undefined; total
   )
 }
 
-/** What happens when one more node fails; a majority has to be there for every write. */
-function riskOf(voting: number, reachable: number): { level: string; text: string } {
-  const majority = Math.floor(voting / 2) + 1
-  const spare = reachable - majority
+/** What happens when one more node fails; every write needs a majority of its shard. */
+function riskOf(voting: number, reachable: number, majorities: { shard: number; spare: number }[]): { level: string; text: string } {
+  const spare = Math.min(...majorities.map((m) => m.spare))
+  const lost = majorities.filter((m) => m.spare < 0).map((m) => m.shard)
   if (voting === 1) return { level: '', text: 'One node: a restart loses nothing, a lost disk loses everything. Three nodes survive the loss of one.' }
-  if (spare < 0) return { level: 'red', text: `Only ${reachable} of ${voting} nodes are reachable and ${majority} are needed: nothing can be written. What was acknowledged is kept. Bring a node back.` }
+  if (lost.includes(1)) return { level: 'red', text: `Only ${reachable} of ${voting} nodes are reachable, which is no majority: nothing can be written. What was acknowledged is kept. Bring a node back.` }
+  if (spare < 0) return { level: 'red', text: `${reachable} of ${voting} nodes are reachable. Nothing can be written to ${lost.length === 1 ? 'shard' : 'shards'} ${lost.join(', ')} for lack of a majority. What was acknowledged is kept. Bring a node back.` }
   if (spare === 0) return { level: 'amber', text: `${reachable} of ${voting} nodes are reachable, just enough. If one more fails, writes wait until it is back. Nothing acknowledged is lost.` }
   return { level: '', text: `${reachable} of ${voting} nodes are reachable. ${spare === 1 ? 'One more' : `${spare} more`} may fail, and everything goes on.` }
 }
