@@ -236,22 +236,28 @@ func TestLargeGroupsOfTables(t *testing.T) {
 	const many = 10_100
 	for _, step := range []struct {
 		rows  int
-		value func(i int) string
-		full  bool // every snapshot is a full one
+		value func(i int) string // "" deletes the row
+		full  bool               // a full snapshot is due, because the state log is much larger than the state
 		want  string
 	}{
 		{rows: 10, value: func(i int) string { return fmt.Sprint(i) }, want: `{"least":0,"n":10}`},
 		{rows: many, value: func(i int) string { return fmt.Sprint(100 + i) }, want: `{"least":100,"n":10100}`},
 		{rows: 1, value: func(int) string { return "101" }, want: `{"least":101,"n":10099}`},
-		{rows: many, value: func(int) string { return "null" }, full: true, want: `{"least":null,"n":0}`},
-		{rows: 1, value: func(int) string { return `null,"y":1` }, want: `{"least":null,"n":0}`},
+		{rows: many, value: func(i int) string { return map[int]string{0: "null"}[i] }, want: `{"least":null,"n":0}`},
+		{rows: 1, value: func(int) string { return "null" }, full: true, want: `{"least":null,"n":0}`},
+		{rows: 2, value: func(int) string { return "null" }, want: `{"least":null,"n":0}`},
 		{rows: 1, value: func(int) string { return "7" }, want: `{"least":7,"n":1}`},
 	} {
 		e.s.options = engine.Options{EpochInterval: 1 << 60, StateLogBytes: 1 << 30}
 		if step.full {
 			e.s.options.StateLogBytes = 1
 		}
-		e.appendRows(t, step.rows, func(i int) (key, value string) { return fmt.Sprint(i), `{"x":` + step.value(i) + "}" })
+		e.appendRows(t, step.rows, func(i int) (key, value string) {
+			if x := step.value(i); x != "" {
+				value = `{"x":` + x + "}"
+			}
+			return fmt.Sprint(i), value
+		})
 		e.catchUp(t)
 		if got, err := presentRows(e); err != nil || strings.Join(got.rows, " ") != step.want {
 			t.Fatalf("%v, rows %s, want %s", err, got.rows, step.want)
