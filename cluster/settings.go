@@ -179,7 +179,7 @@ func (t *Topics) CreateTopicWith(
 			return nil
 		})
 	}
-	if err := t.checkNewTopic(name, partitions); err != nil {
+	if err := t.checkPartitions(int(partitions)); err != nil {
 		return bus.Topic{}, err
 	}
 	c := proposal.CreateWithDocs{

@@ -128,19 +128,11 @@ func (t *Topics) createOpen(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
 	if t.shards.topic(name) == nil {
-		if err := t.checkNewTopic(name, partitions); err != nil {
+		if err := t.checkPartitions(int(partitions)); err != nil {
 			return bus.Topic{}, err
 		}
 	}
 	return t.create(ctx, state.Topic{Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash)})
-}
-
-// checkNewTopic returns an error if a topic that does not exist cannot be created.
-func (t *Topics) checkNewTopic(name string, partitions int32) error {
-	if bus.ReservedTopic(name) {
-		return fault.New(fault.Invalid, "invalid_topic", "The name %q is reserved for an internal topic of Kafka", name)
-	}
-	return t.checkPartitions(int(partitions))
 }
 
 // placement distributes the partitions of a topic over the data shards.

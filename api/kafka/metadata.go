@@ -88,7 +88,7 @@ func (r *call) findTopic(ctx context.Context, name string, create bool) (bus.Top
 	if t, ok := node.Topic(name); ok {
 		return t, nil
 	}
-	if !create || !r.server.config.AutoCreate || !r.holds(access.Admin|access.Produce, name) || bus.ReservedTopic(name) {
+	if !create || !r.server.config.AutoCreate || !r.holds(access.Admin|access.Produce, name) || isKafkasOwn(name) {
 		return bus.Topic{}, errNoTopic(name)
 	}
 	t, err := node.CreateHashedTopic(ctx, name, int32(r.server.limits.DefaultPartitions), keyHash)
@@ -98,6 +98,16 @@ func (r *call) findTopic(ctx context.Context, name string, create bool) (bus.Top
 		}
 	}
 	return t, err
+}
+
+// isKafkasOwn reports whether a name is that of one of Kafka's internal topics. Tools ask for these, which must not
+// create them.
+func isKafkasOwn(name string) bool {
+	switch name {
+	case "__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata":
+		return true
+	}
+	return false
 }
 
 func (r *call) describeTopic(

@@ -99,9 +99,6 @@ func (r *call) checkNewTopic(asked *kmsg.CreateTopicsRequestTopic) (partitions i
 	if _, exists := r.server.config.Node.Topic(asked.Topic); exists {
 		return 0, fault.New(fault.Conflict, "topic_exists", "Topic %q exists", asked.Topic)
 	}
-	if bus.ReservedTopic(asked.Topic) {
-		return 0, refuse(kerr.InvalidTopicException.Code, "The name is reserved for an internal topic of Kafka")
-	}
 	partitions = asked.NumPartitions
 	if n := len(asked.ReplicaAssignment); n > 0 {
 		partitions = int32(n)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/client"
 	"leat/internal/testenv"
 )
 
@@ -126,7 +125,7 @@ func TestKafkaSettingsInCluster(t *testing.T) {
 	}
 }
 
-// TestKafkaInternalTopics tries each call that creates topics.
+// TestKafkaInternalTopics asks for Kafka's internal topics, which does not create them. A user may still do that.
 func TestKafkaInternalTopics(t *testing.T) {
 	t.Parallel()
 	n := startKafka(t, t.TempDir(), 0)
@@ -137,16 +136,12 @@ func TestKafkaInternalTopics(t *testing.T) {
 			code := c.sendVersion(version, request).(*kmsg.MetadataResponse).Topics[0].ErrorCode
 			c.expect("Metadata for "+name, errorName(code), "UNKNOWN_TOPIC_OR_PARTITION")
 		}
-		c.expect("CreateTopics for "+name, errorName(c.createTopics(topicToCreate(name, 1))[0].ErrorCode), "INVALID_TOPIC_EXCEPTION")
 		c.expect("Produce to "+name, c.produce(name, batchOf("a")), "UNKNOWN_TOPIC_OR_PARTITION -1")
-		if _, err := http.CreateTopic(t.Context(), name, nil); err == nil {
-			t.Errorf("HTTP creates %s", name)
-		}
-		if _, err := http.Produce(t.Context(), name, []byte("a"), client.ProduceOptions{}); err == nil {
-			t.Errorf("HTTP produces to %s", name)
-		}
 	}
 	if all := c.send(kmsg.NewPtrMetadataRequest()).(*kmsg.MetadataResponse).Topics; len(all) > 0 {
 		t.Errorf("there is a topic %s", *all[0].Topic)
+	}
+	if _, err := http.CreateTopic(t.Context(), "__consumer_offsets", nil); err != nil {
+		t.Errorf("an explicit creation: %v", err)
 	}
 }

@@ -31,13 +31,3 @@ func (n NamedSettings) Number(name string, otherwise int64) int64 {
 	}
 	return value
 }
-
-// ReservedTopic reports whether a name is that of one of Kafka's internal topics. No topic is created with such a name,
-// because tools would take its records for Kafka's own.
-func ReservedTopic(name string) bool {
-	switch name {
-	case "__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata":
-		return true
-	}
-	return false
-}
