@@ -140,7 +140,8 @@ func TestAbandonedBackup(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 3)
 	g.append("orders", 0, string(make([]byte, 1<<20)))
-	r := g.nodes[g.follower(firstDataShard)]
+	g.do(firstDataShard, func(n *running) error { return n.Transfer(within(t, testenv.Patience), firstDataShard, 2) })
+	r := g.nodes[0]
 	r.shards.of(firstDataShard).caughtUp.Store(false) // as with a replica that is being copied
 	for want, to := range map[error]io.Writer{io.ErrClosedPipe: failingWriter{}, context.Canceled: io.Discard} {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -18,6 +18,10 @@ func TestTopicDeletedWhileItMoves(t *testing.T) {
 	t.Parallel()
 	g := startGroup(t, 3, func(c *Config) { c.CompareEvery, c.CheckpointEvery = time.Hour, 50*time.Millisecond })
 	const old, next = firstDataShard, firstDataShard + 1
+	// The leader of the metadata shard checks its own shards when it is elected, so another node has to lead these.
+	for shard, leader := range map[uint64]uint64{bus.MetaShard: 1, old: 2, next: 2} {
+		g.do(shard, func(n *running) error { return n.Transfer(within(t, testenv.Patience), shard, leader) })
+	}
 	r, ctx := g.nodes[0], within(t, testenv.Patience)
 	call := func(shard uint64, encode func([]byte) []byte) {
 		_, err := r.Node.Topics.follow.call(ctx, r.shards.of(shard), 64, encode)
@@ -26,6 +30,7 @@ func TestTopicDeletedWhileItMoves(t *testing.T) {
 	steps := []func(id state.PartitionID){
 		func(id state.PartitionID) {
 			call(next, func(dst []byte) []byte { return proposal.EncodeOpenImport(dst, []state.Trim{{ID: id}}) })
+			call(next, (&proposal.Import{Partition: id, Runs: []proposal.Run{{TimeMs: 1, Block: block("x")}}}).Encode)
 		},
 		func(id state.PartitionID) {
 			call(old, func(dst []byte) []byte {
@@ -45,6 +50,8 @@ func TestTopicDeletedWhileItMoves(t *testing.T) {
 		for _, internal := range []bool{false, true} {
 			name := fmt.Sprint("topic", before, internal)
 			topic, err := r.Node.Forwarding.Topics.create(ctx, state.Topic{Name: name, Internal: internal, Shards: []uint64{old}})
+			must(t, err)
+			_, err = r.Forwarding().Append(ctx, bus.Append{Topic: name, Block: block("x")})
 			must(t, err)
 			for _, step := range steps[:before] {
 				step(state.PartitionID{Topic: topic.ID})
