@@ -30,6 +30,9 @@ const (
 	// cutTimeout limits all attempts together, and the other steps of a backup that need a majority. None of them takes
 	// longer for more records.
 	cutTimeout = 10 * time.Second
+	// writePatience is how long a backup is kept until its download begins. A server does not begin one whose client has
+	// gone meanwhile.
+	writePatience = 2 * time.Minute
 	// continuable is the time for which an incremental backup can continue another backup, in log time.
 	continuable = 366 * 24 * time.Hour
 )
@@ -67,8 +70,8 @@ type backupRun struct {
 // Backup creates a backup of everything that was acknowledged before the call. If since is the ID of an older backup,
 // it has the whole state, but only the newer records. size is the approximate number of bytes that write produces.
 //
-// The caller has to call write exactly once: until it returns, the files of the partitions are kept, also those of
-// replicas that move away. There is no limit on how long that takes, but write fails once ctx has ended.
+// The caller has to call write once, within writePatience. Until it returns, the files of the partitions are kept, also
+// those of replicas that move away. There is no limit on how long that takes, but write fails once ctx has ended.
 //
 // Errors: Conflict "unknown_backup"; Unavailable "no_quorum".
 func (a *Admin) Backup(ctx context.Context, since string) (size int64, write func(io.Writer) error, err error) {
@@ -91,7 +94,11 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 	for _, s := range cut {
 		size += s.SizeBytes()
 	}
+	abandoned := time.AfterFunc(writePatience, end)
 	return size, func(to io.Writer) error {
+		if !abandoned.Stop() {
+			return fault.New(fault.Unavailable, "not_ready", "The download of the backup did not begin in time")
+		}
 		defer end()
 		return backup.Write(&yielding{ctx: b.life, to: to, applied: a.shards.entries, resumed: time.Now()}, head, cut)
 	}, nil
