@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/output"
@@ -116,14 +117,19 @@ func (m *Manager) Get(name string) (Status, error) {
 	return m.status(q, true)
 }
 
-// List returns the status of all queries, by name. A query whose status cannot be read is listed as failed, with the
-// reason.
+// List returns the status of all queries, by name. A query whose status cannot be read is listed with the reason: as
+// waiting if one of its shards is unavailable, and otherwise as failed.
 func (m *Manager) List() []Status {
 	queries, _ := m.catalogue.all() // reconcile reports entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
 		s, err := m.status(q, true)
-		if err != nil {
+		switch {
+		case fault.KindOf(err) == fault.Unavailable:
+			if s.Error = err.Error(); s.State == stateRunning {
+				s.Waiting = []Wait{errorWait(err)}
+			}
+		case err != nil:
 			s.State, s.Error = stateFailed, err.Error()
 		}
 		if s.Text = ""; s.Rebuild != nil {
@@ -140,6 +146,9 @@ func (m *Manager) status(q *storedQuery, ages bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
 		Text: q.Text,
+	}
+	if q.unreadable == nil {
+		s.Touched = q.touched()
 	}
 	r := m.runner.find(q.ID)
 	if r != nil {
@@ -160,7 +169,6 @@ func (m *Manager) status(q *storedQuery, ages bool) (Status, error) {
 		s.State, s.Error = stateFailed, q.unreadable.Error()
 		return s, nil
 	}
-	s.Touched = q.touched()
 	saved, version, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
 	if err != nil {
 		return s, err

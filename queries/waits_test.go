@@ -21,7 +21,7 @@ import (
 // faultyBus is a bus of which one function at a time does not work.
 type faultyBus struct {
 	*fakebus.Bus
-	fault atomic.Value // a string: "disk", "read", "barrier", "commit" or "sink shard"; "" for none
+	fault atomic.Value // a string: "disk", "read", "barrier", "commit", "sink shard" or "shard"; "" for none
 }
 
 func (b *faultyBus) has(fault string) bool { return b.fault.Load() == fault }
@@ -50,6 +50,13 @@ func (b *faultyBus) Read(topic string, p int32, from log.Offset, maxBytes int, b
 		return log.Frames{}, fault.New(fault.Unavailable, "not_ready", "it is being repaired")
 	}
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
+}
+
+func (b *faultyBus) Doc(shard uint64, key string) (bus.Doc, error) {
+	if b.has("shard") && shard != bus.MetaShard {
+		return bus.Doc{}, fault.New(fault.Unavailable, "no_quorum", "no replica answers")
+	}
+	return b.Bus.Doc(shard, key)
 }
 
 func (b *faultyBus) Barrier(ctx context.Context, shard uint64, topics ...string) error {
@@ -139,6 +146,24 @@ func TestStandstillIsReported(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestListWithoutTheShard: a query whose shard cannot be read is listed as waiting. It has not failed.
+func TestListWithoutTheShard(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := &faultyBus{Bus: querytest.Bus(t, []string{`{"t":1}`})}
+		m := startManager(t, b.Bus, "one", func(c *ManagerConfig) { c.Topics, c.Docs = b, b })
+		defer m.stop()
+		m.create(`{"name":"q","source":{"topic":"in"}}`)
+		synctest.Wait()
+		b.fault.Store("shard")
+		s := m.List()[0]
+		if s.State != stateRunning || len(s.Waiting) != 1 || !strings.Contains(s.Waiting[0].Message, "no replica answers") ||
+			!slices.Equal(s.Touched.Topics, []string{"in"}) {
+			t.Errorf("%+v", s)
+		}
+	})
 }
 
 // TestQuietPartition: a query that waits for a partition without records says so, and goes on with its state when the
