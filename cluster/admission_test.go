@@ -64,7 +64,7 @@ func (g *group) writeLarge(partition int32) (refused bool) {
 	return refused
 }
 
-// TestFullClusterGrows: three full nodes say that they need a fourth. That one gets a shard and takes replicas from all
+// TestFullClusterGrows: three full nodes get a fourth. That one gets a shard and takes replicas from all
 // of them. Writes then go on until the cluster is full again, and no node comes close to the end of its disk.
 func TestFullClusterGrows(t *testing.T) {
 	t.Parallel()
@@ -74,18 +74,21 @@ func TestFullClusterGrows(t *testing.T) {
 		c.FS = disks[len(disks)-1]
 	})
 	g.createTopic("orders", 3)
-	fillUp := func() (writes int32) {
-		testenv.Eventually(t, "a disk is full", func() bool {
+	// Writes go on after a refusal, because a node gets space back when it compacts its raft log or gives up a shard.
+	writes := int32(0)
+	writeUntil := func(what string, done func() bool) {
+		testenv.Eventually(t, what, func() bool {
 			for ; !g.writeLarge(writes % 3); writes++ {
 				if writes > 2000 {
 					t.Fatal("the writes are never refused")
 				}
 			}
-			return slices.ContainsFunc(g.nodes[:3], func(r *running) bool { return r.disk.Short() && r.RaftLogBytes() < 8<<20 })
+			return done()
 		})
-		return writes
 	}
-	fillUp()
+	writeUntil("a disk is full of records", func() bool {
+		return slices.ContainsFunc(g.nodes, func(r *running) bool { return r.disk.Short() && r.RaftLogBytes() < 8<<20 })
+	})
 	g.add("d")
 	g.settled("a", "b", "c", "d")
 	testenv.Eventually(t, "the new node has a shard, and the old ones have space", func() bool {
@@ -96,8 +99,7 @@ func TestFullClusterGrows(t *testing.T) {
 	for p := range int32(3) {
 		testenv.Eventually(t, "writes are accepted again", func() bool { return !g.writeLarge(p) })
 	}
-	fillUp()
-	g.awaitObstacle("is full")
+	writeUntil("the status asks for another node", func() bool { return g.showsObstacle("is full") })
 	for i, d := range disks {
 		if least := d.least.Load(); least < reserve/2 {
 			t.Errorf("node %d had only %d MiB left", i, least>>20)

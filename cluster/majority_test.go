@@ -44,16 +44,18 @@ func (g *group) without(shard uint64) (found *running) {
 	return found
 }
 
-// awaitObstacle waits until every running node shows an obstacle whose reason contains a text.
-func (g *group) awaitObstacle(text string) {
-	g.t.Helper()
-	testenv.Eventually(g.t, fmt.Sprintf("all nodes say %q", text), func() bool {
-		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
-			return r != nil && !slices.ContainsFunc(r.Members(), func(m bus.Member) bool {
-				return slices.ContainsFunc(m.Obstacles, func(o bus.Obstacle) bool { return strings.Contains(o.Reason, text) })
-			})
+// showsObstacle reports whether every running node shows an obstacle whose reason contains a text.
+func (g *group) showsObstacle(text string) bool {
+	return !slices.ContainsFunc(g.nodes, func(r *running) bool {
+		return r != nil && !slices.ContainsFunc(r.Members(), func(m bus.Member) bool {
+			return slices.ContainsFunc(m.Obstacles, func(o bus.Obstacle) bool { return strings.Contains(o.Reason, text) })
 		})
 	})
+}
+
+func (g *group) awaitObstacle(text string) {
+	g.t.Helper()
+	testenv.Eventually(g.t, fmt.Sprintf("all nodes say %q", text), func() bool { return g.showsObstacle(text) })
 }
 
 // TestCallsOutliveTheReplica: a call that looked up a shard before this node got a replica, or before it gave one up,
