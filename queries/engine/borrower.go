@@ -188,7 +188,11 @@ func (p *pool) giveBack(loans []loan, result []remotePortion) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer p.changed.Broadcast()
-	if p.loans--; p.ctx.Err() != nil { // the loans may lack their event times
+	p.loans--
+	for _, l := range loans {
+		p.readers[l.source].lent = false // also if the pool has been stopped, because the job waits for lent sources
+	}
+	if p.ctx.Err() != nil { // the loans may lack their event times
 		p.end()
 		return
 	}
@@ -206,7 +210,7 @@ func (p *pool) giveBack(loans []loan, result []remotePortion) {
 	}
 	for _, l := range loans {
 		r := p.readers[l.source]
-		r.next, r.lent, r.highest = l.next, false, make(chan dataflow.Time, 1)
+		r.next, r.highest = l.next, make(chan dataflow.Time, 1)
 		r.highest <- l.highest
 		r.moved.highest.Store(int64(l.highest))
 	}
