@@ -35,7 +35,6 @@ type conn struct {
 	busy   atomic.Int32    // requests in progress
 
 	overlapping []*overlapped // Produce requests that may be in progress, the oldest first
-	failed      failedBatches
 	login       login
 	buffer      []byte // for small requests
 }

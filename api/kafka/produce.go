@@ -110,8 +110,9 @@ func (r *call) append(ctx context.Context, b *pending) {
 	} else {
 		source := batchSource{b.topic, b.partition, id}
 		producer := &bus.Producer{ID: id, Epoch: epoch, Sequence: sequence}
-		producer.Resumes = r.failed.isOldest(source, producer, r.server.config.Node.Lone())
-		err = r.failed.settle(source, producer, r.store(ctx, b, producer))
+		now := r.tenureOf(b.topic, b.partition)
+		producer.Resumes = r.server.failed.isOldest(source, producer, now)
+		err = r.server.failed.settle(source, producer, now, r.store(ctx, b, producer))
 	}
 	b.answer.ErrorCode, b.answer.ErrorMessage = produceCode(err, r.version), messageOf(err)
 }

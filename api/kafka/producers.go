@@ -30,8 +30,8 @@ func (r *call) initProducerID(q *kmsg.InitProducerIDRequest) (*kmsg.InitProducer
 }
 
 const (
-	// maxFailures is how many pairs of producer and partition a connection remembers a failed batch for.
-	maxFailures = 1 << 14
+	// maxFailures is how many pairs of producer and partition a node remembers a failed batch for.
+	maxFailures = 1 << 16
 	// maxDeferrals is how many batches are deferred after a failure. A client that pipelines has at most four more in
 	// flight, so only one that never repeats the failed batch reaches the limit.
 	maxDeferrals = 16
@@ -41,7 +41,7 @@ const (
 var errDeferred = fault.New(fault.Unavailable, "not_ready",
 	"The batch was not stored, because an earlier batch of its producer may be missing: send them again in order")
 
-// failedBatches remembers the failed batches of the idempotent producers on a connection.
+// failedBatches remembers the failed batches of idempotent producers, on all connections of a node.
 //
 // A producer sends batch N+1 before it has the answer for batch N. If N fails, for whatever reason, the partition sees
 // a gap before N+1. Clients take the errors for a gap as proof of lost records: librdkafka stops for good, and others
@@ -67,6 +67,25 @@ type failedBatch struct {
 	epoch     int16
 	sequence  int32
 	deferrals int16 // of later batches since the last failure
+	// storedIn is set instead if no batch has failed since the last success. Only a node of a cluster records that.
+	storedIn tenure
+}
+
+// tenure is a period in which one node leads a partition. The zero value stands for a lone node, which always does.
+type tenure struct{ shard, term uint64 }
+
+// isFailure reports whether a batch has failed.
+func (b failedBatch) isFailure() bool { return b.storedIn == tenure{} }
+
+// tenureOf returns the present tenure of a partition's leader.
+func (r *call) tenureOf(topic string, partition int32) tenure {
+	node := r.server.config.Node
+	if node.Lone() {
+		return tenure{}
+	}
+	at, _ := node.Locate(topic, partition)
+	_, term := node.ShardLeader(at.Shard)
+	return tenure{at.Shard, max(term, 1)}
 }
 
 // follows reports whether sequence a comes after b. Sequences wrap around after the highest int32.
@@ -102,22 +121,24 @@ func (f *failedBatches) remember(source batchSource, failed failedBatch) {
 // can prove a gap, or be the first that a partition stores of a producer (see bus.Producer.Resumes).
 //
 // Clients repeat their oldest batch first. A lone node gets all batches, so it also knows that none has failed. In a
-// cluster an earlier batch may be in flight to the former leader.
-func (f *failedBatches) isOldest(source batchSource, p *bus.Producer, lone bool) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if failed, ok := f.find(source, p.Epoch); ok {
-		return failed.sequence == p.Sequence || failed.deferrals >= maxDeferrals
-	}
-	return lone
-}
-
-// settle notes the outcome of a batch and returns the error for its client. p.Resumes is the result of isOldest.
-func (f *failedBatches) settle(source batchSource, p *bus.Producer, outcome error) error {
+// cluster an earlier batch may be in flight to the former leader, unless this node has led since it stored the
+// last one.
+func (f *failedBatches) isOldest(source batchSource, p *bus.Producer, now tenure) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	failed, ok := f.find(source, p.Epoch)
-	if !ok || !follows(p.Sequence, failed.sequence) {
+	if ok && failed.isFailure() {
+		return failed.sequence == p.Sequence || failed.deferrals >= maxDeferrals
+	}
+	return failed.storedIn == now && (ok || now == tenure{})
+}
+
+// settle notes the outcome of a batch and returns the error for its client. p.Resumes is the result of isOldest.
+func (f *failedBatches) settle(source batchSource, p *bus.Producer, now tenure, outcome error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	failed, ok := f.find(source, p.Epoch)
+	if !ok || !failed.isFailure() || !follows(p.Sequence, failed.sequence) {
 		failed = failedBatch{epoch: p.Epoch, sequence: p.Sequence}
 	}
 	code := codeOf(outcome)
@@ -127,6 +148,8 @@ func (f *failedBatches) settle(source batchSource, p *bus.Producer, outcome erro
 		failed.deferrals++
 		f.remember(source, failed)
 		return errDeferred
+	case outcome == nil && now != tenure{}:
+		f.remember(source, failedBatch{epoch: p.Epoch, storedIn: now})
 	case gap, outcome == nil:
 		if len(f.oldest) > 0 {
 			delete(f.oldest, maphash.Comparable(f.seed, source))

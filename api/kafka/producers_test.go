@@ -18,13 +18,18 @@ import (
 type sequencer struct {
 	stored []int32
 	lone   bool
+	terms  uint64 // that have passed in a cluster
 	failed failedBatches
 }
 
 // send returns the error code for a batch. If failure is not nil, the batch does not reach the partition.
 func (s *sequencer) send(sequence int32, failure error) int16 {
 	source, p := batchSource{"t", 0, 7}, &bus.Producer{ID: 7, Sequence: sequence}
-	p.Resumes = s.failed.isOldest(source, p, s.lone)
+	now := tenure{shard: 2, term: 1 + s.terms}
+	if s.lone {
+		now = tenure{}
+	}
+	p.Resumes = s.failed.isOldest(source, p, now)
 	switch n := len(s.stored); {
 	case failure != nil, slices.Contains(s.stored, sequence):
 	case n == 0 && sequence != 0 && !p.Resumes:
@@ -34,7 +39,13 @@ func (s *sequencer) send(sequence int32, failure error) int16 {
 	default:
 		s.stored = append(s.stored, sequence)
 	}
-	return produceCode(s.failed.settle(source, p, failure), 9)
+	return produceCode(s.failed.settle(source, p, now, failure), 9)
+}
+
+// remembersFailure reports whether the node knows of a batch that has yet to be repeated.
+func (s *sequencer) remembersFailure() bool {
+	failed, ok := s.failed.find(batchSource{"t", 0, 7}, 0)
+	return ok && failed.isFailure()
 }
 
 // retried reports whether Java's client, librdkafka, franz-go and sarama all repeat a batch after an error code, with
@@ -88,7 +99,7 @@ func TestBatchesAfterFailure(t *testing.T) {
 						t.Errorf("%s: repeated batch %d gets code %d", what, sequence, code)
 					}
 				}
-				if !slices.Equal(s.stored, want) || len(s.failed.oldest) > 0 {
+				if !slices.Equal(s.stored, want) || s.remembersFailure() {
 					t.Errorf("%s: stored %v, want %v; remembered %v", what, s.stored, want, s.failed.oldest)
 				}
 			}
@@ -112,6 +123,14 @@ func TestRealGap(t *testing.T) {
 	s = &sequencer{stored: []int32{0}} // in a cluster, batch 1 may have failed at the former leader
 	if codes := []int16{s.send(2, nil), s.send(2, nil)}; !retried(codes[0]) || codes[1] != gap {
 		t.Errorf("in a cluster the codes are %v", codes)
+	}
+	if codes := []int16{s.send(1, nil), s.send(3, nil)}; codes[0] != 0 || codes[1] != gap {
+		t.Errorf("after a batch that this leader has stored, the codes are %v", codes)
+	}
+	s.send(2, nil)
+	s.terms += 2 // another node has led in between
+	if code := s.send(4, nil); !retried(code) {
+		t.Errorf("after a change of leaders the code is %d", code)
 	}
 }
 
@@ -145,8 +164,8 @@ func TestFailedBatchesAreBounded(t *testing.T) {
 	var f failedBatches
 	for id := range int64(maxFailures + 100) {
 		source, p := batchSource{"t", 0, id}, &bus.Producer{ID: id}
-		_ = f.settle(source, p, errNotLeader)
-		if !f.isOldest(source, p, false) || len(f.oldest) > maxFailures {
+		_ = f.settle(source, p, tenure{2, 1}, errNotLeader)
+		if !f.isOldest(source, p, tenure{2, 1}) || len(f.oldest) > maxFailures {
 			t.Fatalf("failure %d is not remembered, or too many are: %d", id, len(f.oldest))
 		}
 	}

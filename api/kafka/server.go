@@ -24,6 +24,7 @@ type Server struct {
 	groupStore *groupStore
 	chunks     sync.Pool // of *chunk
 	seed       maphash.Seed
+	failed     failedBatches
 
 	settings []setting // of topics, read-only
 }
