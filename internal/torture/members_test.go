@@ -152,6 +152,7 @@ func TestMembersUnderLoad(t *testing.T) {
 		told.round(fault, still)
 	}
 	a.check(t, "R15 members come and go", 2*rounds+1)
+	f.moved(t)
 	f.rest(t, 3*time.Second)
 	f.end(t)
 	f.sameRecords(t, 3) // many have had a snapshot

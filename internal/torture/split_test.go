@@ -3,6 +3,7 @@ package torture
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -57,6 +58,7 @@ func TestSplitUnderLoad(t *testing.T) {
 	w.decide(t, f, true)
 	n.check(t)
 	told.round("R24 partitions, keys and queries move to new shards, nodes are killed", nil...)
+	f.moved(t)
 	f.level(t, "numbers", "copies0")
 	f.end(t)
 	f.sameFiles(t)
@@ -81,6 +83,38 @@ func (f *fleet) spread(t *testing.T, topics ...string) {
 			}
 			if len(leaders) < 2 {
 				return errors.New(string(a.body))
+			}
+		}
+		return nil
+	})
+}
+
+// moved waits until all new shards have their share, and the old ones have removed the files of what has left them.
+// Before that, nodes that end one after the other have different files.
+func (f *fleet) moved(t *testing.T) {
+	t.Helper()
+	c := f.dial(t)
+	testenv.Succeeds(t, "the moves are complete", func() error {
+		a := c.call(t.Context(), "GET", "/cluster", nil, "")
+		if a.status != 200 || strings.Contains(string(a.body), `"filling":true`) {
+			return fmt.Errorf("%d %s", a.status, a.body)
+		}
+		shards := make(map[string]string) // by partition
+		for i, n := range f.nodes {
+			if n == nil {
+				continue
+			}
+			dirs, err := filepath.Glob(filepath.Join(f.dir, fmt.Sprintf("n%d", i), "shards", "*", "p", "*"))
+			if err != nil {
+				return err
+			}
+			for _, dir := range dirs {
+				partition := filepath.Base(dir)
+				shard, _, _ := strings.Cut(filepath.Base(filepath.Dir(filepath.Dir(dir))), "-")
+				if other, seen := shards[partition]; seen && other != shard {
+					return fmt.Errorf("%s is also in shard %s", dir, other)
+				}
+				shards[partition] = shard
 			}
 		}
 		return nil
