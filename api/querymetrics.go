@@ -16,7 +16,7 @@ func queryMetrics() []metric {
 	query, partition := []string{"query"}, []string{"query", "topic", "partition"}
 	sink := []string{"query", "log"}
 	return []metric{
-		{"leat_query_failed", "gauge", query, "1 if the query has failed."},
+		{"leat_query_failed", "gauge", query, "1 if the query has failed, or was paused after crashes."},
 		{"leat_query_holds", "gauge", partition, "1 if the partition keeps windows open."},
 		{"leat_query_lag_records", "gauge", partition, "Records still to read."},
 		{"leat_query_lag_seconds", "gauge", partition, "Age of the first record still to read."},
@@ -46,7 +46,7 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 	gauge("leat_queries", float64(len(list)))
 	for i := range list {
 		q := &list[i]
-		gauge("leat_query_failed", float64(oneIf(q.State == "failed")), q.Name)
+		gauge("leat_query_failed", float64(oneIf(q.State == "failed" || q.State == "paused" && q.Error != "")), q.Name)
 		gauge("leat_query_running", float64(oneIf(q.State == "running")), q.Name)
 		gauge("leat_query_state_bytes", float64(q.StateBytes), q.Name)
 		gauge("leat_query_log_bytes", float64(q.ResultsBytes), q.Name, "results")

@@ -165,6 +165,7 @@ func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool)
 			return true, nil
 		}
 		e := q.entry
+		t.Frees = paused // a query that fills the disk can be stopped
 		if e.Paused = paused; !paused {
 			e.Resumes, e.Crashes = e.Resumes+1, e.Crashes.resumed()
 		}
