@@ -204,6 +204,7 @@ type DiskState struct {
 	Free    int64 `json:"disk_free_bytes"`
 	Total   int64 `json:"disk_bytes"`
 	Reserve int64 `json:"disk_reserve_bytes"`
+	Full    bool  `json:"disk_full,omitempty"` // the shards that the node keeps refuse writes
 }
 
 // state answers GET /cluster.
@@ -230,7 +231,7 @@ func (h *clusterHandler) state(*transport.Request) (ClusterState, error) {
 			}
 		}
 		if m.Disk.Total > 0 {
-			n.DiskState = &DiskState{m.Disk.Free, m.Disk.Total, m.Disk.Reserve}
+			n.DiskState = &DiskState{m.Disk.Free, m.Disk.Total, m.Disk.Reserve, m.Full}
 		}
 		a.Nodes = append(a.Nodes, n)
 		for _, o := range m.Obstacles {

@@ -37,6 +37,8 @@ func metricTable() []metric {
 		{"leat_http_body_bytes", "gauge", nil, "Memory of large request bodies."},
 		{"leat_http_requests_total", "counter", []string{"route", "status"}, "Requests answered."},
 		{"leat_http_streams", "gauge", nil, "Open streams."},
+		{"leat_node_disk_free_bytes", "gauge", []string{"node"}, "Free space on the disk of a reachable node."},
+		{"leat_node_disk_full", "gauge", []string{"node"}, "1 if writes are refused for lack of space on the node's disk."},
 		{"leat_node_reachable", "gauge", []string{"node"}, "1 if the node answers this one."},
 		{"leat_partition_bytes", "gauge", partition, "Size on disk."},
 		{"leat_partition_first_offset", "gauge", partition, "Offset of the first record."},
@@ -181,6 +183,10 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	all := n.AllMembers()
 	for i := range all {
 		gauge("leat_node_reachable", oneIf(all[i].Reachable), all[i].ID)
+		if all[i].Disk.Total > 0 {
+			gauge("leat_node_disk_free_bytes", all[i].Disk.Free, all[i].ID)
+			gauge("leat_node_disk_full", oneIf(all[i].Full), all[i].ID)
+		}
 		for _, shard := range n.Shards() {
 			gauge("leat_shard_diverged", oneIf(slices.Contains(all[i].Diverged, shard.ID)), strconv.FormatUint(shard.ID, 10),
 				all[i].ID)

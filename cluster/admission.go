@@ -18,6 +18,7 @@ import (
 //  1. The leader of a shard admits a write only if every reachable replica has space for it. See router.admit.
 //  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but goes on
 //     serving. This protects a node that has to catch up with writes that were admitted while it was down. See intake.
+//     Such a node cannot apply deletions either, so the leader treats it like one that is down.
 
 // admit returns a DiskFull error if a write of size bytes to a shard, whose leader is this node, does not fit on the
 // disk of this node or of another reachable replica.
@@ -25,7 +26,14 @@ func (r *router) admit(ctx context.Context, s *shard, size int) error {
 	if err := r.disk.Admit(size); err != nil {
 		return err
 	}
-	for _, other := range r.peers.members().othersIn(s.id) {
+	others, stuck := r.peers.members().othersIn(s.id), 0
+	for _, other := range others {
+		if status := other.status.Load(); status != nil && status.Refusing {
+			if stuck++; stuck <= len(others)/2 { // the rest can be a majority
+				continue
+			}
+			return errNodeFull(other.ID, s.id, status.Disk.Free)
+		}
 		if err := r.peers.admitAt(ctx, other, s.id, disk.Cost(size)); err != nil {
 			return err
 		}
@@ -118,23 +126,42 @@ func (p *peers) spare(shard uint64) (int64, error) {
 // intake decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
 type intake struct {
 	peers    *peers
-	dropping atomic.Bool // the last entries were refused
+	dropping atomic.Bool               // the last entries were refused
+	refused  atomic.Pointer[time.Time] // when entries or a snapshot were last refused
 }
 
-// refusalPause is how long a node waits before it refuses a snapshot. The leader sends the next one at once.
-const refusalPause = time.Second
+const (
+	// refusalPause is how long a node waits before it refuses a snapshot. The leader sends the next one at once.
+	refusalPause = time.Second
+	// refusalLife is how long a node counts as refusing. A leader tries again after about a second.
+	refusalLife = 5 * time.Second
+)
+
+// isRefusing reports whether this node stays behind in a shard for lack of space.
+func (i *intake) isRefusing() bool {
+	at := i.refused.Load()
+	return at != nil && time.Since(*at) < refusalLife
+}
+
+// refuse records a refusal and returns its reason.
+func (i *intake) refuse(task string, shard uint64) error {
+	i.refused.Store(new(time.Now()))
+	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
+		i.peers.disk.State().Free>>20)
+	i.peers.obstacles.report(task, shard, err)
+	return err
+}
 
 // Entries implements peer.Intake.
-func (i *intake) Entries(bytes int) bool {
-	p := i.peers
-	if !p.disk.Receive(bytes) {
+func (i *intake) Entries(bytes int, urgent bool) bool {
+	if !i.peers.disk.Receive(bytes, urgent) {
 		i.dropping.Store(true)
-		p.obstacles.report(taskCatchUp, 0, fmt.Errorf("its disk has only %d MiB left", p.disk.State().Free>>20))
+		_ = i.refuse(taskCatchUp, 0) // the entries are dropped without an answer
 		return false
 	}
-	if i.dropping.Load() {
+	if !urgent && i.dropping.Load() {
 		i.dropping.Store(false)
-		p.obstacles.report(taskCatchUp, 0, nil)
+		i.peers.obstacles.report(taskCatchUp, 0, nil)
 	}
 	return true
 }
@@ -156,8 +183,7 @@ func (i *intake) Snapshot(ctx context.Context, shard uint64, received int64) err
 		p.obstacles.report(taskCopy, shard, nil)
 		return nil
 	}
-	err := fmt.Errorf("the copy needs %d MiB more, and the disk has only %d MiB left", need>>20, p.disk.State().Free>>20)
-	p.obstacles.report(taskCopy, shard, err)
+	err := i.refuse(taskCopy, shard)
 	select {
 	case <-ctx.Done():
 	case <-time.After(refusalPause):

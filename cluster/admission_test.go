@@ -138,6 +138,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			g.configs[2].RaftListener = listenOn(t, g.configs[2].RaftListener.Addr().String())
 			g.open(2)
 			g.awaitObstacle("disk has only")
+			testenv.Eventually(t, "the others go on without it", func() bool { return !g.writeLarge(0) })
 			if least := small.least.Load(); least < 0 {
 				t.Errorf("the node has written %d MiB more than its disk has", -least>>20)
 			}

@@ -71,7 +71,7 @@ func (r *reconfigurer) expendable(m *members, s *placement.Shard) uint64 {
 	for _, id := range s.Nodes {
 		member := m.Replica(id)
 		isRemoved := member != nil && member.State == membership.Leaving && !r.peers.reaches(m, id)
-		if s.Settled && m.isReplaced(id) || canSpare && isRemoved {
+		if (s.Settled || s.Down) && m.isReplaced(id) || canSpare && isRemoved {
 			return id
 		}
 	}

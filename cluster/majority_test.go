@@ -227,3 +227,25 @@ func checkOthersWork(t *testing.T, g *group, r *running, lost uint64, inLost int
 	}
 	must(t, r.Node.Forwarding.Topics.reconcile(ctx))
 }
+
+// TestRejoinOfALostMajority: two nodes of a shard have lost their directories. That shard stays down, but both nodes
+// rejoin the cluster.
+func TestRejoinOfALostMajority(t *testing.T) {
+	t.Parallel()
+	g := startPlaced(t)
+	lost := g.voters(firstDataShard)[:2]
+	for _, name := range lost {
+		g.stop(g.index(name))
+	}
+	for _, name := range lost {
+		i, old := g.index(name), g.up().peers.members().Node(name).ReplicaID
+		g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+			return n.AddMember(ctx, bus.Member{ID: name}, old)
+		})
+		_, err := membership.Rejoin(g.configs[i].Dir, name, g.invitation())
+		must(t, err)
+		g.reopen(i)
+		testenv.Eventually(t, "the node votes", func() bool { return g.up().peers.members().Changing(nil) == nil })
+	}
+	g.settled("a", "b", "c", "d", "e")
+}

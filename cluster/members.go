@@ -249,6 +249,7 @@ func (p *peers) describe(m *membership.Member) bus.Member {
 		ReplicaID: m.ReplicaID, ID: m.ID, URL: p.url(m.ReplicaID),
 		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State, Lag: make(map[uint64]int64),
 	}
+	_, out.Full, _ = p.diskOf(p.members(), m.ReplicaID)
 	other := p.members().others[m.ReplicaID]
 	if other == nil {
 		out.Reachable, out.Disk, out.Services, out.Obstacles = true, p.disk.State(), p.config.Services, p.obstacles.list()

@@ -101,6 +101,7 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir))
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
 	n.peers.obstacles, n.shards.peers = &obstacles{logger: config.Logger}, n.peers
+	n.peers.intake = &intake{peers: n.peers}
 	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life}
 	n.Workers = &Workers{peers: n.peers, leaders: n.Leaders}
 	moved := make(chan struct{})

@@ -46,6 +46,7 @@ type peers struct {
 	shards    *shards
 	admission *membership.Admission // nil for a single node without a cluster, as is network
 	network   *peer.Network
+	intake    *intake
 	obstacles *obstacles // of this node; the others report theirs in their status
 	current   atomic.Pointer[members]
 	using     sync.Mutex // held while current is replaced
@@ -74,7 +75,7 @@ func (p *peers) connect(isNew bool, handler *service, fail func(error)) error {
 	if err != nil {
 		return err
 	}
-	if p.network.LimitIntake(&intake{peers: p}); !isNew {
+	if p.network.LimitIntake(p.intake); !isNew {
 		return nil
 	}
 	return p.probe(firstProbeTimeout, nil)
@@ -332,13 +333,19 @@ func (p *peers) majority(m *members, voters map[uint64]bool) bool {
 
 // lacksMajority reports whether a shard is down because too few of the members that vote in it are reachable.
 func (p *peers) lacksMajority(m *members, s *shard) bool {
-	voters := make(map[uint64]bool)
+	voters, there := 0, 0
 	for _, member := range m.voters(s.id) {
-		voters[member] = true
+		if member == p.copyingTo(s.id) { // it may not vote yet, and the shard then needs a majority of the others
+			continue
+		}
+		if voters++; p.reaches(m, member) && !m.isReplaced(member) { // its successor answers under the same name
+			there++
+		}
 	}
-	// A replica that is being added may not vote yet. The shard then needs a majority of the others.
-	delete(voters, p.copyingTo(s.id))
-	return s.isDown() && !p.majority(m, voters)
+	if m.Placements != nil && s.id != bus.MetaShard {
+		voters = max(voters, p.replicas()) // raft still counts the replicas that were given up while the shard was down
+	}
+	return s.isDown() && there <= voters/2
 }
 
 // hasCaughtUp reports whether another node was at most maxLag entries behind this one in a shard at the last poll.

@@ -163,7 +163,8 @@ type Status struct {
 	Follows   map[uint64]Leader   // of the shards that the node keeps and does not lead
 	Led       map[uint64]LedShard // the shards whose leader the node is
 	Obstacles []bus.Obstacle
-	Backups   int // see backups.inProgress
+	Refusing  bool // the node takes no more entries or snapshots for lack of disk space, see intake
+	Backups   int  // see backups.inProgress
 
 	own      map[uint64]uint64 // Applied of the polling node at the same time
 	asked    time.Time         // when the status arrived, by the clock of the polling node
@@ -193,6 +194,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
 		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.list(),
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
+		Refusing: peers.intake.isRefusing(),
 	}
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)

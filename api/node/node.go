@@ -190,7 +190,10 @@ func (n *Node) MemberWith(all []bus.Member, id uint64) (m bus.Member, ok bool) {
 	if id != n.ID() {
 		return bus.Member{ReplicaID: id, ID: strconv.FormatUint(id, 10)}, id != 0
 	}
-	return bus.Member{ReplicaID: id, ID: n.Name, URL: n.Server.URL(), Reachable: true, Disk: n.Disk()}, true
+	disk := n.Disk()
+	return bus.Member{
+		ReplicaID: id, ID: n.Name, URL: n.Server.URL(), Reachable: true, Disk: disk, Full: disk.Free < disk.Reserve,
+	}, true
 }
 
 // NameOf returns the name of the node with a replica ID, nil if there is none.

@@ -87,17 +87,21 @@ func Cost(size int) int64 { return writeCopies * int64(size) }
 
 // Fits reports whether bytes can be written without using the last quarter of the reserve. That quarter is for
 // checkpoints and for the deletions that free space.
-func (d *Space) Fits(bytes int64) bool {
-	return !d.measured.Load() || d.free.Load()-d.pending.Load()-d.received.Load()-bytes > Reserve(d.total.Load())/4
+func (d *Space) Fits(bytes int64) bool { return d.leaves(bytes, Reserve(d.total.Load())/4) }
+
+// leaves reports whether more than least bytes are free after a write.
+func (d *Space) leaves(bytes, least int64) bool {
+	return !d.measured.Load() || d.free.Load()-d.pending.Load()-d.received.Load()-bytes > least
 }
 
-// Receive reports whether raft entries of size bytes from another node fit, and counts them if they do.
-func (d *Space) Receive(size int) bool {
-	if !d.Fits(Cost(size)) {
-		return false
+// Receive reports whether raft entries of size bytes from another node fit, and counts them if they do. Urgent ones
+// may use all but a sixteenth of the reserve.
+func (d *Space) Receive(size int, urgent bool) bool {
+	fits := d.Fits(Cost(size)) || urgent && d.leaves(Cost(size), Reserve(d.total.Load())/16)
+	if fits {
+		d.received.Add(Cost(size))
 	}
-	d.received.Add(Cost(size))
-	return true
+	return fits
 }
 
 // Spare returns how many bytes can be added to a disk before its node begins to free space.

@@ -9,15 +9,16 @@ import (
 
 // Intake decides whether a node has disk space for what others replicate to it. It is safe for concurrent use.
 type Intake interface {
-	// Entries reports whether raft entries of this size can be stored, and counts them as stored if so.
-	Entries(bytes int) bool
+	// Entries reports whether raft entries of this size can be stored, and counts them as stored if so. Urgent
+	// entries may be deletions, and get the last of the space.
+	Entries(bytes int, urgent bool) bool
 	// Snapshot returns an error if the rest of a snapshot cannot be stored and unpacked. received is the number of its
 	// bytes that have been stored so far.
 	Snapshot(ctx context.Context, shard uint64, received int64) error
 }
 
-// smallEntries is the size of the entries of a message that are accepted however full the disk is, because deletions
-// have to reach a full node.
+// smallEntries is the size up to which the entries of a message are urgent, because deletions have to reach a full
+// node.
 const smallEntries = 4 << 10
 
 // LimitIntake makes the network drop entries and refuse snapshots for which there is no disk space. Call it before
@@ -50,7 +51,7 @@ func (n *Network) fitting(entries []pb.Entry) []pb.Entry {
 		for i := range entries {
 			bytes += len(entries[i].Cmd)
 		}
-		if whole && bytes <= smallEntries || n.intake.Entries(bytes) {
+		if n.intake.Entries(bytes, whole && bytes <= smallEntries) {
 			break
 		}
 	}

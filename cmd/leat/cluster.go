@@ -139,6 +139,11 @@ func drawCluster(w io.Writer, view *clusterView) error {
 			_, err = fmt.Fprintln(w, note)
 		}
 	}
+	for _, n := range cluster.Nodes {
+		if n.DiskState != nil && n.Full {
+			_, err = fmt.Fprintf(w, "the disk of node %s is full: %s bytes left\n", n.ID, usertext.Thousands(n.Free))
+		}
+	}
 	for _, b := range cluster.Blocked {
 		_, err = fmt.Fprintln(w, "blocked:", b)
 	}

@@ -334,6 +334,7 @@ type Member struct {
 	// Diverged lists the shards in which its state differed from that of the majority.
 	Diverged []uint64
 	Disk     Disk
+	Full     bool // the shards that it keeps refuse writes for lack of space on its disk
 	// Services has the addresses of further services of the node, HOST:PORT by name.
 	Services  map[string]string
 	Obstacles []Obstacle

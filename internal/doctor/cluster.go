@@ -24,6 +24,8 @@ const (
 	// farBehind is how many entries a replica may lag before that is reported; such a replica is
 	// not made the leader.
 	farBehind = 1000
+	// fewestReplicas is how many nodes keep a data shard at least.
+	fewestReplicas = 3
 	// wrongClock is how much a clock may differ; a Date header has whole seconds.
 	wrongClock = 2 * time.Second
 )
@@ -190,6 +192,9 @@ func (d *Doctor) checkMember(n *api.NodeState, v *visit, by string) Finding {
 	case v.err != nil:
 		return Finding{name, statusWarn, fmt.Sprintf("%s: the other nodes reach it, and from here clients do not: %v", place,
 			v.err), "check --host and --url of that node, and --ca here"}
+	case n.DiskState != nil && n.Full:
+		return Finding{name, StatusFail, fmt.Sprintf("%s: its disk is full (%d MiB left)", place, n.Free>>20),
+			`delete records, enlarge the disk or add a node: docs/operations.md, "Disk and retention"`}
 	case v.unready != "":
 		return Finding{name, StatusFail, fmt.Sprintf("%s: is not ready: %s", place, v.unready),
 			"it may yet catch up; its log says more"}
@@ -244,6 +249,9 @@ func majorities(seen api.ClusterState) (all []majority) {
 			if m.voters++; n.Reachable && len(n.Diverged) == 0 {
 				m.there++
 			}
+		}
+		if s.LeaderID == nil && s.Kind == "data" && len(nodes) > fewestReplicas {
+			m.voters = max(m.voters, fewestReplicas) // it still counts the replicas of nodes that were removed meanwhile
 		}
 		all = append(all, m)
 	}

@@ -96,6 +96,7 @@ func TestDoctorOfACluster(t *testing.T) {
 		"clients alone": {func(w *ward) { w.seen.Nodes[2].Reachable = false }, "member c fail, quorum warn", "node a does not reach it"},
 		"nodes alone":   {func(w *ward) { w.servers[2].Close() }, "member c warn", "check --host and --url"},
 		"not ready":     {func(w *ward) { w.ready[1] = false }, "member b fail", "is not ready"},
+		"full":          {func(w *ward) { w.seen.Nodes[2].DiskState = &api.DiskState{Full: true} }, "member c fail", "its disk is full"},
 		"joining":       {func(w *ward) { w.seen.Nodes[2].State = "joining" }, "member c warn, quorum warn", "2 of 2 voting; leat cluster members remove c"},
 		"leaving":       {func(w *ward) { w.seen.Nodes[2].State = "leaving" }, "member c warn, quorum warn", "is leaving"},
 		"diverged":      {func(w *ward) { w.seen.Nodes[2].Diverged = []uint64{2, 3} }, "member c fail, quorum warn", "shard 2, 3; leat cluster rejoin --node-id c"},

@@ -3045,6 +3045,7 @@ export interface operations {
                         nodes: {
                             disk_bytes?: number;
                             disk_free_bytes?: number;
+                            disk_full?: boolean;
                             disk_reserve_bytes?: number;
                             diverged?: number[];
                             entries_behind?: number | null;
