@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"leat/api/access"
+	"leat/api/node"
 	"leat/internal/bus"
 	"leat/internal/fault"
 )
@@ -207,4 +208,36 @@ func TestLimitedAdmin(t *testing.T) {
 	}
 	s.want(200, "", "GET", "/cluster", "", "Authorization: Bearer some")
 	s.want(200, "", "GET", "/cluster/members", "", "Authorization: Bearer some")
+}
+
+// fixedCluster is a cluster with given shards.
+type fixedCluster struct {
+	node.Services
+	shards []bus.Shard
+}
+
+func (f fixedCluster) Shards() []bus.Shard { return f.shards }
+
+// TestClusterFromANodeWithoutTheShard: the state has the leader's figures, and says what waits and why.
+func TestClusterFromANodeWithoutTheShard(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(c *Config) {
+		c.Node = fixedCluster{c.Node, []bus.Shard{
+			{ID: 2, LeaderID: 2, Members: []uint64{2, 3}, Voters: []uint64{2}, AtLeader: &bus.Replica{Applied: 7, DocBytes: 9}},
+			{ID: 3, Members: []uint64{2, 3}, Filling: true},
+		}}
+	})
+	ofThree(s)
+	s.documents.set(func(f *fakeDocuments) {
+		f.members[1].Obstacles = []bus.Obstacle{{Task: "change the replicas", Shard: 2, Reason: "no majority"}}
+		f.members[1].Disk, f.members[1].Full = bus.Disk{Free: 1, Total: 9, Reserve: 2}, true
+	})
+	for _, part := range []string{
+		`"applied_index":7`, `"document_bytes":9`, `"replicas":[{"id":"b","lag":5},{"id":"c","lag":null,"non_voting":true}]`,
+		`{"shard":3,"kind":"data","role":"none","leader_id":null`, `"filling":true`, `"disk_full":true`,
+		`"blocked":[{"node":"b","task":"change the replicas","shard":2,"reason":"no majority"}]`,
+	} {
+		s.wantPart("/cluster", part)
+	}
+	s.wantPart("/metrics", `leat_node_disk_full{node="b"} 1`)
 }
