@@ -20,6 +20,8 @@ type comparison struct {
 	shards *shards
 	peers  *peers
 	life   *lifecycle
+
+	stopping sync.Once
 }
 
 // run periodically proposes a comparison in each shard whose leader is this node and whose state has changed, until ctx
@@ -76,7 +78,7 @@ func (c *comparison) checkAt(s *shard, own fsm.Digest) bool {
 			continue
 		}
 		if sum != own.Sum {
-			c.stop(s.id, own.Index)
+			c.stopping.Do(func() { c.stop(s.id, own.Index) }) // the polls of several nodes call check at once
 			return true
 		}
 		s.compared.Store(own.Index)

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"leat/cluster/internal/raftfault"
@@ -32,7 +31,7 @@ func (p *peers) read(ctx context.Context, id uint64, r *reads.Request) (reads.Re
 	r.TimeoutMs = timeoutMs(ctx)
 	var a Contents
 	if err := p.network.CallLarge(ctx, p.name(from), "Read", r, &a); err != nil {
-		return reads.Result{}, raftfault.NoQuorum(errors.New(err.Error())) // hide the kind of the cause
+		return reads.Result{}, raftfault.NoQuorum(err)
 	}
 	return a.Result, a.Refusal.err()
 }

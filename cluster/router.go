@@ -65,7 +65,7 @@ func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Resu
 			result, err = r.forward(ctx, s, leader, c)
 		}
 		if f := fault.As(err); c.keyed != nil && f != nil && f.Code == raftfault.CodeUnknownOutcome {
-			unknown, err = err, raftfault.NoQuorum(errors.New(err.Error())) // hide the kind of the cause
+			unknown, err = err, raftfault.NoQuorum(err)
 		}
 		return err
 	})
@@ -128,7 +128,7 @@ func (r *router) forward(ctx context.Context, s *shard, leader uint64, c command
 	stop()
 	switch {
 	case errors.Is(err, peer.ErrNotSent):
-		return batch.Result{}, raftfault.NoQuorum(errors.New(err.Error())) // hide the kind of the cause
+		return batch.Result{}, raftfault.NoQuorum(err)
 	case err != nil:
 		return batch.Result{}, raftfault.UnknownOutcome(err)
 	}

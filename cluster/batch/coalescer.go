@@ -155,7 +155,7 @@ func (c *Coalescer) enqueue(
 		case <-dequeued:
 		case <-ctx.Done():
 			return ticket{}, false, fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
-				"the shard takes no writes at the moment: %w", context.Cause(ctx))
+				"the shard takes no writes at the moment: %v", context.Cause(ctx))
 		}
 		c.mu.Lock()
 	}

@@ -3,6 +3,8 @@
 package raftfault
 
 import (
+	"errors"
+
 	"leat/internal/bus"
 	"leat/internal/fault"
 )
@@ -32,11 +34,22 @@ func Restoring(shard uint64) error {
 
 // NoQuorum returns the error for a request that was certainly not executed and may succeed later.
 func NoQuorum(cause error) error {
-	return fault.New(fault.Unavailable, CodeNoQuorum, "no majority of the shard answers: %w", cause)
+	return fault.New(fault.Unavailable, CodeNoQuorum, "no majority of the shard answers: %w", plain(cause))
 }
 
 // UnknownOutcome returns the error for a write that was proposed but not confirmed. It may still be applied.
 func UnknownOutcome(cause error) error {
 	return fault.New(fault.Timeout, CodeUnknownOutcome,
-		"the write was proposed and not confirmed in time; it may still be applied: retry with an idempotency key: %w", cause)
+		"the write was proposed and not confirmed in time; it may still be applied: retry with an idempotency key: %w",
+		plain(cause))
+}
+
+// plain returns a cause without its kind and code, which would otherwise replace those of the error that wraps it. For
+// example, the context of a request ends with the reason for which the node stops, and that says nothing about whether
+// the request was executed.
+func plain(cause error) error {
+	if fault.As(cause) == nil {
+		return cause
+	}
+	return errors.New(cause.Error())
 }
