@@ -49,8 +49,6 @@ type Settings interface {
 	NamedSettings(topic string) (bus.NamedSettings, error)
 	// ChangeSettings calls change with the current settings, and again if they are changed concurrently.
 	ChangeSettings(ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error) error
-	// Settle is like Cluster.Confirm, but returns at once if the shard has no leader.
-	Settle(ctx context.Context, shard uint64)
 }
 
 // Cluster has the shards and members of a node.

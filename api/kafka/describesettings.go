@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,11 +22,15 @@ type (
 // describedBytes is about the memory of a described setting with its synonyms, without the text of its value.
 const describedBytes = 400
 
+// electionWait is how long a read of settings waits for a leader of the metadata. An election takes less.
+const electionWait = 3 * time.Second
+
 // describeConfigs answers DescribeConfigs: the settings of topics and of nodes. Other resources have none.
 func (r *call) describeConfigs(q *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
-	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
+	// The client may have made a change through another node. Without a majority, it gets what this node has.
+	ctx, cancel := context.WithTimeout(r.ctx, electionWait)
 	defer cancel()
-	r.server.config.Node.Settle(ctx, bus.MetaShard) // the client may have made a change through another node
+	_ = r.server.config.Node.Confirm(ctx, bus.MetaShard)
 	answer := kmsg.NewPtrDescribeConfigsResponse()
 	for _, asked := range q.Resources {
 		var values []described
