@@ -6,6 +6,7 @@ type Type struct {
 	Kinds KindSet
 	// CellKinds has the kinds that cells can have, if they differ from Kinds, else 0. See Cells.
 	CellKinds KindSet
+	Logical   Logical
 	// Precision is the maximum number of digits of a Decimal, and Scale is how many of them are after the decimal
 	// point. Precision is 0 if this is unknown.
 	Precision, Scale int
@@ -99,7 +100,7 @@ func (t *Type) Without(kinds KindSet) *Type {
 // Or returns the type of values that have either of two types. If both types have objects with different members, or
 // arrays of different objects or arrays, the result does not have the types of their contents.
 func (t *Type) Or(other *Type) *Type {
-	both := &Type{Kinds: t.Kinds | other.Kinds}
+	both := &Type{Kinds: t.Kinds | other.Kinds, Logical: t.logicalWith(other)}
 	if t.CellKinds|other.CellKinds != 0 {
 		both.CellKinds = t.Cells() | other.Cells()
 	}

@@ -73,6 +73,9 @@ type queryVersion struct {
 	Zones codecs.ZoneRules `json:"zones,omitempty"`
 	// Sessions is the rule for rows within open sessions: 0 = they are late if they are old, 1 = they count.
 	Sessions int `json:"sessions,omitempty"`
+	// Release names the release whose meaning of specs the version keeps; see dialect. Release 0.3 and older ones do not
+	// write it.
+	Release string `json:"release,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`
@@ -80,6 +83,35 @@ type queryVersion struct {
 
 // currentSessions is the rule for sessions of new versions.
 const currentSessions = 1
+
+// The values of queryVersion.Release.
+const (
+	release02      = "0.2"
+	release03      = "0.3"
+	currentRelease = "0.4"
+)
+
+// release returns Release, or infers it for a version that an older release stored.
+func (v *queryVersion) release() string {
+	switch {
+	case v.Release != "":
+		return v.Release
+	case v.Sessions == 0:
+		return release02
+	}
+	return release03
+}
+
+// dialect returns the dialect of the spec. An edit and a restart keep it; a rebuild gives the new spec the current one.
+func (v *queryVersion) dialect() plan.Dialect {
+	switch v.release() {
+	case release02:
+		return plan.Dialect02
+	case release03:
+		return plan.Dialect03
+	}
+	return plan.CurrentDialect
+}
 
 // storedQuery is a version of a query in the catalogue, with its parsed spec. It is shared between goroutines and
 // immutable.

@@ -83,6 +83,7 @@ func (m *Manager) edit(ctx context.Context, q *storedQuery, e *entry, text []byt
 	// The query continues to use the schemas that it was created with.
 	names := m.config.names(q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
+	names.Dialect = q.dialect()
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()

@@ -55,7 +55,8 @@ func (m *Manager) Create(
 		return false, putEntry(t, entry{
 			Name: plan.Name, CreatedMs: m.config.Clock.Now().UnixMilli(),
 			queryVersion: queryVersion{ID: id, Spec: text, Text: writtenText(body), Shard: m.config.Docs.NewShard(id),
-				Formats: pins, Zones: plan.Zones(), Sessions: currentSessions, SchemasOf: schemasOf(ctx)},
+				Formats: pins, Zones: plan.Zones(), Sessions: currentSessions, Release: currentRelease,
+				SchemasOf: schemasOf(ctx)},
 		})
 	})
 	if err != nil {
@@ -184,6 +185,7 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 		if e.Formats, e.Zones, err = m.currentPins(ctx, q); err != nil {
 			return true, err
 		}
+		e.Release = q.release()
 		e.ID, e.StateNumbers, e.Columns, e.Paused, e.Sessions = ids.next(), nil, nil, false, currentSessions
 		if e.Rebuild == nil {
 			e.Shard = m.config.Docs.NewShard(e.ID)
@@ -203,7 +205,7 @@ func (m *Manager) currentPins(
 	ctx context.Context, q *storedQuery,
 ) (formats []string, zones codecs.ZoneRules, err error) {
 	names := m.config.names(nil, q.SchemasOf)
-	names.Existing = true
+	names.Existing, names.Dialect = true, q.dialect()
 	plan, _, problems := names.Compile(ctx, q.Spec)
 	switch err := problems.Fault(); {
 	case err == nil:

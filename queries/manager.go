@@ -65,6 +65,7 @@ func (c *ManagerConfig) compile(ctx context.Context, q *storedQuery) (*plan.Plan
 	}
 	names := c.names(q.Formats, q.SchemasOf)
 	names.Columns, names.Existing, names.StrictSessions = q.Columns, true, q.Sessions == 0
+	names.Dialect = q.dialect()
 	p, _, problems := names.CompileSpec(ctx, q.spec)
 	if len(problems) > 0 {
 		return nil, problems.Fault()

@@ -51,7 +51,8 @@ func (m *Manager) Rebuild(
 				return true, err
 			}
 			e.Rebuild = &queryVersion{ID: ids.next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
-				Formats: pins, Zones: next.Zones(), Sessions: currentSessions, SchemasOf: schemasOf(ctx)}
+				Formats: pins, Zones: next.Zones(), Sessions: currentSessions, Release: currentRelease,
+				SchemasOf: schemasOf(ctx)}
 		}
 		return false, putEntry(t, e)
 	})

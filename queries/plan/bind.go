@@ -38,6 +38,7 @@ type bound struct {
 	valueTypes []*codecs.Type // by aggregate, see aggregates.Spec.Type
 	having     *expr.Expr     // nil = every grouped row
 	strict     bool           // see Names.StrictSessions
+	dialect    Dialect
 	selects    []Output
 	with       []Output // members that whole records gain
 	sinks      []sink.Sink
@@ -66,6 +67,7 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 		exists:   names.Existing,
 		bound: &bound{Spec: q, zones: maps.Clone(q.Zones), sources: make([]source, len(q.Sources)), whole: -1,
 			strict:    names.StrictSessions,
+			dialect:   names.Dialect,
 			notices:   slices.Clone(q.Warnings),
 			ambiguous: make([][]expr.Ambiguity, len(q.Sources))},
 		sources: make([]expr.Fields, len(q.Sources)),

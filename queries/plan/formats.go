@@ -39,6 +39,8 @@ type Names struct {
 	SchemasOf []string
 	// Sinks checks the targets of new queries; nil: they are not checked.
 	Sinks SinkCheck
+	// Dialect is that of the stored query.
+	Dialect Dialect
 	// StrictSessions makes each row late that is older than its watermark, even within an open session. Version 58672c28
 	// does so, and its queries keep this rule: their results must not depend on the version of the node that runs them.
 	StrictSessions bool

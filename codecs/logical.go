@@ -1,0 +1,30 @@
+package codecs
+
+// Logical says what a value stands for, where its kind does not tell. It does not change how expressions treat the
+// value. Sinks use it to choose the type of a column.
+type Logical uint8
+
+// The logical types. A time is either an Int with milliseconds since 1970 (since midnight for a time of day), or a
+// String in the notation of ISO 8601, which may have more digits.
+const (
+	NoLogical             Logical = iota
+	LogicalDate                   // a day without a time
+	LogicalTimestamp              // an instant
+	LogicalLocalTimestamp         // a date and time without a time zone
+	LogicalTime                   // a time of day without a time zone
+	LogicalZonedTime              // a time of day with an offset, as a String
+	LogicalInterval               // a length of time, as a String
+	LogicalUUID                   // a String
+	LogicalJSON                   // a document, which may be of any kind
+)
+
+// logicalWith returns the logical type of values that have either of two types.
+func (t *Type) logicalWith(other *Type) Logical {
+	switch {
+	case t.Logical == other.Logical || other.Kinds.Values() == 0:
+		return t.Logical
+	case t.Kinds.Values() == 0:
+		return other.Logical
+	}
+	return NoLogical
+}
