@@ -293,8 +293,10 @@ func (c *Coalescer) propose(ctx context.Context, b *batch) {
 	if b.err == nil {
 		b.answers, b.err = proposal.SplitAnswers(answers, b.count)
 	}
-	close(b.done)
+	// The order matters: a caller that is woken first may submit its next command before finish, which would then
+	// count that client twice and make the next batch wait for a command that never comes.
 	c.finish(b)
+	close(b.done)
 }
 
 // take waits for a batch, removes it from the queue and returns it. It returns nil once ctx has ended.
