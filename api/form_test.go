@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/base64"
 	"fmt"
 	"strings"
 	"testing"
@@ -36,8 +37,34 @@ func TestForms(t *testing.T) {
 	s.wantPart("/broker/consume/t/g/1", `"value":"one\ntwo"}],"count":1`)
 	s.want(200, `{"ok":true,"committed_offset":0}`, "POST", "/broker/commit",
 		field("", `{"topic":"t","group":"g","partition":1,"offset":0}`)+"--x--\r\n", kind)
-	for _, body := range []string{field("", "a") + field("", "b") + "--x--\r\n", field("", "a"), "a", ""} {
-		s.wantError(400, "malformed_request", "POST", "/broker/topics/t/produce?partition=1", body, kind)
+}
+
+// TestWholeForms: a body that is not a form with exactly one field is stored as it was sent.
+func TestWholeForms(t *testing.T) {
+	t.Parallel()
+	const kind = "Content-Type: multipart/form-data; boundary=x"
+	const field = "--x\r\nContent-Disposition: form-data; name=\"f\"\r\n\r\na\r\n"
+	for name, c := range map[string]struct{ body, kind string }{
+		"two fields":   {field + field + "--x--\r\n", kind},
+		"no field":     {"--x--\r\n", kind},
+		"no end":       {field, kind},
+		"not a form":   {"a", kind},
+		"no boundary":  {field + "--x--\r\n", "Content-Type: multipart/form-data"},
+		"a bad header": {field + "--x--\r\n", "Content-Type: multipart/form-data; boundary"},
+	} {
+		s := withTopic(t, nil)
+		s.want(200, "", "POST", "/broker/topics/t/produce?partition=1", c.body, c.kind)
+		records := s.do("GET", "/broker/consume/t/g/1", nil).json(t)["messages"].([]any)
+		if len(records) != 1 || records[0].(map[string]any)["value"] != c.body {
+			t.Errorf("%s: the records are %q", name, records)
+		}
+		s.want(200, "", "POST", "/kv/n/k", c.body, c.kind)
+		if got := s.do("GET", "/kv/n/k", nil).json(t)["value"]; got != base64.StdEncoding.EncodeToString([]byte(c.body)) {
+			t.Errorf("%s: the value is %v", name, got)
+		}
+		answer := s.do("POST", "/broker/topics/t/produce-ndjson?partition=0", strings.NewReader(c.body), c.kind).json(t)
+		if !strings.Contains(fmt.Sprint(answer["warnings"]), "exactly one field") {
+			t.Errorf("%s: the answer to a batch is %v", name, answer)
+		}
 	}
-	s.wantError(400, "malformed_request", "POST", "/broker/topics/t/produce?partition=1", "a", "Content-Type: multipart/form-data")
 }

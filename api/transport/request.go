@@ -44,6 +44,7 @@ type Request struct {
 	consumed    bool              // the body was read to its end
 	isUpload    bool              // the body was the field of a form
 	uploaded    string            // name of the file in that field
+	isWholeForm bool              // see WholeForm
 	ends        []func()          // see AtEnd
 }
 
