@@ -39,6 +39,8 @@ type Schema struct {
 	Version int    `json:"version"`
 	ID      uint32 `json:"id"`
 	Deleted bool   `json:"deleted"`
+	// Warnings are probable mistakes in the schema. Only the result of Register has them.
+	Warnings []string `json:"warnings"`
 }
 
 func deletedToo(wanted bool) url.Values { return url.Values{"deleted": {strconv.FormatBool(wanted)}} }

@@ -35,7 +35,8 @@ func (h *Handler) Lookup(req *transport.Request) (Version, error) {
 
 // Registered answers a new version with the ID of its schema.
 type Registered struct {
-	ID int `json:"id"`
+	ID       int      `json:"id"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Register answers POST /subjects/{subject}/versions.
@@ -47,7 +48,7 @@ func (h *Handler) Register(req *transport.Request) (Registered, error) {
 		if err != nil {
 			return Registered{}, err
 		}
-		return Registered{v.Schema.ID}, nil
+		return Registered{ID: v.Schema.ID, Warnings: v.Warnings}, nil
 	})
 }
 

@@ -163,7 +163,12 @@ with the versions before it is refused.`,
 				return err
 			}
 			done, err := c.Schemas().Register(cmd.Context(), args[0], sent)
-			return s.answer(done.JSON(), err, line("%s has the schema with id %d", args[0], done.ID))
+			return s.answer(done.JSON(), err, func(w io.Writer) error {
+				for _, warning := range done.Warnings {
+					fmt.Fprintf(s.err, "warning: %s\n", warning)
+				}
+				return line("%s has the schema with id %d", args[0], done.ID)(w)
+			})
 		}),
 	}
 	schema.add(c)

@@ -50,7 +50,17 @@ func plain(v any) any {
 	return v
 }
 
-func (p *avroParsed) flaw() error { return p.schema.UnfitDefault() }
+func (p *avroParsed) flaw() error { return nil }
+
+// warnings names a default that does not fit its type. Java's libraries generate such schemas, and Confluent's registry
+// accepts them.
+func (p *avroParsed) warnings() []string {
+	if err := p.schema.UnfitDefault(); err != nil {
+		return []string{err.Error() + `, so the field counts as having no default. A field that may be null has a ` +
+			`type such as ["null", "string"]`}
+	}
+	return nil
+}
 
 func (p *avroParsed) identity() string { return p.canonical }
 

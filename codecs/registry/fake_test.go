@@ -101,6 +101,8 @@ func parseWords(text string, sources []codecs.NamedSchema) (parsed, error) {
 
 func (w words) flaw() error { return nil }
 
+func (w words) warnings() []string { return nil }
+
 func (w words) identity() string { return strings.Join(w, " ") }
 
 func (w words) normal(references []Reference) string { return withReferences(w.identity(), references) }

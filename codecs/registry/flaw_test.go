@@ -15,8 +15,6 @@ func TestFlaws(t *testing.T) {
 		kind       Type
 		text, want string
 	}{
-		{Avro, `{"type":"record","name":"R","fields":[{"name":"seats","type":"int","default":"x"}]}`, `R.seats: the default does not fit the type: "x"`},
-		{Avro, `["null",{"type":"map","values":{"type":"record","name":"R","namespace":"n","fields":[{"name":"a","type":"string","default":null}]}}]`, "n.R.a: "},
 		{JSON, `{"properties":{"seats":{"type":"interger"}}}`, `"interger"`},
 		{JSON, `{"$ref":"#/definitions/Adress","definitions":{"Address":{}}}`, "#/definitions/Adress"},
 		{JSON, `{"type":"record","name":"R","fields":[]}`, "looks like an Avro schema"},
@@ -68,6 +66,32 @@ func TestSoundJSONSchemas(t *testing.T) {
 	} {
 		if _, err := r.Register(t.Context(), "s", Draft{Type: JSON, Text: text}); fault.As(err) != nil && fault.As(err).Code != CodeIncompatible {
 			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+// TestUnfitDefaults: an Avro schema whose default does not fit its type is registered, each time with a warning that
+// names the field.
+func TestUnfitDefaults(t *testing.T) {
+	t.Parallel()
+	record := func(field string) string {
+		return `{"type":"record","name":"R","namespace":"n","fields":[` + field + `]}`
+	}
+	for text, want := range map[string]string{
+		record(`{"name":"a","type":"string","default":null}`):                                 "n.R.a: the default does not fit the type: null",
+		record(`{"name":"seats","type":"int","default":"x"}`):                                 `n.R.seats: the default does not fit the type: "x"`,
+		`{"type":"map","values":` + record(`{"name":"a","type":"long","default":null}`) + `}`: "n.R.a: ",
+		record(`{"name":"a","type":["null","string"],"default":null}`):                        "",
+	} {
+		r, d := New(newFakeDocs(), Limits{}), Draft{Text: text}
+		if ok, _, err := r.Check(t.Context(), "s", 0, d); !ok || err != nil {
+			t.Errorf("check %s: %v", text, err)
+		}
+		for range 2 {
+			v, err := r.Register(t.Context(), "s", d)
+			if got := strings.Join(v.Warnings, "; "); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
+				t.Errorf("register %s: warnings %q, error %v; want %q", text, got, err, want)
+			}
 		}
 	}
 }

@@ -24,6 +24,8 @@ type parsed interface {
 	reads(writer parsed, as roles) []string
 	// flaw returns a mistake because of which a new schema is refused, while registered ones with it remain usable.
 	flaw() error
+	// warnings returns the probable mistakes with which a schema is registered all the same.
+	warnings() []string
 }
 
 // roles has the words for the reader's and the writer's schema in messages: "new" and "old", or the other way round.

@@ -63,6 +63,8 @@ func (p *jsonParsed) flaw() error {
 	return nil
 }
 
+func (p *jsonParsed) warnings() []string { return nil }
+
 func (p *jsonParsed) identity() string { return p.canonical }
 
 func (p *jsonParsed) normal(references []Reference) string {

@@ -33,6 +33,8 @@ func parseProtobuf(text string, sources []codecs.NamedSchema) (parsed, error) {
 
 func (p *protoParsed) flaw() error { return nil }
 
+func (p *protoParsed) warnings() []string { return nil }
+
 func (p *protoParsed) identity() string { return p.canonical }
 
 func (p *protoParsed) normal(references []Reference) string {

@@ -21,8 +21,13 @@ func (r *Registry) Register(ctx context.Context, subject string, d Draft) (Versi
 		return Version{}, err
 	}
 	var done Version
-	err := r.change(ctx, func(s *session) (err error) {
-		done, err = s.register(ctx, r, subject, d)
+	err := r.change(ctx, func(s *session) error {
+		prepared, err := s.prepare(r, d)
+		if err != nil {
+			return err
+		}
+		done, err = s.register(ctx, r, subject, prepared)
+		done.Warnings = prepared.parsed.warnings()
 		return err
 	})
 	if err != nil {
@@ -31,11 +36,7 @@ func (r *Registry) Register(ctx context.Context, subject string, d Draft) (Versi
 	return done, nil
 }
 
-func (s *session) register(ctx context.Context, r *Registry, subject string, given Draft) (Version, error) {
-	d, err := s.prepare(r, given)
-	if err != nil {
-		return Version{}, err
-	}
+func (s *session) register(ctx context.Context, r *Registry, subject string, d *draft) (Version, error) {
 	record, err := s.subject(subject)
 	if err != nil {
 		return Version{}, err

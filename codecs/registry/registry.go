@@ -92,6 +92,8 @@ type Version struct {
 	Number  int // from 1; has gaps after versions were removed permanently
 	Deleted bool
 	Schema  *Schema
+	// Warnings are probable mistakes in the schema. Only Register sets them.
+	Warnings []string
 }
 
 // Draft is a schema that is to be registered, looked up or checked.
