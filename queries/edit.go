@@ -22,7 +22,7 @@ func (m *Manager) Edit(
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	next, text, warnings, err := m.compile(ctx, body)
 	if err != nil {
-		return "", nil, false, err
+		return m.sentAgain(ctx, resendEdit, body, err)
 	}
 	ended := false
 	err = m.catalogue.alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *idSequence, q *storedQuery) (bool, error) {

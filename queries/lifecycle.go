@@ -33,7 +33,7 @@ func (m *Manager) Create(
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	plan, text, warnings, err := m.compile(ctx, body)
 	if err != nil {
-		return "", nil, false, err
+		return m.sentAgain(ctx, resendCreate, body, err)
 	}
 	err = m.catalogue.change(ctx, func(t *bus.Txn, ids *idSequence) (bool, error) {
 		there, err := m.catalogue.find(plan.Name)

@@ -206,7 +206,8 @@ func (m *Manager) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 	if len(problems) > 0 {
 		f := *problems.Fault()
 		f.Code = spec.CodeInvalid
-		return nil, &f
+		_, warnings, _, err := m.sentAgain(ctx, resendCreate, body, &f)
+		return warnings, err
 	}
 	return warnings, nil
 }

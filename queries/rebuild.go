@@ -31,7 +31,7 @@ func (m *Manager) Rebuild(
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	next, text, warnings, err := m.compile(ctx, body)
 	if err != nil {
-		return "", nil, false, err
+		return m.sentAgain(ctx, resendRebuild, body, err)
 	}
 	err = m.catalogue.alter(ctx, "rebuild", next.Name, func(t *bus.Txn, ids *idSequence, q *storedQuery) (bool, error) {
 		runs := spec.Differences(q.Spec, text) == nil

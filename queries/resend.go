@@ -1,0 +1,79 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+
+	"leat/codecs"
+	"leat/internal/bus"
+	"leat/internal/fault"
+	"leat/internal/usertext"
+	"leat/queries/spec"
+)
+
+// Deployment scripts send all their specs again each time they run. That has to succeed even if a spec would now be
+// refused as a new one, because a topic, a schema, a setting of the node or a check of Leat has changed since.
+
+// resend is a call that takes a spec.
+type resend uint8
+
+const (
+	resendCreate  resend = iota // changes nothing
+	resendEdit                  // stores the text, and ends a rebuild
+	resendRebuild               // the same, but also accepts the spec of the rebuild, which then continues
+)
+
+// sentAgain finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and the
+// reasons for the refusal become warnings. Otherwise it returns refusal.
+func (m *Manager) sentAgain(
+	ctx context.Context, call resend, body []byte, refusal error,
+) (name string, warnings spec.Warnings, existing bool, err error) {
+	text := usertext.PlainJSON(body)
+	reader, root := spec.NewReader(text)
+	if root == nil || root.Kind != codecs.Object || reader.Found() > 0 || root.Member("name") == nil {
+		return "", nil, false, refusal
+	}
+	name = root.Member("name").Value.Str
+	err = m.catalogue.change(ctx, func(t *bus.Txn, _ *idSequence) (bool, error) {
+		q, err := m.catalogue.find(name)
+		if existing = false; err != nil {
+			return true, nil
+		}
+		runs := spec.Differences(q.Spec, text) == nil
+		builds := call == resendRebuild && q.rebuild != nil && spec.Differences(q.rebuild.Spec, text) == nil
+		switch existing = runs || builds; {
+		case !existing || call == resendCreate:
+			return true, nil
+		case builds || q.rebuild == nil:
+			return putText(t, q, body)
+		}
+		e, err := m.config.withoutRebuild(t, q)
+		if err != nil {
+			return true, err
+		}
+		e.Text = writtenText(body)
+		return false, putEntry(t, e)
+	})
+	switch {
+	case !existing:
+		return "", nil, false, refusal
+	case err != nil:
+		return "", nil, false, fmt.Errorf("store the text of query %q: %w", name, err)
+	}
+	return name, refusalWarnings(refusal), true, nil
+}
+
+// refusalWarnings returns a warning for each problem of a spec.
+func refusalWarnings(refusal error) (warnings spec.Warnings) {
+	const prefix = "the query has this spec already, but a new query with it would be refused: "
+	if f := fault.As(refusal); f != nil {
+		problems, _ := f.Detail["problems"].([]spec.Problem)
+		for _, p := range problems {
+			warnings = append(warnings, prefix+p.Pointer+": "+p.Message)
+		}
+	}
+	if warnings == nil {
+		return spec.Warnings{prefix + refusal.Error()}
+	}
+	return warnings
+}
