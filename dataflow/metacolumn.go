@@ -11,6 +11,7 @@ type MetaColumn struct {
 	Of     Meta
 	Header string // OfHeader: its name
 	Field  int    // times only: index of a decoded field that takes precedence, -1 = none
+	Bare   bool   // times only: it is written like a field, not like a call
 }
 
 // Meta is what a record has besides its value.
@@ -24,10 +25,13 @@ const (
 	Offset
 	Partition
 	RecordKey // null for a record without a key
+	GivenTime // the time that the producer gave; missing if it gave none
 )
 
 // ReadsHeaders reports whether the column needs the headers of records.
-func (m MetaColumn) ReadsHeaders() bool { return m.Of == OfHeader || m.Of == ProduceTime }
+func (m MetaColumn) ReadsHeaders() bool {
+	return m.Of == OfHeader || m.Of == ProduceTime || m.Of == GivenTime
+}
 
 // ReadsKeys reports whether the column needs the keys of records.
 func (m MetaColumn) ReadsKeys() bool { return m.Of == RecordKey }
@@ -56,9 +60,12 @@ func (b *Batch) meta(m MetaColumn, row int) codecs.Value {
 			return codecs.Value{}
 		}
 		return codecs.StringValue(unsafe.String(unsafe.SliceData(value), len(value)))
-	case ProduceTime:
+	case ProduceTime, GivenTime:
 		if ms, ok := b.Headers[row].TimestampMs(); ok {
 			return codecs.IntValue(ms)
+		}
+		if m.Of == GivenTime {
+			return codecs.Value{}
 		}
 	case Offset:
 		return codecs.IntValue(int64(b.Offsets[row]))

@@ -172,6 +172,7 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 			return nil, fault.New(fault.Invalid, "invalid_parameter", "Parameter \"filter\": %v", err).With("parameter",
 				"filter")
 		}
+		fields.NoteNullTests(e)
 		filter = e
 	}
 	var err error

@@ -140,7 +140,7 @@ func functionHint(name string) string {
 	}
 	switch name {
 	case "now", "getdate", "sysdate", "curdate", "today":
-		return ": results depend on the records alone; append_time is when a record was stored"
+		return ": results depend on the records alone; append_time() is when a record was stored"
 	case "random", "rand", "uuid":
 		return ": results depend on the records alone"
 	}

@@ -15,11 +15,14 @@ type Fields struct {
 	Rules  codecs.ZoneRules // rules of the time zones that expressions name
 	Paths  []codecs.Path    // by column
 
-	// WithMeta allows header(), append_time and produce_time. Their columns are numbered from MetaBase on.
-	WithMeta bool
-	Meta     []dataflow.MetaColumn
+	// WithMeta allows what a record has besides its fields, such as header() and append_time(). These columns are
+	// numbered from MetaBase on.
+	WithMeta    bool
+	Meta        []dataflow.MetaColumn
+	ProduceTime ProduceTimeName
 
-	kinds []Kinds // by column
+	kinds      []Kinds // by column
+	timeTested bool    // see NoteNullTests
 }
 
 // TimeZone implements Scope.

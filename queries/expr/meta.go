@@ -10,8 +10,8 @@ import (
 	"leat/queries/expr/functions"
 )
 
-// header("name") is represented by a path that consists of headerStep and the name. append_time and produce_time are
-// fields that every record has in addition to its own.
+// header("name") is represented by a path that consists of headerStep and the name, and an attribute by a step of its
+// own, so that neither can hide a field.
 
 // headerStep is the first step of the path of a header within a record. No path that a user writes begins with an
 // index.
@@ -24,6 +24,8 @@ var attributes = []attribute{
 	{name: "offset", step: codecs.Step{Index: -4, IsIndex: true}, of: dataflow.Offset, kinds: functions.KindInt},
 	{name: "partition", step: codecs.Step{Index: -5, IsIndex: true}, of: dataflow.Partition, kinds: functions.KindInt},
 	{name: "key", step: codecs.Step{Index: -6, IsIndex: true}, of: dataflow.RecordKey, kinds: KindText | KindNull},
+	{name: "append_time", step: codecs.Step{Index: -20, IsIndex: true}, of: dataflow.AppendTime, kinds: KindInt},
+	{name: "produce_time", step: codecs.Step{Index: -21, IsIndex: true}, of: dataflow.ProduceTime, kinds: KindInt},
 }
 
 type attribute struct {
@@ -44,13 +46,6 @@ func attributeFor(is func(attribute) bool) *attribute {
 	}
 	return nil
 }
-
-var (
-	appendTime  = codecs.NewPath(codecs.Step{Member: "append_time"})
-	produceTime = codecs.NewPath(codecs.Step{Member: "produce_time"})
-)
-
-func isTime(path codecs.Path) bool { return path.Equal(appendTime) || path.Equal(produceTime) }
 
 // MetaBase is the index of the first column of Fields.Meta as long as the number of fields is not final, see Place.
 const MetaBase = 1 << 20
@@ -81,35 +76,33 @@ func (f *Fields) Place(col int) int {
 
 // MetaText returns the expression for a metadata column as users write it.
 func MetaText(m dataflow.MetaColumn) string {
-	if a := attributeFor(func(a attribute) bool { return a.of == m.Of }); a != nil {
-		return FieldText(codecs.NewPath(a.step))
-	}
-	switch m.Of {
-	case dataflow.OfHeader:
+	switch {
+	case m.Of == dataflow.OfHeader:
 		return FieldText(codecs.NewPath(headerStep, codecs.Step{Member: m.Header}))
-	case dataflow.ProduceTime:
+	case m.Bare && m.Of == dataflow.AppendTime:
+		return FieldText(appendTime)
+	case m.Bare:
 		return FieldText(produceTime)
 	}
-	return FieldText(appendTime)
+	return FieldText(codecs.NewPath(attributeFor(func(a attribute) bool { return a.of == m.Of }).step))
 }
 
 // meta returns the column of a path for which IsMeta holds.
 func (f *Fields) meta(path codecs.Path) (col int, kinds Kinds, err error) {
 	m, kinds := dataflow.MetaColumn{Field: -1}, MetaKinds(path)
 	steps := path.Steps()
-	a := attributeAt(steps[0])
+	last := len(steps) - 1
+	a := attributeAt(steps[last])
 	switch {
 	case a != nil:
 		m.Of = a.of
-	case steps[0] == headerStep:
-		m.Of, m.Header = dataflow.OfHeader, steps[1].Member
+	case !isTime(path):
+		m.Of, m.Header = dataflow.OfHeader, steps[last].Member
 	default:
-		if kinds = KindInt; path.Equal(produceTime) {
-			m.Of = dataflow.ProduceTime
-		}
+		m.Of, m.Bare, kinds = f.bareTime(path), true, KindInt
 		if own, known, err := f.field(path); err == nil {
-			if known != KindAny {
-				return own, known, nil // the schema has a field of that name
+			if known != KindAny || f.ProduceTime == OnlyField && path.Equal(produceTime) {
+				return own, known, nil // the schema has a field of that name, or the name has no other meaning
 			}
 			m.Field, kinds = own, KindAny
 		}

@@ -14,6 +14,7 @@ func TestMetaText(t *testing.T) {
 		`has(header("x")) and append_time> 3`: `has(header("x")) and append_time > 3`,
 		`any(items, # == header("x"))`:        `any(items, # == header("x"))`,
 		`left.offset() + partition()`:         `left.offset() + partition()`,
+		`PRODUCE_TIME() - append_time()`:      `produce_time() - append_time()`,
 		`left.key() == key()`:                 `left.key() == key()`,
 	} {
 		e, err := Parse(text, &Fields{WithMeta: true})

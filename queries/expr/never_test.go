@@ -1,9 +1,12 @@
 package expr
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
-// TestNeverHolds: comparisons of values that have no kind in common are named.
-func TestNeverHolds(t *testing.T) {
+// TestFutileComparisons: comparisons of values that have no kind in common are named.
+func TestFutileComparisons(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		`len(a) == upper(b)`:                        `len(a) == upper(b) is never true: it compares int with string`,
@@ -20,7 +23,7 @@ func TestNeverHolds(t *testing.T) {
 		e, err := Parse(text, &Fields{})
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
-		} else if got := e.NeverHolds(); got != want {
+		} else if got := strings.Join(e.FutileComparisons(), "; "); got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}

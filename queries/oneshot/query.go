@@ -166,6 +166,7 @@ func (p parser) condition(n *spec.Node, names *expr.Fields) *expr.Expr {
 	if e == nil || p.Found() > before {
 		return nil
 	}
+	names.NoteNullTests(e)
 	return e
 }
 

@@ -26,6 +26,7 @@ func (v *values) add(p parser, names *expr.Fields, f spec.Field) int {
 		p.Invalid(f.At, "%v", err)
 		return 0
 	}
+	names.NoteNullTests(e)
 	v.exprs = append(v.exprs, e)
 	return valueBase + len(v.exprs) - 1
 }

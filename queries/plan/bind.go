@@ -86,7 +86,7 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 	}
 	for i := range q.Sources {
 		b.sources[i].Zone, b.sources[i].Rules = q.Sources[i].Instants.Zone, b.bound.zones
-		b.sources[i].WithMeta = true
+		b.sources[i].WithMeta, b.sources[i].ProduceTime = true, names.Dialect.produceTime()
 		b.topic(topics, &q.Sources[i], &b.bound.sources[i])
 		b.format(ctx, names, i)
 	}
@@ -127,15 +127,25 @@ func (b *binder) expr(n *spec.Node, text string, names expr.Scope) *expr.Expr {
 		b.Invalid(n, "%v", err)
 		return nil
 	}
-	b.checkComparisons(n, t)
+	b.examine(t, names)
 	b.noteAmbiguities(expr.Ambiguities(text, t), names)
 	return t
 }
 
-// checkComparisons refuses comparisons whose result no row can change.
-func (b *binder) checkComparisons(n *spec.Node, e *expr.Expr) {
-	if text := e.NeverHolds(); text != "" && !b.exists {
-		b.Invalid(n, "%s", text)
+// examine looks at an expression that has been parsed, which may be nil. It warns about comparisons whose result no row
+// can change, and tells the sources which fields the expression tests for null.
+func (b *binder) examine(e *expr.Expr, names expr.Scope) {
+	for _, text := range e.FutileComparisons() {
+		if !slices.Contains(b.bound.notices, text) {
+			b.bound.notices = append(b.bound.notices, text)
+		}
+	}
+	for i := range b.sources {
+		if b.spec.Join == nil || names == b.scopes[i] || names == expr.Scope(&b.sources[i]) {
+			b.sources[i].NoteNullTests(e)
+		} else {
+			b.sources[i].NoteNullTests(e, codecs.Step{Member: b.spec.Sides()[i]})
+		}
 	}
 }
 
@@ -144,7 +154,10 @@ func (b *binder) checkComparisons(n *spec.Node, e *expr.Expr) {
 func (b *binder) condition(f *spec.Filter, names expr.Scope, what string) *expr.Expr {
 	e := f.Parse(b.Reporter, names, what)
 	if e != nil {
-		b.checkComparisons(f.At, e)
+		if e.NeverHolds() && !b.exists {
+			b.Invalid(f.At, "%s", e.FutileComparisons()[0])
+		}
+		b.examine(e, names)
 		b.noteAmbiguities(expr.Ambiguities(f.Expr, e), names)
 	}
 	return e

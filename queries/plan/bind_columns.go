@@ -40,6 +40,11 @@ type computed struct {
 func (b *binder) field(
 	f *spec.Field, rows expr.Scope, to *addedColumns, list *[]computed,
 ) (col int, kinds expr.Kinds, e *expr.Expr, ok bool) {
+	if f.Expr == "" && len(f.Path.Steps()) == 0 && (!b.exists || b.spec.Join != nil) {
+		// A stored query with a single source continues to use the whole record, which is what the empty path stands for.
+		b.Invalid(f.At, "the expression for %q is empty", f.Text)
+		return 0, expr.KindAny, nil, false
+	}
 	if f.Expr == "" {
 		col, kinds, err := rows.Field(f.Path)
 		if err != nil {

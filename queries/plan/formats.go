@@ -44,7 +44,8 @@ type Names struct {
 	// StrictSessions makes each row late that is older than its watermark, even within an open session. Version 58672c28
 	// does so, and its queries keep this rule: their results must not depend on the version of the node that runs them.
 	StrictSessions bool
-	// Existing is for a query that may have been created by an older version, which accepted comparisons that never hold.
+	// Existing is for a stored query. An older release may have accepted what is now refused, such as a filter that never
+	// holds.
 	Existing bool
 }
 

@@ -121,8 +121,8 @@ func (b *binder) aggregate(a *spec.Aggregate) {
 			b.Invalid(a.At, "%v", err)
 			return
 		}
-		b.checkComparisons(a.At, bound.Arg)
-		b.checkComparisons(a.At, bound.By)
+		b.examine(bound.Arg, b.rows)
+		b.examine(bound.By, b.rows)
 		if !b.AggregateName(a.At, bound.Fn) {
 			return
 		}

@@ -13,6 +13,9 @@ var missing = []*Function{
 	{Name: "partition", Also: "rowpartition record_partition", Result: KindInt, Doc: numbered},
 	{Name: "key", Also: "rowkey record_key", Result: KindText | KindNull,
 		Doc: "the key of the record, null without one; in a join `left.key()`"},
+	{Name: "append_time", Result: KindInt, Doc: "when the record was stored, in milliseconds since 1970"},
+	{Name: "produce_time", Also: "rowtime", Result: KindInt,
+		Doc: "the timestamp that a client of [Kafka's protocol](../kafka.md) gave to the record, otherwise `append_time()`"},
 	{Name: "header", Args: []Arg{anything(`"name"`)},
 		Doc: "a [header](../http.md#headers) of the record, null if it has none of that name; in a join `left.header(\"name\")`"},
 }

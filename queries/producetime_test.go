@@ -1,0 +1,56 @@
+package queries
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"leat/queries/querytest"
+)
+
+// TestProduceTimeByRelease: the bare name keeps the meaning that it had for the author of a spec, and the functions
+// never read a field.
+func TestProduceTimeByRelease(t *testing.T) {
+	t.Parallel()
+	const (
+		plain  = `"source":{"topic":"in"},"select":{"p":"produce_time"}`
+		tested = `"source":{"topic":"in"},"select":{"p":"produce_time","none":"produce_time == nil"}`
+		calls  = `"source":{"topic":"in"},"select":{"p":"produce_time()","a":"append_time()","own":"append_time"}`
+		joined = `"join":{"on":[["id","id"]],"window":{"within":10},"left":{"topic":"in","until":"end"},` +
+			`"right":{"topic":"in","until":"end"}},"select":{"l":"left.produce_time ?? 0","r":"right.produce_time",` +
+			`"t":"left.produce_time()"}`
+	)
+	for _, c := range []struct {
+		release, members string
+		want             []string
+	}{
+		{release02, plain, []string{`{"p":5}`, `{"p":null}`}},
+		{release03, plain, []string{`{"p":5}`, `{"p":70}`}},
+		{currentRelease, plain, []string{`{"p":5}`, `{"p":70}`}},
+		{release02, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
+		{release03, tested, []string{`{"p":5,"none":false}`, `{"p":70,"none":false}`}},
+		{currentRelease, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
+		{currentRelease, `"source":{"topic":"in","filter":"not has(produce_time)"}`, []string{`{"id":2}`}},
+		{currentRelease, `"source":{"topic":"in"},"filter":[{"field":"produce_time","op":"in","value":[1,null]}]`,
+			[]string{`{"id":2}`}},
+		{release02, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
+		{currentRelease, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
+		{release02, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":null,"t":70}`}},
+		{currentRelease, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":70,"t":70}`}},
+		{release03, `"source":{"topic":"in","until":"end"},"group_by":[{"x":""}],"window":{"tumbling":100},` +
+			`"aggregate":{"n":"count()"},"select":{"n":"n"}`, []string{`{"n":1}`, `{"n":1}`}},
+	} {
+		t.Run(c.release, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				t.Log(c.members)
+				b := querytest.Bus(t, nil)
+				b.SetTime(70)
+				querytest.Append(t, b, 0, `{"id":1,"produce_time":5,"append_time":6}`, `{"id":2}`)
+				m := startManager(t, b, "one")
+				defer m.stop()
+				m.storeSpec(c.release, `{"name":"q",`+c.members+`}`)
+				m.wantResults(c.want...)
+			})
+		})
+	}
+}
