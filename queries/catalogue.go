@@ -49,6 +49,9 @@ type entry struct {
 	// Earlier has the versions that rebuilds have replaced and whose rows have not all been trimmed, oldest first. They
 	// are in the shard of the query.
 	Earlier []queryVersion `json:"earlier,omitempty"`
+	// Discarded has the versions that restarts have ended and whose results are kept for a sweep, oldest first. They are
+	// older than Earlier, and may be in other shards.
+	Discarded []queryVersion `json:"discarded,omitempty"`
 	// Before counts the rows of versions that were before these, by log.
 	Before map[output.Log]log.Offset `json:"before,omitempty"`
 	// Run is the ID of the first version since the query was created or restarted; absent if there is no other.
@@ -79,6 +82,9 @@ type queryVersion struct {
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`
+	// Sweep says whether the keys that only this version has written are still in its sink. It is absent in the current
+	// version, and in those that release 0.3 or an older one has replaced.
+	Sweep sweepState `json:"sweep,omitempty"`
 }
 
 // currentSessions is the rule for sessions of new versions.
@@ -123,10 +129,11 @@ type storedQuery struct {
 	// unreadable is the error of a stored spec that can no longer be parsed. spec and sinks are
 	// nil then.
 	unreadable error
-	// rebuild and earlier are the other versions of the query. Only the current version has them.
-	rebuild *storedQuery
-	earlier []*storedQuery
-	role    role
+	// rebuild, earlier and discarded are the other versions of the query. Only the current version has them.
+	rebuild   *storedQuery
+	earlier   []*storedQuery
+	discarded []*storedQuery
+	role      role
 }
 
 // role is the relation of a version to its query.
@@ -136,6 +143,7 @@ const (
 	current  role = iota
 	building      // to replace the current one
 	replaced
+	discarded // by a restart
 )
 
 func newStoredQuery(doc bus.Doc) (*storedQuery, error) {
@@ -150,6 +158,9 @@ func newStoredQuery(doc bus.Doc) (*storedQuery, error) {
 	}
 	for _, v := range e.Earlier {
 		q.earlier = append(q.earlier, q.withVersion(v, replaced))
+	}
+	for _, v := range e.Discarded {
+		q.discarded = append(q.discarded, q.withVersion(v, discarded))
 	}
 	return q, nil
 }
@@ -178,6 +189,9 @@ func parseVersion(e entry) *storedQuery {
 		if at := len(parsed.Sources); q.sinks[i].Format.Name != "" && at < len(e.Formats) {
 			q.sinks[i].Format.Pin = e.Formats[at]
 		}
+		if q.sinks[i].Topic != "" && e.dialect() != plan.CurrentDialect { // its records with a null key have no key
+			q.sinks[i].AllKeys = false
+		}
 	}
 	return q
 }
@@ -193,8 +207,11 @@ func (q *storedQuery) jobs() []*storedQuery {
 // withEarlier returns the versions that have written the results so far, oldest first: the earlier ones, and q.
 func (q *storedQuery) withEarlier() []*storedQuery { return append(slices.Clip(q.earlier), q) }
 
-// versions returns all versions, oldest first.
+// versions returns the versions in the shard of the query, oldest first: all but the discarded ones.
 func (q *storedQuery) versions() []*storedQuery { return append(slices.Clone(q.earlier), q.jobs()...) }
+
+// withDiscarded returns all versions that have logs, oldest first.
+func (q *storedQuery) withDiscarded() []*storedQuery { return slices.Concat(q.discarded, q.versions()) }
 
 // has reports whether a version belongs to the query.
 func (q *storedQuery) has(id string) bool {

@@ -59,6 +59,42 @@ func (m *Manager) cleanUp(ctx context.Context, wanted map[string]bool) error {
 	return failed
 }
 
+// cleanUpDiscarded deletes those logs of discarded versions that a sweep does not need, if this node ran them. Their
+// jobs must have been stopped.
+func (m *Manager) cleanUpDiscarded(ctx context.Context, list []*storedQuery) error {
+	var unused []string
+	for _, q := range list {
+		for _, v := range q.discarded {
+			for _, of := range []output.Log{output.State, output.Late, output.Dead} {
+				if _, exists := m.config.Topics.Topic(of.Topic(v.ID)); exists && m.config.leads(v.Shard) {
+					unused = append(unused, of.Topic(v.ID))
+				}
+			}
+		}
+	}
+	if unused == nil {
+		return nil
+	}
+	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	defer stop()
+	return m.deleteLogs(ctx, unused)
+}
+
+// deleteLogs deletes those of the logs that exist.
+func (m *Manager) deleteLogs(ctx context.Context, topics []string) error {
+	if err := m.logs.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("delete the log %q: %w", topics[0], err)
+	}
+	defer m.logs.Release(1)
+	for _, name := range topics {
+		err := m.config.Topics.DeleteTopic(ctx, name)
+		if err != nil && fault.KindOf(err) != fault.NotFound {
+			return fmt.Errorf("delete the log %q: %w", name, err)
+		}
+	}
+	return nil
+}
+
 // cleanUpOne deletes what remains of a query, if this node ran it: only then is it certain that
 // its job has stopped and creates nothing again. It may be repeated at any point.
 func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
@@ -70,15 +106,8 @@ func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if !m.config.leads(left.Shard) {
 		return nil
 	}
-	if err := m.logs.Acquire(ctx, 1); err != nil {
-		return fmt.Errorf("clean up after query %s: %w", left.ID, err)
-	}
-	defer m.logs.Release(1)
-	for _, name := range logsOf(left.ID) {
-		err := m.config.Topics.DeleteTopic(ctx, name)
-		if err != nil && fault.KindOf(err) != fault.NotFound {
-			return fmt.Errorf("delete the log %q: %w", name, err)
-		}
+	if err := m.deleteLogs(ctx, logsOf(left.ID)); err != nil {
+		return err
 	}
 	if err := sink.DeletePositions(ctx, m.config.Docs, left.Shard, left.ID); err != nil {
 		return fmt.Errorf("clean up after query %s: %w", left.ID, err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -111,7 +112,7 @@ func writtenText(body []byte) string {
 func (m *Manager) Delete(ctx context.Context, name string) error {
 	return m.catalogue.alter(ctx, "delete", name, func(t *bus.Txn, _ *idSequence, q *storedQuery) (bool, error) {
 		t.Deletes = []string{entryPrefix + name}
-		m.config.putCleanup(t, q.versions()...)
+		m.config.putCleanup(t, q.withDiscarded()...)
 		return false, nil
 	})
 }
@@ -176,11 +177,12 @@ func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool)
 }
 
 // Restart runs a query again from the start that its spec names, with empty state and results
-// that count from 0. Its previous logs are deleted as by Delete. A rebuild begins again, too.
+// that count from 0. Its previous logs are deleted as by Delete, after the sweep of its sink
+// if there is one. A rebuild begins again, too.
 func (m *Manager) Restart(ctx context.Context, name string) error {
 	return m.catalogue.alter(ctx, "restart", name, func(t *bus.Txn, ids *idSequence, q *storedQuery) (_ bool, err error) {
-		m.config.putCleanup(t, q.withEarlier()...)
 		e := q.entry
+		e.Discarded = m.config.keepForSweep(t, q, slices.Concat(q.discarded, q.withEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes = nil, nil, "", nil
 		if e.Formats, e.Zones, err = m.currentPins(ctx, q); err != nil {
 			return true, err

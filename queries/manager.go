@@ -5,6 +5,7 @@ package queries
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -102,7 +103,7 @@ func NewManager(c ManagerConfig) *Manager {
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)
 	}
-	m.runner = newRunner(c, m.budget, newCrashGuard(c, m.catalogue))
+	m.runner = newRunner(c, m.budget, m.catalogue)
 	m.history = &history{catalogue: m.catalogue, status: m.status, clock: c.Clock}
 	if c.Storage != nil {
 		m.trimmer = newTrimmer(c, m.catalogue, m.logs)
@@ -156,7 +157,7 @@ func (m *Manager) reconcile(ctx context.Context) error {
 	list, failed := m.catalogue.all()
 	wanted, running := map[string]bool{}, map[string]*storedQuery{}
 	for _, q := range list {
-		for _, v := range q.versions() {
+		for _, v := range q.withDiscarded() {
 			wanted[v.ID] = true
 		}
 		if q.Paused || !m.config.leads(q.Shard) {
@@ -175,7 +176,7 @@ func (m *Manager) reconcile(ctx context.Context) error {
 	if err := m.cleanUp(ctx, wanted); err != nil {
 		failed = err
 	}
-	return failed
+	return errors.Join(failed, m.cleanUpDiscarded(ctx, list))
 }
 
 // newNames returns the names for checking a new spec. The names include the last records of the sources, which may show

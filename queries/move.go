@@ -72,11 +72,17 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 		gone := idsOf(moving.Topics)
 		list, unreadable := m.manager.catalogue.all()
 		for _, q := range list {
-			if !slices.ContainsFunc(gone, q.has) {
+			e, moved := q.entryAfterMove(gone, to)
+			if slices.ContainsFunc(gone, q.has) {
+				gone, moved = slices.DeleteFunc(gone, q.has), true
+				if err := m.reassign(ctx, t, q, &e); err != nil {
+					return true, err
+				}
+			}
+			if !moved {
 				continue
 			}
-			gone = slices.DeleteFunc(gone, q.has)
-			if err := m.reassign(ctx, t, q); err != nil {
+			if err := putEntry(t, e); err != nil {
 				return true, err
 			}
 		}
@@ -93,16 +99,29 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 	return nil
 }
 
+// entryAfterMove returns the entry with another shard for those of the discarded versions that have one of the IDs, and
+// whether there are any. Discarded versions only move if the query was restarted after its move had begun.
+func (q *storedQuery) entryAfterMove(ids []string, to uint64) (e entry, moved bool) {
+	e = q.entry
+	e.Discarded = slices.Clone(e.Discarded)
+	for i := range e.Discarded {
+		if slices.Contains(ids, e.Discarded[i].ID) {
+			e.Discarded[i].Shard, moved = to, true
+		}
+	}
+	return e, moved
+}
+
 // reassign adds a query to the transaction of a move. It creates the missing logs, because a job in the old shard could
 // otherwise create them there later.
-func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *storedQuery) error {
+func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *storedQuery, e *entry) error {
 	for _, topic := range q.logs() {
 		if err := output.Open(ctx, m.manager.config.Topics, topic, q.Shard); err != nil {
 			return err
 		}
 		t.Reassign.Topics = append(t.Reassign.Topics, topic)
 	}
-	e, to := q.entry, t.Reassign.To
+	to := t.Reassign.To
 	e.Shard, e.Earlier = to, slices.Clone(e.Earlier)
 	for i := range e.Earlier {
 		e.Earlier[i].Shard = to
@@ -111,5 +130,5 @@ func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *storedQuery) error {
 		e.Rebuild = new(*e.Rebuild)
 		e.Rebuild.Shard = to
 	}
-	return putEntry(t, e)
+	return nil
 }

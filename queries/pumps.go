@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine"
+	"leat/queries/output"
 	"leat/queries/sink"
 )
 
@@ -64,6 +65,12 @@ func (u *runner) pump(r *queryRun, s versionSink) {
 			}
 			return p.Row, nil
 		},
+	}
+	if to.Log == output.Results && v.sweeps() {
+		config.Owner = v.keyOwner()
+		if v.role == current {
+			config.Sweeper = &sweeper{ManagerConfig: &u.ManagerConfig, catalogue: u.catalogue, run: r}
+		}
 	}
 	for i := range v.spec.Sources {
 		config.Sources = append(config.Sources, v.spec.Sources[i].Topic)

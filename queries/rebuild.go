@@ -20,6 +20,8 @@ import (
 //	Rebuild   puts the new version into the catalogue, so that its job starts
 //	replace   makes it the current one once it has caught up; the job of the old one is stopped
 //	Retire    records the ends of the old logs, after which the rows of the new version follow
+//
+// A keyed sink is swept after that, see sweeper.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. Calling Rebuild with the spec of the current version cancels a
@@ -190,6 +192,10 @@ func (b *rebuilder) replace(ctx context.Context, q *storedQuery) error {
 		old := e.queryVersion
 		old.Text = "" // only that of the current spec is shown
 		e.Earlier = append(slices.Clone(e.Earlier), old)
+		for i := range e.Earlier {
+			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, sweepDue)
+		}
+		e.Discarded = b.keepForSweep(t, now.rebuild, now.discarded)
 		e.queryVersion, e.Rebuild = *e.Rebuild, nil
 		return false, putEntry(t, e)
 	})

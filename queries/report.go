@@ -66,6 +66,13 @@ func (m *monitor) jobIs(a engine.Activity) {
 	m.activity, m.rested = a, m.rested || a.Phase == engine.Resting
 }
 
+// settled reports whether the job holds back no output of the records that it had read by an epoch.
+func (m *monitor) settled(epoch uint64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.activity.Settled != nil && *m.activity.Settled >= epoch
+}
+
 // jobFailed records why the job is started again.
 func (m *monitor) jobFailed(err error) {
 	m.mu.Lock()

@@ -15,9 +15,10 @@ import (
 // runner runs queries on this node: a job for each, and a pump for each of its sinks.
 type runner struct {
 	ManagerConfig
-	budget *engine.Budget // nil = none
-	feeds  *feeds.Cache
-	guard  *crashGuard
+	budget    *engine.Budget // nil = none
+	feeds     *feeds.Cache
+	guard     *crashGuard
+	catalogue *catalogue
 
 	mu   sync.Mutex
 	runs map[string]*queryRun // by id
@@ -26,9 +27,10 @@ type runner struct {
 // feedBytes bounds the decoded records that are kept for queries which are behind others.
 const feedBytes = 64 << 20
 
-func newRunner(c ManagerConfig, budget *engine.Budget, guard *crashGuard) *runner {
+func newRunner(c ManagerConfig, budget *engine.Budget, queries *catalogue) *runner {
 	return &runner{
-		ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), guard: guard, runs: map[string]*queryRun{},
+		ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
+		catalogue: queries, runs: map[string]*queryRun{},
 	}
 }
 

@@ -104,7 +104,7 @@ func (s *strays) deleted(versions []cleanupRecord) ([]cleanupRecord, error) {
 	}
 	known := make(map[string]bool)
 	for _, q := range list {
-		for _, v := range q.versions() {
+		for _, v := range q.withDiscarded() {
 			known[v.ID] = true
 		}
 	}

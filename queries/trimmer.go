@@ -23,7 +23,7 @@ import (
 const trimEvery = 250 * time.Millisecond
 
 // trimmer enforces the retention of the logs of queries, running or not, whose shard this node
-// leads. Rows that a sink has yet to write are never trimmed.
+// leads. Rows that a sink has yet to write, or needs for its sweep, are never trimmed.
 //
 // Each trim is a transaction in the shard of the query, so all replicas drop the same rows. It
 // may arrive late, because bounds only move forward.
@@ -129,6 +129,9 @@ func (t *trimmer) forgetEarlier(ctx context.Context, q *storedQuery) error {
 		return nil
 	}
 	oldest := q.earlier[0]
+	if q.awaitsSweep(oldest.ID) { // its view may still have rows
+		return nil
+	}
 	saved, _, err := engine.LoadCheckpoint(t.Docs, oldest.Shard, oldest.ID)
 	if err != nil || saved.Ends == nil {
 		return err
@@ -172,8 +175,12 @@ func (t *trimmer) trim(ctx context.Context, q *storedQuery, of output.Log, befor
 		return err
 	}
 	defer t.logs.Release(1)
-	if now, err := t.catalogue.find(q.Name); err != nil || !now.has(q.ID) {
+	now, err := t.catalogue.find(q.Name)
+	if err != nil || !now.has(q.ID) {
 		return nil // deleted or restarted: its logs are deleted anyway
+	}
+	if of == output.Results && now.awaitsSweep(q.ID) {
+		return nil
 	}
 	if of == output.Results && q.spec.HasView() && q.role != replaced { // other logs have no view
 		return t.trimGrouped(ctx, q, p, before, gain)

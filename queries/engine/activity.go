@@ -23,6 +23,9 @@ const (
 type Activity struct {
 	Phase Phase
 	Hold  Hold // zero if there is none
+	// Settled is the last durable epoch after which the operators held back no changes and no closed windows: up to there,
+	// the results follow from all records that had been read. It is nil before the job has reached such an epoch.
+	Settled *uint64
 }
 
 // Hold is a partition that has no new records and keeps the watermark of the query behind that of other partitions.
@@ -43,7 +46,10 @@ func (j *Job) report(phase Phase) {
 	if j.reports == nil {
 		return
 	}
-	a := Activity{Phase: phase}
+	if epoch := j.store.saved.Epoch; phase == Resting && !j.changes.held() || j.settling != 0 && epoch >= j.settling {
+		j.settled, j.settling = &epoch, 0
+	}
+	a := Activity{Phase: phase, Settled: j.settled}
 	if phase > Restoring {
 		a.Hold = j.hold()
 	}

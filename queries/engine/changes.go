@@ -31,7 +31,11 @@ func (j *Job) flush(ctx context.Context) error {
 	if j.epoch.empty() {
 		return nil
 	}
-	return j.commit(ctx, false)
+	err := j.commit(ctx, false)
+	if j.store.pending != nil && !j.changes.held() { // an epoch with idle markers is not pending, and may close windows
+		j.settling = j.store.pending.next.Epoch
+	}
+	return err
 }
 
 // withoutDead is a sink that drops dead rows.
@@ -47,7 +51,10 @@ type changes struct {
 	last    time.Time // time at which changes were last emitted
 }
 
-func (c *changes) due() bool { return c.plan.Changes && c.pending && c.left() <= 0 }
+// held reports whether there may be changes that have not been emitted.
+func (c *changes) held() bool { return c.plan.Changes && c.pending }
+
+func (c *changes) due() bool { return c.held() && c.left() <= 0 }
 
 func (c *changes) left() time.Duration {
 	every := time.Duration(c.plan.ChangesEveryMs) * time.Millisecond
@@ -59,7 +66,7 @@ func (c *changes) left() time.Duration {
 
 // timer fires when changes are due while there is nothing to read; nil if there are none.
 func (c *changes) timer() <-chan time.Time {
-	if !c.plan.Changes || !c.pending {
+	if !c.held() {
 		return nil
 	}
 	return c.clock.After(max(0, c.left()))

@@ -77,6 +77,9 @@ type Job struct {
 
 	helpers helpers
 
+	settled  *uint64 // Activity.Settled
+	settling uint64  // an epoch that is settled once it is durable; 0 = none
+
 	changes changes
 	growth  growth
 

@@ -72,6 +72,15 @@ func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s Source
 	return s, nil
 }
 
+// StartOf returns the offset at which a query that begins now would start to read a partition.
+func StartOf(topics Topics, source *plan.Source, partition int32) (log.Offset, error) {
+	p, err := topics.Partition(source.Topic, partition)
+	if err != nil {
+		return 0, fmt.Errorf("look at %s/%d: %w", source.Topic, partition, err)
+	}
+	return startOf(topics, source, p)
+}
+
 func startOf(topics Topics, source *plan.Source, p bus.Partition) (log.Offset, error) {
 	switch s := source.Start; s.Kind {
 	case spec.StartLatest:

@@ -82,6 +82,12 @@ func Readable(row []byte) []byte {
 	return row
 }
 
+// Range is the records of a log from an offset up to, but not including, another.
+type Range struct {
+	Topic    string
+	From, To log.Offset
+}
+
 // ReadBytes is the amount of a log that is read at once.
 const ReadBytes = 256 << 10
 

@@ -39,6 +39,7 @@ func sinksOf(q *spec.Query, r *spec.Reader) (sinks []sink.Sink) {
 			return
 		}
 		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables())
+		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables()
 		bindKey(q, &s, r)
 		sinks = append(sinks, s)
 	}

@@ -22,8 +22,7 @@ func TestKVKeysAreApart(t *testing.T) {
 		}
 		return b.String()
 	}
-	p := &namespaceWriter{Config: Config{Sink: keyedBy("x", "y", "z")}}
-	p.keys = newKeyReader(&p.Sink)
+	keys := newNamespaceKeys(new(keyedBy("x", "y", "z")))
 	owners := map[string][3]string{}
 	for range 20_000 {
 		row := [3]string{part(), part(), part()}
@@ -31,11 +30,12 @@ func TestKVKeysAreApart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.keys.decode([][]byte{text})
-		if err := p.makeKey(0); err != nil {
+		keys.decode([][]byte{text})
+		made, err := keys.key(0)
+		if err != nil {
 			t.Fatal(err)
 		}
-		key := string(p.key)
+		key := string(made)
 		if owner, taken := owners[key]; taken && owner != row {
 			t.Fatalf("%q and %q share the key %q", owner, row, key)
 		}

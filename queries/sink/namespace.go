@@ -87,6 +87,7 @@ type namespaceProgress struct {
 	Next     log.Offset `json:"next"`
 	Skipped  int64      `json:"skipped,omitempty"` // rows before Next that cannot be in the namespace
 	LastSkip *Skip      `json:"last_skip,omitempty"`
+	Sealed   bool       `json:"sealed,omitempty"` // the query was restarted, so nothing more may be written
 }
 
 // namespaceWriter writes to a namespace. Each key holds its last row, and is deleted if that row is withdrawn.
@@ -100,8 +101,8 @@ type namespaceWriter struct {
 	version uint64 // of its document
 	batch   namespaceBatch
 
-	keys           *keyReader
-	key, part, buf []byte
+	keys *namespaceKeys
+	buf  []byte
 }
 
 // namespaceBatch is the content of the next transaction.
@@ -114,7 +115,7 @@ type namespaceBatch struct {
 
 func (t *namespaceWriter) open(ctx context.Context) error {
 	t.shard, t.prefix = t.Spaces.Space(t.Sink.Namespace)
-	t.keys = newKeyReader(&t.Sink)
+	t.keys = newNamespaceKeys(&t.Sink)
 	doc, err := t.Docs.Doc(t.shard, key(t.ID, t.Sink.Log))
 	if err != nil {
 		return err
@@ -126,7 +127,9 @@ func (t *namespaceWriter) open(ctx context.Context) error {
 		return t.commit(ctx)
 	}
 	t.version = doc.Version
-	t.saved, err = bus.DecodeDoc[namespaceProgress](doc)
+	if t.saved, err = bus.DecodeDoc[namespaceProgress](doc); err == nil && t.saved.Sealed {
+		return errSealed()
+	}
 	return err
 }
 
@@ -171,22 +174,23 @@ func (t *namespaceWriter) add(first log.Offset, values, keys [][]byte) {
 
 // put adds a row to the batch, or the deletion of its key if it is withdrawn.
 func (t *namespaceWriter) put(row int, value []byte, withdrawn bool) error {
-	if err := t.makeKey(row); err != nil {
+	name, err := t.keys.key(row)
+	if err != nil {
 		return err
 	}
 	if withdrawn {
-		if err := t.Spaces.Check(string(t.key), nil); err != nil {
+		if err := t.Spaces.Check(string(name), nil); err != nil {
 			return err
 		}
-		t.batch.gone[string(t.key)] = true
+		t.batch.gone[string(name)] = true
 		return nil
 	}
-	i, again := t.batch.at[string(t.key)]
+	i, again := t.batch.at[string(name)]
 	var key string
 	if again {
 		key = t.batch.puts[i].Key
 	} else {
-		key = t.prefix + string(t.key)
+		key = t.prefix + string(name)
 	}
 	if err := t.Spaces.Check(key[len(t.prefix):], value); err != nil {
 		return err
@@ -225,37 +229,4 @@ func (b *namespaceBatch) deletes(prefix string) (keys []string) {
 		keys = append(keys, prefix+key)
 	}
 	return keys
-}
-
-// makeKey sets t.key to the key of a row: its parts, joined by slashes. If there are several
-// parts, a slash in a part becomes %2F and a percent sign %25.
-func (t *namespaceWriter) makeKey(row int) error {
-	t.key = t.key[:0]
-	for i, part := range t.Sink.Key {
-		v, err := t.keys.part(row, i)
-		switch {
-		case err != nil:
-			return err
-		case v.IsNull():
-			return fmt.Errorf("%s, which is in the key, is %s", part.Text, v.Kind)
-		case len(t.Sink.Key) == 1:
-			t.key = codecs.AppendKeyText(t.key, v)
-			return nil
-		}
-		if i > 0 {
-			t.key = append(t.key, '/')
-		}
-		t.part = codecs.AppendKeyText(t.part[:0], v)
-		for _, b := range t.part {
-			switch b {
-			case '%':
-				t.key = append(t.key, "%25"...)
-			case '/':
-				t.key = append(t.key, "%2F"...)
-			default:
-				t.key = append(t.key, b)
-			}
-		}
-	}
-	return nil
 }

@@ -142,14 +142,20 @@ func (t *topicWriter) advance(ctx context.Context, p *position, next log.Offset,
 // maxUnsaved is the number of rows after which the progress is written.
 const maxUnsaved = 1 << 16
 
-// appendOnce appends the batch that ends at an offset, to all shards at the same time.
-func (t *topicWriter) appendOnce(ctx context.Context, end log.Offset) error {
+// appends returns the blocks of the batch by the position of their partitions.
+func (t *topicWriter) appends() map[*position][]bus.Append {
 	rows := map[*position][]bus.Append{}
 	for i, block := range t.blocks {
 		if p := t.done[i]; block.Count > 0 {
 			rows[p] = append(rows[p], bus.Append{Topic: t.saved.Topic, Partition: int32(i), Block: block})
 		}
 	}
+	return rows
+}
+
+// appendOnce appends the batch that ends at an offset, to all shards at the same time.
+func (t *topicWriter) appendOnce(ctx context.Context, end log.Offset) error {
+	rows := t.appends()
 	errs := make([]error, len(t.positions))
 	var all sync.WaitGroup
 	for i, p := range t.positions {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"leat/codecs"
 	"leat/internal/bus"
@@ -68,6 +69,10 @@ type Config struct {
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.
 	RowType func(ctx context.Context) (*codecs.Type, error)
 	Healthy func() // called after each write, and when nothing is left to write
+	// Sweeper is nil unless the view of the query defines the keys of the target.
+	Sweeper Sweeper
+	// Owner names the query across its versions, if a target outside has to note the keys that it writes; otherwise "".
+	Owner string
 }
 
 // Pump copies one log of a query to its sink.
@@ -75,6 +80,8 @@ type Pump struct {
 	config     Config
 	writer     writer
 	progressed bool
+	sweeps     bool       // a sweep is due
+	sweepsFrom log.Offset // once the rows before this offset have been written
 }
 
 // writer writes a log to its target.
@@ -134,7 +141,13 @@ func (p *Pump) Run(ctx context.Context) (err error) {
 	if err := p.writer.open(ctx); err != nil {
 		return err
 	}
+	if err := p.openSweep(ctx); err != nil {
+		return err
+	}
 	for {
+		if err := p.sweepIfReady(ctx); err != nil {
+			return err
+		}
 		own, err := p.config.partition()
 		if err != nil {
 			return err
@@ -169,8 +182,14 @@ func (p *Pump) wait(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("wait for %s: %w", p.config.log(), err)
 	}
+	var again <-chan time.Time
+	if p.sweeps {
+		again = p.config.Clock.After(sweepEvery)
+	}
 	select {
 	case <-grown:
+		return nil
+	case <-again:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

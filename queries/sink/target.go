@@ -105,6 +105,9 @@ type Sink struct {
 	Target
 	Key   []KeyPart     // parts of the key of a row; nil = none
 	Paths []codecs.Path // the fields of a result row that Key reads
+	// AllKeys means that the rows are those of a view, each of which has to have a key in the target, even a null one.
+	// Unique means that no two rows of the view have the same key.
+	AllKeys, Unique bool
 	// Follow writes a row to the partition with the number of its source partition. Otherwise the hash of its key
 	// determines the partition of a topic; without a key it is partition 0.
 	Follow  bool

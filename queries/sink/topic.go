@@ -22,7 +22,7 @@ var topicKind = Kind{
 		{Name: "topic", Doc: "created if missing, with as many partitions as the source",
 			Value: `"${}"`, Offers: []string{"@topics"}},
 		{Name: "key", Doc: "the key of the record: a path or [expression](expressions.md) over the output row. Text is " +
-			"written as it is, other values as JSON, and null gives no key",
+			"written as it is, other values as JSON, and null as in [Null keys](#null-keys)",
 			Value: `"${}"`, Offers: []string{"@outputs"}},
 		{Name: "format", Doc: "`\"json\"` (default), `\"avro\"` or `\"protobuf\"`",
 			Value: `"${json}"`, Offers: []string{"json", "avro", "protobuf"}},
@@ -128,6 +128,8 @@ type topicProgress struct {
 	Skipped  int64 `json:"skipped,omitempty"`
 	Skips    int64 `json:"skips,omitempty"`
 	LastSkip *Skip `json:"last_skip,omitempty"`
+	// Sealed means that the query was restarted, so nothing more may be written.
+	Sealed bool `json:"sealed,omitempty"`
 }
 
 // topicWriter writes to a topic. A withdrawn row becomes a record without a value, if it has a
@@ -151,8 +153,7 @@ type topicWriter struct {
 
 	writer codecs.RowWriter // nil: the records are the rows
 	record []byte
-	keys   *keyReader // nil: records have no key
-	key    []byte
+	keys   *topicKeys // nil: records have no key
 	buf    []byte
 }
 
@@ -161,7 +162,7 @@ func (t *topicWriter) open(ctx context.Context) error {
 		return err
 	}
 	if t.Sink.Key != nil {
-		t.keys = newKeyReader(&t.Sink)
+		t.keys = newTopicKeys(&t.Sink)
 	}
 	doc, err := t.Docs.Doc(t.Shard, key(t.ID, t.Sink.Log))
 	if err != nil {
@@ -173,6 +174,9 @@ func (t *topicWriter) open(ctx context.Context) error {
 	saved, err := bus.DecodeDoc[topicProgress](doc)
 	if err != nil {
 		return err
+	}
+	if saved.Sealed {
+		return errSealed()
 	}
 	t.saved, t.version = saved, doc.Version
 	topic, err := t.present()
@@ -278,18 +282,21 @@ func (t *topicWriter) next() log.Offset {
 	return t.saved.End
 }
 
-func (t *topicWriter) write(ctx context.Context, to log.Offset) error {
+// followTopic switches to a topic that has replaced the deleted one, and to positions once all nodes support them.
+func (t *topicWriter) followTopic(ctx context.Context) error {
 	topic, err := t.present()
 	if err == nil && topic.ID != t.saved.TopicID {
 		err = t.replace(ctx, topic, t.next())
 	}
-	if err != nil {
-		return err
+	if err == nil && len(t.saved.Shards) == 0 && t.Topics.ContinuesSinks() {
+		err = t.changeOver(ctx)
 	}
-	if len(t.saved.Shards) == 0 && t.Topics.ContinuesSinks() {
-		if err := t.changeOver(ctx); err != nil {
-			return err
-		}
+	return err
+}
+
+func (t *topicWriter) write(ctx context.Context, to log.Offset) error {
+	if err := t.followTopic(ctx); err != nil {
+		return err
 	}
 	from, rows, bytes := t.next(), log.Offset(batchRows), batchBytes
 	if len(t.saved.Shards) > 0 {
@@ -427,13 +434,7 @@ func (t *topicWriter) add(first log.Offset, values, keys [][]byte, room int) (ro
 			t.skip(first+log.Offset(i), err)
 			continue
 		}
-		partition := int32(0)
-		switch {
-		case t.Sink.Follow:
-			partition = output.RoutePartition(keys[i]) % t.partitions // the source may have more partitions by now
-		case key != nil:
-			partition = t.Topics.KeyPartition(key, t.keyHash, t.partitions)
-		}
+		partition := t.partitionOf(&t.Sink, keys[i], key, t.partitions)
 		withdrawn := key != nil && t.Sink.Log == output.Results && output.IsWithdrawal(keys[i])
 		if withdrawn {
 			value = nil
@@ -449,6 +450,17 @@ func (t *topicWriter) add(first log.Offset, values, keys [][]byte, room int) (ro
 		bytes += len(key) + len(value)
 	}
 	return len(values), bytes
+}
+
+// partitionOf returns the partition to which a sink writes a row. logKey is the key of the row in its log.
+func (t *topicWriter) partitionOf(s *Sink, logKey, key []byte, partitions int32) int32 {
+	switch {
+	case s.Follow:
+		return output.RoutePartition(logKey) % partitions // the source may have more partitions by now
+	case key != nil:
+		return t.Topics.KeyPartition(key, t.keyHash, partitions)
+	}
+	return 0
 }
 
 // addRecord adds the record of a row to the block of a partition, unless it has been appended before.
@@ -478,10 +490,5 @@ func (t *topicWriter) keyOf(row int) ([]byte, error) {
 	if t.keys == nil {
 		return nil, nil
 	}
-	v, err := t.keys.part(row, 0)
-	if err != nil || v.IsNull() {
-		return nil, err
-	}
-	t.key = codecs.AppendKeyText(t.key[:0], v)
-	return t.key, nil
+	return t.keys.key(row)
 }

@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/operators"
+	"leat/queries/output"
+	"leat/queries/plan"
+)
+
+// maxProbes limits the event times from which HighestBefore estimates.
+const maxProbes = 1000
+
+// HighestBefore estimates the highest event time of the records before an offset, which may have been deleted, in a
+// partition of a plan with one source. It is MaxTime if no later record has an event time.
+//
+// A record that is not late is at most the watermark delay older than any record before it. The first one may be late,
+// so the estimate uses a hundredth of the partition.
+func HighestBefore(
+	ctx context.Context, topics Topics, values Values, p *plan.Plan, partition int32, from log.Offset,
+) (dataflow.Time, error) {
+	source := &p.Sources[0]
+	bounds, err := topics.Partition(source.Topic, partition)
+	if err != nil {
+		return 0, err
+	}
+	built, err := p.Build([]plan.Partitions{{Count: int(partition) + 1, Began: int(partition) + 1}}, values)
+	if err != nil {
+		return 0, err
+	}
+	r := partitionReader{
+		topic: source.Topic, partition: partition, next: from, stop: bounds.Next,
+		headers: source.ReadsHeaders(), keys: source.ReadsKeys(),
+	}
+	highest := func() dataflow.Time { return built.Times[partition].Highest(int(partition)) }
+	var b recordBatch
+	for left := min(1+(bounds.Next-from)/100, maxProbes); left > 0 && !r.finished(); r.advance(&b) {
+		if ctx.Err() != nil {
+			return 0, context.Cause(ctx)
+		}
+		if err := r.read(&b, topics, output.ReadBytes, 1, output.ReadBytes); err != nil {
+			return 0, err
+		}
+		if len(b.values) == 0 {
+			break
+		}
+		if d := built.Decoders[partition]; d != nil {
+			if err := d.Prepare(ctx, b.values); err != nil {
+				return 0, err
+			}
+		}
+		if err := built.Graph.Process(b.ofSource(int(partition), operators.MaxElements), noOutput{}); err != nil {
+			return 0, err
+		}
+		if highest() != dataflow.MinTime {
+			left--
+		}
+	}
+	if highest() == dataflow.MinTime {
+		return dataflow.MaxTime, nil
+	}
+	return highest().Plus(source.WatermarkDelay()), nil
+}
+
+// noOutput is a sink that drops everything.
+type noOutput struct{}
+
+func (noOutput) Rows(*dataflow.Batch) error                              { return nil }
+func (noOutput) Filtered(int)                                            {}
+func (noOutput) Used(int)                                                {}
+func (noOutput) Unnested(int)                                            {}
+func (noOutput) Waiting(int)                                             {}
+func (noOutput) LateWindows(int64)                                       {}
+func (noOutput) Late(*dataflow.Batch, int, dataflow.Time, dataflow.Time) {}
+func (noOutput) Dead(*dataflow.Batch, int, string, string)               {}
+func (noOutput) Full() bool                                              { return false }
+func (noOutput) Enter(int) int                                           { return 0 }
+func (noOutput) Passed(int, int, int)                                    {}

@@ -1,0 +1,135 @@
+package sink
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/output"
+)
+
+// A sweep deletes the keys that earlier versions of a query have written to a target and that the current version does
+// not have. It knows them from the results of these versions, so it never touches other keys of a shared target.
+//
+// The pump of the current version sweeps between two writes, once the version has caught up. Deletions are fenced like
+// rows, so they cannot overtake a later row of their key. A sweep records no progress: one that is interrupted begins
+// again, and may delete a key a second time.
+
+// Version is a version of a query whose results have been written to a keyed target.
+type Version struct {
+	ID    string
+	Shard uint64
+	Sink  Sink
+	// Results are the rows that it has kept. View has the latest rows of groups from before those.
+	View, Results output.Range
+	// From is the start of the first window whose rows may be deleted; math.MinInt64 includes rows without a window.
+	// Earlier rows are history that the current version cannot compute again.
+	From int64
+}
+
+// Sweeper tells a pump when to sweep, and after which versions. Errors are faults.
+type Sweeper interface {
+	// Due reports whether there are earlier versions that have not been swept.
+	Due() bool
+	// Discarded returns the ID, Shard and Sink of the versions that a restart has ended before their sink had finished.
+	Discarded() []Version
+	// CaughtUp returns an offset by which the results have every row of the view. ok is false until that is known.
+	CaughtUp(ctx context.Context) (end log.Offset, ok bool)
+	// Versions returns the current version and those to sweep, oldest first.
+	Versions(ctx context.Context) (current Version, earlier []Version, err error)
+	// Done records that the sweep is complete.
+	Done(ctx context.Context, deleted int64) error
+}
+
+// keyedWriter is a writer whose target has one row for each key.
+type keyedWriter interface {
+	writer
+	// seal keeps the pumps of a discarded version from writing any more rows. It may be repeated.
+	seal(ctx context.Context, v *Version) error
+	// diverged reports whether the target needs a sweep for a reason of its own.
+	diverged() bool
+	// keysOf returns the keys that the rows of a version have in the target.
+	keysOf(v *Version) rowKeys
+	// sweep deletes the stale keys, and returns their number.
+	sweep(ctx context.Context, s *sweep) (deleted int64, err error)
+}
+
+// sweepEvery is the interval at which a pump that has nothing to write asks whether its query has caught up.
+const sweepEvery = 100 * time.Millisecond
+
+func errSealed() error {
+	return fault.New(fault.Conflict, "fenced", "the query has been restarted")
+}
+
+// openSweep seals the discarded versions, and finds out whether a sweep is due. The writer has to be open.
+func (p *Pump) openSweep(ctx context.Context) error {
+	w, keyed := p.writer.(keyedWriter)
+	if !keyed || p.config.Sweeper == nil {
+		return nil
+	}
+	own, err := p.config.partition()
+	if err != nil {
+		return err
+	}
+	// The backlog is written first, so that a sweep that fails again and again does not stop the sink.
+	p.sweeps, p.sweepsFrom = p.config.Sweeper.Due() || w.diverged(), own.Next
+	return p.seal(ctx, w)
+}
+
+func (p *Pump) seal(ctx context.Context, w keyedWriter) error {
+	for _, v := range p.config.Sweeper.Discarded() {
+		if err := w.seal(ctx, &v); err != nil {
+			return fmt.Errorf("stop the sink of the run before the restart: %w", err)
+		}
+	}
+	return nil
+}
+
+// sweepIfReady sweeps if that is due and the target has all rows of the current version up to a recent time.
+func (p *Pump) sweepIfReady(ctx context.Context) error {
+	if !p.sweeps || p.writer.next() < p.sweepsFrom {
+		return nil
+	}
+	if end, ok := p.config.Sweeper.CaughtUp(ctx); !ok || p.writer.next() < end {
+		return nil
+	}
+	deleted, err := p.sweep(ctx, p.writer.(keyedWriter))
+	if err == nil {
+		err = p.config.Sweeper.Done(ctx, deleted)
+	}
+	switch {
+	case err == nil:
+		p.sweeps = false
+		return nil
+	case fault.Retryable(err) || fault.KindOf(err) == fault.Conflict:
+		return fmt.Errorf("delete the rows of earlier runs: %w", err)
+	}
+	// Trouble with the logs of earlier versions is no reason for the current one to fail.
+	return fault.New(fault.Unavailable, "not_ready", "delete the rows of earlier runs: %v", err)
+}
+
+func (p *Pump) sweep(ctx context.Context, w keyedWriter) (deleted int64, err error) {
+	if err := p.seal(ctx, w); err != nil { // the shard of a version may have been down when the pump began
+		return 0, err
+	}
+	if err := w.rest(ctx); err != nil {
+		return 0, err
+	}
+	current, earlier, err := p.config.Sweeper.Versions(ctx)
+	if err != nil {
+		return 0, err
+	}
+	s := &sweep{logs: p.config.Logs, most: maxSweptKeys}
+	s.current = appendLogs(nil, &current, w.keysOf(&current), w.next())
+	for i := range earlier {
+		v := &earlier[i]
+		progress, _, err := LoadProgress(p.config.Docs, p.config.Spaces, v.Shard, v.ID, v.Sink)
+		if err != nil {
+			return 0, err
+		}
+		s.earlier = appendLogs(s.earlier, v, w.keysOf(v), progress.Done)
+	}
+	return w.sweep(ctx, s)
+}

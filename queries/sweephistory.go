@@ -1,0 +1,67 @@
+package queries
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+	"leat/queries/engine"
+	"leat/queries/plan"
+)
+
+// endOfHistory returns sink.Version.From for an earlier version of a query. Its rows are history if they may come from
+// records that the current version has not read, because they have expired or lie before its start.
+func (s *sweeper) endOfHistory(ctx context.Context, earlier, q *storedQuery) (from int64, err error) {
+	if !earlier.hasHistory() || !q.hasHistory() && earlier.spec.Window == nil {
+		return math.MinInt64, nil
+	}
+	saved, _, err := engine.LoadCheckpoint(s.Docs, earlier.Shard, earlier.ID)
+	if err != nil {
+		return 0, err
+	}
+	sources := plan.SourcesOf(q.spec)
+	var p *plan.Plan
+	missed := dataflow.MinTime // the highest event time that a record may have which q has not read
+	for i, read := range saved.Sources {
+		name := earlier.spec.Sources[i].Topic
+		topic, exists := s.Topics.Topic(name)
+		now := slices.IndexFunc(sources, func(source plan.Source) bool { return source.Topic == name })
+		if !exists || topic.ID != read.TopicID || now < 0 {
+			return math.MaxInt64, nil
+		}
+		for partition, progress := range read.Partitions {
+			start, err := engine.StartOf(s.Topics, &sources[now], int32(partition))
+			switch {
+			case err != nil:
+				return 0, err
+			case start == 0 || progress.Highest == nil:
+				continue
+			case earlier.spec.Join != nil || earlier.spec.Steps["lag"] != nil: // a record also affects later windows
+				return math.MaxInt64, nil
+			case p == nil:
+				if p, err = s.compile(ctx, earlier); err != nil {
+					return allHistory(err)
+				}
+			}
+			before, err := engine.HighestBefore(ctx, s.Topics, s.Values, p, int32(partition), start)
+			if err != nil {
+				return allHistory(err)
+			}
+			missed = max(missed, min(before, dataflow.Time(*progress.Highest)))
+		}
+	}
+	if missed == dataflow.MinTime {
+		return math.MinInt64, nil
+	}
+	return int64(missed.Plus(1)), nil
+}
+
+// allHistory returns the result of endOfHistory after an error. If that will not pass, all rows are kept.
+func allHistory(err error) (from int64, _ error) {
+	if fault.Retryable(err) || fault.KindOf(err) == fault.OutOfRange { // OutOfRange: more records have just expired
+		return 0, err
+	}
+	return math.MaxInt64, nil
+}
