@@ -23,6 +23,9 @@ type FormatSpec struct {
 	Pin string
 	// SchemasOf limits the registered schemas to those of topics with one of these prefixes; nil = no limit.
 	SchemasOf []string
+	// Exact decodes each Avro record with the schema with which it was written, and loses nothing: times keep their unit,
+	// and in objects and arrays NaN and the infinities are strings. The decoders implement ExactDecoder.
+	Exact bool
 }
 
 // Format decodes the records of a topic. A record with framing is decoded with the schema that the frame identifies,
@@ -52,6 +55,13 @@ type FramedDecoder interface {
 	// and are decoded as they were written. It has all sentences since the decoder was created, but at most MaxMisfits.
 	// The slice is valid until the next call of Prepare or Decode.
 	Misfits() []string
+}
+
+// ExactDecoder is the decoder of a format with FormatSpec.Exact.
+type ExactDecoder interface {
+	// WrittenType returns the type of the schema with which a record of the last batch was written, nil unless that is
+	// an Avro schema.
+	WrittenType(record []byte) *Type
 }
 
 // MaxMisfits is the maximum length of the result of FramedDecoder.Misfits.

@@ -28,3 +28,11 @@ func (t *Type) logicalWith(other *Type) Logical {
 	}
 	return NoLogical
 }
+
+// ConnectType is the name and the parameters of a schema of Kafka Connect, such as "io.debezium.time.Date". The name
+// may also be that of a logical type of Avro.
+type ConnectType struct {
+	Name       string
+	Parameters map[string]string
+	AvroTime   bool // it has a logical type of Avro, by which decoders that are not exact return milliseconds
+}

@@ -7,6 +7,8 @@ type Type struct {
 	// CellKinds has the kinds that cells can have, if they differ from Kinds, else 0. See Cells.
 	CellKinds KindSet
 	Logical   Logical
+	// Connect is set for the types of FormatSpec.Exact that have a name in Kafka Connect.
+	Connect *ConnectType
 	// Precision is the maximum number of digits of a Decimal, and Scale is how many of them are after the decimal
 	// point. Precision is 0 if this is unknown.
 	Precision, Scale int

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"leat/codecs"
 	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/queries/engine"
@@ -61,10 +62,24 @@ func (c *ManagerConfig) names(pins, schemasOf []string) plan.Names {
 
 // compile makes the plan of a stored query.
 func (c *ManagerConfig) compile(ctx context.Context, q *storedQuery) (*plan.Plan, error) {
+	return compileWith(ctx, q, c.names(q.Formats, q.SchemasOf))
+}
+
+// rowType returns the present type of the results of a stored query. The types in envelopes change with their tables.
+func (c *ManagerConfig) rowType(ctx context.Context, q *storedQuery) (*codecs.Type, error) {
+	names := c.names(q.Formats, q.SchemasOf)
+	names.Records, names.PresentTypes = c.Topics, true
+	p, err := compileWith(ctx, q, names)
+	if err != nil {
+		return nil, err
+	}
+	return p.Row, nil
+}
+
+func compileWith(ctx context.Context, q *storedQuery, names plan.Names) (*plan.Plan, error) {
 	if q.unreadable != nil {
 		return nil, q.unreadable
 	}
-	names := c.names(q.Formats, q.SchemasOf)
 	names.Columns, names.Existing, names.StrictSessions = q.Columns, true, q.Sessions == 0
 	names.Dialect = q.dialect()
 	p, _, problems := names.CompileSpec(ctx, q.spec)

@@ -58,13 +58,7 @@ func (u *runner) pump(r *queryRun, s versionSink) {
 		Spaces: u.Spaces, Formats: u.Formats, Name: v.Name, Outside: u.Outside, Patience: &sink.Patience{}, Clock: u.Clock,
 		StopOnError: v.spec.StopOnError,
 		Healthy:     func() { r.monitor.sinkWorks(to) },
-		RowType: func(ctx context.Context) (*codecs.Type, error) {
-			p, err := u.compile(ctx, v)
-			if err != nil {
-				return nil, err
-			}
-			return p.Row, nil
-		},
+		RowType:     func(ctx context.Context) (*codecs.Type, error) { return u.rowType(ctx, v) },
 	}
 	if to.Log == output.Results && v.sweeps() {
 		config.Owner = v.keyOwner()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leat/internal/bus"
@@ -13,11 +14,13 @@ import (
 	"leat/queries/sink"
 )
 
-// report says what keeps a run from advancing. It is empty if nothing does.
+// report says what keeps a run from advancing, and which columns it misses. It is usually empty.
 type report struct {
 	Waits []Wait            `json:"waits,omitempty"`
 	Error string            `json:"error,omitempty"` // why the job is being retried
 	Sinks map[string]string `json:"sinks,omitempty"` // by sinkKey: why the sink is being retried
+	// Columns has warnings about the columns in the newest changes of the sources.
+	Columns []string `json:"columns,omitempty"`
 }
 
 // sinkKey tells the sinks of all versions of a query apart.
@@ -25,8 +28,9 @@ func sinkKey(to sink.Sink) string { return string(to.Log) + " " + to.String() }
 
 // monitor follows the job and the sinks of a run. It is safe for concurrent use.
 type monitor struct {
-	query string
-	clock engine.Clock
+	query   string
+	clock   engine.Clock
+	columns atomic.Pointer[columnWatch] // nil unless a source has an envelope
 
 	mu         sync.Mutex
 	activity   engine.Activity
@@ -105,6 +109,7 @@ func (m *monitor) sinkWorks(to sink.Sink) {
 }
 
 func (m *monitor) report() (r report) {
+	r.Columns = m.columns.Load().current()
 	now := m.clock.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -163,7 +168,7 @@ func (u *runner) publish(r *queryRun) {
 		// With Frees it is also accepted on a full disk, which is one of the things to report.
 		txn := bus.Txn{Shard: r.query.Shard, Frees: true, Deletes: []string{key}}
 		var next []byte
-		if now := r.monitor.report(); len(now.Waits) > 0 {
+		if now := r.monitor.report(); len(now.Waits)+len(now.Columns) > 0 {
 			next = bus.EncodeDoc(reportRecord{now, r.found.Load(), u.ownerOf(r.query.ID)})
 			txn.Deletes, txn.Puts = nil, []bus.Doc{{Key: key, Value: next}}
 		}

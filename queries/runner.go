@@ -166,6 +166,7 @@ func (u *runner) runJob(r *queryRun, attempt int) (err error) {
 	if err != nil {
 		return err
 	}
+	r.monitor.columns.Store(u.newColumnWatch(r.ctx, p))
 	defer func() {
 		if p := recover(); p != nil {
 			err = fault.New(fault.Internal, "internal", "query %q: %v", r.query.Name, p)

@@ -206,6 +206,7 @@ func (m *Manager) addWaits(s *Status, q *storedQuery, r *queryRun, saved *engine
 		}
 	}
 	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
+	s.Warnings = append(s.Warnings, now.Columns...)
 	for _, w := range now.Waits {
 		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
 	}

@@ -57,6 +57,7 @@ type machine struct {
 	idle    int    // how many more idle values the record may have
 	longest int    // maximum text size of an object or array in this record
 	room    int    // maximum length of the arena for the current text
+	exact   bool   // see ParseExact
 	deepest int    // maximum nesting depth of the texts so far
 	fault   fault
 	bad     []codecs.RowError
@@ -66,6 +67,7 @@ type machine struct {
 func NewDecoder(s *Schema, paths []codecs.Path) *Decoder {
 	d, t := newDecoder(paths)
 	p, _ := resolve(s.root, s.root, t) // cannot fail: every schema is compatible with itself
+	d.exact = s.exact
 	d.build(p, t)
 	return d
 }

@@ -1,6 +1,10 @@
 package avrocodec
 
-import "fmt"
+import (
+	"fmt"
+
+	"leat/codecs"
+)
 
 // kind is an Avro type, without the details of named and nested types.
 type kind uint8
@@ -76,6 +80,8 @@ type node struct {
 	logical logical
 	meant   string // the name of the logical type in the schema
 	isError bool   // a record that is declared as an error; this only affects the canonical form
+
+	connect *codecs.ConnectType // only in schemas from ParseExact
 
 	name    string          // full name of a record, enum or fixed
 	aliases []string        // full names

@@ -16,6 +16,7 @@ type parser struct {
 	names   map[string]*node
 	records []*node // in the order they were defined
 	types   int
+	exact   bool     // see ParseExact
 	where   []string // names of the types and fields around the current position, for errors
 }
 
@@ -66,7 +67,11 @@ func (p *parser) parse(v any, namespace string, depth int) (*node, error) {
 	case map[string]any:
 		switch t := v["type"].(type) {
 		case string:
-			return p.complex(t, v, namespace, depth)
+			n, err := p.complex(t, v, namespace, depth)
+			if err == nil && p.exact {
+				setConnect(n, v)
+			}
+			return n, err
 		case []any, map[string]any:
 			return p.parse(t, namespace, depth+1)
 		case nil:

@@ -31,11 +31,16 @@ type Schema struct {
 	canonical   string
 	fingerprint uint64
 	unfit       error // see UnfitDefault
+	exact       bool  // see ParseExact
 }
 
 // ParseSchema reads the JSON text of a schema. It can use the named types of the references, and each reference can use
 // those of the previous ones. The error is one line, with the names of the types and fields that lead to the problem.
 func ParseSchema(text string, references []codecs.NamedSchema) (*Schema, error) {
+	return parseSchema(text, references, false)
+}
+
+func parseSchema(text string, references []codecs.NamedSchema, exact bool) (*Schema, error) {
 	size := len(text)
 	for _, r := range references {
 		size += len(r.Text)
@@ -44,6 +49,7 @@ func ParseSchema(text string, references []codecs.NamedSchema) (*Schema, error) 
 		return nil, fmt.Errorf("an Avro schema of %d bytes with its references, more than %d", size, MaxSchemaBytes)
 	}
 	p := newParser()
+	p.exact = exact
 	for _, r := range references {
 		if _, err := p.schema(r.Text); err != nil {
 			return nil, fmt.Errorf("reference %q: %w", r.Name, err)
@@ -63,7 +69,7 @@ func ParseSchema(text string, references []codecs.NamedSchema) (*Schema, error) 
 	}
 	w := typeWriter{written: map[*node]bool{}, names: map[string]bool{}}
 	s := &Schema{root: root, canonical: string(w.append(nil, root)), unfit: unfitDefault(p.records[others:])}
-	s.fingerprint = fingerprint(s.canonical)
+	s.fingerprint, s.exact = fingerprint(s.canonical), exact
 	return s, nil
 }
 

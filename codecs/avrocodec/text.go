@@ -44,6 +44,8 @@ func (m *machine) text(p *plan, b []byte, i, depth int) int {
 		m.arena = append(slices.Insert(m.arena, from, '"'), '"')
 	case v.Kind == codecs.Decimal: // likewise
 		m.arena = slices.Insert(m.arena, from, jsontext.DecimalMark)
+	case v.Kind == codecs.Float && m.exact:
+		m.arena = appendExactFloat(m.arena, v.Float(), p.wire == wireFloat)
 	default:
 		m.arena = codecs.AppendJSON(m.arena[:from], v)
 	}

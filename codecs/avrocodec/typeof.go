@@ -17,7 +17,8 @@ func (all types) of(n *node) *codecs.Type {
 	if t := all[n]; t != nil {
 		return t
 	}
-	t := &codecs.Type{Kinds: codecs.Kinds(n.cellKind()), Name: n.typeName(), Text: n.textMeaning()}
+	t := &codecs.Type{Kinds: codecs.Kinds(n.cellKind()), Name: n.typeName(), Text: n.textMeaning(),
+		Logical: n.logicalType(), Connect: n.connect}
 	all[n] = t
 	switch {
 	case n.logical == decimal:
@@ -87,6 +88,22 @@ func (n *node) textMeaning() codecs.TextMeaning {
 		return codecs.TextIsInstant
 	}
 	return codecs.TextIsText
+}
+
+func (n *node) logicalType() codecs.Logical {
+	switch {
+	case n.logical == uuid:
+		return codecs.LogicalUUID
+	case n.logical == date:
+		return codecs.LogicalDate
+	case n.logical.isTimeOfDay():
+		return codecs.LogicalTime
+	case n.logical.isInstant() && n.isLocal():
+		return codecs.LogicalLocalTimestamp
+	case n.logical.isInstant():
+		return codecs.LogicalTimestamp
+	}
+	return codecs.NoLogical
 }
 
 // cellKind returns the kind of the cells for values of n, which must not be a union.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"unsafe"
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
@@ -31,13 +30,13 @@ const (
 	before
 	after
 	status // of a transaction
-	time
+	sentAt
 	columns
 
 	schema = 2 * columns // beside the payload
 )
 
-var members = [columns]string{op: "op", before: "before", after: "after", status: "status", time: "ts_ms"}
+var members = [columns]string{op: "op", before: "before", after: "after", status: "status", sentAt: "ts_ms"}
 
 // Decoder implements codecs.FramedDecoder for records of any format. In JSON, the envelope may be in the member
 // "payload", beside its schema.
@@ -50,7 +49,8 @@ type Decoder struct {
 
 	cells    codecs.Columns
 	bad      []codecs.RowError
-	decimals decimals
+	typed    *typed   // nil if only decimals are converted
+	decimals decimals // used without typed
 }
 
 // rows decodes the rows on one side of the changes.
@@ -62,7 +62,7 @@ type rows struct {
 }
 
 // New returns a Decoder for paths. decoderOf returns a decoder of the records, and the same one if it has to be
-// prepared.
+// prepared. It converts only the decimals in columns of JSON records, as the queries that release 0.3 stored expect.
 func New(paths []codecs.Path, decoderOf func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)) *Decoder {
 	var envelope []codecs.Path
 	for _, name := range members {
@@ -80,6 +80,8 @@ func New(paths []codecs.Path, decoderOf func([]codecs.Path) (codecs.Decoder, cod
 		switch steps := path.Steps(); {
 		case path.Equal(Op):
 			d.ops = append(d.ops, column)
+			continue
+		case IsOwn(path) && steps[0] != Before:
 			continue
 		case IsOwn(path):
 			side, path = 0, codecs.NewPath(steps[1:]...)
@@ -112,6 +114,9 @@ func (d *Decoder) Misfits() []string {
 func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
 	d.bad = append(d.bad[:0], d.envelope.Decode(values, &d.cells)...)
 	into.Reset(len(values), d.width)
+	if d.typed != nil {
+		d.typed.begin(values)
+	}
 	refused := d.bad
 	for row := range values {
 		if len(refused) > 0 && refused[0].Row == row {
@@ -130,6 +135,9 @@ func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 	d.decimals.memory = d.decimals.memory[:0]
 	for side := range d.rows {
 		d.bad = append(d.bad, d.decodeRows(side, into)...)
+	}
+	if d.typed != nil {
+		d.finish(into)
 	}
 	slices.SortStableFunc(d.bad, func(a, b codecs.RowError) int { return a.Row - b.Row })
 	d.bad = slices.CompactFunc(d.bad, func(a, b codecs.RowError) bool { return a.Row == b.Row })
@@ -151,8 +159,12 @@ func (d *Decoder) decodeRows(side int, into *codecs.Columns) []codecs.RowError {
 		if text == "" {
 			text = "{}"
 		}
+		if d.typed != nil {
+			r.texts = append(r.texts, d.convert(row, side, bytesOf(text)))
+			continue
+		}
 		d.decimals.follow(d.cells.Cols[schema].Value(row).Str)
-		r.texts = append(r.texts, d.decimals.written(unsafe.Slice(unsafe.StringData(text), len(text))))
+		r.texts = append(r.texts, d.decimals.written(bytesOf(text)))
 	}
 	bad := r.decoder.Objects(r.texts, &r.cells)
 	for k, column := range r.columns {
@@ -165,6 +177,12 @@ func (d *Decoder) decodeRows(side int, into *codecs.Columns) []codecs.RowError {
 
 // member returns a member of the envelope.
 func (d *Decoder) member(row, member int) codecs.Value {
+	if member == after && d.typed != nil && d.typed.options.Stream && d.member(row, op).Str == "d" {
+		member = before
+	}
+	if d.typed != nil && d.typed.options.Flat {
+		return d.flatMember(row, member)
+	}
 	if v := d.cells.Cols[member].Value(row); !v.IsNull() {
 		return v
 	}
@@ -183,8 +201,9 @@ func (d *Decoder) row(row, member int) string {
 // refuses returns why a record is no change that can be followed; "" if it is, or if it is no change of a row.
 func (d *Decoder) refuses(row int, kind codecs.Value) string {
 	switch {
-	case kind.IsNull() && d.member(row, status).IsNull() && d.member(row, time).IsNull():
-		return `not a change of Debezium, which has a member "op": for plain rows "table" is true`
+	case kind.IsNull() && d.member(row, status).IsNull() && d.member(row, sentAt).IsNull():
+		return `not a change of Debezium, which has a member "op": for flattened rows "envelope" is "connect", and plain ` +
+			`rows need none`
 	case kind.Kind == codecs.String && kind.Str == "t":
 		return "the table was truncated, and the change does not say which rows it had: restart the query"
 	case slices.Contains([]string{"c", "r", "u"}, kind.Str) && d.row(row, after) == "":

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/codecs/avrocodec"
 	"leat/codecs/jsoncodec"
 )
 
@@ -37,6 +38,7 @@ type writer struct {
 	rows    []int
 	values  [][]byte // without their frames
 	columns codecs.Columns
+	written *codecs.Type // see codecs.ExactDecoder
 
 	messages *messages // for a registered Protobuf schema: each record has the index of its message type
 	foreign  *foreign  // nil for schemas of the topic
@@ -57,6 +59,10 @@ func (f *format) Decoder(paths []codecs.Path) codecs.FramedDecoder {
 }
 
 func (d *decoder) newWriter(s *schema, what string) *writer {
+	if d.format.exact && s.exact != nil {
+		exact, written := s.exact()
+		return &writer{decoder: avrocodec.NewDecoder(exact, d.paths), written: written}
+	}
 	dec, misfits, err := s.decoder(d.format.reader, d.paths)
 	if err != nil {
 		return &writer{refused: fmt.Sprintf("%s: %v", what, err)}
@@ -77,6 +83,12 @@ func (d *decoder) note(what string, misfits []string) {
 
 // Misfits implements codecs.FramedDecoder.
 func (d *decoder) Misfits() []string { return d.misfits }
+
+// WrittenType implements codecs.ExactDecoder.
+func (d *decoder) WrittenType(record []byte) *codecs.Type {
+	w, _ := d.writerOf(record)
+	return w.written
+}
 
 // Prepare implements codecs.FramedDecoder.
 func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {

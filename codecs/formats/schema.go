@@ -3,6 +3,7 @@ package formats
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"leat/codecs"
 	"leat/codecs/avrocodec"
@@ -21,6 +22,8 @@ type schema struct {
 	message  *protocodec.Message // the first message type of proto
 	row      *codecs.Type
 	err      error // the reason why the schema cannot be used
+	// exact returns an Avro schema and its row type for codecs.FormatSpec.Exact; nil for other languages.
+	exact func() (*avrocodec.Schema, *codecs.Type)
 }
 
 // parse parses a schema, registered or not. Errors are in schema.err.
@@ -30,6 +33,10 @@ func parse(text *registry.Schema) *schema {
 	case registry.Avro:
 		if s.avro, s.err = avrocodec.ParseSchema(text.Text, text.Sources); s.err == nil {
 			s.row = s.avro.Type()
+			s.exact = sync.OnceValues(func() (*avrocodec.Schema, *codecs.Type) {
+				exact, _ := avrocodec.ParseExact(text.Text, text.Sources) // cannot fail after ParseSchema
+				return exact, exact.Type()
+			})
 		}
 	case registry.Protobuf:
 		// The limits for schemas bound the work, so there is no need for a context that can be cancelled.

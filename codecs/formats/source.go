@@ -28,7 +28,7 @@ func (l *Library) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Fo
 	if err := l.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	f := &format{library: l, topic: spec.Topic}
+	f := &format{library: l, topic: spec.Topic, exact: spec.Exact}
 	if spec.Written != "" && l.registry == nil && !isText(spec.Schema) {
 		spec.Schema = "" // a subject, which does not exist without a registry
 	}
@@ -71,6 +71,7 @@ type format struct {
 	topic   string
 	subject string // single-object frames may refer to its versions; "" if there is none
 	pin     string
+	exact   bool // see codecs.FormatSpec.Exact
 
 	mu           sync.Mutex
 	fingerprints map[uint64]*schema // the versions of the subject by fingerprint
@@ -212,10 +213,14 @@ func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	if f.reader == nil {
 		return codecs.UnknownType(), nil
 	}
-	t, err := f.reader.row.At(path)
+	row := f.reader.row
+	if f.exact && f.reader.exact != nil {
+		_, row = f.reader.exact()
+	}
+	t, err := row.At(path)
 	if err != nil {
-		if others := path.Joined(f.reader.row.Leads); len(others) > 0 {
-			return f.reader.row.At(others[0])
+		if others := path.Joined(row.Leads); len(others) > 0 {
+			return row.At(others[0])
 		}
 	}
 	return t, err

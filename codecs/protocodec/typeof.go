@@ -25,7 +25,7 @@ func (all types) message(m *message) *codecs.Type {
 	all[m] = t
 	switch m.special {
 	case timestamp:
-		t.Kinds, t.Text = codecs.Kinds(codecs.Int), codecs.TextIsInstant
+		t.Kinds, t.Text, t.Logical = codecs.Kinds(codecs.Int), codecs.TextIsInstant, codecs.LogicalTimestamp
 	case duration:
 		t.Kinds, t.Text = codecs.Kinds(codecs.Int), codecs.TextIsDuration
 	case wrapper:

@@ -70,7 +70,7 @@ var layers = map[string][]string{
 	"operators/top":              {"operators/internal/entry", "dataflow", "codecs"},
 	"queries/expr/pattern":       {"dataflow"},
 	"queries/expr/functions":     {"queries/expr/pattern", "dataflow", "codecs", "codecs/jsoncodec", "codecs/decimal"},
-	"queries/expr":               {"queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/jsoncodec", "internal/suggest"},
+	"queries/expr":               {"queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
 	"queries/spec":               {"queries/expr", "dataflow", "operators", "operators/aggregates", "codecs", "codecs/jsoncodec", "log", "internal/bus", "internal/fault", "internal/suggest"},
 	"queries/output":             {"operators", "codecs", "log", "internal/bus", "internal/fault"},
 	"queries/latest":             {"queries/output", "codecs", "codecs/jsoncodec"},

@@ -106,7 +106,7 @@ func (a *Aggregate) argument(columns ColumnTypes) aggregates.Argument {
 	if a.Arg == nil {
 		return aggregates.Argument{Kinds: codecs.AnyKind, Type: codecs.UnknownType()}
 	}
-	x := aggregates.Argument{Text: a.Arg.String(), IsField: a.Arg.op == opField, Kinds: a.Arg.kinds.Set()}
+	x := aggregates.Argument{Text: a.Arg.String(), IsField: a.Arg.plain().op == opField, Kinds: a.Arg.kinds.Set()}
 	switch numbers := aggregates.Named(a.Fn).Numbers; {
 	case numbers:
 		x.Type = a.Arg.sumType(columns)

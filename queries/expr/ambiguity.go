@@ -95,7 +95,7 @@ func (e *Expr) uses() (found []Ambiguity) {
 		return nil
 	case e.op == opCall:
 		for i, a := range e.args {
-			if a.op == opField && e.call.Arg(i).IsTime {
+			if a = a.plain(); a.op == opField && e.call.Arg(i).IsTime {
 				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Milliseconds: true})
 			}
 		}

@@ -85,6 +85,14 @@ func (s *elementScope) TimeZone(of codecs.Path) *time.Location {
 	return s.Scope.TimeZone(of)
 }
 
+// Changes implements Scope.
+func (s *elementScope) Changes(of codecs.Path) *Changes {
+	if steps := of.Steps(); len(steps) > 0 && (steps[0] == elementStep || steps[0] == accumulatedStep) {
+		return s.Scope.Changes(codecs.Path{}).Indirect()
+	}
+	return s.Scope.Changes(of)
+}
+
 // elementText returns a path that begins at an element as it is written.
 func elementText(below codecs.Path) string {
 	if text := FieldText(below); text != "" && text[0] != '[' {
@@ -136,6 +144,9 @@ func (w *walker) each(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	}
 	if w.failure != nil {
 		return array
+	}
+	if f.Name == "sum" && e.body.mayBeConverted() {
+		e.body = e.body.as(aNumber)
 	}
 	e.elements = elements.paths
 	e.args = append(e.args, elements.taken...)

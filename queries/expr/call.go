@@ -58,8 +58,8 @@ func (w *walker) callOf(n ast.Node) *Expr {
 // call converts a call of a function that takes values, also [x, y] and {name: x}.
 func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr {
 	e := &Expr{op: opCall, call: f}
-	for _, a := range args {
-		e.args = append(e.args, w.walk(a))
+	for i, a := range args {
+		e.args = append(e.args, w.argument(f, i, a))
 	}
 	if w.failure != nil {
 		return e

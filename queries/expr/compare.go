@@ -69,6 +69,7 @@ func mirrored(op opcode) opcode {
 func compileComparison(e *Expr) testFunc {
 	a, b := e.args[0], e.args[1]
 	switch {
+	case e.changes != nil:
 	case a.op == opField && b.op == opLiteral:
 		return compareColumn(e, e.op, a.col, b.value)
 	case a.op == opLiteral && b.op == opField:
@@ -83,6 +84,9 @@ func compileComparison(e *Expr) testFunc {
 		w, err := y(b, row)
 		if err != nil {
 			return no, err
+		}
+		if e.changes != nil {
+			v, w = e.changes.comparable(v, w)
 		}
 		c, err := compare(op, set, v, w)
 		if err == nil {
@@ -244,6 +248,9 @@ func (s *valueSet) has(v codecs.Value) bool {
 // null.
 func compileIn(e *Expr) testFunc {
 	set := newValueSet(e.list)
+	if e.changes != nil {
+		return compileConvertedIn(e, set)
+	}
 	if x := e.args[0]; x.op == opField {
 		col := x.col
 		return func(b *dataflow.Batch, row int) (truth, error) {

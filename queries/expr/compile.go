@@ -210,6 +210,8 @@ func compileValue(e *Expr) valueFunc {
 		return compileEach(e)
 	case opPart:
 		return compilePart(e)
+	case opAs:
+		return compileAs(e)
 	}
 	test := compileTest(e)
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
@@ -223,6 +225,7 @@ func compileValue(e *Expr) valueFunc {
 
 func compileArithmetic(e *Expr) valueFunc {
 	op, x, y := functions.Operator(e.op-opAdd), compileValue(e.args[0]), compileValue(e.args[1])
+	adapts := e.op == opAdd && e.changes != nil
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
 		if err != nil {
@@ -234,6 +237,9 @@ func compileArithmetic(e *Expr) valueFunc {
 		}
 		if v.IsNull() || w.IsNull() {
 			return codecs.NullValue(), nil
+		}
+		if adapts {
+			v, w = e.changes.summands(v, w)
 		}
 		if v, err = op.Apply(v, w); err == nil && v.Kind == codecs.String {
 			err = b.Spend(len(v.Str))

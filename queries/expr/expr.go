@@ -40,6 +40,8 @@ type Expr struct {
 	more     int              // opEach: how many of args after the array are arguments of the call
 	elements []codecs.Path    // opEach: below an element, the first columns of that batch; opPart: below the value
 	kinds    Kinds            // what it can evaluate to
+	changes  *Changes         // nil unless a field, or an operand, may come from a source with an envelope
+	need     need             // opAs
 }
 
 // opcode is the operation of an Expr.
@@ -80,6 +82,7 @@ const (
 	opPart   // field below a value
 	opHasPart
 	opTry // the second argument if the first fails
+	opAs  // a converted value as an operation needs it, see changes.go
 )
 
 // parseError is a problem at a position in an expression.
@@ -109,6 +112,9 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 		return nil, err
 	}
 	e := &Expr{op: op, path: path, name: FieldText(path), col: col, kinds: kinds}
+	if MetaKinds(path) == 0 {
+		e.changes = s.Changes(path)
+	}
 	if steps := path.Steps(); len(steps) > 0 && steps[0] == elementStep {
 		e.name = elementText(codecs.NewPath(steps[1:]...))
 	} else if path.Equal(accumulated) {
@@ -129,6 +135,7 @@ func newOperation(e *Expr) (*Expr, error) {
 		return nil, err
 	}
 	e.kinds = kinds
+	e.adaptToChanges()
 	for _, a := range e.args {
 		if a.op != opLiteral {
 			return e, nil

@@ -21,6 +21,10 @@ type Fields struct {
 	Meta        []dataflow.MetaColumn
 	ProduceTime ProduceTimeName
 
+	Envelope *Changes // nil unless the values are converted by the types in an envelope
+	// Row is the type of the rows in an envelope, nil if it is unknown. Unlike Format, it does not limit the fields.
+	Row *codecs.Type
+
 	kinds      []Kinds // by column
 	timeTested bool    // see NoteNullTests
 }
@@ -31,8 +35,14 @@ func (f *Fields) TimeZone(codecs.Path) *time.Location { return f.Zone }
 // Zones implements Scope.
 func (f *Fields) Zones() codecs.ZoneRules { return f.Rules }
 
+// Changes implements Scope.
+func (f *Fields) Changes(codecs.Path) *Changes { return f.Envelope }
+
 // Field implements Scope.
 func (f *Fields) Field(path codecs.Path) (col int, kinds Kinds, err error) {
+	if err := f.checkChange(path); err != nil {
+		return 0, 0, err
+	}
 	if IsMeta(path) {
 		if f.WithMeta {
 			return f.meta(path)

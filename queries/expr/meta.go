@@ -128,6 +128,9 @@ func (w *walker) headerSteps(n *ast.CallNode, depth int) (steps []codecs.Step, o
 	if a := attributeFor(func(a attribute) bool { return a.name == name }); a != nil {
 		return append(steps, a.step), plain && len(args) == 0
 	}
+	if step, ok := changeFunctions[name]; ok {
+		return append(steps, step), plain && len(args) == 0
+	}
 	if !plain || name != header || len(args) != 1 {
 		return nil, false
 	}

@@ -24,6 +24,9 @@ type Scope interface {
 	TimeZone(of codecs.Path) *time.Location
 	// Zones returns the rules for zones that an expression names; nil for the current ones.
 	Zones() codecs.ZoneRules
+	// Changes describes the values of a field if they may come from a source with an envelope, and otherwise returns nil.
+	// of is the zero Path if the field is not known.
+	Changes(of codecs.Path) *Changes
 }
 
 // Parse parses and checks an expression. Of the syntax that expr-lang's parser accepts, only the parts that walker

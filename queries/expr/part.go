@@ -19,7 +19,8 @@ func (e *Expr) Part(below codecs.Path) *Expr {
 	if below.Steps()[0].Member != "" && name[0] != '[' {
 		name = "." + name
 	}
-	return &Expr{op: opPart, args: []*Expr{e}, elements: []codecs.Path{below}, name: name, kinds: KindAny}
+	return &Expr{op: opPart, args: []*Expr{e}, elements: []codecs.Path{below}, name: name, kinds: KindAny,
+		changes: e.changes.Indirect()}
 }
 
 // partOfField returns the field at a path of a Nested scope as a part of another field; nil if it is none.

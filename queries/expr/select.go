@@ -32,7 +32,7 @@ func newSelector(e *Expr) *selector {
 	}
 	s := &selector{filterFunc: filterFunc(compileTest(e))}
 	for _, c := range conditions {
-		if c.op < opEq || c.op > opGe {
+		if c.op < opEq || c.op > opGe || c.changes != nil {
 			return nil
 		}
 		op, field, constant := c.op, c.args[0], c.args[1]

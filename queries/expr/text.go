@@ -5,6 +5,7 @@ import (
 	"unicode"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/queries/expr/functions"
 )
 
@@ -64,7 +65,7 @@ func (e *Expr) precedence() int {
 
 // write writes the expression, in parentheses if it binds less tightly than its place requires.
 func (e *Expr) write(b *strings.Builder, place int) {
-	if e.precedence() < place {
+	if e = e.plain(); e.precedence() < place {
 		b.WriteByte('(')
 		defer b.WriteByte(')')
 	}
@@ -121,7 +122,7 @@ func (e *Expr) write(b *strings.Builder, place int) {
 		}
 		b.WriteString(e.call.Name + "(")
 		e.args[0].write(b, precTernary)
-		if e.rest() == 2 && (!e.call.Args[1].Optional || e.body.name != "#") {
+		if e.rest() == 2 && (!e.call.Args[1].Optional || e.body.plain().name != "#") {
 			b.WriteString(", ")
 			e.body.write(b, precTernary)
 		}
@@ -222,6 +223,13 @@ func FieldText(path codecs.Path) string {
 		}
 		if a := attributeAt(step); a != nil {
 			b.WriteString(separator(i, ".") + a.name + "()")
+			continue
+		}
+		if name := changeFunctionAt(step); name != "" {
+			b.WriteString(separator(i, ".") + name + "()")
+			continue
+		}
+		if step == debezium.AsSent {
 			continue
 		}
 		if step == headerStep {

@@ -25,6 +25,11 @@ type inferred struct {
 
 // infer looks at each part of the expression once. Otherwise the time would double with each array in another one.
 func (e *Expr) infer(columns ColumnTypes) inferred {
+	if e.op == opAs {
+		known := e.args[0].infer(columns)
+		known.of = e.typeAs(known.of)
+		return known
+	}
 	args, body := make([]inferred, len(e.args)), inferred{}
 	for i, a := range e.args {
 		args[i] = a.infer(columns)
@@ -55,6 +60,12 @@ func (e *Expr) knownType(columns ColumnTypes, args []inferred, body inferred) *c
 		return columns(e.col, e.path)
 	case e.op == opIf:
 		return args[1].of.Or(args[2].of)
+	case e.op == opCall && e.changes != nil && (e.call.Name == "min" || e.call.Name == "max"): // possibly of times
+		all := args[0].of
+		for _, a := range args[1:] {
+			all = all.Or(a.of)
+		}
+		return all
 	case e.op == opTry:
 		return args[0].of.Or(args[1].of)
 	case e.op == opCall && e.call == functions.Object:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/queries/expr"
 	"leat/queries/spec"
 )
@@ -133,7 +134,7 @@ func (b *bound) noticeNames(i int, sample func(paths []codecs.Path) *codecs.Colu
 	}
 	columns := sample(paths)
 	has := func(column int) bool {
-		if f := b.sources[i].format; f != nil {
+		if f := b.sources[i].format; f != nil && !b.sources[i].debezium {
 			if kinds, err := f.TypeOf(paths[column]); err == nil && kinds != codecs.AnyKind {
 				return true
 			}
@@ -149,7 +150,7 @@ func (b *bound) noticeNames(i int, sample func(paths []codecs.Path) *codecs.Colu
 	for k := range paths {
 		switch there := has(k); {
 		case b.ambiguous[i][k].Milliseconds, b.ambiguous[i][k].Time != "", b.ambiguous[i][k].Compared != 0:
-			if columns == nil {
+			if columns == nil || b.sources[i].options != nil && isConverted(&columns.Cols[k]) {
 				break
 			}
 			check := misreadTime
@@ -177,4 +178,15 @@ func (b *bound) noticeNames(i int, sample func(paths []codecs.Path) *codecs.Colu
 		missing = append(missing, none)
 	}
 	return append(warnings, missing...)
+}
+
+// isConverted reports whether a column of a source with an envelope has times or documents, which expressions compare
+// with numbers and with texts of any notation.
+func isConverted(c *codecs.Column) bool {
+	for row, kind := range c.Kinds {
+		if _, isTime := debezium.ParseTime(c.Strs[row]); isTime || kind == codecs.Object || kind == codecs.Array {
+			return true
+		}
+	}
+	return false
 }

@@ -89,10 +89,12 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 		b.sources[i].WithMeta, b.sources[i].ProduceTime = true, names.Dialect.produceTime()
 		b.topic(topics, &q.Sources[i], &b.bound.sources[i])
 		b.format(ctx, names, i)
+		b.envelope(ctx, names, i)
 	}
 	for _, k := range kinds {
 		k.bind(b, q.Steps[k.Name])
 	}
+	b.changeFilters()
 	b.sinks(ctx, names)
 	b.withdrawals()
 	if b.Found() > 0 || len(q.Sources) == 0 {

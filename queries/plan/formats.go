@@ -28,6 +28,9 @@ type Names struct {
 	Formats Formats // nil: all records are JSON, without frames
 	// Records is used to sample records for warnings; nil: there are no such warnings.
 	Records output.Reader
+	// PresentTypes takes the types of the rows in envelopes from the newest Records, for Plan.Row. Then there are no
+	// warnings about records.
+	PresentTypes bool
 	// Pins is the result of Plan.Pins from the creation of the query. It selects the same formats, even if other
 	// schemas have been registered since. nil selects the current ones.
 	Pins []string
@@ -58,7 +61,7 @@ type SinkCheck interface {
 // format resolves the format of source i.
 func (b *binder) format(ctx context.Context, n Names, i int) {
 	s, bound := &b.spec.Sources[i], &b.bound.sources[i]
-	bound.debezium = s.Table != nil && s.Table.Debezium
+	bound.debezium, bound.options = s.Envelope != "", b.envelopeOptions(i)
 	if bound.topic.Name == "" {
 		return // the problem has been reported
 	}
@@ -71,7 +74,8 @@ func (b *binder) format(ctx context.Context, n Names, i int) {
 		}
 		return
 	}
-	q := codecs.FormatSpec{Topic: s.Topic, Name: s.Format, Schema: s.Schema, SchemasOf: n.SchemasOf}
+	q := codecs.FormatSpec{Topic: s.Topic, Name: s.Format, Schema: s.Schema, SchemasOf: n.SchemasOf,
+		Exact: bound.options != nil}
 	if i < len(n.Pins) {
 		q.Pin = n.Pins[i]
 	}
@@ -128,14 +132,12 @@ func (b *binder) sinkFormat(ctx context.Context, n Names, s *sink.Sink) {
 	s.Format.SchemasOf = n.SchemasOf
 	row := codecs.UnknownType()
 	if b.Found() == 0 && !b.spec.Flawed {
-		if row = b.rowType(); b.spec.Withdraws() && s.Key == nil {
-			row = withdrawable(row)
-		}
+		row = b.rowType()
 	} else if s.Format.Schema == "" {
 		return // the schema may be derived from the rows, whose type is unknown because of a problem
 	}
 	at := cmp.Or(b.spec.Sink.Member("schema"), b.spec.Sink.Member("format"))
-	f, err := n.Formats.Sink(ctx, s.Format, row)
+	f, err := b.formatFor(ctx, n, s, row)
 	var member *codecs.MemberError
 	switch {
 	case errors.As(err, &member):
@@ -149,6 +151,30 @@ func (b *binder) sinkFormat(ctx context.Context, n Names, s *sink.Sink) {
 	if notice := f.Notice(); notice != "" {
 		b.bound.Warnings = append(b.bound.Warnings, notice)
 	}
+}
+
+// formatFor returns the format in which a sink writes rows of a type. The types in envelopes are used only if there is
+// no format without them: they change with the table, and a schema that exists must not be refused for them.
+func (b *binder) formatFor(
+	ctx context.Context, n Names, s *sink.Sink, row *codecs.Type,
+) (f codecs.RowFormat, err error) {
+	types := []*codecs.Type{row}
+	if b.Found() == 0 && !b.spec.Flawed {
+		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
+			types = []*codecs.Type{unknown, row}
+		}
+		for i := range types {
+			if b.spec.Withdraws() && s.Key == nil {
+				types[i] = withdrawable(types[i])
+			}
+		}
+	}
+	for _, t := range types {
+		if f, err = n.Formats.Sink(ctx, s.Format, t); err == nil {
+			break
+		}
+	}
+	return f, err
 }
 
 // noPlace reports a member of the output row that the schema of the sink has no field for.
@@ -173,6 +199,10 @@ func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) { return s.Dec
 
 // DecoderOf makes a decoder for other members of the records.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
+	if s.Options != nil {
+		d := debezium.NewTyped(paths, *s.Options, s.envelopeDecoder)
+		return d, d
+	}
 	if s.Debezium {
 		d := debezium.New(paths, s.envelopeDecoder)
 		return d, d

@@ -137,6 +137,7 @@ func (b *binder) aggregate(a *spec.Aggregate) {
 			return
 		}
 	}
+	bound.AdaptToChanges()
 	if err := bound.Check(); err != nil {
 		b.Invalid(a.At, "%v", err)
 	}

@@ -67,6 +67,21 @@ func (b *binder) joinedRows(sources int) *joinedScope {
 // Zones implements Scope.
 func (s *joinedScope) Zones() codecs.ZoneRules { return s.sides[0].Zones() }
 
+// Changes implements Scope. Where the side is not known, it describes the first one with an envelope.
+func (s *joinedScope) Changes(of codecs.Path) *expr.Changes {
+	if steps := of.Steps(); len(steps) > 0 {
+		if side := slices.Index(s.names, steps[0].Member); side >= 0 && len(steps) > 1 {
+			return s.sides[side].Changes(codecs.NewPath(steps[1:]...))
+		}
+	}
+	for _, side := range s.sides {
+		if c := side.Changes(codecs.Path{}); c != nil {
+			return c.Indirect()
+		}
+	}
+	return nil
+}
+
 // TimeZone implements Scope. Where the side is not known, it returns the zone of all sides, or nil if they have
 // different ones.
 func (s *joinedScope) TimeZone(of codecs.Path) *time.Location {

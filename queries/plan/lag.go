@@ -148,6 +148,14 @@ func (s *lagScope) TimeZone(of codecs.Path) *time.Location {
 	return s.Scope.TimeZone(of)
 }
 
+// Changes implements Scope.
+func (s *lagScope) Changes(of codecs.Path) *expr.Changes {
+	if s.member(of) != nil {
+		return s.Scope.Changes(codecs.Path{}).Indirect()
+	}
+	return s.Scope.Changes(of)
+}
+
 // typeOf implements typedScope.
 func (s *lagScope) typeOf(path codecs.Path) *codecs.Type {
 	switch m := s.member(path); {

@@ -32,6 +32,14 @@ func (s *lookupScope) TimeZone(of codecs.Path) *time.Location {
 	return s.Scope.TimeZone(of)
 }
 
+// Changes implements Scope.
+func (s *lookupScope) Changes(of codecs.Path) *expr.Changes {
+	if steps := of.Steps(); len(steps) > 0 && steps[0].Member == s.as {
+		return nil
+	}
+	return s.Scope.Changes(of)
+}
+
 // typeOf implements typedScope: values in a namespace have any type.
 func (s *lookupScope) typeOf(path codecs.Path) *codecs.Type {
 	if steps := path.Steps(); len(steps) == 0 || steps[0].Member == s.as {

@@ -15,6 +15,7 @@ import (
 // noticeMissing warns about fields that no sampled record of source i has, if the records have a similar field or the
 // name contains spaces. Other missing fields may be optional. none is a warning if the records have none of the fields
 // that the query reads. Sources with a schema are skipped, because their names have already been checked.
+// So are those with an envelope, see noticeColumns.
 func (b *bound) noticeMissing(
 	i int, sample func(paths []codecs.Path) *codecs.Columns,
 ) (warnings spec.Warnings, none string) {
@@ -46,15 +47,26 @@ func (b *bound) noticeMissing(
 		}
 	}
 	if missing == len(s.paths) {
-		const shown = 8
-		list := strings.Join(members[:min(shown, len(members))], ", ")
-		if len(members) > shown {
-			list += ", …"
-		}
 		none = fmt.Sprintf("the records of topic %q that were looked at have none of the fields that the query reads; "+
-			"they have %s", s.topic.Name, list)
+			"they have %s", s.topic.Name, shortList(members))
+	}
+	if none != "" {
+		if envelope := envelopeOf(members, sample); envelope != "" {
+			return spec.Warnings{fmt.Sprintf(`the records of topic %q have an envelope around their rows, and the query `+
+				`reads fields that they lack: add "envelope": %q to the source`, s.topic.Name, envelope)}, ""
+		}
 	}
 	return warnings, none
+}
+
+// shortList returns the first of some names.
+func shortList(names []string) string {
+	const shown = 8
+	list := strings.Join(names[:min(shown, len(names))], ", ")
+	if len(names) > shown {
+		list += ", …"
+	}
+	return list
 }
 
 // hasSchema reports whether the type of the records is known.
@@ -138,4 +150,19 @@ func meantBy(path codecs.Path, members []string) string {
 		return near[0]
 	}
 	return ""
+}
+
+// envelopeOf returns the envelope that records with the given members seem to have, "" if there is none.
+func envelopeOf(members []string, sample func(paths []codecs.Path) *codecs.Columns) string {
+	switch {
+	case slices.Contains(members, "op") && slices.Contains(members, "after") && slices.Contains(members, "before"):
+		return spec.EnvelopeDebezium
+	case !slices.Equal(members, []string{"payload", "schema"}):
+		return ""
+	}
+	op := sample([]codecs.Path{codecs.NewPath(codecs.Step{Member: "payload"}, codecs.Step{Member: "op"})})
+	if op == nil || allMissing(&op.Cols[0]) {
+		return spec.EnvelopeConnect
+	}
+	return spec.EnvelopeDebezium
 }

@@ -103,6 +103,9 @@ func (n Names) CompileSpec(ctx context.Context, q *spec.Query) (*Plan, spec.Warn
 	if bound == nil {
 		return nil, nil, problems
 	}
-	warnings := slices.Concat(bound.notices, bound.Warnings, n.notice(ctx, bound))
+	warnings := slices.Concat(bound.notices, bound.Warnings)
+	if !n.PresentTypes {
+		warnings = append(warnings, n.notice(ctx, bound)...)
+	}
 	return newPlan(bound), warnings, nil
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/codecs/jsoncodec"
 	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
@@ -55,12 +54,9 @@ func decodeSample(ctx context.Context, source *source, paths []codecs.Path, valu
 		return nil
 	}
 	into := &codecs.Columns{}
-	if source.format == nil {
-		jsoncodec.New(paths).Decode(values, into)
-		return into
-	}
-	decoder := source.format.Decoder(paths)
-	if decoder.Prepare(ctx, values) != nil {
+	from := Source{Format: source.format, Debezium: source.debezium, Options: source.options}
+	decoder, framed := from.DecoderOf(paths)
+	if framed != nil && framed.Prepare(ctx, values) != nil {
 		return nil
 	}
 	decoder.Decode(values, into)
@@ -88,7 +84,7 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 			}
 		}
 	}
-	return warnings
+	return append(warnings, n.noticeChanges(ctx, b)...)
 }
 
 // misread returns the unit that the numbers in a column seem to have, if that is not the unit as which they are read.
@@ -156,6 +152,10 @@ func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]b
 		warnings = append(warnings, b.noticeNames(i, func(paths []codecs.Path) *codecs.Columns {
 			return decodeSample(ctx, source, paths, records(source.topic.Name))
 		})...)
+		if source.debezium {
+			first := decodeChanges(ctx, source, source.paths, records(source.topic.Name))
+			warnings = append(warnings, b.noticeColumns(i, first)...)
+		}
 	}
 	return warnings
 }

@@ -77,6 +77,11 @@ func (s *groupedScope) TimeZone(of codecs.Path) *time.Location {
 	return s.rows.TimeZone(of)
 }
 
+// Changes implements Scope.
+func (s *groupedScope) Changes(codecs.Path) *expr.Changes {
+	return s.rows.Changes(codecs.Path{}).Indirect()
+}
+
 // Zones implements Scope.
 func (s *groupedScope) Zones() codecs.ZoneRules { return s.rows.Zones() }
 

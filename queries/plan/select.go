@@ -67,7 +67,8 @@ func (b *binder) wholeRows() {
 
 // wholeRecords makes a query return whole records, with the values that steps have added as further members.
 func (b *binder) wholeRecords() {
-	if b.sources[0].Format == nil && b.spec.Added == nil && !b.spec.Tables() && b.scopes[0] == expr.Scope(&b.sources[0]) {
+	plain := b.sources[0].Format == nil && !b.bound.sources[0].debezium
+	if plain && b.spec.Added == nil && !b.spec.Tables() && b.scopes[0] == expr.Scope(&b.sources[0]) {
 		return // the output is the stored record
 	}
 	b.bound.whole, _, _ = b.scopes[0].Field(codecs.Path{})

@@ -24,12 +24,13 @@ type Source struct {
 	Meta              []dataflow.MetaColumn // columns after those of Paths
 	Computed          []Computed            // columns after those of Meta
 	Start             spec.Start
-	Format            codecs.Format   // nil = JSON without frames
-	FormatID          string          // sources of a topic with the same one decode its records alike
-	Debezium          bool            // the records are changes in its envelope
-	UntilEnd          bool            // bounded run: it ends at the end that the partitions had when it began
-	EventTime         int             // column, -1 = append time
-	Instants          codecs.Instants // format of event times
+	Format            codecs.Format     // nil = JSON without frames
+	FormatID          string            // sources of a topic with the same one decode its records alike
+	Debezium          bool              // the records have an envelope
+	Options           *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
+	UntilEnd          bool              // bounded run: it ends at the end that the partitions had when it began
+	EventTime         int               // column, -1 = append time
+	Instants          codecs.Instants   // format of event times
 	MaxOutOfOrderness int64
 	MaxAhead          int64 // how far a record may move the watermark past its append time; 0 = no limit
 	AllowedLateness   int64
@@ -67,6 +68,12 @@ func (s *Source) bind(from *source) {
 	s.Format, s.FormatID, s.Debezium = from.format, from.formatID, from.debezium
 	if s.Debezium {
 		s.FormatID += " in debezium"
+	}
+	if s.Options = from.options; s.Options != nil {
+		s.FormatID += " " + s.Options.String()
+		if s.EventTime >= 0 {
+			s.Instants = eventTimes(s.Instants)
+		}
 	}
 	for _, c := range from.computed {
 		s.Computed = append(s.Computed, Computed{c.operator(), c.expr.String()})
@@ -106,6 +113,7 @@ type source struct {
 	format    codecs.Format         // of the records; nil = JSON without frames
 	formatID  string                // see Source
 	debezium  bool                  // see Source
+	options   *debezium.Options     // see Source
 	table     *table                // nil = a stream
 	steps     []step                // what it does with its records before they have event times, or with its rows
 	eventTime int                   // column of the event time, -1 = append time
@@ -357,7 +365,8 @@ func (s *Source) pathTexts() []string {
 	texts := make([]string, 0, len(s.Paths))
 	for _, path := range s.Paths {
 		if len(path.Steps()) > 0 && !debezium.IsOwn(path) { // an empty path is the whole record
-			texts = append(texts, path.String())
+			within, _ := debezium.Column(path)
+			texts = append(texts, within.String())
 		}
 	}
 	return texts
@@ -366,6 +375,9 @@ func (s *Source) pathTexts() []string {
 // columnText returns the path or the expression of a column.
 func (s *Source) columnText(column int) (text string, isExpr bool) {
 	if column < len(s.Paths) {
+		if within, _ := debezium.Column(s.Paths[column]); s.Options != nil && !within.Equal(s.Paths[column]) {
+			return expr.FieldText(s.Paths[column]), false
+		}
 		return s.Paths[column].String(), false
 	}
 	if meta := column - len(s.Paths); meta < len(s.Meta) {

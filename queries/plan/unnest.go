@@ -126,6 +126,14 @@ func (s *unnestScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err er
 	return col, expr.KindAny, nil
 }
 
+// Changes implements Scope.
+func (s *unnestScope) Changes(of codecs.Path) *expr.Changes {
+	if steps := of.Steps(); len(steps) > 0 && steps[0].Member == s.unnest.as {
+		return s.Envelope.Indirect()
+	}
+	return s.Envelope
+}
+
 // within converts a path below an element to a path into the record.
 func (s *unnestScope) within(below codecs.Path) codecs.Path {
 	steps := append(slices.Clone(s.unnest.path.Path.Steps()), codecs.Step{IsIndex: true})
@@ -139,9 +147,9 @@ func (s *unnestScope) typeOf(path codecs.Path) *codecs.Type {
 		return codecs.UnknownType()
 	}
 	if steps[0].Member == s.unnest.as {
-		return typeAt(s.Format, s.within(codecs.NewPath(steps[1:]...))).With(codecs.Kinds(codecs.Null))
+		return typeIn(s.Fields, s.within(codecs.NewPath(steps[1:]...))).With(codecs.Kinds(codecs.Null))
 	}
-	return typeAt(s.Format, path)
+	return typeIn(s.Fields, path)
 }
 
 func (u *unnest) settle(place func(int) int) {

@@ -147,7 +147,7 @@ func (p *parser) joinTable(join, n *Node, j *Join) {
 		p.Invalid(n, form)
 		return
 	}
-	p.members(n, []string{"ttl"}, nil)
+	p.members(n, []string{"ttl", "envelope"}, nil)
 	j.Table, j.BeforeMs = true, p.reach(ttl)
 	if m := join.Member("window"); m != nil {
 		p.Invalid(m, `"window" has no meaning with a table, whose latest row counts up to its "ttl"`)

@@ -18,7 +18,7 @@ var (
 		"select", "emit", "allowed_lateness", "sink", "late", "on_error", "ttl", "max_state_bytes", "results"}
 	sourceMembers = []string{"topic", "start", "until", "filter", "event_time", "event_time_unit", "time_zone",
 		"max_out_of_orderness", "max_ahead",
-		"idle_timeout", "idle_advance", "format", "schema"}
+		"idle_timeout", "idle_advance", "format", "schema", "envelope"}
 )
 
 // Parse parses a query that may have the given steps. zones are the time zone rules from its creation, nil for the

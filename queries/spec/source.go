@@ -54,6 +54,7 @@ func (p *parser) source(n *Node, more ...string) (s Source) {
 		p.Invalid(advance, `"idle_advance" needs "idle_timeout", the time without new records after which it applies`)
 	}
 	p.formatOf(n, &s)
+	s.Envelope = p.envelope(n)
 	return s
 }
 

@@ -59,6 +59,7 @@ type Source struct {
 	IdleAdvance       bool            // event time advances with the clock while all partitions are idle
 	Format            string          // "" = that of the schema, or JSON
 	Schema            string          // a subject, subject:version, or text; "" = the topic's
+	Envelope          string          // EnvelopeDebezium or EnvelopeConnect; "" = none
 
 	Table *Table // nil = a stream
 

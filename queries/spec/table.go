@@ -9,7 +9,7 @@ import (
 // Table is the member "table" of a source whose records are rows that change: each replaces the one before of its key.
 type Table struct {
 	Key      []Field // what names a row
-	Debezium bool    // the records are changes in the envelope of Debezium
+	Debezium bool    // the source has an envelope
 	At       *Node
 }
 
@@ -105,6 +105,7 @@ func (q *Query) HasView() bool { return len(q.Aggregate) > 0 || q.Tables() }
 func (p *parser) table(n *Node) *Table {
 	const form = `"table" is true, or an object like {"key": "id"}`
 	t := &Table{At: n, Key: []Field{{Text: "key()", Expr: "key()", At: n}}}
+	t.Debezium = n.Member("envelope") != nil || n.Parent.Member("envelope") != nil
 	if n.Kind == codecs.Bool {
 		if !n.Value.Bool() {
 			return nil
@@ -117,11 +118,6 @@ func (p *parser) table(n *Node) *Table {
 	}
 	if !p.Object(n, form, "key", "envelope") {
 		return t
-	}
-	if m := n.Member("envelope"); m != nil {
-		if t.Debezium = m.Value.Str == "debezium"; !t.Debezium {
-			p.Invalid(m, `"envelope" is "debezium"; without it a record is the row itself`)
-		}
 	}
 	key := n.Member("key")
 	if key == nil {

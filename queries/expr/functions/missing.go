@@ -16,6 +16,9 @@ var missing = []*Function{
 	{Name: "append_time", Result: KindInt, Doc: "when the record was stored, in milliseconds since 1970"},
 	{Name: "produce_time", Also: "rowtime", Result: KindInt,
 		Doc: "the timestamp that a client of [Kafka's protocol](../kafka.md) gave to the record, otherwise `append_time()`"},
+	{Name: "operation", Result: KindText | KindNull, Doc: ofChange},
+	{Name: "change_time", Result: KindInt | KindNull, Doc: ofChange},
+	{Name: "before", Result: KindObject | KindNull, Doc: ofChange},
 	{Name: "header", Args: []Arg{anything(`"name"`)},
 		Doc: "a [header](../http.md#headers) of the record, null if it has none of that name; in a join `left.header(\"name\")`"},
 }
@@ -23,3 +26,5 @@ var missing = []*Function{
 func anything(name string) Arg { return Arg{Name: name, Kinds: KindAny} }
 
 const numbered = "where the record is in its topic; in a join `left.offset()`"
+
+const ofChange = "the kind of a [change from Debezium](debezium.md#streams), its time in the database, and the row before it"

@@ -3,7 +3,6 @@ package debezium
 import (
 	"encoding/base64"
 	"encoding/json"
-	"math/big"
 	"strconv"
 	"strings"
 
@@ -12,8 +11,8 @@ import (
 	"leat/codecs/internal/jsontext"
 )
 
-// decimals writes the decimals in the JSON text of rows as numbers. Kafka Connect has them as base64 of their digits
-// without the point, and the place of the point in the schema beside the payload.
+// decimals writes the decimals in the JSON text of rows as numbers. This is all that is converted for the queries that
+// release 0.3 stored, whose results and state must not change. Other queries use a Converter.
 type decimals struct {
 	schema string         // that scales are from
 	scales map[string]int // digits after the point, by column of the database; anyScale if each value has its own
@@ -97,9 +96,5 @@ func number(text []byte, scale int) (n decimal.Number, ok bool) {
 	if err != nil || len(digits) == 0 {
 		return n, false
 	}
-	unscaled := new(big.Int).SetBytes(digits)
-	if digits[0] >= 0x80 { // two's complement
-		unscaled.Sub(unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*len(digits))))
-	}
-	return decimal.Parse(unscaled.String() + "e" + strconv.Itoa(-own.Scale))
+	return decimal.Parse(twosComplement(digits) + "e" + strconv.Itoa(-own.Scale))
 }

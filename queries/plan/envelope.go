@@ -1,0 +1,127 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/queries/expr"
+	"leat/queries/spec"
+)
+
+// envelopeOptions returns how the values of source i are converted, nil if it has no envelope or if the query keeps the
+// meaning that it had in release 0.3.
+func (b *binder) envelopeOptions(i int) *debezium.Options {
+	s := &b.spec.Sources[i]
+	if s.Envelope == "" || b.bound.dialect != CurrentDialect {
+		return nil
+	}
+	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
+	// A query that reads _id["$oid"] converts such values itself.
+	b.spec.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
+	return o
+}
+
+// envelope tells expressions what is known of the converted values of source i, whose format has been resolved.
+func (b *binder) envelope(ctx context.Context, n Names, i int) {
+	s, fields := &b.bound.sources[i], &b.sources[i]
+	if s.options == nil {
+		return
+	}
+	fields.Zone = cmp.Or(fields.Zone, time.UTC)
+	fields.Envelope = &expr.Changes{Direct: true, Zone: fields.Zone}
+	if s.format != nil {
+		if record, err := s.format.TypeAt(codecs.Path{}); err == nil {
+			s.options.Pinned = s.options.RowOf(record)
+		}
+	}
+	if pinned := s.options.Pinned; pinned != nil {
+		fields.Row, fields.Envelope.Milliseconds = s.options.Converted(pinned), debezium.HasAvroTimes(pinned)
+	}
+	if n.PresentTypes && s.topic.Name != "" {
+		fields.Row = cmp.Or(n.newestChanges(ctx, s, nil).rowType(), fields.Row)
+	}
+}
+
+// changeType returns the type of a field of a source with an envelope.
+func changeType(fields *expr.Fields, path codecs.Path) *codecs.Type {
+	within, inRow := debezium.Column(path)
+	switch {
+	case path.Equal(debezium.ChangeTime):
+		return &codecs.Type{Kinds: codecs.Kinds(codecs.Int, codecs.Null), Logical: codecs.LogicalTimestamp}
+	case !inRow:
+		return codecs.ScalarType(codecs.Kinds(codecs.String))
+	case fields.Row == nil:
+	case len(path.Steps()) == 0:
+		return fields.Row.Without(codecs.Kinds(codecs.Null))
+	default:
+		if t, err := fields.Row.At(within); err == nil {
+			return t
+		}
+	}
+	return typeAt(nil, path)
+}
+
+// rowTypeWithoutEnvelopes returns the type that the output rows have if nothing is known of the rows in envelopes; nil
+// if nothing is known of them anyway.
+func (b *binder) rowTypeWithoutEnvelopes() *codecs.Type {
+	if !slices.ContainsFunc(b.sources, func(f expr.Fields) bool { return f.Row != nil }) {
+		return nil
+	}
+	for i := range b.sources {
+		defer func(row *codecs.Type) { b.sources[i].Row = row }(b.sources[i].Row)
+		b.sources[i].Row = nil
+	}
+	return b.rowType()
+}
+
+// changeFilters makes the streams with an envelope drop the records that are not changes of rows, such as heartbeats.
+// It is called when all fields that the query reads are known.
+func (b *binder) changeFilters() {
+	for i := range b.bound.sources {
+		s := &b.bound.sources[i]
+		if s.options == nil || !s.options.Stream {
+			continue
+		}
+		f := &changeFilter{about: "inserted and updated rows"}
+		operations := `["c", "r", "u"]`
+		if b.keepsDeletions(i) {
+			f.about, operations = "all changes", `["c", "r", "u", "d", "t"]`
+		}
+		var err error
+		if f.condition, err = expr.Parse("operation() in "+operations, &b.sources[i]); err != nil {
+			b.Invalid(b.spec.Sources[i].At, "%v", err)
+			continue
+		}
+		s.steps = slices.Insert(s.steps, 0, step(f))
+	}
+}
+
+// keepsDeletions reports whether the deletions in the stream of source i are rows. They are if the query can tell them
+// from the other changes.
+func (b *binder) keepsDeletions(i int) bool {
+	return slices.ContainsFunc(b.sources[i].Paths, debezium.Op.Equal)
+}
+
+// changeFilter is the step that keeps some kinds of changes.
+type changeFilter struct {
+	filter
+	about string
+}
+
+func (f *changeFilter) nodes(*Plan) []planNode {
+	return []planNode{{ID: "envelope", Kind: "filter", Text: f.about}}
+}
+
+// eventTimes returns the format of the event times of a source with an envelope. A date or timestamp without a time
+// zone is in UTC unless the source names another zone. A spec with a unit reads the number that was sent, which counts
+// from 1970 in UTC.
+func eventTimes(written codecs.Instants) codecs.Instants {
+	if written.Zone == nil || written.Unit != codecs.UnstatedUnit {
+		written.Zone = time.UTC
+	}
+	return written
+}
