@@ -3,7 +3,9 @@
 package testenv
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -27,10 +29,10 @@ type Postgres struct {
 }
 
 // StartPostgres starts a server, with further settings such as "wal_level=logical". It skips the test if Postgres is
-// not installed where Debian has it.
+// not installed where Debian has it. LEAT_TEST_POSTGRES may name another directory with its programs.
 func StartPostgres(t testing.TB, settings ...string) *Postgres {
 	t.Helper()
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
+	found, _ := filepath.Glob(cmp.Or(os.Getenv("LEAT_TEST_POSTGRES"), "/usr/lib/postgresql/*/bin") + "/initdb")
 	if len(found) == 0 {
 		t.Skip("SKIPPED, Postgres has not been run: no /usr/lib/postgresql/*/bin/initdb on this machine: " +
 			"apt-get install -y postgresql")
@@ -101,6 +103,37 @@ func (p *Postgres) Start(t testing.TB) {
 		}
 		return nil
 	})
+}
+
+// StartPooler starts PgBouncer in transaction mode before the server, with a single connection to it, and returns the
+// address for clients. It skips the test if PgBouncer is not installed.
+func (p *Postgres) StartPooler(t testing.TB) (address string) {
+	t.Helper()
+	program, err := exec.LookPath("pgbouncer")
+	if err != nil {
+		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {
+			t.Skip("SKIPPED, PgBouncer has not been run: no pgbouncer on this machine: apt-get install -y pgbouncer")
+		}
+	}
+	port := strconv.Itoa(Ports(t, 1))
+	file := filepath.Join(p.directory, "pgbouncer-"+port+".ini")
+	settings := "[databases]\npostgres = host=127.0.0.1 port=" + p.port + " user=leat\n[pgbouncer]\n" +
+		"listen_addr = 127.0.0.1\nlisten_port = " + port + "\nunix_socket_dir =\nauth_type = any\n" +
+		"pool_mode = transaction\ndefault_pool_size = 1\n"
+	if err := os.WriteFile(file, []byte(settings), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(program, file)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.identity, Pdeathsig: syscall.SIGKILL}
+	pooler := Start(t, cmd)
+	Succeeds(t, "PgBouncer accepts connections", func() error {
+		c, err := net.Dial("tcp", "127.0.0.1:"+port)
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, pooler.Logs)
+		}
+		return c.Close()
+	})
+	return "postgres://leat@127.0.0.1:" + port + "/postgres?sslmode=disable"
 }
 
 // Crash ends the server without a checkpoint.

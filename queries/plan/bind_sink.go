@@ -34,10 +34,7 @@ func sinksOf(q *spec.Query, r *spec.Reader) (sinks []sink.Sink) {
 		}
 		taken[to.Topic] = true
 		s := sink.Sink{Log: of, Target: to, Members: OutputMembers(q)}
-		if to.Columns && s.Members == nil {
-			r.Invalid(at, `the rows have no fixed members, which a table needs as columns: name them in "select"`)
-			return
-		}
+		s.NullKeys = q.Window != nil || q.Tables()
 		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables())
 		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables()
 		bindKey(q, &s, r)
@@ -68,6 +65,11 @@ func bindKey(q *spec.Query, s *sink.Sink, r *spec.Reader) {
 		var e *expr.Expr
 		var err error
 		switch {
+		case s.Columns && s.Members == nil:
+			if e, err = expr.Field(row, key.Path); key.Expr != "" || !isMember(key.Path) {
+				err = fmt.Errorf(`the key of a table consists of members of the row, and %q is none: give it a name in `+
+					`"select"`, key.Text)
+			}
 		case s.Columns, slices.Contains(s.Members, key.Text): // even if the name is not an identifier
 			e, err = expr.Field(row, codecs.NewPath(codecs.Step{Member: key.Text}))
 		case key.Expr != "":
@@ -88,6 +90,12 @@ func bindKey(q *spec.Query, s *sink.Sink, r *spec.Reader) {
 		s.Key = append(s.Key, part)
 	}
 	s.Paths = row.Paths
+}
+
+// isMember reports whether a path names a member of the row itself.
+func isMember(path codecs.Path) bool {
+	steps := path.Steps()
+	return len(steps) == 1 && steps[0].Member != "" && steps[0] == codecs.Step{Member: steps[0].Member}
 }
 
 // outputScope is the Scope of output rows.
@@ -130,11 +138,22 @@ func (b *binder) sinks(ctx context.Context, n Names) {
 			continue
 		}
 		b.sinkFormat(ctx, n, s)
+		b.warnLongNames(s)
 		if n.Sinks == nil {
 			continue
 		}
 		if err := n.Sinks.Check(b.spec.Name, s.Target); err != nil {
 			b.AddName(b.spec.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeUnsupported, "%v", err)
+		}
+	}
+}
+
+// warnLongNames warns about members whose columns get other names.
+func (b *binder) warnLongNames(s *sink.Sink) {
+	for _, name := range s.Members {
+		if s.Columns && len(name) > sink.MaxColumnName {
+			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(`the name %q has more than %d bytes, so its column `+
+				`gets a shorter one; choose that yourself in "select"`, name, sink.MaxColumnName))
 		}
 	}
 }

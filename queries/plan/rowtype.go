@@ -104,9 +104,14 @@ func (b *binder) groupedType(col int) *codecs.Type {
 		return b.fieldType(b.spec.GroupBy[col].Path)
 	}
 	if col -= len(b.bound.keys); col >= len(b.bound.aggregates) {
-		return codecs.ScalarType(codecs.Kinds(codecs.Int)) // a bound of the window
+		return windowBoundType()
 	}
 	return b.bound.aggregates[col].Type(b.columnTypes(false))
+}
+
+// windowBoundType returns the type of window_start and window_end.
+func windowBoundType() *codecs.Type {
+	return &codecs.Type{Kinds: codecs.Kinds(codecs.Int), Logical: codecs.LogicalTimestamp}
 }
 
 // typeDecimals sets the types of the grouped and aggregated values that may contain decimals.

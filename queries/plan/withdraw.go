@@ -78,13 +78,16 @@ func (b *binder) withdrawals() {
 			b.Invalid(n, "%q marks withdrawn rows: give this member another name", name)
 		}
 	}
-	if b.spec.Sink == nil || members == nil {
+	if b.spec.Sink == nil {
 		return
 	}
 	i := slices.IndexFunc(b.bound.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
 	if b.bound.sinks[i].Columns && b.bound.sinks[i].Key == nil {
 		b.Invalid(b.spec.Sink, `rows of this query may be withdrawn, and are then deleted from the table by their "key", `+
 			`which is missing`)
+	}
+	if members == nil {
+		return
 	}
 	for k, part := range b.bound.sinks[i].Key {
 		key := &b.bound.sinks[i].Keys[k]

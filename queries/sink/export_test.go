@@ -32,3 +32,10 @@ func (p *Pump) Accept(ctx context.Context) (err error) {
 	w.version = doc.Version
 	return w.rest(ctx)
 }
+
+// Close closes all connections.
+func (d *Databases) Close() {
+	for _, pool := range d.pools {
+		pool.Close()
+	}
+}

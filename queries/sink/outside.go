@@ -31,6 +31,9 @@ type outsideProgress struct {
 	// Run is a random part of the name by which the target knows the sink, "" if an older version has sent the first
 	// batch to a webhook. It changes between two batches after the data was restored from a backup.
 	Run string `json:"run,omitempty"`
+	// Members are the members that have been written to a table, if the query does not determine them. A row that lacks
+	// one of them clears its column.
+	Members []string `json:"members,omitempty"`
 	// Retired is the last Config.DeadLetters whose log has got its end, see Retire. IDs grow.
 	Retired string `json:"retired,omitempty"`
 }

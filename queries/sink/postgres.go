@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/spec"
@@ -52,7 +53,7 @@ func (d tableDriver) check(o *Outside, _ []Target) error {
 }
 
 func (d tableDriver) writer(c Config) writer {
-	return &tableWriter{outsideWriter: outsideWriter{Config: c}, tableDriver: d}
+	return &tableWriter{outsideWriter: outsideWriter{Config: c}, tableDriver: d, limit: batchRows}
 }
 
 // tableWriter writes rows to a table.
@@ -66,18 +67,15 @@ func (d tableDriver) writer(c Config) writer {
 type tableWriter struct {
 	outsideWriter
 	tableDriver
-	pool      *pgxpool.Pool
-	at        log.Offset // the position
-	statement string     // writes rows; "" = the columns of the table are not known yet
-
-	rows   []tableRow
-	end    log.Offset // offset after the last row that has been written or refused in this transaction
-	failed []Skip     // rows that Postgres has refused in it
-}
-
-type tableRow struct {
-	value     []byte
-	withdrawn bool
+	pool    *pgxpool.Pool
+	at      log.Offset   // the position
+	refused []refusedRow // as stored beside the position
+	limit   int          // the most rows of the next transaction
+	// shape is the table as it was last described, nil if it has to be described again. Each transaction checks it
+	// before the commit.
+	shape *tableShape
+	// rowType is the type of the rows when it was last needed, nil before.
+	rowType *codecs.Type
 }
 
 // retryable makes an error one after which the rows are written again, unless it is a fault already.
@@ -85,5 +83,5 @@ func (t *tableWriter) retryable(err error) error {
 	if f := fault.As(err); f != nil {
 		return err
 	}
-	return fault.New(fault.Unavailable, "not_ready", "write to %s: %w", t.Sink.Target, err)
+	return fault.New(fault.Unavailable, "not_ready", "write to %s: %w%s", t.Sink.Target, err, t.remedy(err))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
@@ -21,8 +22,8 @@ type Databases struct {
 }
 
 const (
-	databaseConnections = 8 // of a node to a database, unless its address has pool_max_conns
-	databaseTimeout     = 30 * time.Second
+	databaseConnections = 8                // of a node to a database, unless its address has pool_max_conns
+	databaseTimeout     = 30 * time.Second // for each answer
 )
 
 // databaseAddress finds the elements of a list. An address may contain commas.
@@ -51,10 +52,11 @@ func ParseDatabases(list string) (*Databases, error) {
 		if config.ConnConfig.ConnectTimeout == 0 {
 			config.ConnConfig.ConnectTimeout = connectTimeout
 		}
-		config.AfterConnect = func(ctx context.Context, c *pgx.Conn) error {
-			// If this node is lost within a transaction, the next one must not wait long for its locks.
-			_, err := c.Exec(ctx, "set timezone = 'UTC'; set idle_in_transaction_session_timeout = '30s'")
-			return err
+		// This mode leaves nothing in the session and needs one round trip, so it also works through a pooler.
+		config.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeExec
+		config.ConnConfig.RuntimeParams["client_encoding"] = "UTF8"
+		if config.ConnConfig.ValidateConnect == nil {
+			config.ConnConfig.ValidateConnect = acceptsWrites
 		}
 		d.configs[name] = config
 	}
@@ -76,4 +78,99 @@ func (d *Databases) open(name string) (*pgxpool.Pool, error) {
 		d.pools[name] = pool
 	}
 	return d.pools[name], nil
+}
+
+// acceptsWrites refuses a connection to a standby, so that the next host of the address is tried.
+func acceptsWrites(ctx context.Context, c *pgconn.PgConn) error {
+	results, err := c.Exec(ctx, "show transaction_read_only").ReadAll()
+	if err == nil && len(results) == 1 && len(results[0].Rows) == 1 && string(results[0].Rows[0][0]) == "on" {
+		return errors.New("the database is read-only: " + readOnlyRemedy)
+	}
+	return err
+}
+
+// beginTransaction begins a transaction. Its settings are local, because behind a pooler other clients share the
+// session. If this node is lost within a transaction, the next one must not wait long for its locks. The limits for
+// locks and statements are below databaseTimeout, so that Postgres says what took long; lower ones of the user stay.
+const beginTransaction = `begin isolation level read committed;
+	set local timezone = 'UTC'; set local extra_float_digits = 3; set local jit = off;
+	set local idle_in_transaction_session_timeout = '30s';
+	select set_config(name, most, true) from (values ('lock_timeout', '10s'), ('statement_timeout', '20s')) s (name, most)
+	where current_setting(name)::interval not between '1ms' and most::interval`
+
+// transaction is a transaction in which each answer has to arrive within a timeout.
+type transaction struct {
+	tx      pgx.Tx
+	timeout time.Duration
+}
+
+// statement is SQL with the text of its only parameter, "" if it has none.
+type statement struct{ sql, argument string }
+
+// inTransaction runs work in a transaction, and commits it unless work fails.
+func inTransaction(ctx context.Context, pool *pgxpool.Pool, work func(tx *transaction) error) error {
+	limited := func(step func(context.Context) error) error {
+		ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
+		defer cancel()
+		return step(ctx)
+	}
+	t := &transaction{timeout: databaseTimeout}
+	err := limited(func(ctx context.Context) (err error) {
+		t.tx, err = pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: beginTransaction})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = limited(t.tx.Rollback) }() // it has no effect after the commit
+	if err = work(t); err == nil {
+		return limited(t.tx.Commit)
+	}
+	if sqlState(err) == readOnlyTransaction {
+		pool.Reset() // after a failover, new connections may reach the new primary
+	}
+	return err
+}
+
+func (t *transaction) exec(ctx context.Context, sql string, args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	_, err := t.tx.Exec(ctx, sql, args...)
+	return err
+}
+
+// scan runs a query that returns one row.
+func (t *transaction) scan(ctx context.Context, into []any, sql string, args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	return t.tx.QueryRow(ctx, sql, args...).Scan(into...)
+}
+
+// attempt runs statements in one round trip. If Postgres refuses one of them, none has an effect, and the transaction
+// can continue. Deferrable constraints are checked after the last statement, so that the commit cannot fail for them.
+// If result is not nil, it receives the only value that the last statement returns.
+func (t *transaction) attempt(ctx context.Context, statements []statement, result *string) error {
+	var batch pgx.Batch
+	batch.Queue("savepoint attempt")
+	last := batch.Queue("set constraints all deferred")
+	for _, s := range statements {
+		if last = batch.Queue(s.sql); s.argument != "" {
+			last.Arguments = []any{s.argument}
+		}
+	}
+	if result != nil {
+		last.QueryRow(func(row pgx.Row) error { return row.Scan(result) })
+	}
+	batch.Queue("set constraints all immediate")
+	batch.Queue("release savepoint attempt")
+	limited, cancel := context.WithTimeout(ctx, t.timeout)
+	defer cancel()
+	err := t.tx.SendBatch(limited, &batch).Close()
+	if sqlState(err) == "" {
+		return err
+	}
+	if failed := t.exec(ctx, "rollback to savepoint attempt; release savepoint attempt"); failed != nil {
+		return fmt.Errorf("%v; then: %w", err, failed)
+	}
+	return err
 }

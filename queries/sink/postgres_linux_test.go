@@ -136,11 +136,9 @@ func wantedSum(n int) string {
 	return fmt.Sprintf("%d|%d|%d", count, count, sum)
 }
 
-// TestTypesOfColumns: a table is made with the types of the rows, and has their values exactly.
-func TestTypesOfColumns(t *testing.T) {
-	t.Parallel()
-	database := testenv.StartPostgres(t)
-	d := warehouse(t, database)
+// testTypesOfColumns: a table is made with the types of the rows, and has their values exactly.
+func testTypesOfColumns(t *testing.T, database *schema) {
+	d := database.connections
 	toTable(t, d, `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"group_by":["city"],"window":{"tumbling":"1h"},
 		"aggregate":{"n":"count()","total":"sum(decimal(v))","mean":"avg(v2)","max":"max(v2)","all":"collect(v2)","none":"max(nothing)"},
 		"select":{"city":"city","n":"n","total":"total","mean":"mean","max":"max","all":"all","none":"none","many":"n > 1",
@@ -157,11 +155,9 @@ func TestTypesOfColumns(t *testing.T) {
 	}
 }
 
-// TestJoinedRowsInATable: each side is a column.
-func TestJoinedRowsInATable(t *testing.T) {
-	t.Parallel()
-	database := testenv.StartPostgres(t)
-	toTable(t, warehouse(t, database), `{"name":"q","join":{"on":[["k","k"]],"type":"left","window":{"tumbling":"1s"},
+// testJoinedRowsInATable: each side is a column.
+func testJoinedRowsInATable(t *testing.T, database *schema) {
+	toTable(t, database.connections, `{"name":"q","join":{"on":[["k","k"]],"type":"left","window":{"tumbling":"1s"},
 		"left":{"topic":"in","event_time":"t","until":"end","filter":"has(a)"},"right":{"topic":"in","event_time":"t","until":"end","filter":"has(b)"}},
 		"sink":{"postgres":"warehouse","table":"pairs"}}`, `{"t":1,"k":1,"a":1}`, `{"t":2,"k":1,"b":2}`, `{"t":2,"k":2,"a":2}`)
 	if got, want := columnsOf(t, database, "pairs"), "left jsonb,right jsonb,window_start timestamp with time zone,window_end timestamp with time zone"; got != want {
@@ -172,18 +168,16 @@ func TestJoinedRowsInATable(t *testing.T) {
 	}
 }
 
-func columnsOf(t *testing.T, p *testenv.Postgres, table string) string {
+func columnsOf(t *testing.T, p *schema, table string) string {
 	t.Helper()
 	return p.Query(t, `select string_agg(attname || ' ' || format_type(atttypid, atttypmod), ',' order by attnum) from pg_attribute
-		where attrelid = '`+table+`'::regclass and attnum > 0`)
+		where attrelid = '`+table+`'::regclass and attnum > 0 and not attisdropped`)
 }
 
-// TestTableOfAUser: rows are converted to the columns that there are. Those that do not fit are dead letters, or end
+// testTableOfAUser: rows are converted to the columns that there are. Those that do not fit are dead letters, or end
 // the query. A missing column is named.
-func TestTableOfAUser(t *testing.T) {
-	t.Parallel()
-	database := testenv.StartPostgres(t)
-	d := warehouse(t, database)
+func testTableOfAUser(t *testing.T, database *schema) {
+	d := database.connections
 	database.Query(t, `create schema shop; create table shop.events (id serial, day date, at timestamptz, n smallint, tags text[], raw bytea, price numeric(6, 2))`)
 	const selects = `"select":{"day":"t","at":"at","n":"n","tags":"tags","raw":"raw","price":"price"}`
 	query := `{"name":"q","source":{"topic":"in","until":"end"},` + selects + `,"sink":{"postgres":"warehouse","table":"shop.events"}}`
@@ -222,11 +216,9 @@ func TestTableOfAUser(t *testing.T) {
 	}
 }
 
-// TestWithdrawnFromATable: with a key, a row replaces the one before, and a withdrawal deletes it.
-func TestWithdrawnFromATable(t *testing.T) {
-	t.Parallel()
-	database := testenv.StartPostgres(t)
-	d := warehouse(t, database)
+// testWithdrawnFromATable: with a key, a row replaces the one before, and a withdrawal deletes it.
+func testWithdrawnFromATable(t *testing.T, database *schema) {
+	d := database.connections
 	toTable(t, d, `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"emit":"changes","having":"n < 3",
 		"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()"},"sink":{"postgres":"warehouse","table":"counts","key":["k"]}}`,
 		`{"t":1,"k":"a"}`, `{"t":1,"k":"b"}`, `{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":2,"k":"b"}`)

@@ -5,156 +5,318 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
-
-	"github.com/jackc/pgx/v5"
-
-	"leat/codecs"
-	"leat/log"
+	"time"
 )
 
-// create creates a table if it is missing.
-func (t *tableWriter) create(ctx context.Context, table pgx.Identifier, statement func() (string, error)) error {
-	var there bool
-	err := t.pool.QueryRow(ctx, "select to_regclass($1) is not null", table.Sanitize()).Scan(&there)
-	if err != nil || there {
-		return err
-	}
-	text, err := statement()
-	if err != nil {
-		return err
-	}
-	if _, err = t.pool.Exec(ctx, text); err != nil {
-		return fmt.Errorf("%w; the sink needs this: %s", err, text)
-	}
-	return nil
-}
+// alterTimeout is the time for a change of a table, which may rewrite all of its rows.
+const alterTimeout = time.Hour
 
-// prepare creates the table if it is missing, and makes the statement for its columns.
-func (t *tableWriter) prepare(ctx context.Context) error {
-	err := t.create(ctx, t.table, func() (string, error) {
-		types, err := t.columnTypes(ctx)
-		if err != nil {
-			return "", err
+// prepare makes the table ready for the rows, and converts them for its columns.
+func (t *tableWriter) prepare(ctx context.Context, rows []*tableRow) (*tableLayout, error) {
+	l := t.layOut(rows)
+	if t.shape != nil {
+		l.bind(t.shape)
+	}
+	if t.shape == nil || l.needsChange(rows) {
+		if err := t.adapt(ctx, l, rows); err != nil {
+			return nil, err
 		}
-		var columns []string
-		for _, name := range t.Sink.Members {
-			columns = append(columns, quoted(name)+" "+types[name])
-		}
-		if t.Sink.Keys != nil {
-			columns = append(columns, "primary key ("+strings.Join(t.keyColumns(), ", ")+")")
-		}
-		return "create table " + t.table.Sanitize() + " (" + strings.Join(columns, ", ") + ")", nil
-	})
-	if err != nil {
-		return err
 	}
-	rows, err := t.pool.Query(ctx, `select a.attname, format_type(a.atttypid, a.atttypmod), t.typcategory = 'D'
-		from pg_attribute a join pg_type t on t.oid = a.atttypid
-		where a.attrelid = to_regclass($1) and a.attnum > 0 and not a.attisdropped`, t.table.Sanitize())
-	if err != nil {
-		return err
-	}
-	columns := map[string]tableColumn{}
-	var c tableColumn
-	if _, err := pgx.ForEachRow(rows, []any{&c.name, &c.typeName, &c.isTime}, func() error {
-		columns[c.name] = c
-		return nil
-	}); err != nil {
-		return err
-	}
-	var used []tableColumn
-	for _, name := range t.Sink.Members {
-		if _, there := columns[name]; !there {
-			types, err := t.columnTypes(ctx)
-			if err != nil {
-				return err
-			}
-			return fmt.Errorf("the table has no column %q; the sink needs this: alter table %s add column %s %s", name,
-				t.table.Sanitize(), quoted(name), types[name])
-		}
-		used = append(used, columns[name])
-	}
-	t.statement = t.statementFor(used)
-	return nil
-}
-
-// tableColumn is a column of a table.
-type tableColumn struct {
-	name, typeName string
-	isTime         bool // a date, a time or both
-}
-
-func quoted(name string) string { return pgx.Identifier{name}.Sanitize() }
-
-func (t *tableWriter) keyColumns() (names []string) {
-	for i := range t.Sink.Keys {
-		names = append(names, quoted(t.Sink.Keys[i].Text))
-	}
-	return names
-}
-
-// columnTypes returns the types of columns for the members of the rows. Those that the query does not determine follow
-// from the first rows.
-func (t *tableWriter) columnTypes(ctx context.Context) (map[string]string, error) {
-	row, err := t.RowType(ctx)
-	if err != nil {
+	if err := l.usable(rows); err != nil {
 		return nil, err
 	}
-	seen := map[string]string{}
-	for i := range t.rows {
-		var members map[string]json.RawMessage
-		if err := json.Unmarshal(t.rows[i].value, &members); err != nil {
-			return nil, fmt.Errorf("row %d of the results: %w", t.at+log.Offset(i), err)
-		}
-		for name, value := range members {
-			is, known := map[byte]string{'"': "text", 't': "boolean", 'f': "boolean", '{': "jsonb", '[': "jsonb"}[value[0]]
-			if !known {
-				is = "numeric"
-			}
-			switch before := seen[name]; {
-			case value[0] == 'n':
-			case before == "":
-				seen[name] = is
-			case before != is:
-				seen[name] = "text"
-			}
+	if err := t.findNullDocuments(ctx, l); err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		if row.reason == "" {
+			l.encode(row)
 		}
 	}
-	types := map[string]string{}
-	for _, f := range row.Fields {
-		types[f.Name] = columnType(f.Type)
-	}
-	for _, name := range t.Sink.Members {
-		types[name] = cmp.Or(types[name], seen[name], "text")
-	}
-	for _, bound := range []string{"window_start", "window_end"} {
-		if types[bound] == "bigint" {
-			types[bound] = "timestamp with time zone"
-		}
-	}
-	return types, nil
+	return l, t.rememberMembers(ctx, l)
 }
 
-// columnType returns the type of a column for values of a type, "" if it has to be seen from them.
-func columnType(t *codecs.Type) string {
-	kinds := t.Cells().Values()
-	for _, c := range []struct {
-		kinds codecs.KindSet
-		name  string
-	}{
-		{0, ""},
-		{codecs.Kinds(codecs.Bool), "boolean"},
-		{codecs.Kinds(codecs.Int), "bigint"},
-		{codecs.Kinds(codecs.Float), "double precision"},
-		{codecs.AnyInt | codecs.Kinds(codecs.Float, codecs.Decimal), "numeric"},
-		{codecs.Kinds(codecs.String), "text"},
-		{codecs.Kinds(codecs.Bytes), "bytea"},
-		{codecs.Kinds(codecs.Object, codecs.Array), "jsonb"},
-	} {
-		if kinds&^c.kinds == 0 {
-			return c.name
+// needsChange reports whether the table may have to be created or altered for the rows.
+func (l *tableLayout) needsChange(rows []*tableRow) bool {
+	if l.shape.Name == "" || slices.ContainsFunc(l.members, l.lacks) || l.blocksNullKey(rows) {
+		return true
+	}
+	return l.shape.own() && slices.ContainsFunc(rows, func(row *tableRow) bool {
+		return slices.ContainsFunc(row.cells, func(cell rowCell) bool {
+			c := cell.member.column
+			return c != nil && c.chosen() && (c.note.Empty && !isNull(cell.value) || !fits(c.Type, cell.value))
+		})
+	})
+}
+
+// lacks reports whether a column for the member has to be added. A user's table may do without one for a member of
+// whole records, as long as that is null.
+func (l *tableLayout) lacks(m *rowMember) bool {
+	return m.column == nil && m.occurs && (!l.open || m.isKey || m.hasValue || l.shape.own())
+}
+
+// hasNullKey reports whether a row has to be stored whose key has a null.
+func (l *tableLayout) hasNullKey(rows []*tableRow) bool {
+	return l.nullKeys && slices.ContainsFunc(rows, func(row *tableRow) bool {
+		return !row.withdrawn && row.reason == "" &&
+			slices.ContainsFunc(l.keys, func(m *rowMember) bool { return isNull(row.cell(m)) })
+	})
+}
+
+// blocksNullKey reports whether the primary key that the sink has made would refuse a row.
+func (l *tableLayout) blocksNullKey(rows []*tableRow) bool {
+	if !l.shape.own() {
+		return false
+	}
+	key := l.shape.primaryKey(l.keyColumns())
+	return key != nil && !key.Referenced && l.hasNullKey(rows)
+}
+
+// allowNullKeys returns the statement that replaces the primary key by a unique constraint. Without a replica identity,
+// a published table would refuse updates.
+func (l *tableLayout) allowNullKeys() string {
+	text := "alter table " + l.table + " drop constraint " + quoted(l.shape.primaryKey(l.keyColumns()).Name)
+	for _, name := range l.keyColumns() {
+		text += ", alter " + quoted(name) + " drop not null"
+	}
+	return text + ", add unique (" + quotedList(l.keyColumns()) + "), replica identity full"
+}
+
+// usable returns an error if the rows have to wait until the user has changed the table.
+func (l *tableLayout) usable(rows []*tableRow) error {
+	if l.keys == nil {
+		return l.shape.permits("insert")
+	}
+	if !l.shape.findsRowsBy(l.keyColumns()) {
+		return fmt.Errorf("the table has no unique index on the key; the sink needs this: create unique index on %s (%s)",
+			l.table, quotedList(l.keyColumns()))
+	}
+	if slices.ContainsFunc(rows, func(row *tableRow) bool { return row.withdrawn }) {
+		return l.shape.permits("select", "insert", "update", "delete")
+	}
+	return l.shape.permits("select", "insert", "update")
+}
+
+// adapt describes the table, and creates or alters it if the rows need that. It has a transaction of its own, so that
+// readers are not locked out while rows are written.
+func (t *tableWriter) adapt(ctx context.Context, l *tableLayout, rows []*tableRow) error {
+	t.shape = nil
+	look := func(tx *transaction) error {
+		shape, err := describe(ctx, tx, t.table)
+		if err == nil {
+			l.bind(shape)
+		}
+		return err
+	}
+	err := inTransaction(ctx, t.pool, look)
+	if err == nil && l.needsChange(rows) {
+		if t.rowType, err = t.RowType(ctx); err != nil {
+			return err
+		}
+		var changes []tableChange
+		if changes, err = t.changes(l, rows); len(changes) > 0 {
+			err = inTransaction(ctx, t.pool, func(tx *transaction) error { return t.alter(ctx, tx, l, rows, look) })
 		}
 	}
-	return ""
+	if err == nil {
+		t.shape = l.shape
+	}
+	return err
+}
+
+// alter locks the table, and makes the changes that it needs then. look describes it again.
+func (t *tableWriter) alter(
+	ctx context.Context, tx *transaction, l *tableLayout, rows []*tableRow, look func(*transaction) error,
+) error {
+	// While the sink waits for the lock, all readers of the table wait behind it.
+	err := tx.exec(ctx, "set local lock_timeout = '2s'; set local statement_timeout = 0")
+	if err == nil && l.shape.Name == "" {
+		err = lockName(ctx, tx, l.table)
+	} else if err == nil {
+		err = tx.exec(ctx, "lock table "+l.table)
+	}
+	if err != nil {
+		return fmt.Errorf("lock the table to change its columns: %w", err)
+	}
+	if err := look(tx); err != nil {
+		return err
+	}
+	changes, err := t.changes(l, rows)
+	if err != nil {
+		return err
+	}
+	tx.timeout = alterTimeout
+	for _, c := range changes {
+		if err := c.apply(ctx, tx, rows); err != nil {
+			return err
+		}
+	}
+	return look(tx)
+}
+
+// lockName makes sinks that create the same table wait for each other.
+func lockName(ctx context.Context, tx *transaction, table string) error {
+	return tx.exec(ctx, "select pg_advisory_xact_lock(hashtextextended($1, 0))", "leat "+table)
+}
+
+// tableChange creates or alters the table.
+type tableChange struct {
+	statement string
+	further   []string // set comments and the like
+	// If the statement is impossible, for example because a view uses the column, then instead is run, or the rows are
+	// refused in which misfit does not fit its column. Without either, the sink waits.
+	instead string
+	misfit  *rowMember
+}
+
+func (c *tableChange) apply(ctx context.Context, tx *transaction, rows []*tableRow) error {
+	statements := []statement{{sql: c.statement}}
+	for _, sql := range c.further {
+		statements = append(statements, statement{sql: sql})
+	}
+	err := tx.attempt(ctx, statements, nil)
+	impossible := inClass(err, "0A 22 23 2B 42")
+	switch {
+	case err == nil:
+		return nil
+	case impossible && c.instead != "":
+		return tx.exec(ctx, c.instead)
+	case impossible && c.misfit != nil:
+		for _, row := range rows {
+			if column := c.misfit.column; row.reason == "" && !fits(column.Type, row.cell(c.misfit)) {
+				row.reason = fmt.Sprintf("member %q does not fit the type %s, and this has failed: %s: %v", c.misfit.name,
+					column.Type, c.statement, err)
+			}
+		}
+		return nil
+	}
+	if detail := pgError(err).Detail; detail != "" {
+		err = fmt.Errorf("%w: %s", err, detail)
+	}
+	return fmt.Errorf("%w; the sink needs this: %s", err, c.statement)
+}
+
+// changes returns what the table needs for the rows. It returns an error if the user has to add a column.
+func (t *tableWriter) changes(l *tableLayout, rows []*tableRow) (changes []tableChange, _ error) {
+	types := t.typesFor(l, rows)
+	if l.shape.Name == "" {
+		return []tableChange{l.creation(types, rows)}, nil
+	}
+	alter := "alter table " + l.table
+	for _, m := range l.members {
+		name, to, c := quoted(m.columnName), types[m], m.column
+		switch {
+		case l.lacks(m):
+			add := alter + " add column " + name + " " + cmp.Or(to, sqlText)
+			if !l.shape.own() || m.isKey {
+				return nil, fmt.Errorf("the table has no column %q; the sink needs this: %s", m.columnName, add)
+			}
+			changes = append(changes, tableChange{statement: add, further: []string{l.note(m, to)}})
+		case c == nil || !c.chosen() || to == "" || to == c.Type && !c.note.Empty:
+		case to == c.Type:
+			changes = append(changes, tableChange{statement: l.note(m, to)})
+		case c.note.Empty: // the conversion fails if someone else has put a value there
+			changes = append(changes, tableChange{
+				statement: fmt.Sprintf("%s alter %s type %s using (%[2]s || ' is in use')::integer::text::%[3]s", alter, name, to),
+				further:   []string{l.note(m, to)}, instead: l.note(m, c.Type),
+			})
+		default:
+			change := tableChange{
+				statement: alter + " alter " + name + " type " + to + " using " + conversion(name, c.Type, to),
+				further:   []string{l.note(m, to)},
+			}
+			if to == sqlText || to == sqlJSONB { // a value of another kind is an exception; more digits are not
+				change.misfit = m
+			}
+			changes = append(changes, change)
+		}
+	}
+	if l.blocksNullKey(rows) {
+		changes = append(changes, tableChange{statement: l.allowNullKeys()})
+	}
+	return changes, nil
+}
+
+// typesFor returns the types that the columns of the members need, "" where there is nothing but null to go by. A
+// value that contradicts the declared type of its member does not change the column: Postgres decides about it.
+func (t *tableWriter) typesFor(l *tableLayout, rows []*tableRow) map[*rowMember]string {
+	types, declared := map[*rowMember]string{}, map[*rowMember]string{}
+	for _, m := range l.members {
+		declared[m] = declaredType(t.rowType, m.name)
+		if types[m] = declared[m]; m.column != nil && m.column.chosen() && !m.column.note.Empty {
+			types[m] = m.column.Type
+		}
+	}
+	for _, row := range rows {
+		for _, c := range row.cells {
+			if m := c.member; !isNull(c.value) && !fits(types[m], c.value) {
+				types[m] = widerType(types[m], cmp.Or(declared[m], valueType(c.value)))
+			}
+		}
+	}
+	return types
+}
+
+// creation returns the change that creates the table.
+func (l *tableLayout) creation(types map[*rowMember]string, rows []*tableRow) tableChange {
+	var parts []string
+	further := []string{"comment on table " + l.table + " is " + literal(ownComment)}
+	for _, m := range l.members {
+		if m.occurs {
+			parts = append(parts, quoted(m.columnName)+" "+cmp.Or(types[m], sqlText))
+			further = append(further, l.note(m, types[m]))
+		}
+	}
+	if key := quotedList(l.keyColumns()); l.hasNullKey(rows) {
+		parts, further = append(parts, "unique ("+key+")"), append(further, "alter table "+l.table+" replica identity full")
+	} else if key != "" {
+		parts = append(parts, "primary key ("+key+")")
+	}
+	return tableChange{statement: "create table " + l.table + " (" + strings.Join(parts, ", ") + ")", further: further}
+}
+
+// note returns the statement that records the type that the sink has chosen for a member, "" if it knows none.
+func (l *tableLayout) note(m *rowMember, chosen string) string {
+	text, _ := json.Marshal(columnNote{Member: m.name, Type: cmp.Or(chosen, sqlText), Empty: chosen == ""})
+	return "comment on column " + l.table + "." + quoted(m.columnName) + " is " + literal(notePrefix+string(text))
+}
+
+// findNullDocuments sets nullIsJSON. Rows do not distinguish the document null from SQL's null, but if the member is a
+// document and its column forbids null, it can only be the former.
+func (t *tableWriter) findNullDocuments(ctx context.Context, l *tableLayout) (err error) {
+	for _, m := range l.written() {
+		if !m.column.isJSON() || m.column.Array || !m.column.NotNull || m.isKey {
+			continue
+		}
+		if t.rowType == nil {
+			if t.rowType, err = t.RowType(ctx); err != nil {
+				return err
+			}
+		}
+		m.nullIsJSON = isDocument(t.rowType, m.name)
+	}
+	return nil
+}
+
+// rememberMembers records the members of whole records before their columns are written for the first time.
+func (t *tableWriter) rememberMembers(ctx context.Context, l *tableLayout) error {
+	if !l.open {
+		return nil
+	}
+	next := t.saved
+	next.Members = nil
+	for _, m := range l.written() {
+		next.Members = append(next.Members, m.name)
+	}
+	if slices.Equal(next.Members, t.saved.Members) {
+		return nil
+	}
+	// Unlike outsideWriter.save, this never changes the name of the sink.
+	if err := t.Config.save(ctx, t.ownTxn(), key(t.ID, t.Sink.Log), &t.version, next); err != nil {
+		return fmt.Errorf("write the progress of a sink: %w", err)
+	}
+	t.saved = next
+	return nil
 }

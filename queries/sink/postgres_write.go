@@ -1,26 +1,38 @@
 package sink
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
-	"strings"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-
-	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/output"
 )
 
+const (
+	// maxRefused ends a transaction, because it takes several attempts to find a row that is refused.
+	maxRefused = 32
+	// maxRepeats is how often a write starts over because the table has changed, before the sink waits.
+	maxRepeats = 3
+)
+
+var errAltered = errors.New("the table was altered while rows were written")
+
+// stopError ends a transaction in which a row is refused, if the query has to fail then.
+type stopError struct{ Skip }
+
+func (e *stopError) Error() string { return e.Reason }
+
 func (t *tableWriter) write(ctx context.Context, to log.Offset) error {
-	t.rows = t.rows[:0]
-	end, err := output.Scan(t.Logs, t.log(), t.at, min(to, t.at+batchRows), batchBytes, &t.buf,
+	var rows []tableRow
+	end, err := output.Scan(t.Logs, t.log(), t.at, min(to, t.at+log.Offset(t.limit)), batchBytes, &t.buf,
 		func(_ log.Offset, values, keys [][]byte) {
 			for i, value := range values {
-				t.rows = append(t.rows, tableRow{slices.Clone(value), output.IsWithdrawal(keys[i])})
+				rows = append(rows, tableRow{
+					offset: t.at + log.Offset(len(rows)), value: slices.Clone(value),
+					route: slices.Clone(output.Route(keys[i])), withdrawn: output.IsWithdrawal(keys[i]),
+				})
 			}
 		})
 	if err != nil {
@@ -29,143 +41,191 @@ func (t *tableWriter) write(ctx context.Context, to log.Offset) error {
 	if end == t.at {
 		return errShort(t.log(), end, to)
 	}
-	if err := t.transact(ctx); err != nil {
-		return t.retryable(err)
+	if err := t.writeSome(ctx, rows, to); err != nil {
+		return err
 	}
-	t.at = t.end
-	switch {
-	case len(t.failed) > 0 && t.StopOnError:
-		return errStopped(t.at, t.failed[0].Reason)
-	case len(t.failed) > 0:
-		return t.bury(ctx)
-	case t.at-t.saved.From >= maxUnsaved:
-		return t.rest(ctx)
+	if err := t.bury(ctx); err != nil || t.at-t.saved.From < maxUnsaved {
+		return err
 	}
+	return t.rest(ctx)
+}
+
+// writeSome commits one transaction with the first rows, or with all of them. to is the end of the log.
+func (t *tableWriter) writeSome(ctx context.Context, rows []tableRow, to log.Offset) error {
+	t.limit = min(batchRows, t.limit+t.limit/8+1)
+	for repeats := 0; ; {
+		described := t.shape != nil
+		err := t.transact(ctx, rows, to)
+		stop, stops := errors.AsType[*stopError](err)
+		switch {
+		case err == nil:
+			return nil
+		case stops && stop.Offset <= t.at:
+			return errStopped(stop.Offset, stop.Reason)
+		case stops:
+			rows = rows[:stop.Offset-t.at]
+		case sqlState(err) == queryCanceled && len(rows) > 1: // statement_timeout
+			rows = rows[:(len(rows)+3)/4]
+			t.limit = len(rows)
+		case repeats < maxRepeats && (errors.Is(err, errAltered) || described && inClass(err, "42 55")) &&
+			sqlState(err) != lockNotAvailable:
+			t.shape, repeats = nil, repeats+1
+		default:
+			return t.retryable(err)
+		}
+	}
+}
+
+// transact writes the rows that are held, the new rows, and the position after them.
+func (t *tableWriter) transact(ctx context.Context, rows []tableRow, to log.Offset) error {
+	b := &tableBatch{end: t.at + log.Offset(len(rows)), holds: !t.StopOnError}
+	for _, r := range t.refused {
+		if r.Held {
+			b.rows = append(b.rows, &tableRow{offset: r.Offset, value: []byte(r.Row), route: r.Route, before: r})
+		}
+	}
+	rows = slices.Clone(rows) // an attempt leaves its outcome in them
+	for i := range rows {
+		b.rows = append(b.rows, &rows[i])
+	}
+	var refused []refusedRow
+	var err error
+	if b.tableLayout, err = t.prepare(ctx, b.rows); err != nil {
+		return err
+	}
+	err = inTransaction(ctx, t.pool, func(tx *transaction) error {
+		if err := t.lockPosition(ctx, tx); err != nil {
+			return err
+		}
+		b.tx = tx
+		if err := b.write(ctx, to); err != nil {
+			return err
+		}
+		// Once rows are written, their lock keeps the table as it is. So if it still has the shape, they had the right
+		// types, and none was rounded to digits that a column no longer has.
+		if now, err := describe(ctx, tx, t.table); err != nil || now.text != b.shape.text {
+			return cmp.Or(err, errAltered)
+		}
+		refused = b.refused()
+		if i := slices.IndexFunc(refused, func(r refusedRow) bool { return r.Offset >= t.at }); t.StopOnError && i >= 0 {
+			return &stopError{refused[i].Skip}
+		}
+		return t.movePosition(ctx, tx, b.end, refused)
+	})
+	if err != nil {
+		return err
+	}
+	if done := int(b.end - t.at); done < len(rows) {
+		t.limit = min(t.limit, 2*done)
+	}
+	t.at, t.refused = b.end, refused
 	return nil
 }
 
-// transact writes the rows and the position after them.
-func (t *tableWriter) transact(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, databaseTimeout)
-	defer cancel()
-	if t.statement == "" {
-		if err := t.prepare(ctx); err != nil {
-			return err
-		}
-	}
-	return pgx.BeginFunc(ctx, t.pool, func(tx pgx.Tx) error {
-		var now log.Offset
-		err := tx.QueryRow(ctx, "select next from "+positions+" where sink = $1 for update", t.name()).Scan(&now)
-		if err == nil && now != t.at {
-			err = fault.New(fault.Conflict, "fenced", "another node writes the rows")
-		}
-		if err != nil {
-			return err
-		}
-		t.end, t.failed = t.at, nil
-		if err := t.put(ctx, tx, t.rows); err != nil {
-			return err
-		}
-		refused := []byte("[]")
-		if len(t.failed) > 0 && !t.StopOnError {
-			if refused, err = json.Marshal(t.failed); err != nil {
-				return err
-			}
-		}
-		_, err = tx.Exec(ctx, "update "+positions+" set next = $2, refused = $3 where sink = $1", t.name(), t.end, refused)
-		return err
-	})
+// tableBatch writes the rows of one transaction.
+//
+// The first pass writes the new rows in order. It sets aside those that may only have come too early: for a unique
+// value that another row has not given up yet, or for a row that a foreign key refers to. Later passes write these.
+type tableBatch struct {
+	*tableLayout
+	tx    *transaction
+	rows  []*tableRow // by offset
+	end   log.Offset  // the new position
+	holds bool        // rows may be held
+
+	pass        pass
+	refusals    int         // in the first pass
+	conflicting []*tableRow // groups of rows of which one conflicts with another row of the table
+	orphans     []*tableRow // they violate a foreign key
 }
 
-// put writes the rows from t.end on. If Postgres refuses one of them, put finds it by halving.
-func (t *tableWriter) put(ctx context.Context, tx pgx.Tx, rows []tableRow) error {
-	if t.StopOnError && len(t.failed) > 0 || len(t.failed) == maxRefused {
+type pass uint8
+
+const (
+	inOrder pass = iota
+	forConflicts
+	forOrphans
+)
+
+// write writes the rows before b.end, which it lowers if many are refused. to is the end of the log.
+func (b *tableBatch) write(ctx context.Context, to log.Offset) error {
+	var fresh []*tableRow
+	for _, row := range b.rows {
+		switch {
+		case row.reason != "":
+		case row.before.Held:
+			b.conflicting = append(b.conflicting, row)
+		default:
+			fresh = append(fresh, row)
+		}
+	}
+	if err := b.put(ctx, fresh); err != nil {
+		return err
+	}
+	b.pass = forConflicts
+	if err := b.resolve(ctx, b.current(b.conflicting), b.holds && b.end < to); err != nil {
+		return err
+	}
+	b.pass = forOrphans
+	slices.SortFunc(b.orphans, func(x, y *tableRow) int { return cmp.Compare(x.offset, y.offset) })
+	return b.put(ctx, b.current(b.orphans))
+}
+
+// put writes rows. If Postgres refuses one of them, put finds it by halving.
+func (b *tableBatch) put(ctx context.Context, rows []*tableRow) error {
+	if len(rows) == 0 {
 		return nil
 	}
-	text, withdrawn := []byte{'['}, []int64{}
-	for i, row := range rows {
-		if i > 0 {
-			text = append(text, ',')
-		}
-		if text = append(text, row.value...); row.withdrawn {
-			withdrawn = append(withdrawn, int64(i)+1)
-		}
+	if b.pass == inOrder && b.refusals >= maxRefused {
+		b.end = min(b.end, rows[0].offset)
+		return nil
 	}
-	err := pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error { // a savepoint
-		_, err := tx.Exec(ctx, t.statement, string(append(text, ']')), withdrawn)
-		return err
-	})
-	reason, refused := refusalOf(err)
+	failure := b.attempt(ctx, rows, b.statementsFor(rows))
+	if failure == nil {
+		return nil
+	}
+	reason, err := b.refusalOf(failure)
+	conflict, row := b.keys != nil && isConflict(failure), rows[0]
 	switch {
-	case err == nil:
-		t.end += log.Offset(len(rows))
-		return nil
-	case !refused:
+	case err != nil:
 		return err
+	case conflict && b.pass == inOrder:
+		b.conflicting = append(b.conflicting, rows...)
 	case len(rows) > 1:
 		half := len(rows) / 2
-		if err := t.put(ctx, tx, rows[:half]); err != nil {
+		if err := b.put(ctx, rows[:half]); err != nil {
 			return err
 		}
-		return t.put(ctx, tx, rows[half:])
-	}
-	t.failed = append(t.failed, *skipOf(t.end, errors.New(reason)))
-	if !t.StopOnError {
-		t.end++
+		return b.put(ctx, rows[half:])
+	case sqlState(failure) == foreignKeyViolation && b.pass != forOrphans && len(b.rows) > 1:
+		b.orphans, b.refusals = append(b.orphans, row), b.refusals+1
+	case !conflict || !row.outdated:
+		row.reason, row.held, b.refusals = reason, conflict && b.holds && !row.withdrawn, b.refusals+1
 	}
 	return nil
 }
 
-// refusalOf returns why Postgres refuses a row. refused is false for errors that do not depend on the row.
-func refusalOf(err error) (reason string, refused bool) {
-	var e *pgconn.PgError
-	if !errors.As(err, &e) {
-		return "", false
+// attempt runs the statements that write rows, and marks the rows if they succeed.
+func (b *tableBatch) attempt(ctx context.Context, rows []*tableRow, statements []statement) error {
+	if err := b.tx.attempt(ctx, statements, nil); err != nil {
+		return err
 	}
-	// Values that do not fit, constraints, those of views, exceptions of triggers, and values that are too complex.
-	refused = slices.Contains([]string{"22", "23", "44", "P0", "54"}, e.Code[:2])
-	if reason = e.Message; e.Detail != "" {
-		reason += ": " + e.Detail
+	for _, row := range rows {
+		row.written = true
 	}
-	return reason, refused
+	return nil
 }
 
-// statementFor returns the statement that writes rows. $1 is a JSON array of rows, $2 has the numbers from 1 of those
-// that are withdrawn. With a key, only the last row of each key counts.
-func (t *tableWriter) statementFor(columns []tableColumn) string {
-	var names, declared, values, updates []string
-	keys := t.keyColumns()
-	for i := range columns {
-		name := quoted(columns[i].name)
-		typeName, value := columns[i].read()
-		names, declared = append(names, name), append(declared, name+" "+typeName)
-		values = append(values, value+" as "+name)
-		if !slices.Contains(keys, name) {
-			updates = append(updates, name+" = excluded."+name)
+// current returns those of the rows that have been neither written nor replaced by a later row.
+func (b *tableBatch) current(rows []*tableRow) []*tableRow {
+	if len(rows) == 0 || b.keys == nil {
+		return rows
+	}
+	after := map[string]log.Offset{}
+	for _, row := range b.rows {
+		if row.written {
+			after[row.key] = row.offset + 1
 		}
 	}
-	table, all := t.table.Sanitize(), strings.Join(names, ", ")
-	text := "with read as (select " + strings.Join(values, ", ") + ", leat_row from rows from (" +
-		"json_to_recordset($1::text::json) as (" + strings.Join(declared, ", ") + ")) " +
-		"with ordinality as r (" + all + ", leat_row))"
-	from := "read"
-	if keys != nil {
-		key, same := strings.Join(keys, ", "), make([]string, len(keys))
-		for i, name := range keys {
-			same[i] = "t." + name + " = last." + name
-		}
-		from = "last"
-		text += ", last as (select distinct on (" + key + ") * from read order by " + key + ", leat_row desc)" +
-			", withdrawn as (delete from " + table + " t using last where " + strings.Join(same, " and ") +
-			" and leat_row = any($2::bigint[]))"
-	}
-	text += " insert into " + table + " (" + all + ") select " + all + " from " + from +
-		" where leat_row <> all($2::bigint[]) order by leat_row"
-	switch {
-	case keys != nil && updates != nil:
-		text += " on conflict (" + strings.Join(keys, ", ") + ") do update set " + strings.Join(updates, ", ")
-	case keys != nil:
-		text += " on conflict do nothing"
-	}
-	return text
+	return slices.DeleteFunc(slices.Clone(rows), func(row *tableRow) bool { return row.offset < after[row.key] })
 }

@@ -72,7 +72,7 @@ type Target struct {
 	Keys             []spec.Field      // parts of the key, as written
 	Format           codecs.FormatSpec // of the rows; without a Name they are JSON
 	Refuses          bool              // rows that it refuses become dead letters of the query
-	// Columns means that the members of the rows are columns: they have to be known, and the key consists of them.
+	// Columns means that the members of the rows are columns, and that the key consists of them.
 	Columns bool
 	// Settings are further members for the JSON of a plan, and Manner says the same in its text, like ", for 5s".
 	Settings map[string]any
@@ -112,6 +112,8 @@ type Sink struct {
 	// determines the partition of a topic; without a key it is partition 0.
 	Follow  bool
 	Members []string // members of the output row, nil if they are not known
+	// NullKeys means that null is a regular value in the key, as it is for groups and for the rows of tables.
+	NullKeys bool
 }
 
 // KeyPart is a part of the key of a row.

@@ -21,7 +21,8 @@ var timeFormats = []*Function{
 	{Name: "format_time", Also: "date_format strftime format_timestamp time_format format_date timestamptostring",
 		Args: []Arg{moment, format, zone}, Result: KindText, Eval: Prepare(formatTime), Doc: formats},
 	{Name: "parse_time", Also: "parse_timestamp stringtotimestamp to_timestamp to_date parse_date strptime",
-		Args: []Arg{text("s"), format, zone}, Result: KindInt, Eval: Prepare(parseTime), Doc: formats},
+		Args: []Arg{text("s"), format, zone}, Result: KindInt, Eval: Prepare(parseTime), Doc: formats,
+		Type: logical(KindInt, codecs.LogicalTimestamp)},
 }
 
 // timeLetters has the layouts of package time for the letters of Java's DateTimeFormatter.

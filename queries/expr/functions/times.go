@@ -23,15 +23,17 @@ var (
 )
 
 var times = []*Function{
-	partOf("date", KindText, timeText("2006-01-02"), "text like `\"2013-01-31\"`; years are 0 to 9999"),
+	standsFor(codecs.LogicalDate,
+		partOf("date", KindText, timeText("2006-01-02"), "text like `\"2013-01-31\"`; years are 0 to 9999")),
 	{Name: "rfc3339", Also: "from_unixtime", Args: []Arg{moment, zone}, Result: KindText,
-		Eval: ofTime(timeText("2006-01-02T15:04:05.000Z07:00")),
-		Doc:  "text like `\"2013-01-31T09:05:00.000Z\"`; years are 0 to 9999"},
+		Eval: ofTime(timeText("2006-01-02T15:04:05.000Z07:00")), Type: logical(KindText, codecs.LogicalTimestamp),
+		Doc: "text like `\"2013-01-31T09:05:00.000Z\"`; years are 0 to 9999"},
 	{Name: "epoch_ms", Also: "unix_timestamp", Args: []Arg{moment}, Result: KindInt, Eval: ofTime(epochMs),
 		Doc: "milliseconds since 1970"},
 	{Name: "date_trunc", Also: "datetrunc timestamp_trunc trunc_date trunc time_bucket start_of_day",
 		Args: []Arg{unit, moment, zone}, Result: KindInt, Eval: Prepare(dateTrunc),
-		Doc: "`date_trunc(\"day\", t)`: the start of the second, minute, hour, day, week, month, quarter or year of t, in milliseconds since 1970"},
+		Type: logical(KindInt, codecs.LogicalTimestamp),
+		Doc:  "`date_trunc(\"day\", t)`: the start of the second, minute, hour, day, week, month, quarter or year of t, in milliseconds since 1970"},
 	partOf("year", KindInt, timePart(time.Time.Year), parts),
 	partOf("quarter", KindInt, timePart(quarter), parts),
 	partOf("month", KindInt, timePart(month), parts),
@@ -44,6 +46,16 @@ var times = []*Function{
 }
 
 const parts = "a part of the time as a number; weeks are those of ISO 8601; Monday is 1, Sunday 7"
+
+// logical returns the Type of a function whose results stand for times, so that a sink can give them such a column.
+func logical(kinds Kinds, meaning codecs.Logical) func([]*codecs.Type) *codecs.Type {
+	return func([]*codecs.Type) *codecs.Type { return &codecs.Type{Kinds: kinds.Set(), Logical: meaning} }
+}
+
+func standsFor(meaning codecs.Logical, f *Function) *Function {
+	f.Type = logical(f.Result, meaning)
+	return f
+}
 
 // timeFunc is a function of a time.
 type timeFunc func(t time.Time) (codecs.Value, error)
