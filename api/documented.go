@@ -95,6 +95,7 @@ type consumedAnswer struct {
 type sharedAnswer struct {
 	Messages []message `json:"messages"`
 	Assigned []int32   `json:"assigned"`
+	Warnings []string  `json:"warnings,omitzero"`
 	page
 }
 

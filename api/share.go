@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
 	"sync/atomic"
@@ -48,6 +49,7 @@ type poll struct {
 	assignment  groups.Assignment
 	joined      time.Time
 	ends        map[int32]log.Offset // next offset to read, by partition
+	overtaken   bool                 // another call with the member's name has received the records
 }
 
 // group reads the topic and the group in the path.
@@ -122,7 +124,12 @@ func (h *shareHandler) consume(req *transport.Request) error {
 	defer h.buffers.Put(buffer)
 	out := append(req.Out(), `{"messages":[`...)
 	if out, err = h.read(req.Deadline(), p, out, buffer); err == nil && p.count == 0 && wait > 0 {
-		out, err = h.await(req, p, out, buffer, wait)
+		empty := len(out)
+		p.member.Waiting = true
+		if out, err = h.await(req, p, out, buffer, wait); errors.Is(err, groups.ErrOvertaken) {
+			out, err = out[:empty], nil
+			p.count, p.skipped, p.truncated, p.overtaken = 0, 0, false, true
+		}
 	}
 	if err != nil {
 		req.Discard(out)
@@ -261,6 +268,10 @@ func (p *poll) appendEnd(out []byte) []byte {
 	}
 	if p.pastEnd > 0 {
 		out = appendField(out, "past_end", p.pastEnd)
+	}
+	if p.overtaken {
+		out = append(out, `,"warnings":["another call with this member name has received the records; `+
+			`give each consumer a name of its own"]`...)
 	}
 	return append(out, '}')
 }

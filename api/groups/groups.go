@@ -72,6 +72,7 @@ type Member struct {
 	Group, Name string
 	Instance    string        // tells consumers apart that read as the same member by mistake; "" = not known
 	Timeout     time.Duration // a member that sends no request for longer loses its partitions
+	Waiting     bool          // the call has been given no records so far, and waits for some
 }
 
 // Assignment is what a member may read and commit.

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -37,6 +38,9 @@ func (m *Member) isAnother(p *presence) bool {
 	return m.Instance != "" && p.Instance != "" && m.Instance != p.Instance
 }
 
+// ErrOvertaken is the error for a call that waited for records while another call of the same member received some.
+var ErrOvertaken = errors.New("another call of the member has received records")
+
 // enter makes a consumer a member, or renews its membership, with the records that it is given. A new instance replaces
 // the one before, which gets the error Conflict "member_replaced" from then on.
 func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[int32]log.Offset) error {
@@ -59,6 +63,9 @@ func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[in
 			}
 			confirmed = true
 			continue
+		}
+		if m.Waiting && len(p.Given) > 0 { // this call has left Given empty, so another one has filled it
+			return ErrOvertaken
 		}
 		if m.isAnother(&p) {
 			p.Replaced = append(p.Replaced, p.Instance)
@@ -83,7 +90,8 @@ func (g *Groups) enter(ctx context.Context, home uint64, m *Member, given map[in
 
 // Give records which records a member gets, by partition the offset after the last one, and renews its membership. It
 // returns false if the partitions have been assigned anew since the member joined, so that another one may get the
-// records, or if the group moves to another shard. The member has to join again then.
+// records, or if the group moves to another shard. The member has to join again then. The error is ErrOvertaken if the
+// call must not return the records.
 func (g *Groups) Give(ctx context.Context, m *Member, a *Assignment, given map[int32]log.Offset) (bool, error) {
 	if err := g.enter(ctx, a.home, m, given); bus.IsMoving(err) && ctx.Err() == nil {
 		return false, nil
