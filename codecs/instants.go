@@ -22,13 +22,17 @@ const (
 
 	// Dates is no unit: it stands for numbers whose digits may be a date, like 20240305.
 	Dates
+	// SpreadsheetDays and EpochDays are no units either: they stand for numbers that may count days, since 1899-12-30 as
+	// spreadsheets do, or since 1970 as Avro and Parquet do.
+	SpreadsheetDays
+	EpochDays
 )
 
 var timeUnits = [...]struct {
 	name, title string
 	perSecond   int64
 }{{"", "milliseconds", 1e3}, {"s", "seconds", 1}, {"ms", "milliseconds", 1e3}, {"us", "microseconds", 1e6},
-	{"ns", "nanoseconds", 1e9}, {"", "dates", 1}}
+	{"ns", "nanoseconds", 1e9}, {"", "dates", 1}, {"", "day numbers of a spreadsheet", 1}, {"", "days since 1970", 1}}
 
 // TimeUnitNames returns the names of the units, without UnstatedUnit.
 func TimeUnitNames() []string { return []string{"s", "ms", "us", "ns"} }
@@ -58,10 +62,7 @@ const (
 // PlausibleUnit returns the unit in which a number, or a string that contains a number, is a time from 1990 to 2099. It
 // returns UnstatedUnit if there is none. There is never more than one, as the ranges of the units do not overlap.
 func PlausibleUnit(v Value) TimeUnit {
-	number := v.AsFloat()
-	if v.Kind == String {
-		number, _ = strconv.ParseFloat(strings.TrimSpace(v.Str), 64) // 0 for other text
-	}
+	number := numberIn(v)
 	for u := Seconds; u <= Nanoseconds; u++ {
 		if s := number / float64(timeUnits[u].perSecond); s >= plausibleFrom && s < plausibleTo {
 			return u
@@ -70,11 +71,28 @@ func PlausibleUnit(v Value) TimeUnit {
 	return UnstatedUnit
 }
 
-// ApparentUnit is PlausibleUnit, and Dates for an integer whose digits may be a date, with or without a time of day.
+// numberIn returns a number, or the number in a string. It returns 0 for other text.
+func numberIn(v Value) float64 {
+	if v.Kind != String {
+		return v.AsFloat()
+	}
+	number, _ := strconv.ParseFloat(strings.TrimSpace(v.Str), 64)
+	return number
+}
+
+// ApparentUnit is PlausibleUnit, and also recognizes numbers that may be a date: by their digits, with or without a
+// time of day, or as a count of days.
 func ApparentUnit(v Value) TimeUnit {
 	var digits [20]byte // on the stack, because every row with a time before 1990 gets here
 	if v.Kind == Int && compactDate(string(strconv.AppendInt(digits[:0], v.Int(), 10))) {
 		return Dates
+	}
+	switch n := numberIn(v); {
+	case n < 16_436 || n >= 73_051 || math.Mod(n, 1000) == 0: // whole seconds are more likely times of an example
+	case n >= 32_874: // 1990 to 2099
+		return SpreadsheetDays
+	case n < 25_567: // 2015 to 2039
+		return EpochDays
 	}
 	return PlausibleUnit(v)
 }
@@ -97,6 +115,8 @@ type NoInstant struct {
 	Reason string
 	NoZone bool     // the value is a time without a time zone
 	Unit   TimeUnit // the unit in which the value would be a plausible instant, if it is known
+	// Formats has the formats of parse_time that may read the value, if its notation is not clear from the value alone.
+	Formats []string
 }
 
 // Error returns the value and the reason.
@@ -108,7 +128,7 @@ func (r Instants) Of(v Value) (ms int64, err error) {
 	case Int:
 		if r.Unit == UnstatedUnit {
 			if text := strconv.FormatInt(v.Int(), 10); len(text) == len("20240305140700") && compactDate(text) {
-				return 0, &NoInstant{Value: text, Reason: dateOrNumber}
+				return 0, &NoInstant{Value: text, Reason: dateOrNumber, Formats: formatsOf(text)}
 			}
 			return v.Int(), nil
 		}
@@ -193,10 +213,10 @@ func (r Instants) number(text string) (ms int64, err error) {
 		return refused(notATime)
 	case r.Unit == UnstatedUnit && fraction != "":
 		e := &NoInstant{Value: text, Reason: "is not a whole number of milliseconds"}
-		e.Unit = PlausibleUnit(StringValue(text))
+		e.Unit = ApparentUnit(StringValue(text))
 		return 0, e
 	case r.Unit == UnstatedUnit && !dotted && compactDate(whole):
-		return refused(dateOrNumber)
+		return 0, &NoInstant{Value: Excerpt(text), Reason: dateOrNumber, Formats: formatsOf(text)}
 	}
 	ms, ok := r.Unit.milliseconds(n)
 	if !ok {
@@ -261,7 +281,7 @@ var plainSpaces = strings.NewReplacer("\u00a0", " ", "\u2009", " ", "\u202f", " 
 func (r Instants) spelled(s string) (ms int64, err error) {
 	p := timeParser{rest: strings.TrimSpace(plainSpaces.Replace(s))}
 	if reason := p.parse(); reason != "" {
-		return 0, &NoInstant{Value: Excerpt(s), Reason: reason}
+		return 0, &NoInstant{Value: Excerpt(s), Reason: reason, Formats: formatsOf(s)}
 	}
 	seconds := int64(daysSinceEpoch(p.year, p.month, p.day)*24+p.hour)*3600 + int64(p.minute*60+p.second)
 	switch {

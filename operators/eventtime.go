@@ -22,6 +22,7 @@ type EventTime struct {
 	highest []dataflow.Time
 	marks   []dataflow.Time
 	misread []codecs.TimeUnit // by partition: unit that its numbers seem to have, if not the configured one
+	days    []int             // by partition: how many more of its implausible numbers may count days than may not
 	moved   func(source int, highest dataflow.Time)
 }
 
@@ -39,7 +40,7 @@ type EventTimeConfig struct {
 func NewEventTime(c EventTimeConfig) *EventTime {
 	e := &EventTime{
 		c: c, highest: make([]dataflow.Time, c.Partitions), marks: make([]dataflow.Time, c.Partitions),
-		misread: make([]codecs.TimeUnit, c.Partitions),
+		misread: make([]codecs.TimeUnit, c.Partitions), days: make([]int, c.Partitions),
 	}
 	for i := range e.highest {
 		e.highest[i], e.marks[i] = dataflow.MinTime, dataflow.MinTime
@@ -50,6 +51,9 @@ func NewEventTime(c EventTimeConfig) *EventTime {
 // Misread returns the configured unit of numbers, and the unit that the numbers of a partition seem to have, because it
 // gives plausible years. seems is UnstatedUnit if there is no doubt.
 func (e *EventTime) Misread(source int) (as, seems codecs.TimeUnit) {
+	if e.misread[source].CountsDays() && (e.days[source] <= 0 || e.c.Instants.Unit != codecs.UnstatedUnit) {
+		return e.c.Instants.Unit, codecs.UnstatedUnit
+	}
 	return e.c.Instants.Unit, e.misread[source]
 }
 
@@ -194,7 +198,13 @@ func (e *EventTime) doubt(source int, v codecs.Value) {
 	if unit == codecs.UnstatedUnit {
 		unit = codecs.Milliseconds
 	}
-	if seems := codecs.ApparentUnit(v); seems != codecs.UnstatedUnit && seems != unit {
+	seems := codecs.ApparentUnit(v)
+	if seems.CountsDays() {
+		e.days[source]++
+	} else {
+		e.days[source]--
+	}
+	if seems != codecs.UnstatedUnit && seems != unit && (!seems.CountsDays() || e.days[source] > 0) {
 		e.misread[source] = seems
 	}
 }
@@ -232,14 +242,14 @@ func noEventTime(v codecs.Value, err error) string {
 	case no.NoZone:
 		return "event time " + err.Error() + `: "time_zone" of the source says which one is meant`
 	default:
-		return "event time " + err.Error() + unitHint(no.Unit)
+		return "event time " + err.Error() + unitHint(no.Unit) + no.Remedy()
 	}
 	return "event time " + err.Error()
 }
 
-// unitHint returns a hint to set the unit, with the time that a number would mean; "" for UnstatedUnit.
+// unitHint returns a hint to set the unit, with the time that a number would mean; "" if u is no unit.
 func unitHint(u codecs.TimeUnit) string {
-	if u == codecs.UnstatedUnit {
+	if u.Name() == "" {
 		return ""
 	}
 	return fmt.Sprintf(`; "event_time_unit": %q reads it as %s`, u.Name(), u)

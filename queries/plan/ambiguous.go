@@ -51,7 +51,7 @@ func (b *bound) inRecord(path codecs.Path) codecs.Path {
 func misreadTime(d expr.Ambiguity, column *codecs.Column, rows int, topic string) string {
 	field := expr.FieldText(d.Field)
 	if d.Milliseconds {
-		unit := misread(column, rows, codecs.Milliseconds)
+		unit := misread(column, rows, codecs.UnstatedUnit)
 		if unit == codecs.UnstatedUnit {
 			return ""
 		}
@@ -59,6 +59,8 @@ func misreadTime(d expr.Ambiguity, column *codecs.Column, rows int, topic string
 			field, unit, topic)
 		if unit == codecs.Seconds {
 			text += fmt.Sprintf("; int(%s) * 1000 are milliseconds", field)
+		} else if conversion := unit.Conversion(field); conversion != "" {
+			text += "; " + conversion + " are milliseconds"
 		}
 		return text
 	}

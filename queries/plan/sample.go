@@ -90,7 +90,8 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 // misread returns the unit that the numbers in a column seem to have, if that is not the unit as which they are read.
 // It returns UnstatedUnit if the numbers are plausible as they are or do not agree on another unit.
 func misread(times *codecs.Column, rows int, as codecs.TimeUnit) codecs.TimeUnit {
-	if as == codecs.UnstatedUnit {
+	stated := as != codecs.UnstatedUnit
+	if !stated {
 		as = codecs.Milliseconds
 	}
 	found := codecs.UnstatedUnit
@@ -100,7 +101,8 @@ func misread(times *codecs.Column, rows int, as codecs.TimeUnit) codecs.TimeUnit
 			continue
 		}
 		unit := codecs.ApparentUnit(v)
-		if unit == codecs.UnstatedUnit || unit == as || found != codecs.UnstatedUnit && found != unit {
+		if unit == codecs.UnstatedUnit || unit == as || stated && unit.CountsDays() ||
+			found != codecs.UnstatedUnit && found != unit {
 			return codecs.UnstatedUnit
 		}
 		found = unit
@@ -112,7 +114,13 @@ func misread(times *codecs.Column, rows int, as codecs.TimeUnit) codecs.TimeUnit
 func MisreadTimes(topic string, as, seems codecs.TimeUnit) string {
 	if seems == codecs.Dates {
 		return fmt.Sprintf("each event time of topic %q may be a date, like 20240305, and is read as %s since 1970: write "+
-			"dates like 2024-03-05", topic, as)
+			`dates like 2024-03-05, or convert a field x with "event_time": %q, with HHmmss in the format for a `+
+			`time of day`, topic, as, seems.Conversion("x"))
+	}
+	if seems.CountsDays() {
+		return fmt.Sprintf(`the event times of topic %q are read as %s since 1970, so they are all on 1970-01-01, and may `+
+			`be %s: "event_time": %q converts a field x with such days to times in UTC, and "event_time_unit": "ms" `+
+			`says that they are milliseconds`, topic, as, seems, seems.Conversion("x"))
 	}
 	return fmt.Sprintf(`the event times of topic %q are read as %s since 1970 and seem to be %s: "event_time_unit": `+
 		`%q in the source reads them so`,

@@ -117,7 +117,8 @@ func (i instants) of(x codecs.Value) (codecs.Value, error) {
 	case lacksZone(err):
 		return codecs.Value{}, fmt.Errorf(`%w: "time_zone" of the source says which one is meant`, err)
 	case err != nil:
-		return codecs.Value{}, fmt.Errorf("%w", err)
+		no, _ := errors.AsType[*codecs.NoInstant](err)
+		return codecs.Value{}, fmt.Errorf("%w%s", err, no.Remedy())
 	case ms > dataflow.MaxEventTime || ms < -dataflow.MaxEventTime:
 		return codecs.Value{}, ErrRange
 	}
