@@ -105,6 +105,8 @@ func parsePrice(text, mark string) (n decimal.Number, ok bool) {
 	sign := ""
 	if rest, negative := cutMinus(text); negative { // before or after the currency
 		sign, text = "-", strings.TrimLeftFunc(rest, besideNumber)
+	} else {
+		text = strings.TrimLeftFunc(strings.TrimPrefix(text, "+"), besideNumber)
 	}
 	whole, fraction, marked := strings.Cut(text, mark)
 	digits, ok := joinGroups(whole)
