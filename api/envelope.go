@@ -50,15 +50,25 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 	return h.answer(ctx, req, &p, &done, err)
 }
 
+const repartitionAdvice = "repartition=1 (leat produce --repartition) chooses the partitions by key instead"
+
 // split returns the records of envelope lines by partition; the last block is for any partition.
 func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, error) {
 	blocks := make([]*log.Block, p.topic.Partitions+1)
 	first := int32(-1) // partition of the first line that has one
 	err := p.common.Envelopes(body, func(key []byte, partition int32) (*log.Block, error) {
+		if p.repartition {
+			partition = -1
+		}
 		switch {
 		case partition >= p.topic.Partitions:
-			return nil, fmt.Errorf("there is no partition %d, the topic has %d, from 0", partition, p.topic.Partitions)
+			return nil, fmt.Errorf("there is no partition %d, the topic has %d, from 0; %s", partition, p.topic.Partitions,
+				repartitionAdvice)
 		case partition >= 0:
+			if len(key) > 0 && p.warnings == nil && partition != h.node.KeyPartition(key, p.topic.KeyHash, p.topic.Partitions) {
+				p.warnings = []string{"lines name other partitions than their keys have in this topic, so later records " +
+					"with these keys will not follow them in order; " + repartitionAdvice}
+			}
 		case p.partition != bus.AnyPartition:
 			partition = p.partition
 		case len(key) > 0:

@@ -103,3 +103,26 @@ func TestUnknownEnvelopes(t *testing.T) {
 	s.wantError(503, "unknown_outcome", "POST", "/broker/topics/t/produce-ndjson?envelope=1",
 		`{"partition":1,"value":1}`+"\n"+`{"partition":2,"value":1}`+"\n"+`{"partition":3,"value":1}`)
 }
+
+// TestRepartition: envelopes from a topic with other partitions are placed by their keys, and messages say so.
+func TestRepartition(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, nil)
+	const path = "/broker/topics/t/produce-ndjson?envelope=1"
+	for _, c := range []struct {
+		parameters, body string
+		status           int
+		advice           bool
+	}{
+		{"", `{"partition":9,"key":"k","value":1}`, 400, true},
+		{"", `{"partition":0,"key":"k","value":1}` + "\n" + `{"partition":1,"key":"k","value":1}`, 200, true},
+		{"", `{"partition":0,"value":1}`, 200, false},
+		{"&repartition=1", `{"partition":9,"key":"k","value":1}` + "\n" + `{"partition":1,"key":"k","value":1}`, 200, false},
+	} {
+		got := s.do("POST", path+c.parameters, strings.NewReader(c.body))
+		if got.status != c.status || strings.Contains(string(got.body), "repartition=1") != c.advice ||
+			c.parameters != "" && len(got.json(t)["partitions"].([]any)) != 1 {
+			t.Errorf("%s %s: %d %s", c.parameters, c.body, got.status, got.body)
+		}
+	}
+}

@@ -60,6 +60,7 @@ type produceOptions struct {
 	timing         bool
 	async          bool // answer once the records are queued
 	everywhere     bool // answer once every node has them
+	repartition    bool // ignore the partitions in envelopes
 	warnings       []string
 }
 
@@ -95,6 +96,9 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 	}
 	envelope, err := req.Params.Flag("envelope")
 	if err != nil {
+		return err
+	}
+	if p.repartition, err = req.Params.Flag("repartition"); err != nil {
 		return err
 	}
 	if envelope && encoding == "b64" {

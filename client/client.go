@@ -87,6 +87,7 @@ func New(o Options) (*Client, error) {
 
 // parseServer parses the URL of a server. Like curl, it assumes http for host:port without a scheme.
 func parseServer(text string) (*url.URL, error) {
+	text = strings.TrimSpace(text)
 	address := text
 	if _, port, err := net.SplitHostPort(text); err == nil && port != "" && strings.Trim(port, "0123456789") == "" {
 		address = "http://" + text

@@ -20,6 +20,7 @@ type ProduceOptions struct {
 	Headers        map[string]string // of each record
 	Base64         bool              // each line is a record in base64, so records can have any bytes
 	Envelope       bool              // lines are JSON objects with key, value, headers and partition
+	Repartition    bool              // ignore the partitions in envelopes, as for a topic with another number of them
 	Mode           string            // sealed or rocket, see docs/http.md; "" = the default of the node
 }
 
@@ -30,6 +31,13 @@ type Produced struct {
 	Offset    *int64 // of the first record; nil if the records are only queued, and a crash may lose them
 	Records   int
 	Duplicate bool // the records had been appended before, with the same idempotency key
+}
+
+// Warnings returns what the node found doubtful about the records, although it has appended them.
+func (p Produced) Warnings() []string {
+	var answer struct{ Warnings []string }
+	_ = json.Unmarshal(p.JSON(), &answer) // an answer that cannot be parsed has none
+	return answer.Warnings
 }
 
 // Produce appends a record.
@@ -86,6 +94,9 @@ func (c *Client) produce(ctx context.Context, path string, body []byte, o Produc
 	}
 	if o.Envelope {
 		q.Set("envelope", "1")
+	}
+	if o.Repartition {
+		q.Set("repartition", "1")
 	}
 	header := http.Header{}
 	for name, value := range o.Headers {

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"strings"
 
+	"leat/api/httperror"
 	"leat/api/transport"
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
@@ -43,9 +45,20 @@ func FileOf(req *transport.Request, body []byte) (f File, ok bool, err error) {
 	}
 	for name, list := range map[string]*[]string{"text": &f.Hints.Text, "null": &f.Hints.Null} {
 		if value, given := req.Params.Get(name); given {
-			*list = strings.Split(value, ",")
+			for element := range strings.SplitSeq(value, ",") {
+				*list = append(*list, strings.TrimSpace(element))
+			}
 		}
 	}
+	separator, _ := req.Params.Get("separator")
+	if f.Hints.Separator, ok = recordfile.ParseSeparator(separator); !ok {
+		return f, true, httperror.InvalidParameter("separator", "has to be %s", recordfile.SeparatorChoices)
+	}
+	line, err := req.Params.Integer("header_line", 1, math.MaxInt32, 0)
+	if err != nil {
+		return f, true, err
+	}
+	f.Hints.HeaderLine = int(line)
 	sign, err := req.Params.Choice("decimal", "", ".", ",")
 	f.Hints.Decimal, _ = recordfile.ParseDecimal(sign)
 	f.Hints.Parameters = true

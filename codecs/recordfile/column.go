@@ -33,6 +33,8 @@ type column struct {
 	reading reading
 	numbers int // number of numeric cells in the sample
 	words   int // number of words in the sample
+	// endsWithZero is true if the sample has a number like 1.200, whose last digit is needless after a decimal point.
+	endsWithZero bool
 	// The first cells of some forms, for messages.
 	word, missing, comma, point example
 }
@@ -55,6 +57,7 @@ func (c *column) learn(cell string, line int) {
 	if f&isNumeric != 0 {
 		c.numbers++
 	}
+	c.endsWithZero = c.endsWithZero || f&mayPoint != 0 && strings.HasSuffix(cell, "0")
 	if f == isWord {
 		c.words++
 		c.word.keep(cell, line)

@@ -1,8 +1,10 @@
 package recordfile
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"leat/codecs"
@@ -13,6 +15,10 @@ type Hints struct {
 	Text    []string // names of columns that are text
 	Null    []string // words that stand for a missing value
 	Decimal byte     // decimal sign of numbers, '.' or ','; 0 = detect it
+	// Separator is the character between cells, or NoSeparator; 0 = detect it. HeaderLine is the line with the names of
+	// the columns, from 1; 0 = detect it. With either of them, any text except JSON is a table.
+	Separator  rune
+	HeaderLine int
 	// Parameters is true if messages show the hints as parameters of a URL, and not as flags.
 	Parameters bool
 }
@@ -28,11 +34,44 @@ func ParseDecimal(text string) (sign byte, ok bool) {
 	return 0, false
 }
 
+// NoSeparator is the separator of a table with one column. It is a code point that does not occur in text.
+const NoSeparator = '\uffff'
+
+// SeparatorChoices describes the valid arguments of ParseSeparator, for messages.
+const SeparatorChoices = `one character such as ";", or comma, semicolon, tab, pipe, or none for a single column`
+
+// separatorNames has the words for separators, which need no quotes in a shell and no escapes in a URL.
+var separatorNames = map[rune]string{',': "comma", ';': "semicolon", '\t': "tab", '|': "pipe", NoSeparator: "none"}
+
+// ParseSeparator parses Hints.Separator.
+func ParseSeparator(text string) (separator rune, ok bool) {
+	for separator, name := range separatorNames {
+		if strings.EqualFold(text, name) {
+			return separator, true
+		}
+	}
+	switch runes := []rune(text); {
+	case text == "":
+		return 0, true
+	case text == `\t`:
+		return '\t', true
+	case len(runes) == 1 && !strings.ContainsAny(text, "\" \r\n\x00"):
+		return runes[0], true
+	}
+	return 0, false
+}
+
+func (h *Hints) separatorOption(separator rune) string {
+	return h.option("separator", cmp.Or(separatorNames[separator], string(separator)))
+}
+
+func (h *Hints) headerOption(line int) string { return h.option("header-line", strconv.Itoa(line)) }
+
 // option returns how to set a hint, for messages.
 func (h *Hints) option(name, value string) string {
 	switch {
 	case h.Parameters:
-		return name + "=" + value
+		return strings.ReplaceAll(name, "-", "_") + "=" + value
 	case value == "" || strings.ContainsFunc(value, needsQuotes):
 		return fmt.Sprintf("--%s '%s'", name, value)
 	}
@@ -89,12 +128,17 @@ func (t *table) contradiction(c *column, next reading, f form) error {
 // maxNotes is the maximum number of notes on a table.
 const maxNotes = 10
 
-// notes returns sentences about columns that may be meant otherwise than they are read.
-func (t *table) notes() (list []string) {
+// notes returns sentences about what may be meant otherwise than it is read.
+func (t *table) notes() []string {
+	list := slices.Clone(t.doubts)
 	for i := range t.columns {
 		c := &t.columns[i]
 		switch {
 		case c.text || len(list) == maxNotes:
+		case c.reading.kind == asNumbers:
+			if note := t.doubtDecimal(c); note != "" {
+				list = append(list, note)
+			}
 		case c.reading.kind != asText:
 		case c.words > 0 && c.numbers > c.words && !strings.ContainsAny(c.word.cell, "0123456789"):
 			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if it stands for a missing value, add %s",

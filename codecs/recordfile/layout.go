@@ -18,7 +18,8 @@ const layoutBytes = 64 << 10
 type layout struct {
 	rows      []sampleRow // the first ones
 	separator rune
-	header    int // index of the header in rows; -1 if the text is not a table
+	header    int      // index of the header in rows; -1 if the text is not a table
+	notes     []string // about other plausible layouts
 }
 
 // sampleRow is a row of the sample.
@@ -29,7 +30,7 @@ type sampleRow struct {
 
 // findLayout detects the format of a table from its beginning, which has whole lines. separator is the expected one, or
 // 0. named is true if the name of the file says that it is a table.
-func findLayout(sample []byte, line int, separator rune, named bool) (l layout, err error) {
+func findLayout(sample []byte, line int, separator rune, named bool, h *Hints) (l layout, err error) {
 	head := sample
 	for n := layoutBytes; n < len(sample); n *= 2 {
 		if end := bytes.LastIndexByte(sample[:n], '\n') + 1; bytes.Count(sample[:end], []byte{'\n'}) > 2 {
@@ -38,12 +39,39 @@ func findLayout(sample []byte, line int, separator rune, named bool) (l layout, 
 		}
 	}
 	l = layout{header: -1}
-	l.rows, l.separator = readSample(head, line, separator)
+	if l.separator = h.Separator; l.separator != 0 {
+		l.rows = sampleRows(head, line, l.separator)
+	} else {
+		l.rows, l.separator = readSample(head, line, separator)
+	}
 	if l.separator == 0 || len(l.rows) == 0 || !named && len(l.rows) < 2 {
 		return l, nil
 	}
-	l.header, err = findHeader(l.rows, named)
-	return l, err
+	if h.Separator == 0 {
+		l.doubtSeparator(head, line, h)
+		l.doubtOneColumn(head, line, h)
+	}
+	if h.HeaderLine > 0 {
+		l.header = 0 // the lines above it have been skipped
+		return l, nil
+	}
+	return l, l.findHeader(named, h)
+}
+
+// skipTo consumes the lines before one. They need not be rows of the table.
+func skipTo(in *source, line int) error {
+	for {
+		n, err := in.peekLine()
+		switch {
+		case err != nil:
+			return err
+		case n == 0:
+			return fmt.Errorf("the file has only %d lines", in.line-1)
+		case in.line >= line:
+			return nil
+		}
+		in.takeLine(n)
+	}
 }
 
 // mayBeTable returns false if the first two lines show that the text is not a table, so that the sample need not be
@@ -174,11 +202,41 @@ func filled(cells []string) int {
 	return n
 }
 
-// findHeader returns the index of the header, which is the first row that is neither a comment nor a title. Comments
+// findHeader sets the index of the header, unless there is none. named is true if the name of the file says that it is
+// a table.
+func (l *layout) findHeader(named bool, h *Hints) error {
+	first := firstWideRow(l.rows)
+	if first < 0 {
+		return nil
+	}
+	first = l.belowPreamble(first, h)
+	row := l.rows[first]
+	if !named && slices.ContainsFunc(row.cells, func(cell string) bool { return !isName(strings.TrimSpace(cell)) }) {
+		return nil
+	}
+	if number := firstNumber(row.cells); number != "" {
+		return fmt.Errorf("line %d: the table has no header, a first row with the names of its columns: there is %q; "+
+			"if that is a name, add %s", row.line, number, h.headerOption(row.line))
+	}
+	l.header = first
+	l.doubtHeader(h)
+	return nil
+}
+
+// firstNumber returns the first cell that is a number other than a year, "" if there is none.
+func firstNumber(cells []string) string {
+	for _, cell := range cells {
+		if cell = strings.TrimSpace(cell); isNumber(cell) && !isYear(cell) {
+			return cell
+		}
+	}
+	return ""
+}
+
+// firstWideRow returns the index of the first row that is neither a comment nor a title, -1 if there is none. Comments
 // and titles are shorter than most rows, or fill at most half of the table's width. But a header may have no name for
-// the first of two columns, as for the numbers of the rows. The index is -1 if there is no header. named is true if the
-// name of the file says that it is a table.
-func findHeader(rows []sampleRow, named bool) (index int, err error) {
+// the first of two columns, as for the numbers of the rows.
+func firstWideRow(rows []sampleRow) int {
 	width := 0
 	lengths := make([]int, len(rows))
 	for i, row := range rows {
@@ -192,18 +250,9 @@ func findHeader(rows []sampleRow, named bool) (index int, err error) {
 			strings.HasPrefix(row.cells[0], "#") && n < width || lengths[i] < usual && !isShortHeader(rows[i:], usual) {
 			continue
 		}
-		for _, cell := range row.cells {
-			switch cell = strings.TrimSpace(cell); {
-			case !named && !isName(cell):
-				return -1, nil
-			case isNumber(cell) && !isYear(cell):
-				return -1, fmt.Errorf("line %d: the table has no header, a first row with the names of its columns: there is %q",
-					row.line, cell)
-			}
-		}
-		return i, nil
+		return i
 	}
-	return -1, nil
+	return -1
 }
 
 // isPadded reports whether there is a space after every separator of a header. Then there is also one after the other

@@ -49,6 +49,7 @@ type Options struct {
 type Reader struct {
 	records records
 	schema  string
+	notes   []string // about a text that is not read as a table
 }
 
 // records reads the records of one file format.
@@ -102,7 +103,11 @@ func Open(in io.Reader, o Options) (*Reader, error) {
 			return &Reader{records: table}, nil
 		}
 	}
-	return &Reader{records: &textRecords{in: text, options: o}}, nil
+	file := &Reader{records: &textRecords{in: text, options: o}}
+	if c, _, _ := text.peekText(0); !o.Lines && c != '{' && c != '[' {
+		file.notes = doubtLines(text, &o.Hints)
+	}
+	return file, nil
 }
 
 // wholeGzip returns a clear error for a truncated gzip file.
@@ -128,12 +133,13 @@ func (r *Reader) Schema() string { return r.schema }
 // the record.
 func (r *Reader) Line() int { return r.records.at() }
 
-// Notes returns sentences about columns of a table that may be meant otherwise than they are read.
+// Notes returns a sentence for everything that has two plausible readings. It names the reading that is used, the other
+// one, and the hint that selects it. Rows after the sample may add notes.
 func (r *Reader) Notes() []string {
 	if t, ok := r.records.(*table); ok {
 		return t.notes()
 	}
-	return nil
+	return r.notes
 }
 
 // IsText reports whether a column of a table is read as text. known is false if the file is not a table or does not

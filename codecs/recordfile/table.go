@@ -28,11 +28,15 @@ type table struct {
 	padded  bool   // a space follows every separator
 	forms   []form // of the cells of the last row
 	row     []byte
+	doubts  []string // notes on the layout
 }
 
 // openTable returns a table that has been read up to the end of its header, or nil if the text is not a table.
 func openTable(in *source, o Options) (*table, error) {
 	separator := separatorByName(o.Name)
+	if separator == 0 && (o.Hints.Separator != 0 || o.Hints.HeaderLine > 0) {
+		separator = ','
+	}
 	c, at, ok := in.peekText(0)
 	if !ok || separator == 0 && !o.Rows {
 		return nil, nil
@@ -47,12 +51,17 @@ func openTable(in *source, o Options) (*table, error) {
 	if hint := separatorLine(in); hint != 0 {
 		separator = hint
 	}
+	if line := o.Hints.HeaderLine; line > 0 {
+		if err := skipTo(in, line); err != nil {
+			return nil, fmt.Errorf("%s: %w", o.Hints.headerOption(line), err)
+		}
+	}
 	for {
 		sample, complete := readAhead(in, o.Pauses)
 		if err := in.check(0, len(sample)); err != nil {
 			return nil, err
 		}
-		l, err := findLayout(sample, in.line, separator, named)
+		l, err := findLayout(sample, in.line, separator, named, &o.Hints)
 		if found := err == nil && l.header >= 0; !complete && (!found || l.header == len(l.rows)-1) {
 			in.more()
 			continue
@@ -83,6 +92,7 @@ func readAhead(in *source, pauses func() bool) (sample []byte, complete bool) {
 func newTable(in *source, sample []byte, l *layout, hints Hints) (*table, error) {
 	header := l.rows[l.header]
 	t := &table{in: newRows(in, l.separator), hints: hints, header: header.line, padded: isPadded(header.cells)}
+	t.doubts = l.notes
 	if t.signs.said = hints.Decimal; l.separator != ';' {
 		t.signs.usual = '.'
 	}

@@ -26,6 +26,7 @@ type textRecords struct {
 	// vain is the position in the text up to which an unsuccessful search for the end of a value has read. There is no
 	// further search before this position, so that the total time stays in proportion to the length of the text.
 	vain    int64
+	cut     bool // such a search ended with an error of the input, so the rest is the beginning of a value
 	compact bytes.Buffer
 }
 
@@ -70,11 +71,19 @@ func (t *textRecords) next() ([]byte, error) {
 			}
 		}
 		n, err := t.in.peekLine()
+		if t.cut {
+			err = t.in.failed()
+		}
 		if err != nil {
 			return nil, t.located(err)
 		}
 		return t.plain(n)
 	}
+}
+
+// giveUp records that the search for the end of a value has failed at an index.
+func (t *textRecords) giveUp(end int, err error) {
+	t.vain, t.cut = t.in.taken+int64(end), errors.Is(err, t.in.failed())
 }
 
 // lineEndsWith reports whether the next line ends with c, ignoring white space after it.
@@ -125,7 +134,7 @@ func (t *textRecords) located(err error) error { return fmt.Errorf("line %d: %w"
 func (t *textRecords) object(at int) (record []byte, err error) {
 	value, end, err := t.in.peekValue(at)
 	if err != nil {
-		t.vain = t.in.taken + int64(end)
+		t.giveUp(end, err)
 		return nil, nil
 	}
 	next, behind, more := t.in.peekRest(end)
@@ -189,7 +198,7 @@ func (t *textRecords) beginsArray(at int) bool {
 	if first != ']' {
 		_, end, err := t.in.peekValue(i)
 		if err != nil {
-			t.vain = t.in.taken + int64(end)
+			t.giveUp(end, err)
 			return false
 		}
 		if next, _, _ := t.in.peekText(end); next != ',' && next != ']' {

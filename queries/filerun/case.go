@@ -14,9 +14,11 @@ import (
 	"strconv"
 	"strings"
 
+	"leat/codecs/recordfile"
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries/engine"
+	"leat/queries/spec"
 )
 
 // Case is a query with its inputs and its expected output, in files of one directory:
@@ -36,6 +38,7 @@ type Case struct {
 	Name   string
 	Spec   string            // file
 	Inputs map[string]string // by topic, or "kv:" and namespace; these take precedence over all others
+	Hints  recordfile.Hints  // for the inputs that are tables
 }
 
 const (
@@ -100,6 +103,7 @@ type Result struct {
 	Rows        engine.RowCounts `json:"rows"`
 	Differences []*Difference    `json:"differences,omitempty"`
 	Updated     []string         `json:"updated,omitempty"` // files that were written
+	Warnings    spec.Warnings    `json:"warnings,omitempty"`
 	// Error is the text of the error that ended the query early. Err is the same error.
 	Error string `json:"error,omitempty"`
 	Err   error  `json:"-"`
@@ -110,7 +114,7 @@ type Result struct {
 func (c *Case) Run(ctx context.Context, clock engine.Clock, update bool) Result {
 	r := Result{Name: c.Name, File: c.Spec}
 	var put [len(expectedEnds)][][]byte
-	r.Rows, r.Err = c.run(ctx, clock, &put)
+	r.Rows, r.Err = c.run(ctx, clock, &put, func(w spec.Warnings) { r.Warnings = w })
 	for i := range expectedEnds {
 		if r.Err != nil {
 			break
@@ -130,7 +134,7 @@ func (c *Case) Run(ctx context.Context, clock engine.Clock, update bool) Result 
 }
 
 func (c *Case) run(
-	ctx context.Context, clock engine.Clock, put *[len(expectedEnds)][][]byte,
+	ctx context.Context, clock engine.Clock, put *[len(expectedEnds)][][]byte, warned func(spec.Warnings),
 ) (engine.RowCounts, error) {
 	spec, err := readJSON(c.Spec)
 	if err != nil {
@@ -149,7 +153,7 @@ func (c *Case) run(
 	}
 	return Run(ctx, Config{
 		Spec: spec, Inputs: inputs, Namespaces: namespaces, Clock: clock, Options: engine.Options{FixedEpochs: true},
-		Output: engine.Output{Results: into(0), Late: into(1), DeadLetters: into(2)},
+		Hints: c.Hints, Output: engine.Output{Results: into(0), Late: into(1), DeadLetters: into(2), Warned: warned},
 	})
 }
 

@@ -107,7 +107,7 @@ func (f *feed) run() (err error) {
 		}
 	}
 	switch {
-	case errors.Is(err, io.EOF):
+	case errors.Is(err, io.EOF), errors.Is(err, context.Canceled):
 		f.seal()
 		return nil
 	case errors.Is(err, errStopped):

@@ -19,7 +19,8 @@ import (
 	"leat/queries/spec"
 )
 
-// Input is a file with the records of a topic, in any format that package recordfile reads.
+// Input is a file with the records of a topic, in any format that package recordfile reads. If reading
+// it fails with context.Canceled, the input ends after its last complete record.
 type Input struct {
 	Topic  string // "" for the only topic that the query reads
 	Name   string // name of the file, "" if it has none
@@ -134,9 +135,10 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 			plan.Sources[i].MaxAhead = 0
 		}
 	}
+	notes := sources.notes() // before the feeds read on
 	running, finish := sources.start(ctx)
 	defer finish()
-	warned, warnings := c.Output.Warned, sources.notes()
+	warned, warnings := c.Output.Warned, spec.Warnings(nil)
 	c.Output.Warned = func(more spec.Warnings) { warnings = append(warnings, more...) }
 	counts, err := engine.RunLocal(running, engine.LocalConfig{
 		Plan: plan, Topics: sources, Values: values, Clock: c.Clock, Options: c.Options, Output: c.Output,
@@ -144,7 +146,10 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 	if cause := context.Cause(running); cause != nil && ctx.Err() == nil {
 		err = cause // a file that cannot be read
 	}
-	if len(warnings) > 0 && warned != nil {
+	if err == nil { // the files have been read to their ends
+		notes = sources.notes()
+	}
+	if warnings = append(notes, warnings...); len(warnings) > 0 && warned != nil {
 		warned(warnings)
 	}
 	return counts, err

@@ -20,7 +20,7 @@ func (s feeds) check(hints *recordfile.Hints) error {
 	return hints.Check(files...)
 }
 
-// notes returns sentences about columns of the inputs that may be meant otherwise than they are read.
+// notes returns sentences about what has two plausible readings in the inputs.
 func (s feeds) notes() (list spec.Warnings) {
 	for name, f := range s {
 		for _, note := range f.in.file.Notes() {

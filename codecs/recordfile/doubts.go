@@ -1,0 +1,190 @@
+package recordfile
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/codecs"
+)
+
+// Some texts can be laid out as a table in two ways. The functions here choose the more likely layout, and add a note
+// that names the other one together with the hint that selects it.
+
+// maxPreamble is the highest number of rows above a header that are as wide as the table.
+const maxPreamble = 40
+
+func (l *layout) note(format string, args ...any) {
+	l.notes = append(l.notes, fmt.Sprintf(format, args...))
+}
+
+// doubtSeparator adds a note if another separator fits the sample as well as the chosen one.
+func (l *layout) doubtSeparator(sample []byte, line int, h *Hints) {
+	chosen := fitOf(l.rows)
+	for _, other := range separators {
+		if other == l.separator || chosen.even == 0 {
+			continue
+		}
+		f := fitOf(sampleRows(sample, line, other))
+		if f.width = chosen.width; f == chosen {
+			l.note("the rows are split at %q, and could as well be split at %q: say which with %s or %s",
+				string(l.separator), string(other), h.separatorOption(l.separator), h.separatorOption(other))
+			return
+		}
+	}
+}
+
+// doubtOneColumn handles a first row without a separator directly above rows that have one. That is either a title
+// above a table, or the header of a single column whose texts contain the separator, like "Good; thanks".
+func (l *layout) doubtOneColumn(sample []byte, line int, h *Hints) {
+	rows := l.rows
+	wide := slices.IndexFunc(rows, func(row sampleRow) bool { return len(row.cells) > 1 })
+	if wide < 1 || rows[wide].line != rows[0].line+wide || strings.HasPrefix(rows[0].cells[0], "#") ||
+		isNumber(strings.TrimSpace(rows[0].cells[0])) || isLabelled(rows[wide].cells) {
+		return
+	}
+	f := fitOf(rows)
+	loose := f.tight == 0
+	values := slices.ContainsFunc(rows[wide].cells, func(cell string) bool { // so the row cannot be a header
+		cell = strings.TrimSpace(cell)
+		return isNumber(cell) && (loose || !isYear(cell))
+	})
+	mixed := 2*f.even < len(rows) && slices.ContainsFunc(rows[wide:],
+		func(row sampleRow) bool { return len(row.cells) == 1 })
+	switch split := l.separator; {
+	case values && (loose || f.width == 2), f.numbers == 0 && (loose || mixed):
+		l.rows, l.separator = sampleRows(sample, line, NoSeparator), NoSeparator
+		l.note("line %d is read as the name of the only column, and %q as a part of its values; "+
+			"if it is a title above a table, add %s", rows[0].line, string(split), h.separatorOption(split))
+	case f.numbers == 0 && wide == 1:
+		l.note("line %d is skipped as a title above a table; if it is the name of the only column, add %s",
+			rows[0].line, h.separatorOption(NoSeparator))
+	}
+}
+
+// belowPreamble returns the index of the header if rows as wide as the table stand above it, like "Account:,Household"
+// in the statements of banks. Otherwise it returns first, the index of the first row that is wide enough.
+func (l *layout) belowPreamble(first int, h *Hints) int {
+	rows := l.rows
+	for i := first + 1; i < min(len(rows)-1, first+maxPreamble); i++ {
+		if !isNames(rows[i].cells) || isLabelled(rows[i].cells) || sameNames(rows[i].cells, rows[first].cells) {
+			continue
+		}
+		above, named := rows[first:i], namedColumns(rows[i:])
+		gap := rows[i].line > rows[i-1].line+1 && !strings.Contains(strings.Join(rows[i-1].cells, ""), "\n") ||
+			filled(rows[i-1].cells) == 0
+		labelled := !slices.ContainsFunc(above,
+			func(row sampleRow) bool { return filled(row.cells) > 1 && !isLabelled(row.cells) })
+		switch {
+		case labelled && (named > 0 || gap && len(above) > 1):
+			return i
+		case !gap || named == 0:
+		case named > max(1, namedColumns(above)) || firstNumber(rows[first].cells) != "":
+			l.note("line %d is read as the header, and the lines above it are skipped; if the table begins in line %d, add %s",
+				rows[i].line, rows[first].line, h.headerOption(rows[first].line))
+			return i
+		default:
+			l.note("line %d is read as the header, and line %d as a row; if that is the header, add %s",
+				rows[first].line, rows[i].line, h.headerOption(rows[i].line))
+			return first
+		}
+	}
+	return first
+}
+
+// isLabelled reports whether a row is a label with its value, like "Currency:,EUR".
+func isLabelled(cells []string) bool {
+	label := func(cell string) bool { return strings.HasSuffix(strings.TrimSpace(cell), ":") }
+	return label(cells[0]) && (len(cells) == 1 || !label(cells[1]))
+}
+
+// isNames reports whether a row has several cells, all of which can be names of columns.
+func isNames(cells []string) bool {
+	cells = withoutEmptyEnd(cells)
+	return len(cells) > 1 && !slices.ContainsFunc(cells, func(cell string) bool {
+		cell = strings.TrimSpace(cell)
+		return formOf(cell) != isWord || !isName(cell)
+	})
+}
+
+func sameNames(a, b []string) bool {
+	return slices.EqualFunc(withoutEmptyEnd(a), withoutEmptyEnd(b), func(x, y string) bool {
+		return strings.EqualFold(strings.TrimSpace(x), strings.TrimSpace(y))
+	})
+}
+
+// namedColumns returns the number of columns that have a word in the first row, and only numbers or times below it.
+func namedColumns(rows []sampleRow) (n int) {
+	for i, name := range rows[0].cells {
+		below := form(0)
+		for _, row := range rows[1:] {
+			if i < len(row.cells) {
+				below |= looks(row.cells[i])
+			}
+		}
+		if looks(name) == isWord && below&isWord == 0 && below&isNumeric != 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// doubtHeader adds a note if the header has a time above other times, as the first row of a table without one has.
+func (l *layout) doubtHeader(h *Hints) {
+	isTime := func(cell string) bool {
+		_, err := codecs.Instants{Zone: time.UTC}.Text(cell)
+		return err == nil && !isNumber(strings.TrimSpace(cell))
+	}
+	if l.header+1 == len(l.rows) {
+		return
+	}
+	header, next := l.rows[l.header], l.rows[l.header+1]
+	for i, name := range header.cells {
+		if i < len(next.cells) && isTime(name) && isTime(next.cells[i]) {
+			l.note("line %d is read as the header, although %q looks like a value; if it is a row, put a line with the "+
+				"names of the columns above it, otherwise add %s", header.line, name, h.headerOption(header.line))
+			return
+		}
+	}
+}
+
+// doubtLines returns a note if a text whose lines are read as records looks like a table. It looks only at what has
+// been read already, so that it never waits for a pipe.
+func doubtLines(in *source, h *Hints) []string {
+	sample := in.ahead()[:min(len(in.ahead()), layoutBytes)]
+	rows, separator := readSample(sample[:bytes.LastIndexByte(sample, '\n')+1], in.line, 0)
+	if len(rows) < 2 || !isNames(rows[0].cells) {
+		return nil
+	}
+	if f := fitOf(rows); f.even < len(rows) || f.tight == 0 || namedColumns(rows) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("each line is read as a record of text; if line %d is the header of a table, add %s",
+		rows[0].line, h.separatorOption(separator))}
+}
+
+// doubtDecimal returns a note if the numbers of a column, like 1.204, are read with a decimal sign that nothing in the
+// table confirms. In a table with commas between its columns a point is taken for the decimal sign without a note,
+// unless zeros at the end suggest groups of digits, as in a column with 12.000 and 7.
+func (t *table) doubtDecimal(c *column) string {
+	f := c.forms
+	if t.signs.said != 0 || t.signs.found != 0 || f&(mayPoint|mayComma) == 0 || f&(hasPoint|hasComma) != 0 {
+		return ""
+	}
+	shown := c.comma
+	if f&mayComma == 0 {
+		if t.in.separator == "," && len(t.columns) > 1 && (f&isWhole == 0 || !c.endsWithZero) {
+			return ""
+		}
+		shown = c.point
+	}
+	as, other := "a decimal point", "a thousands separator"
+	if f&mayComma != 0 {
+		as, other = other, "a decimal comma"
+	}
+	return fmt.Sprintf("line %d: %q in the column %q is read as %s, with %s; if it is %s, with %s, add %s (%s confirms this reading)",
+		shown.line, shown.cell, c.name, appendNumber(nil, shown.cell, '.'), as, appendNumber(nil, shown.cell, ','), other,
+		t.hints.option("decimal", ","), t.hints.option("decimal", "."))
+}
