@@ -52,7 +52,8 @@ func NewCredentials(ca, certificate, key []byte, now time.Time) (*Credentials, e
 	return c, nil
 }
 
-// ReadPair is tls.X509KeyPair with a comprehensible error for an encrypted key.
+// ReadPair is tls.X509KeyPair with a comprehensible error for an encrypted key. The certificate of the key may also
+// follow its intermediate certificates.
 func ReadPair(certificate, key []byte) (tls.Certificate, error) {
 	for block, rest := pem.Decode(key); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "ENCRYPTED PRIVATE KEY" || strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED") {
@@ -60,7 +61,15 @@ func ReadPair(certificate, key []byte) (tls.Certificate, error) {
 				"write it without one, with \"openssl pkey -in KEY -out NEW\"")
 		}
 	}
-	return tls.X509KeyPair(certificate, key)
+	pair, err := tls.X509KeyPair(certificate, key)
+	var before []byte // the blocks before the current one, the last first
+	for block, rest := pem.Decode(certificate); block != nil && err != nil; block, rest = pem.Decode(rest) {
+		before = append(pem.EncodeToMemory(block), before...)
+		if reordered, failed := tls.X509KeyPair(slices.Concat(before, rest), key); failed == nil {
+			return reordered, nil
+		}
+	}
+	return pair, err
 }
 
 // Expires returns when the certificate expires.

@@ -96,7 +96,13 @@ func classify(err error) *failure {
 
 // report prints an error in the requested output format and returns the exit code.
 func (s *session) report(err error) int {
-	f := classify(err)
+	f := *classify(err)
+	if f.body == nil {
+		f.text = s.origins.reword(f.text)
+	}
+	if refused, ok := errors.AsType[*client.Error](err); ok {
+		f.text += s.origins.blame(refused, f.text)
+	}
 	if checkFormat(s.format) != nil || s.format == output.FormatTable {
 		fmt.Fprintf(s.err, "leat: %s\n", f.text)
 		return f.exit
@@ -128,7 +134,7 @@ func checkFormat(format string) error {
 	case output.FormatTable, output.FormatJSON, output.FormatYAML:
 		return nil
 	}
-	return usage("-o has to be table, json or yaml, not %q", format)
+	return usage("--output has to be table, json or yaml, not %q", format)
 }
 
 // formatOf returns the output format that the command line requests, even if the rest of it cannot be parsed, so that
@@ -136,7 +142,7 @@ func checkFormat(format string) error {
 func formatOf(args []string, others ...string) string {
 	format := output.FormatTable
 	for _, other := range slices.Backward(others) {
-		if checkFormat(other) == nil {
+		if other = strings.ToLower(other); checkFormat(other) == nil {
 			format = other
 		}
 	}
@@ -151,7 +157,7 @@ func formatOf(args []string, others ...string) string {
 		default:
 			continue
 		}
-		if checkFormat(value) == nil {
+		if value = strings.ToLower(value); checkFormat(value) == nil {
 			format = value
 		}
 	}
@@ -186,6 +192,13 @@ func line(format string, args ...any) func(io.Writer) error {
 	return func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, format+"\n", args...)
 		return err
+	}
+}
+
+// warn prints warnings to the standard error.
+func (s *session) warn(warnings ...string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(s.err, "warning: %s\n", warning)
 	}
 }
 

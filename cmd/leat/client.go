@@ -12,13 +12,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/client"
+	"leat/internal/usertext"
 )
 
 // newClient returns a client for one or more servers, separated by commas. It tries each server only once, because
 // users should not have to wait until a server is available again.
 func newClient(servers, token string, secure *tls.Config) (*client.Client, error) {
-	c, err := client.New(client.Options{Servers: strings.Split(servers, ","), Token: token, TLS: secure, Retry: -1})
-	if err != nil {
+	list := strings.Fields(strings.ReplaceAll(servers, ",", " "))
+	c, err := client.New(client.Options{Servers: list, Token: token, TLS: secure, Retry: -1})
+	if err != nil || len(list) == 0 {
 		return nil, usage("--server has to be like http://127.0.0.1:1109, not %q", servers)
 	}
 	return c, nil
@@ -52,7 +54,7 @@ func trusting(file string) (*tls.Config, error) {
 	if file == "" {
 		return config, nil
 	}
-	text, err := readTextFile(file)
+	text, err := usertext.ReadPEM(file)
 	if err != nil {
 		return nil, usage("--ca: %v", err)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -380,8 +381,15 @@ func drawRejoined(w io.Writer, answer []byte) error {
 }
 
 // invitation requests the members of a cluster, with the token in LEAT_TOKEN and the CA in LEAT_CA.
-func (s *session) invitation(ctx context.Context, server string) (*membership.Invitation, error) {
-	secure, err := trusting(s.getenv("LEAT_CA"))
+func (s *session) invitation(ctx context.Context, server string) (_ *membership.Invitation, err error) {
+	defer func() {
+		if err != nil { // its text is in terms of the flags of a client, which a node does not have
+			s.setBy("ca", "LEAT_CA", nil)
+			s.setBy("token", "LEAT_TOKEN", nil)
+			s.setBy("server", cmp.Or(s.origins["join"].place, "--join"), nil)
+		}
+	}()
+	secure, err := trusting(s.path(s.getenv("LEAT_CA")))
 	if err != nil {
 		return nil, err
 	}
@@ -423,10 +431,10 @@ create further members, so do not copy it to the nodes.`, server.CertificateYear
 		Example: `  leat cluster certs --out certs --nodes a:10.0.0.1:7001:1,b:10.0.0.2:7001:1,c:10.0.0.3:7001:1
   leat cluster certs --out certs --nodes d:10.0.0.4:7001:1`,
 		RunE: func(*cobra.Command, []string) error {
-			members, err := server.ParseNodes(nodes)
+			members, err := server.ParseNodes(tidyList(nodes))
 			switch {
 			case err != nil:
-				return usage("read the nodes: %v", err)
+				return usage("--nodes: %v", err)
 			case len(members) == 0 || dir == "":
 				return usage("say where to with --out, and for which nodes with --nodes")
 			}
@@ -449,6 +457,8 @@ create further members, so do not copy it to the nodes.`, server.CertificateYear
 	}
 	cmd.Flags().StringVar(&dir, "out", "", "directory to write to")
 	cmd.Flags().StringVar(&nodes, "nodes", "", "the nodes of the cluster, as for leat serve")
+	addsUp(cmd.Flags(), ",", "nodes")
+	once(cmd.Flags(), "out")
 	return cmd
 }
 

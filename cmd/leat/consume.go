@@ -23,21 +23,21 @@ import (
 
 // consumption has the arguments of a consume command.
 type consumption struct {
-	topic     string
-	group     string
-	share     bool
-	member    string // name, with share
-	partition int    // -1 = all
-	offset    int64  // -1 = after the group's committed offset, or the first record
-	limit     int64  // 0 = no limit
-	limited   bool   // --limit is given
-	from      time.Time
-	follow    bool
-	commit    bool
-	decode    bool
-	rows      formatFlags
-	to        string // file for the rows, "" = print them
-	codec     string // of a container file
+	topic      string
+	group      string
+	share      bool
+	member     string // name, with share
+	partitions []int  // none = all
+	offset     int64  // -1 = after the group's committed offset, or the first record
+	limit      int64  // 0 = no limit
+	limited    bool   // --limit is given
+	from       time.Time
+	follow     bool
+	commit     bool
+	decode     bool
+	rows       formatFlags
+	to         string // file for the rows, "" = print them
+	codec      string // of a container file
 }
 
 // consumePage is the maximum number of records per request.
@@ -61,10 +61,10 @@ or with the fingerprint (C3 01) of a version of the subject TOPIC-value. Others 
 --schema or --subject, or else with the newest schema of TOPIC-value, or else as JSON.
 
 --to writes the rows of all records to a file, whose name sets the format. The file appears when
-it is complete, and --group commits then. An Avro container file has the schema of --schema, or
-else that of the topic, or else one made from the rows; with --format json the records are read as
-JSON. In CSV, a text that a spreadsheet would take for a formula gets an apostrophe in front, which
-"leat produce -f" removes again.`,
+it is complete or the command is interrupted, and --group commits then. An Avro container file has
+the schema of --schema, or else that of the topic, or else one made from the rows; with --format json
+the records are read as JSON. In CSV, a text that a spreadsheet would take for a formula gets an
+apostrophe in front, which "leat produce -f" removes again.`,
 		Example: `  leat consume flights
   leat consume flights --partition 0 --offset 2 --limit 5 -o json
   leat consume flights --group billing
@@ -82,13 +82,13 @@ JSON. In CSV, a text that a spreadsheet would take for a formula gets an apostro
 			switch {
 			case r.limit < 0:
 				return usage("--limit has to be 0 or above")
-			case flags.Changed("offset") && (r.offset < 0 || r.partition < 0):
+			case flags.Changed("offset") && (r.offset < 0 || len(r.partitions) == 0):
 				return usage("--offset has to be 0 or above and needs --partition")
-			case flags.Changed("partition") && r.partition < 0:
+			case len(r.partitions) > 0 && slices.Min(r.partitions) < 0:
 				return usage("--partition has to be 0 or above")
 			case r.member != "" || r.share:
 				r.share = true
-				if r.group == "" || r.partition >= 0 || r.to != "" || !r.commit {
+				if r.group == "" || len(r.partitions) > 0 || r.to != "" || !r.commit {
 					return usage("--share and --member need --group, and do not go with --partition, --to or --commit=false")
 				}
 			}
@@ -115,46 +115,52 @@ JSON. In CSV, a text that a spreadsheet would take for a formula gets an apostro
 			return s.consume(cmd.Context(), c, r)
 		}),
 	}
+	r.register(c, &from)
+	s.clientFlags(c)
+	return c
+}
+
+func (r *consumption) register(c *cobra.Command, from *string) {
 	flags := c.Flags()
 	flags.StringVar(&r.group, "group", "", "consumer group to read and commit as")
 	flags.BoolVar(&r.share, "share", false, "share the partitions with the other members of --group")
 	flags.StringVar(&r.member, "member", "", "name of this member of --group, which implies --share")
 	flags.BoolVar(&r.commit, "commit", true, "commit what was printed, with --group")
-	flags.IntVar(&r.partition, "partition", -1, "partition to read; all by default")
+	flags.IntSliceVar(&r.partitions, "partition", nil, "partition to read, all by default; can be repeated")
 	flags.Int64Var(&r.offset, "offset", -1, "offset to start at")
-	flags.StringVar(&from, "from", "", "append time to start at, like 2026-12-19T00:00:00Z or seconds since 1970")
+	flags.StringVar(from, "from", "", "append time to start at, like 2026-12-19T00:00:00Z or seconds since 1970")
 	flags.Int64Var(&r.limit, "limit", 100, "most records to print, 0 for all there are; no limit with --follow and --to")
 	flags.BoolVarP(&r.follow, "follow", "f", false, "wait for more records, until interrupted")
 	flags.BoolVar(&r.decode, "decode", false, "print values as rows in JSON")
 	flags.StringVar(&r.rows.format, "format", "", "with --decode: json, avro or protobuf; by default that of the schema")
 	flags.StringVar(&r.to, "to", "", "file to write the rows to: .avro, .ndjson, .csv or .tsv")
 	flags.StringVar(&r.codec, "codec", "deflate", "how an Avro container file is compressed: null, deflate, snappy or zstandard")
+	once(flags, "to")
 	r.rows.register(c)
-	s.clientFlags(c)
-	return c
 }
 
 func (s *session) consume(ctx context.Context, c *client.Client, r consumption) (err error) {
 	s.endless = r.follow
-	partitions := []int{r.partition}
-	if (r.partition < 0 || r.follow) && !r.share { // a command that follows first shows that the server answers
+	partitions := slices.Compact(slices.Sorted(slices.Values(r.partitions)))
+	if (len(partitions) == 0 || r.follow) && !r.share { // a command that follows first shows that the server answers
 		topic, err := c.Topic(ctx, r.topic)
 		if err != nil {
 			return err
 		}
-		if r.partition < 0 {
-			partitions = partitions[:0]
+		if len(partitions) == 0 {
 			for _, p := range topic.Partitions {
 				partitions = append(partitions, p.Partition)
 			}
 		}
 	}
-	p := &recordPrinter{session: s, client: c, consumption: r}
+	finish, cancel := finishing(ctx)
+	defer cancel()
+	p := &recordPrinter{session: s, client: c, consumption: r, finish: finish}
 	switch {
 	case r.to != "":
 		return p.consumeTo(ctx, partitions)
 	case r.decode:
-		if p.rows, err = r.reader(ctx, c); err != nil {
+		if p.rows, err = r.reader(finish, c); err != nil {
 			return err
 		}
 	}
@@ -183,6 +189,7 @@ type recordPrinter struct {
 	*session
 	client *client.Client
 	consumption
+	finish context.Context // for decoding and committing the records that have arrived, also after an interrupt
 	titled bool
 	rows   rows.Reader   // nil = print values without decoding them
 	file   *rowFile      // nil = print to the standard output
@@ -210,7 +217,7 @@ func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
 				break
 			}
 			left -= int64(len(page.Records))
-			if err := p.print(ctx, page); err != nil {
+			if err := p.print(page); err != nil {
 				return err
 			}
 			next.Offset = &page.Next
@@ -230,7 +237,7 @@ func (p *recordPrinter) noteLimit(left int64) {
 // follow prints the existing and new records until ctx ends or the limit is reached. Records of a partition are printed
 // in order.
 func (p *recordPrinter) follow(ctx context.Context, partitions []int) error {
-	if p.partition < 0 {
+	if len(p.partitions) == 0 {
 		partitions = nil // all partitions, including those that are added later
 	}
 	consumer, err := p.client.NewConsumer(ctx, client.ConsumerOptions{Topic: p.topic, Group: p.group,
@@ -252,7 +259,7 @@ func (p *recordPrinter) follow(ctx context.Context, partitions []int) error {
 			page.Records = page.Records[:left]
 		}
 		left -= int64(len(page.Records))
-		if err := p.print(ctx, page); err != nil {
+		if err := p.print(page); err != nil {
 			return err
 		}
 	}
@@ -269,7 +276,7 @@ func (p *recordPrinter) asMember(ctx context.Context) (err error) {
 	joined := false
 	defer func() {
 		if joined {
-			err = errors.Join(err, p.client.NewMember(o).Leave(context.WithoutCancel(ctx)))
+			err = errors.Join(err, p.client.NewMember(o).Leave(p.finish))
 		}
 	}()
 	var silent outage
@@ -307,7 +314,7 @@ func (p *recordPrinter) asMember(ctx context.Context) (err error) {
 				return err
 			}
 		}
-		err = member.Commit(ctx, batch.Records)
+		err = member.Commit(p.finish, batch.Records)
 		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "not_assigned" {
 			fmt.Fprintf(p.err, "leat: another member receives some of these records again: %s\n", refusal.Message)
 		} else if err != nil {
@@ -319,7 +326,7 @@ func (p *recordPrinter) asMember(ctx context.Context) (err error) {
 }
 
 // print prints a page of records, and commits it if a group is given and --commit is not false.
-func (p *recordPrinter) print(ctx context.Context, page client.Page) error {
+func (p *recordPrinter) print(page client.Page) error {
 	if page.Skipped > 0 {
 		fmt.Fprintf(p.err, "leat: %s of partition %d have been deleted: the log begins later\n", plural(int(page.Skipped), "record"),
 			page.Partition)
@@ -337,7 +344,7 @@ func (p *recordPrinter) print(ctx context.Context, page client.Page) error {
 		p.last[page.Partition] = last
 		return nil
 	}
-	_, err := p.client.Commit(ctx, p.topic, p.group, page.Partition, last)
+	_, err := p.client.Commit(p.finish, p.topic, p.group, page.Partition, last)
 	return err
 }
 
@@ -466,7 +473,7 @@ func (r *consumption) reader(ctx context.Context, c *client.Client) (rows.Reader
 // consumeTo writes the rows to the file of --to and then commits the offsets.
 func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err error) {
 	var schema *rows.Format
-	if p.rows, schema, err = p.fileReader(ctx, p.client); err != nil {
+	if p.rows, schema, err = p.fileReader(p.finish, p.client); err != nil {
 		return err
 	}
 	p.file, p.last = &rowFile{name: p.to}, make(map[int]int64)
@@ -477,16 +484,20 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 	if p.file.out, err = p.sink(p.file.file, schema, p.rows); err != nil {
 		return err
 	}
-	if err := p.read(ctx, partitions); err != nil {
-		return errors.Join(err, p.file.out.Close())
+	ended := p.read(ctx, partitions)
+	if ended != nil && !p.file.keepsPart(ended) {
+		return errors.Join(ended, p.file.out.Close())
 	}
 	if err := p.file.end(); err != nil {
 		return err
 	}
 	for partition, last := range p.last {
-		if _, err := p.client.Commit(ctx, p.topic, p.group, partition, last); err != nil {
+		if _, err := p.client.Commit(p.finish, p.topic, p.group, partition, last); err != nil {
 			return err
 		}
+	}
+	if ended != nil {
+		return p.file.interrupted()
 	}
 	note := ""
 	if p.left > 0 {

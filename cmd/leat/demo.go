@@ -316,8 +316,7 @@ func (d *demonstration) load(ctx context.Context) (int64, error) {
 	}
 	d.loaded = make(map[string]int64)
 	for _, topic := range topics {
-		done, err := produceLines(ctx, d.Client, production{topic: topic.Name, partition: 0}, bytes.NewReader(topic.Lines),
-			func(produced) {})
+		done, err := produceLines(ctx, d.Client, production{topic: topic.Name, partition: 0}, bytes.NewReader(topic.Lines))
 		if err != nil {
 			return 0, fmt.Errorf("load %s: %w", topic.Name, err)
 		}
@@ -571,7 +570,7 @@ func (d *demonstration) send(ctx context.Context, from, to string, partitions in
 			continue
 		}
 		p := production{topic: to, partition: -1, format: format}
-		if _, err := produceLines(ctx, d.Client, p, bytes.NewReader(topic.Lines), func(produced) {}); err != nil {
+		if _, err := produceLines(ctx, d.Client, p, bytes.NewReader(topic.Lines)); err != nil {
 			return fmt.Errorf("load %s: %w", to, err)
 		}
 	}

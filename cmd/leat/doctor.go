@@ -64,6 +64,7 @@ node is ready, else 5.`,
 	s.tokenFlag(cmd)
 	cmd.Flags().StringVar(&server, "server", "", "address of the server (default: that of --host and --port)")
 	configurable(cmd.Flags(), "server", "LEAT_SERVER")
+	commaList(cmd.Flags(), "server")
 	cmd.Flags().BoolVar(&readyOnly, "ready", false, "only ask whether the node is ready")
 	return cmd
 }
@@ -81,7 +82,9 @@ func examinedServer(s *session, c *server.Settings, named bool) (*client.Client,
 // printFindings prints all findings, and returns an error if one of them is a failure.
 func printFindings(s *session, findings []doctor.Finding) error {
 	failed, text := 0, []string(nil)
-	for _, f := range findings {
+	for i := range findings {
+		f := &findings[i]
+		f.Message, f.Fix = s.origins.reword(f.Message), s.origins.reword(f.Fix)
 		if f.Status == doctor.StatusFail {
 			failed++
 		}

@@ -86,7 +86,7 @@ func (y *yearTopic) send(t *testing.T, c *caller, from, to int) {
 		if to == len(y.lines) {
 			fmt.Fprintln(&parts[p], y.end)
 		}
-		if _, err := produceLines(t.Context(), c.Client, production{topic: y.name, partition: p, format: y.format}, &parts[p], func(produced) {}); err != nil {
+		if _, err := produceLines(t.Context(), c.Client, production{topic: y.name, partition: p, format: y.format}, &parts[p]); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -54,6 +54,7 @@ first, because they commit what they have read.`,
 	}
 	c.Flags().IntVar(&r.partition, "partition", -1, "partition to reset; all by default")
 	c.Flags().Int64Var(&r.offset, "offset", -1, "offset of the last record that counts as processed, -1 for none")
+	once(c.Flags(), "partition")
 	c.Flags().StringVar(&r.from, "from", "", "time to continue at, like 2026-12-19T00:00:00Z or seconds since 1970")
 	c.Flags().BoolVar(&r.latest, "latest", false, "continue after the newest record")
 	return c

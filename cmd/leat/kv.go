@@ -65,6 +65,7 @@ number, its cas. Without --ttl the key does not expire.`,
 		}),
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the value, - for the standard input")
+	once(c.Flags(), "file")
 	addDuration(c.Flags(), &ttl, "ttl", 0, "let the key expire so long after this change, like 30m")
 	casFlag(c, "change the key only if this is its cas; 0: only if there is none")
 	return c

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 
 	"golang.org/x/term"
@@ -31,35 +30,6 @@ type shell struct {
 	getenv   func(string) string
 }
 
-// interruptible is a reader whose Read returns when ctx ends, even if nothing arrives, as on a terminal.
-type interruptible struct {
-	ctx    context.Context
-	from   io.Reader
-	buffer []byte // after ctx has ended, a Read of from may still use it
-}
-
-func (r *interruptible) Read(p []byte) (n int, err error) {
-	if r.ctx.Err() != nil {
-		return 0, r.ctx.Err()
-	}
-	r.buffer = slices.Grow(r.buffer[:0], len(p))[:len(p)]
-	type result struct {
-		n   int
-		err error
-	}
-	done := make(chan result, 1)
-	go func() {
-		n, err := r.from.Read(r.buffer)
-		done <- result{n, err}
-	}()
-	select {
-	case read := <-done:
-		return copy(p, r.buffer[:read.n]), read.err
-	case <-r.ctx.Done():
-		return 0, r.ctx.Err()
-	}
-}
-
 func osShell() *shell {
 	return &shell{in: os.Stdin, out: os.Stdout, err: os.Stderr, getenv: os.Getenv}
 }
@@ -73,7 +43,7 @@ func terminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// readTextFile reads a file of text, such as a certificate or a schema, as UTF-8.
+// readTextFile reads a file of text, such as a schema, as UTF-8.
 func readTextFile(name string) ([]byte, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {

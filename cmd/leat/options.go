@@ -36,10 +36,7 @@ const haPrefix = "RF_HA_"
 func configurable(flags *pflag.FlagSet, name string, variables ...string) {
 	flag := flags.Lookup(name)
 	flag.Usage += " [" + strings.Join(variables, ", ") + "]"
-	if flag.Annotations == nil {
-		flag.Annotations = make(map[string][]string)
-	}
-	flag.Annotations[envAnnotation] = variables
+	annotate(flag, envAnnotation, variables...)
 }
 
 // zoneFlag adds the flag for the rules of time zones.
@@ -116,6 +113,7 @@ func (s *session) configure(c *cobra.Command) error {
 					f.Value.Type())
 				return
 			}
+			s.setBy(f.Name, s.file.Place(set), f.Value)
 		}
 		failed = setFromEnvironment(s, f)
 	})
@@ -123,7 +121,8 @@ func (s *session) configure(c *cobra.Command) error {
 }
 
 // fileFlags are the flags whose values are names of files.
-var fileFlags = []string{"tls-cert", "tls-key", "raft-tls-ca", "raft-tls-cert", "raft-tls-key", "ca", "zoneinfo"}
+var fileFlags = []string{"tls-cert", "tls-key", "raft-tls-ca", "raft-tls-cert", "raft-tls-key", "ca", "zoneinfo",
+	"restore"}
 
 // tidyFlag removes quotes and white space that a shell or an env file has left around the value of a flag, and expands
 // ~ to the home directory.
@@ -137,7 +136,9 @@ func tidyFlag(s *session, f *pflag.Flag) error {
 		value = s.path(value)
 	case f.Name == "data-dir":
 		value = dataDirOf(s, before, s.path(value))
-	case f.Name != "nodes" && strings.ContainsAny(value, "\r\n"): // a list may have line ends
+	case annotation(f, separatorAnnotation) == ",":
+		value = tidyList(value)
+	case strings.ContainsAny(value, "\r\n"):
 		return usage("--%s has a line end inside its value", f.Name)
 	}
 	if value == before {
@@ -180,9 +181,9 @@ func setFromEnvironment(s *session, f *pflag.Flag) error {
 		return nil
 	}
 	if err := setText(f, value); err != nil {
-		return usage("environment variable %s: %q is no value for --%s, which is of type %s", from, value, f.Name,
-			f.Value.Type())
+		return usage("environment variable %s: %q is no value of type %s", from, value, f.Value.Type())
 	}
+	s.setBy(f.Name, from, f.Value)
 	return nil
 }
 

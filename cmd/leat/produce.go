@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -23,12 +24,11 @@ import (
 type production struct {
 	topic          string
 	files          []string // of records, "-" is the standard input
-	file           string   // the current one of them
-	sent           produced // records of the files before it
 	key            string
 	idempotencyKey string
 	headers        []string // NAME=VALUE, as given
 	envelope       bool
+	repartition    bool
 	partition      int // -1 = the server chooses
 	rows           formatFlags
 	tables         tableFlags
@@ -42,15 +42,18 @@ func newProduce(s *session) *cobra.Command {
 		Short: "Append one record, or each line of a file",
 		Long: `Append VALUE as one record, or with -f each line of a file, each element of a JSON array, or each row
 of a table (.csv, .tsv). The file is in UTF-8 or UTF-16, and may be compressed with gzip. Each column
-of a table has numbers, booleans or text; where that is not clear, --text, --null and --decimal decide.
+of a table has numbers, booleans or text; where a file can be read in two ways, a warning names both
+and the flag that decides.
 
 A file is sent in batches of at most 1000 records and 4 MiB, each all or nothing. With
 --idempotency-key the command can be repeated after a failure, and writes only what is missing; the
 batches of all files use the key with /0, /1, … appended. Without it, a line that comes through a
-pipe is sent within a second, so that you can follow a log.
+pipe is sent within a second, so that you can follow a log, and an interrupt sends the complete lines
+that have been read.
 
 With --envelope each line says what its record is, as those of "leat consume -o json" do:
 {"key":"UA","value":{"dep_delay":4},"headers":{"source":"web"}}
+To copy them to a topic with another number of partitions, add --repartition.
 
 With --schema, rows in JSON are encoded with that schema; with --subject they are encoded with a
 registered schema, and begin with its id. A row that does not fit ends the command. The records of
@@ -80,10 +83,8 @@ an Avro container file are sent as they are or, with --format, --schema or --sub
 			if err := p.rows.known(rows.JSON, rows.Avro, rows.Protobuf); err != nil {
 				return err
 			}
-			for _, h := range p.headers {
-				if at := strings.IndexAny(h, "=:"); at < 1 {
-					return usage("--header is NAME=VALUE, not %q", h)
-				}
+			if err := s.checkHeaders(p.headers); err != nil {
+				return err
 			}
 			if p.rows != (formatFlags{}) {
 				p.rows.schema, p.rows.folders = s.path(p.rows.schema), s.path(p.rows.folders)
@@ -97,29 +98,59 @@ an Avro container file are sent as they are or, with --format, --schema or --sub
 			return s.produceOne(cmd.Context(), c, p, args[1])
 		}),
 	}
+	p.register(c)
+	s.clientFlags(c)
+	return c
+}
+
+func (p *production) register(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringArrayVarP(&p.files, "file", "f", nil, "file of lines to send, - for the standard input; can be repeated")
 	flags.StringVar(&p.key, "key", "", "key of the records; it also chooses the partition")
 	flags.StringVar(&p.idempotencyKey, "idempotency-key", "", "make the command safe to repeat")
 	flags.StringArrayVar(&p.headers, "header", nil, "header of the records, like source=web; can be repeated")
 	flags.BoolVar(&p.envelope, "envelope", false, "the lines have keys, headers and partitions of their records")
+	flags.BoolVar(&p.repartition, "repartition", false, "with --envelope: ignore the partitions of the lines, and choose them by key")
 	flags.IntVar(&p.partition, "partition", -1, "partition to append to; the server chooses by default")
 	flags.StringVar(&p.rows.format, "format", "", "write rows as json, avro or protobuf; by default that of the schema")
 	p.rows.register(c)
 	p.tables.register(c)
-	s.clientFlags(c)
-	return c
+}
+
+// checkHeaders checks the values of --header, and warns of a name that has two of them.
+func (s *session) checkHeaders(headers []string) error {
+	values := map[string]string{}
+	for _, h := range headers {
+		name, value := splitHeader(h)
+		if name == "" {
+			return usage("--header is NAME=VALUE, not %q", h)
+		}
+		if before, given := values[name]; given && before != value {
+			s.warn(fmt.Sprintf("--header is given more than once for %q: the later value, %q, is used", name, value))
+		}
+		values[name] = value
+	}
+	return nil
+}
+
+// splitHeader splits NAME=VALUE, or NAME:VALUE as with curl. name is "" for other text.
+func splitHeader(header string) (name, value string) {
+	at := strings.IndexAny(header, "=:")
+	if at < 0 {
+		return "", ""
+	}
+	return strings.TrimSpace(header[:at]), strings.TrimSpace(header[at+1:])
 }
 
 // options returns the options of a call. batch is the number of the batch in all files, -1 for a single record.
 func (p *production) options(batch int) client.ProduceOptions {
-	o := client.ProduceOptions{IdempotencyKey: p.idempotencyKey, Envelope: p.envelope}
+	o := client.ProduceOptions{IdempotencyKey: p.idempotencyKey, Envelope: p.envelope, Repartition: p.repartition}
 	for _, h := range p.headers {
-		at := strings.IndexAny(h, "=:") // NAME:VALUE is accepted too, as with curl
+		name, value := splitHeader(h)
 		if o.Headers == nil {
 			o.Headers = make(map[string]string)
 		}
-		o.Headers[h[:at]] = strings.TrimSpace(h[at+1:])
+		o.Headers[name] = value
 	}
 	if p.partition >= 0 {
 		o.Partition = &p.partition
@@ -183,40 +214,54 @@ func (s *session) produceFile(ctx context.Context, c *client.Client, p productio
 		}
 		inputs, size = append(inputs, in), size+bytes
 	}
-	var total produced
-	var err error
-	started := time.Now()
-	read := &countingReader{}
-	bar := newProgress(s.err, size, "records")
-	for i, in := range inputs {
-		read.r, p.file, p.sent = in, p.files[i], total
-		total, err = produceLines(ctx, c, p, read, func(done produced) { bar.update(read.n.Load(), done.Records) })
-		if err != nil {
-			break
-		}
+	u := upload{production: p, client: c, total: produced{OK: true, Topic: p.topic}}
+	if s.format == output.FormatTable {
+		u.show = s.warn
 	}
+	u.bar = newProgress(s.err, size, "records")
+	started := time.Now()
+	var err error
+	for i := 0; i < len(inputs) && err == nil; i++ {
+		err = u.send(ctx, p.files[i], inputs[i])
+	}
+	u.bar.finish()
+	total := u.total
 	total.ElapsedMs = time.Since(started).Milliseconds()
-	bar.finish()
+	if errors.Is(err, context.Canceled) && p.idempotencyKey != "" {
+		err = fmt.Errorf("%w; the lines of the unfinished batch are not sent, so that repeating the command with the "+
+			"same --idempotency-key writes exactly what is missing", context.Canceled)
+	} else if errors.Is(err, context.Canceled) && ctx.Err() != nil && !u.unanswered {
+		err = ctx.Err() // the line at which it happened is of no interest
+	}
+	if err != nil && total.Records > 0 {
+		return fmt.Errorf("after %s written: %w", plural(int(total.Records), "record")+wasOrWere(total.Records), err)
+	}
 	if err != nil {
 		return err
 	}
-	return s.show(total, func(w io.Writer) error {
-		for _, warning := range total.Warnings {
-			fmt.Fprintf(s.err, "warning: %s\n", warning)
-		}
-		note := ""
-		if total.Duplicates > 0 {
-			note = fmt.Sprintf(", %s of them written before", usertext.Thousands(total.Duplicates))
-		}
-		return line("%s to %s in %s%s", plural(int(total.Records), "record"), p.topic,
-			time.Duration(total.ElapsedMs)*time.Millisecond, note)(w)
-	})
+	note := ""
+	if total.Duplicates > 0 {
+		note = fmt.Sprintf(", %s of them written before", usertext.Thousands(total.Duplicates))
+	}
+	return s.show(total, line("%s to %s in %s%s", plural(int(total.Records), "record"), p.topic,
+		time.Duration(total.ElapsedMs)*time.Millisecond, note))
+}
+
+func wasOrWere(n int64) string {
+	if n == 1 {
+		return " was"
+	}
+	return " were"
 }
 
 // openInput opens a file, or the standard input for "-". size is 0 if it is unknown.
 func (s *session) openInput(name string) (in io.ReadCloser, size int64, err error) {
 	if name == "-" {
 		return io.NopCloser(s.in), 0, nil
+	}
+	if stdin, ok := s.in.(*interruptible); ok && s.isStream(name) {
+		in, err = openStream(stdin.ctx, s.path(name))
+		return in, 0, err
 	}
 	f, err := os.Open(s.path(name))
 	if errors.Is(err, os.ErrNotExist) {
@@ -231,121 +276,110 @@ func (s *session) openInput(name string) (in io.ReadCloser, size int64, err erro
 	return f, size, nil
 }
 
-// produceLines appends every line as a record. If an error occurs, the previous batches have already been written, and
-// the message says how many records they have.
-func produceLines(ctx context.Context, c *client.Client, p production, in io.Reader,
-	each func(produced)) (produced, error) {
-	total := p.sent
-	total.OK, total.Topic = true, p.topic
-	hints, err := p.tables.hints()
+// upload sends the records of files to a topic.
+type upload struct {
+	production
+	show       func(warnings ...string) // nil: warnings are only added to total
+	client     *client.Client
+	bar        *progress
+	read       atomic.Int64 // bytes of all files
+	total      produced
+	unanswered bool // a batch has failed, so it may or may not be written
+}
+
+// produceLines appends every record of one input.
+func produceLines(ctx context.Context, c *client.Client, p production, in io.Reader) (produced, error) {
+	u := upload{production: p, client: c}
+	err := u.send(ctx, "", in)
+	return u.total, err
+}
+
+// send appends every record of a file. If an error occurs, the previous batches have already been written.
+func (u *upload) send(ctx context.Context, name string, in io.Reader) error {
+	hints, err := u.tables.hints()
 	if err != nil {
-		return total, err
+		return err
 	}
-	b, binary, err := rows.OpenBatches(in, p.file, p.format, hints)
+	b, binary, err := rows.OpenBatches(&countingReader{ctx: ctx, r: in, n: &u.read}, name, u.format, hints)
 	if err != nil {
-		return total, err
+		return err
 	}
-	total.Warnings = append(total.Warnings, b.Notes()...)
+	u.warn(name, b.Notes())
 	next := b.Next
-	if p.idempotencyKey == "" { // else the batches have to be the same when the command is repeated
+	if u.idempotencyKey == "" { // else the batches have to be the same when the command is repeated
 		var stop func()
 		next, stop = b.Prompt(longestWait)
 		defer stop()
 	}
+	sending, cancel := finishing(ctx)
+	defer cancel()
 	for {
 		lines, ok, err := next()
-		if err == nil && !ok {
-			return total, nil
-		}
-		if err == nil {
-			err = produceBatch(ctx, c, p, lines, binary, &total)
-		}
 		if err != nil {
-			if total.Records > 0 {
-				err = fmt.Errorf("after %s were written: %w", plural(int(total.Records), "record"), err)
-			}
-			return total, err
+			return err
 		}
-		each(total)
+		if !ok {
+			u.warn(name, b.Notes())
+			return nil
+		}
+		if err := u.sendBatch(sending, name, lines, binary); err != nil {
+			u.unanswered = true
+			return fmt.Errorf("lines from %d on: %w", lines.Line, err)
+		}
+		u.bar.update(u.read.Load(), u.total.Records)
 	}
 }
 
-func produceBatch(ctx context.Context, c *client.Client, p production, lines rows.Batch, binary bool,
-	total *produced) error {
-	o := p.options(int(total.Batches))
+func (u *upload) sendBatch(ctx context.Context, name string, lines rows.Batch, binary bool) error {
+	o := u.options(int(u.total.Batches))
 	o.Base64 = binary
-	done, err := c.ProduceLines(ctx, p.topic, lines.Bytes, o)
+	done, err := u.client.ProduceLines(ctx, u.topic, lines.Bytes, o)
 	if err != nil {
-		return fmt.Errorf("lines from %d on: %w", lines.Line, err)
+		return err
 	}
 	if done.Records == 0 { // the response for a duplicate may lack the count
 		done.Records = lines.Lines
 	}
-	total.Records += int64(done.Records)
-	total.Batches++
-	total.Bytes += int64(len(lines.Bytes))
+	u.warn(name, done.Warnings())
+	u.total.Records += int64(done.Records)
+	u.total.Batches++
+	u.total.Bytes += int64(len(lines.Bytes))
 	if done.Duplicate {
-		total.Duplicates += int64(done.Records)
+		u.total.Duplicates += int64(done.Records)
 	}
 	return nil
 }
 
-// countingReader counts the bytes that are read through it.
+// warn adds the warnings about a file that are new to the summary. People see them at once, because a pipe may never
+// end.
+func (u *upload) warn(name string, warnings []string) {
+	for _, warning := range warnings {
+		if len(u.files) > 1 {
+			warning = name + ": " + warning
+		}
+		if slices.Contains(u.total.Warnings, warning) {
+			continue
+		}
+		u.total.Warnings = append(u.total.Warnings, warning)
+		if u.show != nil {
+			u.bar.finish()
+			u.show(warning)
+		}
+	}
+}
+
+// countingReader counts the bytes that are read through it, and stops reading when ctx ends.
 type countingReader struct {
-	r io.Reader
-	n atomic.Int64
+	ctx context.Context
+	r   io.Reader
+	n   *atomic.Int64
 }
 
 func (c *countingReader) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
 	n, err := c.r.Read(p)
 	c.n.Add(int64(n))
 	return n, err
-}
-
-// progress draws a progress bar on a terminal. A nil progress draws nothing.
-type progress struct {
-	w       io.Writer
-	total   int64  // bytes, 0 = not known
-	unit    string // unit of the count, such as "records"
-	started time.Time
-	drawn   time.Time
-}
-
-// newProgress returns a progress bar, nil if w is not a terminal.
-func newProgress(w io.Writer, total int64, unit string) *progress {
-	if !terminal(w) {
-		return nil
-	}
-	if text, ok := w.(output.TextWriter); ok {
-		w = text.W // the bar needs control characters, which the TextWriter would escape
-	}
-	return &progress{w: w, total: total, unit: unit, started: time.Now()}
-}
-
-// update redraws the bar, at most ten times a second.
-func (p *progress) update(done, count int64) {
-	if p == nil || time.Since(p.drawn) < 100*time.Millisecond {
-		return
-	}
-	p.drawn = time.Now()
-	rate := float64(count) / max(time.Since(p.started).Seconds(), 1e-3)
-	fmt.Fprintf(p.w, "\r\x1b[K%s", progressLine(done, p.total, count, rate, p.unit))
-}
-
-// finish removes the bar.
-func (p *progress) finish() {
-	if p != nil {
-		fmt.Fprint(p.w, "\r\x1b[K")
-	}
-}
-
-func progressLine(done, total, count int64, rate float64, unit string) string {
-	tail := fmt.Sprintf("%s %s, %s/s", usertext.Thousands(count), unit, usertext.Thousands(int64(rate)))
-	if total <= 0 {
-		return tail
-	}
-	const width = 30
-	filled := int(min(max(done*width/total, 0), width))
-	return fmt.Sprintf("[%s%s] %3d%%  %s", strings.Repeat("=", filled), strings.Repeat(" ", width-filled),
-		min(done*100/total, 100), tail)
 }

@@ -54,6 +54,7 @@ func (s *session) specCommand(c *cobra.Command,
 	outcome func(name string) string) *cobra.Command {
 	var file string
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
+	once(c.Flags(), "file")
 	c.RunE = s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		spec, err := s.readSpec(file)
 		if err != nil {
@@ -61,9 +62,7 @@ func (s *session) specCommand(c *cobra.Command,
 		}
 		accepted, err := send(c.Queries(), cmd.Context(), spec)
 		return s.answer(accepted.JSON(), err, func(w io.Writer) error {
-			for _, warning := range accepted.Warnings {
-				fmt.Fprintf(s.err, "warning: %s\n", warning)
-			}
+			s.warn(accepted.Warnings...)
 			return line("%s", outcome(accepted.Name))(w)
 		})
 	})
@@ -309,6 +308,7 @@ that is done. "leat query show" has the progress.`,
 		}),
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
+	once(c.Flags(), "file")
 	c.Flags().BoolVar(&rebuild, "rebuild", false, "compute the results again, from the start of the sources")
 	return c
 }

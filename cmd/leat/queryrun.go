@@ -3,14 +3,12 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
@@ -19,16 +17,12 @@ import (
 
 	"leat/client"
 	"leat/codecs"
-	"leat/codecs/avrocodec/container"
-	"leat/codecs/formats"
 	"leat/internal/fault"
 	"leat/internal/output"
-	"leat/internal/rows"
 	"leat/internal/server"
 	"leat/internal/usertext"
 	"leat/queries/engine"
 	"leat/queries/filerun"
-	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
@@ -57,10 +51,11 @@ files may be larger than memory. SPEC.json and FILE may be - for standard input.
 A file has JSON objects, CSV or TSV with a header, or is an Avro container file, whose records are
 converted to the schema of the spec if that has one. It is in UTF-8 or UTF-16, and may be compressed
 with gzip. If the spec has a binary format, each line is a record, in base64 with --encoding b64.
-Each column of a table has numbers, booleans or text; where that is not clear, a message names the
-line and the flag that decides.
+Each column of a table has numbers, booleans or text; where a file can be read in two ways, a warning
+names both and the flag that decides.
 
-All windows close at the end of the input. "start", "until", "idle_timeout" and sinks are ignored.
+All windows close at the end of the input; an interrupt ends an input that is a pipe. "start", "until",
+"idle_timeout" and sinks are ignored.
 
 The counters, warnings, and the first late rows and dead letters are printed to standard error.`,
 		Example: `  leat query run delays_by_day.json --input flights.ndjson.gz
@@ -81,6 +76,7 @@ The counters, warnings, and the first late rows and dead letters are printed to 
 	flags.StringVar(&r.to, "to", "", "file to write the rows to: .ndjson, .csv, .tsv or, with a schema like that of a sink, .avro")
 	flags.StringVar(&r.late, "late", "", "file to write the late rows to")
 	flags.StringVar(&r.dead, "dead-letters", "", "file to write the dead letters to")
+	once(flags, "to", "late", "dead-letters")
 	r.tables.register(c)
 	zoneFlag(flags, &r.zoneinfo)
 	return c
@@ -134,7 +130,7 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 		Warned: func(warnings spec.Warnings) { out.warnings = warnings },
 	}
 	began := time.Now()
-	counts, err := filerun.Run(ctx, config)
+	counts, err := r.execute(ctx, s, config)
 	if problems := filerun.Problems(err); problems != nil {
 		return specRefusal(fault.As(err), problems)
 	}
@@ -148,10 +144,27 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 		err = unusable(counts, out.dead.first)
 	}
 	var ended error
-	if err == nil && out.file != nil {
-		ended = out.file.end()
+	if out.file != nil && (err == nil || out.file.keepsPart(err)) {
+		if ended = out.file.end(); ended == nil && err != nil {
+			err = out.file.interrupted()
+		}
 	}
 	return errors.Join(out.rows.w.Flush(), ended, out.sumUp(s, counts, time.Since(began)), err)
+}
+
+// execute runs the query. An interrupt stops a run over files at once. The records of a pipe cannot be read again, so
+// the query goes on until it has processed those that have arrived.
+func (r fileRun) execute(ctx context.Context, s *session, config filerun.Config) (engine.RowCounts, error) {
+	if !slices.ContainsFunc(config.Inputs, func(in filerun.Input) bool { return s.isStream(in.Name) }) {
+		return filerun.Run(ctx, config)
+	}
+	finish, cancel := finishing(ctx)
+	defer cancel()
+	counts, err := filerun.Run(finish, config)
+	if err == nil && ctx.Err() != nil {
+		err = fmt.Errorf("%w: the rows are those of the first %s", ctx.Err(), plural(int(counts.In), "record"))
+	}
+	return counts, err
 }
 
 // unusable returns an error if a run has read no records, or has no results because all records, or rows of groups or
@@ -364,9 +377,7 @@ func (o *runOutput) sumUp(s *session, counts engine.RowCounts, took time.Duratio
 		}
 		return output.WriteDocument(s.err, s.format, body)
 	}
-	for _, warning := range o.warnings {
-		fmt.Fprintf(s.err, "warning: %s\n", warning)
-	}
+	s.warn(o.warnings...)
 	for _, part := range []struct {
 		kept  *droppedRows
 		title string
@@ -403,81 +414,3 @@ func (o *runOutput) sumUp(s *session, counts engine.RowCounts, took time.Duratio
 	}), took.Round(time.Millisecond))
 	return err
 }
-
-// rowFile is a file of rows. It has a temporary name until it is complete.
-type rowFile struct {
-	name    string
-	file    *os.File // under its temporary name
-	out     rows.Writer
-	written int
-}
-
-func (f *rowFile) create() (err error) {
-	name := filepath.Join(filepath.Dir(f.name), ".leat-"+rand.Text())
-	f.file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // less the umask, as others write files
-	return err
-}
-
-// add adds a row, or returns the reason why the file cannot store it.
-func (f *rowFile) add(row []byte) (reason string, err error) {
-	if reason, err = f.out.Add(row); reason == "" && err == nil {
-		f.written++
-	}
-	return reason, err
-}
-
-// end completes the file and renames it to its final name.
-func (f *rowFile) end() error {
-	if err := errors.Join(f.out.Close(), f.file.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", f.name, err)
-	}
-	return os.Rename(f.file.Name(), f.name)
-}
-
-// drop removes the temporary file if it was not completed.
-func (f *rowFile) drop() {
-	if f.file != nil {
-		_ = f.file.Close()
-		_ = os.Remove(f.file.Name()) // has no effect if the file has been renamed
-	}
-}
-
-// begin creates the file for the rows of a plan.
-func (f *rowFile) begin(plan *plan.Plan) (err error) {
-	if err := f.create(); err != nil {
-		return err
-	}
-	switch kind := rows.FileKind(f.name); kind {
-	case rows.FileNDJSON:
-		f.out = rows.NewLines(f.file)
-		return nil
-	case rows.FileCSV, rows.FileTSV:
-		f.out, err = rows.NewFile(f.file, kind, plan.Name, container.Null)
-		return err
-	}
-	rows, err := formats.NewRowFile(f.file, plan.Name, plan.Row, container.Deflate, rows.SyncMarker())
-	f.out = planSink{rows}
-	if member, ok := errors.AsType[*codecs.MemberError](err); ok {
-		return &failure{exit: exitFailure, code: "invalid_schema", text: fmt.Sprintf(
-			"the rows cannot be written to %s: %v; convert the value in \"select\", as with string(x), int(x) or float(x)",
-			f.name, member)}
-	}
-	return err
-}
-
-// put adds a row. It returns an error if the file cannot store the row.
-func (f *rowFile) put(row []byte) error {
-	reason, err := f.add(row)
-	if reason != "" {
-		err = errors.New(reason)
-	}
-	if err != nil {
-		return fmt.Errorf("row %d, written to %s: %w", f.written, f.name, err)
-	}
-	return nil
-}
-
-// planSink adapts formats.RowFile, which writes rows of the type that a plan has, to rows.Writer.
-type planSink struct{ *formats.RowFile }
-
-func (p planSink) Add(row []byte) (string, error) { return "", p.Append(row) }

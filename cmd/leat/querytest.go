@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 func newQueryTest(s *session) *cobra.Command {
 	var inputs, namespaces []string
 	var update bool
+	var tables tableFlags
 	c := &cobra.Command{
 		Use:   "test DIR|SPEC.json...",
 		Short: "Run queries over files and compare their rows with the expected ones",
@@ -41,24 +43,20 @@ commit it. The exit code is 1 if a case fails.`,
 			return nil, cobra.ShellCompDirectiveDefault
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			files := map[string]string{}
-			for _, text := range inputs {
-				topic, file := splitInput(text)
-				if topic == "" {
-					return usage("--input takes TOPIC=FILE here, not %q", text)
-				}
-				files[topic] = s.path(file)
+			files, err := s.sharedInputs(inputs, namespaces)
+			if err != nil {
+				return err
 			}
-			for _, text := range namespaces {
-				name, file := splitInput(text)
-				if name == "" {
-					return usage("--kv takes NAMESPACE=FILE, not %q", text)
-				}
-				files[filerun.KVInput(name)] = s.path(file)
+			hints, err := tables.hints()
+			if err != nil {
+				return err
 			}
 			cases, err := filerun.FindCases(args, files)
 			if err != nil {
 				return err
+			}
+			for i := range cases {
+				cases[i].Hints = hints
 			}
 			return runTestCases(cmd.Context(), s, cases, update)
 		},
@@ -66,7 +64,28 @@ commit it. The exit code is 1 if a case fails.`,
 	c.Flags().StringArrayVar(&inputs, "input", nil, "TOPIC=FILE to read in all cases")
 	c.Flags().StringArrayVar(&namespaces, "kv", nil, "NAMESPACE=FILE with what lookups read in all cases")
 	c.Flags().BoolVar(&update, "update", false, "write the files of what is expected")
+	tables.register(c)
 	return c
+}
+
+// sharedInputs returns the files of --input and --kv, by the names that they have among the inputs of a case.
+func (s *session) sharedInputs(inputs, namespaces []string) (map[string]string, error) {
+	files := map[string]string{}
+	for i, text := range slices.Concat(inputs, namespaces) {
+		name, file := splitInput(text)
+		flag, form, key := "--input", "TOPIC=FILE here", name
+		if i >= len(inputs) {
+			flag, form, key = "--kv", "NAMESPACE=FILE", filerun.KVInput(name)
+		}
+		if name == "" {
+			return nil, usage("%s takes %s, not %q", flag, form, text)
+		}
+		if other, given := files[key]; given && other != s.path(file) {
+			return nil, usage("%s is given more than once for %q, which can have only one file", flag, name)
+		}
+		files[key] = s.path(file)
+	}
+	return files, nil
 }
 
 // caseReport is the result of a run of cases.
@@ -115,6 +134,9 @@ func drawTestCase(s *session, r *filerun.Result) error {
 		fmt.Fprintf(s.text(), "ok    %s, %s\n", r.Name, plural(int(r.Rows.Out), "row"))
 	} else {
 		fmt.Fprintf(s.text(), "FAIL  %s\n", r.File)
+	}
+	for _, warning := range r.Warnings {
+		s.warn(r.Name + ": " + warning)
 	}
 	for _, file := range r.Updated {
 		fmt.Fprintf(s.text(), "      %s is written\n", file)

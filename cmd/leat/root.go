@@ -18,11 +18,13 @@ import (
 // session is one run of the program: its environment, and the flags that all commands have.
 type session struct {
 	*shell
-	format string
-	server string
-	token  string
-	ca     string // file, "" = only the CAs of the system
-	file   server.ConfigFile
+	format  string
+	server  string
+	token   string
+	ca      string // file, "" = only the CAs of the system
+	file    server.ConfigFile
+	args    []string // the command line
+	origins origins
 	// endless is set by commands that run until they are interrupted. For all others, an interrupt is a failure.
 	endless bool
 }
@@ -30,7 +32,7 @@ type session struct {
 // run runs one command line and returns the exit code.
 func run(ctx context.Context, sh *shell, args []string) int {
 	s := &session{shell: &shell{in: &interruptible{ctx: ctx, from: sh.in}, out: sh.out, err: output.TextWriter{W: sh.err},
-		getenv: settingsOf(sh.getenv)}}
+		getenv: settingsOf(sh.getenv)}, args: args}
 	root := newRoot(s)
 	root.SetArgs(args)
 	root.SetIn(sh.in)
@@ -57,6 +59,14 @@ func newRoot(s *session) *cobra.Command {
 over them. "leat demo" shows it at work on real data; "leat serve" starts a node;
 the other commands talk to a node over HTTP.
 
+If a flag is given twice, the values of a list add up, and two files to send or to write are an error.
+For other flags the last value is used, with a warning.
+
+An interrupt (Ctrl-C or SIGTERM) stops a command from reading more. It still sends the records that it
+has read, commits those that it has printed, and completes the file of --to. If that file exists
+already, it is kept, and the rows go to NAME.partial.csv or the like. The exit code is 1, unless the
+command runs until it is interrupted. A second interrupt ends the command at once.
+
 Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -64,8 +74,14 @@ Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
 			return c.Help()
 		},
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error {
+			if err := s.settleRepeated(c, s.args); err != nil {
+				return err
+			}
 			if err := s.configure(c); err != nil {
 				return err
+			}
+			if lower := strings.ToLower(s.format); checkFormat(lower) == nil {
+				s.format = lower
 			}
 			return checkFormat(s.format)
 		},
@@ -151,6 +167,7 @@ func (s *session) clientFlags(commands ...*cobra.Command) {
 		c.Flags().StringVar(&s.server, "server", "http://127.0.0.1:1109",
 			"address of the server, or several separated by commas, which are tried in turn")
 		configurable(c.Flags(), "server", "LEAT_SERVER")
+		commaList(c.Flags(), "server")
 		s.tokenFlag(c)
 	}
 }

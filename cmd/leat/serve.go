@@ -43,7 +43,7 @@ the node.`,
 			}
 			logger := newLogger(s.err, c.Level)
 			for _, w := range warnings {
-				logger.Warn(w)
+				logger.Warn(s.origins.reword(w))
 			}
 			c.Version = readBuild().name()
 			return server.Serve(cmd.Context(), c, server.Environment{Known: configKeys(cmd.Root()), Getenv: s.getenv,
@@ -140,6 +140,13 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	flags.StringVar(&c.Postgres, "postgres", "",
 		"databases that queries may write to, as NAME=postgres://USER@HOST/DATABASE,…")
 	zoneFlag(flags, &c.Zoneinfo)
+	describeNodeFlags(flags)
+}
+
+// describeNodeFlags says which flags of a node are lists, and which variables set them.
+func describeNodeFlags(flags *pflag.FlagSet) {
+	commaList(flags, "nodes", "join")
+	addsUp(flags, ",", "cors-origin", "webhook-allow", "webhook-env", "postgres")
 	for _, name := range []string{"webhook-allow", "host", "port", "url", "data-dir", "dev", "auto-create", "open-metrics",
 		"log-level", "max-body-bytes", "max-record-bytes", "max-partitions", "max-state-bytes", "results-ttl",
 		"results-max-bytes", "cors-origin", "webhook-env", "postgres", "join", "restore", "proxy-writes", "kafka-port",

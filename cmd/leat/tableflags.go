@@ -10,6 +10,8 @@ import (
 type tableFlags struct {
 	text, null []string
 	decimal    string
+	separator  string
+	headerLine int
 }
 
 func (f *tableFlags) register(c *cobra.Command) {
@@ -17,6 +19,8 @@ func (f *tableFlags) register(c *cobra.Command) {
 	flags.StringArrayVar(&f.text, "text", nil, "column of a table to read as text, like zip; can be repeated")
 	flags.StringArrayVar(&f.null, "null", nil, "word for a missing value in a table, like NA; can be repeated")
 	flags.StringVar(&f.decimal, "decimal", "", "decimal sign of the numbers in a table: . or ,")
+	flags.StringVar(&f.separator, "separator", "", "what separates the cells of a table: a character, tab, or none for one column")
+	flags.IntVar(&f.headerLine, "header-line", 0, "line of a table with the names of its columns; the lines above are skipped")
 }
 
 func (f *tableFlags) hints() (h recordfile.Hints, err error) {
@@ -24,5 +28,12 @@ func (f *tableFlags) hints() (h recordfile.Hints, err error) {
 	if !ok {
 		return h, usage("--decimal is . or , and not %q", f.decimal)
 	}
-	return recordfile.Hints{Text: f.text, Null: f.null, Decimal: sign}, nil
+	separator, ok := recordfile.ParseSeparator(f.separator)
+	if !ok {
+		return h, usage("--separator is %s, not %q", recordfile.SeparatorChoices, f.separator)
+	}
+	if f.headerLine < 0 {
+		return h, usage("--header-line has to be 1 or above")
+	}
+	return recordfile.Hints{Text: f.text, Null: f.null, Decimal: sign, Separator: separator, HeaderLine: f.headerLine}, nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"leat/client"
@@ -133,7 +134,7 @@ both rules apply.`,
   leat topic retention '*' --ttl 720h`,
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			flags := cmd.Flags()
-			policy := client.Retention{Topic: args[0], Cleanup: cleanup}
+			policy := client.Retention{Topic: args[0], Cleanup: strings.ReplaceAll(cleanup, " ", "")}
 			if flags.Changed("ttl") {
 				if ttl < 0 || ttl > 0 && ttl < time.Millisecond {
 					return usage("--ttl has to be 0 or from 1ms on")
@@ -159,7 +160,9 @@ both rules apply.`,
 	addDuration(c.Flags(), &ttl, "ttl", 0, "keep records so long, like 7d; 0 for ever")
 	c.Flags().Int64Var(&maxBytes, "max-bytes", 0, "keep so much of every partition on disk; 0 for all")
 	c.Flags().IntVar(&partition, "partition", 0, "only this partition")
+	once(c.Flags(), "partition")
 	c.Flags().StringVar(&cleanup, "cleanup", "", "which records go: delete, compact or compact,delete")
+	commaList(c.Flags(), "cleanup")
 	c.Flags().BoolVar(&inherit, "inherit", false, "remove the limits, so that those of the topic or of '*' apply")
 	return c
 }
@@ -223,6 +226,7 @@ type partitionOffset struct {
 func (p *partitionOffset) flags(c *cobra.Command, meaning string) {
 	c.Flags().IntVar(&p.partition, "partition", 0, "partition")
 	c.Flags().Int64Var(&p.offset, "offset", 0, meaning)
+	once(c.Flags(), "partition")
 }
 
 func (p *partitionOffset) check(c *cobra.Command) error {

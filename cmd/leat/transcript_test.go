@@ -211,7 +211,7 @@ func (w *workplace) reset(t *testing.T) {
 	for _, topic := range topics {
 		w.remove(t, c, client.Path("broker", "topics", topic.Name))
 		c.mustPost(t, "/broker/topics", map[string]any{"name": topic.Name, "partitions": 1})
-		if _, err := produceLines(t.Context(), c.Client, production{topic: topic.Name}, bytes.NewReader(topic.Lines), func(produced) {}); err != nil {
+		if _, err := produceLines(t.Context(), c.Client, production{topic: topic.Name}, bytes.NewReader(topic.Lines)); err != nil {
 			t.Fatal(err)
 		}
 	}

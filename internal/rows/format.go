@@ -20,6 +20,7 @@ const (
 
 // Format converts rows to records and back. It is not safe for concurrent use.
 type Format struct {
+	avro   *avrocodec.Schema // nil for other formats
 	name   string
 	text   string                                // text of an Avro schema
 	types  *protocodec.Schema                    // registered Protobuf schema, whose frames name the message
@@ -47,7 +48,7 @@ func AvroFormat(text string) (*Format, error) {
 func avroFormat(schema *avrocodec.Schema, text string) *Format {
 	mark := schema.Fingerprint()
 	return &Format{
-		name: Avro, text: text, mark: &mark, encode: avrocodec.NewEncoder(schema).AppendJSON,
+		name: Avro, avro: schema, text: text, mark: &mark, encode: avrocodec.NewEncoder(schema).AppendJSON,
 		decode: avrocodec.NewDecoder(schema, []codecs.Path{{}}), texts: textFields(schema.Type()),
 	}
 }
@@ -105,6 +106,10 @@ func (f *Format) Row(record []byte) (row []byte, reason string) {
 		return nil, bad[0].Reason
 	}
 	return codecs.AppendJSON(nil, into.Cols[0].Value(0)), ""
+}
+
+func (f *Format) decodes(record []byte) bool {
+	return len(f.decode.Decode([][]byte{record}, &codecs.Columns{})) == 0
 }
 
 // Name returns JSON, Avro or Protobuf.

@@ -24,6 +24,7 @@ type FramedReader struct {
 	byID    map[uint32]*Format // nil: the schema does not exist
 	byMark  map[uint64]*Format // by fingerprint; nil: the subject has no such schema
 	types   map[string]*Format // Protobuf message types, by schema ID and message index
+	own     map[uint32]bool    // by schema ID: whether it belongs to the subject
 	last    readRecord
 }
 
@@ -45,6 +46,9 @@ func (f *FramedReader) Row(record []byte) (row []byte, reason string) {
 		return f.single(record)
 	}
 	format, err := remembered(f.byID, id, f.find)
+	if (format != nil || err != nil) && f.isBare(record, id, format, value) {
+		return f.read(f.bare, record)
+	}
 	if err != nil {
 		return nil, fmt.Sprintf("the schema with the id %d: %v", id, err)
 	}
@@ -55,6 +59,37 @@ func (f *FramedReader) Row(record []byte) (row []byte, reason string) {
 		return f.read(format, value)
 	}
 	return f.message(format, id, value)
+}
+
+// isBare reports whether a record only seems to have a frame, as an Avro record that begins with four nulls does. The
+// rule is that of queries: the IDs of the topic's subject are always frames. Another ID is none if the whole record can
+// be decoded as it is, unless its schema fits the topic's and can decode value, the bytes after the frame. framed is
+// nil if that schema cannot be read.
+func (f *FramedReader) isBare(record []byte, id uint32, framed *Format, value []byte) bool {
+	if f.bare.avro == nil || f.owns(id) || !f.bare.decodes(record) {
+		return false
+	}
+	return framed == nil || framed.avro == nil || !framed.decodes(value) ||
+		len(f.bare.avro.Incompatibilities(framed.avro)) > 0
+}
+
+// owns reports whether a schema ID is that of a version of the topic's subject. It asks the server once for each ID.
+func (f *FramedReader) owns(id uint32) bool {
+	if own, known := f.own[id]; known {
+		return own
+	}
+	f.own[id] = false
+	versions, _ := f.schemas.Versions(f.ctx, f.subject) // without them, the bytes of the record decide
+	for _, v := range slices.Backward(versions) {
+		s, err := f.schemas.Version(f.ctx, f.subject, strconv.Itoa(v), true)
+		if err != nil {
+			break
+		}
+		if f.own[uint32(s.ID)] = true; f.own[id] {
+			break
+		}
+	}
+	return f.own[id]
 }
 
 // remembered returns a format from the cache, or finds and caches it. Errors are not cached.
@@ -174,7 +209,7 @@ func NewReader(ctx context.Context, c client.Schemas, topic string, bare *Format
 		}
 	}
 	return &FramedReader{
-		ctx: ctx, schemas: c, subject: subject, bare: bare,
+		ctx: ctx, schemas: c, subject: subject, bare: bare, own: map[uint32]bool{},
 		byID: map[uint32]*Format{}, byMark: map[uint64]*Format{}, types: map[string]*Format{},
 	}, nil
 }

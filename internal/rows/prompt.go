@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"context"
 	"errors"
 	"io"
 	"sync"
@@ -24,7 +25,8 @@ type prompt struct {
 
 // Prompt returns a function that is like Next, but a record waits for more of them for at most the given time, so that
 // the batches depend on when the records come. Next must not be used besides it. The caller calls stop in the end; a
-// read that waits for input then is not interrupted.
+// read that waits for input then is not interrupted. If the input ends with context.Canceled, the complete records
+// before that are returned first.
 func (b *Batches) Prompt(longest time.Duration) (next func() (Batch, bool, error), stop func()) {
 	p := &prompt{Batches: b, longest: longest}
 	p.changed.L = &p.mu
@@ -84,7 +86,8 @@ func (p *prompt) next() (Batch, bool, error) {
 	for !p.full && !p.due && p.err == nil {
 		p.changed.Wait()
 	}
-	if p.err != nil && !errors.Is(p.err, io.EOF) {
+	interrupted := errors.Is(p.err, context.Canceled) && p.batch.Lines > 0
+	if p.err != nil && !errors.Is(p.err, io.EOF) && !interrupted {
 		return Batch{}, false, p.err
 	}
 	out := p.batch

@@ -73,7 +73,7 @@ func (c *certificates) names(host string) bool {
 func (c *certificates) read() (changed bool, err error) {
 	var contents [2][]byte
 	for i, name := range []string{c.cert, c.key} {
-		if contents[i], err = usertext.ReadFile(name); err != nil {
+		if contents[i], err = usertext.ReadPEM(name); err != nil {
 			return false, err
 		}
 	}

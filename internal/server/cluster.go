@@ -65,7 +65,7 @@ func (r *Replication) check(getenv func(string) string) (warnings []string, err 
 	enabled := SwitchedOn(getenv(HAEnabled))
 	members, err := ParseNodes(r.Nodes)
 	if err != nil {
-		return nil, wrongSetting("read the nodes: %v", err)
+		return nil, wrongSetting("--nodes: %v", err)
 	}
 	if !slices.Contains([]int{0, 3, 5, 7}, r.Replicas) {
 		return nil, wrongSetting("--replicas is 3, 5 or 7, not %d", r.Replicas)
@@ -91,16 +91,16 @@ func (r *Replication) check(getenv func(string) string) (warnings []string, err 
 	case r.Invitation != nil:
 		return r.checkJoined(members)
 	case len(members) > maxMembers:
-		return nil, wrongSetting("%d nodes are named; a cluster has at most %d", len(members), maxMembers)
+		return nil, wrongSetting("--nodes names %d nodes; a cluster has at most %d", len(members), maxMembers)
 	}
 	if r.NodeID == "" && len(members) == 1 {
 		r.NodeID = members[0].ID
 	}
 	if r.NodeID != "" && !validNodeID(r.NodeID) {
-		return nil, wrongSetting("the node id %q has to be letters, digits, dot, underscore and dash, at most 63", r.NodeID)
+		return nil, wrongSetting("--node-id has to be letters, digits, dot, underscore and dash, at most 63, not %q", r.NodeID)
 	}
 	if len(members) == 1 && members[0].ID != r.NodeID {
-		return nil, wrongSetting("this node is %q, and the one node named is %q", r.NodeID, members[0].ID)
+		return nil, wrongSetting("--node-id is %q, and the one node in --nodes is %q", r.NodeID, members[0].ID)
 	}
 	if warnings, err = r.parseWriteConcern(max(1, len(members))); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (r *Replication) checkCluster() (warnings []string, err error) {
 	own := r.Own()
 	switch {
 	case r.NodeID == "":
-		return nil, wrongSetting("%d nodes are named: say with --node-id which one this is", len(r.Members))
+		return nil, wrongSetting("--nodes names %d nodes: say with --node-id which one this is", len(r.Members))
 	case own == nil:
 		return nil, r.unnamed()
 	case r.RaftTLS.On && r.InsecureRaft:
@@ -215,12 +215,12 @@ func (r *Replication) parseWriteConcern(nodes int) (warnings []string, err error
 	n, err := strconv.Atoi(r.WriteConcern)
 	switch {
 	case err != nil || n < 1:
-		return nil, wrongSetting("the write concern has to be async, sync-majority, sync-all or a number of nodes from 1 on, not %q", r.WriteConcern)
+		return nil, wrongSetting("--write-concern has to be async, sync-majority, sync-all or a number of nodes from 1 on, not %q", r.WriteConcern)
 	case nodes == 1:
 		return []string{fmt.Sprintf("write concern %d: there is one node, and every write waits until it is durable there",
 			n)}, nil
 	case n > nodes:
-		return nil, wrongSetting("the write concern is %d, and there are %d nodes", n, nodes)
+		return nil, wrongSetting("--write-concern is %d, and there are %d nodes", n, nodes)
 	}
 	r.everywhere = n > nodes/2+1 || n == nodes
 	if r.everywhere && n < nodes {

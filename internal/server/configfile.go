@@ -43,6 +43,7 @@ type setting struct {
 func separators() map[string]string {
 	return map[string]string{
 		TokensKey: ":", "nodes": ",", "cors_origin": ",", "webhook_allow": ",", "webhook_env": ",", "postgres": ",",
+		"server": ",", "join": ",",
 	}
 }
 
@@ -64,6 +65,9 @@ func (f *ConfigFile) Position(s setting) string {
 	return fmt.Sprintf("%s:%d", f.name, s.line)
 }
 
+// Place returns the key of a setting with its position, as the subject of a sentence.
+func (f *ConfigFile) Place(s setting) string { return fmt.Sprintf("%q in %s", s.Key, f.Position(s)) }
+
 // ReadConfig reads a file with one level of keys. The extension of its name determines the format. The error for an
 // unknown key suggests a similar one.
 func ReadConfig(name string, known []string) (ConfigFile, error) {
@@ -73,12 +77,12 @@ func ReadConfig(name string, known []string) (ConfigFile, error) {
 		return file, wrongSetting("--config: %v", err)
 	}
 	if err != nil {
-		return file, fmt.Errorf("read the configuration: %w", err)
+		return file, fmt.Errorf("--config: %w", err)
 	}
 	defer in.Close()
 	text, err := io.ReadAll(io.LimitReader(in, maxConfigBytes+1))
 	if err != nil {
-		return file, fmt.Errorf("read the configuration: %w", err)
+		return file, fmt.Errorf("--config: %w", err)
 	}
 	if len(text) > maxConfigBytes {
 		return file, wrongSetting("%s is over %d bytes", name, maxConfigBytes)
@@ -93,7 +97,7 @@ func ReadConfig(name string, known []string) (ConfigFile, error) {
 		".yaml": yamlSettings, ".yml": yamlSettings, ".json": jsonSettings, ".toml": tomlSettings,
 	}[strings.ToLower(filepath.Ext(name))]
 	if read == nil {
-		return file, wrongSetting("%s: the name of a configuration file ends with .yaml, .yml, .json or .toml", name)
+		return file, wrongSetting("--config: %s: the name of a configuration file ends with .yaml, .yml, .json or .toml", name)
 	}
 	if file.settings, err = read(text); err != nil {
 		return file, wrongSetting("%s: %v", name, err)

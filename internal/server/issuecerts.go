@@ -48,8 +48,8 @@ const (
 // readAuthority reads the CA in a directory. It returns nil if there is none.
 func readAuthority(dir string, now time.Time) (*authority, error) {
 	at := func(name string) string { return filepath.Join(dir, name) }
-	text, err := usertext.ReadFile(at(authorityCert))
-	secret, keyErr := usertext.ReadFile(at(authorityKey))
+	text, err := usertext.ReadPEM(at(authorityCert))
+	secret, keyErr := usertext.ReadPEM(at(authorityKey))
 	if errors.Is(err, fs.ErrNotExist) && errors.Is(keyErr, fs.ErrNotExist) {
 		return nil, nil
 	}

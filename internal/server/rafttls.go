@@ -34,12 +34,12 @@ func (r *raftTLS) load(own *ClusterNode, member func(string) bool, now time.Time
 		if from.name == "" {
 			return nil, wrongSetting("--raft-tls is on and %s names no file", from.flag)
 		}
-		if contents[i], err = usertext.ReadFile(from.name); err != nil {
+		if contents[i], err = usertext.ReadPEM(from.name); err != nil {
 			return nil, wrongSetting("%s: %v", from.flag, err)
 		}
 	}
 	if r.credentials, err = peer.NewCredentials(contents[0], contents[1], contents[2], now); err != nil {
-		return nil, wrongSetting("the files of --raft-tls: %v", err)
+		return nil, wrongSetting("the files of --raft-tls-ca, --raft-tls-cert and --raft-tls-key: %v", err)
 	}
 	if !r.credentials.IsOf(own.ID, own.Host, member) {
 		return nil, wrongSetting("%s is the certificate of neither node %q nor its host %s: it has to have one of them as an alternative name, and to name no other node", r.Cert, own.ID, own.Host)

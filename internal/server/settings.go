@@ -212,18 +212,24 @@ func (c *Settings) readTokens(getenv func(string) string) (warnings []string, er
 	if err != nil {
 		return nil, err
 	}
-	exposed := false
+	exposed, place := false, "LEAT_TOKENS"
+	if getenv(place) == "" {
+		place = "RF_BEARER_TOKENS"
+	}
 	if set, inFile := c.File.Find(TokensKey); inFile && text == "" {
-		text, exposed = set.Value, c.File.exposed
+		text, exposed, place = set.Value, c.File.exposed, c.File.Place(set)
 	}
 	if c.tokens, warnings, err = access.Parse(tidyTokens(text)); err != nil {
-		return nil, wrongSetting("read the tokens: %v", err)
+		return nil, wrongSetting("%s: %v", place, err)
+	}
+	for i := range warnings {
+		warnings[i] = place + ": " + warnings[i]
 	}
 	if exposed {
 		warnings = append(warnings, c.File.name+" holds tokens and everybody on this machine can read it; chmod o-r it")
 	}
 	if err := access.CheckBind(c.Address(), c.tokens, c.Dev); err != nil {
-		return nil, wrongSetting("%v", err)
+		return nil, wrongSetting("--host: %v", err)
 	}
 	return warnings, nil
 }

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestAdviceOnTimes: for dates that cannot be read as they are, a warning or a dead letter names an expression, and that
+// expression gives the right time.
+func TestAdviceOnTimes(t *testing.T) {
+	t.Parallel()
+	const day, noon = 1773532800000, 1773576000000 // 2026-03-15
+	advice := regexp.MustCompile(`parse_time\((x|string\(x\)), '[^']*'\)|round\(.*?86400000\)`)
+	for value, want := range map[string]int64{
+		`46096`: day, `46096.5`: noon, `20527`: day, `20260315`: day, `"20260315"`: day, `20260315120000`: noon,
+		`"15.03.2026"`: day, `"3/15/2026"`: day, `"15/3/26"`: day, `"15-Mar-26"`: day, `"15.03.2026 12:00"`: noon,
+		`"3/15/2026, 12:00:00 PM"`: noon,
+	} {
+		runWith := func(eventTime string) outcome {
+			spec := write(t, "q.json", fmt.Sprintf(`{"name":"q","source":{"topic":"t","event_time":%q,"time_zone":"UTC"},
+				"window":{"tumbling":"1s"},"aggregate":{"n":"count()"}}`, eventTime))
+			return leat(t.Context(), `{"x":`+value+"}\n", nil, "query", "run", spec, "--input", "-")
+		}
+		first := runWith("x")
+		found := advice.FindAllString(first.err, -1)
+		if found == nil {
+			t.Errorf("%s: %s", value, first.err)
+			continue
+		}
+		expression := found[len(found)-1] // that of a dead letter follows the warning
+		if got := runWith(expression); !strings.Contains(got.out, fmt.Sprint(`"window_start":`, want)) || strings.Contains(got.err, "warning") {
+			t.Errorf("%s with %s: %s%s", value, expression, got.out, got.err)
+		}
+	}
+}
+
+// TestWarningsOfFiles: every command that reads tables warns of a second reading, and takes the flag that it advises.
+func TestWarningsOfFiles(t *testing.T) {
+	t.Parallel()
+	env := map[string]string{"LEAT_SERVER": start(t, t.TempDir()).url}
+	table, spec := write(t, "t.csv", "item;qty\nA;1.204\n"), write(t, "q.json", `{"name":"q","source":{"topic":"t"}}`)
+	for _, line := range [][]string{
+		{"produce", "t", "-f", table}, {"produce", "t", "-f", table, "-o", "json"}, {"query", "run", spec, "--input", table},
+		{"query", "test", spec, "--input", "t=" + table, "--update"},
+	} {
+		for advised, flags := range map[bool][]string{true: nil, false: {"--decimal", ","}} {
+			got := leat(t.Context(), "", env, append(line, flags...)...)
+			if got.exit != exitOK || strings.Contains(got.out+got.err, "add --decimal ,") != advised {
+				t.Errorf("%s %s: %+v", line, flags, got)
+			}
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"leat/internal/server"
+)
+
+// TestMessagesNameTheOrigin: for every setting, the message about a wrong value names the variable or the key of the
+// file that has it, and not the flag.
+func TestMessagesNameTheOrigin(t *testing.T) {
+	t.Parallel()
+	refusing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"ok":false,"error":"unauthorized","message":"No"}`, http.StatusUnauthorized)
+	}))
+	defer refusing.Close()
+	plain := write(t, "plain", "{}")
+	commands := map[string][]string{ // every other command has the settings of one of these
+		"serve": nil, "topic list": nil, "query run": {plain, "--input", plain},
+	}
+	wrong := map[string]string{"bool": "perhaps", "int": "-5", "int64": "-5", "string": "a b:/?"}
+	cluster := []string{"--nodes", "a:127.0.0.1:1:1,b:127.0.0.1:2:1", "--node-id", "a", "--raft-tls"}
+	with := func(own string) (args []string) {
+		for _, flag := range []string{"raft-tls-ca", "raft-tls-cert", "raft-tls-key"} {
+			if flag != own {
+				args = append(args, "--"+flag, plain)
+			}
+		}
+		return append(args, cluster...)
+	}
+	needs := map[string][]string{
+		"join": {"--node-id", "a"}, "token": {"--server", refusing.URL}, "raft-tls-ca": with("raft-tls-ca"),
+		"raft-tls-cert": with("raft-tls-cert"), "raft-tls-key": with("raft-tls-key"),
+	}
+	tested := map[string]bool{"webhook-env": true} // any name is valid
+	eachFlag(func(path []string, f *pflag.Flag) {
+		args, runs := commands[strings.Join(path, " ")]
+		if len(f.Annotations[envAnnotation]) == 0 || tested[f.Name] {
+			return
+		}
+		if tested[f.Name] = runs; !runs {
+			return
+		}
+		value := wrong[f.Value.Type()]
+		if f.Name == "data-dir" || f.Name == "restore" {
+			value = filepath.Join(plain, "below")
+		}
+		args = append(append(path, args...), needs[f.Name]...)
+		places := map[string]map[string]string{}
+		for _, variable := range f.Annotations[envAnnotation] {
+			if !strings.HasPrefix(variable, haPrefix) || f.Name == "nodes" {
+				places[variable] = map[string]string{variable: value}
+			}
+		}
+		if f.Name != configFlag {
+			file := write(t, "leat.yaml", fmt.Sprintf("%s: %q\n", configKey(f.Name), value))
+			places["leat.yaml:1"] = map[string]string{"LEAT_CONFIG": file}
+		}
+		for place, env := range places {
+			if env["HOME"] = t.TempDir(); strings.HasPrefix(place, haPrefix) {
+				env[server.HAEnabled] = "1"
+			}
+			if f.Name != "port" {
+				env["LEAT_PORT"] = "0"
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // in case a node starts
+			got := leat(ctx, "", env, args...)
+			cancel()
+			if got.exit == exitOK || !strings.Contains(got.err, place) || strings.Contains(got.err, "--"+f.Name+" ") {
+				t.Errorf("%s from %s: exit %d, %s", f.Name, place, got.exit, got.err)
+			}
+		}
+	})
+	for name, done := range tested {
+		if !done {
+			t.Errorf("no command in this test has --%s", name)
+		}
+	}
+}
+
+func TestMessagesNameTheOriginOfTokens(t *testing.T) {
+	t.Parallel()
+	for place, env := range map[string]map[string]string{
+		"LEAT_TOKENS": {"LEAT_TOKENS": "a@nothing"}, "RF_BEARER_TOKENS": {"RF_BEARER_TOKENS": "a@nothing"},
+		`"tokens" in `: {"LEAT_CONFIG": write(t, "leat.toml", `tokens = "a@nothing"`)},
+	} {
+		if got := leat(t.Context(), "", env, "serve", "--data-dir", t.TempDir()); !strings.Contains(got.err, place) {
+			t.Errorf("tokens from %s: %s", place, got.err)
+		}
+	}
+}
+
+func TestReword(t *testing.T) {
+	t.Parallel()
+	o := origins{"port": {place: "LEAT_PORT"}}
+	const kept = ` --kafka-port, --ports, a--port, "leat serve --port 0"`
+	if got := o.reword("--port, --port:" + kept); got != "LEAT_PORT, LEAT_PORT:"+kept {
+		t.Error(got)
+	}
+}

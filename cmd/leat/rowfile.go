@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"leat/codecs"
+	"leat/codecs/avrocodec/container"
+	"leat/codecs/formats"
+	"leat/internal/rows"
+	"leat/queries/plan"
+)
+
+// rowFile is a file of rows. It has a temporary name until it is complete.
+type rowFile struct {
+	name    string
+	file    *os.File // under its temporary name
+	out     rows.Writer
+	written int
+}
+
+func (f *rowFile) create() (err error) {
+	name := filepath.Join(filepath.Dir(f.name), ".leat-"+rand.Text())
+	f.file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // less the umask, as others write files
+	return err
+}
+
+// add adds a row, or returns the reason why the file cannot store it.
+func (f *rowFile) add(row []byte) (reason string, err error) {
+	if reason, err = f.out.Add(row); reason == "" && err == nil {
+		f.written++
+	}
+	return reason, err
+}
+
+// end completes the file and renames it to its final name.
+func (f *rowFile) end() error {
+	if err := errors.Join(f.out.Close(), f.file.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", f.name, err)
+	}
+	return os.Rename(f.file.Name(), f.name)
+}
+
+// keepsPart reports whether the file is to be completed although the command ends with err: after an interrupt, if it
+// has rows. A part never replaces a file that exists, so the name may change, as from rows.csv to rows.partial.csv.
+func (f *rowFile) keepsPart(err error) bool {
+	if !errors.Is(err, context.Canceled) || f.written == 0 {
+		return false
+	}
+	extension := filepath.Ext(f.name)
+	stem := strings.TrimSuffix(f.name, extension) + ".partial"
+	for n := 1; ; n++ {
+		if _, err := os.Lstat(f.name); err != nil {
+			return true
+		}
+		if f.name = stem + extension; n > 1 {
+			f.name = stem + strconv.Itoa(n) + extension
+		}
+	}
+}
+
+// interrupted returns the error of a command that has written only a part of its rows.
+func (f *rowFile) interrupted() error {
+	return fmt.Errorf("%w: %s has the %s so far", context.Canceled, f.name, plural(f.written, "row"))
+}
+
+// drop removes the temporary file if it was not completed.
+func (f *rowFile) drop() {
+	if f.file != nil {
+		_ = f.file.Close()
+		_ = os.Remove(f.file.Name()) // has no effect if the file has been renamed
+	}
+}
+
+// begin creates the file for the rows of a plan.
+func (f *rowFile) begin(plan *plan.Plan) (err error) {
+	if err := f.create(); err != nil {
+		return err
+	}
+	switch kind := rows.FileKind(f.name); kind {
+	case rows.FileNDJSON:
+		f.out = rows.NewLines(f.file)
+		return nil
+	case rows.FileCSV, rows.FileTSV:
+		f.out, err = rows.NewFile(f.file, kind, plan.Name, container.Null)
+		return err
+	}
+	rows, err := formats.NewRowFile(f.file, plan.Name, plan.Row, container.Deflate, rows.SyncMarker())
+	f.out = planSink{rows}
+	if member, ok := errors.AsType[*codecs.MemberError](err); ok {
+		return &failure{exit: exitFailure, code: "invalid_schema", text: fmt.Sprintf(
+			"the rows cannot be written to %s: %v; convert the value in \"select\", as with string(x), int(x) or float(x)",
+			f.name, member)}
+	}
+	return err
+}
+
+// put adds a row. It returns an error if the file cannot store the row.
+func (f *rowFile) put(row []byte) error {
+	reason, err := f.add(row)
+	if reason != "" {
+		err = errors.New(reason)
+	}
+	if err != nil {
+		return fmt.Errorf("row %d, written to %s: %w", f.written, f.name, err)
+	}
+	return nil
+}
+
+// planSink adapts formats.RowFile, which writes rows of the type that a plan has, to rows.Writer.
+type planSink struct{ *formats.RowFile }
+
+func (p planSink) Add(row []byte) (string, error) { return "", p.Append(row) }
