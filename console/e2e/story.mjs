@@ -1,6 +1,8 @@
 // The console as its readers use it: from an empty node to a query that is watched, edited
 // and deleted, with the keyboard alone.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { becomes, caller, launch, openPage, patience, press, runChecks, startNode, tabTo } from './browser.mjs'
 
 const [folder] = process.argv.slice(2)
@@ -250,6 +252,37 @@ check('a table becomes a topic', async () => {
   await page.getByLabel('A file: CSV').setInputFiles({ name: 'Price list.csv', mimeType: 'text/csv', buffer: Buffer.from(table) })
   await page.getByRole('heading', { name: 'Price_list' }).waitFor()
   await page.getByRole('cell', { name: '2.80' }).waitFor()
+})
+
+check('a table with two readings gets a warning, and its advice works', async () => {
+  const load = (name) => page.getByLabel('A file: CSV').setInputFiles({ name, mimeType: 'text/csv', buffer: Buffer.from('item;qty\nA;1.204\n') })
+  await page.goto(`${node.address}/#/topics`)
+  await press(page, page.getByText('Import a file'))
+  await load('stock.csv')
+  await page.getByText(/is read as 1\.204.*if it is 1204.*decimal=,/).waitFor()
+  await page.getByRole('status').getByRole('button', { name: 'Close' }).click()
+  await page.goto(`${node.address}/#/topics`)
+  await press(page, page.getByText('Import a file'))
+  await press(page, page.getByText('How to read a table'))
+  await page.getByLabel('decimal', { exact: true }).fill(',')
+  await load('stock_again.csv')
+  await page.getByRole('cell', { name: /^1,?204$/ }).waitFor()
+})
+
+check('a saved table is the one that the command writes, and its text stays text', async () => {
+  const texts = ['=1+1', '+1', '-1', '@SUM(A1)', '\t=1', '\r=1', "'=1", "it's", ' a', 'a,"b"']
+  const rows = [...texts.map((text) => ({ '=name': text, '@timestamp': -1.5 })), { '=name': null, '@timestamp': -2, constructor: ['=1'] }]
+  await call('POST', '/broker/topics', { name: 'formulas', partitions: 1 })
+  await call('POST', '/broker/topics/formulas/produce-ndjson', rows.map((row) => JSON.stringify(row)).join('\n'))
+  await call('POST', '/queries', { name: 'formulas', source: { topic: 'formulas' } })
+  await becomes(async () => (await call('GET', '/queries/formulas/results')).rows.length, rows.length)
+  await page.goto(`${node.address}/#/queries/formulas`)
+  const [download] = await Promise.all([page.waitForEvent('download'), button('CSV').last().click()])
+  const saved = readFileSync(await download.path(), 'utf8')
+  assert.match(saved, /^'=name,@timestamp,constructor\r\n'=1\+1,-1\.5,\r\n/)
+  execFileSync(`${folder}/leat`, ['consume', 'formulas', '--to', `${folder}/formulas.csv`, '--server', node.address, '--token', 'story'])
+  assert.equal(saved, readFileSync(`${folder}/formulas.csv`, 'utf8'))
+  await call('DELETE', '/queries/formulas')
 })
 
 check('failed rows of groups stand beside the dead letters', async () => {

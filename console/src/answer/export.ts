@@ -3,15 +3,21 @@ import { columnsOf } from '../ui/rows'
 
 export type FileKind = 'csv' | 'ndjson'
 
-const text = (value: Json | undefined): string => (value === undefined || value === null ? '' : typeof value === 'string' ? value : value instanceof Exact ? value.text : inlineJson(value))
-const quoted = (cell: string): string => (/[",\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)
+// A spreadsheet would evaluate a text like =1+1, so it gets an apostrophe in front. These rules are those of
+// codecs/recordfile, which writes the files of the command and removes the apostrophe when it reads them.
+const guarded = (cell: string): string => (/^'*[=+\-@\t\r]/.test(cell) ? `'${cell}` : cell)
+const heading = (name: string): string => (/^@[\p{L}\p{Nd}_.-]*$/u.test(name) ? name : guarded(name)) // @timestamp calls no function
+
+const text = (value: Json | undefined): string => (value === undefined || value === null ? '' : typeof value === 'string' ? guarded(value) : value instanceof Exact ? value.text : inlineJson(value))
+const quoted = (cell: string): string => (/[",\r\n]|^\s|^\\\.$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)
+const line = (cells: string[]): string => `${cells.map(quoted).join(',') || '""'}\r\n` // readers skip blank lines
 
 /** The rows as the text of a file. Numbers keep all their digits. */
 export function fileOf(rows: Json[], kind: FileKind): string {
   if (kind === 'ndjson') return rows.map((row) => `${inlineJson(row)}\n`).join('')
   const columns = columnsOf(rows, Infinity)
-  const lines = rows.map((row) => (isObject(row) ? columns.map((name) => text(row[name])) : [text(row)]))
-  return [columns.length > 0 ? columns : ['value'], ...lines].map((cells) => `${cells.map(quoted).join(',')}\r\n`).join('')
+  const lines = rows.map((row) => (isObject(row) ? columns.map((name) => text(Object.hasOwn(row, name) ? row[name] : null)) : [text(row)]))
+  return [columns.length > 0 ? columns.map(heading) : ['value'], ...lines].map(line).join('')
 }
 
 /** Hands a file to the browser's downloads. */

@@ -1919,6 +1919,7 @@ export interface operations {
                         past_end?: number;
                         skipped?: number;
                         truncated: boolean;
+                        warnings?: string[];
                     };
                 };
             };
@@ -2864,10 +2865,13 @@ export interface operations {
             query?: {
                 encoding?: "b64" | "text";
                 envelope?: "0" | "1" | "false" | "true";
+                repartition?: "0" | "1" | "false" | "true";
                 file?: string;
                 text?: string;
                 null?: string;
                 decimal?: string;
+                separator?: string;
+                header_line?: number;
                 partition?: number;
                 key?: string;
                 idempotency_key?: string;
@@ -5425,6 +5429,7 @@ export interface operations {
                 content: {
                     "application/vnd.schemaregistry.v1+json": {
                         id: number;
+                        warnings?: string[];
                     };
                 };
             };

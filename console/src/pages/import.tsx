@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks'
 import { address, call, refusal, Refusal, send } from '../api/client'
-import { parseJson } from '../api/json'
+import { isObject, parseJson } from '../api/json'
 import { go, link } from '../route'
 import { may } from '../session'
 import { bytes } from '../ui/format'
-import { Problem, tell } from '../ui/parts'
+import { Problem, tell, tellWarning } from '../ui/parts'
 
 const largestFile = 16 << 20 // what a node takes by default
 
@@ -25,10 +25,14 @@ function topicFor(file: string): string {
   return plain.replace(/[^\w.-]+/g, '_').replace(/^[^a-zA-Z0-9]+/, '').slice(0, 100) || 'imported'
 }
 
+/** The parameters that say how to read a table, under the names that the warnings of the node use, each with an example. */
+const tableSettings = { separator: 'semicolon', header_line: '4', decimal: ',', text: 'zip, code', null: 'NA' }
+
 /** Sends the records of a file to the topic, or to one that is named after the file. */
 export function Import({ topic }: { topic?: string }) {
   const [progress, setProgress] = useState('')
   const [error, setError] = useState<unknown>()
+  const [settings, setSettings] = useState<Record<string, string>>({})
   const load = async (file: File) => {
     const name = topic ?? topicFor(file.name)
     setError(undefined)
@@ -36,10 +40,13 @@ export function Import({ topic }: { topic?: string }) {
     try {
       if (file.size > largestFile) throw new Error(`${file.name} has ${bytes(file.size)}, too much for one call. A terminal sends it in parts: leat produce ${name} -f '${file.name}'`)
       await provide(name)
-      const response = await send('post', address('/broker/topics/{topic}/produce-ndjson', { topic: name }, { file: file.name }), file)
+      const response = await send('post', address('/broker/topics/{topic}/produce-ndjson', { topic: name }, { file: file.name, ...settings }), file)
       const answer = parseJson(await response.text())
       if (!response.ok) throw refusal(response.status, answer)
-      tell(`${file.name} is in the topic ${name}`)
+      const done = `${file.name} is in the topic ${name}`
+      const warnings = isObject(answer) && Array.isArray(answer['warnings']) ? answer['warnings'] : []
+      if (warnings.length === 0) tell(done)
+      else tellWarning([`${done}, but it can be read in two ways:`, ...warnings, 'For the other way, import it into an empty topic, with that setting under “How to read a table”.'].join('\n'))
       go(link(['topics', name]))
     } catch (problem) {
       setError(problem)
@@ -60,6 +67,17 @@ export function Import({ topic }: { topic?: string }) {
           }}
         />
       </label>
+      <details>
+        <summary>How to read a table</summary>
+        <div class="row bottom">
+          {Object.entries(tableSettings).map(([name, example]) => (
+            <label key={name} class="field">
+              {name}
+              <input size={12} placeholder={`like ${example}`} onInput={(event) => setSettings({ ...settings, [name]: event.currentTarget.value.trim() })} />
+            </label>
+          ))}
+        </div>
+      </details>
       <p role="status">{progress}</p>
       {error !== undefined && <Problem error={error} />}
     </>

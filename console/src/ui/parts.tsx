@@ -78,12 +78,12 @@ export function Problem({ error }: { error: unknown }) {
   )
 }
 
-const toast = signal({ text: '', failed: false })
+const toast = signal<{ text: string; kind?: 'failed' | 'warned' }>({ text: '' })
 let toastTimer = 0
 
 /** A short message at the foot of the page. */
 export function tell(text: string): void {
-  toast.value = { text, failed: false }
+  toast.value = { text }
   clearTimeout(toastTimer)
   toastTimer = window.setTimeout(close, 4000)
 }
@@ -91,19 +91,25 @@ export function tell(text: string): void {
 /** Why something was not done. It stays until it is read. */
 export function tellFailure(error: unknown): void {
   clearTimeout(toastTimer)
-  toast.value = { text: error instanceof Error ? error.message : String(error), failed: true }
+  toast.value = { text: error instanceof Error ? error.message : String(error), kind: 'failed' }
 }
 
-const close = () => (toast.value = { text: '', failed: false })
+/** What is doubtful about something that was done. It stays until it is read. */
+export function tellWarning(text: string): void {
+  clearTimeout(toastTimer)
+  toast.value = { text, kind: 'warned' }
+}
+
+const close = () => (toast.value = { text: '' })
 
 export function Toast() {
-  const { text, failed } = toast.value
+  const { text, kind } = toast.value
   return (
     <div role="status" aria-live="polite">
       {text !== '' && (
-        <div class={failed ? 'toast failed' : 'toast'}>
+        <div class={kind === undefined ? 'toast' : `toast ${kind}`}>
           {text}
-          {failed && (
+          {kind !== undefined && (
             <button type="button" onClick={close}>
               Close
             </button>
