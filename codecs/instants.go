@@ -292,11 +292,11 @@ func (r Instants) spelled(s string) (ms int64, err error) {
 		if err != nil {
 			return 0, &NoInstant{Value: Excerpt(s), Reason: "has a time zone that does not exist"}
 		}
-		seconds = inZone(seconds, zone)
+		seconds = InZone(seconds, zone)
 	case r.Zone == nil:
 		return 0, &NoInstant{Value: Excerpt(s), Reason: "has no time zone, like Z or +01:00", NoZone: true}
 	default:
-		seconds = inZone(seconds, r.Zone)
+		seconds = InZone(seconds, r.Zone)
 	}
 	return seconds*1000 + int64(p.ms), nil
 }

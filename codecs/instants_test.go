@@ -267,7 +267,7 @@ func TestInZoneAgreesWithPackageTime(t *testing.T) {
 			instant := time.Unix(r.Int64N(4e9), 0).In(zone)
 			_, offset := instant.Zone()
 			local := instant.Unix() + int64(offset)
-			got := time.Unix(inZone(local, zone), 0).In(zone)
+			got := time.Unix(InZone(local, zone), 0).In(zone)
 			if !got.Equal(instant) && (got.After(instant) || got.Format(time.DateTime) != instant.Format(time.DateTime)) {
 				t.Fatalf("%s is read as %s", instant, got)
 			}

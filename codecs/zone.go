@@ -107,6 +107,20 @@ func namedZone(name string) (*time.Location, error) {
 	return zone, err
 }
 
+// LookupZone returns the time zone with an IANA name, by the current rules. It is fast also if there is none.
+func LookupZone(name string) (zone *time.Location, ok bool) {
+	if name == "" || name[0] == '+' || name[0] == '-' {
+		return nil, false
+	}
+	if _, known := zones.Load(name); !known {
+		if info, err := fs.Stat(zoneFiles(), name); err != nil || info.IsDir() {
+			return nil, false
+		}
+	}
+	zone, err := namedZone(name)
+	return zone, err == nil
+}
+
 func zoneFrom(name string, rules []byte) (*time.Location, error) {
 	zone, err := time.LoadLocationFromTZData(name, rules)
 	if err != nil {
@@ -115,10 +129,10 @@ func zoneFrom(name string, rules []byte) (*time.Location, error) {
 	return zone, nil
 }
 
-// inZone converts a local time of a time zone to Unix time. local is the number of seconds since 1970 as if the clocks
+// InZone converts a local time of a time zone to Unix time. local is the number of seconds since 1970 as if the clocks
 // showed UTC. If clocks show a time twice, the result is the first time. If they skip it, the result is the same as if
 // they had not been set forward yet.
-func inZone(local int64, zone *time.Location) int64 {
+func InZone(local int64, zone *time.Location) int64 {
 	const day = 24 * 60 * 60
 	before := offsetAt(local-day, zone)
 	t := local - before

@@ -132,7 +132,7 @@ func initcap(s string) string {
 	var b strings.Builder
 	before := ' '
 	for _, r := range s {
-		if unicode.IsLetter(before) || unicode.IsDigit(before) {
+		if !unicode.IsSpace(before) {
 			b.WriteRune(unicode.ToLower(r))
 		} else {
 			b.WriteRune(unicode.ToUpper(r))

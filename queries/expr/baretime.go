@@ -16,18 +16,10 @@ var (
 
 func isTime(path codecs.Path) bool { return path.Equal(appendTime) || path.Equal(produceTime) }
 
-// ProduceTimeName says what the bare name produce_time stands for in a record without a field of that name. In programs
-// for release 0.2 it is an ordinary field, and in those for 0.3 it is produce_time().
-type ProduceTimeName uint8
-
-// The meanings of the name.
-const (
-	// FieldOrTimeUnlessTested is FieldOrTime, unless the query tests whether the name is null. produce_time() never is,
-	// so such a query expects a field that may be missing. The append time is then not used in its place.
-	FieldOrTimeUnlessTested ProduceTimeName = iota
-	FieldOrTime                             // produce_time()
-	OnlyField                               // null
-)
+// In a record without such a field, produce_time is null in queries that release 0.2 stored, and produce_time() in
+// those of 0.3. A new query may come from a program for either release. It gets produce_time(), unless it tests whether
+// the name is null: produce_time() never is, so such a query expects a field that may be missing. The append time is
+// then not used in its place.
 
 // bareTime returns what a path for which isTime holds stands for in a record without that field.
 func (f *Fields) bareTime(path codecs.Path) dataflow.Meta {
@@ -40,10 +32,10 @@ func (f *Fields) bareTime(path codecs.Path) dataflow.Meta {
 	return dataflow.ProduceTime
 }
 
-// NoteNullTests implements FieldOrTimeUnlessTested. It has to be called for each expression that reads these records; e
-// may be nil. side is the beginning of the paths of their fields in e, such as left in a join.
+// NoteNullTests looks for tests whether produce_time is null. It has to be called for each expression that reads these
+// records; e may be nil. side is the beginning of the paths of their fields in e, such as left in a join.
 func (f *Fields) NoteNullTests(e *Expr, side ...codecs.Step) {
-	if f.ProduceTime != FieldOrTimeUnlessTested {
+	if f.Earlier() {
 		return
 	}
 	// Without a decoded field there is a schema that lacks it, so the name can only mean the time.

@@ -27,6 +27,10 @@ func (w *walker) callOf(n ast.Node) *Expr {
 	if f == nil {
 		return w.fail(n, "%s() is not available%s", name, functionHint(name))
 	}
+	if f.Earlier != nil && w.scope.Earlier() {
+		earlier := *f
+		earlier.Eval, f = f.Earlier, &earlier
+	}
 	switch name {
 	case "has":
 		return w.has(n, args)
@@ -72,7 +76,8 @@ func (w *walker) call(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 
 // prepare converts a call of a function that takes literals.
 func (w *walker) prepare(n ast.Node, args []ast.Node, e *Expr, prepare functions.Prepare) *Expr {
-	call := functions.Call{Args: make([]codecs.Value, len(args)), Rules: w.scope.Zones()}
+	call := functions.Call{Args: make([]codecs.Value, len(args)), Rules: w.scope.Zones(), Earlier: w.scope.Earlier(),
+		Warn: func(text string) { e.warnings = append(e.warnings, text) }}
 	for i, a := range e.args {
 		switch takes := e.call.Arg(i); {
 		case takes.Literal == "":

@@ -35,6 +35,7 @@ type Expr struct {
 	call  *functions.Function // opCall, opEach
 	// prepared is the function that opCall applies to the argument that is not a literal; nil for most functions.
 	prepared functions.Prepared
+	warnings []string         // opCall: about its literals
 	re       *pattern.Pattern // opMatches
 	body     *Expr            // opEach: over a batch of elements
 	more     int              // opEach: how many of args after the array are arguments of the call

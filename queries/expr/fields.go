@@ -17,9 +17,10 @@ type Fields struct {
 
 	// WithMeta allows what a record has besides its fields, such as header() and append_time(). These columns are
 	// numbered from MetaBase on.
-	WithMeta    bool
-	Meta        []dataflow.MetaColumn
-	ProduceTime ProduceTimeName
+	WithMeta bool
+	Meta     []dataflow.MetaColumn
+
+	Release Release // that stored the query
 
 	Envelope *Changes // nil unless the values are converted by the types in an envelope
 	// Row is the type of the rows in an envelope, nil if it is unknown. Unlike Format, it does not limit the fields.
@@ -29,6 +30,16 @@ type Fields struct {
 	timeTested bool    // see NoteNullTests
 }
 
+// Release is a release of Leat in which some expressions had another meaning.
+type Release uint8
+
+// The releases, newest first.
+const (
+	CurrentRelease Release = iota
+	Release03
+	Release02
+)
+
 // TimeZone implements Scope.
 func (f *Fields) TimeZone(codecs.Path) *time.Location { return f.Zone }
 
@@ -37,6 +48,9 @@ func (f *Fields) Zones() codecs.ZoneRules { return f.Rules }
 
 // Changes implements Scope.
 func (f *Fields) Changes(codecs.Path) *Changes { return f.Envelope }
+
+// Earlier implements Scope.
+func (f *Fields) Earlier() bool { return f.Release != CurrentRelease }
 
 // Field implements Scope.
 func (f *Fields) Field(path codecs.Path) (col int, kinds Kinds, err error) {

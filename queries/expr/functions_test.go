@@ -50,7 +50,7 @@ func TestEncodings(t *testing.T) {
 	checkValues(t, r, [][2]string{
 		{"toBase64('hé')", `"aMOp"`}, {"toBase64(b)", `"/wE="`}, {"fromBase64('aMOp')", `"hé"`}, {"fromBase64('_wE')", `error: "_wE" has no text in UTF-8; bytes(s, "base64") decodes it`}, {"fromBase64('a!')", `error: "a!" is no base64`},
 		{"toHex(b)", `"ff01"`}, {"fromHex('68C3A9')", `"hé"`}, {"fromHex('6')", `error: "6" is no hex`}, {"toHex(bytes('_wE', 'base64'))", `"ff01"`}, {"toHex(bytes(s[:2]))", `"68c3a9"`}, {"bytes(s, 'utf')", `error: bytes() decodes "hex" and "base64", not "utf" in "bytes(s, \"utf\")"`}, {"bytes('ff01', 'hex') == b", "true"}, {"bytes(z)", "nil"},
-		{"words('  a b\tc ')", `["a","b","c"]`}, {"words('')", "[]"}, {"initcap('the QUICK-brown 2nd')", `"The Quick-Brown 2nd"`}, {"indexOf(s, 'l', 4)", "9"}, {"indexOf(s, 'h', 1)", "-1"}, {"indexOf(s, '', 3)", "3"}, {"indexOf(s, 'd', 99)", "-1"},
+		{"words('  a b\tc ')", `["a","b","c"]`}, {"words('')", "[]"}, {"initcap('the QUICK-brown 2nd')", `"The Quick-brown 2nd"`}, {"indexOf(s, 'l', 4)", "9"}, {"indexOf(s, 'h', 1)", "-1"}, {"indexOf(s, '', 3)", "3"}, {"indexOf(s, 'd', 99)", "-1"},
 	})
 }
 
@@ -59,7 +59,7 @@ func TestTimeFormats(t *testing.T) {
 	r := row{"t": codecs.IntValue(1357035300123), "s": codecs.StringValue("1.1.2013 10:15"), "z": codecs.NullValue()}
 	checkValues(t, r, [][2]string{
 		{"format_time(t, 'yyyy-MM-dd HH:mm:ss.SSS')", `"2013-01-01 10:15:00.123"`}, {"format_time(t, 'EEEE, d MMM yy, h:mm a XXX', 'America/New_York')", `"Tuesday, 1 Jan 13, 5:15 AM -05:00"`}, {"format_time(z, 'yyyy')", "nil"},
-		{"format_time(t, \"yyyyMMdd'T'HHmmss\")", `"20130101T101500"`}, {"format_time(t, \"h 'o''clock'\")", `"10 o'clock"`}, {"format_time(t, 'yyyy_d')", `error: the format "yyyy_d" is ambiguous; separate its parts by other characters`}, {"format_time(t, 'yyyy-mmm')", "error: mmm has no meaning in a time format, which is like yyyy-MM-dd HH:mm:ss.SSS"},
+		{"format_time(t, \"yyyyMMdd'T'HHmmss\")", `"20130101T101500"`}, {"format_time(t, \"h 'o''clock'\")", `"10 o'clock"`}, {"format_time(t, 'yyyy_d')", `"2013_1"`}, {"format_time(t, 'yyyy-mmm')", "error: mmm has no meaning in a time format, which has at most 2 m in a row"},
 		{"parse_time(s, 'd.M.yyyy HH:mm', 'UTC')", "1357035300000"}, {"parse_time(s, 'd.M.yyyy HH:mm', 'Europe/Berlin')", "1357031700000"}, {"parse_time('2013-01-01 10:15 +0100', 'yyyy-MM-dd HH:mm Z')", "1357031700000"},
 		{"parse_time(s, 'yyyy-MM-dd', 'UTC')", `error: "1.1.2013 10:15" is no time in the format yyyy-MM-dd in "parse_time(s, \"yyyy-MM-dd\", \"UTC\")"`}, {"parse_time(s, 'yyyy')", `error: the format has no time zone: name it last, like parse_time(s, "dd.MM.yyyy", "Europe/Berlin")`}, {"format_time(t, s)", `error: a time format is a literal string, like "yyyy-MM-dd HH:mm"`},
 	})

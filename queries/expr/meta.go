@@ -101,7 +101,7 @@ func (f *Fields) meta(path codecs.Path) (col int, kinds Kinds, err error) {
 	default:
 		m.Of, m.Bare, kinds = f.bareTime(path), true, KindInt
 		if own, known, err := f.field(path); err == nil {
-			if known != KindAny || f.ProduceTime == OnlyField && path.Equal(produceTime) {
+			if known != KindAny || f.Release == Release02 && path.Equal(produceTime) {
 				return own, known, nil // the schema has a field of that name, or the name has no other meaning
 			}
 			m.Field, kinds = own, KindAny

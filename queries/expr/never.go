@@ -18,6 +18,17 @@ func (e *Expr) FutileComparisons() (texts []string) {
 	return texts
 }
 
+// Warnings describes what is valid in an expression but probably not meant, including its FutileComparisons.
+func (e *Expr) Warnings() []string {
+	texts := e.FutileComparisons()
+	e.visit(func(part *Expr) {
+		for _, text := range part.warnings {
+			texts = append(texts, part.String()+": "+text)
+		}
+	})
+	return texts
+}
+
 // NeverHolds reports whether a condition consists of nothing but comparisons that are never true.
 func (e *Expr) NeverHolds() bool {
 	if e.op == opAnd || e.op == opOr {

@@ -27,6 +27,8 @@ type Scope interface {
 	// Changes describes the values of a field if they may come from a source with an envelope, and otherwise returns nil.
 	// of is the zero Path if the field is not known.
 	Changes(of codecs.Path) *Changes
+	// Earlier reports whether release 0.3 or an earlier one stored the query, so that functions keep their results.
+	Earlier() bool
 }
 
 // Parse parses and checks an expression. Of the syntax that expr-lang's parser accepts, only the parts that walker

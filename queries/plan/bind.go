@@ -86,7 +86,7 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 	}
 	for i := range q.Sources {
 		b.sources[i].Zone, b.sources[i].Rules = q.Sources[i].Instants.Zone, b.bound.zones
-		b.sources[i].WithMeta, b.sources[i].ProduceTime = true, names.Dialect.produceTime()
+		b.sources[i].WithMeta, b.sources[i].Release = true, names.Dialect.release()
 		b.topic(topics, &q.Sources[i], &b.bound.sources[i])
 		b.format(ctx, names, i)
 		b.envelope(ctx, names, i)
@@ -134,10 +134,10 @@ func (b *binder) expr(n *spec.Node, text string, names expr.Scope) *expr.Expr {
 	return t
 }
 
-// examine looks at an expression that has been parsed, which may be nil. It warns about comparisons whose result no row
-// can change, and tells the sources which fields the expression tests for null.
+// examine looks at an expression that has been parsed, which may be nil. It warns about what is probably a mistake,
+// and tells the sources which fields the expression tests for null.
 func (b *binder) examine(e *expr.Expr, names expr.Scope) {
-	for _, text := range e.FutileComparisons() {
+	for _, text := range e.Warnings() {
 		if !slices.Contains(b.bound.notices, text) {
 			b.bound.notices = append(b.bound.notices, text)
 		}

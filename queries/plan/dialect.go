@@ -13,13 +13,13 @@ const (
 	Dialect02              // of queries that releases 0.1 and 0.2 stored
 )
 
-// produceTime returns what the name produce_time means in the dialect.
-func (d Dialect) produceTime() expr.ProduceTimeName {
+// release returns the release whose meaning expressions have.
+func (d Dialect) release() expr.Release {
 	switch d {
 	case Dialect02:
-		return expr.OnlyField
+		return expr.Release02
 	case Dialect03:
-		return expr.FieldOrTime
+		return expr.Release03
 	}
-	return expr.FieldOrTimeUnlessTested
+	return expr.CurrentRelease
 }

@@ -97,3 +97,17 @@ func TestFutileComparisons(t *testing.T) {
 		}
 	}
 }
+
+// TestDoubtfulFormats: a time format that is probably a mistake gets a warning.
+func TestDoubtfulFormats(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		`format_time(t, "YYYY-MM-dd")`: "the year is yyyy", `format_time(t, "[HH]")`: "are not written",
+		`parse_time(s, "MMM d", "UTC")`: "has no year", `parse_time(s, "HH", "Asia/Tokyo")`: "since midnight",
+	} {
+		warnings, problems := compileAt(t, "/select/x", text)
+		if problems != nil || len(warnings) != 1 || !strings.Contains(warnings[0], want) {
+			t.Errorf("%s: %q, %s", text, warnings, problems)
+		}
+	}
+}

@@ -82,6 +82,9 @@ func (s *joinedScope) Changes(of codecs.Path) *expr.Changes {
 	return nil
 }
 
+// Earlier implements Scope.
+func (s *joinedScope) Earlier() bool { return s.sides[0].Earlier() }
+
 // TimeZone implements Scope. Where the side is not known, it returns the zone of all sides, or nil if they have
 // different ones.
 func (s *joinedScope) TimeZone(of codecs.Path) *time.Location {

@@ -85,6 +85,9 @@ func (s *groupedScope) Changes(codecs.Path) *expr.Changes {
 // Zones implements Scope.
 func (s *groupedScope) Zones() codecs.ZoneRules { return s.rows.Zones() }
 
+// Earlier implements Scope.
+func (s *groupedScope) Earlier() bool { return s.rows.Earlier() }
+
 // Field implements Scope.
 func (s *groupedScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
 	if col, kinds, ok := s.column(path); ok {

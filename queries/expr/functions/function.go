@@ -27,6 +27,8 @@ type Function struct {
 	Elements bool
 	// Eval is a One, Two, Three, Many, Prepare or Each. It is nil if the compiler makes operators or fields of a call.
 	Eval any
+	// Earlier takes the place of Eval in queries that release 0.3 or an earlier one stored; nil = it is the same.
+	Earlier any
 	// Work is the number of steps for each byte of the arguments, in the sense of dataflow.MaxRowWork; 0 = 1.
 	Work int
 	// Type returns the type of the result for types of the arguments; nil = Result says all.
@@ -60,6 +62,10 @@ type Call struct {
 	Args  []codecs.Value   // the literals; Missing for the argument that is none
 	Zone  *time.Location   // zone of times in text that name none; nil = there is none
 	Rules codecs.ZoneRules // of the zones that the call names
+	// Earlier means that release 0.3 or an earlier one stored the query.
+	Earlier bool
+	// Warn reports something in the literals that is valid, but probably not meant.
+	Warn func(text string)
 }
 
 // ArgError is an error of Prepare for one of the arguments.

@@ -57,8 +57,10 @@ var texts = []*Function{
 		Same: true, Eval: One(reverse), Type: typeOfFirst, Doc: "the text or array backwards"},
 	{Name: "words", Args: []Arg{text("s")}, Result: KindArray, Type: listOfTexts, Eval: One(words),
 		Doc: "an array of the parts between white space"},
-	{Name: "initcap", Also: "capitalize proper", Args: []Arg{text("s")}, Result: KindText, Eval: textFunction(initcap),
-		Doc: "each word with a capital in front, otherwise in small letters"},
+	{Name: "initcap", Also: "capitalize proper", Args: []Arg{text("s")}, Result: KindText,
+		Eval:    initcap(unicode.IsSpace),
+		Earlier: initcap(func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }),
+		Doc:     "each part between white space with a capital in front, otherwise in small letters"},
 	{Name: "indexOf", Also: "instr strpos locate position charindex",
 		Args: []Arg{text("s"), text("t"), integer("from").optional()}, Result: KindInt, Eval: Three(indexOf), Doc: found},
 	{Name: "lastIndexOf", Args: []Arg{text("s"), text("t")}, Result: KindInt, Eval: position(strings.LastIndex),
@@ -165,16 +167,18 @@ func textsOf(parts iter.Seq[string]) (codecs.Value, error) {
 	return w.value(), nil
 }
 
-// initcap changes the letters of each word, which ends at any other character than a letter or a digit.
-func initcap(s string) string {
-	inside := false
-	return strings.Map(func(r rune) rune {
-		before := inside
-		if inside = unicode.IsLetter(r) || unicode.IsDigit(r); before {
-			return unicode.ToLower(r)
-		}
-		return unicode.ToUpper(r)
-	}, s)
+// initcap returns the function that gives each word a capital in front, and small letters otherwise.
+func initcap(separates func(rune) bool) One {
+	return textFunction(func(s string) string {
+		inside := false
+		return strings.Map(func(r rune) rune {
+			before := inside
+			if inside = !separates(r); before {
+				return unicode.ToLower(r)
+			}
+			return unicode.ToUpper(r)
+		}, s)
+	})
 }
 
 func reverse(x codecs.Value) (codecs.Value, error) {

@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"leat/codecs"
+	"leat/dataflow"
+	"leat/queries/expr/timepattern"
 )
 
 const (
 	literalFormat = "a time format is a literal string, like \"yyyy-MM-dd HH:mm\""
-	formats       = "text in a format with the letters of Java, as `\"dd.MM.yyyy HH:mm\"`, and back to milliseconds since 1970"
+	formats       = "text in a [format](#time-formats) such as `\"dd.MM.yyyy HH:mm\"`, and back to milliseconds since 1970"
 )
 
 var format = Arg{Name: "format", Kinds: KindText, Literal: literalFormat}
@@ -25,67 +26,16 @@ var timeFormats = []*Function{
 		Type: logical(KindInt, codecs.LogicalTimestamp)},
 }
 
-// timeLetters has the layouts of package time for the letters of Java's DateTimeFormatter.
-var timeLetters = map[string]string{
-	"yyyy": "2006", "uuuu": "2006", "yy": "06", "MMMM": "January", "MMM": "Jan", "MM": "01", "M": "1", "dd": "02",
-	"d":   "2",
-	"DDD": "002", "EEEE": "Monday", "EEE": "Mon", "E": "Mon", "HH": "15", "hh": "03", "h": "3", "mm": "04", "m": "4",
-	"ss": "05", "s": "5", "a": "PM", "XXX": "Z07:00", "XX": "Z0700", "X": "Z07", "xxx": "-07:00", "xx": "-0700",
-	"Z": "-0700",
-}
-
-// layoutOf converts a format to a layout of package time.
-func layoutOf(format string) (layout string, zoned bool, err error) {
-	probes := [...]time.Time{
-		time.Date(2001, 2, 3, 4, 5, 6, 7e6, time.UTC), time.Date(2019, 11, 23, 19, 47, 58, 123e6, time.UTC),
+// pattern compiles the format of a call, which is its second argument, and warns about what is probably a mistake.
+func (c *Call) pattern(reading bool) (*timepattern.Pattern, error) {
+	p, err := timepattern.Compile(c.Args[1].Str, c.Earlier)
+	if err != nil {
+		return nil, err
 	}
-	var want [len(probes)]string
-	add := func(part string, literal bool) {
-		layout += part
-		for i, t := range probes {
-			if literal {
-				want[i] += part
-			} else {
-				want[i] += t.Format(part)
-			}
-		}
+	for _, doubt := range p.Doubts(reading) {
+		c.Warn(doubt)
 	}
-	for rest := format; rest != ""; {
-		letter := rest[0]
-		n := len(rest) - len(strings.TrimLeft(rest, string(rest[:1])))
-		part, isLetter := rest[:n], letter|0x20 >= 'a' && letter|0x20 <= 'z'
-		rest = rest[n:]
-		known := timeLetters[part]
-		switch {
-		case letter == '\'' && n > 1:
-			add(strings.Repeat("'", n/2), true)
-			rest = strings.Repeat("'", n%2) + rest
-		case letter == '\'':
-			end := strings.Index(strings.ReplaceAll(rest, "''", "\x00\x00"), "'")
-			if end < 0 {
-				return "", false, errors.New("the format has a ' without another one")
-			}
-			add(strings.ReplaceAll(rest[:end], "''", "'"), true)
-			rest = rest[end+1:]
-		case (letter == '.' || letter == ',') && strings.HasPrefix(rest, "S"):
-			digits := len(rest) - len(strings.TrimLeft(rest, "S"))
-			add(part+strings.Repeat("0", digits), false)
-			rest = rest[digits:]
-		case known != "":
-			add(known, false)
-			zoned = zoned || letter|0x20 == 'x' || letter == 'Z'
-		case isLetter:
-			return "", false, fmt.Errorf("%s has no meaning in a time format, which is like yyyy-MM-dd HH:mm:ss.SSS", part)
-		default:
-			add(part, true)
-		}
-	}
-	for i, t := range probes {
-		if t.Format(layout) != want[i] { // a literal part reads like a layout
-			return "", false, fmt.Errorf("the format %q is ambiguous; separate its parts by other characters", format)
-		}
-	}
-	return layout, zoned, nil
+	return p, nil
 }
 
 func formatTime(c Call) (Prepared, error) {
@@ -93,8 +43,18 @@ func formatTime(c Call) (Prepared, error) {
 	if err != nil {
 		return nil, err
 	}
-	layout, _, err := layoutOf(c.Args[1].Str)
-	return applied(instants{c.Zone, cmp.Or(in, time.UTC), timeText(layout)}.of), err
+	p, err := c.pattern(false)
+	if err != nil {
+		return nil, err
+	}
+	return withFormat(c, instants{c.Zone, cmp.Or(in, time.UTC), func(t time.Time) (codecs.Value, error) {
+		if err := checkYear(t); err != nil {
+			return codecs.Value{}, err
+		}
+		var memory [64]byte
+		text, err := p.Append(memory[:0], t)
+		return codecs.StringValue(string(text)), err
+	}}.of), nil
 }
 
 func parseTime(c Call) (Prepared, error) {
@@ -102,15 +62,39 @@ func parseTime(c Call) (Prepared, error) {
 	if err != nil {
 		return nil, err
 	}
-	layout, zoned, err := layoutOf(c.Args[1].Str)
-	if in = cmp.Or(in, c.Zone); err == nil && in == nil && !zoned {
-		err = errors.New(`the format has no time zone: name it last, like parse_time(s, "dd.MM.yyyy", "Europe/Berlin")`)
+	p, err := c.pattern(true)
+	if err == nil {
+		err = p.CheckReadable()
 	}
-	return applied(func(s codecs.Value) (codecs.Value, error) {
-		t, err := time.ParseInLocation(layout, s.Str, cmp.Or(in, time.UTC))
-		if err != nil {
+	switch {
+	case err != nil:
+		return nil, err
+	case !p.HasDate() && in != nil && in.String() != "UTC":
+		c.Warn("the format has no date, so the result is milliseconds since midnight, and the zone does not change it")
+	case p.HasDate() && in == nil && c.Zone == nil && !p.HasZone():
+		return nil, errors.New(`the format has no time zone: name it last, like parse_time(s, "dd.MM.yyyy", "Europe/Berlin")`)
+	}
+	in = cmp.Or(in, c.Zone)
+	return withFormat(c, func(s codecs.Value) (codecs.Value, error) {
+		ms, err := p.Parse(s.Str, in)
+		switch {
+		case errors.Is(err, timepattern.ErrMismatch):
 			return s, fmt.Errorf("%s is no time in the format %s", codecs.Excerpt(s.Str), c.Args[1].Str)
+		case err != nil:
+			return s, fmt.Errorf("%s: %w", codecs.Excerpt(s.Str), err)
 		}
-		return codecs.IntValue(t.UnixMilli()), nil
-	}), err
+		return codecs.IntValue(ms), nil
+	}), nil
+}
+
+// withFormat is like applied, but also counts the work for each character of the format.
+func withFormat(c Call, f One) Prepared {
+	const stepsPerCharacter = 8
+	work := CallWork + stepsPerCharacter*len(c.Args[1].Str)
+	return func(b *dataflow.Batch, x codecs.Value) (codecs.Value, error) {
+		if err := b.Spend(work + len(x.Str)); err != nil {
+			return x, err
+		}
+		return f(x)
+	}
 }

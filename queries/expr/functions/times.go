@@ -152,11 +152,18 @@ func week(t time.Time) int {
 // timeText formats a time. Years outside 0 to 9999 are errors.
 func timeText(layout string) timeFunc {
 	return func(t time.Time) (codecs.Value, error) {
-		if t.Year() < 0 || t.Year() > 9999 {
-			return codecs.Value{}, fmt.Errorf("the year %d does not have four digits", t.Year())
+		if err := checkYear(t); err != nil {
+			return codecs.Value{}, err
 		}
 		return codecs.StringValue(t.Format(layout)), nil
 	}
+}
+
+func checkYear(t time.Time) error {
+	if t.Year() < 0 || t.Year() > 9999 {
+		return fmt.Errorf("the year %d does not have four digits", t.Year())
+	}
+	return nil
 }
 
 const aUnit = "date_trunc() takes its unit first, one of second, minute, hour, day, week, month, quarter, year: " +

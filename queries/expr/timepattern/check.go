@@ -1,0 +1,63 @@
+package timepattern
+
+import (
+	"errors"
+	"slices"
+)
+
+// HasDate reports whether the pattern has a part of the date other than the weekday.
+func (p *Pattern) HasDate() bool { return hasDate(p.has) }
+
+// HasZone reports whether the pattern has a time zone or an offset.
+func (p *Pattern) HasZone() bool { return p.has[offsetSeconds] || p.has[zoneName] }
+
+// CheckReadable returns an error if texts in the pattern do not determine a time.
+func (p *Pattern) CheckReadable() error {
+	has := &p.has
+	day := has[julianDay] || (has[year] || has[yearOfEra]) && (has[dayOfYear] || has[month] && has[dayOfMonth])
+	switch {
+	case day || has[weekYear] && has[weekOfYear]:
+	case has[weekYear]:
+		return errors.New("Y is the year that a week belongs to, and cannot be read without w; the year is yyyy")
+	case has[weekOfYear]:
+		return errors.New("w cannot be read without the year that the week belongs to, which is YYYY")
+	case has[weekOfMonth] && !(has[month] && has[weekday]):
+		return errors.New("W cannot be read without the month and the weekday")
+	}
+	narrow := func(it *item) bool { return it.count == 5 && it.kind == name && it.field != era && it.field != quarter }
+	if p.contains(p.items, narrow) {
+		return errors.New("a single letter does not tell which month or weekday is meant: write MMM or EEE")
+	}
+	return nil
+}
+
+// contains reports whether one of the items, or of those in their sections, passes a test.
+func (p *Pattern) contains(items []item, test func(*item) bool) bool {
+	return slices.ContainsFunc(items, func(it item) bool { return test(&it) || p.contains(it.inside, test) })
+}
+
+// Doubts describes what is valid in the pattern but probably not meant, when it is used for reading or for writing.
+func (p *Pattern) Doubts(reading bool) (texts []string) {
+	has := &p.has
+	add := func(applies bool, text string) {
+		if applies {
+			texts = append(texts, text)
+		}
+	}
+	add(has[weekYear] && !has[weekOfYear],
+		"Y is the year that the week belongs to, which differs in the last days of December; the year is yyyy")
+	add(has[dayOfYear] && has[month] && !has[dayOfMonth], "D is the day of the year; the day of the month is dd")
+	add(has[weekOfYear] || has[weekOfMonth] || p.contains(p.items, func(it *item) bool {
+		return it.field == weekday && it.kind == number
+	}), "w, W, e and c count weeks from Sunday, as in the United States; week(t) and weekday(t) follow ISO 8601")
+	if !reading {
+		add(p.contains(p.items, func(it *item) bool { return it.kind == section }),
+			"brackets mark an optional part and are not written; as text they are '[' and ']'")
+		return texts
+	}
+	add(p.HasDate() && !has[year] && !has[yearOfEra] && !has[weekYear] && !has[julianDay],
+		`the format has no year, so the times lie in the year 0; put one in front, like parse_time("2024 " + s, "yyyy …")`)
+	add((has[clockHalf] || has[halfHour]) && !has[halfOfDay] && !has[hour] && !has[clockHour],
+		"h and K count the hours of half a day, and the format has no a for AM and PM; the hour of the day is HH")
+	return texts
+}
