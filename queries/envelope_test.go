@@ -189,6 +189,21 @@ func TestTypedSteps(t *testing.T) {
 	})
 }
 
+// TestTypedSinkKey: the key of a sink is an expression like others.
+func TestTypedSinkKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{jsonChange(orderColumns, "c", "null", orders[0])})
+		m := kvManager(t, b, &fakebus.Spaces{}, "one")
+		m.create(`{"name":"q",` + changeStream + `,"select":{"due":"due"},"sink":{"kv":"ns","key":"epoch_ms(due) + due"}}`)
+		synctest.Wait()
+		if got := b.Namespace("ns"); got["1709596819787"] != `{"due":"2024-03-05"}` {
+			t.Errorf("the namespace has %v", got)
+		}
+		m.stop()
+	})
+}
+
 // TestStreamOfChanges: heartbeats are no rows, and deletions are rows only for a query that can tell them apart.
 func TestStreamOfChanges(t *testing.T) {
 	t.Parallel()

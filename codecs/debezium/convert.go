@@ -168,6 +168,7 @@ func (c *Converter) row(text []byte, t *table) []byte {
 type rewriter struct {
 	*Converter
 	src    []byte
+	from   int // where the result begins in out
 	copied int // src[:copied] has been written to out
 }
 
@@ -176,18 +177,18 @@ func (c *Converter) rewrite(text []byte, of *column) []byte {
 	if of == nil || of.form == asItIs {
 		return text
 	}
-	from, r := len(c.out), rewriter{Converter: c, src: text}
-	return r.result(from, r.value(of, jsontext.Start(text), 0))
+	r := rewriter{Converter: c, src: text, from: len(c.out)}
+	return r.result(r.value(of, jsontext.Start(text), 0))
 }
 
-// result returns the rewritten text, which begins at out[from], or the original if it is invalid or has not changed.
-func (r *rewriter) result(from, end int) []byte {
+// result returns the rewritten text, or the original if it is invalid or has not changed.
+func (r *rewriter) result(end int) []byte {
 	if end < 0 || r.copied == 0 {
-		r.out = r.out[:from]
+		r.out = r.out[:r.from]
 		return r.src
 	}
 	r.out = append(r.out, r.src[r.copied:]...)
-	return r.out[from:]
+	return r.out[r.from:]
 }
 
 // value converts the value at src[at], and returns the index after it, or -1 for invalid JSON.
@@ -213,9 +214,17 @@ func (r *rewriter) value(of *column, at, depth int) int {
 	return end
 }
 
+// Values are converted until a row has grown to growthPerRow plus growthPerByte for each of its bytes. Only a harmful
+// schema gets there, for example by declaring thousands of bits for each element of an array.
+const growthPerRow, growthPerByte = 256 << 10, 32
+
 // replace writes what the function appends in place of src[at:end], if it succeeds.
 func (r *rewriter) replace(at, end int, with func(dst []byte) ([]byte, bool)) {
-	if out, ok := with(append(r.out, r.src[r.copied:at]...)); ok {
+	if len(r.out)-r.from > growthPerRow+growthPerByte*len(r.src) {
+		return
+	}
+	r.out, r.copied = append(r.out, r.src[r.copied:at]...), at
+	if out, ok := with(r.out); ok {
 		r.out, r.copied = out, end
 	}
 }

@@ -102,6 +102,8 @@ var conversions = []struct{ schema, sent, want string }{
 	{document, `" 5 "`, `5`},
 	{document, `"{} {}"`, ``},
 	{document, `""`, ``},
+	{document, `"[1e400]"`, ``},
+	{document, `"\"\\ud800\""`, ``},
 	{bitsOf(10), `"BQI="`, `"1000000101"`},
 	{bitsOf(4), `""`, `"0000"`},
 	{bitsOf(1<<31 - 1), `"BQ=="`, `"101"`},
@@ -241,6 +243,16 @@ func TestExtendedJSON(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s: got %s, want %s", c.sent, got, c.want)
 		}
+	}
+}
+
+// TestGrowthOfRows: a schema cannot make a row grow without bounds.
+func TestGrowthOfRows(t *testing.T) {
+	t.Parallel()
+	key := `{"schema":{"type":"struct","fields":[{"field":"v",` + arrayOf(bitsOf(4096)) + `}]},"payload":{"v":[` +
+		strings.Repeat(`"",`, 2000) + `""]}}`
+	if got := debezium.NewConverter(debezium.Options{}).Key(key); len(got) > 1<<20 || jsoncodec.Valid([]byte(got)) != nil {
+		t.Errorf("a key of %d bytes becomes one of %d", len(key), len(got))
 	}
 }
 

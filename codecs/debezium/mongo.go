@@ -38,8 +38,8 @@ func (c *Converter) document(text []byte) []byte {
 	if !bytes.Contains(text, []byte(`"$`)) {
 		return text
 	}
-	from, r := len(c.out), rewriter{Converter: c, src: text}
-	return r.result(from, r.extended(jsontext.Start(text), 0))
+	r := rewriter{Converter: c, src: text, from: len(c.out)}
+	return r.result(r.extended(jsontext.Start(text), 0))
 }
 
 // extended converts the value at src[at], and returns the index after it, or -1 for invalid JSON.

@@ -64,6 +64,8 @@ func (f *Fields) checkChange(path codecs.Path) error {
 			return fmt.Errorf("%s() belongs to a record, not to the field %s", name, field)
 		case f.Envelope == nil:
 			return fmt.Errorf(`%s() reads a change from Debezium: the source needs "envelope": "debezium"`, name)
+		case !f.Envelope.Direct:
+			return fmt.Errorf(`%s() is not available here: give it a name in "select"`, name)
 		}
 	}
 	return nil

@@ -1,9 +1,11 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -59,6 +61,10 @@ func bindKey(q *spec.Query, s *sink.Sink, r *spec.Reader) {
 	row := &outputScope{members: s.Members}
 	if len(q.Sources) == 1 {
 		row.Zone = q.Sources[0].Instants.Zone
+	}
+	if slices.ContainsFunc(q.Sources, func(s spec.Source) bool { return s.Envelope != "" }) {
+		row.Zone = cmp.Or(row.Zone, time.UTC)
+		row.Envelope = &expr.Changes{Zone: row.Zone}
 	}
 	for i := range s.Keys {
 		key := &s.Keys[i]

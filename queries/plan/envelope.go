@@ -16,7 +16,8 @@ import (
 // meaning that it had in release 0.3.
 func (b *binder) envelopeOptions(i int) *debezium.Options {
 	s := &b.spec.Sources[i]
-	if s.Envelope == "" || b.bound.dialect != CurrentDialect {
+	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
+	if s.Envelope == "" || knownTo03 && b.bound.dialect != CurrentDialect {
 		return nil
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
