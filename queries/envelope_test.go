@@ -204,6 +204,20 @@ func TestTypedSinkKey(t *testing.T) {
 	})
 }
 
+// TestEditThatNamesAWrapper: groups by converted values cannot go on with values in their wrappers.
+func TestEditThatNamesAWrapper(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, nil)
+	filtered := func(filter string) *plan.Plan {
+		return querytest.Plan(t, b, `{"name":"q",`+changeStream+`,"group_by":["_id"],"aggregate":{"n":"count()"},"filter":"`+filter+`"}`)
+	}
+	for filter, want := range map[string]bool{"_id != 'b'": true, "_id['$oid'] != 'b'": false} {
+		if got := plan.KeepsState("filter", filtered("_id != 'a'"), filtered(filter)); got != want {
+			t.Errorf("%s keeps the state: %t", filter, got)
+		}
+	}
+}
+
 // TestStreamOfChanges: heartbeats are no rows, and deletions are rows only for a query that can tell them apart.
 func TestStreamOfChanges(t *testing.T) {
 	t.Parallel()

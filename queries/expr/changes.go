@@ -63,7 +63,8 @@ func (f *Fields) checkChange(path codecs.Path) error {
 			field := FieldText(codecs.NewPath(path.Steps()[:i]...))
 			return fmt.Errorf("%s() belongs to a record, not to the field %s", name, field)
 		case f.Envelope == nil:
-			return fmt.Errorf(`%s() reads a change from Debezium: the source needs "envelope": "debezium"`, name)
+			return fmt.Errorf(`%s() reads a change from Debezium: the source needs "envelope": "debezium", and a query `+
+				`that release 0.3 stored needs state=rebuild`, name)
 		case !f.Envelope.Direct:
 			return fmt.Errorf(`%s() is not available here: give it a name in "select"`, name)
 		}

@@ -47,6 +47,12 @@ func (b *binder) envelope(ctx context.Context, n Names, i int) {
 	}
 }
 
+// convertAlike reports whether two sources convert the same values. Otherwise the keys in a state would not match.
+func convertAlike(a, b Source) bool {
+	none := &debezium.Options{}
+	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept
+}
+
 // changeType returns the type of a field of a source with an envelope.
 func changeType(fields *expr.Fields, path codecs.Path) *codecs.Type {
 	within, inRow := debezium.Column(path)

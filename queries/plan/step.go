@@ -29,7 +29,7 @@ type kind struct {
 
 // KeepsState reports whether a query keeps its state when a member of its spec changes that a step describes.
 func KeepsState(member string, old, next *Plan) bool {
-	if old.Tables || next.Tables {
+	if old.Tables || next.Tables || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
 		return false
 	}
 	i := slices.IndexFunc(kinds, func(k kind) bool { return k.Name == member && k.keeps != nil })

@@ -20,6 +20,7 @@ const source: Member[] = [
   m('max_out_of_orderness', 'how far the watermark stays behind', '"${10m}"', { values: durations }),
   m('idle_timeout', 'pass over partitions silent for so long', '"${30s}"', { values: durations }),
   m('idle_advance', 'go on with the clock while all are silent', '${true}', { values: ['true', 'false'] }),
+  m('envelope', 'read the rows in the records of Kafka Connect', '"${debezium}"', { values: ['debezium', 'connect'] }),
   m('start', 'where to begin', '"${earliest}"', { values: ['earliest', 'latest'], inside: 'start' }),
   m('until', 'read to the end, then complete', '"${end}"', { values: ['end'] }),
   m('filter', 'records to read at all', '"${}"', { inside: 'condition', ...expression }),
