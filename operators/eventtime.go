@@ -16,13 +16,16 @@ const AppendTime = -1
 // EventTime sets the event time of each row, and the watermark that decides whether the row is late.
 // The watermark W(p,o) of the row at offset o of partition p is the highest event time of p before o
 // minus the delay, or the idle marker that was set for p before o, if that is higher. A row without a
-// valid event time is a dead letter and does not move the watermark.
+// valid event time is a dead letter and does not move the watermark. Neither does one that is too far ahead of its
+// append time, see tooFarAhead.
 type EventTime struct {
 	c       EventTimeConfig
 	highest []dataflow.Time
 	marks   []dataflow.Time
+	ahead   []dataflow.Time   // by partition, see AheadSince
 	misread []codecs.TimeUnit // by partition: unit that its numbers seem to have, if not the configured one
 	days    []int             // by partition: how many more of its implausible numbers may count days than may not
+	guided  bool              // see SetGuided
 	moved   func(source int, highest dataflow.Time)
 }
 
@@ -32,8 +35,10 @@ type EventTimeConfig struct {
 	Column     int
 	Instants   codecs.Instants // how the values of the column are read
 	DelayMs    int64           // max_out_of_orderness + allowed_lateness
-	MaxAheadMs int64           // how far a row may move the watermark past its append time; 0 = no limit
-	Partitions int             // of all sources
+	MaxAheadMs int64           // how far past its append time a row may be and still move the watermark; 0 = no limit
+	// CapsAhead makes a row that is further ahead count as its append time plus MaxAheadMs, as in release 0.3.
+	CapsAhead  bool
+	Partitions int // of all sources
 }
 
 // NewEventTime returns an EventTime.
@@ -41,9 +46,10 @@ func NewEventTime(c EventTimeConfig) *EventTime {
 	e := &EventTime{
 		c: c, highest: make([]dataflow.Time, c.Partitions), marks: make([]dataflow.Time, c.Partitions),
 		misread: make([]codecs.TimeUnit, c.Partitions), days: make([]int, c.Partitions),
+		ahead: make([]dataflow.Time, c.Partitions),
 	}
 	for i := range e.highest {
-		e.highest[i], e.marks[i] = dataflow.MinTime, dataflow.MinTime
+		e.highest[i], e.marks[i], e.ahead[i] = dataflow.MinTime, dataflow.MinTime, dataflow.MinTime
 	}
 	return e
 }
@@ -57,16 +63,45 @@ func (e *EventTime) Misread(source int) (as, seems codecs.TimeUnit) {
 	return e.c.Instants.Unit, e.misread[source]
 }
 
-// Highest returns the highest event time of a partition so far, limited by MaxAheadMs; MinTime before the first.
+// Highest returns the highest event time of a partition that has counted for its watermark; MinTime before the first.
 func (e *EventTime) Highest(source int) dataflow.Time { return e.highest[source] }
 
 // SetHighest restores what Highest returned at the last checkpoint.
 func (e *EventTime) SetHighest(source int, t dataflow.Time) { e.highest[source] = t }
 
-// OnMoved sets a function that is called for each batch as soon as the highest event time up to its end is known.
+// AheadSince returns the append time from which on all rows of a partition have been too far ahead; MinTime if its last
+// row was not.
+func (e *EventTime) AheadSince(source int) dataflow.Time { return e.ahead[source] }
+
+// SetAheadSince restores what AheadSince returned at the last checkpoint.
+func (e *EventTime) SetAheadSince(source int, t dataflow.Time) { e.ahead[source] = t }
+
+// tooFarAhead returns the time that counts for the watermark in place of an event time that is more than MaxAheadMs
+// after the append time. The clock of the producer is wrong, so the row counts for nothing. But a partition that has
+// only such rows must not hold back the watermark for ever: after MaxAheadMs it follows the append times, at that
+// distance.
+func (e *EventTime) tooFarAhead(source int, appended dataflow.Time) dataflow.Time {
+	if e.c.CapsAhead {
+		return appended.Plus(e.c.MaxAheadMs)
+	}
+	if e.ahead[source] == dataflow.MinTime {
+		e.ahead[source] = appended
+	}
+	if t := appended.Minus(e.c.MaxAheadMs); t >= e.ahead[source] {
+		return t
+	}
+	return dataflow.MinTime
+}
+
+// errNeedsEarlierRows is the error of a copy for a row whose effect depends on batches that other copies have.
+var errNeedsEarlierRows = errors.New("a row that is too far ahead has to be processed after the rows before it")
+
+// OnMoved sets a function that is called for each batch as soon as the highest event time up to its end is known. It is
+// for copies, see Divides.
 func (e *EventTime) OnMoved(f func(source int, highest dataflow.Time)) { e.moved = f }
 
-// Divides implements dataflow.Divisible. The copies get the highest event time before each batch by SetHighest.
+// Divides implements dataflow.Divisible. The copies get the highest event time before each batch by SetHighest. They do
+// not get AheadSince, so it has to be MinTime, and they fail at a row that would change it.
 func (e *EventTime) Divides() bool { return true }
 
 // Merge implements dataflow.Divisible.
@@ -104,6 +139,9 @@ func (e *EventTime) Mark(source int) dataflow.Time { return e.marks[source] }
 // SetMark sets an idle marker: from its next row on, the watermark of the partition is at least t.
 func (e *EventTime) SetMark(source int, t dataflow.Time) { e.marks[source] = max(e.marks[source], t) }
 
+// SetGuided decides whether only idle markers move the watermarks. Highest and Reached follow the rows in any case.
+func (e *EventTime) SetGuided(guided bool) { e.guided = guided }
+
 // Watermark returns W(p,o) for the next row of a partition. It is MinTime if there has been neither a row nor an idle
 // marker.
 func (e *EventTime) Watermark(source int) dataflow.Time {
@@ -119,7 +157,7 @@ func (e *EventTime) Reached(source int) dataflow.Time {
 }
 
 func (e *EventTime) watermark(source int, highest dataflow.Time) dataflow.Time {
-	if highest == dataflow.MinTime {
+	if highest == dataflow.MinTime || e.guided {
 		return e.marks[source]
 	}
 	return max(e.marks[source], highest.Minus(e.c.DelayMs))
@@ -131,6 +169,9 @@ func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	b.Watermarks = resize(b.Watermarks, b.Rows)
 	highest := e.highest[b.Source]
 	plain, highest := e.processPlain(b, highest)
+	if plain > 0 && e.c.MaxAheadMs > 0 {
+		e.ahead[b.Source] = dataflow.MinTime
+	}
 	w := e.watermark(b.Source, highest)
 	kept := b.Selected[:plain]
 	for _, row := range b.Selected[plain:] {
@@ -146,8 +187,14 @@ func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 				out.Dead(b, int(row), reason)
 				continue
 			}
-			if moves = read; e.c.MaxAheadMs > 0 {
-				moves = min(read, t.Plus(e.c.MaxAheadMs))
+			switch moves = read; {
+			case e.c.MaxAheadMs == 0:
+			case read <= t.Plus(e.c.MaxAheadMs):
+				e.ahead[b.Source] = dataflow.MinTime
+			case e.moved != nil && !e.c.CapsAhead:
+				return errNeedsEarlierRows
+			default:
+				moves = e.tooFarAhead(b.Source, t)
 			}
 			b.Times[row] = read
 		}
@@ -169,7 +216,7 @@ func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 // processPlain does the work of Process for the first selected rows, as long as their event times are plausible
 // integers in milliseconds. It returns their number, and the highest event time after them.
 func (e *EventTime) processPlain(b *dataflow.Batch, highest dataflow.Time) (rows int, after dataflow.Time) {
-	if unit := e.c.Instants.Unit; e.c.Column == AppendTime || unit != codecs.UnstatedUnit {
+	if unit := e.c.Instants.Unit; e.c.Column == AppendTime || unit != codecs.UnstatedUnit || e.guided {
 		return 0, highest
 	}
 	column := &b.Columns.Cols[e.c.Column]

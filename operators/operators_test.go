@@ -110,19 +110,41 @@ func TestWatermarkIsThatBeforeTheRow(t *testing.T) {
 	}
 }
 
-// TestMaxAheadBoundsTheWatermark: a row from the future moves the watermark no further than
-// max_ahead beyond its append time, and keeps its event time.
-func TestMaxAheadBoundsTheWatermark(t *testing.T) {
+// TestMaxAhead: a row from the future keeps its event time and does not move the watermark, unless its partition has
+// had no other rows for max_ahead.
+func TestMaxAhead(t *testing.T) {
 	t.Parallel()
-	i := codecs.IntValue
-	b := column(i(100), i(900), i(110))
-	b.Times = []dataflow.Time{100, 105, 111}
-	e := NewEventTime(EventTimeConfig{MaxAheadMs: 10, Partitions: 1})
-	if err := e.Process(0, b, &collector{}); err != nil {
-		t.Fatal(err)
-	}
-	if b.Times[1] != 900 || b.Watermarks[2] != 115 || e.Highest(0) != 115 {
-		t.Errorf("times %d, watermarks %d, highest %d", b.Times, b.Watermarks, e.Highest(0))
+	const base = firstPlausible
+	for name, c := range map[string]struct {
+		appended, times []dataflow.Time
+		caps            bool
+		highest         dataflow.Time
+	}{
+		"a fast clock":         {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 900}, highest: 100},
+		"among old records":    {appended: []dataflow.Time{500, 500, 500}, times: []dataflow.Time{900, 1, 900}, highest: 1},
+		"within the limit":     {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 115}, highest: 115},
+		"only fast clocks":     {appended: []dataflow.Time{100, 109, 112}, times: []dataflow.Time{900, 909, 912}, highest: 102},
+		"a right one between":  {appended: []dataflow.Time{100, 109, 112}, times: []dataflow.Time{900, 50, 912}, highest: 50},
+		"stored by an earlier": {appended: []dataflow.Time{100, 105}, times: []dataflow.Time{100, 900}, caps: true, highest: 115},
+	} {
+		for _, batch := range []int{1, len(c.times)} {
+			e := NewEventTime(EventTimeConfig{MaxAheadMs: 10, CapsAhead: c.caps, Partitions: 1})
+			for from := 0; from < len(c.times); from += batch {
+				var values []codecs.Value
+				var appended []dataflow.Time
+				for i := from; i < from+batch; i++ {
+					values, appended = append(values, codecs.IntValue(int64(base+c.times[i]))), append(appended, base+c.appended[i])
+				}
+				b := column(values...)
+				b.Times = appended
+				if err := e.Process(0, b, &collector{}); err != nil || b.Times[0] != base+c.times[from] {
+					t.Fatalf("%s: times %d, %v", name, b.Times, err)
+				}
+			}
+			if got := e.Highest(0) - base; got != c.highest {
+				t.Errorf("%s, in batches of %d: highest %d, want %d", name, batch, got, c.highest)
+			}
+		}
 	}
 }
 

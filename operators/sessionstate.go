@@ -192,3 +192,17 @@ func (a *SessionAggregate) restoreProgress(value []byte) error {
 	a.tidy()
 	return nil
 }
+
+// OldestStart returns the lowest start of the sessions that have not been emitted, MaxTime if there are none. It looks
+// at each of them.
+func (a *SessionAggregate) OldestStart() dataflow.Time {
+	oldest := dataflow.MaxTime
+	for _, s := range a.stores {
+		for i := range s.slots {
+			if s.slots[i].live {
+				oldest = min(oldest, s.slots[i].first)
+			}
+		}
+	}
+	return oldest
+}

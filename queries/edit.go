@@ -88,7 +88,7 @@ func (m *Manager) edit(ctx context.Context, q *storedQuery, e *entry, text []byt
 	if len(problems) > 0 {
 		return problems.Fault()
 	}
-	if bad := incompatible(old, next, spec.ChangedButForIdleness(q.Spec, text)); len(bad) > 0 {
+	if bad := incompatible(old, next, spec.ChangedButForPace(q.Spec, text)); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the state of the query does not fit the new spec because of %s: state=rebuild (leat query edit --rebuild) "+
 				"computes it anew",

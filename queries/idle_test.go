@@ -202,32 +202,6 @@ func TestSemantics01MarkerInBetween(t *testing.T) {
 	})
 }
 
-// TestSemantics01AllIdle: where all partitions are idle nothing moves, and the first that
-// has rows again holds the watermark.
-func TestSemantics01AllIdle(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":16,"k":"a"}`}, []string{`{"t":2,"k":"a"}`})
-		m := startManager(t, b, "one")
-		m.create(idleSpec)
-		pass(b, 3_600_000)
-		m.wantResults()
-		m.wantPartitions("16ms, 2ms holds")
-		querytest.Append(t, b, 1, `{"t":3,"k":"b"}`)
-		pass(b, 0)
-		m.wantResults()
-		m.wantPartitions("16ms, 3ms holds")
-		querytest.Append(t, b, 0, `{"t":17,"k":"a"}`)
-		pass(b, 29_000)
-		m.wantResults()
-		querytest.Append(t, b, 0, `{"t":18,"k":"a"}`)
-		pass(b, 1_000)
-		m.wantResults(firstRow, `{"k":"b","n":1,"window_start":0,"window_end":10}`)
-		m.wantPartitions("18ms holds, 18ms idle")
-		m.stop()
-	})
-}
-
 // TestSemantics01ReaderLagIsNotIdle: a partition that is held back with rows unread has
 // had no append for an hour, and still it is not idle.
 func TestSemantics01ReaderLagIsNotIdle(t *testing.T) {

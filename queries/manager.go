@@ -198,7 +198,7 @@ func (m *Manager) reconcile(ctx context.Context) error {
 // that the spec does not mean what its author intends.
 func (m *Manager) newNames(ctx context.Context) plan.Names {
 	names := m.config.names(nil, schemasOf(ctx))
-	names.Records, names.Sinks = m.config.Topics, sinkCheck{m}
+	names.Records, names.Sinks, names.Writers = m.config.Topics, sinkCheck{m}, m.runner.writers
 	return names
 }
 

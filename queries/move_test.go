@@ -97,7 +97,7 @@ func TestQueryIsDeletedWhileItMoves(t *testing.T) {
 					return append(all, b.TopicNames()...)
 				}
 				m.create(strings.Replace(liveSpec, `"q"`, `"remaining"`, 1))
-				time.Sleep(time.Minute)
+				time.Sleep(2 * time.Minute) // it warns that its window is open
 				want := stored()
 				m.create(liveSpec)
 				synctest.Wait()

@@ -35,6 +35,9 @@ func (r *progressReader) addCheckpoint(s *Status, q *storedQuery, saved *engine.
 		StateFrom: int64(saved.StateFrom), StateLogBytes: saved.StateLogBytes,
 	}
 	s.Partitions = r.partitions(plan.SourcesOf(q.spec), saved, ages)
+	if q.Paused && !saved.Completed {
+		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
+	}
 	if (q.spec.Window != nil || q.spec.Join != nil) && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
 	}
@@ -58,6 +61,19 @@ func (r *progressReader) logBytes(q *storedQuery, of output.Log) (bytes int64) {
 	return bytes
 }
 
+// deleted warns of records that have been deleted while a paused query had yet to read them.
+func (r *progressReader) deleted(partitions []PartitionStatus) (warnings spec.Warnings) {
+	for _, p := range partitions {
+		now, err := r.topics.Partition(p.Topic, p.Partition)
+		if lost := int64(now.First) - p.Offset; err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
+			warnings = append(warnings, fmt.Sprintf("%d records of topic %q, partition %d, have been deleted before the "+
+				"query has read them: when it is resumed, it fails, and after another pause it continues without them",
+				lost, p.Topic, p.Partition))
+		}
+	}
+	return warnings
+}
+
 // ahead warns of watermarks that are more than a day ahead of the log, because rows with correct
 // event times are then late.
 func (r *progressReader) ahead(partitions []PartitionStatus) (warnings spec.Warnings) {
@@ -66,7 +82,8 @@ func (r *progressReader) ahead(partitions []PartitionStatus) (warnings spec.Warn
 		if p.Watermark != nil && *p.Watermark > limit && len(warnings) < engine.MaxWarnings {
 			warnings = append(warnings, fmt.Sprintf(
 				`the watermark of topic %q, partition %d, is more than a day ahead of the log, at %s: records with `+
-					`earlier event times are late; "max_ahead" in the source bounds how far one record moves it`,
+					`earlier event times are late; add "max_ahead" to the source, so that such records do not move it, and `+
+					`rebuild the query ("leat query edit --rebuild"), because a watermark never goes back`,
 				p.Topic, p.Partition, plan.InstantText(*p.Watermark)))
 		}
 	}

@@ -14,13 +14,13 @@ import (
 	"leat/queries/sink"
 )
 
-// report says what keeps a run from advancing, and which columns it misses. It is usually empty.
+// report says what keeps a run from advancing, and what else seems to be wrong. It is usually empty.
 type report struct {
 	Waits []Wait            `json:"waits,omitempty"`
 	Error string            `json:"error,omitempty"` // why the job is being retried
 	Sinks map[string]string `json:"sinks,omitempty"` // by sinkKey: why the sink is being retried
-	// Columns has warnings about the columns in the newest changes of the sources.
-	Columns []string `json:"columns,omitempty"`
+	// Warnings are about a run that works as specified, but probably not as intended.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // sinkKey tells the sinks of all versions of a query apart.
@@ -30,12 +30,13 @@ func sinkKey(to sink.Sink) string { return string(to.Log) + " " + to.String() }
 type monitor struct {
 	query   string
 	clock   engine.Clock
-	columns atomic.Pointer[columnWatch] // nil unless a source has an envelope
+	records atomic.Pointer[recordWatch] // may be nil
 
 	mu         sync.Mutex
 	activity   engine.Activity
 	phaseSince time.Time
 	holdSince  time.Time
+	lullSince  time.Time
 	rested     bool                   // a job has had nothing to read
 	ended      bool                   // the job has completed or failed
 	err        error                  // of the last job, until another one has made progress
@@ -60,6 +61,11 @@ func (m *monitor) jobIs(a engine.Activity) {
 	defer m.mu.Unlock()
 	if a.Hold != m.activity.Hold {
 		m.holdSince = now
+	}
+	if a.Lull.Watermark != m.activity.Lull.Watermark && a.Phase == engine.Resting {
+		m.lullSince = now
+	} else if a.Phase == engine.Working {
+		a.Lull = m.activity.Lull // the job also wakes up without a new record
 	}
 	if a.Phase == engine.Committed || a.Phase == engine.Resting {
 		m.err = nil
@@ -109,7 +115,7 @@ func (m *monitor) sinkWorks(to sink.Sink) {
 }
 
 func (m *monitor) report() (r report) {
-	r.Columns = m.columns.Load().current()
+	r.Warnings = slices.Clone(m.records.Load().current())
 	now := m.clock.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -123,6 +129,9 @@ func (m *monitor) report() (r report) {
 		r.Waits = []Wait{slow}
 	case hold.Topic != "" && (held >= holdReportedAfter || hold.Stops && held >= stopReportedAfter):
 		r.Waits = []Wait{holdWait(m.query, hold)}
+	}
+	if text, ok := lullWarning(m.query, m.activity.Lull, now, now.Sub(m.lullSince)); ok && !m.ended && r.Waits == nil {
+		r.Warnings = append(r.Warnings, text)
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.sinks)) {
 		s := m.sinks[key]
@@ -168,7 +177,7 @@ func (u *runner) publish(r *queryRun) {
 		// With Frees it is also accepted on a full disk, which is one of the things to report.
 		txn := bus.Txn{Shard: r.query.Shard, Frees: true, Deletes: []string{key}}
 		var next []byte
-		if now := r.monitor.report(); len(now.Waits)+len(now.Columns) > 0 {
+		if now := r.monitor.report(); len(now.Waits)+len(now.Warnings) > 0 {
 			next = bus.EncodeDoc(reportRecord{now, r.found.Load(), u.ownerOf(r.query.ID)})
 			txn.Deletes, txn.Puts = nil, []bus.Doc{{Key: key, Value: next}}
 		}

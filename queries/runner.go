@@ -19,6 +19,7 @@ type runner struct {
 	feeds     *feeds.Cache
 	guard     *crashGuard
 	catalogue *catalogue
+	writers   *writerIndex
 
 	mu   sync.Mutex
 	runs map[string]*queryRun // by id
@@ -30,7 +31,7 @@ const feedBytes = 64 << 20
 func newRunner(c ManagerConfig, budget *engine.Budget, queries *catalogue) *runner {
 	return &runner{
 		ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
-		catalogue: queries, runs: map[string]*queryRun{},
+		catalogue: queries, runs: map[string]*queryRun{}, writers: &writerIndex{config: &c, catalogue: queries},
 	}
 }
 
@@ -166,7 +167,7 @@ func (u *runner) runJob(r *queryRun, attempt int) (err error) {
 	if err != nil {
 		return err
 	}
-	r.monitor.columns.Store(u.newColumnWatch(r.ctx, p))
+	r.monitor.records.Store(u.newRecordWatch(r.ctx, p))
 	defer func() {
 		if p := recover(); p != nil {
 			err = fault.New(fault.Internal, "internal", "query %q: %v", r.query.Name, p)
@@ -178,6 +179,7 @@ func (u *runner) runJob(r *queryRun, attempt int) (err error) {
 		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:         p, Topics: u.Topics, Docs: u.Docs, Values: u.Values, Clock: u.Clock, Options: u.Options,
 		Peers: u.peersOf(r.query), Report: r.monitor.jobIs,
-		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
+		Writers: &jobWriters{index: u.writers, reader: p, known: map[int]*writer{}},
+		Budget:  u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.ctx)
 }

@@ -206,10 +206,10 @@ func (m *Manager) addWaits(s *Status, q *storedQuery, r *queryRun, saved *engine
 		}
 	}
 	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
-	s.Warnings = append(s.Warnings, now.Columns...)
 	for _, w := range now.Waits {
 		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
 	}
+	s.Warnings = append(s.Warnings, now.Warnings...)
 	q.Crashes.describe(s, q)
 	s.Sinks, err = m.sinkStatus(q, now.Sinks)
 	for i := range s.Sinks {

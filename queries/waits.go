@@ -53,6 +53,14 @@ const checkCluster = `"leat cluster status" shows nodes that are down and shards
 // holdWait describes a partition that the query waits for.
 func holdWait(query string, h engine.Hold) Wait {
 	w := Wait{Reason: waitPartition}
+	if h.Guided {
+		w.Message = fmt.Sprintf("rows wait for event time to pass, because the query that writes topic %q may still "+
+			"write older rows", h.Topic)
+		w.Advice = fmt.Sprintf(`the status of that query shows what holds its watermark, and an "idle_timeout" there `+
+			`limits the wait; or add "idle_timeout" to the source of this one, which makes such rows late; `+
+			`"leat query edit %s" keeps the state`, query)
+		return w
+	}
 	w.Message = fmt.Sprintf("partition %d of topic %q has no records with an event time", h.Partition, h.Topic)
 	if h.Watermark != dataflow.MinTime {
 		w.Message = fmt.Sprintf("partition %d of topic %q has no new records and holds the watermark at %s",
@@ -63,16 +71,31 @@ func holdWait(query string, h engine.Hold) Wait {
 	} else {
 		w.Message = "rows wait for event time to pass, because " + w.Message
 	}
-	change := `add "idle_timeout" to the source`
-	if !h.Stops { // the others may have no new records either, and then the timeout alone closes nothing
-		change += ` (and "idle_advance": true if all partitions may be quiet)`
-	}
+	change := `add "idle_timeout" to the source that reads it`
 	if h.IdleMs > 0 {
 		change = fmt.Sprintf(`wait for the "idle_timeout" of %s, or shorten it`, spec.FormatDuration(h.IdleMs))
 	}
 	w.Advice = fmt.Sprintf(`produce a newer record to that partition, or %s; "leat query edit %s" keeps the state`,
 		change, query)
 	return w
+}
+
+// lullWarning says what will release the last rows of a query whose sources have no new records. ok is false for an
+// ordinary pause between records: as long as the clock has not passed the time at which the rows are due, or as long as
+// a query without "idle_timeout" has given other rows.
+func lullWarning(query string, l engine.Lull, now time.Time, lasted time.Duration) (text string, ok bool) {
+	overdue := int64(l.Due) < now.UnixMilli()
+	if !l.Waits || l.Idle && !l.NoRows && !overdue || !l.Idle && (!l.NoRows || !overdue || lasted < holdReportedAfter) {
+		return "", false
+	}
+	advance := `"idle_advance": true`
+	if !l.Idle {
+		advance = `"idle_timeout" and ` + advance
+	}
+	return fmt.Sprintf(`all records have been read, and the last rows wait for event time to pass %s: a newer record `+
+		`moves it on; with %s in each source it goes on with the clock ("leat query edit %s"); if no more records will `+
+		`come, "until": "end" closes all windows at once ("leat query edit %[3]s --rebuild")`,
+		plan.InstantText(int64(l.Watermark)), advance, query), true
 }
 
 // errorWait describes the error after which a job is started again.

@@ -218,16 +218,12 @@ func TestQuietPartition(t *testing.T) {
 					(before.Partitions[0].Lag > 0) != (tt.says == stopped) {
 					t.Fatalf("it waits for %+v, at %+v", w, before.Partitions)
 				}
-				added := `"idle_timeout":"5s",`
-				if strings.Contains(before.Waiting[0].Advice, "idle_advance") {
-					added += `"idle_advance":true,`
-				}
-				text = strings.ReplaceAll(text, `"event_time"`, added+`"event_time"`)
+				text = strings.ReplaceAll(text, `"event_time"`, `"idle_timeout":"5s","event_time"`)
 				if _, _, _, err := m.Edit(t.Context(), []byte(text)); err != nil {
 					t.Fatal(err)
 				}
 				pass(b, 5000)
-				if s := m.wantWait(""); s.Partitions[0].Lag > 0 || s.Rows.Out < rows-2 || s.Rows.Late > 0 {
+				if s := m.status("q"); s.Waiting != nil || s.Partitions[0].Lag > 0 || s.Rows.Out < rows-2 || s.Rows.Late > 0 {
 					t.Errorf("after the edit: %+v, at %+v", s.Rows, s.Partitions)
 				}
 			})

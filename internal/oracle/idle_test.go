@@ -83,6 +83,7 @@ func (k *markKeeper) commit(checkpoint []byte) {
 		}
 	}
 	for p, s := range all {
+		// If all partitions are idle, those without a new mark have the highest watermark, so it is their minimum too.
 		if marked[p] && (!some || s.Idle.Watermark != lowest || s.Idle.Offset != s.Offset) {
 			k.err = fmt.Errorf("partition %d got a mark that is not the minimum of those without, or not at its end: %s", p, checkpoint)
 		}

@@ -115,16 +115,24 @@ func inZone(local int64, name string) int64 {
 	return local - before
 }
 
-// moves returns the event time that counts for the watermark of partition p when a row with event time t arrives.
-func (e *evaluation) moves(p int, t, appendMs int64) int64 {
+// moves returns the event time that counts for the watermark of partition p when a row with event time t arrives;
+// ok is false if none does. A row that is too far ahead counts only if the partition has had no other rows for as long.
+func (e *evaluation) moves(p int, t, appendMs int64) (counts int64, ok bool) {
 	of := e.q.EventTime
 	if j := e.c.right(p); j != nil {
 		of = j.EventTime
 	}
-	if e.q.Ahead == 0 || of == nil {
-		return t
+	if e.q.Ahead == 0 || of == nil || t <= appendMs+e.q.Ahead {
+		delete(e.aheadSince, p)
+		return t, true
 	}
-	return min(t, appendMs+e.q.Ahead)
+	if e.aheadSince == nil {
+		e.aheadSince = map[int]int64{}
+	}
+	if _, before := e.aheadSince[p]; !before {
+		e.aheadSince[p] = appendMs
+	}
+	return appendMs - e.q.Ahead, appendMs-e.aheadSince[p] >= e.q.Ahead
 }
 
 // timeMembers returns the JSON members of a source that describe its event times.

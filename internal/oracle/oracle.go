@@ -121,6 +121,9 @@ func Evaluate(c *Case, marks ...Mark) *Outcome {
 }
 
 type evaluation struct {
+	// aheadSince has, by partition, the append time from which on all rows have been too far ahead.
+	aheadSince map[int]int64
+
 	c       *Case
 	sides   [3][]*sideRow // of a join
 	q       *Query
@@ -243,7 +246,7 @@ func (e *evaluation) row(p, offset, element int, highest *int64, marks []Mark, a
 		return highest
 	}
 	w, moved := e.watermark(p, highest, offset, marks)
-	if moves := e.moves(p, t, appendMs); highest == nil || moves > *highest {
+	if moves, ok := e.moves(p, t, appendMs); ok && (highest == nil || moves > *highest) {
 		highest = &moves
 	}
 	late := func(start, end int64) {

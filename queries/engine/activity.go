@@ -23,9 +23,20 @@ const (
 type Activity struct {
 	Phase Phase
 	Hold  Hold // zero if there is none
+	Lull  Lull // zero if there is none
 	// Settled is the last durable epoch after which the operators held back no changes and no closed windows: up to there,
 	// the results follow from all records that had been read. It is nil before the job has reached such an epoch.
 	Settled *uint64
+}
+
+// Lull describes a job that has read all records of all partitions, while rows wait for a watermark that only another
+// record can bring.
+type Lull struct {
+	Waits     bool          // false for no lull
+	Watermark dataflow.Time // of the query
+	Due       dataflow.Time // the watermark at which the newest row is written at the latest
+	Idle      bool          // all partitions are idle
+	NoRows    bool          // the query has not written a row yet
 }
 
 // Hold is a partition that has no new records and keeps the watermark of the query behind that of other partitions.
@@ -34,6 +45,7 @@ type Hold struct {
 	Partition int32
 	Watermark dataflow.Time // MinTime if it has had no record
 	IdleMs    int64         // the idle timeout of its source, 0 for none
+	Guided    bool          // only the query that writes its topic moves its watermark
 	// Stops is true if the state has become so large that the other partitions are no longer read.
 	Stops bool
 }
@@ -53,7 +65,24 @@ func (j *Job) report(phase Phase) {
 	if phase > Restoring {
 		a.Hold = j.hold()
 	}
+	if phase == Resting && a.Hold.Topic == "" {
+		a.Lull = j.lull()
+	}
 	j.reports(a)
+}
+
+// lull returns the lull of a job that has nothing to read.
+func (j *Job) lull() Lull {
+	w := j.sources.watermark()
+	waits, span := j.plan.Waits()
+	if w == dataflow.MinTime || !waits || j.emitsEarly() || j.idle.silence.applies(&j.idle) ||
+		releasableBytes(j.graph, j.endless) == 0 {
+		return Lull{}
+	}
+	return Lull{
+		Waits: true, Watermark: w, Due: j.sources.highestWatermark().Plus(span), Idle: j.idle.allIdle,
+		NoRows: j.epoch.rows.Out == 0,
+	}
 }
 
 // hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
@@ -62,10 +91,10 @@ func (j *Job) hold() (h Hold) {
 	lowest, highest := j.sources.watermark(), dataflow.MinTime
 	for i, r := range j.sources.readers {
 		w := j.sources.times[i].Watermark(i)
-		highest = max(highest, w)
+		highest = max(highest, w, j.sources.times[i].Reached(i))
 		idle := r.idleMs > 0 && r.quietAt == r.next
 		if w == lowest && !r.ready && !r.finished() && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
-			h = Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs}
+			h = Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs, Guided: r.guided}
 		}
 	}
 	if h.Topic == "" {

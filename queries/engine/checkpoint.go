@@ -7,6 +7,7 @@ import (
 	"leat/internal/bus"
 	"leat/log"
 	"leat/queries/output"
+	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
@@ -31,6 +32,9 @@ type Checkpoint struct {
 	// Advanced is the watermark up to which all windows have been emitted; absent before the first. While closing
 	// windows takes several epochs, the watermark of the sources is ahead of it.
 	Advanced *int64 `json:"advanced,omitempty"`
+	// OldestSession is the start of the oldest open session, for queries that read the topic of a sink; absent if there is
+	// no such session or sink.
+	OldestSession *int64 `json:"oldest_session,omitempty"`
 	// Steps has the progress of the plan's steps at MeasuredMs, by their names in the plan.
 	Steps      map[string]StepProgress `json:"steps,omitempty"`
 	MeasuredMs int64                   `json:"measured_ms,omitempty"`
@@ -54,6 +58,10 @@ type PartitionProgress struct {
 	Stop    *log.Offset `json:"stop,omitempty"`     // end of a bounded run
 	Highest *int64      `json:"max_time,omitempty"` // highest event time, absent before the first
 	Idle    *IdleMarker `json:"idle,omitempty"`     // absent if it never was
+	// Guided means that only idle markers move the watermark, see upstream.
+	Guided bool `json:"guided,omitempty"`
+	// AheadSince is the result of operators.EventTime.AheadSince; absent for MinTime.
+	AheadSince *int64 `json:"ahead_since,omitempty"`
 	// Again is the offset up to which the partition of a table is being read again, see readAgain; absent if it is not.
 	Again *log.Offset `json:"again_until,omitempty"`
 }
@@ -65,7 +73,7 @@ func (p *PartitionProgress) Finished() bool { return p.Stop != nil && p.Offset >
 // in the plan.
 func (p *PartitionProgress) Watermark(delayMs int64) dataflow.Time {
 	w := dataflow.MinTime
-	if p.Highest != nil {
+	if p.Highest != nil && !p.Guided {
 		w = dataflow.Time(*p.Highest).Minus(delayMs)
 	}
 	if p.Idle != nil {
@@ -80,6 +88,21 @@ func (c *Checkpoint) ClosedBefore(lengthMs int64) (start int64) {
 		return math.MinInt64
 	}
 	return int64(dataflow.Time(*c.Advanced).Minus(lengthMs))
+}
+
+// Output returns the watermark up to which the results are complete, and OldestSession or MaxTime.
+func (c *Checkpoint) Output() (watermark, oldestSession dataflow.Time) {
+	watermark, oldestSession = dataflow.MinTime, dataflow.MaxTime
+	if c.Advanced != nil {
+		watermark = dataflow.Time(*c.Advanced)
+	}
+	if w := c.Steps[plan.SinkInput].Watermark; w != nil && !c.Completed { // joins hold it back
+		watermark = min(watermark, dataflow.Time(*w))
+	}
+	if c.OldestSession != nil {
+		oldestSession = dataflow.Time(*c.OldestSession)
+	}
+	return watermark, oldestSession
 }
 
 // CheckpointKey returns the key of the checkpoint's document.

@@ -32,7 +32,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err := j.finishCommit(); err != nil {
 		return err
 	}
-	markers, err := j.idle.newMarkers(ctx)
+	markers, err := j.newMarkers(ctx)
 	if err != nil {
 		return err
 	}
@@ -131,6 +131,11 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	if t := int64(j.advanced); j.advanced != dataflow.MinTime {
 		next.Advanced = &t
 	}
+	if next.OldestSession = nil; j.sessions != nil {
+		if t := j.sessions.OldestStart(); t != dataflow.MaxTime {
+			next.OldestSession = new(int64(t))
+		}
+	}
 	now := j.clock.Now()
 	next.addSteps(j.sources.steps(j.graph), &j.epoch.steps, now.Sub(j.measured), now)
 	j.measured = now
@@ -149,9 +154,12 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 					list[p].Again = nil
 				}
 			}
-			list[p].Offset, list[p].Idle = r.covered, r.marker
+			list[p].Offset, list[p].Idle, list[p].Guided = r.covered, r.marker, r.guided
 			if t := int64(r.highest); r.highest != dataflow.MinTime {
 				list[p].Highest = &t
+			}
+			if list[p].AheadSince = nil; r.aheadSince != dataflow.MinTime {
+				list[p].AheadSince = new(int64(r.aheadSince))
 			}
 		}
 		next.Sources[i].Partitions, readers = list, readers[len(list):]

@@ -68,7 +68,7 @@ func (g *growth) withNewPartitions() ([]SourceProgress, error) {
 			if err != nil {
 				return nil, err
 			}
-			added := PartitionProgress{Offset: p.First}
+			added := PartitionProgress{Offset: p.First, Guided: s.Partitions[0].Guided}
 			if w != dataflow.MinTime {
 				added.Idle = &IdleMarker{Offset: p.First, Watermark: w}
 			}

@@ -24,7 +24,7 @@ func (h *helpers) useful() bool {
 	j, readers := h.job, h.job.sources.readers
 	return !j.once && h.rowsAlone <= 0 && len(readers) <= maxAheadPartitions &&
 		len(j.plan.Sources) == 1 && j.plan.Lookups == nil && !j.plan.Unnests && j.graph.Divides() &&
-		!h.large() && !h.tooFar() &&
+		!h.large() && !h.tooFar() && !j.sources.sequential() &&
 		slices.ContainsFunc(readers, func(r *partitionReader) bool { return r.backlog() >= j.options.Backlog }) &&
 		!h.shared() && (j.options.Workers > 1 || len(j.borrowers()) > 0)
 }

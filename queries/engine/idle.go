@@ -17,7 +17,8 @@ import (
 // to which the partition is ignored, which is the minimum over the partitions that are not idle. It is committed with
 // an epoch and takes effect after that, so a job that continues from the checkpoint sees the same marker. Later rows of
 // the partition are late if they are below it. Each epoch raises it as the other partitions move on. If all partitions
-// are idle, there is no minimum and the watermark stays, see silence.
+// are idle, the markers have the highest watermark of any partition, so that it does not matter in which order they
+// became idle. Only silence moves the watermark beyond that.
 //
 // So results depend only on the logs and the markers. Without "idle_timeout" there are no
 // markers, and no clock is read.
@@ -46,6 +47,7 @@ type idleDetector struct {
 	stateful  bool
 	nextCheck time.Time
 	silence   silence
+	allIdle   bool // at the last call of newMarkers
 }
 
 // mayIdle reports whether a partition may be ignored. A bounded run reads all partitions to their
@@ -123,9 +125,13 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
 	}
 	if active {
 		d.silence.forget()
-	} else if w, err = d.silence.watermark(ctx, d); err != nil {
-		return nil, err
+	} else {
+		if w, err = d.silence.watermark(ctx, d); err != nil {
+			return nil, err
+		}
+		w = max(w, d.highestWatermark())
 	}
+	d.allIdle = !active
 	var markers []*IdleMarker
 	for i, r := range d.readers {
 		if idle[i] && d.times[i].Watermark(i) < w {

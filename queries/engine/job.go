@@ -11,13 +11,14 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/operators"
 	"leat/queries/feeds"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
-// Config has what a job needs. Only Values, Peers, Options, Budget, Feeds, Yields and Report may be zero.
+// Config has what a job needs. Only Values, Peers, Writers, Options, Budget, Feeds, Yields and Report may be zero.
 type Config struct {
 	ID     string // of the query: names its logs and its checkpoint
 	Owner  string // unique among all jobs ever created
@@ -27,6 +28,8 @@ type Config struct {
 	Docs   Documents
 	Values Values // namespaces for lookups; nil for a plan without lookups
 	Peers  Peers  // nil = the job computes everything on this node
+	// Writers finds the queries whose sinks write the source topics; nil = there are none.
+	Writers Writers
 	// StateNumbers are the numbers of the operators in a state log that another plan has started, see
 	// dataflow.Graph.NumberState; nil = the numbers of Plan.
 	StateNumbers []int
@@ -55,6 +58,7 @@ type Job struct {
 	topics  Topics
 	values  Values
 	peers   Peers
+	writers Writers
 	clock   Clock
 	feeds   *feeds.Cache
 	options Options
@@ -73,7 +77,9 @@ type Job struct {
 	sources   *sources
 	schedule  scheduler
 	idle      idleDetector
-	workers   []*worker // as many as the largest step so far had sources
+	upstream  upstream
+	sessions  *operators.SessionAggregate // see plan.Pipeline
+	workers   []*worker                   // as many as the largest step so far had sources
 
 	helpers helpers
 
@@ -100,7 +106,7 @@ func NewJob(c Config) *Job {
 		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted, peers: c.Peers,
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store:   store{id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock},
-		reports: c.Report,
+		reports: c.Report, writers: c.Writers,
 	}
 	j.changes = changes{plan: c.Plan, clock: c.Clock}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
@@ -156,6 +162,7 @@ func (j *Job) run(ctx context.Context) error {
 				return err
 			}
 		}
+		j.upstream.check(ctx, j.large)
 		if err := j.advance(ctx); err != nil {
 			return err
 		}
@@ -209,13 +216,16 @@ func (j *Job) explainLoss(err error) error {
 // A query that has results without a watermark does not wait for a partition that has nothing to read, as long as its
 // state is far enough from its limits.
 func (j *Job) pick() ([]int, error) {
-	large := releasableBytes(j.graph, j.endless) > j.options.LeadBytes
+	large := j.large()
 	sources, err := j.schedule.pick(j.parallel, large)
 	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.hasRoom() {
 		return j.schedule.pick(j.parallel, false)
 	}
 	return sources, err
 }
+
+// large reports whether the state that watermarks release is above its soft limit.
+func (j *Job) large() bool { return releasableBytes(j.graph, j.endless) > j.options.LeadBytes }
 
 // emitsEarly reports whether rows lead to results before the watermark has passed them: the query emits changes, and
 // its rows do not wait in a join or another step.
@@ -269,6 +279,7 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	j.epoch.take(o)
 	r := j.sources.readers[source]
 	r.covered, r.highest = r.next, j.sources.times[source].Highest(source)
+	r.aheadSince = j.sources.times[source].AheadSince(source)
 	j.changes.pending = j.sources.endReadAgain(source) || j.changes.pending
 	return nil
 }
@@ -380,17 +391,17 @@ func (j *Job) finish(ctx context.Context) error {
 	return j.commit(ctx, true)
 }
 
-// rest is called when there is nothing to read. It commits new idle markers, or the size of a state that has changed
-// without any output, as when keys expire. Otherwise it waits.
+// rest is called when there is nothing to read. It commits new idle markers, or a watermark or the size of a state that
+// has changed without any output, as when keys expire. Otherwise it waits.
 func (j *Job) rest(ctx context.Context) error {
 	if err := j.store.finish(); err != nil {
 		return err
 	}
-	markers, err := j.idle.newMarkers(ctx)
+	markers, err := j.newMarkers(ctx)
 	switch {
 	case err != nil:
 		return err
-	case markers != nil, !j.options.FixedEpochs && j.stateBytes() != j.store.saved.StateBytes:
+	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()):
 		return j.commit(ctx, false)
 	}
 	return j.wait(ctx)
@@ -431,6 +442,8 @@ func (j *Job) wait(ctx context.Context) error {
 	select {
 	case <-waiting.Done():
 	case <-j.idle.timer():
+		stop()
+	case <-j.upstream.timer():
 		stop()
 	case <-j.changes.timer():
 		stop()

@@ -30,9 +30,10 @@ type partitionReader struct {
 
 	fitting int // records of a batch after dataflow.ErrLargeBatch; 0 = there is no such limit
 
-	// Progress of the current epoch: the offset after the last record, and the highest event time.
-	covered log.Offset
-	highest dataflow.Time
+	// Progress of the current epoch: the offset after the last record, and what operators.EventTime knows there.
+	covered    log.Offset
+	highest    dataflow.Time
+	aheadSince dataflow.Time
 
 	again     log.Offset // the partition of a table is being read again up to here, see readAgain; 0 = it is not
 	deletions log.Offset // Partition.Deletions when that was last checked
@@ -40,6 +41,8 @@ type partitionReader struct {
 	idleMs  int64       // idle_timeout of the source, 0 for none
 	quietAt log.Offset  // the end at which the partition was found quiet, or neverQuiet
 	marker  *IdleMarker // the last one, nil for none
+	promise *promise    // of the query that writes the topic, nil for none
+	guided  bool        // see PartitionProgress
 
 	// For the scheduler.
 	ready    bool // there are rows to read

@@ -56,6 +56,7 @@ func (j *Job) claim(ctx context.Context) error {
 	found, err := j.store.load(ctx, j.plan.Topics()...)
 	if err == nil && !found {
 		j.store.saved, err = firstCheckpoint(j.topics, j.plan)
+		j.guide(ctx, &j.store.saved)
 	}
 	if err != nil || j.store.saved.Completed {
 		return err
@@ -75,9 +76,21 @@ func (j *Job) claim(ctx context.Context) error {
 	if j.deletions, err = next.readAgain(j.plan, j.topics); err != nil {
 		return err
 	}
+	if !j.once && (!found || next.readsAgain()) {
+		for _, text := range j.plan.MissingBeginnings(j.topics, j.topics) {
+			next.Warnings = withWarning(next.Warnings, text)
+		}
+	}
 	next.Generation++
 	next.Owner = j.owner
 	return j.store.commit(ctx, next, bus.Txn{})
+}
+
+// readsAgain reports whether a partition of a table is read from its first record on once more.
+func (c *Checkpoint) readsAgain() bool {
+	return slices.ContainsFunc(c.Sources, func(s SourceProgress) bool {
+		return slices.ContainsFunc(s.Partitions, func(p PartitionProgress) bool { return p.Again != nil })
+	})
 }
 
 // skipDeleted moves the sources past deleted records, with a warning for each partition.
@@ -192,6 +205,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.schedule = scheduler{sources: j.sources, topics: j.topics, random: j.random}
 	j.idle = idleDetector{sources: j.sources, topics: j.topics, clock: j.clock, stateful: j.stateful,
 		silence: silence{holds: func() bool { return releasableBytes(j.graph, j.endless) > 0 }}}
+	j.upstream, j.sessions = j.newUpstream(), built.Sessions
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.graph.Steps()))}
 	j.output = j.newOutputBuffer(j.graph)
 	j.advanced, j.changes.pending = dataflow.MinTime, true

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"slices"
+
 	"leat/dataflow"
 	"leat/operators"
 	"leat/queries/plan"
@@ -41,6 +43,12 @@ func (s *sources) add(r *partitionReader, at PartitionProgress) {
 		r.highest = dataflow.Time(*at.Highest)
 		s.times[len(s.readers)].SetHighest(len(s.readers), r.highest)
 	}
+	if r.aheadSince = dataflow.MinTime; at.AheadSince != nil {
+		r.aheadSince = dataflow.Time(*at.AheadSince)
+		s.times[len(s.readers)].SetAheadSince(len(s.readers), r.aheadSince)
+	}
+	r.guided = at.Guided
+	s.times[len(s.readers)].SetGuided(at.Guided)
 	s.readers = append(s.readers, r)
 }
 
@@ -53,6 +61,23 @@ func (s *sources) watermark() dataflow.Time {
 		}
 	}
 	return w
+}
+
+// highestWatermark returns the maximum over all partitions.
+func (s *sources) highestWatermark() dataflow.Time {
+	w := dataflow.MinTime
+	for i, times := range s.times {
+		w = max(w, times.Watermark(i))
+	}
+	return w
+}
+
+// sequential reports whether the records of a partition have to be processed one batch after the other, because its
+// watermark depends on more than the highest event time before a batch.
+func (s *sources) sequential() bool {
+	return slices.ContainsFunc(s.readers, func(r *partitionReader) bool {
+		return r.guided || r.aheadSince != dataflow.MinTime
+	})
 }
 
 // behind returns the source that holds back the watermark, any one if all are finished.

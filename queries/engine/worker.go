@@ -213,7 +213,7 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 func (w *worker) processBatch() error {
 	j := w.job
 	times := j.sources.times[w.source]
-	highest := times.Highest(w.source)
+	highest, aheadSince := times.Highest(w.source), times.AheadSince(w.source)
 	w.output.begin(len(w.records.values))
 	maxRows := w.share.batch.rows
 	if w.share.alone {
@@ -229,6 +229,7 @@ func (w *worker) processBatch() error {
 		}
 		w.output.undo()
 		times.SetHighest(w.source, highest)
+		times.SetAheadSince(w.source, aheadSince)
 		return err
 	}
 	if err == nil {

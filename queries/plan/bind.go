@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"leat/codecs"
 	"leat/internal/bus"
@@ -49,6 +48,7 @@ type bound struct {
 	keyKinds   []expr.Kinds       // of keys
 	order      []string           // see Plan.Order
 	ambiguous  [][]expr.Ambiguity // by source
+	arrayCalls []arrayCall
 }
 
 // The members of a grouped row that every windowed query has.
@@ -107,7 +107,7 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 	}
 	b.bound.settle()
 	b.bound.arrange(names.Columns)
-	b.warn(topics)
+	b.warn(ctx, names)
 	return b.bound, nil
 }
 
@@ -131,6 +131,7 @@ func (b *binder) expr(n *spec.Node, text string, names expr.Scope) *expr.Expr {
 	}
 	b.examine(t, names)
 	b.noteAmbiguities(expr.Ambiguities(text, t), names)
+	b.noteArrayCalls(t, names, false)
 	return t
 }
 
@@ -161,12 +162,13 @@ func (b *binder) condition(f *spec.Filter, names expr.Scope, what string) *expr.
 		}
 		b.examine(e, names)
 		b.noteAmbiguities(expr.Ambiguities(f.Expr, e), names)
+		b.noteArrayCalls(e, names, false)
 	}
 	return e
 }
 
 // warn adds warnings about a valid query whose behaviour may be unexpected.
-func (b *binder) warn(topics Topics) {
+func (b *binder) warn(ctx context.Context, n Names) {
 	if b.spec.Join != nil {
 		b.warnKeys()
 		b.warnTables()
@@ -175,13 +177,7 @@ func (b *binder) warn(topics Topics) {
 	if s := b.spec.Sources; slices.ContainsFunc(s, advances) && len(slices.DeleteFunc(slices.Clone(s), advances)) > 0 {
 		b.bound.Warnings = append(b.bound.Warnings, `"idle_advance" has no effect unless all sides of the join have it`)
 	}
-	endless := b.spec.Running() && b.spec.Window.TTLMs == 0
-	waits := b.spec.Window != nil && !endless || b.spec.Join != nil && !b.spec.Tables() || b.bound.storesRows
-	for i := range b.spec.Sources {
-		if s := &b.spec.Sources[i]; waits && !s.UntilEnd && s.IdleTimeout == 0 {
-			b.warnEmpty(topics, b.bound.sources[i].topic)
-		}
-	}
+	b.warnWatermarks(ctx, n)
 	if w := b.spec.Window; b.spec.Running() && !b.spec.Changes && !b.spec.Sources[0].UntilEnd {
 		text := `without "ttl" no group ends, so no row is written; ` + changesToSee
 		if w.TTLMs > 0 {
@@ -203,28 +199,3 @@ func (b *binder) warnTables() {
 }
 
 const changesToSee = `"emit": "changes" writes the current rows`
-
-// warnEmpty warns about empty partitions, because they hold back every window.
-func (b *binder) warnEmpty(topics Topics, topic bus.Topic) {
-	var empty []string
-	for p := range topic.Partitions {
-		if part, err := topics.Partition(topic.Name, p); err == nil && part.Next == part.First {
-			empty = append(empty, fmt.Sprint(p))
-		}
-	}
-	if len(empty) > 0 {
-		noun, some := "partition", "it has one"
-		if len(empty) > 1 {
-			noun, some = "partitions", "each has one"
-		}
-		waits := "window closes"
-		if b.spec.Running() {
-			waits = "group ends"
-		} else if b.spec.Window == nil && b.bound.storesRows {
-			waits = "row is written"
-		}
-		b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(
-			`topic %q has no records in %s %s, so no %s until %s; "idle_timeout" in the source limits the wait`,
-			topic.Name, noun, strings.Join(empty, ", "), waits, some))
-	}
-}

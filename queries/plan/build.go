@@ -34,6 +34,8 @@ type Pipeline struct {
 	Decoders []codecs.FramedDecoder
 	Endless  []int           // nodes whose state no watermark releases
 	Tables   []*tables.Table // by source partition; nil for streams
+	// Sessions is the operator of sessions or of groups with "ttl", if the query has a sink to a topic; otherwise nil.
+	Sessions *operators.SessionAggregate
 }
 
 // Partitions has the number of partitions of a source, and the number that it had when the query began.

@@ -42,6 +42,8 @@ type Names struct {
 	SchemasOf []string
 	// Sinks checks the targets of new queries; nil: they are not checked.
 	Sinks SinkCheck
+	// Writers spares warnings about topics that queries write; nil: there are none.
+	Writers WriterCheck
 	// Dialect is that of the stored query.
 	Dialect Dialect
 	// StrictSessions makes each row late that is older than its watermark, even within an open session. Version 58672c28

@@ -72,8 +72,10 @@ func TestKeysThatNeverMatch(t *testing.T) {
 		return `{"topic":"` + topic + `"` + schema + `,"until":"end"}`
 	}
 	for _, c := range []struct{ left, right, warning string }{
-		{`"string"`, `"int"`, "left.k is string and right.k is number: they are never equal, so no row matches another"},
-		{`["null","boolean"]`, `["null","string"]`, "left.k is bool and right.k is string: they are never equal, so no row matches another"},
+		{`"string"`, `"int"`, "left.k is string and right.k is number: they are never equal, so no row matches another" +
+			`; to compare them as texts, write string(k) on the right in "on"`},
+		{`["null","boolean"]`, `["null","string"]`, "left.k is bool and right.k is string: they are never equal, so no row matches another" +
+			`; to compare them as texts, write string(k) on the left in "on"`},
 		{`"double"`, `"bytes"`, "left.k is number and right.k is value: they are never equal, so no row matches another"},
 		{`"int"`, `"double"`, ""}, {`["string","int"]`, `"long"`, ""}, {`["null","string"]`, `"string"`, ""}, {`"int"`, ``, ""}, {``, ``, ""},
 	} {

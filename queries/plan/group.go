@@ -137,6 +137,8 @@ func (b *binder) aggregate(a *spec.Aggregate) {
 			return
 		}
 	}
+	b.noteArrayCalls(bound.Arg, b.rows, true)
+	b.noteArrayCalls(bound.By, b.rows, true)
 	bound.AdaptToChanges()
 	if err := bound.Check(); err != nil {
 		b.Invalid(a.At, "%v", err)
@@ -204,6 +206,8 @@ func (g *groupedRows) build(b *building) error {
 	b.add("aggregate", text, op)
 	if w.Running && w.TTLMs == 0 {
 		b.Endless = append(b.Endless, b.last)
+	} else if b.plan.WritesTopic() {
+		b.Sessions, _ = op.(*operators.SessionAggregate)
 	}
 	return nil
 }

@@ -168,29 +168,6 @@ var joinKind = kind{bind: func(b *binder, _ any) {
 	}
 }}
 
-// warnKeys warns about pairs in "on" whose types can never be equal.
-func (b *binder) warnKeys() {
-	for i, j := 0, b.spec.Join; j != nil; i, j = i+1, j.Next {
-		for k, pair := range j.On {
-			var kinds [2]expr.Kinds
-			for side := range kinds {
-				if kinds[side] = b.bound.join.steps[i].kinds[side][k] &^ expr.KindNull; kinds[side]&expr.KindNumber != 0 {
-					kinds[side] |= expr.KindNumber // 1 and 1.0 are equal
-				}
-			}
-			if kinds[0] != 0 && kinds[1] != 0 && kinds[0]&kinds[1] == 0 {
-				left := pair[0].Text
-				if i == 0 {
-					left = sideText("left", left, pair[0].Expr != "")
-				}
-				b.bound.Warnings = append(b.bound.Warnings,
-					fmt.Sprintf("%s is %s and %s is %s: they are never equal, so no row matches another",
-						left, kinds[0], sideText(j.As, pair[1].Text, pair[1].Expr != ""), kinds[1]))
-			}
-		}
-	}
-}
-
 // sideText returns the name, for messages, of a field of a side or of an expression over its rows.
 func sideText(side, text string, isExpr bool) string {
 	if isExpr {

@@ -107,5 +107,10 @@ func (n Names) CompileSpec(ctx context.Context, q *spec.Query) (*Plan, spec.Warn
 	if !n.PresentTypes {
 		warnings = append(warnings, n.notice(ctx, bound)...)
 	}
-	return newPlan(bound), warnings, nil
+	p := newPlan(bound)
+	if n.Records != nil && !n.PresentTypes {
+		values, _ := p.noticeValues(ctx, n.lastValues, true)
+		warnings = slices.Concat(warnings, values, p.MissingBeginnings(n.Topics, n.Records))
+	}
+	return p, warnings, nil
 }

@@ -152,7 +152,7 @@ func LastRecords(topics Topics, name string, records int64) (map[int32]log.Offse
 	return start, nil
 }
 
-// NoticeNames returns warnings about names in the query that the given records of its topics do not have.
+// NoticeNames returns warnings about names and values that the query expects and the given records do not have.
 func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]byte) (warnings spec.Warnings) {
 	b := p.bound
 	for i := range b.sources {
@@ -165,5 +165,6 @@ func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]b
 			warnings = append(warnings, b.noticeColumns(i, first)...)
 		}
 	}
-	return warnings
+	values, _ := p.noticeValues(ctx, records, false)
+	return append(warnings, values...)
 }

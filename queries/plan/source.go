@@ -32,7 +32,7 @@ type Source struct {
 	EventTime         int               // column, -1 = append time
 	Instants          codecs.Instants   // format of event times
 	MaxOutOfOrderness int64
-	MaxAhead          int64 // how far a record may move the watermark past its append time; 0 = no limit
+	MaxAhead          int64 // how far past its append time a record may be and still move the watermark; 0 = no limit
 	AllowedLateness   int64
 	IdleTimeout       int64 // 0 = partitions are never treated as idle
 	IdleAdvance       bool  // event time advances with the clock while all partitions are idle
@@ -250,6 +250,7 @@ func (s *Source) buildTimes(b *building, partitions int) {
 	delay := s.WatermarkDelay()
 	times := operators.NewEventTime(operators.EventTimeConfig{
 		Column: column, Instants: s.Instants, DelayMs: delay, MaxAheadMs: s.MaxAhead, Partitions: b.total,
+		CapsAhead: b.plan.bound.dialect != CurrentDialect,
 	})
 	for range partitions {
 		b.Times = append(b.Times, times)

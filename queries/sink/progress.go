@@ -19,6 +19,8 @@ type Progress struct {
 	Done     log.Offset // every row before it has been written for good, or skipped
 	Skipped  int64      // rows before Done
 	LastSkip *Skip
+	// Partitions is the number of the partitions of a topic that are written to; 0 for other targets.
+	Partitions int32
 }
 
 // ProgressShard returns the shard of the document with the progress of a sink.
@@ -40,12 +42,14 @@ func LoadProgress(docs interface {
 	}
 	// The documents of all kinds have these members: one of the first two, and the others if a row was skipped.
 	d, err := bus.DecodeDoc[struct {
-		Next     log.Offset `json:"next"`
-		From     log.Offset `json:"from"`
-		Skipped  int64      `json:"skipped"`
-		LastSkip *Skip      `json:"last_skip"`
+		Next       log.Offset `json:"next"`
+		From       log.Offset `json:"from"`
+		Skipped    int64      `json:"skipped"`
+		LastSkip   *Skip      `json:"last_skip"`
+		Partitions int32      `json:"partitions"`
 	}](doc)
-	return Progress{Done: max(d.Next, d.From), Skipped: d.Skipped, LastSkip: d.LastSkip}, true, err
+	p = Progress{Done: max(d.Next, d.From), Skipped: d.Skipped, LastSkip: d.LastSkip, Partitions: d.Partitions}
+	return p, true, err
 }
 
 // save writes a document together with t. It fails if the document has another version by now, so that only one of

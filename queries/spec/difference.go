@@ -24,15 +24,18 @@ func Differences(a, b []byte) []string {
 // of Differences.
 func ChangedMembers(a, b []byte) []string { return changedMembers(a, b, false) }
 
-// ChangedButForIdleness is like ChangedMembers, but ignores "idle_timeout" and "idle_advance" in the sources. They only
-// decide about future idle markers, so the state of a query does not depend on them.
-func ChangedButForIdleness(a, b []byte) []string { return changedMembers(a, b, true) }
+// ChangedButForPace is like ChangedMembers, but ignores paceMembers in the sources.
+func ChangedButForPace(a, b []byte) []string { return changedMembers(a, b, true) }
 
-func changedMembers(a, b []byte, anyIdleness bool) (names []string) {
+// paceMembers only decide how the watermark moves from now on. It never goes back when they change, so the state of a
+// query does not depend on them.
+var paceMembers = []string{"idle_timeout", "idle_advance", "max_ahead"}
+
+func changedMembers(a, b []byte, anyPace bool) (names []string) {
 	left, _ := readDocument(a)
 	right, _ := readDocument(b)
 	for _, m := range left.root.Children {
-		d := differences{anyIdleness: anyIdleness && (m.Name == "source" || m.Name == "join")}
+		d := differences{anyPace: anyPace && (m.Name == "source" || m.Name == "join")}
 		if d.compare(m, right.root.Member(m.Name)); d.pointers != nil {
 			names = append(names, m.Name)
 		}
@@ -46,12 +49,12 @@ func changedMembers(a, b []byte, anyIdleness bool) (names []string) {
 }
 
 type differences struct {
-	pointers    []string
-	anyIdleness bool // the members of sources about idle partitions may differ
+	pointers []string
+	anyPace  bool // paceMembers may differ
 }
 
 func (d *differences) add(n *Node) {
-	if d.anyIdleness && (n.Name == "idle_timeout" || n.Name == "idle_advance") && n.Parent.Member("topic") != nil {
+	if d.anyPace && slices.Contains(paceMembers, n.Name) && n.Parent.Member("topic") != nil {
 		return
 	}
 	if len(d.pointers) < maxDifferences {

@@ -11,9 +11,9 @@ import (
 	"leat/queries/spec"
 )
 
-// columnWatch compares a running query with the newest changes of its sources that have an envelope, so that its status
-// warns for as long as the table lacks a column. It is safe for concurrent use.
-type columnWatch struct {
+// recordWatch compares a running query with the newest records of its sources, so that its status warns for as long as
+// a table lacks a column, or values have the wrong kind. It is safe for concurrent use.
+type recordWatch struct {
 	ctx   context.Context // of the run
 	names plan.Names
 	plan  *plan.Plan
@@ -21,21 +21,22 @@ type columnWatch struct {
 	mu       sync.Mutex
 	end      log.Offset // sum of the ends of the partitions when warnings was set
 	warnings spec.Warnings
+	settled  bool // the kinds of values have been found right, see plan.Names.NoticeValues
 }
 
-// newColumnWatch returns nil if no source of the query has an envelope.
-func (c *ManagerConfig) newColumnWatch(ctx context.Context, p *plan.Plan) *columnWatch {
-	if !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
+// newRecordWatch returns nil if no record can lead to a warning.
+func (c *ManagerConfig) newRecordWatch(ctx context.Context, p *plan.Plan) *recordWatch {
+	if !p.ExpectsKinds() && !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
 		return nil
 	}
-	return &columnWatch{ctx: ctx, names: plan.Names{Topics: c.Topics, Records: c.Topics}, plan: p}
+	return &recordWatch{ctx: ctx, names: plan.Names{Topics: c.Topics, Records: c.Topics}, plan: p}
 }
 
 // schemaWait is how long a status waits for a schema that this node does not have yet.
 const schemaWait = time.Second
 
 // current returns the warnings. It reads records only if the sources have grown since the last call. w may be nil.
-func (w *columnWatch) current() spec.Warnings {
+func (w *recordWatch) current() spec.Warnings {
 	if w == nil {
 		return nil
 	}
@@ -53,8 +54,12 @@ func (w *columnWatch) current() spec.Warnings {
 	if end != w.end {
 		ctx, cancel := context.WithTimeout(w.ctx, schemaWait)
 		defer cancel()
+		var values spec.Warnings
+		if !w.settled {
+			values, w.settled = w.names.NoticeValues(ctx, w.plan)
+		}
 		if warnings := w.names.NoticeChanges(ctx, w.plan); ctx.Err() == nil {
-			w.end, w.warnings = end, warnings
+			w.end, w.warnings = end, append(warnings, values...)
 		}
 	}
 	return w.warnings

@@ -1,0 +1,273 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/dataflow"
+	"leat/log"
+)
+
+// A topic that the sink of another query writes has partitions with few rows or none, and they would hold back the
+// watermark. But that query, the writer, knows what is still to come. So the job gives such a partition an idle marker
+// without any timeout, in three steps:
+//
+//  1. It asks the writer for the earliest event time of the rows that it has yet to compute, and how many it has
+//     computed. No marker is higher than the event times that the job has seen in the topic.
+//  2. When the sink has written these rows, it notes the end of the partition.
+//  3. When it has read up to there, the marker is valid. It is committed like any other.
+//
+// If the rows in a partition are not in the order of their event times, the source is guided: only these markers move
+// its watermark. That is decided when the query starts. It ends for good when the writer is gone or the state has
+// become large, so the watermark never goes back.
+
+// Writers finds the queries that write the topics of a job.
+type Writers interface {
+	// Writer returns the only writer of the topic of a source; nil if there is none. The result is the same value as long
+	// as the writer is not changed.
+	Writer(ctx context.Context, source int) (Writer, error)
+}
+
+// Writer is a query whose sink writes the topic of a source.
+type Writer interface {
+	// Unordered is that of plan.Upstream.
+	Unordered() bool
+	// Earliest returns, by partition, a lower bound of the event times of the rows that the writer has yet to compute. It
+	// is MaxTime where they are not older than the rows that it has computed for any partition.
+	Earliest(ctx context.Context, partitions int) ([]dataflow.Time, error)
+	// Computed returns a number of rows that includes all that were computed before the call.
+	Computed(ctx context.Context) (log.Offset, error)
+	// Written reports whether so many rows are in the topic and visible to local reads.
+	Written(ctx context.Context, rows log.Offset) (bool, error)
+}
+
+// The time between two questions to a writer. It grows while the answers do not change anything.
+const (
+	minWriterCheck = 200 * time.Millisecond
+	maxWriterCheck = 2 * time.Second
+)
+
+// upstream follows the writers of the sources of a job.
+type upstream struct {
+	*sources
+	writers Writers // nil: none are followed
+	topics  Topics
+	clock   Clock
+	links   []link
+
+	read     log.Offset // sum of the offsets of all readers at the last check
+	waiting  bool       // a writer may have news even if no record arrives
+	interval time.Duration
+	next     time.Time
+}
+
+// link connects the partitions of a source to their writer.
+type link struct {
+	source   int // in the plan
+	from, to int // its readers
+	writer   Writer
+	bounds   []dataflow.Time // by partition, after step 1; nil before
+	rows     log.Offset      // that have to be written for bounds
+}
+
+// promise says that no row of a partition from an offset on is older than a watermark.
+type promise struct {
+	from      log.Offset
+	watermark dataflow.Time
+}
+
+// followsWriter reports whether a source takes markers from a writer. With "idle_timeout" the user decides instead.
+// Groups without end wait for nothing, but a query that reads their topic waits for their watermark.
+func (j *Job) followsWriter(source int) bool {
+	waits, _ := j.plan.Waits()
+	waits = waits || j.plan.Window != nil && !j.plan.Tables
+	return j.writers != nil && waits && j.plan.Sources[source].IdleTimeout == 0
+}
+
+// guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
+// user has said how far rows are out of order.
+func (j *Job) guide(ctx context.Context, first *Checkpoint) {
+	for i := range first.Sources {
+		if !j.followsWriter(i) || j.plan.Sources[i].WatermarkDelay() > 0 {
+			continue
+		}
+		w, _ := j.writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
+		for p := range first.Sources[i].Partitions {
+			first.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
+		}
+	}
+}
+
+func (j *Job) newUpstream() upstream {
+	u := upstream{sources: j.sources, writers: j.writers, topics: j.topics, clock: j.clock, read: -1}
+	from := 0
+	for i, s := range j.store.saved.Sources {
+		l := link{source: i, from: from, to: from + len(s.Partitions)}
+		if from = l.to; j.followsWriter(i) {
+			u.links = append(u.links, l)
+		} else {
+			u.release(&l)
+		}
+	}
+	return u
+}
+
+// release lets the rows of a source move its watermark.
+func (u *upstream) release(l *link) {
+	for i := l.from; i < l.to; i++ {
+		u.readers[i].guided = false
+		u.times[i].SetGuided(false)
+	}
+}
+
+func (u *upstream) position() (sum log.Offset) {
+	for _, r := range u.readers {
+		sum += r.next
+	}
+	return sum
+}
+
+// check takes the next steps for all sources, if it is time. large says that the state should not grow any further.
+// After an error, a source waits for its partitions as if it had no writer, until the next check.
+func (u *upstream) check(ctx context.Context, large func() bool) {
+	if u.links == nil {
+		return
+	}
+	if u.position() != u.read && u.interval > minWriterCheck {
+		u.next, u.interval = u.next.Add(minWriterCheck-u.interval), minWriterCheck
+	}
+	if u.clock.Now().Before(u.next) {
+		return
+	}
+	u.waiting, u.interval = false, min(max(2*u.interval, minWriterCheck), maxWriterCheck)
+	if at := u.position(); at != u.read {
+		u.read, u.interval = at, minWriterCheck
+	}
+	for i := range u.links {
+		l := &u.links[i]
+		if u.readers[l.from].guided && large() {
+			u.release(l)
+		}
+		if err := u.follow(ctx, l); err != nil {
+			u.waiting = true
+		}
+	}
+	u.next = u.clock.Now().Add(u.interval)
+}
+
+// follow takes steps 1 and 2 for a source.
+func (u *upstream) follow(ctx context.Context, l *link) error {
+	seen := dataflow.MinTime
+	for i := l.from; i < l.to; i++ {
+		seen = max(seen, u.times[i].Reached(i))
+	}
+	if !u.gains(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
+		return nil
+	}
+	w, err := u.writers.Writer(ctx, l.source)
+	if err != nil {
+		return err
+	}
+	if w != l.writer {
+		l.writer, l.bounds = w, nil
+	}
+	if w == nil {
+		u.release(l)
+		return nil
+	}
+	u.waiting = true
+	ctx, stop := context.WithTimeout(ctx, maxWriterCheck) // the shard of the writer may have no leader
+	defer stop()
+	if l.bounds == nil {
+		bounds, err := w.Earliest(ctx, l.to-l.from)
+		for p := range bounds {
+			bounds[p] = min(bounds[p], seen)
+		}
+		if err != nil || !u.gains(l, bounds) {
+			return err
+		}
+		if l.rows, err = w.Computed(ctx); err != nil {
+			return err
+		}
+		l.bounds, u.interval = bounds, minWriterCheck
+	}
+	if written, err := w.Written(ctx, l.rows); err != nil || !written {
+		return err
+	}
+	return u.noteEnds(l)
+}
+
+// gains reports whether bounds would raise the watermark of a partition of a source.
+func (u *upstream) gains(l *link, bounds []dataflow.Time) bool {
+	for p, bound := range bounds {
+		if i := l.from + p; !u.readers[i].finished() && bound > u.times[i].Watermark(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// noteEnds takes step 2. A reader keeps a promise that it has not reached yet, so that it gets there although the
+// partition grows.
+func (u *upstream) noteEnds(l *link) error {
+	for p, bound := range l.bounds {
+		r := u.readers[l.from+p]
+		if r.promise != nil && r.next < r.promise.from {
+			continue
+		}
+		at, err := u.topics.Partition(r.topic, r.partition)
+		if err != nil {
+			return err
+		}
+		r.promise = &promise{from: at.Next, watermark: bound}
+	}
+	l.bounds = nil
+	return nil
+}
+
+// addMarkers takes step 3: it adds markers to those of idleDetector.newMarkers. A partition that has more records gets
+// none unless it is guided, because a pool may already have judged these records by the marker before.
+func (u *upstream) addMarkers(markers []*IdleMarker) ([]*IdleMarker, error) {
+	for i, r := range u.readers {
+		if r.promise == nil || r.next < r.promise.from || r.promise.watermark <= u.times[i].Watermark(i) {
+			continue
+		}
+		at, err := u.topics.Partition(r.topic, r.partition)
+		if err != nil {
+			return nil, err
+		}
+		if at.Next > r.next && !r.guided {
+			continue
+		}
+		if markers == nil {
+			markers = make([]*IdleMarker, len(u.readers))
+		}
+		markers[i] = &IdleMarker{Offset: r.next, Watermark: r.promise.watermark}
+	}
+	return markers, nil
+}
+
+// timer fires when the next check is due while there is nothing to read; nil if none is needed.
+func (u *upstream) timer() <-chan time.Time {
+	if u.links == nil || !u.waiting && u.position() == u.read {
+		return nil
+	}
+	return u.clock.After(max(0, u.next.Sub(u.clock.Now())))
+}
+
+// newMarkers returns the markers to commit with the next epoch, like idleDetector.newMarkers.
+func (j *Job) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
+	markers, err := j.idle.newMarkers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return j.upstream.addMarkers(markers)
+}
+
+// owesWatermark reports whether the watermark has moved without any output since the last checkpoint, from which the
+// readers of the query's topic learn it.
+func (j *Job) owesWatermark() bool {
+	saved := j.store.saved.Advanced
+	return j.advanced != dataflow.MinTime && (saved == nil || *saved < int64(j.advanced)) && j.plan.WritesTopic()
+}

@@ -1,0 +1,93 @@
+package plan
+
+import (
+	"fmt"
+
+	"leat/internal/bus"
+	"leat/log"
+	"leat/queries/output"
+	"leat/queries/spec"
+)
+
+// MissingBeginnings returns a warning for each table that lacks rows if it is read from its start now. Compaction loses
+// no rows, and leaves the first offset of a partition as it is.
+func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings spec.Warnings) {
+	const missing = "so the table lacks the rows that have not changed since"
+	for i := range p.Sources {
+		s, ttl := &p.Sources[i], p.tableTTL(i)
+		if !p.Tables && ttl == 0 {
+			continue
+		}
+		topic, _ := topics.Topic(s.Topic)
+		deleted, skipped := false, false
+		for number := range topic.Partitions {
+			at, err := topics.Partition(s.Topic, number)
+			if err != nil {
+				continue
+			}
+			kept := keptRecords{records, s.Topic, at}
+			deleted = deleted || at.First > 0 && (p.Tables || !kept.span(ttl))
+			skipped = skipped || kept.beginBefore(s.Start)
+		}
+		left := p.Sources[0].Start
+		switch {
+		case s.Start.Kind == spec.StartTimestamp && left.Kind == spec.StartTimestamp &&
+			left.Timestamp-s.Start.Timestamp >= ttl: // the earlier rows have expired
+		case skipped:
+			warnings = append(warnings, fmt.Sprintf(`"start" skips records of topic %q, %s; leave it out for a table`,
+				s.Topic, missing))
+		case deleted:
+			warnings = append(warnings, fmt.Sprintf(`the first records of topic %q have been deleted, %s; produce all `+
+				`rows again, and make the topic a compacted one, so that it keeps them: "leat topic retention %[1]s `+
+				`--cleanup compact"`, s.Topic, missing))
+		}
+	}
+	return warnings
+}
+
+// tableTTL returns how long the rows of a table on the right of a stream's join are valid, 0 for other sources.
+func (p *Plan) tableTTL(source int) (ms int64) {
+	if source == 0 || p.Tables || !p.bound.join.steps[source-1].spec.Table {
+		return 0
+	}
+	return p.bound.join.steps[source-1].spec.BeforeMs
+}
+
+// keptRecords are the records that a partition still has.
+type keptRecords struct {
+	output.Reader
+	topic string
+	at    bus.Partition
+}
+
+// span reports whether they were appended over at least so many ms.
+func (k keptRecords) span(ms int64) bool {
+	first, ok := k.timeAt(k.at.First)
+	last, _ := k.timeAt(k.at.Next - 1)
+	return ok && last-first >= ms
+}
+
+// beginBefore reports whether some of them are before a start.
+func (k keptRecords) beginBefore(start spec.Start) bool {
+	switch start.Kind {
+	case spec.StartLatest:
+		return k.at.Next > k.at.First
+	case spec.StartOffset:
+		return start.Offsets[k.at.Partition] > k.at.First
+	case spec.StartTimestamp:
+		first, ok := k.timeAt(k.at.First)
+		return ok && first < start.Timestamp
+	}
+	return false
+}
+
+// timeAt returns the append time of the first record from an offset on.
+func (k keptRecords) timeAt(offset log.Offset) (ms int64, ok bool) {
+	frames, err := k.Read(k.topic, k.at.Partition, offset, 1, nil)
+	if err != nil {
+		return 0, false
+	}
+	cursor := frames.Records(offset)
+	r, ok := cursor.Next()
+	return r.TimeMs, ok
+}
