@@ -66,6 +66,16 @@ func MetaKinds(path codecs.Path) Kinds {
 	return 0
 }
 
+// MetaLogical returns what the values of a header or an attribute of a record stand for.
+func MetaLogical(path codecs.Path) codecs.Logical {
+	for _, step := range path.Steps() {
+		if a := attributeAt(step); a != nil && (a.of == dataflow.AppendTime || a.of == dataflow.ProduceTime) {
+			return codecs.LogicalTimestamp
+		}
+	}
+	return codecs.NoLogical
+}
+
 // Place returns the final index of a column. The columns of Fields.Meta come after those of the fields.
 func (f *Fields) Place(col int) int {
 	if col < MetaBase {

@@ -36,7 +36,6 @@ func sinksOf(q *spec.Query, r *spec.Reader) (sinks []sink.Sink) {
 		}
 		taken[to.Topic] = true
 		s := sink.Sink{Log: of, Target: to, Members: OutputMembers(q)}
-		s.NullKeys = q.Window != nil || q.Tables()
 		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables())
 		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables()
 		bindKey(q, &s, r)

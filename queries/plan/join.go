@@ -107,7 +107,7 @@ func (s *joinedScope) typeOf(path codecs.Path) *codecs.Type {
 	steps := path.Steps()
 	side := slices.Index(s.names, steps[0].Member)
 	if side < 0 {
-		return codecs.ScalarType(codecs.Kinds(codecs.Int)) // a bound of the window
+		return instantType() // a bound of the window
 	}
 	// The side may have no matching row.
 	return typeIn(s.sides[side], codecs.NewPath(steps[1:]...)).With(codecs.Kinds(codecs.Null))

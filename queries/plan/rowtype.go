@@ -70,14 +70,14 @@ func typeIn(rows expr.Scope, path codecs.Path) *codecs.Type {
 func typeAt(format codecs.Format, path codecs.Path) *codecs.Type {
 	meta := expr.IsMeta(path)
 	if kinds := expr.MetaKinds(path); kinds != 0 {
-		return codecs.ScalarType(kinds.Set())
+		return &codecs.Type{Kinds: kinds.Set(), Logical: expr.MetaLogical(path)}
 	}
 	if format == nil {
 		return codecs.UnknownType()
 	}
 	t, err := format.TypeAt(path)
 	if err != nil && meta { // the append time
-		return codecs.ScalarType(codecs.Kinds(codecs.Int))
+		return instantType()
 	}
 	if err != nil {
 		return codecs.UnknownType() // a problem already
@@ -104,13 +104,13 @@ func (b *binder) groupedType(col int) *codecs.Type {
 		return b.fieldType(b.spec.GroupBy[col].Path)
 	}
 	if col -= len(b.bound.keys); col >= len(b.bound.aggregates) {
-		return windowBoundType()
+		return instantType() // a bound of the window
 	}
 	return b.bound.aggregates[col].Type(b.columnTypes(false))
 }
 
-// windowBoundType returns the type of window_start and window_end.
-func windowBoundType() *codecs.Type {
+// instantType returns the type of milliseconds since 1970, such as the bounds of a window.
+func instantType() *codecs.Type {
 	return &codecs.Type{Kinds: codecs.Kinds(codecs.Int), Logical: codecs.LogicalTimestamp}
 }
 

@@ -3,6 +3,7 @@ package sink
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,8 +13,7 @@ import (
 
 // tableShape is what the catalog of Postgres says about a table.
 type tableShape struct {
-	text string // the answer to describeTable; it changes whenever anything else here does
-
+	Version string // see tableVersion
 	Name    string // without the schema; "" if the table is missing
 	Kind    string // relkind of pg_class
 	Comment string
@@ -58,7 +58,16 @@ type uniqueIndex struct {
 	Referenced             bool // by a foreign key
 }
 
-const describeTable = `select coalesce((select json_build_object(
+// tableVersion is an expression for a text that changes whenever the table c is altered or replaced: each change of a
+// row in the catalog gives it another xmin. It takes a fraction of the time that describeTable does.
+const tableVersion = `concat(c.oid, ' ', c.xmin,
+	array(select xmin from pg_attribute where attrelid = c.oid and attnum > 0 order by attnum),
+	array(select xmin from pg_index where indrelid = c.oid order by indexrelid),
+	array(select xmin from pg_attrdef where adrelid = c.oid order by adnum),
+	array(select xmin from pg_policy where polrelid = c.oid order by polname),
+	array(select xmin from pg_description where objoid = c.oid order by classoid, objsubid))`
+
+const describeTable = `select coalesce((select json_build_object('version', ` + tableVersion + `,
 	'name', c.relname, 'kind', c.relkind, 'comment', obj_description(c.oid, 'pg_class'),
 	'columns', (select json_agg(json_build_object(
 			'name', a.attname, 'type', format_type(base.oid, base.typmod),
@@ -101,11 +110,11 @@ const describeTable = `select coalesce((select json_build_object(
 
 // describe reads the shape of a table.
 func describe(ctx context.Context, tx *transaction, table pgx.Identifier) (*tableShape, error) {
-	s := &tableShape{}
-	if err := tx.scan(ctx, []any{&s.text}, describeTable, table.Sanitize()); err != nil {
+	s, text := &tableShape{}, ""
+	if err := tx.scan(ctx, []any{&text}, describeTable, table.Sanitize()); err != nil {
 		return nil, err
 	}
-	if err := json.Unmarshal([]byte(s.text), s); err != nil {
+	if err := json.Unmarshal([]byte(text), s); err != nil {
 		return nil, fmt.Errorf("the description of the table: %w", err)
 	}
 	for i := range s.Columns {
@@ -115,6 +124,19 @@ func describe(ctx context.Context, tx *transaction, table pgx.Identifier) (*tabl
 		}
 	}
 	return s, nil
+}
+
+var errAltered = errors.New("the table was altered while rows were written")
+
+// confirm returns errAltered if the table no longer has this shape.
+func (s *tableShape) confirm(ctx context.Context, tx *transaction, table pgx.Identifier) error {
+	var now string
+	err := tx.scan(ctx, []any{&now},
+		"select coalesce((select "+tableVersion+" from pg_class c where c.oid = to_regclass($1)), '')", table.Sanitize())
+	if err == nil && now != s.Version {
+		return errAltered
+	}
+	return err
 }
 
 // The comment of a table says that a sink has created it, and the comment of a column how the sink has made it.

@@ -45,6 +45,13 @@ var ownTables = []script{
 		sql("truncate out"), write(`{"id":3,"n":3}`, `-{"id":2,"n":null}`), has("3|3"),
 		sql("drop table out; create table out (n text, id int primary key)"), write(`{"id":4,"n":5}`), has("5|4"),
 	}},
+	{"another key", keyed("id", "n"), []step{
+		write(`{"id":1,"n":1}`), sql("alter table out drop constraint out_pkey, add primary key (n)"),
+		waits("has the key (n), not (id)", `{"id":2,"n":1}`), sql("alter table out rename to old"), write(), has("2|1"),
+	}},
+	{"no schema", `"source":{"topic":"in"},"sink":{"postgres":"warehouse","table":"New Shop.Out"}`, []step{
+		waits("create schema", `{"n":1}`), obey, write(), gives(`select * from "New Shop"."Out"`, "1"),
+	}},
 	{"whole rows", wholeRows, []step{
 		write(`{"name":"a","id":1}`), write(`{"name":"b","id":2,"vip":true,"Name":null}`),
 		columns("name text,id bigint,vip boolean,Name text"), reopen,
@@ -67,9 +74,10 @@ var ownTables = []script{
 		has("1|1|2|3|4|5|6; 2|7|8|9|1.5|2|3"), gives("select "+long+", xmin_ from out where id = 1", "1|3"),
 	}},
 	{"times of functions", `"source":{"topic":"in"},"select":{"d":"date(t)","s":"rfc3339(t)","h":"date_trunc('hour', t)",` +
-		`"p":"parse_time(s, 'yyyy', 'UTC')","ms":"epoch_ms(t)"},"sink":{"postgres":"warehouse","table":"out"}`, []step{
-		write(`{"d":"2013-01-31","s":"2013-01-31T09:05:00.001Z","h":-1,"p":-62167219200000,"ms":1}`),
-		has("2013-01-31|2013-01-31 09:05:00.001+00|1969-12-31 23:59:59.999+00|0001-01-01 00:00:00+00 BC|1"),
+		`"p":"parse_time(s, 'yyyy', 'UTC')","ms":"epoch_ms(t)","at":"append_time()"},` +
+		`"sink":{"postgres":"warehouse","table":"out"}`, []step{
+		write(`{"d":"2013-01-31","s":"2013-01-31T09:05:00.001Z","h":-1,"p":-62167219200000,"ms":1,"at":0}`),
+		has("2013-01-31|2013-01-31 09:05:00.001+00|1969-12-31 23:59:59.999+00|0001-01-01 00:00:00+00 BC|1|1970-01-01 00:00:00+00"),
 	}},
 	{"renamed bounds of windows", `"source":{"topic":"in","event_time":"t"},"window":{"tumbling":"1h"},` +
 		`"aggregate":{"n":"count()"},"select":{"hour":"window_start","n":"n"},"sink":{"postgres":"warehouse","table":"out"}`,

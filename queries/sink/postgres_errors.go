@@ -17,6 +17,7 @@ const (
 	uniqueViolation       = "23505"
 	exclusionViolation    = "23P01"
 	readOnlyTransaction   = "25006"
+	invalidSchemaName     = "3F000"
 	insufficientPrivilege = "42501"
 	lockNotAvailable      = "55P03"
 	queryCanceled         = "57014"
@@ -60,7 +61,12 @@ func dependsOnRow(err error) bool {
 
 // refusalOf returns why Postgres refuses a row. It returns an error if the table would refuse every row.
 func (l *tableLayout) refusalOf(err error) (reason string, _ error) {
-	if !dependsOnRow(err) {
+	switch {
+	case dependsOnRow(err):
+	case sqlState(err) == insufficientPrivilege:
+		return "", fmt.Errorf("%w; grant the user of the connection insert on the table, for a key also select, update "+
+			"and delete, and usage on its sequences", err)
+	default:
 		return "", err
 	}
 	e := pgError(err)

@@ -65,13 +65,13 @@ type tableLayout struct {
 	byName   map[string]*rowMember
 	keys     []*rowMember
 	open     bool // the query does not determine the members
-	nullKeys bool // see Sink.NullKeys
+	nullKeys bool // see Sink.AllKeys
 }
 
 // layOut splits the rows into their cells. A row that cannot be split gets a reason.
 func (t *tableWriter) layOut(rows []*tableRow) *tableLayout {
 	l := &tableLayout{
-		table: t.table.Sanitize(), byName: map[string]*rowMember{}, open: t.Sink.Members == nil, nullKeys: t.Sink.NullKeys,
+		table: t.table.Sanitize(), byName: map[string]*rowMember{}, open: t.Sink.Members == nil, nullKeys: t.Sink.AllKeys,
 	}
 	for _, name := range slices.Concat(t.Sink.Members, t.saved.Members) {
 		l.member(name).occurs = !l.open

@@ -89,6 +89,9 @@ func (l *tableLayout) usable(rows []*tableRow) error {
 	if l.keys == nil {
 		return l.shape.permits("insert")
 	}
+	if err := l.otherKey(); err != nil {
+		return err
+	}
 	if !l.shape.findsRowsBy(l.keyColumns()) {
 		return fmt.Errorf("the table has no unique index on the key; the sink needs this: create unique index on %s (%s)",
 			l.table, quotedList(l.keyColumns()))
@@ -97,6 +100,16 @@ func (l *tableLayout) usable(rows []*tableRow) error {
 		return l.shape.permits("select", "insert", "update", "delete")
 	}
 	return l.shape.permits("select", "insert", "update")
+}
+
+// otherKey returns an error if a sink has created the table with another key, as before a rebuild. A further index
+// would not help, because the old one refuses rows that only differ in the new key.
+func (l *tableLayout) otherKey() error {
+	if l.keys == nil || !l.shape.own() || len(l.shape.Indexes) == 0 || l.shape.findsRowsBy(l.keyColumns()) {
+		return nil
+	}
+	return fmt.Errorf("the table has the key (%s), not (%s): rename or drop it, and the sink creates it again",
+		strings.Join(l.shape.Indexes[0].Expressions, ", "), strings.Join(l.keyColumns(), ", "))
 }
 
 // adapt describes the table, and creates or alters it if the rows need that. It has a transaction of its own, so that
@@ -149,7 +162,11 @@ func (t *tableWriter) alter(
 	}
 	tx.timeout = alterTimeout
 	for _, c := range changes {
-		if err := c.apply(ctx, tx, rows); err != nil {
+		err := c.apply(ctx, tx, rows)
+		if sqlState(err) == invalidSchemaName && len(t.table) == 2 {
+			return fmt.Errorf("%w; the sink needs this: create schema %s", pgError(err), quoted(t.table[0]))
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -203,6 +220,9 @@ func (t *tableWriter) changes(l *tableLayout, rows []*tableRow) (changes []table
 	types := t.typesFor(l, rows)
 	if l.shape.Name == "" {
 		return []tableChange{l.creation(types, rows)}, nil
+	}
+	if err := l.otherKey(); err != nil {
+		return nil, err
 	}
 	alter := "alter table " + l.table
 	for _, m := range l.members {

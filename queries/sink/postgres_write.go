@@ -17,8 +17,6 @@ const (
 	maxRepeats = 3
 )
 
-var errAltered = errors.New("the table was altered while rows were written")
-
 // stopError ends a transaction in which a row is refused, if the query has to fail then.
 type stopError struct{ Skip }
 
@@ -103,8 +101,8 @@ func (t *tableWriter) transact(ctx context.Context, rows []tableRow, to log.Offs
 		}
 		// Once rows are written, their lock keeps the table as it is. So if it still has the shape, they had the right
 		// types, and none was rounded to digits that a column no longer has.
-		if now, err := describe(ctx, tx, t.table); err != nil || now.text != b.shape.text {
-			return cmp.Or(err, errAltered)
+		if err := b.shape.confirm(ctx, tx, t.table); err != nil {
+			return err
 		}
 		refused = b.refused()
 		if i := slices.IndexFunc(refused, func(r refusedRow) bool { return r.Offset >= t.at }); t.StopOnError && i >= 0 {

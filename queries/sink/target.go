@@ -112,8 +112,6 @@ type Sink struct {
 	// determines the partition of a topic; without a key it is partition 0.
 	Follow  bool
 	Members []string // members of the output row, nil if they are not known
-	// NullKeys means that null is a regular value in the key, as it is for groups and for the rows of tables.
-	NullKeys bool
 }
 
 // KeyPart is a part of the key of a row.
