@@ -17,6 +17,8 @@ type Type struct {
 	// Items is the type of the elements of an array, and Values is the type of the members of an object with any member
 	// names; nil if it is unknown.
 	Items, Values *Type
+	// Second is the type of the second element if all arrays have two, such as a name and a value; otherwise nil.
+	Second *Type
 	// Branches has the types of a union; a value has one of them. In JSON text, {"Name": value} may stand for a value
 	// of the branch with this Name.
 	Branches []*Type

@@ -146,6 +146,9 @@ func (d *deriver) value(dst []byte, t *codecs.Type, before *node, nullable bool,
 	case values.Has(codecs.Decimal):
 		values &^= codecs.AnyInt
 	}
+	if values.Has(codecs.Bytes) && values&codecs.Kinds(codecs.Uint, codecs.Decimal) != 0 {
+		return nil, wrong("it may be a decimal or bytes, which cannot be in the same union")
+	}
 	open, branches := len(dst), 0
 	next := func() {
 		if branches++; branches > 1 {

@@ -100,7 +100,7 @@ func (n *node) holds(k codecs.Kind, always bool) bool {
 		return n.kind == stringType || n.kind == enum || !always &&
 			(n.kind == bytesType || n.kind == fixed || n.logical.isInstant() || n.logical.isTimeOfDay())
 	case codecs.Bytes:
-		return n.kind == bytesType && n.logical == none || n.kind == fixed && n.logical == none
+		return (n.kind == bytesType || n.kind == fixed) && n.logical == none || !always && n.kind == stringType // in base64
 	case codecs.Object:
 		return n.kind == record || n.kind == mapType || n.logical == duration
 	case codecs.Array:

@@ -109,7 +109,7 @@ func (f *field) holds(always bool) codecs.KindSet {
 	case protoreflect.FloatKind, protoreflect.DoubleKind:
 		return codecs.AnyInt | codecs.Kinds(codecs.Float, codecs.Decimal) | sometimes(codecs.Kinds(codecs.String))
 	case protoreflect.StringKind:
-		return codecs.Kinds(codecs.String)
+		return codecs.Kinds(codecs.String) | sometimes(codecs.Kinds(codecs.Bytes)) // in base64
 	case protoreflect.BytesKind:
 		return codecs.Kinds(codecs.Bytes) | sometimes(codecs.Kinds(codecs.String))
 	}

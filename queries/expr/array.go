@@ -292,7 +292,11 @@ func checkEach(e *Expr) (Kinds, error) {
 		}
 		return 0, fmt.Errorf("%s() takes %s, not %s", e.call.Name, what, e.body.kinds)
 	}
-	return e.call.Result | e.args[0].kinds&KindNull, nil
+	kinds := e.call.Result | e.args[0].kinds&KindNull
+	for i, a := range e.args[1 : 1+e.more] {
+		kinds |= a.kinds & KindNull &^ e.call.Arg(e.rest()+i).Kinds // null makes the result null, unless it is taken
+	}
+	return kinds, nil
 }
 
 // eachColumns returns the column types of the elements. args is what is known of the arguments.

@@ -1,11 +1,15 @@
 package expr
 
 import (
+	"cmp"
 	"slices"
 
 	"leat/codecs"
 	"leat/queries/expr/functions"
 )
+
+// The kinds of an expression are found while it is parsed, and decide whether it is refused. Its type is found
+// afterwards for the schemas of sinks. It is more exact, because it includes the contents of arrays and objects.
 
 // ColumnTypes returns the type of a column as far as it is known. path is the field in the column, or the zero Path for
 // a column of grouped rows.
@@ -23,6 +27,21 @@ type inferred struct {
 	scale   int // how many digits numbers have at most after the decimal point; -1 if unknown
 }
 
+// kinds returns the kinds that the values can have.
+func (i inferred) kinds() Kinds { return KindsOf(i.of.Kinds | i.of.Cells()) }
+
+// ofType returns what follows from a type.
+func ofType(t *codecs.Type) inferred {
+	known := inferred{of: t, decimal: t.Cells().Values() == codecs.Kinds(codecs.Decimal), scale: -1}
+	switch values := t.Cells().Values(); {
+	case t.Precision > 0 && !t.Kinds.Has(codecs.Float):
+		known.scale = t.Scale
+	case values&codecs.AnyInt != 0 && !values.Has(codecs.Float) && !values.Has(codecs.Decimal):
+		known.scale = 0
+	}
+	return known
+}
+
 // infer looks at each part of the expression once. Otherwise the time would double with each array in another one.
 func (e *Expr) infer(columns ColumnTypes) inferred {
 	if e.op == opAs {
@@ -34,92 +53,160 @@ func (e *Expr) infer(columns ColumnTypes) inferred {
 	for i, a := range e.args {
 		args[i] = a.infer(columns)
 	}
-	if e.op == opEach {
+	switch {
+	case e.op == opEach && e.call.Name == "reduce":
+		return ofType(e.reducedType(args).With((args[0].kinds() & KindNull).Set()))
+	case e.op == opEach:
 		body = e.body.infer(e.eachColumns(args))
 	}
-	known := inferred{of: e.knownType(columns, args, body)}
-	known.decimal, known.scale = e.isDecimal(known.of, args, body), e.scale(known.of, args, body)
-	if known.of == nil {
-		kinds := e.kinds
-		if e.op == opCall && kinds&KindNumber != 0 {
-			kinds &^= KindText // min and max of values about which nothing is known
+	kinds := e.kindsFor(args, body)
+	if t := e.knownType(columns, args, body, kinds); t != nil {
+		known := ofType(t)
+		known.decimal = known.decimal || e.kinds&^KindNull == KindDecimal
+		if e.op == opField && e.kinds&^KindNull == KindInt {
+			known.scale = 0
 		}
-		if kinds&KindDecimal != 0 && known.decimal {
-			kinds &= KindNull | KindDecimal
-		}
-		known.of = withScale(scalarType(kinds), known.scale)
+		return known
 	}
+	known := inferred{decimal: e.isDecimal(kinds, args, body), scale: e.scale(args, body)}
+	if e.op == opCall && kinds&KindNumber != 0 {
+		kinds &^= KindText // min and max of values about which nothing is known
+	}
+	if kinds&KindDecimal != 0 && known.decimal {
+		kinds &= KindNull | KindDecimal
+	}
+	known.of = withScale(scalarType(kinds), known.scale)
 	return known
 }
 
-// knownType returns the type if more is known of it than the kinds of the expression, otherwise nil. body is the
-// expression for the elements of an array.
-func (e *Expr) knownType(columns ColumnTypes, args []inferred, body inferred) *codecs.Type {
+// kindsFor returns the kinds of the expression for the types of its operands.
+func (e *Expr) kindsFor(args []inferred, body inferred) Kinds {
+	converted := func(a inferred) bool { return a.of.Logical != codecs.NoLogical }
+	if len(args) == 0 || e.changes != nil && e.op == opAdd && slices.ContainsFunc(args, converted) {
+		return e.kinds // + takes a converted time as a number or as a text
+	}
+	typed := *e
+	typed.args = make([]*Expr, len(args))
+	for i, a := range args {
+		typed.args[i] = &Expr{op: opField, kinds: a.kinds()}
+	}
+	kinds, err := checkKinds(&typed)
+	switch {
+	case err != nil:
+		return e.kinds // the operation fails for all values of these types
+	case e.op == opEach && e.call.Name == "sum":
+		return kinds & (KindNull | KindInt | body.kinds())
+	case e.op == opCall && e.call.Result == KindNumber: // abs and the like keep the kind of a number
+		return kinds & (KindNull | args[0].kinds())
+	case e.op == opAdd, e.op == opSub, e.op == opMul, e.op == opMod, e.op == opNeg:
+		if !slices.ContainsFunc(args, func(a inferred) bool { return a.kinds()&KindFloat != 0 }) {
+			return kinds &^ KindFloat
+		}
+	}
+	return kinds
+}
+
+// knownType returns the type if more is known of it than its kinds, otherwise nil. body is the expression for the
+// elements of an array.
+func (e *Expr) knownType(columns ColumnTypes, args []inferred, body inferred, kinds Kinds) *codecs.Type {
+	null := codecs.Kinds(codecs.Null)
 	switch {
 	case e.op == opField:
 		return columns(e.col, e.path)
+	case e.op == opLiteral && e.value.Kind == codecs.Uint:
+		return codecs.ScalarType(codecs.AnyInt)
 	case e.op == opIf:
-		return args[1].of.Or(args[2].of)
-	case e.op == opCall && e.changes != nil && (e.call.Name == "min" || e.call.Name == "max"): // possibly of times
-		all := args[0].of
-		for _, a := range args[1:] {
-			all = all.Or(a.of)
-		}
-		return all
+		return args[1].of.Merged(args[2].of)
 	case e.op == opTry:
-		return args[0].of.Or(args[1].of)
-	case e.op == opCall && e.call == functions.Object:
-		return e.objectType(args)
+		return args[0].of.Merged(args[1].of)
 	case e.op == opCoalesce:
 		first := args[0].of
 		if !first.Kinds.Nullable() {
 			return first
 		}
-		return first.Without(codecs.Kinds(codecs.Null, codecs.Missing)).Or(args[1].of)
+		return first.Without(codecs.Kinds(codecs.Null, codecs.Missing)).Merged(args[1].of)
 	case e.isElement():
-		return body.of.With(codecs.Kinds(codecs.Null))
+		return body.of.With(null)
 	case e.op == opPart:
 		if t, err := args[0].of.At(e.elements[0]); err == nil {
-			return t.With(codecs.Kinds(codecs.Null))
+			return t.With(null)
 		}
 		return codecs.UnknownType()
-	case e.op == opCall && e.call == functions.Slice && e.kinds&KindText != 0:
-		// An array is rare where the kind is unknown.
-		return scalarType(e.kinds &^ KindOther)
-	case e.call != nil && e.call.Type != nil:
-		var types []*codecs.Type
-		for _, a := range args {
-			types = append(types, a.of)
+	case e.call == nil || e.call.Type == nil:
+		return nil
+	}
+	operands := make([]functions.Operand, len(args))
+	for i, a := range args {
+		if operands[i].Type = a.of; e.args[i].op == opLiteral {
+			operands[i].Literal = e.args[i].value
 		}
-		if e.op == opEach {
-			types = []*codecs.Type{args[0].of, body.of}
-		}
-		return e.call.Type(types).With(scalarType(e.kinds & KindNull).Kinds)
+	}
+	if e.op == opEach {
+		operands = []functions.Operand{operands[0], {Type: body.of}}
+	}
+	switch t := e.call.Type(operands); {
+	case t != nil:
+		return t.With((kinds & KindNull).Set())
+	case e.changes != nil: // min and max, possibly of times
+		return codecs.UnknownType()
 	}
 	return nil
 }
 
-// objectType returns the type of {name: x}, whose members are known if all names are literals.
-func (e *Expr) objectType(args []inferred) *codecs.Type {
-	t := &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{}}
-	for i := 0; i < len(e.args); i += 2 {
-		name := e.args[i]
-		known := slices.ContainsFunc(t.Fields, func(f codecs.TypeField) bool { return f.Name == name.value.Str })
-		if name.op != opLiteral || known {
-			return &codecs.Type{Kinds: t.Kinds}
+// reducedType returns the type of reduce(list, x, start) for a list that is not null. It widens the type of #acc until
+// it includes that of x.
+func (e *Expr) reducedType(args []inferred) *codecs.Type {
+	const rounds, mostNested = 5, 2 // the work is rounds to the power of the nesting
+	nested := 0
+	e.body.visit(func(part *Expr) {
+		if part.op == opEach && part.call.Name == "reduce" {
+			nested++
 		}
-		t.Fields = append(t.Fields, codecs.TypeField{Name: name.value.Str, Type: args[i+1].of})
+	})
+	acc, empty := cmp.Or(args[0].of.Items, codecs.UnknownType()), codecs.Kinds(codecs.Null)
+	if e.more > 0 && args[1].of.Kinds.Has(codecs.Missing) { // a missing start is none
+		acc = acc.Merged(args[1].of)
+	} else if e.more > 0 {
+		acc, empty = args[1].of, 0
 	}
-	return t
+	column := slices.IndexFunc(e.args, func(a *Expr) bool { return a.op == opLiteral && a.path.Equal(accumulated) })
+	for round := 0; round < rounds && nested <= mostNested; round++ {
+		if column >= 0 {
+			args[column] = ofType(acc)
+		}
+		wider := acc.Merged(e.body.infer(e.eachColumns(args)).of)
+		if (typePairs{}).same(wider, acc) {
+			return acc.With(empty)
+		}
+		if acc = wider; round > 1 && acc.Precision > 0 { // a product gains digits with each element
+			acc = &codecs.Type{Kinds: acc.Kinds}
+		}
+	}
+	return codecs.UnknownType()
 }
 
-// isDecimal returns inferred.decimal.
-func (e *Expr) isDecimal(known *codecs.Type, args []inferred, body inferred) bool {
+// typePairs has the pairs of types that have been compared, because types may share their parts or be recursive.
+type typePairs map[[2]*codecs.Type]bool
+
+// same reports whether two types, which may be nil, describe the same values.
+func (seen typePairs) same(a, b *codecs.Type) bool {
+	pair := [2]*codecs.Type{a, b}
+	if a == b || a == nil || b == nil || seen[pair] {
+		return a == b || seen[pair]
+	}
+	seen[pair] = true
+	return a.Kinds == b.Kinds && a.Logical == b.Logical && a.Precision == b.Precision && a.Scale == b.Scale &&
+		seen.same(a.Items, b.Items) && seen.same(a.Second, b.Second) && seen.same(a.Values, b.Values) &&
+		slices.EqualFunc(a.Fields, b.Fields, func(f, g codecs.TypeField) bool {
+			return f.Name == g.Name && seen.same(f.Type, g.Type)
+		})
+}
+
+// isDecimal returns inferred.decimal for an expression without a knownType.
+func (e *Expr) isDecimal(kinds Kinds, args []inferred, body inferred) bool {
 	switch {
-	case e.kinds&^KindNull == KindDecimal:
+	case kinds&^KindNull == KindDecimal:
 		return true
-	case e.op == opField, e.op == opPart, e.isElement():
-		return known.Cells().Values() == codecs.Kinds(codecs.Decimal)
 	case e.op == opEach && e.call.Name == "sum":
 		return body.decimal
 	case e.op == opNeg, e.op >= opAdd && e.op <= opMod:
@@ -137,31 +224,27 @@ func withScale(t *codecs.Type, scale int) *codecs.Type {
 	return t
 }
 
-// scale returns inferred.scale.
-func (e *Expr) scale(known *codecs.Type, args []inferred, body inferred) int {
-	unknown := slices.ContainsFunc(args, func(a inferred) bool { return a.scale < 0 })
+// scale returns inferred.scale for an expression without a knownType.
+func (e *Expr) scale(args []inferred, body inferred) int {
+	name := ""
+	if e.call != nil {
+		name = e.call.Name
+	}
 	switch {
 	case e.op == opLiteral && e.value.IsNumber():
 		if n, ok := e.value.Digits(); ok {
 			return n.Scale()
 		}
-	case e.op == opField && e.kinds&^KindNull == KindInt:
-		return 0
-	case e.op == opField:
-		if known.Precision > 0 && !known.Kinds.Has(codecs.Float) {
-			return known.Scale
-		}
-		if values := known.Cells().Values(); values != 0 && values&^codecs.AnyInt == 0 {
-			return 0
-		}
-	case e.op == opEach && e.call.Name == "sum":
+	case name == "sum":
 		return body.scale
-	case e.op == opCall && e.call.Name == "round" && len(args) == 2:
+	case name == "round" && len(args) == 2:
 		return max(0, int(e.args[1].value.Int()))
-	case unknown:
-	case e.op == opAdd, e.op == opSub:
+	case name == "round", name == "ceil", name == "floor", e.kinds&^KindNull == KindInt:
+		return 0
+	case slices.ContainsFunc(args, func(a inferred) bool { return a.scale < 0 }):
+	case e.op == opAdd, e.op == opSub, e.op == opMod:
 		return max(args[0].scale, args[1].scale)
-	case e.op == opNeg:
+	case e.op == opNeg, name == "abs":
 		return args[0].scale
 	case e.op == opMul:
 		return args[0].scale + args[1].scale
@@ -169,9 +252,9 @@ func (e *Expr) scale(known *codecs.Type, args []inferred, body inferred) int {
 	return -1
 }
 
-// scalarType returns the type of values of the given kinds. For objects, arrays and bytes, it has no further details.
+// scalarType returns the type of values of the given kinds. With objects or arrays, it is unknown.
 func scalarType(kinds Kinds) *codecs.Type {
-	if kinds&KindOther != 0 {
+	if kinds&(functions.KindObject|functions.KindArray) != 0 {
 		return codecs.UnknownType()
 	}
 	return codecs.ScalarType(kinds.Set())

@@ -30,9 +30,21 @@ func describe(t *codecs.Type) string {
 func TestTypes(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"{a: 1, b: string(x), (x): 2}":         "object",
-		"{a: 1, b: {c: lower(x)}}":             "object{a: int, b: object{c: string}}",
-		"[1, len(x)]":                          "array[int]",
+		"{a: 1, b: string(x), (x): 2}":                  "object",
+		"{a: 1, b: {c: lower(x)}}":                      "object{a: int, b: object{c: string}}",
+		"[1, len(x)]":                                   "array[int]",
+		"merge({a: 1, b: 2}, {b: 'x', c: 1.5})":         "object{a: int, b: string, c: float}",
+		"[{a: 1}, {a: 1.5, b: true}]":                   "array[object{a: int or float, b: bool}]",
+		"words(x) ?? []":                                "array[string]",
+		"concat(x, 'a')":                                "string",
+		"sum(words(x), len(#))":                         "int",
+		"abs(int(x))":                                   "int",
+		"(decimal(x) ?? 0) * 2":                         "int or decimal",
+		"reduce(words(x), #acc + len(#), 0)":            "int",
+		"reduce(words(x), {n: #acc.n + 0.5}, {n: 0})":   "object{n: int or float}",
+		"reduce(words(x), [#acc], 0)":                   "any",
+		"get({a: 1, b: 'x'}, 'b')":                      "string",
+		"values(fromPairs(map(words(x), [#, len(#)])))": "array[int]",
 		"[x]":                                  "array[any]",
 		"filter(split(x, ','), # != '')":       "array[string]",
 		"sort(concat(words(x), split(x, '')))": "array[string]",
@@ -58,7 +70,7 @@ func TestDeepExpressions(t *testing.T) {
 	columns := func(int, codecs.Path) *codecs.Type { return codecs.UnknownType() }
 	for _, around := range [][2]string{
 		{"sort(", ")"}, {"map([", "], # + 1)"}, {"sum([1, ", "], # * 2)"}, {"any(x, ", ")"}, {"filter(x, ", ") == x"},
-		{"(", " in [y])"},
+		{"(", " in [y])"}, {"reduce([1], #acc + ", ", 0.5)"}, {"map(", ", {a: #, b: #})"},
 	} {
 		const levels = 25
 		text := strings.Repeat(around[0], levels) + "x" + strings.Repeat(around[1], levels)

@@ -29,7 +29,7 @@ func TestExprRefused(t *testing.T) {
 		"a; b":                      "a sequence with ; is not available in expressions (column 1 of the expression)",
 		"if a { 1 } else { 2 }":     "if is not available; write condition ? a : b (column 1 of the expression)",
 		"{{a}} > 1":                 "a path is written without {{ and }} (column 1 of the expression)",
-		"[1, 2] + 1":                "+ needs number or string, not value (column 8 of the expression)",
+		"[1, 2] + 1":                "+ needs number or string, not array (column 8 of the expression)",
 		"a['x':2]":                  "[:] takes int, not string (column 2 of the expression)",
 		"split(a)[0]":               "split() takes two arguments, not 1 (column 1 of the expression)",
 		"split(a, ',')[b]":          "a part of split() is taken by a literal index, from 0 or, backwards, from -1 (column 15 of the expression)",

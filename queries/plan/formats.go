@@ -190,7 +190,8 @@ func (b *binder) noPlace(at *spec.Node, format string, err *codecs.MemberError) 
 	}
 	if err.Unknown {
 		hint = `; the schema of the sink is made from the types of the output row: convert the value in "select", as ` +
-			`with string(x), int(x) or float(x), or register a schema for the topic that is read`
+			`with string(x), int(x) or float(x), map(list, int(#) ?? 0), {a: int(x.a)} or toJSON(x), or register a ` +
+			`schema for the topic that is read`
 	}
 	b.Add(at, kind, spec.CodeInvalid, "the sink in %s: %v%s", format, err, hint)
 }

@@ -76,7 +76,7 @@ func TestKeysThatNeverMatch(t *testing.T) {
 			`; to compare them as texts, write string(k) on the right in "on"`},
 		{`["null","boolean"]`, `["null","string"]`, "left.k is bool and right.k is string: they are never equal, so no row matches another" +
 			`; to compare them as texts, write string(k) on the left in "on"`},
-		{`"double"`, `"bytes"`, "left.k is number and right.k is value: they are never equal, so no row matches another"},
+		{`"double"`, `"bytes"`, "left.k is number and right.k is bytes: they are never equal, so no row matches another"},
 		{`"int"`, `"double"`, ""}, {`["string","int"]`, `"long"`, ""}, {`["null","string"]`, `"string"`, ""}, {`"int"`, ``, ""}, {``, ``, ""},
 	} {
 		plan, warnings, problems := Names{Topics: specTopics{}, Formats: formats.New(formatstest.New())}.Compile(t.Context(), []byte(

@@ -28,30 +28,26 @@ var arrays = []*Function{
 		Eval: Each(sum),
 		Doc:  "the sum of the elements, or of x for each, without nulls; 0 for none. In `aggregate`, the outermost `sum` is always the aggregate"},
 	{Name: "filter", Also: "array_filter", Args: []Arg{list, test}, Result: KindArray, Eval: Each(filter), Elements: true,
-		Type: typeOfFirst, Doc: "the elements for which the condition is true"},
+		Type: listOfSame, Doc: "the elements for which the condition is true"},
 	{Name: "reduce", Also: "fold array_reduce", Args: []Arg{list, each, anything("start").optional()}, Result: KindAny,
 		Eval: Each(reduce), Elements: true,
 		Doc: "combines the elements: `reduce(list, #acc * #)` is their product. `#acc` is the result so far, which begins with `start` or the first element"},
 	{Name: "sort", Also: "array_sort", Args: []Arg{list, order}, Result: KindArray, Eval: Each(sorted), Elements: true,
-		Type: typeOfFirst, Doc: sorting},
+		Type: listOfSame, Doc: sorting},
 	{Name: "sortBy", Args: []Arg{list, each, order}, Result: KindArray, Eval: Each(sorted), Elements: true,
-		Type: typeOfFirst, Doc: sorting},
+		Type: listOfSame, Doc: sorting},
 	{Name: "uniq", Also: "distinct array_distinct dedupe unique", Args: []Arg{list}, Result: KindArray, Eval: Each(uniq),
-		Elements: true, Type: typeOfFirst, Doc: "the different elements, each where it occurs first"},
+		Elements: true, Type: listOfSame, Doc: "the different elements, each where it occurs first"},
 	{Name: "join", Also: "array_join array_to_string concat_ws", Args: []Arg{list, text("sep").optional()},
 		Result: KindText, Eval: Each(join), Elements: true,
 		Doc: "a text of the elements, without nulls, with `sep` between them"},
 	{Name: "concat", Also: "array_concat", Args: []Arg{joined("x"), joined("y").upTo(maxArguments)},
-		Result: KindText | KindArray, Same: true, Eval: Two(concat), Type: typeOfAll,
+		Result: KindText | KindArray, Same: true, Eval: Two(concat), Type: textOrList,
 		Doc: "one array with the elements of all, or one text"},
 }
 
 const quantified = "whether the condition is true for an element, or for all, as in `any(lines, .price > 10)`: " +
 	"`.price` is a member of the element, `#` the element itself, and other names are fields of the row"
-
-func listOfSecond(args []*codecs.Type) *codecs.Type {
-	return &codecs.Type{Kinds: codecs.Kinds(codecs.Array), Items: args[1]}
-}
 
 // decides returns the function that combines the results of a condition over the elements: with "or" if decisive is
 // true, with "and" if it is false.
@@ -165,15 +161,6 @@ const sorting = "sorted by the elements or by x, `\"desc\"` from the largest; " 
 var order = text("order").optional()
 
 func joined(name string) Arg { return Arg{Name: name, Kinds: KindText | KindArray} }
-
-// typeOfAll returns the type of values that have one of the given types.
-func typeOfAll(args []*codecs.Type) *codecs.Type {
-	t := args[0]
-	for _, other := range args[1:] {
-		t = t.Or(other)
-	}
-	return t
-}
 
 func filter(l List) (codecs.Value, error) {
 	var w arrayWriter

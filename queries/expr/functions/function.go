@@ -31,8 +31,9 @@ type Function struct {
 	Earlier any
 	// Work is the number of steps for each byte of the arguments, in the sense of dataflow.MaxRowWork; 0 = 1.
 	Work int
-	// Type returns the type of the result for types of the arguments; nil = Result says all.
-	Type func(args []*codecs.Type) *codecs.Type
+	// Type returns the type of the result for arguments that are not null. The second argument of an Each is the
+	// expression for the elements. If Type is nil or returns nil, Result says all.
+	Type func(args []Operand) *codecs.Type
 	Doc  string // what the manual says, in Markdown; functions that follow each other may share it
 }
 
@@ -218,7 +219,7 @@ func (f *Function) ResultOf(args []Kinds) (Kinds, error) {
 	result, null := f.Result, Kinds(0)
 	for i, a := range args {
 		if takes := f.Arg(i).Kinds; a.Excludes(takes) {
-			return 0, fmt.Errorf("%s takes %s, not %s", f.Title(), takes.wanted(), a)
+			return 0, fmt.Errorf("%s takes %s, not %s", f.Title(), takes, a)
 		}
 		null |= a & KindNull
 	}

@@ -1,6 +1,11 @@
 package functions
 
-import "leat/codecs"
+import (
+	"math/bits"
+	"strings"
+
+	"leat/codecs"
+)
 
 // Kinds is a set of kinds that a value may have.
 type Kinds uint16
@@ -43,49 +48,32 @@ func (k Kinds) Set() (set codecs.KindSet) {
 	return set
 }
 
-// String names the kinds other than null.
+// String names the kinds other than null, such as "string or bytes". Only all of them together are a "value".
 func (k Kinds) String() string {
-	switch k &^ KindNull {
+	switch k &^= KindNull; k {
 	case 0:
 		return "null"
-	case KindBool:
-		return "bool"
-	case KindInt:
-		return "int"
-	case KindFloat:
-		return "float"
-	case KindDecimal:
-		return "decimal"
+	case KindAny &^ KindNull:
+		return "value"
 	case KindInt | KindDecimal:
 		return "int or decimal"
-	case KindText:
-		return "string"
-	case KindText | KindBytes:
-		return "string or bytes"
-	case KindText | KindOther, KindText | KindArray, KindText | KindObject, KindText | KindObject | KindArray:
+	case KindText | KindOther: // of len and [:], which fail for bytes and objects when they run
 		return "string or array"
-	case KindTime:
-		return "number or string"
 	}
-	if k &^= KindNull; k&KindNumber == k {
-		return "number"
+	var names []string
+	if bits.OnesCount16(uint16(k&KindNumber)) > 1 {
+		names, k = append(names, "number"), k&^KindNumber
 	}
-	return "value"
+	for i, name := range [...]string{"null", "bool", "int", "float", "decimal", "string", "bytes", "object", "array"} {
+		if k&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, " or ")
 }
 
 // Excludes reports whether no value of the set, other than null, is of the wanted kinds.
 func (k Kinds) Excludes(wanted Kinds) bool {
 	k &^= KindNull
 	return k != 0 && k&wanted == 0
-}
-
-// wanted names the kinds of an argument, also those that String calls a value.
-func (k Kinds) wanted() string {
-	switch k {
-	case KindObject:
-		return "object"
-	case KindObject | KindArray:
-		return "object or array"
-	}
-	return k.String()
 }

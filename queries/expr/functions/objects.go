@@ -18,18 +18,12 @@ func object(name string) Arg { return Arg{Name: name, Kinds: KindObject} }
 
 // Array is [x, y] too.
 var Array = &Function{Name: "array", Args: []Arg{anything("x").optional().upTo(1 << 10)},
-	Result: KindArray, Nulls: true, Eval: Many(arrayOf), Type: func(args []*codecs.Type) *codecs.Type {
-		t := &codecs.Type{Kinds: codecs.Kinds(codecs.Array)}
-		if len(args) > 0 {
-			t.Items = typeOfAll(args)
-		}
-		return t
-	},
+	Result: KindArray, Nulls: true, Eval: Many(arrayOf), Type: listOfArguments,
 	Doc: "the same as `[x, y]`. A single text needs it, as `[\"x\"]` is the field x"}
 
 // Object is {name: x}. The arguments are names and values in turn.
 var Object = &Function{Name: "{}", Args: []Arg{anything("x").upTo(1 << 10)}, Result: KindObject, Nulls: true,
-	Eval: Many(objectOf)}
+	Eval: Many(objectOf), Type: typeOfObject}
 
 var objects = []*Function{
 	Array,
@@ -37,19 +31,23 @@ var objects = []*Function{
 		Type: listOfTexts, Doc: members,
 		Eval: eachMember(func(name string, _ codecs.Value) codecs.Value { return codecs.StringValue(name) })},
 	{Name: "values", Also: "map_values", Work: 16, Args: []Arg{object("o")}, Result: KindArray, Doc: members,
+		Type: listOfValues,
 		Eval: eachMember(func(_ string, v codecs.Value) codecs.Value { return v })},
 	{Name: "toPairs", Also: "entries", Work: 16, Args: []Arg{object("o")}, Result: KindArray, Doc: members,
+		Type: listOfPairs,
 		Eval: eachMember(func(name string, v codecs.Value) codecs.Value {
 			text := append(codecs.AppendJSONString([]byte{'['}, name), ',')
 			return codecs.ArrayValue(string(append(codecs.AppendElement(text, v), ']')))
 		})},
 	{Name: "fromPairs", Also: "as_map map_from_entries", Args: []Arg{list}, Result: KindObject, Eval: Each(fromPairs),
-		Elements: true, Doc: "the object with these pairs of a name and a value"},
+		Elements: true, Type: typeFromPairs, Doc: "the object with these pairs of a name and a value"},
 	{Name: "get", Work: 8,
 		Args: []Arg{{Name: "o", Kinds: KindObject | KindArray}, {Name: "key", Kinds: KindText | KindInt}}, Result: KindAny,
-		Eval: Two(get), Doc: "the member of this name, or the element with this index; null if there is none"},
+		Eval: Two(get), Type: typeOfGet,
+		Doc: "the member of this name, or the element with this index; null if there is none"},
 	{Name: "merge", Also: "map_union map_concat", Work: 16, Args: []Arg{object("o"), object("p").upTo(maxArguments)},
-		Result: KindObject, Eval: Two(merge), Doc: "one object with the members of all; of equal names the last one counts"},
+		Result: KindObject, Eval: Two(merge), Type: typeOfMerge,
+		Doc: "one object with the members of all; of equal names the last one counts"},
 	{Name: "toJSON", Also: "to_json to_json_string stringify", Args: []Arg{anything("x")}, Result: KindText,
 		Eval: One(toJSON), Doc: "JSON text, also of a string"},
 	{Name: "fromJSON", Also: "parse_json json_parse from_json", Args: []Arg{text("s")}, Result: KindAny,

@@ -54,7 +54,7 @@ var texts = []*Function{
 		Doc: "replaces every `old`; an empty one matches before each character and at the end"},
 	{Name: "repeat", Args: []Arg{text("s"), integer("n")}, Result: KindText, Eval: Two(repeat), Doc: "s, n times"},
 	{Name: "reverse", Work: 8, Args: []Arg{{Name: "s", Kinds: KindText | KindArray}}, Result: KindText | KindArray,
-		Same: true, Eval: One(reverse), Type: typeOfFirst, Doc: "the text or array backwards"},
+		Same: true, Eval: One(reverse), Type: textOrList, Doc: "the text or array backwards"},
 	{Name: "words", Args: []Arg{text("s")}, Result: KindArray, Type: listOfTexts, Eval: One(words),
 		Doc: "an array of the parts between white space"},
 	{Name: "initcap", Also: "capitalize proper", Args: []Arg{text("s")}, Result: KindText,
@@ -80,13 +80,7 @@ var SplitPart = &Function{Name: "split", Args: []Arg{text("s"), several("sep"), 
 // Slice is s[from:to], of a string or an array. The result has the kind of s.
 var Slice = &Function{Name: "[:]",
 	Args:   []Arg{{Name: "s", Kinds: KindText | KindOther}, integer("from"), integer("to")},
-	Result: KindText | KindOther, Same: true, Eval: Three(slice), Type: typeOfFirst}
-
-func typeOfFirst(args []*codecs.Type) *codecs.Type { return args[0] }
-
-func listOfTexts([]*codecs.Type) *codecs.Type {
-	return &codecs.Type{Kinds: codecs.Kinds(codecs.Array), Items: codecs.ScalarType(codecs.Kinds(codecs.String))}
-}
+	Result: KindText | KindOther, Same: true, Eval: Three(slice), Type: typeOfSlice}
 
 func length(x codecs.Value) (codecs.Value, error) {
 	if x.Kind != codecs.String {

@@ -22,8 +22,7 @@ var timeFormats = []*Function{
 	{Name: "format_time", Also: "date_format strftime format_timestamp time_format format_date timestamptostring",
 		Args: []Arg{moment, format, zone}, Result: KindText, Eval: Prepare(formatTime), Doc: formats},
 	{Name: "parse_time", Also: "parse_timestamp stringtotimestamp to_timestamp to_date parse_date strptime",
-		Args: []Arg{text("s"), format, zone}, Result: KindInt, Eval: Prepare(parseTime), Doc: formats,
-		Type: logical(KindInt, codecs.LogicalTimestamp)},
+		Args: []Arg{text("s"), format, zone}, Result: KindInt, Eval: Prepare(parseTime), Type: typeOfParsed, Doc: formats},
 }
 
 // pattern compiles the format of a call, which is its second argument, and warns about what is probably a mistake.
@@ -85,6 +84,15 @@ func parseTime(c Call) (Prepared, error) {
 		}
 		return codecs.IntValue(ms), nil
 	}), nil
+}
+
+// typeOfParsed returns the type of parse_time, which is a time of day if the format has no date.
+func typeOfParsed(args []Operand) *codecs.Type {
+	t := &codecs.Type{Kinds: KindInt.Set(), Logical: codecs.LogicalTimestamp}
+	if p, err := timepattern.Compile(args[1].Literal.Str, false); err == nil && !p.HasDate() {
+		t.Logical = codecs.LogicalTime
+	}
+	return t
 }
 
 // withFormat is like applied, but also counts the work for each character of the format.

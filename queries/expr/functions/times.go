@@ -48,8 +48,8 @@ var times = []*Function{
 const parts = "a part of the time as a number; weeks are those of ISO 8601; Monday is 1, Sunday 7"
 
 // logical returns the Type of a function whose results stand for times, so that a sink can give them such a column.
-func logical(kinds Kinds, meaning codecs.Logical) func([]*codecs.Type) *codecs.Type {
-	return func([]*codecs.Type) *codecs.Type { return &codecs.Type{Kinds: kinds.Set(), Logical: meaning} }
+func logical(kinds Kinds, meaning codecs.Logical) func([]Operand) *codecs.Type {
+	return func([]Operand) *codecs.Type { return &codecs.Type{Kinds: kinds.Set(), Logical: meaning} }
 }
 
 func standsFor(meaning codecs.Logical, f *Function) *Function {
