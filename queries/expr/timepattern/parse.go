@@ -113,6 +113,9 @@ func (r *reading) item(it *item, after []item) bool {
 	case name:
 		return r.name(it)
 	case offset:
+		if r.lax && it.letter == 'X' && r.skip("z") { // as RFC 3339 allows
+			return r.set(offsetSeconds, 0)
+		}
 		seconds, rest, ok := it.offsetStyle().read(r.rest)
 		r.rest = rest
 		return ok && r.set(offsetSeconds, seconds)

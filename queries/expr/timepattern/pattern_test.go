@@ -81,6 +81,7 @@ func TestParse(t *testing.T) {
 		{minutes + " z", "2024-01-01 12:00 CST", "UTC", "2024-01-01T18:00:00Z"},
 		{minutes + " VV", "2024-01-01 12:00 Europe", "", mismatch},
 		{minutes + "[X]", "2024-01-01 12:00", "", "no time zone"},
+		{minutes + "X", "2024-01-01 12:00z", "", "2024-01-01T12:00:00Z"},
 		// Release 0.3 read these.
 		{"dd-MMM-yyyy", "09-MAR-2024", "UTC", "2024-03-09T00:00:00Z"},
 		{"MMM d yyyy HH:mm", "Mar  9 2024 6:05", "UTC", "2024-03-09T06:05:00Z"},
