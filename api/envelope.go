@@ -52,7 +52,8 @@ func (h *produceHandler) produceEnvelopes(req *transport.Request, p produceOptio
 
 const repartitionAdvice = "repartition=1 (leat produce --repartition) chooses the partitions by key instead"
 
-// split returns the records of envelope lines by partition; the last block is for any partition.
+// split returns the records of envelope lines by partition, in the order of the lines. Lines with neither key nor
+// partition go with the first line that has one. If there is none, they are in the last block, for any partition.
 func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, error) {
 	blocks := make([]*log.Block, p.topic.Partitions+1)
 	first := int32(-1) // partition of the first line that has one
@@ -73,6 +74,8 @@ func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, er
 			partition = p.partition
 		case len(key) > 0:
 			partition = h.node.KeyPartition(key, p.topic.KeyHash, p.topic.Partitions)
+		case first >= 0:
+			partition = first
 		default:
 			partition = p.topic.Partitions
 		}
@@ -80,16 +83,15 @@ func (h *produceHandler) split(p *produceOptions, body []byte) ([]*log.Block, er
 			blocks[partition] = h.block()
 		}
 		if first < 0 && partition < p.topic.Partitions {
-			first = partition
+			if first = partition; blocks[p.topic.Partitions] != nil {
+				blocks[first].Append(blocks[p.topic.Partitions])
+				blocks[p.topic.Partitions].Reset()
+			}
 		}
 		return blocks[partition], nil
 	})
 	if err != nil {
 		return nil, err
-	}
-	if others := blocks[p.topic.Partitions]; others != nil && first >= 0 {
-		blocks[first].Append(others)
-		others.Reset()
 	}
 	return blocks, nil
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -124,5 +125,16 @@ func TestRepartition(t *testing.T) {
 			c.parameters != "" && len(got.json(t)["partitions"].([]any)) != 1 {
 			t.Errorf("%s %s: %d %s", c.parameters, c.body, got.status, got.body)
 		}
+	}
+}
+
+// TestEnvelopesKeepTheirOrder: lines without a key are not moved behind the others of their partition.
+func TestEnvelopesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, nil)
+	s.do("POST", "/broker/topics/t/produce-ndjson?envelope=1",
+		strings.NewReader(`{"value":"a"}`+"\n"+`{"partition":1,"value":"b"}`+"\n"+`{"value":"c"}`+"\n"+`{"partition":1,"value":"d"}`))
+	for offset, value := range []string{"a", "b", "c", "d"} {
+		s.wantPart(fmt.Sprint("/broker/consume/t/g/1?offset=", offset), fmt.Sprintf(`[{"offset":%d,"partition":1,"value":%q`, offset, value))
 	}
 }
