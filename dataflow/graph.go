@@ -286,6 +286,16 @@ func (g *Graph) Shares() bool {
 	})
 }
 
+// Warnings returns those of all operators: see Warner.
+func (g *Graph) Warnings(caughtUp bool) (all []string) {
+	for _, n := range g.nodes {
+		if w, ok := n.op.(Warner); ok {
+			all = append(all, w.Warnings(caughtUp)...)
+		}
+	}
+	return all
+}
+
 // Divides reports whether copies of the graph can each process some of the batches of a source: if the first
 // operator with state allows it. The operators before it keep nothing that matters, and those behind it get no rows
 // from Process.

@@ -108,6 +108,13 @@ type Withholder interface {
 	Withheld() int
 }
 
+// Warner is an Operator that has warnings about records that it has used.
+type Warner interface {
+	// Warnings returns all that it has had since it was made. caughtUp says that all partitions have been read to their
+	// ends, so that a record that the operator waits for is probably missing.
+	Warnings(caughtUp bool) []string
+}
+
 // Sharer is an Operator whose sources may share state. If so, its graph processes one batch at a time, because several
 // processors that write to the same memory are slower than a single one.
 type Sharer interface {

@@ -14,7 +14,7 @@ type Decode struct {
 	decoders []codecs.Decoder // by source
 	first    int              // source of partition 0
 	meta     []dataflow.MetaColumn
-	empty    bool // see KeepEmpty
+	keeps    func(record []byte) bool // see KeepTombstones; nil = none
 }
 
 // NewDecode returns a Decode, which takes ownership of the decoders. There is one decoder for each source partition of
@@ -24,8 +24,9 @@ func NewDecode(decoders []codecs.Decoder, meta []dataflow.MetaColumn) *Decode {
 	return &Decode{decoders: decoders, first: first, meta: meta}
 }
 
-// KeepEmpty passes empty records on, with the columns of meta only.
-func (d *Decode) KeepEmpty() { d.empty = true }
+// KeepTombstones passes records on that cannot be decoded because they stand for a deletion, with the columns of meta
+// only.
+func (d *Decode) KeepTombstones(is func(record []byte) bool) { d.keeps = is }
 
 // Process implements dataflow.Operator. It sets Columns and Selected.
 func (d *Decode) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
@@ -42,10 +43,11 @@ func (d *Decode) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 			reason := bad[0].Reason
 			bad = bad[1:]
 			switch {
+			case d.keeps != nil && d.keeps(b.Values[row]):
 			case len(b.Values[row]) > 0:
 				out.Dead(b, row, reason)
 				continue
-			case !d.empty:
+			default:
 				empty++
 				continue
 			}

@@ -147,7 +147,7 @@ func TestGarbageIsFreed(t *testing.T) {
 			},
 		},
 		"keys that are deleted again and again": {
-			op: tables.New(tables.Config{Keys: []int{0}, Width: 2, Op: -1, RecordKey: -1, Partitions: 2}),
+			op: tables.New(tables.Config{Keys: []int{0}, Width: 2, Records: tables.Records{Op: -1}, Partitions: 2}),
 			round: func(n int) (*dataflow.Batch, dataflow.Time) {
 				return pairsAt(rows, func(i int) (int, int, dataflow.Time) { return i % 100, 0, dataflow.Time(n*rows + i) }), 0
 			},

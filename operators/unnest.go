@@ -16,11 +16,12 @@ const (
 	// maxWholeBytes limits the size of a batch if each row contains its whole record.
 	maxWholeBytes = 2 << 20
 
-	elementBits = 14 // bits of Order for the index of an element
+	// ElementBits is the number of bits of dataflow.Batch.Order for the index of an element.
+	ElementBits = 14
 )
 
-// Invariant: every element index fits in elementBits.
-const _ = uint(1<<elementBits - MaxElements)
+// Invariant: every element index fits in ElementBits.
+const _ = uint(1<<ElementBits - MaxElements)
 
 // Elements decodes the elements of arrays, given as text, one row each. ends has, for each array, the index of the row
 // after its last element. All results are valid until the next call.
@@ -38,8 +39,8 @@ type UnnestConfig struct {
 	// Record is the column with the whole record, and Whole the column for the whole row; -1 if they are not needed.
 	Record, Whole int
 	KeepEmpty     bool // return a row with null for a record without elements
-	// Elements decode the element itself and then the values for Columns: the first for the rows of a table, then one for
-	// each source partition. Those of other inputs are nil.
+	// Elements decode the element itself and then the values for Columns: the first for the rows of a table, then one
+	// for each source partition. Those of other inputs are nil.
 	Elements []Elements
 }
 
@@ -225,7 +226,7 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 			if o.Times[at] = b.Times[record]; b.TakenBack != nil {
 				o.TakenBack[at] = b.TakenBack[record]
 			} else {
-				o.Offsets[at], o.Order[at] = b.Offsets[record], b.Offsets[record]<<elementBits|log.Offset(i)
+				o.Offsets[at], o.Order[at] = b.Offsets[record], b.Offsets[record]<<ElementBits|log.Offset(i)
 			}
 			o.Selected[at] = int32(at)
 			at++

@@ -204,8 +204,6 @@ func (d *Decoder) refuses(row int, kind codecs.Value) string {
 	case kind.IsNull() && d.member(row, status).IsNull() && d.member(row, sentAt).IsNull():
 		return `not a change of Debezium, which has a member "op": for flattened rows "envelope" is "connect", and plain ` +
 			`rows need none`
-	case kind.Kind == codecs.String && kind.Str == "t":
-		return "the table was truncated, and the change does not say which rows it had: restart the query"
 	case slices.Contains([]string{"c", "r", "u"}, kind.Str) && d.row(row, after) == "":
 		return `the change has no row in "after"`
 	}

@@ -2,7 +2,9 @@ package oracle
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -31,6 +33,10 @@ type Change struct {
 	// Was is the key that the row had before, "" if the record does not say it. It only differs from Key in Debezium's
 	// envelope.
 	Was string
+	// Sent is what the record has in place of Value, nil if it has that: another way to write an empty value, or a row
+	// with a placeholder.
+	Sent      []byte
+	Truncates bool // the record has neither key nor row, and deletes all rows of its topic
 }
 
 // JSON returns the spec of the query.
@@ -111,7 +117,39 @@ func GenerateTable(seed uint64) *TableCase {
 	if q.Lookups != nil && g.chance(0.7) {
 		g.move(c, now, keys)
 	}
+	newGenerator(seed, 22, g.leaf).vary(c)
 	return c
+}
+
+// vary turns some records into truncations, other forms of deletions, and updates that leave out a value.
+func (g *generator) vary(c *TableCase) {
+	text := regexp.MustCompile(`^(\{[^{\[]*"k": ?)"[^"\\]*"`)
+	for p := range c.Rounds[0] {
+		rows := map[string][]byte{}
+		for n, round := range c.Rounds {
+			for i := range round[p] {
+				change := &round[p][i]
+				old := rows[string(change.Key)]
+				switch {
+				case c.Moved > 0 && n >= c.Moved:
+				case c.Debezium && g.chance(0.03):
+					*change = Change{AppendMs: change.AppendMs, Truncates: true}
+					clear(rows)
+				case !c.Debezium && len(change.Value) == 0 && g.chance(0.3):
+					change.Sent = []byte(pick(g, "null", `{"schema":null,"payload":null}`))
+				case p == 0 && c.Left == 1 && text.Match(old) && bytes.Count(old, []byte(`"k"`)) == 1 && g.chance(0.3):
+					if change.Value = old; change.Was != "" {
+						change.Was = string(change.Key)
+					}
+					change.Sent = text.ReplaceAll(old, []byte(`$1"__debezium_unavailable_value"`))
+				}
+				delete(rows, change.Was)
+				if _, valid := parseRecord(change.Value); valid || len(change.Value) == 0 {
+					rows[string(change.Key)] = change.Value
+				}
+			}
+		}
+	}
 }
 
 // lookUp adds lookups to some queries.
@@ -206,8 +244,14 @@ func (g *generator) tableJoin(topic, left string) *Join {
 
 // stored returns the records of a change as they are in the log.
 func (c *TableCase) stored(change Change) (records [][]byte) {
+	if change.Sent != nil {
+		change.Value = change.Sent
+	}
 	if !c.Debezium {
 		return [][]byte{change.Value}
+	}
+	if change.Truncates {
+		return [][]byte{[]byte(`{"op":"t","ts_ms":1}`)}
 	}
 	before := "null"
 	if change.Was != "" {
@@ -266,7 +310,12 @@ func (c *TableCase) Present(rounds int) []string {
 	type row struct {
 		Change
 		partition, offset int
+		topic             string
 	}
+	isBefore := func(a, b row) bool {
+		return cmp.Or(cmp.Compare(a.AppendMs, b.AppendMs), cmp.Compare(a.partition, b.partition), a.offset-b.offset) < 0
+	}
+	var truncations []row
 	once := *c.Query
 	once.UntilEnd = true
 	now := &Case{Query: &once, Logs: make([][]Record, len(c.Rounds[0])), Left: c.Left, Third: c.Third, Held: c.Held}
@@ -279,14 +328,16 @@ func (c *TableCase) Present(rounds int) []string {
 		for p, changes := range round {
 			_, topic, _ := now.place(p)
 			for _, change := range changes {
-				next := row{change, p, offsets[p]}
-				offsets[p]++
+				next := row{change, p, offsets[p], topic}
+				if offsets[p]++; change.Truncates {
+					truncations = append(truncations, next)
+					continue
+				}
 				if _, ok := parseRecord(change.Value); !ok && len(change.Value) > 0 {
 					continue // a dead letter changes nothing
 				}
 				set := func(key string, next row) {
-					old, known := newest[topic+" "+key]
-					if !known || old.AppendMs < next.AppendMs || old.AppendMs == next.AppendMs && old.partition <= next.partition {
+					if old, known := newest[topic+" "+key]; !known || !isBefore(next, old) {
 						newest[topic+" "+key] = next
 					}
 				}
@@ -300,7 +351,8 @@ func (c *TableCase) Present(rounds int) []string {
 		}
 	}
 	for _, r := range newest {
-		if len(r.Value) > 0 {
+		truncated := slices.ContainsFunc(truncations, func(t row) bool { return t.topic == r.topic && isBefore(r, t) })
+		if len(r.Value) > 0 && !truncated {
 			now.Logs[r.partition] = append(now.Logs[r.partition], Record{Value: r.Value})
 		}
 	}

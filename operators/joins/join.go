@@ -5,10 +5,12 @@ import (
 	"fmt"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
 	"leat/operators/internal/entry"
+	"leat/operators/tables"
 )
 
 // The sides of a join, used as indexes of arrays with an element per side.
@@ -31,6 +33,7 @@ type Config struct {
 	Condition dataflow.Expr
 	// Table joins each left row to the latest right row up to its event time. Only left rows may be emitted unmatched.
 	Table bool
+	Edits *Edits // of the table; nil = its rows are never deleted
 	// Behind means that the left side is the output of another join. It counts as one partition, in the order of
 	// arrival.
 	Behind     bool
@@ -106,6 +109,11 @@ type Join struct {
 	behind  bool // the left side is the output of another join
 	source0 int  // number of the first source partition
 
+	edits     *Edits
+	cellPaths []codecs.Path // table: by cell of a right row; debezium.Op for one that is not a field
+	deletes   bool          // table: the lists have had a deletion
+	unknown   []string      // table: the warning about an unchanged value that was not known
+
 	shares   []*share          // by source partition
 	bySource map[uint32]*share // by their numbers in the state log
 	at       position
@@ -165,6 +173,15 @@ func New(c Config) *Join {
 			j.bounds = append(j.bounds, k)
 		}
 	}
+	if j.edits = c.Edits; j.edits != nil {
+		for _, column := range j.cells[Right] {
+			path := debezium.Op
+			if paths := j.edits.Versions.Paths; column < len(paths) {
+				path = paths[column]
+			}
+			j.cellPaths = append(j.cellPaths, path)
+		}
+	}
 	for side, n := range c.Partitions {
 		for number := range n {
 			s := &share{side: side, source: c.sourceNumber(side, number), number: uint32(number)}
@@ -181,8 +198,12 @@ func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if err != nil {
 		return err
 	}
+	var edits []tables.Edit
+	if s.side == Right && j.edits != nil {
+		edits = j.timedEdits(b)
+	}
 	if compute := j.compute[s.side]; compute != nil {
-		j.dropLate(s.side, b, out) // late rows need no keys
+		j.dropLate(s, b, out) // late rows need no keys
 		if err := compute.Add(b, out); err != nil {
 			return err
 		}
@@ -193,6 +214,7 @@ func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		if t < b.Watermarks[row] {
 			if late, start, end := j.reach.late(s.side, t, b.Watermarks[row]); late {
 				out.Late(b, int(row), start, end)
+				s.late = true
 				continue
 			}
 		}
@@ -211,6 +233,12 @@ func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		for _, c := range j.cells[s.side] {
 			data = entry.AppendValue(data, b.Columns.Cols[c].Value(int(row)))
 		}
+		if edits != nil {
+			for edits[0].Offset < b.Offsets[row] {
+				edits = edits[1:]
+			}
+			data = s.appendNote(data, data[keyEnd-size:keyEnd], &edits[0])
+		}
 		if err := b.Charge(len(data) - len(chunk.data)); err != nil {
 			return err
 		}
@@ -221,6 +249,9 @@ func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 			offset = b.Order[row]
 		}
 		s.add(chunk, t, offset, keyEnd, data)
+	}
+	if edits != nil {
+		j.addDeletions(s, b.Source)
 	}
 	if b.Source >= 0 { // rows of another join have been counted already
 		out.Used(used)
@@ -256,11 +287,12 @@ func (j *Join) shareOf(source int) (*share, error) {
 }
 
 // dropLate reports and deselects the late rows.
-func (j *Join) dropLate(side int, b *dataflow.Batch, out dataflow.Emitter) {
+func (j *Join) dropLate(s *share, b *dataflow.Batch, out dataflow.Emitter) {
 	kept := b.Selected[:0]
 	for _, row := range b.Selected {
-		if late, start, end := j.reach.late(side, b.Times[row], b.Watermarks[row]); late {
+		if late, start, end := j.reach.late(s.side, b.Times[row], b.Watermarks[row]); late {
 			out.Late(b, int(row), start, end)
+			s.late = true
 			continue
 		}
 		kept = append(kept, row)

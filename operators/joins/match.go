@@ -153,7 +153,7 @@ func (j *Join) partners(c candidate) {
 	case l.t < at.t:
 		slot = c.rights
 	case j.table:
-		if slot = j.latest(l.key, l.t); slot >= 0 && j.holds(left, slot) {
+		if slot = j.latest(l.key, l.t); slot >= 0 && !j.isDeleted(slot, l.t) && j.holds(left, slot) {
 			at.rights = append(at.rights, slot)
 		} else if j.outer[Left] {
 			j.push(joined{left, -1})

@@ -41,6 +41,10 @@ import (
 // one after the other. All joined rows before the event time of the progress have been emitted and, if some is 1, those
 // at that time up to the one with these rows. Partitions and offsets are present only if some is 1. The progress also
 // determines which rows are obsolete, so their entries are never deleted.
+//
+// In a table, a deletion has a key of its own kind and no cells, see edits.go. The cells may be followed by a note: the
+// name of the row, two uvarints for its position and, if it has unchanged columns, its old key and their paths. The
+// entry of such a row is written again when it has their values.
 
 const (
 	rowEntry      = 'r'
@@ -196,10 +200,17 @@ func (j *Join) restoreRow(s *share, number int64, offset log.Offset, value []byt
 	}
 	key := r.Take(int(n))
 	cells := r.Src
-	for range j.cells[s.side] {
-		r.Value()
+	edited := s.side == Right && j.edits != nil
+	if !edited || !isDeletion(key) {
+		for range j.cells[s.side] {
+			r.Value()
+		}
+		r.Bad = r.Bad || !j.isKey(s.side, key)
 	}
-	if r.Bad || len(r.Src) > 0 || !j.isKey(s.side, key) {
+	if edited && readNote(&r).unchanged != nil {
+		s.unchanged = true
+	}
+	if r.Bad || len(r.Src) > 0 {
 		return entry.ErrDamaged
 	}
 	c, i := s.put(t, offset, key, cells)

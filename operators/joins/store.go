@@ -24,6 +24,10 @@ type share struct {
 	live    int64      // part of bytes that belongs to live rows
 	written int64      // bytes the next incremental snapshot will take
 	next    log.Offset // next offset to assign to a row of another join, which has none of its own
+
+	late      bool   // a row was late
+	unchanged bool   // table: a row had unchanged columns, see Join.complete
+	name      []byte // of appendNote
 }
 
 // chunk has rows of one source partition in order of arrival. Its slices contain no pointers.
@@ -242,6 +246,15 @@ func (l *lists) keyOf(key uint32) []byte {
 		}
 	}
 	return nil
+}
+
+// lookup returns the index of a key in keyIndex.keys, noKey if it has no rows.
+func (l *lists) lookup(key []byte) uint32 {
+	is := func(id uint32) bool { return bytes.Equal(l.keyOf(id), key) }
+	if id, found := l.index.places.Find(uint32(maphash.Bytes(seed, key)), is); found {
+		return id
+	}
+	return noKey
 }
 
 // find returns the index of a key in keyIndex.keys, and adds the key if necessary.

@@ -98,19 +98,25 @@ func (j *Join) gather() {
 			continue
 		}
 		if q.sort(); j.restored {
-			s.dropGone(j.gone[s.side])
+			j.dropGone(s)
 		}
 		q.settle()
 	}
 	j.restored = false
 }
 
-// dropGone removes obsolete restored rows: those before a time, and duplicates.
-func (s *share) dropGone(before dataflow.Time) {
+// dropGone removes obsolete restored rows: those before a time, and duplicates. Of a row of a table that has been
+// completed, it keeps the complete version.
+func (j *Join) dropGone(s *share) {
 	q := &s.waiting
 	kept := q.rows[:q.head]
 	for _, w := range q.all() {
-		if last := len(kept) - 1; w.t < before || last >= q.head && kept[last].compare(&w) == 0 {
+		last := len(kept) - 1
+		twice := last >= q.head && kept[last].compare(&w) == 0
+		if twice && s.unchanged && j.noteOf(w.chunk, w.i).unchanged == nil {
+			kept[last], w = w, kept[last]
+		}
+		if twice || w.t < j.gone[s.side] {
 			w.chunk.remove(w.i)
 			continue
 		}
@@ -137,7 +143,13 @@ func (j *Join) take(arrived dataflow.Time) {
 		}
 		rows := j.mergeRuns()
 		for i := range rows {
-			j.append(side, &rows[i])
+			w := &rows[i]
+			if side == Right && j.edits != nil {
+				if j.deletes = j.deletes || isDeletion(w.chunk.keyOf(w.i)); w.chunk.share.unchanged {
+					j.complete(w)
+				}
+			}
+			j.append(side, w)
 		}
 	}
 	clear(j.runs)

@@ -27,7 +27,7 @@ func (t *Table) EndReadAgain(source int, until int64) {
 		}
 	}
 	for _, number := range gone {
-		row := t.rows.Get(number)
-		t.put(number, true, keyOf(row), placeOf(row), nil)
+		v := versionOf(t.rows.Get(number))
+		t.put(number, true, v.key, version{place: v.place, alias: v.alias})
 	}
 }

@@ -3,9 +3,11 @@ package tables
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/dataflow"
 	"leat/operators/internal/entry"
 )
@@ -16,13 +18,30 @@ import (
 //	       | 'r' | canonical key |
 //	       | u8  |               |
 //	       +-----+---------------+
-//	value  +------------+-----------+---------+---------+---------+-------------------------+
-//	       | event time | partition | offset  | size    | cells   | 01 | size    | cells    |
-//	       | i64        | uvarint   | uvarint | uvarint |         |    | uvarint |          |
-//	       +------------+-----------+---------+---------+---------+-------------------------+
+//	value  +------------+-----------+---------+---------+-------+----------+
+//	       | event time | partition | offset  | size    | cells | sections |
+//	       | i64        | uvarint   | uvarint | uvarint |       |          |
+//	       +------------+-----------+---------+---------+-------+----------+
 //
-// The cells are the columns of the newest row, as package entry writes them; a deleted one has none. After 01, which is
-// there only if the change has not been emitted yet, is the row before, without cells if there was none.
+// The cells are the columns of the newest row, as package entry writes them; a deleted one has none. The sections are
+// optional, and come in this order. All numbers in them are uvarints, and a text follows its size.
+//
+//	02 or 03, text    the alias, see names.go; 03 if it is shared
+//	04, two numbers   the debezium.Position
+//	01, text          the cells of the row before, none if there was none; only if the change has not been emitted
+//
+// A truncation has the key 't' and its partition. Its value is the first three fields of a row, the position, and a
+// byte that is 1 while rows remain to be deleted. A handover has the key 'h' and its name. Its value is the time, a
+// byte for lacks, the texts from, cells, next and key, and for each wanted column the number of its steps and their
+// texts.
+
+// The bytes that begin the sections.
+const (
+	beforeSection = 1 + iota
+	aliasSection
+	sharedAliasSection
+	positionSection
+)
 
 const rowEntry = 'r'
 
@@ -43,12 +62,58 @@ func (p place) before(other place) bool {
 	return p.offset < other.offset
 }
 
-// A row in memory is the length of its key, the key, and the beginning of its entry up to the cells.
+// version is a row as one record has left it. The slices of a stored one are views.
+type version struct {
+	key      []byte // set by versionOf only
+	place    place
+	position debezium.Position
+	cells    []byte // none if the row is deleted
+	alias    []byte
+	shared   bool
+}
 
-// appendRow appends a row. A deleted one has no cells.
-func appendRow(dst, key []byte, p place, cells []byte) []byte {
-	dst = appendPlace(append(binary.AppendUvarint(dst, uint64(len(key))), key...), p)
-	return append(binary.AppendUvarint(dst, uint64(len(cells))), cells...)
+// appendRow appends a row as it is in memory: the length of its key, the key, and its entry without the row before.
+func appendRow(dst, key []byte, v *version) []byte {
+	dst = entry.AppendSized(appendPlace(entry.AppendSized(dst, key), v.place), v.cells)
+	switch {
+	case len(v.alias) > 0 && v.shared:
+		dst = entry.AppendSized(append(dst, sharedAliasSection), v.alias)
+	case len(v.alias) > 0:
+		dst = entry.AppendSized(append(dst, aliasSection), v.alias)
+	}
+	if v.position != (debezium.Position{}) {
+		dst = appendPosition(append(dst, positionSection), v.position)
+	}
+	return dst
+}
+
+func versionOf(row []byte) version {
+	r := entry.Reader{Src: row}
+	key := r.Sized()
+	v := readVersion(&r)
+	v.key = key
+	return v
+}
+
+func readVersion(r *entry.Reader) version {
+	v := version{place: readPlace(r), cells: r.Sized()}
+	if len(r.Src) > 0 && (r.Src[0] == aliasSection || r.Src[0] == sharedAliasSection) {
+		v.shared = r.Byte() == sharedAliasSection
+		v.alias = r.Sized()
+	}
+	if len(r.Src) > 0 && r.Src[0] == positionSection {
+		r.Byte()
+		v.position = readPosition(r)
+	}
+	return v
+}
+
+func appendPosition(dst []byte, p debezium.Position) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(dst, p.Micros), p.Log)
+}
+
+func readPosition(r *entry.Reader) debezium.Position {
+	return debezium.Position{Micros: r.Uvarint(), Log: r.Uvarint()}
 }
 
 func appendPlace(dst []byte, p place) []byte {
@@ -88,7 +153,7 @@ func cellsOf(row []byte) []byte {
 	}
 	r := entry.Reader{Src: bodyOf(row)}
 	readPlace(&r)
-	return r.Take(int(r.Uvarint()))
+	return r.Sized()
 }
 
 func isDeleted(row []byte) bool { return len(cellsOf(row)) == 0 }
@@ -127,6 +192,14 @@ func (t *Table) Snapshot(w *dataflow.StateWriter) {
 			}
 		}
 	}
+	for i := range t.truncations {
+		if c := &t.truncations[i]; w.Full || c.unsaved {
+			key, value := c.entry()
+			w.Put(0, key, value)
+			c.unsaved = false
+		}
+	}
+	t.handovers.snapshot(w)
 	t.unsaved, t.gone, t.changed = t.unsaved[:0], nil, 0
 }
 
@@ -141,9 +214,7 @@ func (t *Table) write(w *dataflow.StateWriter, number uint32, before []byte, wai
 	value := bodyOf(row)
 	if waits {
 		t.marks[number] |= hasBefore
-		cells := cellsOf(before)
-		t.row = append(append(t.row[:0], value...), 1)
-		t.row = append(binary.AppendUvarint(t.row, uint64(len(cells))), cells...)
+		t.row = entry.AppendSized(append(append(t.row[:0], value...), beforeSection), cellsOf(before))
 		value = t.row
 	}
 	w.Put(groupOf(key), t.key, value)
@@ -151,7 +222,12 @@ func (t *Table) write(w *dataflow.StateWriter, number uint32, before []byte, wai
 
 // Restore implements dataflow.Stateful.
 func (t *Table) Restore(e dataflow.StateEntry) error {
-	if len(e.Key) < 2 || e.Key[0] != rowEntry {
+	switch {
+	case len(e.Key) > 0 && e.Key[0] == handoverEntry:
+		return t.restoreHandover(e)
+	case len(e.Key) > 0 && e.Key[0] == truncationEntry && !e.Deleted:
+		return t.restoreTruncation(e.Value)
+	case len(e.Key) < 2 || e.Key[0] != rowEntry:
 		return entry.ErrDamaged
 	}
 	key := e.Key[1:]
@@ -166,20 +242,20 @@ func (t *Table) Restore(e dataflow.StateEntry) error {
 		return nil
 	}
 	r := entry.Reader{Src: e.Value}
-	p := readPlace(&r)
-	cells := r.Take(int(r.Uvarint()))
+	v := readVersion(&r)
 	var before []byte
 	waits := len(r.Src) > 0
 	if waits {
-		r.Bad = r.Byte() != 1 || r.Bad
-		if cells := r.Take(int(r.Uvarint())); len(cells) > 0 {
-			before = appendRow(nil, key, place{}, cells)
+		r.Bad = r.Byte() != beforeSection || r.Bad
+		if cells := r.Sized(); len(cells) > 0 {
+			before = appendRow(nil, key, &version{cells: cells})
 		}
 	}
-	if r.Bad || len(r.Src) > 0 || !t.isRow(cells) || !t.isRow(cellsOf(before)) {
+	if r.Bad || len(r.Src) > 0 || !t.isRow(v.cells) || !t.isRow(cellsOf(before)) {
 		return entry.ErrDamaged
 	}
-	number = t.set(number, known, key, p, cells)
+	t.upgrade(key, &v)
+	number = t.set(number, known, key, v)
 	if waits {
 		if t.restored == nil {
 			t.restored = map[uint32]int{}
@@ -189,6 +265,18 @@ func (t *Table) Restore(e dataflow.StateEntry) error {
 		t.marks[number] |= hasBefore
 	}
 	return nil
+}
+
+// upgrade looks at a restored row that release 0.3 may have written, which knew neither aliases nor placeholders.
+func (t *Table) upgrade(key []byte, v *version) {
+	if t.ByRecord && v.alias == nil {
+		if text, _, err := codecs.DecodeKey(key); err == nil && text.Kind == codecs.String {
+			v.alias = t.aliasFor(&record{key: t.reader.keys.Read([]byte(text.Str))})
+		}
+	}
+	if debezium.MayHaveUnchanged(v.cells) && slices.ContainsFunc(valuesOf(v.cells), debezium.HasUnchanged) {
+		t.warnings.add(fmt.Sprintf(storedPlaceholder, t.Topic))
+	}
 }
 
 // unlist removes a restored row from the changes: a later entry says whether it still waits.

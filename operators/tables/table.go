@@ -5,35 +5,32 @@ package tables
 import (
 	"bytes"
 	"container/heap"
-	"fmt"
 	"slices"
-	"strconv"
 
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
-	"leat/operators/internal/entry"
 	"leat/operators/internal/rows"
 )
 
 // Config configures a Table.
 type Config struct {
-	Keys     []int              // columns that form the key of a row
-	Computed *operators.Compute // those of Keys that are computed here; nil = none
-	Width    int                // number of columns, those of Keys included
-	Names    []string           // of the columns, for dead letters
-	// Op is the column with the kind of a change: "d" deletes the row, and null is no change. -1 = each record is a row.
-	Op int
-	// Before are the columns of the key in the row before a change, where they may be null; nil = the key never changes.
+	Records
+	Keys     []int                // columns that form the key of a row
+	KeyPaths []codecs.Path        // of Keys; nil if one of them is an expression
+	Computed []operators.Computed // those of Keys that are computed here, the last columns
+	Width    int                  // number of columns, those of Keys included
+	Names    []string             // of the columns, for dead letters
+	// Before are the columns of the key in the row before a change, where they may be null; nil = there is no such row.
 	Before []int
-	// RecordKey is the column with the key of the record, if Keys has a path. An empty record deletes the row whose key is
-	// that text, or the number that it stands for. -1 = none.
-	RecordKey int
+	// FromRecordKey says that the key of a row depends on nothing but the key of its record, and ByRecord that it is
+	// the text of that key.
+	FromRecordKey, ByRecord bool
 	// Partitions is the number of source partitions, which share the rows. Those of this table begin with First.
 	Partitions, First int
 }
 
-// Table keeps the newest row of each key. A record without a value deletes the row of its key. If several partitions
+// Table keeps the newest row of each key. See kind for the records that delete rows. If several partitions
 // have records of a key, the one with the highest append time is the newest; of equal ones that of the higher
 // partition, and in a partition the later one.
 //
@@ -42,7 +39,7 @@ type Config struct {
 // two calls are one, and a row whose columns are the same does not change at all.
 type Table struct {
 	Config
-	rows    rows.Rows                   // see newRow
+	rows    rows.Rows                   // see appendRow
 	byKey   rows.Index                  // has rows by the hash of their keys
 	marks   []mark                      // by row
 	deleted graves                      // kept, because other partitions may have older records
@@ -54,11 +51,25 @@ type Table struct {
 	gone    [][]byte                    // keys of rows that were removed since the last snapshot
 	changed int64                       // roughly the bytes of the next snapshot
 
+	byAlias           rows.Index // has the rows with an alias by its hash, see names.go
+	existing, aliased int        // numbers of rows that are not deleted, and of those among them with an alias
+	oddKeys           bool       // the key of a record has spelled that of its row although it did not seem to fit
+	truncations       []truncated
+	swept             uint32 // number of the next row that sweep looks at
+	handovers         handovers
+	warnings          warnings
+
 	restored map[uint32]int // indexes in changes by row, while entries are restored
 
-	out         dataflow.Batch
-	key, before []byte
-	cells, row  []byte
+	reader       *reader
+	record       record
+	values       []codecs.Value // of record, by column
+	key, before  []byte         // canonical keys of the row of record, and of the row before it
+	cells, row   []byte
+	out, patched dataflow.Batch
+	readings     []codecs.Value // of keysFor
+	spellings    [][]byte
+	spelled      []byte
 }
 
 // change is a row that has changed. before is the row that was emitted last, nil if there was none.
@@ -77,74 +88,20 @@ const (
 )
 
 // New returns a Table without rows.
-func New(c Config) *Table { return &Table{Config: c, reached: dataflow.MinTime} }
+func New(c Config) *Table {
+	t := &Table{Config: c, reached: dataflow.MinTime, values: make([]codecs.Value, c.Width)}
+	t.reader = newReader(&t.Records)
+	return t
+}
+
+// StopAt is called by dataflow.Graph.StopAt.
+func (t *Table) StopAt(done <-chan struct{}) {
+	t.reader.done = done
+	t.patched.StopAt(done)
+}
 
 // Shares implements dataflow.Sharer.
 func (t *Table) Shares() bool { return t.Partitions > 1 }
-
-// Process implements dataflow.Operator.
-func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	if t.Computed != nil {
-		if err := t.Computed.Add(b, out); err != nil {
-			return err
-		}
-	}
-	b.Columns.Widen(t.Width)
-	used, passed := 0, 0
-	for _, row := range b.Selected {
-		deleted, change := t.kind(b, int(row))
-		if !change {
-			passed++
-			continue
-		}
-		if t.before = t.before[:0]; t.Before != nil {
-			t.before, _ = appendKey(t.before, t.Before, b, int(row))
-		}
-		if reason := t.keyOf(b, int(row), deleted); reason != "" {
-			out.Dead(b, int(row), reason)
-			continue
-		}
-		used++
-		p := place{b.Times[row], b.Source - t.First, int64(b.Offsets[row])}
-		if seen := t.again[p.partition]; seen != nil {
-			seen[string(t.key)] = struct{}{}
-		}
-		if len(t.before) > 0 && !bytes.Equal(t.before, t.key) {
-			t.newest(t.before, p, nil)
-		}
-		if t.cells = t.cells[:0]; !deleted {
-			for i := range t.Width {
-				v := b.Columns.Cols[i].Value(int(row))
-				if i == t.Op || slices.Contains(t.Before, i) { // no part of the row
-					v = codecs.Value{}
-				}
-				t.cells = entry.AppendValue(t.cells, v)
-			}
-		}
-		t.newest(t.key, p, t.cells)
-	}
-	out.Used(used)
-	out.Filtered(passed)
-	return nil
-}
-
-// kind reports whether a record changes a row, and whether it deletes it.
-func (t *Table) kind(b *dataflow.Batch, row int) (deleted, change bool) {
-	empty := len(b.Values[row]) == 0
-	if t.Op < 0 || empty {
-		return empty, t.Before == nil || !empty // the record before has already deleted the row
-	}
-	op := b.Columns.Cols[t.Op].Value(row)
-	return op.Str == "d", !op.IsNull() && op.Str != "m"
-}
-
-// newest sets the row of a key, unless the present one comes from a later place.
-func (t *Table) newest(key []byte, p place, cells []byte) {
-	number, known := t.find(key)
-	if !known || !p.before(placeOf(t.rows.Get(number))) {
-		t.put(number, known, key, p, cells)
-	}
-}
 
 func hashOf(key []byte) uint32 { return uint32(codecs.KeyHash(key)) }
 
@@ -153,65 +110,13 @@ func (t *Table) find(key []byte) (number uint32, found bool) {
 	return t.byKey.Find(hashOf(key), func(number uint32) bool { return bytes.Equal(keyOf(t.rows.Get(number)), key) })
 }
 
-// appendKey appends the canonical key of some columns. It returns dst if all of them are null.
-func appendKey(dst []byte, columns []int, b *dataflow.Batch, row int) (key []byte, ok bool) {
-	key = dst
-	for _, c := range columns {
-		v := b.Columns.Cols[c].Value(row)
-		ok = ok || !v.IsNull()
-		key = codecs.AppendKey(key, v)
-	}
-	if !ok {
-		return dst, false
-	}
-	return key, true
-}
-
-// keyOf sets t.key to the canonical key of a row. If that is impossible, it returns the reason.
-func (t *Table) keyOf(b *dataflow.Batch, row int, deleted bool) (reason string) {
-	ok := false
-	switch {
-	case deleted && t.Before != nil:
-		t.key, ok = append(t.key[:0], t.before...), len(t.before) > 0
-	case deleted && t.RecordKey >= 0:
-		ok = t.named(b.Columns.Cols[t.RecordKey].Value(row))
-	default:
-		t.key, ok = appendKey(t.key[:0], t.Keys, b, row)
-	}
-	switch {
-	case !ok && deleted:
-		return "the record deletes the row of its key, and it has none"
-	case !ok:
-		return "the key of the row is null"
-	case len(t.key) > operators.MaxKeyBytes:
-		return fmt.Sprintf("the key of the row has %d bytes, more than %d", len(t.key), operators.MaxKeyBytes)
-	}
-	return ""
-}
-
-// named sets t.key to the key that the key of a record stands for: the number, if there is such a row, or the text.
-func (t *Table) named(record codecs.Value) (ok bool) {
-	if number, err := strconv.ParseFloat(record.Str, 64); err == nil {
-		v := codecs.FloatValue(number)
-		if whole, err := strconv.ParseInt(record.Str, 10, 64); err == nil {
-			v = codecs.IntValue(whole)
-		}
-		t.key = codecs.AppendKey(t.key[:0], v)
-		if _, found := t.find(t.key); found {
-			return true
-		}
-	}
-	t.key = codecs.AppendKey(t.key[:0], record)
-	return !record.IsNull()
-}
-
 // put replaces the row of a key, or adds one if the key is new.
-func (t *Table) put(number uint32, known bool, key []byte, p place, cells []byte) {
+func (t *Table) put(number uint32, known bool, key []byte, v version) {
 	var before []byte
 	if known {
 		before = t.rows.Get(number)
 	}
-	number = t.set(number, known, key, p, cells)
+	number = t.set(number, known, key, v)
 	if t.marks[number]&waits == 0 {
 		t.wait(number, before)
 	}
@@ -230,10 +135,10 @@ func (t *Table) wait(number uint32, before []byte) {
 func changeSize(before []byte) int64 { return int64(len(cellsOf(before))) + changeBytes }
 
 // set sets the row of a key, and returns its number.
-func (t *Table) set(number uint32, known bool, key []byte, p place, cells []byte) uint32 {
-	t.row = appendRow(t.row[:0], key, p, cells)
+func (t *Table) set(number uint32, known bool, key []byte, v version) uint32 {
+	t.row = appendRow(t.row[:0], key, &v)
 	if known {
-		t.bytes -= int64(len(t.rows.Get(number)))
+		t.count(number, -1)
 		t.rows.Replace(number, t.row)
 	} else {
 		number = t.rows.Add(t.row)
@@ -244,11 +149,32 @@ func (t *Table) set(number uint32, known bool, key []byte, p place, cells []byte
 		}
 		t.marks[number] = 0
 	}
-	t.bytes += int64(len(t.row))
-	if len(cells) == 0 {
-		t.bury(grave{p, number})
+	t.count(number, 1)
+	if len(v.cells) == 0 {
+		t.bury(grave{v.place, number})
 	}
 	return number
+}
+
+// count adds a row to the totals and to the index of aliases if sign is 1, and takes it out of them if sign is -1.
+func (t *Table) count(number uint32, sign int) {
+	row := t.rows.Get(number)
+	v := versionOf(row)
+	t.bytes += int64(sign * len(row))
+	if len(v.cells) > 0 {
+		t.existing += sign
+	}
+	if len(v.alias) == 0 {
+		return
+	}
+	if t.bytes += int64(sign * rows.IndexOverhead); len(v.cells) > 0 {
+		t.aliased += sign
+	}
+	if sign > 0 {
+		t.byAlias.Add(hashOf(v.alias), number)
+	} else {
+		t.byAlias.Remove(hashOf(v.alias), number)
+	}
 }
 
 // bury lists a deleted row. While the watermark stands still, the same keys may be deleted again and again, so it also
@@ -273,7 +199,8 @@ func (t *Table) isBuried(g grave) bool {
 // remove removes a row that does not wait.
 func (t *Table) remove(number uint32) {
 	row := t.rows.Get(number)
-	t.bytes -= int64(len(row)) + rowBytes
+	t.count(number, -1)
+	t.bytes -= rowBytes
 	t.byKey.Remove(hashOf(keyOf(row)), number)
 	t.rows.Remove(number)
 	t.marks[number] = 0
@@ -301,7 +228,10 @@ const maxChanges = 1024
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch.
 func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	t.restored = nil
-	for limit := maxChanges; len(t.changes) > 0; {
+	for limit := maxChanges; ; {
+		if t.sweep(); len(t.changes) == 0 {
+			break
+		}
 		n := t.fill(limit)
 		if t.out.Rows == 0 {
 			t.emitted(n)
@@ -328,6 +258,7 @@ func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, e
 		return t.OnChanges(out)
 	}
 	t.reached = w
+	t.expireHandovers()
 	t.forgetDeleted()
 	return true, nil
 }

@@ -193,6 +193,10 @@ func (j *Job) warnings() spec.Warnings {
 	for _, text := range j.plan.Notices {
 		add(text)
 	}
+	caughtUp := !slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.backlog() > 0 })
+	for _, text := range j.graph.Warnings(caughtUp) {
+		add(text)
+	}
 	for i, d := range j.decoders {
 		if d == nil {
 			continue

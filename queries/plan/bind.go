@@ -89,6 +89,7 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 		b.sources[i].WithMeta, b.sources[i].Release = true, names.Dialect.release()
 		b.topic(topics, &q.Sources[i], &b.bound.sources[i])
 		b.format(ctx, names, i)
+		b.keyFormat(ctx, names, i)
 		b.envelope(ctx, names, i)
 	}
 	for _, k := range kinds {

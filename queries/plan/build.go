@@ -6,6 +6,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
+	"leat/operators/joins"
 	"leat/operators/tables"
 )
 
@@ -19,6 +20,8 @@ type building struct {
 	ends       []int        // by source: its last node
 	last       int          // node whose output the next step reads
 	behind     int          // number of source partitions that these rows belong to; 0 after a join, which mixes them
+
+	edits map[int]*joins.Edits // by source that is the table of a stream's join
 }
 
 // add adds an operator that reads the rows of the previous one.
@@ -43,7 +46,7 @@ type Partitions struct{ Count, Began int }
 
 // Build creates the operators of the plan. partitions are in the order of Sources. values is used by lookups.
 func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error) {
-	b := &building{plan: p, partitions: partitions, values: values}
+	b := &building{plan: p, partitions: partitions, values: values, edits: map[int]*joins.Edits{}}
 	inputs := make([]dataflow.Input, len(p.Sources))
 	for i := range p.Sources {
 		inputs[i] = dataflow.Input{Text: fmt.Sprintf("%s, %d partitions", p.Sources[i].Topic, partitions[i].Count),

@@ -201,7 +201,7 @@ func (j *joinStep) settle(place func(int) int) {
 func (j *joinStep) compile(*Plan) {}
 
 func (j *joinStep) build(b *building) error {
-	b.last = b.Graph.Add("join", j.title(b.plan), j.operator(b.plan, b.partitions), b.last, b.ends[j.number+1])
+	b.last = b.Graph.Add("join", j.title(b.plan), j.operator(b), b.last, b.ends[j.number+1])
 	if b.plan.Tables {
 		b.Endless = append(b.Endless, b.last)
 	}
@@ -247,9 +247,9 @@ func (j *joinStep) id() string {
 	return "join_" + j.spec.As
 }
 
-// operator returns the operator of the join. Its sources have these partitions.
-func (j *joinStep) operator(p *Plan, partitions []Partitions) dataflow.Operator {
-	q, i := j.spec, j.number
+// operator returns the operator of the join.
+func (j *joinStep) operator(b *building) dataflow.Operator {
+	p, partitions, q, i := b.plan, b.partitions, j.spec, j.number
 	c := joins.Config{Keys: j.keys, Names: j.all.names()}
 	c.Outer = [2]bool{q.Type == "left" || q.Type == "full", q.Type == "right" || q.Type == "full"}
 	for k := range j.all.columns {
@@ -282,6 +282,9 @@ func (j *joinStep) operator(p *Plan, partitions []Partitions) dataflow.Operator 
 		}
 	}
 	c.Once, c.Table, c.Behind = q.Once, q.Table, i > 0
+	if c.Edits = b.edits[i+1]; c.Edits != nil {
+		c.Edits.Times = b.Times[c.Edits.Versions.First]
+	}
 	c.Partitions, c.Began = [2]int{left.Count, partitions[i+1].Count}, [2]int{left.Began, partitions[i+1].Began}
 	return joins.New(c)
 }

@@ -37,16 +37,19 @@ type Source struct {
 	IdleTimeout       int64 // 0 = partitions are never treated as idle
 	IdleAdvance       bool  // event time advances with the clock while all partitions are idle
 
-	gained map[int]string // by column: the text of what its steps have added
+	isTable bool           // of either kind: keys and headers of records say which rows they replace or delete
+	gained  map[int]string // by column: the text of what its steps have added
 }
 
 // ReadsHeaders reports whether the query uses headers of the records.
 func (s *Source) ReadsHeaders() bool {
-	return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsHeaders)
+	return s.isTable || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsHeaders)
 }
 
 // ReadsKeys reports whether the query uses the keys of the records.
-func (s *Source) ReadsKeys() bool { return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys) }
+func (s *Source) ReadsKeys() bool {
+	return s.isTable || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys)
+}
 
 // SourcesOf returns the sources of a query, without the fields that Source.bind sets.
 func SourcesOf(q *spec.Query) []Source {
@@ -114,6 +117,7 @@ type source struct {
 	formatID  string                // see Source
 	debezium  bool                  // see Source
 	options   *debezium.Options     // see Source
+	keyFormat codecs.Format         // of the record keys of a table; nil = they are text
 	table     *table                // nil = a stream
 	steps     []step                // what it does with its records before they have event times, or with its rows
 	eventTime int                   // column of the event time, -1 = append time
@@ -202,6 +206,7 @@ type sourceStep struct {
 
 func (s *sourceStep) compile(p *Plan) {
 	p.Sources[s.number].bind(s.source)
+	p.Sources[s.number].isTable = s.table != nil || isVersioned(p.bound.Spec, s.number)
 	for _, own := range s.ownSteps() {
 		own.compile(p)
 	}
@@ -220,9 +225,13 @@ func (s *sourceStep) build(b *building) error {
 	b.last = s.number // the input of the graph
 	decode := operators.NewDecode(decoders, from.Meta)
 	b.add("decode", from.formatText()+": "+strings.Join(from.pathTexts(), " "), decode)
+	if from.isTable {
+		decode.KeepTombstones(debezium.IsTombstone)
+	}
 	if s.table != nil { // its rows have no event time, but their records have an order
-		decode.KeepEmpty()
 		from.buildTimes(b, partitions)
+	} else if from.isTable {
+		s.buildVersions(b, first)
 	}
 	for _, own := range s.ownSteps() {
 		if err := own.build(b); err != nil {

@@ -6,7 +6,6 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/debezium"
-	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/tables"
 	"leat/queries/spec"
@@ -18,8 +17,6 @@ type table struct {
 	number   int // of the source
 	key      []spec.Field
 	keys     []int      // columns of key
-	record   int        // column with the key of the record if key is a path, see tables.Config.RecordKey; -1 = none
-	op       int        // column with the kind of change in Debezium's envelope, -1 without one
 	before   []int      // columns of key in the row before the change; nil if there is none, or if the record has the key
 	computed []computed // columns of keys
 	width    int        // columns of the rows that it keeps
@@ -28,18 +25,18 @@ type table struct {
 // table resolves the key of a source that is a table.
 func (b *binder) table(number int) {
 	s := &b.bound.sources[number]
-	t := &table{number: number, key: b.spec.Sources[number].Table.Key, op: -1, record: -1}
+	t := &table{number: number, key: b.spec.Sources[number].Table.Key}
 	for i := range t.key {
 		if col, _, _, ok := b.field(&t.key[i], &b.sources[number], &s.added, &t.computed); ok {
 			t.keys = append(t.keys, col)
 		}
 	}
-	if key := t.key; !s.debezium && len(key) == 1 && key[0].Expr == "" {
-		of := spec.Field{Text: "key()", Expr: "key()", At: key[0].At}
-		t.record, _, _, _ = b.field(&of, &b.sources[number], &s.added, &t.computed)
+	if key := t.key; !s.debezium && len(key) == 1 && key[0].Expr == "" && b.bound.dialect != CurrentDialect {
+		// Nothing reads this column, but the rows in the state of a query from release 0.3 have it.
+		b.field(&spec.Field{Text: "key()", Expr: "key()", At: key[0].At}, &b.sources[number], &s.added, &t.computed)
 	}
 	if s.debezium {
-		t.op, _, _ = b.sources[number].Field(debezium.Op)
+		_, _, _ = b.sources[number].Field(debezium.Op) // the operator needs this column
 		for _, key := range t.key {
 			if key.Expr == "" {
 				steps := append([]codecs.Step{debezium.Before}, key.Path.Steps()...)
@@ -65,9 +62,6 @@ func (b *binder) identity() (columns []int) {
 
 func (t *table) settle(place func(int) int) {
 	placeAll(t.computed, place)
-	if t.record >= 0 {
-		t.record = place(t.record)
-	}
 	for i := range t.keys {
 		t.keys[i] = place(t.keys[i])
 	}
@@ -83,13 +77,13 @@ func (t *table) compile(p *Plan) {
 }
 
 func (t *table) build(b *building) error {
+	from := &b.plan.Sources[t.number]
 	c := tables.Config{
 		Keys: t.keys, Width: t.width, Names: t.columnNames(b.plan), First: len(b.Times) - b.partitions[t.number].Count,
-		Partitions: b.partitions[t.number].Count, Op: t.op, Before: t.before, RecordKey: t.record,
+		Partitions: b.partitions[t.number].Count, Records: b.plan.records(t.number), Before: t.before,
+		KeyPaths: from.pathsAt(t.keys), Computed: compiled(t.computed), FromRecordKey: t.readsOnlyRecordKey(from),
 	}
-	if t.computed != nil {
-		c.Computed = operators.NewCompute(compiled(t.computed))
-	}
+	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
 	op := tables.New(c)
 	for range c.Partitions {
 		b.Tables = append(b.Tables, op)
@@ -98,6 +92,18 @@ func (t *table) build(b *building) error {
 	b.Endless = append(b.Endless, b.last)
 	b.behind = 0
 	return nil
+}
+
+// readsOnlyRecordKey reports whether the key of a row depends on nothing but key().
+func (t *table) readsOnlyRecordKey(from *Source) bool {
+	read := slices.Clone(t.keys)
+	for _, c := range t.computed {
+		read = append(slices.DeleteFunc(read, func(column int) bool { return column == c.column }), c.expr.Columns()...)
+	}
+	return !slices.ContainsFunc(read, func(column int) bool {
+		meta := column - len(from.Paths)
+		return meta < 0 || !from.Meta[meta].ReadsKeys()
+	})
 }
 
 // columnNames returns the names of the columns, for dead letters.

@@ -138,3 +138,35 @@ func (r *Reader) Digits() string {
 	}
 	return text
 }
+
+// AppendSized appends the length of some bytes, and the bytes.
+func AppendSized(dst, text []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
+}
+
+// Sized reads what AppendSized has appended, a view.
+func (r *Reader) Sized() []byte { return r.Take(int(r.Uvarint())) }
+
+// AppendPaths appends paths that lead to members, as the last field of an entry: for each the number of its steps, and
+// their names.
+func AppendPaths(dst []byte, paths []codecs.Path) []byte {
+	for _, path := range paths {
+		dst = binary.AppendUvarint(dst, uint64(len(path.Steps())))
+		for _, step := range path.Steps() {
+			dst = AppendSized(dst, []byte(step.Member))
+		}
+	}
+	return dst
+}
+
+// Paths reads what AppendPaths has appended.
+func (r *Reader) Paths() (paths []codecs.Path) {
+	for len(r.Src) > 0 && !r.Bad {
+		var steps []codecs.Step
+		for n := r.Uvarint(); n > 0 && !r.Bad; n-- {
+			steps = append(steps, codecs.Step{Member: string(r.Sized())})
+		}
+		paths = append(paths, codecs.NewPath(steps...))
+	}
+	return paths
+}

@@ -1,0 +1,172 @@
+// Package recordkey reads the keys of records as values. Producers write one key in several ways: Kafka Connect writes
+// the row with the id 1 as {"id":1}, as Struct{id=1}, inside an object with its schema, or in Avro.
+package recordkey
+
+import (
+	"context"
+	"strings"
+	"unsafe"
+
+	"leat/codecs"
+	"leat/codecs/internal/jsontext"
+)
+
+// Key is the key of a record. The zero Key is that of a record without one.
+type Key struct {
+	text  string       // as it is stored
+	value codecs.Value // text itself if it has no structure
+	form  form
+}
+
+// form says how much the text of a key tells about the types of its values.
+type form uint8
+
+const (
+	absent  form = iota
+	plain        // one text, which may stand for a number
+	untyped      // Struct{…}, whose members may be texts or numbers
+	typed        // JSON, or a format with a schema
+)
+
+// Exists reports whether the record has a key.
+func (k Key) Exists() bool { return k.form != absent }
+
+// Text returns the key as it is stored.
+func (k Key) Text() string { return k.text }
+
+// HasMembers reports whether the key names its fields, as the keys of Kafka Connect do.
+func (k Key) HasMembers() bool { return k.value.Kind == codecs.Object }
+
+// AppendName appends a text that is the same for all keys with the same value. A key without structure is its own name,
+// so 1 and 01 are different keys.
+func (k Key) AppendName(dst []byte) []byte { return AppendName(dst, k.value) }
+
+// AppendName appends the name of the keys that have a value, see Key.AppendName.
+func AppendName(dst []byte, v codecs.Value) []byte {
+	if v.Kind == codecs.Object || v.Kind == codecs.Array {
+		v, _, _ = codecs.DecodeKey(codecs.AppendKey(nil, v)) // sorts members; AppendKey returns a valid key
+	}
+	return codecs.AppendKeyText(dst, v)
+}
+
+// Parse reads a key that is text. The result refers to the memory of text.
+func Parse(text string) Key {
+	k := Key{text: text, value: codecs.StringValue(text), form: plain}
+	b := bytesOf(text)
+	start := jsontext.SkipSpace(b, 0)
+	switch {
+	case start == len(b):
+	case b[start] == '{' || b[start] == '[' || b[start] == '"':
+		if v, ok := parseJSON(text); ok {
+			k.value, k.form = withoutSchema(v), typed
+		}
+	case strings.HasPrefix(text, structPrefix) && strings.HasSuffix(text, "}"):
+		if v, ok := parseStruct(text[len(structPrefix) : len(text)-1]); ok {
+			k.value, k.form = v, untyped
+		}
+	}
+	return k
+}
+
+// withoutSchema returns the payload of {"schema": …, "payload": …}, and any other value as it is.
+func withoutSchema(v codecs.Value) codecs.Value {
+	if v.Kind != codecs.Object || !strings.Contains(v.Str, `"payload"`) {
+		return v
+	}
+	payload, schema, members := codecs.Value{}, false, 0
+	each(v, func(name string, member codecs.Value) {
+		members++
+		switch name {
+		case "payload":
+			payload = member
+		case "schema":
+			schema = member.Kind == codecs.Object || member.Kind == codecs.Null
+		}
+	})
+	if members != 2 || !schema || payload.IsNull() {
+		return v
+	}
+	return payload
+}
+
+const structPrefix = "Struct{"
+
+// parseStruct reads the members of Struct{a=1,b=x}, which Connect's StringConverter writes without any escapes. A comma
+// ends a value only if a name and "=" follow it.
+func parseStruct(members string) (v codecs.Value, ok bool) {
+	object := []byte{'{'}
+	for members != "" {
+		n := nameLength(members)
+		if n == 0 {
+			return v, false
+		}
+		name, text := members[:n], members[n+1:]
+		members = ""
+		for i := range len(text) {
+			if text[i] == ',' && nameLength(text[i+1:]) > 0 {
+				text, members = text[:i], text[i+1:]
+				break
+			}
+		}
+		if len(object) > 1 {
+			object = append(object, ',')
+		}
+		object = append(codecs.AppendJSONString(object, name), ':')
+		if _, is := codecs.ParseNumber(text); is || text == "true" || text == "false" {
+			object = append(object, text...)
+		} else {
+			object = codecs.AppendJSONString(object, text)
+		}
+	}
+	return codecs.ObjectValue(string(append(object, '}'))), true
+}
+
+// nameLength returns the length of the name before the first "=" of a text, 0 if it does not begin with one.
+func nameLength(text string) int {
+	n := strings.IndexAny(text, "=, ")
+	if n < 0 || text[n] != '=' {
+		return 0
+	}
+	return n
+}
+
+// Reader reads keys of any format. Not safe for concurrent use.
+type Reader struct {
+	decoder codecs.FramedDecoder // of whole keys; nil = all keys are text
+	one     [1][]byte
+	cells   codecs.Columns
+}
+
+// NewReader returns a Reader that decodes keys with the frame of a registered schema by a format, which may be nil.
+func NewReader(format codecs.Format) *Reader {
+	if format == nil {
+		return &Reader{}
+	}
+	return &Reader{decoder: format.Decoder([]codecs.Path{{}})}
+}
+
+// Prepare loads the schemas of keys, see codecs.FramedDecoder.
+func (r *Reader) Prepare(ctx context.Context, keys [][]byte) error {
+	if r.decoder == nil {
+		return nil
+	}
+	return r.decoder.Prepare(ctx, keys)
+}
+
+// Read reads a key, which is nil if the record has none. The result refers to the memory of key.
+func (r *Reader) Read(key []byte) Key {
+	if key == nil {
+		return Key{}
+	}
+	if _, _, framed := codecs.CutConfluent(key); framed && r.decoder != nil {
+		r.one[0] = key
+		if bad := r.decoder.Decode(r.one[:], &r.cells); len(bad) == 0 && !r.cells.Cols[0].Value(0).IsNull() {
+			return Key{text: textOf(key), value: r.cells.Cols[0].Value(0).Clone(), form: typed}
+		}
+	}
+	return Parse(textOf(key))
+}
+
+func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)) }
+
+func textOf(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

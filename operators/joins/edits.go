@@ -1,0 +1,219 @@
+package joins
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/dataflow"
+	"leat/operators"
+	"leat/operators/internal/entry"
+	"leat/operators/tables"
+)
+
+// A deletion in a table is a right row of its own, without cells. Its key is deletionMark and the name of the rows that
+// it deletes, and that of a truncation is truncationMark; no canonical key begins with these. A left row that finds a
+// right row then looks for the latest deletion of that row's name. So a deletion needs no join key, and it expires with
+// the rows before it.
+const (
+	truncationMark = 0xFD
+	deletionMark   = 0xFE
+)
+
+// Edits connects a join with the operators that read its table.
+type Edits struct {
+	Versions  *tables.Versions
+	Times     *operators.EventTime
+	OrderBits int // by which dataflow.Batch.Order of a row is the offset of its record shifted to the left
+}
+
+// note is what a right row has after its cells. Most rows have none.
+type note struct {
+	name      []byte // see tables.Edit; empty if it is that of the join key
+	position  debezium.Position
+	oldKey    []byte
+	unchanged []codecs.Path
+}
+
+func (n *note) appendTo(dst []byte) []byte {
+	if len(n.name) == 0 && n.position == (debezium.Position{}) && n.unchanged == nil {
+		return dst
+	}
+	dst = binary.AppendUvarint(binary.AppendUvarint(entry.AppendSized(dst, n.name), n.position.Micros), n.position.Log)
+	if n.unchanged == nil {
+		return dst
+	}
+	return entry.AppendPaths(entry.AppendSized(dst, n.oldKey), n.unchanged)
+}
+
+func readNote(r *entry.Reader) (n note) {
+	if len(r.Src) > 0 {
+		n.name, n.position = r.Sized(), debezium.Position{Micros: r.Uvarint(), Log: r.Uvarint()}
+	}
+	if len(r.Src) > 0 {
+		n.oldKey, n.unchanged = r.Sized(), r.Paths()
+	}
+	return n
+}
+
+func isDeletion(key []byte) bool { return len(key) > 0 && key[0] >= truncationMark }
+
+// noteOf returns the note of a right row.
+func (j *Join) noteOf(c *chunk, i uint32) note {
+	r := entry.Reader{Src: c.cells(i)}
+	if !isDeletion(c.keyOf(i)) {
+		for range j.cells[Right] {
+			r.Value()
+		}
+	}
+	return readNote(&r)
+}
+
+// timedEdits returns the edits of a batch of the table. A deletion is never late: if its time is before the watermark
+// that its partition has at its offset, it counts from there on.
+func (j *Join) timedEdits(b *dataflow.Batch) []tables.Edit {
+	edits, rows := j.edits.Versions.Edits(b.Source), b.Selected
+	for i := range edits {
+		for len(rows) > 0 && b.Offsets[rows[0]] < edits[i].Offset {
+			rows = rows[1:]
+		}
+		if len(rows) > 0 {
+			edits[i].Time = max(edits[i].Time, b.Watermarks[rows[0]])
+		} else {
+			edits[i].Time = max(edits[i].Time, j.edits.Times.Watermark(b.Source))
+		}
+	}
+	return edits
+}
+
+// addDeletions adds the deletions among the edits of a source. Those that have their append times move the watermark,
+// as rows do.
+func (j *Join) addDeletions(s *share, source int) {
+	for _, e := range j.edits.Versions.Edits(source) {
+		if !e.Deletes && !e.Truncates || len(e.Name) >= operators.MaxKeyBytes {
+			continue
+		}
+		c := s.open()
+		data := append(c.data, truncationMark)
+		if e.Deletes {
+			data = append(append(c.data, deletionMark), e.Name...)
+		}
+		s.add(c, e.Time, e.Offset<<j.edits.OrderBits, len(data), (&note{position: e.Position}).appendTo(data))
+		if times := j.edits.Times; !j.edits.Versions.HasEventTime {
+			times.SetHighest(source, max(times.Highest(source), e.Appended))
+		}
+	}
+}
+
+// appendNote appends the note of a row with a canonical key.
+func (s *share) appendNote(dst, key []byte, e *tables.Edit) []byte {
+	n := note{name: e.Name, position: e.Position, oldKey: e.OldKey, unchanged: e.Unchanged}
+	if len(n.name) > 0 {
+		if s.name = tables.AppendRowName(s.name[:0], key); bytes.Equal(s.name, n.name) {
+			n.name = nil
+		}
+	}
+	s.unchanged = s.unchanged || n.unchanged != nil
+	return n.appendTo(dst)
+}
+
+// isDeleted reports whether a right row has been deleted up to t. t must not decrease from call to call.
+func (j *Join) isDeleted(slot int64, t dataflow.Time) bool {
+	if !j.deletes {
+		return false
+	}
+	right := &j.sides[Right]
+	row := right.row(slot)
+	n := j.noteOf(row.chunk, row.i)
+	if j.key = append(append(j.key[:0], deletionMark), n.name...); len(n.name) == 0 {
+		j.key = tables.AppendRowName(j.key, row.chunk.keyOf(row.i))
+	}
+	for _, key := range [][]byte{j.key, {truncationMark}} {
+		at := j.latest(j.lookup(key), t)
+		if at < 0 {
+			continue
+		}
+		// The order in the log counts, because the time of a deletion may come from another clock than those of rows.
+		deletion := right.row(at)
+		order := cmp.Compare(row.place().offset, deletion.place().offset)
+		if row.chunk.share != deletion.chunk.share {
+			order = cmp.Or(n.position.Compare(j.noteOf(deletion.chunk, deletion.i).position), cmp.Compare(slot, at))
+		}
+		if order < 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// complete replaces a right row that has unchanged columns by one with the values of the previous row. It is called
+// just before the row is added to the lists.
+func (j *Join) complete(w *waitingRow) {
+	n := j.noteOf(w.chunk, w.i)
+	if n.unchanged == nil {
+		return
+	}
+	key, s := w.chunk.keyOf(w.i), w.chunk.share
+	values := j.valuesOf(w.chunk, w.i)
+	if old := j.previous(key, &n, w.t); old != nil {
+		from := j.valuesOf(old.chunk, old.i)
+		for _, column := range n.unchanged {
+			debezium.CopyColumn(j.cellPaths, values, from, column)
+		}
+	} else if w.t >= j.progress.t { // otherwise it has been restored, and was completed before
+		for _, column := range n.unchanged {
+			if j.unknown == nil && debezium.Reads(j.cellPaths, column) {
+				j.unknown = []string{tables.UnknownValue(j.edits.Versions.Topic, column)}
+			}
+		}
+	}
+	var cells []byte
+	for _, v := range values {
+		cells = entry.AppendValue(cells, v)
+	}
+	n.unchanged = nil
+	c, i := s.put(w.t, w.offset(), key, n.appendTo(cells))
+	s.written += c.rows[i].logged()
+	w.chunk.remove(w.i)
+	w.chunk, w.i = c, i
+}
+
+// previous returns the row that a right row at t replaces, nil if there is none or if it has expired.
+func (j *Join) previous(key []byte, n *note, t dataflow.Time) *listRow {
+	if len(n.oldKey) > 0 {
+		key = n.oldKey
+	}
+	id := j.lookup(key)
+	if id == noKey || j.index.keys[id].last[Right] < 0 {
+		return nil
+	}
+	old := j.sides[Right].row(j.index.keys[id].last[Right])
+	name := j.noteOf(old.chunk, old.i).name
+	if from, _ := j.reach.span(Left, t); old.t < from || len(name) > 0 && len(n.name) > 0 && !bytes.Equal(name, n.name) {
+		return nil
+	}
+	return old
+}
+
+func (j *Join) valuesOf(c *chunk, i uint32) (values []codecs.Value) {
+	r := entry.Reader{Src: c.cells(i)}
+	for range j.cells[Right] {
+		values = append(values, r.Value())
+	}
+	return values
+}
+
+// Warnings implements dataflow.Warner.
+func (j *Join) Warnings(bool) []string {
+	all := slices.Clone(j.unknown)
+	if j.edits != nil && slices.ContainsFunc(j.shares, func(s *share) bool { return s.side == Right && s.late }) {
+		all = append(all, fmt.Sprintf(`topic %q: rows of the table came after newer ones and were dropped as late, so the `+
+			`rows that they replace are still joined; "max_out_of_orderness" in this source says how far behind a row may be`,
+			j.edits.Versions.Topic))
+	}
+	return all
+}

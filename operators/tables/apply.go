@@ -1,0 +1,262 @@
+package tables
+
+import (
+	"bytes"
+	"fmt"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/codecs/recordkey"
+	"leat/dataflow"
+	"leat/operators"
+	"leat/operators/internal/entry"
+)
+
+// record is the record that a Table is applying.
+type record struct {
+	*dataflow.Batch
+	row      int
+	kind     kind
+	place    place
+	position debezium.Position // zero unless other partitions may truncate the table
+	key      recordkey.Key
+	name     []byte // of key; empty until Table.name has been called
+}
+
+// Process implements dataflow.Operator.
+func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
+	if err := t.reader.begin(b); err != nil {
+		return err
+	}
+	used, passed := 0, 0
+	for _, row := range b.Selected {
+		r := t.read(b, int(row))
+		reason := ""
+		switch {
+		case r.kind == noChange, r.kind == tombstone && t.Before != nil && !r.key.Exists():
+			passed++
+			continue
+		case r.kind == truncation:
+			t.truncate(r)
+		case t.ByRecord && !r.key.Exists() && (r.kind == deletion || r.kind == tombstone):
+			reason = noKey
+		case r.kind == deletion || r.kind == tombstone:
+			reason = t.delete(r)
+		default:
+			reason = t.upsert(r)
+		}
+		if reason != "" {
+			out.Dead(b, int(row), reason)
+			continue
+		}
+		used++
+	}
+	clear(t.values)
+	t.record = record{name: t.record.name}
+	out.Used(used)
+	out.Filtered(passed)
+	return t.reader.err
+}
+
+const noKey = "the record deletes the row of its key, and it has none"
+
+// read sets t.record, and t.values to its decoded columns.
+func (t *Table) read(b *dataflow.Batch, row int) *record {
+	r := &t.record
+	*r = record{
+		Batch: b, row: row, kind: t.reader.kind(b, row), key: t.reader.key(b, row), name: r.name[:0],
+		place: place{b.Times[row], b.Source - t.First, int64(b.Offsets[row])},
+	}
+	if t.Op >= 0 && t.Partitions > 1 && (r.kind == insertion || r.kind == update || r.kind == truncation) {
+		r.position = t.reader.position(b.Values[row])
+	}
+	for c := range t.Width - len(t.Computed) {
+		t.values[c] = b.Columns.Cols[c].Value(row)
+	}
+	t.before = appendKey(t.before[:0], t.Before, t.values)
+	return r
+}
+
+// nameOf returns the name of the record's key, see recordkey.Key.AppendName; empty if it has none.
+func (r *record) nameOf() []byte {
+	if len(r.name) == 0 && r.key.Exists() {
+		r.name = r.key.AppendName(r.name)
+	}
+	return r.name
+}
+
+// upsert applies a record that has a row. If that is impossible, it returns the reason.
+func (t *Table) upsert(r *record) (reason string) {
+	var unchanged []codecs.Path
+	patched := false
+	if record := r.Values[r.row]; debezium.MayHaveUnchanged(record) {
+		unchanged, patched = t.reader.unchanged(record, t.values)
+	}
+	reason = t.computeKey(r, patched)
+	var waiting *handover
+	if unchanged != nil {
+		waiting = t.inherit(r, unchanged)
+		reason = t.computeKey(r, true)
+	}
+	if reason != "" {
+		return reason
+	}
+	if seen := t.again[r.place.partition]; seen != nil {
+		seen[string(t.key)] = struct{}{}
+	}
+	t.cells = t.appendCells(t.cells[:0], t.values)
+	v := version{place: r.place, position: r.position, cells: t.cells, alias: t.aliasFor(r)}
+	if t.isTruncated(&v) {
+		v.cells = nil
+	}
+	newest := t.store(r, v)
+	if waiting != nil || len(t.handovers.byName) > 0 {
+		t.settle(r, newest, unchanged, waiting)
+	}
+	return ""
+}
+
+// computeKey computes the columns of the key in t.values, and sets t.key to the canonical key. patched says that
+// t.values are no longer those of the batch. If there is no key, it returns the reason.
+func (t *Table) computeKey(r *record, patched bool) (reason string) {
+	t.key = t.key[:0]
+	b, row := r.Batch, r.row
+	if patched && t.Computed != nil {
+		b, row = &t.patched, 0
+		b.Rows = 1
+		b.Columns.Reset(1, t.Width)
+		for c, v := range t.values {
+			b.Columns.Cols[c].Set(0, v)
+		}
+	}
+	b.BeginRow()
+	for _, c := range t.Computed {
+		v, err := c.Expr.Eval(b, row)
+		if err != nil {
+			return err.Error()
+		}
+		t.values[c.Column] = b.Detach(v)
+	}
+	switch t.key = appendKey(t.key, t.Keys, t.values); {
+	case len(t.key) == 0:
+		return "the key of the row is null"
+	case len(t.key) > operators.MaxKeyBytes:
+		reason = fmt.Sprintf("the key of the row has %d bytes, more than %d", len(t.key), operators.MaxKeyBytes)
+		t.key = t.key[:0]
+	}
+	return reason
+}
+
+// appendKey appends the canonical key of some columns, or nothing if all of them are null.
+func appendKey(dst []byte, columns []int, values []codecs.Value) []byte {
+	key, some := dst, false
+	for _, c := range columns {
+		some = some || !values[c].IsNull()
+		key = codecs.AppendKey(key, values[c])
+	}
+	if !some {
+		return dst
+	}
+	return key
+}
+
+// appendCells appends the cells of a row. The columns that describe a change are no part of it.
+func (t *Table) appendCells(dst []byte, values []codecs.Value) []byte {
+	for _, c := range t.Before {
+		values[c] = codecs.Value{}
+	}
+	if t.Op >= 0 {
+		values[t.Op] = codecs.Value{}
+	}
+	for _, v := range values {
+		dst = entry.AppendValue(dst, v)
+	}
+	return dst
+}
+
+// store makes a version the row of t.key, and deletes the row that the record replaces if that has another key. It
+// returns false if the table already has a later record.
+func (t *Table) store(r *record, v version) (newest bool) {
+	if t.ByRecord {
+		return t.dropOtherSpellings(r) && t.newest(t.key, v)
+	}
+	if len(t.before) > 0 && !bytes.Equal(t.before, t.key) {
+		if old, known := t.lookup(t.before); !known || t.mayBe(r, &old) {
+			t.newest(t.before, version{place: r.place})
+		}
+	}
+	number, known := t.find(t.key)
+	var old version
+	if known {
+		old = versionOf(t.rows.Get(number))
+		// The deletion of one row does not hold back another one that takes over its key from a different partition.
+		another := len(old.cells) == 0 && len(old.alias) > 0 && len(v.alias) > 0 && !bytes.Equal(old.alias, v.alias) &&
+			old.place.partition != v.place.partition
+		if v.place.before(old.place) && !another {
+			return false
+		}
+	}
+	if len(v.alias) > 0 {
+		if bytes.Equal(old.alias, v.alias) {
+			v.shared = old.shared
+		} else {
+			t.takeAlias(r, &v)
+		}
+	}
+	t.put(number, known, t.key, v)
+	return true
+}
+
+// newest sets the row of a key, unless the present one comes from a later place.
+func (t *Table) newest(key []byte, v version) (newest bool) {
+	number, known := t.find(key)
+	if known && v.place.before(placeOf(t.rows.Get(number))) {
+		return false
+	}
+	t.put(number, known, key, v)
+	return true
+}
+
+// delete applies a record that deletes a row. If that is impossible, it returns the reason.
+func (t *Table) delete(r *record) (reason string) {
+	if t.ByRecord {
+		if reason := t.computeKey(r, false); reason != "" {
+			return reason
+		}
+		t.bequeath(r, t.spelledAs(r.key))
+		t.store(r, version{place: r.place, alias: t.aliasFor(r)})
+		return ""
+	}
+	if t.Before == nil && t.computeKey(r, false) == "" && (r.kind == deletion || t.isComplete()) {
+		t.before = append(t.before, t.key...) // a rewritten row has its key, and that of a tombstone may come from key()
+	}
+	if len(t.before) == 0 && !r.key.Exists() {
+		return noKey
+	}
+	old, known := t.deletedBy(r)
+	if !known {
+		t.deleteUnknown(r)
+		return ""
+	}
+	t.bequeath(r, old)
+	t.key = append(t.key[:0], old.key...)
+	t.before = t.before[:0]
+	gone := version{place: r.place}
+	if r.kind == deletion { // the tombstone that follows has to find this row
+		gone.alias = t.aliasFor(r)
+	} else if bytes.Equal(old.alias, r.nameOf()) {
+		gone.alias = old.alias
+	}
+	t.store(r, gone)
+	return ""
+}
+
+// isComplete reports whether no column of the key is null in t.values.
+func (t *Table) isComplete() bool {
+	for _, c := range t.Keys {
+		if t.values[c].IsNull() {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,63 @@
+package tables
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+)
+
+// The warnings about records of a table. Each takes the name of the topic.
+const (
+	unmatchedDeletion = `topic %q: a deletion matches no row, and may be meant for a row that stays, because the key of ` +
+		`its record does not tell which one; give a deletion the same key as the records of its row, and each row its own, ` +
+		`or make "key" the primary key`
+	sharedRecordKey = `topic %q: records with the same key have different values of "key", so they count as different ` +
+		`rows; if a record replaces the one before of its key, name the fields of that key in "key"`
+	storedPlaceholder = `topic %q: release 0.3 has stored Debezium's placeholder for unchanged values in some rows; ` +
+		`restart the query to read their values from the topic`
+	unknownBeforeJoin = `topic %q: Debezium left out the unchanged value of %s, so it is null for "on" and for the ` +
+		`"filter" and "event_time" of this source; test it in the "filter" of the join, which has the earlier value, or set ` +
+		`the table's REPLICA IDENTITY to FULL`
+	untimedDeletion = `topic %q: a deletion has no event time, so it counts from its append time on, and rows with ` +
+		`earlier event times are still joined to the deleted row; a producer can give the record an earlier timestamp`
+)
+
+// UnknownValue returns the warning about a column for which Debezium has sent a placeholder, and whose value is
+// unknown.
+func UnknownValue(topic string, column codecs.Path) string {
+	return fmt.Sprintf(`topic %q: Debezium left out the unchanged value of %s, and the query has no earlier row with it, `+
+		`so it is null; take a new snapshot of the table, and set its REPLICA IDENTITY to FULL to get such values every time`,
+		topic, column)
+}
+
+// warnings is a short list of different warnings.
+type warnings []string
+
+// maxWarnings leaves room for the other warnings of the query.
+const maxWarnings = 6
+
+func (w *warnings) add(text string) {
+	if len(*w) < maxWarnings && !slices.Contains(*w, text) {
+		*w = append(*w, text)
+	}
+}
+
+func (w *warnings) addUnknown(topic string, columns []codecs.Path) {
+	for _, column := range columns {
+		w.add(UnknownValue(topic, column))
+	}
+}
+
+// Warnings implements dataflow.Warner.
+func (t *Table) Warnings(caughtUp bool) []string {
+	all := slices.Clone(t.warnings)
+	if caughtUp {
+		for _, h := range t.handovers.byName {
+			if h.lacks {
+				all.addUnknown(t.Topic, h.wanted)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,94 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/operators"
+	"leat/operators/joins"
+	"leat/operators/tables"
+	"leat/queries/spec"
+)
+
+// isVersioned reports whether a source is the table on the right side of a stream's join.
+func isVersioned(q *spec.Query, source int) bool {
+	j := q.Join
+	for ; j != nil && source > 1; source-- {
+		j = j.Next
+	}
+	return source == 1 && j != nil && j.Table
+}
+
+// keyFormat resolves the format of the record keys of source i, if it is a table of either kind.
+func (b *binder) keyFormat(ctx context.Context, n Names, i int) {
+	s, bound := &b.spec.Sources[i], &b.bound.sources[i]
+	if n.Formats == nil || bound.format == nil || s.Table == nil && !isVersioned(b.spec, i) {
+		return
+	}
+	// Without a schema of its own, the format reads each key with the schema that its frame identifies.
+	f, err := n.Formats.Source(ctx, codecs.FormatSpec{Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: n.SchemasOf})
+	if err != nil {
+		b.noFormat(s, err)
+	}
+	bound.keyFormat = f
+}
+
+// records describes the records of a source that is a table of either kind.
+func (p *Plan) records(source int) tables.Records {
+	from := &p.Sources[source]
+	r := tables.Records{
+		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.envelopeDecoder,
+		KeyFormat: p.bound.sources[source].keyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
+	}
+	if from.Debezium {
+		r.Op = slices.IndexFunc(from.Paths, debezium.Op.Equal)
+	}
+	// A query that reads the mark of deleted rows decides itself what becomes of them.
+	member := codecs.Step{Member: debezium.DeletedMember}
+	r.Rewritten = !slices.ContainsFunc(from.Paths, func(p codecs.Path) bool { return slices.Contains(p.Steps(), member) })
+	if f := from.Format; f != nil && r.Rewritten {
+		_, err := f.TypeOf(codecs.NewPath(member))
+		r.Rewritten = err == nil
+	}
+	return r
+}
+
+// pathsAt returns the paths of some columns of a source, nil if one of them is not a field.
+func (s *Source) pathsAt(columns []int) (paths []codecs.Path) {
+	for _, c := range columns {
+		if c >= len(s.Paths) {
+			return nil
+		}
+		paths = append(paths, s.Paths[c])
+	}
+	return paths
+}
+
+// buildVersions adds the operator that reads the records of the table in a stream's join.
+func (s *sourceStep) buildVersions(b *building, first int) {
+	from, keys := &b.plan.Sources[s.number], b.plan.bound.join.keysOf(s.number)
+	c := tables.VersionsConfig{
+		Records: b.plan.records(s.number), Keys: keys, KeyPaths: from.pathsAt(keys),
+		HasEventTime: from.EventTime >= 0, Partitions: b.partitions[s.number].Count, First: first,
+	}
+	early := append(slices.Clone(keys), from.EventTime)
+	for _, computed := range s.computed {
+		early = append(early, computed.expr.Columns()...)
+	}
+	edits := &joins.Edits{}
+	for _, own := range s.steps {
+		switch own := own.(type) {
+		case *filter:
+			early = append(early, own.condition.Columns()...)
+		case *unnest:
+			edits.OrderBits = operators.ElementBits
+		}
+	}
+	c.Early = from.pathsAt(slices.DeleteFunc(early, func(c int) bool { return c < 0 || c >= len(from.Paths) }))
+	edits.Versions = tables.NewVersions(c)
+	b.add("table", "deletions and unchanged values", edits.Versions)
+	b.Graph.SkipNumbers(-1) // state logs of release 0.3 number the nodes without this one
+	b.edits[s.number] = edits
+}
