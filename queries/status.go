@@ -252,7 +252,8 @@ func (m *Manager) sinkStatus(q *storedQuery, errors map[string]string) ([]SinkSt
 			return nil, err
 		}
 		one := SinkStatus{Log: to.Log, Kind: to.Kind, Name: to.Name, SinkProgress: SinkProgress{
-			Written: p.Done - log.Offset(p.Skipped), Skipped: p.Skipped, LastSkip: p.LastSkip, Error: errors[sinkKey(to)]}}
+			Written: max(0, p.Done-log.Offset(p.Skipped)), Skipped: p.Skipped, LastSkip: p.LastSkip,
+			Error: errors[sinkKey(to)]}}
 		if !found && one.Error == "" {
 			continue
 		}

@@ -36,6 +36,8 @@ type outsideProgress struct {
 	Members []string `json:"members,omitempty"`
 	// Retired is the last Config.DeadLetters whose log has got its end, see Retire. IDs grow.
 	Retired string `json:"retired,omitempty"`
+	// Diverged means that the data was restored from a backup, and that the target has not been swept since.
+	Diverged bool `json:"diverged,omitempty"`
 }
 
 // Retire ends the dead letters that a target adds to the log of a query: pumps with these DeadLetters, or earlier ones,
@@ -102,6 +104,12 @@ func (t *outsideWriter) save(ctx context.Context, next outsideProgress, letters 
 	if next.From == t.saved.End && (next.From == 0 || restored) {
 		next.Run = "-" + rand.Text()[:10]
 	}
+	next.Diverged = next.Diverged || restored && t.version != 0 && t.Owner != ""
+	return t.store(ctx, next, letters)
+}
+
+// store is like save, but never begins another run.
+func (t *outsideWriter) store(ctx context.Context, next outsideProgress, letters log.Block) error {
 	txn := t.ownTxn()
 	if letters.Count > 0 {
 		txn.Appends = []bus.Append{{Topic: output.Dead.Topic(t.DeadLetters), Block: letters}}

@@ -76,6 +76,7 @@ type tableWriter struct {
 	shape *tableShape
 	// rowType is the type of the rows when it was last needed, nil before.
 	rowType *codecs.Type
+	noted   *tableKeys // nil if the sink does not note its keys in leat_keys
 }
 
 // retryable makes an error one after which the rows are written again, unless it is a fault already.

@@ -59,6 +59,9 @@ func (t *tableWriter) open(ctx context.Context) error {
 		return err
 	}
 	err = inTransaction(ctx, t.pool, func(tx *transaction) error { return t.loadPosition(ctx, tx, own.First) })
+	if err == nil {
+		err = t.openKeys(ctx)
+	}
 	if err != nil {
 		return t.retryable(err)
 	}

@@ -108,6 +108,9 @@ func (t *tableWriter) transact(ctx context.Context, rows []tableRow, to log.Offs
 		if i := slices.IndexFunc(refused, func(r refusedRow) bool { return r.Offset >= t.at }); t.StopOnError && i >= 0 {
 			return &stopError{refused[i].Skip}
 		}
+		if err := t.noteWritten(ctx, b); err != nil {
+			return err
+		}
 		return t.movePosition(ctx, tx, b.end, refused)
 	})
 	if err != nil {

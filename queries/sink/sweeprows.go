@@ -141,12 +141,15 @@ func (s *sweep) scan(ctx context.Context, list []sweptLog, row func(*sweptLog, l
 	return nil
 }
 
+// maxReads ends a batch of records that are far apart, so that a transaction of the target is not idle for long.
+const maxReads = 64
+
 // each calls take with the records of a set, in batches that belong to one version. take owns them.
 func (s *sweep) each(ctx context.Context, list []sweptLog, set rowSet, take func(*Version, []sweptRow) error) error {
 	for i := range list {
 		l := &list[i]
 		var rows []sweptRow
-		size := 0
+		size, reads := 0, 0
 		add := func(at log.Offset, r sweptRow) {
 			if set.has(l.number(at)) {
 				rows = append(rows, sweptRow{bytes.Clone(r.key), bytes.Clone(r.value), bytes.Clone(r.logKey), r.written})
@@ -159,13 +162,14 @@ func (s *sweep) each(ctx context.Context, list []sweptLog, set rowSet, take func
 			if err != nil {
 				return err
 			}
-			if at = next(end); len(rows) == 0 || at < l.To && len(rows) < batchRows && size < batchBytes {
+			at, reads = next(end), reads+1
+			if len(rows) == 0 || at < l.To && len(rows) < batchRows && size < batchBytes && reads < maxReads {
 				continue
 			}
 			if err := take(l.version, rows); err != nil {
 				return err
 			}
-			rows, size = nil, 0
+			rows, size, reads = nil, 0, 0
 		}
 	}
 	return nil
