@@ -154,7 +154,7 @@ func (s *sweeper) CaughtUp(ctx context.Context) (end log.Offset, ok bool) {
 	if err != nil {
 		return 0, false
 	}
-	if s.epoch == nil && (saved.Completed || s.hasRead(ctx, q, &saved) && !s.awaitsIdleness(q, &saved)) {
+	if s.epoch == nil && (saved.Completed || s.hasRead(ctx, q, &saved) && !s.awaitsMarkers(q, &saved)) {
 		s.epoch = &saved.Epoch
 	}
 	if s.epoch == nil || !saved.Completed && !s.run.monitor.settled(*s.epoch) {
@@ -210,17 +210,32 @@ func (s *sweeper) endsOfSources(ctx context.Context, q *storedQuery) (ends [][]l
 	return ends
 }
 
-// awaitsIdleness reports whether the job may be about to close windows that an earlier version has closed, because a
-// partition has not been found idle yet. Their rows would be deleted and then written again.
-func (s *sweeper) awaitsIdleness(q *storedQuery, saved *engine.Checkpoint) bool {
+// writerPatience is the time within which a job gets the idle markers of a topic that another query writes.
+const writerPatience = 10 * time.Second
+
+// awaitsMarkers reports whether the job may be about to close windows that an earlier version has closed, because a
+// partition has not got its idle marker yet. Their rows would be deleted and then written again.
+func (s *sweeper) awaitsMarkers(q *storedQuery, saved *engine.Checkpoint) bool {
+	if q.spec.Tables() || q.spec.Changes && q.spec.Join == nil && saved.Rows.Waiting == 0 { // no row waits for them
+		return false
+	}
 	if s.readAt.IsZero() {
 		s.readAt = s.Clock.Now()
 	}
-	var idle time.Duration
+	var patience time.Duration
+	list, _ := s.catalogue.all() // a query that cannot be read writes nothing
 	for i := range q.spec.Sources {
-		idle = max(idle, time.Duration(q.spec.Sources[i].IdleTimeout)*time.Millisecond)
+		source := &q.spec.Sources[i]
+		writes := func(other *storedQuery) bool {
+			return slices.ContainsFunc(other.sinks, func(to sink.Sink) bool { return to.Topic == source.Topic })
+		}
+		if source.IdleTimeout > 0 {
+			patience = max(patience, time.Duration(source.IdleTimeout)*time.Millisecond+time.Second)
+		} else if slices.ContainsFunc(list, writes) {
+			patience = max(patience, writerPatience)
+		}
 	}
-	if idle == 0 || q.spec.Tables() || s.Clock.Now().Sub(s.readAt) > idle+time.Second {
+	if s.Clock.Now().Sub(s.readAt) >= patience {
 		return false
 	}
 	return slices.ContainsFunc(q.unswept(), func(v *storedQuery) bool {

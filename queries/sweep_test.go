@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"leat/internal/bus"
+	"leat/internal/fault"
+	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 )
@@ -419,6 +421,45 @@ func TestSweepWaitsForTheNewRun(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSweepWaitsForTheWriter: windows that close only by the markers of another query are not deleted before that.
+func TestSweepWaitsForTheWriter(t *testing.T) {
+	t.Parallel()
+	inBubble(t, kvTarget, func(s *swept) {
+		s.put(1, 10, 2, 20, 3, 30, 4, 40, 5, 50, 6, 60)
+		s.create(`{"name":"w","source":{"topic":"in","event_time":"v"},"window":{"tumbling":10},"group_by":["id"],` +
+			`"aggregate":{"n":"count()"},"sink":{"topic":"mid"}}`)
+		s.send(false, `"source":{"topic":"mid","event_time":"window_start"},"window":{"tumbling":10},"group_by":["id"],`+
+			`"aggregate":{"n":"count()"}`, `"id"`)
+		time.Sleep(writerPatience)
+		before := s.to.rows(s)
+		var down atomic.Bool
+		s.stop()
+		s.option = func(c *ManagerConfig) { c.Docs = slowDocs{s.bus, &down} }
+		down.Store(true)
+		s.start(s.bus)
+		s.call(s.Restart)
+		time.Sleep(3 * time.Second)
+		if now := s.to.rows(s); len(before) == 0 || !slices.Equal(now, before) {
+			s.t.Errorf("the sink has %q, and had %q", now, before)
+		}
+		down.Store(false)
+		s.want(before...)
+	})
+}
+
+// slowDocs cannot read the checkpoint of the first query while down is true.
+type slowDocs struct {
+	*fakebus.Bus
+	down *atomic.Bool
+}
+
+func (d slowDocs) Doc(shard uint64, key string) (bus.Doc, error) {
+	if key == engine.CheckpointKey("1") && d.down.Load() {
+		return bus.Doc{}, fault.New(fault.Unavailable, "no_quorum", "no quorum")
+	}
+	return d.Bus.Doc(shard, key)
 }
 
 // TestSweepKeepsHistory: what the new run cannot or shall not compute again stays in the sink.
