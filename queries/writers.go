@@ -62,7 +62,7 @@ func (x *writerIndex) only(topic string) (s versionSink, ok bool, err error) {
 func (x *writerIndex) sole(ctx context.Context, name string) (s versionSink, ok bool, err error) {
 	s, ok, err = x.only(name)
 	topic, exists := x.config.Topics.Topic(name)
-	if !ok || !exists || topic.CreatedMs > s.version.CreatedMs {
+	if !ok || !exists || topic.CreatedMs >= s.version.CreatedMs {
 		return s, ok && exists, err
 	}
 	var records log.Offset
@@ -99,10 +99,10 @@ func (c *ManagerConfig) computedRows(ctx context.Context, s versionSink) (log.Of
 	return last.base + own.Next, err
 }
 
-// neverWritten reports whether a partition is one that the sink of its topic leaves empty, whatever the rows are.
-func (x *writerIndex) neverWritten(ctx context.Context, topic string, p int32) bool {
+// usesOnePartition reports whether the sink that writes a topic puts all rows into partition 0.
+func (x *writerIndex) usesOnePartition(ctx context.Context, topic string) bool {
 	s, ok, _ := x.sole(ctx, topic)
-	return ok && p > 0 && !s.to.Follow && s.to.Key == nil
+	return ok && !s.to.Follow && s.to.Key == nil
 }
 
 // Passes implements plan.WriterCheck.
@@ -111,9 +111,9 @@ func (x *writerIndex) Passes(ctx context.Context, topic string, p int32, byAppen
 	if !ok || byAppendTime || !s.to.Follow || s.to.Log != output.Results {
 		return ok
 	}
-	source := s.version.spec.Sources[0].Topic
-	at, err := x.config.Topics.Partition(source, p)
-	return err != nil || at.Next > 0 || x.neverWritten(ctx, source, p)
+	source := &s.version.spec.Sources[0]
+	at, err := x.config.Topics.Partition(source.Topic, p)
+	return err != nil || at.Next > 0 || source.UntilEnd || source.IdleTimeout > 0 || x.usesOnePartition(ctx, source.Topic)
 }
 
 // jobWriters implements engine.Writers for one job.
@@ -203,8 +203,14 @@ func (w *writer) Earliest(ctx context.Context, partitions int) ([]dataflow.Time,
 // source. They go to the partition to. The last record that the writer has read tells it, even if it was filtered out.
 func (w *writer) after(ctx context.Context, from, to int32, at *engine.PartitionProgress) dataflow.Time {
 	topics, source := w.index.config.Topics, &w.plan.Sources[0]
-	if at.Finished() || at.Offset == 0 && w.index.neverWritten(ctx, source.Topic, from) {
+	if at.Finished() || at.Offset == 0 && from > 0 && w.index.usesOnePartition(ctx, source.Topic) {
 		return dataflow.MaxTime
+	}
+	if source.IdleTimeout > 0 { // a writer without state has no idle markers of its own
+		left, end, err := topics.Quiet(ctx, source.Topic, from, source.IdleTimeout)
+		if err == nil && left <= 0 && end == at.Offset {
+			return dataflow.MaxTime
+		}
 	}
 	if at.Offset == 0 {
 		return dataflow.MinTime

@@ -62,8 +62,8 @@ func (m *managed) wantChained(eventTime string) {
 		want = append(want, fmt.Sprintf(`{"n":%d,"window_start":%d,"window_end":%d}`, n, 5000*i, 5000*i+5000))
 	}
 	querytest.WantRows(m.t, "results", rows.Rows, want...)
-	if s := m.status("q"); s.Rows.Late > 0 || len(s.Warnings) > 0 {
-		m.t.Errorf("%+v, %q", s.Rows, s.Warnings)
+	if s := m.status("q"); s.Rows.Late > 0 || s.Waiting != nil {
+		m.t.Errorf("%+v, %+v", s.Rows, s.Waiting)
 	}
 }
 
@@ -222,4 +222,57 @@ func TestWriterWithoutAWatermark(t *testing.T) {
 		pass(b, 1000)
 		m.wantResults(`{"n":1,"window_start":0,"window_end":5000}`)
 	})
+}
+
+// TestChainOverAFile: only one partition of the first source has records. The "idle_timeout" of the first query is
+// enough for all that follow.
+func TestChainOverAFile(t *testing.T) {
+	t.Parallel()
+	const source = `"source":{"topic":"in","event_time":"t","idle_timeout":"1s"}`
+	windows := source + `,"window":{"tumbling":"1s"},"aggregate":{"t":"max(t)"}`
+	for name, writers := range map[string][]string{
+		"filter":  {source + `,"filter":"t > 0"` + toMiddle},
+		"bounded": {`"source":{"topic":"in","until":"end"}` + toMiddle},
+		"windows": {windows + toMiddle},
+		"three":   {windows + `,"sink":{"topic":"first"}`, `"source":{"topic":"first"},"filter":"t > 0"` + toMiddle},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				b := querytest.Bus(t, nil, nil, nil)
+				sendSeconds(t, b, 1, 0, 20)
+				m := sinkManager(t, b, b.Sinks(), "one")
+				defer m.stop()
+				for i, members := range writers {
+					m.create(fmt.Sprintf(`{"name":"w%d",%s}`, i, members))
+				}
+				if _, warnings, _, err := m.Create(t.Context(), []byte(chainReader("t"))); err != nil || len(warnings) > 0 {
+					t.Fatalf("%q, %v", warnings, err)
+				}
+				pass(b, 1000)
+				m.wantChained("t")
+			})
+		})
+	}
+}
+
+// TestChainByArrival: the times at which rows arrive have nothing to do with the watermark of their writer.
+func TestChainByArrival(t *testing.T) {
+	t.Parallel()
+	for _, eventTime := range []string{"append_time", "produce_time"} {
+		synctest.Test(t, func(t *testing.T) {
+			b := querytest.Bus(t, nil, nil)
+			m := sinkManager(t, b, b.Sinks(), "one")
+			defer m.stop()
+			m.create(`{"name":"w",` + perSecond + `,"emit":"changes"` + toMiddle + `}`)
+			m.create(chainReader(eventTime))
+			for second := range 2 {
+				b.SetTime(int64(1_000_000 + 10_000*second))
+				sendSeconds(t, b, 0, second, second+1)
+			}
+			if s := m.status("q"); s.Rows.Out != 1 {
+				t.Errorf("%s: %+v", eventTime, s.Rows)
+			}
+		})
+	}
 }

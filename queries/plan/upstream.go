@@ -55,7 +55,7 @@ func (p *Plan) Upstream(source int, writer *Plan, to *sink.Sink) Upstream {
 		origin = writer.originOf(s.Paths[s.EventTime])
 	}
 	switch {
-	case s.EventTime < 0: // append times
+	case s.byArrival():
 	case to.Log != output.Results || writer.Tables:
 		u.Unordered = true
 	case writer.Window != nil:
@@ -68,6 +68,15 @@ func (p *Plan) Upstream(source int, writer *Plan, to *sink.Sink) Upstream {
 		u.ByPartition, u.Unordered, u.field = true, writer.Sources[0].WatermarkDelay() > 0, origin
 	}
 	return u
+}
+
+// byArrival reports whether the event times are those at which the records were produced or appended.
+func (s *Source) byArrival() bool {
+	if meta := s.EventTime - len(s.Paths); meta >= 0 && meta < len(s.Meta) {
+		of := s.Meta[meta].Of
+		return of == dataflow.AppendTime || of == dataflow.ProduceTime || of == dataflow.GivenTime
+	}
+	return s.EventTime < 0
 }
 
 // originOf returns the field that a member of the output rows is a copy of, as a list of one; nil if it is computed.
