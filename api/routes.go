@@ -102,8 +102,8 @@ func routeTable(h handlers) []route {
 			sends[appendedAnswer](h.produce.produce).reads([]byte(nil)),
 			"Append the body as one record."},
 		{"POST", "/broker/topics/:topic/produce-ndjson", access.Produce, append(
-			[]string{"encoding", "envelope", "repartition", "file", "text", "null", "decimal", "separator", "header_line"},
-			producing...),
+			[]string{"encoding", "envelope", "repartition", "file", "text", "null", "decimal", "separator", "header_line",
+				"skip_line"}, producing...),
 			sends[appendedAnswer](h.produce.produceLines).reads([]byte(nil)),
 			"Append each line of the body as a record, all or nothing."},
 		{"GET", "/broker/consume/:topic/:group/:partition", access.Consume,

@@ -60,7 +60,7 @@ func formatsOf(text string) (formats []string) {
 	}
 	rest := m[4] + strings.Repeat("y", len(m[5]))
 	if m[6] != "" {
-		hour, half := "HH", ""
+		hour, half := "H", ""
 		if m[9] != "" {
 			hour, half = "h", " a"
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"strconv"
 	"strings"
 
 	"leat/api/httperror"
@@ -20,6 +21,8 @@ const (
 	textPerRecord = 4
 	// smallFile is the size up to which the records of a file are kept before it has been read to its end.
 	smallFile = 4 << 20
+	// maxSkipped limits the lines to skip, with which every row is compared.
+	maxSkipped = 100
 )
 
 // File is a file in the body of a request. The extension of its name tells whether it is a table.
@@ -59,6 +62,15 @@ func FileOf(req *transport.Request, body []byte) (f File, ok bool, err error) {
 		return f, true, err
 	}
 	f.Hints.HeaderLine = int(line)
+	skipped, _ := req.Params.Get("skip_line")
+	for text := range strings.FieldsSeq(strings.ReplaceAll(skipped, ",", " ")) {
+		line, err := strconv.Atoi(text)
+		if err != nil || len(f.Hints.SkipLines) == maxSkipped {
+			return f, true, httperror.InvalidParameter("skip_line",
+				"has to be at most %d numbers of lines, like 2,15", maxSkipped)
+		}
+		f.Hints.SkipLines = append(f.Hints.SkipLines, line)
+	}
 	sign, err := req.Params.Choice("decimal", "", ".", ",")
 	f.Hints.Decimal, _ = recordfile.ParseDecimal(sign)
 	f.Hints.Parameters = true

@@ -16,7 +16,7 @@ func TestAdviceOnTimes(t *testing.T) {
 	for value, want := range map[string]int64{
 		`46096`: day, `46096.5`: noon, `20527`: day, `20260315`: day, `"20260315"`: day, `20260315120000`: noon,
 		`"15.03.2026"`: day, `"3/15/2026"`: day, `"15/3/26"`: day, `"15-Mar-26"`: day, `"15.03.2026 12:00"`: noon,
-		`"3/15/2026, 12:00:00 PM"`: noon,
+		`"3/15/2026, 12:00:00 PM"`: noon, `"15.3.2026 0:00"`: day,
 	} {
 		runWith := func(eventTime string) outcome {
 			spec := write(t, "q.json", fmt.Sprintf(`{"name":"q","source":{"topic":"t","event_time":%q,"time_zone":"UTC"},

@@ -12,6 +12,7 @@ type tableFlags struct {
 	decimal    string
 	separator  string
 	headerLine int
+	skipLines  []int
 }
 
 func (f *tableFlags) register(c *cobra.Command) {
@@ -21,6 +22,7 @@ func (f *tableFlags) register(c *cobra.Command) {
 	flags.StringVar(&f.decimal, "decimal", "", "decimal sign of the numbers in a table: . or ,")
 	flags.StringVar(&f.separator, "separator", "", "what separates the cells of a table: a character, tab, or none for one column")
 	flags.IntVar(&f.headerLine, "header-line", 0, "line of a table with the names of its columns; the lines above are skipped")
+	flags.IntSliceVar(&f.skipLines, "skip-line", nil, "line of a table that is no row, such as one with totals; can be repeated")
 }
 
 func (f *tableFlags) hints() (h recordfile.Hints, err error) {
@@ -35,5 +37,7 @@ func (f *tableFlags) hints() (h recordfile.Hints, err error) {
 	if f.headerLine < 0 {
 		return h, usage("--header-line has to be 1 or above")
 	}
-	return recordfile.Hints{Text: f.text, Null: f.null, Decimal: sign, Separator: separator, HeaderLine: f.headerLine}, nil
+	return recordfile.Hints{
+		Text: f.text, Null: f.null, Decimal: sign, Separator: separator, HeaderLine: f.headerLine, SkipLines: f.skipLines,
+	}, nil
 }

@@ -65,7 +65,7 @@ func TestTidySettings(t *testing.T) {
 		t.Errorf("a line end inside: %v", err)
 	}
 	list := "a:127.0.0.1:1:1,\n b:127.0.0.1:2:1"
-	if got, _, err := configured(t, map[string]string{"LEAT_NODES": list + "\n"}); err != nil || got.Nodes != list {
+	if got, _, err := configured(t, map[string]string{"LEAT_NODES": list + "\n"}); err != nil || got.Nodes != "a:127.0.0.1:1:1,b:127.0.0.1:2:1" {
 		t.Errorf("a list over two lines: %q, %v", got.Nodes, err)
 	}
 }

@@ -188,3 +188,46 @@ func (t *table) doubtDecimal(c *column) string {
 		shown.line, shown.cell, c.name, appendNumber(nil, shown.cell, '.'), as, appendNumber(nil, shown.cell, ','), other,
 		t.hints.option("decimal", ","), t.hints.option("decimal", "."))
 }
+
+// totalWords are the labels of a row with sums.
+var totalWords = []string{"total", "totals", "grand total", "sum", "summe", "gesamt", "totale", "totaal"}
+
+// notice records whether a row may be something else than data. The rows of the sample are passed twice.
+func (t *table) notice(cells []string, line int) {
+	if line <= t.seen {
+		return
+	}
+	if t.seen == 0 && !slices.ContainsFunc(cells, func(cell string) bool { return isNumber(strings.TrimSpace(cell)) }) {
+		t.second = line
+	}
+	t.seen = line
+	label := strings.TrimSuffix(strings.TrimSpace(cells[0]), ":")
+	if label == "" || !strings.ContainsRune("tsg", rune(label[0]|0x20)) || len(cells) == 1 { // most rows end here
+		return
+	}
+	if slices.ContainsFunc(totalWords, func(word string) bool { return strings.EqualFold(word, label) }) &&
+		firstNumber(cells) != "" {
+		t.total.keep(label, line)
+		t.totals++
+	}
+}
+
+// doubtTitle adds a note if the only column of a table begins with a few lines above its only empty line. These may be
+// a title, or the empty line may be a missing value.
+func (l *layout) doubtTitle(h *Hints) {
+	var gaps []int
+	for i, row := range l.rows {
+		if len(row.cells) > 1 {
+			return
+		}
+		if i > l.header && row.line > l.rows[i-1].line+1+strings.Count(l.rows[i-1].cells[0], "\n") {
+			gaps = append(gaps, i)
+		}
+	}
+	if len(gaps) != 1 || gaps[0] > l.header+3 || gaps[0] == len(l.rows)-1 || looks(l.rows[gaps[0]].cells[0]) != isWord {
+		return
+	}
+	line := l.rows[gaps[0]].line
+	l.note("line %d is read as the header, and line %d as a row; if that is the header, add %s", l.rows[l.header].line,
+		line, h.headerOption(line))
+}

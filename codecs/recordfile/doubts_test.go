@@ -47,6 +47,10 @@ func TestTwoReadings(t *testing.T) {
 		{"a,b;c\nx,y;z\n", `{"a":"x","b;c":"y;z"}`, "or --separator semicolon", semicolon, `{"a,b":"x,y","c":"z"}`},
 		{"Bank,Home\nUnit,EUR\n\nday,sum\n2024-03-05,7\n", `{"day":"2024-03-05","sum":7}`, "add --header-line 1", Hints{HeaderLine: 1}, `{"Bank":"Unit","Home":"EUR"}`},
 		{"Bank,Home\nUnit,EUR\n,\nitem,sum\nA,7\n", `{"Bank":"Unit","Home":"EUR"}`, "add --header-line 4", Hints{HeaderLine: 4}, `{"item":"A","sum":7}`},
+		{"i,q\n,kg\nA,7\n", `{"i":null,"q":"kg"}`, "add --skip-line 2", Hints{SkipLines: []int{2}}, `{"i":"A","q":7}`},
+		{"About,Values\ni,q\nA,7\n", `{"About":"i","Values":"q"}`, "--header-line 2", Hints{HeaderLine: 2}, `{"i":"A","q":7}`},
+		{"i,q\nTotal,9\nA,7\nB,2\n", `{"i":"Total","q":9}`, "add --skip-line 2", Hints{SkipLines: []int{2}}, `{"i":"A","q":7}`},
+		{"Report\n\nc\nGood\n", `{"Report":"c"}`, "add --header-line 3", Hints{HeaderLine: 3}, `{"c":"Good"}`},
 		{"2024-03-05,Oslo\n2024-03-06,Rome\n", `{"2024-03-05":"2024-03-06","Oslo":"Rome"}`, "add --header-line 1", Hints{HeaderLine: 1}, `{"2024-03-05":"2024-03-06","Oslo":"Rome"}`},
 	} {
 		row, notes := firstRow(t, c.text, Options{Name: "x.csv"})
@@ -82,6 +86,8 @@ func TestOneReading(t *testing.T) {
 		"Name:,City:\nAnn,Oslo\nBo,Ulm\n":                                       `{"Name:":"Ann","City:":"Oslo"}`,
 		"name,city\nAnn,Oslo\n\nBo,Ulm\nCy,Rome\n":                              `{"name":"Ann","city":"Oslo"}`,
 		"i,q\nA,1.204\nB,2.500\n":                                               `{"i":"A","q":1.204}`,
+		"# Source: x\nc\nGood\n":                                                `{"c":"Good"}`,
+		"sex,n\nTotal,3\nTotal,4\n":                                             `{"sex":"Total","n":3}`,
 		"i;q;r\nA;1.204;0.5\n":                                                  `{"i":"A","q":1.204,"r":0.5}`,
 	} {
 		if got, notes := firstRow(t, text, Options{Name: "x.csv"}); got != want || notes != "" {

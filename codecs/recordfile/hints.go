@@ -19,6 +19,7 @@ type Hints struct {
 	// the columns, from 1; 0 = detect it. With either of them, any text except JSON is a table.
 	Separator  rune
 	HeaderLine int
+	SkipLines  []int // lines of a table that are no rows, such as a line of units or of totals
 	// Parameters is true if messages show the hints as parameters of a URL, and not as flags.
 	Parameters bool
 }
@@ -66,6 +67,8 @@ func (h *Hints) separatorOption(separator rune) string {
 }
 
 func (h *Hints) headerOption(line int) string { return h.option("header-line", strconv.Itoa(line)) }
+
+func (h *Hints) skipOption(line int) string { return h.option("skip-line", strconv.Itoa(line)) }
 
 // option returns how to set a hint, for messages.
 func (h *Hints) option(name, value string) string {
@@ -131,15 +134,27 @@ const maxNotes = 10
 // notes returns sentences about what may be meant otherwise than it is read.
 func (t *table) notes() []string {
 	list := slices.Clone(t.doubts)
+	if t.totals == 1 { // where it occurs more often, the word is a category
+		list = append(list, fmt.Sprintf("line %d is read as a row, although it begins with %q; if it sums up other rows, add %s",
+			t.total.line, t.total.cell, t.hints.skipOption(t.total.line)))
+	}
+	units := false // there is a note on the line below the header
 	for i := range t.columns {
 		c := &t.columns[i]
 		switch {
-		case c.text || len(list) == maxNotes:
+		case c.text || len(list) >= maxNotes:
 		case c.reading.kind == asNumbers:
 			if note := t.doubtDecimal(c); note != "" {
 				list = append(list, note)
 			}
 		case c.reading.kind != asText:
+		case c.words == 1 && c.numbers > 0 && c.word.line == t.second && !strings.ContainsAny(c.word.cell, "0123456789"):
+			if !units {
+				list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if the line has units, add %s, "+
+					"if it is the header, %s, and if the word stands for a missing value, %s", t.second, c.word.cell, c.name,
+					t.hints.skipOption(t.second), t.hints.headerOption(t.second), t.hints.option("null", c.word.cell)))
+			}
+			units = true
 		case c.words > 0 && c.numbers > c.words && !strings.ContainsAny(c.word.cell, "0123456789"):
 			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if it stands for a missing value, add %s",
 				c.word.line, c.word.cell, c.name, t.hints.option("null", c.word.cell)))

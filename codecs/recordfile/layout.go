@@ -220,6 +220,7 @@ func (l *layout) findHeader(named bool, h *Hints) error {
 	}
 	l.header = first
 	l.doubtHeader(h)
+	l.doubtTitle(h)
 	return nil
 }
 
@@ -235,7 +236,8 @@ func firstNumber(cells []string) string {
 
 // firstWideRow returns the index of the first row that is neither a comment nor a title, -1 if there is none. Comments
 // and titles are shorter than most rows, or fill at most half of the table's width. But a header may have no name for
-// the first of two columns, as for the numbers of the rows.
+// the first of two columns, as for the numbers of the rows. Above a single column, only a line like "# Source: x" is a
+// comment.
 func firstWideRow(rows []sampleRow) int {
 	width := 0
 	lengths := make([]int, len(rows))
@@ -246,7 +248,8 @@ func firstWideRow(rows []sampleRow) int {
 	usual := slices.Sorted(slices.Values(lengths))[len(lengths)/2]
 	for i, row := range rows {
 		numbered := width == 2 && strings.TrimSpace(row.cells[0]) == ""
-		if n := filled(row.cells); n == 0 || 2*n <= width && width > 1 && !numbered ||
+		remark := width == 1 && strings.HasPrefix(row.cells[0], "# ") && strings.Contains(row.cells[0], ": ")
+		if n := filled(row.cells); n == 0 || remark || 2*n <= width && width > 1 && !numbered ||
 			strings.HasPrefix(row.cells[0], "#") && n < width || lengths[i] < usual && !isShortHeader(rows[i:], usual) {
 			continue
 		}

@@ -29,6 +29,10 @@ type table struct {
 	forms   []form // of the cells of the last row
 	row     []byte
 	doubts  []string // notes on the layout
+	second  int      // line of the first row if it has no number, and so may belong to the header; else 0
+	total   example  // the first row that may sum up others
+	totals  int      // number of such rows
+	seen    int      // last line that notice has looked at
 }
 
 // openTable returns a table that has been read up to the end of its header, or nil if the text is not a table.
@@ -140,9 +144,10 @@ func (t *table) learn(sample *rowReader) {
 		if err != nil {
 			break
 		}
-		if t.isHeader(cells) {
+		if t.isHeader(cells) || slices.Contains(t.hints.SkipLines, sample.line) {
 			continue
 		}
+		t.notice(cells, sample.line)
 		for i := range min(len(t.columns), len(cells)) {
 			if cell := strings.TrimSpace(cells[i]); !t.isNull(cell) {
 				t.columns[i].learn(cell, sample.line)
@@ -197,9 +202,11 @@ func (t *table) next() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if cells = withoutEmptyEnd(cells); len(cells) == 0 || t.isHeader(cells) {
+		if cells = withoutEmptyEnd(cells); len(cells) == 0 || t.isHeader(cells) ||
+			slices.Contains(t.hints.SkipLines, t.at()) {
 			continue
 		}
+		t.notice(cells, t.at())
 		if len(cells) > len(t.columns) {
 			return nil, fmt.Errorf("line %d of the table has %d cells, and its header in line %d has %d: %s",
 				t.at(), len(cells), t.header, len(t.columns), "a separator inside a value needs quotes around the value")

@@ -1,4 +1,4 @@
-import { Exact, inlineJson, isObject, type Json } from '../api/json'
+import { Exact, inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { columnsOf } from '../ui/rows'
 
 export type FileKind = 'csv' | 'ndjson'
@@ -16,7 +16,7 @@ const line = (cells: string[]): string => `${cells.map(quoted).join(',') || '""'
 export function fileOf(rows: Json[], kind: FileKind): string {
   if (kind === 'ndjson') return rows.map((row) => `${inlineJson(row)}\n`).join('')
   const columns = columnsOf(rows, Infinity)
-  const lines = rows.map((row) => (isObject(row) ? columns.map((name) => text(Object.hasOwn(row, name) ? row[name] : null)) : [text(row)]))
+  const lines = rows.map((row) => (isObject(row) ? columns.map((name) => text(memberOf(row, name))) : [text(row)]))
   return [columns.length > 0 ? columns.map(heading) : ['value'], ...lines].map(line).join('')
 }
 

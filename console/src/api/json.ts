@@ -26,6 +26,9 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Exact)
 }
 
+/** A member whose name comes from a user. Unlike row[name], it is undefined for a missing one that is called "constructor". */
+export const memberOf = (row: JsonObject, name: string): Json | undefined => (Object.hasOwn(row, name) ? row[name] : undefined)
+
 /** The value on one line, with a space after each comma and colon. */
 export function inlineJson(value: Json): string {
   if (Array.isArray(value)) return `[${value.map(inlineJson).join(', ')}]`

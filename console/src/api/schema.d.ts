@@ -2872,6 +2872,7 @@ export interface operations {
                 decimal?: string;
                 separator?: string;
                 header_line?: number;
+                skip_line?: string;
                 partition?: number;
                 key?: string;
                 idempotency_key?: string;

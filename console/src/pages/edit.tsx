@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { call, curl, isPassing, Refusal } from '../api/client'
-import { inlineJson, isObject, type Json } from '../api/json'
+import { inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { payloadOf, textMember, type Failures } from '../api/logs'
 import type { Calls, Field, Knowledge } from '../editor/complete'
 import { Editor } from '../editor/editor'
@@ -35,7 +35,7 @@ function knowledge(): Knowledge {
     const rows = answer.rows as Json[]
     return columnsOf(rows).map((name) => {
       const row = rows.find((r) => isObject(r) && r[name] !== null && r[name] !== undefined)
-      return { name, sample: isObject(row) ? inlineJson(row[name] ?? null).slice(0, 28) : '' }
+      return { name, sample: isObject(row) ? inlineJson(memberOf(row, name) ?? null).slice(0, 28) : '' }
     })
   }
   return {

@@ -26,7 +26,7 @@ function topicFor(file: string): string {
 }
 
 /** The parameters that say how to read a table, under the names that the warnings of the node use, each with an example. */
-const tableSettings = { separator: 'semicolon', header_line: '4', decimal: ',', text: 'zip, code', null: 'NA' }
+const tableSettings = { separator: 'semicolon', header_line: '4', skip_line: '2, 15', decimal: ',', text: 'zip, code', null: 'NA' }
 
 /** Sends the records of a file to the topic, or to one that is named after the file. */
 export function Import({ topic }: { topic?: string }) {

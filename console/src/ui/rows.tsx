@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
-import { Exact, inlineJson, isObject, type Json } from '../api/json'
+import { Exact, inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { fraction } from './format'
 import { Time } from './parts'
 
@@ -102,7 +102,7 @@ export function RowTable(props: TableProps) {
                 </td>
               ))}
               {columns.map((name) => {
-                const value = isObject(row) ? row[name] : undefined
+                const value = isObject(row) ? memberOf(row, name) : undefined
                 return (
                   <td key={name} class={`cell${numeric.has(name) ? ' right' : ''}${typeof value === 'object' && value !== null && !(value instanceof Exact) ? ' text' : ''}`}>
                     <Value value={value} isTime={times.has(name)} rounded={props.rounded} />
