@@ -87,13 +87,14 @@ func TestCompletionsAreWhole(t *testing.T) {
 	}
 	calls := string(files[functionsFile].Body)
 	column := regexp.MustCompile("(?m)^\\| ((?:`[^`]+`(?:, | )?)+)\\|")
+	others := regexp.MustCompile(`(?m)^\| (letters|member \| column) \|.*\n(\|.*\n)+`) // tables of formats and types
 	found := 0
 	for _, page := range []string{"README", "sources", "joins", "windows", "sinks", "expressions"} {
 		text, err := os.ReadFile("../docs/queries/" + page + ".md")
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, row := range column.FindAllStringSubmatch(string(text), -1) {
+		for _, row := range column.FindAllStringSubmatch(others.ReplaceAllString(string(text), ""), -1) {
 			for _, name := range regexp.MustCompile("`([a-zA-Z_]+)[(`]").FindAllStringSubmatch(row[1], -1) {
 				found++
 				served := strings.Contains(calls, `["`+name[1]+`",`) || strings.Contains(calls, `"name":"`+name[1]+`"`)
