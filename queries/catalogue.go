@@ -178,7 +178,7 @@ func parseVersion(e entry) *storedQuery {
 	parsed, problems := plan.Parse(e.Spec, e.Zones)
 	var sinks []sink.Sink
 	if len(problems) == 0 {
-		sinks, problems = plan.SinksOf(parsed)
+		sinks, problems = plan.SinksOf(parsed, e.dialect())
 	}
 	if len(problems) > 0 {
 		q.unreadable = problems.Fault()

@@ -31,7 +31,7 @@ func touchedBy(q *spec.Query) (t Touched) {
 	for _, name := range q.Namespaces {
 		t.add(name)
 	}
-	sinks, _ := plan.SinksOf(q)
+	sinks, _ := plan.SinksOf(q, plan.CurrentDialect)
 	for i := range sinks {
 		t.add(sinks[i].Topic)
 		t.add(sinks[i].Namespace)

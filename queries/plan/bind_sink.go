@@ -17,12 +17,12 @@ import (
 )
 
 // SinksOf returns the sinks of a query, and the problems with them.
-func SinksOf(q *spec.Query) ([]sink.Sink, spec.Problems) {
+func SinksOf(q *spec.Query, d Dialect) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
-	return sinksOf(q, r), r.Problems()
+	return sinksOf(q, d, r), r.Problems()
 }
 
-func sinksOf(q *spec.Query, r *spec.Reader) (sinks []sink.Sink) {
+func sinksOf(q *spec.Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 	taken := map[string]bool{}
 	for i := range q.Sources {
 		taken[q.Sources[i].Topic] = true
@@ -38,7 +38,7 @@ func sinksOf(q *spec.Query, r *spec.Reader) (sinks []sink.Sink) {
 		s := sink.Sink{Log: of, Target: to, Members: OutputMembers(q)}
 		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables())
 		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables()
-		bindKey(q, &s, r)
+		bindKey(q, d, &s, r)
 		sinks = append(sinks, s)
 	}
 	if q.Sink != nil {
@@ -56,8 +56,8 @@ func sinksOf(q *spec.Query, r *spec.Reader) (sinks []sink.Sink) {
 }
 
 // bindKey resolves the key of the rows.
-func bindKey(q *spec.Query, s *sink.Sink, r *spec.Reader) {
-	row := &outputScope{members: s.Members}
+func bindKey(q *spec.Query, d Dialect, s *sink.Sink, r *spec.Reader) {
+	row := &outputScope{Fields: expr.Fields{Release: d.release()}, members: s.Members}
 	if len(q.Sources) == 1 {
 		row.Zone = q.Sources[0].Instants.Zone
 	}
@@ -136,7 +136,7 @@ func OutputMembers(q *spec.Query) []string {
 
 // sinks checks the sinks of the query. Missing topics are created later.
 func (b *binder) sinks(ctx context.Context, n Names) {
-	b.bound.sinks = sinksOf(b.spec, &spec.Reader{Reporter: b.Reporter})
+	b.bound.sinks = sinksOf(b.spec, n.Dialect, &spec.Reader{Reporter: b.Reporter})
 	for i := range b.bound.sinks {
 		s := &b.bound.sinks[i]
 		if s.Log != output.Results {
