@@ -50,6 +50,17 @@ func TestTableEqualsTheView(t *testing.T) {
 		s.send(true, groups+`,"filter":"id < 2"`, `"a"`)
 		s.wantView(1)
 	})
+	for _, command := range []string{"drop", "truncate"} {
+		t.Run("rows are written again after "+command, func(t *testing.T) {
+			s, table := start(t, database.Address, "id bigint primary key, v numeric")
+			querytest.Append(t, s.bus, 0, `{"id":1,"v":1.5}`, `{"id":2,"v":2}`)
+			s.send(false, below(100), `"id"`)
+			s.wantView(2)
+			database.Query(t, command+" table "+table)
+			s.put(3, 30)
+			s.wantView(3)
+		})
+	}
 	testConstraints(t, database, start)
 }
 

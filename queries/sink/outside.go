@@ -36,7 +36,8 @@ type outsideProgress struct {
 	Members []string `json:"members,omitempty"`
 	// Retired is the last Config.DeadLetters whose log has got its end, see Retire. IDs grow.
 	Retired string `json:"retired,omitempty"`
-	// Diverged means that the data was restored from a backup, and that the target has not been swept since.
+	// Diverged means that the data was restored from a backup or that the table was emptied, and that the target has
+	// not been swept since.
 	Diverged bool `json:"diverged,omitempty"`
 }
 

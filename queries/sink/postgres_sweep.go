@@ -78,6 +78,9 @@ func (t *tableWriter) sweep(ctx context.Context, logs *sweep) (deleted int64, er
 	if err != nil {
 		return 0, err
 	}
+	if err := t.prepareRefill(ctx, logs, live); err != nil {
+		return 0, t.retryable(err)
+	}
 	s := &tableSweep{table: t, logs: logs, saving: t.saved}
 	err = inTransaction(ctx, t.pool, func(tx *transaction) error {
 		s.tx = tx

@@ -123,7 +123,16 @@ func (t *tableWriter) adapt(ctx context.Context, l *tableLayout, rows []*tableRo
 		}
 		return err
 	}
-	err := inTransaction(ctx, t.pool, look)
+	emptied := false
+	err := inTransaction(ctx, t.pool, func(tx *transaction) (err error) {
+		if err = look(tx); err == nil {
+			emptied, err = t.wasEmptied(ctx, tx, l.shape)
+		}
+		return err
+	})
+	if err == nil && emptied {
+		err = t.requestRefill(ctx)
+	}
 	if err == nil && l.needsChange(rows) {
 		if t.rowType, err = t.RowType(ctx); err != nil {
 			return err

@@ -89,6 +89,9 @@ func (p *Pump) seal(ctx context.Context, w keyedWriter) error {
 
 // sweepIfReady sweeps if that is due and the target has all rows of the current version up to a recent time.
 func (p *Pump) sweepIfReady(ctx context.Context) error {
+	if w, keyed := p.writer.(keyedWriter); keyed && p.config.Sweeper != nil && w.diverged() {
+		p.sweeps = true // the last write may have found the target emptied
+	}
 	if !p.sweeps || p.writer.next() < p.sweepsFrom {
 		return nil
 	}
