@@ -74,6 +74,10 @@ func testConstraints(t *testing.T, database *testenv.Postgres, start func(t *tes
 			s.call(s.Restart)
 			return 6
 		})
+		// A pump of the old run that is still open finds that it has nothing to write.
+		if database.Query(t, "select count(*) from leat_sinks where sink like 'q/1-%' and next > 1e18") == "0" {
+			t.Error("the position of the old run is not sealed")
+		}
 	})
 	t.Run("keys that only Postgres finds equal", func(t *testing.T) {
 		s, _ := start(t, database.Address, "id bigint primary key, v bigint")

@@ -308,7 +308,13 @@ func TestSweepSurvives(t *testing.T) {
 			synctest.Wait()
 			s.call(s.Pause)
 			s.put(7, 100, 2, 22)
-			s.bus.Interfere(nil)
+			s.bus.Interfere(func(_ int, t bus.Txn) fakebus.Outcome {
+				if t.Shard == bus.MetaShard && t.Frees { // the old run is not cleaned up yet
+					return fakebus.Refused
+				}
+				return fakebus.Pass
+			})
+			defer s.bus.Interfere(nil)
 			s.call(s.Restart)
 			s.await("the new run has begun", func() bool { return slices.Contains(s.to.rows(s), `{"id":2,"v":22}`) })
 			for _, t := range late {
@@ -405,16 +411,17 @@ func TestSweepWaitsForTheNewRun(t *testing.T) {
 				time.Sleep(6 * time.Second)
 				before := s.to.rows(s)
 				s.put(8, 41)
+				querytest.Append(s.t, s.bus, 1, "broken") // so the partition is not idle when the new run begins
 				s.call(s.Restart)
 				time.Sleep(2 * time.Second)
 				if logs := s.bus.InternalTopics(); logs["$results/1"] != 0 && logs["$state/1"] != 0 {
 					s.t.Errorf("the state of the old run is kept: %v", logs)
 				}
 				s.bus.Pass(6000)
-				s.want(before...)
+				s.wantView(max(3, len(before)))
 				for p := range int32(2) {
 					records := querytest.Records(s.t, s.bus, "out", p)
-					if len(before) < 3 || slices.ContainsFunc(records, func(r string) bool { return strings.HasSuffix(r, "=") }) {
+					if slices.ContainsFunc(records, func(r string) bool { return strings.HasSuffix(r, "=") }) {
 						s.t.Errorf("partition %d has %q", p, records)
 					}
 				}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"leat/log"
 )
 
 // alterTimeout is the time for a change of a table, which may rewrite all of its rows.
@@ -342,10 +344,5 @@ func (t *tableWriter) rememberMembers(ctx context.Context, l *tableLayout) error
 	if slices.Equal(next.Members, t.saved.Members) {
 		return nil
 	}
-	// Unlike outsideWriter.save, this never changes the name of the sink.
-	if err := t.Config.save(ctx, t.ownTxn(), key(t.ID, t.Sink.Log), &t.version, next); err != nil {
-		return fmt.Errorf("write the progress of a sink: %w", err)
-	}
-	t.saved = next
-	return nil
+	return t.store(ctx, next, log.Block{})
 }
