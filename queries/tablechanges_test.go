@@ -72,18 +72,22 @@ const (
 	unchanged   = `"__debezium_unavailable_value"`
 )
 
-// checkTables runs each case twice: with all records there from the start, and with a restart after each record. With
-// two partitions, it does the latter also with each of them far ahead of the other.
+// checkTables runs each case with all records there from the start, and with a restart after each record. It does the
+// latter also for a query of release 0.3 and, if there are two partitions, with each of them far ahead of the other.
 func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase) {
 	t.Helper()
 	for _, c := range cases {
 		orders := []string{"at once", "one by one"}
+		if !strings.Contains(c.table, "connect") {
+			orders = append(orders, "stored by 0.3")
+		}
+		partitions := 1
 		if slices.ContainsFunc(c.records, func(r keyed) bool { return r.partition > 0 }) {
-			orders = append(orders, "partition 0 first", "partition 1 first")
+			orders, partitions = append(orders, "partition 0 first", "partition 1 first"), 2
 		}
 		for _, order := range orders {
 			synctest.Test(t, func(t *testing.T) {
-				rows, status := c.run(t, registry, order, len(orders)/2)
+				rows, status := c.run(t, registry, order, partitions)
 				if rows != c.want || status.Rows.DeadLettered > 0 || status.Error != "" {
 					t.Errorf("%s, %s: %s\nwant %s\n%+v %s", c.name, order, rows, c.want, status.Rows, status.Error)
 				}
@@ -104,7 +108,11 @@ func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order stri
 		return startManager(t, b, "one", func(c *ManagerConfig) { c.Formats = formats.New(registry) })
 	}
 	m := start()
-	m.create(`{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`)
+	if text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`; order == "stored by 0.3" {
+		m.storeSpec(release03, text)
+	} else {
+		m.create(text)
+	}
 	for pass := range int32(2) {
 		for i, r := range c.records {
 			due := map[string]int32{"partition 0 first": r.partition, "partition 1 first": 1 - r.partition}[order]
@@ -217,6 +225,10 @@ func TestWaysToDelete(t *testing.T) {
 		{"a tombstone of several rows", byID, count, []keyed{rec("x", one), rec("x", two), rec("x", "")},
 			`{"n":2}`, "matches no row"},
 		{"another column, and no key", byMail, "", []keyed{dbz("", "c", "", a), dbz("", "d", `{"id":1,"m":""}`, "")}, a, "matches no row"},
+		{"withdrawn by a sink without a key", byID, count, []keyed{rec("", one), rec("", `{"id":1,"withdrawn":true}`)},
+			`{"n":1}`, `"filter": "!(withdrawn ?? false)"`},
+		{"with the advice", byID, `,"filter":"!(withdrawn ?? false)"`,
+			[]keyed{rec("", one), rec("", two), rec("", `{"id":1,"withdrawn":true}`)}, two, ""},
 		{"a key of other fields", byID, "", []keyed{rec("", one), rec(`{"pk":1}`, "")}, one, "matches no row"},
 		{"a flat row changes its key", `{"key":"m"}`, count, []keyed{rec(one, a), rec(one, `{"id":1,"m":"c"}`)},
 			`{"n":2}`, "count as different rows"},

@@ -26,7 +26,7 @@ func IsTombstone(record []byte) bool {
 		return len(record) == 0
 	case record[start] == 'n':
 		return string(bytes.TrimSpace(record[start:])) == "null"
-	case record[start] != '{' || !hasMember(record, `payload"`, "null"):
+	case record[start] != '{' || !beginsWithSchemaOrPayload(record[start+1:]) || !hasMember(record, `payload"`, "null"):
 		return false
 	}
 	members, fitting := 0, 0
@@ -37,6 +37,11 @@ func IsTombstone(record []byte) bool {
 		}
 	})
 	return members == 2 && fitting == 2
+}
+
+func beginsWithSchemaOrPayload(members []byte) bool {
+	members = members[jsontext.SkipSpace(members, 0):]
+	return bytes.HasPrefix(members, []byte(`"schema"`)) || bytes.HasPrefix(members, []byte(`"payload"`))
 }
 
 // MayBeRewritten is a quick test of a record in JSON. If it is false, DeletedMember is not true in the record.

@@ -18,6 +18,8 @@ import (
 const (
 	unchangedText = "__debezium_unavailable_value"
 	unchangedUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a" // made from the MD5 of unchangedText
+
+	longestUnchanged = 256 // bytes of a form, with white space
 )
 
 // unchangedForms has the compact JSON of all forms. unchangedTraces has parts of them, of which a record with a
@@ -53,9 +55,16 @@ func MayHaveUnchanged(record []byte) bool {
 	return false
 }
 
+// MayBeUnchanged is a quicker test, of a decoded column. If it is false, the column is not the placeholder.
+func MayBeUnchanged(v codecs.Value) bool {
+	if len(v.Str) < len(unchangedText) || len(v.Str) >= longestUnchanged {
+		return false
+	}
+	return v.Kind != codecs.String || v.Str[0] == '_' || v.Str[0] == 'X' || v.Str[0] == '{' // X begins its base64
+}
+
 func isUnchanged(value []byte) bool {
-	const longest = 256 // of a form with white space
-	return len(value) > len(unchangedText) && len(value) < longest &&
+	return len(value) > len(unchangedText) && len(value) < longestUnchanged &&
 		slices.Contains(unchangedForms, string(jsontext.Compact(nil, value)))
 }
 

@@ -34,6 +34,9 @@ func (k Key) Exists() bool { return k.form != absent }
 // Text returns the key as it is stored.
 func (k Key) Text() string { return k.text }
 
+// IsPlain reports whether the key is a text without structure, which is its own name.
+func (k Key) IsPlain() bool { return k.form == plain }
+
 // HasMembers reports whether the key names its fields, as the keys of Kafka Connect do.
 func (k Key) HasMembers() bool { return k.value.Kind == codecs.Object }
 

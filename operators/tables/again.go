@@ -1,5 +1,31 @@
 package tables
 
+import "leat/dataflow"
+
+// resumed is where a job has continued to read a partition.
+type resumed struct {
+	from, next int64 // offsets: where it began, and after the last record so far
+	gap        bool  // compaction has removed records between the two
+}
+
+// Resume is called with the offset from which a source partition is read, before its first batch.
+func (t *Table) Resume(source int, offset int64) {
+	t.resumed[source-t.First] = resumed{from: offset, next: offset}
+}
+
+// pass notes the offsets of a batch.
+func (r *resumed) pass(b *dataflow.Batch) {
+	if b.Rows > 0 {
+		end := int64(b.Offsets[b.Rows-1]) + 1
+		r.gap, r.next = r.gap || end-r.next > int64(b.Rows), end
+	}
+}
+
+// mayBeOutdated reports whether compaction may have removed a later record of a row before the query read it.
+func (t *Table) mayBeOutdated(row place) bool {
+	return row.partition < len(t.resumed) && t.resumed[row.partition].gap && row.offset < t.resumed[row.partition].from
+}
+
 // ReadAgain is called when a source partition is read again from its first record on, because deletions that have not
 // been read may be missing in it.
 func (t *Table) ReadAgain(source int) {

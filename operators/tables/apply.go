@@ -28,6 +28,7 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if err := t.reader.begin(b); err != nil {
 		return err
 	}
+	t.resumed[b.Source-t.First].pass(b)
 	used, passed := 0, 0
 	for _, row := range b.Selected {
 		r := t.read(b, int(row))
@@ -58,7 +59,11 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	return t.reader.err
 }
 
-const noKey = "the record deletes the row of its key, and it has none"
+const (
+	noKey = "the record deletes the row of its key, and it has none"
+	// withdrawalEnd ends what a sink without a key writes for a row that is gone. Ordinary data may end so too.
+	withdrawalEnd = `"` + operators.WithdrawnMember + `":true}`
+)
 
 // read sets t.record, and t.values to its decoded columns.
 func (t *Table) read(b *dataflow.Batch, row int) *record {
@@ -89,8 +94,11 @@ func (r *record) nameOf() []byte {
 func (t *Table) upsert(r *record) (reason string) {
 	var unchanged []codecs.Path
 	patched := false
-	if record := r.Values[r.row]; debezium.MayHaveUnchanged(record) {
-		unchanged, patched = t.reader.unchanged(record, t.values)
+	if t.reader.mayHaveUnchanged(r.Batch, r.row) {
+		unchanged, patched = t.reader.unchanged(r.Values[r.row], t.values)
+	}
+	if t.Withdrawable && !r.key.Exists() && bytes.HasSuffix(r.Values[r.row], []byte(withdrawalEnd)) {
+		t.warnings.add(fmt.Sprintf(keylessWithdrawal, t.Topic))
 	}
 	reason = t.computeKey(r, patched)
 	var waiting *handover
@@ -185,23 +193,24 @@ func (t *Table) store(r *record, v version) (newest bool) {
 			t.newest(t.before, version{place: r.place})
 		}
 	}
+	if len(v.alias) == 0 {
+		return t.newest(t.key, v)
+	}
 	number, known := t.find(t.key)
 	var old version
 	if known {
 		old = versionOf(t.rows.Get(number))
 		// The deletion of one row does not hold back another one that takes over its key from a different partition.
-		another := len(old.cells) == 0 && len(old.alias) > 0 && len(v.alias) > 0 && !bytes.Equal(old.alias, v.alias) &&
+		another := len(old.cells) == 0 && len(old.alias) > 0 && !bytes.Equal(old.alias, v.alias) &&
 			old.place.partition != v.place.partition
 		if v.place.before(old.place) && !another {
 			return false
 		}
 	}
-	if len(v.alias) > 0 {
-		if bytes.Equal(old.alias, v.alias) {
-			v.shared = old.shared
-		} else {
-			t.takeAlias(r, &v)
-		}
+	if bytes.Equal(old.alias, v.alias) {
+		v.shared = old.shared
+	} else {
+		t.takeAlias(r, &v)
 	}
 	t.put(number, known, t.key, v)
 	return true
@@ -241,6 +250,7 @@ func (t *Table) delete(r *record) (reason string) {
 	t.bequeath(r, old)
 	t.key = append(t.key[:0], old.key...)
 	t.before = t.before[:0]
+	clear(t.values) // they may be those of another key
 	gone := version{place: r.place}
 	if r.kind == deletion { // the tombstone that follows has to find this row
 		gone.alias = t.aliasFor(r)

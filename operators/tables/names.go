@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"leat/codecs"
 	"leat/codecs/recordkey"
@@ -29,9 +30,11 @@ func (t *Table) aliasFor(r *record) []byte {
 	case !r.key.Exists() || t.FromRecordKey && !t.ByRecord:
 		return nil
 	case t.ByRecord:
-		if string(r.nameOf()) == r.key.Text() {
+		if r.key.IsPlain() || string(r.nameOf()) == r.key.Text() {
 			return nil
 		}
+	case len(t.KeyPaths) == 1 && r.key.IsPlain() && t.isWrittenAs(t.values[t.Keys[0]], r.key.Text()):
+		return nil
 	default:
 		keys, fits := t.keysFor(r.key)
 		for _, key := range keys {
@@ -45,6 +48,15 @@ func (t *Table) aliasFor(r *record) []byte {
 		return nil
 	}
 	return r.nameOf()
+}
+
+// isWrittenAs reports whether a text or an integer is written as a text. That is a quick test for the usual keys.
+func (t *Table) isWrittenAs(v codecs.Value, text string) bool {
+	if v.Kind == codecs.Int {
+		t.spelled = strconv.AppendInt(t.spelled[:0], v.Int(), 10)
+		return string(t.spelled) == text
+	}
+	return v.Kind == codecs.String && v.Str == text
 }
 
 // keysFor returns the canonical keys of rows that the key of a record may spell, the likeliest first. They are valid
@@ -108,7 +120,7 @@ func (t *Table) spellingsOf(key recordkey.Key) []version {
 // dropOtherSpellings deletes the rows of a table by key() whose keys are equal to t.key by value. It returns false, and
 // does nothing, if one of them is newer than the record.
 func (t *Table) dropOtherSpellings(r *record) (newest bool) {
-	if t.byAlias.Bytes() == 0 && string(r.nameOf()) == r.key.Text() {
+	if t.byAlias.Bytes() == 0 && (r.key.IsPlain() || string(r.nameOf()) == r.key.Text()) {
 		return true
 	}
 	others := t.spellingsOf(r.key)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
@@ -46,6 +47,7 @@ type reader struct {
 	stopped
 	keys                        *recordkey.Reader
 	deleted, columns, positions sideDecoder
+	onlyColumns                 bool  // all paths are those of whole columns
 	err                         error // a schema could not be loaded; the results for the batch must be discarded
 }
 
@@ -75,7 +77,12 @@ func (s *stopped) Err() error {
 }
 
 func newReader(of *Records) *reader {
-	return &reader{Records: of, stopped: stopped{Context: context.Background()}, keys: recordkey.NewReader(of.KeyFormat)}
+	return &reader{
+		Records: of, stopped: stopped{Context: context.Background()}, keys: recordkey.NewReader(of.KeyFormat),
+		onlyColumns: !slices.ContainsFunc(of.Paths, func(p codecs.Path) bool {
+			return !debezium.IsOwn(p) && (len(p.Steps()) != 1 || p.Steps()[0].Member == "payload")
+		}),
+	}
 }
 
 // begin is called before the records of a batch are read.
@@ -163,6 +170,15 @@ func (r *reader) envelope(record []byte) *codecs.Columns {
 		r.positions.decoder, r.positions.framed = r.Envelopes(debezium.PositionPaths())
 	}
 	return r.decode(&r.positions, record)
+}
+
+// mayHaveUnchanged is a quick test. If it is false, no value that the query reads depends on a placeholder.
+func (r *reader) mayHaveUnchanged(b *dataflow.Batch, row int) bool {
+	suspect := !r.onlyColumns
+	for c := 0; c < len(r.Paths) && !suspect; c++ {
+		suspect = debezium.MayBeUnchanged(b.Columns.Cols[c].Value(row))
+	}
+	return suspect && debezium.MayHaveUnchanged(b.Values[row])
 }
 
 // unchanged removes Debezium's placeholders from the values of a record's row. It replaces those that it can by the

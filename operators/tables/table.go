@@ -26,6 +26,8 @@ type Config struct {
 	// FromRecordKey says that the key of a row depends on nothing but the key of its record, and ByRecord that it is
 	// the text of that key.
 	FromRecordKey, ByRecord bool
+	// Withdrawable asks for a warning about records that seem to withdraw the rows of another query.
+	Withdrawable bool
 	// Partitions is the number of source partitions, which share the rows. Those of this table begin with First.
 	Partitions, First int
 }
@@ -57,6 +59,7 @@ type Table struct {
 	truncations       []truncated
 	swept             uint32 // number of the next row that sweep looks at
 	handovers         handovers
+	resumed           []resumed // by partition
 	warnings          warnings
 
 	restored map[uint32]int // indexes in changes by row, while entries are restored
@@ -90,7 +93,7 @@ const (
 // New returns a Table without rows.
 func New(c Config) *Table {
 	t := &Table{Config: c, reached: dataflow.MinTime, values: make([]codecs.Value, c.Width)}
-	t.reader = newReader(&t.Records)
+	t.reader, t.resumed = newReader(&t.Records), make([]resumed, c.Partitions)
 	return t
 }
 
@@ -137,6 +140,14 @@ func changeSize(before []byte) int64 { return int64(len(cellsOf(before))) + chan
 // set sets the row of a key, and returns its number.
 func (t *Table) set(number uint32, known bool, key []byte, v version) uint32 {
 	t.row = appendRow(t.row[:0], key, &v)
+	// Most records replace a row without an alias by another one, which changes no count but that of the bytes.
+	if known && t.byAlias.Bytes() == 0 && len(v.alias) == 0 && len(v.cells) > 0 {
+		if old := t.rows.Get(number); !isDeleted(old) {
+			t.bytes += int64(len(t.row) - len(old))
+			t.rows.Replace(number, t.row)
+			return number
+		}
+	}
 	if known {
 		t.count(number, -1)
 		t.rows.Replace(number, t.row)

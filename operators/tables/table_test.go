@@ -155,3 +155,26 @@ func TestLargeTruncation(t *testing.T) {
 	}
 	restored.want("7")
 }
+
+// TestOutdatedValue: a value is in doubt if records are missing between the two that an earlier job and this one read.
+func TestOutdatedValue(t *testing.T) {
+	t.Parallel()
+	paths := []codecs.Path{codecs.NewPath(codecs.Step{Member: "id"}), codecs.NewPath(codecs.Step{Member: "v"})}
+	for _, c := range []struct {
+		resumes bool
+		removed log.Offset
+		warns   bool
+	}{{true, 0, false}, {true, 1, true}, {false, 1, false}} {
+		r := newRun(t, Config{Records: Records{Op: -1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2})
+		r.put("1", "{}", codecs.IntValue(1), codecs.StringValue("long"))
+		if c.resumes {
+			r.Resume(0, int64(r.next)+1)
+		}
+		r.next += c.removed
+		r.put("1", `{"id":1,"v":"__debezium_unavailable_value"}`, codecs.IntValue(1),
+			codecs.StringValue("__debezium_unavailable_value"))
+		if got := r.Warnings(true); strings.Contains(fmt.Sprint(got), "outdated") != c.warns {
+			t.Errorf("%+v: warnings %q", c, got)
+		}
+	}
+}

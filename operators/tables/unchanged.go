@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -79,6 +80,9 @@ func (t *Table) inherit(r *record, columns []codecs.Path) (waiting *handover) {
 	if len(old.cells) == 0 && !sure && (waiting.from == nil || t.again[r.place.partition] != nil) {
 		old = t.previous(r)
 		sure = len(old.cells) > 0 && old.place.partition == r.place.partition
+		if len(old.cells) > 0 && t.mayBeOutdated(old.place) {
+			t.warnings.add(fmt.Sprintf(outdatedValue, t.Topic, columns[0]))
+		}
 	}
 	if waiting.lacks = len(old.cells) == 0; !waiting.lacks {
 		t.copyColumns(t.values, old.cells, columns)

@@ -161,12 +161,12 @@ func (v *Versions) edit(s *versions, b *dataflow.Batch, row int) (e Edit, fits b
 func (v *Versions) row(s *versions, b, rows *dataflow.Batch, row int) *dataflow.Batch {
 	e, _ := v.edit(s, b, row)
 	s.keyless = s.keyless || len(e.Name) == 0
-	if record := b.Values[row]; debezium.MayHaveUnchanged(record) {
+	if s.reader.mayHaveUnchanged(b, row) {
 		values := make([]codecs.Value, len(v.Paths))
 		for c := range values {
 			values[c] = b.Columns.Cols[c].Value(row)
 		}
-		e.Unchanged, _ = s.reader.unchanged(record, values)
+		e.Unchanged, _ = s.reader.unchanged(b.Values[row], values)
 		if rows == b {
 			rows = s.copyOf(b)
 		}

@@ -14,6 +14,11 @@ const (
 		`or make "key" the primary key`
 	sharedRecordKey = `topic %q: records with the same key have different values of "key", so they count as different ` +
 		`rows; if a record replaces the one before of its key, name the fields of that key in "key"`
+	keylessWithdrawal = `topic %q: records with "withdrawn": true count as rows; if another query writes them, give its ` +
+		`sink a "key", or leave them out here with "filter": "!(withdrawn ?? false)"`
+	outdatedValue = `topic %q: Debezium left out the unchanged value of %s, and compaction has removed records that the ` +
+		`query had not read, so a row may have kept an outdated value; take a new snapshot of the table, and set its ` +
+		`REPLICA IDENTITY to FULL to get such values every time`
 	storedPlaceholder = `topic %q: release 0.3 has stored Debezium's placeholder for unchanged values in some rows; ` +
 		`restart the query to read their values from the topic`
 	unknownBeforeJoin = `topic %q: Debezium left out the unchanged value of %s, so it is null for "on" and for the ` +

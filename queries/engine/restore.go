@@ -194,7 +194,7 @@ func (j *Job) build(ctx context.Context) error {
 	for source, t := range built.Tables {
 		r := j.sources.readers[source]
 		j.sources.tables, r.deletions = append(j.sources.tables, t), j.deletions[source]
-		if r.again > 0 {
+		if t.Resume(source, int64(r.next)); r.again > 0 {
 			t.ReadAgain(source)
 		}
 	}

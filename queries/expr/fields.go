@@ -68,6 +68,13 @@ func (f *Fields) Field(path codecs.Path) (col int, kinds Kinds, err error) {
 	return f.field(path)
 }
 
+// Decoded returns the column of a path that an operator reads. Unlike Field, it also accepts the paths of a change that
+// expressions may not use in this scope.
+func (f *Fields) Decoded(path codecs.Path) (col int, err error) {
+	col, _, err = f.field(path)
+	return col, err
+}
+
 func (f *Fields) field(path codecs.Path) (col int, kinds Kinds, err error) {
 	for i, p := range f.Paths {
 		if p.Equal(path) {

@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/debezium"
+	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/tables"
 	"leat/queries/spec"
@@ -36,12 +37,17 @@ func (b *binder) table(number int) {
 		b.field(&spec.Field{Text: "key()", Expr: "key()", At: key[0].At}, &b.sources[number], &s.added, &t.computed)
 	}
 	if s.debezium {
-		_, _, _ = b.sources[number].Field(debezium.Op) // the operator needs this column
+		column := func(steps ...codecs.Step) int {
+			col, err := b.sources[number].Decoded(codecs.NewPath(steps...))
+			if err != nil {
+				b.Invalid(b.spec.Sources[number].Table.At, "%v", err)
+			}
+			return col
+		}
+		column(debezium.Op.Steps()...) // see Plan.records
 		for _, key := range t.key {
 			if key.Expr == "" {
-				steps := append([]codecs.Step{debezium.Before}, key.Path.Steps()...)
-				col, _, _ := b.sources[number].Field(codecs.NewPath(steps...))
-				t.before = append(t.before, col)
+				t.before = append(t.before, column(append([]codecs.Step{debezium.Before}, key.Path.Steps()...)...))
 			}
 		}
 	}
@@ -84,6 +90,7 @@ func (t *table) build(b *building) error {
 		KeyPaths: from.pathsAt(t.keys), Computed: compiled(t.computed), FromRecordKey: t.readsOnlyRecordKey(from),
 	}
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
+	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.NewPath(codecs.Step{Member: operators.WithdrawnMember}).Equal)
 	op := tables.New(c)
 	for range c.Partitions {
 		b.Tables = append(b.Tables, op)
