@@ -52,9 +52,17 @@ func pip(folder string) download {
 		"-r", "requirements.txt"}}
 }
 
-// newKafkaClients starts a node for the clients in a folder of testdata, as soon as they are downloaded, and lets other
-// tests run in parallel. If something is missing, or not there in time, it skips the test with the reason.
+// newKafkaClients is downloadKafkaClients, and then starts a node for the clients.
 func newKafkaClients(t *testing.T, folder string, downloads ...download) *kafkaClients {
+	t.Helper()
+	c := downloadKafkaClients(t, folder, downloads...)
+	c.kafkaNode = startKafka(t, t.TempDir(), 0)
+	return c
+}
+
+// downloadKafkaClients downloads the clients in a folder of testdata, and lets other tests run in parallel. If something
+// is missing, or not there in time, it skips the test with the reason.
+func downloadKafkaClients(t *testing.T, folder string, downloads ...download) *kafkaClients {
 	t.Helper()
 	if os.Getenv("LEAT_KAFKA_CLIENTS") == "" {
 		t.Skip("\"make kafka\" runs this test: it downloads clients of Kafka")
@@ -85,7 +93,6 @@ func newKafkaClients(t *testing.T, folder string, downloads ...download) *kafkaC
 	if time.Now().After(limit) {
 		t.Skipf("SKIPPED, this client has not been run: less than %s are left of the time limit", clientTime)
 	}
-	c.kafkaNode = startKafka(t, t.TempDir(), 0)
 	return c
 }
 

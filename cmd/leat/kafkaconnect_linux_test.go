@@ -31,11 +31,9 @@ func TestKafkaClientConnect(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	connect.start(t, "customers", map[string]string{
-		"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
-		"database.hostname": at.Hostname(), "database.port": at.Port(), "database.dbname": "postgres",
-		"database.user": "leat", "database.password": "any", "topic.prefix": "shop", "table.include.list": "public.customers",
-	})
+	source := debeziumSettings(t, database, "shop")
+	source["table.include.list"] = "public.customers"
+	connect.start(t, "customers", source)
 	sink := map[string]string{
 		"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "connection.url": "jdbc:postgresql://" + at.Host + "/postgres",
 		"connection.username": "leat", "connection.password": "any", "insert.mode": "upsert", "schema.evolution": "basic",

@@ -13,27 +13,41 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestKafkaClientTables follows two tables of Postgres with Debezium, and joins and sums their rows into keys. After updates,
-// deletions, changed primary keys, changes that come again and another snapshot, the keys have Postgres's own answer.
+// TestKafkaClientTables follows tables of Postgres with Debezium. Its parts share one process of Connect.
 func TestKafkaClientTables(t *testing.T) {
-	c := newKafkaClients(t, "kafka", maven("connect"))
-	database := testenv.StartPostgres(t, "wal_level=logical")
-	database.Query(t, `create table customers (id int primary key, city text);
-		create table orders (id int primary key, customer int references customers on update cascade, status text, total numeric(10,2));
-		insert into customers values (1, 'Oslo'), (2, 'Rome'), (3, 'Bern');
-		insert into orders select i, 1 + i % 3, case when i % 4 = 0 then 'paid' else 'open' end, i * 1.37 from generate_series(1, 40) i`)
-	connect := c.connect(t)
+	c := downloadKafkaClients(t, "kafka", maven("connect"))
+	database, second := testenv.StartPostgres(t, "wal_level=logical"), testenv.StartPostgres(t)
+	c.kafkaNode = startKafka(t, t.TempDir(), 0, "--postgres", "copy="+second.Address)
+	connect, node := c.connect(t), dial(t, c.url)
+	t.Run("join", func(t *testing.T) { joinTables(t, connect, node, database) })
+	t.Run("copy", func(t *testing.T) { copyEveryType(t, connect, node, database, second) })
+}
+
+// debeziumSettings returns the settings that a connector needs to follow a database. Its topics begin with prefix.
+func debeziumSettings(t *testing.T, database *testenv.Postgres, prefix string) map[string]string {
+	t.Helper()
 	at, err := url.Parse(database.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
-	connect.start(t, "shop", map[string]string{
+	return map[string]string{
 		"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput",
 		"database.hostname": at.Hostname(), "database.port": at.Port(), "database.dbname": "postgres",
-		"database.user": "leat", "database.password": "any", "topic.prefix": "shop", "schema.include.list": "public",
-		"lsn.flush.mode": "manual", // so that Postgres keeps the changes for a connector that goes back
-	})
-	node := dial(t, c.url)
+		"database.user": "leat", "database.password": "any", "topic.prefix": prefix,
+	}
+}
+
+// joinTables joins two tables and sums their rows into keys. After updates, deletions, changed primary keys, changes that
+// come again and another snapshot, the keys have Postgres's own answer.
+func joinTables(t *testing.T, connect *worker, node *caller, database *testenv.Postgres) {
+	database.Query(t, `create table customers (id int primary key, city text);
+		create table orders (id int primary key, customer int references customers on update cascade, status text, total numeric(10,2));
+		insert into customers values (1, 'Oslo'), (2, 'Rome'), (3, 'Bern');
+		insert into orders select i, 1 + i % 3, case when i % 4 = 0 then 'paid' else 'open' end, i * 1.37 from generate_series(1, 40) i`)
+	connector := debeziumSettings(t, database, "shop")
+	connector["schema.include.list"] = "public"
+	connector["lsn.flush.mode"] = "manual" // so that Postgres keeps the changes for a connector that goes back
+	connect.start(t, "shop", connector)
 	testenv.Succeeds(t, "the tables have topics", func() error {
 		_, err := node.Topic(t.Context(), "shop.public.orders")
 		return err

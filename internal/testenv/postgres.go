@@ -98,7 +98,7 @@ func (p *Postgres) Start(t testing.TB) {
 	}
 	p.process = Start(t, p.command("postgres", args...))
 	Succeeds(t, "Postgres accepts connections", func() error {
-		if text, err := p.query("select 1"); err != nil {
+		if text, err := p.TryQuery("select 1"); err != nil {
 			return fmt.Errorf("%w: %s\n%s", err, text, p.process.Logs)
 		}
 		return nil
@@ -143,7 +143,8 @@ func (p *Postgres) Crash(t testing.TB) {
 	p.process.Await(t, "SIGQUIT")
 }
 
-func (p *Postgres) query(statement string) (string, error) {
+// TryQuery is like Query. If the statement fails, it returns the message of Postgres and an error.
+func (p *Postgres) TryQuery(statement string) (string, error) {
 	text, err := p.command("psql", "--no-psqlrc", "--tuples-only", "--no-align", "--quiet", "--set", "ON_ERROR_STOP=1",
 		"--command", statement, p.Address).CombinedOutput()
 	return strings.TrimSpace(string(text)), err
@@ -152,7 +153,7 @@ func (p *Postgres) query(statement string) (string, error) {
 // Query runs a statement and returns its rows, one a line, with | between the columns.
 func (p *Postgres) Query(t testing.TB, statement string) string {
 	t.Helper()
-	text, err := p.query(statement)
+	text, err := p.TryQuery(statement)
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", statement, err, text)
 	}
