@@ -333,6 +333,9 @@ func (p *peers) majority(m *members, voters map[uint64]bool) bool {
 
 // lacksMajority reports whether a shard is down because too few of the members that vote in it are reachable.
 func (p *peers) lacksMajority(m *members, s *shard) bool {
+	if !s.isDown() {
+		return false
+	}
 	voters, there := 0, 0
 	for _, member := range m.voters(s.id) {
 		if member == p.copyingTo(s.id) { // it may not vote yet, and the shard then needs a majority of the others
@@ -345,7 +348,7 @@ func (p *peers) lacksMajority(m *members, s *shard) bool {
 	if m.Placements != nil && s.id != bus.MetaShard {
 		voters = max(voters, p.replicas()) // raft still counts the replicas that were given up while the shard was down
 	}
-	return s.isDown() && there <= voters/2
+	return there <= voters/2
 }
 
 // hasCaughtUp reports whether another node was at most maxLag entries behind this one in a shard at the last poll.
