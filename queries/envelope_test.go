@@ -136,6 +136,7 @@ func TestTypedExpressions(t *testing.T) {
 			{`[sum([took]), map([due], # * 2)]`, `[32400000000,[39574]]`},
 			{`[fromJSON(doc).colour, fromJSON(doc ?? "{}").colour, doc contains '": "red', upper(doc)]`,
 				`["red","red",true,"{\"COLOUR\": \"RED\"}"]`},
+			{`[(id == 1 ? [doc] : doc) contains "red", doc startsWith "{", due startsWith "2024-", note matches "^a$"]`, `[true,true,true,true]`},
 			{`[total.scale, parse_time(paid, "yyyy-MM-dd'T'HH:mm:ssX")]`, `[2,1709647620000]`},
 		} {
 			for _, source := range []string{changeStream, changeTable} {

@@ -126,7 +126,7 @@ func (e *Expr) needs(i int) need {
 	case opSub, opMul, opDiv, opMod, opPow, opNeg:
 		return aNumber
 	case opContains, opStartsWith, opEndsWith, opMatches:
-		return aText
+		return aJSON
 	case opCall:
 	default:
 		return 0
