@@ -20,7 +20,7 @@ type record struct {
 	place    place
 	position debezium.Position // zero unless other partitions may truncate the table
 	key      recordkey.Key
-	name     []byte // of key; empty until Table.name has been called
+	name     []byte // of key; empty until nameOf has been called
 }
 
 // Process implements dataflow.Operator.
@@ -68,10 +68,8 @@ const (
 // read sets t.record, and t.values to its decoded columns.
 func (t *Table) read(b *dataflow.Batch, row int) *record {
 	r := &t.record
-	*r = record{
-		Batch: b, row: row, kind: t.reader.kind(b, row), key: t.reader.key(b, row), name: r.name[:0],
-		place: place{b.Times[row], b.Source - t.First, int64(b.Offsets[row])},
-	}
+	r.Batch, r.row, r.kind, r.key, r.name = b, row, t.reader.kind(b, row), t.reader.key(b, row), r.name[:0]
+	r.place, r.position = place{b.Times[row], b.Source - t.First, int64(b.Offsets[row])}, debezium.Position{}
 	if t.Op >= 0 && t.Partitions > 1 && (r.kind == insertion || r.kind == update || r.kind == truncation) {
 		r.position = t.reader.position(b.Values[row])
 	}
@@ -113,7 +111,8 @@ func (t *Table) upsert(r *record) (reason string) {
 		seen[string(t.key)] = struct{}{}
 	}
 	t.cells = t.appendCells(t.cells[:0], t.values)
-	v := version{place: r.place, position: r.position, cells: t.cells, alias: t.aliasFor(r)}
+	v := version{place: r.place, position: r.position, cells: t.cells}
+	v.alias = t.aliasFor(r)
 	if t.isTruncated(&v) {
 		v.cells = nil
 	}
