@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/codecs"
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log"
@@ -148,6 +149,7 @@ func TestDeletionsByKey(t *testing.T) {
 	avro := func(schema, value string) string {
 		return querytest.Avro(t, registry.Put("in-key", "AVRO", schema), schema, value)
 	}
+	proto := codecs.AppendConfluent(nil, uint32(registry.Put("in-key", "PROTOBUF", `syntax = "proto3"; message Key { int32 id = 1; }`)))
 	const keySchema = `{"type":"record","name":"Key","fields":[{"name":"id","type":%q}]}`
 	var cases []tableCase
 	for _, k := range []struct{ fields, row, written, deleted string }{
@@ -166,6 +168,7 @@ func TestDeletionsByKey(t *testing.T) {
 		{`"id"`, `"id":["x",1]`, ``, `["x",1]`},
 		{`"id"`, `"id":{"a":1}`, ``, `{"a":1}`},
 		{`"id"`, `"id":1`, ``, avro(fmt.Sprintf(keySchema, "int"), `{"id":1}`)},
+		{`"id"`, `"id":1`, ``, string(proto) + "\x00\x08\x01"},
 		{`"id"`, `"id":"a"`, ``, avro(`"string"`, `"a"`)},
 		{`"id"`, `"id":1`, "\x00\x00\x00\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x00\x00\x00\x01"},
 		{`"id"`, `"id":"a@b"`, `{"pk":7}`, `Struct{pk=7}`},
