@@ -307,6 +307,23 @@ func followsTables(fn string) bool {
 // Present returns the rows that a query has over the tables as they stand after some rounds: it applies the newest
 // record of each key to the question as if nothing had ever changed.
 func (c *TableCase) Present(rounds int) []string {
+	out := c.evaluate(rounds)
+	rows := slices.Concat(append(out.ByPartition, out.Rows)...)
+	slices.Sort(rows)
+	return rows
+}
+
+// Fails reports whether an expression fails for a row that the tables have after any round.
+func (c *TableCase) Fails() bool {
+	for n := range c.Rounds {
+		if out := c.evaluate(n + 1); out.Counts.DeadLettered > 0 || len(out.Failed) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *TableCase) evaluate(rounds int) *Outcome {
 	type row struct {
 		Change
 		partition, offset int
@@ -356,8 +373,5 @@ func (c *TableCase) Present(rounds int) []string {
 			now.Logs[r.partition] = append(now.Logs[r.partition], Record{Value: r.Value})
 		}
 	}
-	out := Evaluate(now)
-	rows := slices.Concat(append(out.ByPartition, out.Rows)...)
-	slices.Sort(rows)
-	return rows
+	return Evaluate(now)
 }

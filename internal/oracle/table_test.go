@@ -72,7 +72,7 @@ func checkTable(ctx context.Context, c *TableCase) (withdrawn bool, err error) {
 			return false, err
 		}
 	}
-	compiled, _, problems := plan.Names{Topics: e}.Compile(ctx, c.JSON())
+	compiled, _, problems := plan.Names{Topics: e, Dialect: dialectFor(c)}.Compile(ctx, c.JSON())
 	if err := problems.Fault(); err != nil {
 		return false, fmt.Errorf("%w: %w", errRefused, err)
 	}
@@ -117,6 +117,15 @@ func checkTable(ctx context.Context, c *TableCase) (withdrawn bool, err error) {
 		}
 	}
 	return withdrawn, nil
+}
+
+// dialectFor returns a dialect in which the oracle knows the result of a case. Behind an envelope, new queries compute
+// with a value as Debezium may have sent it, such as an object as its text, where the oracle expects an error.
+func dialectFor(c *TableCase) plan.Dialect {
+	if c.Debezium && c.Fails() {
+		return plan.Dialect03
+	}
+	return plan.CurrentDialect
 }
 
 // present has the rows that a result log leaves.
