@@ -155,13 +155,12 @@ func TestHostileSchemas(t *testing.T) {
 				t.Fatal(err)
 			}
 			good := response.StatusCode == http.StatusOK
-			want := s.Good && !(s.Unfit && !strings.HasPrefix(path, "/queries/") && !strings.HasPrefix(path, "/broker/"))
 			known := false
 			for _, status := range call.refused {
 				known = known || response.StatusCode == status
 			}
 			t.Logf("%-34s %-9s %-50.50s %d %.100s", path, s.Format, s.Name, response.StatusCode, answer)
-			if good && !want || !good && (!known || want && response.StatusCode != http.StatusConflict) {
+			if good && !s.Good || !good && (!known || s.Good && response.StatusCode != http.StatusConflict) {
 				t.Errorf("%s: %s, %s: %d %.300s", path, s.Format, s.Name, response.StatusCode, answer)
 			}
 			if b.taken(t) {

@@ -13,8 +13,6 @@ type HostileSchema struct {
 	Name, Format, Text string
 	// Good is true if the schema is valid. The limits for schemas then bound what parsing it costs.
 	Good bool
-	// Unfit says that a good schema has a default that does not fit its type. It can be read with, but not registered.
-	Unfit bool
 }
 
 // HostileSchemas returns hostile schemas in Avro, Protobuf and JSON Schema (with codecs.FormatJSON as the format). They
@@ -92,7 +90,6 @@ func hostileAvroSchemas(file, address string) []HostileSchema {
 	add(true, "a list of branches that a large default does not fit",
 		record("T", `{"name":"d","type":[`+numbered(10_000, `{"type":"fixed","name":"F%d","size":1}`)+`],"default":["`+large+
 			`"]}`))
-	list[len(list)-1].Unfit = true
 	add(false, "a name of 2,000 letters", record(strings.Repeat("a", 2000), ""))
 	add(false, "a type of a large name", `"`+large+`"`)
 	add(false, "a size of 2^63", `{"type":"fixed","name":"F","size":9223372036854775808}`)
