@@ -79,7 +79,7 @@ race: ## the tests under the race detector (needs a C compiler)
 faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each (needs root, strace and iptables)
 	@log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS); \
 	{ $(GO) test ./cmd/leat -run Faults -count=1 -timeout 60m -v || echo "make faults: failed"; \
-	  $(GO) test ./internal/torture -count=1 -timeout 2h -parallel 3 -v || echo "make faults: failed"; } 2>&1 | tee $$log; \
+	  $(GO) test ./tests/torture -count=1 -timeout 2h -parallel 3 -v || echo "make faults: failed"; } 2>&1 | tee $$log; \
 	printf '\nSummary\n'; sed -n 's/^.*summary: //p' $$log | sort; \
 	! grep '^make faults: failed' $$log; failed=$$?; rm $$log; exit $$failed
 
@@ -93,7 +93,7 @@ kafka: ## make clients, the other tests of Kafka's protocol, and those of franz-
 
 .PHONY: fuzz
 fuzz: ## CASES=100000 random queries against the oracle, then every fuzz target for FUZZ=30s
-	LEAT_ORACLE_CASES=$(CASES) $(GO) test ./internal/oracle -count=1 -timeout 4h -v
+	LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -count=1 -timeout 4h -v
 	@for pkg in $$($(GO) list ./...); do \
 	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
 	    echo "$$pkg $$target"; \
@@ -103,7 +103,7 @@ fuzz: ## CASES=100000 random queries against the oracle, then every fuzz target 
 
 .PHONY: bench
 bench: ## measure the node against its ceilings, and write docs/benchmarks.md
-	$(GO) run ./internal/bench -write docs/benchmarks.md
+	$(GO) run ./tests/bench -write docs/benchmarks.md
 
 .PHONY: microbench
 microbench: ## the benchmarks of the packages

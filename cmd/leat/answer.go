@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"leat/client"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/server"
 	"leat/internal/fault"
-	"leat/internal/output"
-	"leat/internal/server"
 	"leat/internal/usertext"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"leat/client"
 	"leat/cluster/backup"
-	"leat/internal/diskfile"
+	"leat/cmd/internal/diskfile"
 	"leat/internal/usertext"
 
 	"github.com/spf13/cobra"

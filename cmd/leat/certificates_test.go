@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 	"leat/internal/testenv"
 )
 

@@ -15,8 +15,8 @@ import (
 	"leat/api"
 	"leat/client"
 	"leat/cluster/membership"
-	"leat/internal/output"
-	"leat/internal/server"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/server"
 	"leat/internal/usertext"
 
 	"github.com/spf13/cobra"

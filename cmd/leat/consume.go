@@ -13,10 +13,10 @@ import (
 	"unicode/utf8"
 
 	"leat/client"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/codecs/avrocodec/container"
-	"leat/internal/output"
-	"leat/internal/rows"
 
 	"github.com/spf13/cobra"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"leat/client"
-	"leat/internal/output"
-	"leat/internal/rows"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
 )
 
 // TestConsumeDeletedKeys: an empty record deletes its key and is no damaged row.

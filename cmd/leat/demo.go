@@ -19,10 +19,10 @@ import (
 
 	"leat/api/node"
 	"leat/client"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
+	"leat/cmd/internal/server"
 	"leat/examples"
-	"leat/internal/output"
-	"leat/internal/rows"
-	"leat/internal/server"
 )
 
 // demoTime is the maximum time for loading the data and for the queries to catch up.

@@ -6,9 +6,9 @@ import (
 
 	"leat/client"
 	"leat/cluster/membership"
-	"leat/internal/doctor"
-	"leat/internal/output"
-	"leat/internal/server"
+	"leat/cmd/internal/doctor"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/server"
 
 	"github.com/spf13/cobra"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/doctor"
+	"leat/cmd/internal/doctor"
 	"leat/internal/testenv"
 )
 

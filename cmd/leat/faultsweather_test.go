@@ -13,8 +13,8 @@ import (
 	_ "github.com/ncruces/go-sqlite3/driver"
 
 	"leat/client"
+	"leat/cmd/internal/rows"
 	"leat/examples"
-	"leat/internal/rows"
 	"leat/internal/testenv"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/client"
+	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/codecs/protocodec"
-	"leat/internal/rows"
 	"leat/internal/usertext"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"leat/cmd/internal/rows"
 	"leat/codecs/avrocodec"
 	"leat/codecs/codecstest"
-	"leat/internal/rows"
 )
 
 // A record with a fingerprint in front is read by the version of the subject that has it,

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 	"leat/internal/usertext"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 	"leat/internal/usertext"
 	"leat/queries/spec"
 )

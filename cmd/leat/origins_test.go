@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 )
 
 // TestMessagesNameTheOrigin: for every setting, the message about a wrong value names the variable or the key of the

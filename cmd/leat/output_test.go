@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"leat/client"
+	"leat/cmd/internal/output"
 	"leat/internal/fault"
-	"leat/internal/output"
 	"leat/internal/usertext"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 
 	"go.yaml.in/yaml/v3"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 )
 
 // TestPrecedence: flag, environment, file, default, for every option of a node.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"leat/client"
-	"leat/internal/output"
-	"leat/internal/rows"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
 	"leat/internal/usertext"
 
 	"github.com/spf13/cobra"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 	"leat/internal/usertext"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/client"
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 	"leat/internal/usertext"
 )
 

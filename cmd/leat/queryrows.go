@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"leat/client"
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 
 	"github.com/spf13/cobra"
 )

@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/client"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/server"
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/internal/output"
-	"leat/internal/server"
 	"leat/internal/usertext"
 	"leat/queries/engine"
 	"leat/queries/filerun"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"leat/internal/output"
-	"leat/internal/server"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/server"
 	"leat/queries/filerun"
 )
 

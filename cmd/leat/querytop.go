@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"leat/client"
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 	"leat/internal/usertext"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"leat/client"
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 
 	"github.com/spf13/cobra"
 )

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"leat/internal/output"
-	"leat/internal/server"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/server"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 
+	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/codecs/avrocodec/container"
 	"leat/codecs/formats"
-	"leat/internal/rows"
 	"leat/queries/plan"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"leat/client"
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 
 	"github.com/spf13/cobra"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

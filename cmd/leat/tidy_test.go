@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 
 	"github.com/spf13/cobra"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/client"
-	"leat/internal/output"
+	"leat/cmd/internal/output"
 	"leat/internal/usertext"
 
 	"github.com/spf13/cobra"

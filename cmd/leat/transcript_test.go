@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"leat/client"
+	"leat/cmd/internal/rows"
 	"leat/codecs/avrocodec/container"
 	"leat/examples"
-	"leat/internal/rows"
 )
 
 var update = flag.Bool("update", false, "rewrite the transcripts under testdata")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"leat/client"
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 )
 
 // The status of a check.

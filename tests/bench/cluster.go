@@ -195,5 +195,5 @@ func (s *settings) testdata(name string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find the source of leat: %w", err)
 	}
-	return filepath.Join(string(bytes.TrimSpace(root)), "internal", "bench", "testdata", name), nil
+	return filepath.Join(string(bytes.TrimSpace(root)), "tests", "bench", "testdata", name), nil
 }

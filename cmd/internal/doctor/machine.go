@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 	"leat/log"
 )
 

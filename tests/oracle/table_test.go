@@ -32,7 +32,7 @@ func TestTables(t *testing.T) {
 		}
 		if err != nil {
 			return fmt.Errorf("seed %d: %w\n%s\nrerun with: LEAT_ORACLE_SEED=%[1]d LEAT_ORACLE_CASES=1 go test -run '^TestTables$' "+
-				"./internal/oracle", seed, err, c.JSON())
+				"./tests/oracle", seed, err, c.JSON())
 		}
 		return nil
 	})

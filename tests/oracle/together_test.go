@@ -36,7 +36,7 @@ func TestOracleTogether(t *testing.T) {
 		n, err := runTogether(t.Context(), seed)
 		if compared.Add(n); err != nil {
 			return fmt.Errorf("seed %d: %w\nrerun with: LEAT_ORACLE_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestOracleTogether$' "+
-				"-count=100 -failfast ./internal/oracle", seed, err, seed)
+				"-count=100 -failfast ./tests/oracle", seed, err, seed)
 		}
 		return nil
 	})

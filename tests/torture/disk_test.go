@@ -28,7 +28,7 @@ func mountSmall(t *testing.T) string {
 func mountDisk(t *testing.T, size int64) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: only root may mount a small disk to fill: sudo go test ./internal/torture")
+		t.Skip("SKIPPED: only root may mount a small disk to fill: sudo go test ./tests/torture")
 	}
 	for _, tool := range []string{"mkfs.ext4", "mount", "umount"} {
 		if _, err := exec.LookPath(tool); err != nil {

@@ -14,7 +14,7 @@ import (
 
 	"leat/api"
 	"leat/client"
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 	"leat/internal/usertext"
 )
 

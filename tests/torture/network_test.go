@@ -63,7 +63,7 @@ func apart(t *testing.T) bool {
 func again(t *testing.T) (why string) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		return "only root may make network namespaces to part nodes in: sudo go test ./internal/torture"
+		return "only root may make network namespaces to part nodes in: sudo go test ./tests/torture"
 	}
 	for _, tool := range []string{"ip", "iptables", "mount"} {
 		if _, err := exec.LookPath(tool); err != nil {

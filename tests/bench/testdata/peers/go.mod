@@ -1,4 +1,4 @@
-module leat/internal/bench/testdata/peers
+module leat/tests/bench/testdata/peers
 
 go 1.26.0
 

@@ -15,8 +15,8 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/client"
+	"leat/cmd/internal/server"
 	"leat/internal/bus"
-	"leat/internal/server"
 )
 
 // dial makes the client of a server.

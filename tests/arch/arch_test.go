@@ -29,7 +29,7 @@ const (
 var layers = map[string][]string{
 	"internal/fault":             {},
 	"internal/suggest":           {},
-	"internal/arch":              {},
+	"tests/arch":                 {},
 	"log":                        {"internal/fault"},
 	"log/crashfs":                {"log"},
 	"log/compaction":             {"log"},
@@ -125,20 +125,20 @@ var layers = map[string][]string{
 	"examples":                   {},
 	"examples/nexmark":           {},
 	"examples/nexmark/generate":  {"examples/nexmark"},
-	"internal/oracle":            {"codecs", "dataflow", "queries", "queries/fakebus", "log", "internal/bus", "internal/fault"},
-	"internal/server": {
+	"tests/oracle":               {"codecs", "dataflow", "queries", "queries/fakebus", "log", "internal/bus", "internal/fault"},
+	"cmd/internal/server": {
 		"api", "api/access", "api/kafka", "api/node", "api/queries", "api/schemas", "api/transport", "cluster", "cluster/kv", "cluster/membership", "cluster/peer", "codecs", "codecs/formats",
 		"codecs/inline", "codecs/registry", "internal/bus", "internal/fault", "internal/suggest", "internal/usertext", "log", "queries",
 		"queries/browse", "queries/engine", "queries/oneshot", "queries/plan", "queries/sink", "queries/spec",
 	},
-	"internal/output":   {},
-	"internal/rows":     {"client", "codecs", "codecs/avrocodec", "codecs/avrocodec/container", "codecs/formats", "codecs/jsoncodec", "codecs/protocodec", "codecs/recordfile"},
-	"internal/doctor":   {"api", "client", "cluster", "cluster/disk", "internal/bus", "internal/server", "internal/usertext", "log"},
-	"internal/bench":    {"client"},
-	"internal/testenv":  {},
-	"internal/diskfile": {},
-	"internal/torture":  {},
-	"cmd/leat":          nil, // wiring: sees everything
+	"cmd/internal/output":   {},
+	"cmd/internal/rows":     {"client", "codecs", "codecs/avrocodec", "codecs/avrocodec/container", "codecs/formats", "codecs/jsoncodec", "codecs/protocodec", "codecs/recordfile"},
+	"cmd/internal/doctor":   {"api", "client", "cluster", "cluster/disk", "internal/bus", "cmd/internal/server", "internal/usertext", "log"},
+	"tests/bench":           {"client"},
+	"internal/testenv":      {},
+	"cmd/internal/diskfile": {},
+	"tests/torture":         {},
+	"cmd/leat":              nil, // wiring: sees everything
 }
 
 // doors has the only package that may import a dependency, by the prefix of its path.
@@ -167,8 +167,8 @@ var doors = map[string]string{
 	"github.com/prometheus":             "api",
 	"github.com/getkin/kin-openapi":     "(tests)",
 	"github.com/spf13/cobra":            "cmd/leat",
-	"github.com/jedib0t/go-pretty":      "internal/output",
-	"github.com/pelletier/go-toml":      "internal/server",
+	"github.com/jedib0t/go-pretty":      "cmd/internal/output",
+	"github.com/pelletier/go-toml":      "cmd/internal/server",
 	"github.com/HdrHistogram":           "cmd/leat",
 	"github.com/ncruces/go-sqlite3":     "(tests)",
 	"github.com/anishathalye/porcupine": "(tests)",
@@ -184,7 +184,7 @@ const (
 
 // benchDoor is the one package besides the door that may import what the node
 // serves HTTP with: its ceiling is a handler of the same library.
-const benchDoor = "internal/bench"
+const benchDoor = "tests/bench"
 
 // orderDoor is the one package besides the door that keeps what it has in a B-tree.
 const orderDoor = "queries/latest"

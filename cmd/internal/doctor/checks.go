@@ -14,7 +14,7 @@ import (
 
 	"leat/client"
 	"leat/cluster/disk"
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 	"leat/internal/usertext"
 )
 

@@ -15,7 +15,7 @@ import (
 	"leat/api/transport"
 	"leat/client"
 	"leat/cluster/membership"
-	"leat/internal/server"
+	"leat/cmd/internal/server"
 )
 
 // ward is a cluster of three nodes that answer as a test has it.

@@ -49,7 +49,7 @@ func TestRemotePortions(t *testing.T) {
 		}
 		if err != nil && !errors.Is(err, errRefused) {
 			return fmt.Errorf("%w\n%s\nrerun with: LEAT_ORACLE_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestRemotePortions$' "+
-				"./internal/oracle", err, c, seed)
+				"./tests/oracle", err, c, seed)
 		}
 		return nil
 	})
