@@ -5,7 +5,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/transport"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // allGroupsAnswer has the groups of all topics that the token may consume, the one that is furthest behind first.

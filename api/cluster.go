@@ -12,9 +12,9 @@ import (
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // clusterHandler answers the requests for the state of the node and its shards.

@@ -5,8 +5,8 @@ import (
 
 	"leat/api/access"
 	"leat/api/node"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 func TestClusterCalls(t *testing.T) {

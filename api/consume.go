@@ -11,9 +11,9 @@ import (
 	"leat/api/node"
 	"leat/api/records"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 const (

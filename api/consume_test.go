@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 func TestConsumeOffsets(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // produceEnvelopes appends the records of envelope lines, which may name a key and a partition. The records of one

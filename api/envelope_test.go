@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // TestEnvelopes: each line goes where it says, with its key and headers, and a repeated call appends what is missing.

@@ -17,9 +17,9 @@ import (
 	"testing"
 
 	"leat/api/httperror"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // kindsByName are the kinds by the names they have in the source.

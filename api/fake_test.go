@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"leat/api/node"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/browse"
 	"leat/queries/engine"

@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"leat/api/node"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // fakeDocuments is one shard of documents whose log time stands still until it is

@@ -3,8 +3,8 @@ package api
 import (
 	"context"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 type fakeLease struct {

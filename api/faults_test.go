@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // lockedBuffer is a buffer several goroutines may write to.

@@ -7,9 +7,9 @@ import (
 	"leat/api/groups"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // groupHandler answers the requests about the offsets of consumer groups.

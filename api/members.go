@@ -10,8 +10,8 @@ import (
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 const (

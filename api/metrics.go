@@ -16,7 +16,7 @@ import (
 	"leat/api/node"
 	"leat/api/queries"
 	"leat/api/transport"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // metric is one line of the table of metrics.

@@ -15,9 +15,9 @@ import (
 	"leat/api/node"
 	"leat/api/records"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 const maxIdempotencyKeyBytes = 256

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 const made = `{"ok":true,"topic":"t","partitions":4}`

@@ -12,9 +12,9 @@ import (
 	"leat/api/groups"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 const (

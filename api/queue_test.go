@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // TestQueue: every record goes to one worker, comes again after it has failed, and ends among the dead letters.

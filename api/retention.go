@@ -7,9 +7,9 @@ import (
 	"leat/api/access"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // retentionHandler answers the requests that delete records or set retention policies.

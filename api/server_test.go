@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // Every request in flight is answered, waits and streams end, nothing is left.

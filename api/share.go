@@ -13,9 +13,9 @@ import (
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"leat/api/records"
 	"leat/api/transport"
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // A followed partition as NDJSON, one JSON value a line:

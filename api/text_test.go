@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"leat/api/node"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 func TestNames(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/codecs/registry"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // topicHandler answers the requests for topics.

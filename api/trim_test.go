@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"leat/api/access"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 func TestDeleteBefore(t *testing.T) {

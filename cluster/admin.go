@@ -10,8 +10,8 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // leastReplicas is how many members keep a data shard, once there are more members, unless Config.Replicas is higher.

@@ -9,9 +9,9 @@ import (
 
 	"leat/cluster/membership"
 	"leat/cluster/peer"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // up is a running node of the group.

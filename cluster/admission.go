@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/cluster/disk"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // No node is written to until its disk is full, because raft ends the process when a write fails. Two checks see to

@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // smallDisk is the machine's file system with a capacity. The files in the data directory count against it.

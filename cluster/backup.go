@@ -16,8 +16,8 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 const (

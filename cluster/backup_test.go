@@ -20,9 +20,9 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/membership"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // backUp writes a backup to a file and returns its name.

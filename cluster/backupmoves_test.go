@@ -15,9 +15,9 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/cluster/backup"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // beginBackup makes the cut of a backup. It returns a function that writes the file, and returns its name.

@@ -9,10 +9,10 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/cluster/fsm"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // TestFollowerBehindCompaction: a follower gets a snapshot when the others have dropped the entries that it lacks. It

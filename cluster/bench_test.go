@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // BenchmarkAppend is the write path without HTTP: one 64-byte record a call,

@@ -7,8 +7,8 @@ import (
 	"time"
 	"unsafe"
 
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestClockOfOneNode: a node starts with a wall clock that is an hour off. Whichever node leads the shard then, no

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"leat/cluster/membership"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // group is a cluster of nodes in this process, connected by TCP on loopback.

@@ -8,8 +8,8 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // maxMetadataBytes is how much metadata of committed offsets a shard keeps. It is all in memory.

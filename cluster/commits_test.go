@@ -5,9 +5,9 @@ import (
 	"reflect"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestCommits changes the commit in one partition of a topic in every way. Each commit reads back as it was written,

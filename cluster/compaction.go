@@ -8,9 +8,9 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/log/compaction"
 )
 

@@ -10,9 +10,9 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestReplicaDiverges: a replica whose state differs from that of the majority stops, whether it follows or leads,

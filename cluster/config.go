@@ -16,8 +16,8 @@ import (
 
 	"leat/cluster/membership"
 	"leat/cluster/peer"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Config has the settings of a node. A zero field means its default; only Dir is required.

@@ -8,8 +8,8 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // retry calls try with a shard and its leader until try returns nil or an error other than NoQuorum, or ctx ends.

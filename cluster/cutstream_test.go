@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // cutter is a listener that holds an incoming snapshot after a number of bytes, as many times as left says.

@@ -18,10 +18,10 @@ import (
 
 	"leat/cluster/membership"
 	"leat/cluster/raftlog"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // harm is a way to damage a raft log. code is that of the error with which the node then refuses to start, "" if it

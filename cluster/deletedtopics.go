@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // strayEvery is the interval at which the leader of a shard looks for partitions of deleted topics.

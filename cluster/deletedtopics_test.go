@@ -8,8 +8,8 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestTopicDeletedWhileItMoves: at whatever step of a move a topic or the log of a query is deleted, its files are

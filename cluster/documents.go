@@ -11,9 +11,9 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/split"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Documents reads and writes the documents of the shards. Reads only fail if this node has to ask another one, because

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 func TestDocumentsExpireByLogTime(t *testing.T) {

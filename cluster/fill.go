@@ -11,7 +11,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/split"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // fillEvery is the interval at which the node looks for something to move.

@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // TestGroupsGoBack: a group is reset and deleted, which a restart keeps.

@@ -14,8 +14,8 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // AddShards adds data shards to the running cluster until there is one for each node with the highest priority, so that

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestHandOver: a node that has handed over leads nothing, other nodes lead its shards, and it sends clients there.

@@ -9,9 +9,9 @@ import (
 
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/log/crashfs"
 )
 

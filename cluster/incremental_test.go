@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"leat/cluster/backup"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // content is what the partitions of all topics hold: the first offset, then the records.

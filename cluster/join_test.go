@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"leat/cluster/membership"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // forgetful is a disk that fails just before the identity of a new node is written, as in a crash.

@@ -9,10 +9,10 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // keySender sends records with idempotency keys to a node whose clock it moves.

@@ -16,8 +16,8 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/placement"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 const (

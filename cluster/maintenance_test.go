@@ -14,10 +14,10 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/cluster/fsm"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // imageEvery is by how much a state log grows until an image is due.

@@ -12,9 +12,9 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // startPlaced starts five nodes, three of which keep each of five data shards.

@@ -13,8 +13,8 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // members is the member list that a node uses, with the status of the other nodes. Only their status changes; the rest

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // known is what a shard knows of the partitions of topic "moving" besides their records.

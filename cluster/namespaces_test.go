@@ -11,8 +11,8 @@ import (
 
 	"leat/cluster/kv"
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // tenant uses a namespace, and knows what it has.

@@ -17,9 +17,9 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/membership"
 	"leat/cluster/repair"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Node is a node of the cluster, with its replicas of the metadata shard and of the data shards. Its functions are in

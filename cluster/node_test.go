@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // running is a node under test, with its services.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // obstaclePatience is how long a control loop has to fail before that is reported. A change of leaders makes single

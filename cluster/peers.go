@@ -17,8 +17,8 @@ import (
 	"leat/cluster/peer"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 const (

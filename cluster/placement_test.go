@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"leat/cluster/membership"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // placed waits until each data shard has the voters that it should, and the members keep almost the same number of shards.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/log/crashfs"
 )
 

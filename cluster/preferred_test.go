@@ -6,7 +6,7 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/membership"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // TestPreferredLeaders: the nodes with the highest priority that are reachable and have disk space take turns as

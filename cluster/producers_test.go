@@ -6,10 +6,10 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // TestProducerThroughFollower lets a producer resume, and searches its timestamps, on a node that has to ask the leader

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // queue is a work queue under test.

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // TestQuiet: a partition is quiet once log time is a span after its last append, or after the creation of its topic

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"leat/cluster/batch"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestReadsOfOneNode: a node that runs alone asks raft for confirmations until it has applied its raft log, then no

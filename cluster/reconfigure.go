@@ -14,8 +14,8 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 const (

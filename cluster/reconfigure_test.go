@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"leat/cluster/membership"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestDelayIsLoggedOnce: a change that has to wait, here for a node without which no majority would answer, is logged

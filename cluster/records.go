@@ -16,9 +16,9 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Append appends a block of records. Unless a.Async is set, it returns after the records are committed and applied.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"leat/cluster/membership"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // TestUnknownLeader: a node whose list of members lacks the leader, which has just joined, waits for the list. It

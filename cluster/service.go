@@ -14,8 +14,8 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // service has the methods that other nodes call through package peer. The names of the methods and of the fields of

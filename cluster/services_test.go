@@ -14,10 +14,10 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // kind fails the test unless an error has this kind and code.

@@ -9,8 +9,8 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // namedSuffix follows the key of a topic's retention policy in the key of the document with its bus.NamedSettings, as

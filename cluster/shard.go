@@ -17,8 +17,8 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // shard is this node's part of a raft group. It is replaced when the node gets a replica or gives one up, so a caller

@@ -14,9 +14,9 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // shards has the raft groups of this node: the metadata shard and the data shards. Its methods also look up topics and

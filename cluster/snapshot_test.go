@@ -13,8 +13,8 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/log/crashfs"
 )
 

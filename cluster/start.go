@@ -25,9 +25,9 @@ import (
 	"leat/cluster/peer"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // The raft timing. An election starts after one to two times electionTicks without a heartbeat, which is 0.75 to 1.5 s

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"leat/cluster/host"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // metered is a file system that counts what is read. Once it is dead it drops all writes, as if the process was

@@ -12,9 +12,9 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Retention policies are documents of the metadata shard, see docs/formats/proposal.md: "retention/*" for all topics,

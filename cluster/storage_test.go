@@ -8,9 +8,9 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // wallClock is a clock the test moves.

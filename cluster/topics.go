@@ -15,8 +15,8 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // internalPrefix is the prefix of the names of internal topics, which belong to queries. Users cannot choose names that

@@ -10,9 +10,9 @@ import (
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 // startLed is a group whose first node leads all shards: the metadata and one of data.

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 )

@@ -3,7 +3,7 @@ package queries
 import (
 	"testing"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/querytest"
 )
 

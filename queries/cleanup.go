@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/sink"
 )

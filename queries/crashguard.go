@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // A query that crashes its node does so again after each restart, because it continues with the same records. In a

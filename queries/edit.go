@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"

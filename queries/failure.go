@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/output"
 )

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/output"

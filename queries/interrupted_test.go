@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/output"

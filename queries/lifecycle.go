@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"

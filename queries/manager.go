@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"

@@ -14,10 +14,10 @@ import (
 
 	"leat/cluster"
 	"leat/cluster/membership"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/output"
 )

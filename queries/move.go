@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/sink"

@@ -3,8 +3,8 @@ package queries
 import (
 	"context"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"

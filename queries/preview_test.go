@@ -10,8 +10,8 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/output"

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"unicode/utf8"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"

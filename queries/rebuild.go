@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/sink"
 	"leat/queries/spec"

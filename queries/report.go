@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/sink"
 )

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/log/bus"
 	"leat/queries/spec"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/spec"
 )

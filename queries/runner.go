@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/feeds"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 	"leat/queries/sink"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/engine"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/sink"

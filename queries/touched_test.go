@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // TestTouched: whatever a spec reads or writes is found, in specs with mistakes too.

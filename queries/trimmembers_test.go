@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

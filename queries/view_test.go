@@ -12,10 +12,10 @@ import (
 	"unicode/utf8"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"

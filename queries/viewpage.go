@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/latest"
 	"leat/queries/output"
 	"leat/queries/plan"

@@ -7,9 +7,9 @@ import (
 	"math"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/output"
 )

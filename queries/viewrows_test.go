@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators"
 	"leat/queries/engine"
 	"leat/queries/fakebus"

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"leat/dataflow"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"

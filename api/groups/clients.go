@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // Client is a member that a group has over Kafka's protocol.

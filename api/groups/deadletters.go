@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strconv"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Headers of a dead letter: the partition and the offset that the record had, and how often it was handed out.

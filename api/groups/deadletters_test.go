@@ -8,10 +8,10 @@ import (
 	"slices"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // The history of the lags covers the last hour.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 type behind []bus.GroupLag

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // maxReplaced is how many replaced instances of a member are remembered.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // lookEvery is the interval at which a work queue is checked for records that workers returned through other nodes.

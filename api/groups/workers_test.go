@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // fakeQueue is a queue of one partition, whose records are leased forever.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // change is a change of one setting of a topic. Setting the value nil deletes it.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"leat/api/gate"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // ServiceName is the name under which nodes announce the address of this server to each other, see bus.Member.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // described is a setting in an answer. Its synonyms are the values that it has on each level, the one that applies

@@ -10,8 +10,8 @@ import (
 	"leat/api/gate"
 	"leat/api/groups"
 	"leat/api/kafka/recordbatch"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 const (

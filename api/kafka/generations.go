@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // spreadTimeout is how long a new generation waits for the shards other than the group's own.

@@ -15,7 +15,7 @@ import (
 
 	"leat/api/groups"
 	"leat/api/kafka/coordinator"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"leat/api/groups"
 	"leat/api/kafka/coordinator"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 func (n *troubledNode) write(t *testing.T, txn bus.Txn) {

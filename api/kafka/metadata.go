@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // metadata answers Metadata: the nodes, and the topics with the leader of each partition.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // setting is a setting of a topic in Kafka.

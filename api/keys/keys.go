@@ -11,8 +11,8 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/cluster/kv"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 const maxTTLMs = 100 * 366 * 24 * 3600 * 1000 // a hundred years

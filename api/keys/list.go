@@ -8,7 +8,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/cluster/kv"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // Page is a part of the keys of a namespace.

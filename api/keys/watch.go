@@ -11,7 +11,7 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/codecs"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // A watched namespace as NDJSON, one JSON value a line:

@@ -4,8 +4,8 @@ import (
 	"leat/api/access"
 	"leat/api/httperror"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // MaxNameBytes is the longest name of a topic, group or namespace.

@@ -6,8 +6,8 @@ import (
 
 	"leat/api/access"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // Node is a cluster node. Its own methods read the state of this node. Where a stale result would be wrong, they first

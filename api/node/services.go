@@ -4,8 +4,8 @@ import (
 	"context"
 	"io"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Topics has the methods of a node for topics and records. Every method is safe for concurrent use;

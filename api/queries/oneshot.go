@@ -6,9 +6,9 @@ import (
 	"leat/api/access"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/oneshot"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 
 	"leat/cluster/fsm"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // A write that fails because the disk is full ends the process, because raft cannot revoke entries that count as

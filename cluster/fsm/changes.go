@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"leat/cluster/state"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // Limits for the latest changes of documents, which are kept in memory for watchers, including values that have been

@@ -10,9 +10,9 @@ import (
 
 	"leat/cluster/internal/wire"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // RecoverFromSnapshot replaces all contents with those of a snapshot stream. It marks the directory first, so that

@@ -5,7 +5,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // setSlots applies a state transition to slots atomically: if one may not make it, none does. A slot that is already

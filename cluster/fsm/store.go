@@ -9,9 +9,9 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Store provides read access to the contents of a shard: the topic table, documents, group offsets and the logs of

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // MaxKeyBytes is the longest key.

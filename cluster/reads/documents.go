@@ -6,8 +6,8 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // slotOf returns the slot of a key, or prefix of keys. Outside of namespaces it is the zero value.

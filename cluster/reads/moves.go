@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Sizes reads the sizes of what can move to another shard. Slots is the number of slots of all shards, or 0

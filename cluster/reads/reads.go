@@ -7,8 +7,8 @@ import (
 
 	"leat/cluster/fsm"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Replica is what a read can use of a shard's replica.

@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // CodeNotOpen is the code of the error for a partition that the shard does not have.

@@ -9,7 +9,7 @@ import (
 
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // partitionDocs says which documents move with some partitions.

@@ -6,7 +6,7 @@ import (
 
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 func keysOf(docs []bus.Doc) (keys []string) {

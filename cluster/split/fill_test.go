@@ -16,9 +16,9 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/log/crashfs"
 )
 

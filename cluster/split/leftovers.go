@@ -8,7 +8,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // RemoveMoved removes from a shard what has moved to others. This node has to lead it. known has to wait until no node

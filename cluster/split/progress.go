@@ -3,7 +3,7 @@ package split
 import (
 	"sync"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // Progress says how far a Fill is. It is safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // slots copies the namespaces of slots from one shard to the new one.

@@ -10,7 +10,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // Shards are the shards of a cluster, on whichever nodes they are. Errors are faults.

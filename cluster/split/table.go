@@ -3,7 +3,7 @@ package split
 import (
 	"leat/cluster/fsm"
 	"leat/cluster/state"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // TableKey is the document of the metadata shard with the shard of each slot, a byte each. There is none until the

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // fakeDocs are the documents of the metadata shard in memory.

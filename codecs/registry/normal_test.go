@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"leat/codecs/protocodec"
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // TestAvroSpellings: a schema has one id however its names are written, and wherever its

@@ -8,7 +8,7 @@ import (
 	"context"
 
 	"leat/codecs"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // Documents has the operations on replicated documents that the registry needs. Errors are faults. If a fence is not

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 func TestIDsAreGlobalAndDense(t *testing.T) {

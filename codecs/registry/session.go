@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // maxTries is the maximum number of attempts for reading or changing the registry, if there are always other changes at

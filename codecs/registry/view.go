@@ -1,6 +1,6 @@
 package registry
 
-import "leat/internal/bus"
+import "leat/log/bus"
 
 // The methods in this file are for engines. They return what this node knows, without sending requests to other nodes.
 // An acknowledged ID or version may be missing until the node has applied it; then the channel of Changed is closed.

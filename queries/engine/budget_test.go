@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 	"leat/queries/spec"

@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"leat/dataflow"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"

@@ -7,9 +7,9 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"

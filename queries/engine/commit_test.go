@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 )

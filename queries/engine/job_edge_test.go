@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"

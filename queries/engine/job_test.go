@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"

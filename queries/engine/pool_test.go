@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 )

@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 )
 

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"leat/dataflow"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/plan"
 )

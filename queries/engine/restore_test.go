@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"

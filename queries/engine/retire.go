@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

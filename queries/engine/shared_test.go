@@ -12,9 +12,9 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/feeds"
 	"leat/queries/plan"

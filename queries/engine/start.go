@@ -3,9 +3,9 @@ package engine
 import (
 	"fmt"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )

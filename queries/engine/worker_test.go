@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 )

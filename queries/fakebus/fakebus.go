@@ -9,9 +9,9 @@ import (
 	"strings"
 	"sync"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/log/crashfs"
 )
 

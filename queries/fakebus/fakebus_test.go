@@ -4,9 +4,9 @@ import (
 	"context"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 func txn(version uint64, value string) bus.Txn {

@@ -3,8 +3,8 @@ package fakebus
 import (
 	"maps"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Restored returns another bus with what this one has now, as if it had been restored from a backup. Append times are

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Sinks implements sink.Topics. It is safe for concurrent use.

@@ -1,8 +1,8 @@
 package fakebus
 
 import (
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Storage implements queries.Storage. It is safe for concurrent use.

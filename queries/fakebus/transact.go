@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // Outcome is the simulated outcome of a transaction.

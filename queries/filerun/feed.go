@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"leat/codecs/recordfile"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 
 	"leat/codecs/recordfile"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // endless gives one line for ever, and counts what was read of it.

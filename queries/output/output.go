@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/operators"
 )
 

@@ -3,8 +3,8 @@ package plan
 import (
 	"fmt"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/spec"
 )

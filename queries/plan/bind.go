@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/sink"
 	"leat/queries/spec"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/spec"
 )

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/spec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"leat/dataflow"
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/spec"
 )
 

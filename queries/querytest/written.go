@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/spec"
 )

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

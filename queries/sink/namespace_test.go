@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"leat/internal/bus"
 	"leat/internal/testenv"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"

@@ -7,9 +7,9 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

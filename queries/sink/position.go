@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/output"

@@ -3,8 +3,8 @@ package sink
 import (
 	"context"
 
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

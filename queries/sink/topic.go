@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/spec"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 	"leat/queries/output"
 )
 

@@ -2,7 +2,7 @@ package spec
 
 import (
 	"leat/codecs"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // results reads the retention of the query's own logs. As in a topic's policy, 0 keeps everything, and the node's

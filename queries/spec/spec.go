@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // Query is a query as written in the spec. Its syntax has been checked and defaults are set, but names are not resolved

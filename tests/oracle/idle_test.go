@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/fakebus"
 )
 

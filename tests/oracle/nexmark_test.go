@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"leat/examples/nexmark"
-	"leat/internal/bus"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"

@@ -14,8 +14,8 @@ import (
 	_ "github.com/ncruces/go-sqlite3/driver"
 
 	"leat/cluster"
-	"leat/internal/bus"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/engine"
 	"leat/queries/fakebus"

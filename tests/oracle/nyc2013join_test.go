@@ -16,9 +16,9 @@ import (
 
 	"leat/codecs/formats"
 	"leat/examples"
-	"leat/internal/bus"
 	"leat/internal/testenv"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"

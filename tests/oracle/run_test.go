@@ -13,9 +13,9 @@ import (
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
-	"leat/internal/bus"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"

@@ -5,8 +5,8 @@ package raftfault
 import (
 	"errors"
 
-	"leat/internal/bus"
 	"leat/internal/fault"
+	"leat/log/bus"
 )
 
 // The codes that a node distinguishes in the responses of other nodes.

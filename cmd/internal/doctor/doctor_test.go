@@ -16,7 +16,7 @@ import (
 	"leat/api/transport"
 	"leat/client"
 	"leat/cmd/internal/server"
-	"leat/internal/bus"
+	"leat/log/bus"
 )
 
 // dial makes the client of a server.

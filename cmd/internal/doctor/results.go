@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"leat/internal/bus"
 	"leat/internal/usertext"
+	"leat/log/bus"
 )
 
 // checkResults warns if queries without a retention for their results use a large part of the disk.

@@ -18,8 +18,8 @@ import (
 	"leat/api/access"
 	"leat/api/node"
 	"leat/codecs"
-	"leat/internal/bus"
 	"leat/internal/usertext"
+	"leat/log/bus"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
