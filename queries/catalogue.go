@@ -56,6 +56,8 @@ type entry struct {
 	Before map[output.Log]log.Offset `json:"before,omitempty"`
 	// Run is the ID of the first version since the query was created or restarted; absent if there is no other.
 	Run string `json:"run,omitempty"`
+	// Restarted means that the topics of its sinks may have rows of earlier runs. Release 0.3 does not write it.
+	Restarted bool `json:"restarted,omitempty"`
 }
 
 // queryVersion is a spec with the logs and the checkpoint of its job.

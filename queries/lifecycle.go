@@ -183,7 +183,7 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 	return m.catalogue.alter(ctx, "restart", name, func(t *bus.Txn, ids *idSequence, q *storedQuery) (_ bool, err error) {
 		e := q.entry
 		e.Discarded = m.config.keepForSweep(t, q, slices.Concat(q.discarded, q.withEarlier()))
-		e.Earlier, e.Before, e.Run, e.Crashes = nil, nil, "", nil
+		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted = nil, nil, "", nil, true
 		if e.Formats, e.Zones, err = m.currentPins(ctx, q); err != nil {
 			return true, err
 		}

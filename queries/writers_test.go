@@ -91,6 +91,7 @@ func TestChainOfQueries(t *testing.T) {
 		"copy":               {`"source":{"topic":"in"}` + toMiddle, "t"},
 		"filter":             {`"source":{"topic":"in"},"filter":"p != 1"` + toMiddle, "t"},
 		"sparse filter":      {`"source":{"topic":"in"},"filter":"p == 0 or t == 1000 or t == 13000","select":{"at":"t"}` + toMiddle, "at"},
+		"time unknown":       {`"source":` + chainSource + `,"filter":"p != 1","select":{"at":"t + offset() % 2"}` + toMiddle, "at"},
 		"filter and compute": {`"source":{"topic":"in"},"filter":"p != 1","select":{"at":"t + 1"}` + toMiddle, "at"},
 	} {
 		for _, order := range []string{"before", "after"} {
@@ -148,11 +149,14 @@ func TestChainOfRejectedRows(t *testing.T) {
 // TestTopicWithOtherWriters: a reader waits for all partitions if one query does not know all that is to come.
 func TestTopicWithOtherWriters(t *testing.T) {
 	t.Parallel()
-	for _, other := range []string{"producer", "query"} {
+	for _, other := range []string{"producer", "producer in the sink's own topic", "query"} {
 		synctest.Test(t, func(t *testing.T) {
-			b := querytest.Bus(t, nil)
-			if err := b.CreateTopic("middle", 2); err != nil {
-				t.Fatal(err)
+			b := querytest.Bus(t, nil, nil)
+			b.SetTime(time.Now().UnixMilli()) // topics and queries have the same clock
+			if !strings.HasSuffix(other, "own topic") {
+				if err := b.CreateTopic("middle", 2); err != nil {
+					t.Fatal(err)
+				}
 			}
 			m := sinkManager(t, b, b.Sinks(), "one")
 			defer m.stop()
@@ -164,7 +168,105 @@ func TestTopicWithOtherWriters(t *testing.T) {
 			}
 			m.create(chainReader("window_start"))
 			sendSeconds(t, b, 0, 0, 20)
+			sendSeconds(t, b, 1, 0, 20)
 			m.wantResults()
+		})
+	}
+}
+
+// TestChainAfterARestart: the rows of the writer's first run are not taken for those of a producer.
+func TestChainAfterARestart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, nil, nil)
+		b.SetTime(time.Now().UnixMilli()) // topics and queries have the same clock
+		m := sinkManager(t, b, b.Sinks(), "one")
+		defer m.stop()
+		m.create(`{"name":"w",` + perSecond + toMiddle + `}`)
+		m.create(chainReader("window_start"))
+		for _, from := range []int{0, 10} {
+			sendSeconds(t, b, 0, from, from+10)
+			sendSeconds(t, b, 1, from, from+10)
+			if err := m.Restart(t.Context(), "w"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if s := m.status("q"); s.Rows.Out != 3 {
+			t.Errorf("%+v", s.Rows)
+		}
+	})
+}
+
+// TestChainThroughQueriesWithoutState: a reader follows the first query of a chain through those that only pass its
+// rows on.
+func TestChainThroughQueriesWithoutState(t *testing.T) {
+	t.Parallel()
+	const (
+		toFirst    = `,"sink":{"topic":"first"}`
+		toFirstByK = `,"sink":{"topic":"first","key":"k"}`
+		fromFirst  = `"source":{"topic":"first"}`
+		fewKeys    = perSecond + `,"filter":"p == 0"` + toFirstByK
+	)
+	for name, c := range map[string]struct {
+		writers   []string
+		eventTime string
+	}{
+		"keys":    {[]string{fewKeys, fromFirst + toMiddle}, "window_start"},
+		"renamed": {[]string{fewKeys, fromFirst + `,"select":{"at":"window_start"}` + toMiddle}, "at"},
+		"twice":   {[]string{fewKeys, fromFirst + `,"sink":{"topic":"second"}`, `"source":{"topic":"second"}` + toMiddle}, "window_start"},
+		"filters": {[]string{`"source":{"topic":"in"},"filter":"p != 1"` + toFirst, fromFirst + `,"filter":"p != 2"` + toMiddle}, "t"},
+		"changes": {[]string{perSecond + `,"emit":"changes"` + toFirst, fromFirst + toMiddle}, "window_start"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				b := querytest.Bus(t, nil, nil, nil)
+				m := sinkManager(t, b, b.Sinks(), "one")
+				defer m.stop()
+				for i, members := range c.writers {
+					m.create(fmt.Sprintf(`{"name":"w%d",%s}`, i, members))
+				}
+				m.create(chainReader(c.eventTime))
+				for _, seconds := range [][2]int{{0, 12}, {12, 30}} {
+					for p := range int32(3) {
+						sendSeconds(t, b, p, seconds[0], seconds[1])
+					}
+				}
+				m.wantChained(c.eventTime)
+				another := strings.Replace(chainReader(c.eventTime), `"q"`, `"r"`, 1)
+				if _, warnings, _, err := m.Create(t.Context(), []byte(another)); err != nil || len(warnings) > 0 {
+					t.Errorf("%q, %v", warnings, err)
+				}
+			})
+		})
+	}
+}
+
+// TestDroppedRecordsMakeNoRowLate: partition 1 is behind the other one, and the writer drops its first records.
+func TestDroppedRecordsMakeNoRowLate(t *testing.T) {
+	t.Parallel()
+	dropped := func(ms int) string { return fmt.Sprintf(`{"t":%d}`, ms) }
+	for name, c := range map[string]struct {
+		selects, eventTime string
+		first              []string
+	}{
+		"computed by the reader": {"", "t + 0", []string{dropped(0)}},
+		"computed by the writer": {`,"select":{"at":"t + 0"}`, "at", []string{dropped(0)}},
+		"computed by both":       {`,"select":{"at":"t + 0"}`, "at + 0", []string{dropped(0)}},
+		"one wrong clock":        {"", "t", []string{dropped(0), dropped(99_000)}},
+		"another kind is ahead":  {"", "t", []string{dropped(20_000), dropped(0), dropped(20_500), dropped(20_900)}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := querytest.Bus(t, nil, c.first)
+			m := sinkManager(t, b, b.Sinks(), "one")
+			defer m.stop()
+			m.create(`{"name":"w","source":{"topic":"in"},"filter":"has(k)"` + c.selects + toMiddle + `}`)
+			m.create(chainReader(c.eventTime))
+			sendSeconds(t, b, 0, 0, 20)
+			sendSeconds(t, b, 1, 1, 20)
+			if s := m.status("q"); s.Rows.Late > 0 || s.Rows.Out != 3 {
+				t.Errorf("%s: %+v", name, s.Rows)
+			}
 		})
 	}
 }

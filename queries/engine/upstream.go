@@ -33,9 +33,9 @@ type Writers interface {
 type Writer interface {
 	// Unordered is that of plan.Upstream.
 	Unordered() bool
-	// Earliest returns, by partition, a lower bound of the event times of the rows that the writer has yet to compute. It
-	// is MaxTime where they are not older than the rows that it has computed for any partition.
-	Earliest(ctx context.Context, partitions int) ([]dataflow.Time, error)
+	// Earliest returns, by partition, a lower bound of the event times of the rows that the writer has yet to compute;
+	// nil if it knows none. seen is the highest watermark that the rows in the topic give. No bound is above it.
+	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
 	// Computed returns a number of rows that includes all that were computed before the call.
 	Computed(ctx context.Context) (log.Offset, error)
 	// Written reports whether so many rows are in the topic and visible to local reads.
@@ -180,10 +180,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	ctx, stop := context.WithTimeout(ctx, maxWriterCheck) // the shard of the writer may have no leader
 	defer stop()
 	if l.bounds == nil {
-		bounds, err := w.Earliest(ctx, l.to-l.from)
-		for p := range bounds {
-			bounds[p] = min(bounds[p], seen)
-		}
+		bounds, err := w.Earliest(ctx, l.to-l.from, seen)
 		if err != nil || !u.gains(l, bounds) {
 			return err
 		}

@@ -25,7 +25,7 @@ type Upstream struct {
 	writer *Plan
 	reader *Source
 	bound  boundKind
-	field  []codecs.Path // ByPartition: the field of the writer's records that becomes the event time; nil if unknown
+	time   timeOrigin // ByPartition: how the event time follows from a record of the writer's source
 }
 
 // SinkInput is the ID of the step whose rows a sink of the results writes.
@@ -48,12 +48,19 @@ func (p *Plan) WritesTopic() bool {
 
 // Upstream returns the relation of a source to the query that writes its topic with the sink to.
 func (p *Plan) Upstream(source int, writer *Plan, to *sink.Sink) Upstream {
-	s := &p.Sources[source]
+	return newUpstream(&p.Sources[source], p.timeOrigin(source), writer, to)
+}
+
+// Through returns the relation of the same source to the query that writes the source of the writer, with the sink to.
+// u has to be ByPartition.
+func (u *Upstream) Through(writer *Plan, to *sink.Sink) Upstream {
+	return newUpstream(u.reader, u.time, writer, to)
+}
+
+// newUpstream relates the source s, whose event time is time in the rows of writer, to that query.
+func newUpstream(s *Source, time timeOrigin, writer *Plan, to *sink.Sink) Upstream {
 	u := Upstream{writer: writer, reader: s}
-	var origin []codecs.Path
-	if s.EventTime >= 0 && s.EventTime < len(s.Paths) {
-		origin = writer.originOf(s.Paths[s.EventTime])
-	}
+	origin := time.before(writer)
 	switch {
 	case s.byArrival():
 	case to.Log != output.Results || writer.Tables:
@@ -65,7 +72,7 @@ func (p *Plan) Upstream(source int, writer *Plan, to *sink.Sink) Upstream {
 	case writer.bound.storesRows: // it releases its rows in the order of their event times
 		u.bound = ownWatermark
 	default:
-		u.ByPartition, u.Unordered, u.field = true, writer.Sources[0].WatermarkDelay() > 0, origin
+		u.ByPartition, u.Unordered, u.time = true, writer.Sources[0].WatermarkDelay() > 0, origin
 	}
 	return u
 }
@@ -79,25 +86,11 @@ func (s *Source) byArrival() bool {
 	return s.EventTime < 0
 }
 
-// originOf returns the field that a member of the output rows is a copy of, as a list of one; nil if it is computed.
-func (p *Plan) originOf(member codecs.Path) []codecs.Path {
-	steps := member.Steps()
-	if p.Select == nil || len(steps) == 0 {
-		return []codecs.Path{member}
-	}
-	for _, o := range p.Select {
-		if _, is := o.Expr.IsField(); is && o.Name == steps[0].Member {
-			return []codecs.Path{codecs.NewPath(slices.Concat(o.Expr.Field().Steps(), steps[1:])...)}
-		}
-	}
-	return nil
-}
-
 // ofGroups describes a writer of grouped rows, of which the reader takes the member origin.
-func (u *Upstream) ofGroups(origin []codecs.Path) {
+func (u *Upstream) ofGroups(origin timeOrigin) {
 	w, name, fn := u.writer.Window, "", ""
-	if origin != nil && len(origin[0].Steps()) == 1 {
-		name = origin[0].Steps()[0].Member
+	if origin.expr == nil && origin.fields != nil && len(origin.fields[0].Steps()) == 1 {
+		name = origin.fields[0].Steps()[0].Member
 	}
 	for _, a := range u.writer.bound.aggregates {
 		if a.Name == name {
@@ -141,16 +134,24 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 	return watermark.Minus(joinSpan(u.writer.bound.Spec))
 }
 
-// After returns the watermark that the reader would have after a record of the writer's source, if the writer passed
-// it on. ok is false if the event time cannot be told from the record.
-func (u *Upstream) After(ctx context.Context, record []byte) (w dataflow.Time, ok bool) {
+// After returns a lower bound of the event times of the rows that follow the last records of a partition of the
+// writer's source. ok is false if the event time cannot be told from the records.
+//
+// The reader may never get these records, so that they must not make its own rows late. Therefore a single record does
+// not count unless it is the only one, and the bound allows for as much disorder as the records show.
+func (u *Upstream) After(ctx context.Context, records [][]byte) (w dataflow.Time, ok bool) {
 	from := &u.writer.Sources[0]
-	columns := from.decode(ctx, u.field, [][]byte{record})
-	if columns == nil {
+	times := u.time.of(ctx, from, records, u.reader.Instants)
+	if len(times) == 0 {
 		return 0, false
 	}
-	ms, err := u.reader.Instants.Of(columns.Cols[0].Value(0))
-	return dataflow.Time(ms).Minus(max(from.WatermarkDelay(), u.reader.WatermarkDelay())), err == nil
+	highest, delay := dataflow.MinTime, max(from.WatermarkDelay(), u.reader.WatermarkDelay())
+	disorder := delay
+	for _, t := range times {
+		highest = max(highest, t)
+		disorder = max(disorder, int64(highest-t))
+	}
+	return min(slices.Min(times[max(0, len(times)-2):]).Minus(delay), highest.Minus(disorder)), true
 }
 
 // decode decodes fields from records of the source. It returns nil if there is nothing to decode, or a schema is

@@ -1,0 +1,106 @@
+package plan
+
+import (
+	"context"
+	"slices"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/queries/expr"
+)
+
+// timeOrigin says how the event time of a source follows from the fields of a row, which may be a row of an earlier
+// query in a chain. The zero value means that this is unknown.
+type timeOrigin struct {
+	fields []codecs.Path
+	expr   *expr.Expr // its column i is fields[i]; nil if the only field is the event time
+}
+
+// timeOrigin returns how the event time of a source follows from its own records.
+func (p *Plan) timeOrigin(source int) timeOrigin {
+	s := &p.Sources[source]
+	if s.EventTime >= 0 && s.EventTime < len(s.Paths) {
+		return timeOrigin{fields: []codecs.Path{s.Paths[s.EventTime]}}
+	}
+	for _, c := range p.bound.sources[source].computed {
+		if c.column == s.EventTime {
+			return computedTime(c.expr, s.Paths)
+		}
+	}
+	return timeOrigin{}
+}
+
+// computedTime returns the origin of a time that is an expression over a source with these fields. It is unknown if the
+// expression uses anything else, such as the result of a lookup.
+func computedTime(e *expr.Expr, fields []codecs.Path) (o timeOrigin) {
+	columns := slices.Compact(slices.Sorted(slices.Values(e.Columns())))
+	for _, column := range columns {
+		if column >= len(fields) {
+			return timeOrigin{}
+		}
+		o.fields = append(o.fields, fields[column])
+	}
+	o.expr = e.WithColumns(func(column int) int { return max(0, slices.Index(columns, column)) })
+	return o
+}
+
+// before takes an origin in the output rows of a query, and returns it in the rows before the "select" of that query.
+// It can follow one expression in a chain; a time that is computed twice is unknown.
+func (o timeOrigin) before(writer *Plan) timeOrigin {
+	if writer.Select == nil {
+		return o
+	}
+	earlier := timeOrigin{expr: o.expr}
+	for _, member := range o.fields {
+		steps := member.Steps()
+		e := writer.selected(steps)
+		if e == nil {
+			return timeOrigin{}
+		}
+		if _, isField := e.IsField(); !isField {
+			if o.expr == nil && len(steps) == 1 && writer.Window == nil && len(writer.Sources) == 1 {
+				return computedTime(e, writer.Sources[0].Paths)
+			}
+			return timeOrigin{}
+		}
+		field := codecs.NewPath(slices.Concat(e.Field().Steps(), steps[1:])...)
+		if slices.ContainsFunc(earlier.fields, field.Equal) {
+			return timeOrigin{}
+		}
+		earlier.fields = append(earlier.fields, field)
+	}
+	return earlier
+}
+
+// selected returns the expression in "select" for the member with which a path begins; nil if there is none.
+func (p *Plan) selected(path []codecs.Step) *expr.Expr {
+	for _, o := range p.Select {
+		if len(path) > 0 && o.Name == path[0].Member {
+			return o.Expr
+		}
+	}
+	return nil
+}
+
+// of returns the event times of records of a source. It leaves out records without one.
+func (o timeOrigin) of(ctx context.Context, s *Source, records [][]byte, as codecs.Instants) (times []dataflow.Time) {
+	columns := s.decode(ctx, o.fields, records)
+	if columns == nil {
+		return nil
+	}
+	value := func(row int) (codecs.Value, error) { return columns.Cols[0].Value(row), nil }
+	if o.expr != nil {
+		e := o.expr.Value()
+		value = func(row int) (codecs.Value, error) { return e.Eval(&dataflow.Batch{Columns: *columns}, row) }
+	}
+	for row := range records {
+		v, err := value(row)
+		if err != nil {
+			continue
+		}
+		if ms, err := as.Of(v); err == nil && ms <= dataflow.MaxEventTime && ms >= -dataflow.MaxEventTime {
+			times = append(times, dataflow.Time(ms))
+		}
+	}
+	return times
+}

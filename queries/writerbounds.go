@@ -1,0 +1,201 @@
+package queries
+
+import (
+	"context"
+	"slices"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/engine"
+	"leat/queries/plan"
+	"leat/queries/sink"
+)
+
+// The last records that a writer has read from a partition tell how far its event time has come. These are the most
+// that are looked at.
+const (
+	lastRecords     = 32
+	lastRecordBytes = 64 << 10
+)
+
+// writer implements engine.Writer.
+type writer struct {
+	versionSink
+	index *writerIndex
+	plan  *plan.Plan
+	order plan.Upstream
+	relay relay
+	buf   []byte
+}
+
+// Unordered implements engine.Writer.
+func (w *writer) Unordered() bool { return w.order.Unordered || w.relay.unordered() }
+
+// Computed implements engine.Writer.
+func (w *writer) Computed(ctx context.Context) (log.Offset, error) {
+	return w.index.config.computedRows(ctx, w.versionSink)
+}
+
+// Written implements engine.Writer.
+func (w *writer) Written(ctx context.Context, rows log.Offset) (bool, error) {
+	p, err := w.progress()
+	if err != nil || p.Done < rows {
+		return false, err
+	}
+	if err := w.index.config.Topics.Barrier(ctx, w.version.Shard, w.to.Topic); err != nil {
+		return false, err
+	}
+	// As long as the sink was behind, its missing rows could hide as many records of producers.
+	_, sole, err := w.index.sole(ctx, w.to.Topic)
+	return sole, err
+}
+
+func (w *writer) progress() (p sink.Progress, err error) {
+	parts, err := w.index.config.partsOf(w.version, w.to.Log)
+	if err == nil {
+		p, _, err = w.index.config.sinkProgress(w.version, w.to, parts)
+	}
+	return p, err
+}
+
+// Earliest implements engine.Writer.
+func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error) {
+	saved, version, err := engine.LoadCheckpoint(w.index.config.Docs, w.version.Shard, w.version.ID)
+	if err != nil || version == 0 {
+		return nil, err
+	}
+	if !w.order.ByPartition {
+		return slices.Repeat([]dataflow.Time{min(seen, w.order.Earliest(saved.Output()))}, partitions), nil
+	}
+	progress, err := w.progress()
+	if err != nil || progress.Partitions == 0 {
+		return nil, err
+	}
+	read := saved.Sources[0].Partitions
+	if err := w.relay.advance(ctx, read, seen); err != nil {
+		return nil, err
+	}
+	bounds := slices.Repeat([]dataflow.Time{seen}, partitions)
+	for from := range read {
+		if to := from % int(progress.Partitions); to < partitions {
+			bound := w.relay.bound(from)
+			if bound < bounds[to] {
+				bounds[to] = min(bounds[to], max(bound, w.after(ctx, int32(from), &read[from])))
+			}
+		}
+	}
+	return bounds, nil
+}
+
+// after returns a lower bound of the event times of the rows that are still to come from a partition of the writer's
+// source. The last records that the writer has read tell it, even if they were filtered out.
+func (w *writer) after(ctx context.Context, from int32, at *engine.PartitionProgress) dataflow.Time {
+	source := &w.plan.Sources[0]
+	if at.Finished() {
+		return dataflow.MaxTime
+	}
+	if source.IdleTimeout > 0 { // a writer without state has no idle markers of its own
+		left, end, err := w.index.config.Topics.Quiet(ctx, source.Topic, from, source.IdleTimeout)
+		if err == nil && left <= 0 && end == at.Offset {
+			return dataflow.MaxTime
+		}
+	}
+	if at.Offset == 0 || w.relay.unordered() {
+		return dataflow.MinTime
+	}
+	if t, ok := w.order.After(ctx, w.recordsBefore(from, at.Offset)); ok {
+		return t
+	}
+	if source.EventTime >= 0 {
+		return at.Watermark(source.WatermarkDelay())
+	}
+	return dataflow.MinTime
+}
+
+// recordsBefore returns the values of the last records before an offset in a partition of the writer's source. They are
+// valid until the next call. There are fewer of them if they are large, and none if they cannot be read.
+func (w *writer) recordsBefore(p int32, end log.Offset) (values [][]byte) {
+	topics, topic := w.index.config.Topics, w.plan.Sources[0].Topic
+	at, err := topics.Partition(topic, p)
+	if err != nil {
+		return nil
+	}
+	for _, n := range []log.Offset{lastRecords, 2, 1} {
+		from, next := max(at.First, end-n), log.Offset(0)
+		frames, err := topics.Read(topic, p, from, lastRecordBytes, w.buf)
+		if err != nil {
+			return nil
+		}
+		w.buf, values = frames.Bytes(), values[:0]
+		cursor := frames.Records(from)
+		for r, ok := cursor.Next(); ok && next < end; r, ok = cursor.Next() {
+			if next = r.Offset + 1; next <= end {
+				values = append(values, r.Value)
+			}
+		}
+		if next >= end {
+			return values
+		}
+	}
+	return nil
+}
+
+// relay passes the bounds of an earlier query through a writer without state, which reads the topic of that query and
+// has no idle markers of its own. It takes the same three steps as a reader of that topic, see engine.Writers. Each
+// step may have to wait for a later call. The zero relay has no earlier query, and knows no bounds.
+type relay struct {
+	writer *writer // the earlier query
+
+	bounds []dataflow.Time // by partition of its topic, after step 1; nil before
+	rows   log.Offset      // that it has to write for bounds
+	ends   []log.Offset    // by partition, after step 2; nil before
+	passed []dataflow.Time // the last bounds that reached step 3
+}
+
+func (r *relay) unordered() bool { return r.writer != nil && r.writer.Unordered() }
+
+// bound returns a lower bound of the event times in the unread part of a partition.
+func (r *relay) bound(partition int) dataflow.Time {
+	if partition >= len(r.passed) {
+		return dataflow.MinTime
+	}
+	return r.passed[partition]
+}
+
+// advance takes the steps that are possible now. read is how far the topic has been read.
+func (r *relay) advance(ctx context.Context, read []engine.PartitionProgress, seen dataflow.Time) error {
+	if r.writer == nil {
+		return nil
+	}
+	if r.bounds == nil {
+		bounds, err := r.writer.Earliest(ctx, len(read), seen)
+		if err != nil || bounds == nil {
+			return err
+		}
+		if r.rows, err = r.writer.Computed(ctx); err != nil {
+			return err
+		}
+		r.bounds = bounds
+	}
+	if r.ends == nil {
+		if written, err := r.writer.Written(ctx, r.rows); err != nil || !written {
+			return err
+		}
+		ends := make([]log.Offset, len(r.bounds))
+		for p := range ends {
+			at, err := r.writer.index.config.Topics.Partition(r.writer.to.Topic, int32(p))
+			if err != nil {
+				return err
+			}
+			ends[p] = at.Next
+		}
+		r.ends = ends
+	}
+	for p, end := range r.ends {
+		if p < len(read) && read[p].Offset < end && !read[p].Finished() {
+			return nil
+		}
+	}
+	r.passed, r.bounds, r.ends = r.bounds, nil, nil
+	return nil
+}
