@@ -42,7 +42,8 @@ func (e *NoInstant) Remedy() string {
 	for i, format := range e.Formats {
 		calls[i] = fmt.Sprintf("parse_time(%s, '%s')", field, format)
 	}
-	return "; the expression " + strings.Join(calls, " or ") + " reads a field x with such values"
+	return "; the expression " + strings.Join(calls, " or ") + ` reads a field x with such values, in the ` +
+		`"time_zone" of the source`
 }
 
 // localDate matches dates whose year comes last, like 15.03.2026, 3/15/26 2:07 PM and 15-Mar-26.

@@ -115,7 +115,7 @@ func MisreadTimes(topic string, as, seems codecs.TimeUnit) string {
 	if seems == codecs.Dates {
 		return fmt.Sprintf("each event time of topic %q may be a date, like 20240305, and is read as %s since 1970: write "+
 			`dates like 2024-03-05, or convert a field x with "event_time": %q, with HHmmss in the format for a `+
-			`time of day`, topic, as, seems.Conversion("x"))
+			`time of day, and give the source a "time_zone"`, topic, as, seems.Conversion("x"))
 	}
 	if seems.CountsDays() {
 		return fmt.Sprintf(`the event times of topic %q are read as %s since 1970, so they are all on 1970-01-01, and may `+

@@ -3,6 +3,7 @@ package timepattern
 import (
 	"errors"
 	"slices"
+	"strings"
 )
 
 // HasDate reports whether the pattern has a part of the date other than the weekday.
@@ -11,12 +12,37 @@ func (p *Pattern) HasDate() bool { return hasDate(p.has) }
 // HasZone reports whether the pattern has a time zone or an offset.
 func (p *Pattern) HasZone() bool { return p.has[offsetSeconds] || p.has[zoneName] }
 
+const notStrftime = `% is plain text, because the letters are those of Java: %Y-%m-%d %H:%M:%S is written ` +
+	`yyyy-MM-dd HH:mm:ss`
+
+// hasPercent reports whether a single letter follows a percent sign, as in the formats of strftime.
+func (p *Pattern) hasPercent() bool {
+	for i := 1; i < len(p.items); i++ {
+		if p.items[i].count == 1 && strings.HasSuffix(p.items[i-1].text, "%") {
+			return true
+		}
+	}
+	return false
+}
+
+// hasMonthAfterHour reports whether the pattern has a part like HH:MM.
+func (p *Pattern) hasMonthAfterHour() bool {
+	for i := 2; i < len(p.items); i++ {
+		if p.items[i].letter == 'M' && p.items[i-1].text == ":" && p.items[i-2].letter|0x20 == 'h' {
+			return true
+		}
+	}
+	return false
+}
+
 // CheckReadable returns an error if texts in the pattern do not determine a time.
 func (p *Pattern) CheckReadable() error {
 	has := &p.has
 	day := has[julianDay] || (has[year] || has[yearOfEra]) && (has[dayOfYear] || has[month] && has[dayOfMonth])
 	switch {
 	case day || has[weekYear] && has[weekOfYear]:
+	case has[weekYear] && p.hasPercent():
+		return errors.New(notStrftime)
 	case has[weekYear]:
 		return errors.New("Y is the year that a week belongs to, and cannot be read without w; the year is yyyy")
 	case has[weekOfYear]:
@@ -38,6 +64,9 @@ func (p *Pattern) contains(items []item, test func(*item) bool) bool {
 
 // Doubts describes what is valid in the pattern but probably not meant, when it is used for reading or for writing.
 func (p *Pattern) Doubts(reading bool) (texts []string) {
+	if p.hasPercent() {
+		return []string{notStrftime}
+	}
 	has := &p.has
 	add := func(applies bool, text string) {
 		if applies {
@@ -47,6 +76,10 @@ func (p *Pattern) Doubts(reading bool) (texts []string) {
 	add(has[weekYear] && !has[weekOfYear],
 		"Y is the year that the week belongs to, which differs in the last days of December; the year is yyyy")
 	add(has[dayOfYear] && has[month] && !has[dayOfMonth], "D is the day of the year; the day of the month is dd")
+	hours := has[hour] || has[clockHour] || has[halfHour] || has[clockHalf]
+	add(has[minute] && !has[month] && (has[year] || has[yearOfEra]) && (has[dayOfMonth] || !hours),
+		"m is the minute; the month is MM")
+	add(p.hasMonthAfterHour(), "M is the month; the minute is mm")
 	add(has[weekOfYear] || has[weekOfMonth] || p.contains(p.items, func(it *item) bool {
 		return it.field == weekday && it.kind == number
 	}), "w, W, e and c count weeks from Sunday, as in the United States; week(t) and weekday(t) follow ISO 8601")

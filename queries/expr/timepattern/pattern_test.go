@@ -114,6 +114,9 @@ func TestMessages(t *testing.T) {
 		"'a": "without another one", "YYYY-MM-dd": "the year is yyyy", "yyyy-ww": "which is YYYY", "yyyy W": "W cannot",
 		"yyyy MMMMM": "single letter", "yyyy-MM-DD": "day of the year", "YYYY-ww": "from Sunday", "MMM d": "has no year",
 		"yyyy hh:mm": "AM and PM", "yyyy-MM-dd[ HH:mm]": "", "EEE h:mm a": "",
+		"dd.mm.yyyy": "the month is MM", "yyyy-mm": "the month is MM", "yyyy-mm-dd HH:mm": "the month is MM",
+		"yyyy-MM-dd HH:MM:ss": "the minute is mm", "%Y-%m-%d": "those of Java", "%H:%M": "those of Java",
+		"mm:ss": "", "yyyy-DDD HH:mm": "", "yyyy-MM-dd HH": "",
 	} {
 		p, err := Compile(pattern, false)
 		if err == nil {
