@@ -51,14 +51,15 @@ func (l *layout) doubtOneColumn(sample []byte, line int, h *Hints) {
 		cell = strings.TrimSpace(cell)
 		return isNumber(cell) && (loose || !isYear(cell))
 	})
-	mixed := 2*f.even < len(rows) && slices.ContainsFunc(rows[wide:],
-		func(row sampleRow) bool { return len(row.cells) == 1 })
+	last := wide == len(rows)-1 // as a header it would have no rows
+	mixed := 2*f.even < len(rows) && (last || slices.ContainsFunc(rows[wide:],
+		func(row sampleRow) bool { return len(row.cells) == 1 }))
 	switch split := l.separator; {
 	case values && (loose || f.width == 2), f.numbers == 0 && (loose || mixed):
 		l.rows, l.separator = sampleRows(sample, line, NoSeparator), NoSeparator
 		l.note("line %d is read as the name of the only column, and %q as a part of its values; "+
 			"if it is a title above a table, add %s", rows[0].line, string(split), h.separatorOption(split))
-	case f.numbers == 0 && wide == 1:
+	case f.numbers == 0:
 		l.note("line %d is skipped as a title above a table; if it is the name of the only column, add %s",
 			rows[0].line, h.separatorOption(NoSeparator))
 	}

@@ -42,6 +42,8 @@ func TestTwoReadings(t *testing.T) {
 		{"c\nGood, thanks\nBad, sorry\n", `{"c":"Good, thanks"}`, "add --separator comma", comma, `{"Good":"Bad","thanks":"sorry"}`},
 		{"c\nAlien, 1979\nUp, 2009\n", `{"c":"Alien, 1979"}`, "add --separator comma", comma, `{"Alien":"Up","1979":2009}`},
 		{"c\na;b\nx\ny\n", `{"c":"a;b"}`, "only column", none, `{"c":"a;b"}`},
+		{"c\nx\na;b\n", `{"c":"x"}`, "only column", none, `{"c":"x"}`},
+		{"tags\nx\na;b\nc;d\n", `{"a":"c","b":"d"}`, "add --separator none", none, `{"tags":"x"}`},
 		{"q\n12,5\n7,25\n", `{"q":12.5}`, "only column", none, `{"q":12.5}`},
 		{"tags\na;b\nc;d\n", `{"a":"c","b":"d"}`, "add --separator none", none, `{"tags":"a;b"}`},
 		{"a,b;c\nx,y;z\n", `{"a":"x","b;c":"y;z"}`, "or --separator semicolon", semicolon, `{"a,b":"x,y","c":"z"}`},
