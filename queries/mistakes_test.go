@@ -37,6 +37,11 @@ func TestWarningsAboutValues(t *testing.T) {
 		`"join":[{"left":` + in + `,"right":` + in + `,"window":{"within":"1s"},"on":[["n","n"]]},` +
 			`{"as":"third","right":` + in + `,"window":{"within":"1s"},"on":[["right.n","s"]]}]`: "write string(right.n)",
 
+		streams + `[["n","n"]],"filter":"left.n == right.s"}`:         "write string(left.n)",
+		streams + `[["n","n"]]},"filter":"left.key() == right.n"`:     "write string(right.n)",
+		streams + `[["n","n"]],"filter":"string(left.n) == right.s"}`: "",
+		streams + `[["n","n"]]},"filter":"left.n == right.f"`:         "",
+
 		groups + `{"x":"avg(sum(n))"}`:                            nested,
 		groups + `{"x":"max(2 * sum(n ?? 0))"}`:                   nested,
 		groups + `{"x":"max_by(s, sum(f))"}`:                      nested,

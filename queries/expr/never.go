@@ -95,3 +95,14 @@ func disjoint(a, b Kinds) bool {
 	}
 	return a&^KindNull != 0 && b&^KindNull != 0
 }
+
+// Equalities returns the operands of each == in an expression that compares two values of the row, unless it is one of
+// FutileComparisons. e may be nil.
+func (e *Expr) Equalities() (pairs [][2]*Expr) {
+	e.visit(func(part *Expr) {
+		if part.op == opEq && part.args[0].op != opLiteral && part.args[1].op != opLiteral && part.futility() == "" {
+			pairs = append(pairs, [2]*Expr{part.args[0], part.args[1]})
+		}
+	})
+	return pairs
+}

@@ -49,6 +49,7 @@ type bound struct {
 	order      []string           // see Plan.Order
 	ambiguous  [][]expr.Ambiguity // by source
 	arrayCalls []arrayCall
+	equalities [][2]operand // in the conditions of a join
 }
 
 // The members of a grouped row that every windowed query has.
@@ -164,6 +165,7 @@ func (b *binder) condition(f *spec.Filter, names expr.Scope, what string) *expr.
 		b.examine(e, names)
 		b.noteAmbiguities(expr.Ambiguities(f.Expr, e), names)
 		b.noteArrayCalls(e, names, false)
+		b.noteEqualities(e, names)
 	}
 	return e
 }

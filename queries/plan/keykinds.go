@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/operators/joins"
@@ -93,4 +94,52 @@ func (j *joinStep) origin(side, pair int) (source, column int) {
 		return j.number + side, column
 	}
 	return j.all.columns[column].side, j.all.columns[column].column
+}
+
+// operand is one side of a comparison in a joined row.
+type operand struct {
+	text   string
+	kinds  expr.Kinds    // as far as the spec and the schemas say
+	fields []sourceField // the field that tells more, as a list of one; nil if there is none
+}
+
+// noteEqualities records the comparisons in a condition of a join, because they match rows as "on" does.
+func (b *binder) noteEqualities(e *expr.Expr, names expr.Scope) {
+	if _, grouped := names.(*groupedScope); grouped || b.spec.Join == nil {
+		return
+	}
+	for _, pair := range e.Equalities() {
+		var sides [2]operand
+		for i, side := range pair {
+			sides[i] = operand{text: side.String(), kinds: comparableKinds(side.Kinds())}
+			if sides[i].kinds&expr.KindText != 0 && sides[i].kinds&expr.KindNumber != 0 {
+				sides[i].fields = b.inSource(side.Field(), names)
+			}
+		}
+		if (sides[0].fields != nil || sides[1].fields != nil) && len(b.bound.equalities) < maxAmbiguous {
+			b.bound.equalities = append(b.bound.equalities, sides)
+		}
+	}
+}
+
+// noticeEqualities warns about comparisons of a number with a text in sampled records. settled is true if further
+// records cannot lead to another warning.
+func (p *Plan) noticeEqualities(seen func(int, codecs.Path) expr.Kinds) (warnings spec.Warnings, settled bool) {
+	settled = true
+	for _, sides := range p.bound.equalities {
+		kinds := [2]expr.Kinds{sides[0].kinds, sides[1].kinds}
+		for i, side := range sides {
+			for _, f := range side.fields {
+				if p.Sources[f.source].Options == nil { // converted times can be compared with numbers and with texts
+					kinds[i] = comparableKinds(seen(f.source, f.path))
+				}
+			}
+		}
+		settled = settled && kinds[0]&kinds[1] != 0
+		if number := slices.Index(kinds[:], expr.KindNumber); number >= 0 && kinds[1-number] == expr.KindText {
+			warnings = append(warnings, fmt.Sprintf("%s is a number and %s is a text in the records that were looked at: "+
+				"they are never equal; to compare them as texts, write string(%[1]s)", sides[number].text, sides[1-number].text))
+		}
+	}
+	return warnings, settled
 }

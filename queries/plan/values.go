@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"slices"
 
 	"leat/codecs"
 	"leat/queries/expr"
@@ -39,5 +40,6 @@ func (p *Plan) noticeValues(
 	}
 	keys, keysSettled := p.noticeKeys(seen)
 	calls, callsSettled := p.noticeArrayCalls(seen, isNew)
-	return append(keys, calls...), keysSettled && callsSettled
+	equal, equalSettled := p.noticeEqualities(seen)
+	return slices.Concat(keys, calls, equal), keysSettled && callsSettled && equalSettled
 }
