@@ -3,7 +3,7 @@ import type { EditorState } from '@codemirror/state'
 import type { SyntaxNode } from '@lezer/common'
 import { isObject, type Json } from '../api/json'
 import { parseSpec } from '../written'
-import { durations, grammar, named, ownFields, type Member } from './grammar'
+import { durations, grammar, named, type Member } from './grammar'
 import { addedIn, pathAt, propertyAround, readsIn, treeOf, unquoted, type Read } from './outline'
 
 export type Field = { name: string; sample: string }
@@ -107,7 +107,6 @@ export function completions(knowledge: Knowledge) {
     const options = [
       ...grouped.map((name): Completion => ({ ...property(name), boost: 9 })),
       ...(await fieldOptions(context.state, path, node)),
-      ...ownFields.map(([name, detail]) => property(name, detail)),
       ...calls.map((call) => snippetCompletion(`${call[0]}(\${})`, called(call))),
     ]
     return { from: word.from, options: unique(options), validFor: /^[\w.@$]*$/ }

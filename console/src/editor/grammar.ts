@@ -118,11 +118,5 @@ export const grammar: Record<string, Member[]> = {
   ],
 }
 
-/** What rows have besides their fields. */
-export const ownFields: [name: string, about: string][] = [
-  ['append_time', 'when the record was stored'],
-  ['produce_time', 'the timestamp of its producer'],
-]
-
 /** Members whose own members have names of the reader's choice, each with an expression. */
 export const named = new Set(['aggregate', 'select', 'group_by'])
