@@ -64,12 +64,13 @@ console: ## build the web console from its sources, with npm
 	cd console && npx openapi-typescript openapi.json -o src/api/schema.d.ts && rm openapi.json && npm run build
 
 .PHONY: check
-check: ## format, modules, vet, static analysis, and a build for arm64
+check: ## format, modules, vet, static analysis, a build for arm64, and the console's types and lint (needs Node.js, or skips them with the reason)
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
 	$(GO) tool $(TOOLS) staticcheck ./...
 	GOOS=linux GOARCH=arm64 $(GO) build ./...
+	console/check
 
 .PHONY: race
 race: ## the tests under the race detector (needs a C compiler)

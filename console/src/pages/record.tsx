@@ -1,4 +1,4 @@
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useRef, useState } from 'preact/hooks'
 import { address, call, curl, type BrowsedRecord } from '../api/client'
 import { inlineJson, parseJson, prettyJson, type Json } from '../api/json'
 import { payloadOf } from '../api/logs'
@@ -6,7 +6,54 @@ import { link } from '../route'
 import { may } from '../session'
 import { bytes } from '../ui/format'
 import { copy, Problem, tell, Time } from '../ui/parts'
-import { useFocus } from './records'
+import { RowTable } from '../ui/rows'
+
+const placeOf = (record: BrowsedRecord): string => `${record.partition}/${record.offset}`
+
+/** Records as a table of their fields. The selected record opens beside it, and the arrow keys select the next one. */
+export function RecordTable({ topic, records, opened, first }: { topic: string; records: BrowsedRecord[]; opened?: (open: boolean) => void; first?: BrowsedRecord | undefined }) {
+  const [picked, setPicked] = useState(first)
+  const at = picked ? records.findIndex((record) => placeOf(record) === placeOf(picked)) : -1
+  const pick = (record: BrowsedRecord | undefined) => {
+    setPicked(record)
+    opened?.(record !== undefined)
+  }
+  return (
+    <div
+      class={picked ? 'columns wide-left' : ''}
+      onKeyDown={(event) => {
+        const typing = event.target instanceof HTMLElement && event.target.closest('input, textarea, select')
+        const next = records[at + (event.key === 'ArrowDown' ? 1 : -1)]
+        if (event.key === 'Escape' && picked) pick(undefined)
+        else if ((event.key === 'ArrowDown' || event.key === 'ArrowUp') && picked && next && !typing) pick(next)
+        else return
+        event.preventDefault()
+      }}
+    >
+      <RowTable
+        rows={records.map((record) => (record.reason ? (record.text ?? {}) : (record.value as Json)))}
+        label="Records"
+        keyOf={(i) => placeOf(records[i]!)}
+        pick={(i) => pick(records[i])}
+        picked={at < 0 ? undefined : at}
+        lead={[
+          {
+            title: 'Record',
+            cell: (i) => (
+              <button type="button" class="plain offset">
+                {records[i]!.partition} · {records[i]!.offset}
+              </button>
+            ),
+          },
+          { title: 'Stored', cell: (i) => <Time ms={records[i]!.time_ms} /> },
+          ...(records.some((r) => r.key !== null) ? [{ title: 'Key', cell: (i: number) => records[i]!.key ?? '' }] : []),
+          ...(records.some((r) => r.reason && r.text === undefined) ? [{ title: 'Not readable', cell: (i: number) => <span class="state failed">{records[i]!.text === undefined && records[i]!.reason}</span> }] : []),
+        ]}
+      />
+      {picked && <OneRecord key={placeOf(picked)} topic={topic} record={picked} close={() => pick(undefined)} />}
+    </div>
+  )
+}
 
 const base64 = (text: string): string => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''))
 
@@ -22,7 +69,7 @@ function stored(text: string): string {
 type Stored = { value_b64?: string; key_b64?: string | null }
 
 /** One record: its value in full, and the bytes that were stored. It can be corrected and sent again. */
-export function OneRecord({ topic, record, close }: { topic: string; record: BrowsedRecord; close: () => void }) {
+function OneRecord({ topic, record, close }: { topic: string; record: BrowsedRecord; close: () => void }) {
   const [raw, setRaw] = useState<Stored>()
   const [draft, setDraft] = useState<string>()
   const [error, setError] = useState<unknown>()
@@ -144,4 +191,15 @@ function Correction({ text, change, send, cancel }: { text: string; change: (tex
       </p>
     </form>
   )
+}
+
+/** Focuses an element when it appears, and restores the previous focus when it is removed. */
+function useFocus<E extends HTMLElement>() {
+  const element = useRef<E>(null)
+  useEffect(() => {
+    const before = document.activeElement
+    element.current?.focus() // it may be below the screen
+    return () => before instanceof HTMLElement && before.focus()
+  }, [])
+  return element
 }

@@ -1,63 +1,14 @@
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { address, call, curl, type BrowsedRecord, type Topic } from '../api/client'
-import type { Json } from '../api/json'
 import { useLive } from '../live'
 import { route, setParams } from '../route'
 import { count, plural, short } from '../ui/format'
-import { CopyCurl, Problem, Time } from '../ui/parts'
-import { RowTable } from '../ui/rows'
-import { OneRecord } from './record'
+import { CopyCurl, Problem } from '../ui/parts'
+import { RecordTable } from './record'
 import { Found } from './search'
 import { Seek } from './seek'
 
 const shownRecords = 100
-
-const placeOf = (record: BrowsedRecord): string => `${record.partition}/${record.offset}`
-
-/** Records as a table of their fields. One that is chosen opens beside it, and the arrow keys go on to the next. */
-export function RecordTable({ topic, records, opened, first }: { topic: string; records: BrowsedRecord[]; opened?: (open: boolean) => void; first?: BrowsedRecord | undefined }) {
-  const [picked, setPicked] = useState(first)
-  const at = picked ? records.findIndex((record) => placeOf(record) === placeOf(picked)) : -1
-  const pick = (record: BrowsedRecord | undefined) => {
-    setPicked(record)
-    opened?.(record !== undefined)
-  }
-  return (
-    <div
-      class={picked ? 'columns wide-left' : ''}
-      onKeyDown={(event) => {
-        const typing = event.target instanceof HTMLElement && event.target.closest('input, textarea, select')
-        const next = records[at + (event.key === 'ArrowDown' ? 1 : -1)]
-        if (event.key === 'Escape' && picked) pick(undefined)
-        else if ((event.key === 'ArrowDown' || event.key === 'ArrowUp') && picked && next && !typing) pick(next)
-        else return
-        event.preventDefault()
-      }}
-    >
-      <RowTable
-        rows={records.map((record) => (record.reason ? (record.text ?? {}) : (record.value as Json)))}
-        label="Records"
-        keyOf={(i) => placeOf(records[i]!)}
-        pick={(i) => pick(records[i])}
-        picked={at < 0 ? undefined : at}
-        lead={[
-          {
-            title: 'Record',
-            cell: (i) => (
-              <button type="button" class="plain offset">
-                {records[i]!.partition} · {records[i]!.offset}
-              </button>
-            ),
-          },
-          { title: 'Stored', cell: (i) => <Time ms={records[i]!.time_ms} /> },
-          ...(records.some((r) => r.key !== null) ? [{ title: 'Key', cell: (i: number) => records[i]!.key ?? '' }] : []),
-          ...(records.some((r) => r.reason && r.text === undefined) ? [{ title: 'Not readable', cell: (i: number) => <span class="state failed">{records[i]!.text === undefined && records[i]!.reason}</span> }] : []),
-        ]}
-      />
-      {picked && <OneRecord key={placeOf(picked)} topic={topic} record={picked} close={() => pick(undefined)} />}
-    </div>
-  )
-}
 
 export function Records({ topic }: { topic: Topic }) {
   const { params } = route.value
@@ -128,15 +79,4 @@ function Listed({ topic }: { topic: Topic }) {
       {records.length > 0 && <RecordTable key={key} topic={topic.topic} records={records} opened={setOpened} first={params.has('open') ? records[0] : undefined} />}
     </div>
   )
-}
-
-/** Moves the focus to a part of the page, and back when that goes. */
-export function useFocus<E extends HTMLElement>() {
-  const element = useRef<E>(null)
-  useEffect(() => {
-    const before = document.activeElement
-    element.current?.focus() // it may be below the screen
-    return () => before instanceof HTMLElement && before.focus()
-  }, [])
-  return element
 }

@@ -3,7 +3,7 @@ import { address, call, curl, type BrowsedRecord, type Topic } from '../api/clie
 import { route, setParams } from '../route'
 import { count, localTime, plural } from '../ui/format'
 import { CopyCurl, Problem } from '../ui/parts'
-import { RecordTable } from './records'
+import { RecordTable } from './record'
 import { sizesOf } from './topics'
 
 const path = '/broker/topics/{topic}/search'
