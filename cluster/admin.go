@@ -80,7 +80,7 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 
 // Records returns the number and size of the partitions of users' topics in a shard, zeros if it cannot be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64) {
-	sizes, _ := reads.Do(a.shards.of(shard).contents, reads.Sizes{})
+	sizes, _ := reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.Sizes{})
 	for id, at := range a.shards.places() {
 		if size, open := sizes.Partitions[id]; open && at == shard {
 			partitions, bytes = partitions+1, bytes+size
@@ -91,7 +91,7 @@ func (a *Admin) Records(shard uint64) (partitions int, bytes int64) {
 
 // DocBytes returns the approximate memory of a shard's documents, including those that are remembered as expired.
 func (a *Admin) DocBytes(shard uint64) (int64, error) {
-	return reads.Do(a.shards.of(shard).contents, reads.DocBytes(0))
+	return reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.DocBytes(0))
 }
 
 // RaftLogBytes returns the size of the raft log on disk.
@@ -104,7 +104,7 @@ func (a *Admin) Leased(g bus.GroupOffset) (records, attempts int, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	leased, err := reads.Do(s.contents, reads.Leased{Group: groupID(topic, g)})
+	leased, err := reads.Do(a.shards.life(), s.contents, reads.Leased{Group: groupID(topic, g)})
 	return leased.Records, leased.Attempts, err
 }
 

@@ -25,7 +25,7 @@ func (c *Consumers) SetCommit(ctx context.Context, g bus.GroupOffset, commit bus
 	if err := c.commands.everywhere(ctx, proposal.KindNotedReset); err != nil {
 		return err
 	}
-	if err := c.admitMetadata(g, note.Metadata); err != nil {
+	if err := c.admitMetadata(ctx, g, note.Metadata); err != nil {
 		return err
 	}
 	reset, size := proposal.NotedReset{}, len(note.Metadata)+16
@@ -40,12 +40,12 @@ func (c *Consumers) SetCommit(ctx context.Context, g bus.GroupOffset, commit bus
 }
 
 // admitMetadata returns an error if the metadata of a commit would grow beyond the limit of its shard.
-func (c *Consumers) admitMetadata(g bus.GroupOffset, metadata string) error {
+func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metadata string) error {
 	topic, s, err := c.shards.locate(g.Topic, g.Partition)
 	if err != nil {
 		return err
 	}
-	have, err := reads.Do(s.contents, reads.Committed{Group: groupID(topic, g)})
+	have, err := reads.Do(ctx, s.contents, reads.Committed{Group: groupID(topic, g)})
 	if more := int64(len(metadata) - len(have.Note.Metadata)); err == nil && more > 0 &&
 		have.NoteBytes+more > maxMetadataBytes {
 		err = fault.New(fault.Exhausted, "quota_exceeded",
@@ -67,7 +67,7 @@ func (c *Consumers) Commits(ctx context.Context, places []bus.GroupOffset) ([]*b
 	}
 	for i, g := range places {
 		var err error
-		commits[i], err = bus.RetryMoving(ctx, func() (*bus.Commit, error) { return c.readCommit(g, confirm) })
+		commits[i], err = bus.RetryMoving(ctx, func() (*bus.Commit, error) { return c.readCommit(ctx, g, confirm) })
 		if err != nil {
 			return nil, fmt.Errorf("read the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 		}
@@ -76,7 +76,9 @@ func (c *Consumers) Commits(ctx context.Context, places []bus.GroupOffset) ([]*b
 }
 
 // readCommit reads a commit from the shard of its partition, after it has called confirm for that shard.
-func (c *Consumers) readCommit(g bus.GroupOffset, confirm func(shard uint64) error) (*bus.Commit, error) {
+func (c *Consumers) readCommit(
+	ctx context.Context, g bus.GroupOffset, confirm func(shard uint64) error,
+) (*bus.Commit, error) {
 	topic, s, err := c.shards.locate(g.Topic, g.Partition)
 	if err != nil { // the partition may be newer than this node's topic table
 		if err := confirm(bus.MetaShard); err != nil {
@@ -89,7 +91,7 @@ func (c *Consumers) readCommit(g bus.GroupOffset, confirm func(shard uint64) err
 	if err := confirm(s.id); err != nil {
 		return nil, err
 	}
-	a, err := reads.Do(c.shards.of(s.id).contents, reads.Committed{Group: groupID(topic, g)})
+	a, err := reads.Do(ctx, c.shards.of(s.id).contents, reads.Committed{Group: groupID(topic, g)})
 	if now, ok := c.PartitionShard(g.Topic, g.Partition); ok && now != s.id {
 		return nil, raftfault.Moving() // the old shard's offset is out of date or already removed
 	}

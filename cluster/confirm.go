@@ -68,7 +68,7 @@ func (s *shards) confirm(ctx context.Context, id uint64) error {
 	}
 	for _, target := range s.after(id) {
 		err := s.retry(ctx, target.id, func(in *shard, _ uint64) error {
-			if in.isDown() && !s.mayHaveMoved(id, in.id) {
+			if in.isDown() && !s.mayHaveMoved(ctx, id, in.id) {
 				return nil
 			}
 			return in.confirmOnce(ctx)
@@ -87,7 +87,7 @@ func (s *shards) after(id uint64) []*shard {
 
 // mayHaveMoved reports whether one shard still has a copy of a partition that the topic table places in another one. It
 // returns true if the first shard cannot be read.
-func (s *shards) mayHaveMoved(from, to uint64) bool {
+func (s *shards) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	var placed []state.PartitionID
 	for _, t := range s.meta().store.Topics() {
 		for partition, shard := range t.Shards {
@@ -96,7 +96,7 @@ func (s *shards) mayHaveMoved(from, to uint64) bool {
 			}
 		}
 	}
-	copies, err := reads.Do(s.of(from).contents, reads.Leaving{IDs: placed})
+	copies, err := reads.Do(ctx, s.of(from).contents, reads.Leaving{IDs: placed})
 	return err != nil || len(copies) > 0
 }
 

@@ -25,12 +25,12 @@ type Documents struct {
 
 // Doc returns a document. If there is none, its version is 0.
 func (d *Documents) Doc(shard uint64, key string) (bus.Doc, error) {
-	return reads.Do(d.shards.of(shard).contents, reads.Doc{Key: key})
+	return reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.Doc{Key: key})
 }
 
 // DocExpired reports whether a missing document has expired within the last five minutes of log time.
 func (d *Documents) DocExpired(shard uint64, key string) (bool, error) {
-	return reads.Do(d.shards.of(shard).contents, reads.Expired{Key: key})
+	return reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.Expired{Key: key})
 }
 
 // Docs returns the documents whose key begins with prefix, sorted by key.
@@ -40,20 +40,21 @@ func (d *Documents) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
 
 // DocsPage returns up to limit documents whose key begins with prefix and is greater than after, sorted by key.
 func (d *Documents) DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error) {
-	return reads.Do(d.shards.of(shard).contents, reads.Docs{Prefix: prefix, After: after, Limit: limit})
+	read := reads.Docs{Prefix: prefix, After: after, Limit: limit}
+	return reads.Do(d.shards.life(), d.shards.of(shard).contents, read)
 }
 
 // DocChanges returns the changes after the version since of documents whose key begins with prefix, and the version
 // from which the next call continues. The first call can use the result of DocVersion. The error is OutOfRange
 // "changes_gone" if some of these changes have been dropped.
 func (d *Documents) DocChanges(shard, since uint64, prefix string) (changes []bus.DocChange, next uint64, err error) {
-	a, err := reads.Do(d.shards.of(shard).contents, reads.Changes{Since: since, Prefix: prefix})
+	a, err := reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.Changes{Since: since, Prefix: prefix})
 	return a.Changes, a.Next, err
 }
 
 // DocVersion returns the version of the last change of any document in a shard.
 func (d *Documents) DocVersion(shard uint64) (uint64, error) {
-	return reads.Do(d.shards.of(shard).contents, reads.DocVersion(0))
+	return reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.DocVersion(0))
 }
 
 // DocsChanged returns a channel that is closed at the next change of any document of the shard, or earlier.

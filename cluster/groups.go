@@ -108,7 +108,7 @@ func (c *Consumers) trySetGroup(
 		return 0, err
 	}
 	id := groupID(topic, g)
-	have, err := reads.Do(s.contents, reads.Committed{Group: id})
+	have, err := reads.Do(ctx, s.contents, reads.Committed{Group: id})
 	if err != nil {
 		return 0, err
 	}
@@ -136,7 +136,7 @@ func (c *Consumers) Committed(g bus.GroupOffset) (offset log.Offset, ok bool, er
 	if err != nil {
 		return 0, false, nil //nolint:nilerr // there is no such partition
 	}
-	a, err := reads.Do(s.contents, reads.Committed{Group: groupID(topic, g)})
+	a, err := reads.Do(c.shards.life(), s.contents, reads.Committed{Group: groupID(topic, g)})
 	return a.Offset, a.Known, err
 }
 
@@ -148,7 +148,7 @@ func (c *Consumers) Groups(topic, after string, limit int) (names []string, err 
 		return nil, nil
 	}
 	for _, s := range c.shards.ofTopic(found) {
-		some, err := reads.Do(s.contents, reads.Groups{Topic: found.ID, After: after, Limit: limit})
+		some, err := reads.Do(c.shards.life(), s.contents, reads.Groups{Topic: found.ID, After: after, Limit: limit})
 		if err != nil {
 			return nil, err
 		}
@@ -191,7 +191,7 @@ func (c *Consumers) progress() (groups []reads.GroupProgress, stored map[uint64]
 	stored = make(map[uint64]int64)
 	shards := c.shards.data()
 	for _, s := range shards {
-		a, err := reads.Do(s.contents, reads.Progress(0))
+		a, err := reads.Do(c.shards.life(), s.contents, reads.Progress(0))
 		if errors.Is(err, reads.ErrDown) {
 			continue // the lag in the other shards is still worth knowing
 		}
@@ -224,8 +224,8 @@ func groupID(t *state.Topic, g bus.GroupOffset) state.GroupID {
 const maxLeases = 1_000_000
 
 // leasable returns how many records of a partition can be leased, at most limit, and the shard of the partition.
-func (s *shards) leasable(g bus.GroupOffset, limit int) (reads.Leases, *shard, error) {
-	return readPartition(s, g.Topic, g.Partition, func(id state.PartitionID) reads.Leasable {
+func (s *shards) leasable(ctx context.Context, g bus.GroupOffset, limit int) (reads.Leases, *shard, error) {
+	return readPartition(ctx, s, g.Topic, g.Partition, func(id state.PartitionID) reads.Leasable {
 		return reads.Leasable{Group: state.GroupID{PartitionID: id, Group: g.Group}, Limit: limit}
 	})
 }
@@ -233,7 +233,7 @@ func (s *shards) leasable(g bus.GroupOffset, limit int) (reads.Leases, *shard, e
 // Leasable returns how many records of a partition Lease can lease, at most limit, as far as this node knows. If they
 // are fewer, dueMs is the time until the next lease ends, 0 if there is none.
 func (c *Consumers) Leasable(g bus.GroupOffset, limit int) (records int, dueMs int64, err error) {
-	a, _, err := c.shards.leasable(g, limit)
+	a, _, err := c.shards.leasable(c.shards.life(), g, limit)
 	return a.Records, a.DueMs, err
 }
 
@@ -244,7 +244,7 @@ func (c *Consumers) Lease(ctx context.Context, g bus.GroupOffset, limit int, for
 }
 
 func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, forMs int64) ([]bus.Leased, error) {
-	ready, s, err := c.shards.leasable(g, 1)
+	ready, s, err := c.shards.leasable(ctx, g, 1)
 	if err != nil || ready.Records == 0 {
 		return nil, err
 	}

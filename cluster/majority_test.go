@@ -73,7 +73,7 @@ func TestCallsOutliveTheReplica(t *testing.T) {
 		if err != nil && fault.KindOf(err) != fault.Timeout { // a change of leaders may leave the outcome unknown
 			t.Fatalf("%s: a write: %v", when, err)
 		}
-		if _, err := reads.Do(old.contents, reads.DocVersion(0)); err != nil {
+		if _, err := reads.Do(t.Context(), old.contents, reads.DocVersion(0)); err != nil {
 			t.Fatalf("%s: a read: %v", when, err)
 		}
 	}

@@ -168,6 +168,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	stop() // also stop the tasks after an error
 	err = errors.Join(err, group.Wait())
+	n.shards.scope.Close()
 	n.host.Close()
 	n.backups.cuts.ReleaseAll()
 	return disk.Explain(n.config.FS, n.config.Dir, errors.Join(err, n.lock.Close()))

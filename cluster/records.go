@@ -298,12 +298,12 @@ func (t *Topics) Read(topic string, partition int32, from log.Offset, maxBytes i
 }
 
 // readElsewhere is Read at the leader of the partition's shard.
-func (t *Topics) readElsewhere(topic string, partition int32, from log.Offset, maxBytes int) (log.Frames, error) {
-	stored, _, err := readPartition(t.shards, topic, partition, func(id state.PartitionID) reads.Records {
+func (t *Topics) readElsewhere(topic string, p int32, from log.Offset, maxBytes int) (log.Frames, error) {
+	stored, _, err := readPartition(t.shards.life(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
 		return reads.Records{ID: id, From: from, MaxBytes: maxBytes}
 	})
 	if err != nil {
-		return log.Frames{}, fmt.Errorf("read %s/%d at %d from another node: %w", topic, partition, from, err)
+		return log.Frames{}, fmt.Errorf("read %s/%d at %d from another node: %w", topic, p, from, err)
 	}
 	return log.StoredFrames(stored, from)
 }
@@ -331,8 +331,8 @@ func (t *Topics) Wait(topic string, partition int32, after log.Offset) (<-chan s
 }
 
 // OffsetAtTime returns the offset of the first record whose append time is ms or later.
-func (t *Topics) OffsetAtTime(topic string, partition int32, ms int64) (log.Offset, error) {
-	offset, _, err := readPartition(t.shards, topic, partition, func(id state.PartitionID) reads.OffsetAtTime {
+func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
+	offset, _, err := readPartition(t.shards.life(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
 		return reads.OffsetAtTime{ID: id, Ms: ms}
 	})
 	return offset, err
@@ -347,11 +347,14 @@ func (t *Topics) OffsetAtTimestamp(ctx context.Context, topic string, p int32, m
 	}
 	for err == nil && ctx.Err() == nil {
 		var found log.Timestamped
-		found, _, err = readPartition(t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {
+		found, _, err = readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {
 			return reads.OffsetAtTimestamp{ID: id, Ms: ms}
 		})
 		if err == nil && !found.Pending {
 			return found, nil
+		}
+		if ctx.Err() != nil {
+			err = nil // the leader goes on indexing
 		}
 	}
 	if err == nil {
@@ -375,7 +378,7 @@ func (t *Topics) Quiet(
 		return 0, 0, err
 	}
 	silence := func() (a reads.Silent, silentMs int64, err error) {
-		a, _, err = readPartition(t.shards, topic, partition, func(id state.PartitionID) reads.Silence {
+		a, _, err = readPartition(ctx, t.shards, topic, partition, func(id state.PartitionID) reads.Silence {
 			return reads.Silence{ID: id}
 		})
 		return a, a.LogTimeMs - cmp.Or(a.LastMs, found.CreatedMs), err

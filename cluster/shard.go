@@ -69,8 +69,11 @@ func newShard(
 		return peers.read(ctx, id, r)
 	}
 	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: places}
-	own.Added = peers != nil && peers.shards.added(s) >= 0
-	s.contents = reads.NewReader(own, leader, earlier)
+	var scope *reads.Scope
+	if peers != nil {
+		own.Added, scope = peers.shards.added(s) >= 0, peers.shards.scope
+	}
+	s.contents = reads.NewReader(scope, own, leader, earlier)
 	s.leader.Store(&leadership{since: time.Now(), changed: make(chan struct{})})
 	s.coalescer = batch.NewCoalescer(s, clock.NowMs)
 	s.reads = batch.NewReadGate(s.readIndex)

@@ -26,14 +26,18 @@ type shards struct {
 	// named is the number of data shards over which names are distributed. It never changes, so that a name stays in
 	// its shard when shards are added.
 	named int
-	peers *peers // reads the shards of which this node has no replica
+	peers *peers       // reads the shards of which this node has no replica
+	scope *reads.Scope // closed when the node stops
 }
 
 func newShards(all ...*shard) *shards {
-	s := new(shards)
+	s := &shards{scope: reads.NewScope()}
 	s.list.Store(&all)
 	return s
 }
+
+// life returns a context that ends when the node stops. It is for reads whose caller has no context.
+func (s *shards) life() context.Context { return s.scope.Context() }
 
 // put replaces a shard, and wakes the callers that wait for the old one. Only one goroutine at a time may call put and
 // add.
@@ -217,13 +221,13 @@ func (s *shard) partition(t *state.Topic, partition int32) (*log.Partition, erro
 
 // readPartition reads something of a partition, also at another node. It returns the shard of the partition, too.
 func readPartition[A any, R reads.Read[A]](
-	s *shards, topic string, partition int32, read func(state.PartitionID) R,
+	ctx context.Context, s *shards, topic string, partition int32, read func(state.PartitionID) R,
 ) (value A, in *shard, err error) {
 	t, in, err := s.locate(topic, partition)
 	if err != nil {
 		return value, nil, err
 	}
-	value, err = reads.Do(in.contents, read(state.PartitionID{Topic: t.ID, Partition: partition}))
+	value, err = reads.Do(ctx, in.contents, read(state.PartitionID{Topic: t.ID, Partition: partition}))
 	if f := fault.As(err); f != nil && f.Code == reads.CodeNotOpen {
 		return value, in, errUnknownTopic(topic)
 	}
@@ -232,7 +236,7 @@ func readPartition[A any, R reads.Read[A]](
 
 // status returns the status of a partition.
 func (s *shards) status(topic string, partition int32) (bus.Partition, error) {
-	status, in, err := readPartition(s, topic, partition, func(id state.PartitionID) reads.Partition {
+	status, in, err := readPartition(s.life(), s, topic, partition, func(id state.PartitionID) reads.Partition {
 		return reads.Partition{ID: id}
 	})
 	if err != nil {

@@ -277,7 +277,7 @@ func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 		}
 		partitions := byShard[shard.id]
 		last := state.PartitionID{Topic: topic.ID, Partition: partitions[len(partitions)-1]}
-		if _, err := reads.Do(shard.contents, reads.Partition{ID: last}); err == nil {
+		if _, err := reads.Do(ctx, shard.contents, reads.Partition{ID: last}); err == nil {
 			continue
 		}
 		_, err := t.follow.call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {

@@ -51,6 +51,7 @@ type Leader func(ctx context.Context, r *Request) (Result, error)
 type Reader struct {
 	replica *Replica
 	leader  Leader
+	scope   *Scope
 
 	lacking  atomic.Bool    // the replica of this node has no contents
 	promised *atomic.Uint64 // raft index that clients of this node may have seen
@@ -58,14 +59,16 @@ type Reader struct {
 	fenced   atomic.Bool    // as the leader said last
 	docs     atomic.Uint64  // version up to which changes of documents were reported to those who wait
 
-	mu       sync.Mutex
-	arrivals map[any]chan struct{} // closed when the leader has answered
+	mu      sync.Mutex
+	watches map[any]chan struct{} // the calls of watch that are in progress
 }
 
 // NewReader returns the Reader of a shard. earlier is the Reader that it replaces when the node gets a replica or gives
 // one up, otherwise nil: whoever has confirmed a read with that one may go on with the new one.
-func NewReader(replica *Replica, leader Leader, earlier *Reader) *Reader {
-	r := &Reader{replica: replica, leader: leader, promised: new(atomic.Uint64)}
+func NewReader(scope *Scope, replica *Replica, leader Leader, earlier *Reader) *Reader {
+	r := &Reader{
+		replica: replica, leader: leader, scope: scope, promised: new(atomic.Uint64), watches: make(map[any]chan struct{}),
+	}
 	if earlier != nil {
 		r.promised = earlier.promised
 	}
@@ -108,44 +111,70 @@ func (r *Reader) Confirm(ctx context.Context) error {
 	return err
 }
 
-// Do reads the shard. It waits for a leader for some seconds if it needs one.
-func Do[A any, R Read[A]](r *Reader, read R) (A, error) {
+// Do reads the shard. If the replica of this node is current, Do reads it and does not wait. Otherwise it asks the
+// leader, and retries while there is none until ctx ends, for five seconds at most.
+func Do[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
 	if r.IsCurrent() {
 		return read.In(r.replica)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	q, value := ask[A](read)
 	for {
-		a, err := r.send(ctx, q)
-		f := fault.As(err)
-		ending := r.replica.Store.Closed() && !r.IsLacking() // or the replica was just removed from the shard
-		if f == nil || f.Code != raftfault.CodeNoQuorum || ctx.Err() != nil || ending || errors.Is(err, ErrDown) {
-			return value(a.Answer), err
+		value, err := remote[A](ctx, r, read)
+		if !r.mayRetry(err) || !awaitRetry(ctx) {
+			return value, err
 		}
-		time.Sleep(retryEvery)
 		if r.IsCurrent() {
 			return read.In(r.replica)
 		}
 	}
 }
 
-// Arrival returns a channel that is closed once the next offset of a partition is above after, or earlier.
+// mayRetry reports whether a read that has failed at another node can succeed in another attempt.
+func (r *Reader) mayRetry(err error) bool {
+	// The store is also closed if the node has no replica. If it has one, the node is stopping or giving it up.
+	closing := r.replica.Store.Closed() && !r.IsLacking()
+	f := fault.As(err)
+	return f != nil && f.Code == raftfault.CodeNoQuorum && !closing && !errors.Is(err, ErrDown)
+}
+
+// awaitRetry waits until the next attempt is due. It returns false if ctx ends first.
+func awaitRetry(ctx context.Context) bool {
+	select {
+	case <-time.After(retryEvery):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// remote makes one attempt to read at another node.
+func remote[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
+	result, err := r.leader(ctx, &Request{
+		Shard: r.replica.Shard, Index: r.promised.Load(), Seen: r.seen.Load(), Question: question[A, R]{read},
+	})
+	raise(&r.seen, result.Index)
+	a, _ := result.Answer.(answer[A, R]) // there is none after an error
+	return a.Value, err
+}
+
+// Arrival returns a channel that is closed once the next offset of a partition is above after. It may be closed
+// earlier, so the caller has to check.
 func (r *Reader) Arrival(id state.PartitionID, after log.Offset) <-chan struct{} {
 	read := Arrival{ID: id, After: after, ForMs: arrivalTimeout.Milliseconds()}
-	return r.await(read, func() error {
-		_, err := once[bool](r, read)
+	return r.watch(read, func(ctx context.Context) error {
+		_, err := remote[bool](ctx, r, read)
 		return err
 	})
 }
 
-// DocsChanged returns a channel that is closed at the next change of any document, or earlier.
+// DocsChanged returns a channel that is closed at the next change of any document. It may be closed earlier.
 func (r *Reader) DocsChanged() <-chan struct{} {
 	if r.IsCurrent() {
 		return r.replica.Store.DocsChanged()
 	}
-	return r.await(DocArrival{}, func() error {
-		last, err := once[uint64](r, DocArrival{After: r.docs.Load(), ForMs: arrivalTimeout.Milliseconds()})
+	return r.watch(DocArrival{}, func(ctx context.Context) error {
+		last, err := remote[uint64](ctx, r, DocArrival{After: r.docs.Load(), ForMs: arrivalTimeout.Milliseconds()})
 		if err == nil {
 			r.docs.Store(last)
 		}
@@ -153,43 +182,33 @@ func (r *Reader) DocsChanged() <-chan struct{} {
 	})
 }
 
-// once asks the leader once.
-func once[A any, R Read[A]](r *Reader, read R) (A, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	q, value := ask[A](read)
-	a, err := r.send(ctx, q)
-	return value(a.Answer), err
-}
-
-// send asks another node.
-func (r *Reader) send(ctx context.Context, q Question) (Result, error) {
-	a, err := r.leader(ctx, &Request{Shard: r.replica.Shard, Index: r.promised.Load(), Seen: r.seen.Load(), Question: q})
-	raise(&r.seen, a.Index)
-	return a, err
-}
-
-// await returns a channel that is closed when the leader has answered a question. Those who wait for the same thing
-// share one call.
-func (r *Reader) await(what any, ask func() error) <-chan struct{} {
+// watch calls poll in a goroutine of the scope, and returns a channel that is closed when poll has returned. Callers
+// with the same key share one call.
+//
+// If poll fails, the channel is closed after a pause, so that callers do not spin. They get the error from the read
+// that they make next.
+func (r *Reader) watch(key any, poll func(context.Context) error) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if open := r.arrivals[what]; open != nil {
-		return open
+	if done := r.watches[key]; done != nil {
+		return done
 	}
-	if r.arrivals == nil {
-		r.arrivals = make(map[any]chan struct{})
-	}
-	arrived := make(chan struct{})
-	r.arrivals[what] = arrived
-	go func() {
-		if ask() != nil {
-			time.Sleep(retryEvery)
+	done := make(chan struct{})
+	started := r.scope.start(func(ctx context.Context) {
+		call, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		if poll(call) != nil {
+			awaitRetry(ctx)
 		}
 		r.mu.Lock()
-		delete(r.arrivals, what)
+		delete(r.watches, key)
 		r.mu.Unlock()
-		close(arrived)
-	}()
-	return arrived
+		close(done)
+	})
+	if started {
+		r.watches[key] = done
+	} else {
+		close(done)
+	}
+	return done
 }

@@ -45,14 +45,6 @@ func (q question[A, R]) Answer(r *Replica) (any, error) {
 	return answer[A, R]{value}, err
 }
 
-// ask returns the question for a read, and a function that returns the value of its answer.
-func ask[A any, R Read[A]](read R) (q Question, value func(any) A) {
-	return question[A, R]{read}, func(got any) A {
-		a, _ := got.(answer[A, R])
-		return a.Value
-	}
-}
-
 // Register registers the reads with package gob, under the names that the nodes of a cluster use for them. It can be
 // called several times.
 func Register() {

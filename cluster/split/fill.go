@@ -50,7 +50,7 @@ func (c *Cluster) Fill(ctx context.Context, to uint64, count int, progress *Prog
 		return err
 	}
 	space := &budget{left: spare / 2} // what moves is written to the raft log first
-	next, err := f.plan(space)
+	next, err := f.plan(ctx, space)
 	if err == nil {
 		err = f.move(ctx, next)
 	}
@@ -183,13 +183,13 @@ func (f *fill) unfinished() (all moves) {
 }
 
 // plan chooses a share of each kind, so that bytes, writes and the work of queries are all divided.
-func (f *fill) plan(space *budget) (all moves, err error) {
+func (f *fill) plan(ctx context.Context, space *budget) (all moves, err error) {
 	table, sizes := f.table(), make(map[uint64]reads.Sized) // of the shards that are not down
 	for shard := bus.MetaShard + 1; shard <= bus.MetaShard+uint64(f.count); shard++ {
 		if shard != f.to && f.Shards.IsDown(shard) {
 			continue
 		}
-		if sizes[shard], err = reads.Do(f.Shards.Contents(shard), reads.Sizes{Slots: table.count()}); err != nil {
+		if sizes[shard], err = reads.Do(ctx, f.Shards.Contents(shard), reads.Sizes{Slots: table.count()}); err != nil {
 			return all, err
 		}
 	}

@@ -78,7 +78,7 @@ func (s *simulation) addShard() uint64 {
 	}
 	s.t.Cleanup(func() { _ = m.Close() })
 	s.machines[id] = m
-	s.readers[id] = reads.NewReader(&reads.Replica{Store: m.Store(), Shard: id, Added: id > 1+named}, nil, nil)
+	s.readers[id] = reads.NewReader(nil, &reads.Replica{Store: m.Store(), Shard: id, Added: id > 1+named}, nil, nil)
 	return id
 }
 
@@ -167,7 +167,7 @@ func (s *simulation) use() bool {
 			delete(s.keys, key)
 		}
 	}
-	if doc, err := reads.Do(s.readers[shard], reads.Doc{Key: key}); err == nil && string(doc.Value) != s.keys[key] {
+	if doc, err := reads.Do(s.t.Context(), s.readers[shard], reads.Doc{Key: key}); err == nil && string(doc.Value) != s.keys[key] {
 		s.t.Fatalf("%q is %q in shard %d, want %q", key, doc.Value, shard, s.keys[key])
 	}
 	s.watch(prefix)
@@ -177,7 +177,7 @@ func (s *simulation) use() bool {
 // watch lets the watcher of a namespace read, and reports whether it has all changes.
 func (s *simulation) watch(prefix string) bool {
 	w := s.watched[prefix]
-	a, err := reads.Do(s.readers[w.shard], reads.Changes{Since: w.version, Prefix: prefix})
+	a, err := reads.Do(s.t.Context(), s.readers[w.shard], reads.Changes{Since: w.version, Prefix: prefix})
 	if bus.IsMoving(err) {
 		w.shard = s.cluster().table().ShardOf(prefix)
 		return false

@@ -63,13 +63,13 @@ func (m *partitions) next(id state.PartitionID) log.Offset {
 }
 
 // extents returns the offset ranges of partitions in the old shard, without those of deleted topics.
-func (m *partitions) extents(ids ...state.PartitionID) ([]reads.Extent, error) {
-	return reads.Do(m.Shards.Contents(m.from), reads.Leaving{IDs: ids})
+func (m *partitions) extents(ctx context.Context, ids ...state.PartitionID) ([]reads.Extent, error) {
+	return reads.Do(ctx, m.Shards.Contents(m.from), reads.Leaving{IDs: ids})
 }
 
 // open opens the partitions in the new shard, and deletes records there that the old one has deleted.
 func (m *partitions) open(ctx context.Context) ([]reads.Extent, error) {
-	extents, err := m.extents(m.ids...)
+	extents, err := m.extents(ctx, m.ids...)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func (m *partitions) setMoveState(ctx context.Context, shard uint64, to state.Mo
 
 // copyAll copies the records that the new shard lacks, and returns their size.
 func (m *partitions) copyAll(ctx context.Context, limit *pace) (copied int64, err error) {
-	extents, err := m.extents(m.ids...)
+	extents, err := m.extents(ctx, m.ids...)
 	if err != nil {
 		return 0, err
 	}
@@ -112,7 +112,7 @@ func (m *partitions) copyAll(ctx context.Context, limit *pace) (copied int64, er
 
 // copyPiece copies some records from an offset on, and returns their size.
 func (m *partitions) copyPiece(ctx context.Context, e *reads.Extent, at log.Offset) (bytes int64, err error) {
-	stored, err := reads.Do(m.Shards.Contents(m.from), reads.Records{ID: e.ID, From: at, MaxBytes: pieceBytes})
+	stored, err := reads.Do(ctx, m.Shards.Contents(m.from), reads.Records{ID: e.ID, From: at, MaxBytes: pieceBytes})
 	if fault.KindOf(err) == fault.OutOfRange { // the old shard has deleted these records
 		_, err = m.open(ctx)
 		return 0, err
@@ -158,7 +158,7 @@ func (m *partitions) copyCompaction(ctx context.Context, id state.PartitionID) e
 	if m.store().Moves().Partition(id).Compaction.Began() {
 		return nil
 	}
-	now, err := m.extents(id)
+	now, err := m.extents(ctx, id)
 	if err != nil || len(now) == 0 || !now[0].Compaction.Began() {
 		return err
 	}
@@ -168,7 +168,7 @@ func (m *partitions) copyCompaction(ctx context.Context, id state.PartitionID) e
 // copyState copies the state of the partitions, without their records, and their documents.
 func (m *partitions) copyState(ctx context.Context, extents []reads.Extent) error {
 	read := reads.Export{IDs: m.ids, Prefixes: m.docs.prefixes(), PieceBytes: statePieceBytes}
-	exported, err := reads.Do(m.Shards.Contents(m.from), read)
+	exported, err := reads.Do(ctx, m.Shards.Contents(m.from), read)
 	if err != nil {
 		return err
 	}

@@ -44,14 +44,14 @@ func (m *slots) run(ctx context.Context) error {
 	if err := m.set(ctx, m.from, state.Slot{MoveState: state.Fenced}); err != nil {
 		return err
 	}
-	last, err := m.read(reads.NoDocs, "")
+	last, err := m.read(ctx, reads.NoDocs, "")
 	if err != nil {
 		return err
 	}
 	if _, err := m.copyAll(ctx, nil); err != nil {
 		return err
 	}
-	progress, err := reads.Do(m.Shards.Contents(m.from), reads.Docs{Prefix: bus.ProgressPrefix, Limit: math.MaxInt})
+	progress, err := reads.Do(ctx, m.Shards.Contents(m.from), reads.Docs{Prefix: bus.ProgressPrefix, Limit: math.MaxInt})
 	if err != nil {
 		return err
 	}
@@ -73,16 +73,16 @@ func (c *Cluster) setSlots(ctx context.Context, shard uint64, numbers []int, to 
 	return c.call(ctx, shard, 4*len(numbers), func(dst []byte) []byte { return proposal.EncodeSetSlots(dst, set) })
 }
 
-func (m *slots) read(part reads.SlotPart, from string) (reads.SlotPage, error) {
+func (m *slots) read(ctx context.Context, part reads.SlotPart, from string) (reads.SlotPage, error) {
 	scan := state.SlotScan{Count: m.table().count(), Numbers: m.numbers, From: from, Bytes: pieceBytes}
-	return reads.Do(m.Shards.Contents(m.from), reads.SlotDocs{Scan: scan, Part: part, After: m.copied})
+	return reads.Do(ctx, m.Shards.Contents(m.from), reads.SlotDocs{Scan: scan, Part: part, After: m.copied})
 }
 
 var errLostChanges = errors.New("the old shard does not know any more which keys have changed")
 
 // copyAll copies the documents, or those that have changed since the last call, and returns their size.
 func (m *slots) copyAll(ctx context.Context, limit *pace) (copied int64, err error) {
-	began, err := m.read(reads.NoDocs, "")
+	began, err := m.read(ctx, reads.NoDocs, "")
 	if err != nil {
 		return 0, err
 	}
@@ -92,7 +92,7 @@ func (m *slots) copyAll(ctx context.Context, limit *pace) (copied int64, err err
 	}
 	for _, part := range parts {
 		for page, first := (reads.SlotPage{}), true; first || page.Next != ""; first = false {
-			if page, err = m.read(part, page.Next); err == nil && page.Lost {
+			if page, err = m.read(ctx, part, page.Next); err == nil && page.Lost {
 				err = errLostChanges
 			}
 			if err == nil && len(page.Ops) > 0 {
