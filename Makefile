@@ -29,7 +29,7 @@ cluster: build ## run a cluster of N=3 nodes on this machine, its data in ./leat
 .PHONY: build
 build: ## build ./leat, a static binary; what make does without a target
 	$(GO) build -trimpath -o leat ./cmd/leat
-	@mkdir -p bin && ln -sf ../leat bin/leat # the path of scripts written for 9c1b0f3
+	@mkdir -p bin && ln -sf ../leat bin/leat # the path of scripts written for release 0.1
 
 .PHONY: dist
 dist: ## write archives, Debian packages (linux, amd64 and arm64) and Kubernetes manifests to dist/; the same commit gives the same bytes

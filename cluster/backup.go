@@ -131,7 +131,7 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 	return head, cut, b.remember(b.life, head.ID, now)
 }
 
-// checkBackup returns an error if a reachable node has version 9c1b0f3, which cannot mark its shards.
+// checkBackup returns an error if a reachable node has release 0.1, which cannot mark its shards.
 func (p *peers) checkBackup() error {
 	for _, other := range p.members().others {
 		if status := other.status.Load(); status != nil && status.Commands == 0 {

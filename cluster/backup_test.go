@@ -307,7 +307,7 @@ func TestBackupYields(t *testing.T) {
 	}
 }
 
-// TestBackupBesideAnOldNode: a node of version 9c1b0f3 cannot take part in a backup. It is refused at once, and clients
+// TestBackupBesideAnOldNode: a node of release 0.1 cannot take part in a backup. It is refused at once, and clients
 // do not wait for attempts that fail.
 func TestBackupBesideAnOldNode(t *testing.T) {
 	t.Parallel()

@@ -81,7 +81,7 @@ func TestNewCommandsWait(t *testing.T) {
 	other := anyOther(g.nodes[0])
 	testenv.Eventually(t, "the other node says what it knows", func() bool { return other.commands.Load() > 0 })
 	knows := other.commands.Swap(0)
-	// Until the next poll this is as with a node of 9c1b0f3. The poll may come at once.
+	// Until the next poll this is as with a node of release 0.1. The poll may come at once.
 	if err := through.ResetGroup(ctx, place, 1, nil); err != nil {
 		kind(t, err, fault.Unavailable, "not_ready")
 	}

@@ -308,7 +308,7 @@ func (c *commands) recorded(kind proposal.Kind) bool {
 	return len(d.Value) == 1 && d.Value[0] >= byte(kind)
 }
 
-// everywhere returns nil if all nodes of the cluster are known to support a kind of command that version 9c1b0f3 does
+// everywhere returns nil if all nodes of the cluster are known to support a kind of command that release 0.1 does
 // not have. The state of a node that cannot apply a command would diverge.
 func (c *commands) everywhere(ctx context.Context, kind proposal.Kind) error {
 	others := c.follow.peers.members().others

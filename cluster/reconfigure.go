@@ -360,7 +360,7 @@ func (r *reconfigurer) isSettled(ctx context.Context, m *members, s *shard) bool
 		return true
 	}
 	status := other.status.Load()
-	return status != nil && status.Settled == nil && s.isHere() && r.match(ctx, m, s) // version 58672c28 does not tell
+	return status != nil && status.Settled == nil && s.isHere() && r.match(ctx, m, s) // release 0.2 does not tell
 }
 
 // match reports whether the replicas of a shard are those of the list.

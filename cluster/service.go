@@ -41,7 +41,7 @@ type Command struct {
 	Body      []byte // encoded
 	Adds      bool
 	TimeoutMs int64
-	Keyed     *Keyed // nil if the command has no idempotency key; nodes of version 58672c28 do not send it
+	Keyed     *Keyed // nil if the command has no idempotency key; nodes of release 0.2 do not send it
 }
 
 // Keyed is an append with an idempotency key.
@@ -145,14 +145,14 @@ type Status struct {
 	Short   bool  // the disk is almost full, so the node refuses writes to the shards whose leader it is
 	Lack    int64 // bytes that should be freed on the disk, 0 = none
 	// ContinuesSinks is true if the node uses the stored positions of query sinks to continue them. Nodes of version
-	// 9c1b0f3 do not.
+	// release 0.1 do not.
 	ContinuesSinks bool
 	Disk           bus.Disk
-	Commands       uint8    // highest kind of command that the node supports; 0 for nodes of version 9c1b0f3
+	Commands       uint8    // highest kind of command that the node supports; 0 for nodes of release 0.1
 	Damaged        []uint64 // shards with damaged records
 	Services       map[string]string
 	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
-	// replicas of the shard match. Nodes of version 58672c28 do not report them.
+	// replicas of the shard match. Nodes of release 0.2 do not report them.
 	Leads, Settled map[uint64]uint64
 	Program        string            // see Config
 	Replicas       int               // the same

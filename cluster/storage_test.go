@@ -99,7 +99,7 @@ func TestRetentionBesideADamagedPartition(t *testing.T) {
 }
 
 // TestRetentionForEver: a topic or partition without a bound keeps its records whatever the wider policies say.
-// Policies as 9c1b0f3 wrote them inherit the bounds that they do not set.
+// Policies as release 0.1 wrote them inherit the bounds that they do not set.
 func TestRetentionForEver(t *testing.T) {
 	t.Parallel()
 	c := Config{Dir: t.TempDir()}

@@ -10,8 +10,7 @@ case $(uname -m) in x86_64) native=amd64 ;; *) native=arm64 ;; esac
 leat=$build/$native/leat
 version=$("$leat" --version | cut -d' ' -f2)
 case $version in
-v[0-9]*) ;;
-*) echo "the program has no version: build in a clone of the repository, or set VERSION=v1.2.3" >&2; exit 1 ;;
+*-dev | [!v]* | v[!0-9]*) echo "the program has no version: build in a clone of the repository, or set VERSION=v1.2.3" >&2; exit 1 ;;
 esac
 name=leat_${version#v}
 mkdir -p "$out"

@@ -77,7 +77,7 @@ func Forbidden(scopes Scope, topic string) *fault.Error {
 
 func lacking(scopes Scope, format string, args ...any) *fault.Error {
 	if scopes != Metrics {
-		scopes &^= Metrics // clients of version 9c1b0f3 do not know the scope metrics
+		scopes &^= Metrics // clients of release 0.1 do not know the scope metrics
 	}
 	return fault.New(fault.Forbidden, "forbidden", format, args...).With("scope", scopes.String())
 }

@@ -242,7 +242,7 @@ func (d *DeadLetters) retry(
 	return appended, int64(p.Next - next), err
 }
 
-// origin returns the partition that a dead letter comes from. Those of version 58672c28 do not say it; they go where
+// origin returns the partition that a dead letter comes from. Those of release 0.2 do not say it; they go where
 // other records with their key are.
 func (d *DeadLetters) origin(r *log.Record, topic bus.Topic) int32 {
 	text, _ := r.Headers.Get([]byte(partitionHeader))

@@ -13,7 +13,7 @@ import (
 // append appends a block to a partition. The result has the base offset, whether the block is a duplicate, and the
 // number of records.
 func (a *applier) append(index uint64, c *proposal.Append) (proposal.Code, []byte) {
-	// Version 9c1b0f3 could propose more than a log accepts. An error here would end the node at every start.
+	// Release 0.1 could propose more than a log accepts. An error here would end the node at every start.
 	if c.Block.Count == 0 || len(c.Block.Bytes) > log.MaxBatchBytes || c.Block.Check() != nil {
 		return proposal.Unreadable, nil
 	}

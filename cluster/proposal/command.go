@@ -24,7 +24,7 @@ const (
 	KindTick    Kind = 8 // no body: only advances log time to that of the proposal
 	KindCompare Kind = 9 // no body: replicas compute a digest of their state
 
-	// Nodes of version 9c1b0f3 do not support these commands. They are only proposed once all nodes support them.
+	// Nodes of release 0.1 do not support these commands. They are only proposed once all nodes support them.
 	KindFencedCommit Kind = 10 // document, version, then as KindCommit: refused if the document has another version
 	KindResetGroup   Kind = 11 // topic, partition, group, offset + 1
 	KindDeleteGroup  Kind = 12 // topic, group
@@ -36,7 +36,7 @@ const (
 	// of that partition between the two offsets.
 	KindCopy Kind = 17
 
-	// Nodes of version 58672c28 do not support these.
+	// Nodes of release 0.2 do not support these.
 	KindProduce     Kind = 18 // producer, epoch, first sequence, then as KindAppend: refused unless it continues them
 	KindFencedReset Kind = 19 // document, version, then as KindResetGroup: refused if the document has another version
 
@@ -55,7 +55,7 @@ const (
 	KindImportDocs Kind = 28 // slot, attempt, then operations on the state, see state.SlotDocs
 	KindSwitch     Kind = 29 // as KindReassign, then as KindTxn: the topic table changes only with the transaction
 
-	// Nodes of version cc6a6faf do not support these.
+	// Nodes of release 0.3 do not support these.
 	KindNotedReset   Kind = 30 // fenced u8 [, document, version], then as KindResetGroup, then metadata, -negative
 	KindDeleteCommit Kind = 31 // topic, partition, group
 

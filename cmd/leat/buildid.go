@@ -7,10 +7,10 @@ import (
 	"os"
 )
 
-// name returns a name that distinguishes builds: the version, and for a build outside of a repository, which has no
-// version, also a checksum of the build ID.
+// name returns a name that distinguishes builds: the version, and for a build outside of a repository, whose
+// commit is not known, also a checksum of the build ID.
 func (b build) name() string {
-	if b.Version != "(devel)" && b.Version != "unknown" {
+	if b.Version != unversioned {
 		return b.Version
 	}
 	if id := programID(); id != "" {

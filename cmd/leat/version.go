@@ -5,12 +5,31 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
 
 // version is set by the linker if the build has no access to the repository, as in a container.
 var version string
+
+// comingRelease is the number of the next release. Builds of the commits before it are its pre-releases.
+const comingRelease = "v0.4.0"
+
+// unversioned is the version of a build of which no commit is known.
+const unversioned = comingRelease + "-dev"
+
+// moduleVersion returns the version of a build for which Go reports the given one. A tag is kept. Without any tag, Go
+// makes a version such as v0.0.0-20260102030405-abcdef123456 from the commit.
+func moduleVersion(reported string) string {
+	if commit, untagged := strings.CutPrefix(reported, "v0.0.0-"); untagged {
+		return comingRelease + "-0." + commit
+	}
+	if !strings.HasPrefix(reported, "v") {
+		return unversioned
+	}
+	return reported
+}
 
 // build has the version information of the binary.
 type build struct {
@@ -23,12 +42,12 @@ type build struct {
 }
 
 func readBuild() build {
-	b := build{Version: cmp.Or(version, "unknown"), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := build{Version: cmp.Or(version, unversioned), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
 	}
-	b.Version = cmp.Or(version, info.Main.Version)
+	b.Version = cmp.Or(version, moduleVersion(info.Main.Version))
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":

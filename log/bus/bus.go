@@ -190,7 +190,7 @@ type Txn struct {
 }
 
 // Copy appends records with values that the shard already has, in partition 0 of a topic, so that they are not
-// replicated again. Nodes of version 9c1b0f3 do not support it.
+// replicated again. Nodes of release 0.1 do not support it.
 type Copy struct {
 	Topic   string
 	From    log.Offset // of value number 0

@@ -47,7 +47,7 @@ type divisible interface {
 	restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool)
 }
 
-// The largest bags that are written into the entry of their group. Versions up to 58672c28 read no larger ones.
+// The largest bags that are written into the entry of their group. Releases up to 0.2 read no larger ones.
 const (
 	maxWholeValues = 10_000
 	maxWholeBytes  = 256 << 10
@@ -127,7 +127,7 @@ func (a *accumulator) mergeBags(parts []Partial) (codecs.Value, error) {
 // Flags at the beginning of a bag in the entry of its group.
 const (
 	bagWhole = iota // the contents follow
-	bagLost         // a version up to 58672c28 had too many values to keep
+	bagLost         // release 0.1 or 0.2 had too many values to keep
 	bagApart        // the values have entries of their own, see values.go
 )
 

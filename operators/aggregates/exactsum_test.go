@@ -94,7 +94,7 @@ func TestSemantics07FloatSumsAreExact(t *testing.T) {
 	}
 }
 
-// TestReadsSumsOfOlderState: sums of floats as 9c1b0f3 wrote them go on.
+// TestReadsSumsOfOlderState: sums of floats as release 0.1 wrote them go on.
 func TestReadsSumsOfOlderState(t *testing.T) {
 	t.Parallel()
 	a := compileOne(t, "sum")

@@ -221,7 +221,7 @@ func negate128(high, low uint64) (uint64, uint64) {
 
 // Stored are n; 0; words high and low if n is not 0. If some values are decimals, n+1 and the length and text of their
 // sum follow n. If some are floats, instead of 0: n+2, unit, words high and low, length and bytes of the wide number.
-// Up to 9c1b0f3 sums with floats were: n; how many are floats; words high and low if not all are; a word, the sum of
+// In release 0.1, sums with floats were: n; how many are floats; words high and low if not all are; a word, the sum of
 // the floats.
 func (sums) append(dst []byte, p *Groups, w []uint64) []byte {
 	dst = binary.AppendUvarint(dst, w[0])

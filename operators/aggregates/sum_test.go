@@ -105,7 +105,7 @@ func TestNotFiniteIsPassedOver(t *testing.T) {
 	}
 }
 
-// The bytes are stored: those of the first kinds by 9c1b0f3, of all by 497b331.
+// The bytes are stored: those of the first kinds by release 0.1, and all by release 0.2.
 func TestStoredValuesGolden(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

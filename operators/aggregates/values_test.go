@@ -161,7 +161,7 @@ func TestLargeBagsAreWrittenByValue(t *testing.T) {
 	}
 }
 
-// TestReadsBagsOfOlderState: version 58672c28 dropped the values of a group that had more than 10,000.
+// TestReadsBagsOfOlderState: release 0.2 dropped the values of a group that had more than 10,000.
 func TestReadsBagsOfOlderState(t *testing.T) {
 	t.Parallel()
 	list, err := Compile([]Spec{{Fn: "count_distinct", Arg: oneRow{}, Text: "count_distinct(x)"}})

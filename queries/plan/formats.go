@@ -46,7 +46,7 @@ type Names struct {
 	Writers WriterCheck
 	// Dialect is that of the stored query.
 	Dialect Dialect
-	// StrictSessions makes each row late that is older than its watermark, even within an open session. Version 58672c28
+	// StrictSessions makes each row late that is older than its watermark, even within an open session. Release 0.2
 	// does so, and its queries keep this rule: their results must not depend on the version of the node that runs them.
 	StrictSessions bool
 	// Existing is for a stored query. An older release may have accepted what is now refused, such as a filter that never

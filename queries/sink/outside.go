@@ -28,7 +28,7 @@ type outsideProgress struct {
 	End      log.Offset `json:"end"`
 	Skipped  int64      `json:"skipped,omitempty"` // rows before From that the target has refused
 	LastSkip *Skip      `json:"last_skip,omitempty"`
-	// Run is a random part of the name by which the target knows the sink, "" if an older version has sent the first
+	// Run is a random part of the name by which the target knows the sink, "" if release 0.2 has sent the first
 	// batch to a webhook. It changes between two batches after the data was restored from a backup.
 	Run string `json:"run,omitempty"`
 	// Members are the members that have been written to a table, if the query does not determine them. A row that lacks

@@ -1,12 +1,9 @@
 package sink
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
-	"strconv"
-	"sync"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -110,10 +107,7 @@ type Topics interface {
 // its own, the position, which is written in the same transaction as the records. So this document is written only from
 // time to time.
 //
-// Without Shards, the rows from From to End are a batch that is being appended, or has been, with an idempotency key
-// derived from its range. The range is recorded before the batch is appended, and the version of the document is a
-// fence, so only one of several pumps determines the next batch. Nodes of 9c1b0f3 support only this method. So a sink
-// switches to positions only between two batches, and only when all nodes support them.
+// Without Shards, the sink writes as release 0.1 does, and End has a meaning: see topic_release01.go.
 type topicProgress struct {
 	Topic   string     `json:"topic"`
 	TopicID uint64     `json:"topic_id"`
@@ -187,7 +181,7 @@ func (t *topicWriter) open(ctx context.Context) error {
 		return t.replace(ctx, topic, saved.From)
 	}
 	t.keyHash = topic.KeyHash
-	counted := saved.Partitions > 0 // older versions did not record the number, because it could not change
+	counted := saved.Partitions > 0 // release 0.1 did not record the number, because it could not change
 	if !counted {
 		saved.Partitions = topic.Partitions
 	}
@@ -348,41 +342,6 @@ func (t *topicWriter) save(ctx context.Context, from, end log.Offset) error {
 		return fmt.Errorf("write the progress of a sink: %w", err)
 	}
 	t.saved = next
-	return nil
-}
-
-// repeat appends the recorded batch again.
-func (t *topicWriter) repeat(ctx context.Context) error {
-	end, err := t.collect(t.saved.From, t.saved.End, 0)
-	if err != nil {
-		return err
-	}
-	t.skips, t.lastSkip = 0, nil // they are included in the document
-	if end != t.saved.End {
-		return errShort(t.log(), end, t.saved.End)
-	}
-	return t.append(ctx)
-}
-
-// append appends the batch to all partitions at the same time.
-func (t *topicWriter) append(ctx context.Context) error {
-	key := t.log() + "/" + strconv.FormatInt(int64(t.saved.From), 10) + "-" + strconv.FormatInt(int64(t.saved.End), 10)
-	errs := make([]error, len(t.blocks))
-	var all sync.WaitGroup
-	for i, block := range t.blocks {
-		if block.Count == 0 {
-			continue
-		}
-		all.Go(func() {
-			_, errs[i] = t.Topics.Append(ctx, bus.Append{
-				Topic: t.saved.Topic, Partition: int32(i), Block: block, IdempotencyKey: key,
-			})
-		})
-	}
-	all.Wait()
-	if err := cmp.Or(errs...); err != nil {
-		return t.explainMissing(ctx, fmt.Errorf("append to %q: %w", t.saved.Topic, err))
-	}
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // TestMend: a file and its copy survive damage to one after the other, with a start between. A file without a copy, as
-// 9c1b0f3 wrote it, stays alone.
+// release 0.1 wrote it, stays alone.
 func TestMend(t *testing.T) {
 	t.Parallel()
 	name, want := filepath.Join(t.TempDir(), "f"), []byte("whole")
