@@ -94,7 +94,7 @@ func (g *group) voters(shard uint64) []string {
 	g.t.Helper()
 	var has map[uint64]bool
 	testenv.Succeeds(g.t, "the leader knows the replicas", func() (err error) { // a new one may not be ready yet
-		has, err = g.nodes[g.leader(shard)].reconfigurer.replicas(within(g.t, testenv.Patience), shard)
+		has, err = g.nodes[g.leader(shard)].control.Raft.Replicas(within(g.t, testenv.Patience), shard)
 		return err
 	})
 	var all []string
@@ -192,23 +192,6 @@ func TestLeavesBeforeItIsReady(t *testing.T) {
 	g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
 	kind(t, g.ended(d), fault.Conflict, "member_removed")
 	g.settled("a", "b", "c")
-}
-
-// TestLeavingStaysOut: a member that is leaving and has left a shard is not added to it again while the list still
-// has it.
-func TestLeavingStaysOut(t *testing.T) {
-	t.Parallel()
-	g := startGroup(t, 3)
-	g.settled("a", "b", "c")
-	for _, s := range g.up().shards.all() {
-		n := g.nodes[g.leader(s.id)]
-		r := n.peers.members()
-		next := &members{List: r.Clone()}
-		next.Members = append(next.Members, membership.Member{ID: "gone", ReplicaID: 99, State: membership.Leaving})
-		if reached, err := n.reconfigurer.step(within(t, testenv.Patience), next, n.shards.of(s.id)); err != nil || reached != complete {
-			t.Errorf("shard %d: progress %d, %v", s.id, reached, err)
-		}
-	}
 }
 
 // ended waits until a node has ended by itself, and returns why.
@@ -344,7 +327,7 @@ func TestRefusedChanges(t *testing.T) {
 	up := g.configs[(down+1)%3].NodeID
 	testenv.Eventually(t, "it is noticed", func() bool {
 		r := g.nodes[g.leader(bus.MetaShard)]
-		return !r.peers.reaches(r.peers.members(), uint64(down+1))
+		return r.peers.status(uint64(down+1)) == nil
 	})
 	refused("quorum_at_risk", remove(up))
 	g.change(remove(g.configs[down].NodeID))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/cluster/disk"
+	"leat/cluster/internal/tick"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -95,23 +96,11 @@ func (p *peers) diskOf(m *members, member uint64) (state bus.Disk, full, known b
 	return bus.Disk{}, false, false
 }
 
-// room returns how many bytes a member can store before it refuses writes, by its last status.
-func (p *peers) room(m *members, member uint64) int64 {
-	state, _, known := p.diskOf(m, member)
-	switch {
-	case !known:
-		return 0
-	case state.Total == 0: // it cannot measure its disk
-		return math.MaxInt64
-	}
-	return max(0, state.Free-state.Reserve)
-}
-
 // spare returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
 // is DiskFull if one of them is full already.
 func (p *peers) spare(shard uint64) (int64, error) {
 	m, least := p.members(), int64(math.MaxInt64)
-	for _, member := range m.keepers(shard) {
+	for _, member := range m.Keepers(shard) {
 		state, full, known := p.diskOf(m, member)
 		if full {
 			return 0, errNodeFull(p.name(member), shard, state.Free)
@@ -137,6 +126,12 @@ const (
 	refusalLife = 5 * time.Second
 )
 
+// The tasks for which intake reports obstacles.
+const (
+	taskCatchUp = "catch up with the other nodes"
+	taskCopy    = "receive a copy"
+)
+
 // isRefusing reports whether this node stays behind in a shard for lack of space.
 func (i *intake) isRefusing() bool {
 	at := i.refused.Load()
@@ -148,7 +143,7 @@ func (i *intake) refuse(task string, shard uint64) error {
 	i.refused.Store(new(time.Now()))
 	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
 		i.peers.disk.State().Free>>20)
-	i.peers.obstacles.report(task, shard, err)
+	i.peers.obstacles.Report(task, shard, err)
 	return err
 }
 
@@ -161,7 +156,7 @@ func (i *intake) Entries(bytes int, urgent bool) bool {
 	}
 	if !urgent && i.dropping.Load() {
 		i.dropping.Store(false)
-		i.peers.obstacles.report(taskCatchUp, 0, nil)
+		i.peers.obstacles.Report(taskCatchUp, 0, nil)
 	}
 	return true
 }
@@ -180,13 +175,10 @@ func (i *intake) Snapshot(ctx context.Context, shard uint64, received int64) err
 	}
 	need := size - received + max(0, size-s.store.Moves().SizeBytes())
 	if p.disk.Fits(need) {
-		p.obstacles.report(taskCopy, shard, nil)
+		p.obstacles.Report(taskCopy, shard, nil)
 		return nil
 	}
 	err := i.refuse(taskCopy, shard)
-	select {
-	case <-ctx.Done():
-	case <-time.After(refusalPause):
-	}
+	_ = tick.Sleep(ctx, refusalPause) // the snapshot is refused either way
 	return err
 }

@@ -93,7 +93,7 @@ func TestFullClusterGrows(t *testing.T) {
 	g.settled("a", "b", "c", "d")
 	testenv.Eventually(t, "the new node has a shard, and the old ones have space", func() bool {
 		r := g.up()
-		return len(r.shards.data()) == 4 && r.peers.firstFilling() == nil &&
+		return len(r.shards.data()) == 4 && r.control.Filling() == 0 &&
 			!slices.ContainsFunc(g.nodes, func(r *running) bool { return r.disk.Short() })
 	})
 	for p := range int32(3) {

@@ -15,6 +15,7 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -45,20 +46,6 @@ type backups struct {
 
 // inProgress returns the number of backups that this node writes and of cuts that it keeps for others.
 func (b *backups) inProgress() int { return int(b.own.Load()) + b.cuts.Len() }
-
-// needs reports whether a backup would fail if a member ended now. self is the number of this node. A member that
-// cannot be reached is not needed.
-func (b *backups) needs(m *members, member, self uint64) bool {
-	if other := m.others[member]; other != nil {
-		status := other.status.Load()
-		return status != nil && status.Backups > 0
-	}
-	return member == self && b.inProgress() > 0
-}
-
-func errBackupNeeds(node string) error {
-	return fault.New(fault.Unavailable, "not_ready", "node %q leaves once the backup that it takes part in has ended", node)
-}
 
 // backupRun is one backup, from its cut to the end of its file.
 type backupRun struct {
@@ -205,8 +192,8 @@ func (y *yielding) Write(p []byte) (int, error) {
 	n, err := y.to.Write(p)
 	if now := y.applied(); now != y.seen {
 		y.seen = now
-		// Waiting for a slow receiver is a pause, too.
-		time.Sleep(min(yieldShare*began.Sub(y.resumed), longestYield) - time.Since(began))
+		// Waiting for a slow receiver is a pause, too. If ctx ends, the next write fails.
+		_ = tick.Sleep(y.ctx, min(yieldShare*began.Sub(y.resumed), longestYield)-time.Since(began))
 	}
 	y.resumed = time.Now()
 	return n, err
@@ -250,10 +237,7 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 		if cut != nil || err != nil && fault.KindOf(err) != fault.Unavailable && fault.KindOf(err) != fault.Timeout {
 			return cut, err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause): // let the leaders propose what they have held back
-		}
+		_ = tick.Sleep(ctx, pause) // let the leaders propose what they have held back
 	}
 	return nil, raftfault.NoQuorum(errUnsteady)
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -121,9 +122,9 @@ func TestBackupsWhileMembersChange(t *testing.T) {
 	testenv.Eventually(t, "the leaving node has given up its replicas", givenUp(4))
 	write("a leaves")
 	testenv.Eventually(t, "the removal waits for the backup", func() bool {
-		r := g.nodes[g.leader(bus.MetaShard)]
-		_, err := r.reconfigurer.step(t.Context(), r.peers.members(), r.shards.meta())
-		return err != nil && err.Error() == errBackupNeeds("a").Error()
+		return slices.ContainsFunc(g.nodes[g.leader(bus.MetaShard)].peers.obstacles.List(), func(o bus.Obstacle) bool {
+			return strings.Contains(o.Reason, `node "a" leaves once the backup`)
+		})
 	})
 	finish()
 	kind(t, g.ended(0), fault.Conflict, "member_removed")

@@ -376,7 +376,7 @@ func TestForemost(t *testing.T) {
 		for _, p := range priorities {
 			members = append(members, membership.Node{Priority: p})
 		}
-		if got := withTopPriority(members); got != want {
+		if got := membership.WithTopPriority(members); got != want {
 			t.Errorf("%v: %d", priorities, got)
 		}
 	}

@@ -3,9 +3,11 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"math"
 	"time"
 
+	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -46,7 +48,7 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 // itself. The leader of a shard only decides which records that delete a key are old enough to go.
 func (s *Storage) compact(ctx context.Context) {
 	deletions := make(map[state.PartitionID]log.Offset) // as they were at the last look
-	for range every(ctx, s.config.CheckpointEvery) {
+	for range tick.Every(ctx, s.config.CheckpointEvery) {
 		for _, t := range s.shards.meta().store.Topics() {
 			if t.Internal {
 				continue
@@ -57,10 +59,12 @@ func (s *Storage) compact(ctx context.Context) {
 					continue
 				}
 				id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-				err := s.compactPartition(ctx, t, in, id, deletions)
-				kind := fault.KindOf(err) // another attempt follows if it is busy or changes
-				if err != nil && ctx.Err() == nil && kind != fault.Unavailable && kind != fault.Conflict {
-					s.config.Logger.Warn("a partition could not be compacted",
+				if err := s.compactPartition(ctx, t, in, id, deletions); err != nil && ctx.Err() == nil {
+					level := slog.LevelWarn
+					if kind := fault.KindOf(err); kind == fault.Unavailable || kind == fault.Conflict {
+						level = slog.LevelDebug // the partition is busy or has changed, and the next round tries again
+					}
+					s.config.Logger.Log(ctx, level, "a partition could not be compacted",
 						"topic", t.Name, "partition", partition, "error", err)
 				}
 			}
@@ -231,11 +235,7 @@ func (s *localShard) compactFiles(
 		Until: until, RaftIndex: m, Deletions: c.Deletions,
 		Pace: func(n int) error {
 			done += int64(n)
-			select {
-			case <-time.After(time.Duration(done)*time.Second/compactBytesPerSecond - time.Since(began)):
-			case <-ctx.Done():
-			}
-			return ctx.Err()
+			return cmp.Or(ctx.Err(), tick.Sleep(ctx, time.Duration(done)*time.Second/compactBytesPerSecond-time.Since(began)))
 		},
 	})
 	if err == nil {

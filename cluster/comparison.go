@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"leat/cluster/fsm"
+	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
 	"leat/internal/fault"
@@ -28,7 +29,7 @@ type comparison struct {
 // ends.
 func (c *comparison) run(ctx context.Context) {
 	compared := make(map[uint64]uint64)
-	for range every(ctx, c.config.CompareEvery) {
+	for range tick.Every(ctx, c.config.CompareEvery) {
 		for _, s := range c.shards.here() {
 			if !s.leads() || s.store.Applied() == compared[s.id] {
 				continue
@@ -46,10 +47,10 @@ func (c *comparison) run(ctx context.Context) {
 
 // check looks for nodes whose state differs from that of the majority. For each shard it uses the latest raft index at
 // which a majority has the same digest.
-func (c *comparison) check() {
+func (c *comparison) check(ctx context.Context) {
 	for _, s := range c.shards.here() {
 		for _, d := range slices.Backward(s.machine.Digests()) {
-			if c.checkAt(s.shard, d) {
+			if c.checkAt(ctx, s.shard, d) {
 				break
 			}
 		}
@@ -57,7 +58,7 @@ func (c *comparison) check() {
 }
 
 // checkAt compares the digests at one raft index. It returns false if no majority has the same digest.
-func (c *comparison) checkAt(s *shard, own fsm.Digest) bool {
+func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool {
 	m := c.peers.members()
 	votes := map[uint64]int{own.Sum: 1}
 	others := make(map[*remote]uint64)
@@ -74,11 +75,11 @@ func (c *comparison) checkAt(s *shard, own fsm.Digest) bool {
 		}
 	}
 	for sum, count := range votes {
-		if count <= len(m.keepers(s.id))/2 {
+		if count <= len(m.Keepers(s.id))/2 {
 			continue
 		}
 		if sum != own.Sum {
-			c.stopping.Do(func() { c.stop(s.id, own.Index) }) // the polls of several nodes call check at once
+			c.stopping.Do(func() { c.stop(ctx, s.id, own.Index) }) // the polls of several nodes call check at once
 			return true
 		}
 		s.compared.Store(own.Index)
@@ -95,7 +96,7 @@ func (c *comparison) checkAt(s *shard, own fsm.Digest) bool {
 }
 
 // stop shuts this node down permanently, because it is unknown which parts of its state are wrong, and since when.
-func (c *comparison) stop(shard, index uint64) {
+func (c *comparison) stop(ctx context.Context, shard, index uint64) {
 	reason := fault.New(fault.Corrupt, "diverged",
 		"the state of shard %d is not that of the majority at raft index %d: this directory must not be used any more",
 		shard, index)
@@ -104,9 +105,12 @@ func (c *comparison) stop(shard, index uint64) {
 	var telling sync.WaitGroup
 	for _, other := range c.peers.members().others {
 		telling.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), pollEvery)
+			ctx, cancel := context.WithTimeout(ctx, pollEvery)
 			defer cancel()
-			_ = c.peers.network.Call(ctx, other.ID, "Diverged", &Divergence{c.peers.identity.ReplicaID, shard, index}, new(int))
+			d := &Divergence{c.peers.identity.ReplicaID, shard, index}
+			if err := c.peers.network.Call(ctx, other.ID, "Diverged", d, new(int)); err != nil {
+				c.config.Logger.Warn("a node was not told why this one stops", "node", other.ID, "error", err)
+			}
 		})
 	}
 	telling.Wait()

@@ -17,7 +17,6 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/log"
-	"leat/log/bus"
 )
 
 // Config has the settings of a node. A zero field means its default; only Dir is required.
@@ -98,8 +97,7 @@ type Config struct {
 }
 
 const (
-	firstDataShard = bus.MetaShard + 1
-	maxDataShards  = 64
+	firstDataShard = membership.FirstDataShard
 	// expireEvery is the interval at which maintenance expires documents, and maxExpiryDelay how late by the leader's
 	// clock one may be read there.
 	expireEvery    = 50 * time.Millisecond
@@ -144,7 +142,7 @@ func (c Config) withDefaults() Config {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	c.DataShards = min(orDefault(c.DataShards, max(1, withTopPriority(c.Members))), maxDataShards)
+	c.DataShards = min(orDefault(c.DataShards, max(1, membership.WithTopPriority(c.Members))), membership.MaxDataShards)
 	c.Depth = orDefault(c.Depth, depth)
 	c.RaftLogBytes = orDefault(c.RaftLogBytes, raftLog)
 	c.MaxPartitions = orDefault(c.MaxPartitions, 20_000)
@@ -161,20 +159,6 @@ func orDefault[T ~int | ~int64](v, def T) T {
 		return def
 	}
 	return v
-}
-
-// withTopPriority returns the number of nodes with the highest priority.
-func withTopPriority(nodes []membership.Node) int {
-	highest, n := 0, 0
-	for _, node := range nodes {
-		switch {
-		case n == 0 || node.Priority > highest:
-			highest, n = node.Priority, 1
-		case node.Priority == highest:
-			n++
-		}
-	}
-	return n
 }
 
 // kernelBootID returns the ID of the current boot, which Linux provides. If there is none, it returns the current time,

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/log/bus"
 )
@@ -18,10 +19,8 @@ const strayEvery = time.Second
 // DeleteTopic may be interrupted, and only drops partitions from the shards that the topic table names. A partition
 // that is moving is also in a second shard, and the move may open it there after the deletion.
 func (t *Topics) dropStrays(ctx context.Context) {
-	for range every(ctx, strayEvery) {
-		if err := t.dropDeleted(ctx); err != nil && ctx.Err() == nil {
-			t.config.Logger.Debug("partitions of deleted topics not dropped yet", "error", err)
-		}
+	for range tick.Every(ctx, strayEvery) {
+		t.shards.peers.obstacles.Report("drop the partitions of deleted topics", 0, t.dropDeleted(ctx))
 	}
 }
 

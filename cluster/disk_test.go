@@ -105,7 +105,7 @@ func TestFullDiskOfOneNode(t *testing.T) {
 	leads := func() bool { return slices.ContainsFunc(shards, (*shard).leads) }
 	steered := func() bool { // to the full node, by anybody
 		return slices.ContainsFunc(g.nodes, func(r *running) bool {
-			return slices.ContainsFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return r.Leaders.preferred(id) == full.ID() })
+			return slices.ContainsFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return r.control.Preferred(id) == full.ID() })
 		})
 	}
 	testenv.Eventually(t, "the node leads", leads)
@@ -134,7 +134,7 @@ func TestFullDiskOfOneNode(t *testing.T) {
 	}
 	testenv.Eventually(t, "all know that nobody has room", func() bool {
 		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
-			return !r.disk.Short() || slices.ContainsFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return r.Leaders.preferred(id) != r.ID() })
+			return !r.disk.Short() || slices.ContainsFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return r.control.Preferred(id) != r.ID() })
 		})
 	})
 	for p := range int32(3) {

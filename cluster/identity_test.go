@@ -54,7 +54,7 @@ func TestIdentityHasOneWriter(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return n.Documents.writeMembers(within(t, 10*time.Second), &m, version)
+			return memberStore{n.Admin}.Write(within(t, 10*time.Second), &m, version)
 		})
 		var calls sync.WaitGroup
 		for range 8 {

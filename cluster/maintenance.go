@@ -15,6 +15,7 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 )
 
@@ -42,7 +43,7 @@ type maintenance struct {
 
 // run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
 func (m *maintenance) run(ctx context.Context) error {
-	for range every(ctx, m.config.CheckpointEvery) {
+	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		if err := m.checkpoint(); err != nil {
 			return err
 		}
@@ -145,7 +146,7 @@ func (m *maintenance) needed(s *localShard, first uint64) uint64 {
 // node. Without it, documents would not expire while there are no writes. After the machine has slept, log time has to
 // catch up.
 func (m *maintenance) expire(ctx context.Context) {
-	for range every(ctx, expireEvery) {
+	for range tick.Every(ctx, expireEvery) {
 		for _, s := range m.shards.here() {
 			s.clock.CatchUp()
 			if at := s.store.NextExpiryMs(); !s.leads() || at == 0 || at > s.clock.NowMs() {
@@ -162,7 +163,7 @@ func (m *maintenance) expire(ctx context.Context) {
 // not need a new image, because a start applies the state log to the last one. Images limit how much a start has to
 // read and how much is on disk: about three times the size of the state, for two images and the state log between them.
 func (m *maintenance) saveImages(ctx context.Context) error {
-	for range every(ctx, m.config.CheckpointEvery) {
+	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.here() {
 			if !s.machine.ImageDue() || !m.disk.HasSpaceForImage(s.machine.NextImageBytes()) {
 				continue
@@ -214,10 +215,8 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 		} else {
 			short = 0
 		}
-		select {
-		case <-ctx.Done():
+		if tick.Sleep(ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }
@@ -235,27 +234,9 @@ func (m *maintenance) measured(free, total int64) {
 	}
 }
 
-// every returns an iterator that yields once per period until ctx ends.
-func every(ctx context.Context, period time.Duration) func(yield func() bool) {
-	return func(yield func() bool) {
-		tick := time.NewTicker(period)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			if !yield() {
-				return
-			}
-		}
-	}
-}
-
 // removeLateSnapshots removes outdated snapshots periodically, until ctx ends.
 func (m *maintenance) removeLateSnapshots(ctx context.Context) {
-	for range every(ctx, m.config.CheckpointEvery) {
+	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.here() {
 			if err := host.RemoveLateSnapshots(m.config.Dir, s.id, s.replica, s.store.Applied()); err != nil {
 				m.config.Logger.Warn("late snapshot not removed", "shard", s.id, "error", err)

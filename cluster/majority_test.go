@@ -79,7 +79,7 @@ func TestCallsOutliveTheReplica(t *testing.T) {
 	}
 	placeholder := r.shards.of(id)
 	gone := g.voters(id)[0]
-	g.editList(func(l *members) {
+	g.editList(func(l *membership.List) {
 		l.GiveUp(l.Node(gone).ReplicaID, 0)
 		l.GiveUp(l.Node(name).ReplicaID, 0) // in case the call is repeated
 		l.Keep(l.Node(name), 0)
@@ -97,7 +97,7 @@ func TestCallsOutliveTheReplica(t *testing.T) {
 		return nil
 	})
 	check("with a replica", placeholder)
-	g.editList(func(l *members) { l.GiveUp(l.Node(name).ReplicaID, 0) })
+	g.editList(func(l *membership.List) { l.GiveUp(l.Node(name).ReplicaID, 0) })
 	testenv.Eventually(t, "the replica is replaced", func() bool { return r.shards.of(id) != replica })
 	check("without the replica", replica)
 
@@ -160,7 +160,7 @@ func TestShardWithoutMajority(t *testing.T) {
 		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
 			return r != nil && slices.ContainsFunc(r.shards.data(), func(s *shard) bool {
 				m := r.peers.members()
-				return m.keeps(m.Node(keepers[0]).ReplicaID, s.id) && m.keeps(m.Node(keepers[1]).ReplicaID, s.id) &&
+				return m.Keeps(m.Node(keepers[0]).ReplicaID, s.id) && m.Keeps(m.Node(keepers[1]).ReplicaID, s.id) &&
 					!s.isDown()
 			})
 		})

@@ -13,10 +13,11 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"golang.org/x/sync/errgroup"
 
+	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
-	"leat/cluster/repair"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -45,9 +46,9 @@ type Node struct {
 	disk     *disk.Space
 	backups  backups
 
-	reconfigurer *reconfigurer
-	comparison   *comparison
-	maintenance  *maintenance
+	control     *control.Controller
+	comparison  *comparison
+	maintenance *maintenance
 }
 
 // Services are the functions of a node for clients and queries. If another node is the leader of the shard, a write
@@ -100,17 +101,18 @@ func newNode(config *Config, lock *os.File) *Node {
 	}
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir))
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
-	n.peers.obstacles, n.shards.peers = &obstacles{logger: config.Logger}, n.peers
+	n.peers.obstacles, n.shards.peers = &control.Obstacles{Logger: config.Logger}, n.peers
 	n.peers.intake = &intake{peers: n.peers}
-	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life}
-	n.Workers = &Workers{peers: n.peers, leaders: n.Leaders}
+	n.control = &control.Controller{View: view{n}, Raft: raftGroups{n}, Obstacles: n.peers.obstacles, Logger: config.Logger}
+	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
+	n.Workers = &Workers{peers: n.peers, control: n.control}
 	moved := make(chan struct{})
 	n.Leaders.moved.Store(&moved)
 	direct := &router{shards: n.shards, peers: n.peers, disk: n.disk}
 	forwarding := &router{shards: n.shards, peers: n.peers, disk: n.disk, forwards: true}
 	shared := &topicState{changes: newChangeLock()}
 	known := &commands{shards: n.shards, follow: forwarding}
-	n.Filler = &Filler{direct: direct, life: n.life, config: config}
+	n.Filler = &Filler{direct: direct}
 	services := func(r *router) Services {
 		documents := &Documents{router: r, shards: n.shards}
 		storage := &Storage{
@@ -127,16 +129,12 @@ func newNode(config *Config, lock *os.File) *Node {
 			Storage:   storage,
 			Admin: &Admin{
 				router: r, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: documents, commands: known,
-				raftLog: n.raftLog, filler: n.Filler, backups: &n.backups,
+				raftLog: n.raftLog, filler: n.Filler, control: n.control, backups: &n.backups,
 			},
 		}
 	}
 	n.Services, n.Forwarding = services(direct), services(forwarding)
 	n.Filler.admin = n.Forwarding.Admin
-	n.reconfigurer = &reconfigurer{
-		config: config, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: n.Documents, commands: known,
-		life: n.life, backups: &n.backups,
-	}
 	n.comparison = &comparison{config: config, shards: n.shards, peers: n.peers, life: n.life}
 	n.maintenance = &maintenance{
 		config: config, shards: n.shards, disk: n.disk, peers: n.peers, topics: n.Topics, raftLog: n.raftLog,
@@ -182,41 +180,31 @@ func (n *Node) tasks() []func(context.Context) {
 		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords,
 	}
 	for _, s := range n.shards.here() {
-		tasks = append(tasks, n.tasksOf(s.shard)...)
+		tasks = append(tasks, func(ctx context.Context) { n.runShard(ctx, s.shard) })
 	}
 	if !n.config.clustered() {
 		return tasks
 	}
 	return append(tasks,
-		n.followMembers, n.Filler.run, n.reconfigurer.run, n.Leaders.rebalance, n.Leaders.watch, n.Leaders.succeed,
+		func(ctx context.Context) { n.control.Reconfigure(ctx, memberStore{n.Admin}) },
+		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
+		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
 		n.comparison.run, n.maintenance.removeLateSnapshots,
 	)
 }
 
-// tasksOf returns the tasks of a replica. They end with their context, or when the node gives up the replica.
-func (n *Node) tasksOf(s *shard) []func(context.Context) {
-	return []func(context.Context){func(ctx context.Context) {
-		ctx, stop := context.WithCancel(ctx)
-		var running sync.WaitGroup
-		running.Go(func() { s.coalescer.Run(ctx, n.config.Depth) })
-		running.Go(func() { s.reads.Run(ctx) })
-		select {
-		case <-ctx.Done():
-		case <-s.replaced:
-		}
-		stop()
-		running.Wait()
-	}}
-}
-
-// checkRecords checks the records of all shards in the background, until ctx ends.
-func (n *Node) checkRecords(ctx context.Context) {
-	repair.Check(ctx, func() (all []*repair.Shard) {
-		for _, s := range n.shards.here() {
-			all = append(all, s.repairs)
-		}
-		return all
-	})
+// runShard proposes the writes and confirms the reads of a replica, until ctx ends or the node gives up the replica.
+func (n *Node) runShard(ctx context.Context, s *shard) {
+	ctx, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { s.coalescer.Run(ctx, n.config.Depth) })
+	running.Go(func() { s.reads.Run(ctx) })
+	select {
+	case <-ctx.Done():
+	case <-s.replaced:
+	}
+	stop()
+	running.Wait()
 }
 
 // start makes the node ready once it has caught up with the leaders of all its shards. In a cluster it does not wait
@@ -235,9 +223,9 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	awaited := func(s *localShard) bool {
 		return !s.caughtUp.Load() && !s.store.Closed() &&
-			(s.id == bus.MetaShard || !n.peers.lacksMajority(n.peers.members(), s.shard))
+			(s.id == bus.MetaShard || !n.control.LacksMajority(n.peers.list(), s.id))
 	}
-	for range every(failed, leaderPoll) {
+	for range tick.Every(failed, leaderPoll) {
 		if !slices.ContainsFunc(own, awaited) {
 			n.life.ready.Store(true)
 			break
@@ -264,8 +252,8 @@ const leaderPoll = 10 * time.Millisecond
 
 // awaitLeader waits until the shard has a leader and this node has caught up with it, or has given up its replica.
 func (n *Node) awaitLeader(ctx context.Context, s *shard) error {
-	tick := time.NewTicker(leaderPoll)
-	defer tick.Stop()
+	ticker := time.NewTicker(leaderPoll)
+	defer ticker.Stop()
 	for ctx.Err() == nil && !s.store.Closed() {
 		if s.leader.Load().id != 0 {
 			err := s.reads.Wait(ctx)
@@ -281,7 +269,7 @@ func (n *Node) awaitLeader(ctx context.Context, s *shard) error {
 		}
 		select {
 		case <-ctx.Done():
-		case <-tick.C:
+		case <-ticker.C:
 		}
 	}
 	return nil
@@ -296,13 +284,13 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 		var err error
 		if lead.id == meta.self {
 			// It keeps other changes of topics waiting, so it must not wait long for a shard that has just gone down.
-			attempt, cancel := context.WithTimeout(ctx, reconfigureTimeout)
+			attempt, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 			if err = n.Forwarding.Topics.reconcile(attempt); err != nil {
 				pause = time.Second
 			}
 			cancel()
 		}
-		n.peers.obstacles.report(taskTopics, 0, err)
+		n.peers.obstacles.Report("complete changes of topics", 0, err)
 		select {
 		case <-ctx.Done():
 		case <-lead.changed:

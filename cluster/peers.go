@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -12,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/reads"
-	"leat/cluster/repair"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -24,8 +23,8 @@ import (
 const (
 	// pollEvery is the interval at which a node polls the status of the others.
 	pollEvery = 500 * time.Millisecond
-	// hangsAfter is the age of a node's last status after which the node is taken to hang. That of a working node is
-	// younger, on a busy machine too. It is shorter than an election timeout.
+	// hangsAfter is how old a node's last status must be for the node to count as hung. A working node answers sooner,
+	// even on a busy machine. It is shorter than an election timeout.
 	hangsAfter = pollEvery + 150*time.Millisecond
 	// neverReached is the number of failed polls after startup before an unreachable node is logged. After fewer polls,
 	// it may still be starting.
@@ -47,9 +46,10 @@ type peers struct {
 	admission *membership.Admission // nil for a single node without a cluster, as is network
 	network   *peer.Network
 	intake    *intake
-	obstacles *obstacles // of this node; the others report theirs in their status
+	obstacles *control.Obstacles // of this node; the others report theirs in their status
 	current   atomic.Pointer[members]
-	using     sync.Mutex // held while current is replaced
+	using     sync.Mutex     // held while current is replaced
+	probes    sync.WaitGroup // those that are left after a refusal end when the network is closed
 }
 
 // connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a
@@ -70,8 +70,8 @@ func (p *peers) connect(isNew bool, handler *service, fail func(error)) error {
 		Replica: p.identity.ReplicaID, Incarnation: p.identity.Incarnation,
 	}
 	reads.Register()
-	p.network, err = peer.New(hello, bus.MetaShard+maxDataShards, p.admission, c.RaftListener, handler, c.Credentials,
-		c.Logger)
+	p.network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.admission, c.RaftListener, handler,
+		c.Credentials, c.Logger)
 	if err != nil {
 		return err
 	}
@@ -83,6 +83,7 @@ func (p *peers) connect(isNew bool, handler *service, fail func(error)) error {
 
 // close closes the network. Only call it if raft has not started: after that, raft owns the network.
 func (p *peers) close() error {
+	defer p.probes.Wait()
 	if p.network != nil {
 		return p.network.Close()
 	}
@@ -102,7 +103,7 @@ func (p *peers) probe(timeout time.Duration, ends map[uint64]uint64) error {
 	others := p.members().others
 	refused := make(chan error, len(others))
 	for _, other := range others {
-		go func() { refused <- p.network.Probe(ctx, other.ID, ends) }()
+		p.probes.Go(func() { refused <- p.network.Probe(ctx, other.ID, ends) })
 	}
 	for range others {
 		// Ignore other errors: a node may not be running yet, or not know yet that this node was added.
@@ -218,151 +219,31 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 
 // leaderStatus returns the last status of a shard's leader. It is nil if there is no leader, or if it is this node.
 func (p *peers) leaderStatus(s *shard) *Status {
-	if leader := p.members().others[s.leader.Load().id]; leader != nil {
-		return leader.status.Load()
+	return p.status(s.leader.Load().id)
+}
+
+// status returns the last status of another member, nil if it is not reachable.
+func (p *peers) status(member uint64) *Status {
+	if other := p.members().others[member]; other != nil {
+		return other.status.Load()
 	}
 	return nil
 }
 
-// copies returns the other nodes as the source of records that are damaged on this one, nil if there are none.
-func (p *peers) copies() repair.Others {
-	if p.network == nil {
-		return nil
-	}
-	return copies{p}
-}
-
-type copies struct{ peers *peers }
-
-// Names implements repair.Others.
-func (c copies) Names() (names []string) {
-	for _, other := range c.peers.members().others {
-		if other.status.Load() != nil {
-			names = slices.Insert(names, 0, other.ID)
-		} else {
-			names = append(names, other.ID)
-		}
-	}
-	return names
-}
-
-// Records implements repair.Others.
-func (c copies) Records(ctx context.Context, node string, r *repair.Range, a *repair.Run) error {
-	return c.peers.network.CallLarge(ctx, node, "Records", r, a)
-}
-
-// Workers lets nodes compute tasks of each other's queries. It does not know what a task is.
-type Workers struct {
-	peers   *peers
-	leaders *Leaders
-	compute func(ctx context.Context, task []byte) ([]byte, error)
-}
-
-// taskTimeout is how long a node waits for the result of a task.
-const taskTimeout = 3 * time.Second
-
-// Serve sets the function that computes the tasks of other nodes. Call it before Node.Run.
-func (w *Workers) Serve(compute func(ctx context.Context, task []byte) (result []byte, err error)) {
-	w.compute = compute
-}
-
-// Keepers returns the other nodes that can compute over a partition, and whether this node keeps it. They are those
-// that could lead its shard, so nodes of a lower priority get no work. They have the same program as this node, because
-// two versions could give different results.
-func (w *Workers) Keepers(topic string, partition int32) (others []string, here bool) {
-	p := w.peers
-	_, s, err := p.shards.locate(topic, partition)
-	if err != nil {
-		return nil, false
-	}
-	if p.network == nil || p.config.Program == "" {
-		return nil, s.isHere()
-	}
-	m := p.members()
-	able, _ := w.leaders.candidates(m, s.id)
-	for _, member := range able {
-		other := m.others[member]
-		if other == nil || p.hangs(member) || !p.hasCaughtUp(member, s) {
-			continue
-		}
-		if status := other.status.Load(); status != nil && status.Program == p.config.Program {
-			others = append(others, other.ID)
-		}
-	}
-	return others, s.isHere()
-}
-
-// Compute has one of the Keepers compute a task.
-func (w *Workers) Compute(ctx context.Context, node string, task []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
-	defer cancel()
-	result := new([]byte) // may still be written after an error
-	t := &Task{Program: w.peers.config.Program, Body: task, TimeoutMs: timeoutMs(ctx)}
-	if err := w.peers.network.CallLarge(ctx, node, "Compute", t, result); err != nil {
-		return nil, err
-	}
-	return *result, nil
-}
-
 // hangs reports whether another node seems to hang, because it has not answered the last poll.
 func (p *peers) hangs(replica uint64) bool {
-	other := p.members().others[replica]
-	if other == nil {
-		return true
-	}
-	status := other.status.Load()
+	status := p.status(replica)
 	return status == nil || p.config.Clock().Sub(status.asked) > hangsAfter
-}
-
-// reaches reports whether a member is reachable from this node. This node itself always is.
-func (p *peers) reaches(m *members, replica uint64) bool {
-	other := m.others[replica]
-	return replica == p.identity.ReplicaID || other != nil && other.status.Load() != nil
-}
-
-// majority reports whether a majority of the voters is reachable.
-func (p *peers) majority(m *members, voters map[uint64]bool) bool {
-	there := 0
-	for replica := range maps.Keys(voters) {
-		if p.reaches(m, peer.MemberOf(replica)) {
-			there++
-		}
-	}
-	return there > len(voters)/2
-}
-
-// lacksMajority reports whether a shard is down because too few of the members that vote in it are reachable.
-func (p *peers) lacksMajority(m *members, s *shard) bool {
-	if !s.isDown() {
-		return false
-	}
-	voters, there := 0, 0
-	for _, member := range m.voters(s.id) {
-		if member == p.copyingTo(s.id) { // it may not vote yet, and the shard then needs a majority of the others
-			continue
-		}
-		if voters++; p.reaches(m, member) && !m.isReplaced(member) { // its successor answers under the same name
-			there++
-		}
-	}
-	if m.Placements != nil && s.id != bus.MetaShard {
-		voters = max(voters, p.replicas()) // raft still counts the replicas that were given up while the shard was down
-	}
-	return there <= voters/2
 }
 
 // hasCaughtUp reports whether another node was at most maxLag entries behind this one in a shard at the last poll.
 func (p *peers) hasCaughtUp(replica uint64, s *shard) bool {
-	other := p.members().others[replica]
-	if other == nil {
-		return false
-	}
-	status := other.status.Load()
+	status := p.status(replica)
 	if status == nil {
 		return false
 	}
 	applied, keeps := status.Applied[s.id]
-	if wanted, _ := p.members().ReplicaOf(replica, int(s.id)-int(firstDataShard)); status.Numbers != nil {
+	if wanted, _ := p.members().ReplicaIn(replica, s.id); status.Numbers != nil {
 		keeps = keeps && status.Numbers[s.id] == wanted // it may still have a replica that was removed
 	}
 	return keeps && applied+maxLag >= status.own[s.id]

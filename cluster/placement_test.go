@@ -182,14 +182,20 @@ func TestFullMemberGivesUpShards(t *testing.T) {
 }
 
 // editList changes the list of members.
-func (g *group) editList(change func(*members)) {
+func (g *group) editList(change func(*membership.List)) {
 	g.t.Helper()
 	g.do(bus.MetaShard, func(n *running) error {
-		_, err := n.changeList(within(g.t, 10*time.Second), func(l *members) (changed bool, err error) {
-			change(l)
-			return true, nil
-		})
-		return err
+		ctx, store := within(g.t, 10*time.Second), memberStore{n.Admin}
+		for {
+			list, version, err := store.Read(ctx)
+			if err == nil {
+				change(&list)
+				err = store.Write(ctx, &list, version)
+			}
+			if !bus.IsFenced(err) {
+				return err
+			}
+		}
 	})
 }
 
@@ -205,7 +211,7 @@ func TestDeathDuringCopy(t *testing.T) {
 			g.settled("a", "b", "c", "d")
 			g.placed(4, "a", "b", "c", "d")
 			g.stop(dead)
-			g.editList(func(l *members) {
+			g.editList(func(l *membership.List) {
 				for shard := range l.Placements {
 					if _, keeps := l.ReplicaOf(l.Node("d").ReplicaID, shard); !keeps {
 						l.Keep(l.Node("d"), shard)
@@ -240,12 +246,12 @@ func TestNewReplicaAfterAbsence(t *testing.T) {
 	testenv.Eventually(t, "the planner cannot choose the member", func() bool {
 		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.unreachable() == "" })
 	})
-	g.editList(func(l *members) { l.GiveUp(l.Node("d").ReplicaID, shard) })
+	g.editList(func(l *membership.List) { l.GiveUp(l.Node("d").ReplicaID, shard) })
 	testenv.Eventually(t, "the others keep the shard", func() bool {
 		voters := g.voters(id)
 		return len(voters) == 3 && !slices.Contains(voters, "d")
 	})
-	g.editList(func(l *members) {
+	g.editList(func(l *membership.List) {
 		l.GiveUp(l.Node("d").ReplicaID, shard) // in case the call is repeated
 		l.Keep(l.Node("d"), shard)
 	})

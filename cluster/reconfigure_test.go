@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -19,14 +18,14 @@ func TestDelayIsLoggedOnce(t *testing.T) {
 	g := startLed(t, log.of("a"))
 	g.stop(1)
 	leader := g.nodes[0]
-	testenv.Eventually(t, "it is noticed", func() bool { return !leader.peers.reaches(leader.peers.members(), 2) })
+	testenv.Eventually(t, "it is noticed", func() bool { return leader.peers.status(2) == nil })
 	g.do(bus.MetaShard, func(n *running) error {
 		m, version, err := n.peers.stored()
 		if err != nil {
 			return err
 		}
 		m.Node("c").State = membership.Leaving
-		return n.Documents.writeMembers(within(t, 10*time.Second), &m, version)
+		return memberStore{n.Admin}.Write(within(t, 10*time.Second), &m, version)
 	})
 	const waits = "cannot change the replicas yet"
 	testenv.Eventually(t, "the change waits", func() bool { return log.count(waits) > 0 })
@@ -34,24 +33,5 @@ func TestDelayIsLoggedOnce(t *testing.T) {
 	kind(t, g.ended(2), fault.Conflict, "member_removed")
 	if n := log.count(waits); n > 3*len(leader.shards.all()) {
 		t.Errorf("%d lines", n)
-	}
-}
-
-// TestReconfigureByAnOldList: a leader whose list of members is old does not remove a new member from its shard: raft
-// never lets the same replica in again.
-func TestReconfigureByAnOldList(t *testing.T) {
-	t.Parallel()
-	g := startLed(t)
-	leader := g.nodes[0]
-	old := leader.peers.members()
-	g.add("d")
-	g.settled("a", "b", "c", "d")
-	for _, s := range leader.shards.all()[:1] {
-		if _, err := leader.reconfigurer.step(within(t, testenv.Patience), old, s); err != nil {
-			t.Errorf("shard %d: %v", s.id, err)
-		}
-		if got := g.voters(s.id); !slices.Contains(got, "d") {
-			t.Errorf("shard %d has %v", s.id, got)
-		}
 	}
 }

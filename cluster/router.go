@@ -5,11 +5,13 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"leat/cluster/batch"
 	"leat/cluster/disk"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
@@ -149,7 +151,8 @@ func (r *router) forward(ctx context.Context, s *shard, leader uint64, c command
 // once if the old one hangs, else after outcomeTimeout, because that one answers the calls that it has received.
 func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
-	go func() {
+	var watching sync.WaitGroup
+	watching.Go(func() {
 		for {
 			now := r.shards.of(s.id)
 			lead := now.leader.Load()
@@ -164,14 +167,14 @@ func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (conte
 			}
 		}
 		if !r.peers.hangs(leader) {
-			select {
-			case <-time.After(outcomeTimeout):
-			case <-leading.Done():
-			}
+			_ = tick.Sleep(leading, outcomeTimeout) // an error means that the call has returned
 		}
 		end(errNotLeading)
-	}()
-	return leading, func() { end(nil) }
+	})
+	return leading, func() {
+		end(nil)
+		watching.Wait()
+	}
 }
 
 // forwardTransfer asks the leader of a shard to transfer the leadership. The error is NotLeader if that node is no
@@ -194,7 +197,7 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) er
 	defer cancel()
 	now := r.peers.members()
 	others := slices.DeleteFunc(now.Voting(), func(m membership.Member) bool {
-		return m.ReplicaID == s.self || !now.keeps(m.ReplicaID, s.id)
+		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id)
 	})
 	missing := r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: index})
 	if len(missing) == 0 {
@@ -211,7 +214,7 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) er
 func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string) {
 	now := r.peers.members()
 	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
-		return m.ReplicaID == s.self || !now.keeps(m.ReplicaID, s.id) || !r.peers.reaches(now, m.ReplicaID)
+		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id) || r.peers.status(m.ReplicaID) == nil
 	})
 	return r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: s.store.Applied()})
 }
@@ -245,10 +248,8 @@ func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
 		if err := r.peers.network.Call(ctx, node, "Await", &place, &applied); err == nil && applied {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+		if tick.Sleep(ctx, awaitEvery) != nil {
 			return false
-		case <-time.After(awaitEvery):
 		}
 	}
 }

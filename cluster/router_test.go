@@ -100,12 +100,15 @@ func TestNothingIsHandedBack(t *testing.T) {
 	t.Parallel()
 	g := startLed(t)
 	ending, other := g.nodes[0], g.nodes[1]
-	testenv.Eventually(t, "the node that leads is reached", func() bool { return other.Leaders.preferred(0) == ending.ID() })
-	if !other.Leaders.stillPrefers(within(t, testenv.Patience), 0, ending.ID()) {
+	testenv.Eventually(t, "the node that leads is reached", func() bool { return other.control.Preferred(0) == ending.ID() })
+	prefers := func() bool {
+		return other.control.View.Poll(within(t, testenv.Patience), ending.ID()) && other.control.Preferred(0) == ending.ID()
+	}
+	if !prefers() {
 		t.Error("it does not want what belongs to it")
 	}
 	ending.life.ending.Store(true)
-	if other.Leaders.stillPrefers(within(t, testenv.Patience), 0, ending.ID()) {
+	if prefers() {
 		t.Error("it wants it while it ends")
 	}
 	ending.life.ending.Store(false)

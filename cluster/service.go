@@ -192,7 +192,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
 		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
-		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.list(),
+		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
 		Refusing: peers.intake.isRefusing(),
 	}
@@ -200,7 +200,7 @@ func (s *service) Stand(_ int, status *Status) error {
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
 	for _, shard := range shards.here() {
 		if lead := shard.leader.Load(); lead.id == shard.self {
-			status.Leads[shard.id], status.Settled[shard.id] = lead.term, shard.settled.Load()
+			status.Leads[shard.id], status.Settled[shard.id] = lead.term, s.leaders.control.Settled(shard.id)
 			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
 			own := shard.store.Status()
 			status.Led[shard.id] = LedShard{own.Checkpointed, own.DocBytes, peers.lags(peers.members(), shard.shard)}

@@ -42,7 +42,6 @@ type shard struct {
 	clock     *batch.Clock
 	keys      fsm.KeyQuota
 
-	settled  atomic.Uint64 // version of the member list that the replicas match, while this node is the leader
 	contents *reads.Reader
 	caughtUp atomic.Bool   // this node has caught up with the shard since its start
 	replaced chan struct{} // closed when another value stands for the shard, see shards.put

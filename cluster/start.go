@@ -95,6 +95,7 @@ func (n *Node) open() error {
 		return err
 	}
 	*n.identity = id
+	n.control.Self, n.control.InitialShards = id.ReplicaID, id.DataShards
 	handler := &service{
 		router: n.Topics.router, leaders: n.Leaders, comparison: n.comparison, life: n.life, config: n.config,
 		workers: n.Workers, filler: n.Filler, backups: &n.backups,
@@ -125,7 +126,7 @@ func (n *Node) open() error {
 	if n.host, err = openHost(n.hostConfig()); err != nil {
 		return err
 	}
-	n.Leaders.host, n.reconfigurer.host, n.maintenance.host = n.host, n.host, n.host
+	n.maintenance.host = n.host
 	if err = n.startRaft(); err != nil {
 		n.host.Close()
 	}
@@ -172,7 +173,7 @@ func (n *Node) nextShard(list *membership.List) (*shard, error) {
 
 // openShard restores the state of a shard if this node keeps a replica of it. It does not start raft.
 func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
-	replica, keeps := list.ReplicaOf(n.identity.ReplicaID, int(id)-int(firstDataShard))
+	replica, keeps := list.ReplicaIn(n.identity.ReplicaID, id)
 	if !keeps {
 		return n.absentShard(id), nil
 	}
@@ -293,33 +294,6 @@ func (n *Node) noteRaftLog() error {
 	}
 	n.identity.HasRaftLog = true
 	return n.identity.Save(n.config.settings())
-}
-
-// removeLeftovers removes what is left of replicas that this node has given up. A crash may have interrupted that.
-func (n *Node) removeLeftovers() error {
-	stored, err := n.raftLog.DB().ListNodeInfo()
-	if err != nil {
-		return err
-	}
-	kept := make(map[string]bool)
-	for _, s := range n.shards.here() {
-		kept[filepath.Base(n.replicaDir(s.id, s.replica))] = true
-	}
-	for _, r := range stored {
-		if s := n.shards.findHere(r.ShardID); s != nil && s.replica == r.ReplicaID {
-			continue
-		}
-		if err := n.host.RemoveData(r.ShardID, r.ReplicaID); err != nil {
-			return fmt.Errorf("remove the raft log of shard %d: %w", r.ShardID, err)
-		}
-	}
-	names, err := n.files.List(filepath.Join(n.config.Dir, "shards"))
-	for _, name := range names {
-		if !kept[name] && err == nil {
-			err = fsm.New(fsm.Config{Dir: filepath.Join(n.config.Dir, "shards", name), FS: n.files}).Remove()
-		}
-	}
-	return err
 }
 
 // checkEnds returns an error if the raft log ends before the last entry that a shard has applied, or if a shard has not

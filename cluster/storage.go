@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/cluster/disk"
+	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -108,7 +109,7 @@ func (s *Storage) deletePolicies(ctx context.Context, topic uint64) error {
 
 // enforce periodically deletes the records that retention policies do not keep, until ctx ends.
 func (s *Storage) enforce(ctx context.Context) {
-	for range every(ctx, retentionEvery) {
+	for range tick.Every(ctx, retentionEvery) {
 		if len(s.shards.metaDocs(retentionPrefix)) == 0 {
 			continue
 		}

@@ -1,4 +1,4 @@
-package cluster
+package control
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ import (
 // attempts fail, and is over by then.
 const obstaclePatience = 2 * time.Second
 
-// obstacleLife is how long a failure is reported without another attempt. It is longer than any attempt takes.
+// obstacleLife is how long a failure is listed after the last attempt. It is longer than any attempt takes.
 const obstacleLife = time.Minute
 
 // The tasks of the control loops, as the status names them.
@@ -22,17 +22,14 @@ const (
 	taskReplicas = "change the replicas"
 	taskPlace    = "distribute the shards over the nodes"
 	taskMembers  = "complete a change of members"
-	taskFill     = "move data to a new shard"
+	TaskFill     = "move data to a new shard"
 	taskCleanUp  = "remove data that has moved"
-	taskCatchUp  = "catch up with the other nodes"
-	taskCopy     = "receive a copy"
-	taskTopics   = "complete changes of topics"
 )
 
-// obstacles records why the control loops of this node cannot proceed. Each loop reports the result of every attempt,
+// Obstacles records why the background loops of a node cannot proceed. Each loop reports the result of every attempt,
 // and reports success when it has nothing to do. It is safe for concurrent use.
-type obstacles struct {
-	logger *slog.Logger
+type Obstacles struct {
+	Logger *slog.Logger
 
 	mu  sync.Mutex
 	all map[obstacleKey]*obstacle
@@ -50,8 +47,9 @@ type obstacle struct {
 	logged time.Time
 }
 
-// report records the result of an attempt. A lasting failure is logged once a minute.
-func (o *obstacles) report(task string, shard uint64, err error) {
+// Report records the result of an attempt. The first failure in a row is logged at the debug level, and a lasting one
+// as a warning once a minute. task completes the sentence "cannot ... yet".
+func (o *Obstacles) Report(task string, shard uint64, err error) {
 	key, now := obstacleKey{task, shard}, time.Now()
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -66,16 +64,17 @@ func (o *obstacles) report(task string, shard uint64, err error) {
 		}
 		one = &obstacle{since: now}
 		o.all[key] = one
+		o.Logger.Debug("an attempt to "+task+" has failed", "shard", shard, "error", err)
 	}
 	one.reason, one.last = err.Error(), now
 	if now.Sub(one.since) >= obstaclePatience && now.Sub(one.logged) >= time.Minute {
 		one.logged = now
-		o.logger.Warn("cannot "+task+" yet", "shard", shard, "error", err)
+		o.Logger.Warn("cannot "+task+" yet", "shard", shard, "error", err)
 	}
 }
 
-// list returns the failures that have lasted for obstaclePatience, sorted by shard and task.
-func (o *obstacles) list() (all []bus.Obstacle) {
+// List returns the failures that have lasted for obstaclePatience, sorted by shard and task.
+func (o *Obstacles) List() (all []bus.Obstacle) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for key, one := range o.all {

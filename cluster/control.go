@@ -1,0 +1,187 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+
+	"leat/cluster/control"
+	"leat/cluster/disk"
+	"leat/cluster/host"
+	"leat/cluster/membership"
+	"leat/cluster/proposal"
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+// view implements control.View.
+type view struct{ node *Node }
+
+func (v view) List() control.List   { return v.node.peers.list() }
+func (v view) Ready() bool          { return v.node.life.isReady() }
+func (v view) Unreachable() string  { return v.node.peers.unreachable() }
+func (v view) DataShards() []uint64 { return v.node.Documents.DataShards() }
+
+func (v view) Shard(id uint64) control.Shard {
+	s := v.node.shards.find(id)
+	if s == nil {
+		return control.Shard{}
+	}
+	lead := s.leader.Load()
+	return control.Shard{
+		Leader: lead.id, Term: lead.term, Own: s.replica,
+		Down: s.isDown(), Open: v.node.peers.isOpen(s), Pinned: s.pinned.Load() != 0,
+	}
+}
+
+func (v view) SizeBytes(shard uint64) int64 {
+	s := v.node.shards.of(shard)
+	if s.isHere() {
+		return s.store.Moves().SizeBytes()
+	}
+	if status := v.node.peers.leaderStatus(s); status != nil {
+		return status.Sizes[shard]
+	}
+	return 0
+}
+
+func (v view) Member(id uint64) control.Member {
+	n := v.node
+	if id == n.identity.ReplicaID {
+		return reachableMember(n.disk.State(), n.disk.Short(), n.backups.inProgress())
+	}
+	other := n.peers.members().others[id]
+	if other == nil {
+		return control.Member{}
+	}
+	if status := other.status.Load(); status != nil {
+		m := reachableMember(status.Disk, status.Short, status.Backups)
+		m.Release02 = status.Settled == nil
+		return m
+	}
+	since, after := other.silent.Load(), n.config.ReplaceAfter
+	return control.Member{Lost: after > 0 && since != nil && time.Since(*since) > after}
+}
+
+func reachableMember(d bus.Disk, full bool, backups int) control.Member {
+	room := max(0, d.Free-d.Reserve)
+	if d.Total == 0 { // it cannot measure its disk
+		room = math.MaxInt64
+	}
+	return control.Member{Reachable: true, Full: full, Tight: disk.Spare(d) == 0, RoomBytes: room, InBackup: backups > 0}
+}
+
+func (v view) Replica(member, shard uint64) (r control.Replica) {
+	p, s := v.node.peers, v.node.shards.find(shard)
+	if member == p.identity.ReplicaID && s != nil {
+		if !s.isHere() {
+			return control.Replica{Damaged: true} // this node has not opened the shard yet
+		}
+		return control.Replica{Open: true, Applied: s.store.Applied(), Damaged: s.kept.repairs.IsDamaged()}
+	}
+	if status := p.status(member); status != nil {
+		r.Applied, r.Open = status.Applied[shard]
+		r.CaughtUp = s != nil && p.hasCaughtUp(member, s)
+		r.Damaged, r.Settled = slices.Contains(status.Damaged, shard), status.Settled[shard]
+	}
+	return r
+}
+
+func (v view) Poll(ctx context.Context, member uint64) bool {
+	other := v.node.peers.members().others[member]
+	return other != nil && v.node.peers.ask(ctx, other) == nil
+}
+
+// raftGroups implements control.Raft.
+type raftGroups struct{ node *Node }
+
+func (g raftGroups) Replicas(ctx context.Context, shard uint64) (votes map[uint64]bool, err error) {
+	m, err := g.node.host.SyncGetShardMembership(ctx, shard)
+	if err != nil {
+		return nil, host.RequestError(err)
+	}
+	votes = make(map[uint64]bool)
+	for replica := range m.Nodes {
+		votes[replica] = true
+	}
+	for replica := range m.NonVotings {
+		votes[replica] = false
+	}
+	return votes, nil
+}
+
+func (g raftGroups) Add(ctx context.Context, shard, replica uint64, node string) error {
+	if err := g.preferSnapshot(ctx, shard); err != nil && !errors.Is(err, dragonboat.ErrRejected) {
+		g.node.config.Logger.Warn("a new replica gets the raft log instead of a snapshot", "shard", shard, "error", err)
+	}
+	return host.RequestError(g.node.host.SyncRequestAddNonVoting(ctx, shard, replica, node, 0))
+}
+
+// snapshotBytes is the size of a shard from which a new replica always begins with a snapshot.
+const snapshotBytes = 4 << 20
+
+// preferSnapshot removes the first entry of a shard's raft log, so that a new replica gets a snapshot, whose rate is
+// limited. Otherwise raft would read and send the whole log at full speed, and delay the writes of clients.
+func (g raftGroups) preferSnapshot(ctx context.Context, shard uint64) error {
+	reader, err := g.node.host.GetLogReader(shard)
+	if err != nil || g.node.shards.store(shard).Moves().SizeBytes() < snapshotBytes {
+		return err
+	}
+	if first, _ := reader.GetRange(); first == 1 {
+		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: 1}
+		_, err = g.node.host.SyncRequestSnapshot(ctx, shard, option)
+	}
+	return err
+}
+
+func (g raftGroups) Promote(ctx context.Context, shard, replica uint64, node string) error {
+	return host.RequestError(g.node.host.SyncRequestAddReplica(ctx, shard, replica, node, 0))
+}
+
+func (g raftGroups) Remove(ctx context.Context, shard, replica uint64) error {
+	return host.RequestError(g.node.host.SyncRequestDeleteReplica(ctx, shard, replica, 0))
+}
+
+func (g raftGroups) Transfer(shard, replica uint64) error {
+	return g.node.host.RequestLeaderTransfer(shard, replica)
+}
+
+// memberStore implements control.Store with a document of the metadata shard. If another node leads that shard, a
+// write is forwarded or refused like the other writes of its Admin.
+type memberStore struct{ *Admin }
+
+func (s memberStore) Read(ctx context.Context) (list membership.List, version uint64, err error) {
+	if s.peers.network == nil {
+		return list, 0, fault.New(fault.Conflict, "not_clustered",
+			"This node runs alone: a cluster is started with a list of nodes")
+	}
+	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
+		return list, 0, err
+	}
+	defer s.peers.refresh()
+	return s.peers.stored()
+}
+
+// Write also writes when the disk is full, because the change may add a node with free space.
+func (s memberStore) Write(ctx context.Context, l *membership.List, version uint64) error {
+	value, err := json.Marshal(l)
+	if err != nil {
+		return fmt.Errorf("encode the list of members: %w", err)
+	}
+	defer s.peers.refresh()
+	_, err = s.documents.transact(ctx, bus.Txn{
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: membership.DocumentKey, Version: version},
+		Puts: []bus.Doc{{Key: membership.DocumentKey, Value: value}},
+	}, false)
+	return err
+}
+
+func (s memberStore) CanGrow(ctx context.Context) error {
+	return s.commands.everywhere(ctx, proposal.KindSwitch)
+}

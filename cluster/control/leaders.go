@@ -1,0 +1,156 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"leat/cluster/internal/tick"
+	"leat/cluster/membership"
+	"leat/cluster/placement"
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+const (
+	// rebalanceEvery is the interval at which a node checks whether it is the preferred leader of its shards.
+	rebalanceEvery = 500 * time.Millisecond
+	// transferPause is the minimum time between two transfers of a shard's leadership.
+	transferPause = 10 * time.Second
+)
+
+// Rebalance transfers the leadership of shards from this node to their preferred leaders, until ctx ends.
+func (c *Controller) Rebalance(ctx context.Context) {
+	moved := make(map[uint64]time.Time)
+	for range tick.Every(ctx, rebalanceEvery) {
+		for _, shard := range c.shards() {
+			if time.Since(moved[shard]) >= transferPause && c.rebalance(ctx, shard) {
+				moved[shard] = time.Now()
+			}
+		}
+	}
+}
+
+// rebalance starts to transfer the leadership of a shard from this node if another one is preferred, and reports
+// whether it did.
+func (c *Controller) rebalance(ctx context.Context, shard uint64) bool {
+	s := c.View.Shard(shard)
+	if !c.View.Ready() || s.Leader != c.Self {
+		return false
+	}
+	full, damaged := c.View.Member(c.Self).Full, c.View.Replica(c.Self, shard).Damaged
+	if s.Pinned && !full && !damaged {
+		return false
+	}
+	// Ask the node first: if its disk has become full since the last poll, it would only transfer the leadership back.
+	to := c.Preferred(shard)
+	if to == c.Self || !c.View.Poll(ctx, to) || c.Preferred(shard) != to || !c.View.Replica(to, shard).CaughtUp {
+		return false
+	}
+	if full {
+		c.Logger.Warn("the disk is almost full: another node is to lead a shard", "shard", shard, "node", c.name(to))
+	}
+	if damaged {
+		c.Logger.Warn("records are damaged here: another node is to lead the shard", "shard", shard, "node", c.name(to))
+	}
+	c.Transfer(shard, to)
+	return true
+}
+
+// Preferred returns the member that should lead a shard. It is one of the Candidates, chosen so that each of them leads
+// as many shards as the others. If there are no candidates, it is this node, so that nothing moves.
+func (c *Controller) Preferred(shard uint64) uint64 {
+	m := c.View.List()
+	if m.Placements != nil && shard != bus.MetaShard {
+		var candidates [][]uint64
+		for i, id := range c.View.DataShards() {
+			able, _ := c.Candidates(m, id)
+			slices.SortFunc(able, func(a, b uint64) int { return m.Rank(a, i) - m.Rank(b, i) })
+			candidates = append(candidates, able)
+		}
+		return cmp.Or(placement.Leaders(candidates)[shard-membership.FirstDataShard], c.Self)
+	}
+	able, all := c.Candidates(m, shard)
+	if len(able) == 0 {
+		return c.Self // although this node may be leaving the cluster
+	}
+	// Round-robin, so that the other shards do not move while one of the nodes cannot be the leader. The first node
+	// differs between the metadata shard and the first data shard.
+	for i := int(shard - bus.MetaShard); ; i++ {
+		if member := all[i%len(all)]; slices.Contains(able, member) {
+			return member
+		}
+	}
+}
+
+// Candidates returns the members with the highest priority among those that are able to lead a shard. equal has all
+// voters of that priority, also those that are unreachable, full or damaged.
+func (c *Controller) Candidates(m List, shard uint64) (able, equal []uint64) {
+	priority := 0
+	for _, member := range m.VotersByPriority(shard) {
+		id := member.ReplicaID
+		state := c.View.Member(id)
+		can := state.Reachable && !state.Full && !c.View.Replica(id, shard).Damaged
+		if can && len(able) == 0 {
+			priority = member.Priority
+			equal = slices.DeleteFunc(equal, func(id uint64) bool { return m.Replica(id).Priority != priority })
+		}
+		if len(able) > 0 && member.Priority != priority {
+			break
+		}
+		equal = append(equal, id)
+		if can {
+			able = append(able, id)
+		}
+	}
+	return able, equal
+}
+
+// CheckLeader returns an error if another member cannot become the leader of a shard.
+func (c *Controller) CheckLeader(shard, member uint64) error {
+	if !c.View.Replica(member, shard).CaughtUp || !c.View.List().mayLead(member, shard) {
+		return fault.New(fault.Unavailable, "not_ready",
+			"node %q is not reachable, or too far behind to lead shard %d", c.name(member), shard)
+	}
+	if c.View.Member(member).Full && !c.View.Member(c.Self).Full {
+		return fault.New(fault.Unavailable, "not_ready",
+			"the disk of node %q is almost full: it would refuse writes to shard %d", c.name(member), shard)
+	}
+	return nil
+}
+
+// mayLead reports whether a member votes in a shard and is neither joining nor leaving.
+func (m List) mayLead(member, shard uint64) bool {
+	one := m.Replica(member)
+	return one != nil && one.State == membership.Voting && m.Votes(member, shard)
+}
+
+// Transfer starts to transfer the leadership of a shard from this node to another member. It does not wait.
+func (c *Controller) Transfer(shard, to uint64) {
+	replica, keeps := c.View.List().ReplicaIn(to, shard)
+	if !keeps {
+		return // the member list has changed meanwhile
+	}
+	if err := c.Raft.Transfer(shard, replica); err != nil {
+		c.Logger.Warn("the leader of a shard could not be moved", "shard", shard, "to", c.name(to), "error", err)
+	}
+}
+
+// StepDown starts to transfer the leadership of a shard to the reachable voter that has applied the most entries. It
+// returns false if there is none. Ties are broken at random, so that one node does not get all shards.
+func (c *Controller) StepDown(shard uint64) bool {
+	var to, most uint64
+	m := c.View.List()
+	for _, i := range rand.Perm(len(m.Members)) {
+		id := m.Members[i].ReplicaID
+		if r := c.View.Replica(id, shard); id != c.Self && m.mayLead(id, shard) && r.Open && (to == 0 || r.Applied > most) {
+			to, most = id, r.Applied
+		}
+	}
+	if to != 0 {
+		c.Transfer(shard, to)
+	}
+	return to != 0
+}

@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/cluster/internal/raftfault"
+	"leat/internal/fault"
+)
+
+// handOverTimeout is how long a node that shuts down waits until other nodes are the leaders of its shards, if HandOver
+// was not called before.
+const handOverTimeout = 1500 * time.Millisecond
+
+// transfer makes a node the leader of a shard and waits until it is. The node remains the leader until it stops or
+// fails, regardless of the priorities.
+func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64) error {
+	s := l.shards.find(shard)
+	if s == nil {
+		return fault.New(fault.NotFound, "not_found", "There is no shard %d", shard)
+	}
+	if other := l.peers.members().others[replica]; other != nil && s.leads() {
+		_ = l.peers.ask(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
+	}
+	for ; ; s = l.shards.of(shard) {
+		lead := s.leader.Load()
+		switch {
+		case lead.id == replica:
+			if local, ok := s.local(); ok && lead.id == s.self {
+				local.pin()
+			}
+			return nil
+		case lead.id == s.self:
+			if err := l.control.CheckLeader(shard, replica); err != nil {
+				return err
+			}
+			if err := l.peers.network.Call(ctx, l.peers.name(replica), "Keep", shard, new(int)); err != nil {
+				return fault.New(fault.Unavailable, "not_ready", "node %q does not answer: %w", l.peers.name(replica), err)
+			}
+			l.control.Transfer(shard, replica)
+		case lead.id != 0 && !r.forwards:
+			return r.notLeader(lead.id)
+		case lead.id != 0:
+			if err := r.forwardTransfer(ctx, lead.id, shard, replica); fault.KindOf(err) != fault.NotLeader {
+				return err
+			}
+		}
+		select {
+		case <-lead.changed:
+		case <-time.After(pollEvery):
+		case <-ctx.Done():
+			return fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
+				"shard %d has not moved to %q in time", shard, l.peers.name(replica))
+		}
+	}
+}
+
+// handOver transfers the leadership of all shards from this node to others. It returns when this is done, when no other
+// node can be the leader, or when ctx ends.
+func (l *Leaders) handOver(ctx context.Context) {
+	if l.peers.network == nil || !slices.ContainsFunc(l.shards.all(), (*shard).leads) {
+		return
+	}
+	asked := make(chan struct{})
+	go func() {
+		defer close(asked)
+		var asking sync.WaitGroup
+		for _, other := range l.peers.members().others {
+			asking.Go(func() { _ = l.peers.ask(ctx, other) }) // ask logs the error
+		}
+		asking.Wait()
+	}()
+	select {
+	case <-asked:
+	case <-time.After(pollEvery): // do not wait longer: the status from the last poll is recent enough
+	}
+	var leaving sync.WaitGroup
+	for _, s := range l.shards.here() {
+		leaving.Go(func() { l.giveUp(ctx, s.shard) })
+	}
+	leaving.Wait()
+	<-asked
+}
+
+// giveUp transfers the leadership of one shard. It returns under the same conditions as handOver.
+func (l *Leaders) giveUp(ctx context.Context, s *shard) {
+	for ctx.Err() == nil {
+		lead := s.leader.Load()
+		if lead.id != 0 && lead.id != s.self {
+			return
+		}
+		if lead.id == s.self && !l.control.StepDown(s.id) {
+			return
+		}
+		select {
+		case <-lead.changed:
+		case <-time.After(pollEvery):
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"sync"
+
+	"github.com/lni/dragonboat/v4"
+
+	"leat/cluster/control"
+	"leat/cluster/fsm"
+	"leat/cluster/host"
+	"leat/log/bus"
+)
+
+// followMembers applies changes of the member list until ctx ends: it opens and removes replicas of data shards.
+func (n *Node) followMembers(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	var cleaned bool
+	open := func(m *members) {
+		err := n.keepShards(ctx, m, &running)
+		if err == nil && !cleaned {
+			err, cleaned = n.removeLeftovers(), true
+		}
+		if err != nil && ctx.Err() == nil {
+			n.life.fail(err)
+		}
+	}
+	polled := func() {
+		for _, s := range n.shards.all() {
+			s.clock.CatchUp()
+		}
+		n.comparison.check(ctx)
+	}
+	n.peers.follow(ctx, open, polled, n.life.fail)
+}
+
+// keepShards opens the replicas that this node is to keep according to the list, and removes the data of those that
+// were removed from their shards. It starts tasks in running, which end with ctx.
+func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGroup) error {
+	for len(n.shards.data()) < n.shards.named+len(m.Shards) {
+		n.shards.add(n.absentShard(bus.MetaShard + uint64(len(n.shards.all()))))
+	}
+	for i, s := range n.shards.data() {
+		replica, keeps := m.ReplicaOf(s.self, i)
+		switch {
+		case s.isHere() && replica != s.replica:
+			if s.leads() {
+				continue // another node has to lead first
+			}
+			s.contents.SetLacking(true)
+			// Raft closes the state machine of a removed replica, unless it has not learnt of its removal. The list
+			// gives a member a new replica only after the old one has been removed.
+			if !keeps && !s.store.Closed() && !n.peers.hasSettled(s.id, m.version) {
+				continue
+			}
+			n.shards.put(n.absentShard(s.id))
+			if err := n.removeReplica(ctx, s.kept); err != nil && ctx.Err() == nil {
+				n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.id, "error", err)
+			}
+		case keeps && !s.isHere():
+			s, err := n.openShard(&m.List, s.id)
+			if err != nil {
+				return err
+			}
+			s.use(n.host)
+			n.shards.put(s)
+			running.Go(func() { n.runShard(ctx, s) })
+			running.Go(func() {
+				if err := n.awaitLeader(ctx, s); err != nil && ctx.Err() == nil {
+					n.config.Logger.Error("a new replica cannot catch up", "shard", s.id, "error", err)
+				}
+			})
+			if err := n.startShard(s.kept, m.Shards); err != nil {
+				return err
+			}
+			n.config.Logger.Info("this node keeps another shard", "shard", s.id)
+		}
+	}
+	return nil
+}
+
+// removeReplica removes the data of a replica that raft has removed from its shard.
+func (n *Node) removeReplica(ctx context.Context, s *localShard) error {
+	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
+	defer cancel()
+	if err := n.host.StopReplica(s.id, s.replica); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
+		return fmt.Errorf("stop the replica of shard %d: %w", s.id, host.RequestError(err))
+	}
+	if err := n.host.SyncRemoveData(ctx, s.id, s.replica); err != nil {
+		return fmt.Errorf("remove the raft log of shard %d: %w", s.id, host.RequestError(err))
+	}
+	s.machine.AfterSnapshots(func() { // a backup may still read the files
+		if err := s.machine.Remove(); err != nil {
+			n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.id, "error", err)
+		}
+	})
+	n.config.Logger.Info("this node has given up a shard", "shard", s.id)
+	return nil
+}
+
+// hasSettled reports whether the leader of a shard has said that its replicas match this version of the list, or a
+// later one.
+func (p *peers) hasSettled(shard, version uint64) bool {
+	for _, other := range p.members().others {
+		if status := other.status.Load(); status != nil && status.Settled[shard] >= version {
+			return true
+		}
+	}
+	return false
+}
+
+// removeLeftovers removes what is left of replicas that this node has given up. A crash may have interrupted that.
+func (n *Node) removeLeftovers() error {
+	stored, err := n.raftLog.DB().ListNodeInfo()
+	if err != nil {
+		return err
+	}
+	kept := make(map[string]bool)
+	for _, s := range n.shards.here() {
+		kept[filepath.Base(n.replicaDir(s.id, s.replica))] = true
+	}
+	for _, r := range stored {
+		if s := n.shards.findHere(r.ShardID); s != nil && s.replica == r.ReplicaID {
+			continue
+		}
+		if err := n.host.RemoveData(r.ShardID, r.ReplicaID); err != nil {
+			return fmt.Errorf("remove the raft log of shard %d: %w", r.ShardID, err)
+		}
+	}
+	names, err := n.files.List(filepath.Join(n.config.Dir, "shards"))
+	for _, name := range names {
+		if !kept[name] && err == nil {
+			err = fsm.New(fsm.Config{Dir: filepath.Join(n.config.Dir, "shards", name), FS: n.files}).Remove()
+		}
+	}
+	return err
+}
