@@ -4,33 +4,17 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"leat/cluster/backup"
-	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/tick"
-	"leat/cluster/proposal"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
 
 const (
-	// firstHold is the maximum time for which the first attempt at a cut stops the shards from proposing. It also applies
-	// if the node that makes the backup fails. Where the disks or the network are too slow for that, each further attempt
-	// gets as much again, up to longestHold, which is below the timeout of a client's write.
-	firstHold, longestHold = time.Second, 3 * time.Second
-	// cutPause is the time between two attempts to cut all shards at the same point in time.
-	cutPause = 100 * time.Millisecond
-	// cutTimeout limits all attempts together, and the other steps of a backup that need a majority. None of them takes
-	// longer for more records.
-	cutTimeout = 10 * time.Second
 	// writePatience is how long a backup is kept until its download begins. A server does not begin one whose client has
 	// gone meanwhile.
 	writePatience = 2 * time.Minute
@@ -118,16 +102,6 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 	return head, cut, b.remember(b.life, head.ID, now)
 }
 
-// checkBackup returns an error if a reachable node has release 0.1, which cannot mark its shards.
-func (p *peers) checkBackup() error {
-	for _, other := range p.members().others {
-		if status := other.status.Load(); status != nil && status.Commands == 0 {
-			return fault.New(fault.Unavailable, "not_ready", "Node %q has a version without backups: update it first", other.ID)
-		}
-	}
-	return nil
-}
-
 // past is the document about a backup, which the cluster keeps so that an incremental backup can continue it. The log
 // time of a shard never goes back, so all records that were appended after the backup have the log time of the backup
 // or a later one.
@@ -197,204 +171,4 @@ func (y *yielding) Write(p []byte) (int, error) {
 	}
 	y.resumed = time.Now()
 	return n, err
-}
-
-// release releases cuts, of which some may be nil. Other nodes may not answer, so it calls them all at once.
-func release(cut []backup.Cut) {
-	var releasing sync.WaitGroup
-	for _, s := range cut {
-		if s != nil {
-			releasing.Go(s.Release)
-		}
-	}
-	releasing.Wait()
-}
-
-// cut makes a snapshot of every shard, all at the same point in time.
-//
-// Invariant: there was a point in time at which every shard had committed exactly the contents of its snapshot. So data
-// that spans several shards is consistent (a query and its source, a sink and its topic), as after a power cut of all
-// nodes.
-//
-// cut first proposes a mark, an empty entry, in every shard. Once all marks are committed, it makes the snapshots, and
-// then proposes a second mark in every shard. If the second mark directly follows the first one in every raft log, no
-// shard has committed anything while the snapshots were made. For these milliseconds the leaders hold back other
-// proposals. That makes success likely but does not guarantee it: after a change of leaders, other entries may lie
-// between the marks. Then cut tries again, for up to cutTimeout.
-func (b *backupRun) cut() ([]backup.Cut, error) {
-	ctx, cancel := context.WithTimeout(b.life, cutTimeout)
-	defer cancel()
-	for hold := firstHold; ctx.Err() == nil; {
-		var cut []backup.Cut
-		shards, pause := b.shards.all(), cutPause // between two attempts, shards may be added and replicas may move
-		err := b.shards.confirmAll(ctx, shards)   // before the leaders hold back proposals, which shortens that time
-		if err == nil {
-			began := time.Now()
-			if cut, err = b.tryCut(ctx, shards, hold); time.Since(began) >= hold {
-				hold, pause = min(hold+firstHold, longestHold), firstHold
-			}
-		}
-		if cut != nil || err != nil && fault.KindOf(err) != fault.Unavailable && fault.KindOf(err) != fault.Timeout {
-			return cut, err
-		}
-		_ = tick.Sleep(ctx, pause) // let the leaders propose what they have held back
-	}
-	return nil, raftfault.NoQuorum(errUnsteady)
-}
-
-var errUnsteady = errors.New("the shards change their leaders, or a node does not answer")
-
-// confirmAll confirms several shards at once.
-func (s *shards) confirmAll(ctx context.Context, all []*shard) error {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	var confirming errgroup.Group
-	for _, one := range all {
-		confirming.Go(func() error { return s.confirmShard(ctx, one.id) })
-	}
-	return confirming.Wait()
-}
-
-// tryCut makes one attempt at a cut, which takes at most hold. It fails with Unavailable if a shard has committed other
-// entries between the marks, or if the cluster has more shards than the given ones.
-func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Duration) (cut []backup.Cut, err error) {
-	ctx, cancel := context.WithTimeout(ctx, hold)
-	defer cancel()
-	first, err := b.markAll(ctx, shards, hold)
-	if err == nil {
-		cut, err = b.snapshots(ctx, shards, first)
-	}
-	second, markErr := b.markAll(ctx, shards, 0)
-	if err = errors.Join(err, markErr); err == nil {
-		for i := range first {
-			if second[i] != first[i]+1 || cut[i].Index() != first[i] {
-				err = raftfault.NoQuorum(errUnsteady)
-			}
-		}
-	}
-	if err == nil {
-		err = b.checkComplete(shards)
-	}
-	if err != nil {
-		release(cut)
-		return nil, err
-	}
-	return cut, nil
-}
-
-// checkComplete returns an error unless the cluster has only these shards. Call it after the metadata shard has been
-// cut: partitions move only to shards that the member list has, so the topic table of the cut names no others.
-func (a *Admin) checkComplete(shards []*shard) error {
-	if !a.peers.config.clustered() { // a single node adds no shards
-		return nil
-	}
-	list, _, err := a.peers.stored()
-	if err == nil && 1+a.shards.named+len(list.Shards) > len(shards) {
-		err = raftfault.NoQuorum(errUnsteady)
-	}
-	return err
-}
-
-// snapshots makes a snapshot of every shard after its mark was applied: on this node, or on the leader if this node has
-// no replica or one that is still being copied. The caller has to release them, also after an error.
-func (b *backupRun) snapshots(ctx context.Context, shards []*shard, marks []uint64) ([]backup.Cut, error) {
-	cut := make([]backup.Cut, len(shards))
-	var cutting errgroup.Group
-	for i, s := range shards {
-		cutting.Go(func() (err error) {
-			if local, ok := s.local(); ok && (s.leads() || !s.isBehind()) {
-				cut[i], err = local.cut(ctx, marks[i])
-			} else {
-				cut[i], err = b.cutElsewhere(ctx, s, marks[i])
-			}
-			return err
-		})
-	}
-	return cut, cutting.Wait()
-}
-
-// cut makes a snapshot of the replica of this node once it has applied an entry.
-func (s *localShard) cut(ctx context.Context, index uint64) (backup.Cut, error) {
-	if !s.store.AwaitApplied(ctx, index) {
-		return nil, raftfault.NoQuorum(errUnsteady)
-	}
-	cut, err := s.machine.Cut()
-	if err != nil {
-		return nil, err
-	}
-	if err := s.repairs.CheckBackup(cut); err != nil {
-		cut.Release()
-		return nil, err
-	}
-	return cut, nil
-}
-
-// cutElsewhere has the leader of a shard make a snapshot and keep it for this backup.
-func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (backup.Cut, error) {
-	node, network := b.peers.name(s.leader.Load().id), b.peers.network
-	var made CutMade
-	place := Place{Shard: s.id, Index: index, TimeoutMs: timeoutMs(ctx)}
-	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
-		return nil, raftfault.NoQuorum(err)
-	}
-	if err := made.Refusal.err(); err != nil {
-		return nil, err
-	}
-	call := func(ctx context.Context, r backup.Request) (backup.Reply, error) {
-		var p CutPiece
-		if err := network.CallLarge(ctx, node, "ReadCut", &r, &p); err != nil {
-			return backup.Reply{}, raftfault.NoQuorum(fmt.Errorf("%w: %w", backup.ErrUnanswered, err))
-		}
-		return backup.Reply{Piece: p.Piece, SizeBytes: p.SizeBytes}, p.Refusal.err()
-	}
-	return backup.NewRemote(b.life, backup.Holder{
-		Node: node, ID: made.ID, Index: made.Index, LogTimeMs: made.LogTimeMs, SizeBytes: made.SizeBytes,
-		Renews: made.Renews, Call: call,
-	}, b.fail), nil
-}
-
-// markAll proposes a mark in every shard, through its leader, and returns the raft indexes of the marks.
-func (a *Admin) markAll(ctx context.Context, shards []*shard, hold time.Duration) ([]uint64, error) {
-	indexes := make([]uint64, len(shards))
-	var marking errgroup.Group
-	for i, s := range shards {
-		marking.Go(func() (err error) {
-			if lead := s.leader.Load().id; lead != s.self {
-				indexes[i], err = a.markElsewhere(ctx, lead, Mark{Shard: s.id, HoldMs: hold.Milliseconds()})
-				return err
-			}
-			indexes[i], err = s.mark(ctx, hold)
-			return err
-		})
-	}
-	return indexes, marking.Wait()
-}
-
-func (a *Admin) markElsewhere(ctx context.Context, leader uint64, m Mark) (uint64, error) {
-	if leader == 0 {
-		return 0, raftfault.NoQuorum(errNoLeader)
-	}
-	m.TimeoutMs = timeoutMs(ctx)
-	var done Marked
-	if err := a.peers.network.Call(ctx, a.peers.name(leader), "Mark", &m, &done); err != nil {
-		return 0, raftfault.NoQuorum(err)
-	}
-	return done.Index, done.Refusal.err()
-}
-
-// mark proposes a mark, an empty entry, in a shard whose leader is this node, and returns its raft index. If hold is
-// positive, the shard stops proposing other entries before the mark, until the next mark without hold or until that
-// time is over.
-func (s *shard) mark(ctx context.Context, hold time.Duration) (uint64, error) {
-	if hold > 0 {
-		if err := s.coalescer.Hold(ctx, hold); err != nil {
-			return 0, err
-		}
-	} else {
-		defer s.coalescer.Release()
-	}
-	p := proposal.EncodeTick(proposal.Begin(nil))
-	proposal.SetTime(p, s.clock.NowMs())
-	index, _, err := s.Propose(ctx, p)
-	return index, err
 }

@@ -103,7 +103,9 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
 	n.peers.obstacles, n.shards.peers = &control.Obstacles{Logger: config.Logger}, n.peers
 	n.peers.intake = &intake{peers: n.peers}
-	n.control = &control.Controller{View: view{n}, Raft: raftGroups{n}, Obstacles: n.peers.obstacles, Logger: config.Logger}
+	n.control = &control.Controller{
+		View: view{n}, Raft: raftGroups{n}, Obstacles: n.peers.obstacles, Logger: config.Logger,
+	}
 	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
 	n.Workers = &Workers{peers: n.peers, control: n.control}
 	moved := make(chan struct{})

@@ -97,16 +97,6 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}, w.Err
 }
 
-// producer returns a producer for the newest kind of command that all nodes support.
-func (c *commands) producer(ctx context.Context, p *bus.Producer) (*proposal.Producer, error) {
-	encoded := &proposal.Producer{ID: p.ID, Epoch: p.Epoch, Sequence: p.Sequence, Resumes: p.Resumes}
-	if c.everywhere(ctx, proposal.KindResumable) == nil {
-		return encoded, nil
-	}
-	encoded.Legacy = true
-	return encoded, c.everywhere(ctx, proposal.KindProduce)
-}
-
 // refusedAppend returns the error for the outcome of an append that changed nothing.
 func refusedAppend(code proposal.Code, a *bus.Append) error {
 	switch code {
@@ -128,16 +118,6 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 
 // Lone reports whether this node runs without a cluster, so that it receives every append.
 func (t *Topics) Lone() bool { return t.router.peers.network == nil }
-
-// ContinuesSinks reports whether all members are known to continue the sinks of queries by their positions.
-func (t *Topics) ContinuesSinks() bool {
-	for _, other := range t.router.peers.members().others {
-		if !other.continuesSinks.Load() {
-			return t.commands.recorded(proposal.KindCopy) // it may be about to join
-		}
-	}
-	return true
-}
 
 // CopiesRecords reports whether all members support bus.Copy.
 func (t *Topics) CopiesRecords(ctx context.Context) bool {

@@ -3,19 +3,15 @@ package cluster
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"leat/cluster/backup"
 	"leat/cluster/batch"
-	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/cluster/state"
 	"leat/internal/fault"
-	"leat/log/bus"
 )
 
 // service has the methods that other nodes call through package peer. The names of the methods and of the fields of
@@ -134,84 +130,6 @@ func (s *service) Await(p *Place, applied *bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	*applied = s.router.shards.store(p.Shard).AwaitApplied(ctx, p.Index)
-	return nil
-}
-
-// Status is the status that a node reports to the others.
-type Status struct {
-	Applied map[uint64]uint64 // raft index by shard
-	Digests map[uint64][]fsm.Digest
-	WallMs  int64 // wall clock, in ms since the Unix epoch
-	Short   bool  // the disk is almost full, so the node refuses writes to the shards whose leader it is
-	Lack    int64 // bytes that should be freed on the disk, 0 = none
-	// ContinuesSinks is true if the node uses the stored positions of query sinks to continue them. Nodes of version
-	// release 0.1 do not.
-	ContinuesSinks bool
-	Disk           bus.Disk
-	Commands       uint8    // highest kind of command that the node supports; 0 for nodes of release 0.1
-	Damaged        []uint64 // shards with damaged records
-	Services       map[string]string
-	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
-	// replicas of the shard match. Nodes of release 0.2 do not report them.
-	Leads, Settled map[uint64]uint64
-	Program        string            // see Config
-	Replicas       int               // the same
-	Numbers        map[uint64]uint64 // of its replicas in raft, by shard
-	Sizes          map[uint64]int64  // in bytes, of the shards whose leader the node is
-	Arriving       bus.Arriving      // in the new shard whose leader the node is
-	// Nodes of release 0.3 and earlier do not report the following.
-	Follows   map[uint64]Leader   // of the shards that the node keeps and does not lead
-	Led       map[uint64]LedShard // the shards whose leader the node is
-	Obstacles []bus.Obstacle
-	Refusing  bool // the node takes no more entries or snapshots for lack of disk space, see intake
-	Backups   int  // see backups.inProgress
-
-	own      map[uint64]uint64 // Applied of the polling node at the same time
-	asked    time.Time         // when the status arrived, by the clock of the polling node
-	admitted atomic.Int64      // bytes that the polling node has admitted for that disk since then
-}
-
-// Leader is the leader of a shard in a raft term. Member is 0 if there is none.
-type Leader struct{ Member, Term uint64 }
-
-// LedShard is what the leader of a shard tells the nodes without a replica about it.
-type LedShard struct {
-	Checkpointed uint64
-	DocBytes     int64
-	Lag          map[uint64]int64 // raft entries that each reachable replica lacks, by member
-}
-
-// Stand returns the status of this node.
-func (s *service) Stand(_ int, status *Status) error {
-	if !s.life.serving.Load() || s.life.ending.Load() {
-		return errNotServing
-	}
-	shards, space, peers := s.router.shards, s.router.disk, s.router.peers
-	*status = Status{
-		Applied: shards.applied(), Digests: make(map[uint64][]fsm.Digest),
-		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
-		Disk:     space.State(),
-		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
-		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
-		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
-		Refusing: peers.intake.isRefusing(),
-	}
-	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
-	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
-	for _, shard := range shards.here() {
-		if lead := shard.leader.Load(); lead.id == shard.self {
-			status.Leads[shard.id], status.Settled[shard.id] = lead.term, s.leaders.control.Settled(shard.id)
-			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
-			own := shard.store.Status()
-			status.Led[shard.id] = LedShard{own.Checkpointed, own.DocBytes, peers.lags(peers.members(), shard.shard)}
-		} else {
-			status.Follows[shard.id] = Leader{lead.id, lead.term}
-		}
-		status.Digests[shard.id], status.Numbers[shard.id] = shard.machine.Digests(), shard.replica
-		if shard.repairs.IsDamaged() {
-			status.Damaged = append(status.Damaged, shard.id)
-		}
-	}
 	return nil
 }
 

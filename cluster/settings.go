@@ -169,15 +169,8 @@ func (t *Topics) CreateTopicWith(
 	if t.shards.topic(name) != nil {
 		return bus.Topic{}, errTopicExists(name)
 	}
-	if t.commands.everywhere(ctx, proposal.KindCreateWithDocs) != nil { // older nodes need two steps
-		topic, err := t.CreateHashedTopic(ctx, name, partitions, hash)
-		if err != nil {
-			return topic, err
-		}
-		return topic, t.storage.ChangeSettings(ctx, name, bus.AnyPartition, func(have *bus.TopicSettings) error {
-			*have = settings
-			return nil
-		})
+	if t.commands.everywhere(ctx, proposal.KindCreateWithDocs) != nil {
+		return t.createInTwoSteps(ctx, name, partitions, hash, settings)
 	}
 	if err := t.checkPartitions(int(partitions)); err != nil {
 		return bus.Topic{}, err
