@@ -20,7 +20,9 @@ import (
 	"leat/queries"
 	"leat/queries/browse"
 	"leat/queries/engine"
+	"leat/queries/results"
 	"leat/queries/spec"
+	"leat/queries/view"
 )
 
 // fakeTopics is a node of one process whose partitions are real logs in a
@@ -545,16 +547,16 @@ func (f *fakeQueries) Plan(ctx context.Context, name, format string) ([]byte, er
 	return []byte("source -> filter\n"), nil
 }
 
-func (f *fakeQueries) Results(name string, offset log.Offset, limit int) (queries.Rows, error) {
+func (f *fakeQueries) Results(name string, offset log.Offset, limit int) (results.Rows, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	q, err := f.get(name)
 	if err != nil {
-		return queries.Rows{}, err
+		return results.Rows{}, err
 	}
 	gone := max(0, q.trimmed-offset)
 	offset += gone
-	out := queries.Rows{Next: offset, Skipped: int64(gone), Run: strconv.Itoa(q.run), Watermark: q.watermark, Stopped: q.stopped}
+	out := results.Rows{Next: offset, Skipped: int64(gone), Run: strconv.Itoa(q.run), Watermark: q.watermark, Stopped: q.stopped}
 	if int(offset) < len(q.rows) {
 		out.Rows = append(out.Rows, q.rows[offset:min(int(offset)+limit, len(q.rows))]...)
 		out.Next += log.Offset(len(out.Rows))
@@ -620,28 +622,28 @@ func (f *fakeQueries) OpenWindows(_ context.Context, _ string, limit int) (queri
 	return queries.OpenRows{Rows: []json.RawMessage{row}, Truncated: limit == 1, Watermark: &watermark}, nil
 }
 
-func (f *fakeQueries) ViewInOrder(_ context.Context, name string, order queries.ViewOrder) (queries.ViewPage, error) {
+func (f *fakeQueries) ViewInOrder(_ context.Context, name string, order view.Order) (view.Page, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	q, err := f.get(name)
 	if err != nil {
-		return queries.ViewPage{}, err
+		return view.Page{}, err
 	}
-	page := queries.ViewPage{Rows: q.rows[:min(len(q.rows), order.Limit)]}
+	page := view.Page{Rows: q.rows[:min(len(q.rows), order.Limit)]}
 	if len(page.Rows) < len(q.rows) {
 		page.Next = order.By + "/" + order.After
 	}
 	return page, nil
 }
 
-func (f *fakeQueries) Late(_ string, offset log.Offset, _ int) (queries.Rows, error) {
+func (f *fakeQueries) Late(_ string, offset log.Offset, _ int) (results.Rows, error) {
 	row := `{"topic":"flights","partition":0,"offset":4,"event_time":5,"watermark":9,"window_start":0,"window_end":8,"value_b64":"e30="}`
-	return queries.Rows{Rows: []json.RawMessage{json.RawMessage(row)}, Next: offset + 1}, nil
+	return results.Rows{Rows: []json.RawMessage{json.RawMessage(row)}, Next: offset + 1}, nil
 }
 
-func (f *fakeQueries) DeadLetters(_ string, offset log.Offset, _ int) (queries.Rows, error) {
+func (f *fakeQueries) DeadLetters(_ string, offset log.Offset, _ int) (results.Rows, error) {
 	row := `{"topic":"flights","partition":0,"offset":7,"operator":"decode","reason":"not JSON","value_b64":"eA=="}`
-	return queries.Rows{Rows: []json.RawMessage{json.RawMessage(row)}, Next: offset + 1}, nil
+	return results.Rows{Rows: []json.RawMessage{json.RawMessage(row)}, Next: offset + 1}, nil
 }
 
 // fakeReadiness is ready while it holds nil.

@@ -8,13 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	"leat/api/access"
-	"leat/internal/testenv"
-	"leat/queries"
-
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+
+	"leat/api/access"
+	"leat/internal/testenv"
+	"leat/queries"
+	"leat/queries/monitor"
 )
 
 func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {
@@ -32,7 +33,7 @@ func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {
 func joined(q *fakeQuery) {
 	q.alter = func(status *queries.Status) {
 		status.StateBytes, status.LateBytes = 7, 11
-		status.Waiting = []queries.Wait{{Reason: "sink"}}
+		status.Waiting = []monitor.Wait{{Reason: "sink"}}
 		status.Sinks = []queries.SinkStatus{
 			{Log: "results", Kind: "kv", Name: "n", SinkProgress: queries.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
 		}

@@ -4,9 +4,10 @@ import (
 	"slices"
 	"strconv"
 
-	"leat/queries"
-
 	"github.com/prometheus/client_golang/prometheus"
+
+	"leat/queries"
+	"leat/queries/monitor"
 )
 
 const queryRows = "leat_query_rows_total"
@@ -60,8 +61,8 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 		} {
 			show(queryRows, prometheus.CounterValue, float64(n), q.Name, what)
 		}
-		for _, reason := range queries.WaitReasons() {
-			waits := slices.ContainsFunc(q.Waiting, func(w queries.Wait) bool { return w.Reason == reason })
+		for _, reason := range monitor.WaitReasons() {
+			waits := slices.ContainsFunc(q.Waiting, func(w monitor.Wait) bool { return w.Reason == reason })
 			gauge("leat_query_waiting", float64(oneIf(waits)), q.Name, reason)
 		}
 		for _, s := range q.Sinks {

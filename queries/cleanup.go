@@ -1,7 +1,6 @@
 package queries
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,33 +8,10 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/output"
 	"leat/queries/sink"
 )
-
-// cleanupRecord lists the data of a version of a query that is still to be deleted.
-type cleanupRecord struct {
-	ID    string `json:"id"`
-	Shard uint64 `json:"shard"`
-	// KV is the namespace of a sink, whose shard has the sink's progress. Older versions only read and write KVShard:
-	// that shard, or 0 if it is Shard.
-	KV      string `json:"kv,omitempty"`
-	KVShard uint64 `json:"kv_shard,omitempty"`
-}
-
-// putCleanup schedules the logs and the checkpoints of versions for deletion. Rows that they wrote to sinks are kept.
-func (c *ManagerConfig) putCleanup(t *bus.Txn, versions ...*storedQuery) {
-	for _, q := range versions {
-		left := cleanupRecord{ID: q.ID, Shard: q.Shard}
-		for i := range q.sinks {
-			if shard := q.sinks[i].ProgressShard(c.Spaces, q.Shard); shard != q.Shard {
-				left.KVShard = shard
-			}
-			left.KV = cmp.Or(q.sinks[i].Namespace, left.KV)
-		}
-		t.Puts = append(t.Puts, bus.Doc{Key: cleanupPrefix + q.ID, Value: bus.EncodeDoc(left)})
-	}
-}
 
 // logsOf returns the topics of all logs that a version may have.
 func logsOf(id string) []string { return append(output.Topics(id), output.View.Topic(id)) }
@@ -47,9 +23,9 @@ const cleanupTime = 5 * time.Second
 func (m *Manager) cleanUp(ctx context.Context, wanted map[string]bool) error {
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
-	left, failed := m.config.Docs.Docs(bus.MetaShard, cleanupPrefix)
+	left, failed := m.config.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
 	for _, doc := range left {
-		if wanted[strings.TrimPrefix(doc.Key, cleanupPrefix)] {
+		if wanted[strings.TrimPrefix(doc.Key, catalogue.CleanupPrefix)] {
 			continue // deleted in the meantime; the next call of cleanUp handles it
 		}
 		if err := m.cleanUpOne(ctx, doc); err != nil {
@@ -61,12 +37,12 @@ func (m *Manager) cleanUp(ctx context.Context, wanted map[string]bool) error {
 
 // cleanUpDiscarded deletes those logs of discarded versions that a sweep does not need, if this node ran them. Their
 // jobs must have been stopped.
-func (m *Manager) cleanUpDiscarded(ctx context.Context, list []*storedQuery) error {
+func (m *Manager) cleanUpDiscarded(ctx context.Context, list []*catalogue.Query) error {
 	var unused []string
 	for _, q := range list {
-		for _, v := range q.discarded {
+		for _, v := range q.Discarded {
 			for _, of := range []output.Log{output.State, output.Late, output.Dead} {
-				if _, exists := m.config.Topics.Topic(of.Topic(v.ID)); exists && m.config.leads(v.Shard) {
+				if _, exists := m.config.Topics.Topic(of.Topic(v.ID)); exists && m.config.node().Leads(v.Shard) {
 					unused = append(unused, of.Topic(v.ID))
 				}
 			}
@@ -98,12 +74,12 @@ func (m *Manager) deleteLogs(ctx context.Context, topics []string) error {
 // cleanUpOne deletes what remains of a query, if this node ran it: only then is it certain that
 // its job has stopped and creates nothing again. It may be repeated at any point.
 func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
-	left, err := bus.DecodeDoc[cleanupRecord](doc)
+	left, err := bus.DecodeDoc[catalogue.Cleanup](doc)
 	if err != nil {
 		return err
 	}
-	m.views.forget(left.ID)
-	if !m.config.leads(left.Shard) {
+	m.Forget(left.ID)
+	if !m.config.node().Leads(left.Shard) {
 		return nil
 	}
 	if err := m.deleteLogs(ctx, logsOf(left.ID)); err != nil {

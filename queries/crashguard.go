@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/supervisor"
 )
 
 // A query that crashes its node does so again after each restart, because it continues with the same records. In a
@@ -47,37 +49,15 @@ const (
 	turnTime = 30 * time.Second
 )
 
-// crashRecord is the part of a query's entry that counts the crashes since the query last caught up.
-type crashRecord struct {
-	Count int    `json:"count"`
-	ID    string `json:"id"`    // of the version that was catching up
-	Cause string `json:"cause"` // of the last crash
-	// Last means that no query had started after this one, which makes it the likeliest cause. It gets the first turn.
-	Last bool `json:"last,omitempty"`
-	// Paused means that the query is paused because of the crashes.
-	Paused bool `json:"paused,omitempty"`
-	// By is the owner name of the manager that counted the last crash, so that it does not count it twice.
-	By string `json:"by"`
-}
-
-// isolates reports whether a version has to start alone. c may be nil.
-func (c *crashRecord) isolates(id string) bool {
+// isolated reports whether a version has to start alone. c may be nil.
+func isolated(c *catalogue.Crashes, id string) bool {
 	return c != nil && c.ID == id && c.Count >= isolateAfter
 }
 
-// resumed returns the record for a query that is resumed. One more crash pauses it again. c may be nil.
-func (c *crashRecord) resumed() *crashRecord {
-	if c == nil {
-		return nil
-	}
-	next := *c
-	next.Paused = false
-	return &next
-}
-
-// describe adds the crashes to the status of a version. c may be nil.
-func (c *crashRecord) describe(s *Status, q *storedQuery) {
-	if !c.isolates(q.ID) && (c == nil || !c.Paused) {
+// describeCrashes adds the crashes to the status of a version.
+func describeCrashes(s *Status, q *catalogue.Query) {
+	c := q.Crashes
+	if !isolated(c, q.ID) && (c == nil || !c.Paused) {
 		return
 	}
 	what := fmt.Sprintf("a node crashed %d times in a row while the query was catching up, and the last time it %s",
@@ -93,7 +73,7 @@ func (c *crashRecord) describe(s *Status, q *storedQuery) {
 // crashGuard decides when the runs of a node start. It is safe for concurrent use.
 type crashGuard struct {
 	ManagerConfig
-	catalogue *catalogue
+	catalogue *catalogue.Catalogue
 	cause     string
 	suspects  []string      // IDs of the versions that were listed when the previous process crashed
 	counted   chan struct{} // closed once that crash is in the catalogue
@@ -103,8 +83,8 @@ type crashGuard struct {
 	lastStart time.Time
 }
 
-func newCrashGuard(c ManagerConfig, catalogue *catalogue) *crashGuard {
-	g := &crashGuard{ManagerConfig: c, catalogue: catalogue, counted: make(chan struct{})}
+func newCrashGuard(c ManagerConfig, queries *catalogue.Catalogue) *crashGuard {
+	g := &crashGuard{ManagerConfig: c, catalogue: queries, counted: make(chan struct{})}
 	if c.Crashes != nil {
 		g.cause, g.suspects = c.Crashes.Crash()
 	}
@@ -117,7 +97,7 @@ func (g *crashGuard) countCrash(ctx context.Context) {
 		return
 	}
 	counted := g.retry(ctx, func() error {
-		if err := g.catalogue.change(ctx, g.blame); err != nil {
+		if err := g.catalogue.Change(ctx, g.blame); err != nil {
 			return err
 		}
 		return g.Topics.Barrier(ctx, bus.MetaShard) // the runs that wait read the new counts
@@ -139,31 +119,25 @@ func (g *crashGuard) countCrash(ctx context.Context) {
 
 // retry calls try until it succeeds. It returns false if ctx ends first.
 func (g *crashGuard) retry(ctx context.Context, try func() error) bool {
-	for delay := firstRunBackoff; try() != nil; delay = min(2*delay, maxRunBackoff) {
-		if !g.sleep(ctx, delay) {
-			return false
-		}
-	}
-	return true
+	return g.node().Retry(ctx, supervisor.Attempts{
+		Name: "counting crashes",
+		Try:  func() (bool, error) { return false, try() },
+		Failed: func(err error, backoff time.Duration) time.Duration {
+			if backoff == supervisor.MaxBackoff { // earlier errors are usual while the cluster elects its leaders
+				g.Logger.Warn("queries: the count of crashes could not be stored, which is tried again", "err", err)
+			}
+			return backoff
+		},
+	}) == nil
 }
 
-// sleep returns false if ctx ends before the time has passed.
-func (g *crashGuard) sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-g.Clock.After(d):
-		return true
-	}
-}
-
-func (g *crashGuard) suspectedQueries() []*storedQuery {
-	all, _ := g.catalogue.all() // a query that cannot be decoded does not run
-	return slices.DeleteFunc(all, func(q *storedQuery) bool { return !slices.ContainsFunc(g.suspects, q.has) })
+func (g *crashGuard) suspectedQueries() []*catalogue.Query {
+	all, _ := g.catalogue.All() // a query that cannot be decoded does not run
+	return slices.DeleteFunc(all, func(q *catalogue.Query) bool { return !slices.ContainsFunc(g.suspects, q.Has) })
 }
 
 // blame adds the crash of the previous process to the entries of the suspects.
-func (g *crashGuard) blame(t *bus.Txn, _ *idSequence) (done bool, err error) {
+func (g *crashGuard) blame(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) {
 	t.Frees = true // a full disk must not keep the suspects from starting
 	suspected := g.suspectedQueries()
 	for _, q := range suspected {
@@ -171,19 +145,19 @@ func (g *crashGuard) blame(t *bus.Txn, _ *idSequence) (done bool, err error) {
 		if q.Paused || before != nil && before.By == g.Owner {
 			continue
 		}
-		c := crashRecord{Count: 1, Cause: g.cause, By: g.Owner}
-		if before != nil && q.has(before.ID) {
+		c := catalogue.Crashes{Count: 1, Cause: g.cause, By: g.Owner}
+		if before != nil && q.Has(before.ID) {
 			c.Count += before.Count
 		}
 		for i, id := range g.suspects {
-			if q.has(id) {
+			if q.Has(id) {
 				c.ID, c.Last = id, i == len(g.suspects)-1
 			}
 		}
 		c.Paused = c.Count >= pauseAfter && len(suspected) == 1 || c.Count >= pauseAllAfter
-		e := q.entry
+		e := q.Entry
 		e.Crashes, e.Paused = &c, c.Paused
-		if err := putEntry(t, e); err != nil {
+		if err := catalogue.Put(t, e); err != nil {
 			return true, err
 		}
 	}
@@ -203,8 +177,8 @@ func (g *crashGuard) watch(r *queryRun) {
 	close(r.admitted)
 	began := g.Clock.Now()
 	for caughtUp := false; !caughtUp; {
-		caughtUp = r.monitor.hasCaughtUp() || g.Clock.Now().Sub(began) >= trustAfter
-		if !g.sleep(r.ctx, settleTime) {
+		caughtUp = r.monitor.HasCaughtUp() || g.Clock.Now().Sub(began) >= trustAfter
+		if !g.node().Sleep(r.Context(), settleTime) {
 			return
 		}
 	}
@@ -212,8 +186,8 @@ func (g *crashGuard) watch(r *queryRun) {
 	for {
 		select {
 		case <-r.blamed: // possibly for an old crash, which another node has counted only now
-			g.retry(r.ctx, func() error { return g.acquit(r) })
-		case <-r.ctx.Done():
+			g.retry(r.Context(), func() error { return g.acquit(r) })
+		case <-r.Context().Done():
 			return
 		}
 	}
@@ -225,27 +199,27 @@ func (g *crashGuard) admit(r *queryRun) bool {
 	if slices.Contains(g.suspects, id) {
 		select {
 		case <-g.counted:
-		case <-r.ctx.Done():
+		case <-r.Context().Done():
 			return false
 		}
-		if q, err := g.catalogue.find(r.query.Name); err == nil {
+		if q, err := g.catalogue.Find(r.query.Name); err == nil {
 			if c = q.Crashes; q.Paused {
 				return false // reconcile stops the run
 			}
 		}
 	}
-	if !c.isolates(id) {
+	if !isolated(c, id) {
 		return g.list(id, 0)
 	}
 	wait := 2 * settleTime // lets the other queries go first
 	if c.Last {
 		wait = settleTime
 	}
-	for ; g.sleep(r.ctx, wait); wait = settleTime {
+	for ; g.node().Sleep(r.Context(), wait); wait = settleTime {
 		if g.list(id, turnTime<<min(c.Count-isolateAfter, 4)) {
 			return true
 		}
-		if !c.Last && !g.sleep(r.ctx, settleTime) {
+		if !c.Last && !g.node().Sleep(r.Context(), settleTime) {
 			break
 		}
 	}
@@ -277,24 +251,13 @@ func (g *crashGuard) unlist(r *queryRun) {
 
 // acquit removes the count of a run that has caught up.
 func (g *crashGuard) acquit(r *queryRun) error {
-	return g.catalogue.alter(r.ctx, "change", r.query.Name, func(t *bus.Txn, _ *idSequence, q *storedQuery) (bool, error) {
+	change := func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if q.Paused || q.Crashes == nil || q.Crashes.ID != r.query.ID {
 			return true, nil
 		}
-		e := q.entry
+		e := q.Entry
 		e.Crashes, t.Frees = nil, true
-		return false, putEntry(t, e)
-	})
-}
-
-// hasCaughtUp reports whether the job has once had nothing to read, or has ended, and each sink has written or failed.
-func (m *monitor) hasCaughtUp() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, s := range m.sinks {
-		if s.err == nil {
-			return false
-		}
+		return false, catalogue.Put(t, e)
 	}
-	return m.rested || m.ended
+	return g.catalogue.Alter(r.Context(), "change", r.query.Name, change)
 }

@@ -181,7 +181,7 @@ func TestResumeAfterCrashes(t *testing.T) {
 		c.harmless = true
 		m, _ = c.runUntilUp()
 		defer m.stop()
-		q, _ := m.catalogue.find("q0")
+		q, _ := m.catalogue.Find("q0")
 		if s := m.status("q0"); s.State != stateRunning || s.Rows.Out != 1 || s.Error != "" || q.Crashes != nil {
 			t.Errorf("%s with %d rows, %q, %+v", s.State, s.Rows.Out, s.Error, q.Crashes)
 		}
@@ -196,7 +196,7 @@ func TestOtherCrashesPauseNothing(t *testing.T) {
 		c := newCrashingCluster(t, 2, "slow_1s")
 		for range 2 * pauseAllAfter {
 			m, log, _ := c.start(0, true)
-			q, _ := m.catalogue.find("q0")
+			q, _ := m.catalogue.Find("q0")
 			c.logs[1] = []string{q.ID}
 			time.Sleep(5 * time.Second)
 			follower, _, _ := c.start(1, false)

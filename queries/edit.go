@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -25,11 +26,11 @@ func (m *Manager) Edit(
 		return m.sentAgain(ctx, resendEdit, body, err)
 	}
 	ended := false
-	err = m.catalogue.alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *idSequence, q *storedQuery) (bool, error) {
-		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.rebuild == nil {
+	err = m.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if existing = len(spec.ChangedMembers(q.Spec, text)) == 0; existing && q.Rebuild == nil {
 			return putText(t, q, body)
 		}
-		e, err := m.config.withoutRebuild(t, q)
+		e, err := m.withoutRebuild(t, q)
 		if err == nil && !existing {
 			err = m.edit(ctx, q, &e, text)
 		}
@@ -37,8 +38,8 @@ func (m *Manager) Edit(
 			return true, err
 		}
 		e.Text = writtenText(body)
-		ended = !existing && q.rebuild != nil
-		return false, putEntry(t, e)
+		ended = !existing && q.Rebuild != nil
+		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
 		return "", nil, false, err
@@ -51,9 +52,9 @@ func (m *Manager) Edit(
 
 // putText stores another text of the current spec of a query, or of the one that is to replace it. done is true if the
 // text is the same.
-func putText(t *bus.Txn, q *storedQuery, body []byte) (done bool, err error) {
-	e := q.entry
-	of := &e.queryVersion
+func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error) {
+	e := q.Entry
+	of := &e.Version
 	if e.Rebuild != nil {
 		next := *e.Rebuild
 		e.Rebuild, of = &next, &next
@@ -63,11 +64,11 @@ func putText(t *bus.Txn, q *storedQuery, body []byte) (done bool, err error) {
 		return true, nil
 	}
 	of.Text = text
-	return false, putEntry(t, e)
+	return false, catalogue.Put(t, e)
 }
 
 // edit changes the spec in the entry of a query.
-func (m *Manager) edit(ctx context.Context, q *storedQuery, e *entry, text []byte) error {
+func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
 	saved, _, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
 	if err != nil {
 		return err
@@ -76,14 +77,14 @@ func (m *Manager) edit(ctx context.Context, q *storedQuery, e *entry, text []byt
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the query is completed and reads nothing more: state=rebuild (leat query edit --rebuild) runs the new spec")
 	}
-	old, err := m.config.compile(ctx, q)
+	old, err := m.catalogue.Compile(ctx, q)
 	if err != nil {
 		return err
 	}
 	// The query continues to use the schemas that it was created with.
 	names := m.config.names(q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
-	names.Dialect = q.dialect()
+	names.Dialect = q.Dialect()
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()

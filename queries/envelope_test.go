@@ -336,8 +336,8 @@ func TestPresentRowType(t *testing.T) {
 				"int time"},
 		} {
 			m.create(fmt.Sprintf(`{"name":"q%d",%s}`, i, c[0]))
-			q, _ := m.catalogue.find(fmt.Sprint("q", i))
-			row, err := m.config.rowType(t.Context(), q)
+			q, _ := m.catalogue.Find(fmt.Sprint("q", i))
+			row, err := m.catalogue.RowType(t.Context(), q)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -6,8 +6,10 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/output"
+	"leat/queries/supervisor"
 )
 
 // failureRecord is the document "failed/{id}" in the shard of the query. It tells the other nodes
@@ -36,14 +38,14 @@ func (u *runner) recordFailure(r *queryRun, err error) {
 			return
 		}
 		record := failureRecord{Generation: generation, Error: text, Deleted: deleted, Resumes: r.query.Resumes}
-		_, err := u.Docs.Transact(r.ctx,
+		_, err := u.Docs.Transact(r.Context(),
 			bus.Txn{Shard: r.query.Shard, Puts: []bus.Doc{{Key: failureKey(r.query.ID), Value: bus.EncodeDoc(record)}}})
-		if err == nil || r.ctx.Err() != nil {
+		if err == nil || r.Context().Err() != nil {
 			return
 		}
 		u.Logger.Warn("queries: the other nodes do not know yet that a query has failed", "query", r.query.Name,
 			"err", err)
-		u.backOff(r.ctx, maxRunBackoff)
+		u.node().Sleep(r.Context(), supervisor.MaxBackoff)
 	}
 }
 
@@ -62,7 +64,7 @@ func (u *runner) generation(r *queryRun) (generation uint64, own bool) {
 func (c *ManagerConfig) ownerOf(id string) string { return fmt.Sprintf("%s/%s/", c.Owner, id) }
 
 // failureOf returns how a query has failed at this generation; the zero failureRecord if it has not.
-func (c *ManagerConfig) failureOf(q *storedQuery, generation uint64) (failureRecord, error) {
+func (c *ManagerConfig) failureOf(q *catalogue.Query, generation uint64) (failureRecord, error) {
 	doc, err := c.Docs.Doc(q.Shard, failureKey(q.ID))
 	if err != nil || doc.Version == 0 {
 		return failureRecord{}, err

@@ -14,6 +14,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/supervisor"
 )
 
 // The versions of a schema; v1 to v2 adds a field and widens another, v3 drops one.
@@ -133,7 +134,7 @@ func TestRegistryAway(t *testing.T) {
 		}
 		registry.Break(nil)
 		for range 60 { // of the bubble
-			<-bubbleClock{}.After(firstRunBackoff)
+			<-bubbleClock{}.After(supervisor.FirstBackoff)
 		}
 		m.wantResults(`{"k":"a"}`, `{"k":"b"}`)
 		m.stop()

@@ -2,11 +2,14 @@ package queries
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
-	"leat/queries/engine"
+	"leat/queries/catalogue"
+	"leat/queries/supervisor"
 )
 
 // The history of a query covers the last hour.
@@ -28,9 +31,9 @@ type Sample struct {
 
 // history keeps samples of all queries in memory. Every node has its own, since it started.
 type history struct {
-	catalogue *catalogue
-	status    func(q *storedQuery, ages bool) (Status, error)
-	clock     engine.Clock
+	catalogue *catalogue.Catalogue
+	status    func(q *catalogue.Query, ages bool) (Status, error)
+	node      supervisor.Node
 
 	mu      sync.Mutex
 	samples map[string][]Sample // by id of the query
@@ -39,7 +42,7 @@ type history struct {
 // History returns the samples of a query, oldest first; the last one has the current counters. A query that was created
 // in the last hour begins with zeros, so that the rows that it read at once are seen too.
 func (m *Manager) History(name string) ([]Sample, error) {
-	q, err := m.catalogue.find(name)
+	q, err := m.catalogue.Find(name)
 	if err != nil {
 		return nil, err
 	}
@@ -56,10 +59,10 @@ func (m *Manager) History(name string) ([]Sample, error) {
 	return append(append(samples, m.history.samples[q.ID]...), last), nil
 }
 
-func (h *history) sample(q *storedQuery) (Sample, error) {
+func (h *history) sample(q *catalogue.Query) (Sample, error) {
 	status, err := h.status(q, false)
 	s := Sample{
-		TimeMs: h.clock.Now().UnixMilli(), In: status.Rows.In, Late: status.Rows.Late,
+		TimeMs: h.node.Clock.Now().UnixMilli(), In: status.Rows.In, Late: status.Rows.Late,
 		DeadLettered: status.Rows.DeadLettered, FailedPanes: status.Rows.FailedPanes, Out: status.Rows.Out,
 	}
 	for _, p := range status.Partitions {
@@ -70,24 +73,21 @@ func (h *history) sample(q *storedQuery) (Sample, error) {
 
 // run periodically takes a sample of every query until ctx ends. It skips queries that cannot be read.
 func (h *history) run(ctx context.Context) {
-	for {
-		list, _ := h.catalogue.all() // the manager reports the error
+	h.node.Repeat(ctx, sampleEvery, slog.LevelDebug, "queries: the history of a query has a gap", func() error {
+		list, failed := h.catalogue.All()
 		next := make(map[string][]Sample, len(list))
 		for _, q := range list {
 			s, err := h.sample(q)
 			if err != nil {
+				failed = fmt.Errorf("query %q: %w", q.Name, err)
 				continue
 			}
 			kept := h.samples[q.ID] // only written here
 			next[q.ID] = append(slices.Clip(kept[max(0, len(kept)-maxSamples+1):]), s)
 		}
 		h.mu.Lock()
+		defer h.mu.Unlock()
 		h.samples = next
-		h.mu.Unlock()
-		select {
-		case <-ctx.Done():
-			return
-		case <-h.clock.After(sampleEvery):
-		}
-	}
+		return failed
+	})
 }

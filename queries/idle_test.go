@@ -14,6 +14,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/results"
 	"leat/queries/spec"
 )
 
@@ -192,7 +193,7 @@ func TestSemantics01MarkerInBetween(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- engine.NewJob(config).Run(ctx) }()
 		synctest.Wait()
-		rows, err := readLog(b, output.Results.Topic("q1"), 0, 10)
+		rows, err := results.ReadLog(b, output.Results.Topic("q1"), 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/output"
@@ -74,7 +75,7 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 		b, s, on := startTwoNodes(t)
 		one, two := on("one"), on("two")
 		two.create(liveSpec) // any node takes it
-		runs := func(m *managed) bool { m.runner.mu.Lock(); defer m.runner.mu.Unlock(); return len(m.runner.runs) > 0 }
+		runs := func(m *managed) bool { return m.runner.runs.Len() > 0 }
 		if !runs(one) || runs(two) {
 			t.Fatal("the query does not run where its shard is led")
 		}
@@ -95,7 +96,7 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if left := b.Stored(bus.MetaShard, cleanupPrefix); len(left) != 0 || runs(two) {
+		if left := b.Stored(bus.MetaShard, catalogue.CleanupPrefix); len(left) != 0 || runs(two) {
 			t.Errorf("%d are left, runs: %t", len(left), runs(two))
 		}
 		one.stop()
@@ -196,7 +197,7 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 // claimElsewhere has the query "q" be claimed once more, as if by another node.
 func claimElsewhere(t *testing.T, b *fakebus.Bus, m *managed, owner string) {
 	t.Helper()
-	e, err := m.catalogue.find("q")
+	e, err := m.catalogue.Find("q")
 	if err != nil {
 		t.Fatal(err)
 	}

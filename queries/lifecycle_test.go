@@ -174,7 +174,7 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 			return fakebus.Pass
 		})
 		reconcile()
-		if r := one.runner.find("1"); r == nil || r.state != stateFailed {
+		if r := one.runner.runs.Find("1"); r == nil || r.state != stateFailed {
 			t.Fatalf("the query has not failed: %+v", r)
 		}
 		b.Interfere(nil)
@@ -184,7 +184,7 @@ func TestResumeThroughAnotherNode(t *testing.T) {
 		querytest.Append(t, b, 0, `{"t":12,"k":"a"}`)
 		two.wantResults(firstRow)
 		stop()
-		one.runner.stopOthers(nil)
+		one.runner.runs.Apply(ctx, nil)
 		two.stop()
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/results"
 )
 
 type bubbleClock struct{}
@@ -66,7 +67,7 @@ func (m *managed) status(name string) Status {
 	return s
 }
 
-func (m *managed) wantResults(want ...string) Rows {
+func (m *managed) wantResults(want ...string) results.Rows {
 	m.t.Helper()
 	synctest.Wait()
 	rows, err := m.Results("q", 0, 100)
@@ -126,7 +127,7 @@ func TestListWithDamage(t *testing.T) {
 		m.create(liveSpec)
 		m.create(`{"name":"r","source":{"topic":"in"}}`)
 		m.stop()
-		q, err := m.catalogue.find("q")
+		q, err := m.catalogue.Find("q")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -192,7 +193,7 @@ func checkClean(t *testing.T, b *fakebus.Bus) {
 		t.Errorf("topics are left: %v", names)
 	}
 	docs := append(b.Stored(bus.MetaShard, ""), b.Stored(fakebus.DataShard, "")...)
-	if len(docs) != 1 || docs[0].Key != sequenceKey {
+	if len(docs) != 1 || docs[0].Key != "query-sequence" {
 		t.Errorf("documents are left: %v", docs)
 	}
 }

@@ -18,8 +18,10 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/output"
+	"leat/queries/results"
 )
 
 // station is a node of a cluster in this process, with the queries that run there.
@@ -226,17 +228,17 @@ func (c *stations) write(n int) {
 }
 
 // entry waits until a node knows a query.
-func (c *stations) entry(s *station, name string) (e *storedQuery) {
+func (c *stations) entry(s *station, name string) (e *catalogue.Query) {
 	c.t.Helper()
 	c.eventually(s.id+" knows "+name, func() (err error) {
-		e, err = s.manager.catalogue.find(name)
+		e, err = s.manager.catalogue.Find(name)
 		return err
 	})
 	return e
 }
 
 // owner is who runs a query, as its checkpoint has it on a node.
-func (c *stations) owner(s *station, e *storedQuery) string {
+func (c *stations) owner(s *station, e *catalogue.Query) string {
 	doc, _ := s.own.Documents.Doc(e.Shard, engine.CheckpointKey(e.ID))
 	if doc.Version == 0 {
 		return ""
@@ -257,12 +259,12 @@ func (c *stations) placed(names []string) map[string][]string {
 	c.eventually("every query runs where its shard is led", func() error {
 		by = make(map[string][]string)
 		for _, name := range names {
-			e, err := c.any().manager.catalogue.find(name)
+			e, err := c.any().manager.catalogue.Find(name)
 			if err != nil {
 				return err
 			}
 			for _, s := range c.all {
-				if runs := s.manager.runner.find(e.ID) != nil; runs != s.node.Leaders.Leads(e.Shard) || runs && c.owner(s, e) != s.id {
+				if runs := s.manager.runner.runs.Find(e.ID) != nil; runs != s.node.Leaders.Leads(e.Shard) || runs && c.owner(s, e) != s.id {
 					return fmt.Errorf("%s on %s: runs %t, leads %t, by the checkpoint it is on %q", name, s.id, runs, s.node.Leaders.Leads(e.Shard), c.owner(s, e))
 				} else if runs {
 					by[s.id] = append(by[s.id], name)
@@ -294,9 +296,7 @@ func (c *stations) remove(id string) {
 	}
 	c.settled()
 	c.eventually(id+" runs no query", func() error {
-		s.manager.runner.mu.Lock()
-		defer s.manager.runner.mu.Unlock()
-		if n := len(s.manager.runner.runs); n > 0 {
+		if n := s.manager.runner.runs.Len(); n > 0 {
 			return fmt.Errorf("%d run", n)
 		}
 		return nil
@@ -317,7 +317,7 @@ func (c *stations) wantSums(s *station, what, topic string) {
 func (c *stations) wantRows(s *station, what, topic string, want []string) {
 	c.t.Helper()
 	c.eventually(fmt.Sprintf("%s on %s", what, s.id), func() error {
-		rows, err := readLog(s.own.Topics, topic, 0, 1000)
+		rows, err := results.ReadLog(s.own.Topics, topic, 0, 1000)
 		if err != nil {
 			return err
 		}

@@ -7,9 +7,12 @@ import (
 	"strings"
 
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/monitor"
 	"leat/queries/output"
 	"leat/queries/sink"
+	"leat/queries/view"
 )
 
 // Mover moves queries to another shard, where its leader runs them. A query runs in the old shard until its logs are
@@ -21,18 +24,18 @@ func (m *Manager) Mover() Mover { return Mover{m} }
 
 // Logs returns the topics of the logs of each query, also those that do not exist yet.
 func (m Mover) Logs() (all [][]string) {
-	list, _ := m.manager.catalogue.all() // a query that cannot be decoded stays where it is
+	list, _ := m.manager.catalogue.All() // a query that cannot be decoded stays where it is
 	for _, q := range list {
-		all = append(all, q.logs())
+		all = append(all, movedLogs(q))
 	}
 	return all
 }
 
-// logs returns the topics of all versions.
-func (q *storedQuery) logs() (topics []string) {
-	for _, v := range q.versions() {
+// movedLogs returns the topics that move with a query: the logs of all versions in its shard.
+func movedLogs(q *catalogue.Query) (topics []string) {
+	for _, v := range q.Versions() {
 		topics = append(topics, output.Topics(v.ID)...)
-		if v.spec == nil || v.spec.HasView() {
+		if v.Parsed == nil || v.Parsed.HasView() {
 			topics = append(topics, output.View.Topic(v.ID))
 		}
 	}
@@ -59,7 +62,7 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 
 // documentsOf returns the keys of the documents in the shard of a version.
 func documentsOf(id string) []string {
-	return append(sink.Keys(id), engine.CheckpointKey(id), failureKey(id), reportKey(id), viewRowsKey(id))
+	return append(sink.Keys(id), engine.CheckpointKey(id), failureKey(id), monitor.ReportKey(id), view.CopyKey(id))
 }
 
 // Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue
@@ -67,14 +70,14 @@ func documentsOf(id string) []string {
 // meanwhile, strays finds what the move has created or copied since.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
 	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // grows, because what was fenced has to move
-	err := m.manager.catalogue.change(ctx, func(t *bus.Txn, _ *idSequence) (bool, error) {
+	err := m.manager.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
 		gone := idsOf(moving.Topics)
-		list, unreadable := m.manager.catalogue.all()
+		list, unreadable := m.manager.catalogue.All()
 		for _, q := range list {
-			e, moved := q.entryAfterMove(gone, to)
-			if slices.ContainsFunc(gone, q.has) {
-				gone, moved = slices.DeleteFunc(gone, q.has), true
+			e, moved := entryAfterMove(q, gone, to)
+			if slices.ContainsFunc(gone, q.Has) {
+				gone, moved = slices.DeleteFunc(gone, q.Has), true
 				if err := m.reassign(ctx, t, q, &e); err != nil {
 					return true, err
 				}
@@ -82,7 +85,7 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 			if !moved {
 				continue
 			}
-			if err := putEntry(t, e); err != nil {
+			if err := catalogue.Put(t, e); err != nil {
 				return true, err
 			}
 		}
@@ -101,8 +104,8 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 
 // entryAfterMove returns the entry with another shard for those of the discarded versions that have one of the IDs, and
 // whether there are any. Discarded versions only move if the query was restarted after its move had begun.
-func (q *storedQuery) entryAfterMove(ids []string, to uint64) (e entry, moved bool) {
-	e = q.entry
+func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.Entry, moved bool) {
+	e = q.Entry
 	e.Discarded = slices.Clone(e.Discarded)
 	for i := range e.Discarded {
 		if slices.Contains(ids, e.Discarded[i].ID) {
@@ -114,8 +117,8 @@ func (q *storedQuery) entryAfterMove(ids []string, to uint64) (e entry, moved bo
 
 // reassign adds a query to the transaction of a move. It creates the missing logs, because a job in the old shard could
 // otherwise create them there later.
-func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *storedQuery, e *entry) error {
-	for _, topic := range q.logs() {
+func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, e *catalogue.Entry) error {
+	for _, topic := range movedLogs(q) {
 		if err := output.Open(ctx, m.manager.config.Topics, topic, q.Shard); err != nil {
 			return err
 		}

@@ -65,7 +65,7 @@ func TestQueryIsRebuiltWhileItMoves(t *testing.T) {
 				t.Errorf("%s of %v is in shard %d: %v", topic, logs, p.Shard, err)
 			}
 		}
-		if q, err := m.catalogue.find("q"); err != nil || q.Shard != newShard || q.earlier[0].Shard != newShard {
+		if q, err := m.catalogue.Find("q"); err != nil || q.Shard != newShard || q.Earlier[0].Shard != newShard {
 			t.Errorf("the catalogue has %+v: %v", q, err)
 		}
 		querytest.Append(t, b, 0, `{"t":41,"k":"a"}`)

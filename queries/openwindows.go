@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -31,14 +32,14 @@ type OpenRows struct {
 // Errors are faults: NotFound "unknown_query"; Unprocessable "not_grouped" for a query without windows, and
 // "state_too_large" if there is too much to copy; and those of the log.
 func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (OpenRows, error) {
-	q, err := m.catalogue.readable(name)
+	q, err := m.catalogue.Readable(name)
 	if err != nil {
 		return OpenRows{}, err
 	}
-	if len(q.spec.Aggregate) == 0 || q.spec.Window == nil || q.spec.Running() {
+	if len(q.Parsed.Aggregate) == 0 || q.Parsed.Window == nil || q.Parsed.Running() {
 		return OpenRows{}, fault.New(fault.Unprocessable, "not_grouped", "query %q has no windows", name)
 	}
-	compiled, err := m.config.compile(ctx, q)
+	compiled, err := m.catalogue.Compile(ctx, q)
 	if err != nil {
 		return OpenRows{}, err
 	}
@@ -68,7 +69,7 @@ var errEnoughRows = errors.New("enough rows")
 
 // closeAll continues from a checkpoint as if all sources ended there, and returns the rows.
 func (m *Manager) closeAll(
-	ctx context.Context, q *storedQuery, compiled *plan.Plan, at *engine.Checkpoint, limit int,
+	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *engine.Checkpoint, limit int,
 ) (rows *previewRows, err error) {
 	ended := *at
 	ended.Sources = slices.Clone(at.Sources)
@@ -82,11 +83,7 @@ func (m *Manager) closeAll(
 	rows = &previewRows{limit: limit}
 	copied := &stateCopy{Topics: m.config.Topics, results: output.Results.Topic(q.ID), rows: rows,
 		doc: bus.Doc{Key: engine.CheckpointKey(q.ID), Value: bus.EncodeDoc(ended), Version: 1}}
-	defer func() {
-		if p := recover(); p != nil {
-			err = fault.New(fault.Internal, "internal", "query %q: %v", q.Name, p)
-		}
-	}()
+	defer m.config.node().Recover(fmt.Sprintf("query %q", q.Name), &err)
 	options := m.config.Options
 	options.FixedEpochs = true
 	err = engine.NewJob(engine.Config{

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/queries/catalogue"
 	"leat/queries/querytest"
 )
 
@@ -23,20 +24,20 @@ func TestProduceTimeByRelease(t *testing.T) {
 		release, members string
 		want             []string
 	}{
-		{release02, plain, []string{`{"p":5}`, `{"p":null}`}},
-		{release03, plain, []string{`{"p":5}`, `{"p":70}`}},
-		{currentRelease, plain, []string{`{"p":5}`, `{"p":70}`}},
-		{release02, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
-		{release03, tested, []string{`{"p":5,"none":false}`, `{"p":70,"none":false}`}},
-		{currentRelease, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
-		{currentRelease, `"source":{"topic":"in","filter":"not has(produce_time)"}`, []string{`{"id":2}`}},
-		{currentRelease, `"source":{"topic":"in"},"filter":[{"field":"produce_time","op":"in","value":[1,null]}]`,
+		{catalogue.Release02, plain, []string{`{"p":5}`, `{"p":null}`}},
+		{catalogue.Release03, plain, []string{`{"p":5}`, `{"p":70}`}},
+		{catalogue.CurrentRelease, plain, []string{`{"p":5}`, `{"p":70}`}},
+		{catalogue.Release02, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
+		{catalogue.Release03, tested, []string{`{"p":5,"none":false}`, `{"p":70,"none":false}`}},
+		{catalogue.CurrentRelease, tested, []string{`{"p":5,"none":false}`, `{"p":null,"none":true}`}},
+		{catalogue.CurrentRelease, `"source":{"topic":"in","filter":"not has(produce_time)"}`, []string{`{"id":2}`}},
+		{catalogue.CurrentRelease, `"source":{"topic":"in"},"filter":[{"field":"produce_time","op":"in","value":[1,null]}]`,
 			[]string{`{"id":2}`}},
-		{release02, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
-		{currentRelease, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
-		{release02, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":null,"t":70}`}},
-		{currentRelease, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":70,"t":70}`}},
-		{release03, `"source":{"topic":"in","until":"end"},"group_by":[{"x":""}],"window":{"tumbling":100},` +
+		{catalogue.Release02, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
+		{catalogue.CurrentRelease, calls, []string{`{"p":70,"a":70,"own":6}`, `{"p":70,"a":70,"own":70}`}},
+		{catalogue.Release02, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":null,"t":70}`}},
+		{catalogue.CurrentRelease, joined, []string{`{"l":5,"r":5,"t":70}`, `{"l":0,"r":70,"t":70}`}},
+		{catalogue.Release03, `"source":{"topic":"in","until":"end"},"group_by":[{"x":""}],"window":{"tumbling":100},` +
 			`"aggregate":{"n":"count()"},"select":{"n":"n"}`, []string{`{"n":1}`, `{"n":1}`}},
 	} {
 		t.Run(c.release, func(t *testing.T) {

@@ -7,7 +7,9 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/monitor"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -20,7 +22,7 @@ type progressReader struct {
 }
 
 // addCheckpoint adds the information from the checkpoint.
-func (r *progressReader) addCheckpoint(s *Status, q *storedQuery, saved *engine.Checkpoint, ages bool) {
+func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *engine.Checkpoint, ages bool) {
 	if saved.Completed && s.State != stateFailed {
 		s.State = stateCompleted
 	}
@@ -34,11 +36,11 @@ func (r *progressReader) addCheckpoint(s *Status, q *storedQuery, saved *engine.
 		Epoch: saved.Epoch, Generation: saved.Generation,
 		StateFrom: int64(saved.StateFrom), StateLogBytes: saved.StateLogBytes,
 	}
-	s.Partitions = r.partitions(plan.SourcesOf(q.spec), saved, ages)
+	s.Partitions = r.partitions(plan.SourcesOf(q.Parsed), saved, ages)
 	if q.Paused && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
 	}
-	if (q.spec.Window != nil || q.spec.Join != nil) && !saved.Completed {
+	if (q.Parsed.Window != nil || q.Parsed.Join != nil) && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
 	}
 }
@@ -46,14 +48,14 @@ func (r *progressReader) addCheckpoint(s *Status, q *storedQuery, saved *engine.
 // isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,
 // while it has committed nothing for a long time. This shows without a report from the node that should run it.
 func (r *progressReader) isStalled(s *Status, saved *engine.Checkpoint) bool {
-	limit := stallReportedAfter.Milliseconds()
+	limit := monitor.StallReportedAfter.Milliseconds()
 	return r.clock.Now().UnixMilli()-max(saved.MeasuredMs, s.CreatedMs) > limit && (saved.Generation == 0 ||
 		slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.LagMs > limit }))
 }
 
 // logBytes returns the size of a log on the disk of this node, with those of earlier versions.
-func (r *progressReader) logBytes(q *storedQuery, of output.Log) (bytes int64) {
-	for _, v := range q.withEarlier() {
+func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int64) {
+	for _, v := range q.WithEarlier() {
 		if p, err := r.topics.Partition(of.Topic(v.ID), 0); err == nil { // an error means that the log does not exist
 			bytes += p.Bytes
 		}

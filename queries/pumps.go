@@ -2,39 +2,36 @@ package queries
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"time"
 
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
-	"leat/queries/output"
 	"leat/queries/sink"
+	"leat/queries/supervisor"
 )
-
-// versionSink is a sink of one version of a query.
-type versionSink struct {
-	version *storedQuery
-	to      sink.Sink
-}
 
 // startSinks starts a goroutine for each target that the versions of a query write to. The goroutine first copies the
 // rows of the earlier versions, so that the target receives the rows in order.
-func (u *runner) startSinks(r *queryRun, q *storedQuery) {
+func (u *runner) startSinks(r *queryRun, q *catalogue.Query) {
 	type place struct{ log, target, address string }
 	var order []place
-	sinks := map[place][]versionSink{}
-	for _, v := range q.withEarlier() {
-		for _, to := range v.sinks {
+	sinks := map[place][]catalogue.Sink{}
+	for _, v := range q.WithEarlier() {
+		for _, to := range v.Sinks {
 			at := place{log: string(to.Log), target: to.String(), address: to.Address}
 			if sinks[at] == nil {
 				order = append(order, at)
 			}
-			sinks[at] = append(sinks[at], versionSink{v, to})
+			sinks[at] = append(sinks[at], catalogue.Sink{Version: v, To: to})
 		}
 	}
 	for _, at := range order {
-		r.goroutines.Go(func() { // continues after the job has ended
+		r.Go(func(context.Context) { // continues after the job has ended
 			if !r.awaitAdmission() {
 				return
 			}
@@ -47,8 +44,8 @@ func (u *runner) startSinks(r *queryRun, q *storedQuery) {
 
 // pump copies rows to a sink until the query is stopped or, for an earlier version, all rows have been written. A
 // permanent error makes the query fail, unless it concerns an earlier version.
-func (u *runner) pump(r *queryRun, s versionSink) {
-	v, to := s.version, s.to
+func (u *runner) pump(r *queryRun, s catalogue.Sink) {
+	v, to := s.Version, s.To
 	end, ok := u.endOf(r, s)
 	if !ok || end == 0 {
 		return
@@ -56,68 +53,62 @@ func (u *runner) pump(r *queryRun, s versionSink) {
 	config := sink.Config{
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.Topics, Docs: u.Docs, Topics: u.Sinks,
 		Spaces: u.Spaces, Formats: u.Formats, Name: v.Name, Outside: u.Outside, Patience: &sink.Patience{}, Clock: u.Clock,
-		StopOnError: v.spec.StopOnError,
-		Healthy:     func() { r.monitor.sinkWorks(to) },
-		RowType:     func(ctx context.Context) (*codecs.Type, error) { return u.rowType(ctx, v) },
+		StopOnError: v.Parsed.StopOnError,
+		Healthy:     func() { r.monitor.SinkWorks(to) },
+		RowType:     func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
-	if to.Log == output.Results && v.sweeps() {
-		config.Owner = v.keyOwner()
-		if v.role == current {
-			config.Sweeper = &sweeper{ManagerConfig: &u.ManagerConfig, catalogue: u.catalogue, run: r}
-		}
+	u.addSweep(&config, r, v)
+	for i := range v.Parsed.Sources {
+		config.Sources = append(config.Sources, v.Parsed.Sources[i].Topic)
 	}
-	for i := range v.spec.Sources {
-		config.Sources = append(config.Sources, v.spec.Sources[i].Topic)
-	}
-	r.monitor.sinkWaits(to, nil)
-	defer r.monitor.sinkWorks(to)
-	delay := firstRunBackoff
-	for {
-		p := sink.New(config)
-		err := p.Run(r.ctx)
-		if err == nil || r.ctx.Err() != nil {
-			return
-		}
+	r.monitor.SinkWaits(to, nil)
+	defer r.monitor.SinkWorks(to)
+	err := u.node().Retry(r.Context(), supervisor.Attempts{
+		Name: fmt.Sprintf("sink %s of query %q", to, v.Name),
+		Try: func() (progressed bool, err error) {
+			p := sink.New(config)
+			err = p.Run(r.Context())
+			return p.Progressed(), err
+		},
 		// A conflict is worth another attempt: another pump has written the progress, or the object to create exists by
 		// now.
-		if !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict {
-			u.Logger.Error("queries: a sink has failed", "query", v.Name, "sink", to.String(), "err", err)
-			if v.role == replaced {
-				return
+		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
+		Failed: func(err error, backoff time.Duration) time.Duration {
+			if isTrouble(err, backoff) {
+				u.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
+				r.monitor.SinkWaits(to, err)
 			}
-			r.end(stateFailed, err) // even if the job is completed
-			u.recordFailure(r, err)
-			r.stop()
-			return
-		}
-		if p.Progressed() {
-			delay = firstRunBackoff
-		}
-		if isTrouble(err, delay) {
-			u.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
-			r.monitor.sinkWaits(to, err)
-		}
-		if delay = u.backOff(r.ctx, max(delay, config.Patience.Wait())); r.ctx.Err() != nil {
-			return
-		}
+			return max(backoff, config.Patience.Wait())
+		},
+	})
+	if err == nil || r.Context().Err() != nil {
+		return
+	}
+	u.Logger.Error("queries: a sink has failed", "query", v.Name, "sink", to.String(), "err", err)
+	if v.Role != catalogue.Replaced {
+		r.end(stateFailed, err) // even if the job is completed
+		u.recordFailure(r, err)
+		r.Stop()
 	}
 }
 
 // endOf waits until the end of an earlier version's log is known. The log of the current version has none. ok is false
 // if the query is stopped first.
-func (u *runner) endOf(r *queryRun, s versionSink) (end log.Offset, ok bool) {
-	if s.version.role != replaced {
+func (u *runner) endOf(r *queryRun, s catalogue.Sink) (end log.Offset, ok bool) {
+	if s.Version.Role != catalogue.Replaced {
 		return math.MaxInt64, true
 	}
 	for {
-		changed := u.Docs.DocsChanged(s.version.Shard)
-		saved, _, err := engine.LoadCheckpoint(u.Docs, s.version.Shard, s.version.ID)
-		if err == nil && saved.Ends != nil {
-			return saved.Ends[s.to.Log], true
+		changed := u.Docs.DocsChanged(s.Version.Shard)
+		saved, _, err := engine.LoadCheckpoint(u.Docs, s.Version.Shard, s.Version.ID)
+		if err != nil {
+			u.Logger.Debug("queries: the checkpoint of a replaced version could not be read", "query", r.query.Name, "err", err)
+		} else if saved.Ends != nil {
+			return saved.Ends[s.To.Log], true
 		}
 		select {
 		case <-changed:
-		case <-r.ctx.Done():
+		case <-r.Context().Done():
 			return 0, false
 		}
 	}

@@ -6,7 +6,10 @@ import (
 	"sync/atomic"
 
 	"leat/log"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/monitor"
+	"leat/queries/supervisor"
 )
 
 // The states of a query.
@@ -19,17 +22,14 @@ const (
 
 // queryRun is the run of a query in this process.
 type queryRun struct {
-	query      *storedQuery
-	ctx        context.Context // context of its goroutines
-	stop       context.CancelFunc
-	goroutines sync.WaitGroup
-	current    atomic.Bool   // false while the version is being built; then its sinks have been started
-	found      atomic.Uint64 // generation of the query before a job of this run claims it
-	admitted   chan struct{} // closed when its job and its sinks may start
-	blamed     chan struct{} // signals that the catalogue counts crashes for it
-	ended      chan struct{} // closed once state is not running any more
-	gone       chan struct{} // closed once it has been stopped and its goroutines have ended
-	monitor    *monitor
+	*supervisor.Group
+	query    *catalogue.Query
+	current  atomic.Bool   // false while the version is being built; then its sinks have been started
+	found    atomic.Uint64 // generation of the query before a job of this run claims it
+	admitted chan struct{} // closed when its job and its sinks may start
+	blamed   chan struct{} // signals that the catalogue counts crashes for it
+	ended    chan struct{} // closed once state is not running any more
+	monitor  *monitor.Monitor
 
 	mu      sync.Mutex
 	state   string
@@ -37,14 +37,12 @@ type queryRun struct {
 	waiters map[log.Offset]chan struct{}
 }
 
-func newQueryRun(ctx context.Context, q *storedQuery, clock engine.Clock) *queryRun {
-	r := &queryRun{
-		query: q, ended: make(chan struct{}), gone: make(chan struct{}), state: stateRunning,
+func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *queryRun {
+	return &queryRun{
+		Group: g, query: q, ended: make(chan struct{}), state: stateRunning,
 		admitted: make(chan struct{}), blamed: make(chan struct{}, 1),
-		waiters: map[log.Offset]chan struct{}{}, monitor: newMonitor(q.Name, clock),
+		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(q.Name, clock),
 	}
-	r.ctx, r.stop = context.WithCancel(ctx)
-	return r
 }
 
 // awaitAdmission waits until the crashGuard lets the run start. It returns false if the run is stopped first.
@@ -52,13 +50,13 @@ func (r *queryRun) awaitAdmission() bool {
 	select {
 	case <-r.admitted:
 		return true
-	case <-r.ctx.Done():
+	case <-r.Context().Done():
 		return false
 	}
 }
 
 func (r *queryRun) end(state string, err error) {
-	r.monitor.jobEnded()
+	r.monitor.JobEnded()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch r.state {
@@ -85,21 +83,21 @@ func (r *queryRun) notify(next log.Offset, grown <-chan struct{}) <-chan struct{
 		return ch
 	}
 	ch := make(chan struct{})
-	if r.ctx.Err() != nil {
-		close(ch)
-		return ch
-	}
-	r.waiters[next] = ch
-	r.goroutines.Go(func() {
+	started := r.Go(func(context.Context) {
 		select {
 		case <-grown:
 		case <-r.ended:
-		case <-r.ctx.Done():
+		case <-r.Context().Done():
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.waiters, next)
 		close(ch)
 	})
+	if started {
+		r.waiters[next] = ch
+	} else {
+		close(ch)
+	}
 	return ch
 }

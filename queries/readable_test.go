@@ -14,6 +14,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/view"
 )
 
 func nested(depth int) string { return strings.Repeat("[", depth) + "0" + strings.Repeat("]", depth) }
@@ -90,7 +91,7 @@ func TestStoredDeepRowIsReadable(t *testing.T) {
 		m := startManager(t, b, "one")
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
-		q, _ := m.catalogue.find("q")
+		q, _ := m.catalogue.Find("q")
 		var block log.Block
 		block.Add(nil, []byte(`{"x":`+nested(10_500)+`,"y":`+nested(700)+`,"z":"]"}`))
 		block.Add(nil, []byte(`{"x":`+nested(2000)+`}`))
@@ -116,7 +117,7 @@ func TestViewOfLargeRowsIsReadable(t *testing.T) {
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in","until":"end"},"group_by":["id",{"g":"repeat(s, 20000)"}],
 			"window":{"tumbling":"1d"},"aggregate":{"n":"count()"},"select":{"id":"id","long":"repeat(g, 45)"}}`)
-		for _, order := range []ViewOrder{{Limit: 1000}, {By: "-long", Limit: 1000}, {By: "id", Limit: 7}} {
+		for _, order := range []view.Order{{Limit: 1000}, {By: "-long", Limit: 1000}, {By: "id", Limit: 7}} {
 			seen := map[string]bool{}
 			for pages := 0; pages == 0 || order.After != ""; pages++ {
 				page, err := m.ViewInOrder(t.Context(), "q", order)

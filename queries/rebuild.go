@@ -9,6 +9,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -35,13 +36,14 @@ func (m *Manager) Rebuild(
 	if err != nil {
 		return m.sentAgain(ctx, resendRebuild, body, err)
 	}
-	err = m.catalogue.alter(ctx, "rebuild", next.Name, func(t *bus.Txn, ids *idSequence, q *storedQuery) (bool, error) {
+	name = next.Name
+	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		runs := spec.Differences(q.Spec, text) == nil
-		existing = runs && q.rebuild == nil || q.rebuild != nil && spec.Differences(q.rebuild.Spec, text) == nil
+		existing = runs && q.Rebuild == nil || q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil
 		if existing {
 			return putText(t, q, body)
 		}
-		e, err := m.config.withoutRebuild(t, q)
+		e, err := m.withoutRebuild(t, q)
 		if err != nil {
 			return true, err
 		}
@@ -52,27 +54,27 @@ func (m *Manager) Rebuild(
 			if err != nil {
 				return true, err
 			}
-			e.Rebuild = &queryVersion{ID: ids.next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
-				Formats: pins, Zones: next.Zones(), Sessions: currentSessions, Release: currentRelease,
+			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
+				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx)}
 		}
-		return false, putEntry(t, e)
+		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
 		return "", nil, false, err
 	}
-	return next.Name, warnings, existing, nil
+	return name, warnings, existing, nil
 }
 
 // withoutRebuild returns the entry of a query without its rebuild, which ends when the query gets another spec.
-func (c *ManagerConfig) withoutRebuild(t *bus.Txn, q *storedQuery) (entry, error) {
-	if c.Sinks != nil && !c.Sinks.ContinuesSinks() {
-		return entry{}, fault.New(fault.Unavailable, "not_ready",
+func (m *Manager) withoutRebuild(t *bus.Txn, q *catalogue.Query) (catalogue.Entry, error) {
+	if m.config.Sinks != nil && !m.config.Sinks.ContinuesSinks() {
+		return catalogue.Entry{}, fault.New(fault.Unavailable, "not_ready",
 			"a node of the cluster has not been reached since the start, or has a version that cannot edit queries")
 	}
-	e := q.entry
-	if e.Rebuild = nil; q.rebuild != nil {
-		c.putCleanup(t, q.rebuild)
+	e := q.Entry
+	if e.Rebuild = nil; q.Rebuild != nil {
+		m.catalogue.PutCleanup(t, q.Rebuild)
 	}
 	return e, nil
 }
@@ -83,22 +85,18 @@ const rebuildEvery = 250 * time.Millisecond
 // rebuilder advances the rebuilds in the shards that this node leads.
 type rebuilder struct {
 	ManagerConfig
-	catalogue *catalogue
-	status    func(q *storedQuery, ages bool) (Status, error)
+	catalogue *catalogue.Catalogue
+	status    func(q *catalogue.Query, ages bool) (Status, error)
 }
 
 // run follows all rebuilds until ctx ends.
 func (b *rebuilder) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := b.Docs.DocsChanged(bus.MetaShard)
-		var moved <-chan struct{}
-		if b.Leaders != nil {
-			moved = b.Leaders.LeadersChanged()
-		}
+		changed, moved := b.catalogue.Changed(), b.node().LeadersChanged()
 		var again <-chan time.Time
-		list, _ := b.catalogue.all() // reconcile reports queries that cannot be read
+		list, _ := b.catalogue.All() // reconcile reports queries that cannot be read
 		for _, q := range list {
-			if !b.leads(q.Shard) {
+			if !b.node().Leads(q.Shard) {
 				continue
 			}
 			done, err := b.step(ctx, q)
@@ -119,19 +117,19 @@ func (b *rebuilder) run(ctx context.Context) {
 }
 
 // step performs the next step of a rebuild if its condition is met. done is true if there are no further steps.
-func (b *rebuilder) step(ctx context.Context, q *storedQuery) (done bool, err error) {
+func (b *rebuilder) step(ctx context.Context, q *catalogue.Query) (done bool, err error) {
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
-	for i, v := range q.earlier {
+	for i, v := range q.Earlier {
 		saved, _, err := engine.LoadCheckpoint(b.Docs, v.Shard, v.ID)
 		if err == nil && saved.Ends == nil {
-			err = b.retire(ctx, v, q.earlier[:i+1])
+			err = b.retire(ctx, v, q.Earlier[:i+1])
 		}
 		if err != nil {
 			return false, err
 		}
 	}
-	if q.rebuild == nil || q.Paused {
+	if q.Rebuild == nil || q.Paused {
 		return true, nil
 	}
 	ready, err := b.caughtUp(q)
@@ -143,9 +141,9 @@ func (b *rebuilder) step(ctx context.Context, q *storedQuery) (done bool, err er
 
 // retire ends the logs of a replaced version. Its dead-letter log may also have results of earlier versions that sinks
 // have refused.
-func (b *rebuilder) retire(ctx context.Context, v *storedQuery, sending []*storedQuery) error {
+func (b *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
 	for _, from := range sending {
-		if !slices.ContainsFunc(from.sinks, func(s sink.Sink) bool { return s.Refuses }) {
+		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
 			continue
 		}
 		if err := sink.Retire(ctx, b.Docs, v.Shard, from.ID, v.ID); err != nil {
@@ -157,8 +155,8 @@ func (b *rebuilder) retire(ctx context.Context, v *storedQuery, sending []*store
 
 // caughtUp reports whether the new version is at most a second behind the topics that it reads, or at least as far as
 // the current version.
-func (b *rebuilder) caughtUp(q *storedQuery) (bool, error) {
-	next, err := b.status(q.rebuild, true)
+func (b *rebuilder) caughtUp(q *catalogue.Query) (bool, error) {
+	next, err := b.status(q.Rebuild, true)
 	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 {
 		return false, err
 	}
@@ -178,26 +176,26 @@ func (b *rebuilder) caughtUp(q *storedQuery) (bool, error) {
 }
 
 // replace makes the new version the current one.
-func (b *rebuilder) replace(ctx context.Context, q *storedQuery) error {
-	err := b.catalogue.change(ctx, func(t *bus.Txn, _ *idSequence) (bool, error) {
-		now, err := b.catalogue.find(q.Name)
+func (b *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
+	err := b.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := b.catalogue.Find(q.Name)
 		if fault.KindOf(err) == fault.NotFound {
 			return true, nil
 		}
-		if err != nil || now.Paused || now.rebuild == nil || now.rebuild.ID != q.rebuild.ID {
+		if err != nil || now.Paused || now.Rebuild == nil || now.Rebuild.ID != q.Rebuild.ID {
 			return true, err
 		}
-		e := now.entry
+		e := now.Entry
 		e.Run = cmp.Or(e.Run, e.ID)
-		old := e.queryVersion
+		old := e.Version
 		old.Text = "" // only that of the current spec is shown
 		e.Earlier = append(slices.Clone(e.Earlier), old)
 		for i := range e.Earlier {
-			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, sweepDue)
+			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, catalogue.SweepDue)
 		}
-		e.Discarded = b.keepForSweep(t, now.rebuild, now.discarded)
-		e.queryVersion, e.Rebuild = *e.Rebuild, nil
-		return false, putEntry(t, e)
+		e.Discarded = b.catalogue.KeepForSweep(t, now.Rebuild, now.Discarded)
+		e.Version, e.Rebuild = *e.Rebuild, nil
+		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
 		return fmt.Errorf("replace query %q by its new version: %w", q.Name, err)

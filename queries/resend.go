@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/spec"
 )
 
@@ -34,25 +35,25 @@ func (m *Manager) sentAgain(
 		return "", nil, false, refusal
 	}
 	name = root.Member("name").Value.Str
-	err = m.catalogue.change(ctx, func(t *bus.Txn, _ *idSequence) (bool, error) {
-		q, err := m.catalogue.find(name)
+	err = m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		q, err := m.catalogue.Find(name)
 		if existing = false; err != nil {
 			return true, nil
 		}
 		runs := spec.Differences(q.Spec, text) == nil
-		builds := call == resendRebuild && q.rebuild != nil && spec.Differences(q.rebuild.Spec, text) == nil
+		builds := call == resendRebuild && q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil
 		switch existing = runs || builds; {
 		case !existing || call == resendCreate:
 			return true, nil
-		case builds || q.rebuild == nil:
+		case builds || q.Rebuild == nil:
 			return putText(t, q, body)
 		}
-		e, err := m.config.withoutRebuild(t, q)
+		e, err := m.withoutRebuild(t, q)
 		if err != nil {
 			return true, err
 		}
 		e.Text = writtenText(body)
-		return false, putEntry(t, e)
+		return false, catalogue.Put(t, e)
 	})
 	switch {
 	case !existing:

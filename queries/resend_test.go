@@ -10,6 +10,7 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/querytest"
 	"leat/queries/spec"
 )
@@ -17,12 +18,12 @@ import (
 // storeSpec puts a query "q" into the catalogue without checks, as an older release may have stored it.
 func (m *managed) storeSpec(release, text string) {
 	m.t.Helper()
-	err := m.catalogue.change(m.t.Context(), func(t *bus.Txn, ids *idSequence) (bool, error) {
-		v := queryVersion{ID: ids.next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Release: release}
-		if release != release02 {
-			v.Sessions = currentSessions
+	err := m.catalogue.Change(m.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		v := catalogue.Version{ID: ids.Next(), Spec: json.RawMessage(text), Shard: m.bus.NewShard(""), Release: release}
+		if release != catalogue.Release02 {
+			v.Sessions = catalogue.CurrentSessions
 		}
-		return false, putEntry(t, entry{Name: "q", queryVersion: v})
+		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: v})
 	})
 	if err != nil {
 		m.t.Fatal(err)
@@ -50,7 +51,7 @@ func TestResendIsNeverRefused(t *testing.T) {
 				}
 				m := startManager(t, b, "one", func(c *ManagerConfig) { c.Formats = formats.New(registry) })
 				m.stop()
-				m.storeSpec(release02, `{"name":"q",`+members+`}`)
+				m.storeSpec(catalogue.Release02, `{"name":"q",`+members+`}`)
 				checkResend(t, m, members, reason)
 			})
 		})
@@ -67,8 +68,8 @@ func checkResend(t *testing.T, m *managed, members, reason string) {
 		if err != nil || name != "q" || !existing || !strings.Contains(strings.Join(warnings, "\n"), reason) {
 			t.Errorf("%s: %q, %q, %t, %v", verb, name, warnings, existing, err)
 		}
-		if q, _ := m.catalogue.find("q"); q.ID != "1" || q.rebuild != nil || (q.Text == text) != (verb != "create") {
-			t.Errorf("after %s: %+v", verb, q.entry)
+		if q, _ := m.catalogue.Find("q"); q.ID != "1" || q.Rebuild != nil || (q.Text == text) != (verb != "create") {
+			t.Errorf("after %s: %+v", verb, q.Entry)
 		}
 		for _, other := range []string{`"name":"r"`, `"name":"q","max_state_bytes":1`, `"name":"q","name":"q"`} {
 			if _, _, _, err := call(t.Context(), []byte(`{`+other+`,`+members+`}`)); err == nil {
@@ -98,8 +99,8 @@ func TestResendDuringRebuild(t *testing.T) {
 		}
 		for _, text := range []string{next, liveSpec} {
 			_, _, _, err := m.Rebuild(t.Context(), []byte(text))
-			if q, _ := m.catalogue.find("q"); err != nil || (q.rebuild != nil) != (text == next) {
-				t.Errorf("%s: %v, %+v", text, err, q.entry)
+			if q, _ := m.catalogue.Find("q"); err != nil || (q.Rebuild != nil) != (text == next) {
+				t.Errorf("%s: %v, %+v", text, err, q.Entry)
 			}
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 	"leat/queries/sink"
+	"leat/queries/supervisor"
 )
 
 func kvManager(t *testing.T, b *fakebus.Bus, spaces *fakebus.Spaces, owner string) *managed {
@@ -74,7 +75,7 @@ func TestKVSinkWaitsForRoom(t *testing.T) {
 			t.Errorf("while it is full: %+v", s)
 		}
 		spaces.SetFull(false)
-		<-bubbleClock{}.After(2 * maxRunBackoff)
+		<-bubbleClock{}.After(2 * supervisor.MaxBackoff)
 		if s = m.status("q"); s.Sinks[0].Written != 1 || s.Sinks[0].Error != "" || b.Namespace("ns")["a"] != firstOne {
 			t.Errorf("with room: %+v, %v", s, b.Namespace("ns"))
 		}

@@ -9,8 +9,11 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/monitor"
 	"leat/queries/output"
+	"leat/queries/results"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -31,7 +34,7 @@ type Status struct {
 
 	Checkpoint CheckpointStatus `json:"checkpoint"`
 	Error      string           `json:"error,omitempty"`
-	Waiting    []Wait           `json:"waiting,omitempty"` // also in Warnings, as text
+	Waiting    []monitor.Wait   `json:"waiting,omitempty"` // also in Warnings, as text
 	Warnings   spec.Warnings    `json:"warnings,omitempty"`
 	CreatedMs  int64            `json:"created_ms"`
 	Spec       json.RawMessage  `json:"spec"`
@@ -110,7 +113,7 @@ func (s SinkStatus) MarshalJSON() ([]byte, error) {
 
 // Get returns the status of a query; NotFound "unknown_query" if there is none.
 func (m *Manager) Get(name string) (Status, error) {
-	q, err := m.catalogue.find(name)
+	q, err := m.catalogue.Find(name)
 	if err != nil {
 		return Status{}, err
 	}
@@ -120,14 +123,14 @@ func (m *Manager) Get(name string) (Status, error) {
 // List returns the status of all queries, by name. A query whose status cannot be read is listed with the reason: as
 // waiting if one of its shards is unavailable, and otherwise as failed.
 func (m *Manager) List() []Status {
-	queries, _ := m.catalogue.all() // reconcile reports entries that cannot be decoded
+	queries, _ := m.catalogue.All() // reconcile reports entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
 		s, err := m.status(q, true)
 		switch {
 		case fault.KindOf(err) == fault.Unavailable:
 			if s.Error = err.Error(); s.State == stateRunning {
-				s.Waiting = []Wait{errorWait(err)}
+				s.Waiting = []monitor.Wait{monitor.ErrorWait(err)}
 			}
 		case err != nil:
 			s.State, s.Error = stateFailed, err.Error()
@@ -142,15 +145,15 @@ func (m *Manager) List() []Status {
 
 // status returns the status of a query. LagMs is only set if ages is true, because it requires
 // reading records.
-func (m *Manager) status(q *storedQuery, ages bool) (Status, error) {
+func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
 		Text: q.Text,
 	}
-	if q.unreadable == nil {
-		s.Touched = q.touched()
+	if q.Unreadable == nil {
+		s.Touched = touched(q)
 	}
-	r := m.runner.find(q.ID)
+	r := m.runner.runs.Find(q.ID)
 	if r != nil {
 		state, err := r.status()
 		if s.State = state; err != nil {
@@ -165,8 +168,8 @@ func (m *Manager) status(q *storedQuery, ages bool) (Status, error) {
 	if err := m.addVersions(&s, q, ages); err != nil {
 		return s, err
 	}
-	if q.unreadable != nil {
-		s.State, s.Error = stateFailed, q.unreadable.Error()
+	if q.Unreadable != nil {
+		s.State, s.Error = stateFailed, q.Unreadable.Error()
 		return s, nil
 	}
 	saved, version, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
@@ -189,20 +192,20 @@ func (m *Manager) status(q *storedQuery, ages bool) (Status, error) {
 }
 
 // addWaits adds the sinks, and what keeps them or the query from advancing. r is nil if the query does not run here.
-func (m *Manager) addWaits(s *Status, q *storedQuery, r *queryRun, saved *engine.Checkpoint) (err error) {
-	var now report
+func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *engine.Checkpoint) (err error) {
+	var now monitor.Report
 	switch {
 	case q.Paused || s.State == stateFailed:
 	case r != nil:
-		now = r.monitor.report()
-	case s.State == stateRunning && m.config.Leaders != nil && !m.config.Leaders.HasLeader(q.Shard):
-		now.Waits = []Wait{leaderWait(q.Shard)}
+		now = r.monitor.Report(r.Context())
+	case s.State == stateRunning && !m.config.node().HasLeader(q.Shard):
+		now.Waits = []monitor.Wait{monitor.LeaderWait(q.Shard)}
 	default:
-		if now, err = m.config.reportOf(q, saved); err != nil {
+		if now, err = monitor.Published(m.config.Docs, q.Shard, q.ID, saved); err != nil {
 			return err
 		}
 		if now.Waits == nil && s.State == stateRunning && m.progress.isStalled(s, saved) {
-			now.Waits = []Wait{stalledWait(q.Name)}
+			now.Waits = []monitor.Wait{monitor.StalledWait(q.Name)}
 		}
 	}
 	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
@@ -210,7 +213,7 @@ func (m *Manager) addWaits(s *Status, q *storedQuery, r *queryRun, saved *engine
 		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
 	}
 	s.Warnings = append(s.Warnings, now.Warnings...)
-	q.Crashes.describe(s, q)
+	describeCrashes(s, q)
 	s.Sinks, err = m.sinkStatus(q, now.Sinks)
 	for i := range s.Sinks {
 		if s.Sinks[i].Skipped > 0 {
@@ -221,15 +224,15 @@ func (m *Manager) addWaits(s *Status, q *storedQuery, r *queryRun, saved *engine
 }
 
 // addVersions adds the other versions of the query.
-func (m *Manager) addVersions(s *Status, q *storedQuery, ages bool) error {
-	parts, err := m.config.partsOf(q, output.Results)
+func (m *Manager) addVersions(s *Status, q *catalogue.Query, ages bool) error {
+	parts, err := results.PartsOf(m.config.Docs, q, output.Results)
 	if err != nil {
 		return err
 	}
-	s.ResultsFrom = parts[len(parts)-1].base
-	replacing := q.rebuild
-	if parts[len(parts)-1].topic != output.Results.Topic(q.ID) { // the results do not contain its rows yet
-		replacing = q.withVersion(q.queryVersion, building)
+	s.ResultsFrom = parts.Last().Base
+	replacing := q.Rebuild
+	if parts.Last().Topic != output.Results.Topic(q.ID) { // the results do not contain its rows yet
+		replacing = q.WithVersion(q.Version, catalogue.Building)
 	}
 	if replacing == nil {
 		return nil
@@ -240,55 +243,38 @@ func (m *Manager) addVersions(s *Status, q *storedQuery, ages bool) error {
 }
 
 // sinkStatus returns the status of the sinks that have started, or have failed to. errors are by sinkKey.
-func (m *Manager) sinkStatus(q *storedQuery, errors map[string]string) ([]SinkStatus, error) {
+func (m *Manager) sinkStatus(q *catalogue.Query, errors map[string]string) ([]SinkStatus, error) {
 	var list []SinkStatus
-	for _, to := range q.sinks {
-		parts, err := m.config.partsOf(q, to.Log)
+	for _, to := range q.Sinks {
+		parts, err := results.PartsOf(m.config.Docs, q, to.Log)
 		if err != nil {
 			return nil, err
 		}
-		p, found, err := m.config.sinkProgress(q, to, parts)
+		p, found, err := results.SinkProgress(m.config.Docs, m.config.Spaces, q, to, parts)
 		if err != nil {
 			return nil, err
 		}
 		one := SinkStatus{Log: to.Log, Kind: to.Kind, Name: to.Name, SinkProgress: SinkProgress{
 			Written: max(0, p.Done-log.Offset(p.Skipped)), Skipped: p.Skipped, LastSkip: p.LastSkip,
-			Error: errors[sinkKey(to)]}}
+			Error: errors[monitor.SinkKey(to)]}}
 		if !found && one.Error == "" {
 			continue
 		}
-		last := parts[len(parts)-1]
-		if own, err := m.config.Topics.Partition(last.topic, 0); err == nil { // otherwise the log does not exist yet
-			one.Lag = max(0, int64(last.base+own.Next-p.Done))
+		last := parts.Last()
+		if own, err := m.config.Topics.Partition(last.Topic, 0); err == nil { // otherwise the log does not exist yet
+			one.Lag = max(0, int64(last.Base+own.Next-p.Done))
 		}
 		list = append(list, one)
 	}
 	return list, nil
 }
 
-// sinkProgress returns how far the rows of all versions have been written to a sink. Those of a version are written
-// after those of the earlier ones.
-func (c *ManagerConfig) sinkProgress(
-	q *storedQuery, to sink.Sink, parts []part,
-) (p sink.Progress, found bool, err error) {
-	versions := q.withEarlier()
-	for i, part := range slices.Backward(parts) {
-		for _, same := range versions[i].sinks {
-			if same.Log != to.Log || same.String() != to.String() {
-				continue
-			}
-			p, found, err = sink.LoadProgress(c.Docs, c.Spaces, q.Shard, versions[i].ID, same)
-			switch {
-			case err != nil:
-				return p, false, err
-			case !found:
-				continue
-			}
-			if p.Done += part.base; p.LastSkip != nil {
-				p.LastSkip.Offset += part.base
-			}
-			return p, true, nil
-		}
+// skipWarning describes the rows that a sink has skipped.
+func skipWarning(query string, s *SinkStatus) string {
+	text := fmt.Sprintf("sink %s %s has skipped %d of its rows", s.Kind, s.Name, s.Skipped)
+	if s.LastSkip != nil {
+		text += fmt.Sprintf(", the last at offset %d: %s", s.LastSkip.Offset, s.LastSkip.Reason)
 	}
-	return p, false, nil
+	return text + fmt.Sprintf(`; to write them again, correct the query with "leat query edit %s --rebuild", or correct `+
+		`the target and run "leat query restart %[1]s"`, query)
 }

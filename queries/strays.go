@@ -3,13 +3,15 @@ package queries
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/view"
 )
 
 // strayEvery is the interval at which a node looks for strays.
@@ -19,21 +21,14 @@ const strayEvery = 2 * time.Second
 // them. For example, a move to another shard may create a log or copy a checkpoint after the query was deleted.
 type strays struct {
 	config    ManagerConfig
-	catalogue *catalogue
+	catalogue *catalogue.Catalogue
 }
 
 // run looks for strays in the shards that this node leads, until ctx ends.
 func (s *strays) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.config.Clock.After(strayEvery):
-		}
-		if err := s.schedule(ctx); err != nil && ctx.Err() == nil {
-			s.config.Logger.Debug("queries: the search for what deleted queries have left is repeated", "err", err)
-		}
-	}
+	s.config.node().Sleep(ctx, strayEvery)
+	s.config.node().Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
+		func() error { return s.schedule(ctx) })
 }
 
 // schedule writes a cleanup record for each deleted version that has something in a shard that this node leads.
@@ -49,11 +44,11 @@ func (s *strays) schedule(ctx context.Context) error {
 	defer stop()
 	// Check again with the current catalogue. A version is in the catalogue before it stores anything, and its ID is
 	// never used again. So if it is missing now, it was deleted.
-	return s.catalogue.change(ctx, func(t *bus.Txn, last *idSequence) (bool, error) {
+	return s.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		gone, err := s.deleted(stored)
 		for _, left := range gone {
-			if id, wrong := strconv.ParseUint(left.ID, 10, 64); wrong == nil && id <= uint64(*last) {
-				t.Puts = append(t.Puts, bus.Doc{Key: cleanupPrefix + left.ID, Value: bus.EncodeDoc(left)})
+			if ids.Issued(left.ID) {
+				t.Puts = append(t.Puts, left.Doc())
 			}
 		}
 		t.Frees = true
@@ -63,18 +58,18 @@ func (s *strays) schedule(ctx context.Context) error {
 
 // stored returns the versions that have logs or documents in the shards that this node leads, each with one of these
 // shards.
-func (s *strays) stored() (all []cleanupRecord, err error) {
+func (s *strays) stored() (all []catalogue.Cleanup, err error) {
 	shards := make(map[string]uint64) // by ID
 	for topic, shard := range s.config.Topics.InternalTopics() {
-		if _, id, _ := strings.Cut(topic, "/"); s.config.leads(shard) && slices.Contains(logsOf(id), topic) {
+		if _, id, _ := strings.Cut(topic, "/"); s.config.node().Leads(shard) && slices.Contains(logsOf(id), topic) {
 			shards[id] = shard
 		}
 	}
 	for _, shard := range s.config.Docs.DataShards() {
-		if !s.config.leads(shard) {
+		if !s.config.node().Leads(shard) {
 			continue
 		}
-		for _, prefix := range []string{bus.ProgressPrefix, engine.CheckpointKey(""), failureKey(""), viewRowsKey("")} {
+		for _, prefix := range []string{bus.ProgressPrefix, engine.CheckpointKey(""), failureKey(""), view.CopyKey("")} {
 			docs, err := s.config.Docs.Docs(shard, prefix)
 			if err != nil {
 				return nil, err
@@ -87,29 +82,29 @@ func (s *strays) stored() (all []cleanupRecord, err error) {
 		}
 	}
 	for id, shard := range shards {
-		all = append(all, cleanupRecord{ID: id, Shard: shard})
+		all = append(all, catalogue.Cleanup{ID: id, Shard: shard})
 	}
 	return all, nil
 }
 
 // deleted returns those of the versions that are neither in the catalogue nor waiting for their cleanup.
-func (s *strays) deleted(versions []cleanupRecord) ([]cleanupRecord, error) {
-	list, err := s.catalogue.all()
+func (s *strays) deleted(versions []catalogue.Cleanup) ([]catalogue.Cleanup, error) {
+	list, err := s.catalogue.All()
 	if err != nil {
 		return nil, fmt.Errorf("a query that cannot be read may own the logs: %w", err)
 	}
-	pending, err := s.config.Docs.Docs(bus.MetaShard, cleanupPrefix)
+	pending, err := s.config.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
 	if err != nil {
 		return nil, err
 	}
 	known := make(map[string]bool)
 	for _, q := range list {
-		for _, v := range q.withDiscarded() {
+		for _, v := range q.WithDiscarded() {
 			known[v.ID] = true
 		}
 	}
 	for _, doc := range pending {
-		known[strings.TrimPrefix(doc.Key, cleanupPrefix)] = true
+		known[strings.TrimPrefix(doc.Key, catalogue.CleanupPrefix)] = true
 	}
-	return slices.DeleteFunc(slices.Clone(versions), func(v cleanupRecord) bool { return known[v.ID] }), nil
+	return slices.DeleteFunc(slices.Clone(versions), func(v catalogue.Cleanup) bool { return known[v.ID] }), nil
 }

@@ -13,9 +13,11 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/view"
 )
 
 // keyedTarget is a kind of keyed sink, with the name "out".
@@ -145,10 +147,10 @@ func below(limit int) string {
 func (s *swept) quiet() {
 	s.t.Helper()
 	s.await("the query is quiet", func() bool {
-		q, err := s.catalogue.find("q")
+		q, err := s.catalogue.Find("q")
 		s.must(err)
 		status, err := s.Get("q")
-		return err == nil && len(q.unswept()) == 0 && status.Rebuild == nil && len(status.Partitions) > 0 &&
+		return err == nil && len(q.Unswept()) == 0 && status.Rebuild == nil && len(status.Partitions) > 0 &&
 			!slices.ContainsFunc(status.Partitions, func(p PartitionStatus) bool { return p.Lag > 0 }) &&
 			len(status.Sinks) == 1 && status.Sinks[0].Lag == 0
 	})
@@ -158,7 +160,7 @@ func (s *swept) quiet() {
 func (s *swept) wantView(rows int, others ...string) {
 	s.t.Helper()
 	s.quiet()
-	page, err := s.ViewInOrder(s.t.Context(), "q", ViewOrder{Limit: MaxViewRows})
+	page, err := s.ViewInOrder(s.t.Context(), "q", view.Order{Limit: view.MaxRows})
 	if s.must(err); len(page.Rows) != rows {
 		s.t.Fatalf("the view has %s, want %d rows", page.Rows, rows)
 	}
@@ -261,10 +263,10 @@ func runSweepCase(s *swept, run func(*swept) int) {
 	s.wantView(6)
 	s.to.write(s)
 	s.wantView(run(s), foreignRow)
-	q, err := s.catalogue.find("q")
+	q, err := s.catalogue.Find("q")
 	s.must(err)
 	s.await("the logs of discarded versions are deleted", func() bool {
-		return !slices.ContainsFunc(idsOf(slices.Collect(maps.Keys(s.bus.InternalTopics()))), func(id string) bool { return !q.has(id) })
+		return !slices.ContainsFunc(idsOf(slices.Collect(maps.Keys(s.bus.InternalTopics()))), func(id string) bool { return !q.Has(id) })
 	})
 }
 
@@ -376,10 +378,10 @@ func TestSweepSurvives(t *testing.T) {
 		"a query that release 0.3 stored": func(s *swept) int {
 			s.call(s.Pause)
 			s.put(1, 100)
-			s.must(s.catalogue.alter(s.t.Context(), "edit", "q", func(t *bus.Txn, _ *idSequence, q *storedQuery) (bool, error) {
-				e := q.entry
+			s.must(s.catalogue.Alter(s.t.Context(), "edit", "q", func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+				e := q.Entry
 				e.Release = ""
-				return false, putEntry(t, e)
+				return false, catalogue.Put(t, e)
 			}))
 			s.call(s.Restart)
 			return 5
@@ -439,7 +441,7 @@ func TestSweepWaitsForTheWriter(t *testing.T) {
 			`"aggregate":{"n":"count()"},"sink":{"topic":"mid"}}`)
 		s.send(false, `"source":{"topic":"mid","event_time":"window_start"},"window":{"tumbling":10},"group_by":["id"],`+
 			`"aggregate":{"n":"count()"}`, `"id"`)
-		time.Sleep(writerPatience)
+		time.Sleep(10 * time.Second) // as long as a sweep waits for the idle markers of a writer
 		before := s.to.rows(s)
 		var down atomic.Bool
 		s.stop()

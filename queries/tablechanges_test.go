@@ -12,8 +12,10 @@ import (
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
 	"leat/log"
+	"leat/queries/catalogue"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/view"
 )
 
 // keyed is a record of the topic "in". An empty key is none.
@@ -110,7 +112,7 @@ func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order stri
 	}
 	m := start()
 	if text := `{"name":"q","source":{"topic":"in","table":` + c.table + `}` + c.rest + `}`; order == "stored by 0.3" {
-		m.storeSpec(release03, text)
+		m.storeSpec(catalogue.Release03, text)
 	} else {
 		m.create(text)
 	}
@@ -131,7 +133,7 @@ func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order stri
 	}
 	defer m.stop()
 	synctest.Wait()
-	page, err := m.ViewInOrder(t.Context(), "q", ViewOrder{Limit: 100})
+	page, err := m.ViewInOrder(t.Context(), "q", view.Order{Limit: 100})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -100,7 +100,7 @@ func (c *versionsCase) run(t *testing.T, restarts bool) (prices, warnings string
 	sell(9000)
 	synctest.Wait()
 	defer m.stop()
-	q, err := m.catalogue.readable("q")
+	q, err := m.catalogue.Readable("q")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 )
 
@@ -15,18 +16,18 @@ const maxTasks = 2
 // task is work of a job for another node. It has the version of the query, so that both nodes compile the same plan,
 // even if one of them has not seen the latest catalogue.
 type task struct {
-	Name    string          `json:"name"`
-	Version queryVersion    `json:"version"`
-	Work    json.RawMessage `json:"work"` // see engine.Compute
+	Name    string            `json:"name"`
+	Version catalogue.Version `json:"version"`
+	Work    json.RawMessage   `json:"work"` // see engine.Compute
 }
 
 // queryPeers are the engine.Peers of one query.
 type queryPeers struct {
 	engine.Peers
-	query *storedQuery
+	query *catalogue.Query
 }
 
-func (c *ManagerConfig) peersOf(q *storedQuery) engine.Peers {
+func (c *ManagerConfig) peersOf(q *catalogue.Query) engine.Peers {
 	if c.Peers == nil || q.Crashes != nil { // a query that may have crashed a node gets no help from others
 		return nil
 	}
@@ -35,7 +36,7 @@ func (c *ManagerConfig) peersOf(q *storedQuery) engine.Peers {
 
 // Compute implements engine.Peers.
 func (p queryPeers) Compute(ctx context.Context, node string, work []byte) ([]byte, error) {
-	encoded, err := json.Marshal(task{Name: p.query.Name, Version: p.query.queryVersion, Work: work})
+	encoded, err := json.Marshal(task{Name: p.query.Name, Version: p.query.Version, Work: work})
 	if err != nil {
 		return nil, fmt.Errorf("encode a task: %w", err)
 	}
@@ -52,13 +53,9 @@ func (m *Manager) Compute(ctx context.Context, encoded []byte) (result []byte, e
 	if err := json.Unmarshal(encoded, &t); err != nil {
 		return nil, fmt.Errorf("decode a task: %w", err)
 	}
-	defer func() {
-		if p := recover(); p != nil {
-			err = fault.New(fault.Internal, "internal", "query %q: %v", t.Name, p)
-		}
-	}()
 	c := &m.config
-	p, err := c.compile(ctx, parseVersion(entry{Name: t.Name, queryVersion: t.Version}))
+	defer c.node().Recover(fmt.Sprintf("query %q", t.Name), &err)
+	p, err := m.catalogue.Compile(ctx, catalogue.Parse(catalogue.Entry{Name: t.Name, Version: t.Version}))
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -46,13 +47,13 @@ func (t *Touched) add(name string) {
 }
 
 // touched returns what a query of the catalogue reads and writes, nothing if its spec cannot be parsed.
-func (q *storedQuery) touched() Touched {
+func touched(q *catalogue.Query) Touched {
 	var t Touched
-	for _, v := range q.versions() { // the results also contain rows of earlier versions
-		if v.spec == nil {
+	for _, v := range q.Versions() { // the results also contain rows of earlier versions
+		if v.Parsed == nil {
 			continue
 		}
-		of := touchedBy(v.spec)
+		of := touchedBy(v.Parsed)
 		t.Topics, t.Subjects = append(t.Topics, of.Topics...), append(t.Subjects, of.Subjects...)
 		for _, pin := range v.Formats { // ID/NUMBER/SUBJECT
 			if parts := strings.SplitN(pin, "/", 3); len(parts) == 3 {
@@ -66,11 +67,11 @@ func (q *storedQuery) touched() Touched {
 // Touched returns what a query reads and writes, nothing if its spec can no longer be parsed. If there is no such
 // query, the error is NotFound "unknown_query".
 func (m *Manager) Touched(name string) (Touched, error) {
-	q, err := m.catalogue.find(name)
+	q, err := m.catalogue.Find(name)
 	if err != nil {
 		return Touched{}, err
 	}
-	return q.touched(), nil
+	return touched(q), nil
 }
 
 type schemaTopicsKey struct{}

@@ -1,11 +1,10 @@
 package queries
 
 import (
-	"encoding/json"
 	"slices"
 	"testing"
 
-	"leat/log/bus"
+	"leat/queries/catalogue"
 )
 
 // TestTouched: whatever a spec reads or writes is found, in specs with mistakes too.
@@ -21,15 +20,8 @@ func TestTouched(t *testing.T) {
 			t.Errorf("%s: %q, want %q", spec, got.Topics, want)
 		}
 	}
-	doc, err := json.Marshal(entry{queryVersion: queryVersion{Spec: []byte(`{"name":"q","source":{"topic":"in"}}`), Formats: []string{"7/2/a/b-value", "json", ""}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	q, err := newStoredQuery(bus.Doc{Value: doc})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := q.touched(); !slices.Equal(got.Subjects, []string{"a/b-value"}) {
+	q := catalogue.Parse(catalogue.Entry{Version: catalogue.Version{Spec: []byte(`{"name":"q","source":{"topic":"in"}}`), Formats: []string{"7/2/a/b-value", "json", ""}}})
+	if got := touched(q); !slices.Equal(got.Subjects, []string{"a/b-value"}) {
 		t.Errorf("subjects %q", got.Subjects)
 	}
 }

@@ -7,24 +7,27 @@ import (
 
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/output"
+	"leat/queries/view"
 )
 
 // kept is what a node has of a query's results.
 type kept struct {
 	results, copied bus.Partition
-	view            viewRows
+	view            view.Copy
 	latest          string
 }
 
-func (s *station) kept(t *testing.T, e *storedQuery) (k kept, err error) {
+func (s *station) kept(t *testing.T, e *catalogue.Query) (k kept, err error) {
 	if k.results, err = s.own.Topics.Partition(output.Results.Topic(e.ID), 0); err != nil {
 		return k, err
 	}
 	if k.copied, err = s.own.Topics.Partition(output.View.Topic(e.ID), 0); err != nil {
 		return k, err
 	}
-	if k.view, _, err = readViewRows(s.own.Documents, e.Shard, e.ID); err != nil {
+	if k.view, _, err = view.ReadCopy(s.own.Documents, e.Shard, e.ID); err != nil {
 		return k, err
 	}
 	row, err := s.manager.View(t.Context(), e.Name, nil, nil)
@@ -82,4 +85,13 @@ func TestTrimsGoOnWithTheNextLeader(t *testing.T) {
 			})
 		}
 	}
+}
+
+// firstOffset returns the first offset of a log; 0 if it does not exist yet.
+func firstOffset(topics engine.Topics, topic string) log.Offset {
+	p, err := topics.Partition(topic, 0)
+	if err != nil {
+		return 0
+	}
+	return p.First
 }

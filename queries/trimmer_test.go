@@ -154,13 +154,13 @@ func TestRoomIsMade(t *testing.T) {
 		}
 		before := []string{m.view(-1, `"0"`), m.view(-1, `"1"`), m.view(-1, `"2"`)}
 		short.Store(1_200_000)
-		time.Sleep(trimEvery + time.Millisecond)
+		time.Sleep(251 * time.Millisecond) // one round of the trimmer
 		synctest.Wait()
 		short.Store(0)
 		wantFirst(t, b, output.Results.Topic("2"), 36, 46)
 		wantFirst(t, b, output.Results.Topic("4"), 0, 0)
 		short.Store(1 << 40)
-		time.Sleep(3 * freeSpaceEvery)
+		time.Sleep(3 * time.Second) // three attempts to free space
 		synctest.Wait()
 		wantFirst(t, b, output.Results.Topic("2"), 100, 100)
 		wantFirst(t, b, output.Results.Topic("3"), 0, 0)

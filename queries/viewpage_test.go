@@ -11,16 +11,18 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"
+	"leat/queries/view"
 )
 
 // inOrder reads all pages of a view.
 func (m *managed) inOrder(by string, limit int, windowStart *int64) (rows []string, pages int) {
 	m.t.Helper()
 	for after := ""; ; pages++ {
-		page, err := m.ViewInOrder(m.t.Context(), "q", ViewOrder{By: by, Limit: limit, After: after, WindowStart: windowStart})
+		page, err := m.ViewInOrder(m.t.Context(), "q", view.Order{By: by, Limit: limit, After: after, WindowStart: windowStart})
 		if err != nil {
 			m.t.Fatal(err)
 		}
@@ -55,12 +57,12 @@ func TestViewInOrder(t *testing.T) {
 		}
 		rows, _ := m.inOrder("-v", 10, new(int64))
 		querytest.WantRows(t, "the first window", rows, `{"k":"a","v":9}`, c, `{"k":"b","v":5}`, d)
-		for _, order := range []ViewOrder{{By: "-total", Limit: 1}, {By: "v", Limit: 1, After: "?"}} {
+		for _, order := range []view.Order{{By: "-total", Limit: 1}, {By: "v", Limit: 1, After: "?"}} {
 			if _, err := m.ViewInOrder(t.Context(), "q", order); fault.KindOf(err) != fault.Invalid {
 				t.Errorf("%+v: %v", order, err)
 			}
 		}
-		if _, err := m.ViewInOrder(t.Context(), "none", ViewOrder{Limit: 1}); fault.KindOf(err) != fault.NotFound {
+		if _, err := m.ViewInOrder(t.Context(), "none", view.Order{Limit: 1}); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("without the query: %v", err)
 		}
 		m.stop()
@@ -106,7 +108,7 @@ func TestViewReadsNewRows(t *testing.T) {
 		querytest.WantRows(t, "after a change", rows, `{"k":"b","v":10}`, `{"k":"a","v":9}`, `{"k":"c","v":7}`)
 		m.must(m.Delete)
 		synctest.Wait()
-		if len(m.views.rankings) != 0 {
+		if m.Forget("1") {
 			t.Error("the rows of a deleted query are kept")
 		}
 		m.stop()
@@ -139,7 +141,7 @@ func TestZonesArePinned(t *testing.T) {
 		m := startManager(t, b, "one")
 		create := `{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":"1d","time_zone":"ZONE"},"aggregate":{"n":"count()"}}`
 		m.create(strings.Replace(create, "ZONE", "Asia/Tokyo", 1))
-		other, err := m.catalogue.find("q")
+		other, err := m.catalogue.Find("q")
 		if err != nil || len(other.Zones["Asia/Tokyo"]) == 0 {
 			t.Fatal(other, err)
 		}
@@ -154,15 +156,15 @@ func TestZonesArePinned(t *testing.T) {
 		m.wantResults(berlin)
 		m.stop()
 		// As if Berlin had had other rules.
-		err = m.catalogue.change(t.Context(), func(txn *bus.Txn, _ *idSequence) (bool, error) {
-			q, err := m.catalogue.find("q")
+		err = m.catalogue.Change(t.Context(), func(txn *bus.Txn, _ *catalogue.IDs) (bool, error) {
+			q, err := m.catalogue.Find("q")
 			if err != nil {
 				return true, err
 			}
-			e := q.entry
+			e := q.Entry
 			e.Zones = codecs.ZoneRules{"Europe/Berlin": other.Zones["Asia/Tokyo"]}
 			e.ID = "another"
-			return false, putEntry(txn, e)
+			return false, catalogue.Put(txn, e)
 		})
 		if err != nil {
 			t.Fatal(err)

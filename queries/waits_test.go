@@ -15,6 +15,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
+	"leat/queries/monitor"
 	"leat/queries/querytest"
 )
 
@@ -70,7 +71,7 @@ func (m *managed) wantWait(reason string, parts ...string) Status {
 	m.t.Helper()
 	s := m.status("q")
 	if s.State != stateRunning || (reason == "") != (len(s.Waiting) == 0) || len(s.Warnings) != len(s.Waiting) ||
-		slices.ContainsFunc(s.Waiting, func(w Wait) bool { return w.Reason != reason }) {
+		slices.ContainsFunc(s.Waiting, func(w monitor.Wait) bool { return w.Reason != reason }) {
 		m.t.Fatalf("%s is %s with %+v and %q, want %q", m.config.Owner, s.State, s.Waiting, s.Warnings, reason)
 	}
 	for _, part := range parts {
@@ -90,14 +91,14 @@ func TestStandstillIsReported(t *testing.T) {
 		spec, reason string
 		parts        []string
 	}{
-		"disk":       {windows, waitError, []string{"the disk is full", "free disk space"}},
-		"read":       {windows, waitError, []string{"in/0", "it is being repaired"}},
-		"barrier":    {windows, waitStart, []string{"waiting for the shards", "leat cluster status"}},
-		"commit":     {windows, waitStalled, []string{"committed nothing", "leat query pause q"}},
-		"no leader":  {windows, waitLeader, []string{"has no leader"}},
-		"not run":    {windows, waitStalled, []string{"committed nothing"}},
-		"full store": {toKV, waitSink, []string{"sink kv ns", "the shard is full", "delete keys"}},
-		"sink shard": {toKV, waitSink, []string{"sink kv ns", "no leader"}}, // it has no progress yet
+		"disk":       {windows, "error", []string{"the disk is full", "free disk space"}},
+		"read":       {windows, "error", []string{"in/0", "it is being repaired"}},
+		"barrier":    {windows, "start", []string{"waiting for the shards", "leat cluster status"}},
+		"commit":     {windows, "stalled", []string{"committed nothing", "leat query pause q"}},
+		"no leader":  {windows, "leader", []string{"has no leader"}},
+		"not run":    {windows, "stalled", []string{"committed nothing"}},
+		"full store": {toKV, "sink", []string{"sink kv ns", "the shard is full", "delete keys"}},
+		"sink shard": {toKV, "sink", []string{"sink kv ns", "no leader"}}, // it has no progress yet
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -125,8 +126,8 @@ func TestStandstillIsReported(t *testing.T) {
 					time.Sleep(700 * time.Millisecond)
 					for _, m := range nodes {
 						s := m.wantWait(tt.reason, tt.parts...)
-						if (s.Error != "") != (tt.reason == waitError) ||
-							tt.reason == waitSink && (len(s.Sinks) != 1 || s.Sinks[0].Error == "" || s.Sinks[0].Lag != 3) {
+						if (s.Error != "") != (tt.reason == "error") ||
+							tt.reason == "sink" && (len(s.Sinks) != 1 || s.Sinks[0].Error == "" || s.Sinks[0].Lag != 3) {
 							t.Fatalf("%s has the error %q and the sinks %+v", m.config.Owner, s.Error, s.Sinks)
 						}
 					}
@@ -213,7 +214,7 @@ func TestQuietPartition(t *testing.T) {
 					}
 					return
 				}
-				if w := before.Waiting; len(w) != 1 || w[0].Reason != waitPartition || !strings.Contains(w[0].Message, tt.says) ||
+				if w := before.Waiting; len(w) != 1 || w[0].Reason != "partition" || !strings.Contains(w[0].Message, tt.says) ||
 					!strings.Contains(w[0].Message, `partition 1 of topic "in"`) || !strings.Contains(w[0].Advice, "idle_timeout") ||
 					(before.Partitions[0].Lag > 0) != (tt.says == stopped) {
 					t.Fatalf("it waits for %+v, at %+v", w, before.Partitions)

@@ -2,11 +2,15 @@ package queries
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"leat/log/bus"
+	"leat/queries/engine"
 	"leat/queries/fakebus"
+	"leat/queries/output"
 	"leat/queries/querytest"
 )
 
@@ -214,4 +218,44 @@ func TestChangesOfWhichNoneCanBeGiven(t *testing.T) {
 		}
 		m.stop()
 	})
+}
+
+// TestClosedWindowsWithdrawNothing: also where closing windows take several epochs, no row is
+// withdrawn of a window that has closed by the checkpoint before.
+func TestClosedWindowsWithdrawNothing(t *testing.T) {
+	t.Parallel()
+	const groups = 5000
+	var rows []string
+	for i := range 2 * groups {
+		rows = append(rows, fmt.Sprintf(`{"t":1,"k":%d}`, i%groups))
+	}
+	rows[len(rows)-1] = `{"t":50,"k":0}`
+	b := querytest.Bus(t, rows)
+	closed, withdrawn, late, epochs := int64(math.MinInt64), 0, 0, 0
+	b.Watch(func(txn bus.Txn) {
+		before := withdrawn
+		for _, a := range txn.Appends {
+			cursor := a.Block.Records(0, 0)
+			for r, ok := cursor.Next(); ok && a.Topic == output.Results.Topic("q1"); r, ok = cursor.Next() {
+				if start, _, _ := output.GroupOf(r.Key); output.IsWithdrawal(r.Key) {
+					if withdrawn++; start.Int() < closed {
+						late++
+					}
+				}
+			}
+		}
+		if withdrawn > before {
+			epochs++
+		}
+		for _, doc := range txn.Puts {
+			if saved, err := bus.DecodeDoc[engine.Checkpoint](doc); err == nil && doc.Key == engine.CheckpointKey("q1") {
+				closed = saved.ClosedBefore(10)
+			}
+		}
+	})
+	spec := strings.Replace(countSpec, `"group_by"`, `"emit":"changes","having":"n < 2","group_by"`, 1)
+	runTrial(t, b, spec, engine.Options{BatchRows: groups, EpochRows: groups, EpochBytes: 50_000, FixedEpochs: true})
+	if late > 0 || epochs < 2 || closed < 50 {
+		t.Errorf("%d rows were withdrawn in %d epochs, %d of them of closed windows; windows before %d have closed", withdrawn, epochs, late, closed)
+	}
 }

@@ -317,7 +317,7 @@ func TestWriterWithoutAWatermark(t *testing.T) {
 		sendSeconds(t, b, 0, 0, 1)
 		sendSeconds(t, b, 0, 7, 8)
 		time.Sleep(time.Minute) // of the bubble
-		m.wantWait(waitPartition, `the query that writes topic "middle"`, "idle_timeout")
+		m.wantWait("partition", `the query that writes topic "middle"`, "idle_timeout")
 		if _, err := m.edit(strings.Replace(writer, `"t"`, `"t","idle_timeout":"1s"`, 1)); err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,7 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/results"
 )
 
 // A followed result as NDJSON, one JSON value a line:
@@ -39,7 +39,7 @@ type resultStream struct {
 	*transport.Stream
 	queries Service
 	page    page
-	rows    queries.Rows // to be written next
+	rows    results.Rows // to be written next
 	began   string       // Rows.Run of the first rows
 	sent    bool         // a row has been sent
 }

@@ -10,7 +10,8 @@ import (
 	"leat/api/transport"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/queries"
+	"leat/queries/results"
+	"leat/queries/view"
 )
 
 // page has the parameters of a request for rows.
@@ -80,7 +81,7 @@ func (h *Handler) View(req *transport.Request) (a Viewed, err error) {
 	_, limited := req.Params.Get("limit")
 	_, continued := req.Params.Get("after")
 	if ordered || limited || continued {
-		a.ViewedPage, err = h.viewInOrder(ctx, req, name, queries.ViewOrder{By: order, WindowStart: start})
+		a.ViewedPage, err = h.viewInOrder(ctx, req, name, view.Order{By: order, WindowStart: start})
 	} else {
 		a.Row, err = h.queries.View(ctx, name, req.Params.List, start)
 	}
@@ -89,7 +90,7 @@ func (h *Handler) View(req *transport.Request) (a Viewed, err error) {
 
 // viewInOrder answers GET /queries/{name}/view?order=.
 func (h *Handler) viewInOrder(
-	ctx context.Context, req *transport.Request, name string, order queries.ViewOrder,
+	ctx context.Context, req *transport.Request, name string, order view.Order,
 ) (_ *ViewedPage, err error) {
 	if len(req.Params.List) > 0 {
 		return nil, fault.New(fault.Invalid, "invalid_parameter",
@@ -124,9 +125,9 @@ func (h *Handler) DeadLetters(req *transport.Request) (Rows, error) {
 	return a, err
 }
 
-type readRows func(name string, offset log.Offset, limit int) (queries.Rows, error)
+type readRows func(name string, offset log.Offset, limit int) (results.Rows, error)
 
-func (h *Handler) rows(req *transport.Request, read readRows) (a Rows, rows queries.Rows, err error) {
+func (h *Handler) rows(req *transport.Request, read readRows) (a Rows, rows results.Rows, err error) {
 	p, err := h.page(req, node.DefaultPage, node.MaxPage)
 	if err != nil {
 		return a, rows, err

@@ -7,7 +7,9 @@ import (
 	"leat/log"
 	"leat/queries"
 	"leat/queries/browse"
+	"leat/queries/results"
 	"leat/queries/spec"
+	"leat/queries/view"
 )
 
 // Service has the methods for continuous queries. Every method is safe for concurrent use; errors are faults: NotFound
@@ -45,7 +47,7 @@ type Service interface {
 	Plan(ctx context.Context, name, format string) ([]byte, error)
 	// Results returns at most limit rows from offset on, fewer if the rows are large, none if offset is at or past the
 	// end.
-	Results(name string, offset log.Offset, limit int) (queries.Rows, error)
+	Results(name string, offset log.Offset, limit int) (results.Rows, error)
 	// WaitResults returns a channel that is closed once there is a row with an offset of at least after, or the query
 	// has ended permanently.
 	WaitResults(name string, after log.Offset) (<-chan struct{}, error)
@@ -54,12 +56,12 @@ type Service interface {
 	// "invalid_parameter" if the number of keys is wrong.
 	View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error)
 	// ViewInOrder returns the latest rows of all groups, sorted. Errors are those of View.
-	ViewInOrder(ctx context.Context, name string, order queries.ViewOrder) (queries.ViewPage, error)
+	ViewInOrder(ctx context.Context, name string, order view.Order) (view.Page, error)
 	// OpenWindows returns at most limit rows of windows that are not closed yet. Errors: Unprocessable "not_grouped" if
 	// the query has no groups, and "state_too_large".
 	OpenWindows(ctx context.Context, name string, limit int) (queries.OpenRows, error)
-	Late(name string, offset log.Offset, limit int) (queries.Rows, error)
-	DeadLetters(name string, offset log.Offset, limit int) (queries.Rows, error)
+	Late(name string, offset log.Offset, limit int) (results.Rows, error)
+	DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error)
 }
 
 // Browser returns decoded records of a topic. Errors are faults.

@@ -88,6 +88,9 @@ type Range struct {
 	From, To log.Offset
 }
 
+// Range returns a range of this log of a query.
+func (l Log) Range(id string, from, to log.Offset) Range { return Range{l.Topic(id), from, to} }
+
 // ReadBytes is the amount of a log that is read at once.
 const ReadBytes = 256 << 10
 

@@ -82,7 +82,15 @@ var layers = map[string][]string{
 	"queries/sink":               {"queries/spec", "queries/output", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault"},
 	"queries/querytest":          {"queries/plan", "queries/output", "queries/fakebus", "codecs", "codecs/avrocodec", "log", "log/bus"},
 	"queries/oneshot":            {"queries/expr", "queries/spec", "operators/aggregates", "operators/distinct", "dataflow", "codecs", "codecs/jsoncodec", "log", "internal/fault"},
-	"queries":                    {"queries/spec", "queries/plan", "queries/output", "queries/latest", "queries/feeds", "queries/engine", "queries/sink", "dataflow", "codecs", "log", "log/bus", "internal/fault", "internal/usertext"},
+	"queries/supervisor":         {"internal/fault"},
+	"queries/catalogue":          {"queries/engine", "queries/output", "queries/plan", "queries/sink", "queries/spec", "codecs", "internal/fault", "log", "log/bus"},
+	"queries/results":            {"queries/catalogue", "queries/engine", "queries/output", "queries/sink", "queries/spec", "internal/fault", "log"},
+	"queries/view":               {"queries/catalogue", "queries/engine", "queries/latest", "queries/output", "queries/plan", "queries/spec", "codecs", "internal/fault", "log", "log/bus"},
+	"queries/retention":          {"queries/catalogue", "queries/engine", "queries/output", "queries/sink", "queries/supervisor", "queries/view", "internal/fault", "log", "log/bus"},
+	"queries/monitor":            {"queries/engine", "queries/output", "queries/plan", "queries/sink", "queries/spec", "dataflow", "internal/fault", "log", "log/bus"},
+	"queries/sweep":              {"queries/catalogue", "queries/engine", "queries/output", "queries/plan", "queries/sink", "queries/supervisor", "queries/view", "dataflow", "internal/fault", "log", "log/bus"},
+	"queries/writers":            {"queries/catalogue", "queries/engine", "queries/output", "queries/plan", "queries/results", "queries/sink", "dataflow", "internal/fault", "log"},
+	"queries":                    {"queries/catalogue", "queries/engine", "queries/feeds", "queries/monitor", "queries/output", "queries/plan", "queries/results", "queries/retention", "queries/sink", "queries/spec", "queries/supervisor", "queries/sweep", "queries/view", "queries/writers", "codecs", "dataflow", "internal/fault", "internal/usertext", "log", "log/bus"},
 	"queries/browse":             {"queries/expr", "queries/output", "queries/spec", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault"},
 	"queries/fakebus":            {"log", "log/crashfs", "log/bus", "internal/fault"},
 	"queries/filerun":            {"queries/spec", "queries/plan", "queries/engine", "codecs", "codecs/jsoncodec", "codecs/recordfile", "codecs/formats", "log", "log/bus", "internal/fault", "internal/usertext"},
@@ -110,10 +118,10 @@ var layers = map[string][]string{
 	"console":                    {"examples", "operators/aggregates", "queries/expr/functions", "queries/plan", "queries/spec"},
 	"api/jsonschema":             {},
 	"api/groups":                 {"log", "log/bus", "internal/fault"},
-	"api":                        {"console", "api/access", "api/gate", "api/groups", "api/jsonschema", "api/httperror", "api/keys", "api/node", "api/queries", "api/records", "api/schemas", "api/transport", "cluster/kv", "queries", "queries/engine", "queries/oneshot", "codecs", "codecs/registry", "log", "log/bus", "internal/fault", "internal/usertext"},
+	"api":                        {"console", "api/access", "api/gate", "api/groups", "api/jsonschema", "api/httperror", "api/keys", "api/node", "api/queries", "api/records", "api/schemas", "api/transport", "cluster/kv", "queries", "queries/monitor", "queries/engine", "queries/oneshot", "codecs", "codecs/registry", "log", "log/bus", "internal/fault", "internal/usertext"},
 	"api/node":                   {"api/access", "api/httperror", "api/transport", "cluster/kv", "log/bus", "internal/fault", "log"},
 	"api/keys":                   {"api/access", "api/httperror", "api/node", "api/transport", "cluster/kv", "codecs", "log/bus", "internal/fault"},
-	"api/queries":                {"api/access", "api/httperror", "api/node", "api/schemas", "api/transport", "codecs", "codecs/registry", "log/bus", "internal/fault", "log", "queries", "queries/browse", "queries/engine", "queries/oneshot", "queries/spec"},
+	"api/queries":                {"api/access", "api/httperror", "api/node", "api/schemas", "api/transport", "codecs", "codecs/registry", "log/bus", "internal/fault", "log", "queries", "queries/results", "queries/view", "queries/browse", "queries/engine", "queries/oneshot", "queries/spec"},
 	"cluster/kv":                 {"cluster/state", "log/bus", "internal/fault"},
 	"api/access":                 {"internal/fault"},
 	"api/gate":                   {"api/access", "internal/fault"},
@@ -130,7 +138,7 @@ var layers = map[string][]string{
 	"tests/oracle":               {"codecs", "dataflow", "queries", "queries/fakebus", "log", "log/bus", "internal/fault"},
 	"cmd/internal/server": {
 		"api", "api/access", "api/kafka", "api/node", "api/queries", "api/schemas", "api/transport", "cluster", "cluster/kv", "cluster/membership", "cluster/peer", "codecs", "codecs/formats",
-		"codecs/inline", "codecs/registry", "log/bus", "internal/fault", "internal/suggest", "internal/usertext", "log", "queries",
+		"codecs/inline", "codecs/registry", "log/bus", "internal/fault", "internal/suggest", "internal/usertext", "log", "queries", "queries/retention", "queries/supervisor",
 		"queries/browse", "queries/engine", "queries/oneshot", "queries/plan", "queries/sink", "queries/spec",
 	},
 	"cmd/internal/output":   {},
@@ -196,7 +204,7 @@ const orderDoor = "queries/latest"
 var standardOnly = []string{"client", "log", "codecs", "codecs/decimal", "codecs/jsoncodec", "codecs/avrocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/aggregates", "operators/joins", "internal/fault", "log/bus"}
 
 // timeless packages see event time and log time only.
-var timeless = []string{"log", "codecs", "codecs/jsoncodec", "codecs/avrocodec", "codecs/protocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/aggregates", "operators/joins", "queries", "queries/expr", "queries/expr/functions", "queries/spec", "queries/plan", "queries/output", "queries/engine", "queries/sink", "queries/oneshot", "cluster/state"}
+var timeless = []string{"log", "codecs", "codecs/jsoncodec", "codecs/avrocodec", "codecs/protocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/aggregates", "operators/joins", "queries", "queries/supervisor", "queries/catalogue", "queries/results", "queries/view", "queries/retention", "queries/monitor", "queries/sweep", "queries/writers", "queries/expr", "queries/expr/functions", "queries/spec", "queries/plan", "queries/output", "queries/engine", "queries/sink", "queries/oneshot", "cluster/state"}
 
 // stateMachines are timeless too: every replica applies the same entries to the same state.
 var stateMachines = []string{"cluster/proposal", "cluster/fsm"}

@@ -20,6 +20,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/results"
 )
 
 // flightQuery is a query over a year of flights, day by day and by origin.
@@ -334,7 +335,7 @@ func startNode(t *testing.T, ctx context.Context) *cluster.Node {
 }
 
 // collect reads one of a query's logs until it is complete.
-func collect(t *testing.T, ctx context.Context, m *queries.Manager, name string, read func(string, log.Offset, int) (queries.Rows, error)) []string {
+func collect(t *testing.T, ctx context.Context, m *queries.Manager, name string, read func(string, log.Offset, int) (results.Rows, error)) []string {
 	t.Helper()
 	var list []string
 	for at := log.Offset(0); ; {

@@ -21,7 +21,9 @@ import (
 	"leat/queries/engine"
 	"leat/queries/oneshot"
 	"leat/queries/plan"
+	"leat/queries/retention"
 	"leat/queries/sink"
+	"leat/queries/supervisor"
 )
 
 // Checks that the types implement the interfaces, which are declared by the packages that use them.
@@ -41,8 +43,8 @@ var (
 	_ sink.Namespaces    = (*kv.Namespaces)(nil)
 	_ engine.Values      = (*kv.Namespaces)(nil)
 	_ plan.Formats       = (*schemaFormats)(nil)
-	_ queries.Leaders    = (*cluster.Leaders)(nil)
-	_ queries.Storage    = (*cluster.Storage)(nil)
+	_ supervisor.Leaders = (*cluster.Leaders)(nil)
+	_ retention.Storage  = (*cluster.Storage)(nil)
 	_ engine.Peers       = (*cluster.Workers)(nil)
 	_ engine.Clock       = WallClock{}
 

@@ -1,4 +1,5 @@
-package queries
+// Package view finds the latest row of each group in the results of a query.
+package view
 
 import (
 	"context"
@@ -8,9 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/spec"
 )
@@ -26,25 +28,32 @@ const (
 	manyRows = 1 << 16
 )
 
-// views has what is kept in memory of the queries whose views were used most recently: indexes to find rows by key, and
+// Views has what is kept in memory of the queries whose views were used most recently: indexes to find rows by key, and
 // rankings to return them in order.
-type views struct {
-	most int64      // memory for the rankings in bytes; the indexes together take about half as much
-	many log.Offset // manyRows, less in tests
+type Views struct {
+	topics    engine.Topics
+	docs      catalogue.Documents
+	catalogue *catalogue.Catalogue
+	most      int64      // memory for the rankings in bytes; the indexes together take about half as much
+	many      log.Offset // manyRows, less in tests
 
 	mu       sync.Mutex
 	list     []*queryView // the most recently used one is the last
 	rankings []*ranking   // the most recently used one is the last
 }
 
-func newViews(stateBytes int64) *views {
-	if stateBytes <= 0 {
-		return &views{most: maxViewBytes / 4, many: manyRows}
+// New returns the views of the queries in a catalogue. Their memory limit is derived from stateBytes, the limit for the
+// state of all queries on the node, which is 0 if there is none.
+func New(topics engine.Topics, docs catalogue.Documents, queries *catalogue.Catalogue, stateBytes int64) *Views {
+	v := &Views{topics: topics, docs: docs, catalogue: queries, most: maxViewBytes / 4, many: manyRows}
+	if stateBytes > 0 {
+		v.most = min(max(stateBytes/4, minViewBytes), maxViewBytes)
 	}
-	return &views{most: min(max(stateBytes/4, minViewBytes), maxViewBytes), many: manyRows}
+	return v
 }
 
-func (v *views) of(topics Topics, docs Documents, shard uint64, id string) *queryView {
+// of returns the indexes of a version, and drops the least recently used ones if there are too many.
+func (v *Views) of(shard uint64, id string) *queryView {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	at := slices.IndexFunc(v.list, func(view *queryView) bool { return view.id == id })
@@ -57,8 +66,8 @@ func (v *views) of(topics Topics, docs Documents, shard uint64, id string) *quer
 		v.list = slices.Delete(v.list, at, at+1)
 		fallthrough
 	default:
-		view = newQueryView(topics, docs, shard, id)
-		view.most = max(1<<16, int(v.most/8/viewGroupBytes))
+		view = newQueryView(v.topics, v.docs, shard, id)
+		view.most = max(1<<16, int(v.most/8/groupBytes))
 		view.results.most = view.most
 	}
 	total := view.bytes.Load()
@@ -72,12 +81,14 @@ func (v *views) of(topics Topics, docs Documents, shard uint64, id string) *quer
 	return view
 }
 
-// forget drops what is kept of a query.
-func (v *views) forget(id string) {
+// Forget drops the indexes and rankings of a version of a query. It reports whether there were any.
+func (v *Views) Forget(id string) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	before := len(v.list) + len(v.rankings)
 	v.list = slices.DeleteFunc(v.list, func(view *queryView) bool { return view.id == id })
 	v.rankings = slices.DeleteFunc(v.rankings, func(r *ranking) bool { return r.key.id == id })
+	return len(v.list)+len(v.rankings) < before
 }
 
 // View returns the last row of a group, or of a group in the window that starts at windowStart,
@@ -90,12 +101,12 @@ func (v *views) forget(id string) {
 // Unprocessable "not_grouped" for a query without groups; Invalid "invalid_parameter" for a wrong
 // number of keys; Unavailable "view_behind" if ctx ended before the log was read; and those of
 // the log.
-func (m *Manager) View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error) {
-	q, err := m.catalogue.readable(name)
+func (v *Views) View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error) {
+	q, err := v.catalogue.Readable(name)
 	if err != nil {
 		return nil, err
 	}
-	if err := viewable(q.spec, len(keys), windowStart != nil); err != nil {
+	if err := viewable(q.Parsed, len(keys), windowStart != nil); err != nil {
 		return nil, err
 	}
 	groups, err := groupKeys(keys)
@@ -103,10 +114,10 @@ func (m *Manager) View(ctx context.Context, name string, keys []string, windowSt
 		return nil, err
 	}
 	none := fault.New(fault.NotFound, "not_found", "query %q has no row for that key yet", name)
-	if _, ok := m.config.Topics.Topic(output.Results.Topic(q.ID)); !ok {
+	if _, ok := v.topics.Topic(output.Results.Topic(q.ID)); !ok {
 		return nil, none
 	}
-	row, found, err := m.views.of(m.config.Topics, m.config.Docs, q.Shard, q.ID).find(ctx, groups, windowStart)
+	row, found, err := v.of(q.Shard, q.ID).find(ctx, groups, windowStart)
 	if f := fault.As(err); f != nil && f.Code == spec.CodeUnknownTopic {
 		return nil, none // the topic exists but is not open yet, or has just been deleted
 	}
@@ -144,47 +155,4 @@ func viewable(q *spec.Query, keys int, window bool) error {
 			With("parameter", "window_start")
 	}
 	return nil
-}
-
-// maxAmbiguousKeys limits the parts of a key that can be read in two ways.
-const maxAmbiguousKeys = 8
-
-// groupKeys returns the canonical keys that the parts may stand for, in the order to look for
-// them.
-func groupKeys(texts []string) ([][]byte, error) {
-	keys := [][]byte{nil}
-	ambiguous := 0
-	for _, text := range texts {
-		values := keyValues(text)
-		if len(values) > 1 {
-			if ambiguous++; ambiguous > maxAmbiguousKeys {
-				return nil, fault.New(fault.Invalid, "invalid_parameter",
-					`more than %d keys can be a string or another value: write strings in quotes, as "5"`,
-					maxAmbiguousKeys).With("parameter", "key")
-			}
-		}
-		longer := make([][]byte, 0, len(keys)*len(values))
-		for _, key := range keys {
-			for _, v := range values {
-				longer = append(longer, codecs.AppendKey(key[:len(key):len(key)], v))
-			}
-		}
-		keys = longer
-	}
-	return keys, nil
-}
-
-// keyValues returns the values that a part of a key may stand for, the likeliest first. A string
-// in quotes is that string. Other JSON is its value or, if there is no such group, the text
-// itself. Everything else is text.
-func keyValues(text string) []codecs.Value {
-	written := codecs.StringValue(text)
-	switch v, ok := spec.ReadValue(text); {
-	case !ok:
-		return []codecs.Value{written}
-	case v.Kind == codecs.String:
-		return []codecs.Value{v}
-	default:
-		return []codecs.Value{v, written}
-	}
 }

@@ -1,4 +1,4 @@
-package queries
+package sweep
 
 import (
 	"context"
@@ -7,25 +7,26 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
 )
 
 // endOfHistory returns sink.Version.From for an earlier version of a query. Its rows are history if they may come from
 // records that the current version has not read, because they have expired or lie before its start.
-func (s *sweeper) endOfHistory(ctx context.Context, earlier, q *storedQuery) (from int64, err error) {
-	if !earlier.hasHistory() || !q.hasHistory() && earlier.spec.Window == nil {
+func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query) (from int64, err error) {
+	if !earlier.HasHistory() || !q.HasHistory() && earlier.Parsed.Window == nil {
 		return math.MinInt64, nil
 	}
 	saved, _, err := engine.LoadCheckpoint(s.Docs, earlier.Shard, earlier.ID)
 	if err != nil {
 		return 0, err
 	}
-	sources := plan.SourcesOf(q.spec)
+	sources := plan.SourcesOf(q.Parsed)
 	var p *plan.Plan
 	missed := dataflow.MinTime // the highest event time that a record may have which q has not read
 	for i, read := range saved.Sources {
-		name := earlier.spec.Sources[i].Topic
+		name := earlier.Parsed.Sources[i].Topic
 		topic, exists := s.Topics.Topic(name)
 		now := slices.IndexFunc(sources, func(source plan.Source) bool { return source.Topic == name })
 		if !exists || topic.ID != read.TopicID || now < 0 {
@@ -38,10 +39,10 @@ func (s *sweeper) endOfHistory(ctx context.Context, earlier, q *storedQuery) (fr
 				return 0, err
 			case start == 0 || progress.Highest == nil:
 				continue
-			case earlier.spec.Join != nil || earlier.spec.Steps["lag"] != nil: // a record also affects later windows
+			case earlier.Parsed.Join != nil || earlier.Parsed.Steps["lag"] != nil: // a record also affects later windows
 				return math.MaxInt64, nil
 			case p == nil:
-				if p, err = s.compile(ctx, earlier); err != nil {
+				if p, err = s.Catalogue.Compile(ctx, earlier); err != nil {
 					return allHistory(err)
 				}
 			}

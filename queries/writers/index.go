@@ -1,4 +1,6 @@
-package queries
+// Package writers tells a query how far event time has advanced in the query that writes its source topic. With that,
+// a partition without new records does not hold back the watermark. See engine.Writers.
+package writers
 
 import (
 	"context"
@@ -7,10 +9,11 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
-	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/results"
 	"leat/queries/sink"
 )
 
@@ -20,18 +23,25 @@ const writerTimeout = 2 * time.Second
 // maxChain is the highest number of queries that a reader follows back from its topic. Queries may form a circle.
 const maxChain = 8
 
-// writerIndex finds the queries whose sinks write topics. It is safe for concurrent use.
-type writerIndex struct {
-	config    *ManagerConfig
-	catalogue *catalogue
+// Index finds the queries whose sinks write topics. It is safe for concurrent use.
+type Index struct {
+	topics    engine.Topics
+	docs      engine.Documents
+	spaces    sink.Namespaces
+	catalogue *catalogue.Catalogue
 
 	mu      sync.Mutex
 	changed <-chan struct{} // closed when byTopic may be out of date; nil before it is built
-	byTopic map[string][]versionSink
+	byTopic map[string][]catalogue.Sink
+}
+
+// New returns an index of the queries in a catalogue.
+func New(topics engine.Topics, docs engine.Documents, spaces sink.Namespaces, queries *catalogue.Catalogue) *Index {
+	return &Index{topics: topics, docs: docs, spaces: spaces, catalogue: queries}
 }
 
 // only returns the sink that writes a topic. ok is false if there is none, or more than one.
-func (x *writerIndex) only(topic string) (s versionSink, ok bool, err error) {
+func (x *Index) only(topic string) (s catalogue.Sink, ok bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	select {
@@ -40,15 +50,15 @@ func (x *writerIndex) only(topic string) (s versionSink, ok bool, err error) {
 	default:
 	}
 	if x.changed == nil {
-		changed := x.config.Docs.DocsChanged(bus.MetaShard)
-		all, err := x.catalogue.all()
+		changed := x.catalogue.Changed()
+		all, err := x.catalogue.All()
 		if all == nil && err != nil { // reconcile reports single entries that cannot be decoded
 			return s, false, err
 		}
-		x.changed, x.byTopic = changed, map[string][]versionSink{}
+		x.changed, x.byTopic = changed, map[string][]catalogue.Sink{}
 		for _, q := range all {
-			for _, to := range q.sinks {
-				x.byTopic[to.Topic] = append(x.byTopic[to.Topic], versionSink{q, to})
+			for _, to := range q.Sinks {
+				x.byTopic[to.Topic] = append(x.byTopic[to.Topic], catalogue.Sink{Version: q, To: to})
 			}
 		}
 	}
@@ -61,15 +71,15 @@ func (x *writerIndex) only(topic string) (s versionSink, ok bool, err error) {
 // sole is like only, but ok is also false if producers write the topic too, so that it has more records than the query
 // has rows. After a restart or a rebuild that says nothing, because the topic also has the rows of earlier runs, and
 // their deletions. Then the query counts as the only writer of a topic that it has created.
-func (x *writerIndex) sole(ctx context.Context, name string) (s versionSink, ok bool, err error) {
+func (x *Index) sole(ctx context.Context, name string) (s catalogue.Sink, ok bool, err error) {
 	s, ok, err = x.only(name)
-	topic, exists := x.config.Topics.Topic(name)
-	if !ok || !exists || (s.version.Restarted || s.version.Run != "") && topic.CreatedMs >= s.version.CreatedMs {
+	topic, exists := x.topics.Topic(name)
+	if !ok || !exists || (s.Version.Restarted || s.Version.Run != "") && topic.CreatedMs >= s.Version.CreatedMs {
 		return s, ok && exists, err
 	}
 	var records log.Offset
 	for p := range topic.Partitions {
-		at, err := x.config.Topics.Partition(name, p)
+		at, err := x.topics.Partition(name, p)
 		if err != nil {
 			return s, false, err
 		}
@@ -80,36 +90,36 @@ func (x *writerIndex) sole(ctx context.Context, name string) (s versionSink, ok 
 	}
 	ctx, stop := context.WithTimeout(ctx, writerTimeout)
 	defer stop()
-	rows, err := x.config.computedRows(ctx, s)
+	rows, err := x.computedRows(ctx, s)
 	return s, err == nil && records <= rows, err
 }
 
 // computedRows returns the number of rows in the log of a sink, with those of earlier versions.
-func (c *ManagerConfig) computedRows(ctx context.Context, s versionSink) (log.Offset, error) {
-	if err := c.Topics.Barrier(ctx, s.version.Shard); err != nil {
+func (x *Index) computedRows(ctx context.Context, s catalogue.Sink) (log.Offset, error) {
+	if err := x.topics.Barrier(ctx, s.Version.Shard); err != nil {
 		return 0, err
 	}
-	parts, err := c.partsOf(s.version, s.to.Log)
+	parts, err := results.PartsOf(x.docs, s.Version, s.To.Log)
 	if err != nil {
 		return 0, err
 	}
-	last := parts[len(parts)-1]
-	own, err := c.Topics.Partition(last.topic, 0)
+	last := parts.Last()
+	own, err := x.topics.Partition(last.Topic, 0)
 	if fault.KindOf(err) == fault.NotFound { // the query has not started yet
-		return last.base, nil
+		return last.Base, nil
 	}
-	return last.base + own.Next, err
+	return last.Base + own.Next, err
 }
 
 // Passes implements plan.WriterCheck.
-func (x *writerIndex) Passes(ctx context.Context, topic string, p int32, byAppendTime bool) bool {
+func (x *Index) Passes(ctx context.Context, topic string, p int32, byAppendTime bool) bool {
 	for range maxChain {
 		s, ok, _ := x.sole(ctx, topic)
-		if !ok || byAppendTime || !s.to.Follow || s.to.Log != output.Results {
+		if !ok || byAppendTime || !s.To.Follow || s.To.Log != output.Results {
 			return ok
 		}
-		source := &s.version.spec.Sources[0]
-		at, err := x.config.Topics.Partition(source.Topic, p)
+		source := &s.Version.Parsed.Sources[0]
+		at, err := x.topics.Partition(source.Topic, p)
 		if err != nil || at.Next > 0 || source.UntilEnd || source.IdleTimeout > 0 {
 			return true
 		}
@@ -118,9 +128,14 @@ func (x *writerIndex) Passes(ctx context.Context, topic string, p int32, byAppen
 	return false
 }
 
+// For returns the writers of the sources of a plan. The result belongs to one job.
+func (x *Index) For(reader *plan.Plan) engine.Writers {
+	return &jobWriters{index: x, reader: reader, known: map[int]*writer{}}
+}
+
 // jobWriters implements engine.Writers for one job.
 type jobWriters struct {
-	index  *writerIndex
+	index  *Index
 	reader *plan.Plan
 	known  map[int]*writer // by source
 }
@@ -150,22 +165,22 @@ func (j *jobWriters) Writer(ctx context.Context, source int) (engine.Writer, err
 }
 
 // writerOf returns the only writer of a topic; nil if there is none. It returns known if that is still up to date.
-func (x *writerIndex) writerOf(
+func (x *Index) writerOf(
 	ctx context.Context, topic string, known *writer, relate func(*plan.Plan, *sink.Sink) plan.Upstream,
 ) (*writer, error) {
 	s, ok, err := x.sole(ctx, topic)
 	if !ok {
 		return nil, err
 	}
-	if known != nil && known.version.version == s.version.version {
+	if known != nil && known.Version.Revision == s.Version.Revision {
 		return known, nil
 	}
-	p, err := x.config.compile(ctx, s.version)
+	p, err := x.catalogue.Compile(ctx, s.Version)
 	switch {
 	case fault.Retryable(err):
 		return nil, err
 	case err != nil: // it cannot run
 		return nil, nil
 	}
-	return &writer{versionSink: s, index: x, plan: p, order: relate(p, &s.to)}, nil
+	return &writer{Sink: s, index: x, plan: p, order: relate(p, &s.To)}, nil
 }

@@ -1,13 +1,11 @@
-package queries
+package view
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"leat/codecs"
@@ -15,24 +13,22 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/operators"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/latest"
 	"leat/queries/output"
-	"leat/queries/plan"
-	"leat/queries/querytest"
 )
 
 // trimmedView is the view of a grouped query whose results are trimmed, and all that its
 // result log has ever held.
 type trimmedView struct {
 	*testing.T
-	bus     *fakebus.Bus
-	manager *Manager
-	trimmer *trimmer
-	query   *storedQuery
-	rows    []viewedRow
-	now     int64 // watermark
+	bus   *fakebus.Bus
+	views *Views
+	query *catalogue.Query
+	rows  []viewedRow
+	now   int64 // watermark
 }
 
 type viewedRow struct {
@@ -49,20 +45,11 @@ func newTrimmedView(t *testing.T, body string) *trimmedView {
 	if _, err := b.CreateInternal(t.Context(), output.Results.Topic("1"), fakebus.DataShard); err != nil {
 		t.Fatal(err)
 	}
-	m := NewManager(ManagerConfig{Topics: b, Docs: b, Clock: bubbleClock{}, Owner: "one", Storage: b.Storage(nil)})
-	parsed, problems := plan.Parse([]byte(body), nil)
-	if len(problems) > 0 {
-		t.Fatal(problems)
+	q := catalogue.Parse(catalogue.Entry{Name: "q", Version: catalogue.Version{ID: "1", Shard: fakebus.DataShard, Spec: []byte(body)}})
+	if q.Unreadable != nil {
+		t.Fatal(q.Unreadable)
 	}
-	query := entry{Name: "q", queryVersion: queryVersion{ID: "1", Shard: fakebus.DataShard, Spec: json.RawMessage(body)}}
-	txn := bus.Txn{Shard: bus.MetaShard}
-	if err := putEntry(&txn, query); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := b.Transact(t.Context(), txn); err != nil {
-		t.Fatal(err)
-	}
-	return &trimmedView{T: t, bus: b, manager: m, trimmer: m.trimmer, query: &storedQuery{entry: query, spec: parsed}}
+	return &trimmedView{T: t, bus: b, views: New(b, b, nil, 0), query: q}
 }
 
 // write adds rows of random groups and windows; only rows of open windows are withdrawn.
@@ -71,7 +58,7 @@ func (v *trimmedView) write(r *rand.Rand, rows, groups int) {
 	var block blockOf
 	for range rows {
 		row := viewedRow{group: r.IntN(groups), start: v.now/viewedWindow*viewedWindow + int64(r.IntN(3))*viewedWindow}
-		row.gone = v.query.spec.Withdraws() && r.IntN(3) == 0
+		row.gone = v.query.Parsed.Withdraws() && r.IntN(3) == 0
 		key := []byte{0}
 		if row.gone {
 			key = append(key, operators.WithdrawnKey)
@@ -129,7 +116,7 @@ func TestViewOfTrimmedResults(t *testing.T) {
 			}
 			before := p.First + log.Offset(r.IntN(int(p.Next-p.First)+1))
 			if r.IntN(3) > 0 && before > p.First {
-				if err := v.trimmer.trimGrouped(t.Context(), v.query, p, before, false); err != nil {
+				if err := Trim(t.Context(), v.bus, v.bus, v.query, p, before, TrimOptions{}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -137,8 +124,8 @@ func TestViewOfTrimmedResults(t *testing.T) {
 				view = newQueryView(v.bus, v.bus, fakebus.DataShard, "1")
 			}
 			if r.IntN(8) == 0 {
-				v.manager.views = newViews(0)
-				v.manager.views.most, v.manager.views.many = int64(1000<<r.IntN(10)), log.Offset(r.IntN(200))
+				v.views = New(v.bus, v.bus, nil, 0)
+				v.views.most, v.views.many = int64(1000<<r.IntN(10)), log.Offset(r.IntN(200))
 			}
 			v.wantInOrder(groups, 1+r.IntN(groups), nil)
 			if last := v.rows[len(v.rows)-1].start; v.latestKept(last) {
@@ -180,9 +167,9 @@ func (v *trimmedView) wantInOrder(groups, limit int, window *int64) {
 	slices.Sort(want)
 	slices.Reverse(want)
 	by := codecs.NewPath(codecs.Step{Member: "row"})
-	options := latest.Options{By: &by, Descending: true, Windows: v.query.spec.Withdraws() && window == nil, Window: window, MinRows: limit + 1}
+	options := latest.Options{By: &by, Descending: true, Windows: v.query.Parsed.Withdraws() && window == nil, Window: window, MinRows: limit + 1}
 	for after := (latest.Place{}); ; {
-		page, err := v.manager.views.page(v.Context(), &v.manager.config, v.query, options, after, limit)
+		page, err := v.views.page(v.Context(), v.query, options, after, limit)
 		if err != nil {
 			v.Fatal(err)
 		}
@@ -211,7 +198,7 @@ func TestCollectorInParts(t *testing.T) {
 	v := newTrimmedView(t, `{"name":"q","source":{"topic":"in"},"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()"}}`)
 	const groups = 500
 	v.write(testenv.Rand(t), 5000, groups)
-	c := newCollector(v.bus, []logRange{{output.Results.Topic("1"), 0, 5000}})
+	c := newCollector(v.bus, output.Results.Range("1", 0, 5000))
 	c.bytes = 8 << 10
 	found, writes := map[string]bool{}, 0
 	err := c.collect(t.Context(), func(_ context.Context, rows log.Block) error {
@@ -235,42 +222,11 @@ func TestCollectorInParts(t *testing.T) {
 	}
 }
 
-// TestClosedWindowsWithdrawNothing: also where closing windows take several epochs, no row is
-// withdrawn of a window that has closed by the checkpoint before.
-func TestClosedWindowsWithdrawNothing(t *testing.T) {
-	t.Parallel()
-	const groups = 5000
-	var rows []string
-	for i := range 2 * groups {
-		rows = append(rows, fmt.Sprintf(`{"t":1,"k":%d}`, i%groups))
+// firstOffset returns the first offset of a log; 0 if it does not exist yet.
+func firstOffset(topics engine.Topics, topic string) log.Offset {
+	p, err := topics.Partition(topic, 0)
+	if err != nil {
+		return 0
 	}
-	rows[len(rows)-1] = `{"t":50,"k":0}`
-	b := querytest.Bus(t, rows)
-	closed, withdrawn, late, epochs := int64(math.MinInt64), 0, 0, 0
-	b.Watch(func(txn bus.Txn) {
-		before := withdrawn
-		for _, a := range txn.Appends {
-			cursor := a.Block.Records(0, 0)
-			for r, ok := cursor.Next(); ok && a.Topic == output.Results.Topic("q1"); r, ok = cursor.Next() {
-				if start, _, _ := output.GroupOf(r.Key); output.IsWithdrawal(r.Key) {
-					if withdrawn++; start.Int() < closed {
-						late++
-					}
-				}
-			}
-		}
-		if withdrawn > before {
-			epochs++
-		}
-		for _, doc := range txn.Puts {
-			if saved, err := bus.DecodeDoc[engine.Checkpoint](doc); err == nil && doc.Key == engine.CheckpointKey("q1") {
-				closed = saved.ClosedBefore(10)
-			}
-		}
-	})
-	spec := strings.Replace(countSpec, `"group_by"`, `"emit":"changes","having":"n < 2","group_by"`, 1)
-	runTrial(t, b, spec, engine.Options{BatchRows: groups, EpochRows: groups, EpochBytes: 50_000, FixedEpochs: true})
-	if late > 0 || epochs < 2 || closed < 50 {
-		t.Errorf("%d rows were withdrawn in %d epochs, %d of them of closed windows; windows before %d have closed", withdrawn, epochs, late, closed)
-	}
+	return p.First
 }

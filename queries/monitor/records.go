@@ -1,4 +1,4 @@
-package queries
+package monitor
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/log"
+	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -14,7 +15,6 @@ import (
 // recordWatch compares a running query with the newest records of its sources, so that its status warns for as long as
 // a table lacks a column, or values have the wrong kind. It is safe for concurrent use.
 type recordWatch struct {
-	ctx   context.Context // of the run
 	names plan.Names
 	plan  *plan.Plan
 
@@ -24,19 +24,20 @@ type recordWatch struct {
 	settled  bool // the kinds of values have been found right, see plan.Names.NoticeValues
 }
 
-// newRecordWatch returns nil if no record can lead to a warning.
-func (c *ManagerConfig) newRecordWatch(ctx context.Context, p *plan.Plan) *recordWatch {
-	if !p.ExpectsKinds() && !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
-		return nil
+// WatchRecords makes the report warn of source records that do not fit the plan of the job.
+func (m *Monitor) WatchRecords(topics engine.SourceTopics, p *plan.Plan) {
+	var w *recordWatch // stays nil if no record can lead to a warning
+	if p.ExpectsKinds() || slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
+		w = &recordWatch{names: plan.Names{Topics: topics, Records: topics}, plan: p}
 	}
-	return &recordWatch{ctx: ctx, names: plan.Names{Topics: c.Topics, Records: c.Topics}, plan: p}
+	m.records.Store(w)
 }
 
 // schemaWait is how long a status waits for a schema that this node does not have yet.
 const schemaWait = time.Second
 
 // current returns the warnings. It reads records only if the sources have grown since the last call. w may be nil.
-func (w *recordWatch) current() spec.Warnings {
+func (w *recordWatch) current(ctx context.Context) spec.Warnings {
 	if w == nil {
 		return nil
 	}
@@ -52,7 +53,7 @@ func (w *recordWatch) current() spec.Warnings {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if end != w.end {
-		ctx, cancel := context.WithTimeout(w.ctx, schemaWait)
+		ctx, cancel := context.WithTimeout(ctx, schemaWait)
 		defer cancel()
 		var values spec.Warnings
 		if !w.settled {

@@ -1,4 +1,4 @@
-package queries
+package view
 
 import (
 	"context"
@@ -13,25 +13,26 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/catalogue"
 	"leat/queries/latest"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
-// ViewOrder describes a request for the latest rows of all groups in order.
-type ViewOrder struct {
+// Order describes a request for the latest rows of all groups in order.
+type Order struct {
 	By          string // member of the rows to sort by, with a leading - in descending order; "" = by group
 	Limit       int    // at least 1, at most MaxViewRows
 	After       string // ViewPage.Next of the previous page; "" = the first rows
 	WindowStart *int64 // only the rows of this window
 }
 
-// MaxViewRows is the maximum number of rows in a page.
-const MaxViewRows = 1000
+// MaxRows is the maximum number of rows in a page.
+const MaxRows = 1000
 
-// ViewPage is a page of these rows.
-type ViewPage struct {
+// Page is a page of these rows.
+type Page struct {
 	Rows []json.RawMessage
 	Next string // "" if there are no more
 }
@@ -41,39 +42,39 @@ type ViewPage struct {
 // the memory for views. A row that changes between two calls may be in both pages or in neither.
 //
 // Errors are those of View.
-func (m *Manager) ViewInOrder(ctx context.Context, name string, order ViewOrder) (ViewPage, error) {
-	q, err := m.catalogue.readable(name)
+func (v *Views) ViewInOrder(ctx context.Context, name string, order Order) (Page, error) {
+	q, err := v.catalogue.Readable(name)
 	if err != nil {
-		return ViewPage{}, err
+		return Page{}, err
 	}
-	if err := viewable(q.spec, len(q.spec.Identity()), order.WindowStart != nil); err != nil {
-		return ViewPage{}, err
+	if err := viewable(q.Parsed, len(q.Parsed.Identity()), order.WindowStart != nil); err != nil {
+		return Page{}, err
 	}
-	options, after, err := rankingOf(q.spec, order)
+	options, after, err := rankingOf(q.Parsed, order)
 	if err != nil {
-		return ViewPage{}, err
+		return Page{}, err
 	}
-	if _, ok := m.config.Topics.Topic(output.Results.Topic(q.ID)); !ok {
-		return ViewPage{}, nil
+	if _, ok := v.topics.Topic(output.Results.Topic(q.ID)); !ok {
+		return Page{}, nil
 	}
-	page, err := m.views.page(ctx, &m.config, q, options, after, order.Limit)
+	page, err := v.page(ctx, q, options, after, order.Limit)
 	switch f := fault.As(err); {
 	case err == nil:
 		return page, nil // also if ctx has ended meanwhile
 	case f != nil && f.Code == spec.CodeUnknownTopic:
-		return ViewPage{}, nil // the topic exists but is not open yet, or has just been deleted
-	case ctx.Err() != nil && (f == nil || f.Code != codeViewBehind):
-		return ViewPage{}, errViewBehind(0)
+		return Page{}, nil // the topic exists but is not open yet, or has just been deleted
+	case ctx.Err() != nil && (f == nil || f.Code != codeBehind):
+		return Page{}, errBehind(0)
 	}
-	return ViewPage{}, fmt.Errorf("view of query %q: %w", name, err)
+	return Page{}, fmt.Errorf("view of query %q: %w", name, err)
 }
 
 // rankingOf returns how to sort rows, and the place after which the page begins.
-func rankingOf(q *spec.Query, order ViewOrder) (o latest.Options, after latest.Place, err error) {
+func rankingOf(q *spec.Query, order Order) (o latest.Options, after latest.Place, err error) {
 	invalid := func(parameter, format string, args ...any) error {
 		return fault.New(fault.Invalid, "invalid_parameter", format, args...).With("parameter", parameter)
 	}
-	o = latest.Options{Window: order.WindowStart, MinRows: MaxViewRows + 1}
+	o = latest.Options{Window: order.WindowStart, MinRows: MaxRows + 1}
 	o.Windows = q.Withdraws() && !q.Tables() && !q.Running() && order.WindowStart == nil
 	if name, descending := strings.CutPrefix(order.By, "-"); name != "" {
 		members := plan.OutputMembers(q)
@@ -101,10 +102,10 @@ func rankingOf(q *spec.Query, order ViewOrder) (o latest.Options, after latest.P
 }
 
 // page returns the first rows of a query after a place.
-func (v *views) page(
-	ctx context.Context, c *ManagerConfig, q *storedQuery, options latest.Options, after latest.Place, limit int,
-) (ViewPage, error) {
-	view := v.of(c.Topics, c.Docs, q.Shard, q.ID)
+func (v *Views) page(
+	ctx context.Context, q *catalogue.Query, options latest.Options, after latest.Place, limit int,
+) (Page, error) {
+	view := v.of(q.Shard, q.ID)
 	key := rankingKey{id: q.ID, descending: options.Descending, windows: options.Windows, window: math.MinInt64}
 	if options.By != nil {
 		key.by = options.By.String()
@@ -124,8 +125,8 @@ func (v *views) page(
 	return page, err
 }
 
-func pageOf(rows []json.RawMessage, next latest.Place) ViewPage {
-	page := ViewPage{Rows: rows}
+func pageOf(rows []json.RawMessage, next latest.Place) Page {
+	page := Page{Rows: rows}
 	if next != (latest.Place{}) {
 		page.Next = next.String()
 	}
@@ -135,13 +136,12 @@ func pageOf(rows []json.RawMessage, next latest.Place) ViewPage {
 // scan finds a page in the logs, for a ranking that does not fit into memory.
 func (v *queryView) scan(
 	ctx context.Context, options latest.Options, after latest.Place, limit int,
-) (page ViewPage, err error) {
+) (page Page, err error) {
 	withdraws := options.Windows
 	options.Windows, options.After, options.MinRows, options.MaxBytes = false, after, limit+1, 0
-	err = v.consistent(ctx, func(p bus.Partition, copied viewRows) (bool, error) {
+	err = v.consistent(ctx, func(p bus.Partition, copied Copy) (bool, error) {
 		rows := latest.New(options)
-		c := newCollector(v.topics, []logRange{{output.View.Topic(v.id), copied.From, copied.End},
-			{output.Results.Topic(v.id), p.First, p.Next}})
+		c := newCollector(v.topics, copied.Rows(v.id), output.Results.Range(v.id, p.First, p.Next))
 		c.withdraws, c.closed, c.spare, c.start = withdraws, math.MaxInt64, 1, options.Window
 		err := c.collect(ctx, func(_ context.Context, b log.Block) error {
 			records := b.Records(0, 0)

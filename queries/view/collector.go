@@ -1,4 +1,4 @@
-package queries
+package view
 
 import (
 	"cmp"
@@ -10,20 +10,15 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine"
 	"leat/queries/output"
 )
-
-// logRange is a range of records in a log of the query.
-type logRange struct {
-	topic    string
-	from, to log.Offset
-}
 
 // collector finds the rows of grouped results that a view may need, in log order. For each set of
 // groups that fits its memory it makes two passes: one finds the rows, one copies them.
 type collector struct {
-	topics Topics
-	ranges []logRange
+	topics engine.Topics
+	ranges []output.Range
 	most   int64 // rows to copy at most, 0 = as many as there are
 	// withdraws is true if rows may be withdrawn until their window closes. Windows that start
 	// before closed have closed, except the last session of a group. Without withdrawals only the
@@ -33,7 +28,7 @@ type collector struct {
 	spare     int    // rows of closed windows to keep of each group
 	start     *int64 // of the only window to look at; nil = all
 	// behind has the records after the ranges. These include all withdrawals from closed windows.
-	behind logRange
+	behind output.Range
 
 	bytes     int // approximate memory to use
 	seed      maphash.Seed
@@ -64,12 +59,12 @@ const (
 	neededRowBytes = 100
 )
 
-func newCollector(topics Topics, ranges []logRange) *collector {
+func newCollector(topics engine.Topics, ranges ...output.Range) *collector {
 	return &collector{topics: topics, ranges: ranges, bytes: collectorBytes, spare: 2, seed: maphash.MakeSeed()}
 }
 
-// errManyRows means that a view needs more rows than collector.most.
-var errManyRows = errors.New("the view needs most of the rows")
+// ErrManyRows means that a view needs more rows than collector.most.
+var ErrManyRows = errors.New("the view needs most of the rows")
 
 // collect passes the rows to write, in blocks.
 func (c *collector) collect(ctx context.Context, write func(context.Context, log.Block) error) error {
@@ -83,7 +78,7 @@ func (c *collector) collect(ctx context.Context, write func(context.Context, log
 			return err
 		}
 		if c.withdraws {
-			if err := c.each(ctx, []logRange{c.behind}, c.replace); err != nil {
+			if err := c.each(ctx, []output.Range{c.behind}, c.replace); err != nil {
 				return err
 			}
 		}
@@ -92,7 +87,7 @@ func (c *collector) collect(ctx context.Context, write func(context.Context, log
 			c.rows += int64(max(1, len(g.windows)))
 		}
 		if c.most > 0 && c.rows > c.most {
-			return errManyRows
+			return ErrManyRows
 		}
 		if err := c.copy(ctx, write); err != nil || c.high == math.MaxUint64 {
 			return err
@@ -103,15 +98,15 @@ func (c *collector) collect(ctx context.Context, write func(context.Context, log
 
 // each calls row for all grouped rows of this pass.
 func (c *collector) each(
-	ctx context.Context, ranges []logRange, row func(in int, at log.Offset, group, value, key []byte) error,
+	ctx context.Context, ranges []output.Range, row func(in int, at log.Offset, group, value, key []byte) error,
 ) error {
 	var failed error
 	for in, r := range ranges {
-		for at := r.from; at < r.to; {
+		for at := r.From; at < r.To; {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			end, err := output.Scan(c.topics, r.topic, at, min(r.to, at+scanRows), 0, &c.buf,
+			end, err := output.Scan(c.topics, r.Topic, at, min(r.To, at+scanRows), 0, &c.buf,
 				func(first log.Offset, values, keys [][]byte) {
 					for i, key := range keys {
 						window, group, ok := output.GroupOf(key)
@@ -128,7 +123,7 @@ func (c *collector) each(
 			case err != nil || failed != nil:
 				return cmp.Or(err, failed)
 			case end == at:
-				return fault.New(fault.Corrupt, "corrupt_record", "%s ends at offset %d, before %d", r.topic, end, r.to)
+				return fault.New(fault.Corrupt, "corrupt_record", "%s ends at offset %d, before %d", r.Topic, end, r.To)
 			}
 			at = end
 		}
@@ -220,7 +215,7 @@ func (c *collector) copy(ctx context.Context, write func(context.Context, log.Bl
 			return nil
 		}
 		block.Add(key, value)
-		if len(block.Bytes) < viewBlockBytes {
+		if len(block.Bytes) < copyBlockBytes {
 			return nil
 		}
 		full := block

@@ -1,4 +1,4 @@
-package queries
+package view
 
 import (
 	"context"
@@ -12,29 +12,31 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/output"
 )
 
 // queryView finds the latest rows of a query's groups in the result log. If they have been
 // trimmed there, it finds them in the copy that viewRows describes.
 type queryView struct {
-	topics Topics
-	docs   Documents
+	topics engine.Topics
+	docs   catalogue.Documents
 	shard  uint64
 	id     string
 	most   int                 // groups whose last rows an index remembers
 	bytes  atomic.Int64        // memory of the indexes after the last search
 	lock   *semaphore.Weighted // for the fields below
 
-	results *viewIndex
-	copied  *viewIndex
-	copy    viewRows // the copy to which the index copied belongs
+	results *index
+	copied  *index
+	copy    Copy // the copy to which the index copied belongs
 }
 
-func newQueryView(topics Topics, docs Documents, shard uint64, id string) *queryView {
+func newQueryView(topics engine.Topics, docs catalogue.Documents, shard uint64, id string) *queryView {
 	return &queryView{
 		topics: topics, docs: docs, shard: shard, id: id, most: math.MaxInt, lock: semaphore.NewWeighted(1),
-		results: newViewIndex(topics, output.Results.Topic(id)),
+		results: newIndex(topics, output.Results.Topic(id)),
 	}
 }
 
@@ -45,7 +47,7 @@ func (v *queryView) find(ctx context.Context, groups [][]byte, start *int64) (ro
 		return nil, false, err
 	}
 	defer v.release()
-	err = v.consistent(ctx, func(p bus.Partition, have viewRows) (bool, error) {
+	err = v.consistent(ctx, func(p bus.Partition, have Copy) (bool, error) {
 		var err error
 		row, found, err = v.search(ctx, p, have, groups, start)
 		return found, err
@@ -56,7 +58,7 @@ func (v *queryView) find(ctx context.Context, groups [][]byte, start *int64) (ro
 // acquire locks the indexes.
 func (v *queryView) acquire(ctx context.Context) error {
 	if v.lock.Acquire(ctx, 1) != nil {
-		return errViewBehind(0)
+		return errBehind(0)
 	}
 	return nil
 }
@@ -102,7 +104,7 @@ func (v *queryView) lastRows(
 }
 
 // spansOf returns the parts of a range of the result log that may have rows of a window.
-func (v *queryView) spansOf(ctx context.Context, from, to log.Offset, start int64) ([]logRange, error) {
+func (v *queryView) spansOf(ctx context.Context, from, to log.Offset, start int64) ([]output.Range, error) {
 	if err := v.acquire(ctx); err != nil {
 		return nil, err
 	}
@@ -110,11 +112,11 @@ func (v *queryView) spansOf(ctx context.Context, from, to log.Offset, start int6
 	if _, err := v.follow(ctx, from); err != nil {
 		return nil, err
 	}
-	var spans []logRange
+	var spans []output.Range
 	for i, z := range v.results.zones {
-		span := logRange{v.results.topic, v.results.first + log.Offset(i)*zoneRows, 0}
-		span.to = min(span.from+zoneRows, to)
-		if span.from = max(span.from, from); span.from < span.to && z.low <= start && start <= z.high {
+		span := output.Range{Topic: v.results.topic, From: v.results.first + log.Offset(i)*zoneRows}
+		span.To = min(span.From+zoneRows, to)
+		if span.From = max(span.From, from); span.From < span.To && z.low <= start && start <= z.high {
 			spans = append(spans, span)
 		}
 	}
@@ -127,17 +129,17 @@ func (v *queryView) size() int64 {
 	if v.copied != nil {
 		groups += len(v.copied.latest)
 	}
-	return int64(groups) * viewGroupBytes
+	return int64(groups) * groupBytes
 }
 
 // consistent calls read with the result log and the copy of its trimmed rows. If read finds nothing and rows were
 // trimmed in the meantime, it calls read again.
 func (v *queryView) consistent(
-	ctx context.Context, read func(p bus.Partition, have viewRows) (found bool, err error),
+	ctx context.Context, read func(p bus.Partition, have Copy) (found bool, err error),
 ) error {
 	for {
 		changed := v.docs.DocsChanged(v.shard)
-		have, version, err := readViewRows(v.docs, v.shard, v.id)
+		have, version, err := ReadCopy(v.docs, v.shard, v.id)
 		if err != nil {
 			return err
 		}
@@ -150,11 +152,11 @@ func (v *queryView) consistent(
 			found, err = read(p, have)
 		}
 		// If rows were trimmed in the meantime, they are in a newer copy.
-		_, present, failed := readViewRows(v.docs, v.shard, v.id)
+		_, present, failed := ReadCopy(v.docs, v.shard, v.id)
 		switch {
 		case failed != nil:
 			return failed
-		case !found && present != version, isTrimmed(err):
+		case !found && present != version, fault.KindOf(err) == fault.OutOfRange:
 			continue
 		case p.First <= have.Results:
 			return err
@@ -162,13 +164,13 @@ func (v *queryView) consistent(
 		select {
 		case <-changed: // a trim is seen before its copy
 		case <-ctx.Done():
-			return errViewBehind(p.First - have.Results)
+			return errBehind(p.First - have.Results)
 		}
 	}
 }
 
 func (v *queryView) search(
-	ctx context.Context, p bus.Partition, have viewRows, groups [][]byte, start *int64,
+	ctx context.Context, p bus.Partition, have Copy, groups [][]byte, start *int64,
 ) (row []byte, found bool, err error) {
 	if err := v.results.follow(ctx, p.First, p.Next); err != nil {
 		return nil, false, err
@@ -187,9 +189,9 @@ func (v *queryView) search(
 }
 
 // last continues a search in the copy.
-func (v *queryView) last(ctx context.Context, have viewRows, s *search) error {
+func (v *queryView) last(ctx context.Context, have Copy, s *search) error {
 	if v.copied == nil || v.copy != have {
-		v.copied, v.copy = newViewIndex(v.topics, output.View.Topic(v.id)), have
+		v.copied, v.copy = newIndex(v.topics, output.View.Topic(v.id)), have
 		v.copied.most = v.most
 	}
 	if err := v.copied.follow(ctx, have.From, have.End); err != nil {
@@ -197,17 +199,4 @@ func (v *queryView) last(ctx context.Context, have viewRows, s *search) error {
 	}
 	_, err := v.copied.last(ctx, s)
 	return err
-}
-
-func isTrimmed(err error) bool {
-	return fault.KindOf(err) == fault.OutOfRange
-}
-
-// firstOffset returns the first offset of a log; 0 if it does not exist yet.
-func firstOffset(topics Topics, topic string) log.Offset {
-	p, err := topics.Partition(topic, 0)
-	if err != nil {
-		return 0
-	}
-	return p.First
 }

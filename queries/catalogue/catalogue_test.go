@@ -1,4 +1,4 @@
-package queries
+package catalogue
 
 import (
 	"testing"
@@ -11,27 +11,27 @@ import (
 func TestStoredSpecsAreParsedOnce(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
-	c := newCatalogue(b, b)
-	put := func(e entry) {
+	c := New(b, b, nil, nil)
+	put := func(e Entry) {
 		txn := bus.Txn{Shard: bus.MetaShard}
-		if err := putEntry(&txn, e); err != nil {
+		if err := Put(&txn, e); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := b.Transact(t.Context(), txn); err != nil {
 			t.Fatal(err)
 		}
 	}
-	find := func() *storedQuery {
-		q, err := c.find("q")
+	find := func() *Query {
+		q, err := c.Find("q")
 		if err != nil {
 			t.Fatal(err)
 		}
 		return q
 	}
-	stored := entry{Name: "q", queryVersion: queryVersion{ID: "1", Spec: []byte(`{"name":"q","source":{"topic":"in"}}`)}}
+	stored := Entry{Name: "q", Version: Version{ID: "1", Spec: []byte(`{"name":"q","source":{"topic":"in"}}`)}}
 	put(stored)
 	first := find()
-	list, err := c.all()
+	list, err := c.All()
 	if err != nil || len(list) != 1 || list[0] != first || find() != first {
 		t.Errorf("the query was parsed again: %v, %v", list, err)
 	}

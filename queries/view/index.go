@@ -1,4 +1,4 @@
-package queries
+package view
 
 import (
 	"bytes"
@@ -12,23 +12,24 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine"
 	"leat/queries/output"
 )
 
 const (
-	// viewGroupBytes is the memory of an index for each group whose last row it remembers: 17 bytes in a full table, twice
+	// groupBytes is the memory of an index for each group whose last row it remembers: 17 bytes in a full table, twice
 	// that in a half-full one.
-	viewGroupBytes = 26
+	groupBytes = 26
 	// zoneRows is how many rows share one entry with the bounds of their window starts, which
 	// takes 16 bytes.
 	zoneRows = 4096
 )
 
-// viewIndex finds the last row of a group in a log of grouped rows. It is built from the log on demand, and forgets
+// index finds the last row of a group in a log of grouped rows. It is built from the log on demand, and forgets
 // what is trimmed. For groups that it does not remember it reads the log backwards, so its limits never affect the
 // result.
-type viewIndex struct {
-	topics Topics
+type index struct {
+	topics engine.Topics
 	topic  string
 
 	most  int // groups in latest
@@ -46,24 +47,24 @@ type viewIndex struct {
 // zone has the bounds of the window starts of some rows.
 type zone struct{ low, high int64 }
 
-func newViewIndex(topics Topics, topic string) *viewIndex {
+func newIndex(topics engine.Topics, topic string) *index {
 	seed := maphash.MakeSeed()
-	return &viewIndex{
+	return &index{
 		topics: topics, topic: topic, most: math.MaxInt,
 		hash:   func(group []byte) uint64 { return maphash.Bytes(seed, group) },
 		latest: map[uint64]log.Offset{},
 	}
 }
 
-const codeViewBehind = "view_behind"
+const codeBehind = "view_behind"
 
-func errViewBehind(rows log.Offset) error {
-	return fault.New(fault.Unavailable, codeViewBehind, "the view has not yet read all rows of the query, %d are left",
+func errBehind(rows log.Offset) error {
+	return fault.New(fault.Unavailable, codeBehind, "the view has not yet read all rows of the query, %d are left",
 		rows)
 }
 
 // follow reads the rows since the last call, up to an offset.
-func (v *viewIndex) follow(ctx context.Context, first, next log.Offset) error {
+func (v *index) follow(ctx context.Context, first, next log.Offset) error {
 	if len(v.zones) == 0 || first > v.next {
 		v.first, v.next, v.floor = first, first, first
 		v.zones = nil
@@ -76,7 +77,7 @@ func (v *viewIndex) follow(ctx context.Context, first, next log.Offset) error {
 	}
 	for v.next < next {
 		if ctx.Err() != nil {
-			return errViewBehind(next - v.next)
+			return errBehind(next - v.next)
 		}
 		if err := v.read(v.next, next, v.add); err != nil {
 			return err
@@ -86,7 +87,7 @@ func (v *viewIndex) follow(ctx context.Context, first, next log.Offset) error {
 }
 
 // add adds the next row to the index.
-func (v *viewIndex) add(r log.Record) {
+func (v *index) add(r log.Record) {
 	v.next = r.Offset + 1
 	n := int((r.Offset - v.first) / zoneRows)
 	for len(v.zones) <= n {
@@ -106,7 +107,7 @@ func (v *viewIndex) add(r log.Record) {
 }
 
 // shed removes the half of the groups with the oldest last rows.
-func (v *viewIndex) shed() {
+func (v *index) shed() {
 	offsets := slices.Sorted(maps.Values(v.latest))
 	v.floor = offsets[len(offsets)/2]
 	for h, at := range v.latest {
@@ -117,7 +118,7 @@ func (v *viewIndex) shed() {
 }
 
 // read calls each for the rows in a range, up to the end of a single read.
-func (v *viewIndex) read(from, to log.Offset, each func(log.Record)) error {
+func (v *index) read(from, to log.Offset, each func(log.Record)) error {
 	most := output.ReadBytes
 	if to-from == 1 {
 		most = 1 // read only the frame with the row
@@ -142,7 +143,7 @@ func (v *viewIndex) read(from, to log.Offset, each func(log.Record)) error {
 
 // last searches the indexed rows for the last row of a group, and reports whether the search is over. Withdrawn rows
 // are skipped; then the result is the last row of another window.
-func (v *viewIndex) last(ctx context.Context, s *search) (settled bool, err error) {
+func (v *index) last(ctx context.Context, s *search) (settled bool, err error) {
 	end := v.next
 	if s.start == nil {
 		at, known := v.latest[v.hash(s.group)]
@@ -157,7 +158,7 @@ func (v *viewIndex) last(ctx context.Context, s *search) (settled bool, err erro
 	}
 	for end > v.begin {
 		if ctx.Err() != nil {
-			return false, errViewBehind(end - v.begin)
+			return false, errBehind(end - v.begin)
 		}
 		n := (end - 1 - v.first) / zoneRows
 		from := max(v.begin, v.first+n*zoneRows)

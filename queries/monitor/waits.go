@@ -1,4 +1,4 @@
-package queries
+package monitor
 
 import (
 	"fmt"
@@ -40,7 +40,7 @@ const (
 	stopReportedAfter  = time.Second      // a partition stops the reading of the others
 	holdReportedAfter  = time.Minute      // a partition keeps windows open
 	startReportedAfter = 10 * time.Second // a job or a sink is starting
-	stallReportedAfter = time.Minute      // there is work, and no epoch
+	StallReportedAfter = time.Minute      // there is work, and no epoch
 )
 
 // maxWaitErrorBytes limits the text of an error in a report.
@@ -98,8 +98,8 @@ func lullWarning(query string, l engine.Lull, now time.Time, lasted time.Duratio
 		plan.InstantText(int64(l.Watermark)), advance, query), true
 }
 
-// errorWait describes the error after which a job is started again.
-func errorWait(err error) Wait {
+// ErrorWait describes the error after which a job is started again.
+func ErrorWait(err error) Wait {
 	advice := checkCluster
 	if fault.KindOf(err) == fault.DiskFull {
 		advice = freeDisk
@@ -140,26 +140,16 @@ func phaseWait(query string, phase engine.Phase, lasted time.Duration) (w Wait, 
 		return Wait{waitStart, "the query is restoring its state", "it continues by itself; a large state takes a while"},
 			lasted >= startReportedAfter
 	}
-	return stalledWait(query), phase != engine.Resting && lasted >= stallReportedAfter
+	return StalledWait(query), phase != engine.Resting && lasted >= StallReportedAfter
 }
 
-func stalledWait(query string) Wait {
+func StalledWait(query string) Wait {
 	return Wait{waitStalled, "the query has work to do, but has committed nothing for more than a minute",
 		fmt.Sprintf(`%s; if all is well there, "leat query pause %s" and "leat query resume %[2]s" start it again from `+
 			`its last epoch`, checkCluster, query)}
 }
 
-func leaderWait(shard uint64) Wait {
+func LeaderWait(shard uint64) Wait {
 	return Wait{waitLeader, fmt.Sprintf("no node runs the query, because its shard %d has no leader", shard),
 		`start the nodes that "leat cluster status" shows as down; the query then continues by itself`}
-}
-
-// skipWarning describes the rows that a sink has skipped.
-func skipWarning(query string, s *SinkStatus) string {
-	text := fmt.Sprintf("sink %s %s has skipped %d of its rows", s.Kind, s.Name, s.Skipped)
-	if s.LastSkip != nil {
-		text += fmt.Sprintf(", the last at offset %d: %s", s.LastSkip.Offset, s.LastSkip.Reason)
-	}
-	return text + fmt.Sprintf(`; to write them again, correct the query with "leat query edit %s --rebuild", or correct `+
-		`the target and run "leat query restart %[1]s"`, query)
 }

@@ -1,4 +1,4 @@
-package queries
+package view
 
 import (
 	"context"
@@ -11,6 +11,8 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
 	"leat/queries/latest"
 	"leat/queries/output"
 )
@@ -35,16 +37,16 @@ type ranking struct {
 	lock    *semaphore.Weighted // for the fields below
 
 	rows   *latest.Rows // nil before the first read
-	copy   viewRows     // the copy of trimmed rows with which the reading began
+	copy   Copy         // the copy of trimmed rows with which the reading began
 	copied log.Offset   // rows of the copy before this offset have been read
 	next   log.Offset   // rows of the result log before this offset have been read
 	buf    []byte
-	views  *views
+	views  *Views
 }
 
 // ranking returns the ranking in which to look for the rows after a place. It makes one of the first rows if there is
 // none.
-func (v *views) ranking(key rankingKey, options latest.Options, after latest.Place) *ranking {
+func (v *Views) ranking(key rankingKey, options latest.Options, after latest.Place) *ranking {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var best *ranking
@@ -64,7 +66,7 @@ func (v *views) ranking(key rankingKey, options latest.Options, after latest.Pla
 
 // rankingFrom makes a ranking of the rows after a place. It replaces that of another place, unless that has the first
 // rows.
-func (v *views) rankingFrom(key rankingKey, options latest.Options, after latest.Place) *ranking {
+func (v *Views) rankingFrom(key rankingKey, options latest.Options, after latest.Place) *ranking {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.rankings = slices.DeleteFunc(v.rankings, func(r *ranking) bool {
@@ -75,7 +77,7 @@ func (v *views) rankingFrom(key rankingKey, options latest.Options, after latest
 }
 
 // add adds an empty ranking. The caller must hold mu.
-func (v *views) add(key rankingKey, options latest.Options) *ranking {
+func (v *Views) add(key rankingKey, options latest.Options) *ranking {
 	options.MaxBytes = int(v.most / 2)
 	r := &ranking{key: key, options: options, lock: semaphore.NewWeighted(1), views: v}
 	v.rankings = append(v.rankings, r)
@@ -84,7 +86,7 @@ func (v *views) add(key rankingKey, options latest.Options) *ranking {
 
 // hold records the memory of a ranking, and drops those that were used longest ago if all take too much. It returns
 // false if the ranking itself has been dropped.
-func (v *views) hold(r *ranking, bytes int) bool {
+func (v *Views) hold(r *ranking, bytes int) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	r.held = int64(bytes)
@@ -102,10 +104,10 @@ func (v *views) hold(r *ranking, bytes int) bool {
 // page reads the new rows of the query, and returns the first rows after a place. If ctx ends, what has been read is
 // kept for the next call. The error is errLeftOut if the page may need rows that are not kept.
 func (r *ranking) page(
-	ctx context.Context, v *queryView, q *storedQuery, after latest.Place, limit int,
-) (page ViewPage, err error) {
+	ctx context.Context, v *queryView, q *catalogue.Query, after latest.Place, limit int,
+) (page Page, err error) {
 	if r.lock.Acquire(ctx, 1) != nil {
-		return page, errViewBehind(0)
+		return page, errBehind(0)
 	}
 	defer r.lock.Release(1)
 	closed := int64(math.MinInt64)
@@ -115,7 +117,7 @@ func (r *ranking) page(
 			return page, err
 		}
 	}
-	err = v.consistent(ctx, func(p bus.Partition, have viewRows) (bool, error) {
+	err = v.consistent(ctx, func(p bus.Partition, have Copy) (bool, error) {
 		return false, r.follow(ctx, v, p, have)
 	})
 	if err != nil {
@@ -131,17 +133,17 @@ func (r *ranking) page(
 
 // follow reads the rows since the last call. It begins again with the copy of trimmed rows if some were trimmed before
 // they were read.
-func (r *ranking) follow(ctx context.Context, v *queryView, p bus.Partition, have viewRows) error {
+func (r *ranking) follow(ctx context.Context, v *queryView, p bus.Partition, have Copy) error {
 	if r.rows == nil || r.next < p.First || r.copied < r.copy.End && r.copy != have {
 		r.rows = latest.New(r.options)
 		r.copy, r.copied, r.next = have, have.From, have.Results
 	}
 	r.rows.Expect(int(r.copy.End - r.copied + p.Next - r.next))
-	copied := logRange{output.View.Topic(v.id), r.copied, r.copy.End}
+	copied := output.View.Range(v.id, r.copied, r.copy.End)
 	if err := r.read(ctx, v.topics, copied, &r.copied, r.rows.Add); err != nil {
 		return err
 	}
-	results := logRange{output.Results.Topic(v.id), r.next, p.Next}
+	results := output.Results.Range(v.id, r.next, p.Next)
 	switch {
 	case r.options.Window != nil:
 		spans, err := v.spansOf(ctx, r.next, p.Next, *r.options.Window)
@@ -161,7 +163,7 @@ func (r *ranking) follow(ctx context.Context, v *queryView, p bus.Partition, hav
 			return err
 		}
 		if known {
-			return r.readLast(ctx, v.topics, logRange{results.topic, r.next, end}, last)
+			return r.readLast(ctx, v.topics, output.Results.Range(v.id, r.next, end), last)
 		}
 	}
 	return r.read(ctx, v.topics, results, &r.next, r.rows.Add)
@@ -169,11 +171,11 @@ func (r *ranking) follow(ctx context.Context, v *queryView, p bus.Partition, hav
 
 // readLast reads the rows at the given offsets of a range of the result log. The others must be followed by later rows
 // of their groups.
-func (r *ranking) readLast(ctx context.Context, topics Topics, span logRange, last []log.Offset) error {
+func (r *ranking) readLast(ctx context.Context, topics engine.Topics, span output.Range, last []log.Offset) error {
 	var values, keys [][]byte
 	for len(last) > 0 {
-		part := logRange{span.topic, last[0], min(span.to, last[0]+scanRows)}
-		at := part.from
+		part := output.Range{Topic: span.Topic, From: last[0], To: min(span.To, last[0]+scanRows)}
+		at := part.From
 		err := r.read(ctx, topics, part, &r.next, func(allValues, allKeys [][]byte) {
 			values, keys = values[:0], keys[:0]
 			for ; len(last) > 0 && last[0] < at+log.Offset(len(allKeys)); last = last[1:] {
@@ -186,29 +188,29 @@ func (r *ranking) readLast(ctx context.Context, topics Topics, span logRange, la
 			return err
 		}
 	}
-	r.next = span.to
+	r.next = span.To
 	return nil
 }
 
 // read passes the records of a range to add. at is set to the offset up to which they have been read.
 func (r *ranking) read(
-	ctx context.Context, topics Topics, span logRange, at *log.Offset, add func(values, keys [][]byte),
+	ctx context.Context, topics engine.Topics, span output.Range, at *log.Offset, add func(values, keys [][]byte),
 ) error {
-	for from := span.from; from < span.to; from = *at {
+	for from := span.From; from < span.To; from = *at {
 		if ctx.Err() != nil {
-			return errViewBehind(span.to - from)
+			return errBehind(span.To - from)
 		}
-		end, err := output.Scan(topics, span.topic, from, min(span.to, from+scanRows), 0, &r.buf,
+		end, err := output.Scan(topics, span.Topic, from, min(span.To, from+scanRows), 0, &r.buf,
 			func(_ log.Offset, values, keys [][]byte) { add(values, keys) })
 		switch {
 		case err != nil:
 			return err
 		case end == from:
-			return fault.New(fault.Corrupt, "corrupt_record", "%s ends at offset %d, before %d", span.topic, end, span.to)
+			return fault.New(fault.Corrupt, "corrupt_record", "%s ends at offset %d, before %d", span.Topic, end, span.To)
 		}
 		*at = end
 		if !r.views.hold(r, r.rows.Bytes()) {
-			return errViewBehind(span.to - end) // other views need the memory
+			return errBehind(span.To - end) // other views need the memory
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package queries
+package writers
 
 import (
 	"context"
@@ -6,8 +6,10 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/results"
 	"leat/queries/sink"
 )
 
@@ -20,8 +22,8 @@ const (
 
 // writer implements engine.Writer.
 type writer struct {
-	versionSink
-	index *writerIndex
+	catalogue.Sink
+	index *Index
 	plan  *plan.Plan
 	order plan.Upstream
 	relay relay
@@ -33,7 +35,7 @@ func (w *writer) Unordered() bool { return w.order.Unordered || w.relay.unordere
 
 // Computed implements engine.Writer.
 func (w *writer) Computed(ctx context.Context) (log.Offset, error) {
-	return w.index.config.computedRows(ctx, w.versionSink)
+	return w.index.computedRows(ctx, w.Sink)
 }
 
 // Written implements engine.Writer.
@@ -42,25 +44,25 @@ func (w *writer) Written(ctx context.Context, rows log.Offset) (bool, error) {
 	if err != nil || p.Done < rows {
 		return false, err
 	}
-	if err := w.index.config.Topics.Barrier(ctx, w.version.Shard, w.to.Topic); err != nil {
+	if err := w.index.topics.Barrier(ctx, w.Version.Shard, w.To.Topic); err != nil {
 		return false, err
 	}
 	// As long as the sink was behind, its missing rows could hide as many records of producers.
-	_, sole, err := w.index.sole(ctx, w.to.Topic)
+	_, sole, err := w.index.sole(ctx, w.To.Topic)
 	return sole, err
 }
 
 func (w *writer) progress() (p sink.Progress, err error) {
-	parts, err := w.index.config.partsOf(w.version, w.to.Log)
+	parts, err := results.PartsOf(w.index.docs, w.Version, w.To.Log)
 	if err == nil {
-		p, _, err = w.index.config.sinkProgress(w.version, w.to, parts)
+		p, _, err = results.SinkProgress(w.index.docs, w.index.spaces, w.Version, w.To, parts)
 	}
 	return p, err
 }
 
 // Earliest implements engine.Writer.
 func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error) {
-	saved, version, err := engine.LoadCheckpoint(w.index.config.Docs, w.version.Shard, w.version.ID)
+	saved, version, err := engine.LoadCheckpoint(w.index.docs, w.Version.Shard, w.Version.ID)
 	if err != nil || version == 0 {
 		return nil, err
 	}
@@ -95,7 +97,7 @@ func (w *writer) after(ctx context.Context, from int32, at *engine.PartitionProg
 		return dataflow.MaxTime
 	}
 	if source.IdleTimeout > 0 { // a writer without state has no idle markers of its own
-		left, end, err := w.index.config.Topics.Quiet(ctx, source.Topic, from, source.IdleTimeout)
+		left, end, err := w.index.topics.Quiet(ctx, source.Topic, from, source.IdleTimeout)
 		if err == nil && left <= 0 && end == at.Offset {
 			return dataflow.MaxTime
 		}
@@ -115,7 +117,7 @@ func (w *writer) after(ctx context.Context, from int32, at *engine.PartitionProg
 // recordsBefore returns the values of the last records before an offset in a partition of the writer's source. They are
 // valid until the next call. There are fewer of them if they are large, and none if they cannot be read.
 func (w *writer) recordsBefore(p int32, end log.Offset) (values [][]byte) {
-	topics, topic := w.index.config.Topics, w.plan.Sources[0].Topic
+	topics, topic := w.index.topics, w.plan.Sources[0].Topic
 	at, err := topics.Partition(topic, p)
 	if err != nil {
 		return nil
@@ -183,7 +185,7 @@ func (r *relay) advance(ctx context.Context, read []engine.PartitionProgress, se
 		}
 		ends := make([]log.Offset, len(r.bounds))
 		for p := range ends {
-			at, err := r.writer.index.config.Topics.Partition(r.writer.to.Topic, int32(p))
+			at, err := r.writer.index.topics.Partition(r.writer.To.Topic, int32(p))
 			if err != nil {
 				return err
 			}

@@ -1,4 +1,4 @@
-package queries
+package retention
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/log"
+	"leat/queries/catalogue"
 	"leat/queries/output"
 )
 
@@ -20,7 +21,7 @@ const (
 
 // writtenLog is a log with rows that its sink has written, so they may be trimmed.
 type writtenLog struct {
-	query    *storedQuery
+	query    *catalogue.Query
 	of       output.Log
 	topic    string
 	first    log.Offset
@@ -31,10 +32,10 @@ type writtenLog struct {
 }
 
 // freeSpace trims results that sinks have written, the oldest first, to free about need bytes.
-func (t *trimmer) freeSpace(ctx context.Context, list []*storedQuery, need int64) error {
+func (t *Trimmer) freeSpace(ctx context.Context, list []*catalogue.Query, need int64) error {
 	var logs []writtenLog
 	for _, q := range list {
-		for _, v := range q.versions() {
+		for _, v := range q.Versions() {
 			for _, of := range boundedLogs() {
 				if l, ok := t.trimmable(v, of, of.Topic(v.ID)); ok {
 					logs = append(logs, l)
@@ -80,7 +81,7 @@ func (t *trimmer) freeSpace(ctx context.Context, list []*storedQuery, need int64
 }
 
 // trimmable describes a log; ok is false if nothing of it may be trimmed.
-func (t *trimmer) trimmable(q *storedQuery, of output.Log, topic string) (l writtenLog, ok bool) {
+func (t *Trimmer) trimmable(q *catalogue.Query, of output.Log, topic string) (l writtenLog, ok bool) {
 	taken, sink, err := t.writtenBySink(q, of)
 	p, missing := t.Topics.Partition(topic, 0)
 	if err != nil || missing != nil || !sink || min(taken, p.Next) <= p.First {
@@ -101,7 +102,7 @@ func (t *trimmer) trimmable(q *storedQuery, of output.Log, topic string) (l writ
 }
 
 // timeOf returns the append time of a row.
-func (t *trimmer) timeOf(topic string, offset log.Offset) (ms int64, ok bool) {
+func (t *Trimmer) timeOf(topic string, offset log.Offset) (ms int64, ok bool) {
 	frames, err := t.Topics.Read(topic, 0, offset, 1, nil)
 	if err != nil {
 		return 0, false
@@ -112,7 +113,7 @@ func (t *trimmer) timeOf(topic string, offset log.Offset) (ms int64, ok bool) {
 }
 
 // before returns the offset up to which rows that may be trimmed are older than a time.
-func (t *trimmer) before(l *writtenLog, ms int64) log.Offset {
+func (t *Trimmer) before(l *writtenLog, ms int64) log.Offset {
 	at, err := t.Topics.OffsetAtTime(l.topic, 0, ms)
 	if err != nil {
 		return l.first // the log has changed meanwhile; the next attempt handles that
@@ -120,7 +121,7 @@ func (t *trimmer) before(l *writtenLog, ms int64) log.Offset {
 	return min(at, l.written)
 }
 
-func (t *trimmer) bytesBefore(logs []writtenLog, ms int64) (total int64) {
+func (t *Trimmer) bytesBefore(logs []writtenLog, ms int64) (total int64) {
 	for i := range logs {
 		total += int64(float64(t.before(&logs[i], ms)-logs[i].first) * logs[i].rowBytes)
 	}

@@ -1,0 +1,181 @@
+// Package catalogue stores queries and their versions as replicated documents.
+package catalogue
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/plan"
+	"leat/queries/sink"
+)
+
+// The catalogue is stored in the metadata shard, in these documents:
+//
+//	query/{name}        a query: entry
+//	query-cleanup/{id}  a deleted query whose logs have not all been deleted: cleanupRecord
+//	query-sequence      the last id given out; every change of the catalogue writes it
+//	                    and is fenced by it, so that changes exclude each other
+
+const (
+	entryPrefix   = "query/"
+	CleanupPrefix = "query-cleanup/"
+	sequenceKey   = "query-sequence"
+)
+
+// Documents are the replicated documents. Errors are faults.
+type Documents interface {
+	engine.Documents
+	// Docs returns the documents with a key prefix, sorted by key.
+	Docs(shard uint64, prefix string) ([]bus.Doc, error)
+	// DocsChanged returns a channel that is closed when any document of the shard changes.
+	DocsChanged(shard uint64) <-chan struct{}
+}
+
+// Catalogue reads and changes the stored queries. It parses a spec once for each version of its
+// document.
+type Catalogue struct {
+	topics  engine.Topics
+	docs    Documents
+	spaces  sink.Namespaces
+	formats plan.Formats
+
+	mu    sync.Mutex
+	known map[string]*Query // by the key of the document
+}
+
+// New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.
+func New(topics engine.Topics, docs Documents, spaces sink.Namespaces, formats plan.Formats) *Catalogue {
+	return &Catalogue{topics: topics, docs: docs, spaces: spaces, formats: formats, known: map[string]*Query{}}
+}
+
+// Changed returns a channel that is closed when the catalogue may have changed.
+func (c *Catalogue) Changed() <-chan struct{} { return c.docs.DocsChanged(bus.MetaShard) }
+
+// Find returns a query by name; NotFound "unknown_query" if there is none.
+func (c *Catalogue) Find(name string) (*Query, error) {
+	doc, err := c.docs.Doc(bus.MetaShard, entryPrefix+name)
+	if err != nil {
+		return nil, err
+	}
+	if doc.Version == 0 {
+		return nil, fault.New(fault.NotFound, "unknown_query", "there is no query %q", name)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	q, err := c.parsed(doc)
+	if err == nil {
+		c.known[doc.Key] = q
+	}
+	return q, err
+}
+
+// Readable is like find. It also returns an error if the spec can no longer be parsed.
+func (c *Catalogue) Readable(name string) (*Query, error) {
+	q, err := c.Find(name)
+	if err == nil && q.Unreadable != nil {
+		return nil, q.Unreadable
+	}
+	return q, err
+}
+
+// All returns the queries, sorted by name. If a document cannot be decoded, it returns the other
+// queries and an error.
+func (c *Catalogue) All() (list []*Query, err error) {
+	docs, err := c.docs.Docs(bus.MetaShard, entryPrefix)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	known := make(map[string]*Query, len(docs))
+	for _, doc := range docs {
+		q, bad := c.parsed(doc)
+		if bad != nil {
+			err = bad
+			continue
+		}
+		known[doc.Key] = q
+		list = append(list, q)
+	}
+	c.known = known
+	return list, err
+}
+
+func (c *Catalogue) parsed(doc bus.Doc) (*Query, error) {
+	if q := c.known[doc.Key]; q != nil && q.Revision == doc.Version {
+		return q, nil
+	}
+	return decode(doc)
+}
+
+// Change changes the catalogue in one transaction. prepare is called with the current catalogue
+// and adds to the transaction; if it returns done, there is nothing to write. It may be called
+// again after a conflict.
+func (c *Catalogue) Change(ctx context.Context, prepare func(*bus.Txn, *IDs) (done bool, err error)) error {
+	const tries = 16
+	for n := 1; ; n++ {
+		if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
+			return fmt.Errorf("wait for the log to catch up: %w", err)
+		}
+		sequence, err := c.docs.Doc(bus.MetaShard, sequenceKey)
+		if err != nil {
+			return err
+		}
+		var ids IDs
+		if sequence.Version != 0 {
+			last, err := strconv.ParseUint(string(sequence.Value), 10, 64)
+			if err != nil {
+				return fault.New(fault.Corrupt, "corrupt_record", "document %q: %w", sequenceKey, err)
+			}
+			ids = IDs(last)
+		}
+		t := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: sequenceKey, Version: sequence.Version}}
+		if done, err := prepare(&t, &ids); err != nil || done {
+			return err
+		}
+		t.Puts = append(t.Puts, bus.Doc{Key: sequenceKey, Value: []byte(ids.last())})
+		_, err = c.docs.Transact(ctx, t)
+		if fault.KindOf(err) != fault.Conflict || n == tries {
+			return err
+		}
+	}
+}
+
+// Alter is like change, for an existing query. verb describes the change in errors.
+func (c *Catalogue) Alter(
+	ctx context.Context, verb, name string, prepare func(*bus.Txn, *IDs, *Query) (done bool, err error),
+) error {
+	err := c.Change(ctx, func(t *bus.Txn, ids *IDs) (bool, error) {
+		q, err := c.Find(name)
+		if err != nil {
+			return true, err
+		}
+		return prepare(t, ids, q)
+	})
+	if err != nil {
+		return fmt.Errorf("%s query %q: %w", verb, name, err)
+	}
+	return nil
+}
+
+// IDs assigns the IDs of versions.
+type IDs uint64
+
+func (s *IDs) last() string { return strconv.FormatUint(uint64(*s), 10) }
+
+// Issued reports whether an ID has been assigned.
+func (s *IDs) Issued(id string) bool {
+	n, err := strconv.ParseUint(id, 10, 64)
+	return err == nil && n <= uint64(*s)
+}
+
+// Next assigns a new ID.
+func (s *IDs) Next() string {
+	*s++
+	return s.last()
+}

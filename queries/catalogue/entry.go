@@ -1,0 +1,101 @@
+package catalogue
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"leat/codecs"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+)
+
+// Entry is the document of a query. Paused, Resumes and Crashes may change, and an edit changes Spec too. A restart
+// gives the query a new version, with the same spec. When a rebuild is complete, the replaced version is added to the
+// end of Earlier.
+type Entry struct {
+	Name      string `json:"name"`
+	CreatedMs int64  `json:"created_ms"`
+	Paused    bool   `json:"paused,omitempty"`
+	// Resumes grows whenever the query is resumed or edited: its job has to be started again, also
+	// by a node that has missed a pause.
+	Resumes uint64 `json:"resumes,omitempty"`
+	// Crashes counts how often a node has crashed since the query last caught up; absent if none has.
+	Crashes *Crashes `json:"crashes,omitempty"`
+	Version
+	// Rebuild is the version that is being built to replace the current one.
+	Rebuild *Version `json:"rebuild,omitempty"`
+	// Earlier has the versions that rebuilds have replaced and whose rows have not all been trimmed, oldest first. They
+	// are in the shard of the query.
+	Earlier []Version `json:"earlier,omitempty"`
+	// Discarded has the versions that restarts have ended and whose results are kept for a sweep, oldest first. They are
+	// older than Earlier, and may be in other shards.
+	Discarded []Version `json:"discarded,omitempty"`
+	// Before counts the rows of versions that were before these, by log.
+	Before map[output.Log]log.Offset `json:"before,omitempty"`
+	// Run is the ID of the first version since the query was created or restarted; absent if there is no other.
+	Run string `json:"run,omitempty"`
+	// Restarted means that the topics of its sinks may have rows of earlier runs. Release 0.3 does not write it.
+	Restarted bool `json:"restarted,omitempty"`
+}
+
+// Version is a spec with the logs and the checkpoint of its job.
+type Version struct {
+	ID   string          `json:"id"` // never reused; larger than those of earlier versions of the query
+	Spec json.RawMessage `json:"spec"`
+	// Text is the spec as it was written; empty if it has neither comments nor line breaks. Its members may have another
+	// order than those of Spec.
+	Text  string `json:"text,omitempty"`
+	Shard uint64 `json:"shard"` // of its logs and checkpoint
+	// StateNumbers are those of engine.Config, nil before the first edit.
+	StateNumbers []int `json:"state_numbers,omitempty"`
+	// Columns is the result of Plan.Order for the spec after an edit.
+	Columns []string `json:"columns,omitempty"`
+	// Formats are the result of Plan.Pins when the version was made.
+	Formats []string `json:"formats,omitempty"`
+	// Zones are the result of Plan.Zones then.
+	Zones codecs.ZoneRules `json:"zones,omitempty"`
+	// Sessions is the rule for rows within open sessions: 0 = they are late if they are old, 1 = they count.
+	Sessions int `json:"sessions,omitempty"`
+	// Release names the release whose meaning of specs the version keeps; see dialect. Release 0.3 and older ones do not
+	// write it.
+	Release string `json:"release,omitempty"`
+	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
+	// creator could not read others. If it is empty, all are allowed.
+	SchemasOf []string `json:"schemas_of,omitempty"`
+	// Sweep says whether the keys that only this version has written are still in its sink. It is absent in the current
+	// version, and in those that release 0.3 or an older one has replaced.
+	Sweep SweepState `json:"sweep,omitempty"`
+}
+
+// Crashes is the part of a query's entry that counts the crashes since the query last caught up.
+type Crashes struct {
+	Count int    `json:"count"`
+	ID    string `json:"id"`    // of the version that was catching up
+	Cause string `json:"cause"` // of the last crash
+	// Last means that no query had started after this one, which makes it the likeliest cause. It gets the first turn.
+	Last bool `json:"last,omitempty"`
+	// Paused means that the query is paused because of the crashes.
+	Paused bool `json:"paused,omitempty"`
+	// By is the owner name of the manager that counted the last crash, so that it does not count it twice.
+	By string `json:"by"`
+}
+
+// Resumed returns the record for a query that is resumed. One more crash pauses it again. c may be nil.
+func (c *Crashes) Resumed() *Crashes {
+	if c == nil {
+		return nil
+	}
+	next := *c
+	next.Paused = false
+	return &next
+}
+
+func Put(t *bus.Txn, e Entry) error {
+	value, err := json.Marshal(e)
+	if err != nil {
+		return fmt.Errorf("encode query: %w", err)
+	}
+	t.Puts = append(t.Puts, bus.Doc{Key: entryPrefix + e.Name, Value: value})
+	return nil
+}

@@ -1,0 +1,145 @@
+package catalogue
+
+import (
+	"context"
+	"slices"
+
+	"leat/codecs"
+	"leat/log/bus"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Query is a version of a query in the catalogue, with its parsed spec. It is shared between goroutines and
+// immutable.
+type Query struct {
+	Entry
+	Revision uint64 // of the document
+	Parsed   *spec.Query
+	Sinks    []sink.Sink
+	// Unreadable is the error of a stored spec that can no longer be parsed. spec and sinks are
+	// nil then.
+	Unreadable error
+	// rebuild, earlier and discarded are the other versions of the query. Only the current version has them.
+	Rebuild   *Query
+	Earlier   []*Query
+	Discarded []*Query
+	Role      Role
+}
+
+// Role is the relation of a version to its query.
+type Role uint8
+
+const (
+	Current  Role = iota
+	Building      // to replace the current one
+	Replaced
+	Discarded // by a restart
+)
+
+// Sink is a sink of one version of a query.
+type Sink struct {
+	Version *Query
+	To      sink.Sink
+}
+
+func decode(doc bus.Doc) (*Query, error) {
+	e, err := bus.DecodeDoc[Entry](doc)
+	if err != nil {
+		return nil, err
+	}
+	q := Parse(e)
+	q.Revision = doc.Version
+	if e.Rebuild != nil {
+		q.Rebuild = q.WithVersion(*e.Rebuild, Building)
+	}
+	for _, v := range e.Earlier {
+		q.Earlier = append(q.Earlier, q.WithVersion(v, Replaced))
+	}
+	for _, v := range e.Discarded {
+		q.Discarded = append(q.Discarded, q.WithVersion(v, Discarded))
+	}
+	return q, nil
+}
+
+func (q *Query) WithVersion(v Version, r Role) *Query {
+	other := Parse(Entry{
+		Name: q.Name, CreatedMs: q.CreatedMs, Paused: q.Paused, Resumes: q.Resumes, Crashes: q.Crashes, Version: v,
+	})
+	other.Revision, other.Role = q.Revision, r
+	return other
+}
+
+func Parse(e Entry) *Query {
+	q := &Query{Entry: e}
+	parsed, problems := plan.Parse(e.Spec, e.Zones)
+	var sinks []sink.Sink
+	if len(problems) == 0 {
+		sinks, problems = plan.SinksOf(parsed, e.Dialect())
+	}
+	if len(problems) > 0 {
+		q.Unreadable = problems.Fault()
+		return q
+	}
+	q.Parsed, q.Sinks = parsed, sinks
+	for i := range q.Sinks {
+		if at := len(parsed.Sources); q.Sinks[i].Format.Name != "" && at < len(e.Formats) {
+			q.Sinks[i].Format.Pin = e.Formats[at]
+		}
+		if q.Sinks[i].Topic != "" && e.Dialect() != plan.CurrentDialect { // its records with a null key have no key
+			q.Sinks[i].AllKeys = false
+		}
+	}
+	return q
+}
+
+// Jobs returns the versions that have a job: the current one, and one that is being built.
+func (q *Query) Jobs() []*Query {
+	if q.Rebuild == nil {
+		return []*Query{q}
+	}
+	return []*Query{q, q.Rebuild}
+}
+
+// WithEarlier returns the versions that have written the results so far, oldest first: the earlier ones, and q.
+func (q *Query) WithEarlier() []*Query { return append(slices.Clip(q.Earlier), q) }
+
+// Versions returns the versions in the shard of the query, oldest first: all but the discarded ones.
+func (q *Query) Versions() []*Query { return append(slices.Clone(q.Earlier), q.Jobs()...) }
+
+// WithDiscarded returns all versions that have logs, oldest first.
+func (q *Query) WithDiscarded() []*Query { return slices.Concat(q.Discarded, q.Versions()) }
+
+// Has reports whether a version belongs to the query.
+func (q *Query) Has(id string) bool {
+	return slices.ContainsFunc(q.Versions(), func(v *Query) bool { return v.ID == id })
+}
+
+// Compile makes the plan of a stored version, with the formats and the dialect that it was stored with.
+func (c *Catalogue) Compile(ctx context.Context, q *Query) (*plan.Plan, error) {
+	return c.compile(ctx, q, plan.Names{})
+}
+
+// RowType returns the present type of the results of a version. It can differ from that in the plan, because the types
+// in Debezium's envelopes change with their tables.
+func (c *Catalogue) RowType(ctx context.Context, q *Query) (*codecs.Type, error) {
+	p, err := c.compile(ctx, q, plan.Names{Records: c.topics, PresentTypes: true})
+	if err != nil {
+		return nil, err
+	}
+	return p.Row, nil
+}
+
+func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*plan.Plan, error) {
+	if q.Unreadable != nil {
+		return nil, q.Unreadable
+	}
+	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
+	names.Columns, names.Existing, names.StrictSessions, names.Dialect = q.Columns, true, q.Sessions == 0, q.Dialect()
+	p, _, problems := names.CompileSpec(ctx, q.Parsed)
+	if len(problems) > 0 {
+		return nil, problems.Fault()
+	}
+	return p, nil
+}

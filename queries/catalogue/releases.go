@@ -1,0 +1,35 @@
+package catalogue
+
+import "leat/queries/plan"
+
+// The values of Version.Release.
+const (
+	Release02      = "0.2" // also stands for release 0.1
+	Release03      = "0.3"
+	CurrentRelease = "0.4"
+)
+
+// CurrentSessions is the rule for sessions of new versions.
+const CurrentSessions = 1
+
+// Meaning returns Release, or infers it for a version that an older release stored.
+func (v *Version) Meaning() string {
+	switch {
+	case v.Release != "":
+		return v.Release
+	case v.Sessions == 0:
+		return Release02
+	}
+	return Release03
+}
+
+// Dialect returns the dialect of the spec. An edit and a restart keep it; a rebuild gives the new spec the current one.
+func (v *Version) Dialect() plan.Dialect {
+	switch v.Meaning() {
+	case Release02:
+		return plan.Dialect02
+	case Release03:
+		return plan.Dialect03
+	}
+	return plan.CurrentDialect
+}

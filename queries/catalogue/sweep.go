@@ -1,0 +1,87 @@
+package catalogue
+
+import (
+	"slices"
+	"strconv"
+
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// After a restart or a rebuild, a keyed sink has keys that only earlier versions of the query have written. The results
+// of these versions say which. So they are kept until the current version has caught up and its pump has swept the
+// sink, see sink.Sweeper.
+
+// SweepState is the value of queryVersion.Sweep.
+type SweepState string
+
+const (
+	SweepDue  SweepState = "due"
+	SweepDone SweepState = "done"
+)
+
+// KeyedSink returns the sink of the results if it has a key, and otherwise nil.
+func (q *Query) KeyedSink() *sink.Sink {
+	i := slices.IndexFunc(q.Sinks, func(s sink.Sink) bool { return s.Log == output.Results && s.Key != nil })
+	if i < 0 {
+		return nil
+	}
+	return &q.Sinks[i]
+}
+
+// Sweeps reports whether the view of a version defines the keys of its sink. It does not if the version begins at the
+// end of a source, because it then continues the earlier results and does not replace them.
+func (q *Query) Sweeps() bool {
+	return q.KeyedSink() != nil && q.Parsed.HasView() &&
+		!slices.ContainsFunc(q.Parsed.Sources, func(s spec.Source) bool { return s.Start.Kind == spec.StartLatest })
+}
+
+// inherits reports whether a version sweeps the target to which another one has written keys.
+func (q *Query) inherits(from *Query) bool {
+	to, before := q.KeyedSink(), from.KeyedSink()
+	return q.Sweeps() && before != nil && before.String() == to.String() && before.Address == to.Address
+}
+
+// Unswept returns the versions whose keys the current one has yet to sweep, oldest first.
+func (q *Query) Unswept() []*Query {
+	return slices.DeleteFunc(slices.Concat(q.Discarded, q.Earlier), func(v *Query) bool {
+		return v.Sweep != SweepDue || !q.inherits(v)
+	})
+}
+
+// AwaitsSweep reports whether a sweep needs the results of a version. It needs all rows of the current one, because the
+// view does not have those of every window.
+func (q *Query) AwaitsSweep(id string) bool {
+	unswept := q.Unswept()
+	return len(unswept) > 0 && id == q.ID || slices.ContainsFunc(unswept, func(v *Query) bool { return v.ID == id })
+}
+
+// HasHistory reports whether results stay valid when their records are gone, as those of windows do. Otherwise the
+// results are only what holds now.
+func (q *Query) HasHistory() bool {
+	return !q.Parsed.Tables() && !(q.Parsed.Running() && q.Parsed.Changes)
+}
+
+// KeyOwner returns sink.Config.Owner. It differs from that of a deleted query with the same name.
+func (q *Query) KeyOwner() string {
+	if q.HasHistory() {
+		return ""
+	}
+	return q.Name + "/" + strconv.FormatInt(q.CreatedMs, 10)
+}
+
+// KeepForSweep returns those of the ended versions that next has to sweep, and schedules the others for deletion.
+func (c *Catalogue) KeepForSweep(t *bus.Txn, next *Query, ended []*Query) (kept []Version) {
+	for _, v := range ended {
+		if v.Sweep == SweepDone || !next.inherits(v) {
+			c.PutCleanup(t, v)
+			continue
+		}
+		one := v.Version
+		one.Sweep, one.Text = SweepDue, ""
+		kept = append(kept, one)
+	}
+	return kept
+}

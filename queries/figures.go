@@ -1,0 +1,78 @@
+package queries
+
+import (
+	"context"
+
+	"leat/internal/fault"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/plan"
+	"leat/queries/results"
+)
+
+// Plan returns the plan of a query, with the figures of the last epoch, in the format json, text or
+// mermaid. It may wait for registered schemas.
+func (m *Manager) Plan(ctx context.Context, name, format string) ([]byte, error) {
+	q, err := m.catalogue.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	p, err := m.catalogue.Compile(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	sinks, err := m.sinkStatus(q, nil)
+	if err != nil {
+		return nil, err
+	}
+	figures, err := m.config.figures(q, sinks)
+	if err != nil {
+		return nil, err
+	}
+	p = p.Live(figures)
+	switch format {
+	case "json", "":
+		return p.JSON(), nil
+	case "text":
+		return []byte(p.String()), nil
+	case "mermaid":
+		return []byte(p.Mermaid()), nil
+	}
+	return nil, fault.New(fault.Invalid, "invalid_parameter", "format is json, text or mermaid, not %q", format)
+}
+
+// figures returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
+func (c *ManagerConfig) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
+	saved, _, err := engine.LoadCheckpoint(c.Docs, q.Shard, q.ID)
+	if err != nil {
+		return nil, err
+	}
+	list := map[string]plan.Figures{}
+	now := c.Clock.Now()
+	for name, s := range saved.Steps {
+		list[name] = plan.Figures{
+			RowsIn: s.RowsIn, RowsOut: s.RowsOut, Busy: new(saved.BusyAt(now, name)), StateBytes: s.StateBytes,
+			Watermark: s.Watermark,
+		}
+	}
+	for _, to := range q.Sinks {
+		list[plan.SinkStep(to.Log)] = plan.Figures{}
+	}
+	for _, s := range sinks {
+		in := saved.Rows.Out
+		switch s.Log {
+		case output.Late:
+			in = saved.Rows.Late
+		case output.Dead:
+			in = saved.Rows.DeadLettered + saved.Rows.FailedPanes
+		}
+		parts, err := results.PartsOf(c.Docs, q, s.Log)
+		if err != nil {
+			return nil, err
+		}
+		earlier := parts.Last().Base // rows of versions whose steps are not counted
+		list[plan.SinkStep(s.Log)] = plan.Figures{RowsIn: in, RowsOut: max(0, int64(s.Written-earlier))}
+	}
+	return list, nil
+}

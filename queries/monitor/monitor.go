@@ -1,0 +1,162 @@
+// Package monitor explains why a running query does not advance.
+package monitor
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"leat/queries/engine"
+	"leat/queries/sink"
+)
+
+// Report says what keeps a run from advancing, and what else seems to be wrong. It is usually empty.
+type Report struct {
+	Waits []Wait            `json:"waits,omitempty"`
+	Error string            `json:"error,omitempty"` // why the job is being retried
+	Sinks map[string]string `json:"sinks,omitempty"` // by sinkKey: why the sink is being retried
+	// Warnings are about a run that works as specified, but probably not as intended.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// SinkKey tells the sinks of all versions of a query apart.
+func SinkKey(to sink.Sink) string { return string(to.Log) + " " + to.String() }
+
+// Monitor follows the job and the sinks of a run. It is safe for concurrent use.
+type Monitor struct {
+	query   string
+	clock   engine.Clock
+	records atomic.Pointer[recordWatch] // may be nil
+
+	mu         sync.Mutex
+	activity   engine.Activity
+	phaseSince time.Time
+	holdSince  time.Time
+	lullSince  time.Time
+	rested     bool                   // a job has had nothing to read
+	ended      bool                   // the job has completed or failed
+	err        error                  // of the last job, until another one has made progress
+	sinks      map[string]waitingSink // by sinkKey
+}
+
+// waitingSink is a sink that has not written since it was started, or since an error.
+type waitingSink struct {
+	to    sink.Sink
+	since time.Time
+	err   error
+}
+
+// New returns the monitor of a run that is starting now.
+func New(query string, clock engine.Clock) *Monitor {
+	return &Monitor{query: query, clock: clock, phaseSince: clock.Now(), sinks: map[string]waitingSink{}}
+}
+
+// JobIs records what the job is doing.
+func (m *Monitor) JobIs(a engine.Activity) {
+	now := m.clock.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if a.Hold != m.activity.Hold {
+		m.holdSince = now
+	}
+	if a.Lull.Watermark != m.activity.Lull.Watermark && a.Phase == engine.Resting {
+		m.lullSince = now
+	} else if a.Phase == engine.Working {
+		a.Lull = m.activity.Lull // the job also wakes up without a new record
+	}
+	if a.Phase == engine.Committed || a.Phase == engine.Resting {
+		m.err = nil
+	}
+	if a.Phase != engine.Starting || m.activity.Phase != engine.Starting { // attempts to start add up
+		m.phaseSince = now
+	}
+	m.activity, m.rested = a, m.rested || a.Phase == engine.Resting
+}
+
+// Settled reports whether the job holds back no output of the records that it had read by an epoch.
+func (m *Monitor) Settled(epoch uint64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.activity.Settled != nil && *m.activity.Settled >= epoch
+}
+
+// JobFailed records why the job is started again.
+func (m *Monitor) JobFailed(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.err = err
+}
+
+// JobEnded records that no other job follows.
+func (m *Monitor) JobEnded() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.ended = true
+}
+
+// SinkWaits records that a sink has been started, if err is nil, or why it is started again.
+func (m *Monitor) SinkWaits(to sink.Sink, err error) {
+	now := m.clock.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sinks[SinkKey(to)] = waitingSink{to, now, err}
+}
+
+// SinkWorks records that a sink has written, or has nothing to write.
+func (m *Monitor) SinkWorks(to sink.Sink) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.sinks) > 0 {
+		delete(m.sinks, SinkKey(to))
+	}
+}
+
+// HasCaughtUp reports whether the job has once had nothing to read, or has ended, and each sink has written or failed.
+func (m *Monitor) HasCaughtUp() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.sinks {
+		if s.err == nil {
+			return false
+		}
+	}
+	return m.rested || m.ended
+}
+
+// Report returns the present report. It may wait up to a second for the schema of a record.
+func (m *Monitor) Report(ctx context.Context) (r Report) {
+	r.Warnings = slices.Clone(m.records.Load().current(ctx))
+	now := m.clock.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	hold, held := m.activity.Hold, now.Sub(m.holdSince)
+	slow, isSlow := phaseWait(m.query, m.activity.Phase, now.Sub(m.phaseSince))
+	switch {
+	case m.ended:
+	case m.err != nil:
+		r.Error, r.Waits = errorText(m.err), []Wait{ErrorWait(m.err)}
+	case isSlow:
+		r.Waits = []Wait{slow}
+	case hold.Topic != "" && (held >= holdReportedAfter || hold.Stops && held >= stopReportedAfter):
+		r.Waits = []Wait{holdWait(m.query, hold)}
+	}
+	if text, ok := lullWarning(m.query, m.activity.Lull, now, now.Sub(m.lullSince)); ok && !m.ended && r.Waits == nil {
+		r.Warnings = append(r.Warnings, text)
+	}
+	for _, key := range slices.Sorted(maps.Keys(m.sinks)) {
+		s := m.sinks[key]
+		if s.err != nil || now.Sub(s.since) >= startReportedAfter {
+			r.Waits = append(r.Waits, sinkWait(s.to, s.err))
+		}
+		if s.err != nil {
+			if r.Sinks == nil {
+				r.Sinks = map[string]string{}
+			}
+			r.Sinks[key] = errorText(s.err)
+		}
+	}
+	return r
+}

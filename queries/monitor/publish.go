@@ -1,0 +1,73 @@
+package monitor
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"leat/log/bus"
+	"leat/queries/engine"
+)
+
+// reportRecord is the document "waiting/{id}" in the shard of the query. It exists while the report of the run is not
+// empty, and passes the report to the other nodes.
+type reportRecord struct {
+	Report
+	// The record is valid while the checkpoint has this generation, or an owner with this prefix. So it does not outlast
+	// its run if a node of an older version, which does not delete it, takes over.
+	Generation uint64 `json:"generation"`
+	Owner      string `json:"owner"`
+}
+
+// ReportKey returns the key of the document with the report of a version.
+func ReportKey(id string) string { return "waiting/" + id }
+
+// Publisher shares the report of a run with the other nodes.
+type Publisher struct {
+	Docs  engine.Documents
+	Shard uint64
+	ID    string // of the version that runs
+	Owner string // prefix of the owner names of its jobs on this node
+
+	stored []byte // value of the document, if known is true
+	known  bool
+}
+
+// Publish brings the document up to date. It writes nothing if the report is unchanged, as it is while the query
+// advances. generation is the one that the checkpoint had before a job of this run claimed it.
+func (p *Publisher) Publish(ctx context.Context, r Report, generation uint64) error {
+	key := ReportKey(p.ID)
+	if !p.known {
+		doc, err := p.Docs.Doc(p.Shard, key)
+		if err != nil {
+			return err
+		}
+		p.stored, p.known = doc.Value, true
+	}
+	// With Frees the transaction is also accepted on a full disk, which is one of the things to report.
+	txn := bus.Txn{Shard: p.Shard, Frees: true, Deletes: []string{key}}
+	var next []byte
+	if len(r.Waits)+len(r.Warnings) > 0 {
+		next = bus.EncodeDoc(reportRecord{r, generation, p.Owner})
+		txn.Deletes, txn.Puts = nil, []bus.Doc{{Key: key, Value: next}}
+	}
+	if bytes.Equal(next, p.stored) {
+		return nil
+	}
+	_, err := p.Docs.Transact(ctx, txn)
+	p.stored, p.known = next, err == nil
+	return err
+}
+
+// Published returns the report that the node which runs a query has published. saved is the checkpoint of the query.
+func Published(docs engine.Documents, shard uint64, id string, saved *engine.Checkpoint) (Report, error) {
+	doc, err := docs.Doc(shard, ReportKey(id))
+	if err != nil || doc.Version == 0 {
+		return Report{}, err
+	}
+	record, err := bus.DecodeDoc[reportRecord](doc)
+	if err != nil || record.Generation != saved.Generation && !strings.HasPrefix(saved.Owner, record.Owner) {
+		return Report{}, err
+	}
+	return record.Report, nil
+}

@@ -1,0 +1,107 @@
+// Package results reads the logs of a query. A rebuild gives a query new logs; this package presents the logs of all
+// its versions as one sequence of offsets.
+package results
+
+import (
+	"encoding/json"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/spec"
+)
+
+// Rows are records of one of a query's own logs, in the order they were committed. Offsets have
+// no gaps: row i has offset From+i. The caller owns the rows.
+type Rows struct {
+	Rows []json.RawMessage
+	From log.Offset
+	Next log.Offset // offset for the next call
+	// Skipped counts the requested rows before From that have been trimmed.
+	Skipped int64
+	// Complete is true if the query has ended and there are no rows after Next.
+	Complete bool
+	// Watermark is the watermark of the query in epoch ms; nil if there is none yet.
+	Watermark *int64
+	// Run identifies the run of the query. After a restart it changes and rows count from 0
+	// again.
+	Run string
+	// Stopped is why the query has failed; nil if it has not.
+	Stopped error
+}
+
+const (
+	maxRows      = 1000
+	maxRowsBytes = 16 << 20
+)
+
+// ReadLog reads up to limit rows from a log of the query, or fewer if they take more than 16 MiB.
+// A log that does not exist yet is empty. If rows at from have been trimmed, it begins with the
+// first row that exists.
+func ReadLog(topics engine.SourceTopics, topic string, from log.Offset, limit int) (Rows, error) {
+	rows := Rows{From: from, Next: from}
+	if from < 0 {
+		return rows, fault.New(fault.Invalid, "invalid_offset", "offset %d is negative", from)
+	}
+	if _, ok := topics.Topic(topic); !ok {
+		return rows, nil
+	}
+	to := from + log.Offset(max(0, min(limit, maxRows)))
+	var buf []byte
+	for {
+		next, err := output.Scan(topics, topic, rows.Next, to, maxRowsBytes, &buf, func(_ log.Offset, values, _ [][]byte) {
+			for _, value := range values {
+				rows.Rows = append(rows.Rows, slices.Clone(output.Readable(value)))
+			}
+		})
+		rows.Next = next
+		f := fault.As(err)
+		switch {
+		case f != nil && f.Code == spec.CodeUnknownTopic && len(rows.Rows) == 0:
+			return rows, nil // the topic exists, but its partition is not open yet
+		case fault.KindOf(err) != fault.OutOfRange:
+			return rows, err
+		case len(rows.Rows) > 0:
+			return rows, nil // the next call reports the error
+		}
+		p, err := topics.Partition(topic, 0)
+		if err != nil {
+			return rows, nil // the log has just been deleted
+		}
+		first := p.First
+		to += first - rows.Next
+		rows.Skipped = int64(first - from)
+		rows.From, rows.Next = first, first
+	}
+}
+
+// Read is like readLog, for the rows of all versions.
+func Read(topics engine.SourceTopics, parts Parts, offset log.Offset, limit int) (Rows, error) {
+	rows := Rows{From: offset, Next: offset}
+	if offset < 0 {
+		return rows, fault.New(fault.Invalid, "invalid_offset", "offset %d is negative", offset)
+	}
+	limit = min(limit, maxRows)
+	for _, p := range parts {
+		at := max(0, rows.Next-p.Base)
+		if at >= p.rows {
+			continue
+		}
+		left := min(log.Offset(limit-len(rows.Rows)), p.rows-at)
+		more, err := ReadLog(topics, p.Topic, at, int(left))
+		if err != nil || len(rows.Rows) > 0 && more.Skipped > 0 { // the next call reports the gap
+			return rows, err
+		}
+		if len(rows.Rows) == 0 {
+			rows.From = p.Base + more.From
+			rows.Skipped = int64(rows.From - offset)
+		}
+		rows.Rows, rows.Next = append(rows.Rows, more.Rows...), p.Base+more.Next
+		if len(rows.Rows) >= limit || more.Next < p.rows {
+			break
+		}
+	}
+	return rows, nil
+}

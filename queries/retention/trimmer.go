@@ -1,0 +1,242 @@
+// Package retention trims the logs of queries, by their age and size and when the disk is almost full.
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/supervisor"
+	"leat/queries/view"
+)
+
+// trimEvery is the interval at which the retention of results is enforced.
+const trimEvery = 250 * time.Millisecond
+
+// Storage is the disk space for the logs of queries. Errors are faults.
+type Storage interface {
+	// Due returns the offset before which records may be deleted under a policy, by log time; the
+	// first offset if all are kept.
+	Due(topic string, p int32, keep bus.Retention) (log.Offset, error)
+	// Shortage returns how many bytes should be freed before the node runs out of disk space; 0
+	// if there is enough.
+	Shortage() int64
+	// Reclaim deletes the files of trimmed records without delay.
+	Reclaim(shard uint64) error
+}
+
+// Config has what a Trimmer needs. Only Spaces may be nil, if no query writes to a namespace.
+type Config struct {
+	supervisor.Node
+	Catalogue *catalogue.Catalogue
+	Topics    engine.Topics
+	Docs      engine.Documents
+	Spaces    sink.Namespaces
+	Storage   Storage
+	Default   bus.Retention // for a query whose spec has none
+	// Logs is held during a trim, which may create a topic. Whoever deletes the logs of a query has to hold it too.
+	Logs *semaphore.Weighted
+}
+
+// Trimmer enforces the retention of the logs of queries, running or not, whose shard this node
+// leads. Rows that a sink has yet to write, or needs for its sweep, are never trimmed.
+//
+// Each trim is a transaction in the shard of the query, so all replicas drop the same rows. It
+// may arrive late, because bounds only move forward.
+type Trimmer struct {
+	Config
+	lastFreed time.Time // when space was freed last
+	// futile has, by id of the query, the number of rows of grouped results when trimming them
+	// would not have freed enough.
+	futile map[string]log.Offset
+}
+
+// New returns a trimmer. It does nothing before Run is called.
+func New(c Config) *Trimmer { return &Trimmer{Config: c, futile: map[string]log.Offset{}} }
+
+// Run trims until ctx ends.
+func (t *Trimmer) Run(ctx context.Context) {
+	t.Sleep(ctx, trimEvery)
+	t.Repeat(ctx, trimEvery, slog.LevelWarn, "queries: results could not be trimmed, which is tried again", func() error {
+		if err := t.round(ctx); !bus.IsMoving(err) {
+			return err
+		}
+		return nil // the leader of the new shard continues
+	})
+}
+
+// round enforces the retention of all queries, and then frees space if the disk is almost full. An error of one query
+// does not affect the others.
+func (t *Trimmer) round(ctx context.Context) error {
+	var failed []error
+	list := t.led()
+	for _, q := range list {
+		if keep := t.policy(q); keep.TTLMs > 0 || keep.MaxBytes > 0 {
+			failed = append(failed, t.enforce(ctx, q, keep))
+		}
+		failed = append(failed, t.forgetEarlier(ctx, q))
+	}
+	if short := t.Storage.Shortage(); short > 0 && t.Clock.Now().Sub(t.lastFreed) >= freeSpaceEvery {
+		failed = append(failed, t.freeSpace(ctx, list, short))
+	}
+	return errors.Join(failed...)
+}
+
+// led returns the queries whose shard this node leads, by name. Those that cannot be read are
+// left out.
+func (t *Trimmer) led() []*catalogue.Query {
+	list, _ := t.Catalogue.All() // queries that cannot be decoded are reported by the manager
+	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return q.Parsed == nil || !t.Leads(q.Shard) })
+}
+
+// policy returns the retention of a query's logs.
+func (t *Trimmer) policy(q *catalogue.Query) bus.Retention {
+	keep := q.Parsed.Results
+	if keep.TTLMs == 0 {
+		keep.TTLMs = t.Default.TTLMs
+	}
+	if keep.MaxBytes == 0 {
+		keep.MaxBytes = t.Default.MaxBytes
+	}
+	return keep
+}
+
+// boundedLogs returns the logs of a query that have a retention.
+func boundedLogs() []output.Log { return []output.Log{output.Results, output.Late, output.Dead} }
+
+func (t *Trimmer) enforce(ctx context.Context, q *catalogue.Query, keep bus.Retention) error {
+	for _, of := range boundedLogs() {
+		left := keep
+		for _, v := range slices.Backward(q.Versions()) { // an earlier version may use the bytes that later ones leave
+			p, err := t.Topics.Partition(of.Topic(v.ID), 0)
+			due := p.Next
+			if err == nil && (keep.MaxBytes <= 0 || left.MaxBytes > 0) {
+				due, err = t.Storage.Due(of.Topic(v.ID), 0, left)
+			}
+			if err == nil {
+				err = t.trim(ctx, v, of, due, false)
+			}
+			if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: the log is not open yet, or deleted
+				return fmt.Errorf("trim the %s of query %q: %w", of, q.Name, err)
+			}
+			if v.Role != catalogue.Building && keep.MaxBytes > 0 {
+				left.MaxBytes -= p.Bytes
+			}
+		}
+	}
+	return nil
+}
+
+// forgetEarlier drops the oldest version of a query if all of its rows have been trimmed.
+func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
+	if len(q.Earlier) == 0 {
+		return nil
+	}
+	oldest := q.Earlier[0]
+	if q.AwaitsSweep(oldest.ID) { // its view may still have rows
+		return nil
+	}
+	saved, _, err := engine.LoadCheckpoint(t.Docs, oldest.Shard, oldest.ID)
+	if err != nil || saved.Ends == nil {
+		return err
+	}
+	for of, end := range saved.Ends {
+		if p, err := t.Topics.Partition(of.Topic(oldest.ID), 0); end > 0 && (err != nil || p.First < end) {
+			return err
+		}
+	}
+	return t.Catalogue.Change(ctx, func(txn *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := t.Catalogue.Find(q.Name)
+		if err != nil || len(now.Earlier) == 0 || now.Earlier[0].ID != oldest.ID {
+			return true, unlessDeleted(err)
+		}
+		e := now.Entry
+		e.Earlier, e.Before = e.Earlier[1:], maps.Clone(e.Before)
+		if e.Before == nil {
+			e.Before = map[output.Log]log.Offset{}
+		}
+		for of, end := range saved.Ends {
+			e.Before[of] += end
+		}
+		t.Catalogue.PutCleanup(txn, oldest)
+		return false, catalogue.Put(txn, e)
+	})
+}
+
+// trim drops the rows of a log before an offset, except those that a sink has yet to write. With
+// gain it leaves a log alone if views need most of its rows.
+func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, before log.Offset, gain bool) error {
+	topic := of.Topic(q.ID)
+	taken, _, err := t.writtenBySink(q, of)
+	if err != nil {
+		return err
+	}
+	p, err := t.Topics.Partition(topic, 0)
+	if before = min(before, taken, p.Next); err != nil || before <= p.First {
+		return err
+	}
+	if err := t.Logs.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer t.Logs.Release(1)
+	now, err := t.Catalogue.Find(q.Name)
+	if err != nil || !now.Has(q.ID) {
+		return unlessDeleted(err) // after a deletion or a restart, the logs are deleted anyway
+	}
+	if of == output.Results && now.AwaitsSweep(q.ID) {
+		return nil
+	}
+	if of == output.Results && q.Parsed.HasView() && q.Role != catalogue.Replaced { // other logs have no view
+		options := view.TrimOptions{MustFree: gain, Overdue: !gain && t.overdue(q, p.First)}
+		if err := view.Trim(ctx, t.Topics, t.Docs, q, p, before, options); !errors.Is(err, view.ErrManyRows) {
+			return err
+		}
+		t.futile[q.ID] = before - p.First
+		return nil
+	}
+	_, err = t.Docs.Transact(ctx, bus.Txn{Shard: q.Shard, Trims: []bus.Trim{{Topic: topic, Before: before}}})
+	return err
+}
+
+// unlessDeleted returns the error of Catalogue.Find, or nil if it only says that the query no longer exists.
+func unlessDeleted(err error) error {
+	if fault.KindOf(err) == fault.NotFound {
+		return nil
+	}
+	return err
+}
+
+// overdue reports whether the first result has outlived its retention time by more than an eighth.
+func (t *Trimmer) overdue(q *catalogue.Query, first log.Offset) bool {
+	ttl := t.policy(q).TTLMs
+	if ttl <= 0 {
+		return false
+	}
+	due, err := t.Storage.Due(output.Results.Topic(q.ID), 0, bus.Retention{TTLMs: ttl + ttl/8})
+	return err == nil && due > first
+}
+
+// writtenBySink returns the offset before which the sink of a log has durably written all rows. Without a sink it
+// returns MaxInt64.
+func (t *Trimmer) writtenBySink(q *catalogue.Query, of output.Log) (before log.Offset, hasSink bool, err error) {
+	i := slices.IndexFunc(q.Sinks, func(s sink.Sink) bool { return s.Log == of })
+	if i < 0 {
+		return math.MaxInt64, false, nil
+	}
+	p, _, err := sink.LoadProgress(t.Docs, t.Spaces, q.Shard, q.ID, q.Sinks[i])
+	return p.Done, true, err // later rows may have to be written again
+}

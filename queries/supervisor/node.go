@@ -1,0 +1,77 @@
+package supervisor
+
+import (
+	"context"
+	"log/slog"
+	"runtime/debug"
+	"time"
+
+	"leat/internal/fault"
+)
+
+// Leaders knows which shards this node leads.
+type Leaders interface {
+	Leads(shard uint64) bool
+	// HasLeader reports whether this node knows a leader of the shard.
+	HasLeader(shard uint64) bool
+	// LeadersChanged returns a channel that is closed when the result of Leads may change.
+	LeadersChanged() <-chan struct{}
+}
+
+// Clock is the source of wall time.
+type Clock interface {
+	Now() time.Time
+	After(d time.Duration) <-chan time.Time
+}
+
+// Node is what background work needs to know about the node that it runs on.
+type Node struct {
+	Leaders Leaders // nil if the node leads all shards
+	Clock   Clock
+	Logger  *slog.Logger
+}
+
+// Leads reports whether this node leads a shard.
+func (n Node) Leads(shard uint64) bool { return n.Leaders == nil || n.Leaders.Leads(shard) }
+
+// HasLeader reports whether this node knows a leader of a shard.
+func (n Node) HasLeader(shard uint64) bool { return n.Leaders == nil || n.Leaders.HasLeader(shard) }
+
+// LeadersChanged returns a channel that is closed when the result of Leads may change.
+func (n Node) LeadersChanged() <-chan struct{} {
+	if n.Leaders == nil {
+		return nil
+	}
+	return n.Leaders.LeadersChanged()
+}
+
+// Sleep waits for a duration. It returns false if ctx ends first.
+func (n Node) Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-n.Clock.After(d):
+		return true
+	}
+}
+
+// Repeat calls round at once, and again an interval after each call, until ctx ends. It logs the error of a round with
+// the message, unless the previous round has failed too, so that a lasting error does not flood the log.
+func (n Node) Repeat(ctx context.Context, every time.Duration, level slog.Level, message string, round func() error) {
+	for failing := false; ctx.Err() == nil; n.Sleep(ctx, every) {
+		err := round()
+		if err != nil && !failing && ctx.Err() == nil {
+			n.Logger.Log(ctx, level, message, "err", err)
+		}
+		failing = err != nil
+	}
+}
+
+// Recover has to be deferred. It stops a panic, logs it with its stack, and sets *err to an Internal fault. name
+// describes the work in both, for example `query "totals"`.
+func (n Node) Recover(name string, err *error) {
+	if cause := recover(); cause != nil {
+		n.Logger.Error("recovered from a panic", "in", name, "cause", cause, "stack", string(debug.Stack()))
+		*err = fault.New(fault.Internal, "internal", "%s: %v", name, cause)
+	}
+}

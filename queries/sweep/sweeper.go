@@ -1,0 +1,239 @@
+// Package sweep tells the keyed sink of a restarted or rebuilt query when to delete the keys that only earlier versions
+// have written, and where to find them. The sink does the deleting, see sink.Sweeper.
+package sweep
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/supervisor"
+	"leat/queries/view"
+)
+
+// Sweeper implements sink.Sweeper for the current version of a query. The pumps of its sink use it one after the other.
+type Sweeper struct {
+	supervisor.Node
+	Catalogue *catalogue.Catalogue
+	Topics    engine.Topics
+	Docs      engine.Documents
+	Values    engine.Values
+	Query     *catalogue.Query // the version, as it was when its run started
+	// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
+	Settled func(epoch uint64) bool
+
+	// The steps of catching up.
+	ends   [][]log.Offset // of the partitions of each source, when it was first asked
+	readAt time.Time      // when the job was found to have read up to ends
+	epoch  *uint64        // in which it had, and had waited for idle partitions
+	end    *log.Offset    // of the results, once that epoch had settled
+}
+
+// query returns the query as it is now; nil if the version of the run is no longer its current one.
+func (s *Sweeper) query() (*catalogue.Query, error) {
+	q, err := s.Catalogue.Find(s.Query.Name)
+	if err != nil || q.ID != s.Query.ID {
+		return nil, fault.New(fault.Conflict, "fenced", "query %q has been changed", s.Query.Name)
+	}
+	return q, nil
+}
+
+// Due implements sink.Sweeper.
+func (s *Sweeper) Due() bool {
+	q, err := s.query()
+	return err != nil || len(q.Unswept()) > 0 // after an error, CaughtUp asks again
+}
+
+// Discarded implements sink.Sweeper. It leaves out versions whose shard is down: they write nothing, and must not hold
+// up a query that was restarted to get away from that shard.
+func (s *Sweeper) Discarded() (list []sink.Version) {
+	q, err := s.query()
+	if err != nil {
+		return nil
+	}
+	for _, v := range q.Unswept() {
+		if v.Role == catalogue.Discarded && s.HasLeader(v.Shard) {
+			list = append(list, sink.Version{ID: v.ID, Shard: v.Shard, Sink: *v.KeyedSink()})
+		}
+	}
+	return list
+}
+
+// CaughtUp implements sink.Sweeper. The job has caught up when it has read what the sources had at the first call, and
+// has emitted all that follows from it. After an error the answer is no; the job reports such errors itself.
+func (s *Sweeper) CaughtUp(ctx context.Context) (end log.Offset, ok bool) {
+	q, err := s.query()
+	if err != nil || slices.ContainsFunc(q.Unswept(), func(v *catalogue.Query) bool { return !s.HasLeader(v.Shard) }) {
+		return 0, false
+	}
+	if s.end != nil {
+		return *s.end, true
+	}
+	saved, _, err := engine.LoadCheckpoint(s.Docs, q.Shard, q.ID)
+	if err != nil {
+		return 0, false
+	}
+	if s.epoch == nil && (saved.Completed || s.hasRead(ctx, q, &saved) && !s.awaitsMarkers(q, &saved)) {
+		s.epoch = &saved.Epoch
+	}
+	if s.epoch == nil || !saved.Completed && !s.Settled(*s.epoch) {
+		return 0, false
+	}
+	if s.Topics.Barrier(ctx, q.Shard) != nil {
+		return 0, false
+	}
+	results, err := s.Topics.Partition(output.Results.Topic(q.ID), 0)
+	if err != nil {
+		return 0, false
+	}
+	s.end = &results.Next
+	return *s.end, true
+}
+
+// hasRead reports whether the job has read the sources up to s.ends.
+func (s *Sweeper) hasRead(ctx context.Context, q *catalogue.Query, saved *engine.Checkpoint) bool {
+	if s.ends == nil {
+		s.ends = s.endsOfSources(ctx, q)
+	}
+	if s.ends == nil || len(saved.Sources) < len(s.ends) {
+		return false
+	}
+	for i, ends := range s.ends {
+		read := saved.Sources[i].Partitions
+		for p, end := range ends {
+			if p >= len(read) || read[p].Again != nil || read[p].Offset < end && !read[p].Finished() {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// endsOfSources returns the ends of the partitions of each source; nil if one of them is not known.
+func (s *Sweeper) endsOfSources(ctx context.Context, q *catalogue.Query) (ends [][]log.Offset) {
+	for i := range q.Parsed.Sources {
+		name := q.Parsed.Sources[i].Topic
+		topic, ok := s.Topics.Topic(name)
+		if !ok || s.Topics.Barrier(ctx, q.Shard, name) != nil {
+			return nil
+		}
+		ends = append(ends, nil)
+		for p := range topic.Partitions {
+			one, err := s.Topics.Partition(name, p)
+			if err != nil {
+				return nil
+			}
+			ends[i] = append(ends[i], one.Next)
+		}
+	}
+	return ends
+}
+
+// writerPatience is the time within which a job gets the idle markers of a topic that another query writes.
+const writerPatience = 10 * time.Second
+
+// awaitsMarkers reports whether the job may be about to close windows that an earlier version has closed, because a
+// partition has not got its idle marker yet. Their rows would be deleted and then written again.
+func (s *Sweeper) awaitsMarkers(q *catalogue.Query, saved *engine.Checkpoint) bool {
+	if q.Parsed.Tables() || q.Parsed.Changes && q.Parsed.Join == nil && saved.Rows.Waiting == 0 { // no row waits for them
+		return false
+	}
+	if s.readAt.IsZero() {
+		s.readAt = s.Clock.Now()
+	}
+	var patience time.Duration
+	list, _ := s.Catalogue.All() // a query that cannot be read writes nothing
+	for i := range q.Parsed.Sources {
+		source := &q.Parsed.Sources[i]
+		writes := func(other *catalogue.Query) bool {
+			return slices.ContainsFunc(other.Sinks, func(to sink.Sink) bool { return to.Topic == source.Topic })
+		}
+		if source.IdleTimeout > 0 {
+			patience = max(patience, time.Duration(source.IdleTimeout)*time.Millisecond+time.Second)
+		} else if slices.ContainsFunc(list, writes) {
+			patience = max(patience, writerPatience)
+		}
+	}
+	if s.Clock.Now().Sub(s.readAt) >= patience {
+		return false
+	}
+	return slices.ContainsFunc(q.Unswept(), func(v *catalogue.Query) bool {
+		before, _, err := engine.LoadCheckpoint(s.Docs, v.Shard, v.ID)
+		return err != nil || before.ClosedBefore(0) > saved.ClosedBefore(0)
+	})
+}
+
+// Versions implements sink.Sweeper.
+func (s *Sweeper) Versions(ctx context.Context) (current sink.Version, earlier []sink.Version, err error) {
+	q, err := s.query()
+	if err != nil {
+		return current, nil, err
+	}
+	for _, v := range q.Unswept() {
+		one, err := s.version(ctx, v)
+		if err == nil {
+			one.From, err = s.endOfHistory(ctx, v, q)
+		}
+		if err != nil {
+			return current, nil, err
+		}
+		earlier = append(earlier, one)
+	}
+	current, err = s.version(ctx, q)
+	return current, earlier, err
+}
+
+// version describes the rows that a version has kept.
+func (s *Sweeper) version(ctx context.Context, q *catalogue.Query) (sink.Version, error) {
+	v := sink.Version{ID: q.ID, Shard: q.Shard, Sink: *q.KeyedSink()}
+	if err := s.Topics.Barrier(ctx, q.Shard); err != nil {
+		return v, fmt.Errorf("wait for the log to catch up: %w", err)
+	}
+	copied, before, err := view.ReadCopy(s.Docs, q.Shard, q.ID)
+	if err != nil {
+		return v, err
+	}
+	results, err := s.Topics.Partition(output.Results.Topic(q.ID), 0)
+	if err != nil && fault.KindOf(err) != fault.NotFound { // NotFound: its job has never begun
+		return v, err
+	}
+	v.View, v.Results = copied.Rows(q.ID), output.Results.Range(q.ID, results.First, results.Next)
+	_, after, err := view.ReadCopy(s.Docs, q.Shard, q.ID)
+	if err == nil && after != before {
+		err = fault.New(fault.Unavailable, "not_ready", "the results are being trimmed")
+	}
+	return v, err
+}
+
+// Done implements sink.Sweeper.
+func (s *Sweeper) Done(ctx context.Context, deleted int64) error {
+	err := s.Catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		q, err := s.query()
+		if err != nil || len(q.Unswept()) == 0 {
+			return true, err
+		}
+		t.Frees = true
+		s.Catalogue.PutCleanup(t, q.Discarded...)
+		e := q.Entry
+		e.Discarded, e.Earlier = nil, slices.Clone(e.Earlier)
+		for i := range e.Earlier {
+			if q.AwaitsSweep(e.Earlier[i].ID) {
+				e.Earlier[i].Sweep = catalogue.SweepDone
+			}
+		}
+		return false, catalogue.Put(t, e)
+	})
+	if err == nil {
+		s.Logger.Info("queries: a sink has deleted the rows of earlier runs", "query", s.Query.Name,
+			"sink", s.Query.KeyedSink().String(), "keys", deleted)
+	}
+	return err
+}

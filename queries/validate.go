@@ -1,0 +1,61 @@
+package queries
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"leat/internal/fault"
+	"leat/internal/usertext"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// newNames returns the names for checking a new spec. The names include the last records of the sources, which may show
+// that the spec does not mean what its author intends.
+func (m *Manager) newNames(ctx context.Context) plan.Names {
+	names := m.config.names(nil, schemasOf(ctx))
+	names.Records, names.Sinks, names.Writers = m.config.Topics, sinkCheck{m}, m.runner.writers
+	return names
+}
+
+// sinkCheck implements plan.SinkCheck.
+type sinkCheck struct{ *Manager }
+
+func (m sinkCheck) Check(query string, to sink.Target) error {
+	var before []sink.Target
+	if q, err := m.catalogue.Find(query); err == nil {
+		for i := range q.Sinks {
+			before = append(before, q.Sinks[i].Target)
+		}
+	}
+	return to.Check(&m.config.Outside, before)
+}
+
+// Validate checks a spec like Create, and fails with an error of the same kind. The code is
+// always "invalid_query".
+func (m *Manager) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
+	_, warnings, problems := m.newNames(ctx).Compile(ctx, body)
+	if len(problems) > 0 {
+		f := *problems.Fault()
+		f.Code = spec.CodeInvalid
+		_, warnings, _, err := m.sentAgain(ctx, resendCreate, body, &f)
+		return warnings, err
+	}
+	return warnings, nil
+}
+
+// compile plans a spec, which may have comments. text is the spec without them and without white space.
+func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
+	body = usertext.PlainJSON(body)
+	p, w, problems := m.newNames(ctx).Compile(ctx, body)
+	if len(problems) > 0 {
+		return nil, nil, nil, problems.Fault()
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, body); err != nil {
+		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
+	}
+	return p, compact.Bytes(), w, nil
+}

@@ -1,0 +1,50 @@
+package view
+
+import (
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/queries/spec"
+)
+
+// maxAmbiguousKeys limits the parts of a key that can be read in two ways.
+const maxAmbiguousKeys = 8
+
+// groupKeys returns the canonical keys that the parts may stand for, in the order to look for
+// them.
+func groupKeys(texts []string) ([][]byte, error) {
+	keys := [][]byte{nil}
+	ambiguous := 0
+	for _, text := range texts {
+		values := keyValues(text)
+		if len(values) > 1 {
+			if ambiguous++; ambiguous > maxAmbiguousKeys {
+				return nil, fault.New(fault.Invalid, "invalid_parameter",
+					`more than %d keys can be a string or another value: write strings in quotes, as "5"`,
+					maxAmbiguousKeys).With("parameter", "key")
+			}
+		}
+		longer := make([][]byte, 0, len(keys)*len(values))
+		for _, key := range keys {
+			for _, v := range values {
+				longer = append(longer, codecs.AppendKey(key[:len(key):len(key)], v))
+			}
+		}
+		keys = longer
+	}
+	return keys, nil
+}
+
+// keyValues returns the values that a part of a key may stand for, the likeliest first. A string
+// in quotes is that string. Other JSON is its value or, if there is no such group, the text
+// itself. Everything else is text.
+func keyValues(text string) []codecs.Value {
+	written := codecs.StringValue(text)
+	switch v, ok := spec.ReadValue(text); {
+	case !ok:
+		return []codecs.Value{written}
+	case v.Kind == codecs.String:
+		return []codecs.Value{v}
+	default:
+		return []codecs.Value{v, written}
+	}
+}
