@@ -34,13 +34,13 @@ func (c *Column) reset(rows int) {
 	clear(c.Kinds)
 	clear(c.Nums)
 	clear(c.Strs)
-	c.Kinds = resize(c.Kinds, rows)
-	c.Nums = resize(c.Nums, rows)
-	c.Strs = resize(c.Strs, rows)
+	c.Kinds = Resize(c.Kinds, rows)
+	c.Nums = Resize(c.Nums, rows)
+	c.Strs = Resize(c.Strs, rows)
 }
 
-// resize returns s with length n. The caller has cleared s, so all cells are zero.
-func resize[T any](s []T, n int) []T {
+// Resize returns s with length n. If s has to grow, its contents are not kept.
+func Resize[T any](s []T, n int) []T {
 	if n <= cap(s) {
 		return s[:n]
 	}

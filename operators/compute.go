@@ -26,28 +26,28 @@ func (c *Compute) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	if err != nil {
 		return err // rows that come through an exchange are offered again
 	}
-	report(dead, b, out)
+	Report(dead, b, out)
 	return nil
 }
 
 // Add adds the columns to a batch without emitting it. The error is dataflow.ErrLargeBatch.
 func (c *Compute) Add(b *dataflow.Batch, out dataflow.Emitter) error {
 	dead, err := c.add(b)
-	report(dead, b, out)
+	Report(dead, b, out)
 	return err
 }
 
 // add computes the columns. It returns the rows for which an expression failed, and deselects them.
-func (c *Compute) add(b *dataflow.Batch) (dead []rejected, err error) {
-	c.widen(b)
+func (c *Compute) add(b *dataflow.Batch) (dead []Rejected, err error) {
+	c.Widen(b)
 	kept, size := b.Selected[:0], 0
 	for _, row := range b.Selected {
 		if err := b.CheckSize(size); err != nil {
 			return nil, err
 		}
-		bytes, err := c.addRow(b, int(row))
+		bytes, err := c.AddRow(b, int(row))
 		if size += bytes; err != nil {
-			dead = append(dead, rejected{int(row), err.Error()})
+			dead = append(dead, Rejected{Row: int(row), Reason: err.Error()})
 			continue
 		}
 		kept = append(kept, row)
@@ -56,15 +56,15 @@ func (c *Compute) add(b *dataflow.Batch) (dead []rejected, err error) {
 	return dead, nil
 }
 
-// widen makes room for the columns.
-func (c *Compute) widen(b *dataflow.Batch) {
+// Widen makes room for the columns.
+func (c *Compute) Widen(b *dataflow.Batch) {
 	for _, column := range c.columns {
 		b.Columns.Widen(column.Column + 1)
 	}
 }
 
-// addRow computes the columns of a row. It returns the size of the values that it has set, also after an error.
-func (c *Compute) addRow(b *dataflow.Batch, row int) (bytes int, err error) {
+// AddRow computes the columns of a row. It returns the size of the values that it has set, also after an error.
+func (c *Compute) AddRow(b *dataflow.Batch, row int) (bytes int, err error) {
 	b.BeginRow()
 	for _, column := range c.columns {
 		v, err := column.Expr.Eval(b, row)
@@ -77,8 +77,8 @@ func (c *Compute) addRow(b *dataflow.Batch, row int) (bytes int, err error) {
 	return bytes, nil
 }
 
-// clearRow removes the values of a row, so that their memory can be freed.
-func (c *Compute) clearRow(b *dataflow.Batch, row int) {
+// ClearRow removes the values of a row, so that their memory can be freed.
+func (c *Compute) ClearRow(b *dataflow.Batch, row int) {
 	for _, column := range c.columns {
 		b.Columns.Cols[column.Column].Set(row, codecs.Value{})
 	}

@@ -36,7 +36,7 @@ func (d *Decode) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	}
 	b.Partition = int32(b.Source - d.first)
 	b.AppendMeta(d.meta)
-	b.Selected = resize(b.Selected, b.Rows)[:0]
+	b.Selected = codecs.Resize(b.Selected, b.Rows)[:0]
 	empty := 0
 	for row := range b.Rows {
 		if len(bad) > 0 && bad[0].Row == row {

@@ -165,8 +165,8 @@ func (e *EventTime) watermark(source int, highest dataflow.Time) dataflow.Time {
 
 // Process implements dataflow.Operator. It sets Times and Watermarks.
 func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	b.Times = resize(b.Times, b.Rows)
-	b.Watermarks = resize(b.Watermarks, b.Rows)
+	b.Times = codecs.Resize(b.Times, b.Rows)
+	b.Watermarks = codecs.Resize(b.Watermarks, b.Rows)
 	highest := e.highest[b.Source]
 	plain, highest := e.processPlain(b, highest)
 	if plain > 0 && e.c.MaxAheadMs > 0 {

@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/internal/operatortest"
 )
 
 // dropped takes batches and does nothing; what event times do not call is not there.
@@ -19,7 +20,7 @@ func BenchmarkEventTime(b *testing.B) {
 		"int": codecs.IntValue(1709647620000), "rfc3339": codecs.StringValue("2024-03-05T14:07:00.250Z"), "log": codecs.StringValue("05/Mar/2024:14:07:00 +0000"),
 	} {
 		b.Run(name, func(b *testing.B) {
-			batch := column(make([]codecs.Value, rows)...)
+			batch := operatortest.Column(make([]codecs.Value, rows)...)
 			for row := range rows {
 				batch.Columns.Cols[0].Set(row, v)
 			}

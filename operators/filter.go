@@ -28,7 +28,7 @@ func NewFilter(condition dataflow.Expr) *Filter {
 func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	kept := b.Selected[:0]
 	filtered := 0
-	var dead []rejected
+	var dead []Rejected
 	var selected []int32
 	if f.many != nil {
 		selected = make([]int32, selectRows)
@@ -44,7 +44,7 @@ func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		for _, row := range rows {
 			switch keep, reason := f.decide(b, int(row)); {
 			case reason != "":
-				dead = append(dead, rejected{int(row), reason})
+				dead = append(dead, Rejected{Row: int(row), Reason: reason})
 			case keep:
 				kept = append(kept, row)
 			default:
@@ -59,7 +59,7 @@ func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if b.Source >= 0 {
 		out.Filtered(filtered)
 	}
-	report(dead, b, out)
+	Report(dead, b, out)
 	return nil
 }
 

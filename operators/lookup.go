@@ -57,7 +57,7 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	}
 	defer table.End()
 	kept, dropped, repeated := b.Selected[:0], 0, 0
-	var dead []rejected
+	var dead []Rejected
 	for _, row := range b.Selected {
 		if err := b.CheckSize(max(table.Added(), repeated)); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		cells, err := l.find(table, b, int(row))
 		switch {
 		case err != nil:
-			dead = append(dead, rejected{int(row), err.Error()})
+			dead = append(dead, Rejected{Row: int(row), Reason: err.Error()})
 		case cells == nil && l.Inner:
 			dropped++
 		default:
@@ -85,7 +85,7 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if b.Source >= 0 {
 		out.Filtered(dropped)
 	}
-	report(dead, b, out)
+	Report(dead, b, out)
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/internal/operatortest"
 )
 
 // TestLookupKeys: values that are equal as group keys have one text, and kinds that have
@@ -75,7 +76,7 @@ func TestLookupFillsColumns(t *testing.T) {
 			b.Selected = append(b.Selected, int32(i))
 		}
 		batches := tables[c.source+1].batches
-		if err := l.Process(0, b, &collector{}); err != nil {
+		if err := l.Process(0, b, &operatortest.Collector{}); err != nil {
 			t.Fatal(err)
 		}
 		if got := tables[c.source+1].batches; got != batches+1 {

@@ -2,66 +2,13 @@ package operators
 
 import (
 	"math"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"leat/codecs"
-	"leat/codecs/codecstest"
 	"leat/dataflow"
-	"leat/operators/aggregates"
+	"leat/operators/internal/operatortest"
 )
-
-// collector is an Emitter that remembers.
-type collector struct {
-	rows     []string // of emitted batches: their Values
-	selected []int32  // of the batch emitted last
-	used     int
-	missed   int64
-	filtered int
-	late     []int
-	dead     []string
-	room     int // rows taken by one Emit, 0 = any
-}
-
-func (c *collector) Emit(b *dataflow.Batch) error {
-	if c.room > 0 && len(b.Selected) > c.room {
-		return dataflow.ErrFull
-	}
-	c.selected = slices.Clone(b.Selected)
-	for _, row := range b.Selected {
-		if b.Values != nil {
-			c.rows = append(c.rows, string(b.Values[row]))
-		}
-	}
-	return nil
-}
-
-func (c *collector) Filtered(n int) { c.filtered += n }
-func (c *collector) Used(n int)     { c.used += n }
-func (c *collector) Full() bool     { return false }
-
-func (c *collector) Waiting(int)         {}
-func (c *collector) LateWindows(n int64) { c.missed += n }
-func (c *collector) Unnested(int)        {}
-
-func (c *collector) Late(_ *dataflow.Batch, row int, _, _ dataflow.Time) {
-	c.late = append(c.late, row)
-}
-
-func (c *collector) Dead(_ *dataflow.Batch, _ int, reason string) { c.dead = append(c.dead, reason) }
-
-// column makes a batch of one column with all rows selected.
-func column(values ...codecs.Value) *dataflow.Batch {
-	b := &dataflow.Batch{Rows: len(values)}
-	b.Columns.Reset(len(values), 1)
-	for row, v := range values {
-		b.Columns.Cols[0].Set(row, v)
-		b.Selected = append(b.Selected, int32(row))
-		b.Times = append(b.Times, dataflow.Time(row))
-	}
-	return b
-}
 
 func TestEventTime(t *testing.T) {
 	t.Parallel()
@@ -92,10 +39,10 @@ func TestEventTime(t *testing.T) {
 func TestWatermarkIsThatBeforeTheRow(t *testing.T) {
 	t.Parallel()
 	i := codecs.IntValue
-	b := column(i(10), i(30), codecs.NullValue(), i(20), i(40))
+	b := operatortest.Column(i(10), i(30), codecs.NullValue(), i(20), i(40))
 	e := NewEventTime(EventTimeConfig{DelayMs: 5, Partitions: 2})
 	b.Source = 1
-	var c collector
+	var c operatortest.Collector
 	if err := e.Process(0, b, &c); err != nil {
 		t.Fatal(err)
 	}
@@ -105,8 +52,8 @@ func TestWatermarkIsThatBeforeTheRow(t *testing.T) {
 			t.Errorf("row %d has the watermark %d, want %d", row, b.Watermarks[row], w)
 		}
 	}
-	if e.Watermark(1) != 35 || e.Watermark(0) != dataflow.MinTime || len(c.dead) != 1 {
-		t.Errorf("watermarks %d and %d, dead %q", e.Watermark(1), e.Watermark(0), c.dead)
+	if e.Watermark(1) != 35 || e.Watermark(0) != dataflow.MinTime || len(c.Reasons) != 1 {
+		t.Errorf("watermarks %d and %d, dead %q", e.Watermark(1), e.Watermark(0), c.Reasons)
 	}
 }
 
@@ -135,9 +82,9 @@ func TestMaxAhead(t *testing.T) {
 				for i := from; i < from+batch; i++ {
 					values, appended = append(values, codecs.IntValue(int64(base+c.times[i]))), append(appended, base+c.appended[i])
 				}
-				b := column(values...)
+				b := operatortest.Column(values...)
 				b.Times = appended
-				if err := e.Process(0, b, &collector{}); err != nil || b.Times[0] != base+c.times[from] {
+				if err := e.Process(0, b, &operatortest.Collector{}); err != nil || b.Times[0] != base+c.times[from] {
 					t.Fatalf("%s: times %d, %v", name, b.Times, err)
 				}
 			}
@@ -168,9 +115,9 @@ func TestMisreadUnits(t *testing.T) {
 		{i(1709647620), codecs.Seconds, codecs.UnstatedUnit},
 		{i(86_400_000), codecs.UnstatedUnit, codecs.UnstatedUnit},
 	} {
-		b := column(c.v)
+		b := operatortest.Column(c.v)
 		e := NewEventTime(EventTimeConfig{Instants: codecs.Instants{Unit: c.unit}, Partitions: 1})
-		if err := e.Process(0, b, &collector{}); err != nil {
+		if err := e.Process(0, b, &operatortest.Collector{}); err != nil {
 			t.Fatal(err)
 		}
 		if _, seems := e.Misread(0); seems != c.seems {
@@ -179,205 +126,25 @@ func TestMisreadUnits(t *testing.T) {
 	}
 }
 
-func TestTumblingWindow(t *testing.T) {
-	t.Parallel()
-	r := rand.New(rand.NewPCG(1, 1))
-	for range 10000 {
-		at := dataflow.Time(r.Int64N(2*dataflow.MaxEventTime) - dataflow.MaxEventTime)
-		size := 1 + r.Int64N(1<<r.IntN(60))
-		start, end := TumblingWindow(at, size)
-		if start > at || end <= at || int64(end-start) != size || int64(start)%size != 0 {
-			t.Fatalf("%d lies in [%d, %d) of size %d", at, start, end, size)
-		}
-	}
-}
-
-// TestLateIffEndAtOrBelowWatermark is the definition, at its edge.
-func TestLateIffEndAtOrBelowWatermark(t *testing.T) {
-	t.Parallel()
-	b := column(make([]codecs.Value, 4)...)
-	b.Times = []dataflow.Time{0, 9, 9, 10}
-	b.Watermarks = []dataflow.Time{9, 9, 10, 10}
-	var c collector
-	if err := NewTumbling(10).Process(0, b, &c); err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(c.late, []int{2}) || !slices.Equal(c.selected, []int32{0, 1, 3}) {
-		t.Errorf("late %v, kept %v", c.late, c.selected)
-	}
-}
-
 func TestFilter(t *testing.T) {
 	t.Parallel()
-	b := column(codecs.BoolValue(true), codecs.BoolValue(false), codecs.NullValue(), codecs.IntValue(1), codecs.BoolValue(true))
-	var c collector
+	b := operatortest.Column(codecs.BoolValue(true), codecs.BoolValue(false), codecs.NullValue(), codecs.IntValue(1), codecs.BoolValue(true))
+	var c operatortest.Collector
 	if err := NewFilter(dataflow.Column(0)).Process(0, b, &c); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(c.selected, []int32{0, 4}) || c.filtered != 2 || len(c.dead) != 1 {
-		t.Errorf("kept %v, filtered %d, dead %q", c.selected, c.filtered, c.dead)
+	if !slices.Equal(c.Selected, []int32{0, 4}) || c.Dropped != 2 || len(c.Reasons) != 1 {
+		t.Errorf("kept %v, filtered %d, dead %q", c.Selected, c.Dropped, c.Reasons)
 	}
-}
-
-// newAggregate makes an Aggregate of column 0 by itself over windows of 10 ms.
-func newAggregate(t testing.TB) *Aggregate {
-	t.Helper()
-	arg := dataflow.Column(0)
-	a, err := NewAggregate(AggregateConfig{SizeMs: 10, EveryMs: 10, Keys: []int{0}, Partitions: 2, Aggregates: []aggregates.Spec{
-		{Fn: "count", Text: "count()"}, {Fn: "sum", Arg: oneInt{}, Text: "sum(1)"}, {Fn: "max", Arg: arg, Text: "max(x)"},
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a
-}
-
-type oneInt struct{}
-
-func (oneInt) Eval(*dataflow.Batch, int) (codecs.Value, error) { return codecs.IntValue(1), nil }
-
-func feed(t testing.TB, a *Aggregate, r *rand.Rand, rows int) {
-	t.Helper()
-	values := make([]codecs.Value, rows)
-	for i := range values {
-		values[i] = codecstest.RandomValue(r)
-	}
-	b := column(values...)
-	b.Source = r.IntN(2)
-	b.Windows = make([]dataflow.Time, rows)
-	for i := range b.Windows {
-		b.Windows[i] = dataflow.Time(10 * r.IntN(3))
-	}
-	if err := a.Process(0, b, &collector{}); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// drain closes all windows and returns the rows.
-func drain(t testing.TB, a *Aggregate, room int) []string {
-	t.Helper()
-	p := NewProject([]Member{{"k", dataflow.Column(0)}, {"n", dataflow.Column(1)}, {"s", dataflow.Column(2)},
-		{"m", dataflow.Column(3)}, {"end", dataflow.Column(5)}}, 0)
-	out := &collector{room: room}
-	for {
-		done, err := a.OnWatermark(dataflow.MaxTime, through{p, out})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if done {
-			return out.rows
-		}
-	}
-}
-
-// through sends batches through a Project.
-type through struct {
-	*Project
-	*collector
-}
-
-func (t through) Emit(b *dataflow.Batch) error { return t.Process(0, b, t.collector) }
-
-// TestStateRoundTrip: an Aggregate restored from its snapshots, incremental or full,
-// goes on as the one that wrote them, also from the middle of a window's close.
-func TestStateRoundTrip(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(40) {
-		r := rand.New(rand.NewPCG(seed, 21))
-		a := newAggregate(t)
-		var log []dataflow.StateEntry
-		for range 1 + r.IntN(5) {
-			feed(t, a, r, 1+r.IntN(300))
-			if r.IntN(2) == 0 {
-				log = snapshot(t, a, log, r.IntN(4) == 0)
-			}
-		}
-		p := NewProject([]Member{{"k", dataflow.Column(0)}}, 0)
-		for range r.IntN(4) {
-			if _, err := a.OnWatermark(10, through{p, &collector{room: 20}}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		log = snapshot(t, a, log, r.IntN(4) == 0)
-		b := newAggregate(t)
-		for _, e := range log {
-			if err := b.Restore(e); err != nil {
-				t.Fatal(err)
-			}
-		}
-		want, got := drain(t, a, 0), drain(t, b, 1+r.IntN(50))
-		if !slices.Equal(got, want) {
-			t.Fatalf("seed %d: %d rows\n%q\nwant %d\n%q", seed, len(got), got, len(want), want)
-		}
-		if a.StateBytes() != 0 || b.StateBytes() != 0 || a.ChangedBytes() != 0 {
-			t.Errorf("seed %d: state is left: %d, %d, %d", seed, a.StateBytes(), b.StateBytes(), a.ChangedBytes())
-		}
-	}
-}
-
-// snapshot appends to log, or replaces it by a full one.
-func snapshot(t testing.TB, a dataflow.Stateful, log []dataflow.StateEntry, full bool) []dataflow.StateEntry {
-	t.Helper()
-	w := dataflow.StateWriter{Full: full, ChunkBytes: 1 << 10}
-	a.Snapshot(&w)
-	if full {
-		log = nil
-	}
-	for _, chunk := range w.Chunks {
-		cursor := chunk.Records(0, 0)
-		for rec, ok := cursor.Next(); ok; rec, ok = cursor.Next() {
-			log = append(log, dataflow.StateEntry{
-				Group: rec.Key[1], Key: rec.Key[2:], Value: rec.Value[1:], Deleted: rec.Value[0] == 0,
-			})
-		}
-	}
-	return log
-}
-
-func FuzzRestore(f *testing.F) {
-	f.Add([]byte("p\x80\x00\x00\x00\x00\x00\x00\x0a\x80\x00\x00\x00\x00\x00\x00\x0a\x00\x00\x00\x01\x05key\x00\x01"), []byte("\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00"), false)
-	f.Add([]byte("p\x80\x00\x00\x00\x00\x00\x00\x0a\x80\x00\x00\x00\x00\x00\x00\x0e\x00\x00\x00\x01\x01"), []byte("\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"), false)
-	f.Add([]byte("w"), []byte("\x80\x00\x00\x00\x00\x00\x00\x00\x80\x00\x00\x00\x00\x00\x00\x0a\x01"), false)
-	f.Add([]byte("s\x80\x00\x00\x00\x00\x00\x00\x0a\x80\x00\x00\x00\x00\x00\x00\x14"), []byte(nil), true)
-	f.Fuzz(func(t *testing.T, key, value []byte, deleted bool) {
-		for _, a := range []*Aggregate{newAggregate(t), newHopping(t, 0)} {
-			if err := a.Restore(dataflow.StateEntry{Key: key, Value: value, Deleted: deleted}); err == nil {
-				drain(t, a, 0) // what was accepted can be used
-			}
-		}
-	})
-}
-
-func BenchmarkAggregate(b *testing.B) {
-	a, err := NewAggregate(AggregateConfig{SizeMs: 10_000, EveryMs: 10_000, Keys: []int{0}, Partitions: 1, Aggregates: []aggregates.Spec{
-		{Fn: "count", Text: "count()"}, {Fn: "sum", Arg: dataflow.Column(0), Text: "sum(x)"},
-	}})
-	if err != nil {
-		b.Fatal(err)
-	}
-	values := make([]codecs.Value, 4096)
-	for i := range values {
-		values[i] = codecs.IntValue(int64(i * 31 % 1000))
-	}
-	batch := column(values...)
-	batch.Windows = make([]dataflow.Time, len(values))
-	out := &collector{}
-	b.ReportAllocs()
-	for b.Loop() {
-		if err := a.Process(0, batch, out); err != nil {
-			b.Fatal(err)
-		}
-	}
-	b.ReportMetric(float64(b.N)*4096/b.Elapsed().Seconds()/1e6, "Mrows/s")
 }
 
 // TestWholeRecordHasNoMark: a record that begins with a byte-order mark is a row like others.
 func TestWholeRecordHasNoMark(t *testing.T) {
 	t.Parallel()
-	b := column(codecs.NullValue())
+	b := operatortest.Column(codecs.NullValue())
 	b.Values = [][]byte{[]byte("\ufeff{\"a\": 1}")}
-	var out collector
-	if err := NewProject(nil, 1).Process(0, b, &out); err != nil || !slices.Equal(out.rows, []string{`{"a":1}`}) {
-		t.Errorf("%q, %v", out.rows, err)
+	var out operatortest.Collector
+	if err := NewProject(nil, 1).Process(0, b, &out); err != nil || !slices.Equal(out.Rows, []string{`{"a":1}`}) {
+		t.Errorf("%q, %v", out.Rows, err)
 	}
 }

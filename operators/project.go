@@ -52,7 +52,7 @@ type projection struct {
 		ends []int
 	}
 	out  dataflow.Batch
-	dead []rejected
+	dead []Rejected
 }
 
 // NewProject returns a Project for batches of the given number of source partitions, and for those that come through an
@@ -139,7 +139,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	if b.Source >= 0 {
 		out.Used(len(o.ends))
 	}
-	report(o.dead, b, out)
+	Report(o.dead, b, out)
 	return nil
 }
 
@@ -161,7 +161,7 @@ func (o *projection) act(p *Project, b *dataflow.Batch, row int, act dataflow.Ac
 		}
 		o.text = o.text[:from]
 		if err != nil {
-			o.dead = append(o.dead, rejected{row, err.Error()})
+			o.dead = append(o.dead, Rejected{Row: row, Reason: err.Error()})
 		}
 		if act != dataflow.Replace {
 			return dataflow.OnlyTry

@@ -22,7 +22,7 @@ func (o *projection) processTable(p *Project, b *dataflow.Batch, out dataflow.Em
 	if err := out.Emit(o.batch(p, b)); err != nil {
 		return err
 	}
-	report(o.dead, b, out)
+	Report(o.dead, b, out)
 	return nil
 }
 
@@ -71,7 +71,7 @@ func (o *projection) change(p *Project, b *dataflow.Batch, c tableChange) {
 			o.end(p, b, c.after, false)
 			return
 		}
-		o.dead = append(o.dead, rejected{c.after, err.Error()})
+		o.dead = append(o.dead, Rejected{Row: c.after, Reason: err.Error()})
 	}
 	if o.text = o.text[:from]; written && o.appendWithdrawn(p, b, c.before) == nil {
 		o.end(p, b, c.before, true)

@@ -7,10 +7,11 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
-	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/joins"
+	"leat/operators/sessions"
 	"leat/operators/tables"
+	"leat/operators/windows"
 )
 
 // ignore takes all that an operator reports of a batch that has no bad rows.
@@ -37,17 +38,17 @@ func TestSemantics04StateIsCounted(t *testing.T) {
 	const many = 20_000
 	x := dataflow.Column(0)
 	hour := func(specs ...aggregates.Spec) dataflow.Stateful {
-		a, err := operators.NewAggregate(operators.AggregateConfig{SizeMs: many, EveryMs: many, Keys: []int{0}, Aggregates: specs, Partitions: 1})
+		a, err := windows.New(windows.Config{SizeMs: many, EveryMs: many, Keys: []int{0}, Aggregates: specs, Partitions: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return a
 	}
-	moment, err := operators.NewAggregate(operators.AggregateConfig{SizeMs: 1, EveryMs: 1, Aggregates: []aggregates.Spec{{Fn: "count", Text: "count()"}}, Partitions: 1})
+	moment, err := windows.New(windows.Config{SizeMs: 1, EveryMs: 1, Aggregates: []aggregates.Spec{{Fn: "count", Text: "count()"}}, Partitions: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	session, err := operators.NewSessionAggregate(operators.SessionAggregateConfig{GapMs: 10, Keys: []int{0}, Aggregates: []aggregates.Spec{{Fn: "count", Text: "count()"}}, Partitions: 1})
+	session, err := sessions.New(sessions.Config{GapMs: 10, Keys: []int{0}, Aggregates: []aggregates.Spec{{Fn: "count", Text: "count()"}}, Partitions: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +127,7 @@ func TestGarbageIsFreed(t *testing.T) {
 		round func(n int) (b *dataflow.Batch, watermark dataflow.Time)
 	}{
 		"values that are replaced": {
-			op: must(operators.NewSessionAggregate(operators.SessionAggregateConfig{GapMs: operators.Endless, Keys: []int{0},
+			op: must(sessions.New(sessions.Config{GapMs: sessions.Endless, Keys: []int{0},
 				Aggregates: greatest, Running: true, Changes: true, Table: true})),
 			round: func(n int) (*dataflow.Batch, dataflow.Time) {
 				b := pairsAt(rows, func(i int) (int, int, dataflow.Time) { return i / 2, n + i%2, 0 })
@@ -137,7 +138,7 @@ func TestGarbageIsFreed(t *testing.T) {
 			},
 		},
 		"small windows that inherit the memory of large ones": {
-			op:    must(operators.NewAggregate(operators.AggregateConfig{SizeMs: 1, EveryMs: 1, Keys: []int{0}, Aggregates: greatest})),
+			op:    must(windows.New(windows.Config{SizeMs: 1, EveryMs: 1, Keys: []int{0}, Aggregates: greatest})),
 			spare: 18 << 20,
 			round: func(n int) (*dataflow.Batch, dataflow.Time) {
 				if n%2 == 1 { // a window that stays open

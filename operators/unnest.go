@@ -59,7 +59,7 @@ type unnested struct {
 	rows    []int   // number of rows from each of these records
 	cells   codecs.Columns
 	text    []byte
-	dead    []rejected
+	dead    []Rejected
 	out     dataflow.Batch
 }
 
@@ -101,7 +101,7 @@ func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		out.Filtered(empty)
 		out.Unnested(total - given)
 	}
-	report(s.dead, b, out)
+	Report(s.dead, b, out)
 	return nil
 }
 
@@ -134,8 +134,8 @@ func (s *unnested) countFirst(u *Unnest, b *dataflow.Batch) error {
 	return nil
 }
 
-func tooManyElements(row, n int) rejected {
-	return rejected{row, fmt.Sprintf("%d elements, more than %d", n, MaxElements)}
+func tooManyElements(row, n int) Rejected {
+	return Rejected{Row: row, Reason: fmt.Sprintf("%d elements, more than %d", n, MaxElements)}
 }
 
 // release drops the values that later operators have added to the rows, and the decoded elements if they take more than
@@ -160,7 +160,7 @@ func (s *unnested) collect(u *Unnest, b *dataflow.Batch) (size int) {
 		case v.IsNull():
 			text = "[]"
 		case v.Kind != codecs.Array:
-			s.dead = append(s.dead, rejected{int(row), v.Kind.String() + " where an array is needed"})
+			s.dead = append(s.dead, Rejected{Row: int(row), Reason: v.Kind.String() + " where an array is needed"})
 			continue
 		}
 		if u.KeepEmpty && strings.TrimSpace(text[1:len(text)-1]) == "" {
@@ -190,7 +190,7 @@ func (s *unnested) count(u *Unnest, b *dataflow.Batch, ends []int) (total, given
 			s.dead = append(s.dead, tooManyElements(row, n))
 			n = 0
 		case bytes > maxWholeBytes:
-			s.dead = append(s.dead, rejected{row, fmt.Sprintf(
+			s.dead = append(s.dead, Rejected{Row: row, Reason: fmt.Sprintf(
 				"%d rows with the whole record take more than %d bytes: select the fields that are needed", n, maxWholeBytes)})
 			n, bytes = 0, 0
 		}
@@ -207,9 +207,9 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 	o, width := &s.out, len(b.Columns.Cols)
 	o.Source, o.Rows, o.MaxRows, o.Indivisible = b.Source, total, b.MaxRows, b.Indivisible
 	o.Columns.Reset(total, max(width, u.Whole+1, slices.Max(append(slices.Clip(u.Columns), 0))+1))
-	o.Values, o.Times = resize(o.Values, total), resize(o.Times, total)
-	o.Offsets, o.Order = resize(o.Offsets, total), resize(o.Order, total)
-	o.Selected, s.text = resize(o.Selected, total), s.text[:0]
+	o.Values, o.Times = codecs.Resize(o.Values, total), codecs.Resize(o.Times, total)
+	o.Offsets, o.Order = codecs.Resize(o.Offsets, total), codecs.Resize(o.Order, total)
+	o.Selected, s.text = codecs.Resize(o.Selected, total), s.text[:0]
 	if o.Names, o.TakenBack = b.Names, nil; b.TakenBack != nil {
 		o.TakenBack = make([]bool, total)
 	}

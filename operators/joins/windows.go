@@ -4,12 +4,12 @@ import (
 	"sync/atomic"
 
 	"leat/dataflow"
-	"leat/operators"
+	"leat/operators/windows"
 )
 
-// windows joins rows of the same window [k*size, (k+1)*size) in calendar time. A row is late iff its window's end is at
-// or below the watermark that it carries. A window is emitted and dropped when the watermark reaches its end.
-type windows struct {
+// sameWindow joins rows of the same window [k*size, (k+1)*size) in calendar time. A row is late iff its window's end is
+// at or below the watermark that it carries. A window is emitted and dropped when the watermark reaches its end.
+type sameWindow struct {
 	calendar *dataflow.Calendar // nil = windows are in event time, aligned to the Unix epoch
 	size     int64
 	latest   atomic.Pointer[timeSpan] // cache: the last window computed with the calendar
@@ -22,35 +22,35 @@ const minBucketMs = 1000
 
 // Windows joins rows of the same tumbling window of sizeMs, which is positive. Without a calendar windows are in event
 // time.
-func Windows(c *dataflow.Calendar, sizeMs int64) Reach { return &windows{calendar: c, size: sizeMs} }
+func Windows(c *dataflow.Calendar, sizeMs int64) Reach { return &sameWindow{calendar: c, size: sizeMs} }
 
-func (r *windows) window(t dataflow.Time) (start, end dataflow.Time) {
+func (r *sameWindow) window(t dataflow.Time) (start, end dataflow.Time) {
 	if r.calendar == nil {
-		return operators.TumblingWindow(t, r.size)
+		return windows.TumblingWindow(t, r.size)
 	}
 	w := r.latest.Load()
 	if w == nil || t < w.start || t >= w.end {
-		start, end := operators.TumblingWindow(r.calendar.At(t), r.size)
+		start, end := windows.TumblingWindow(r.calendar.At(t), r.size)
 		w = &timeSpan{r.calendar.Begin(start), r.calendar.Begin(end)}
 		r.latest.Store(w)
 	}
 	return w.start, w.end
 }
 
-func (r *windows) late(_ int, t, w dataflow.Time) (late bool, start, end dataflow.Time) {
+func (r *sameWindow) late(_ int, t, w dataflow.Time) (late bool, start, end dataflow.Time) {
 	start, end = r.window(t)
 	return end <= w, start, end
 }
 
-func (r *windows) span(_ int, t dataflow.Time) (from, to dataflow.Time) {
+func (r *sameWindow) span(_ int, t dataflow.Time) (from, to dataflow.Time) {
 	start, end := r.window(t)
 	return start, end - 1
 }
 
-func (r *windows) arrived(w dataflow.Time) dataflow.Time { return r.final(w) }
+func (r *sameWindow) arrived(w dataflow.Time) dataflow.Time { return r.final(w) }
 
 // final returns the start of the first window that is open at w.
-func (r *windows) final(w dataflow.Time) dataflow.Time {
+func (r *sameWindow) final(w dataflow.Time) dataflow.Time {
 	if w == dataflow.MaxTime || w == dataflow.MinTime {
 		return w
 	}
@@ -58,11 +58,11 @@ func (r *windows) final(w dataflow.Time) dataflow.Time {
 	return start
 }
 
-func (r *windows) needed(_ int, final dataflow.Time) dataflow.Time { return r.final(final) }
+func (r *sameWindow) needed(_ int, final dataflow.Time) dataflow.Time { return r.final(final) }
 
 // bucket returns a quarter of the window size with a calendar, otherwise the window size, or a multiple of it for
-// windows shorter than minBucketMs.
-func (r *windows) bucket() int64 {
+// sameWindow shorter than minBucketMs.
+func (r *sameWindow) bucket() int64 {
 	switch {
 	case r.calendar != nil:
 		return max(minBucketMs, r.size/4)

@@ -11,7 +11,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/operators"
+	"leat/operators/sessions"
 	"leat/queries/feeds"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -78,8 +78,8 @@ type Job struct {
 	schedule  scheduler
 	idle      idleDetector
 	upstream  upstream
-	sessions  *operators.SessionAggregate // see plan.Pipeline
-	workers   []*worker                   // as many as the largest step so far had sources
+	sessions  *sessions.Aggregate // see plan.Pipeline
+	workers   []*worker           // as many as the largest step so far had sources
 
 	helpers helpers
 

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/joins"
+	"leat/operators/sessions"
 	"leat/operators/tables"
 )
 
@@ -38,7 +39,7 @@ type Pipeline struct {
 	Endless  []int           // nodes whose state no watermark releases
 	Tables   []*tables.Table // by source partition; nil for streams
 	// Sessions is the operator of sessions or of groups with "ttl", if the query has a sink to a topic; otherwise nil.
-	Sessions *operators.SessionAggregate
+	Sessions *sessions.Aggregate
 }
 
 // Partitions has the number of partitions of a source, and the number that it had when the query began.

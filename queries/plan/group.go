@@ -9,6 +9,8 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/aggregates"
+	"leat/operators/sessions"
+	"leat/operators/windows"
 	"leat/queries/expr"
 	"leat/queries/spec"
 )
@@ -178,11 +180,11 @@ func (g *groupedRows) build(b *building) error {
 		text = fmt.Sprintf("session %d ms ", w.SessionMs)
 		b.Graph.SkipNumbers(1)
 	case calendar != nil:
-		b.add("window", windowText(w), operators.NewHopping(calendar, size, every))
+		b.add("window", windowText(w), windows.NewHopping(calendar, size, every))
 	case every == size:
-		b.add("window", fmt.Sprintf("tumbling %d ms", size), operators.NewTumbling(size))
+		b.add("window", fmt.Sprintf("tumbling %d ms", size), windows.NewTumbling(size))
 	default:
-		b.add("window", fmt.Sprintf("hopping %d ms every %d ms", size, every), operators.NewHopping(nil, size, every))
+		b.add("window", fmt.Sprintf("hopping %d ms every %d ms", size, every), windows.NewHopping(nil, size, every))
 	}
 	switch {
 	case g.computed == nil:
@@ -207,7 +209,7 @@ func (g *groupedRows) build(b *building) error {
 	if w.Running && w.TTLMs == 0 {
 		b.Endless = append(b.Endless, b.last)
 	} else if b.plan.WritesTopic() {
-		b.Sessions, _ = op.(*operators.SessionAggregate)
+		b.Sessions, _ = op.(*sessions.Aggregate)
 	}
 	return nil
 }
@@ -241,14 +243,14 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 	}
 	w := g.Spec.Window
 	if isSession(w) {
-		return operators.NewSessionAggregate(operators.SessionAggregateConfig{
-			Table: b.plan.Tables, GapMs: cmp.Or(w.SessionMs, w.TTLMs, operators.Endless), Keys: keys,
+		return sessions.New(sessions.Config{
+			Table: b.plan.Tables, GapMs: cmp.Or(w.SessionMs, w.TTLMs, sessions.Endless), Keys: keys,
 			Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having, Partitions: b.behind,
 			Running: w.Running, Changes: b.plan.Changes, Strict: g.strict,
 		})
 	}
 	size, every := lengths(w)
-	return operators.NewAggregate(operators.AggregateConfig{
+	return windows.New(windows.Config{
 		SizeMs: size, EveryMs: every, Calendar: calendar, Keys: keys, Types: types, Aggregates: specs,
 		Having: having, Partitions: b.behind, Changes: b.plan.Changes,
 	})

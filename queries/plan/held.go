@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"leat/operators"
+	"leat/operators/held"
 	"leat/queries/spec"
 )
 
@@ -41,7 +42,7 @@ func (h *heldRows) compile(*Plan) {}
 // prepare adds the operators that remove late rows and compute columns. computes names these columns.
 func (h *heldRows) prepare(b *building, step, computes string) {
 	if b.behind > 0 {
-		b.add(step, "late rows", operators.NewSession(h.withinMs))
+		b.add(step, "late rows", held.NewLateFilter(h.withinMs))
 	}
 	if h.computed != nil {
 		b.add(step, computes, operators.NewCompute(compiled(h.computed)))

@@ -6,7 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/operators"
+	"leat/operators/windows"
 	"leat/queries/output"
 	"leat/queries/sink"
 )
@@ -128,7 +128,7 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 	case u.bound == firstInGroup:
 		size, every := lengths(w)
 		calendar := calendarOperator(w.Calendar, every)
-		_, start := operators.TumblingWindow(calendar.At(watermark).Minus(size), every)
+		_, start := windows.TumblingWindow(calendar.At(watermark).Minus(size), every)
 		watermark = calendar.Begin(start)
 	}
 	return watermark.Minus(joinSpan(u.writer.bound.Spec))

@@ -7,8 +7,9 @@ import (
 
 	"leat/codecs"
 	"leat/internal/suggest"
-	"leat/operators"
 	"leat/operators/aggregates"
+	"leat/operators/sessions"
+	"leat/operators/windows"
 	"leat/queries/expr"
 )
 
@@ -238,8 +239,8 @@ func (p *parser) window(n *Node) {
 func (p *parser) session(n *Node) {
 	w := &Window{SessionMs: p.length(n)}
 	p.spec.Window = w
-	if w.SessionMs > operators.MaxSessionGapMs {
-		p.Invalid(n, "a session gap is at most %s", FormatDuration(operators.MaxSessionGapMs))
+	if w.SessionMs > sessions.MaxGapMs {
+		p.Invalid(n, "a session gap is at most %s", FormatDuration(sessions.MaxGapMs))
 	}
 }
 
@@ -264,8 +265,8 @@ func (p *parser) hopping(hopping, every *Node, calendar *Calendar) {
 	case w.EveryMs > w.HoppingMs:
 		p.Invalid(every, `windows of %s every %s leave gaps: "every" is at most "hopping"`, lengthText(hopping),
 			lengthText(every))
-	case w.HoppingMs > operators.MaxHoppingMs:
-		p.Invalid(hopping, "a hopping window is at most %s long", FormatDuration(operators.MaxHoppingMs))
+	case w.HoppingMs > windows.MaxHoppingMs:
+		p.Invalid(hopping, "a hopping window is at most %s long", FormatDuration(windows.MaxHoppingMs))
 	case (w.HoppingMs-1)/w.EveryMs >= maxOverlap:
 		p.Invalid(every, "each row would lie in more than %d windows", maxOverlap)
 	}

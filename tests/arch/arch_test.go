@@ -60,8 +60,8 @@ var layers = map[string][]string{
 	"operators/internal/entry":   {"dataflow", "codecs", "codecs/decimal"},
 	"operators/internal/rows":    {},
 	"operators/aggregates":       {"operators/internal/entry", "dataflow", "codecs", "codecs/decimal"},
-	"operators":                  {"operators/aggregates", "operators/internal/entry", "operators/internal/rows", "dataflow", "codecs", "codecs/decimal", "log"},
-	"operators/joins":            {"operators", "operators/internal/entry", "operators/internal/rows", "dataflow", "codecs", "log", "operators/tables", "codecs/debezium"},
+	"operators":                  {"operators/internal/entry", "dataflow", "codecs", "log"},
+	"operators/joins":            {"operators", "operators/windows", "operators/internal/entry", "operators/internal/rows", "dataflow", "codecs", "log", "operators/tables", "codecs/debezium"},
 	"operators/held":             {"operators", "operators/internal/entry", "dataflow", "codecs", "log"},
 	"operators/held/heldtest":    {"dataflow", "codecs", "log"},
 	"operators/lag":              {"operators/held", "operators/internal/entry", "dataflow", "codecs"},
@@ -73,12 +73,12 @@ var layers = map[string][]string{
 	"queries/expr":               {"queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
 	"queries/expr/timepattern":   {"codecs"},
 	"queries/expr/functions":     {"queries/expr/timepattern", "queries/expr/pattern", "dataflow", "codecs", "codecs/jsoncodec", "codecs/decimal"},
-	"queries/spec":               {"queries/expr", "dataflow", "operators", "operators/aggregates", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/suggest"},
+	"queries/spec":               {"queries/expr", "dataflow", "operators/windows", "operators/sessions", "operators/aggregates", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/suggest"},
 	"queries/output":             {"operators", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/latest":             {"queries/output", "codecs", "codecs/jsoncodec"},
-	"queries/plan":               {"queries/expr", "queries/spec", "queries/output", "queries/sink", "operators", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/tablejoin", "operators/tables", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},
+	"queries/plan":               {"queries/expr", "queries/spec", "queries/output", "queries/sink", "operators", "operators/windows", "operators/sessions", "operators/held", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/tablejoin", "operators/tables", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},
 	"queries/feeds":              {"queries/plan", "dataflow", "codecs", "log"},
-	"queries/engine":             {"queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
+	"queries/engine":             {"queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "operators/sessions", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/sink":               {"queries/spec", "queries/output", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault"},
 	"queries/querytest":          {"queries/plan", "queries/output", "queries/fakebus", "codecs", "codecs/avrocodec", "log", "log/bus"},
 	"queries/oneshot":            {"queries/expr", "queries/spec", "operators/aggregates", "operators/distinct", "dataflow", "codecs", "codecs/jsoncodec", "log", "internal/fault"},
@@ -149,6 +149,11 @@ var layers = map[string][]string{
 	"cmd/internal/diskfile": {},
 	"tests/torture":         {},
 	"cmd/leat":              nil, // wiring: sees everything
+
+	"operators/windows":               {"operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow", "codecs"},
+	"operators/sessions":              {"operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "operators/internal/rows", "dataflow", "codecs"},
+	"operators/internal/grouping":     {"operators", "operators/aggregates", "operators/internal/entry", "dataflow", "codecs"},
+	"operators/internal/operatortest": {"dataflow", "codecs"},
 }
 
 // doors has the only package that may import a dependency, by the prefix of its path.
@@ -201,10 +206,10 @@ const orderDoor = "queries/latest"
 
 // standardOnly packages import nothing from outside the module and the standard
 // library.
-var standardOnly = []string{"client", "log", "codecs", "codecs/decimal", "codecs/jsoncodec", "codecs/avrocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/aggregates", "operators/joins", "internal/fault", "log/bus"}
+var standardOnly = []string{"client", "log", "codecs", "codecs/decimal", "codecs/jsoncodec", "codecs/avrocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "internal/fault", "log/bus"}
 
 // timeless packages see event time and log time only.
-var timeless = []string{"log", "codecs", "codecs/jsoncodec", "codecs/avrocodec", "codecs/protocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/aggregates", "operators/joins", "queries", "queries/supervisor", "queries/catalogue", "queries/results", "queries/view", "queries/retention", "queries/monitor", "queries/sweep", "queries/writers", "queries/expr", "queries/expr/functions", "queries/spec", "queries/plan", "queries/output", "queries/engine", "queries/sink", "queries/oneshot", "cluster/state"}
+var timeless = []string{"log", "codecs", "codecs/jsoncodec", "codecs/avrocodec", "codecs/protocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "queries", "queries/supervisor", "queries/catalogue", "queries/results", "queries/view", "queries/retention", "queries/monitor", "queries/sweep", "queries/writers", "queries/expr", "queries/expr/functions", "queries/spec", "queries/plan", "queries/output", "queries/engine", "queries/sink", "queries/oneshot", "cluster/state"}
 
 // stateMachines are timeless too: every replica applies the same entries to the same state.
 var stateMachines = []string{"cluster/proposal", "cluster/fsm"}

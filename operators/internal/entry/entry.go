@@ -170,3 +170,10 @@ func (r *Reader) Paths() (paths []codecs.Path) {
 	}
 	return paths
 }
+
+// IsTime reports whether a row can have the event time t. An append time may be beyond dataflow.MaxEventTime if a clock
+// was wrong. The sum of two such times does not overflow.
+func IsTime(t dataflow.Time) bool {
+	const limit = 2*dataflow.MaxEventTime + 1
+	return t >= -limit && t <= limit
+}

@@ -1,4 +1,4 @@
-package operators
+package grouping_test
 
 import (
 	"slices"
@@ -6,7 +6,11 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators"
 	"leat/operators/aggregates"
+	"leat/operators/internal/operatortest"
+	"leat/operators/sessions"
+	"leat/operators/windows"
 )
 
 // grouped is an operator with groups and state.
@@ -25,10 +29,10 @@ func TestLargeGroupsAreRestored(t *testing.T) {
 		{Fn: "count_distinct", Arg: x, Text: "count_distinct(x)"}, {Fn: "percentile", Arg: x, Param: 50_000, Text: "percentile(x, 50)"}}
 	for name, create := range map[string]func() (grouped, error){
 		"windows": func() (grouped, error) {
-			return NewAggregate(AggregateConfig{SizeMs: 10, EveryMs: 10, Keys: []int{0}, Aggregates: specs, Partitions: 1, Changes: true})
+			return windows.New(windows.Config{SizeMs: 10, EveryMs: 10, Keys: []int{0}, Aggregates: specs, Partitions: 1, Changes: true})
 		},
 		"running groups": func() (grouped, error) {
-			return NewSessionAggregate(SessionAggregateConfig{GapMs: Endless, Keys: []int{0}, Aggregates: specs, Partitions: 1, Running: true, Changes: true})
+			return sessions.New(sessions.Config{GapMs: sessions.Endless, Keys: []int{0}, Aggregates: specs, Partitions: 1, Running: true, Changes: true})
 		},
 	} {
 		a, err := create()
@@ -37,18 +41,20 @@ func TestLargeGroupsAreRestored(t *testing.T) {
 		}
 		var log []dataflow.StateEntry
 		for _, batch := range []struct{ from, to, entries int }{{0, 9_000, 2}, {9_000, 12_000, 24_002}, {11_000, 12_003, 2_008}} {
-			var rows []sessionRow
-			for v := batch.from; v < batch.to; v++ {
-				rows = append(rows, sessionRow{key: 1, t: 5, value: codecs.IntValue(int64(v))})
+			n := batch.to - batch.from + 1 // the last row is in another group
+			b := operatortest.Column(append(slices.Repeat([]codecs.Value{codecs.IntValue(1)}, n-1), codecs.IntValue(2))...)
+			b.Columns.Widen(2)
+			for row := range n {
+				b.Columns.Cols[1].Set(row, codecs.IntValue(int64(batch.from+row)))
+				b.Times[row], b.Watermarks = 5, append(b.Watermarks, dataflow.MinTime)
 			}
-			rows = append(rows, sessionRow{key: 2, t: 5, value: codecs.IntValue(1)})
-			b := batchOfSessions(0, rows)
-			b.Windows = slices.Repeat([]dataflow.Time{0}, len(rows))
-			if err := a.Process(0, b, &collector{}); err != nil {
+			b.Columns.Cols[1].Set(n-1, codecs.IntValue(1))
+			b.Windows = make([]dataflow.Time, n)
+			if err := a.Process(0, b, &operatortest.Collector{}); err != nil {
 				t.Fatal(err)
 			}
 			before := len(log)
-			if log = snapshot(t, a, log, false); len(log)-before != batch.entries {
+			if log = operatortest.Snapshot(t, a, log, false); len(log)-before != batch.entries {
 				t.Errorf("%s: %d entries after the values up to %d, want %d", name, len(log)-before, batch.to, batch.entries)
 			}
 			if a, err = create(); err != nil {
@@ -60,13 +66,13 @@ func TestLargeGroupsAreRestored(t *testing.T) {
 				}
 			}
 		}
-		members := []Member{{"key", dataflow.Column(0)}, {"few", dataflow.Column(1)}, {"n", dataflow.Column(2)}, {"p", dataflow.Column(3)}}
-		out := &collector{}
-		if _, err := a.OnWatermark(dataflow.MaxTime, through{NewProject(members, 0), out}); err != nil {
+		members := []operators.Member{{Name: "key", Expr: dataflow.Column(0)}, {Name: "few", Expr: dataflow.Column(1)}, {Name: "n", Expr: dataflow.Column(2)}, {Name: "p", Expr: dataflow.Column(3)}}
+		out := &operatortest.Collector{}
+		if _, err := a.OnWatermark(dataflow.MaxTime, operatortest.Through{Next: operators.NewProject(members, 0), Collector: out}); err != nil {
 			t.Fatal(err)
 		}
-		if want := []string{`{"key":1,"few":[5],"n":12003,"p":6501}`, `{"key":2,"few":[],"n":1,"p":1}`}; !slices.Equal(out.rows, want) {
-			t.Errorf("%s: got %q", name, out.rows)
+		if want := []string{`{"key":1,"few":[5],"n":12003,"p":6501}`, `{"key":2,"few":[],"n":1,"p":1}`}; !slices.Equal(out.Rows, want) {
+			t.Errorf("%s: got %q", name, out.Rows)
 		}
 	}
 }

@@ -1,37 +1,20 @@
-package operators
+package sessions
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/aggregates"
+	"leat/operators/internal/operatortest"
 )
-
-// changelog takes the changes of an operator whose rows have one key: a line a row, with
-// what is done with it, the key and the bounds of the window.
-type changelog struct {
-	collector
-	lines []string
-}
-
-func (c *changelog) Emit(b *dataflow.Batch) error {
-	for _, row := range b.Selected {
-		cell := func(column int) int64 { return int64(b.Columns.Cols[column].Value(int(row)).Num) }
-		act := map[dataflow.Act]string{dataflow.PutOut: "put out", dataflow.OnlyTry: "try", dataflow.Replace: "replace", dataflow.Withdraw: "withdraw"}[b.Acts[row]]
-		last := len(b.Columns.Cols) - 1
-		c.lines = append(c.lines, fmt.Sprintf("%s %d at %d", act, cell(0), cell(last-1)))
-	}
-	return nil
-}
 
 // TestSessionsWithdrawTheirStarts: the row of a session that has become part of one that
 // begins before is withdrawn, before the row of that one is given.
 func TestSessionsWithdrawTheirStarts(t *testing.T) {
 	t.Parallel()
-	a, err := NewSessionAggregate(SessionAggregateConfig{
+	a, err := New(Config{
 		GapMs: 10, Keys: []int{0}, Aggregates: []aggregates.Spec{{Fn: "count", Text: "count()"}}, Having: always{}, Partitions: 1, Changes: true,
 	})
 	if err != nil {
@@ -51,7 +34,7 @@ func TestSessionsWithdrawTheirStarts(t *testing.T) {
 		for i := range step.rows {
 			step.rows[i].value = codecs.IntValue(0)
 		}
-		var out changelog
+		var out operatortest.Changelog
 		if len(step.rows) > 0 {
 			if err := a.Process(0, batchOfSessions(0, step.rows), &out); err != nil {
 				t.Fatal(err)
@@ -62,8 +45,8 @@ func TestSessionsWithdrawTheirStarts(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if !slices.Equal(out.lines, step.want) {
-			t.Errorf("after %v: %q, want %q", step.rows, out.lines, step.want)
+		if !slices.Equal(out.Lines, step.want) {
+			t.Errorf("after %v: %q, want %q", step.rows, out.Lines, step.want)
 		}
 	}
 }

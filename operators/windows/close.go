@@ -1,14 +1,16 @@
-package operators
+package windows
 
 import (
 	"bytes"
 	"cmp"
 	"container/heap"
-	"encoding/binary"
 	"slices"
 
+	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators"
 	"leat/operators/aggregates"
+	"leat/operators/internal/grouping"
 )
 
 // closing is a window that is being emitted.
@@ -23,7 +25,7 @@ type closing struct {
 func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	a.gatherAll()
 	w = a.calendar.At(w)
-	limit := chunkRows
+	limit := grouping.ChunkRows
 	for {
 		if a.closing == nil {
 			end, ok := a.nextEnd()
@@ -33,12 +35,12 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 			a.begin(end)
 		}
 		next, last := a.fill(limit)
-		if len(a.out.Selected) == 0 && len(a.dead) == 0 {
-			a.note(true)
+		if len(a.Out.Selected) == 0 && len(a.Dead) == 0 {
+			a.Note(true)
 			a.advance(next, last)
 			continue
 		}
-		sent, fewer, err := dataflow.TryEmit(out, &a.out)
+		sent, fewer, err := dataflow.TryEmit(out, &a.Out)
 		if fewer > 0 {
 			limit = fewer
 			continue
@@ -46,8 +48,8 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 		if !sent {
 			return false, err
 		}
-		report(a.dead, &a.out, out)
-		a.note(true)
+		operators.Report(a.Dead, &a.Out, out)
+		a.Note(true)
 		a.advance(next, last)
 		return false, nil
 	}
@@ -93,23 +95,6 @@ func (a *Aggregate) begin(end dataflow.Time) {
 	a.closing = &closing{end: end, partials: a.sorted()}
 }
 
-// ranked is a partial with the first bytes of its key, which are mostly enough for sorting.
-type ranked struct {
-	prefix             uint64
-	aggregates.Partial // Order is by source, then pane
-}
-
-// prefixOf returns the first 8 bytes of a key, padded with zeros, as a number that sorts as the key does.
-func prefixOf(key []byte) (prefix uint64) {
-	if len(key) >= 8 {
-		return binary.BigEndian.Uint64(key)
-	}
-	for i, b := range key {
-		prefix |= uint64(b) << (56 - 8*i)
-	}
-	return prefix
-}
-
 // sorted returns the partials of the closing window that have not been emitted, in order. The list is valid until the
 // next call.
 func (a *Aggregate) sorted() []aggregates.Partial {
@@ -126,7 +111,7 @@ func (a *Aggregate) sorted() []aggregates.Partial {
 			}
 		}
 	}
-	list, spare := sortRanked(list, resize(a.spare, len(list)))
+	list, spare := sortRanked(list, codecs.Resize(a.spare, len(list)))
 	partials := a.partials[:0]
 	for i := range list {
 		partials = append(partials, list[i].Partial)
@@ -135,60 +120,6 @@ func (a *Aggregate) sorted() []aggregates.Partial {
 	clear(spare)
 	a.ranked, a.spare, a.partials = keptList(list), keptList(spare), keptList(partials)
 	return partials
-}
-
-// fewRanked is the length up to which comparing is faster than distributing.
-const fewRanked = 64
-
-// sortRanked sorts a list with the help of another one of the same length, and returns both. It distributes the
-// partials by each byte of the prefix, from the last to the first, and then compares those with the same prefix.
-func sortRanked(list, other []ranked) (sorted, spare []ranked) {
-	if len(list) <= fewRanked {
-		slices.SortFunc(list, ranked.compare)
-		return list, other
-	}
-	different := uint64(0)
-	for i := range list {
-		different |= list[i].prefix ^ list[0].prefix
-	}
-	for shift := 0; shift < 64; shift += 8 {
-		if byte(different>>shift) == 0 {
-			continue
-		}
-		var next [256]int // by byte: the index of the next partial with it
-		for i := range list {
-			next[byte(list[i].prefix>>shift)]++
-		}
-		at := 0
-		for b, n := range next {
-			next[b], at = at, at+n
-		}
-		for i := range list {
-			b := byte(list[i].prefix >> shift)
-			other[next[b]] = list[i]
-			next[b]++
-		}
-		list, other = other, list
-	}
-	for from, to := 0, 0; from < len(list); from = to {
-		for to = from + 1; to < len(list) && list[to].prefix == list[from].prefix; {
-			to++
-		}
-		if to-from > 1 {
-			slices.SortFunc(list[from:to], ranked.compare)
-		}
-	}
-	return list, other
-}
-
-func (r ranked) compare(other ranked) int {
-	if r.prefix != other.prefix {
-		return cmp.Compare(r.prefix, other.prefix)
-	}
-	if c := bytes.Compare(r.Key(), other.Key()); c != 0 {
-		return c
-	}
-	return int(r.Order - other.Order)
 }
 
 // keptList returns the memory of a list for reuse, or nil if the list is very large.
@@ -204,30 +135,24 @@ func (p *progress) holds(key []byte) bool {
 	return p.emitted == nil || bytes.Compare(key, p.emitted) > 0
 }
 
-// Limits of a chunk, the rows that OnWatermark emits at once.
-const (
-	chunkRows  = 1024
-	chunkBytes = 256 << 10 // of keys and texts, about
-)
-
 // fill fills the next chunk with at most limit rows of the closing window. It returns the index of the first partial
 // after the chunk, and the last key in the chunk.
 func (a *Aggregate) fill(limit int) (next int, last []byte) {
 	c := a.closing
 	limit = min(limit, len(c.partials)-c.at)
-	a.beginChunk(limit)
-	a.out.Final = true
+	a.BeginChunk(limit)
+	a.Out.Final = true
 	next = c.at
 	start, end := a.bounds(c.end)
 	row, size := 0, 0
-	for ; row < limit && size < chunkBytes && next < len(c.partials); row++ {
+	for ; row < limit && size < grouping.ChunkBytes && next < len(c.partials); row++ {
 		first := next
 		last = c.partials[first].Key()
 		for next++; next < len(c.partials) && bytes.Equal(c.partials[next].Key(), last); next++ {
 		}
-		size += len(last) + a.fillRow(row, last, c.partials[first:next], start, end, dataflow.PutOut)
+		size += len(last) + a.FillRow(row, last, c.partials[first:next], start, end, dataflow.PutOut)
 	}
-	a.endChunk(row)
+	a.EndChunk(row)
 	return next, last
 }
 

@@ -1,4 +1,6 @@
-package operators
+// Package sessions aggregates rows in session windows. Running groups, which have no window, are sessions too: their
+// gap is their time to live, or Endless.
+package sessions
 
 import (
 	"bytes"
@@ -8,15 +10,17 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators"
 	"leat/operators/aggregates"
+	"leat/operators/internal/grouping"
 )
 
-// SessionAggregateConfig configures a SessionAggregate. Rows of a session are less than the gap apart.
-type SessionAggregateConfig struct {
-	GapMs      int64          // 1 to MaxSessionGapMs, or Endless
-	Keys       []int          // columns that form the group key
-	Computed   []Computed     // those of Keys that are computed here
-	Types      []*codecs.Type // by key, for codecs.Type.Decimals; nil = no decimals
+// Config configures a Aggregate. Rows of a session are less than the gap apart.
+type Config struct {
+	GapMs      int64                // 1 to MaxGapMs, or Endless
+	Keys       []int                // columns that form the group key
+	Computed   []operators.Computed // those of Keys that are computed here
+	Types      []*codecs.Type       // by key, for codecs.Type.Decimals; nil = no decimals
 	Aggregates []aggregates.Spec
 	Having     dataflow.Expr // condition on the grouped row; nil = every row is emitted
 	Partitions int           // number of source partitions, 0 after an exchange
@@ -30,14 +34,17 @@ type SessionAggregateConfig struct {
 	Table bool
 }
 
+// MaxGapMs bounds the gap of sessions, so that an event time plus a gap never overflows.
+const MaxGapMs = dataflow.MaxEventTime
+
 // Endless is a gap that is longer than any time between two rows: the sessions end only with the final
 // watermark, and are emitted by key.
 const Endless = 2*dataflow.MaxEventTime + 1
 
-// SessionAggregate aggregates by session windows. A session has the rows of a key, from all source
+// Aggregate aggregates by session windows. A session has the rows of a key, from all source
 // partitions, that follow each other in less than the gap. It begins with the first event time and ends
 // the gap after the last one. When the watermark has reached its end, its row is emitted, in the same
-// form as those of Aggregate. The order of the rows is always that of (end, canonical key).
+// form as those of windows.Aggregate. The order of the rows is always that of (end, canonical key).
 //
 // Each source partition has partial sessions of its own rows. A row is added to the one that is less
 // than the gap away. If there are two of these, they are joined first. Partial sessions of different
@@ -50,18 +57,18 @@ const Endless = 2*dataflow.MaxEventTime + 1
 // With an Endless gap no row is late.
 //
 // Process may be called for several source partitions at the same time.
-type SessionAggregate struct {
-	grouping
+type Aggregate struct {
+	grouping.Grouper
 	gap     int64
-	compute *Compute
+	compute *operators.Compute
 	running bool
 	strict  bool
 	table   bool
-	stores  []*sessions // by source partition
+	stores  []*store // by source partition
 
 	closing  []closedSession // by end and key; those before at have been emitted
 	at       int
-	gone     []groupRow           // rows to withdraw first, see withdrawStarts
+	gone     []grouping.Row       // rows to withdraw first, see withdrawStarts
 	partials []aggregates.Partial // partials of the sessions in closing
 	cursors  []cursor
 	progress sessionProgress
@@ -70,7 +77,7 @@ type SessionAggregate struct {
 // closedSession is a session whose end the watermark has reached, or one that has changed.
 type closedSession struct {
 	start, end dataflow.Time
-	from, to   int // in SessionAggregate.partials
+	from, to   int // in Aggregate.partials
 }
 
 // sessionProgress has the end and the key of the session that was emitted last.
@@ -82,15 +89,15 @@ type sessionProgress struct {
 
 // cursor goes through the sessions of a key in a source partition, from the oldest.
 type cursor struct {
-	*sessions
+	*store
 	source     int
 	at, newest uint32
 }
 
-// NewSessionAggregate makes a SessionAggregate without state. It fails if the gap is out of range, or if
+// New makes a Aggregate without state. It fails if the gap is out of range, or if
 // an aggregate has an unknown function or lacks an argument.
-func NewSessionAggregate(c SessionAggregateConfig) (*SessionAggregate, error) {
-	if c.GapMs < 1 || c.GapMs > MaxSessionGapMs && c.GapMs != Endless {
+func New(c Config) (*Aggregate, error) {
+	if c.GapMs < 1 || c.GapMs > MaxGapMs && c.GapMs != Endless {
 		return nil, fmt.Errorf("a session gap of %d ms", c.GapMs)
 	}
 	compile := aggregates.Compile
@@ -101,81 +108,81 @@ func NewSessionAggregate(c SessionAggregateConfig) (*SessionAggregate, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &SessionAggregate{grouping: newGrouping(c.Keys, c.Types, list, c.Having), gap: c.GapMs,
-		compute: NewCompute(c.Computed), running: c.Running, strict: c.Strict, table: c.Table}
-	if a.changes = c.Changes; a.changes {
+	a := &Aggregate{Grouper: grouping.New(c.Keys, c.Types, list, c.Having), gap: c.GapMs,
+		compute: operators.NewCompute(c.Computed), running: c.Running, strict: c.Strict, table: c.Table}
+	if a.Changes = c.Changes; a.Changes {
 		list.Repeat()
 	}
 	if a.running {
-		a.bounds = 0
+		a.Bounds = 0
 	}
-	if a.changes && (!a.running || a.having != nil || a.table) {
-		a.shown = newShown(a.running && a.gap != Endless)
+	if a.Changes && (!a.running || c.Having != nil || a.table) {
+		a.Shown = grouping.NewShown(a.running && a.gap != Endless)
 	}
 	for source := range max(1, c.Partitions) {
-		a.stores = append(a.stores, newSessions(source, c.GapMs, list))
+		a.stores = append(a.stores, newStore(source, c.GapMs, list))
 	}
 	return a, nil
 }
 
 // Process implements dataflow.Operator.
-func (a *SessionAggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
+func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if b.Source >= len(a.stores) {
 		return fmt.Errorf("source %d of %d", b.Source, len(a.stores))
 	}
 	s := a.stores[max(b.Source, 0)]
-	a.compute.widen(b)
-	used, meter := 0, growthMeter{s.bytes(), s.capacity()}
+	a.compute.Widen(b)
+	used, meter := 0, grouping.NewMeter(s.bytes(), s.capacity())
 	for _, row := range b.Selected {
 		t := b.Times[row]
-		reason := a.evaluateKey(&s.given, b, int(row))
+		reason := a.computeKey(&s.input, b, int(row))
 		if a.gap != Endless && t < b.Watermarks[row] &&
-			(a.strict || reason != "" || !s.isWithin(s.given.key, t, b.Watermarks[row])) {
+			(a.strict || reason != "" || !s.isWithin(s.input.Key, t, b.Watermarks[row])) {
 			out.Late(b, int(row), t, t.Plus(a.gap))
 			continue
 		}
 		if reason == "" {
-			reason = a.evaluateOperands(&s.given, b, int(row))
+			reason = a.EvaluateOperands(&s.input, b, int(row))
 		}
 		if reason != "" {
 			out.Dead(b, int(row), reason)
 			continue
 		}
-		slot := s.take(s.given.key, t)
+		slot := s.take(s.input.Key, t)
 		if b.TakenBack != nil && b.TakenBack[row] {
-			a.list.TakeBack(s.cells, slot, s.operands)
+			a.List.TakeBack(s.cells, slot, s.input.Operands)
 		} else {
-			a.list.Add(s.cells, slot, s.operands)
+			a.List.Add(s.cells, slot, s.input.Operands)
 		}
 		s.touch(slot)
-		if a.changes {
+		if a.Changes {
 			s.cells.Dirty.Add(slot)
 		}
-		if used++; used%meterRows == 0 && meter.due(s.capacity()) {
+		if used++; used%grouping.MeterRows == 0 && meter.Due(s.capacity()) {
 			s.settle()
-			if err := meter.charge(b, s.bytes()); err != nil {
+			if err := meter.Charge(b, s.bytes()); err != nil {
 				return err
 			}
 		}
 	}
 	s.settle()
-	s.given.release()
+	s.input.Release()
 	if b.Source >= 0 {
 		out.Used(used)
 	}
-	return meter.charge(b, s.bytes())
+	return meter.Charge(b, s.bytes())
 }
 
-// evaluateKey computes the key of a row. If that fails, it returns the reason.
-func (a *SessionAggregate) evaluateKey(in *given, b *dataflow.Batch, row int) (reason string) {
-	bytes, err := a.compute.addRow(b, row)
+// computeKey computes the key of a row. If that fails, it returns the reason.
+func (a *Aggregate) computeKey(in *grouping.Input, b *dataflow.Batch, row int) (reason string) {
+	bytes, err := a.compute.AddRow(b, row)
 	if err != nil {
 		reason = err.Error()
 	} else {
-		reason = a.grouping.evaluateKey(in, b, row)
+		reason = a.EvaluateKey(in, b, row)
 	}
 	if bytes > maxLingering {
-		a.compute.clearRow(b, row)
+		a.compute.ClearRow(b, row)
 	}
 	return reason
 }
@@ -185,7 +192,7 @@ func (a *SessionAggregate) evaluateKey(in *given, b *dataflow.Batch, row int) (r
 const maxLingering = 1 << 10
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
-func (a *SessionAggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
+func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	for {
 		if a.at == len(a.closing) {
 			a.tidy()
@@ -201,36 +208,36 @@ func (a *SessionAggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (d
 
 // give emits the next chunk of final rows or of changes. stop is true if nothing more may be emitted in this call,
 // because a batch has been emitted or the sink is full.
-func (a *SessionAggregate) give(out dataflow.Emitter, final bool) (stop bool, err error) {
-	for limit := chunkRows; ; {
+func (a *Aggregate) give(out dataflow.Emitter, final bool) (stop bool, err error) {
+	for limit := grouping.ChunkRows; ; {
 		var next int
 		withdrawn := len(a.gone) > 0
 		if withdrawn {
 			a.fillGone(limit)
 		} else {
 			next = a.fill(limit)
-			a.out.Final = final
+			a.Out.Final = final
 		}
 		if !final && !a.table { // a row that fails is reported when its session ends
-			a.dead = a.dead[:0]
+			a.Dead = a.Dead[:0]
 		}
 		passed := func() {
 			switch {
 			case withdrawn:
 				a.withdrawn()
 			case final:
-				a.note(true)
+				a.Note(true)
 				a.advance(next)
 			default:
-				a.note(false)
+				a.Note(false)
 				a.at = next
 			}
 		}
-		if len(a.out.Selected) == 0 && len(a.dead) == 0 {
+		if len(a.Out.Selected) == 0 && len(a.Dead) == 0 {
 			passed()
 			return false, nil
 		}
-		sent, fewer, err := dataflow.TryEmit(out, &a.out)
+		sent, fewer, err := dataflow.TryEmit(out, &a.Out)
 		if fewer > 0 {
 			limit = fewer
 			continue
@@ -238,7 +245,7 @@ func (a *SessionAggregate) give(out dataflow.Emitter, final bool) (stop bool, er
 		if !sent {
 			return true, err
 		}
-		report(a.dead, &a.out, out)
+		operators.Report(a.Dead, &a.Out, out)
 		passed()
 		return true, nil
 	}
@@ -248,7 +255,7 @@ func (a *SessionAggregate) give(out dataflow.Emitter, final bool) (stop bool, er
 const maxSpareClosed = 1 << 14
 
 // tidy is called when all listed sessions have been emitted. It frees their memory.
-func (a *SessionAggregate) tidy() {
+func (a *Aggregate) tidy() {
 	if len(a.closing) == 0 {
 		return
 	}
@@ -266,7 +273,7 @@ func (a *SessionAggregate) tidy() {
 
 // collect lists the sessions that end at w or before. Invariant: if a session ends later, its partial session with the
 // latest end has a timer. Partial sessions that have ended never change again.
-func (a *SessionAggregate) collect(w dataflow.Time) {
+func (a *Aggregate) collect(w dataflow.Time) {
 	for _, s := range a.stores {
 		for slot, ok := s.goneOff(w); ok; slot, ok = s.goneOff(w) {
 			if !s.slots[slot].leaving {
@@ -278,7 +285,7 @@ func (a *SessionAggregate) collect(w dataflow.Time) {
 	a.withdrawStarts()
 }
 
-func (a *SessionAggregate) sort() {
+func (a *Aggregate) sort() {
 	slices.SortFunc(a.closing, func(x, y closedSession) int {
 		if c := cmp.Compare(x.end, y.end); c != 0 {
 			return c
@@ -287,13 +294,13 @@ func (a *SessionAggregate) sort() {
 	})
 }
 
-func (a *SessionAggregate) groupKey(c closedSession) []byte {
+func (a *Aggregate) groupKey(c closedSession) []byte {
 	p := a.partials[c.from]
 	return a.stores[p.Order].groupKey(p.Slot)
 }
 
 // collectGroup lists the sessions of a key that end at w or before.
-func (a *SessionAggregate) collectGroup(hash uint64, key []byte, w dataflow.Time) {
+func (a *Aggregate) collectGroup(hash uint64, key []byte, w dataflow.Time) {
 	a.seek(hash, key)
 	for c, found := a.nextSession(); found; c, found = a.nextSession() {
 		if c.end > w {
@@ -308,7 +315,7 @@ func (a *SessionAggregate) collectGroup(hash uint64, key []byte, w dataflow.Time
 }
 
 // seek sets the cursors to the oldest sessions of a key.
-func (a *SessionAggregate) seek(hash uint64, key []byte) {
+func (a *Aggregate) seek(hash uint64, key []byte) {
 	a.cursors = a.cursors[:0]
 	for source, s := range a.stores {
 		if newest, found := s.find(hash, key); found {
@@ -318,7 +325,7 @@ func (a *SessionAggregate) seek(hash uint64, key []byte) {
 }
 
 // nextSession returns the session at the cursors, with its partials, and moves the cursors past it.
-func (a *SessionAggregate) nextSession() (c closedSession, found bool) {
+func (a *Aggregate) nextSession() (c closedSession, found bool) {
 	oldest := a.oldest()
 	if oldest < 0 {
 		return c, false
@@ -336,19 +343,19 @@ func (a *SessionAggregate) nextSession() (c closedSession, found bool) {
 }
 
 // without removes the partials of session c, which must be the last one listed.
-func (a *SessionAggregate) without(c closedSession) {
+func (a *Aggregate) without(c closedSession) {
 	clear(a.partials[c.from:])
 	a.partials = a.partials[:c.from]
 }
 
 // oldest returns the cursor whose session begins first; -1 if all are at the end.
-func (a *SessionAggregate) oldest() int {
+func (a *Aggregate) oldest() int {
 	best := -1
 	for i := range a.cursors {
-		for c := &a.cursors[i]; c.sessions != nil && c.slots[c.at].leaving; {
+		for c := &a.cursors[i]; c.store != nil && c.slots[c.at].leaving; {
 			a.skip(i)
 		}
-		if c := &a.cursors[i]; c.sessions != nil && (best < 0 || c.first() < a.cursors[best].first()) {
+		if c := &a.cursors[i]; c.store != nil && (best < 0 || c.first() < a.cursors[best].first()) {
 			best = i
 		}
 	}
@@ -356,9 +363,9 @@ func (a *SessionAggregate) oldest() int {
 }
 
 // skip moves a cursor to the next session.
-func (a *SessionAggregate) skip(i int) {
+func (a *Aggregate) skip(i int) {
 	if c := &a.cursors[i]; c.at == c.newest {
-		c.sessions = nil
+		c.store = nil
 	} else {
 		c.at = c.slots[c.at].newer
 	}
@@ -367,25 +374,25 @@ func (a *SessionAggregate) skip(i int) {
 func (c *cursor) first() dataflow.Time { return c.slots[c.at].first }
 
 // fill fills the next chunk with at most limit rows, and returns the index of the first session after it.
-func (a *SessionAggregate) fill(limit int) (next int) {
-	a.beginChunk(limit)
+func (a *Aggregate) fill(limit int) (next int) {
+	a.BeginChunk(limit)
 	row, size := 0, 0
-	for next = a.at; row < limit && size < chunkBytes && next < len(a.closing); row++ {
+	for next = a.at; row < limit && size < grouping.ChunkBytes && next < len(a.closing); row++ {
 		c := a.closing[next]
 		key := a.groupKey(c)
 		act := dataflow.PutOut
 		if a.replaced(c) {
 			act = dataflow.OnlyTry
 		}
-		size += len(key) + a.fillRow(row, key, a.partials[c.from:c.to], c.start, c.end, act)
+		size += len(key) + a.FillRow(row, key, a.partials[c.from:c.to], c.start, c.end, act)
 		next++
 	}
-	a.endChunk(row)
+	a.EndChunk(row)
 	return next
 }
 
 // advance removes the sessions before next, which have been emitted.
-func (a *SessionAggregate) advance(next int) {
+func (a *Aggregate) advance(next int) {
 	last := a.closing[next-1]
 	a.progress.end, a.progress.changed = last.end, true
 	a.progress.key = append(a.progress.key[:0], a.groupKey(last)...)
@@ -394,7 +401,7 @@ func (a *SessionAggregate) advance(next int) {
 	}
 }
 
-func (a *SessionAggregate) forget(c closedSession) {
+func (a *Aggregate) forget(c closedSession) {
 	for _, p := range a.partials[c.from:c.to] {
 		a.stores[p.Order].release(p.Slot)
 	}
@@ -405,8 +412,8 @@ func (p *sessionProgress) left(end dataflow.Time, key []byte) bool {
 }
 
 // StateBytes implements dataflow.Stateful.
-func (a *SessionAggregate) StateBytes() int64 {
-	total := a.shown.bytes()
+func (a *Aggregate) StateBytes() int64 {
+	total := a.Shown.Bytes()
 	for _, s := range a.stores {
 		total += s.bytes()
 	}
@@ -414,14 +421,10 @@ func (a *SessionAggregate) StateBytes() int64 {
 }
 
 // ChangedBytes implements dataflow.Stateful.
-func (a *SessionAggregate) ChangedBytes() int64 {
-	total := a.shown.changedBytes()
+func (a *Aggregate) ChangedBytes() int64 {
+	total := a.Shown.ChangedBytes()
 	for _, s := range a.stores {
 		total += s.written
 	}
 	return total
 }
-
-// isTime reports whether a row can have the event time t. An append time may be beyond
-// dataflow.MaxEventTime if a clock was wrong. The sum of two such times does not overflow.
-func isTime(t dataflow.Time) bool { return t >= -Endless && t <= Endless }

@@ -1,4 +1,4 @@
-package operators
+package sessions
 
 import (
 	"encoding/binary"
@@ -6,9 +6,10 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/grouping"
 )
 
-// The state of a SessionAggregate, as entries of the state log, big endian:
+// The state of a Aggregate, as entries of the state log, big endian:
 //
 //	session   key    +-----+--------+-------------+-----------+
 //	                 | 's' | source | born        | group key |
@@ -31,20 +32,21 @@ import (
 // A session entry is a partial session. It is named by the event time of the row that began it, and
 // deleted if it was joined to another one. Sessions that have been emitted are not deleted: the progress
 // entry says that all sessions before it in the log, up to its end and key, have been emitted. So in a
-// snapshot deletions come first, and progress comes last. For marks see shown.
+// snapshot deletions come first, and progress comes last. For marks see grouping.Shown.
 
 const (
 	sessionEntry      = 's'
+	progressEntry     = 'w'
 	sessionStateBytes = 2 + 1 + 4 + 8 + 16 // with the prefix of dataflow
 )
 
-func (s *sessions) appendStateKey(dst []byte, slot uint32) []byte {
+func (s *store) appendStateKey(dst []byte, slot uint32) []byte {
 	dst = binary.BigEndian.AppendUint32(append(dst, sessionEntry), s.source)
 	return append(entry.AppendTime(dst, s.slots[slot].born), s.groupKey(slot)...)
 }
 
 // Snapshot implements dataflow.Stateful.
-func (a *SessionAggregate) Snapshot(w *dataflow.StateWriter) {
+func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 	for _, s := range a.stores {
 		for _, d := range s.dropped {
 			if !w.Full {
@@ -67,7 +69,7 @@ func (a *SessionAggregate) Snapshot(w *dataflow.StateWriter) {
 		s.cells.ForgetChanges()
 		s.written = 0
 	}
-	a.shown.snapshot(w)
+	a.Shown.Snapshot(w)
 	if p := &a.progress; p.changed {
 		if !w.Full {
 			w.Put(0, []byte{progressEntry}, append(entry.AppendTime(nil, p.end), p.key...))
@@ -77,40 +79,40 @@ func (a *SessionAggregate) Snapshot(w *dataflow.StateWriter) {
 }
 
 // writeSession writes the session in a slot, if the slot is used.
-func (a *SessionAggregate) writeSession(w *dataflow.StateWriter, s *sessions, slot uint32) {
+func (a *Aggregate) writeSession(w *dataflow.StateWriter, s *store, slot uint32) {
 	x := &s.slots[slot]
 	if !x.live {
 		return
 	}
 	x.persisted = true
-	a.key = s.appendStateKey(a.key[:0], slot)
-	a.value = entry.AppendTime(entry.AppendTime(a.value[:0], x.first), x.last)
-	a.putGroup(w, s.cells, slot)
+	a.Key = s.appendStateKey(a.Key[:0], slot)
+	a.Value = entry.AppendTime(entry.AppendTime(a.Value[:0], x.first), x.last)
+	a.PutGroup(w, s.cells, slot)
 }
 
 // Restore implements dataflow.Stateful.
-func (a *SessionAggregate) Restore(e dataflow.StateEntry) error {
+func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 	if len(e.Key) == 1 && e.Key[0] == progressEntry && !e.Deleted {
 		return a.restoreProgress(e.Value)
 	}
-	if len(e.Key) > 0 && e.Key[0] == shownEntry {
-		return a.restoreShown(e)
+	if len(e.Key) > 0 && e.Key[0] == grouping.ShownEntry {
+		return a.RestoreShown(e)
 	}
-	if len(e.Key) < 13 || e.Key[0] != sessionEntry && e.Key[0] != valueEntry {
+	if len(e.Key) < 13 || e.Key[0] != sessionEntry && e.Key[0] != grouping.ValueEntry {
 		return entry.ErrDamaged
 	}
 	source, born := binary.BigEndian.Uint32(e.Key[1:]), entry.ReadTime(e.Key[5:])
-	key, name, ok := a.cutGroupKey(e.Key[13:])
-	if !ok || uint64(source) >= uint64(len(a.stores)) || !isTime(born) || len(name) > 0 && e.Key[0] == sessionEntry {
+	key, name, ok := a.CutGroupKey(e.Key[13:])
+	if !ok || uint64(source) >= uint64(len(a.stores)) || !entry.IsTime(born) || len(name) > 0 && e.Key[0] == sessionEntry {
 		return entry.ErrDamaged
 	}
 	s := a.stores[source]
-	if e.Key[0] == valueEntry {
+	if e.Key[0] == grouping.ValueEntry {
 		slot, found := s.bornAt(key, born)
 		if !found || e.Deleted {
 			return entry.ErrDamaged
 		}
-		return a.list.RestoreValue(name, e.Value, s.cells, slot)
+		return a.List.RestoreValue(name, e.Value, s.cells, slot)
 	}
 	if e.Deleted {
 		if slot, found := s.bornAt(key, born); found {
@@ -123,14 +125,14 @@ func (a *SessionAggregate) Restore(e dataflow.StateEntry) error {
 		return entry.ErrDamaged
 	}
 	first, last := entry.ReadTime(e.Value), entry.ReadTime(e.Value[8:])
-	if first > born || born > last || !isTime(first) || !isTime(last) {
+	if first > born || born > last || !entry.IsTime(first) || !entry.IsTime(last) {
 		return entry.ErrDamaged
 	}
-	return s.restore(key, born, first, last, e.Value[16:], a.changes)
+	return s.restore(key, born, first, last, e.Value[16:], a.Changes)
 }
 
 // bornAt finds a session by the event time of its first row.
-func (s *sessions) bornAt(key []byte, born dataflow.Time) (slot uint32, found bool) {
+func (s *store) bornAt(key []byte, born dataflow.Time) (slot uint32, found bool) {
 	newest, found := s.find(codecs.KeyHash(key), key)
 	if !found || born < s.slots[s.slots[newest].newer].first {
 		return 0, false
@@ -140,7 +142,7 @@ func (s *sessions) bornAt(key []byte, born dataflow.Time) (slot uint32, found bo
 }
 
 // restore sets a session from its entry.
-func (s *sessions) restore(key []byte, born, first, last dataflow.Time, words []byte, changes bool) error {
+func (s *store) restore(key []byte, born, first, last dataflow.Time, words []byte, changes bool) error {
 	slot, found := s.bornAt(key, born)
 	if !found {
 		before := s.len()
@@ -170,8 +172,8 @@ func (s *sessions) restore(key []byte, born, first, last dataflow.Time, words []
 }
 
 // restoreProgress drops the sessions that have been emitted.
-func (a *SessionAggregate) restoreProgress(value []byte) error {
-	if len(value) < 8 || !a.isGroupKey(value[8:]) {
+func (a *Aggregate) restoreProgress(value []byte) error {
+	if len(value) < 8 || !a.IsGroupKey(value[8:]) {
 		return entry.ErrDamaged
 	}
 	p := &a.progress
@@ -195,7 +197,7 @@ func (a *SessionAggregate) restoreProgress(value []byte) error {
 
 // OldestStart returns the lowest start of the sessions that have not been emitted, MaxTime if there are none. It looks
 // at each of them.
-func (a *SessionAggregate) OldestStart() dataflow.Time {
+func (a *Aggregate) OldestStart() dataflow.Time {
 	oldest := dataflow.MaxTime
 	for _, s := range a.stores {
 		for i := range s.slots {

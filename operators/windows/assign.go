@@ -1,6 +1,7 @@
-package operators
+package windows
 
 import (
+	"leat/codecs"
 	"leat/dataflow"
 )
 
@@ -16,7 +17,7 @@ func NewTumbling(sizeMs int64) *Tumbling { return &Tumbling{size: sizeMs} }
 
 // Process implements dataflow.Operator. It sets Windows of the rows it keeps.
 func (w *Tumbling) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	b.Windows = resize(b.Windows, b.Rows)
+	b.Windows = codecs.Resize(b.Windows, b.Rows)
 	kept := b.Selected[:0]
 	start, end := dataflow.MaxTime, dataflow.MinTime // bounds of the previous row's window
 	for _, row := range b.Selected {
@@ -66,7 +67,7 @@ func NewHopping(c *dataflow.Calendar, sizeMs, everyMs int64) *Hopping {
 // Process implements dataflow.Operator. It sets Windows to the start, in calendar time, of the first window that a row
 // is added to. A late row is reported with the span of all its windows, in event time.
 func (w *Hopping) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	b.Windows = resize(b.Windows, b.Rows)
+	b.Windows = codecs.Resize(b.Windows, b.Rows)
 	kept := b.Selected[:0]
 	for _, row := range b.Selected {
 		earliest, latest := hoppingWindows(w.calendar.At(b.Times[row]), w.size, w.every)
@@ -95,75 +96,4 @@ func hoppingWindows(t dataflow.Time, size, every int64) (earliest, latest datafl
 func firstBehind(t dataflow.Time, size, every int64) dataflow.Time {
 	_, next := TumblingWindow(t.Minus(size), every)
 	return next
-}
-
-// Session drops the rows whose event time is below the watermark that the row itself carries.
-type Session struct {
-	gap int64
-}
-
-// MaxSessionGapMs bounds the gap of sessions: event times plus a gap never overflow.
-const MaxSessionGapMs = dataflow.MaxEventTime
-
-// NewSession returns a Session for a gap of 1 to MaxSessionGapMs.
-func NewSession(gapMs int64) *Session { return &Session{gap: gapMs} }
-
-// Process implements dataflow.Operator. A late row is reported with the bounds of a session that consists of this row
-// alone.
-func (s *Session) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	kept := b.Selected[:0]
-	for _, row := range b.Selected {
-		if t := b.Times[row]; t < b.Watermarks[row] {
-			out.Late(b, int(row), t, t.Plus(s.gap))
-			continue
-		}
-		kept = append(kept, row)
-	}
-	b.Selected = kept
-	return out.Emit(b)
-}
-
-// timer fires for a slot when the watermark reaches at.
-type timer struct {
-	at   dataflow.Time
-	slot uint32
-}
-
-// timers is a binary min-heap: no timer is before its parent.
-type timers []timer
-
-func (h *timers) push(t timer) {
-	list := append(*h, t)
-	at := len(list) - 1
-	for at > 0 {
-		above := (at - 1) / 2
-		if list[above].at <= t.at {
-			break
-		}
-		list[at] = list[above]
-		at = above
-	}
-	list[at] = t
-	*h = list
-}
-
-// pop removes the first timer. The heap must not be empty.
-func (h *timers) pop() timer {
-	list := *h
-	first, moved := list[0], list[len(list)-1]
-	list = list[:len(list)-1]
-	*h = list
-	for at := 0; at < len(list); {
-		below := 2*at + 1
-		if below+1 < len(list) && list[below+1].at < list[below].at {
-			below++
-		}
-		if below >= len(list) || moved.at <= list[below].at {
-			list[at] = moved
-			break
-		}
-		list[at] = list[below]
-		at = below
-	}
-	return first
 }

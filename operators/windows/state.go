@@ -1,4 +1,4 @@
-package operators
+package windows
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/grouping"
 )
 
 // The state of an Aggregate, as entries of the state log, big endian:
@@ -36,11 +37,10 @@ import (
 // first and last are the ends of windows. All windows up to the end closed have been emitted. If end is larger, the
 // groups up to the key of the window with that end have been emitted, too. Progress is not written if no remaining pane
 // belongs to an emitted window, because older progress in the log then affects no pane. For the entries of withdrawable
-// rows see shown.
+// rows see grouping.Shown.
 
 const (
 	paneEntry     = 'p'
-	valueEntry    = 'b'
 	segmentEntry  = 's'
 	progressEntry = 'w'
 	stateKeyBytes = 2 + 1 + 8 + 8 + 4 // with the prefix of dataflow
@@ -69,7 +69,7 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 			a.writeChanges(w, s)
 		}
 	}
-	a.shown.snapshot(w)
+	a.Shown.Snapshot(w)
 	if p := &a.progress; p.changed || w.Full && (p.emitted != nil || len(a.open) > 0) {
 		end := p.closed
 		if p.emitted != nil {
@@ -130,11 +130,11 @@ func (a *Aggregate) writePane(w *dataflow.StateWriter, of *segment, source int, 
 	if of.last == a.progress.end && !a.progress.holds(key) {
 		return
 	}
-	a.key = appendPane(a.key[:0], paneEntry, of.pane)
-	a.key = binary.BigEndian.AppendUint32(a.key, uint32(source))
-	a.key = append(a.key, key...)
-	a.value = a.value[:0]
-	a.putGroup(w, p.Groups, slot)
+	a.Key = appendPane(a.Key[:0], paneEntry, of.pane)
+	a.Key = binary.BigEndian.AppendUint32(a.Key, uint32(source))
+	a.Key = append(a.Key, key...)
+	a.Value = a.Value[:0]
+	a.PutGroup(w, p.Groups, slot)
 }
 
 // Restore implements dataflow.Stateful.
@@ -142,8 +142,8 @@ func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 	if len(e.Key) == 1 && e.Key[0] == progressEntry && !e.Deleted {
 		return a.restoreProgress(e.Value)
 	}
-	if len(e.Key) > 0 && e.Key[0] == shownEntry {
-		return a.restoreShown(e)
+	if len(e.Key) > 0 && e.Key[0] == grouping.ShownEntry {
+		return a.RestoreShown(e)
 	}
 	if len(e.Key) < 17 {
 		return entry.ErrDamaged
@@ -161,7 +161,7 @@ func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 		return nil
 	case e.Key[0] == paneEntry && len(rest) >= 4 && !e.Deleted:
 		return a.restorePane(of, int(binary.BigEndian.Uint32(rest)), rest[4:], e.Value)
-	case e.Key[0] == valueEntry && len(rest) >= 4 && !e.Deleted:
+	case e.Key[0] == grouping.ValueEntry && len(rest) >= 4 && !e.Deleted:
 		return a.restoreValue(of, int(binary.BigEndian.Uint32(rest)), rest[4:], e.Value)
 	}
 	return entry.ErrDamaged
@@ -169,7 +169,7 @@ func (a *Aggregate) Restore(e dataflow.StateEntry) error {
 
 // restoreValue applies an entry that belongs to a pane entry before it.
 func (a *Aggregate) restoreValue(of pane, source int, key, value []byte) error {
-	key, name, ok := a.cutGroupKey(key)
+	key, name, ok := a.CutGroupKey(key)
 	if !ok || source >= len(a.shares) || a.shares[source].panes[of] == nil {
 		return entry.ErrDamaged
 	}
@@ -179,7 +179,7 @@ func (a *Aggregate) restoreValue(of pane, source int, key, value []byte) error {
 	if !found {
 		return entry.ErrDamaged
 	}
-	err := a.list.RestoreValue(name, value, p.Groups, slot)
+	err := a.List.RestoreValue(name, value, p.Groups, slot)
 	a.settle(s)
 	return err
 }
@@ -197,7 +197,7 @@ func (a *Aggregate) restoreProgress(value []byte) error {
 }
 
 func (a *Aggregate) restorePane(of pane, source int, key, value []byte) error {
-	if source >= len(a.shares) || !a.isGroupKey(key) {
+	if source >= len(a.shares) || !a.IsGroupKey(key) {
 		return entry.ErrDamaged
 	}
 	s := a.shares[source]
@@ -205,11 +205,11 @@ func (a *Aggregate) restorePane(of pane, source int, key, value []byte) error {
 	a.gather(source)
 	a.segments[of].persisted = true
 	slot := p.Find(codecs.KeyHash(key), key)
-	if err := a.list.Restore(value, p.Groups, slot); err != nil {
+	if err := a.List.Restore(value, p.Groups, slot); err != nil {
 		return err
 	}
 	a.settle(s)
-	if a.changes {
+	if a.Changes {
 		s.markDirty(p, slot)
 	}
 	return nil
@@ -220,7 +220,7 @@ func (a *Aggregate) isPane(of pane) bool {
 	if a.every == a.size {
 		return of.first == of.last
 	}
-	if !isTime(of.first) || !isTime(of.last.Minus(a.size)) || of.first > of.last {
+	if !entry.IsTime(of.first) || !entry.IsTime(of.last.Minus(a.size)) || of.first > of.last {
 		return false
 	}
 	span := int64(of.last - of.first)
@@ -233,7 +233,7 @@ const segmentBytes = 192
 
 // StateBytes implements dataflow.Stateful.
 func (a *Aggregate) StateBytes() int64 {
-	total, segments := a.shown.bytes(), len(a.segments)
+	total, segments := a.Shown.Bytes(), len(a.segments)
 	for i, s := range a.shares {
 		total += s.bytes
 		for _, p := range s.fresh { // gather will make the missing segments
@@ -248,7 +248,7 @@ func (a *Aggregate) StateBytes() int64 {
 
 // ChangedBytes implements dataflow.Stateful.
 func (a *Aggregate) ChangedBytes() int64 {
-	total := a.shown.changedBytes()
+	total := a.Shown.ChangedBytes()
 	for _, s := range a.shares {
 		total += s.written
 	}

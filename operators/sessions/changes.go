@@ -1,4 +1,4 @@
-package operators
+package sessions
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/aggregates"
+	"leat/operators/internal/grouping"
 )
 
 // With changes, OnChanges also emits the current row of each open session that has changed since its
@@ -16,8 +17,8 @@ import (
 
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch, by end and key. A row that cannot be
 // computed is skipped. If it still cannot be computed when its session ends, it becomes a dead letter.
-func (a *SessionAggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
-	if !a.changes {
+func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
+	if !a.Changes {
 		return true, nil
 	}
 	if len(a.closing) == 0 {
@@ -37,12 +38,12 @@ func (a *SessionAggregate) OnChanges(out dataflow.Emitter) (done bool, err error
 }
 
 // dropEmpty removes the groups that have changed and have no rows left. Their rows have been withdrawn.
-func (a *SessionAggregate) dropEmpty(s *sessions) {
+func (a *Aggregate) dropEmpty(s *store) {
 	if !a.table {
 		return
 	}
 	for _, slot := range s.cells.Dirty.List() {
-		if s.slots[slot].live && a.list.IsEmpty(s.cells.Partial(slot, 0)) {
+		if s.slots[slot].live && a.List.IsEmpty(s.cells.Partial(slot, 0)) {
 			s.dropEntry(slot)
 			s.release(slot)
 		}
@@ -50,7 +51,7 @@ func (a *SessionAggregate) dropEmpty(s *sessions) {
 }
 
 // collectChanges lists the sessions whose changes are to be emitted.
-func (a *SessionAggregate) collectChanges() {
+func (a *Aggregate) collectChanges() {
 	var groups []aggregates.Partial // one partial of each changed group
 	for source, s := range a.stores {
 		for _, slot := range s.cells.Dirty.List() {
@@ -78,57 +79,57 @@ func (a *SessionAggregate) collectChanges() {
 
 // withdrawStarts lists the rows to withdraw: those of sessions that have become part of an earlier
 // session in the list. Their starts lie within that session.
-func (a *SessionAggregate) withdrawStarts() {
-	if a.shown == nil || a.running {
+func (a *Aggregate) withdrawStarts() {
+	if a.Shown == nil || a.running {
 		return
 	}
 	for _, c := range a.closing {
 		key := a.groupKey(c)
-		for _, start := range a.shown.within(key, c.start+1, c.end) {
-			a.gone = append(a.gone, groupRow{key, start})
+		for _, start := range a.Shown.Within(key, c.start+1, c.end) {
+			a.gone = append(a.gone, grouping.Row{Key: key, Start: start})
 		}
 	}
 }
 
 // fillGone makes a chunk of at most limit withdrawals.
-func (a *SessionAggregate) fillGone(limit int) {
-	a.beginChunk(limit)
+func (a *Aggregate) fillGone(limit int) {
+	a.BeginChunk(limit)
 	row, size := 0, 0
-	for ; row < limit && row < len(a.gone) && size < chunkBytes; row++ {
+	for ; row < limit && row < len(a.gone) && size < grouping.ChunkBytes; row++ {
 		g := a.gone[row]
-		a.fillKey(row, g.key)
-		cols := a.out.Columns.Cols
-		cols[len(cols)-2].Set(row, codecs.IntValue(int64(g.start)))
-		a.out.Acts[row] = dataflow.Withdraw
-		a.out.Selected = append(a.out.Selected, int32(row))
-		size += len(g.key)
+		a.FillKey(row, g.Key)
+		cols := a.Out.Columns.Cols
+		cols[len(cols)-2].Set(row, codecs.IntValue(int64(g.Start)))
+		a.Out.Acts[row] = dataflow.Withdraw
+		a.Out.Selected = append(a.Out.Selected, int32(row))
+		size += len(g.Key)
 	}
-	a.endChunk(row)
+	a.EndChunk(row)
 }
 
 // withdrawn records that the withdrawals of fillGone have been written.
-func (a *SessionAggregate) withdrawn() {
-	for _, g := range a.gone[:a.out.Rows] {
-		a.shown.forget(g.key, g.start)
+func (a *Aggregate) withdrawn() {
+	for _, g := range a.gone[:a.Out.Rows] {
+		a.Shown.Forget(g.Key, g.Start)
 	}
-	if a.gone = a.gone[a.out.Rows:]; len(a.gone) == 0 {
+	if a.gone = a.gone[a.Out.Rows:]; len(a.gone) == 0 {
 		a.gone = nil
 	}
 }
 
-func (a *SessionAggregate) hasChanged(c closedSession) bool {
+func (a *Aggregate) hasChanged(c closedSession) bool {
 	return slices.ContainsFunc(a.partials[c.from:c.to], aggregates.Partial.IsDirty)
 }
 
 // replaced reports whether the row of a session must not be written because that of a newer one is, or
 // has been.
-func (a *SessionAggregate) replaced(c closedSession) bool {
-	if !a.running || !a.changes {
+func (a *Aggregate) replaced(c closedSession) bool {
+	if !a.running || !a.Changes {
 		return false
 	}
 	p := a.partials[c.from]
 	hash, key := p.Groups.Hash(p.Slot), a.groupKey(c)
-	return slices.ContainsFunc(a.stores, func(s *sessions) bool {
+	return slices.ContainsFunc(a.stores, func(s *store) bool {
 		newest, found := s.find(hash, key)
 		return found && s.slots[newest].first >= c.end
 	})

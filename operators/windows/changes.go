@@ -1,4 +1,4 @@
-package operators
+package windows
 
 import (
 	"bytes"
@@ -8,9 +8,10 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/internal/grouping"
 )
 
-// If AggregateConfig.Changes is set, OnChanges emits the current row of each group in an open window that has changed
+// If Config.Changes is set, OnChanges emits the current row of each group in an open window that has changed
 // since the previous OnChanges. A later row of the same group and window replaces the earlier one, and the last one is
 // emitted when the window closes. The set of changed groups is not part of the state: after a restore, every group
 // counts as changed. Groups are listed for one window at a time, because a group of hopping windows belongs to many.
@@ -26,25 +27,25 @@ func (s *share) markDirty(p *panes, slot uint32) {
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch, in order of window end and key. Rows
 // that cannot be computed are skipped; they become dead letters when their window closes.
 func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
-	if !a.changes {
+	if !a.Changes {
 		return true, nil
 	}
 	if !a.giving {
 		a.gatherAll()
 		a.beginChanges()
 	}
-	for limit := chunkRows; ; {
+	for limit := grouping.ChunkRows; ; {
 		if len(a.pending) == 0 && !a.collectChanges() {
 			a.changesGiven()
 			return true, nil
 		}
 		next := a.fillChanges(limit)
-		if len(a.out.Selected) == 0 {
-			a.note(false)
+		if len(a.Out.Selected) == 0 {
+			a.Note(false)
 			a.pending = a.pending[next:]
 			continue
 		}
-		sent, fewer, err := dataflow.TryEmit(out, &a.out)
+		sent, fewer, err := dataflow.TryEmit(out, &a.Out)
 		if fewer > 0 {
 			limit = fewer
 			continue
@@ -52,7 +53,7 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		if !sent {
 			return false, err
 		}
-		a.note(false)
+		a.Note(false)
 		a.pending = a.pending[next:]
 		return false, nil
 	}
@@ -166,10 +167,10 @@ func (a *Aggregate) recount(of *segment) {
 // fillChanges fills the next chunk with at most limit rows, and returns the number of pending groups that it covers.
 func (a *Aggregate) fillChanges(limit int) (next int) {
 	limit = min(limit, len(a.pending))
-	a.beginChunk(limit)
+	a.BeginChunk(limit)
 	over, size := a.segmentsOf(a.given), 0
 	start, end := a.bounds(a.given)
-	for ; next < limit && size < chunkBytes; next++ {
+	for ; next < limit && size < grouping.ChunkBytes; next++ {
 		key := a.pending[next]
 		hash := codecs.KeyHash(key)
 		parts := a.partials[:0]
@@ -182,10 +183,10 @@ func (a *Aggregate) fillChanges(limit int) (next int) {
 				}
 			}
 		}
-		size += len(key) + a.fillRow(next, key, parts, start, end, dataflow.PutOut)
+		size += len(key) + a.FillRow(next, key, parts, start, end, dataflow.PutOut)
 		clear(parts)
 	}
-	a.endChunk(next)
+	a.EndChunk(next)
 	return next
 }
 

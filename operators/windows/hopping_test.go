@@ -1,4 +1,4 @@
-package operators
+package windows
 
 import (
 	"fmt"
@@ -9,7 +9,9 @@ import (
 	"leat/codecs"
 	"leat/codecs/codecstest"
 	"leat/dataflow"
+	"leat/operators"
 	"leat/operators/aggregates"
+	"leat/operators/internal/operatortest"
 )
 
 // TestHoppingWindows: the windows of a time are all that hold it.
@@ -35,15 +37,15 @@ func TestHoppingWindows(t *testing.T) {
 // where that is none.
 func TestHoppingLateness(t *testing.T) {
 	t.Parallel()
-	b := column(make([]codecs.Value, 5)...)
+	b := operatortest.Column(make([]codecs.Value, 5)...)
 	b.Times = []dataflow.Time{7, 7, 7, 7, 7} // windows -4..6, 0..10, 4..14 hold 7 but for the first
 	b.Watermarks = []dataflow.Time{dataflow.MinTime, 9, 10, 13, 14}
-	var c collector
+	var c operatortest.Collector
 	if err := NewHopping(nil, 10, 4).Process(0, b, &c); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(c.late, []int{4}) || !slices.Equal(c.selected, []int32{0, 1, 2, 3}) || !slices.Equal(b.Windows[:4], []dataflow.Time{0, 0, 4, 4}) {
-		t.Errorf("late %v, kept %v in windows from %v", c.late, c.selected, b.Windows)
+	if !slices.Equal(c.LateRows, []int{4}) || !slices.Equal(c.Selected, []int32{0, 1, 2, 3}) || !slices.Equal(b.Windows[:4], []dataflow.Time{0, 0, 4, 4}) {
+		t.Errorf("late %v, kept %v in windows from %v", c.LateRows, c.Selected, b.Windows)
 	}
 }
 
@@ -59,18 +61,11 @@ func newHopping(t testing.TB, above int64) *Aggregate {
 	for _, fn := range []string{"stddev", "percentile"} {
 		specs = append(specs, aggregates.Spec{Fn: fn, Arg: oneInt{}, Param: 50_000, Text: fn + "(1)"})
 	}
-	a, err := NewAggregate(AggregateConfig{SizeMs: 10, EveryMs: 4, Keys: []int{0}, Partitions: 2, Aggregates: specs, Having: moreThan(above)})
+	a, err := New(Config{SizeMs: 10, EveryMs: 4, Keys: []int{0}, Partitions: 2, Aggregates: specs, Having: operatortest.MoreThan(above)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return a
-}
-
-// moreThan tells whether column 1 is greater.
-type moreThan int64
-
-func (m moreThan) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
-	return codecs.BoolValue(b.Columns.Cols[1].Value(row).Int() > int64(m)), nil
 }
 
 // feedHopping sends a batch of random rows through a window operator into a.
@@ -80,40 +75,32 @@ func feedHopping(t testing.TB, a *Aggregate, r *rand.Rand, rows int, w dataflow.
 	for i := range values {
 		values[i] = codecstest.RandomValue(r)
 	}
-	b := column(values...)
+	b := operatortest.Column(values...)
 	b.Source = r.IntN(2)
 	for i := range values {
 		b.Times[i] = w + dataflow.Time(r.IntN(30))
 		b.Watermarks = append(b.Watermarks, w+dataflow.Time(i%7))
 	}
-	if err := NewHopping(nil, a.size, a.every).Process(0, b, into{a, &collector{}}); err != nil {
+	if err := NewHopping(nil, a.size, a.every).Process(0, b, operatortest.Through{Next: a, Collector: &operatortest.Collector{}}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// into sends batches into an Aggregate.
-type into struct {
-	*Aggregate
-	*collector
-}
-
-func (i into) Emit(b *dataflow.Batch) error { return i.Process(0, b, i.collector) }
-
 // drainAll closes all windows and returns every column of the rows.
 func drainAll(t testing.TB, a *Aggregate, room int) []string {
 	t.Helper()
-	var members []Member
-	for i := range len(a.keys) + a.list.Len() + 2 {
-		members = append(members, Member{fmt.Sprint("c", i), dataflow.Column(i)})
+	var members []operators.Member
+	for i := range a.Width() {
+		members = append(members, operators.Member{Name: fmt.Sprint("c", i), Expr: dataflow.Column(i)})
 	}
-	out := &collector{room: room}
+	out := &operatortest.Collector{Room: room}
 	for {
-		done, err := a.OnWatermark(dataflow.MaxTime, through{NewProject(members, 0), out})
+		done, err := a.OnWatermark(dataflow.MaxTime, operatortest.Through{Next: operators.NewProject(members, 0), Collector: out})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if done {
-			return out.rows
+			return out.Rows
 		}
 	}
 }
@@ -130,22 +117,22 @@ func TestHoppingStateRoundTrip(t *testing.T) {
 		for range 1 + r.IntN(6) {
 			feedHopping(t, a, r, 1+r.IntN(100), w)
 			if r.IntN(2) == 0 {
-				log = snapshot(t, a, log, r.IntN(4) == 0)
+				log = operatortest.Snapshot(t, a, log, r.IntN(4) == 0)
 			}
 			w += dataflow.Time(r.IntN(9))
 			for done := false; !done; {
 				var err error
-				if done, err = a.OnWatermark(w, &collector{}); err != nil {
+				if done, err = a.OnWatermark(w, &operatortest.Collector{}); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
 		for range r.IntN(3) { // part of the next windows
-			if _, err := a.OnWatermark(w+20, through{NewProject([]Member{{"k", dataflow.Column(0)}}, 0), &collector{room: 5}}); err != nil {
+			if _, err := a.OnWatermark(w+20, operatortest.Through{Next: operators.NewProject([]operators.Member{{Name: "k", Expr: dataflow.Column(0)}}, 0), Collector: &operatortest.Collector{Room: 5}}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		log = snapshot(t, a, log, r.IntN(3) == 0)
+		log = operatortest.Snapshot(t, a, log, r.IntN(3) == 0)
 		var b *Aggregate
 		for range 1 + r.IntN(2) { // a job may save all state before it goes on
 			b = newHopping(t, int64(seed%2))
@@ -154,7 +141,7 @@ func TestHoppingStateRoundTrip(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			log = snapshot(t, b, log, true)
+			log = operatortest.Snapshot(t, b, log, true)
 		}
 		want, got := drainAll(t, a, 0), drainAll(t, b, 1+r.IntN(50))
 		if !slices.Equal(got, want) {
@@ -171,14 +158,14 @@ func TestHoppingStateRoundTrip(t *testing.T) {
 func TestPanesMergeInOrder(t *testing.T) {
 	t.Parallel()
 	x := dataflow.Column(0)
-	a, err := NewAggregate(AggregateConfig{SizeMs: 12, EveryMs: 4, Partitions: 1, Aggregates: []aggregates.Spec{{Fn: "sum", Arg: x, Text: "sum(x)"}}})
+	a, err := New(Config{SizeMs: 12, EveryMs: 4, Partitions: 1, Aggregates: []aggregates.Spec{{Fn: "sum", Arg: x, Text: "sum(x)"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := column(codecs.FloatValue(1), codecs.FloatValue(1e16), codecs.FloatValue(-1e16))
+	b := operatortest.Column(codecs.FloatValue(1), codecs.FloatValue(1e16), codecs.FloatValue(-1e16))
 	b.Times = []dataflow.Time{8, 0, 4}
 	b.Watermarks = []dataflow.Time{-10, -10, -10}
-	if err := NewHopping(nil, 12, 4).Process(0, b, into{a, &collector{}}); err != nil {
+	if err := NewHopping(nil, 12, 4).Process(0, b, operatortest.Through{Next: a, Collector: &operatortest.Collector{}}); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{ // of the windows that end at 4, 8, 12, 16 and 20
@@ -194,8 +181,8 @@ func TestPanesMergeInOrder(t *testing.T) {
 func TestHoppingRestoreRefuses(t *testing.T) {
 	t.Parallel()
 	a := newHopping(t, 0)
-	empty := a.list.NewGroups()
-	value := a.list.Append(nil, empty, empty.Find(1, []byte("k")))
+	empty := a.List.NewGroups()
+	value := a.List.Append(nil, empty, empty.Find(1, []byte("k")))
 	for _, c := range []struct {
 		of   pane
 		fits bool
@@ -213,7 +200,7 @@ func TestHoppingRestoreRefuses(t *testing.T) {
 }
 
 func BenchmarkHopping(b *testing.B) {
-	a, err := NewAggregate(AggregateConfig{SizeMs: 60_000, EveryMs: 10_000, Keys: []int{0}, Partitions: 1, Aggregates: []aggregates.Spec{
+	a, err := New(Config{SizeMs: 60_000, EveryMs: 10_000, Keys: []int{0}, Partitions: 1, Aggregates: []aggregates.Spec{
 		{Fn: "count", Text: "count()"}, {Fn: "sum", Arg: dataflow.Column(0), Text: "sum(x)"},
 	}})
 	if err != nil {
@@ -223,10 +210,10 @@ func BenchmarkHopping(b *testing.B) {
 	for i := range values {
 		values[i] = codecs.IntValue(int64(i * 31 % 1000))
 	}
-	batch := column(values...)
+	batch := operatortest.Column(values...)
 	batch.Watermarks = make([]dataflow.Time, len(values))
 	all := slices.Clone(batch.Selected)
-	h, out := NewHopping(nil, 60_000, 10_000), into{a, &collector{}}
+	h, out := NewHopping(nil, 60_000, 10_000), operatortest.Through{Next: a, Collector: &operatortest.Collector{}}
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.Selected = append(batch.Selected[:0], all...)
@@ -242,7 +229,7 @@ func BenchmarkHopping(b *testing.B) {
 func TestChangesOfManyWindows(t *testing.T) {
 	t.Parallel()
 	const groups, windows = 50, 1000
-	a, err := NewAggregate(AggregateConfig{
+	a, err := New(Config{
 		SizeMs: windows, EveryMs: 1, Keys: []int{0}, Aggregates: []aggregates.Spec{{Fn: "count", Text: "count()"}}, Partitions: 1, Changes: true,
 	})
 	if err != nil {
@@ -250,7 +237,7 @@ func TestChangesOfManyWindows(t *testing.T) {
 	}
 	give := func() (lines []string) {
 		t.Helper()
-		var out changelog
+		var out operatortest.Changelog
 		for done := false; !done; {
 			if done, err = a.OnChanges(&out); err != nil {
 				t.Fatal(err)
@@ -259,7 +246,7 @@ func TestChangesOfManyWindows(t *testing.T) {
 				t.Fatalf("%d changes of %d groups are listed", len(a.pending), groups)
 			}
 		}
-		return out.lines
+		return out.Lines
 	}
 	feed := func(at dataflow.Time, keys ...int64) {
 		t.Helper()
@@ -267,11 +254,11 @@ func TestChangesOfManyWindows(t *testing.T) {
 		for _, k := range keys {
 			values = append(values, codecs.IntValue(k))
 		}
-		b := column(values...)
+		b := operatortest.Column(values...)
 		for i := range keys {
 			b.Times[i], b.Watermarks = at, append(b.Watermarks, a.progress.closed)
 		}
-		if err := NewHopping(nil, windows, 1).Process(0, b, into{a, &collector{}}); err != nil {
+		if err := NewHopping(nil, windows, 1).Process(0, b, operatortest.Through{Next: a, Collector: &operatortest.Collector{}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -293,7 +280,7 @@ func TestChangesOfManyWindows(t *testing.T) {
 		t.Errorf("given again: %d", len(got))
 	}
 	for done := false; !done; { // all windows but three leave
-		if done, err = a.OnWatermark(windows-3, &collector{}); err != nil {
+		if done, err = a.OnWatermark(windows-3, &operatortest.Collector{}); err != nil {
 			t.Fatal(err)
 		}
 	}

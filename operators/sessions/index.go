@@ -1,4 +1,4 @@
-package operators
+package sessions
 
 import (
 	"cmp"
@@ -21,7 +21,7 @@ const (
 type sessionIndex [][]uint32
 
 // before returns the newest session of a key that begins before limit. There must be one.
-func (s *sessions) before(newest uint32, limit dataflow.Time) uint32 {
+func (s *store) before(newest uint32, limit dataflow.Time) uint32 {
 	slot := newest
 	for passed := 0; s.slots[slot].first >= limit; passed++ {
 		if passed == 1 && s.slots[newest].indexed {
@@ -40,7 +40,7 @@ func (s *sessions) before(newest uint32, limit dataflow.Time) uint32 {
 
 // countBefore returns a block and the number of its sessions that begin before limit. All sessions of earlier blocks do
 // as well, and none of later blocks.
-func (s *sessions) countBefore(x sessionIndex, limit dataflow.Time) (block, n int) {
+func (s *store) countBefore(x sessionIndex, limit dataflow.Time) (block, n int) {
 	begins := func(slot uint32, t dataflow.Time) int { return cmp.Compare(s.slots[slot].first, t) }
 	block, _ = slices.BinarySearchFunc(x, limit, func(b []uint32, t dataflow.Time) int { return begins(b[0], t) })
 	block = max(0, block-1)
@@ -49,7 +49,7 @@ func (s *sessions) countBefore(x sessionIndex, limit dataflow.Time) (block, n in
 }
 
 // buildIndex makes the index of a key.
-func (s *sessions) buildIndex(newest uint32) {
+func (s *store) buildIndex(newest uint32) {
 	var slots []uint32
 	for slot := s.slots[newest].newer; ; slot = s.slots[slot].newer {
 		s.slots[slot].indexed = true
@@ -68,7 +68,7 @@ func (s *sessions) buildIndex(newest uint32) {
 }
 
 // addToIndex adds a new session to the index of its key.
-func (s *sessions) addToIndex(slot uint32) {
+func (s *store) addToIndex(slot uint32) {
 	key := s.groupKey(slot)
 	x := s.indexes[string(key)]
 	block, n := s.countBefore(x, s.slots[slot].first)
@@ -82,7 +82,7 @@ func (s *sessions) addToIndex(slot uint32) {
 }
 
 // removeFromIndex removes a session from the index of its key.
-func (s *sessions) removeFromIndex(slot uint32) {
+func (s *store) removeFromIndex(slot uint32) {
 	key := s.groupKey(slot)
 	x := s.indexes[string(key)]
 	block, n := s.countBefore(x, s.slots[slot].first+1)
@@ -97,7 +97,7 @@ func (s *sessions) removeFromIndex(slot uint32) {
 }
 
 // renumberIndexes updates the indexes after slots have moved.
-func (s *sessions) renumberIndexes(moved []uint32) {
+func (s *store) renumberIndexes(moved []uint32) {
 	for _, x := range s.indexes {
 		for _, block := range x {
 			for i, slot := range block {

@@ -1,4 +1,6 @@
-package operators
+// Package windows aggregates rows in tumbling and hopping windows. Tumbling or Hopping assigns each row to its windows
+// and drops late rows. Aggregate follows it in the graph, and emits a row for each group when a window closes.
+package windows
 
 import (
 	"container/heap"
@@ -7,10 +9,11 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/aggregates"
+	"leat/operators/internal/grouping"
 )
 
-// AggregateConfig configures an Aggregate. EveryMs must be positive and SizeMs a multiple of it; this is not checked.
-type AggregateConfig struct {
+// Config configures an Aggregate. EveryMs must be positive and SizeMs a multiple of it; this is not checked.
+type Config struct {
 	SizeMs, EveryMs int64              // windows [k*EveryMs, k*EveryMs+SizeMs); equal for tumbling ones
 	Calendar        *dataflow.Calendar // aligns the windows; nil = windows are in event time
 	Keys            []int              // columns that form the group key
@@ -35,13 +38,13 @@ type AggregateConfig struct {
 // All keys and arguments of a row are evaluated before any partial is changed, so a row that becomes a dead letter has
 // no effect.
 type Aggregate struct {
-	grouping
+	grouping.Grouper
 	size, every int64
 	calendar    *dataflow.Calendar // windows and panes are in its time; nil = event time
 
-	inputs   []given  // by source partition
-	shares   []*share // by source partition; if shared is set, the first one serves all partitions
-	shared   bool     // no aggregate depends on the order of rows
+	inputs   []grouping.Input // by source partition
+	shares   []*share         // by source partition; if shared is set, the first one serves all partitions
+	shared   bool             // no aggregate depends on the order of rows
 	segments map[pane]*segment
 	order    paneHeap   // segments none of whose windows has been emitted
 	open     []*segment // segments some of whose windows have been emitted
@@ -88,30 +91,30 @@ type progress struct {
 	changed bool          // since the last snapshot
 }
 
-// NewAggregate returns an Aggregate without state. It returns an error if an aggregate has an unknown function or lacks
+// New returns an Aggregate without state. It returns an error if an aggregate has an unknown function or lacks
 // an argument.
-func NewAggregate(c AggregateConfig) (*Aggregate, error) {
+func New(c Config) (*Aggregate, error) {
 	list, err := aggregates.Compile(c.Aggregates)
 	if err != nil {
 		return nil, err
 	}
-	g := newGrouping(c.Keys, c.Types, list, c.Having)
 	a := &Aggregate{
-		grouping: g, size: c.SizeMs, every: c.EveryMs, calendar: c.Calendar,
+		Grouper: grouping.New(c.Keys, c.Types, list, c.Having),
+		size:    c.SizeMs, every: c.EveryMs, calendar: c.Calendar,
 		segments: map[pane]*segment{}, roomy: oversized{},
 		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime},
 	}
-	if a.changes = c.Changes; a.changes && a.having != nil {
-		a.shown = newShown(false)
+	if a.Changes = c.Changes; a.Changes && c.Having != nil {
+		a.Shown = grouping.NewShown(false)
 	}
-	if a.changes && a.every == a.size { // of overlapping windows, each has other partials
-		g.list.Repeat()
+	if a.Changes && a.every == a.size { // of overlapping windows, each has other partials
+		list.Repeat()
 	}
-	a.shared = g.list.InAnyOrder()
+	a.shared = list.InAnyOrder()
 	spares := &spares{}
 	for range max(1, c.Partitions) {
 		a.shares = append(a.shares, &share{panes: map[pane]*panes{}, spares: spares})
-		a.inputs = append(a.inputs, given{operands: g.list.NewOperands()})
+		a.inputs = append(a.inputs, grouping.Input{Operands: list.NewOperands()})
 	}
 	return a, nil
 }
@@ -128,12 +131,12 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	if !a.shared {
 		s = a.shares[max(b.Source, 0)]
 	}
-	used, missed, meter := 0, int64(0), growthMeter{s.bytes, s.bytes}
-	columns := a.list.TakesColumns(b)
+	used, missed, meter := 0, int64(0), grouping.NewMeter(s.bytes, s.bytes)
+	columns := a.List.TakesColumns(b)
 	for _, row := range b.Selected {
-		reason := a.evaluateKey(in, b, int(row))
+		reason := a.EvaluateKey(in, b, int(row))
 		if reason == "" && !columns {
-			reason = a.evaluateOperands(in, b, int(row))
+			reason = a.EvaluateOperands(in, b, int(row))
 		}
 		if reason != "" {
 			out.Dead(b, int(row), reason)
@@ -145,40 +148,40 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 			a.addColumns(in, s, b)
 			p = a.use(s, of)
 		}
-		slot := p.Find(codecs.KeyHash(in.key), in.key)
+		slot := p.Find(codecs.KeyHash(in.Key), in.Key)
 		if columns {
-			in.rows, in.slots = append(in.rows, row), append(in.slots, slot)
+			in.Rows, in.Slots = append(in.Rows, row), append(in.Slots, slot)
 		} else {
-			a.list.Add(p.Groups, slot, in.operands)
+			a.List.Add(p.Groups, slot, in.Operands)
 		}
 		s.markChanged(p, slot)
-		if a.changes {
+		if a.Changes {
 			s.markDirty(p, slot)
 		}
 		missed += late
-		if used++; used%meterRows == 0 && meter.due(s.bytes-p.settled+p.Capacity()) {
+		if used++; used%grouping.MeterRows == 0 && meter.Due(s.bytes-p.settled+p.Capacity()) {
 			a.addColumns(in, s, b)
 			a.settle(s)
-			if err := meter.charge(b, s.bytes); err != nil {
+			if err := meter.Charge(b, s.bytes); err != nil {
 				return err
 			}
 		}
 	}
 	a.addColumns(in, s, b)
 	a.settle(s)
-	in.release()
+	in.Release()
 	if b.Source >= 0 {
 		out.Used(used)
 		out.LateWindows(missed)
 	}
-	return meter.charge(b, s.bytes)
+	return meter.Charge(b, s.bytes)
 }
 
 // addColumns adds the rows that wait to the panes that were used last.
-func (a *Aggregate) addColumns(in *given, s *share, b *dataflow.Batch) {
-	if len(in.rows) > 0 {
-		a.list.AddColumns(s.last.Groups, in.slots, b, in.rows, in.operands)
-		in.rows, in.slots = in.rows[:0], in.slots[:0]
+func (a *Aggregate) addColumns(in *grouping.Input, s *share, b *dataflow.Batch) {
+	if len(in.Rows) > 0 {
+		a.List.AddColumns(s.last.Groups, in.Slots, b, in.Rows, in.Operands)
+		in.Rows, in.Slots = in.Rows[:0], in.Slots[:0]
 	}
 }
 

@@ -1,4 +1,4 @@
-package operators
+package windows
 
 import (
 	"sync"
@@ -70,7 +70,7 @@ func (a *Aggregate) use(s *share, of pane) *panes {
 	a.settle(s)
 	p := s.panes[of]
 	if p == nil {
-		p = s.spares.take(of, a.list)
+		p = s.spares.take(of, a.List)
 		s.panes[of] = p
 		s.fresh = append(s.fresh, p)
 	}
@@ -81,7 +81,7 @@ func (a *Aggregate) use(s *share, of pane) *panes {
 // settle compacts the last used panes after rows have been added, and updates the memory of the share.
 func (a *Aggregate) settle(s *share) {
 	if p := s.last; p != nil {
-		a.list.Compact(p.Groups)
+		a.List.Compact(p.Groups)
 		s.recount(p)
 	}
 }
@@ -178,7 +178,7 @@ func (a *Aggregate) Merge(from dataflow.Operator) {
 func (s *share) merge(a *Aggregate, from *share) {
 	for _, p := range from.fresh {
 		if s.panes[p.pane] == nil {
-			s.adopt(p, a.changes)
+			s.adopt(p, a.Changes)
 			continue
 		}
 		s.join(a, p.pane, p.Groups)
@@ -203,9 +203,9 @@ func (s *share) join(a *Aggregate, of pane, from *aggregates.Groups) {
 	own := a.use(s, of)
 	for slot := range uint32(from.Len()) {
 		into := own.Find(from.Hash(slot), from.Key(slot))
-		a.list.Join(own.Groups, into, from.Partial(slot, 0))
+		a.List.Join(own.Groups, into, from.Partial(slot, 0))
 		s.markChanged(own, into)
-		if a.changes {
+		if a.Changes {
 			s.markDirty(own, into)
 		}
 	}
@@ -217,7 +217,7 @@ func (a *Aggregate) Export() []byte {
 	s := a.shares[0] // the only one in use
 	exported := make([]byte, 0, s.written)
 	for _, p := range s.fresh {
-		exported = a.list.Export(entry.AppendTime(entry.AppendTime(exported, p.first), p.last), p.Groups)
+		exported = a.List.Export(entry.AppendTime(entry.AppendTime(exported, p.first), p.last), p.Groups)
 		s.spares.keep(p)
 	}
 	s.forget()
@@ -227,14 +227,14 @@ func (a *Aggregate) Export() []byte {
 // Import implements dataflow.Divisible.
 func (a *Aggregate) Import(exported []byte) (err error) {
 	s := a.shares[0]
-	read := s.spares.take(pane{}, a.list)
+	read := s.spares.take(pane{}, a.List)
 	defer s.spares.keep(read)
 	for len(exported) > 0 {
 		if len(exported) < 16 {
 			return entry.ErrDamaged
 		}
 		of := pane{entry.ReadTime(exported), entry.ReadTime(exported[8:])}
-		if exported, err = a.list.Import(exported[16:], read.Groups); err != nil {
+		if exported, err = a.List.Import(exported[16:], read.Groups); err != nil {
 			return err
 		}
 		s.join(a, of, read.Groups)

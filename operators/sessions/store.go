@@ -1,4 +1,4 @@
-package operators
+package sessions
 
 import (
 	"bytes"
@@ -8,18 +8,19 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/aggregates"
+	"leat/operators/internal/grouping"
 	"leat/operators/internal/rows"
 )
 
-// sessions has the partial sessions of one source partition in slots: the event times of each, its
+// store has the partial sessions of one source partition in slots: the event times of each, its
 // group key and a row of accumulators. Except for bags, they are in a few slices without pointers. Free
 // slots are used again.
 //
 // The sessions of a key form a ring in the order of time. Any two are at least the gap apart. An index leads to the
 // newest session of a key, to which most rows belong. Each session has one valid timer, at its end or earlier. A timer
 // that fires too early is set again, so that a session can grow without setting its timer each time.
-type sessions struct {
-	given
+type store struct {
+	input  grouping.Input
 	source uint32
 	gap    int64
 	list   *aggregates.List
@@ -39,15 +40,15 @@ type sessions struct {
 
 // session is a partial session.
 type session struct {
-	key          uint64 // offset<<24 | length in sessions.keys
+	key          uint64 // offset<<24 | length in store.keys
 	first, last  dataflow.Time
 	born         dataflow.Time // event time of its first row in the log; unique among the sessions of the key
 	due          dataflow.Time // time of its valid timer, MinTime for none; other timers of the slot are ignored
 	newer, older uint32        // neighbours in the ring; newer of the newest session is the oldest
 	live         bool
-	leaving      bool // listed in SessionAggregate.closing
+	leaving      bool // listed in Aggregate.closing
 	persisted    bool // it has an entry in the state log
-	indexed      bool // it is in sessions.indexes, like all sessions of its key
+	indexed      bool // it is in store.indexes, like all sessions of its key
 }
 
 // droppedSession is a session that no longer exists.
@@ -56,9 +57,9 @@ type droppedSession struct {
 	key   []byte // key of its entry in the state log
 }
 
-func newSessions(source int, gap int64, list *aggregates.List) *sessions {
-	return &sessions{
-		given:  given{operands: list.NewOperands()},
+func newStore(source int, gap int64, list *aggregates.List) *store {
+	return &store{
+		input:  grouping.Input{Operands: list.NewOperands()},
 		source: uint32(source), gap: gap, list: list, cells: list.NewGroups(),
 	}
 }
@@ -69,28 +70,28 @@ const (
 )
 
 // groupKey is the canonical key of a slot, a view.
-func (s *sessions) groupKey(slot uint32) []byte {
+func (s *store) groupKey(slot uint32) []byte {
 	at, n := s.slots[slot].key>>keyLengthBits, s.slots[slot].key&keyLengthMask
 	return s.keys[at : at+n : at+n]
 }
 
 // end returns the current end of a session.
-func (s *sessions) end(slot uint32) dataflow.Time {
+func (s *store) end(slot uint32) dataflow.Time {
 	if s.gap == Endless {
 		return dataflow.MaxTime
 	}
 	return s.slots[slot].last + dataflow.Time(s.gap)
 }
 
-func (s *sessions) len() int { return len(s.slots) - len(s.unused) }
+func (s *store) len() int { return len(s.slots) - len(s.unused) }
 
 // find returns the newest session of a key.
-func (s *sessions) find(hash uint64, key []byte) (newest uint32, found bool) {
+func (s *store) find(hash uint64, key []byte) (newest uint32, found bool) {
 	return s.newest.Find(uint32(hash), func(slot uint32) bool { return bytes.Equal(s.groupKey(slot), key) })
 }
 
 // isWithin reports whether t lies between the first and the last row of a session that ends after w.
-func (s *sessions) isWithin(key []byte, t, w dataflow.Time) bool {
+func (s *store) isWithin(key []byte, t, w dataflow.Time) bool {
 	newest, found := s.find(codecs.KeyHash(key), key)
 	if !found || t < s.slots[s.slots[newest].newer].first {
 		return false
@@ -101,7 +102,7 @@ func (s *sessions) isWithin(key []byte, t, w dataflow.Time) bool {
 
 // take returns the session for a row at t: the existing one that is less than the gap away, or a new one. If two are,
 // it joins them first.
-func (s *sessions) take(key []byte, t dataflow.Time) uint32 {
+func (s *store) take(key []byte, t dataflow.Time) uint32 {
 	hash := codecs.KeyHash(key)
 	newest, found := s.find(hash, key)
 	if !found {
@@ -127,7 +128,7 @@ func (s *sessions) take(key []byte, t dataflow.Time) uint32 {
 
 // extend extends a session to a row at t. If the row is also less than the gap away from the previous session, it joins
 // the two.
-func (s *sessions) extend(slot uint32, t dataflow.Time) uint32 {
+func (s *store) extend(slot uint32, t dataflow.Time) uint32 {
 	x := &s.slots[slot]
 	if o := &s.slots[x.older]; o.first < x.first && t < o.last+dataflow.Time(s.gap) {
 		into := x.older
@@ -142,7 +143,7 @@ func (s *sessions) extend(slot uint32, t dataflow.Time) uint32 {
 }
 
 // dropEntry makes the next snapshot delete the entry of a session, if it has one.
-func (s *sessions) dropEntry(slot uint32) {
+func (s *store) dropEntry(slot uint32) {
 	if !s.slots[slot].persisted {
 		return
 	}
@@ -152,7 +153,7 @@ func (s *sessions) dropEntry(slot uint32) {
 }
 
 // insert creates a session that is the next newer one after beside in the ring.
-func (s *sessions) insert(beside uint32, hash uint64, key []byte, t dataflow.Time) uint32 {
+func (s *store) insert(beside uint32, hash uint64, key []byte, t dataflow.Time) uint32 {
 	slot := s.add(hash, key, t)
 	newer := s.slots[beside].newer
 	s.slots[slot].newer, s.slots[slot].older = newer, beside
@@ -163,7 +164,7 @@ func (s *sessions) insert(beside uint32, hash uint64, key []byte, t dataflow.Tim
 	return slot
 }
 
-func (s *sessions) add(hash uint64, key []byte, t dataflow.Time) uint32 {
+func (s *store) add(hash uint64, key []byte, t dataflow.Time) uint32 {
 	var slot uint32
 	if last := len(s.unused) - 1; last >= 0 {
 		slot = s.unused[last]
@@ -181,13 +182,13 @@ func (s *sessions) add(hash uint64, key []byte, t dataflow.Time) uint32 {
 }
 
 // arm sets the timer of a session to its end.
-func (s *sessions) arm(slot uint32) {
+func (s *store) arm(slot uint32) {
 	s.slots[slot].due = s.end(slot)
 	s.timers.push(timer{s.slots[slot].due, slot})
 }
 
 // goneOff returns a session whose end is at or before w. It returns each session once.
-func (s *sessions) goneOff(w dataflow.Time) (slot uint32, ok bool) {
+func (s *store) goneOff(w dataflow.Time) (slot uint32, ok bool) {
 	for len(s.timers) > 0 && s.timers[0].at <= w {
 		t := s.timers.pop()
 		x := &s.slots[t.slot]
@@ -204,10 +205,10 @@ func (s *sessions) goneOff(w dataflow.Time) (slot uint32, ok bool) {
 }
 
 // isNewest reports whether a session is the newest of its key.
-func (s *sessions) isNewest(x *session) bool { return s.slots[x.newer].first <= x.first }
+func (s *store) isNewest(x *session) bool { return s.slots[x.newer].first <= x.first }
 
 // release frees the slot of a session.
-func (s *sessions) release(slot uint32) {
+func (s *store) release(slot uint32) {
 	x := &s.slots[slot]
 	if x.indexed {
 		s.removeFromIndex(slot)
@@ -226,12 +227,12 @@ func (s *sessions) release(slot uint32) {
 }
 
 // touch marks a session as changed since the last snapshot.
-func (s *sessions) touch(slot uint32) {
+func (s *store) touch(slot uint32) {
 	s.written += s.cells.MarkChanged(slot, int(s.slots[slot].key&keyLengthMask)+sessionStateBytes)
 }
 
 // settle frees unused memory after rows have been added.
-func (s *sessions) settle() {
+func (s *store) settle() {
 	s.list.Compact(s.cells)
 	if len(s.timers) > minSlots && len(s.timers) > 2*s.len() {
 		s.retime()
@@ -253,8 +254,8 @@ func (s *sessions) settle() {
 // With more slots than these, memory is freed once half of them are unused.
 const minSlots = 1024
 
-// shrink frees the memory of unused slots. No session may be in SessionAggregate.closing.
-func (s *sessions) shrink() {
+// shrink frees the memory of unused slots. No session may be in Aggregate.closing.
+func (s *store) shrink() {
 	if len(s.slots) <= minSlots || 2*s.len() > len(s.slots) {
 		return
 	}
@@ -276,7 +277,7 @@ func (s *sessions) shrink() {
 }
 
 // retime removes invalid timers.
-func (s *sessions) retime() {
+func (s *store) retime() {
 	s.timers = s.timers[:0]
 	for slot := range s.slots {
 		if x := &s.slots[slot]; x.live && x.due != dataflow.MinTime {
@@ -286,7 +287,7 @@ func (s *sessions) retime() {
 }
 
 // reset clears everything once there are no sessions left. A moderate amount of memory is kept.
-func (s *sessions) reset() {
+func (s *store) reset() {
 	if s.len() > 0 || len(s.slots) == 0 {
 		return
 	}
@@ -313,7 +314,7 @@ const sessionBytes = int(unsafe.Sizeof(session{})+unsafe.Sizeof(timer{})) + 12
 
 // bytes returns the size of the sessions, 0 if there are none. Free slots, unused keys and invalid timers do not count;
 // settle and shrink keep each of them below the size of what is in use.
-func (s *sessions) bytes() int64 {
+func (s *store) bytes() int64 {
 	if s.len() == 0 {
 		return 0
 	}
@@ -321,6 +322,6 @@ func (s *sessions) bytes() int64 {
 }
 
 // capacity returns the approximate memory that has been allocated.
-func (s *sessions) capacity() int64 {
+func (s *store) capacity() int64 {
 	return s.cells.Capacity() + int64(cap(s.slots)*sessionBytes+cap(s.keys))
 }

@@ -1,4 +1,4 @@
-package operators
+package windows
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/aggregates"
+	"leat/operators/internal/operatortest"
 )
 
 // boolsOnly is column 1, which has to be a bool or null.
@@ -27,7 +28,7 @@ func (boolsOnly) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 func TestAggregateFilter(t *testing.T) {
 	t.Parallel()
 	x := dataflow.Column(0)
-	a, err := NewAggregate(AggregateConfig{SizeMs: 10, EveryMs: 10, Keys: []int{2}, Partitions: 1, Aggregates: []aggregates.Spec{
+	a, err := New(Config{SizeMs: 10, EveryMs: 10, Keys: []int{2}, Partitions: 1, Aggregates: []aggregates.Spec{
 		{Fn: "count", Text: "count()"},
 		{Fn: "count", Text: "count()", Filter: boolsOnly{}},
 		{Fn: "sum", Arg: x, Text: "sum(x)", Filter: boolsOnly{}},
@@ -44,7 +45,7 @@ func TestAggregateFilter(t *testing.T) {
 		{i(5), {}, s("b")}, {s("text"), no, s("b")},
 		{i(6), i(1), s("c")}, // dead: there is no group c
 	}
-	b := column(make([]codecs.Value, len(rows))...)
+	b := operatortest.Column(make([]codecs.Value, len(rows))...)
 	b.Columns.Reset(len(rows), 3)
 	b.Windows = make([]dataflow.Time, len(rows))
 	for row, values := range rows {
@@ -52,12 +53,12 @@ func TestAggregateFilter(t *testing.T) {
 			b.Columns.Cols[c].Set(row, v)
 		}
 	}
-	var out collector
+	var out operatortest.Collector
 	if err := a.Process(0, b, &out); err != nil {
 		t.Fatal(err)
 	}
-	if want := []string{"filter of count(): no bool", "sum(x): string is not a number", "filter of count(): no bool"}; !slices.Equal(out.dead, want) || out.used != 7 {
-		t.Errorf("dead %q, used %d", out.dead, out.used)
+	if want := []string{"filter of count(): no bool", "sum(x): string is not a number", "filter of count(): no bool"}; !slices.Equal(out.Reasons, want) || out.UsedRows != 7 {
+		t.Errorf("dead %q, used %d", out.Reasons, out.UsedRows)
 	}
 	want := []string{
 		`{"c0":"a","c1":5,"c2":2,"c3":4,"c4":[1,3],"c5":3,"c6":0,"c7":10}`,

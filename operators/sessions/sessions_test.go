@@ -1,4 +1,4 @@
-package operators
+package sessions
 
 import (
 	"cmp"
@@ -13,8 +13,10 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/testenv"
+	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/operatortest"
 )
 
 // TestSessionLateness: a row below its watermark is late unless it is within an open session of its partition.
@@ -39,7 +41,7 @@ func TestSessionLateness(t *testing.T) {
 		{"within the older of two", []row{{1, 5, none, false}, {1, 9, none, false}, {1, 30, none, false}, {1, 6, 10, false}}},
 		{"within a session of another key", []row{{1, 5, none, false}, {1, 12, none, false}, {2, 7, 12, true}}},
 	} {
-		b := column(make([]codecs.Value, len(c.rows))...)
+		b := operatortest.Column(make([]codecs.Value, len(c.rows))...)
 		b.Times, b.Watermarks = nil, nil
 		var late, old []int
 		for i, r := range c.rows {
@@ -53,13 +55,13 @@ func TestSessionLateness(t *testing.T) {
 			}
 		}
 		for strict, want := range map[bool][]int{false: late, true: old} {
-			a, err := NewSessionAggregate(SessionAggregateConfig{GapMs: testGap, Keys: []int{0}, Partitions: 1, Strict: strict})
+			a, err := New(Config{GapMs: testGap, Keys: []int{0}, Partitions: 1, Strict: strict})
 			if err != nil {
 				t.Fatal(err)
 			}
-			var out collector
-			if err := a.Process(0, b, &out); err != nil || !slices.Equal(out.late, want) {
-				t.Errorf("%s, strict %v: late %v, want %v, %v", c.name, strict, out.late, want, err)
+			var out operatortest.Collector
+			if err := a.Process(0, b, &out); err != nil || !slices.Equal(out.LateRows, want) {
+				t.Errorf("%s, strict %v: late %v, want %v, %v", c.name, strict, out.LateRows, want, err)
 			}
 		}
 	}
@@ -74,16 +76,16 @@ func (failing) Eval(*dataflow.Batch, int) (codecs.Value, error) {
 // TestLateSessionRowWithoutKey: a row whose key cannot be computed is late below the watermark, else a dead letter.
 func TestLateSessionRowWithoutKey(t *testing.T) {
 	t.Parallel()
-	b := column(codecs.IntValue(1), codecs.IntValue(1))
+	b := operatortest.Column(codecs.IntValue(1), codecs.IntValue(1))
 	b.Times, b.Watermarks = []dataflow.Time{5, 5}, []dataflow.Time{5, 6}
-	a, err := NewSessionAggregate(SessionAggregateConfig{GapMs: testGap, Keys: []int{1}, Partitions: 1,
-		Computed: []Computed{{Column: 1, Expr: failing{}}}})
+	a, err := New(Config{GapMs: testGap, Keys: []int{1}, Partitions: 1,
+		Computed: []operators.Computed{{Column: 1, Expr: failing{}}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out collector
-	if err := a.Process(0, b, &out); err != nil || !slices.Equal(out.late, []int{1}) || len(out.dead) != 1 {
-		t.Errorf("late %v, dead letters %v, %v", out.late, out.dead, err)
+	var out operatortest.Collector
+	if err := a.Process(0, b, &out); err != nil || !slices.Equal(out.LateRows, []int{1}) || len(out.Reasons) != 1 {
+		t.Errorf("late %v, dead letters %v, %v", out.LateRows, out.Reasons, err)
 	}
 }
 
@@ -93,14 +95,14 @@ const (
 )
 
 // newSessionAggregate groups by column 0 and aggregates column 1.
-func newSessionAggregate(t testing.TB, having dataflow.Expr, fns ...string) *SessionAggregate {
+func newSessionAggregate(t testing.TB, having dataflow.Expr, fns ...string) *Aggregate {
 	t.Helper()
 	var specs []aggregates.Spec
 	for _, fn := range fns {
 		x := dataflow.Column(1)
 		specs = append(specs, aggregates.Spec{Fn: fn, Arg: x, By: x, Param: 3, Text: fn + "(x)"})
 	}
-	a, err := NewSessionAggregate(SessionAggregateConfig{GapMs: testGap, Keys: []int{0}, Aggregates: specs, Having: having, Partitions: testSources})
+	a, err := New(Config{GapMs: testGap, Keys: []int{0}, Aggregates: specs, Having: having, Partitions: testSources})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,15 +133,15 @@ func batchOfSessions(source int, rows []sessionRow) *dataflow.Batch {
 type sessionRun struct {
 	*testing.T
 	*rand.Rand
-	make     func() *SessionAggregate
+	make     func() *Aggregate
 	logs     [][]sessionRow
 	delay    dataflow.Time
 	restores bool
 	watch    func() // called after each batch; nil = none
 
-	a     *SessionAggregate
+	a     *Aggregate
 	state []dataflow.StateEntry
-	out   collector
+	out   operatortest.Collector
 }
 
 func (s *sessionRun) rows() []string {
@@ -161,7 +163,7 @@ func (s *sessionRun) rows() []string {
 		}
 		s.advance(w)
 		if len(left) == 0 {
-			return s.out.rows
+			return s.out.Rows
 		}
 		source := left[s.IntN(len(left))]
 		from := next[source]
@@ -185,18 +187,18 @@ func (s *sessionRun) rows() []string {
 
 // advance has the operator act on w in chunks, and perhaps restores it between them.
 func (s *sessionRun) advance(w dataflow.Time) {
-	var members []Member
-	for i := range 1 + s.a.list.Len() + 2 {
-		members = append(members, Member{fmt.Sprint("c", i), dataflow.Column(i)})
+	var members []operators.Member
+	for i := range 1 + s.a.List.Len() + 2 {
+		members = append(members, operators.Member{Name: fmt.Sprint("c", i), Expr: dataflow.Column(i)})
 	}
 	for {
-		s.out.room = s.IntN(4)
-		done, err := s.a.OnWatermark(w, through{NewProject(members, 0), &s.out})
+		s.out.Room = s.IntN(4)
+		done, err := s.a.OnWatermark(w, operatortest.Through{Next: operators.NewProject(members, 0), Collector: &s.out})
 		if err != nil {
 			s.Fatal(err)
 		}
 		if s.restores && s.IntN(2) == 0 {
-			s.state = snapshot(s, s.a, s.state, s.IntN(5) == 0)
+			s.state = operatortest.Snapshot(s, s.a, s.state, s.IntN(5) == 0)
 			if n := s.a.ChangedBytes(); n != 0 {
 				s.Fatalf("%d bytes have changed since the snapshot", n)
 			}
@@ -317,7 +319,7 @@ func TestSessionsAreThoseOfTheDefinition(t *testing.T) {
 		delay := dataflow.Time(r.IntN(60))
 		logs := randomSessionLogs(r, delay, func() codecs.Value { n++; return codecs.IntValue(n) })
 		run := sessionRun{T: t, Rand: r, logs: logs, delay: delay, restores: seed%2 == 0,
-			make: func() *SessionAggregate { return newSessionAggregate(t, nil, "count", "sum", "collect") }}
+			make: func() *Aggregate { return newSessionAggregate(t, nil, "count", "sum", "collect") }}
 		got, want := run.rows(), naiveSessions(logs)
 		if !slices.Equal(got, want) {
 			t.Fatalf("seed %d: %d rows\n%s\nwant %d\n%s", seed, len(got), strings.Join(got, "\n"), len(want), strings.Join(want, "\n"))
@@ -343,7 +345,7 @@ func TestManySessionsOfAKey(t *testing.T) {
 	}
 	indexed := 0
 	for _, restores := range []bool{false, true} {
-		run := sessionRun{T: t, Rand: r, logs: logs, delay: delay, restores: restores, make: func() *SessionAggregate {
+		run := sessionRun{T: t, Rand: r, logs: logs, delay: delay, restores: restores, make: func() *Aggregate {
 			return newSessionAggregate(t, nil, "count", "sum", "collect")
 		}}
 		run.watch = func() {
@@ -382,8 +384,8 @@ func TestSemantics07SessionsRepeat(t *testing.T) {
 		var first []string
 		for i := range 3 {
 			run := sessionRun{T: t, Rand: rand.New(rand.NewPCG(seed, uint64(i))), logs: logs, delay: delay, restores: i > 0,
-				make: func() *SessionAggregate {
-					return newSessionAggregate(t, moreThan(int64(seed%3)), "count", "sum", "avg", "stddev", "min", "max", "first", "last",
+				make: func() *Aggregate {
+					return newSessionAggregate(t, operatortest.MoreThan(int64(seed%3)), "count", "sum", "avg", "stddev", "min", "max", "first", "last",
 						"min_by", "max_by", "count_distinct", "approx_count_distinct", "percentile", "top_k", "collect")
 				}}
 			switch got := run.rows(); {
@@ -401,7 +403,7 @@ func TestSemantics07SessionsRepeat(t *testing.T) {
 func TestSemantics04SessionsGiveMemoryBack(t *testing.T) {
 	t.Parallel()
 	a := newSessionAggregate(t, nil, "count", "min", "collect")
-	out := &collector{}
+	out := &operatortest.Collector{}
 	now, key := dataflow.Time(0), int64(0)
 	step := func(rows int) {
 		list := make([]sessionRow, rows)
@@ -435,7 +437,7 @@ func TestSemantics04SessionsGiveMemoryBack(t *testing.T) {
 	if s := a.stores[0]; s.len() > 300 || len(s.timers) > 2*minSlots {
 		t.Errorf("%d sessions with %d timers", s.len(), len(s.timers))
 	}
-	snapshot(t, a, nil, false)
+	operatortest.Snapshot(t, a, nil, false)
 }
 
 // TestSessionsInParallel processes partitions at the same time.
@@ -448,7 +450,7 @@ func TestSessionsInParallel(t *testing.T) {
 	for source, log := range logs {
 		all.Go(func() {
 			for from := range log {
-				if err := a.Process(0, batchOfSessions(source, log[from:from+1]), &collector{}); err != nil {
+				if err := a.Process(0, batchOfSessions(source, log[from:from+1]), &operatortest.Collector{}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -457,8 +459,8 @@ func TestSessionsInParallel(t *testing.T) {
 	all.Wait()
 	run := sessionRun{T: t, Rand: r, a: a}
 	run.advance(dataflow.MaxTime)
-	if want := naiveSessions(logs); !slices.Equal(run.out.rows, want) {
-		t.Errorf("rows %q, want %q", run.out.rows, want)
+	if want := naiveSessions(logs); !slices.Equal(run.out.Rows, want) {
+		t.Errorf("rows %q, want %q", run.out.Rows, want)
 	}
 }
 
@@ -532,7 +534,7 @@ func FuzzRestoreSessions(f *testing.F) {
 			a.Restore(dataflow.StateEntry{Key: key2, Value: value2, Deleted: deleted}) != nil {
 			return
 		}
-		state := snapshot(t, a, nil, true)
+		state := operatortest.Snapshot(t, a, nil, true)
 		b := newSessionAggregate(t, nil, "count", "collect")
 		for _, e := range state {
 			if err := b.Restore(e); err != nil {
@@ -543,10 +545,10 @@ func FuzzRestoreSessions(f *testing.F) {
 		x, y := sessionRun{T: t, Rand: r, a: a}, sessionRun{T: t, Rand: r, a: b}
 		x.advance(dataflow.MaxTime)
 		y.advance(dataflow.MaxTime)
-		if !slices.Equal(x.out.rows, y.out.rows) || a.StateBytes() != 0 {
-			t.Fatalf("rows %q, restored %q", x.out.rows, y.out.rows)
+		if !slices.Equal(x.out.Rows, y.out.Rows) || a.StateBytes() != 0 {
+			t.Fatalf("rows %q, restored %q", x.out.Rows, y.out.Rows)
 		}
-		if again := snapshot(t, b, nil, true); len(again) != 0 {
+		if again := operatortest.Snapshot(t, b, nil, true); len(again) != 0 {
 			t.Fatalf("state is left: %v", again)
 		}
 	})
@@ -563,7 +565,7 @@ func BenchmarkSessions(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			const rows = 4096
-			a, err := NewSessionAggregate(SessionAggregateConfig{GapMs: c.gap, Keys: []int{0}, Partitions: 1, Aggregates: []aggregates.Spec{
+			a, err := New(Config{GapMs: c.gap, Keys: []int{0}, Partitions: 1, Aggregates: []aggregates.Spec{
 				{Fn: "count", Text: "count()"}, {Fn: "sum", Arg: dataflow.Column(0), Text: "sum(x)"},
 			}})
 			if err != nil {
@@ -575,10 +577,10 @@ func BenchmarkSessions(b *testing.B) {
 				values[i] = codecs.IntValue(r.Int64N(c.keys))
 				at[i] = dataflow.Time(int64(i)*c.span/rows - r.Int64N(c.out+1))
 			}
-			batch := column(values...)
+			batch := operatortest.Column(values...)
 			batch.Watermarks = slices.Repeat([]dataflow.Time{dataflow.MinTime}, rows)
 			now := dataflow.Time(0)
-			out := &collector{}
+			out := &operatortest.Collector{}
 			b.ReportAllocs()
 			for b.Loop() {
 				for i := range at {

@@ -1,0 +1,255 @@
+// Package grouping makes the output rows of groups from their partial results, for the packages windows and sessions.
+package grouping
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/operators"
+	"leat/operators/aggregates"
+	"leat/operators/internal/entry"
+)
+
+// ValueEntry is the first byte of the key of a state entry that holds one value of a large group. See PutGroup.
+const ValueEntry = 'b'
+
+// Limits of a chunk, the rows that an operator emits at once.
+const (
+	ChunkRows  = 1024
+	ChunkBytes = 256 << 10 // approximate size of the keys and texts
+)
+
+// Grouper is embedded in an operator with groups. It evaluates the key and the operands of an input row, and makes the
+// grouped row from the partial results of a group. That row has a column for each key, one for each aggregate and, if
+// there are windows, window_start and window_end.
+//
+// To emit rows, the operator calls BeginChunk, FillRow for each group and EndChunk, emits Out, and then calls Note.
+type Grouper struct {
+	List    *aggregates.List
+	Changes bool   // the current rows of open windows are emitted too
+	Bounds  int    // number of columns for the window: 2, or 0 for running groups
+	Shown   *Shown // rows that may have to be withdrawn; nil if the query never withdraws any
+
+	Out  dataflow.Batch       // the chunk: grouped rows to emit
+	Dead []operators.Rejected // rows of Out that could not be computed
+
+	Key, Value []byte // buffers for the entry of a group in the state log
+
+	keys     []int          // columns that form the group key
+	types    []*codecs.Type // by key; nil for a key without decimals
+	having   dataflow.Expr  // nil = every row is emitted
+	rows     []Row          // groups of the rows in Out, if Changes is set
+	dropped  int            // rows of the chunk that having removed
+	withheld int            // rows that having removed from emitted chunks since the last call of Withheld
+}
+
+// Row identifies the output row of a group in a window.
+type Row struct {
+	Key   []byte        // not a copy
+	Start dataflow.Time // of the window; 0 for running groups
+}
+
+// Input has the key and the operands of the row that is being processed. Each source partition has its own.
+type Input struct {
+	Key      []byte // canonical
+	Operands aggregates.Operands
+	Rows     []int32  // rows that have not been passed to List.AddColumns yet
+	Slots    []uint32 // the groups of these rows
+}
+
+// New returns a Grouper for groups in windows.
+func New(keys []int, types []*codecs.Type, list *aggregates.List, having dataflow.Expr) Grouper {
+	return Grouper{keys: keys, types: types, List: list, having: having, Bounds: 2}
+}
+
+// Width returns the number of columns of a grouped row.
+func (g *Grouper) Width() int { return len(g.keys) + g.List.Len() + g.Bounds }
+
+// FillKey sets the group_by columns of a row.
+func (g *Grouper) FillKey(row int, key []byte) {
+	for k := range g.keys {
+		v, rest, err := codecs.DecodeKey(key)
+		if err != nil { // impossible: the key was made by AppendKey
+			panic("undecodable group key: " + err.Error())
+		}
+		if k < len(g.types) && g.types[k] != nil {
+			v = g.types[k].Decimals(v)
+		}
+		g.Out.Columns.Cols[k].Set(row, v)
+		key = rest
+	}
+}
+
+// Release drops the values of the last row, which may be large.
+func (in *Input) Release() {
+	in.Key = operators.Reusable(in.Key)
+	clear(in.Operands)
+}
+
+// EvaluateKey computes the key of a row. If that fails, it returns the reason for the dead letter.
+func (g *Grouper) EvaluateKey(in *Input, b *dataflow.Batch, row int) (reason string) {
+	in.Key = in.Key[:0]
+	for _, c := range g.keys {
+		in.Key = codecs.AppendKey(in.Key, b.Columns.Cols[c].Value(row))
+	}
+	if len(in.Key) > operators.MaxKeyBytes {
+		return fmt.Sprintf("the group key has %d bytes, more than %d", len(in.Key), operators.MaxKeyBytes)
+	}
+	return ""
+}
+
+// EvaluateOperands does the same for the operands of the aggregates.
+func (g *Grouper) EvaluateOperands(in *Input, b *dataflow.Batch, row int) (reason string) {
+	b.BeginRow()
+	return g.List.Evaluate(in.Operands, b, row)
+}
+
+// StopAt makes expressions over grouped rows fail soon after done is closed.
+func (g *Grouper) StopAt(done <-chan struct{}) { g.Out.StopAt(done) }
+
+// IsGroupKey reports whether key consists of one value per key column.
+func (g *Grouper) IsGroupKey(key []byte) bool {
+	_, rest, ok := g.CutGroupKey(key)
+	return ok && len(rest) == 0
+}
+
+// CutGroupKey returns the group key that a text begins with, and the rest of the text.
+func (g *Grouper) CutGroupKey(text []byte) (key, rest []byte, ok bool) {
+	rest = text
+	for range g.keys {
+		var err error
+		if _, rest, err = codecs.DecodeKey(rest); err != nil {
+			return nil, nil, false
+		}
+	}
+	return text[:len(text)-len(rest)], rest, true
+}
+
+// PutGroup appends the accumulators of a group to g.Value, and writes that under g.Key. The values of a large group do
+// not fit into this entry, so it writes one more entry for each of them.
+func (g *Grouper) PutGroup(w *dataflow.StateWriter, groups *aggregates.Groups, slot uint32) {
+	g.Value = g.List.Append(g.Value, groups, slot)
+	w.Put(groups.KeyGroup(slot), g.Key, g.Value)
+	g.List.Values(groups, slot, w.Full, func(name, value []byte) {
+		g.Key[0] = ValueEntry
+		w.Put(groups.KeyGroup(slot), append(g.Key, name...), value)
+	})
+}
+
+// BeginChunk prepares Out for up to limit rows.
+func (g *Grouper) BeginChunk(limit int) {
+	g.Out.Source, g.Out.Final, g.Dead, g.dropped = -1, false, g.Dead[:0], 0
+	g.Out.Columns.Reset(limit, g.Width())
+	g.Out.Selected = g.Out.Selected[:0]
+	if g.rows = g.rows[:0]; g.Changes {
+		g.Out.Acts = codecs.Resize(g.Out.Acts, limit)
+		clear(g.Out.Acts)
+	}
+}
+
+// EndChunk sets how many rows the chunk has.
+func (g *Grouper) EndChunk(rows int) { g.Out.Columns.Rows, g.Out.Rows = rows, rows }
+
+// FillRow writes the grouped row of a key in the window from start to end and returns
+// the size of its texts. The order of the partials is that in which they are merged. act
+// is PutOut or OnlyTry.
+func (g *Grouper) FillRow(
+	row int, key []byte, parts []aggregates.Partial, start, end dataflow.Time, act dataflow.Act,
+) int {
+	cols := g.Out.Columns.Cols
+	g.FillKey(row, key)
+	size, reason := 0, ""
+	for i := range g.List.Len() {
+		v, err := g.List.Result(i, parts)
+		if err != nil {
+			v, reason = codecs.NullValue(), cmp.Or(reason, err.Error())
+		}
+		size += len(v.Str)
+		cols[len(g.keys)+i].Set(row, v)
+	}
+	if g.Bounds > 0 {
+		cols[len(cols)-2].Set(row, codecs.IntValue(int64(start)))
+		cols[len(cols)-1].Set(row, codecs.IntValue(int64(end)))
+	}
+	empty := g.List.IsEmpty(parts[0])
+	keep := !empty
+	if g.having != nil && reason == "" && keep {
+		g.Out.BeginRow()
+		v, err := g.having.Eval(&g.Out, row)
+		switch {
+		case err != nil:
+			reason = "having: " + err.Error()
+		default:
+			keep = v.Kind == codecs.Bool && v.Num != 0
+		}
+	}
+	before := len(g.Out.Selected)
+	switch {
+	case reason != "":
+		g.Dead = append(g.Dead, operators.Rejected{Row: row, Reason: reason})
+	case keep:
+		g.Out.Selected = append(g.Out.Selected, int32(row))
+	}
+	g.settle(row, key, start, act, keep && reason == "")
+	if reason == "" && len(g.Out.Selected) == before && !empty {
+		g.dropped++
+	}
+	return size
+}
+
+// Withheld implements dataflow.Withholder.
+func (g *Grouper) Withheld() int {
+	n := g.withheld
+	g.withheld = 0
+	return n
+}
+
+// settle sets the action of a row. If the results may already have a row for its group and window, the new row replaces
+// it, or withdraws it if the new one is not kept.
+func (g *Grouper) settle(row int, key []byte, start dataflow.Time, act dataflow.Act, kept bool) {
+	if !g.Changes {
+		return
+	}
+	if g.Bounds == 0 {
+		start = 0
+	}
+	g.Out.Acts[row] = act
+	g.rows = append(g.rows, Row{key, start})
+	if act == dataflow.OnlyTry || !g.Shown.may(key, start) {
+		return
+	}
+	if g.Out.Acts[row] = dataflow.Replace; !kept {
+		g.Out.Acts[row] = dataflow.Withdraw
+		g.Out.Selected = append(g.Out.Selected, int32(row))
+	}
+}
+
+// Note is called when the chunk has been emitted. It records the written rows in Shown. Final rows can never be
+// withdrawn, so they are removed from it.
+func (g *Grouper) Note(final bool) {
+	g.withheld += g.dropped
+	if g.Shown == nil {
+		return
+	}
+	for row, r := range g.rows {
+		switch act := g.Out.Acts[row]; {
+		case act == dataflow.OnlyTry:
+		case final:
+			g.Shown.Forget(r.Key, r.Start)
+		default:
+			_, selected := slices.BinarySearch(g.Out.Selected, int32(row))
+			g.Shown.set(r.Key, r.Start, selected && act != dataflow.Withdraw)
+		}
+	}
+}
+
+// RestoreShown applies a state entry whose key begins with ShownEntry.
+func (g *Grouper) RestoreShown(e dataflow.StateEntry) error {
+	if len(e.Key) < 9 || !g.IsGroupKey(e.Key[9:]) {
+		return entry.ErrDamaged
+	}
+	return g.Shown.restore(e)
+}
