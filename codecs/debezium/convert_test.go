@@ -229,6 +229,7 @@ func TestExtendedJSON(t *testing.T) {
 		{`{"$date": "2024-03-05T14:07:00Z"}`, "", `"2024-03-05T14:07:00.000Z"`},
 		{`[{"n": {"$numberLong": "9007199254740993"}}, {"$numberInt": "5"}]`, "", `[{"n":9007199254740993},5]`},
 		{`[{"$numberDecimal": "1.10"},{"$numberDecimal": "1E+3"},{"$numberDecimal": "NaN"}]`, "", `[1.10,1000,"NaN"]`},
+		{`[NaN,-Infinity,Infinity,-1,"NaN","\" NaN"]`, "", `["NaN","-Infinity","Infinity",-1,"NaN","\" NaN"]`},
 		{`[{"$numberDouble": "1.5"},{"$numberDouble": "-Infinity"}]`, "", `[1.5,"-Infinity"]`},
 		{`{"$binary": "AfQ=", "$type": "00"}`, "", `"AfQ="`},
 		{`{"$binary": {"base64": "AAECAwQFBgcICQoLDA0ODw==", "subType": "04"}}`, "", `"00010203-0405-0607-0809-0a0b0c0d0e0f"`},

@@ -42,6 +42,32 @@ func (c *Converter) document(text []byte) []byte {
 	return r.result(r.extended(jsontext.Start(text), 0))
 }
 
+// quoteNonFinite puts quotes around the doubles NaN, Infinity and -Infinity, which MongoDB's driver writes as words that
+// JSON does not have. It returns text itself if there are none.
+func quoteNonFinite(text []byte) []byte {
+	if !bytes.Contains(text, []byte("NaN")) && !bytes.Contains(text, []byte("Infinity")) {
+		return text
+	}
+	quoted, inString := make([]byte, 0, len(text)+8), false
+	for at := 0; at < len(text); {
+		part := text[at : at+1]
+		switch {
+		case inString && text[at] == '\\':
+			part = text[at:min(at+2, len(text))]
+		case text[at] == '"':
+			inString = !inString
+		case !inString:
+			for _, word := range []string{"NaN", "Infinity", "-Infinity"} {
+				if strings.HasPrefix(view(text[at:]), word) {
+					quoted, at, part = strconv.AppendQuote(quoted, word), at+len(word), nil
+				}
+			}
+		}
+		quoted, at = append(quoted, part...), at+len(part)
+	}
+	return quoted
+}
+
 // extended converts the value at src[at], and returns the index after it, or -1 for invalid JSON.
 func (r *rewriter) extended(at, depth int) int {
 	if at >= len(r.src) || r.src[at] != '{' && r.src[at] != '[' {

@@ -113,11 +113,15 @@ func (t *typed) begin(values [][]byte) {
 // convert returns the converted text of a row on one side of a change. It is called for the rows in their order.
 func (d *Decoder) convert(row, side int, text []byte) []byte {
 	t := d.typed
+	isDocument := d.member(row, before+side).Kind == codecs.String
+	if isDocument {
+		text = quoteNonFinite(text)
+	}
 	t.sent[side].texts = append(t.sent[side].texts, text)
 	switch {
 	case len(text) == len("{}"):
 		return text
-	case d.member(row, before+side).Kind == codecs.String:
+	case isDocument:
 		return t.document(text)
 	}
 	return t.row(text, d.tableAt(row))
