@@ -69,6 +69,19 @@ func TestViewInOrder(t *testing.T) {
 	})
 }
 
+// TestViewOfWholeRowsInOrder: the rows of a table without a select are sorted by any of their members.
+func TestViewOfWholeRowsInOrder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a, b, c := `{"id":1,"v":{"n":5}}`, `{"id":2}`, `{"id":3,"v":{"n":7}}`
+		m := startManager(t, querytest.Bus(t, []string{a, b, c}), "one")
+		defer m.stop()
+		m.create(`{"name":"q","source":{"topic":"in","table":{"key":"id"}}}`)
+		rows, _ := m.inOrder("-v.n", 10, nil)
+		querytest.WantRows(t, "the greatest first", rows, c, a, b)
+	})
+}
+
 // resultsCounter counts the records that are read from result logs.
 type resultsCounter struct {
 	*fakebus.Bus

@@ -82,7 +82,7 @@ func rankingOf(q *spec.Query, order Order) (o latest.Options, after latest.Place
 		if !slices.Contains(members, name) {
 			path = strings.Split(name, ".")
 		}
-		if !slices.Contains(members, path[0]) {
+		if members != nil && !slices.Contains(members, path[0]) { // whole records may have any member
 			return o, after, invalid("order", "the rows of query %q have no member %q; they have %s", q.Name, name,
 				strings.Join(members, ", "))
 		}
