@@ -68,6 +68,12 @@ var ownTables = []script{
 		columns("id bigint,d timestamp without time zone,f numeric,u text,new time without time zone"),
 		has("1|2024-03-05 00:00:00|0.30000000000000004||; 2|2024-03-05 14:07:00.123456|0.12345678901234567891|x|"),
 	}},
+	{"a TIME of MySQL is no time of day", wholeRows, []step{
+		declare(map[string]*codecs.Type{"t": typeOf(codecs.String, codecs.LogicalTime)}),
+		write(`{"id":1,"t":"14:07:00.000000"}`), columns("id bigint,t time without time zone"),
+		write(`{"id":2,"t":"-838:59:58.500000"}`), write(`{"id":3,"t":"24:00:01.000000"}`, `{"id":4,"t":"00:00:01.000000"}`),
+		columns("id bigint,t interval"), has("1|14:07:00; 2|-838:59:58.5; 3|24:00:01; 4|00:00:01"),
+	}},
 	{"names", keyed("id", long+"ä1", long+"ä2", "xmin", `a"b'c\`, "n", "gone"), []step{
 		write(`{"id":1,"` + long + `ä1":1,"` + long + `ä2":2,"xmin":3,"a\"b'c\\":4,"n":5,"gone":6}`), reopen,
 		write(`{"id":2,"` + long + `ä1":7,"` + long + `ä2":8,"xmin":9,"a\"b'c\\":1.5,"n":2,"gone":3}`),

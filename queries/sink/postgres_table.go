@@ -283,7 +283,11 @@ func (t *tableWriter) typesFor(l *tableLayout, rows []*tableRow) map[*rowMember]
 	for _, row := range rows {
 		for _, c := range row.cells {
 			if m := c.member; !isNull(c.value) && !fits(types[m], c.value) {
-				types[m] = widerType(types[m], cmp.Or(declared[m], valueType(c.value)))
+				next := cmp.Or(declared[m], valueType(c.value))
+				if next == sqlTime && !fits(sqlTime, c.value) && fits(sqlInterval, c.value) {
+					next = sqlInterval // the TIME of MySQL may be negative, or longer than a day
+				}
+				types[m] = widerType(types[m], next)
 			}
 		}
 	}

@@ -115,9 +115,9 @@ var notations = map[string]*regexp.Regexp{
 	sqlTimestamp: regexp.MustCompile(`^(-?infinity|` + datePattern + `([T ]` + clockPattern + `)?( BC)?)$`),
 	sqlTimestamptz: regexp.MustCompile(
 		`^(-?infinity|` + datePattern + `([T ]` + clockPattern + zonePattern + `?)?( BC)?)$`),
-	sqlTime:     regexp.MustCompile(`^` + clockPattern + `$`),
+	sqlTime:     regexp.MustCompile(`^(([01]\d|2[0-3]):\d\d(:\d\d(\.\d+)?)?|24:00(:00(\.0+)?)?)$`),
 	sqlTimetz:   regexp.MustCompile(`^` + clockPattern + zonePattern + `?$`),
-	sqlInterval: regexp.MustCompile(`^P[-\d.YMWDTHS]+$`),
+	sqlInterval: regexp.MustCompile(`^(P[-\d.YMWDTHS]+|-?\d*` + clockPattern + `)$`),
 }
 
 // fits reports whether a column of a type stores a value without loss. The text "01067" does not fit a number, although
@@ -168,7 +168,7 @@ func numberFits(column, number string) bool {
 
 // widerType returns a type for the values of two types. The first one may be "".
 func widerType(a, b string) string {
-	for _, order := range [][]string{{sqlDate, sqlTimestamp, sqlTimestamptz}, {sqlTime, sqlTimetz}} {
+	for _, order := range [][]string{{sqlDate, sqlTimestamp, sqlTimestamptz}, {sqlTime, sqlTimetz}, {sqlTime, sqlInterval}} {
 		if i, j := slices.Index(order, a), slices.Index(order, b); i >= 0 && j >= 0 {
 			return order[max(i, j)]
 		}
