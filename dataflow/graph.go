@@ -287,13 +287,14 @@ func (g *Graph) Shares() bool {
 }
 
 // Warnings returns those of all operators: see Warner.
-func (g *Graph) Warnings(caughtUp bool) (all []string) {
+func (g *Graph) Warnings() (lasting, pending []string) {
 	for _, n := range g.nodes {
 		if w, ok := n.op.(Warner); ok {
-			all = append(all, w.Warnings(caughtUp)...)
+			l, p := w.Warnings()
+			lasting, pending = append(lasting, l...), append(pending, p...)
 		}
 	}
-	return all
+	return lasting, pending
 }
 
 // Divides reports whether copies of the graph can each process some of the batches of a source: if the first

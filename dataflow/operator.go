@@ -110,9 +110,9 @@ type Withholder interface {
 
 // Warner is an Operator that has warnings about records that it has used.
 type Warner interface {
-	// Warnings returns all that it has had since it was made. caughtUp says that all partitions have been read to their
-	// ends, so that a record that the operator waits for is probably missing.
-	Warnings(caughtUp bool) []string
+	// Warnings returns all that it has had since it was made, and those that hold only until a record comes that the
+	// operator waits for.
+	Warnings() (lasting, pending []string)
 }
 
 // Sharer is an Operator whose sources may share state. If so, its graph processes one batch at a time, because several

@@ -23,6 +23,7 @@ type keyed struct {
 	key, value string
 	partition  int32
 	header     [2]string
+	delay      int64 // of the append time, in milliseconds
 }
 
 func rec(key, value string) keyed { return keyed{key: key, value: value} }
@@ -53,7 +54,7 @@ func (r keyed) appendTo(t *testing.T, b *fakebus.Bus, ms int64) {
 	}
 	var block log.Block
 	block.AddWithHeaders(headers, key, []byte(r.value))
-	b.SetTime(ms)
+	b.SetTime(ms + r.delay)
 	if err := b.AppendBlock("in", r.partition, block); err != nil {
 		t.Fatal(err)
 	}
@@ -94,10 +95,8 @@ func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase
 				if rows != c.want || status.Rows.DeadLettered > 0 || status.Error != "" {
 					t.Errorf("%s, %s: %s\nwant %s\n%+v %s", c.name, order, rows, c.want, status.Rows, status.Error)
 				}
-				// A query that has caught up while a record is still missing warns about values that it gets later.
 				w := status.Warnings
-				if c.warning == "" && len(w) > 0 && !strings.HasSuffix(order, "first") ||
-					c.warning != "" && (len(w) != 1 || !strings.Contains(w[0], c.warning)) {
+				if c.warning == "" && len(w) > 0 || c.warning != "" && (len(w) != 1 || !strings.Contains(w[0], c.warning)) {
 					t.Errorf("%s, %s: warnings %q, want %q", c.name, order, w, c.warning)
 				}
 			})

@@ -31,6 +31,7 @@ func (p Position) Compare(q Position) int {
 const (
 	readMicros = iota
 	readMillis
+	madeMicros
 	madeMillis
 	postgresLSN
 	mysqlFile
@@ -43,7 +44,7 @@ func PositionPaths() (paths []codecs.Path) {
 	for _, prefix := range []string{"", "payload."} {
 		for _, text := range [positionColumns]string{
 			readMicros: "ts_us", readMillis: "ts_ms", madeMillis: "source.ts_ms", postgresLSN: "source.lsn",
-			mysqlFile: "source.file", mysqlOffset: "source.pos",
+			madeMicros: "source.ts_us", mysqlFile: "source.file", mysqlOffset: "source.pos",
 		} {
 			path, _ := codecs.ParsePath(prefix + text) // all are valid
 			paths = append(paths, path)
@@ -70,6 +71,24 @@ func PositionOf(envelopes *codecs.Columns, row int) Position {
 func MadeAt(envelopes *codecs.Columns, row int) int64 {
 	e := positionRow{envelopes, row}
 	return int64(cmp.Or(e.number(madeMillis), e.number(readMillis)))
+}
+
+// Commit says where the database has a change. Unlike a Position, it is the same when the connector repeats the change.
+type Commit struct {
+	Micros uint64 // when its transaction was committed
+	Log    uint64 // as in Position
+}
+
+// CommitOf is like PositionOf, for the Commit.
+func CommitOf(envelopes *codecs.Columns, row int) Commit {
+	e := positionRow{envelopes, row}
+	return Commit{cmp.Or(e.number(madeMicros), 1000*e.number(madeMillis)), PositionOf(envelopes, row).Log}
+}
+
+// Before reports whether a change is certain to be older than another one. Neither part tells that alone: Postgres
+// interleaves transactions in its log, and clocks may be set back.
+func (c Commit) Before(d Commit) bool {
+	return c.Micros > 0 && c.Log > 0 && c.Micros <= d.Micros && c.Log < d.Log
 }
 
 type positionRow struct {

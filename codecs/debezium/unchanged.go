@@ -68,6 +68,11 @@ func isUnchanged(value []byte) bool {
 		slices.Contains(unchangedForms, string(jsontext.Compact(nil, value)))
 }
 
+// IsUnchanged reports whether a decoded column is the placeholder.
+func IsUnchanged(v codecs.Value) bool {
+	return MayBeUnchanged(v) && (v.Kind == codecs.String && v.Str == unchangedText || isUnchanged(codecs.AppendJSON(nil, v)))
+}
+
 // HasUnchanged reports whether a value is the placeholder, or a row that has it.
 func HasUnchanged(v codecs.Value) bool {
 	return isUnchanged(codecs.AppendJSON(nil, v)) || v.Kind == codecs.Object && Unchanged(v) != nil

@@ -52,6 +52,20 @@ func AppendName(dst []byte, v codecs.Value) []byte {
 	return codecs.AppendKeyText(dst, v)
 }
 
+// AppendValues appends the values of the key without their names and types, in the order of the names. It is the same
+// for {"id":"1"}, Struct{id=1} and 1, which the converters of keys and of headers may write for the same row.
+func (k Key) AppendValues(dst []byte) []byte {
+	if !k.HasMembers() {
+		return k.AppendName(dst)
+	}
+	sorted, _, _ := codecs.DecodeKey(codecs.AppendKey(nil, k.value)) // AppendKey returns a valid key
+	separator := ""
+	each(sorted, func(_ string, member codecs.Value) {
+		dst, separator = AppendName(append(dst, separator...), member), "\x00"
+	})
+	return dst
+}
+
 // Parse reads a key that is text. The result refers to the memory of text.
 func Parse(text string) Key {
 	k := Key{text: text, value: codecs.StringValue(text), form: plain}

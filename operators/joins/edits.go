@@ -208,12 +208,12 @@ func (j *Join) valuesOf(c *chunk, i uint32) (values []codecs.Value) {
 }
 
 // Warnings implements dataflow.Warner.
-func (j *Join) Warnings(bool) []string {
+func (j *Join) Warnings() (lasting, pending []string) {
 	all := slices.Clone(j.unknown)
 	if j.edits != nil && slices.ContainsFunc(j.shares, func(s *share) bool { return s.side == Right && s.late }) {
 		all = append(all, fmt.Sprintf(`topic %q: rows of the table came after newer ones and were dropped as late, so the `+
 			`rows that they replace are still joined; "max_out_of_orderness" in this source says how far behind a row may be`,
 			j.edits.Versions.Topic))
 	}
-	return all
+	return all, nil
 }

@@ -15,12 +15,15 @@ import (
 // record is the record that a Table is applying.
 type record struct {
 	*dataflow.Batch
-	row      int
-	kind     kind
-	place    place
-	position debezium.Position // zero unless other partitions may truncate the table
-	key      recordkey.Key
-	name     []byte // of key; empty until nameOf has been called
+	row       int
+	kind      kind
+	place     place
+	position  debezium.Position // zero unless other partitions may truncate the table
+	key       recordkey.Key
+	name      []byte          // of key; empty until nameOf has been called
+	envelope  *codecs.Columns // nil until Table.envelopeOf has been called
+	oldKey    recordkey.Key   // of the row before the record has changed its primary key
+	displaced bool            // the table has a newer row with the same key, which is another row of the database
 }
 
 // Process implements dataflow.Operator.
@@ -70,8 +73,9 @@ func (t *Table) read(b *dataflow.Batch, row int) *record {
 	r := &t.record
 	r.Batch, r.row, r.kind, r.key, r.name = b, row, t.reader.kind(b, row), t.reader.key(b, row), r.name[:0]
 	r.place, r.position = place{b.Times[row], b.Source - t.First, int64(b.Offsets[row])}, debezium.Position{}
-	if t.Op >= 0 && t.Partitions > 1 && (r.kind == insertion || r.kind == update || r.kind == truncation) {
-		r.position = t.reader.position(b.Values[row])
+	r.envelope, r.oldKey, r.displaced = nil, recordkey.Key{}, false
+	if t.Op >= 0 && t.Partitions > 1 && r.kind != noChange && r.kind != tombstone {
+		r.position = debezium.PositionOf(t.envelopeOf(r), 0)
 	}
 	for c := range t.Width - len(t.Computed) {
 		t.values[c] = b.Columns.Cols[c].Value(row)
@@ -79,6 +83,17 @@ func (t *Table) read(b *dataflow.Batch, row int) *record {
 	t.before = appendKey(t.before[:0], t.Before, t.values)
 	return r
 }
+
+// envelopeOf returns the members of a record's envelope that have its position.
+func (t *Table) envelopeOf(r *record) *codecs.Columns {
+	if r.envelope == nil {
+		r.envelope = t.reader.envelope(r.Values[r.row])
+	}
+	return r.envelope
+}
+
+// grave returns the version of a row that the record deletes.
+func (r *record) grave() version { return version{place: r.place, position: r.position} }
 
 // nameOf returns the name of the record's key, see recordkey.Key.AppendName; empty if it has none.
 func (r *record) nameOf() []byte {
@@ -92,7 +107,11 @@ func (r *record) nameOf() []byte {
 func (t *Table) upsert(r *record) (reason string) {
 	var unchanged []codecs.Path
 	patched := false
-	if t.reader.mayHaveUnchanged(r.Batch, r.row) {
+	switch {
+	case !t.reader.mayHaveUnchanged(r.Batch, r.row):
+	case t.reader.onlyColumns && len(t.before) == 0 && (t.Op < 0 || len(t.Before) > 0):
+		unchanged, patched = t.reader.unchangedColumns(t.values)
+	default:
 		unchanged, patched = t.reader.unchanged(r.Values[r.row], t.values)
 	}
 	if t.Withdrawable && !r.key.Exists() && bytes.HasSuffix(r.Values[r.row], []byte(withdrawalEnd)) {
@@ -100,8 +119,16 @@ func (t *Table) upsert(r *record) (reason string) {
 	}
 	reason = t.computeKey(r, patched)
 	var waiting *handover
+	if r.kind == insertion && r.key.Exists() {
+		r.oldKey = keyInHeader(r.Batch, r.row, debezium.OldKeyHeader)
+	}
 	if unchanged != nil {
 		waiting = t.inherit(r, unchanged)
+	}
+	if r.oldKey.Exists() {
+		t.arrive(r, waiting)
+	}
+	if unchanged != nil {
 		reason = t.computeKey(r, true)
 	}
 	if reason != "" {
@@ -113,12 +140,15 @@ func (t *Table) upsert(r *record) (reason string) {
 	t.cells = t.appendCells(t.cells[:0], t.values)
 	v := version{place: r.place, position: r.position, cells: t.cells}
 	v.alias = t.aliasFor(r)
+	if t.Op >= 0 && !t.ByRecord && len(v.alias) > 0 {
+		v.commit = debezium.CommitOf(t.envelopeOf(r), 0)
+	}
 	if t.isTruncated(&v) {
 		v.cells = nil
 	}
 	newest := t.store(r, v)
-	if waiting != nil || len(t.handovers.byName) > 0 {
-		t.settle(r, newest, unchanged, waiting)
+	if waiting != nil || r.displaced || len(t.handovers.byName) > 0 {
+		t.settle(r, newest || r.displaced, unchanged, waiting)
 	}
 	return ""
 }
@@ -189,7 +219,7 @@ func (t *Table) store(r *record, v version) (newest bool) {
 	}
 	if len(t.before) > 0 && !bytes.Equal(t.before, t.key) {
 		if old, known := t.lookup(t.before); !known || t.mayBe(r, &old) {
-			t.newest(t.before, version{place: r.place})
+			t.newest(t.before, r.grave())
 		}
 	}
 	if len(v.alias) == 0 {
@@ -202,13 +232,18 @@ func (t *Table) store(r *record, v version) (newest bool) {
 		// The deletion of one row does not hold back another one that takes over its key from a different partition.
 		another := len(old.cells) == 0 && len(old.alias) > 0 && !bytes.Equal(old.alias, v.alias) &&
 			old.place.partition != v.place.partition
-		if v.place.before(old.place) && !another {
+		if v.precedes(&old) && !another {
+			if t.Op >= 0 && len(v.cells) > 0 && old.place.partition != v.place.partition && !bytes.Equal(old.alias, v.alias) {
+				r.displaced = t.handovers.hasRoom()
+				t.takeAlias(r, &v)
+			}
 			return false
 		}
 	}
 	if bytes.Equal(old.alias, v.alias) {
 		v.shared = old.shared
 	} else {
+		t.displace(r, old)
 		t.takeAlias(r, &v)
 	}
 	t.put(number, known, t.key, v)
@@ -231,7 +266,7 @@ func (t *Table) delete(r *record) (reason string) {
 		if reason := t.computeKey(r, false); reason != "" {
 			return reason
 		}
-		t.bequeath(r, t.spelledAs(r.key))
+		t.depart(r, t.spelledAs(r.key))
 		t.store(r, version{place: r.place, alias: t.aliasFor(r)})
 		return ""
 	}
@@ -242,19 +277,21 @@ func (t *Table) delete(r *record) (reason string) {
 		return noKey
 	}
 	old, known := t.deletedBy(r)
-	if !known {
+	if t.depart(r, old); !known {
 		t.deleteUnknown(r)
 		return ""
 	}
-	t.bequeath(r, old)
 	t.key = append(t.key[:0], old.key...)
 	t.before = t.before[:0]
 	clear(t.values) // they may be those of another key
-	gone := version{place: r.place}
+	gone := r.grave()
 	if r.kind == deletion { // the tombstone that follows has to find this row
 		gone.alias = t.aliasFor(r)
 	} else if bytes.Equal(old.alias, r.nameOf()) {
 		gone.alias = old.alias
+	}
+	if r.kind == tombstone && len(old.cells) == 0 {
+		gone.position = old.position
 	}
 	t.store(r, gone)
 	return ""

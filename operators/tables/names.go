@@ -160,7 +160,8 @@ func (t *Table) spelledAs(key recordkey.Key) version {
 }
 
 // takeAlias takes the alias of a new version of the row t.key away from the row that has it. An update deletes that
-// row, because it has changed the key.
+// row, because it has changed the key. So does an insertion that the connector repeats, because the later changes of
+// the row will be repeated too.
 func (t *Table) takeAlias(r *record, v *version) {
 	for _, old := range t.withAlias(v.alias) {
 		number, _ := t.find(old.key)
@@ -171,8 +172,8 @@ func (t *Table) takeAlias(r *record, v *version) {
 			v.alias = nil
 			return
 		}
-		if r.kind == update && !old.shared {
-			t.put(number, true, old.key, version{place: r.place})
+		if (r.kind == update || v.commit.Before(old.commit)) && !old.shared {
+			t.put(number, true, old.key, r.grave())
 			continue
 		}
 		if t.exists(&old) && t.Flat && r.key.HasMembers() {
@@ -238,7 +239,7 @@ func (t *Table) deleteUnknown(r *record) {
 	}
 	for _, key := range keys {
 		if v, _ := t.lookup(key); len(v.cells) == 0 && len(v.alias) == 0 {
-			t.newest(key, version{place: r.place})
+			t.newest(key, r.grave())
 		}
 	}
 	name := r.nameOf()

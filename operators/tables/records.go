@@ -181,6 +181,17 @@ func (r *reader) mayHaveUnchanged(b *dataflow.Batch, row int) bool {
 	return suspect && debezium.MayHaveUnchanged(b.Values[row])
 }
 
+// unchangedColumns is like unchanged for a record without a row before the change. It needs onlyColumns, and is
+// quicker because it does not decode the record again.
+func (r *reader) unchangedColumns(values []codecs.Value) (columns []codecs.Path, changed bool) {
+	for c, path := range r.Paths {
+		if !debezium.IsOwn(path) && debezium.IsUnchanged(values[c]) {
+			values[c], columns = codecs.NullValue(), append(columns, path)
+		}
+	}
+	return columns, columns != nil
+}
+
 // unchanged removes Debezium's placeholders from the values of a record's row. It replaces those that it can by the
 // values of the row before the change, and the others by null. It returns the columns of the database that are null for
 // this reason. changed is false if the values had no placeholder.

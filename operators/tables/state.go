@@ -28,11 +28,12 @@ import (
 //
 //	02 or 03, text    the alias, see names.go; 03 if it is shared
 //	04, two numbers   the debezium.Position
+//	05, two numbers   the debezium.Commit, if the row has an alias
 //	01, text          the cells of the row before, none if there was none; only if the change has not been emitted
 //
 // A truncation has the key 't' and its partition. Its value is the first three fields of a row, the position, and a
 // byte that is 1 while rows remain to be deleted. A handover has the key 'h' and its name. Its value is the time, a
-// byte for lacks, the texts from, cells, next and key, and for each wanted column the number of its steps and their
+// byte of flags, the texts source, heir, cells and key, and for each wanted column the number of its steps and their
 // texts.
 
 // The bytes that begin the sections.
@@ -41,6 +42,7 @@ const (
 	aliasSection
 	sharedAliasSection
 	positionSection
+	commitSection
 )
 
 const rowEntry = 'r'
@@ -67,9 +69,22 @@ type version struct {
 	key      []byte // set by versionOf only
 	place    place
 	position debezium.Position
-	cells    []byte // none if the row is deleted
+	commit   debezium.Commit // only of a row with an alias
+	cells    []byte          // none if the row is deleted
 	alias    []byte
 	shared   bool
+}
+
+// precedes reports whether a version is older than another one of its key. Changes of different rows of the database
+// are ordered by their positions if they have some, because append times depend on the batches of the producer.
+func (v *version) precedes(other *version) bool {
+	if v.place.partition != other.place.partition && !bytes.Equal(v.alias, other.alias) {
+		// The two halves of a move have the same position, and the deletion comes first.
+		if order := v.position.Compare(other.position); order != 0 || v.position.Log > 0 && v.position == other.position {
+			return order < 0 || order == 0 && len(v.cells) == 0
+		}
+	}
+	return v.place.before(other.place)
 }
 
 // appendRow appends a row as it is in memory: the length of its key, the key, and its entry without the row before.
@@ -83,6 +98,9 @@ func appendRow(dst, key []byte, v *version) []byte {
 	}
 	if v.position != (debezium.Position{}) {
 		dst = appendPosition(append(dst, positionSection), v.position)
+	}
+	if v.commit != (debezium.Commit{}) {
+		dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, commitSection), v.commit.Micros), v.commit.Log)
 	}
 	return dst
 }
@@ -104,6 +122,10 @@ func readVersion(r *entry.Reader) version {
 	if len(r.Src) > 0 && r.Src[0] == positionSection {
 		r.Byte()
 		v.position = readPosition(r)
+	}
+	if len(r.Src) > 0 && r.Src[0] == commitSection {
+		r.Byte()
+		v.commit = debezium.Commit{Micros: r.Uvarint(), Log: r.Uvarint()}
 	}
 	return v
 }

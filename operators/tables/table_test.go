@@ -118,8 +118,8 @@ func TestStateOfRelease03(t *testing.T) {
 		r = newRun(t, Config{Records: Records{Op: -1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2})
 		r.restore03(row, text("__debezium_unavailable_value"))
 		r.put(`{"id":"1"}`, "")
-		if r.want(); !strings.Contains(fmt.Sprint(r.Warnings(true)), "release 0.3 has stored") {
-			t.Errorf("warnings %q", r.Warnings(true))
+		if r.want(); !strings.Contains(fmt.Sprint(slices.Concat(r.Warnings())), "release 0.3 has stored") {
+			t.Errorf("warnings %q", slices.Concat(r.Warnings()))
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestOutdatedValue(t *testing.T) {
 		r.next += c.removed
 		r.put("1", `{"id":1,"v":"__debezium_unavailable_value"}`, codecs.IntValue(1),
 			codecs.StringValue("__debezium_unavailable_value"))
-		if got := r.Warnings(true); strings.Contains(fmt.Sprint(got), "outdated") != c.warns {
+		if got := slices.Concat(r.Warnings()); strings.Contains(fmt.Sprint(got), "outdated") != c.warns {
 			t.Errorf("%+v: warnings %q", c, got)
 		}
 	}

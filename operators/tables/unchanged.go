@@ -2,98 +2,98 @@ package tables
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
-	"maps"
 	"slices"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
-	"leat/dataflow"
+	"leat/codecs/recordkey"
 	"leat/operators/internal/entry"
 )
 
 // A column for which Debezium sends a placeholder keeps the value of the previous row. That row may be in a different
-// partition, which is read earlier or later: a change of the primary key is the deletion of one key and the insertion
-// of another, and a key moves when the topic gets more partitions. A handover connects the two, whichever comes first.
+// partition, which is read earlier or later: a change of the primary key, called a move here, is the deletion of one
+// key and the insertion of another, and a key changes its partition when the topic gets more of them. Handovers connect
+// the two records, whichever comes first.
 
-// handover is the cells of a deleted row that wait for the insertion under its new key, or a row that waits for values.
-type handover struct {
-	t    dataflow.Time // append time of the record that made it
-	from []byte        // name of the record key that the row had before; empty if it has not changed
-	// cells are those of the deleted row. If wanted is set too, the waiting row itself has been deleted for yet another
-	// key, whose name is next.
-	cells, next []byte
-	key         []byte        // of the row that waits
-	wanted      []codecs.Path // columns that it waits for; nil if cells wait for a row
-	lacks       bool          // the columns are null. Otherwise they have values that may be outdated
+// moveOf returns the name of the move that a record is one half of.
+func (t *Table) moveOf(r *record, from, to recordkey.Key) string {
+	var log uint64 // tells moves between the same keys apart, and is the same when the connector repeats one
+	if t.Op >= 0 && r.kind != tombstone {
+		log = debezium.PositionOf(t.envelopeOf(r), 0).Log
+	}
+	return moveName(from, to, log)
 }
 
-// handovers has the handovers by the name of the record key that the values are for.
-type handovers struct {
-	byName  map[string]*handover
-	unsaved map[string]struct{}
-	expired dataflow.Time // those before it have been removed
+func moveName(from, to recordkey.Key, log uint64) string {
+	kind := byte(moveHandover)
+	if log > 0 {
+		kind = loggedMoveHandover
+	}
+	name := entry.AppendSized(entry.AppendSized([]byte{kind}, from.AppendValues(nil)), to.AppendValues(nil))
+	return string(binary.AppendUvarint(name, log))
 }
 
-const (
-	handoverEntry = 'h'
-	// handoverMs is how far apart the append times of the two records may be at least. Kafka's producers give up on a
-	// record after two minutes.
-	handoverMs = 10 * 60 * 1000
-)
-
-// setHandover replaces the handover of a name, or removes it if h is nil. A handover does not change once it is set.
-func (t *Table) setHandover(name string, h *handover) {
-	all := &t.handovers
-	if all.byName == nil {
-		all.byName, all.unsaved = map[string]*handover{}, map[string]struct{}{}
-	}
-	size := func(h *handover) int64 {
-		if h == nil {
-			return 0
-		}
-		return int64(256 + len(name) + len(h.from) + len(h.cells) + len(h.next) + len(h.key) + 64*len(h.wanted))
-	}
-	t.bytes += size(h) - size(all.byName[name])
-	t.changed += size(h)
-	if all.unsaved[name] = struct{}{}; h == nil {
-		delete(all.byName, name)
-	} else {
-		all.byName[name] = h
-	}
-}
-
-// inherit copies unchanged columns from the previous row to t.values. It returns a handover if a record that has not
-// been read yet may have newer values.
+// inherit copies unchanged columns from the previous row to t.values. It returns a handover if some of them are
+// unknown, or if a record that has not been read yet may have newer values.
 func (t *Table) inherit(r *record, columns []codecs.Path) (waiting *handover) {
-	waiting = &handover{t: r.place.t, wanted: columns}
-	old, sure := version{}, false
-	if oldKey := keyInHeader(r.Batch, r.row, debezium.OldKeyHeader); oldKey.Exists() {
-		waiting.from = oldKey.AppendName(nil)
-		h := t.handovers.byName[string(r.nameOf())]
-		if sure = h != nil && h.wanted == nil && bytes.Equal(h.from, waiting.from); sure {
-			old.cells = h.cells
-		} else {
-			old = t.spelledAs(oldKey)
-		}
+	old := t.previous(r)
+	if cells := t.displacedCells(r); cells != nil {
+		old = version{place: r.place, cells: cells}
 	}
-	if len(old.cells) == 0 && !sure && (waiting.from == nil || t.again[r.place.partition] != nil) {
-		old = t.previous(r)
-		sure = len(old.cells) > 0 && old.place.partition == r.place.partition
-		if len(old.cells) > 0 && t.mayBeOutdated(old.place) {
-			t.warnings.add(fmt.Sprintf(outdatedValue, t.Topic, columns[0]))
-		}
+	if len(old.cells) > 0 && t.mayBeOutdated(old.place) {
+		t.warnings.add(fmt.Sprintf(outdatedValue, t.Topic, columns[0]))
 	}
-	if waiting.lacks = len(old.cells) == 0; !waiting.lacks {
-		t.copyColumns(t.values, old.cells, columns)
-	}
-	if !sure && t.Partitions > 1 && len(r.nameOf()) > 0 {
-		return waiting
-	}
-	if waiting.lacks {
+	t.copyColumns(t.values, old.cells, columns)
+	lacks := len(old.cells) == 0
+	if len(r.nameOf()) == 0 && lacks {
 		t.warnings.addUnknown(t.Topic, columns)
 	}
-	return nil
+	if len(r.nameOf()) == 0 || !lacks && !r.oldKey.Exists() && old.place.partition == r.place.partition {
+		return nil
+	}
+	return &handover{t: r.place.t, wanted: columns, lacks: lacks}
+}
+
+// arrive applies the second half of a move to t.values. waiting is the result of inherit, nil if the record has all
+// values. The new key has a previous row only if the move is repeated; its values stay unless the move has some.
+func (t *Table) arrive(r *record, waiting *handover) {
+	name := t.moveOf(r, r.oldKey, r.key)
+	if other := moveName(r.oldKey, r.key, 0); t.handovers.byName[name] == nil && t.handovers.byName[other] != nil {
+		name = other // compaction has left only the tombstone of the deletion
+	}
+	move := t.handover(name, r.place.t)
+	if move.cells == nil && t.Partitions == 1 {
+		name = "" // the deletion cannot follow
+	}
+	if move.arrived, move.heir = true, ""; waiting != nil {
+		move.heir, waiting.source = rowName(r.nameOf()), name
+		switch {
+		case move.cells != nil && move.lacks:
+			t.copyColumns(t.values, move.cells, without(waiting.wanted, move.wanted))
+			waiting.wanted = within(waiting.wanted, move.wanted)
+		case move.cells != nil:
+			t.copyColumns(t.values, move.cells, waiting.wanted)
+			waiting.wanted, waiting.lacks = within(waiting.wanted, move.wanted), false
+		case waiting.lacks: // until the deletion comes, the row of the old key is the best guess
+			old := t.spelledAs(r.oldKey)
+			t.copyColumns(t.values, old.cells, waiting.wanted)
+			waiting.lacks = len(old.cells) == 0
+		}
+	}
+	if name != "" {
+		t.setMove(name, move)
+	}
+}
+
+// within returns those of some columns that are among others, and without returns the rest.
+func within(columns, others []codecs.Path) []codecs.Path {
+	return without(columns, without(columns, others))
+}
+
+func without(columns, others []codecs.Path) []codecs.Path {
+	return slices.DeleteFunc(slices.Clone(columns), func(c codecs.Path) bool { return slices.ContainsFunc(others, c.Equal) })
 }
 
 // previous returns the row that a record replaces; a version without cells if there is none. t.key may be empty, or
@@ -118,7 +118,7 @@ func (t *Table) previous(r *record) version {
 
 // copyColumns copies some columns of the database from the cells of a row to the values of another.
 func (t *Table) copyColumns(to []codecs.Value, cells []byte, columns []codecs.Path) {
-	from := valuesOf(cells)
+	from := valuesOf(cells) // nil makes the columns null
 	for _, column := range columns {
 		debezium.CopyColumn(t.Paths, to, from, column)
 	}
@@ -131,44 +131,67 @@ func valuesOf(cells []byte) (values []codecs.Value) {
 	return values
 }
 
-// settle updates the handover of a record's key after its row has been applied. unchanged are the columns that the
+// settle updates the handover of a record's row after the record has been applied. unchanged are the columns that the
 // record did not have, and waiting is the result of inherit.
 func (t *Table) settle(r *record, newest bool, unchanged []codecs.Path, waiting *handover) {
-	name := string(r.nameOf())
-	h := t.handovers.byName[name]
-	isUnchanged := func(column codecs.Path) bool { return slices.ContainsFunc(unchanged, column.Equal) }
-	switch {
-	case !newest && h != nil && h.wanted != nil && len(h.from) == 0: // an older record of the row that waits
-		next := *h
-		next.lacks = h.lacks && slices.ContainsFunc(h.wanted, isUnchanged)
-		t.patch(h.key, t.cells, slices.DeleteFunc(slices.Clone(h.wanted), isUnchanged))
-		t.setHandover(name, &next)
-	case !newest:
-	case waiting != nil:
-		waiting.key = bytes.Clone(t.key)
-		t.setHandover(name, waiting)
-	case h != nil && h.next == nil:
-		next := *h
-		next.key = bytes.Clone(t.key)
-		next.wanted = slices.DeleteFunc(slices.Clone(h.wanted), func(c codecs.Path) bool { return !isUnchanged(c) })
-		if len(next.wanted) > 0 {
-			t.setHandover(name, &next)
-		} else {
-			t.setHandover(name, nil)
+	name := rowName(r.nameOf())
+	h := t.handover(name, r.place.t)
+	if !newest {
+		if len(h.wanted) > 0 && h.source == "" { // an older record of the row that waits
+			t.patch(name, &h, t.cells, without(h.wanted, unchanged))
+			h.lacks = h.lacks && len(within(h.wanted, unchanged)) > 0
+			t.setHandover(name, &h)
 		}
+		return
+	}
+	if h.wanted = within(h.wanted, unchanged); waiting != nil {
+		h = *waiting
+	}
+	if h.key, h.cells = bytes.Clone(t.key), nil; r.displaced {
+		h.cells = bytes.Clone(t.cells)
+	}
+	t.setRow(name, h)
+}
+
+// displace keeps the cells of a row whose key another row of the database takes. If the key is a unique column, the
+// change that has freed it is still to come, and may need them.
+func (t *Table) displace(r *record, old version) {
+	if t.Op >= 0 && len(old.cells) > 0 && len(old.alias) > 0 && t.handovers.hasRoom() {
+		name := rowName(old.alias)
+		h := t.handover(name, r.place.t)
+		h.t, h.cells = r.place.t, bytes.Clone(old.cells)
+		t.setRow(name, h)
 	}
 }
 
-// patch gives the row of a key the values that some columns have in other cells.
-func (t *Table) patch(key, cells []byte, columns []codecs.Path) {
-	number, known := t.find(key)
-	if !known || len(cells) == 0 {
-		return
+// displacedCells returns the cells of a record's row if another row has taken its key, and otherwise nil.
+func (t *Table) displacedCells(r *record) []byte {
+	if len(t.handovers.byName) > 0 {
+		if h := t.handovers.byName[rowName(r.nameOf())]; h != nil {
+			return h.cells
+		}
 	}
-	if v := versionOf(t.rows.Get(number)); len(v.cells) > 0 {
+	return nil
+}
+
+// patch copies some columns from other cells to the row or move that a handover stands for.
+func (t *Table) patch(name string, h *handover, cells []byte, columns []codecs.Path) {
+	if h.cells != nil {
+		h.cells = t.merged(h.cells, cells, columns)
+	} else if v, exists := t.rowOf(name, h); exists {
+		number, _ := t.find(h.key)
 		v.cells = t.merged(v.cells, cells, columns)
-		t.put(number, true, key, v)
+		t.put(number, true, h.key, v)
 	}
+}
+
+// rowOf returns the row in the table that a handover stands for.
+func (t *Table) rowOf(name string, h *handover) (v version, exists bool) {
+	if name[0] != rowHandover {
+		return v, false
+	}
+	v, _ = t.lookup(h.key)
+	return v, t.exists(&v) && (len(v.alias) == 0 || string(v.alias) == name[1:])
 }
 
 // merged returns the cells of a row with some columns of another.
@@ -178,101 +201,57 @@ func (t *Table) merged(cells, other []byte, columns []codecs.Path) []byte {
 	return t.appendCells(nil, values)
 }
 
-// bequeath passes on the values of a row that a record is about to delete, if the record says that it gets a new key.
-func (t *Table) bequeath(r *record, old version) {
+// depart is called before a record deletes the row old, which may be unknown. If the record is the first half of a
+// move, it passes on the values of the row.
+func (t *Table) depart(r *record, old version) {
+	if r.place.before(old.place) {
+		return
+	}
+	var own handover
+	if len(t.handovers.byName) > 0 {
+		own = t.handover(rowName(r.nameOf()), r.place.t)
+		t.setHandover(rowName(r.nameOf()), nil)
+	}
+	if own.cells != nil {
+		old.cells = own.cells
+	}
+	if len(old.cells) == 0 {
+		return
+	}
 	newKey := keyInHeader(r.Batch, r.row, debezium.NewKeyHeader)
-	if !newKey.Exists() || len(old.cells) == 0 || r.place.before(old.place) {
+	if !newKey.Exists() {
 		return
 	}
-	from, to, cells := bytes.Clone(r.nameOf()), newKey.AppendName(nil), bytes.Clone(old.cells)
-	if own := t.handovers.byName[string(from)]; own != nil && own.wanted != nil && len(own.from) > 0 {
-		next := *own
-		next.cells, next.next = cells, to
-		t.setHandover(string(from), &next)
-		return
+	name := t.moveOf(r, r.key, newKey)
+	move := t.handover(name, r.place.t)
+	// When the connector repeats a move, the old key may belong to another row by now. So the first values stay.
+	if move.cells == nil || name[0] != loggedMoveHandover {
+		move.arrived = move.arrived && move.cells == nil
+		move.cells, move.wanted, move.source, move.lacks = bytes.Clone(old.cells), own.wanted, own.source, own.lacks
 	}
-	for {
-		h := t.handovers.byName[string(to)]
-		if h == nil || h.wanted == nil || !bytes.Equal(h.from, from) {
-			t.setHandover(string(to), &handover{t: r.place.t, from: from, cells: cells})
+	if source := t.handovers.byName[own.source]; source != nil && own.source == move.source && own.source != name {
+		next := *source
+		next.heir = name
+		t.setHandover(own.source, &next)
+	}
+	t.passOn(name, move)
+}
+
+// passOn stores a move that has got values, and copies them along the moves and to the row that wait for them.
+func (t *Table) passOn(name string, h handover) {
+	for name[0] != rowHandover {
+		t.setMove(name, h)
+		heir := t.handover(h.heir, h.t)
+		known := without(heir.wanted, h.wanted)
+		if heir.source != name || len(known) == 0 && (h.lacks || !heir.lacks) {
 			return
 		}
-		if t.setHandover(string(to), nil); h.next == nil {
-			t.patch(h.key, cells, h.wanted)
-			return
+		if !h.lacks { // values that may be outdated are better than none
+			known = heir.wanted
 		}
-		from, to, cells = to, h.next, t.merged(h.cells, cells, h.wanted)
+		t.patch(h.heir, &heir, h.cells, known)
+		heir.wanted, heir.lacks = within(heir.wanted, h.wanted), heir.lacks && h.lacks
+		name, h = h.heir, heir
 	}
-}
-
-// expireHandovers removes the handovers whose other record can no longer come.
-func (t *Table) expireHandovers() {
-	if len(t.handovers.byName) == 0 || t.reached < 2*handoverMs {
-		return
-	}
-	before := t.reached - t.reached%handoverMs - handoverMs // moves in steps, so that few calls look at all of them
-	if before == t.handovers.expired {
-		return
-	}
-	t.handovers.expired = before
-	for name, h := range t.handovers.byName {
-		if h.t < before {
-			if t.setHandover(name, nil); h.lacks {
-				t.warnings.addUnknown(t.Topic, h.wanted)
-			}
-		}
-	}
-}
-
-func (all *handovers) snapshot(w *dataflow.StateWriter) {
-	names := maps.Keys(all.unsaved)
-	if w.Full {
-		names = maps.Keys(all.byName)
-	}
-	for _, name := range slices.Sorted(names) {
-		key := append([]byte{handoverEntry}, name...)
-		if h := all.byName[name]; h != nil {
-			w.Put(0, key, h.appendTo(nil))
-		} else {
-			w.Delete(0, key)
-		}
-	}
-	clear(all.unsaved)
-}
-
-func (h *handover) appendTo(dst []byte) []byte {
-	dst = entry.AppendTime(dst, h.t)
-	if dst = append(dst, 0); h.lacks {
-		dst[len(dst)-1] = 1
-	}
-	for _, text := range [][]byte{h.from, h.cells, h.next, h.key} {
-		dst = entry.AppendSized(dst, text)
-	}
-	return entry.AppendPaths(dst, h.wanted)
-}
-
-func (t *Table) restoreHandover(e dataflow.StateEntry) error {
-	name := string(e.Key[1:])
-	defer func() { delete(t.handovers.unsaved, name); t.changed = 0 }()
-	if e.Deleted {
-		t.setHandover(name, nil)
-		return nil
-	}
-	r := entry.Reader{Src: bytes.Clone(e.Value)}
-	h := &handover{}
-	if at := r.Take(8); at != nil {
-		h.t = entry.ReadTime(at)
-	}
-	h.lacks = r.Byte() == 1
-	for _, text := range []*[]byte{&h.from, &h.cells, &h.next, &h.key} {
-		if read := r.Sized(); len(read) > 0 {
-			*text = read
-		}
-	}
-	h.wanted = r.Paths()
-	if r.Bad || !t.isRow(h.cells) {
-		return entry.ErrDamaged
-	}
-	t.setHandover(name, h)
-	return nil
+	t.setRow(name, h)
 }

@@ -252,9 +252,9 @@ func (v *Versions) timeOf(s *versions, b *dataflow.Batch, row int, kind kind) da
 }
 
 // Warnings implements dataflow.Warner.
-func (v *Versions) Warnings(bool) (all []string) {
+func (v *Versions) Warnings() (lasting, pending []string) {
 	for _, s := range v.sources {
-		all = append(all, s.warnings...)
+		lasting = append(lasting, s.warnings...)
 	}
-	return all
+	return lasting, nil
 }

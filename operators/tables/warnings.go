@@ -55,14 +55,14 @@ func (w *warnings) addUnknown(topic string, columns []codecs.Path) {
 }
 
 // Warnings implements dataflow.Warner.
-func (t *Table) Warnings(caughtUp bool) []string {
-	all := slices.Clone(t.warnings)
-	if caughtUp {
-		for _, h := range t.handovers.byName {
-			if h.lacks {
-				all.addUnknown(t.Topic, h.wanted)
-			}
+func (t *Table) Warnings() (lasting, pending []string) {
+	var columns []codecs.Path
+	for name, h := range t.handovers.byName {
+		if h.lacks && len(without(h.wanted, columns)) > 0 {
+			columns = append(columns, without(t.unknownColumns(name, h), columns)...)
 		}
 	}
-	return all
+	var unknown warnings
+	unknown.addUnknown(t.Topic, columns)
+	return t.warnings, unknown
 }

@@ -126,7 +126,9 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	next.Epoch++
 	next.Rows = j.epoch.rows
 	next.StateBytes = j.stateBytes()
-	next.Warnings = withFullState(j.warnings(), next.StateBytes, j.options.stateLimit(j.plan))
+	lasting, pending := j.graph.Warnings()
+	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
+	next.Warnings = withFullState(next.Warnings, next.StateBytes, j.options.stateLimit(j.plan))
 	next.Advanced = nil
 	if t := int64(j.advanced); j.advanced != dataflow.MinTime {
 		next.Advanced = &t
@@ -186,15 +188,28 @@ func withWarning(all spec.Warnings, text string) spec.Warnings {
 	return slices.Insert(slices.Clone(all), at, text)
 }
 
-// warnings returns the warnings of the last checkpoint, of the plan, and of the decoders since then, sorted by text.
-func (j *Job) warnings() spec.Warnings {
-	all := j.store.saved.Warnings
-	add := func(text string) { all = withWarning(all, text) }
-	for _, text := range j.plan.Notices {
-		add(text)
+// withPending adds the pending warnings of the operators to the lasting ones, and also returns those that it has added.
+// While a partition has a backlog, it adds no new ones, because the records that they wait for may be in it.
+func (j *Job) withPending(lasting spec.Warnings, pending []string) (all, added spec.Warnings) {
+	all = lasting
+	behind := slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.backlog() > 0 })
+	for _, text := range pending {
+		text = output.Truncate(text, maxWarningBytes)
+		if !slices.Contains(lasting, text) && (!behind || slices.Contains(j.store.saved.Pending, text)) {
+			all, added = withWarning(all, text), withWarning(added, text)
+		}
 	}
-	caughtUp := !slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.backlog() > 0 })
-	for _, text := range j.graph.Warnings(caughtUp) {
+	return all, added
+}
+
+// warnings returns the lasting warnings of the last checkpoint, of the plan, of the operators, and of the decoders since
+// then, sorted by text.
+func (j *Job) warnings(ofOperators []string) spec.Warnings {
+	all := slices.DeleteFunc(slices.Clone(j.store.saved.Warnings), func(text string) bool {
+		return slices.Contains(j.store.saved.Pending, text)
+	})
+	add := func(text string) { all = withWarning(all, text) }
+	for _, text := range slices.Concat(j.plan.Notices, ofOperators) {
 		add(text)
 	}
 	for i, d := range j.decoders {
