@@ -42,8 +42,8 @@ func (c *Converter) document(text []byte) []byte {
 	return r.result(r.extended(jsontext.Start(text), 0))
 }
 
-// quoteNonFinite puts quotes around the doubles NaN, Infinity and -Infinity, which MongoDB's driver writes as words that
-// JSON does not have. It returns text itself if there are none.
+// quoteNonFinite puts quotes around the doubles NaN, Infinity and -Infinity, which MongoDB's driver writes as words
+// that JSON does not have. It returns text itself if there are none.
 func quoteNonFinite(text []byte) []byte {
 	if !bytes.Contains(text, []byte("NaN")) && !bytes.Contains(text, []byte("Infinity")) {
 		return text

@@ -70,7 +70,8 @@ func isUnchanged(value []byte) bool {
 
 // IsUnchanged reports whether a decoded column is the placeholder.
 func IsUnchanged(v codecs.Value) bool {
-	return MayBeUnchanged(v) && (v.Kind == codecs.String && v.Str == unchangedText || isUnchanged(codecs.AppendJSON(nil, v)))
+	return MayBeUnchanged(v) &&
+		(v.Kind == codecs.String && v.Str == unchangedText || isUnchanged(codecs.AppendJSON(nil, v)))
 }
 
 // HasUnchanged reports whether a value is the placeholder, or a row that has it.

@@ -93,7 +93,8 @@ func within(columns, others []codecs.Path) []codecs.Path {
 }
 
 func without(columns, others []codecs.Path) []codecs.Path {
-	return slices.DeleteFunc(slices.Clone(columns), func(c codecs.Path) bool { return slices.ContainsFunc(others, c.Equal) })
+	isOther := func(c codecs.Path) bool { return slices.ContainsFunc(others, c.Equal) }
+	return slices.DeleteFunc(slices.Clone(columns), isOther)
 }
 
 // previous returns the row that a record replaces; a version without cells if there is none. t.key may be empty, or

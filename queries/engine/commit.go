@@ -202,8 +202,8 @@ func (j *Job) withPending(lasting spec.Warnings, pending []string) (all, added s
 	return all, added
 }
 
-// warnings returns the lasting warnings of the last checkpoint, of the plan, of the operators, and of the decoders since
-// then, sorted by text.
+// warnings returns the lasting warnings of the last checkpoint, of the plan, of the operators, and of the decoders
+// since then, sorted by text.
 func (j *Job) warnings(ofOperators []string) spec.Warnings {
 	all := slices.DeleteFunc(slices.Clone(j.store.saved.Warnings), func(text string) bool {
 		return slices.Contains(j.store.saved.Pending, text)

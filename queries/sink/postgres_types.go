@@ -168,7 +168,8 @@ func numberFits(column, number string) bool {
 
 // widerType returns a type for the values of two types. The first one may be "".
 func widerType(a, b string) string {
-	for _, order := range [][]string{{sqlDate, sqlTimestamp, sqlTimestamptz}, {sqlTime, sqlTimetz}, {sqlTime, sqlInterval}} {
+	orders := [][]string{{sqlDate, sqlTimestamp, sqlTimestamptz}, {sqlTime, sqlTimetz}, {sqlTime, sqlInterval}}
+	for _, order := range orders {
 		if i, j := slices.Index(order, a), slices.Index(order, b); i >= 0 && j >= 0 {
 			return order[max(i, j)]
 		}
