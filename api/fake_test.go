@@ -469,7 +469,7 @@ func (f *fakeQueries) status(name string, q *fakeQuery) queries.Status {
 	return out
 }
 
-func (f *fakeQueries) Get(name string) (queries.Status, error) {
+func (f *fakeQueries) Get(_ context.Context, name string) (queries.Status, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.statuses++
@@ -490,7 +490,7 @@ func (f *fakeQueries) Touched(name string) (queries.Touched, error) {
 	return f.status(name, q).Touched, nil
 }
 
-func (f *fakeQueries) List() (out []queries.Status) {
+func (f *fakeQueries) List(context.Context) (out []queries.Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for name, q := range f.queries {
@@ -524,7 +524,7 @@ func (f *fakeQueries) Restart(_ context.Context, name string) error {
 }
 
 func (f *fakeQueries) alter(name string, alter func(*fakeQuery)) error {
-	if _, err := f.Get(name); err != nil {
+	if _, err := f.Get(context.Background(), name); err != nil {
 		return err
 	}
 	f.change(name, alter)
@@ -532,7 +532,7 @@ func (f *fakeQueries) alter(name string, alter func(*fakeQuery)) error {
 }
 
 func (f *fakeQueries) History(name string) ([]queries.Sample, error) {
-	q, err := f.Get(name)
+	q, err := f.Get(context.Background(), name)
 	return []queries.Sample{{TimeMs: 1_700_000_000_000, In: q.Rows.In, Out: q.Rows.Out}}, err
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"slices"
 	"strconv"
 
@@ -43,7 +44,7 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 	gauge := func(name string, value float64, labels ...string) {
 		show(name, prometheus.GaugeValue, value, labels...)
 	}
-	list := c.queries.List()
+	list := c.queries.List(context.Background()) // Prometheus passes no context
 	gauge("leat_queries", float64(len(list)))
 	for i := range list {
 		q := &list[i]

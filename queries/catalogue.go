@@ -83,7 +83,7 @@ func (c *ManagerConfig) openSinks(ctx context.Context, p *plan.Plan) {
 	}
 }
 
-// writtenText returns queryVersion.Text for a spec that was sent as body.
+// writtenText returns catalogue.Version.Text for a spec that was sent as body.
 func writtenText(body []byte) string {
 	if text := bytes.TrimSpace(body); !bytes.ContainsRune(text, '\n') && bytes.Equal(text, usertext.PlainJSON(text)) {
 		return ""
@@ -94,5 +94,9 @@ func writtenText(body []byte) string {
 // Delete removes a query from the catalogue. Its job is stopped and its logs are deleted
 // afterwards, even if this process ends before.
 func (m *Manager) Delete(ctx context.Context, name string) error {
-	return m.catalogue.Delete(ctx, name)
+	return m.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		t.Deletes = []string{catalogue.EntryPrefix + name}
+		m.catalogue.PutCleanup(t, q.WithDiscarded()...)
+		return false, nil
+	})
 }

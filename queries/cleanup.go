@@ -71,8 +71,8 @@ func (m *Manager) deleteLogs(ctx context.Context, topics []string) error {
 	return nil
 }
 
-// cleanUpOne deletes what remains of a query, if this node ran it: only then is it certain that
-// its job has stopped and creates nothing again. It may be repeated at any point.
+// cleanUpOne deletes what remains of a query, if this node leads its shard. Only the leader can be sure that the job
+// has stopped and will not create the logs again. It is safe to repeat after an error.
 func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	left, err := bus.DecodeDoc[catalogue.Cleanup](doc)
 	if err != nil {

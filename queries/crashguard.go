@@ -164,8 +164,8 @@ func (g *crashGuard) blame(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) 
 	return len(t.Puts) == 0, nil
 }
 
-// watch lets a run start, lists it until it has caught up, and from then on removes crashes that are counted for it. It
-// returns when the run is stopped. The caller calls unlist once all goroutines of the run have ended.
+// watch lets a run start, and keeps it in the list until it has caught up. From then on it clears the query's count of
+// crashes. It returns when the run is stopped. unlist has to be called after the run has ended.
 func (g *crashGuard) watch(r *queryRun) {
 	if g.Crashes == nil {
 		close(r.admitted)
@@ -226,7 +226,8 @@ func (g *crashGuard) admit(r *queryRun) bool {
 	return false
 }
 
-// list adds a run to the list, unless that has others of which one started less than patience ago.
+// list adds a run to the list. It returns false instead if other runs are listed and the last one started less than
+// patience ago.
 func (g *crashGuard) list(id string, patience time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -249,7 +250,7 @@ func (g *crashGuard) unlist(r *queryRun) {
 	}
 }
 
-// acquit removes the count of a run that has caught up.
+// acquit clears the count of crashes of a run that has caught up.
 func (g *crashGuard) acquit(r *queryRun) error {
 	change := func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if q.Paused || q.Crashes == nil || q.Crashes.ID != r.query.ID {

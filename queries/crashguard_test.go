@@ -145,7 +145,7 @@ func TestCrashLoopPausesTheQuery(t *testing.T) {
 				if crashes < pauseAfter || crashes > c.crashes {
 					t.Errorf("%d crashes", crashes)
 				}
-				for i, s := range m.List() {
+				for i, s := range m.List(t.Context()) {
 					if strings.HasPrefix(c.namespaces[i], "fatal") {
 						if s.State != statePaused || !strings.Contains(s.Error, "ran out of memory") {
 							t.Errorf("%s is %s: %q", c.namespaces[i], s.State, s.Error)

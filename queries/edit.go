@@ -111,7 +111,7 @@ func incompatible(old, next *plan.Plan, changed []string) (pointers []string) {
 		switch name {
 		case "results", "max_state_bytes":
 			fits = true
-		case "emit": // changes at other intervals
+		case "emit": // only the interval between changes may differ
 			fits = old.Changes == next.Changes
 		case "having":
 			fits = !old.Changes // with changes, the state also has the rows that may have to be withdrawn

@@ -250,7 +250,7 @@ func TestEditText(t *testing.T) {
 			if s.Text != text || s.Checkpoint.Generation != generation || s.State != stateRunning {
 				t.Errorf("text %q, generation %d, %s; want %q, %d", s.Text, s.Checkpoint.Generation, s.State, text, generation)
 			}
-			if listed := m.List(); len(listed) != 1 || listed[0].Text != "" || !json.Valid(listed[0].Spec) {
+			if listed := m.List(t.Context()); len(listed) != 1 || listed[0].Text != "" || !json.Valid(listed[0].Spec) {
 				t.Errorf("listed as %+v", listed)
 			}
 		}

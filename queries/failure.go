@@ -21,7 +21,7 @@ type failureRecord struct {
 	// Deleted means that source records were deleted before the query read them. When it is resumed, it continues
 	// without them.
 	Deleted bool   `json:"deleted,omitempty"`
-	Resumes uint64 `json:"resumes,omitempty"` // of the entry
+	Resumes uint64 `json:"resumes,omitempty"` // catalogue.Entry.Resumes when it failed
 }
 
 const maxFailureBytes = 4096

@@ -29,7 +29,7 @@ type Sample struct {
 	Lag          int64 `json:"lag"` // records left to read
 }
 
-// history keeps samples of all queries in memory. Every node has its own, since it started.
+// history keeps samples of all queries in memory. Each node has its own, which begins when the node starts.
 type history struct {
 	catalogue *catalogue.Catalogue
 	status    func(q *catalogue.Query, ages bool) (Status, error)
@@ -40,7 +40,7 @@ type history struct {
 }
 
 // History returns the samples of a query, oldest first; the last one has the current counters. A query that was created
-// in the last hour begins with zeros, so that the rows that it read at once are seen too.
+// in the last hour begins with zeros, so that a chart also shows the rows that it read before the first sample.
 func (m *Manager) History(name string) ([]Sample, error) {
 	q, err := m.catalogue.Find(name)
 	if err != nil {

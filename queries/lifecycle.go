@@ -53,14 +53,14 @@ func (m *Manager) Resume(ctx context.Context, name string) error {
 	return err
 }
 
-// setPaused returns the query as it was before.
+// setPaused pauses or resumes a query, and returns the query as it was before.
 func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool) (before *catalogue.Query, err error) {
 	err = m.catalogue.Alter(ctx, verb, name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if before = q; q.Paused == paused {
 			return true, nil
 		}
 		e := q.Entry
-		t.Frees = paused // a query that fills the disk can be stopped
+		t.Frees = paused // a query can be paused even if the disk is full
 		if e.Paused = paused; !paused {
 			e.Resumes, e.Crashes = e.Resumes+1, e.Crashes.Resumed()
 		}

@@ -1,6 +1,5 @@
-// Package queries manages queries: it creates, changes, pauses, inspects and deletes them. The
-// Manager stores them in a catalogue, runs those that belong to this node, and reads their
-// results.
+// Package queries manages the life cycle of queries. Its Manager implements the calls that create, change, inspect and
+// delete a query, and runs the queries whose shard this node leads.
 package queries
 
 import (
@@ -32,17 +31,18 @@ type ManagerConfig struct {
 	Formats plan.Formats
 	// Leaders decides which queries run on this node; nil if all do.
 	Leaders supervisor.Leaders
-	// Peers compute portions of the queries of this node. Their Compute has to call that of another Manager. nil = none.
+	// Peers compute portions of the queries of this node. Their Compute has to call Manager.Compute on the other
+	// node. Peers may be nil.
 	Peers  engine.Peers
 	Clock  engine.Clock
-	Logger *slog.Logger // nil = silent
+	Logger *slog.Logger // nil discards the log
 	// Owner must be unique among all managers ever created, also across restarts.
 	Owner string
 	// Storage enforces the retention of the logs of queries; nil keeps everything.
 	Storage retention.Storage
 	// Results is the retention of a query's logs if its spec has none.
 	Results bus.Retention
-	// Crashes tells whether the node crashed, so that a query that causes crashes is paused; nil = none ever is.
+	// Crashes tells whether the node crashed, so that a query that causes crashes is paused. It may be nil.
 	Crashes CrashLog
 	// Options apply to all jobs. They may be zero.
 	Options engine.Options
@@ -62,16 +62,16 @@ func (c *ManagerConfig) names(pins, schemasOf []string) plan.Names {
 
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 type Manager struct {
-	*view.Views
+	*view.Views // provides View and ViewInOrder
 
 	config    ManagerConfig
-	budget    *engine.Budget // nil = none
+	budget    *engine.Budget // nil if there is no common limit
 	catalogue *catalogue.Catalogue
 	runner    *runner
 	history   *history
-	logs      *semaphore.Weighted // excludes trimming while a deleted query is cleaned up, as trimming may create a topic
+	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
 	progress  progressReader
-	tasks     *semaphore.Weighted // of other nodes that are being computed
+	tasks     *semaphore.Weighted // limits the tasks that this node computes for others
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -108,9 +108,9 @@ func (m *Manager) Run(ctx context.Context) error {
 			Default: c.Results, Logs: m.logs,
 		}).Run)
 	}
-	background.Go((&rebuilder{m.config, m.catalogue, m.status}).run)
+	background.Go(m.runRebuilds)
 	background.Go(m.history.run)
-	background.Go((&strays{m.config, m.catalogue}).run)
+	background.Go(m.runStrays)
 	background.Go(m.runner.guard.countCrash)
 	m.runner.runs.Run(ctx, m.catalogue.Changed, "queries: the catalogue could not be followed", m.reconcile)
 	return nil

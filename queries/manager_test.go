@@ -60,7 +60,7 @@ func (m *managed) create(spec string) {
 func (m *managed) status(name string) Status {
 	m.t.Helper()
 	synctest.Wait()
-	s, err := m.Get(name)
+	s, err := m.Get(m.t.Context(), name)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func TestListWithDamage(t *testing.T) {
 		if _, err := b.Transact(t.Context(), bus.Txn{Shard: q.Shard, Puts: []bus.Doc{damaged}}); err != nil {
 			t.Fatal(err)
 		}
-		list := m.List()
+		list := m.List(t.Context())
 		if len(list) != 2 || list[0].State != stateFailed || list[0].Error == "" || list[1].Name != "r" || list[1].Rows.In != 1 {
 			t.Errorf("the queries are %+v", list)
 		}
@@ -161,7 +161,7 @@ func TestManagerCreateAndDelete(t *testing.T) {
 		}
 		synctest.Wait()
 		checkClean(t, b)
-		if _, err := m.Get("q"); fault.KindOf(err) != fault.NotFound {
+		if _, err := m.Get(m.t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
 			t.Errorf("Get of a deleted query: %v", err)
 		}
 		if err := m.Delete(t.Context(), "q"); fault.KindOf(err) != fault.NotFound {
@@ -218,7 +218,7 @@ func TestManagerCrashInDelete(t *testing.T) {
 			if err := m.Delete(t.Context(), "q"); err != nil && !fault.Retryable(err) {
 				t.Fatal(err)
 			}
-			if _, err := m.Get("q"); err == nil {
+			if _, err := m.Get(m.t.Context(), "q"); err == nil {
 				if err := m.Delete(t.Context(), "q"); err != nil {
 					t.Fatal(err)
 				}

@@ -67,9 +67,9 @@ func documentsOf(id string) []string {
 
 // Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue
 // changes meanwhile. Then it changes the catalogue and the topic table in one transaction. If a query is deleted
-// meanwhile, strays finds what the move has created or copied since.
+// meanwhile, runStrays finds what the move has created or copied since.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
-	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // grows, because what was fenced has to move
+	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // never shrinks: a fenced log has to move
 	err := m.manager.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
 		gone := idsOf(moving.Topics)

@@ -111,7 +111,7 @@ func (c *stateCopy) CreateInternal(_ context.Context, name string, _ uint64) (bu
 	return topic, nil
 }
 
-// Barrier implements engine.Topics. The checkpoint that was copied is the latest that counts.
+// Barrier implements engine.Topics. There is nothing to wait for, as the job starts from the copied checkpoint.
 func (c *stateCopy) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
 
 // Doc implements engine.Documents. The only document is the checkpoint.

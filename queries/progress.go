@@ -46,7 +46,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 }
 
 // isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,
-// while it has committed nothing for a long time. This shows without a report from the node that should run it.
+// while it has committed nothing for a long time. It needs no report from the node that should run the query.
 func (r *progressReader) isStalled(s *Status, saved *engine.Checkpoint) bool {
 	limit := monitor.StallReportedAfter.Milliseconds()
 	return r.clock.Now().UnixMilli()-max(saved.MeasuredMs, s.CreatedMs) > limit && (saved.Generation == 0 ||

@@ -24,16 +24,16 @@ const (
 type queryRun struct {
 	*supervisor.Group
 	query    *catalogue.Query
-	current  atomic.Bool   // false while the version is being built; then its sinks have been started
+	current  atomic.Bool   // set when the version becomes the current one and its sinks are started
 	found    atomic.Uint64 // generation of the query before a job of this run claims it
 	admitted chan struct{} // closed when its job and its sinks may start
 	blamed   chan struct{} // signals that the catalogue counts crashes for it
-	ended    chan struct{} // closed once state is not running any more
+	ended    chan struct{} // closed when the query has completed or failed
 	monitor  *monitor.Monitor
 
 	mu      sync.Mutex
 	state   string
-	err     error // why it has failed
+	err     error // the error with which it has failed
 	waiters map[log.Offset]chan struct{}
 }
 
@@ -55,6 +55,7 @@ func (r *queryRun) awaitAdmission() bool {
 	}
 }
 
+// end records that the query has completed or failed. The first failure is final.
 func (r *queryRun) end(state string, err error) {
 	r.monitor.JobEnded()
 	r.mu.Lock()

@@ -22,7 +22,7 @@ import (
 //	replace   makes it the current one once it has caught up; the job of the old one is stopped
 //	Retire    records the ends of the old logs, after which the rows of the new version follow
 //
-// A keyed sink is swept after that, see sweeper.
+// A keyed sink is swept after that, see package sweep.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. Calling Rebuild with the spec of the current version cancels a
@@ -82,29 +82,22 @@ func (m *Manager) withoutRebuild(t *bus.Txn, q *catalogue.Query) (catalogue.Entr
 // rebuildEvery is the interval between two checks whether a rebuild has caught up.
 const rebuildEvery = 250 * time.Millisecond
 
-// rebuilder advances the rebuilds in the shards that this node leads.
-type rebuilder struct {
-	ManagerConfig
-	catalogue *catalogue.Catalogue
-	status    func(q *catalogue.Query, ages bool) (Status, error)
-}
-
-// run follows all rebuilds until ctx ends.
-func (b *rebuilder) run(ctx context.Context) {
+// runRebuilds follows all rebuilds until ctx ends.
+func (m *Manager) runRebuilds(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed, moved := b.catalogue.Changed(), b.node().LeadersChanged()
+		changed, moved := m.catalogue.Changed(), m.config.node().LeadersChanged()
 		var again <-chan time.Time
-		list, _ := b.catalogue.All() // reconcile reports queries that cannot be read
+		list, _ := m.catalogue.All() // reconcile reports queries that cannot be read
 		for _, q := range list {
-			if !b.node().Leads(q.Shard) {
+			if !m.config.node().Leads(q.Shard) {
 				continue
 			}
-			done, err := b.step(ctx, q)
+			done, err := m.advanceRebuild(ctx, q)
 			if err != nil && ctx.Err() == nil && fault.KindOf(err) != fault.Conflict {
-				b.Logger.Warn("queries: a rebuild is tried again", "query", q.Name, "err", err)
+				m.config.Logger.Warn("queries: a rebuild is tried again", "query", q.Name, "err", err)
 			}
 			if !done || err != nil {
-				again = b.Clock.After(rebuildEvery)
+				again = m.config.Clock.After(rebuildEvery)
 			}
 		}
 		select {
@@ -116,14 +109,15 @@ func (b *rebuilder) run(ctx context.Context) {
 	}
 }
 
-// step performs the next step of a rebuild if its condition is met. done is true if there are no further steps.
-func (b *rebuilder) step(ctx context.Context, q *catalogue.Query) (done bool, err error) {
+// advanceRebuild performs the next step of a rebuild if its condition is met. done is true if there are no further
+// steps.
+func (m *Manager) advanceRebuild(ctx context.Context, q *catalogue.Query) (done bool, err error) {
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
 	for i, v := range q.Earlier {
-		saved, _, err := engine.LoadCheckpoint(b.Docs, v.Shard, v.ID)
+		saved, _, err := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID)
 		if err == nil && saved.Ends == nil {
-			err = b.retire(ctx, v, q.Earlier[:i+1])
+			err = m.retire(ctx, v, q.Earlier[:i+1])
 		}
 		if err != nil {
 			return false, err
@@ -132,35 +126,35 @@ func (b *rebuilder) step(ctx context.Context, q *catalogue.Query) (done bool, er
 	if q.Rebuild == nil || q.Paused {
 		return true, nil
 	}
-	ready, err := b.caughtUp(q)
+	ready, err := m.rebuildHasCaughtUp(q)
 	if err != nil || !ready {
 		return false, err
 	}
-	return false, b.replace(ctx, q)
+	return false, m.replace(ctx, q)
 }
 
 // retire ends the logs of a replaced version. Its dead-letter log may also have results of earlier versions that sinks
 // have refused.
-func (b *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
+func (m *Manager) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
 	for _, from := range sending {
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
 			continue
 		}
-		if err := sink.Retire(ctx, b.Docs, v.Shard, from.ID, v.ID); err != nil {
+		if err := sink.Retire(ctx, m.config.Docs, v.Shard, from.ID, v.ID); err != nil {
 			return err
 		}
 	}
-	return engine.Retire(ctx, b.Topics, b.Docs, v.Shard, v.ID)
+	return engine.Retire(ctx, m.config.Topics, m.config.Docs, v.Shard, v.ID)
 }
 
-// caughtUp reports whether the new version is at most a second behind the topics that it reads, or at least as far as
-// the current version.
-func (b *rebuilder) caughtUp(q *catalogue.Query) (bool, error) {
-	next, err := b.status(q.Rebuild, true)
+// rebuildHasCaughtUp reports whether the new version is at most a second behind the topics that it reads, or at least
+// as far as the current version.
+func (m *Manager) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
+	next, err := m.status(q.Rebuild, true)
 	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 {
 		return false, err
 	}
-	now, err := b.status(q, false)
+	now, err := m.status(q, false)
 	if err != nil {
 		return false, err
 	}
@@ -176,9 +170,9 @@ func (b *rebuilder) caughtUp(q *catalogue.Query) (bool, error) {
 }
 
 // replace makes the new version the current one.
-func (b *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
-	err := b.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
-		now, err := b.catalogue.Find(q.Name)
+func (m *Manager) replace(ctx context.Context, q *catalogue.Query) error {
+	err := m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := m.catalogue.Find(q.Name)
 		if fault.KindOf(err) == fault.NotFound {
 			return true, nil
 		}
@@ -188,12 +182,12 @@ func (b *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 		e := now.Entry
 		e.Run = cmp.Or(e.Run, e.ID)
 		old := e.Version
-		old.Text = "" // only that of the current spec is shown
+		old.Text = "" // only the text of the current spec is ever shown
 		e.Earlier = append(slices.Clone(e.Earlier), old)
 		for i := range e.Earlier {
 			e.Earlier[i].Sweep = cmp.Or(e.Earlier[i].Sweep, catalogue.SweepDue)
 		}
-		e.Discarded = b.catalogue.KeepForSweep(t, now.Rebuild, now.Discarded)
+		e.Discarded = m.catalogue.KeepForSweep(t, now.Rebuild, now.Discarded)
 		e.Version, e.Rebuild = *e.Rebuild, nil
 		return false, catalogue.Put(t, e)
 	})

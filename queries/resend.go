@@ -15,13 +15,13 @@ import (
 // Deployment scripts send all their specs again each time they run. That has to succeed even if a spec would now be
 // refused as a new one, because a topic, a schema, a setting of the node or a check of Leat has changed since.
 
-// resend is a call that takes a spec.
+// resend identifies the call to which a spec was sent again.
 type resend uint8
 
 const (
 	resendCreate  resend = iota // changes nothing
 	resendEdit                  // stores the text, and ends a rebuild
-	resendRebuild               // the same, but also accepts the spec of the rebuild, which then continues
+	resendRebuild               // like resendEdit; if the spec is that of the rebuild, the rebuild continues
 )
 
 // sentAgain finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and the

@@ -61,7 +61,7 @@ func (m *Manager) rows(name string, of output.Log, offset log.Offset, limit int)
 }
 
 // WaitResults returns a channel that is closed when there may be a row at or after an offset, or
-// the query has ended. It may be closed earlier, so callers look again.
+// the query has ended. It may be closed earlier, so callers have to check again.
 func (m *Manager) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
 	q, err := m.catalogue.Find(name)
 	if err != nil {
@@ -78,7 +78,7 @@ func (m *Manager) WaitResults(name string, after log.Offset) (<-chan struct{}, e
 	if r == nil || err != nil || r.Context().Err() != nil || last.Topic != output.Results.Topic(q.ID) {
 		return changed, nil // the query has not started yet, or is paused
 	}
-	// Wait for a distant row in steps.
+	// If the offset is beyond the end of the log, wake up at the next append.
 	next := max(0, min(after-last.Base, p.Next))
 	grown, err := m.config.Topics.Wait(output.Results.Topic(q.ID), 0, next)
 	if err != nil {

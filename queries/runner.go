@@ -17,10 +17,10 @@ import (
 	"leat/queries/writers"
 )
 
-// runner runs queries on this node: a job for each, and a pump for each of its sinks.
+// runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it.
 type runner struct {
 	ManagerConfig
-	budget    *engine.Budget // nil = none
+	budget    *engine.Budget // nil if there is no common limit
 	feeds     *feeds.Cache
 	guard     *crashGuard
 	catalogue *catalogue.Catalogue
@@ -78,7 +78,8 @@ func (u *runner) publish(r *queryRun) {
 	node := u.node()
 	node.Logger = node.Logger.With("query", r.query.Name)
 	node.Repeat(r.Context(), publishEvery, slog.LevelDebug, "queries: a report could not be stored", func() error {
-		return p.Publish(r.Context(), r.monitor.Report(r.Context()), r.found.Load())
+		r.monitor.CheckRecords(r.Context())
+		return p.Publish(r.Context(), r.monitor.Report(), r.found.Load())
 	})
 }
 
@@ -116,8 +117,8 @@ func (u *runner) supervise(r *queryRun) {
 	}
 }
 
-// isTrouble reports whether a retried error is logged and shown in the status. That of a move to another shard is
-// expected, so it is only reported once the backoff has reached its maximum.
+// isTrouble reports whether a retried error is logged and shown in the status. Errors are expected while the
+// query moves to another shard, so those are only reported once the backoff has reached its maximum.
 func isTrouble(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
 }

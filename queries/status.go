@@ -2,6 +2,7 @@ package queries
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -25,7 +26,7 @@ type Status struct {
 	Rows       engine.RowCounts  `json:"rows"`
 	Partitions []PartitionStatus `json:"partitions"`
 	Sinks      []SinkStatus      `json:"sinks,omitempty"`
-	Busy       float64           `json:"busy"` // share of time that the steps of the plan work
+	Busy       float64           `json:"busy"` // fraction of the time in which the steps are working
 	StateBytes int64             `json:"state_bytes"`
 	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
 	ResultsBytes int64 `json:"results_bytes"`
@@ -75,17 +76,17 @@ type CheckpointStatus struct {
 // SinkStatus is how far a log of the query has been written to a target.
 type SinkStatus struct {
 	Log        output.Log // results, late, dead
-	Kind, Name string     // of the target; in JSON a member: "kv": "latest"
+	Kind, Name string     // of the target; in JSON they form one member, such as "kv": "latest"
 	SinkProgress
 }
 
 // SinkProgress is the part of SinkStatus that does not depend on the kind of the target.
 type SinkProgress struct {
-	Written  log.Offset `json:"written"`           // rows of the log that certainly have been
+	Written  log.Offset `json:"written"`           // rows of the log that are known to be written
 	Lag      int64      `json:"lag,omitempty"`     // rows that are still to be written
 	Skipped  int64      `json:"skipped,omitempty"` // rows that could not be written
 	LastSkip *sink.Skip `json:"last_skip,omitempty"`
-	Error    string     `json:"error,omitempty"` // why the next ones have to wait
+	Error    string     `json:"error,omitempty"` // why the next rows cannot be written yet
 }
 
 // JSONSchema describes the JSON of a SinkStatus.
@@ -112,21 +113,31 @@ func (s SinkStatus) MarshalJSON() ([]byte, error) {
 }
 
 // Get returns the status of a query; NotFound "unknown_query" if there is none.
-func (m *Manager) Get(name string) (Status, error) {
+func (m *Manager) Get(ctx context.Context, name string) (Status, error) {
 	q, err := m.catalogue.Find(name)
 	if err != nil {
 		return Status{}, err
+	}
+	return m.fullStatus(ctx, q)
+}
+
+// fullStatus is like status, but also reads source records, for the age of the backlog and for warnings.
+func (m *Manager) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
+	for _, v := range q.Jobs() {
+		if r := m.runner.runs.Find(v.ID); r != nil {
+			r.monitor.CheckRecords(ctx)
+		}
 	}
 	return m.status(q, true)
 }
 
 // List returns the status of all queries, by name. A query whose status cannot be read is listed with the reason: as
 // waiting if one of its shards is unavailable, and otherwise as failed.
-func (m *Manager) List() []Status {
+func (m *Manager) List(ctx context.Context) []Status {
 	queries, _ := m.catalogue.All() // reconcile reports entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
-		s, err := m.status(q, true)
+		s, err := m.fullStatus(ctx, q)
 		switch {
 		case fault.KindOf(err) == fault.Unavailable:
 			if s.Error = err.Error(); s.State == stateRunning {
@@ -197,7 +208,7 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *en
 	switch {
 	case q.Paused || s.State == stateFailed:
 	case r != nil:
-		now = r.monitor.Report(r.Context())
+		now = r.monitor.Report()
 	case s.State == stateRunning && !m.config.node().HasLeader(q.Shard):
 		now.Waits = []monitor.Wait{monitor.LeaderWait(q.Shard)}
 	default:
@@ -223,7 +234,7 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *en
 	return err
 }
 
-// addVersions adds the other versions of the query.
+// addVersions adds the status of a rebuild, and the offset at which the results of the current version begin.
 func (m *Manager) addVersions(s *Status, q *catalogue.Query, ages bool) error {
 	parts, err := results.PartsOf(m.config.Docs, q, output.Results)
 	if err != nil {
@@ -242,7 +253,8 @@ func (m *Manager) addVersions(s *Status, q *catalogue.Query, ages bool) error {
 	return err
 }
 
-// sinkStatus returns the status of the sinks that have started, or have failed to. errors are by sinkKey.
+// sinkStatus returns the status of the sinks that have started or have an error. The keys of errors are the results of
+// monitor.SinkKey.
 func (m *Manager) sinkStatus(q *catalogue.Query, errors map[string]string) ([]SinkStatus, error) {
 	var list []SinkStatus
 	for _, to := range q.Sinks {

@@ -14,38 +14,34 @@ import (
 	"leat/queries/view"
 )
 
+// Strays are logs and documents of a deleted query that its cleanup has missed. For example, a move to another shard
+// may create a log or copy a checkpoint after the query was deleted. Another cleanup is scheduled for them.
+
 // strayEvery is the interval at which a node looks for strays.
 const strayEvery = 2 * time.Second
 
-// strays finds logs and documents of deleted queries that the cleanup has missed, and schedules another cleanup for
-// them. For example, a move to another shard may create a log or copy a checkpoint after the query was deleted.
-type strays struct {
-	config    ManagerConfig
-	catalogue *catalogue.Catalogue
+// runStrays looks for strays in the shards that this node leads, until ctx ends.
+func (m *Manager) runStrays(ctx context.Context) {
+	m.config.node().Sleep(ctx, strayEvery)
+	m.config.node().Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
+		func() error { return m.scheduleStrays(ctx) })
 }
 
-// run looks for strays in the shards that this node leads, until ctx ends.
-func (s *strays) run(ctx context.Context) {
-	s.config.node().Sleep(ctx, strayEvery)
-	s.config.node().Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
-		func() error { return s.schedule(ctx) })
-}
-
-// schedule writes a cleanup record for each deleted version that has something in a shard that this node leads.
-func (s *strays) schedule(ctx context.Context) error {
-	stored, err := s.stored()
+// scheduleStrays writes a cleanup record for each deleted version that has something in a shard that this node leads.
+func (m *Manager) scheduleStrays(ctx context.Context) error {
+	stored, err := m.versionsWithData()
 	if err != nil {
 		return err
 	}
-	if stored, err = s.deleted(stored); err != nil || len(stored) == 0 {
+	if stored, err = m.onlyDeleted(stored); err != nil || len(stored) == 0 {
 		return err
 	}
 	ctx, stop := context.WithTimeout(ctx, cleanupTime)
 	defer stop()
 	// Check again with the current catalogue. A version is in the catalogue before it stores anything, and its ID is
 	// never used again. So if it is missing now, it was deleted.
-	return s.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		gone, err := s.deleted(stored)
+	return m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		gone, err := m.onlyDeleted(stored)
 		for _, left := range gone {
 			if ids.Issued(left.ID) {
 				t.Puts = append(t.Puts, left.Doc())
@@ -56,21 +52,21 @@ func (s *strays) schedule(ctx context.Context) error {
 	})
 }
 
-// stored returns the versions that have logs or documents in the shards that this node leads, each with one of these
-// shards.
-func (s *strays) stored() (all []catalogue.Cleanup, err error) {
+// versionsWithData returns the versions that have logs or documents in the shards that this node leads, each with one
+// of these shards.
+func (m *Manager) versionsWithData() (all []catalogue.Cleanup, err error) {
 	shards := make(map[string]uint64) // by ID
-	for topic, shard := range s.config.Topics.InternalTopics() {
-		if _, id, _ := strings.Cut(topic, "/"); s.config.node().Leads(shard) && slices.Contains(logsOf(id), topic) {
+	for topic, shard := range m.config.Topics.InternalTopics() {
+		if _, id, _ := strings.Cut(topic, "/"); m.config.node().Leads(shard) && slices.Contains(logsOf(id), topic) {
 			shards[id] = shard
 		}
 	}
-	for _, shard := range s.config.Docs.DataShards() {
-		if !s.config.node().Leads(shard) {
+	for _, shard := range m.config.Docs.DataShards() {
+		if !m.config.node().Leads(shard) {
 			continue
 		}
 		for _, prefix := range []string{bus.ProgressPrefix, engine.CheckpointKey(""), failureKey(""), view.CopyKey("")} {
-			docs, err := s.config.Docs.Docs(shard, prefix)
+			docs, err := m.config.Docs.Docs(shard, prefix)
 			if err != nil {
 				return nil, err
 			}
@@ -87,13 +83,13 @@ func (s *strays) stored() (all []catalogue.Cleanup, err error) {
 	return all, nil
 }
 
-// deleted returns those of the versions that are neither in the catalogue nor waiting for their cleanup.
-func (s *strays) deleted(versions []catalogue.Cleanup) ([]catalogue.Cleanup, error) {
-	list, err := s.catalogue.All()
+// onlyDeleted returns those of the versions that are neither in the catalogue nor waiting for their cleanup.
+func (m *Manager) onlyDeleted(versions []catalogue.Cleanup) ([]catalogue.Cleanup, error) {
+	list, err := m.catalogue.All()
 	if err != nil {
 		return nil, fmt.Errorf("a query that cannot be read may own the logs: %w", err)
 	}
-	pending, err := s.config.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
+	pending, err := m.config.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
 	if err != nil {
 		return nil, err
 	}

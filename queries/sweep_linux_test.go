@@ -121,7 +121,7 @@ func testConstraints(t *testing.T, database *testenv.Postgres, start func(t *tes
 		database.Query(t, "revoke delete on "+table+" from writer")
 		s.send(true, below(25), `"id"`)
 		s.wantView(2, foreignRow, `{"id":3,"v":30}`)
-		if status, err := s.Get("q"); err != nil || status.Sinks[0].Skipped != 1 {
+		if status, err := s.Get(s.t.Context(), "q"); err != nil || status.Sinks[0].Skipped != 1 {
 			t.Errorf("the status is %+v, %v", status, err)
 		}
 	})

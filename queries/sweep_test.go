@@ -149,7 +149,7 @@ func (s *swept) quiet() {
 	s.await("the query is quiet", func() bool {
 		q, err := s.catalogue.Find("q")
 		s.must(err)
-		status, err := s.Get("q")
+		status, err := s.Get(s.t.Context(), "q")
 		return err == nil && len(q.Unswept()) == 0 && status.Rebuild == nil && len(status.Partitions) > 0 &&
 			!slices.ContainsFunc(status.Partitions, func(p PartitionStatus) bool { return p.Lag > 0 }) &&
 			len(status.Sinks) == 1 && status.Sinks[0].Lag == 0

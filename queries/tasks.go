@@ -21,14 +21,14 @@ type task struct {
 	Work    json.RawMessage   `json:"work"` // see engine.Compute
 }
 
-// queryPeers are the engine.Peers of one query.
+// queryPeers implements engine.Peers by adding the version of one query to its work.
 type queryPeers struct {
 	engine.Peers
 	query *catalogue.Query
 }
 
 func (c *ManagerConfig) peersOf(q *catalogue.Query) engine.Peers {
-	if c.Peers == nil || q.Crashes != nil { // a query that may have crashed a node gets no help from others
+	if c.Peers == nil || q.Crashes != nil { // a query that may have crashed a node must not crash others
 		return nil
 	}
 	return queryPeers{c.Peers, q}
@@ -43,7 +43,7 @@ func (p queryPeers) Compute(ctx context.Context, node string, work []byte) ([]by
 	return p.Peers.Compute(ctx, node, encoded)
 }
 
-// Compute computes a task of a query that runs on another node. It refuses at once if this node has enough of them.
+// Compute computes a task of a query that runs on another node. It fails at once if maxTasks are in progress.
 func (m *Manager) Compute(ctx context.Context, encoded []byte) (result []byte, err error) {
 	if !m.tasks.TryAcquire(1) {
 		return nil, fault.New(fault.Unavailable, "overloaded", "the node is computing %d other tasks", maxTasks)

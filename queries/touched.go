@@ -76,8 +76,8 @@ func (m *Manager) Touched(name string) (Touched, error) {
 
 type schemaTopicsKey struct{}
 
-// WithSchemasOf limits the registered schemas that specs are read with under the context to those of topics with one of
-// the prefixes. The others are treated as not registered, also for records that name them. A query keeps the limit with
+// WithSchemasOf returns a context in which specs may only use the registered schemas of topics with one of the
+// prefixes. Other schemas are treated as not registered, even if a record names them. A query keeps the limit with
 // which it was created.
 func WithSchemasOf(ctx context.Context, prefixes []string) context.Context {
 	return context.WithValue(ctx, schemaTopicsKey{}, prefixes)

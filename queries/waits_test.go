@@ -159,7 +159,7 @@ func TestListWithoutTheShard(t *testing.T) {
 		m.create(`{"name":"q","source":{"topic":"in"}}`)
 		synctest.Wait()
 		b.fault.Store("shard")
-		s := m.List()[0]
+		s := m.List(t.Context())[0]
 		if s.State != stateRunning || len(s.Waiting) != 1 || !strings.Contains(s.Waiting[0].Message, "no replica answers") ||
 			!slices.Equal(s.Touched.Topics, []string{"in"}) {
 			t.Errorf("%+v", s)

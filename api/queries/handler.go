@@ -209,7 +209,7 @@ type Listed struct {
 func (h *Handler) List(req *transport.Request) (Listed, error) {
 	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
 	a := Listed{Queries: []queries.Status{}}
-	for _, q := range h.queries.List() {
+	for _, q := range h.queries.List(req.SharedDeadline()) {
 		if coversQuery(req.Grants, q.Touched) {
 			a.Queries = append(a.Queries, q)
 		}
@@ -224,7 +224,7 @@ func (h *Handler) Get(req *transport.Request) (queries.Status, error) {
 	if err != nil {
 		return queries.Status{}, err
 	}
-	return h.queries.Get(name)
+	return h.queries.Get(req.SharedDeadline(), name)
 }
 
 // Named answers a change of a query.

@@ -33,8 +33,8 @@ type Service interface {
 	Preview(ctx context.Context, body []byte, records, limit int) (queries.Preview, error)
 	// Touched returns everything that a query reads and writes.
 	Touched(name string) (queries.Touched, error)
-	Get(name string) (queries.Status, error)
-	List() []queries.Status // sorted by name
+	Get(ctx context.Context, name string) (queries.Status, error)
+	List(ctx context.Context) []queries.Status // sorted by name
 	Delete(ctx context.Context, name string) error
 	// Pause and Resume do nothing if the query is already paused or running. Restart always starts the query from the
 	// beginning, with empty results.

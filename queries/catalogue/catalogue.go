@@ -16,13 +16,12 @@ import (
 
 // The catalogue is stored in the metadata shard, in these documents:
 //
-//	query/{name}        a query: entry
-//	query-cleanup/{id}  a deleted query whose logs have not all been deleted: cleanupRecord
-//	query-sequence      the last id given out; every change of the catalogue writes it
-//	                    and is fenced by it, so that changes exclude each other
-
+//	query/{name}        an Entry
+//	query-cleanup/{id}  a Cleanup, while a deleted version still has data
+//	query-sequence      the last assigned ID. Every change of the catalogue writes this document and is fenced by
+//	                    its version, so that concurrent changes conflict.
 const (
-	entryPrefix   = "query/"
+	EntryPrefix   = "query/"
 	CleanupPrefix = "query-cleanup/"
 	sequenceKey   = "query-sequence"
 )
@@ -36,8 +35,8 @@ type Documents interface {
 	DocsChanged(shard uint64) <-chan struct{}
 }
 
-// Catalogue reads and changes the stored queries. It parses a spec once for each version of its
-// document.
+// Catalogue reads and changes the stored queries. It parses a spec once for each version of its document. It is safe
+// for concurrent use.
 type Catalogue struct {
 	topics  engine.Topics
 	docs    Documents
@@ -56,9 +55,9 @@ func New(topics engine.Topics, docs Documents, spaces sink.Namespaces, formats p
 // Changed returns a channel that is closed when the catalogue may have changed.
 func (c *Catalogue) Changed() <-chan struct{} { return c.docs.DocsChanged(bus.MetaShard) }
 
-// Find returns a query by name; NotFound "unknown_query" if there is none.
+// Find returns a query by name. The error is NotFound "unknown_query" if there is none.
 func (c *Catalogue) Find(name string) (*Query, error) {
-	doc, err := c.docs.Doc(bus.MetaShard, entryPrefix+name)
+	doc, err := c.docs.Doc(bus.MetaShard, EntryPrefix+name)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +73,7 @@ func (c *Catalogue) Find(name string) (*Query, error) {
 	return q, err
 }
 
-// Readable is like find. It also returns an error if the spec can no longer be parsed.
+// Readable is like Find, but also returns an error if the spec can no longer be parsed.
 func (c *Catalogue) Readable(name string) (*Query, error) {
 	q, err := c.Find(name)
 	if err == nil && q.Unreadable != nil {
@@ -86,7 +85,7 @@ func (c *Catalogue) Readable(name string) (*Query, error) {
 // All returns the queries, sorted by name. If a document cannot be decoded, it returns the other
 // queries and an error.
 func (c *Catalogue) All() (list []*Query, err error) {
-	docs, err := c.docs.Docs(bus.MetaShard, entryPrefix)
+	docs, err := c.docs.Docs(bus.MetaShard, EntryPrefix)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +145,7 @@ func (c *Catalogue) Change(ctx context.Context, prepare func(*bus.Txn, *IDs) (do
 	}
 }
 
-// Alter is like change, for an existing query. verb describes the change in errors.
+// Alter is like Change, for an existing query. verb describes the change in errors.
 func (c *Catalogue) Alter(
 	ctx context.Context, verb, name string, prepare func(*bus.Txn, *IDs, *Query) (done bool, err error),
 ) error {

@@ -2,7 +2,6 @@ package catalogue
 
 import (
 	"cmp"
-	"context"
 
 	"leat/log/bus"
 )
@@ -11,8 +10,8 @@ import (
 type Cleanup struct {
 	ID    string `json:"id"`
 	Shard uint64 `json:"shard"`
-	// KV is the namespace of a sink, whose shard has the sink's progress. Older versions only read and write KVShard:
-	// that shard, or 0 if it is Shard.
+	// KV is the namespace of a sink, whose shard has the sink's progress. Releases 0.1 and 0.2 only know
+	// KVShard, which is that shard, or 0 if it equals Shard.
 	KV      string `json:"kv,omitempty"`
 	KVShard uint64 `json:"kv_shard,omitempty"`
 }
@@ -33,12 +32,3 @@ func (c *Catalogue) PutCleanup(t *bus.Txn, versions ...*Query) {
 
 // Doc returns the document that stores c.
 func (c Cleanup) Doc() bus.Doc { return bus.Doc{Key: CleanupPrefix + c.ID, Value: bus.EncodeDoc(c)} }
-
-// Delete removes a query from the catalogue, and schedules the data of all its versions for deletion.
-func (c *Catalogue) Delete(ctx context.Context, name string) error {
-	return c.Alter(ctx, "delete", name, func(t *bus.Txn, _ *IDs, q *Query) (bool, error) {
-		t.Deletes = []string{entryPrefix + name}
-		c.PutCleanup(t, q.WithDiscarded()...)
-		return false, nil
-	})
-}

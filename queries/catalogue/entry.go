@@ -17,8 +17,8 @@ type Entry struct {
 	Name      string `json:"name"`
 	CreatedMs int64  `json:"created_ms"`
 	Paused    bool   `json:"paused,omitempty"`
-	// Resumes grows whenever the query is resumed or edited: its job has to be started again, also
-	// by a node that has missed a pause.
+	// Resumes is incremented when the query is resumed or edited. That makes the leader start the job again, even if it
+	// did not see the pause.
 	Resumes uint64 `json:"resumes,omitempty"`
 	// Crashes counts how often a node has crashed since the query last caught up; absent if none has.
 	Crashes *Crashes `json:"crashes,omitempty"`
@@ -31,9 +31,10 @@ type Entry struct {
 	// Discarded has the versions that restarts have ended and whose results are kept for a sweep, oldest first. They are
 	// older than Earlier, and may be in other shards.
 	Discarded []Version `json:"discarded,omitempty"`
-	// Before counts the rows of versions that were before these, by log.
+	// Before has, for each log, the number of rows of the versions that have been removed from Earlier.
 	Before map[output.Log]log.Offset `json:"before,omitempty"`
-	// Run is the ID of the first version since the query was created or restarted; absent if there is no other.
+	// Run is the ID of the first version since the query was created or restarted. It is empty until a rebuild has
+	// replaced that version.
 	Run string `json:"run,omitempty"`
 	// Restarted means that the topics of its sinks may have rows of earlier runs. Release 0.3 does not write it.
 	Restarted bool `json:"restarted,omitempty"`
@@ -47,17 +48,18 @@ type Version struct {
 	// order than those of Spec.
 	Text  string `json:"text,omitempty"`
 	Shard uint64 `json:"shard"` // of its logs and checkpoint
-	// StateNumbers are those of engine.Config, nil before the first edit.
+	// StateNumbers is passed on as engine.Config.StateNumbers. It is nil before the first edit.
 	StateNumbers []int `json:"state_numbers,omitempty"`
 	// Columns is the result of Plan.Order for the spec after an edit.
 	Columns []string `json:"columns,omitempty"`
-	// Formats are the result of Plan.Pins when the version was made.
+	// Formats pins the formats and schemas that the version was created with, see Plan.Pins.
 	Formats []string `json:"formats,omitempty"`
-	// Zones are the result of Plan.Zones then.
+	// Zones pins the rules that its time zones had then, see Plan.Zones.
 	Zones codecs.ZoneRules `json:"zones,omitempty"`
-	// Sessions is the rule for rows within open sessions: 0 = they are late if they are old, 1 = they count.
+	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
+	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.
 	Sessions int `json:"sessions,omitempty"`
-	// Release names the release whose meaning of specs the version keeps; see dialect. Release 0.3 and older ones do not
+	// Release names the release whose meaning of specs the version keeps; see Dialect. Release 0.3 and older ones do not
 	// write it.
 	Release string `json:"release,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
@@ -73,7 +75,7 @@ type Crashes struct {
 	Count int    `json:"count"`
 	ID    string `json:"id"`    // of the version that was catching up
 	Cause string `json:"cause"` // of the last crash
-	// Last means that no query had started after this one, which makes it the likeliest cause. It gets the first turn.
+	// Last means that no query had started after this one, which makes it the likeliest cause. It is started first.
 	Last bool `json:"last,omitempty"`
 	// Paused means that the query is paused because of the crashes.
 	Paused bool `json:"paused,omitempty"`
@@ -91,11 +93,12 @@ func (c *Crashes) Resumed() *Crashes {
 	return &next
 }
 
+// Put adds the document of a query to a transaction.
 func Put(t *bus.Txn, e Entry) error {
 	value, err := json.Marshal(e)
 	if err != nil {
 		return fmt.Errorf("encode query: %w", err)
 	}
-	t.Puts = append(t.Puts, bus.Doc{Key: entryPrefix + e.Name, Value: value})
+	t.Puts = append(t.Puts, bus.Doc{Key: EntryPrefix + e.Name, Value: value})
 	return nil
 }

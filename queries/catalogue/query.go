@@ -15,13 +15,13 @@ import (
 // immutable.
 type Query struct {
 	Entry
-	Revision uint64 // of the document
+	Revision uint64 // the version of the document, which changes with every write
 	Parsed   *spec.Query
 	Sinks    []sink.Sink
-	// Unreadable is the error of a stored spec that can no longer be parsed. spec and sinks are
-	// nil then.
+	// Unreadable is the error of a stored spec that can no longer be parsed. Parsed and Sinks are nil then.
 	Unreadable error
-	// rebuild, earlier and discarded are the other versions of the query. Only the current version has them.
+	// Rebuild, Earlier and Discarded are the parsed forms of the fields of Entry with these names. They are set only in
+	// the current version.
 	Rebuild   *Query
 	Earlier   []*Query
 	Discarded []*Query
@@ -31,11 +31,12 @@ type Query struct {
 // Role is the relation of a version to its query.
 type Role uint8
 
+// The roles of a version.
 const (
-	Current  Role = iota
-	Building      // to replace the current one
-	Replaced
-	Discarded // by a restart
+	Current   Role = iota
+	Building       // will replace the current version when it has caught up
+	Replaced       // by a rebuild
+	Discarded      // by a restart
 )
 
 // Sink is a sink of one version of a query.
@@ -63,6 +64,7 @@ func decode(doc bus.Doc) (*Query, error) {
 	return q, nil
 }
 
+// WithVersion returns another version of the same query.
 func (q *Query) WithVersion(v Version, r Role) *Query {
 	other := Parse(Entry{
 		Name: q.Name, CreatedMs: q.CreatedMs, Paused: q.Paused, Resumes: q.Resumes, Crashes: q.Crashes, Version: v,
@@ -71,6 +73,7 @@ func (q *Query) WithVersion(v Version, r Role) *Query {
 	return other
 }
 
+// Parse returns the Query for the current version of an entry. If the spec is invalid, it sets Query.Unreadable.
 func Parse(e Entry) *Query {
 	q := &Query{Entry: e}
 	parsed, problems := plan.Parse(e.Spec, e.Zones)
@@ -87,7 +90,7 @@ func Parse(e Entry) *Query {
 		if at := len(parsed.Sources); q.Sinks[i].Format.Name != "" && at < len(e.Formats) {
 			q.Sinks[i].Format.Pin = e.Formats[at]
 		}
-		if q.Sinks[i].Topic != "" && e.Dialect() != plan.CurrentDialect { // its records with a null key have no key
+		if q.Sinks[i].Topic != "" && e.Dialect() != plan.CurrentDialect { // up to release 0.3, a null key is left out
 			q.Sinks[i].AllKeys = false
 		}
 	}

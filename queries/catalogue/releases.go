@@ -12,7 +12,8 @@ const (
 // CurrentSessions is the rule for sessions of new versions.
 const CurrentSessions = 1
 
-// Meaning returns Release, or infers it for a version that an older release stored.
+// Meaning returns the release whose meaning of specs the version keeps. Releases 0.1 to 0.3 did not write Release, so
+// for their versions it is inferred.
 func (v *Version) Meaning() string {
 	switch {
 	case v.Release != "":

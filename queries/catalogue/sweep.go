@@ -10,13 +10,14 @@ import (
 	"leat/queries/spec"
 )
 
-// After a restart or a rebuild, a keyed sink has keys that only earlier versions of the query have written. The results
-// of these versions say which. So they are kept until the current version has caught up and its pump has swept the
-// sink, see sink.Sweeper.
+// After a restart or a rebuild, a keyed sink has keys that only earlier versions of the query have written. A sweep
+// deletes these keys once the current version has caught up. It finds them in the results of the earlier versions, so
+// those results are kept until then. See package sweep and sink.Sweeper.
 
-// SweepState is the value of queryVersion.Sweep.
+// SweepState is the value of Version.Sweep.
 type SweepState string
 
+// The states of a sweep.
 const (
 	SweepDue  SweepState = "due"
 	SweepDone SweepState = "done"
@@ -59,7 +60,7 @@ func (q *Query) AwaitsSweep(id string) bool {
 }
 
 // HasHistory reports whether results stay valid when their records are gone, as those of windows do. Otherwise the
-// results are only what holds now.
+// results describe the present state, as those of a table do.
 func (q *Query) HasHistory() bool {
 	return !q.Parsed.Tables() && !(q.Parsed.Running() && q.Parsed.Changes)
 }

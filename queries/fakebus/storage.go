@@ -5,7 +5,7 @@ import (
 	"leat/log/bus"
 )
 
-// Storage implements queries.Storage. It is safe for concurrent use.
+// Storage implements retention.Storage. It is safe for concurrent use.
 type Storage struct {
 	bus   *Bus
 	short func() int64
@@ -15,7 +15,7 @@ type Storage struct {
 // are always enough.
 func (b *Bus) Storage(short func() int64) *Storage { return &Storage{bus: b, short: short} }
 
-// Due implements queries.Storage.
+// Due implements retention.Storage.
 func (s *Storage) Due(topic string, p int32, keep bus.Retention) (log.Offset, error) {
 	_, part, err := s.bus.partition(topic, p)
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *Storage) Due(topic string, p int32, keep bus.Retention) (log.Offset, er
 	return before, nil
 }
 
-// Shortage implements queries.Storage.
+// Shortage implements retention.Storage.
 func (s *Storage) Shortage() int64 {
 	if s.short == nil {
 		return 0
@@ -50,7 +50,7 @@ func (s *Storage) Shortage() int64 {
 	return s.short()
 }
 
-// Reclaim implements queries.Storage.
+// Reclaim implements retention.Storage.
 func (s *Storage) Reclaim(shard uint64) error {
 	s.bus.mu.Lock()
 	defer s.bus.mu.Unlock()

@@ -2,7 +2,6 @@
 package monitor
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -17,15 +16,15 @@ import (
 type Report struct {
 	Waits []Wait            `json:"waits,omitempty"`
 	Error string            `json:"error,omitempty"` // why the job is being retried
-	Sinks map[string]string `json:"sinks,omitempty"` // by sinkKey: why the sink is being retried
+	Sinks map[string]string `json:"sinks,omitempty"` // by SinkKey: why the sink is being retried
 	// Warnings are about a run that works as specified, but probably not as intended.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// SinkKey tells the sinks of all versions of a query apart.
+// SinkKey identifies a sink among those of all versions of a query.
 func SinkKey(to sink.Sink) string { return string(to.Log) + " " + to.String() }
 
-// Monitor follows the job and the sinks of a run. It is safe for concurrent use.
+// Monitor records what the job and the sinks of a run are doing. It is safe for concurrent use.
 type Monitor struct {
 	query   string
 	clock   engine.Clock
@@ -38,8 +37,8 @@ type Monitor struct {
 	lullSince  time.Time
 	rested     bool                   // a job has had nothing to read
 	ended      bool                   // the job has completed or failed
-	err        error                  // of the last job, until another one has made progress
-	sinks      map[string]waitingSink // by sinkKey
+	err        error                  // the error of the last job, until another job has made progress
+	sinks      map[string]waitingSink // by SinkKey
 }
 
 // waitingSink is a sink that has not written since it was started, or since an error.
@@ -70,13 +69,13 @@ func (m *Monitor) JobIs(a engine.Activity) {
 	if a.Phase == engine.Committed || a.Phase == engine.Resting {
 		m.err = nil
 	}
-	if a.Phase != engine.Starting || m.activity.Phase != engine.Starting { // attempts to start add up
+	if a.Phase != engine.Starting || m.activity.Phase != engine.Starting { // retries do not reset the time
 		m.phaseSince = now
 	}
 	m.activity, m.rested = a, m.rested || a.Phase == engine.Resting
 }
 
-// Settled reports whether the job holds back no output of the records that it had read by an epoch.
+// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
 func (m *Monitor) Settled(epoch uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -114,7 +113,8 @@ func (m *Monitor) SinkWorks(to sink.Sink) {
 	}
 }
 
-// HasCaughtUp reports whether the job has once had nothing to read, or has ended, and each sink has written or failed.
+// HasCaughtUp reports whether the job has ended or has reached the end of its sources at least once, and whether each
+// sink has either written or reported an error.
 func (m *Monitor) HasCaughtUp() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -126,9 +126,11 @@ func (m *Monitor) HasCaughtUp() bool {
 	return m.rested || m.ended
 }
 
-// Report returns the present report. It may wait up to a second for the schema of a record.
-func (m *Monitor) Report(ctx context.Context) (r Report) {
-	r.Warnings = slices.Clone(m.records.Load().current(ctx))
+// Report returns the present report. Its warnings about source records are those of the last CheckRecords.
+func (m *Monitor) Report() (r Report) {
+	if w := m.records.Load(); w != nil {
+		r.Warnings = slices.Clone(*w.warnings.Load())
+	}
 	now := m.clock.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()

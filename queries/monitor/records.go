@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"leat/log"
@@ -12,16 +13,17 @@ import (
 	"leat/queries/spec"
 )
 
-// recordWatch compares a running query with the newest records of its sources, so that its status warns for as long as
-// a table lacks a column, or values have the wrong kind. It is safe for concurrent use.
+// recordWatch compares a running query with the newest records of its sources, so that its status has a warning for as
+// long as a table lacks a column or values have the wrong type.
 type recordWatch struct {
 	names plan.Names
 	plan  *plan.Plan
 
-	mu       sync.Mutex
-	end      log.Offset // sum of the ends of the partitions when warnings was set
-	warnings spec.Warnings
-	settled  bool // the kinds of values have been found right, see plan.Names.NoticeValues
+	warnings atomic.Pointer[spec.Warnings] // never nil; not guarded by mu, so that a report does not wait for a check
+
+	mu      sync.Mutex
+	end     log.Offset // sum of the ends of the partitions when warnings was set
+	settled bool       // the types of values need no further check, see plan.Names.NoticeValues
 }
 
 // WatchRecords makes the report warn of source records that do not fit the plan of the job.
@@ -29,17 +31,20 @@ func (m *Monitor) WatchRecords(topics engine.SourceTopics, p *plan.Plan) {
 	var w *recordWatch // stays nil if no record can lead to a warning
 	if p.ExpectsKinds() || slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
 		w = &recordWatch{names: plan.Names{Topics: topics, Records: topics}, plan: p}
+		w.warnings.Store(new(spec.Warnings))
 	}
 	m.records.Store(w)
 }
 
-// schemaWait is how long a status waits for a schema that this node does not have yet.
+// schemaWait is how long a check waits for a schema that this node does not have yet.
 const schemaWait = time.Second
 
-// current returns the warnings. It reads records only if the sources have grown since the last call. w may be nil.
-func (w *recordWatch) current(ctx context.Context) spec.Warnings {
+// CheckRecords updates the warnings about source records, if the sources have grown since the last call. It may wait up
+// to a second for a schema; if that is not enough, the previous warnings stay.
+func (m *Monitor) CheckRecords(ctx context.Context) {
+	w := m.records.Load()
 	if w == nil {
-		return nil
+		return
 	}
 	var end log.Offset
 	for _, name := range w.plan.Topics() {
@@ -60,8 +65,8 @@ func (w *recordWatch) current(ctx context.Context) spec.Warnings {
 			values, w.settled = w.names.NoticeValues(ctx, w.plan)
 		}
 		if warnings := w.names.NoticeChanges(ctx, w.plan); ctx.Err() == nil {
-			w.end, w.warnings = end, append(warnings, values...)
+			w.end = end
+			w.warnings.Store(new(append(warnings, values...)))
 		}
 	}
-	return w.warnings
 }

@@ -24,7 +24,7 @@ type Wait struct {
 const (
 	waitPartition = "partition" // a source partition without new records holds back the watermark
 	waitSink      = "sink"      // a sink cannot write
-	waitError     = "error"     // the job fails with an error that may pass, and is started again
+	waitError     = "error"     // the job fails with a temporary error, and is started again
 	waitLeader    = "leader"    // the shard of the query has no leader, so no node runs it
 	waitStart     = "start"     // the job waits for its shards, or restores its state
 	waitStalled   = "stalled"   // no epoch is committed, for none of the other reasons
@@ -80,9 +80,9 @@ func holdWait(query string, h engine.Hold) Wait {
 	return w
 }
 
-// lullWarning says what will release the last rows of a query whose sources have no new records. ok is false for an
-// ordinary pause between records: as long as the clock has not passed the time at which the rows are due, or as long as
-// a query without "idle_timeout" has given other rows.
+// lullWarning says what will release the last rows of a query whose sources have no new records. ok is false during
+// an ordinary pause between records. A pause is ordinary if the clock has not passed the time at which the rows are
+// due, or if a query without "idle_timeout" has emitted other rows.
 func lullWarning(query string, l engine.Lull, now time.Time, lasted time.Duration) (text string, ok bool) {
 	overdue := int64(l.Due) < now.UnixMilli()
 	if !l.Waits || l.Idle && !l.NoRows && !overdue || !l.Idle && (!l.NoRows || !overdue || lasted < holdReportedAfter) {
@@ -109,7 +109,7 @@ func ErrorWait(err error) Wait {
 
 const freeDisk = "free disk space, for example by deleting records or shortening their retention"
 
-// sinkWait describes a sink that does not write. err is nil if it has not got as far as an error.
+// sinkWait describes a sink that does not write. err is nil if it is still starting.
 func sinkWait(to sink.Sink, err error) Wait {
 	w := Wait{Reason: waitSink, Advice: checkCluster}
 	if to.IsOutside() {
@@ -130,7 +130,7 @@ func sinkWait(to sink.Sink, err error) Wait {
 	return w
 }
 
-// phaseWait describes a job that has been in a phase for some time. ok is false if that is not unusual.
+// phaseWait describes a job that has been in a phase for some time. ok is false if that time is normal.
 func phaseWait(query string, phase engine.Phase, lasted time.Duration) (w Wait, ok bool) {
 	switch phase {
 	case engine.Starting:
@@ -143,12 +143,14 @@ func phaseWait(query string, phase engine.Phase, lasted time.Duration) (w Wait, 
 	return StalledWait(query), phase != engine.Resting && lasted >= StallReportedAfter
 }
 
+// StalledWait describes a query that has committed nothing for StallReportedAfter although it has work.
 func StalledWait(query string) Wait {
 	return Wait{waitStalled, "the query has work to do, but has committed nothing for more than a minute",
 		fmt.Sprintf(`%s; if all is well there, "leat query pause %s" and "leat query resume %[2]s" start it again from `+
 			`its last epoch`, checkCluster, query)}
 }
 
+// LeaderWait describes a query whose shard has no leader.
 func LeaderWait(shard uint64) Wait {
 	return Wait{waitLeader, fmt.Sprintf("no node runs the query, because its shard %d has no leader", shard),
 		`start the nodes that "leat cluster status" shows as down; the query then continues by itself`}

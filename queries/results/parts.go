@@ -44,8 +44,8 @@ func PartsOf(docs engine.Documents, q *catalogue.Query, of output.Log) (Parts, e
 	return append(parts, Part{of.Topic(q.ID), base, math.MaxInt64}), nil
 }
 
-// SinkProgress returns how far the rows of all versions have been written to a sink. Those of a version are written
-// after those of the earlier ones.
+// SinkProgress returns how far a sink has written the parts of its log, as an offset across all versions. A sink writes
+// the parts in order, so the newest version with any progress decides. found is false if the sink has not started.
 func SinkProgress(
 	docs engine.Documents, spaces sink.Namespaces, q *catalogue.Query, to sink.Sink, parts Parts,
 ) (p sink.Progress, found bool, err error) {

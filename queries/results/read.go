@@ -28,10 +28,11 @@ type Rows struct {
 	// Run identifies the run of the query. After a restart it changes and rows count from 0
 	// again.
 	Run string
-	// Stopped is why the query has failed; nil if it has not.
+	// Stopped is the error with which the query has failed, or nil.
 	Stopped error
 }
 
+// The limits of one read.
 const (
 	maxRows      = 1000
 	maxRowsBytes = 16 << 20
@@ -42,13 +43,10 @@ const (
 // first row that exists.
 func ReadLog(topics engine.SourceTopics, topic string, from log.Offset, limit int) (Rows, error) {
 	rows := Rows{From: from, Next: from}
-	if from < 0 {
-		return rows, fault.New(fault.Invalid, "invalid_offset", "offset %d is negative", from)
-	}
 	if _, ok := topics.Topic(topic); !ok {
 		return rows, nil
 	}
-	to := from + log.Offset(max(0, min(limit, maxRows)))
+	to := from + log.Offset(max(0, limit))
 	var buf []byte
 	for {
 		next, err := output.Scan(topics, topic, rows.Next, to, maxRowsBytes, &buf, func(_ log.Offset, values, _ [][]byte) {
@@ -77,7 +75,7 @@ func ReadLog(topics engine.SourceTopics, topic string, from log.Offset, limit in
 	}
 }
 
-// Read is like readLog, for the rows of all versions.
+// Read is like ReadLog, but reads across the logs of all versions. It returns at most 1,000 rows.
 func Read(topics engine.SourceTopics, parts Parts, offset log.Offset, limit int) (Rows, error) {
 	rows := Rows{From: offset, Next: offset}
 	if offset < 0 {

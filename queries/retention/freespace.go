@@ -26,9 +26,9 @@ type writtenLog struct {
 	topic    string
 	first    log.Offset
 	written  log.Offset // the rows from first to here may be trimmed
-	rowBytes float64    // on disk, on average
-	oldestMs int64
-	newestMs int64 // append time of the newest row that may be trimmed
+	rowBytes float64    // average size of a row on disk
+	oldestMs int64      // append time of the first row
+	newestMs int64      // append time of the newest row that may be trimmed
 }
 
 // freeSpace trims results that sinks have written, the oldest first, to free about need bytes.

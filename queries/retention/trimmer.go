@@ -59,9 +59,9 @@ type Config struct {
 // may arrive late, because bounds only move forward.
 type Trimmer struct {
 	Config
-	lastFreed time.Time // when space was freed last
-	// futile has, by id of the query, the number of rows of grouped results when trimming them
-	// would not have freed enough.
+	lastFreed time.Time // the time of the last attempt to free space
+	// futile remembers, by ID of the version, how many rows the last attempt to free space would have dropped if it gave
+	// up because the view needed most of them. The next attempt waits until there are twice as many.
 	futile map[string]log.Offset
 }
 
@@ -118,6 +118,7 @@ func (t *Trimmer) policy(q *catalogue.Query) bus.Retention {
 // boundedLogs returns the logs of a query that have a retention.
 func boundedLogs() []output.Log { return []output.Log{output.Results, output.Late, output.Dead} }
 
+// enforce trims the logs of all versions of a query to a retention. The limit of bytes applies to their sum.
 func (t *Trimmer) enforce(ctx context.Context, q *catalogue.Query, keep bus.Retention) error {
 	for _, of := range boundedLogs() {
 		left := keep
@@ -177,9 +178,9 @@ func (t *Trimmer) forgetEarlier(ctx context.Context, q *catalogue.Query) error {
 	})
 }
 
-// trim drops the rows of a log before an offset, except those that a sink has yet to write. With
-// gain it leaves a log alone if views need most of its rows.
-func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, before log.Offset, gain bool) error {
+// trim drops the rows of a log before an offset, except those that a sink has yet to write. If mustFree is true, it
+// does nothing if the view needs most of these rows.
+func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, before log.Offset, mustFree bool) error {
 	topic := of.Topic(q.ID)
 	taken, _, err := t.writtenBySink(q, of)
 	if err != nil {
@@ -201,7 +202,7 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 		return nil
 	}
 	if of == output.Results && q.Parsed.HasView() && q.Role != catalogue.Replaced { // other logs have no view
-		options := view.TrimOptions{MustFree: gain, Overdue: !gain && t.overdue(q, p.First)}
+		options := view.TrimOptions{MustFree: mustFree, Overdue: !mustFree && t.overdue(q, p.First)}
 		if err := view.Trim(ctx, t.Topics, t.Docs, q, p, before, options); !errors.Is(err, view.ErrManyRows) {
 			return err
 		}

@@ -12,8 +12,9 @@ import (
 	"leat/queries/plan"
 )
 
-// endOfHistory returns sink.Version.From for an earlier version of a query. Its rows are history if they may come from
-// records that the current version has not read, because they have expired or lie before its start.
+// endOfHistory returns sink.Version.From for an earlier version of a query. A sweep keeps the rows of windows before
+// that time. They may come from records that the current version has not read, because those records have expired or
+// lie before its start, so it could not compute the rows again.
 func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query) (from int64, err error) {
 	if !earlier.HasHistory() || !q.HasHistory() && earlier.Parsed.Window == nil {
 		return math.MinInt64, nil
@@ -59,7 +60,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 	return int64(missed.Plus(1)), nil
 }
 
-// allHistory returns the result of endOfHistory after an error. If that will not pass, all rows are kept.
+// allHistory returns the result of endOfHistory after an error. If the error is permanent, all rows are kept.
 func allHistory(err error) (from int64, _ error) {
 	if fault.Retryable(err) || fault.KindOf(err) == fault.OutOfRange { // OutOfRange: more records have just expired
 		return 0, err

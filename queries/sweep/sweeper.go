@@ -19,7 +19,7 @@ import (
 	"leat/queries/view"
 )
 
-// Sweeper implements sink.Sweeper for the current version of a query. The pumps of its sink use it one after the other.
+// Sweeper implements sink.Sweeper for the current version of a query. It is not safe for concurrent use.
 type Sweeper struct {
 	supervisor.Node
 	Catalogue *catalogue.Catalogue
@@ -30,14 +30,14 @@ type Sweeper struct {
 	// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
 	Settled func(epoch uint64) bool
 
-	// The steps of catching up.
-	ends   [][]log.Offset // of the partitions of each source, when it was first asked
+	// The state of CaughtUp. The fields are set in this order.
+	ends   [][]log.Offset // the ends of the partitions of each source at the first call
 	readAt time.Time      // when the job was found to have read up to ends
-	epoch  *uint64        // in which it had, and had waited for idle partitions
-	end    *log.Offset    // of the results, once that epoch had settled
+	epoch  *uint64        // the epoch by which it had done so and had waited for idle partitions
+	end    *log.Offset    // the end of the result log after all rows of that epoch were emitted
 }
 
-// query returns the query as it is now; nil if the version of the run is no longer its current one.
+// query returns the query as it is now. It fails if s.Query is no longer its current version.
 func (s *Sweeper) query() (*catalogue.Query, error) {
 	q, err := s.Catalogue.Find(s.Query.Name)
 	if err != nil || q.ID != s.Query.ID {
@@ -68,7 +68,7 @@ func (s *Sweeper) Discarded() (list []sink.Version) {
 }
 
 // CaughtUp implements sink.Sweeper. The job has caught up when it has read what the sources had at the first call, and
-// has emitted all that follows from it. After an error the answer is no; the job reports such errors itself.
+// has emitted all that follows from it. After an error the answer is no, and the sink asks again later.
 func (s *Sweeper) CaughtUp(ctx context.Context) (end log.Offset, ok bool) {
 	q, err := s.query()
 	if err != nil || slices.ContainsFunc(q.Unswept(), func(v *catalogue.Query) bool { return !s.HasLeader(v.Shard) }) {
@@ -78,7 +78,7 @@ func (s *Sweeper) CaughtUp(ctx context.Context) (end log.Offset, ok bool) {
 		return *s.end, true
 	}
 	saved, _, err := engine.LoadCheckpoint(s.Docs, q.Shard, q.ID)
-	if err != nil {
+	if s.failed(err) {
 		return 0, false
 	}
 	if s.epoch == nil && (saved.Completed || s.hasRead(ctx, q, &saved) && !s.awaitsMarkers(q, &saved)) {
@@ -87,15 +87,24 @@ func (s *Sweeper) CaughtUp(ctx context.Context) (end log.Offset, ok bool) {
 	if s.epoch == nil || !saved.Completed && !s.Settled(*s.epoch) {
 		return 0, false
 	}
-	if s.Topics.Barrier(ctx, q.Shard) != nil {
+	if s.failed(s.Topics.Barrier(ctx, q.Shard)) {
 		return 0, false
 	}
 	results, err := s.Topics.Partition(output.Results.Topic(q.ID), 0)
-	if err != nil {
+	if s.failed(err) {
 		return 0, false
 	}
 	s.end = &results.Next
 	return *s.end, true
+}
+
+// failed reports whether err is an error, and logs it. The level is low, because the job runs into the same errors and
+// reports them in the status.
+func (s *Sweeper) failed(err error) bool {
+	if err != nil {
+		s.Logger.Debug("queries: a sweep is delayed", "query", s.Query.Name, "err", err)
+	}
+	return err != nil
 }
 
 // hasRead reports whether the job has read the sources up to s.ends.
@@ -122,13 +131,13 @@ func (s *Sweeper) endsOfSources(ctx context.Context, q *catalogue.Query) (ends [
 	for i := range q.Parsed.Sources {
 		name := q.Parsed.Sources[i].Topic
 		topic, ok := s.Topics.Topic(name)
-		if !ok || s.Topics.Barrier(ctx, q.Shard, name) != nil {
+		if !ok || s.failed(s.Topics.Barrier(ctx, q.Shard, name)) {
 			return nil
 		}
 		ends = append(ends, nil)
 		for p := range topic.Partitions {
 			one, err := s.Topics.Partition(name, p)
-			if err != nil {
+			if s.failed(err) {
 				return nil
 			}
 			ends[i] = append(ends[i], one.Next)
@@ -167,7 +176,7 @@ func (s *Sweeper) awaitsMarkers(q *catalogue.Query, saved *engine.Checkpoint) bo
 	}
 	return slices.ContainsFunc(q.Unswept(), func(v *catalogue.Query) bool {
 		before, _, err := engine.LoadCheckpoint(s.Docs, v.Shard, v.ID)
-		return err != nil || before.ClosedBefore(0) > saved.ClosedBefore(0)
+		return s.failed(err) || before.ClosedBefore(0) > saved.ClosedBefore(0)
 	})
 }
 
@@ -191,7 +200,7 @@ func (s *Sweeper) Versions(ctx context.Context) (current sink.Version, earlier [
 	return current, earlier, err
 }
 
-// version describes the rows that a version has kept.
+// version returns the ranges of the logs that hold the remaining results of a version.
 func (s *Sweeper) version(ctx context.Context, q *catalogue.Query) (sink.Version, error) {
 	v := sink.Version{ID: q.ID, Shard: q.Shard, Sink: *q.KeyedSink()}
 	if err := s.Topics.Barrier(ctx, q.Shard); err != nil {

@@ -19,20 +19,20 @@ import (
 type collector struct {
 	topics engine.Topics
 	ranges []output.Range
-	most   int64 // rows to copy at most, 0 = as many as there are
+	most   int64 // maximum number of rows to copy; 0 means no limit
 	// withdraws is true if rows may be withdrawn until their window closes. Windows that start
 	// before closed have closed, except the last session of a group. Without withdrawals only the
 	// latest row of a group counts.
 	withdraws bool
 	closed    int64
-	spare     int    // rows of closed windows to keep of each group
-	start     *int64 // of the only window to look at; nil = all
+	spare     int    // how many rows of closed windows to keep for each group
+	start     *int64 // start of the only window to collect; nil for all
 	// behind has the records after the ranges. These include all withdrawals from closed windows.
 	behind output.Range
 
 	bytes     int // approximate memory to use
 	seed      maphash.Seed
-	low, high uint64 // hashes of the groups of this pass
+	low, high uint64 // this pass covers the groups with hashes in this range
 	groups    map[string]neededRows
 	used      int
 	rows      int64
@@ -63,7 +63,7 @@ func newCollector(topics engine.Topics, ranges ...output.Range) *collector {
 	return &collector{topics: topics, ranges: ranges, bytes: collectorBytes, spare: 2, seed: maphash.MakeSeed()}
 }
 
-// ErrManyRows means that a view needs more rows than collector.most.
+// ErrManyRows means that a trim would free too little, because the view needs most of the rows.
 var ErrManyRows = errors.New("the view needs most of the rows")
 
 // collect passes the rows to write, in blocks.

@@ -32,12 +32,12 @@ type index struct {
 	topics engine.Topics
 	topic  string
 
-	most  int // groups in latest
+	most  int // maximum number of groups in latest
 	hash  func(group []byte) uint64
 	first log.Offset // offset at which zone 0 begins
 	begin log.Offset // offset of the first row in the log
 	next  log.Offset // the index covers the rows before this offset
-	// latest has the offset of the last row by the hash of its group, unless it is before floor.
+	// latest maps the hash of a group to the offset of its last row. Groups whose last row is before floor are missing.
 	latest map[uint64]log.Offset
 	floor  log.Offset
 	zones  []zone

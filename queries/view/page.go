@@ -22,16 +22,16 @@ import (
 
 // Order describes a request for the latest rows of all groups in order.
 type Order struct {
-	By          string // member of the rows to sort by, with a leading - in descending order; "" = by group
-	Limit       int    // at least 1, at most MaxViewRows
-	After       string // ViewPage.Next of the previous page; "" = the first rows
+	By          string // member to sort by, with a leading "-" for descending order; empty to sort by group
+	Limit       int    // at least 1, at most MaxRows
+	After       string // Page.Next of the previous page; empty for the first page
 	WindowStart *int64 // only the rows of this window
 }
 
 // MaxRows is the maximum number of rows in a page.
 const MaxRows = 1000
 
-// Page is a page of these rows.
+// Page is one page of the rows of a view.
 type Page struct {
 	Rows []json.RawMessage
 	Next string // "" if there are no more

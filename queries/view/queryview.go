@@ -18,19 +18,19 @@ import (
 )
 
 // queryView finds the latest rows of a query's groups in the result log. If they have been
-// trimmed there, it finds them in the copy that viewRows describes.
+// trimmed there, it finds them in the copy that Copy describes.
 type queryView struct {
 	topics engine.Topics
 	docs   catalogue.Documents
 	shard  uint64
 	id     string
-	most   int                 // groups whose last rows an index remembers
+	most   int                 // maximum number of groups in an index
 	bytes  atomic.Int64        // memory of the indexes after the last search
-	lock   *semaphore.Weighted // for the fields below
+	lock   *semaphore.Weighted // guards the fields below
 
 	results *index
 	copied  *index
-	copy    Copy // the copy to which the index copied belongs
+	copy    Copy // the copy that v.copied indexes
 }
 
 func newQueryView(topics engine.Topics, docs catalogue.Documents, shard uint64, id string) *queryView {

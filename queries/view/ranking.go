@@ -33,8 +33,8 @@ type rankingKey struct {
 type ranking struct {
 	key     rankingKey
 	options latest.Options
-	held    int64               // memory; guarded by views.mu
-	lock    *semaphore.Weighted // for the fields below
+	held    int64               // memory in bytes; guarded by views.mu
+	lock    *semaphore.Weighted // guards the fields below
 
 	rows   *latest.Rows // nil before the first read
 	copy   Copy         // the copy of trimmed rows with which the reading began
@@ -44,8 +44,8 @@ type ranking struct {
 	views  *Views
 }
 
-// ranking returns the ranking in which to look for the rows after a place. It makes one of the first rows if there is
-// none.
+// ranking returns the ranking that begins closest before a place. If there is none, it creates one that begins at
+// the first row.
 func (v *Views) ranking(key rankingKey, options latest.Options, after latest.Place) *ranking {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -64,8 +64,8 @@ func (v *Views) ranking(key rankingKey, options latest.Options, after latest.Pla
 	return best
 }
 
-// rankingFrom makes a ranking of the rows after a place. It replaces that of another place, unless that has the first
-// rows.
+// rankingFrom makes a ranking of the rows after a place. It replaces other rankings with the same key, except for
+// the one that begins at the first row.
 func (v *Views) rankingFrom(key rankingKey, options latest.Options, after latest.Place) *ranking {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -24,12 +24,13 @@ const (
 	// of queries.
 	minViewBytes = 64 << 20
 	maxViewBytes = 1 << 30
-	// manyRows is the number of new rows from which it is faster to find the last ones of their groups first.
+	// manyRows is the number of new rows above which a ranking asks the index for the last row of each group, because
+	// that is faster than sorting in all rows.
 	manyRows = 1 << 16
 )
 
-// Views has what is kept in memory of the queries whose views were used most recently: indexes to find rows by key, and
-// rankings to return them in order.
+// Views answers requests for the views of all queries. For the most recently used ones it caches indexes, which find
+// rows by key, and rankings, which return them in order. It is safe for concurrent use.
 type Views struct {
 	topics    engine.Topics
 	docs      catalogue.Documents

@@ -13,8 +13,8 @@ import (
 	"leat/queries/sink"
 )
 
-// The last records that a writer has read from a partition tell how far its event time has come. These are the most
-// that are looked at.
+// The last records that a writer has read from a partition tell how far its event time has come. These constants
+// limit how many of them are read.
 const (
 	lastRecords     = 32
 	lastRecordBytes = 64 << 10
@@ -149,7 +149,7 @@ type relay struct {
 	writer *writer // the earlier query
 
 	bounds []dataflow.Time // by partition of its topic, after step 1; nil before
-	rows   log.Offset      // that it has to write for bounds
+	rows   log.Offset      // how many rows it has to write before bounds hold
 	ends   []log.Offset    // by partition, after step 2; nil before
 	passed []dataflow.Time // the last bounds that reached step 3
 }

@@ -20,7 +20,7 @@ import (
 // writerTimeout limits the wait for the shard of another query, which may have no leader.
 const writerTimeout = 2 * time.Second
 
-// maxChain is the highest number of queries that a reader follows back from its topic. Queries may form a circle.
+// maxChain is the highest number of queries that a reader follows back from its topic. Queries may form a cycle.
 const maxChain = 8
 
 // Index finds the queries whose sinks write topics. It is safe for concurrent use.
@@ -69,8 +69,8 @@ func (x *Index) only(topic string) (s catalogue.Sink, ok bool, err error) {
 }
 
 // sole is like only, but ok is also false if producers write the topic too, so that it has more records than the query
-// has rows. After a restart or a rebuild that says nothing, because the topic also has the rows of earlier runs, and
-// their deletions. Then the query counts as the only writer of a topic that it has created.
+// has rows. After a restart or a rebuild these numbers cannot be compared, because the topic also has the rows of
+// earlier runs and their deletions. In that case the query counts as the only writer if it has created the topic.
 func (x *Index) sole(ctx context.Context, name string) (s catalogue.Sink, ok bool, err error) {
 	s, ok, err = x.only(name)
 	topic, exists := x.topics.Topic(name)
