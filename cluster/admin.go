@@ -70,7 +70,8 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 	return out
 }
 
-// Records returns the number and size of the partitions of users' topics in a shard, zeros if it cannot be read.
+// Records returns the number and size of a shard's partitions, without internal topics. Both are 0 if the shard cannot
+// be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64) {
 	sizes, _ := reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.Sizes{})
 	for id, at := range a.shards.places() {
@@ -81,7 +82,7 @@ func (a *Admin) Records(shard uint64) (partitions int, bytes int64) {
 	return partitions, bytes
 }
 
-// DocBytes returns the approximate memory of a shard's documents, including those that are remembered as expired.
+// DocBytes returns the approximate memory of a shard's documents, including the keys of expired ones.
 func (a *Admin) DocBytes(shard uint64) (int64, error) {
 	return reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.DocBytes(0))
 }

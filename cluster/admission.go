@@ -13,8 +13,7 @@ import (
 	"leat/log/bus"
 )
 
-// No node is written to until its disk is full, because raft ends the process when a write fails. Two checks see to
-// that:
+// A disk must never fill up completely, because raft ends the process when a write fails. Two checks prevent that:
 //
 //  1. The leader of a shard admits a write only if every reachable replica has space for it. See router.admit.
 //  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but goes on
@@ -44,8 +43,8 @@ func (r *router) admit(ctx context.Context, s *shard, size int) error {
 
 // admitAt returns a DiskFull error if another node has no space for cost more bytes in a shard.
 //
-// The free space is that of the node's last status. The leaders of all its shards use up the same space, so each of
-// them only counts on its share until the next status. A leader that has used its share asks for a new status.
+// The free space comes from the node's last status. The leaders of all its shards write to the same disk, so each may
+// use only its share of that space. A leader that has used up its share asks for a new status.
 func (p *peers) admitAt(ctx context.Context, other *remote, shard uint64, cost int64) error {
 	status := other.status.Load()
 	if status == nil || status.Disk.Total == 0 { // it is not reachable, or cannot measure its disk
@@ -73,7 +72,7 @@ func errNodeFull(node string, shard uint64, freeBytes int64) error {
 }
 
 // roomFor returns how many bytes of a shard the node can store. Every node keeps the metadata, which is small. It may
-// use half of the reserve, so that one full node does not keep the whole cluster from creating topics.
+// use half of the reserve, so that one full node does not stop the whole cluster from creating topics.
 func (s *Status) roomFor(shard uint64) int64 {
 	switch {
 	case shard == bus.MetaShard:
@@ -132,7 +131,7 @@ const (
 	taskCopy    = "receive a copy"
 )
 
-// isRefusing reports whether this node stays behind in a shard for lack of space.
+// isRefusing reports whether this node has recently refused entries or a snapshot for lack of space.
 func (i *intake) isRefusing() bool {
 	at := i.refused.Load()
 	return at != nil && time.Since(*at) < refusalLife

@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// writePatience is how long a backup is kept until its download begins. A server does not begin one whose client has
-	// gone meanwhile.
+	// writePatience is how long a prepared backup waits for its download to begin. The download never begins if the client
+	// has disconnected.
 	writePatience = 2 * time.Minute
-	// continuable is the time for which an incremental backup can continue another backup, in log time.
+	// continuable is how long after a backup, in log time, an incremental backup can be based on it.
 	continuable = 366 * 24 * time.Hour
 )
 
 // backups are the backups in progress that depend on this node.
 type backups struct {
-	own  atomic.Int32 // number of those that it writes
-	cuts backup.Cuts  // that it keeps for those of other nodes
+	own  atomic.Int32 // the number of backups that this node writes
+	cuts backup.Cuts  // the snapshots that it holds for the backups of other nodes
 }
 
 // inProgress returns the number of backups that this node writes and of cuts that it keeps for others.
@@ -107,7 +107,7 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 // or a later one.
 type past struct {
 	CreatedMs  int64   `json:"created_ms"`
-	LogTimesMs []int64 `json:"log_times_ms"` // of each shard that there was at the backup
+	LogTimesMs []int64 `json:"log_times_ms"` // of each shard that existed at the time
 }
 
 func (a *Admin) past(ctx context.Context, id string) (p past, err error) {
@@ -141,15 +141,16 @@ func (a *Admin) remember(ctx context.Context, id string, p past) error {
 }
 
 const (
-	// yieldShare is how many times as long as it took to prepare a write a backup pauses while the node applies entries.
+	// yieldShare is the ratio of pauses to work in a backup while the node applies entries: after a write that took
+	// 1 ms to prepare, the backup pauses for 32 ms.
 	yieldShare = 32
 	// longestYield limits one pause. If a write took long to prepare, the time was spent waiting for a disk or a node.
 	longestYield = time.Second
 )
 
 // yielding is a writer that runs at full speed while the node applies no entries, and otherwise pauses most of the
-// time, so that a backup hardly slows down clients. They notice many short pauses more than a few long ones, so that a
-// write should not be small. It fails once ctx has ended.
+// time, so that a backup hardly slows down clients. Writes should be large, because clients notice many short
+// interruptions more than a few long ones. It fails once ctx has ended.
 type yielding struct {
 	ctx     context.Context
 	to      io.Writer

@@ -24,8 +24,8 @@ func (c *commands) recorded(kind proposal.Kind) bool {
 	return len(d.Value) == 1 && d.Value[0] >= byte(kind)
 }
 
-// everywhere returns nil if all nodes of the cluster are known to support a kind of command that release 0.1 does
-// not have. The state of a node that cannot apply a command would diverge.
+// everywhere returns nil if all nodes of the cluster are known to support a kind of command. Call it before proposing
+// any kind that release 0.1 lacks, because the state of a node that cannot apply a command would diverge.
 func (c *commands) everywhere(ctx context.Context, kind proposal.Kind) error {
 	others := c.follow.peers.members().others
 	if len(others) == 0 || c.recorded(kind) {

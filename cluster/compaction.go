@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// compactBytesPerSecond is the rate at which segments are read and written for that.
+	// compactBytesPerSecond limits how fast compaction reads and writes segments.
 	compactBytesPerSecond = 64 << 20
-	// compactLeast is the size of the new records from which a partition is compacted before it has to.
+	// compactLeast is the minimum size of new records for which a partition is compacted before a deadline requires it.
 	compactLeast = 4 << 20
 )
 
@@ -45,9 +45,9 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 }
 
 // compact compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
-// itself. The leader of a shard only decides which records that delete a key are old enough to go.
+// itself. The leader of a shard only decides which deletion records are old enough to be removed.
 func (s *Storage) compact(ctx context.Context) {
-	deletions := make(map[state.PartitionID]log.Offset) // as they were at the last look
+	deletions := make(map[state.PartitionID]log.Offset) // state.Compaction.Deletions at the last round
 	for range tick.Every(ctx, s.config.CheckpointEvery) {
 		for _, t := range s.shards.meta().store.Topics() {
 			if t.Internal {
@@ -105,7 +105,7 @@ func (s *Storage) compactPartition(
 }
 
 // alignCompaction begins or ends the compaction of a partition as the settings of its topic say. It completes a change
-// of settings that was interrupted, or that was made while the cluster had older nodes.
+// of settings that was interrupted, or that was made while the cluster had nodes of release 0.3 or earlier.
 func (s *Storage) alignCompaction(ctx context.Context, t *state.Topic, shard *shard, id state.PartitionID) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
@@ -196,8 +196,8 @@ func (s *localShard) lagOffsets(p *log.Partition, rules compactionRules) (young,
 	return young, overdue, err
 }
 
-// compactFiles compacts the files of a partition if that is worth it or due. deletions has the value of
-// state.Compaction for which that was last done.
+// compactFiles compacts the files of a partition if that is worth it or due. deletions has, for each partition,
+// the value that state.Compaction.Deletions had at the last call.
 func (s *localShard) compactFiles(
 	ctx context.Context, id state.PartitionID, rules compactionRules, deletions map[state.PartitionID]log.Offset,
 ) error {

@@ -1,5 +1,5 @@
-// Package cluster is a node of the replicated log. It runs the raft groups (dragonboat) and forwards each command to
-// the leader of its shard. It stores records and documents, and does not depend on queries.
+// Package cluster is a node of the replicated log: it takes each write to the leader of its shard, and stores what the
+// raft groups (dragonboat) commit. Package control decides which nodes keep and lead each shard.
 //
 // A Node serves the metadata shard (the topic table, the query catalogue) and the data shards
 // (records, group offsets, idempotency keys, the queries' own logs and checkpoints).
@@ -43,7 +43,8 @@ type Config struct {
 	URL string
 	// Services are the addresses of further services of this node, HOST:PORT by name, which the other nodes learn.
 	Services map[string]string
-	// Program identifies the version of the program. Only nodes with the same one compute for each other; "" = none do.
+	// Program identifies the version of the program. Nodes only compute query tasks for each other if it is the same and
+	// not empty.
 	Program string
 	// RaftListener accepts the connections of the other nodes. Open takes ownership of it.
 	RaftListener net.Listener
@@ -77,9 +78,9 @@ type Config struct {
 	// CompareEvery is the interval at which the leader of a shard proposes a comparison of the replicas, and at which the
 	// leader of the metadata shard compares the topics with the stored partitions. It is 30 s by default.
 	CompareEvery time.Duration
-	// Replicas is how many members keep a data shard. The highest value of all members counts, and at least 3.
+	// Replicas is how many members keep a data shard. The cluster uses the highest value of any member, at least 3.
 	Replicas int
-	// ReplaceAfter is how long a member may not answer before others keep its shards in its place; 0 = never.
+	// ReplaceAfter is how long a member can be unreachable before others take over its shards; 0 = never.
 	ReplaceAfter time.Duration
 	// Clock is the wall clock. Log time follows it on a single node; in a cluster, log time follows the time that the
 	// clocks of the nodes agree on.
@@ -98,8 +99,8 @@ type Config struct {
 
 const (
 	firstDataShard = membership.FirstDataShard
-	// expireEvery is the interval at which maintenance expires documents, and maxExpiryDelay how late by the leader's
-	// clock one may be read there.
+	// expireEvery is the interval at which maintenance expires documents. maxExpiryDelay is how long after its expiry,
+	// by the leader's clock, a document may still be read at the leader.
 	expireEvery    = 50 * time.Millisecond
 	maxExpiryDelay = 4 * expireEvery
 	// proposeTimeout is the time after which a proposal without a result no longer counts as in flight. Callers usually

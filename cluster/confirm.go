@@ -119,7 +119,7 @@ func (s *shards) settle(ctx context.Context, id uint64) {
 }
 
 // Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
-// names what it cannot do without: a shard, and the topics that it is going to read. Barrier waits for these and for
+// names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
 // the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {

@@ -18,17 +18,17 @@ import (
 
 const (
 	// firstHold is the maximum time for which the first attempt at a cut stops the shards from proposing. It also applies
-	// if the node that makes the backup fails. Where the disks or the network are too slow for that, each further attempt
-	// gets as much again, up to longestHold, which is below the timeout of a client's write.
+	// if the node that makes the backup fails. If the disks or the network are too slow for that, each further attempt
+	// gets firstHold more, up to longestHold, which is below the timeout of a client's write.
 	firstHold, longestHold = time.Second, 3 * time.Second
 	// cutPause is the time between two attempts to cut all shards at the same point in time.
 	cutPause = 100 * time.Millisecond
-	// cutTimeout limits all attempts together, and the other steps of a backup that need a majority. None of them takes
-	// longer for more records.
+	// cutTimeout limits all attempts together, and the other steps of a backup that need a majority. Their duration
+	// does not depend on the number of records.
 	cutTimeout = 10 * time.Second
 )
 
-// release releases cuts, of which some may be nil. Other nodes may not answer, so it calls them all at once.
+// release releases snapshots, some of which may be nil. It does so in parallel, because other nodes may not answer.
 func release(cut []backup.Cut) {
 	var releasing sync.WaitGroup
 	for _, s := range cut {
@@ -158,7 +158,7 @@ func (s *localShard) cut(ctx context.Context, index uint64) (backup.Cut, error) 
 	return cut, nil
 }
 
-// cutElsewhere has the leader of a shard make a snapshot and keep it for this backup.
+// cutElsewhere asks the leader of a shard to make a snapshot and keep it for this backup.
 func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (backup.Cut, error) {
 	node, network := b.peers.name(s.leader.Load().id), b.peers.network
 	var made CutMade

@@ -23,7 +23,7 @@ const (
 	successionPause = 200 * time.Millisecond
 )
 
-// Leaders tracks the leader of each shard, and transfers the leadership of shards from this node to others.
+// Leaders tracks the leader of each shard. Its methods in handover.go change the leader on request.
 type Leaders struct {
 	config  *Config
 	shards  *shards
@@ -43,7 +43,7 @@ func (e leaderEvents) LeaderUpdated(info raftio.LeaderInfo) {
 		return
 	}
 	if info.LeaderID == 0 && s.contents.IsLacking() && !s.leads() {
-		return // a replica outside the group hears nothing of the leader, see hearOfLeader
+		return // a replica outside the group is not told who leads it, see hearOfLeader
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
 		next := make(chan struct{})
@@ -90,8 +90,8 @@ func (l *Leaders) watch(ctx context.Context) {
 }
 
 // succeed campaigns for the shards of a leader whose process has ended, without waiting for an election timeout, until
-// ctx ends. The other nodes do so one after the other, because two that campaign at the same time may both fail, as may
-// one that lacks the last entries.
+// ctx ends. The nodes campaign in turn: two that campaign at the same time may both lose, and a single one loses if it
+// lacks the last entries.
 func (l *Leaders) succeed(ctx context.Context) {
 	var campaigns sync.WaitGroup
 	defer campaigns.Wait()
@@ -109,8 +109,8 @@ func (l *Leaders) succeed(ctx context.Context) {
 	}
 }
 
-// campaign makes this node campaign for a shard whose leader has ended. The nodes that come before it in the list,
-// which begins after that leader, go first. If one of them has become the leader, campaign does nothing.
+// campaign makes this node campaign for a shard whose leader has ended. The voters take turns in the order of their
+// priority, starting after the old leader. If an earlier one has become the leader, campaign does nothing.
 func (l *Leaders) campaign(ctx context.Context, s *shard, ended uint64) {
 	all := l.peers.members().VotersByPriority(s.id)
 	at := func(replica uint64) int {

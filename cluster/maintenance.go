@@ -21,7 +21,7 @@ import (
 
 const (
 	// measureEvery is the interval at which the free disk space is measured, and measureLowEvery the one while it is low.
-	// Otherwise fast writers would use up what may be written until the next measurement.
+	// With the longer interval, fast writers would use up their allowance before the next measurement.
 	measureEvery    = 100 * time.Millisecond
 	measureLowEvery = 20 * time.Millisecond
 	// compactMeasurements is the number of measurements between two attempts to free space while the disk is short of
@@ -93,10 +93,10 @@ func (m *maintenance) compact(ctx context.Context) {
 }
 
 // removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
-// quarter of them, so that a follower that was briefly unavailable needs no snapshot. Large entries are fewer, because
-// they would fill the disk. It also keeps what other nodes need.
+// quarter of them, so that a follower that was briefly unavailable needs no snapshot. It keeps fewer if they are large,
+// because they would fill the disk. It also keeps what other nodes need.
 //
-// If the disk is short of space, it does not keep more for a node that lags, and keeps nothing that all replicas have.
+// If the disk is short of space, it keeps no extra entries for a node that lags, and none that all replicas have.
 func (m *maintenance) removable(s *localShard) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)

@@ -18,7 +18,7 @@ type members struct {
 	membership.List
 	version uint64             // version of the document with the list
 	others  map[uint64]*remote // by replica ID
-	// everyOther has the values of others, and placed those that keep each data shard of the Placements.
+	// everyOther has the values of others. placed has, for each entry of Placements, those of them that keep the shard.
 	everyOther []*remote
 	placed     [][]*remote
 }
@@ -35,7 +35,7 @@ type remote struct {
 	diverged       sync.Map      // shard → raft index at which its state differed from that of the majority
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
-	asking singleflight.Group // requests for its status on behalf of writes
+	asking singleflight.Group // merges the status requests of concurrent writes, see admitAt
 }
 
 // othersIn returns the other nodes that keep a replica of a shard. The caller must not change the result.

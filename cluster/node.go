@@ -23,7 +23,7 @@ import (
 	"leat/log/bus"
 )
 
-// Node is a node of the cluster, with its replicas of the metadata shard and of the data shards. Its functions are in
+// Node is a node of the cluster, with its replicas of the metadata shard and of the data shards. Clients use it through
 // its Services, which are safe for concurrent use and only work while Run is running.
 type Node struct {
 	Services
@@ -285,7 +285,7 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 		lead, pause := meta.leader.Load(), n.config.CompareEvery
 		var err error
 		if lead.id == meta.self {
-			// It keeps other changes of topics waiting, so it must not wait long for a shard that has just gone down.
+			// reconcile blocks other changes of topics, so it must not wait long for a shard that has just gone down.
 			attempt, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 			if err = n.Forwarding.Topics.reconcile(attempt); err != nil {
 				pause = time.Second

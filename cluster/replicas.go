@@ -52,8 +52,8 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 				continue // another node has to lead first
 			}
 			s.contents.SetLacking(true)
-			// Raft closes the state machine of a removed replica, unless it has not learnt of its removal. The list
-			// gives a member a new replica only after the old one has been removed.
+			// Wait until raft has removed the replica. That is certain if raft has closed its state machine, if the
+			// leader says so, or if the list already gives this member a new replica.
 			if !keeps && !s.store.Closed() && !n.peers.hasSettled(s.id, m.version) {
 				continue
 			}

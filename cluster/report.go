@@ -49,8 +49,8 @@ func (p *peers) describe(m *membership.Member) bus.Member {
 
 // lags returns how many entries each reachable replica of a shard lacks, compared with the most advanced one.
 //
-// The members reported their raft indexes at different times, so each index is first related to that of this node at
-// the same time. A node without a replica cannot do that, and prefers the figures of the leader.
+// The members reported their raft indexes at different times, so each index is compared with the one that this node had
+// at that time. A node without a replica cannot do that, and uses the figures of the leader where it has them.
 func (p *peers) lags(m *members, s *shard) map[uint64]int64 {
 	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
 	if m.Keeps(s.self, s.id) {

@@ -133,7 +133,7 @@ func (s *service) Await(p *Place, applied *bool) error {
 	return nil
 }
 
-// Records returns records to a node that has lost them by damage.
+// Records returns records to a node whose own copy of them is damaged.
 func (s *service) Records(r *repair.Range, a *repair.Run) error {
 	shard := s.router.shards.findHere(r.Shard)
 	if !s.life.serving.Load() || shard == nil {
@@ -151,13 +151,13 @@ func (s *service) Reclaim(id uint64, _ *int) error {
 	return shard.reclaim()
 }
 
-// Contents is what was read of a shard for another node, or the reason why that was refused.
+// Contents is the result of a read for another node, or the reason why that was refused.
 type Contents struct {
 	Result  reads.Result
 	Refusal Refusal
 }
 
-// Read reads a shard for a node whose own replica lacks something.
+// Read reads a shard for a node whose own replica is missing or behind.
 func (s *service) Read(r *reads.Request, a *Contents) (err error) {
 	shard := s.router.shards.findHere(r.Shard)
 	if !s.life.serving.Load() || shard == nil {

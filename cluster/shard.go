@@ -26,8 +26,8 @@ import (
 type shard struct {
 	id   uint64
 	self uint64 // number of this node among the members
-	// replica is the number of its replica in raft. If it keeps none, replica is 0, and only id, self, leader, clock and
-	// contents are used.
+	// replica is the number of this node's replica in raft. If the node keeps none, replica is 0, and only id, self,
+	// leader, clock and contents are used.
 	replica   uint64
 	leader    atomic.Pointer[leadership]
 	leading   sync.Mutex    // held while leader is replaced
@@ -58,7 +58,7 @@ type leadership struct {
 // node without a replica learns of the result at its next poll.
 const downAfter = 3 * time.Second
 
-// newShard returns a shard without a leader. earlier is that of the shard that it replaces, or nil.
+// newShard returns a shard without a leader. earlier is the reader of the shard that it replaces, or nil.
 func newShard(
 	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, peers *peers, earlier *reads.Reader,
 ) *shard {
@@ -76,7 +76,7 @@ func newShard(
 	s.leader.Store(&leadership{since: time.Now(), changed: make(chan struct{})})
 	s.coalescer = batch.NewCoalescer(s, clock.NowMs)
 	s.reads = batch.NewReadGate(s.readIndex)
-	s.contents.SetLacking(replica != self && store.Applied() == 0) // one that came later gets its contents from the others
+	s.contents.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
 	return s
 }
 
@@ -86,8 +86,8 @@ func (s *shard) use(host *dragonboat.NodeHost) { s.host, s.session = host, host.
 // leads reports whether this node is the leader of the shard.
 func (s *shard) leads() bool { return s.leader.Load().id == s.self }
 
-// pin lets this node remain the leader regardless of the priorities, because an operator has chosen it. It may be
-// called shortly before the node becomes the leader, when setLeader may not have been called for the present one.
+// pin lets this node remain the leader regardless of the priorities, because an operator has chosen it. It is
+// also called shortly before the node becomes the leader. It asks raft for the term, because s.leader may be outdated.
 func (s *localShard) pin() {
 	_, term, _, _ := s.host.GetLeaderID(s.id) // an error means that the node is stopping
 	s.pinned.Store(max(term, 1))
@@ -111,9 +111,10 @@ func (s *shard) setLeader(id, term uint64) bool {
 }
 
 // hearOfLeader records what another node says about the leader, which is 0 if it knows none. It only has an effect
-// while raft does not tell this node: it has no replica, or one that is not part of the group yet or any longer.
+// while raft does not tell this node: it has no replica, or one that is not a member of the raft group.
 //
-// A node is believed about its own leadership, and about its successor. Nothing but raft makes this node the leader.
+// Two claims are accepted: a node says that it leads, or the known leader says that it no longer does. Only raft can
+// make this node the leader.
 func (s *shard) hearOfLeader(from, leader, term uint64) {
 	if !s.contents.IsLacking() || leader == s.self {
 		return
@@ -200,7 +201,7 @@ func (s *shard) confirmOnce(ctx context.Context) error {
 	if s.isBehind() {
 		if err := s.contents.Confirm(ctx); err == nil || s.contents.IsLacking() {
 			return err
-		} // a leader of an older version cannot confirm it
+		} // a leader of release 0.2 or earlier cannot confirm it
 	}
 	err := s.reads.Wait(ctx)
 	if err == nil {
@@ -209,8 +210,8 @@ func (s *shard) confirmOnce(ctx context.Context) error {
 	return err
 }
 
-// isBehind reports whether the replica of this node may lack many entries, so that others read the shard for it. It
-// always reads the metadata itself.
+// isBehind reports whether the replica of this node may lack many entries, so that reads go to other nodes. The
+// metadata is always read locally.
 func (s *shard) isBehind() bool {
 	return s.id != bus.MetaShard && (!s.caughtUp.Load() || s.store.Restoring() || s.contents.IsLacking())
 }

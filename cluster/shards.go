@@ -219,7 +219,7 @@ func (s *shard) partition(t *state.Topic, partition int32) (*log.Partition, erro
 	return p, err
 }
 
-// readPartition reads something of a partition, also at another node. It returns the shard of the partition, too.
+// readPartition executes a read of a partition, on another node if necessary. It also returns the partition's shard.
 func readPartition[A any, R reads.Read[A]](
 	ctx context.Context, s *shards, topic string, partition int32, read func(state.PartitionID) R,
 ) (value A, in *shard, err error) {
@@ -246,8 +246,8 @@ func (s *shards) status(topic string, partition int32) (bus.Partition, error) {
 	return status, nil
 }
 
-// awaitStatus is status. Before it says that there is no such topic or partition, it waits until this node has
-// everything that was acknowledged before the call: another node may just have created it.
+// awaitStatus is like status. But before it reports an unknown topic or partition, it waits until this node has
+// everything that was acknowledged before the call, because another node may just have created it.
 func (s *shards) awaitStatus(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	status, err := s.status(topic, partition)
 	if f := fault.As(err); f == nil || f.Code != codeUnknownTopic && f.Code != codeUnknownPartition {

@@ -103,7 +103,7 @@ func (n *Node) open() error {
 	if err := n.peers.connect(isNew, handler, n.life.fail); err != nil {
 		return err
 	}
-	if isNew { // only now, so that no crash leaves a directory that the others do not know
+	if isNew { // save it only now, so that a crash cannot leave a directory that the others do not know
 		if err := id.Save(settings); err != nil {
 			return err
 		}
@@ -147,8 +147,8 @@ func (n *Node) restore(s *membership.Settings) error {
 	return backup.Restore(target, n.config.Restore)
 }
 
-// replicaDir returns the directory of a replica. One that came to its shard later has a directory of its own, so that
-// it never finds what an earlier one has left.
+// replicaDir returns the directory of a replica. A replica that was added to a running shard has its number in the
+// name, so that it never finds the files of an earlier replica on this node.
 func (n *Node) replicaDir(shard, replica uint64) string {
 	name := strconv.FormatUint(shard, 10)
 	if replica != peer.MemberOf(replica) {
@@ -374,7 +374,7 @@ func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 // firstReplicas returns the replicas that a shard began with, if this node has one of them. Otherwise it returns nil,
 // and the node learns the replicas from a snapshot.
 func (n *Node) firstReplicas(s *shard, added []membership.Shard) map[uint64]dragonboat.Target {
-	if s.replica != s.self { // it came later
+	if s.replica != s.self { // the replica was added to the running shard
 		return nil
 	}
 	first := make(map[uint64]dragonboat.Target)

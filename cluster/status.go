@@ -26,13 +26,13 @@ type Status struct {
 	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
 	// replicas of the shard match. Nodes of release 0.2 do not report them.
 	Leads, Settled map[uint64]uint64
-	Program        string            // see Config
-	Replicas       int               // the same
-	Numbers        map[uint64]uint64 // of its replicas in raft, by shard
+	Program        string            // Config.Program
+	Replicas       int               // Config.Replicas
+	Numbers        map[uint64]uint64 // the numbers of the node's replicas in raft, by shard
 	Sizes          map[uint64]int64  // in bytes, of the shards whose leader the node is
-	Arriving       bus.Arriving      // in the new shard whose leader the node is
+	Arriving       bus.Arriving      // what is moving to the new shard that the node leads
 	// Nodes of release 0.3 and earlier do not report the following.
-	Follows   map[uint64]Leader   // of the shards that the node keeps and does not lead
+	Follows   map[uint64]Leader   // the leaders of the shards that the node keeps and does not lead
 	Led       map[uint64]LedShard // the shards whose leader the node is
 	Obstacles []bus.Obstacle
 	Refusing  bool // the node takes no more entries or snapshots for lack of disk space, see intake
@@ -50,7 +50,7 @@ type Leader struct{ Member, Term uint64 }
 type LedShard struct {
 	Checkpointed uint64
 	DocBytes     int64
-	Lag          map[uint64]int64 // raft entries that each reachable replica lacks, by member
+	Lag          map[uint64]int64 // the raft entries that each reachable replica lacks, by member
 }
 
 // Stand returns the status of this node.

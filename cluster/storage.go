@@ -229,7 +229,7 @@ func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	if in.contents.IsCurrent() || s.peers.network == nil {
 		return s.Reclaim(id)
 	}
-	// The records are deleted even if the call fails, for example because the leader has an older version.
+	// The records are deleted even if the call fails, for example because the leader runs an older release.
 	_ = s.peers.network.Call(ctx, s.peers.name(in.leader.Load().id), "Reclaim", id, new(int))
 	return nil
 }

@@ -41,8 +41,8 @@ type topicState struct {
 	turns   sync.Map   // topic ID → *turn
 }
 
-// changeLock is a lock that callers wait for as long as their context allows: a change that waits for a shard without a
-// leader does not hold up callers that give up earlier. Topics may be created at the same time, as by several nodes.
+// changeLock serializes changes of topics, except that several topics may be created at the same time. Callers stop
+// waiting for it when their context ends, because its holder may wait long for a shard without a leader.
 type changeLock struct{ slots *semaphore.Weighted }
 
 // The slots of a changeLock that changes take.
@@ -111,7 +111,7 @@ func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32)
 func (t *Topics) CreateHashedTopic(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
-	if hash != bus.XXHash { // nodes without compaction do not know the others
+	if hash != bus.XXHash { // other hash functions came with compaction, in release 0.3
 		if err := t.commands.everywhere(ctx, proposal.KindCompact); err != nil {
 			return bus.Topic{}, err
 		}

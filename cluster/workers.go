@@ -22,9 +22,9 @@ func (w *Workers) Serve(compute func(ctx context.Context, task []byte) (result [
 	w.compute = compute
 }
 
-// Keepers returns the other nodes that can compute over a partition, and whether this node keeps it. They are those
-// that could lead its shard, so nodes of a lower priority get no work. They have the same program as this node, because
-// two versions could give different results.
+// Keepers returns the other nodes that can compute tasks over a partition, and whether this node keeps it. Only nodes
+// that could lead its shard qualify, so nodes of a lower priority get no work. They must also run the same program as
+// this node, because two versions could give different results.
 func (w *Workers) Keepers(topic string, partition int32) (others []string, here bool) {
 	p := w.peers
 	_, s, err := p.shards.locate(topic, partition)
@@ -48,7 +48,7 @@ func (w *Workers) Keepers(topic string, partition int32) (others []string, here 
 	return others, s.isHere()
 }
 
-// Compute has one of the Keepers compute a task.
+// Compute asks one of the Keepers to compute a task.
 func (w *Workers) Compute(ctx context.Context, node string, task []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
 	defer cancel()

@@ -68,8 +68,11 @@ func (r *reconfigurer) mayReturn(m List, id uint64) bool {
 }
 
 // expendable returns a member that gives up its replica of a shard before another node has a copy, 0 if there is none.
-// That is a member that has lost its data and is being replaced. Or it is a dead member that an operator has removed
-// while the shard is down, provided that the remaining replicas can still form a majority when they return.
+// There are two such cases:
+//
+//   - The member has lost its data and is being replaced.
+//   - The member is dead, and an operator has removed it while the shard is down. The remaining replicas must still be
+//     able to form a majority when they return.
 func (r *reconfigurer) expendable(m List, s *placement.Shard) uint64 {
 	copies := m.Copies
 	canSpare := s.Down && len(s.Nodes) <= copies && len(s.Nodes)-1 > copies/2
