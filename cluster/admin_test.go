@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/control"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/fault"
@@ -94,7 +95,7 @@ func (g *group) voters(shard uint64) []string {
 	g.t.Helper()
 	var has map[uint64]bool
 	testenv.Succeeds(g.t, "the leader knows the replicas", func() (err error) { // a new one may not be ready yet
-		has, err = g.nodes[g.leader(shard)].control.Raft.Replicas(within(g.t, testenv.Patience), shard)
+		has, err = g.nodes[g.leader(shard)].control.Raft.Replicas(within(g.t, control.ChangeTimeout), shard)
 		return err
 	})
 	var all []string
