@@ -26,7 +26,6 @@ const (
 type conn struct {
 	net.Conn
 	listener *listener
-	exact    bool // as with TLS, a write that misses its deadline breaks the connection
 	state    atomic.Int32
 	held     atomic.Int64              // bytes reserved in the budget of answers until the client has read the response
 	linger   atomic.Bool               // part of the request is unread: drain it before closing
@@ -35,8 +34,6 @@ type conn struct {
 	over     atomic.Bool               // the last read failed, or the connection is closed: nothing more can be read
 	permit   atomic.Pointer[grounds]   // of the stream, nil if there is none
 	revoked  atomic.Pointer[time.Time] // when a revoked stream ends, even if the client has not read all of it
-	reading  deadline
-	writing  deadline
 	once     sync.Once
 	closeErr error
 }
@@ -55,9 +52,6 @@ func (c *conn) Read(p []byte) (int, error) {
 		_ = c.SetReadDeadline(time.Time{})
 	}
 	n, err := c.Conn.Read(p)
-	for n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && c.reading.renew(c.Conn.SetReadDeadline) {
-		n, err = c.Conn.Read(p)
-	}
 	if n == 0 && c.state.Load() == stateIdle && errors.Is(err, os.ErrDeadlineExceeded) {
 		n, err = c.readArrived(p)
 	}
@@ -88,25 +82,15 @@ func (c *conn) readArrived(p []byte) (int, error) {
 // and one that has stopped reading is disconnected.
 func (c *conn) Write(p []byte) (n int, err error) {
 	if len(p) <= writePart && !c.stream.Load() {
-		return c.write(p)
+		return c.Conn.Write(p)
 	}
 	for err == nil && len(p) > 0 {
 		if err := c.SetWriteDeadline(time.Now().Add(cmp.Or(c.patience, c.listener.timeout))); err != nil {
 			return n, err
 		}
 		var written int
-		written, err = c.write(p[:min(len(p), writePart)])
+		written, err = c.Conn.Write(p[:min(len(p), writePart)])
 		n, p = n+written, p[written:]
-	}
-	return n, err
-}
-
-func (c *conn) write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
-	for !c.exact && errors.Is(err, os.ErrDeadlineExceeded) && c.writing.renew(c.Conn.SetWriteDeadline) {
-		var more int
-		more, err = c.Conn.Write(p[n:])
-		n += more
 	}
 	return n, err
 }
@@ -122,7 +106,7 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 			t = end
 		}
 	}
-	return c.reading.set(t, c.Conn.SetReadDeadline)
+	return ignoreClosed(c.Conn.SetReadDeadline(t))
 }
 
 // SetWriteDeadline sets the write deadline. If the connection has a revoked stream that ends earlier, it sets that time
@@ -133,18 +117,11 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 		if end != nil && (t.IsZero() || t.After(*end)) {
 			t = *end
 		}
-		if err := c.setWriteDeadline(t); err != nil || c.revoked.Load() == end {
+		if err := ignoreClosed(c.Conn.SetWriteDeadline(t)); err != nil || c.revoked.Load() == end {
 			return err
 		}
 		// The stream was revoked concurrently, and this call may have overwritten its deadline: try again.
 	}
-}
-
-func (c *conn) setWriteDeadline(t time.Time) error {
-	if c.exact {
-		return ignoreClosed(c.Conn.SetWriteDeadline(t))
-	}
-	return c.writing.set(t, c.Conn.SetWriteDeadline)
 }
 
 // SetDeadline sets both deadlines.

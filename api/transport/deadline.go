@@ -7,42 +7,6 @@ import (
 	"time"
 )
 
-// deadline is the read or write deadline of a connection. The server changes it with every request, nearly always to a
-// later time, and setting a timer costs more than reading the request. So deadline keeps an earlier timer and resets it
-// when it fires too early. It is safe for concurrent use.
-type deadline struct {
-	mu     sync.Mutex
-	wanted time.Time // zero = no deadline
-	armed  time.Time // the timer that is set on the connection; never after wanted, zero only if wanted is zero
-}
-
-// set sets the deadline to t. It calls arm only if the timer has to change.
-func (d *deadline) set(t time.Time, arm func(time.Time) error) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.wanted = t
-	if !t.IsZero() && !d.armed.IsZero() && !d.armed.After(t) {
-		return nil
-	}
-	return d.arm(arm)
-}
-
-// renew is called after the timer has fired, and reports whether the deadline has not passed yet. If so, it sets the
-// timer to the deadline.
-func (d *deadline) renew(arm func(time.Time) error) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.wanted.IsZero() && !time.Now().Before(d.wanted) {
-		return false
-	}
-	return d.arm(arm) == nil
-}
-
-func (d *deadline) arm(arm func(time.Time) error) error {
-	d.armed = d.wanted
-	return ignoreClosed(arm(d.wanted))
-}
-
 // slotTime is the period of time in which arriving requests share a context.
 const slotTime = 100 * time.Millisecond
 

@@ -12,44 +12,7 @@ import (
 	"leat/api/gate"
 )
 
-// A timer is set only where it would end too late, and a deadline holds all the same.
-func TestDeadline(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var armed []time.Time
-		arm := func(at time.Time) error { armed = append(armed, at); return nil }
-		var d deadline
-		start := time.Now()
-		in := func(s int) time.Time { return start.Add(time.Duration(s) * time.Second) }
-		for _, step := range []struct {
-			at   time.Time
-			want []time.Time // what the connection has been told so far
-		}{
-			{in(60), []time.Time{in(60)}},
-			{in(30), []time.Time{in(60), in(30)}},
-			{in(61), []time.Time{in(60), in(30)}},
-			{in(31), []time.Time{in(60), in(30)}},
-			{time.Time{}, []time.Time{in(60), in(30), {}}},
-			{in(40), []time.Time{in(60), in(30), {}, in(40)}},
-			{in(50), []time.Time{in(60), in(30), {}, in(40)}},
-		} {
-			if err := d.set(step.at, arm); err != nil || len(armed) != len(step.want) || !armed[len(armed)-1].Equal(step.want[len(step.want)-1]) {
-				t.Fatalf("asked for %v: told %v, %v", step.at, armed, err)
-			}
-		}
-		time.Sleep(40 * time.Second)
-		if !d.renew(arm) || !armed[len(armed)-1].Equal(in(50)) {
-			t.Fatalf("with ten seconds left: told %v", armed)
-		}
-		time.Sleep(10 * time.Second)
-		if d.renew(arm) {
-			t.Fatal("renewed when the time was over")
-		}
-	})
-}
-
-// What a connection is asked for is when its reads and writes end, even if an
-// earlier timer was left in place.
+// A later deadline replaces an earlier one.
 func TestConnectionKeepsItsDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

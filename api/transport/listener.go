@@ -55,11 +55,10 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 func (l *listener) wrap(inner net.Conn) *conn {
-	c := &conn{Conn: inner, listener: l}
 	if l.tls != nil {
-		c.Conn, c.exact = secure(inner, l.tls), true
+		inner = secure(inner, l.tls)
 	}
-	return c
+	return &conn{Conn: inner, listener: l}
 }
 
 // drain ends idle connections, and gives clients that are sending a request a short time to complete it.

@@ -70,7 +70,7 @@ func TestRevokedAsItWrites(t *testing.T) {
 	t.Parallel()
 	inner := &timedConn{}
 	l := newListener(nil, nil, gate.NewBudget(1), time.Minute, nil)
-	c := &conn{Conn: inner, listener: l, exact: true}
+	c := &conn{Conn: inner, listener: l}
 	l.Add(c)
 	c.permit.Store(&grounds{scopes: access.KV})
 	began := time.Now()
