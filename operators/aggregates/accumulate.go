@@ -62,7 +62,6 @@ type accumulator struct {
 	total    *Groups      // reused by sums
 	repeated bool         // results are asked for again and again while the group grows
 	longest  int          // size of the longest text that is accepted
-	column   int          // column whose numbers are summed directly, -1 if arg has to be evaluated
 }
 
 // operand is the input of an aggregate from one row.
@@ -85,13 +84,6 @@ func (a *accumulator) evaluate(in *operand, b *dataflow.Batch, row int) (reason 
 	}
 	if a.arg == nil {
 		return ""
-	}
-	if a.column >= 0 {
-		c := &b.Columns.Cols[a.column]
-		in.v = codecs.Value{Kind: c.Kinds[row], Num: c.Nums[row]}
-		if in.v.Kind == codecs.Int || in.v.Kind == codecs.Float && in.v.IsFinite() {
-			return ""
-		}
 	}
 	var err error
 	in.t = b.Times[row]

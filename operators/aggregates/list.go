@@ -45,10 +45,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		}
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
-			param: s.Param, text: s.Text, typ: s.Type, column: -1, longest: MaxTextBytes,
-		}
-		if c, ok := s.Arg.(dataflow.Column); ok && fn.Numbers && s.By == nil {
-			a.column = int(c)
+			param: s.Param, text: s.Text, typ: s.Type, longest: MaxTextBytes,
 		}
 		if table && fn.ofTables != nil {
 			a.words, a.bag = fn.ofTables, nil
