@@ -60,7 +60,6 @@ type Aggregate struct {
 	around   sweep                // all segments, for hopping windows
 	pending  [][]byte             // keys of its changed groups that are not yet emitted, views
 	ranked   []ranked             // reused by sorted
-	spare    []ranked             // the same
 	partials []aggregates.Partial // reused for closing.partials
 }
 

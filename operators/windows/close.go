@@ -6,7 +6,6 @@ import (
 	"container/heap"
 	"slices"
 
-	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/aggregates"
@@ -111,14 +110,13 @@ func (a *Aggregate) sorted() []aggregates.Partial {
 			}
 		}
 	}
-	list, spare := sortRanked(list, codecs.Resize(a.spare, len(list)))
+	slices.SortFunc(list, ranked.compare)
 	partials := a.partials[:0]
 	for i := range list {
 		partials = append(partials, list[i].Partial)
 	}
 	clear(list)
-	clear(spare)
-	a.ranked, a.spare, a.partials = keptList(list), keptList(spare), keptList(partials)
+	a.ranked, a.partials = keptList(list), keptList(partials)
 	return partials
 }
 
