@@ -10,26 +10,30 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Code is an outcome of a call, in the numbers of the protocol.
+// Code is the outcome of a call, as an error code of Kafka's protocol.
 type Code int16
 
-// The codes.
-const (
-	OK                   Code = 0
-	NotAvailable         Code = 15
-	NotCoordinator       Code = 16
-	IllegalGeneration    Code = 22
-	InconsistentProtocol Code = 23
-	UnknownMember        Code = 25
-	InvalidTimeout       Code = 26
-	Rebalancing          Code = 27
-	NonEmptyGroup        Code = 68
-	GroupNotFound        Code = 69
-	MemberIDRequired     Code = 79
-	GroupFull            Code = 81
-	FencedInstance       Code = 82
+// OK is the code of success.
+const OK Code = 0
+
+// The codes of failures.
+var (
+	NotAvailable         = Code(kerr.CoordinatorNotAvailable.Code)
+	NotCoordinator       = Code(kerr.NotCoordinator.Code)
+	IllegalGeneration    = Code(kerr.IllegalGeneration.Code)
+	InconsistentProtocol = Code(kerr.InconsistentGroupProtocol.Code)
+	UnknownMember        = Code(kerr.UnknownMemberID.Code)
+	InvalidTimeout       = Code(kerr.InvalidSessionTimeout.Code)
+	Rebalancing          = Code(kerr.RebalanceInProgress.Code)
+	NonEmptyGroup        = Code(kerr.NonEmptyGroup.Code)
+	GroupNotFound        = Code(kerr.GroupIDNotFound.Code)
+	MemberIDRequired     = Code(kerr.MemberIDRequired.Code)
+	GroupFull            = Code(kerr.GroupMaxSizeReached.Code)
+	FencedInstance       = Code(kerr.FencedInstanceID.Code)
 )
 
 // Error lets a Store return a Code.
