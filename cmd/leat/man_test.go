@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/spf13/pflag"
 )
 
 // TestManualPages: each command has a page, which shows its help as it was written.
@@ -15,7 +17,7 @@ func TestManualPages(t *testing.T) {
 	if got := leat(context.Background(), "", nil, "man", dir); got.exit != exitOK {
 		t.Fatal(got.err)
 	}
-	plain := strings.NewReplacer(`\&`, "", `\-`, "-", `\(aq`, "'", `\(ga`, "`", `\(ti`, "~", `\(ha`, "^", `\e`, `\`)
+	plain := strings.NewReplacer(`\\`, `\`, `\&`, "", `\-`, "-")
 	for _, c := range commands(newRoot(&session{shell: osShell()})) {
 		name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 		text, err := os.ReadFile(filepath.Join(dir, name+".1"))
@@ -24,20 +26,17 @@ func TestManualPages(t *testing.T) {
 			continue
 		}
 		page := plain.Replace(string(text))
-		for _, want := range []string{"\n" + name + " - " + c.Short + "\n", c.UseLine(), c.Long, strings.TrimRight(c.Example, "\n")} {
+		wanted := []string{"\n" + name + " - " + c.Short + "\n", c.UseLine(), c.Long, strings.TrimRight(c.Example, "\n")}
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if _, usage := pflag.UnquoteUsage(f); !f.Hidden {
+				wanted = append(wanted, "--"+f.Name, usage)
+			}
+		})
+		for _, want := range wanted {
 			if !strings.Contains(page, want) {
 				t.Errorf("the page of %q lacks %q", c.CommandPath(), want)
 			}
 		}
-		for line := range strings.Lines(string(text)) {
-			request, _, _ := strings.Cut(strings.TrimSpace(line), " ")
-			if strings.HasPrefix(line, "'") || strings.HasPrefix(line, ".") && !strings.Contains(" .TH .SH .nf .fi ", " "+request+" ") {
-				t.Errorf("the page of %q has a request %q", c.CommandPath(), line)
-			}
-		}
-	}
-	if got, want := roff(".a\n.b 'c' \\-~"), `\&.a`+"\n"+`\&.b \(aqc\(aq \e\-\(ti`; got != want {
-		t.Errorf("%s, want %s", got, want)
 	}
 }
 
