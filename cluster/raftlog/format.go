@@ -53,6 +53,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"encoding/binary"
 	"hash/crc32"
 )
@@ -224,17 +225,4 @@ func (h *fileHeader) seed() uint32 {
 	return checksum(0, p[:])
 }
 
-func allZero(p []byte) bool {
-	for len(p) >= 8 {
-		if binary.LittleEndian.Uint64(p) != 0 {
-			return false
-		}
-		p = p[8:]
-	}
-	for _, b := range p {
-		if b != 0 {
-			return false
-		}
-	}
-	return true
-}
+func allZero(p []byte) bool { return bytes.Count(p, []byte{0}) == len(p) }

@@ -1,6 +1,7 @@
 package avrocodec
 
 import (
+	"encoding/binary"
 	"testing"
 
 	"leat/codecs"
@@ -30,7 +31,7 @@ func TestContract(t *testing.T) {
 		Absent: codecs.Null,
 		Bad: [][]byte{
 			nil, good[:1], good[:len(good)-1], append(good[:len(good):len(good)], 0), {1}, {2, 0xFF},
-			appendLong(nil, 1<<40), append([]byte("\x06o-1"), 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F),
+			binary.AppendVarint(nil, 1<<40), append([]byte("\x06o-1"), 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F),
 		},
 	})
 }

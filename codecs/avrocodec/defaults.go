@@ -100,20 +100,20 @@ func (d *defaults) write(dst []byte, n *node, v any) ([]byte, error) {
 		}
 	case intType, long:
 		if i, ok := integer(v); ok && (n.kind == long || i == int64(int32(i))) {
-			return appendLong(dst, i), nil
+			return binary.AppendVarint(dst, i), nil
 		}
 	case float, double:
 		return appendDefaultFloat(dst, n.kind, v)
 	case stringType:
 		if s, ok := v.(string); ok {
-			return append(appendLong(dst, int64(len(s))), s...), nil
+			return append(binary.AppendVarint(dst, int64(len(s))), s...), nil
 		}
 	case bytesType, fixed:
 		return appendDefaultBytes(dst, n, v)
 	case enum:
 		if s, ok := v.(string); ok {
 			if i := slices.Index(n.symbols, s); i >= 0 {
-				return appendLong(dst, int64(i)), nil
+				return binary.AppendVarint(dst, int64(i)), nil
 			}
 		}
 	case array:
@@ -188,7 +188,7 @@ func appendDefaultBytes(dst []byte, n *node, v any) ([]byte, error) {
 	if n.logical == decimal && len(raw) > maxDecimalBytes {
 		return nil, fmt.Errorf("a decimal of %d bytes, more than %d", len(raw), maxDecimalBytes)
 	}
-	return append(appendLong(dst, int64(len(raw))), raw...), nil
+	return append(binary.AppendVarint(dst, int64(len(raw))), raw...), nil
 }
 
 func (d *defaults) array(dst []byte, n *node, v any) ([]byte, error) {
@@ -197,7 +197,7 @@ func (d *defaults) array(dst []byte, n *node, v any) ([]byte, error) {
 		return nil, misfit(n, v)
 	}
 	if len(list) > 0 {
-		dst = appendLong(dst, int64(len(list)))
+		dst = binary.AppendVarint(dst, int64(len(list)))
 	}
 	for _, item := range list {
 		var err error
@@ -214,11 +214,11 @@ func (d *defaults) mapping(dst []byte, n *node, v any) ([]byte, error) {
 		return nil, misfit(n, v)
 	}
 	if len(members) > 0 {
-		dst = appendLong(dst, int64(len(members)))
+		dst = binary.AppendVarint(dst, int64(len(members)))
 	}
 	for _, key := range slices.Sorted(maps.Keys(members)) {
 		d.bytes += len(key)
-		dst = append(appendLong(dst, int64(len(key))), key...)
+		dst = append(binary.AppendVarint(dst, int64(len(key))), key...)
 		var err error
 		if dst, err = d.append(dst, n.items, members[key]); err != nil {
 			return nil, err
@@ -258,7 +258,7 @@ func (d *defaults) record(dst []byte, n *node, v any) ([]byte, error) {
 // earlier versions only of the first one.
 func (d *defaults) union(dst []byte, n *node, v any) ([]byte, error) {
 	for i, b := range n.branches {
-		if out, err := d.append(appendLong(dst, int64(i)), b, v); err == nil {
+		if out, err := d.append(binary.AppendVarint(dst, int64(i)), b, v); err == nil {
 			return out, nil
 		}
 		if d.exhausted() {
@@ -273,9 +273,4 @@ func appendBool(dst []byte, b bool) []byte {
 		return append(dst, 1)
 	}
 	return append(dst, 0)
-}
-
-// appendLong appends a zigzag varint.
-func appendLong(dst []byte, i int64) []byte {
-	return binary.AppendUvarint(dst, uint64(i)<<1^uint64(i>>63))
 }

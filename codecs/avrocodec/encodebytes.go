@@ -1,6 +1,7 @@
 package avrocodec
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"math/big"
 	"slices"
@@ -45,7 +46,7 @@ func (e *Encoder) binary(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Me
 
 func appendRaw(dst []byte, n *node, raw []byte) []byte {
 	if n.kind == bytesType {
-		dst = appendLong(dst, int64(len(raw)))
+		dst = binary.AppendVarint(dst, int64(len(raw)))
 	}
 	return append(dst, raw...)
 }

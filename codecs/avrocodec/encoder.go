@@ -93,7 +93,7 @@ func (e *Encoder) value(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 		return appendNumber(dst, n, v)
 	case stringType:
 		if v.Value.Kind == codecs.String {
-			return append(appendLong(dst, int64(len(v.Value.Str))), v.Value.Str...), nil
+			return append(binary.AppendVarint(dst, int64(len(v.Value.Str))), v.Value.Str...), nil
 		}
 	case bytesType, fixed:
 		return e.binary(dst, n, v)
@@ -148,7 +148,7 @@ func appendInteger(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberEr
 	if !ok || n.kind == intType && out != int64(int32(out)) {
 		return nil, wrong("%d is out of the range of %s", i, n.describe())
 	}
-	return appendLong(dst, out), nil
+	return binary.AppendVarint(dst, out), nil
 }
 
 const dayMs = 86_400_000
@@ -217,14 +217,14 @@ func appendSymbol(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.MemberErr
 	if i < 0 {
 		return nil, wrong("%q is not a symbol of %s%s", v.Value.Str, n.name, codecs.Meant(v.Value.Str, n.symbols))
 	}
-	return appendLong(dst, int64(i)), nil
+	return binary.AppendVarint(dst, int64(i)), nil
 }
 
 // items encodes an array as one block.
 func (e *Encoder) items(dst []byte, n *node, text string) ([]byte, *codecs.MemberError) {
 	values := datum.Elements(text)
 	if len(values) > 0 {
-		dst = appendLong(dst, int64(len(values)))
+		dst = binary.AppendVarint(dst, int64(len(values)))
 	}
 	for i, v := range values {
 		var err *codecs.MemberError
@@ -238,11 +238,11 @@ func (e *Encoder) items(dst []byte, n *node, text string) ([]byte, *codecs.Membe
 // entries encodes a map as one block.
 func (e *Encoder) entries(dst []byte, n *node, members []datum.Member) ([]byte, *codecs.MemberError) {
 	if len(members) > 0 {
-		dst = appendLong(dst, int64(len(members)))
+		dst = binary.AppendVarint(dst, int64(len(members)))
 	}
 	for i := range members {
 		m := &members[i]
-		dst = append(appendLong(dst, int64(len(m.Name))), m.Name...)
+		dst = append(binary.AppendVarint(dst, int64(len(m.Name))), m.Name...)
 		var err *codecs.MemberError
 		if dst, err = e.value(dst, n.items, m.Datum); err != nil {
 			return nil, err.Within(codecs.Step{Member: m.Name})

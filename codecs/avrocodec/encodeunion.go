@@ -2,6 +2,7 @@ package avrocodec
 
 import (
 	"encoding/base64"
+	"encoding/binary"
 	"slices"
 
 	"leat/codecs"
@@ -45,7 +46,7 @@ func (e *Encoder) union(dst []byte, n *node, v datum.Datum) ([]byte, *codecs.Mem
 	if how == unfit {
 		return nil, e.noBranch(n, v)
 	}
-	return e.value(appendLong(dst, int64(best)), n.branches[best], v)
+	return e.value(binary.AppendVarint(dst, int64(best)), n.branches[best], v)
 }
 
 // taggedBranch returns the index of the branch whose name is that of the only member of an object, or -1.

@@ -1,6 +1,7 @@
 package avrocodec
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"testing"
@@ -373,7 +374,7 @@ func TestLongTexts(t *testing.T) {
 	} {
 		few, many := items/50, items
 		for n, good := range map[int]bool{few: true, many: false} {
-			record := append(append(appendLong(nil, int64(n)), c.record[:n*len(c.record)/items]...), 0)
+			record := append(append(binary.AppendVarint(nil, int64(n)), c.record[:n*len(c.record)/items]...), 0)
 			for path, refused := range map[string]bool{"": !good, "f": !good, "f[7]": false, "none": false} {
 				d, err := strictDecoder(parse(t, fieldSchema(c.schema)), nil, codecstest.Paths(t, path))
 				if err != nil {

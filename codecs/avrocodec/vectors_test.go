@@ -1,6 +1,7 @@
 package avrocodec
 
 import (
+	"encoding/binary"
 	"encoding/hex"
 	"testing"
 
@@ -91,7 +92,7 @@ func TestValuesWithoutBytes(t *testing.T) {
 	}{{0, true}, {idlePerRecord, true}, {idlePerRecord + 3*idlePerByte, true}, {idlePerRecord + 5*idlePerByte, false}} {
 		record := []byte{0}
 		if c.count > 0 {
-			record = append(appendLong(nil, c.count), 0)
+			record = append(binary.AppendVarint(nil, c.count), 0)
 		}
 		for _, path := range []string{"", "f", "f[1]"} {
 			if _, reason := decodeOne(t, nulls, record, path); (reason == "") != c.good {
@@ -110,7 +111,7 @@ func TestHostileRecordsAllocateLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 		var into codecs.Columns
-		record := [][]byte{appendLong(nil, 1<<40)}
+		record := [][]byte{binary.AppendVarint(nil, 1<<40)}
 		d.Decode(record, &into)
 		if n := testing.AllocsPerRun(100, func() { d.Decode(record, &into) }); n > 8 {
 			t.Errorf("%v allocations for a bad record", n)

@@ -1,6 +1,7 @@
 package protocodec
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
@@ -203,7 +204,7 @@ func (w *writer) appendOne(dst []byte, f *field, v datum.Datum) ([]byte, *codecs
 		if err != nil {
 			return nil, err
 		}
-		dst = varint.Append(appendTag(dst, f, wireBytes), uint64(len(raw)))
+		dst = binary.AppendUvarint(appendTag(dst, f, wireBytes), uint64(len(raw)))
 		return append(dst, raw...), nil
 	}
 	bits, err := f.bits(v)
@@ -243,7 +244,7 @@ func (w *writer) appendSized(dst []byte, f *field,
 		return nil, err
 	}
 	var length [varint.MaxBytes]byte
-	return slices.Insert(dst, from, varint.Append(length[:0], uint64(len(dst)-from))...), nil
+	return slices.Insert(dst, from, binary.AppendUvarint(length[:0], uint64(len(dst)-from))...), nil
 }
 
 func (w *writer) appendList(dst []byte, f *field, values []datum.Datum) ([]byte, *codecs.MemberError) {
@@ -322,14 +323,14 @@ func keyOf(f *field, name string) datum.Datum {
 }
 
 func appendTag(dst []byte, f *field, wire wireType) []byte {
-	return varint.Append(dst, uint64(f.number)<<3|uint64(wire))
+	return binary.AppendUvarint(dst, uint64(f.number)<<3|uint64(wire))
 }
 
 func appendNumber(dst []byte, wire wireType, bits uint64) []byte {
 	size := 8
 	switch wire {
 	case wireVarint:
-		return varint.Append(dst, bits)
+		return binary.AppendUvarint(dst, bits)
 	case wire32:
 		size = 4
 	}

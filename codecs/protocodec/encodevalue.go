@@ -2,16 +2,17 @@ package protocodec
 
 import (
 	"encoding/base64"
+	"encoding/binary"
 	"math"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"leat/codecs"
 	"leat/codecs/internal/datum"
-	"leat/codecs/internal/varint"
 )
 
 // bits returns a number, boolean or enum value in its encoded form.
@@ -41,7 +42,7 @@ func (f *field) bits(v datum.Datum) (uint64, *codecs.MemberError) {
 	}
 	switch f.kind {
 	case protoreflect.Sint32Kind, protoreflect.Sint64Kind:
-		return varint.Zigzag(i), nil
+		return protowire.EncodeZigZag(i), nil
 	case protoreflect.Sfixed32Kind:
 		return uint64(uint32(i)), nil
 	}
@@ -223,7 +224,7 @@ func appendTime(dst []byte, t *message, v datum.Datum) ([]byte, *codecs.MemberEr
 	}
 	for place, part := range [2]int64{seconds, nanos} {
 		if part != 0 {
-			dst = varint.Append(appendTag(dst, &t.fields[place], wireVarint), uint64(part))
+			dst = binary.AppendUvarint(appendTag(dst, &t.fields[place], wireVarint), uint64(part))
 		}
 	}
 	return dst, nil

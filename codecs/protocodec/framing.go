@@ -1,6 +1,9 @@
 package protocodec
 
-import "leat/codecs/internal/varint"
+import (
+	"encoding/binary"
+	"leat/codecs/internal/varint"
+)
 
 // In Confluent framing, a message index between the schema ID and the message identifies the type of the message. It
 // consists of ZigZag varints: the number of indexes, and for each nesting level the index of a type among those that
@@ -41,9 +44,9 @@ func AppendIndex(dst []byte, index []int) []byte {
 	if len(index) == 1 && index[0] == 0 {
 		return append(dst, 0)
 	}
-	dst = varint.Append(dst, varint.Zigzag(int64(len(index))))
+	dst = binary.AppendVarint(dst, int64(len(index)))
 	for _, i := range index {
-		dst = varint.Append(dst, varint.Zigzag(int64(i)))
+		dst = binary.AppendVarint(dst, int64(i))
 	}
 	return dst
 }

@@ -2,6 +2,7 @@ package protocodec
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/hex"
 	"math"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/codecstest"
-	"leat/codecs/internal/varint"
 )
 
 func unhex(t testing.TB, text string) []byte {
@@ -119,7 +119,7 @@ func TestRefusedRecords(t *testing.T) {
 	deep := bytes.Repeat([]byte{0x23}, 10001) // a group 4 that is not known, in itself
 	nested := []byte{}
 	for range 101 {
-		nested = append(append([]byte{0x22}, varint.Append(nil, uint64(len(nested)))...), nested...)
+		nested = append(append([]byte{0x22}, binary.AppendUvarint(nil, uint64(len(nested)))...), nested...)
 	}
 	for want, record := range map[string][]byte{
 		`not valid Protobuf at offset 1, field "i": a number of more than 64 bits`:                          unhex(t, "08 ffffffffffffffffffff01"),
@@ -194,7 +194,7 @@ func TestLongTexts(t *testing.T) {
 	m := parse(t, `syntax = "proto2"; message M { repeated E e = 1 [packed = true]; repeated In in = 2; map<int32, In> map = 3; }
 		enum E { `+long+` = 0; } message In { optional bool `+long+` = 1; }`)
 	const items = 20_000
-	packed := func(n int) []byte { return append(varint.Append([]byte{0x0a}, uint64(n)), make([]byte, n)...) }
+	packed := func(n int) []byte { return append(binary.AppendUvarint([]byte{0x0a}, uint64(n)), make([]byte, n)...) }
 	repeated := func(part string) func(int) []byte {
 		return func(n int) []byte { return bytes.Repeat([]byte(part), n) }
 	}

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"leat/codecs"
 	"leat/log"
+	"leat/queries/output"
 )
 
 const (
@@ -175,23 +175,13 @@ func columnName(member string) string {
 	if slices.Contains([]string{"tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"}, name) {
 		return name + "_"
 	}
-	return cutName(name, MaxColumnName)
+	return output.Truncate(name, MaxColumnName)
 }
 
 // distinctName returns the name of the column for a member whose columnName is in use.
 func distinctName(member string) string {
 	suffix := fmt.Sprintf("_%08x", crc32.ChecksumIEEE([]byte(member)))
-	return cutName(columnName(member), MaxColumnName-len(suffix)) + suffix
-}
-
-func cutName(name string, most int) string {
-	if len(name) <= most {
-		return name
-	}
-	for !utf8.RuneStart(name[most]) {
-		most--
-	}
-	return name[:most]
+	return output.Truncate(columnName(member), MaxColumnName-len(suffix)) + suffix
 }
 
 // written returns the members whose values are stored. Postgres computes those of generated columns.

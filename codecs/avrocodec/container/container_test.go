@@ -3,6 +3,7 @@ package container
 import (
 	"bytes"
 	"compress/bzip2"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -15,7 +16,6 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/avrocodec"
-	"leat/codecs/internal/varint"
 )
 
 const orderSchema = `{"type":"record","name":"Order","fields":[
@@ -48,7 +48,7 @@ func orders(t testing.TB, n int) [][]byte {
 	return records
 }
 
-func appendLong(dst []byte, v int64) []byte { return varint.Append(dst, varint.Zigzag(v)) }
+func appendLong(dst []byte, v int64) []byte { return binary.AppendVarint(dst, v) }
 
 func readContainer(file []byte) (records [][]byte, err error) {
 	r, err := NewReader(bytes.NewReader(file))

@@ -1,4 +1,4 @@
-// Package varint encodes and decodes the variable-length integers of Avro and Protobuf. Each byte has seven bits of the
+// Package varint decodes the variable-length integers of Avro and Protobuf. Each byte has seven bits of the
 // number, the least significant first, and all bytes but the last have their high bit set. A number of 64 bits has at
 // most ten bytes. Encodings that are longer than necessary are accepted.
 package varint
@@ -35,34 +35,13 @@ func Long(b []byte, i int) (uint64, int) {
 			return x, i + bits.TrailingZeros64(stop)>>3 + 1
 		}
 	}
-	var x uint64
-	for k := range MaxBytes {
-		if i+k >= len(b) {
-			return 0, -1
-		}
-		c := b[i+k]
-		if k == MaxBytes-1 && c > 1 {
-			return 0, -1
-		}
-		x |= uint64(c&0x7F) << (7 * k)
-		if c < 0x80 {
-			return x, i + k + 1
+	if i < len(b) {
+		if x, n := binary.Uvarint(b[i:]); n > 0 {
+			return x, i + n
 		}
 	}
 	return 0, -1
 }
 
-// Append appends v in its shortest encoding.
-func Append(dst []byte, v uint64) []byte {
-	for v >= 0x80 {
-		dst = append(dst, byte(v)|0x80)
-		v >>= 7
-	}
-	return append(dst, byte(v))
-}
-
-// Zigzag returns the ZigZag encoding of v, which maps numbers with a small absolute value to small unsigned numbers.
-func Zigzag(v int64) uint64 { return uint64(v<<1) ^ uint64(v>>63) }
-
-// Unzigzag is the inverse of Zigzag.
+// Unzigzag decodes a signed integer. ZigZag encoding maps numbers with a small absolute value to small unsigned ones.
 func Unzigzag(v uint64) int64 { return int64(v>>1) ^ -int64(v&1) }

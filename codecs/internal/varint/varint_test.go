@@ -25,18 +25,15 @@ func TestAgainstStandard(t *testing.T) {
 		if n <= 0 && next != -1 || n > 0 && (got != want || next != from+n) {
 			t.Fatalf("% x from %d: %d, %d; want %d, %d", b, from, got, next, want, n)
 		}
-		if n > 0 && len(Append(nil, want)) > n {
-			t.Fatalf("%d is written % x", want, Append(nil, want))
-		}
 	}
 }
 
 func TestEdges(t *testing.T) {
 	t.Parallel()
 	for _, v := range []int64{0, -1, 1, math.MinInt64, math.MaxInt64} {
-		b := Append([]byte("x"), Zigzag(v))
+		b := binary.AppendVarint([]byte("x"), v)
 		u, next := Read(b, 1)
-		if Unzigzag(u) != v || next != len(b) || string(b) != string(binary.AppendVarint([]byte("x"), v)) {
+		if Unzigzag(u) != v || next != len(b) {
 			t.Errorf("%d is written % x and read %d, %d", v, b, Unzigzag(u), next)
 		}
 	}
