@@ -30,9 +30,9 @@ type conn struct {
 	held     atomic.Int64              // bytes reserved in the budget of answers until the client has read the response
 	linger   atomic.Bool               // part of the request is unread: drain it before closing
 	stream   atomic.Bool               // the answer is a Stream
-	patience time.Duration             // for the client to read a part of a download; 0 = the write timeout
+	patience time.Duration             // time allowed to write a part of a download; 0 = the write timeout
 	over     atomic.Bool               // the last read failed, or the connection is closed: nothing more can be read
-	permit   atomic.Pointer[grounds]   // of the stream, nil if there is none
+	permit   atomic.Pointer[grounds]   // what authorizes the stream; nil if there is no stream
 	revoked  atomic.Pointer[time.Time] // when a revoked stream ends, even if the client has not read all of it
 	once     sync.Once
 	closeErr error

@@ -7,7 +7,7 @@ import (
 	"leat/codecs/internal/jsontext"
 )
 
-// member is a value for a column, as returned by readMembers.
+// member is the value of a requested field, as returned by readMembers.
 type member struct {
 	digits     uint64 // digits of a number, without its decimal point
 	start, end uint32 // position of the text

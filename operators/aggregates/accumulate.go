@@ -22,12 +22,13 @@ type Spec struct {
 	Type *codecs.Type
 }
 
-// words is how a function keeps a group in a fixed number of words of a row of Groups.words. w has these words, which
-// are 0 at first. They can contain places of texts in Groups.text.
+// words is the state of an aggregate function that needs a fixed number of uint64 words per group. The methods get
+// these words as w, a part of Groups.words that is initially zero. A word can be the position of a text in Groups.text.
 //
-// Only functions with Nulls take a value that is null, NaN or infinite, and none a row whose second argument is.
+// Only functions with Nulls receive a value that is null, NaN or infinite. No function receives a row whose second
+// argument is such a value.
 type words interface {
-	// layout returns the number of words, and which of them are places.
+	// layout returns the number of words, and which of them are positions of texts.
 	layout() (n int, places []int)
 	add(p *Groups, w []uint64, in *operand)
 	// join adds the words of another group as if its rows had come later.
@@ -48,7 +49,7 @@ type reversible interface {
 type accumulator struct {
 	*Function
 	words    words    // those of the function, or those for tables
-	bag      contents // the same
+	bag      contents // likewise, for functions whose state has no fixed size
 	at       int      // first word
 	size     int      // number of words
 	bagAt    int      // index among the slot's bags

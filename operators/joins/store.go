@@ -17,7 +17,7 @@ type share struct {
 	source  uint32
 	number  uint32     // number of the partition within its side
 	chunks  []*chunk   // chunks with live rows; rows that are not yet in the state log are in the last ones
-	empty   *chunk     // that takes the next row, nil if the last of chunks does
+	empty   *chunk     // a new chunk for the next row; nil if the last of chunks has room
 	spare   []*chunk   // empty chunks for reuse
 	waiting rowQueue   // rows that the watermark has not passed
 	bytes   int64      // of chunks
@@ -107,14 +107,14 @@ func (s *share) open() *chunk {
 	return s.empty
 }
 
-// put adds a row with a key and cells that lie elsewhere.
+// put adds a row, and copies its key and cells into the open chunk.
 func (s *share) put(t dataflow.Time, offset log.Offset, key, cells []byte) (c *chunk, i uint32) {
 	c = s.open()
 	data := append(c.data, key...)
 	return c, c.add(t, offset, len(data), append(data, cells...))
 }
 
-// add adds a row. data is that of the chunk with the key, which ends at keyEnd, and the cells of the row behind it.
+// add adds a row. data is c.data with the row's key and then its cells appended. The key ends at keyEnd.
 func (c *chunk) add(t dataflow.Time, offset log.Offset, keyEnd int, data []byte) (i uint32) {
 	if c == c.share.empty {
 		c.share.chunks, c.share.empty = append(c.share.chunks, c), nil
@@ -293,8 +293,8 @@ func (l *lists) append(side int, w *waitingRow) {
 	}
 }
 
-// doubled returns s with room for n more, twice as large if there was none: append makes a long list a quarter
-// longer, and so copies it four times until it is twice as long.
+// doubled returns s with room for n more elements, and doubles its capacity if it is full. append would grow a long
+// slice by only a quarter, and so copy it more often.
 func doubled[T any](s []T, n int) []T {
 	if n <= cap(s)-len(s) {
 		return s

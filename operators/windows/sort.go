@@ -8,7 +8,7 @@ import (
 	"leat/operators/aggregates"
 )
 
-// ranked is a partial with the first bytes of its key, which are mostly enough for sorting.
+// ranked is a partial result with the first bytes of its key, which decide most comparisons.
 type ranked struct {
 	prefix             uint64
 	aggregates.Partial // Order is by source, then pane

@@ -159,9 +159,9 @@ func order[T int64 | float64](a, b T) int {
 	return 1
 }
 
-// valueSet is the list of an in, by kind. Numbers are found by their exact value.
+// valueSet has the values of an `in` list, grouped by type. Numbers are found by their exact value.
 type valueSet struct {
-	texts   []string // few: searched one by one
+	texts   []string // up to fewTexts strings, searched linearly; more are in textSet
 	textSet map[string]struct{}
 	ints    map[int64]struct{}
 	floats  map[float64]struct{} // numbers that are not int64

@@ -19,8 +19,8 @@ type valueFunc func(b *dataflow.Batch, row int) (codecs.Value, error)
 // Eval implements dataflow.Expr.
 func (f valueFunc) Eval(b *dataflow.Batch, row int) (codecs.Value, error) { return f(b, row) }
 
-// testFunc computes a condition for one row. It exists besides valueFunc because conditions are
-// most of what runs per row, and a truth takes one byte.
+// testFunc evaluates a condition for one row. Conditions are most of the work per row, so they return a one-byte truth
+// instead of a Value.
 type testFunc func(b *dataflow.Batch, row int) (truth, error)
 
 // truth is true, false or null.
@@ -246,8 +246,8 @@ func compileArithmetic(e *Expr) valueFunc {
 // callWork is the number of steps of a call, without those for its texts.
 const callWork = functions.CallWork
 
-// compileCall compiles a call. It takes a step for each byte of the texts that the function reads and makes, or as many
-// as the function says.
+// compileCall compiles a call. The call is charged for each byte of its string arguments and of its result: one step of
+// work, or for the arguments as many as Function.Work says.
 func compileCall(e *Expr) valueFunc {
 	args := make([]valueFunc, len(e.args))
 	for i := range e.args {

@@ -1,7 +1,6 @@
-// Package coordinator keeps the members of consumer groups, as Kafka's classic protocol has them: members join, one of
-// them assigns the partitions, and each learns its share. A group with members is in the memory of the node that
-// coordinates it, and has a record in a Store. After a restart or a change of the coordinator the members continue in
-// the same generation.
+// Package coordinator manages the membership of consumer groups by Kafka's classic protocol: members join, one of them
+// assigns the partitions, and each receives its assignment. The coordinating node keeps a group with members in memory
+// and saves it in a Store, so the members continue in the same generation after a restart or a change of coordinator.
 package coordinator
 
 import (

@@ -20,7 +20,7 @@ import (
 //	length of the value, -1 = null | value | number of headers | headers, each with a key and a value
 const (
 	headerBytes = 61
-	lengthEnd   = 12 // of the field length, from whose end it counts
+	lengthEnd   = 12 // end of the length field, which counts the bytes after it
 	magicAt     = 16
 	flagsAt     = 22 // the low byte of the attributes
 	checksumAt  = 17
@@ -38,7 +38,7 @@ const (
 
 // Errors of a batch. Clients get a different answer for each.
 var (
-	ErrCorrupt       = errors.New("the record batch is damaged") // perhaps on its way, so clients send it again
+	ErrCorrupt       = errors.New("the record batch is damaged") // perhaps in transit, so clients retry
 	ErrInvalid       = errors.New("the record batch is malformed")
 	ErrTransactional = errors.New("transactions are not supported")
 	ErrTooLarge      = errors.New("a record or the unpacked batch is over the limit")
@@ -48,7 +48,7 @@ var (
 
 // Batch describes a decoded batch.
 type Batch struct {
-	HeldBytes     int64 // of the block, taken from Limits.Memory; the caller gives them back
+	HeldBytes     int64 // size of the block, reserved in Limits.Memory; the caller releases it
 	UnpackedBytes int   // size of the records, as far as they were unpacked
 }
 
