@@ -73,7 +73,8 @@ func New(paths []codecs.Path, decoderOf func([]codecs.Path) (codecs.Decoder, cod
 	}
 	envelope = append(envelope, codecs.NewPath(codecs.Step{Member: "schema"}))
 	d := &Decoder{width: len(paths)}
-	d.envelope, d.framed = decoderOf(envelope)
+	inner, framed := decoderOf(envelope)
+	d.envelope, d.framed = &shortened{inner: inner, column: schema}, framed
 	var own [2][]codecs.Path
 	for column, path := range paths {
 		side := 1

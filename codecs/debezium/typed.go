@@ -69,11 +69,16 @@ type typed struct {
 func NewTyped(
 	paths []codecs.Path, options Options, decoderOf func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder),
 ) *Decoder {
-	d := New(paths, func(envelope []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
-		return decoderOf(append(envelope, typedPaths(options.Flat)...))
+	var inner codecs.Decoder
+	d := New(paths, func(envelope []codecs.Path) (_ codecs.Decoder, framed codecs.FramedDecoder) {
+		inner, framed = decoderOf(append(envelope, typedPaths(options.Flat)...))
+		return inner, framed
 	})
+	if options.Flat { // it reads whole records, so they must not be shortened
+		d.envelope = inner
+	}
 	t := &typed{Converter: NewConverter(options)}
-	t.avro, _ = d.envelope.(codecs.ExactDecoder)
+	t.avro, _ = inner.(codecs.ExactDecoder)
 	var sent [2][]codecs.Path
 	for column, path := range paths {
 		within, inRow := Column(path)

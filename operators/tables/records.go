@@ -168,6 +168,7 @@ func (r *reader) madeAt(record []byte) (ms int64) { return debezium.MadeAt(r.env
 func (r *reader) envelope(record []byte) *codecs.Columns {
 	if r.positions.decoder == nil {
 		r.positions.decoder, r.positions.framed = r.Envelopes(debezium.PositionPaths())
+		r.positions.decoder = debezium.SkipSchemas(r.positions.decoder)
 	}
 	return r.decode(&r.positions, record)
 }
