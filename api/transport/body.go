@@ -32,7 +32,7 @@ const (
 // If the body is over the limit, the error is TooLarge with the given code, and ReadBody also returns the first limit
 // bytes, unless the compressed body is over the limit too.
 func (r *Request) ReadBody(limit int, code string) ([]byte, error) {
-	methods, err := compressionOf(r)
+	methods, err := r.compression()
 	if err != nil {
 		return nil, err
 	}
@@ -53,8 +53,8 @@ func (r *Request) ReadBody(limit int, code string) ([]byte, error) {
 // maxCompressions limits how often a body may be compressed, and so the time to decompress it.
 const maxCompressions = 3
 
-// compressionOf returns the methods by which the body is compressed, in the order in which they were applied.
-func compressionOf(r *Request) (methods []compression.Method, err error) {
+// compression returns the methods by which the body is compressed, in the order in which they were applied.
+func (r *Request) compression() (methods []compression.Method, err error) {
 	if r.Header("Content-Encoding") == nil {
 		return nil, nil
 	}

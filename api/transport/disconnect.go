@@ -14,7 +14,7 @@ const disconnectPoll = 250 * time.Millisecond
 func (r *Request) WhileConnected(ctx context.Context) context.Context {
 	ctx, end := context.WithCancel(ctx)
 	r.AtEnd(end)
-	if socket, ok := clientSocket(r); ok {
+	if socket, ok := r.socket(); ok {
 		client := &connected{socket, end}
 		r.server.connected.add(client)
 		r.AtEnd(func() { r.server.connected.remove(client) })
@@ -24,14 +24,14 @@ func (r *Request) WhileConnected(ctx context.Context) context.Context {
 
 // HungUp reports whether the client has closed the connection.
 func (r *Request) HungUp() (gone bool) {
-	if socket, ok := clientSocket(r); ok {
+	if socket, ok := r.socket(); ok {
 		cancelHungUp([]*connected{{socket, func() { gone = true }}})
 	}
 	return gone
 }
 
-// clientSocket returns the file descriptor of the connection; ok is false if it is not known.
-func clientSocket(r *Request) (socket int32, ok bool) {
+// socket returns the file descriptor of the connection; ok is false if it is not known.
+func (r *Request) socket() (socket int32, ok bool) {
 	connection, ok := r.http.Context().Conn().(*conn)
 	if !ok {
 		return 0, false
@@ -66,7 +66,7 @@ func (c *connectedClients) add(client *connected) {
 	c.all[client] = struct{}{}
 	if !c.polling {
 		c.polling = true
-		go c.poll()
+		go c.poll() // ends at its first tick without clients
 	}
 }
 

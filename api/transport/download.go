@@ -35,7 +35,7 @@ func (r *Request) Download(scopes access.Scope, allow func(access.Grants) error,
 		c.permit.Store(&permit.grounds)
 		c.patience = s.limits.DownloadTimeout
 	}
-	if socket, ok := clientSocket(r); ok {
+	if socket, ok := r.socket(); ok {
 		limitUnsent(socket, 2*writePart)
 	}
 	s.running.Add(1)

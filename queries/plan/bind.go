@@ -103,7 +103,7 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 		return nil, b.Problems()
 	}
 	b.bound.row = b.rowType()
-	typeDecimals(b)
+	b.typeDecimals()
 	for i := range b.bound.sources {
 		b.bound.sources[i].paths, b.bound.sources[i].meta = b.sources[i].Paths, b.sources[i].Meta
 	}

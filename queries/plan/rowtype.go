@@ -115,7 +115,7 @@ func instantType() *codecs.Type {
 }
 
 // typeDecimals sets the types of the grouped and aggregated values that may contain decimals.
-func typeDecimals(b *binder) {
+func (b *binder) typeDecimals() {
 	known := func(t *codecs.Type) *codecs.Type {
 		if t.HasDecimals() {
 			return t

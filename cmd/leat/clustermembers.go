@@ -1,0 +1,238 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"leat/api"
+	"leat/client"
+	"leat/cluster/membership"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/server"
+)
+
+func newClusterMembers(s *session) *cobra.Command {
+	list, add, remove := newMembersList(s), newMembersAdd(s), newMembersRemove(s)
+	for _, cmd := range []*cobra.Command{list, add, remove} {
+		s.clientFlags(cmd)
+	}
+	return commandGroup("members", "List, add and remove the members of the cluster", add, list, remove)
+}
+
+// clusterAnnotation marks commands that a single node without a cluster refuses.
+const clusterAnnotation = "cluster"
+
+func newMembersList(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the members of the cluster",
+		Long:    `List the members with their state: voting, joining or leaving. Needs the scope admin.`,
+		Example: "  leat cluster members list",
+		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			body, err := get(cmd.Context(), c, "/cluster/members")
+			return s.answer(body, err, func(w io.Writer) error {
+				var all api.MemberList
+				if err := readAnswer(body, &all); err != nil {
+					return err
+				}
+				table := &output.Table{Header: []string{"NODE", "REPLICA", "RAFT ADDRESS", "URL", "PRIORITY", "STATE", "REACHABLE"}}
+				for _, m := range all.Members {
+					table.Add(m.ID, m.ReplicaID, optional(m.RaftAddress), optional(m.URL), m.Priority, m.State, m.Reachable)
+				}
+				return table.Write(w)
+			})
+		}),
+	}
+}
+
+func newMembersAdd(s *session) *cobra.Command {
+	var raft, address string
+	var priority int
+	cmd := &cobra.Command{
+		Annotations: map[string]string{clusterAnnotation: "yes"},
+		Use:         "add NODE --raft-address HOST:PORT",
+		Short:       "Add a node to the cluster",
+		Long: `Add a node to the cluster. Then start it with an empty data directory:
+
+  leat serve --node-id NODE --join URL
+
+URL is the address of any member. The node fetches the data, and votes once it has caught up.
+The command can be repeated. Needs the scope admin.`,
+		Example: "  leat cluster members add d --raft-address 10.0.0.4:7001 --url http://10.0.0.4:1109",
+		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if raft == "" {
+				return usage("say with --raft-address where the other nodes reach %q", args[0])
+			}
+			body := map[string]any{"id": args[0], "raft_address": raft, "priority": priority}
+			if address != "" {
+				body["url"] = address
+			}
+			return s.answerMember(post(cmd.Context(), c, "/cluster/members", body))
+		}),
+	}
+	cmd.Flags().StringVar(&raft, "raft-address", "", "host:port where the other nodes reach it")
+	cmd.Flags().StringVar(&address, "url", "", "address for clients (default: what it says itself)")
+	cmd.Flags().IntVar(&priority, "priority", 1, "shards are led by the nodes with the highest")
+	return cmd
+}
+
+func newMembersRemove(s *session) *cobra.Command {
+	return &cobra.Command{
+		Annotations: map[string]string{clusterAnnotation: "yes"},
+		Use:         "remove NODE",
+		Short:       "Remove a node from the cluster",
+		Long: `Remove a node from the cluster, whether it runs or not. It hands over the shards that it leads,
+leaves all shards and ends; until then "leat cluster members list" shows it. Its data directory
+cannot be used again. The command can be repeated. Needs the scope admin.`,
+		Example: "  leat cluster members remove d",
+		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			return s.answerMember(c.Call(cmd.Context(), client.Request{Method: http.MethodDelete,
+				Path: client.Path("cluster", "members", args[0])}))
+		}),
+	}
+}
+
+// answerMember prints the state of a member after a change. err is that of the request.
+func (s *session) answerMember(body []byte, err error) error {
+	return s.answer(body, err, func(w io.Writer) error {
+		var m api.MemberSettings
+		if err := readAnswer(body, &m); err != nil {
+			return err
+		}
+		return line("node %s, replica %d, is %s", m.ID, m.ReplicaID, m.State)(w)
+	})
+}
+
+func newClusterRejoin(s *session) *cobra.Command {
+	var dir, node string
+	cmd := &cobra.Command{
+		Annotations: map[string]string{clusterAnnotation: "yes"},
+		Use:         "rejoin --node-id NODE --server URL",
+		Short:       "Let a node that has lost its data join the cluster again",
+		Long: `Let a node whose data directory is lost or damaged (identity_lost, log_truncated,
+raft_log_corrupt, corrupt) join the cluster again with an empty one. Stop the node, run this on
+its machine with the address of another node as --server, and start the node again: it fetches
+all data from the others. What was in the directory is moved to its subfolder before-rejoin-N.
+Needs the scope admin, and a majority of the nodes without this one.`,
+		Example: "  leat cluster rejoin --node-id b --data-dir ./b --server http://10.0.0.1:1109",
+		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) (err error) {
+			if node == "" {
+				return usage("say with --node-id which node this is")
+			}
+			if dir == "" {
+				if dir, err = server.DefaultDataDir(s.getenv); err != nil {
+					return err
+				}
+			}
+			answer, err := rejoin(cmd.Context(), c, dir, node)
+			return s.answer(answer, err, func(w io.Writer) error { return drawRejoined(w, answer) })
+		}),
+	}
+	cmd.Flags().StringVar(&dir, "data-dir", "", "the node's data directory (default: ~/.local/state/leat)")
+	cmd.Flags().StringVar(&node, "node-id", "", "name of the node")
+	configurable(cmd.Flags(), "data-dir", "LEAT_DATA_DIR")
+	configurable(cmd.Flags(), "node-id", "LEAT_NODE_ID", "RF_HA_NODE_ID")
+	s.clientFlags(cmd)
+	return cmd
+}
+
+// rejoined is the output of leat cluster rejoin.
+type rejoined struct {
+	OK      bool   `json:"ok"`
+	Node    string `json:"node_id"`
+	Replica uint64 `json:"replica_id"`
+	Dir     string `json:"data_dir"`
+	Aside   string `json:"moved_to,omitempty"` // folder with the old content of the directory, "" if there was none
+}
+
+// rejoin replaces the member of a node by a new replica, and prepares the data directory for it.
+func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMessage, error) {
+	members, err := invitation(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	seat, err := members.Member(node)
+	if err != nil {
+		return nil, err
+	}
+	// If the directory is fresh, an earlier rejoin has already prepared it but was interrupted: continue with it.
+	if !membership.IsFresh(dir, members, node) {
+		if err := membership.CheckRejoin(dir, node, members); err != nil {
+			return nil, err
+		}
+		if seat.Reachable {
+			return nil, &failure{exit: exitConflict, code: "node_runs",
+				text: fmt.Sprintf("node %q answers the others, so it runs and has its directory; end it first, or try again in a moment where it has just ended", node)}
+		}
+		if _, err := post(ctx, c, "/cluster/members", map[string]any{"id": node, "replaces": seat.ReplicaID}); err != nil {
+			return nil, err
+		}
+		if members, err = invitation(ctx, c); err != nil {
+			return nil, err
+		}
+		if seat, err = members.Member(node); err != nil {
+			return nil, err
+		}
+	}
+	out := rejoined{OK: true, Node: node, Replica: seat.ReplicaID, Dir: dir}
+	if out.Aside, err = membership.Rejoin(dir, node, members); err != nil {
+		return nil, err
+	}
+	return json.Marshal(out)
+}
+
+func drawRejoined(w io.Writer, answer []byte) error {
+	var r rejoined
+	if err := readAnswer(answer, &r); err != nil {
+		return err
+	}
+	fmt.Fprintf(w, "node %s has become replica %d, with the directory %s; start it as before\n", r.Node, r.Replica, r.Dir)
+	if r.Aside != "" {
+		fmt.Fprintf(w, "the old content of the directory is in %s; delete it when you do not need it any more\n", r.Aside)
+	}
+	return nil
+}
+
+// invitation requests the members of a cluster, with the token in LEAT_TOKEN and the CA in LEAT_CA.
+func (s *session) invitation(ctx context.Context, server string) (_ *membership.Invitation, err error) {
+	defer func() {
+		if err != nil { // its text is in terms of the flags of a client, which a node does not have
+			s.setBy("ca", "LEAT_CA", nil)
+			s.setBy("token", "LEAT_TOKEN", nil)
+			s.setBy("server", cmp.Or(s.origins["join"].place, "--join"), nil)
+		}
+	}()
+	secure, err := trusting(s.path(s.getenv("LEAT_CA")))
+	if err != nil {
+		return nil, err
+	}
+	c, err := newClient(server, s.getenv("LEAT_TOKEN"), secure)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return invitation(ctx, c)
+}
+
+// invitation requests the members of the cluster.
+func invitation(ctx context.Context, c *client.Client) (*membership.Invitation, error) {
+	body, err := get(ctx, c, "/cluster/members")
+	if err != nil {
+		return nil, err
+	}
+	var out membership.Invitation
+	if err := readAnswer(body, &out); err != nil {
+		return nil, err
+	}
+	if out.Cluster == "" {
+		return nil, &failure{exit: exitConflict, code: "not_clustered",
+			text: fmt.Sprintf("%s is not part of a cluster", c.Servers()[0])}
+	}
+	return &out, nil
+}

@@ -1,0 +1,148 @@
+package engine
+
+import (
+	"context"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/spec"
+)
+
+// Output takes the output of a run without logs, in the order that the logs would have. A row is
+// valid during the call. An error ends the run. Rows for nil functions are dropped.
+type Output struct {
+	Results, Late, DeadLetters func(row []byte) error
+	// Committed, if not nil, is called after the rows of each epoch.
+	Committed func() error
+	// Warned, if not nil, is called at the end of the run if there are warnings.
+	Warned func(spec.Warnings)
+}
+
+func (o *Output) of(topic string) func([]byte) error {
+	switch topic {
+	case output.Results.Topic(scratchID):
+		return o.Results
+	case output.Late.Topic(scratchID):
+		return o.Late
+	case output.Dead.Topic(scratchID):
+		return o.DeadLetters
+	}
+	return nil
+}
+
+// scratchID is the id of a query that is not stored.
+const scratchID = "scratch"
+
+// RunScratch runs a job that stores nothing: its output goes to out. It returns the checkpoint of
+// the last epoch, also after an error. The fields ID, Owner, Shard, Topics and Docs of c are not
+// used.
+func RunScratch(ctx context.Context, c Config, topics SourceTopics, out Output) (last Checkpoint, err error) {
+	s := &scratch{SourceTopics: topics, output: out, next: map[string]log.Offset{}}
+	c.ID, c.Owner, c.Topics, c.Docs = scratchID, scratchID, s, s
+	err = runRecovered(ctx, c)
+	last, _, lost := LoadCheckpoint(s, 0, scratchID)
+	if err == nil {
+		err = lost
+	}
+	return last, err
+}
+
+func runRecovered(ctx context.Context, c Config) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fault.New(fault.Internal, "internal", "%v", p)
+		}
+	}()
+	return NewJob(c).Run(ctx)
+}
+
+// scratch implements Topics and Documents for a job that stores nothing. It keeps only the
+// checkpoint. The job commits from one goroutine.
+type scratch struct {
+	SourceTopics
+
+	output Output
+	doc    bus.Doc
+	next   map[string]log.Offset // ends of the job's own logs
+}
+
+func ownLog(name string) bool { return name != "" && name[0] == '$' }
+
+// Topic implements Topics.
+func (s *scratch) Topic(name string) (bus.Topic, bool) {
+	if ownLog(name) {
+		return bus.Topic{Name: name, Partitions: 1, Internal: true}, true
+	}
+	return s.SourceTopics.Topic(name)
+}
+
+// Partition implements Topics.
+func (s *scratch) Partition(topic string, p int32) (bus.Partition, error) {
+	if ownLog(topic) {
+		return bus.Partition{Next: s.next[topic]}, nil
+	}
+	return s.SourceTopics.Partition(topic, p)
+}
+
+// Quiet implements Topics. It is not needed, because these runs have no idle timeout.
+func (s *scratch) Quiet(
+	_ context.Context, topic string, p int32, spanMs int64,
+) (leftMs int64, end log.Offset, err error) {
+	at, err := s.Partition(topic, p)
+	return spanMs, at.Next, err
+}
+
+// OffsetAtTime implements Topics. It is not needed, because these runs do not start at a time.
+func (s *scratch) OffsetAtTime(topic string, p int32, _ int64) (log.Offset, error) {
+	at, err := s.Partition(topic, p)
+	return at.First, err
+}
+
+// CreateInternal implements Topics. All topics exist already.
+func (s *scratch) CreateInternal(_ context.Context, name string, _ uint64) (bus.Topic, error) {
+	topic, _ := s.Topic(name)
+	return topic, nil
+}
+
+// Barrier implements Topics. There is nothing to wait for.
+func (s *scratch) Barrier(ctx context.Context, _ uint64, _ ...string) error { return ctx.Err() }
+
+// Doc implements Documents. The only document is the checkpoint.
+func (s *scratch) Doc(uint64, string) (bus.Doc, error) { return s.doc, nil }
+
+// Transact implements Documents.
+func (s *scratch) Transact(_ context.Context, t bus.Txn) (bus.TxnResult, error) {
+	var result bus.TxnResult
+	for _, a := range t.Appends {
+		result.Bases = append(result.Bases, s.next[a.Topic])
+		s.next[a.Topic] += log.Offset(a.Block.Count)
+		if take := s.output.of(a.Topic); take != nil {
+			if err := eachRow(a.Block, take); err != nil {
+				return result, err
+			}
+		}
+	}
+	for _, d := range t.Puts {
+		d.Version = s.doc.Version + 1
+		s.doc = d
+		result.Versions = append(result.Versions, d.Version)
+		if s.output.Committed != nil {
+			if err := s.output.Committed(); err != nil {
+				return result, err
+			}
+		}
+	}
+	return result, nil
+}
+
+func eachRow(b log.Block, take func([]byte) error) error {
+	records := b.Records(0, 0)
+	for r, ok := records.Next(); ok; r, ok = records.Next() {
+		if err := take(r.Value); err != nil {
+			return err
+		}
+	}
+	return records.Err()
+}

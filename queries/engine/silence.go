@@ -1,0 +1,83 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+)
+
+// silence advances event time with log time while all partitions are idle, if all sources have "idle_advance". The idle
+// markers record how far, so a job that continues from the checkpoint sees the same times. It moves in steps of the
+// idle timeout, and only while operators hold something.
+type silence struct {
+	holds func() bool
+	ms    int64     // known time without a new record in any partition
+	next  time.Time // when to ask again
+}
+
+// forget is called when a partition is not idle.
+func (s *silence) forget() { s.ms, s.next = 0, time.Time{} }
+
+// applies reports whether silence moves the watermark of the sources.
+func (s *silence) applies(d *idleDetector) bool {
+	return d.stateful && !slices.ContainsFunc(d.readers, func(r *partitionReader) bool { return !r.source.IdleAdvance })
+}
+
+// watermark returns the event time reached while all partitions are idle, MinTime if it has not advanced.
+func (s *silence) watermark(ctx context.Context, d *idleDetector) (dataflow.Time, error) {
+	if !s.applies(d) {
+		return dataflow.MinTime, nil
+	}
+	if now := d.clock.Now(); !now.Before(s.next) && s.holds() {
+		if err := s.measure(ctx, d, now); err != nil {
+			return dataflow.MinTime, err
+		}
+	}
+	w := dataflow.MinTime
+	for i, times := range d.times {
+		w = max(w, times.Reached(i))
+	}
+	if s.ms == 0 || w == dataflow.MinTime {
+		return dataflow.MinTime, nil
+	}
+	return w.Plus(s.ms), nil
+}
+
+// measure asks whether all partitions have been silent for another idle timeout.
+func (s *silence) measure(ctx context.Context, d *idleDetector, now time.Time) error {
+	silent, wait := int64(math.MaxInt64), minIdleCheck.Milliseconds()
+	step := wait
+	for _, r := range d.readers {
+		step = max(step, r.idleMs)
+	}
+	for _, r := range d.readers {
+		left, end, err := d.topics.Quiet(ctx, r.topic, r.partition, s.ms+step)
+		switch {
+		case err != nil && fault.Retryable(err) && ctx.Err() == nil:
+			s.next = now.Add(time.Second)
+			return nil
+		case err != nil:
+			return fmt.Errorf("ask since when %s is quiet: %w", r, err)
+		case end != r.next:
+			left = step
+		}
+		silent, wait = min(silent, s.ms+step-left), max(wait, left)
+	}
+	s.next = now.Add(time.Duration(min(wait, maxIdleCheck.Milliseconds())) * time.Millisecond)
+	if silent >= s.ms+step {
+		s.ms = silent
+	}
+	return nil
+}
+
+func (s *silence) timer(d *idleDetector) <-chan time.Time {
+	if !s.applies(d) || !s.holds() {
+		return nil
+	}
+	return d.clock.After(max(minIdleCheck, s.next.Sub(d.clock.Now())))
+}
