@@ -177,7 +177,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 	if !keeps {
 		return n.absentShard(id), nil
 	}
-	repairs := repair.New(id, n.peers.copies(), n.config.Logger)
+	repairs := repair.New(n.shards.life(), id, n.peers.copies(), n.config.Logger)
 	m := n.newMachine(id, replica, repairs)
 	repairs.Use(m)
 	if _, err := m.Open(nil); err != nil {

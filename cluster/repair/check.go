@@ -68,8 +68,16 @@ func (s *Shard) check(ctx context.Context) {
 				continue // trimmed meanwhile
 			}
 			if err != nil {
-				from = s.after(id, from, p.Next())
-				continue
+				next, known := s.endOfDamage(id, from)
+				if known { // Repair has logged it
+					from = next
+					continue
+				}
+				if open, _ := store.Partition(id); open == p && ctx.Err() == nil {
+					s.logger.Warn("records could not be checked", "topic_id", id.Topic, "partition", id.Partition,
+						"offset", int64(from), "error", err)
+				}
+				break
 			}
 			if frames.Empty() {
 				break
@@ -80,16 +88,16 @@ func (s *Shard) check(ctx context.Context) {
 	}
 }
 
-// after returns the first offset after the known damage at an offset, otherwise the end.
-func (s *Shard) after(id state.PartitionID, from, end log.Offset) log.Offset {
+// endOfDamage returns the first offset after the damage that includes the record from, if any is known.
+func (s *Shard) endOfDamage(id state.PartitionID, from log.Offset) (next log.Offset, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.damaged {
 		if d.ID == id && d.From <= from && from < d.To {
-			return d.To
+			return d.To, true
 		}
 	}
-	return end
+	return 0, false
 }
 
 // retry reads the damaged records again, and forgets those that have been deleted.

@@ -41,7 +41,7 @@ type Range struct {
 	From, To     int64
 }
 
-// Run has stored frames: the one with the first record of a Range, and some that follow.
+// Run is the answer to a Range: the stored frame with its first record, and some of the frames that follow.
 type Run struct{ Frames []byte }
 
 // Damage is a damaged part of a partition that could not be repaired yet.
@@ -55,6 +55,7 @@ type Damage struct {
 
 // Shard repairs the files of one shard. It implements fsm.Repairer.
 type Shard struct {
+	life    context.Context // limits calls to other nodes; reads of a partition have no context of their own
 	id      uint64
 	others  Others // nil for a single node
 	logger  *slog.Logger
@@ -65,9 +66,9 @@ type Shard struct {
 	repaired int
 }
 
-// New returns a Shard. Call Use before the shard is read.
-func New(id uint64, others Others, logger *slog.Logger) *Shard {
-	return &Shard{id: id, others: others, logger: logger.With("shard", id)}
+// New returns a Shard. Its calls to other nodes end with life. Call Use before the shard is read.
+func New(life context.Context, id uint64, others Others, logger *slog.Logger) *Shard {
+	return &Shard{life: life, id: id, others: others, logger: logger.With("shard", id)}
 }
 
 // Use sets the state machine of the shard.
@@ -87,7 +88,7 @@ func (s *Shard) IsDamaged() bool {
 	return len(s.damaged) > 0
 }
 
-// CheckBackup returns an error if a snapshot has damaged records.
+// CheckBackup returns an error if a backup made from the snapshot would include damaged records.
 func (s *Shard) CheckBackup(snapshot *fsm.Snapshot) error {
 	damaged, _ := s.Damaged()
 	for i := range damaged {
@@ -107,8 +108,8 @@ func (s *Shard) Repair(id state.PartitionID, d log.Damage, fill func([]byte) err
 	if !s.begin(id, &d) {
 		return s.pending(&d, errNoCopy)
 	}
-	// After a power cut, entries after the checkpoint are applied again and looked for by the raft indexes of the frames,
-	// which may differ on the other node.
+	// Make a checkpoint first. After a power cut, the entries after the checkpoint are applied again, and their frames are
+	// recognized by raft index. The frames of another node may have different indexes.
 	err, node := error(errNoCopy), ""
 	if s.others != nil {
 		err = s.machine.Sync()
@@ -138,6 +139,9 @@ func (s *Shard) begin(id state.PartitionID, d *log.Damage) bool {
 	defer s.mu.Unlock()
 	for i := range s.damaged {
 		if known := &s.damaged[i]; known.is(id, d) {
+			if d.To > known.To { // a read further on has found more damage in the same segment
+				known.Damage = *d
+			}
 			due := time.Since(known.tried) >= retryEvery
 			if due {
 				known.tried = time.Now()
@@ -192,7 +196,7 @@ func (s *Shard) fetch(id state.PartitionID, from, to log.Offset, use func(node s
 
 func (s *Shard) fetchFrom(node string, id state.PartitionID, from, to log.Offset) (frames []byte, err error) {
 	for from < to {
-		ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
+		ctx, cancel := context.WithTimeout(s.life, fetchTimeout)
 		var a Run
 		r := Range{Shard: s.id, Topic: id.Topic, Partition: id.Partition, From: int64(from), To: int64(to)}
 		err := s.others.Records(ctx, node, &r, &a)
