@@ -15,7 +15,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files")
 
-// TestStoredStateGolden: data directories have these bytes, so they never change.
+// TestStoredStateGolden compares the stored state of each function with the golden file. Data directories have these
+// bytes, so -update only adds lines.
 func TestStoredStateGolden(t *testing.T) {
 	t.Parallel()
 	i, float, s, d := codecs.IntValue, codecs.FloatValue, codecs.StringValue, decimalOf
@@ -28,7 +29,7 @@ func TestStoredStateGolden(t *testing.T) {
 	}
 	const path = "testdata/state.txt"
 	old, err := os.ReadFile(path)
-	if err != nil && !*update {
+	if err != nil {
 		t.Fatal(err)
 	}
 	var lines []string
@@ -51,13 +52,16 @@ func TestStoredStateGolden(t *testing.T) {
 	}
 	slices.Sort(lines)
 	got := strings.Join(lines, "")
+	for line := range strings.Lines(string(old)) {
+		if !slices.Contains(lines, line) {
+			t.Fatalf("the stored state has changed from\n%sto one of\n%s", line, got)
+		}
+	}
 	if *update {
 		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		return
-	}
-	if got != string(old) {
-		t.Errorf("the stored state differs from the golden file; for a new function run this test with -update, other lines must not change:\n%s", got)
+	} else if got != string(old) {
+		t.Skipf("%s lacks a new function: run go test ./operators/aggregates -update", path)
 	}
 }

@@ -164,7 +164,11 @@ func TestStateOfATableOfConstantSize(t *testing.T) {
 			`"group_by":["left.g"],"aggregate":{"n":"max(right.y)"}`,
 	}
 	for _, f := range aggregates.Functions {
-		if arguments := strings.NewReplacer(", p", ", 50", ", k", ", 3").Replace(f.Arguments()); f.FollowsTables() {
+		arguments := f.Arguments()
+		if s := f.Second; s != nil && s.IsNumber() {
+			arguments = fmt.Sprintf("(x, %d)", min(max(3, s.Min), s.Max))
+		}
+		if f.FollowsTables() {
 			specs[f.Name] = table + `"group_by":["g"],"aggregate":{"a":"` + f.Name + arguments + `"}`
 		}
 	}
