@@ -64,7 +64,7 @@ func (l *Leaders) handOver(ctx context.Context) {
 		return
 	}
 	asked := make(chan struct{})
-	go func() {
+	go func() { // waited for at the end
 		defer close(asked)
 		var asking sync.WaitGroup
 		for _, other := range l.peers.members().others {

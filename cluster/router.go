@@ -223,7 +223,7 @@ func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string
 func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
 	lacks := make(chan string, len(members))
 	for _, m := range members {
-		go func() {
+		go func() { // the loop below waits for its result
 			if r.awaitAt(ctx, m.ID, place) {
 				lacks <- ""
 				return

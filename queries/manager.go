@@ -79,6 +79,7 @@ func NewManager(c ManagerConfig) *Manager {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+	c.Options.Logger = c.Logger
 	if c.Webhooks == nil {
 		c.Webhooks = &sink.Receivers{}
 	}

@@ -53,9 +53,9 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 	config := sink.Config{
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.Topics, Docs: u.Docs, Topics: u.Sinks,
 		Spaces: u.Spaces, Formats: u.Formats, Name: v.Name, Outside: u.Outside, Patience: &sink.Patience{}, Clock: u.Clock,
-		StopOnError: v.Parsed.StopOnError,
-		Healthy:     func() { r.monitor.SinkWorks(to) },
-		RowType:     func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
+		StopOnError: v.Parsed.StopOnError, Logger: u.Logger,
+		Healthy: func() { r.monitor.SinkWorks(to) },
+		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
 	u.addSweep(&config, r, v)
 	for i := range v.Parsed.Sources {

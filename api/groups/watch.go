@@ -45,7 +45,7 @@ func (g *Groups) Watch(m *Member, a *Assignment) (changed <-chan struct{}, end f
 			g.watches.all = make(map[assignmentID]*watch)
 		}
 		g.watches.all[id] = w
-		go g.watch(w, *m, *a)
+		go g.watch(w, *m, *a) // ends when the last member calls end
 	}
 	w.members++
 	return w.changed, func() {

@@ -68,7 +68,7 @@ func (w *Workers) Wait(topic, group string) *Worker {
 	l.waiting = append(l.waiting, worker)
 	if !l.watched {
 		l.watched = true
-		go w.watch(worker.queue, l)
+		go w.watch(worker.queue, l) // ends when the last worker calls Finish
 	}
 	return worker
 }

@@ -156,9 +156,13 @@ func (s *groupStore) announce(ctx context.Context, group string) (taken bool, er
 		}
 	}
 	// A member over HTTP that joined at the same time withdraws, unless it was first.
-	for end := time.Now().Add(withdrawal); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(withdrawal); time.Now().Before(end) && ctx.Err() == nil; {
 		if taken, err := groups.HasMembers(s.node, group); err != nil || !taken {
 			return false, err
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
 		}
 	}
 	_, err = s.node.Transact(ctx, bus.Txn{Shard: home, Deletes: []string{list.Key}})

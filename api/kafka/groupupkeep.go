@@ -36,12 +36,19 @@ func (u groupUpkeep) run(ctx context.Context) {
 			return
 		case <-takeOver.C:
 			for shard, term := range u.store.shards() {
-				if taken[shard] != term && u.takeOver(ctx, shard) == nil {
+				if taken[shard] == term {
+					continue
+				}
+				if err := u.takeOver(ctx, shard); err == nil {
 					taken[shard] = term
+				} else if current := u.store.shards()[shard]; current == term && ctx.Err() == nil {
+					u.store.warn("the groups of a shard could not be loaded", "shard", shard, "error", err)
 				}
 			}
 		case now := <-sweep.C:
-			_ = u.sweep(ctx, now.Add(-keepEmptyFor))
+			if err := u.sweep(ctx, now.Add(-keepEmptyFor)); err != nil && ctx.Err() == nil {
+				u.store.warn("empty groups could not be deleted", "error", err)
+			}
 		}
 	}
 }

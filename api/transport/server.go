@@ -179,7 +179,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	server.Handler = s.serve
 	server.CloseOnShutdown = true
 	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
+	go func() { served <- server.Serve(l) }() // both cases below wait for served
 	select {
 	case err := <-served:
 		close(s.stopping)

@@ -88,7 +88,7 @@ func (n *Network) call(ctx context.Context, to callsTo, method string, args, rep
 		return fmt.Errorf("call %s of node %q: %w: %w", method, node, ErrNotSent, err)
 	}
 	done := make(chan *rpc.Call, 1)
-	go c.client.Go(serviceName+"."+method, args, reply, done) // returns once the arguments are written
+	go c.client.Go(serviceName+"."+method, args, reply, done) // ends after the write, or with the connection
 	select {
 	case call := <-done:
 		err = call.Error

@@ -79,7 +79,7 @@ func runDemo(ctx context.Context, s *session, c server.Settings, listener net.Li
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	ready, ended := make(chan struct{}), make(chan error, 1)
-	go func() {
+	go func() { // every return below waits for ended
 		ended <- e.Run(ctx, func() error {
 			close(ready)
 			return nil

@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"leat/client"
@@ -147,19 +148,21 @@ which this shows the first of each month:
 
   %-10s  %8s  %8s  %8s
 `, byDay, "DAY (UTC)", "EWR", "JFK", "LGA")
+	var running sync.WaitGroup
+	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	rows, total := make(chan dayRow), make(chan int64, 1)
 	failed := make(chan error, 2)
-	go func() { failed <- d.follow(ctx, rows) }()
-	go func() {
+	running.Go(func() { failed <- d.follow(ctx, rows) })
+	running.Go(func() {
 		n, err := d.load(ctx)
 		if err != nil {
 			failed <- err
 			return
 		}
 		total <- n
-	}()
+	})
 	want := int64(-1)
 	for want != int64(len(d.days)) {
 		select {

@@ -39,7 +39,7 @@ func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go func() {
+	go func() { // ends with the process
 		defer close(exited)
 		lines := bufio.NewReader(stdout)
 		line, _ := lines.ReadString('\n')

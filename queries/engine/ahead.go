@@ -2,9 +2,11 @@ package engine
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/fault"
 	"leat/log"
 )
 
@@ -17,6 +19,7 @@ type ahead struct {
 	stop    context.CancelFunc
 	reader  partitionReader // the job may use it when ready is closed
 	buffers [][]byte        // not used by any batch
+	logger  *slog.Logger
 }
 
 // prepared is a batch from ahead.
@@ -40,8 +43,8 @@ const (
 	maxAheadPartitions = 32
 )
 
-// readAhead begins to read ahead of r if that helps. It must not while r still has records of a shared chunk: ahead
-// begins at the next record, and would return the rest of the chunk again.
+// readAhead starts reading ahead of r if its backlog is large. It does not while r still has records of a shared chunk,
+// because ahead begins at the next record and would return the rest of the chunk again.
 func (j *Job) readAhead(ctx context.Context, r *partitionReader) {
 	end := r.end
 	if r.stop >= 0 {
@@ -54,7 +57,7 @@ func (j *Job) readAhead(ctx context.Context, r *partitionReader) {
 	batches := max(minAheadBatches, maxAheadBatches/len(j.sources.readers))
 	ctx, stop := context.WithCancel(ctx)
 	a := &ahead{
-		ready: make(chan *prepared, batches), free: make(chan *prepared, batches), stop: stop,
+		ready: make(chan *prepared, batches), free: make(chan *prepared, batches), stop: stop, logger: j.options.Logger,
 		reader: partitionReader{topic: r.topic, partition: r.partition, next: r.next, stop: end, cursor: r.cursor,
 			headers: r.headers, keys: r.keys, feed: r.feed},
 	}
@@ -67,16 +70,17 @@ func (j *Job) readAhead(ctx context.Context, r *partitionReader) {
 	r.ahead, r.cursor, r.buf = a, log.Cursor{}, nil
 	// Half the size of the job's own batches, so that a prepared batch always fits in one of them.
 	rows, bytes := max(1, j.options.BatchRows/j.parallel/2), max(1, j.options.BatchBytes/j.parallel/2)
-	go a.run(ctx, current, j.topics, min(j.options.ReadBytes, bytes), rows, bytes)
+	go a.run(ctx, current, j.topics, min(j.options.ReadBytes, bytes), rows, bytes) // see stopReadingAhead
 }
 
-// run prepares batches until the end of what there was to read, or until other queries share the work. A panic is
-// one of the job when it reads on.
+// run prepares batches up to the offset at which the partition ended, or until other queries share the work. After a
+// panic, the job reads the unfinished batch itself, and fails if the panic recurs.
 func (a *ahead) run(ctx context.Context, current *readBuffer, topics Topics, readBytes, rows, bytes int) {
 	r, p := &a.reader, (*prepared)(nil)
 	defer close(a.ready)
 	defer func() {
-		if _ = recover(); p != nil {
+		fault.LogPanic(a.logger, "reading ahead", recover())
+		if p != nil {
 			r.cursor = p.from
 		}
 	}()

@@ -105,7 +105,10 @@ func NewJob(c Config) *Job {
 		owner: c.Owner, plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, values: c.Values, clock: c.Clock,
 		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted, peers: c.Peers,
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
-		store:   store{id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock},
+		store: store{
+			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
+			logger: c.Options.Logger,
+		},
 		reports: c.Report, writers: c.Writers,
 	}
 	j.changes = changes{plan: c.Plan, clock: c.Clock}

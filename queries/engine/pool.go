@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/fault"
 	"leat/log"
 	"leat/operators"
 	"leat/queries/plan"
@@ -31,17 +32,17 @@ import (
 //     belong to their workers again. Portions that share a source are taken in order.
 //   - A batch waits for the highest event time of the one before it in its source, never for one after it.
 type pool struct {
-	job     *Job           // what does not change while it runs
+	job     *Job           // workers use only the fields that are constant while the job runs
 	topic   SourceProgress // identifies the topic
 	ctx     context.Context
 	stop    context.CancelFunc
-	room    int            // for so many portions of the workers, and of each other node
+	room    int            // most portions of the local workers, and of each other node
 	workers []*poolWorker  // the first one is the job itself
-	running sync.WaitGroup // the others
+	running sync.WaitGroup // the other workers
 	lost    atomic.Bool    // another node has failed a task
 	grown   atomic.Int64   // memory of the partial results, see partAccount
 
-	mu       sync.Mutex // of what follows
+	mu       sync.Mutex // guards the fields below
 	changed  sync.Cond  // a portion is complete, or has been taken
 	readers  []*poolReader
 	portions []*portion // that the job has not taken yet, in the order of the log; the last one gets the next batch
@@ -83,11 +84,11 @@ type batchBlocks struct {
 }
 
 const (
-	portionBatches = 4         // full batches in a portion for each worker, about
-	portionBytes   = 16 << 20  // of records, about: it bounds the groups that a portion can have
+	portionBatches = 4         // approximate number of full batches in a portion, per worker
+	portionBytes   = 16 << 20  // approximate limit for the records of a portion, which bounds its groups
 	retryAfterRows = 256 << 10 // that the job processes alone after a portion has failed
 	minPoolBatches = 64        // before a pool ends because a source has new records
-	maxPoolWorkers = 8         // reading, which they do one after the other, takes an eighth of the time
+	maxPoolWorkers = 8         // more would wait, because reading is serial and takes an eighth of the time
 )
 
 // The portions of the workers that may exist at the same time. If other nodes take part, the workers need to go on for
@@ -97,7 +98,7 @@ const (
 	maxSharedPortions = 16
 )
 
-// poolReader reads a source for all workers. Its fields but moved belong to the one that holds pool.mu.
+// poolReader reads a source for all workers. pool.mu guards all fields except moved.
 type poolReader struct {
 	partitionReader
 	current *readBuffer
@@ -184,8 +185,9 @@ func (p *pool) begin() {
 	p.portions = append(p.portions, next)
 }
 
-// next ends the last batch of the worker and reads the next one of the log. It returns false if there is none. Without
-// wait it also does so until the job has taken a portion, or another node has returned a source.
+// next ends the last batch of the worker and reads the next one of the log. It returns false if there is none. If it
+// has to wait for the job to take a portion, or for another node to return a source, it returns false unless wait is
+// set.
 func (w *poolWorker) next(wait bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -254,9 +256,9 @@ func (p *pool) finish() {
 	p.end()
 }
 
-// due returns the next portion to take if it is complete. Otherwise it is nil, or due waits for it; then nil means that
-// there is none left. It is the one with which the source behind goes on: any other would open more windows, whose
-// state would have to be saved.
+// due returns the next portion to take once it is complete. That is the portion that continues the source behind,
+// because any other would open more windows, whose state would have to be saved. Without wait, nil means that it is not
+// complete yet. With wait, nil means that no portion is left.
 func (p *pool) due(behind int, wait bool) *portion {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -341,9 +343,10 @@ func (w *poolWorker) take(source int) bool {
 	return true
 }
 
-// read fills a batch. On an error, or a panic, it returns false: the job gets the same when it reads on.
+// read fills a batch. It returns false after an error or a panic. The job then reads these records itself, and reports
+// the failure if it recurs.
 func (p *pool) read(r *poolReader, b *recordBatch) (ok bool) {
-	defer func() { _ = recover() }()
+	defer func() { fault.LogPanic(p.job.options.Logger, "reading a backlog", recover()) }()
 	o := &p.job.options
 	b.reset()
 	if err := r.fill(b, o.BatchRows, o.BatchBytes); err != nil {
@@ -378,7 +381,7 @@ const (
 	allLent  // other nodes have all sources that are not finished
 )
 
-// pick returns the source that is behind the others in event time, about. The result is noSource if there is nothing
+// pick returns the source that is estimated to be furthest behind in event time. The result is noSource if there is nothing
 // more to read, or if a source has records that came after the pool has begun. Idle markers may have to be applied
 // before these are read.
 func (p *pool) pick() int {
@@ -420,7 +423,7 @@ func (w *poolWorker) moved(_ int, highest dataflow.Time) {
 // process adds the batch to the part of the worker.
 func (w *poolWorker) process() {
 	defer func() {
-		if recover() != nil {
+		if fault.LogPanic(w.job.options.Logger, "processing a backlog", recover()) {
 			w.fail()
 		}
 	}()

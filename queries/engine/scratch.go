@@ -51,7 +51,7 @@ func RunScratch(ctx context.Context, c Config, topics SourceTopics, out Output) 
 
 func runRecovered(ctx context.Context, c Config) (err error) {
 	defer func() {
-		if p := recover(); p != nil {
+		if p := recover(); fault.LogPanic(c.Options.Logger, "a run without logs", p) {
 			err = fault.New(fault.Internal, "internal", "%v", p)
 		}
 	}()

@@ -78,7 +78,7 @@ func (s *sources) join(cache *feeds.Cache, topics Topics, saved *Checkpoint, o *
 			r.feed = cache.Join(feeds.Partition{
 				Log: topics, Source: r.source, TopicID: of.TopicID, Number: r.partition, Next: r.next,
 				ReadBytes: o.ReadBytes, MinReaders: max(2, min(o.Workers, maxMinReaders)),
-				Slots: o.Workers,
+				Slots: o.Workers, Logger: o.Logger,
 			})
 		}
 		readers = readers[len(of.Partitions):]

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,6 +17,7 @@ import (
 // store writes the checkpoint of a query and the data that belongs to it. Every write is fenced
 // by the version of the checkpoint, so it fails after another owner has claimed the query.
 type store struct {
+	logger *slog.Logger
 	id     string // of the query
 	query  string // its name
 	shard  uint64
@@ -91,9 +93,12 @@ type pendingCommit struct {
 func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, done: make(chan struct{})}
 	s.pending = p
-	go func() {
+	go func() { // finish waits for done
 		defer close(p.done)
-		defer func() { p.panic = recover() }()
+		defer func() {
+			p.panic = recover()
+			fault.LogPanic(s.logger, "committing an epoch", p.panic)
+		}()
 		p.version, p.bases, p.err = s.write(ctx, next, txn)
 	}()
 }

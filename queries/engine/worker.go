@@ -83,7 +83,10 @@ func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 }
 
 func (w *worker) run(ctx context.Context) {
-	defer func() { w.panic = recover() }()
+	defer func() {
+		w.panic = recover()
+		fault.LogPanic(w.job.options.Logger, "processing a partition", w.panic)
+	}()
 	w.err = w.process(ctx)
 }
 

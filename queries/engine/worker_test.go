@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -197,7 +198,9 @@ func TestAWorkersPanicIsTheJobs(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"t":1}`}, []string{`{"t":1}`}, []string{`{"t":1}`})
 	for _, p := range []int32{0, 2} {
-		config := trialConfig(b, querytest.Plan(t, b, countSpec), Options{Workers: 3})
+		var logged strings.Builder
+		options := Options{Workers: 3, Logger: slog.New(slog.NewTextHandler(&logged, nil))}
+		config := trialConfig(b, querytest.Plan(t, b, countSpec), options)
 		config.Topics = panicky{b, p}
 		config.ID = fmt.Sprint("q", p)
 		got := func() (cause any) {
@@ -206,6 +209,9 @@ func TestAWorkersPanicIsTheJobs(t *testing.T) {
 		}()
 		if got != fmt.Sprint("broken ", p) {
 			t.Errorf("the run ended with %v", got)
+		}
+		if !strings.Contains(logged.String(), "panicky.Read") {
+			t.Errorf("the log lacks the stack of the panic: %s", &logged)
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package feeds
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
 
@@ -65,7 +66,8 @@ type Partition struct {
 	// fewer, there are enough processors for each to decode its records.
 	MinReaders int
 	// Slots is how many readers may process chunks at the same time.
-	Slots int
+	Slots  int
+	Logger *slog.Logger // receives recovered panics
 }
 
 // Join adds a reader.

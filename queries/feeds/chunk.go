@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/fault"
 	"leat/log"
 )
 
@@ -47,7 +48,7 @@ const (
 // load reads and decodes the records from an offset on. It returns false if that fails, without the error: the reader
 // gets the same error when it reads by itself.
 func (c *Chunk) load(ctx context.Context, r *Reader) (ok bool) {
-	defer func() { _ = recover() }()
+	defer func() { fault.LogPanic(r.Logger, "decoding shared records", recover()) }()
 	frames, err := r.Log.Read(r.Source.Topic, r.Number, c.from, r.ReadBytes, c.buf)
 	if err != nil {
 		return false

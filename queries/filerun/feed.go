@@ -83,7 +83,7 @@ func (f *feed) open(in io.Reader, kind recordKind, o recordfile.Options) (err er
 // within calls a function that reads files, but ends with the context even if reading blocks.
 func within(ctx context.Context, read func() error) error {
 	done := make(chan error, 1)
-	go func() { done <- read() }()
+	go func() { done <- read() }() // abandoned if ctx ends
 	select {
 	case err := <-done:
 		return err
@@ -339,7 +339,7 @@ func (s feeds) Wait(topic string, p int32, after log.Offset) (<-chan struct{}, e
 func (s feeds) start(ctx context.Context) (running context.Context, finish func()) {
 	running, cancel := context.WithCancelCause(ctx)
 	for name, f := range s {
-		go func() {
+		go func() { // finish stops it but does not wait, because it may be blocked in a read of a pipe
 			if err := f.run(); err != nil {
 				cancel(fmt.Errorf("read the input of topic %q: %w", name, err))
 			}

@@ -37,7 +37,7 @@ func (p *pausable) pauses() bool {
 		}
 		done := make(chan struct{})
 		p.pending = done
-		go func() {
+		go func() { // Read waits for done
 			defer close(done)
 			n, err := p.in.Read(p.buf)
 			p.rest, p.err = p.buf[:n], err

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"math"
 	"time"
 
@@ -64,6 +65,7 @@ type Config struct {
 	Outside                // needed for sinks outside of the cluster
 	Patience    *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
 	Clock       Clock
+	Logger      *slog.Logger // receives recovered panics
 	// StopOnError makes the query fail when a target refuses a row.
 	StopOnError bool
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.
@@ -127,7 +129,7 @@ func (p *Pump) Progressed() bool { return p.progressed }
 // panic is returned as an error. It returns nil when everything before Config.End has been written.
 func (p *Pump) Run(ctx context.Context) (err error) {
 	defer func() {
-		if r := recover(); r != nil {
+		if r := recover(); fault.LogPanic(p.config.Logger, "a sink of query "+p.config.Name, r) {
 			err = fault.New(fault.Internal, "internal", "write to a sink: %v", r)
 		}
 	}()

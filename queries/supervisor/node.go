@@ -3,7 +3,6 @@ package supervisor
 import (
 	"context"
 	"log/slog"
-	"runtime/debug"
 	"time"
 
 	"leat/internal/fault"
@@ -70,8 +69,7 @@ func (n Node) Repeat(ctx context.Context, every time.Duration, level slog.Level,
 // Recover has to be deferred. It stops a panic, logs it with its stack, and sets *err to an Internal fault. name
 // describes the work in both, for example `query "totals"`.
 func (n Node) Recover(name string, err *error) {
-	if cause := recover(); cause != nil {
-		n.Logger.Error("recovered from a panic", "in", name, "cause", cause, "stack", string(debug.Stack()))
+	if cause := recover(); fault.LogPanic(n.Logger, name, cause) {
 		*err = fault.New(fault.Internal, "internal", "%s: %v", name, cause)
 	}
 }

@@ -77,7 +77,7 @@ var layers = map[string][]string{
 	"queries/output":             {"operators", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/latest":             {"queries/output", "codecs", "codecs/jsoncodec"},
 	"queries/plan":               {"queries/expr", "queries/spec", "queries/output", "queries/sink", "operators", "operators/windows", "operators/sessions", "operators/held", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/tablejoin", "operators/tables", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},
-	"queries/feeds":              {"queries/plan", "dataflow", "codecs", "log"},
+	"queries/feeds":              {"queries/plan", "dataflow", "codecs", "log", "internal/fault"},
 	"queries/engine":             {"queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "operators/sessions", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/sink":               {"queries/spec", "queries/output", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault"},
 	"queries/querytest":          {"queries/plan", "queries/output", "queries/fakebus", "codecs", "codecs/avrocodec", "log", "log/bus"},

@@ -30,7 +30,7 @@ type prompt struct {
 func (b *Batches) Prompt(longest time.Duration) (next func() (Batch, bool, error), stop func()) {
 	p := &prompt{Batches: b, longest: longest}
 	p.changed.L = &p.mu
-	go p.fill()
+	go p.fill() // not waited for, because a read of the standard input cannot be interrupted
 	return p.next, p.stop
 }
 

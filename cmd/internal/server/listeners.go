@@ -13,6 +13,7 @@ type joinedListener struct {
 	accepted      chan accepted
 	closing       chan struct{}
 	close         sync.Once
+	forwarding    sync.WaitGroup
 }
 
 // accepted is the result of Accept of one of the listeners.
@@ -24,8 +25,8 @@ type accepted struct {
 // joinListeners joins two listeners and owns them: Close closes both.
 func joinListeners(first, second net.Listener) *joinedListener {
 	l := &joinedListener{first: first, second: second, accepted: make(chan accepted), closing: make(chan struct{})}
-	go l.forward(first)
-	go l.forward(second)
+	l.forwarding.Go(func() { l.forward(first) })
+	l.forwarding.Go(func() { l.forward(second) })
 	return l
 }
 
@@ -59,6 +60,7 @@ func (l *joinedListener) Close() (err error) {
 	l.close.Do(func() {
 		close(l.closing)
 		err = errors.Join(l.first.Close(), l.second.Close())
+		l.forwarding.Wait()
 	})
 	return err
 }

@@ -30,7 +30,7 @@ func openUntil(ctx context.Context, open func() (*runningNode, error)) (*running
 		err  error
 	}
 	opened := make(chan result, 1)
-	go func() {
+	go func() { // waited for below, unless the start is abandoned
 		n, err := open()
 		opened <- result{n, err}
 	}()

@@ -22,7 +22,7 @@ func runStages(ctx context.Context, stages []stage) error {
 	for i, s := range stages {
 		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		cancels[i], results[i] = cancel, make(chan error, 1)
-		go func() {
+		go func() { // the second loop waits for its result
 			results[i] <- s.run(own)
 			ended <- struct{}{}
 		}()
