@@ -176,7 +176,8 @@ func (b *borrower) compute(p *pool, loans []loan) []remotePortion {
 		}
 	}
 	result, err := computeAt(p.ctx, p.job.peers, b.node, &task)
-	if err != nil {
+	if err != nil { // not a warning: a node also refuses tasks when it is busy, and the job then computes them itself
+		p.job.options.Logger.Debug("another node did not compute a task", "node", b.node, "error", err)
 		return nil
 	}
 	return result

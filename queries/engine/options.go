@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"log/slog"
 	"runtime"
 	"time"
@@ -37,7 +38,7 @@ type Options struct {
 	// GrowthCheck is how often a job that has nothing to read looks for new partitions of its topics; 0 for never.
 	GrowthCheck time.Duration
 
-	// Logger receives recovered panics. Default: slog.Default.
+	// Logger receives recovered panics and failed tasks of other nodes. Default: slog.Default.
 	Logger *slog.Logger
 
 	// ReadSeed, if not 0, makes the job read partitions in a random order.
@@ -56,6 +57,7 @@ const (
 const unnestedBatchRows = 512
 
 func (o Options) withDefaults(partitions int) Options {
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	setDefault(&o.BatchRows, 4096)
 	setDefault(&o.BatchBytes, 512<<10)
 	setDefault(&o.ReadBytes, min(defaultReadBytes, max(minReadBytes, readBudget/max(1, partitions))))
