@@ -24,8 +24,8 @@ func NewDecode(decoders []codecs.Decoder, meta []dataflow.MetaColumn) *Decode {
 	return &Decode{decoders: decoders, first: first, meta: meta}
 }
 
-// KeepTombstones passes records on that cannot be decoded because they stand for a deletion, with the columns of meta
-// only.
+// KeepTombstones keeps the records that cannot be decoded because they stand for a deletion. Their rows have only the
+// columns of meta.
 func (d *Decode) KeepTombstones(is func(record []byte) bool) { d.keeps = is }
 
 // Process implements dataflow.Operator. It sets Columns and Selected.

@@ -24,7 +24,7 @@ type EventTime struct {
 	marks   []dataflow.Time
 	ahead   []dataflow.Time   // by partition, see AheadSince
 	misread []codecs.TimeUnit // by partition: unit that its numbers seem to have, if not the configured one
-	days    []int             // by partition: how many more of its implausible numbers may count days than may not
+	days    []int             // by partition: implausible numbers that could be days, minus the others
 	guided  bool              // see SetGuided
 	moved   func(source int, highest dataflow.Time)
 }
@@ -77,9 +77,9 @@ func (e *EventTime) AheadSince(source int) dataflow.Time { return e.ahead[source
 func (e *EventTime) SetAheadSince(source int, t dataflow.Time) { e.ahead[source] = t }
 
 // tooFarAhead returns the time that counts for the watermark in place of an event time that is more than MaxAheadMs
-// after the append time. The clock of the producer is wrong, so the row counts for nothing. But a partition that has
-// only such rows must not hold back the watermark for ever: after MaxAheadMs it follows the append times, at that
-// distance.
+// after the append time. The clock of the producer is wrong, so the row does not move the watermark. But a partition
+// that has only such rows must not hold back the watermark forever. Once that has lasted for MaxAheadMs, the result is
+// the append time minus MaxAheadMs.
 func (e *EventTime) tooFarAhead(source int, appended dataflow.Time) dataflow.Time {
 	if e.c.CapsAhead {
 		return appended.Plus(e.c.MaxAheadMs)
@@ -93,7 +93,8 @@ func (e *EventTime) tooFarAhead(source int, appended dataflow.Time) dataflow.Tim
 	return dataflow.MinTime
 }
 
-// errNeedsEarlierRows is the error of a copy for a row whose effect depends on batches that other copies have.
+// errNeedsEarlierRows is returned by a copy of the operator for a row whose effect depends on batches that other copies
+// process.
 var errNeedsEarlierRows = errors.New("a row that is too far ahead has to be processed after the rows before it")
 
 // OnMoved sets a function that is called for each batch as soon as the highest event time up to its end is known. It is
@@ -113,8 +114,8 @@ func (e *EventTime) Merge(from dataflow.Operator) {
 	}
 }
 
-// Export implements dataflow.Divisible. It has the doubted units, but not the highest event times: those belong to the
-// positions in the partitions, and have to be passed on with them.
+// Export implements dataflow.Divisible. It exports the suspected units (see Misread), but not the highest event times:
+// those belong to the positions in the partitions, and have to be passed on with them.
 func (e *EventTime) Export() (exported []byte) {
 	for _, unit := range e.misread {
 		exported = append(exported, byte(unit))

@@ -15,14 +15,14 @@ type Member struct {
 }
 
 func (m *Member) eval(b *dataflow.Batch, row int) (codecs.Value, error) {
-	if c, ok := m.Expr.(dataflow.Column); ok { // most are, and need no dynamic call
+	if c, ok := m.Expr.(dataflow.Column); ok { // the common case, without an interface call
 		return b.Columns.Cols[c].Value(row), nil
 	}
 	return m.Expr.Eval(b, row)
 }
 
-// WithdrawnMember is the last member of a row that withdraws another; it is true. The key of such a row
-// begins with WithdrawnKey, as no canonical key does.
+// WithdrawnMember is the last member of a row that withdraws another; it is true. The key of such a row begins with
+// WithdrawnKey, which no canonical key begins with.
 const (
 	WithdrawnMember = "withdrawn"
 	WithdrawnKey    = 0xFF
@@ -116,7 +116,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 		from := len(o.text)
 		act = o.act(p, b, int(row), act)
 		if b.Acts != nil && !b.Final {
-			b.Acts[row] = act // grouping.note reads what became of the row
+			b.Acts[row] = act // Grouper.Note reads whether the row was written
 		}
 		if act == dataflow.OnlyTry {
 			continue
@@ -143,7 +143,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	return nil
 }
 
-// release drops the text of the rows if it takes more than the share of one of the sources.
+// release drops the text of the rows if it exceeds keptBytes.
 func (o *projection) release(sources int) {
 	if cap(o.text) > keptBytes(sources) {
 		o.text, o.out.Values = nil, nil

@@ -138,8 +138,8 @@ func tooManyElements(row, n int) Rejected {
 	return Rejected{Row: row, Reason: fmt.Sprintf("%d elements, more than %d", n, MaxElements)}
 }
 
-// release drops the values that later operators have added to the rows, and the decoded elements if they take more than
-// the share of one of the sources.
+// release drops the values that later operators have added to the rows, and the decoded elements if they exceed
+// keptBytes.
 func (s *unnested) release(b *dataflow.Batch, sources int) {
 	if b.Source >= 0 { // the dead letter of a table's row has its columns
 		s.out.Columns.Reset(0, 0)

@@ -10,7 +10,7 @@ import (
 	"leat/internal/fault"
 )
 
-// Cut is the contents of a shard at one point in time. Package fsm has those of this node.
+// Cut is a snapshot of a shard for a backup. It is an fsm.Snapshot on this node, or a Remote on another one.
 type Cut interface {
 	Index() uint64
 	LogTimeMs() int64

@@ -92,7 +92,7 @@ func exists(t *Target, name string) (bool, error) {
 	return slices.Contains(names, name), nil
 }
 
-// isOf reports whether a file is the backup with an ID. It assumes so if the file cannot be opened any more.
+// isOf reports whether a file is the backup with an ID. It returns true if the file no longer exists.
 func isOf(name, id string) bool {
 	if _, err := os.Stat(name); err != nil {
 		return true

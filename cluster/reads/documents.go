@@ -76,8 +76,8 @@ type Changed struct {
 	Next    uint64 // the version from which the next read continues
 }
 
-// In implements Read. The error is OutOfRange "changes_gone" if some of the changes have been dropped. Of a
-// namespace that has left the shard, it returns the changes until then, and after those raftfault.Moving: the new shard
+// In implements Read. The error is OutOfRange "changes_gone" if some of the changes have been dropped. If the namespace
+// has moved to another shard, In first returns the changes up to the move, and then raftfault.Moving. The new shard
 // continues from that version.
 func (c Changes) In(r *Replica) (a Changed, err error) {
 	slot, since := r.slotOf(c.Prefix), c.Since
@@ -102,7 +102,7 @@ func (c Changes) In(r *Replica) (a Changed, err error) {
 }
 
 // DocVersion reads the version of the last change of any document. It has no arguments, and is a number because package
-// gob sends no empty struct.
+// gob cannot encode an empty struct.
 type DocVersion int
 
 // In implements Read.
@@ -120,7 +120,7 @@ type DocArrival struct {
 	ForMs int64
 }
 
-// noKey is no prefix of any key, so that no change has to be copied.
+// noKey is a prefix that no key has, so that DocChanges returns only the version.
 const noKey = "\xff"
 
 // In implements Read.

@@ -130,8 +130,8 @@ func (Progress) In(r *Replica) (Tally, error) {
 type Sum struct {
 	Groups []GroupProgress
 	found  map[topicGroup]int
-	// last is the place of the last group. Most partitions have the same groups in the same order: the next one is
-	// behind it.
+	// last is the index of the group that was added last. Most partitions have the same groups in the same order, so Add
+	// tries the next index first.
 	last int
 }
 

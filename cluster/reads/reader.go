@@ -16,18 +16,18 @@ import (
 const (
 	// timeout limits a read at another node.
 	timeout = 5 * time.Second
-	// arrivalTimeout is how long another node waits for an arrival before it is asked again.
+	// arrivalTimeout is how long one long poll waits at the other node.
 	arrivalTimeout = time.Second
 	// retryEvery is the pause between two attempts to reach a leader.
 	retryEvery = 10 * time.Millisecond
 )
 
-// Request is a read of a shard for a node whose own replica lacks something.
+// Request is a read of a shard for a node whose own replica is missing or behind.
 type Request struct {
 	Shard     uint64
 	Index     uint64 // raft index that has to be applied first
 	Seen      uint64 // raft index of earlier answers; a replica that is behind it is not asked
-	Confirm   bool   // as well as everything that was acknowledged before the call
+	Confirm   bool   // also wait for everything that was acknowledged before the call
 	TimeoutMs int64
 	Question  Question // nil for a confirmation alone
 }
@@ -47,7 +47,7 @@ var ErrDown = errors.New("it has no leader, and no replica with its data answers
 // NoQuorum if nobody has answered.
 type Leader func(ctx context.Context, r *Request) (Result, error)
 
-// Reader reads a shard: the replica of this node or, while that lacks something, the leader's.
+// Reader reads a shard. It uses the replica of this node, or the leader while that replica is missing or behind.
 type Reader struct {
 	replica *Replica
 	leader  Leader
@@ -56,15 +56,16 @@ type Reader struct {
 	lacking  atomic.Bool    // the replica of this node has no contents
 	promised *atomic.Uint64 // raft index that clients of this node may have seen
 	seen     atomic.Uint64  // highest raft index of an answer from another node
-	fenced   atomic.Bool    // as the leader said last
-	docs     atomic.Uint64  // version up to which changes of documents were reported to those who wait
+	fenced   atomic.Bool    // Result.Fenced of the last confirmation
+	docs     atomic.Uint64  // last version of the documents that DocsChanged has reported
 
 	mu      sync.Mutex
 	watches map[any]chan struct{} // the calls of watch that are in progress
 }
 
 // NewReader returns the Reader of a shard. earlier is the Reader that it replaces when the node gets a replica or gives
-// one up, otherwise nil: whoever has confirmed a read with that one may go on with the new one.
+// one up, otherwise nil. The two share their promises, so a caller that has confirmed a read with the old one can read
+// with the new one.
 func NewReader(scope *Scope, replica *Replica, leader Leader, earlier *Reader) *Reader {
 	r := &Reader{
 		replica: replica, leader: leader, scope: scope, promised: new(atomic.Uint64), watches: make(map[any]chan struct{}),
@@ -78,10 +79,10 @@ func NewReader(scope *Scope, replica *Replica, leader Leader, earlier *Reader) *
 // Replica returns the replica of this node.
 func (r *Reader) Replica() *Replica { return r.replica }
 
-// SetLacking says whether the node has no replica of the shard, or one without contents.
+// SetLacking records whether the replica of this node is missing or still empty.
 func (r *Reader) SetLacking(is bool) { r.lacking.Store(is) }
 
-// IsLacking is what SetLacking has said.
+// IsLacking reports whether the replica of this node is missing or still empty.
 func (r *Reader) IsLacking() bool { return r.lacking.Load() }
 
 // Promise makes reads include the entry at a raft index.

@@ -1,5 +1,5 @@
-// Package reads has the reads of a shard that a node can send to another one, because it has no replica of the shard or
-// one that is behind.
+// Package reads reads a shard from any node. A read runs on the local replica if that is current. If the replica is
+// missing or behind, the same read is sent to the leader.
 package reads
 
 import (

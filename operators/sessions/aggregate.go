@@ -30,7 +30,8 @@ type Config struct {
 	Changes bool // also emit the current rows of open sessions, see OnChanges
 	// Strict makes every row late that is older than its watermark, also one within an open session.
 	Strict bool
-	// Table is for running groups without end whose rows can be taken back, see dataflow.Batch. A group without rows ends.
+	// Table is for endless running groups whose rows can be taken back, see dataflow.Batch. A group is removed with its
+	// last row.
 	Table bool
 }
 
@@ -41,10 +42,10 @@ const MaxGapMs = dataflow.MaxEventTime
 // watermark, and are emitted by key.
 const Endless = 2*dataflow.MaxEventTime + 1
 
-// Aggregate aggregates by session windows. A session has the rows of a key, from all source
-// partitions, that follow each other in less than the gap. It begins with the first event time and ends
-// the gap after the last one. When the watermark has reached its end, its row is emitted, in the same
-// form as those of windows.Aggregate. The order of the rows is always that of (end, canonical key).
+// Aggregate aggregates by session windows. A session has the rows of a key, from all source partitions, that are less
+// than the gap apart. It begins with the first event time and ends the gap after the last one. When the watermark has
+// reached its end, its row is emitted, in the same form as those of windows.Aggregate. The order of the rows is always
+// that of (end, canonical key).
 //
 // Each source partition has partial sessions of its own rows. A row is added to the one that is less
 // than the gap away. If there are two of these, they are joined first. Partial sessions of different
@@ -52,9 +53,9 @@ const Endless = 2*dataflow.MaxEventTime + 1
 // partition, of time. So the result depends on the logs of the partitions alone, even for floats.
 //
 // A row is late if its event time is below the watermark that the row itself carries, unless it lies within a partial
-// session of its partition that ends after this watermark: such a row moves no session, so it belongs to none that
-// has been emitted. Checking only the end of the row's own session, its event time plus the gap, would not be enough.
-// With an Endless gap no row is late.
+// session of its partition that ends after this watermark: such a row does not change the bounds of any session, so it
+// cannot belong to one that has been emitted. Checking only the end of the row's own session, its event time plus the
+// gap, would not be enough. With an Endless gap no row is late.
 //
 // Process may be called for several source partitions at the same time.
 type Aggregate struct {
@@ -200,15 +201,15 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 				return true, nil
 			}
 		}
-		if stop, err := a.give(out, true); stop {
+		if stop, err := a.emitChunk(out, true); stop {
 			return false, err
 		}
 	}
 }
 
-// give emits the next chunk of final rows or of changes. stop is true if nothing more may be emitted in this call,
+// emitChunk emits the next chunk of final rows or of changes. stop is true if nothing more may be emitted in this call,
 // because a batch has been emitted or the sink is full.
-func (a *Aggregate) give(out dataflow.Emitter, final bool) (stop bool, err error) {
+func (a *Aggregate) emitChunk(out dataflow.Emitter, final bool) (stop bool, err error) {
 	for limit := grouping.ChunkRows; ; {
 		var next int
 		withdrawn := len(a.gone) > 0
@@ -275,7 +276,7 @@ func (a *Aggregate) tidy() {
 // latest end has a timer. Partial sessions that have ended never change again.
 func (a *Aggregate) collect(w dataflow.Time) {
 	for _, s := range a.stores {
-		for slot, ok := s.goneOff(w); ok; slot, ok = s.goneOff(w) {
+		for slot, ok := s.nextEnded(w); ok; slot, ok = s.nextEnded(w) {
 			if !s.slots[slot].leaving {
 				a.collectGroup(s.cells.Hash(slot), s.groupKey(slot), w)
 			}
@@ -304,7 +305,7 @@ func (a *Aggregate) collectGroup(hash uint64, key []byte, w dataflow.Time) {
 	a.seek(hash, key)
 	for c, found := a.nextSession(); found; c, found = a.nextSession() {
 		if c.end > w {
-			a.without(c)
+			a.discard(c)
 			return
 		}
 		for _, p := range a.partials[c.from:c.to] {
@@ -342,8 +343,8 @@ func (a *Aggregate) nextSession() (c closedSession, found bool) {
 	return c, true
 }
 
-// without removes the partials of session c, which must be the last one listed.
-func (a *Aggregate) without(c closedSession) {
+// discard removes the partials of session c, which must be the last one listed.
+func (a *Aggregate) discard(c closedSession) {
 	clear(a.partials[c.from:])
 	a.partials = a.partials[:c.from]
 }
@@ -407,7 +408,8 @@ func (a *Aggregate) forget(c closedSession) {
 	}
 }
 
-func (p *sessionProgress) left(end dataflow.Time, key []byte) bool {
+// covers reports whether a session that ends at p.end or before has been emitted.
+func (p *sessionProgress) covers(end dataflow.Time, key []byte) bool {
 	return end < p.end || bytes.Compare(key, p.key) <= 0
 }
 

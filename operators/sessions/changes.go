@@ -10,10 +10,10 @@ import (
 	"leat/operators/internal/grouping"
 )
 
-// With changes, OnChanges also emits the current row of each open session that has changed since its
-// last call. Of a running group, only the newest session counts: the rows of a group replace each
-// other, so the row of an older session must not be written after that of a newer one. Which sessions
-// have changed is not part of the state: after a restore, all have.
+// With changes, OnChanges also emits the current row of each open session that has changed since its last call. Of a
+// running group, only the newest session counts: the rows of a group replace each other, so the row of an older session
+// must not be written after that of a newer one. Which sessions have changed is not part of the state: after a restore,
+// all count as changed.
 
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch, by end and key. A row that cannot be
 // computed is skipped. If it still cannot be computed when its session ends, it becomes a dead letter.
@@ -25,7 +25,7 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		a.collectChanges()
 	}
 	for a.at < len(a.closing) {
-		if stop, err := a.give(out, false); stop {
+		if stop, err := a.emitChunk(out, false); stop {
 			return false, err
 		}
 	}
@@ -67,7 +67,7 @@ func (a *Aggregate) collectChanges() {
 		a.seek(g.Groups.Hash(g.Slot), keyOf(g))
 		for c, found := a.nextSession(); found; c, found = a.nextSession() {
 			if a.running && a.oldest() >= 0 || !a.hasChanged(c) {
-				a.without(c)
+				a.discard(c)
 				continue
 			}
 			a.closing = append(a.closing, c)
@@ -121,8 +121,8 @@ func (a *Aggregate) hasChanged(c closedSession) bool {
 	return slices.ContainsFunc(a.partials[c.from:c.to], aggregates.Partial.IsDirty)
 }
 
-// replaced reports whether the row of a session must not be written because that of a newer one is, or
-// has been.
+// replaced reports whether the row of a session must not be written because a newer session of its running group
+// replaces it.
 func (a *Aggregate) replaced(c closedSession) bool {
 	if !a.running || !a.Changes {
 		return false

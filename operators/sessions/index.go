@@ -7,8 +7,8 @@ import (
 	"leat/dataflow"
 )
 
-// A row may belong to any session of its key. Usually that is one of the newest, which the ring leads to. A key with
-// many sessions, whose rows come in random order, also has an index of them.
+// A row may belong to any session of its key. Usually that is one of the newest, which a short walk along the ring
+// finds. A key with many sessions, whose rows come in random order, also has an index of them.
 
 const (
 	// indexAfter is the number of sessions that a search passes before the key gets an index.

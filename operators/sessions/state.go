@@ -180,7 +180,7 @@ func (a *Aggregate) restoreProgress(value []byte) error {
 	p.end, p.key = entry.ReadTime(value), append(p.key[:0], value[8:]...)
 	a.collect(p.end)
 	for _, c := range a.closing {
-		if p.left(c.end, a.groupKey(c)) {
+		if p.covers(c.end, a.groupKey(c)) {
 			a.forget(c)
 			continue
 		}

@@ -112,7 +112,7 @@ func (s *store) take(key []byte, t dataflow.Time) uint32 {
 		return slot
 	}
 	gap := dataflow.Time(s.gap)
-	if oldest := s.slots[newest].newer; t+gap <= s.slots[oldest].first { // so is each row of a log in reverse order
+	if oldest := s.slots[newest].newer; t+gap <= s.slots[oldest].first { // the common case for a log in reverse order
 		return s.insert(newest, hash, key, t)
 	}
 	slot := s.before(newest, t+gap)
@@ -187,8 +187,8 @@ func (s *store) arm(slot uint32) {
 	s.timers.push(timer{s.slots[slot].due, slot})
 }
 
-// goneOff returns a session whose end is at or before w. It returns each session once.
-func (s *store) goneOff(w dataflow.Time) (slot uint32, ok bool) {
+// nextEnded returns a session whose end is at or before w. It returns each session once.
+func (s *store) nextEnded(w dataflow.Time) (slot uint32, ok bool) {
 	for len(s.timers) > 0 && s.timers[0].at <= w {
 		t := s.timers.pop()
 		x := &s.slots[t.slot]
@@ -251,7 +251,7 @@ func (s *store) settle() {
 	s.keys, s.unusedKeys = keys, 0
 }
 
-// With more slots than these, memory is freed once half of them are unused.
+// minSlots is the number of slots above which memory is freed once half of them are unused.
 const minSlots = 1024
 
 // shrink frees the memory of unused slots. No session may be in Aggregate.closing.

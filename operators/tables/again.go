@@ -26,8 +26,8 @@ func (t *Table) mayBeOutdated(row place) bool {
 	return row.partition < len(t.resumed) && t.resumed[row.partition].gap && row.offset < t.resumed[row.partition].from
 }
 
-// ReadAgain is called when a source partition is read again from its first record on, because deletions that have not
-// been read may be missing in it.
+// ReadAgain is called when a source partition is read again from its first record on, because compaction may have
+// removed deletions before the query read them.
 func (t *Table) ReadAgain(source int) {
 	if t.again == nil {
 		t.again = map[int]map[string]struct{}{}
@@ -35,8 +35,8 @@ func (t *Table) ReadAgain(source int) {
 	t.again[source-t.First] = map[string]struct{}{}
 }
 
-// EndReadAgain is called when a source partition has been read again up to the offset until. The rows of earlier
-// records that have not come again were deleted.
+// EndReadAgain is called when a source partition has been read again up to the offset until. It deletes the rows from
+// before that offset whose keys did not appear again.
 func (t *Table) EndReadAgain(source int, until int64) {
 	partition := source - t.First
 	seen := t.again[partition]

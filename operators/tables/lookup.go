@@ -13,8 +13,8 @@ import (
 	"leat/operators/internal/rows"
 )
 
-// Lookup adds the value of a key to each row of tables, as operators.Lookup does. It keeps the cells that a row has
-// got, so that the row is taken back with the same ones, although the value may have changed meanwhile.
+// Lookup adds the value of a key to each row of tables, as operators.Lookup does. It keeps the cells that it added to a
+// row, so that the row is taken back with the same ones, although the value may have changed meanwhile.
 //
 // The rows of an array's elements have the same identity, and a join replaces them one by one. So these are told apart
 // by all their cells: otherwise an old row that has found nothing would take back a new one that has. Rows that are
@@ -35,7 +35,7 @@ type Lookup struct {
 	key, data  []byte
 }
 
-// found has what rows with the same key have got.
+// found has the cells that were added to the rows with one key, and the number of these rows.
 type found struct {
 	rows  int
 	cells []byte // of LookupConfig.Columns, as package entry writes them
@@ -118,7 +118,7 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	f := l.inBatch(key)
 	if b.TakenBack[row] {
 		if f.rows == 0 {
-			return false, nil // it did not stay when it came
+			return false, nil // the row was dropped when it was added
 		}
 		f.rows--
 		l.fill(b, row, f.cells)
@@ -165,7 +165,7 @@ func (l *Lookup) fill(b *dataflow.Batch, row int, cells []byte) {
 	}
 }
 
-// inBatch returns what the rows of the batch so far leave for a key.
+// inBatch returns the entry of a key, including the changes by earlier rows of the batch.
 func (l *Lookup) inBatch(key []byte) *found {
 	f := l.batch[string(key)]
 	if f == nil {
@@ -193,7 +193,7 @@ func readFound(src []byte) (f found, ok bool) {
 	return f, !r.Bad && f.rows > 0
 }
 
-// keep replaces what a key has.
+// keep replaces the entry of a key, or removes it if it has no rows.
 func (l *Lookup) keep(key []byte, f *found) {
 	number, known := l.find(key)
 	if known {

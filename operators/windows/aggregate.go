@@ -54,13 +54,13 @@ type Aggregate struct {
 	dropped  []pane
 	roomy    oversized
 
-	giving   bool                 // changes are being emitted, see OnChanges
-	given    dataflow.Time        // end of the window whose changes are being emitted, or of the last closed window
-	changing sweep                // segments with changed groups
-	around   sweep                // all segments, for hopping windows
-	pending  [][]byte             // keys of its changed groups that are not yet emitted, views
-	ranked   []ranked             // reused by sorted
-	partials []aggregates.Partial // reused for closing.partials
+	emitting   bool                 // changes are being emitted, see OnChanges
+	changesEnd dataflow.Time        // end of the window whose changes are being emitted, or of the last closed window
+	changing   sweep                // segments with changed groups
+	around     sweep                // all segments, for hopping windows
+	pending    [][]byte             // keys of its changed groups that are not yet emitted, views
+	ranked     []ranked             // reused by sorted
+	partials   []aggregates.Partial // reused for closing.partials
 }
 
 // pane is identified by the ends of the first and the last window that its rows belong to.
@@ -106,7 +106,7 @@ func New(c Config) (*Aggregate, error) {
 	if a.Changes = c.Changes; a.Changes && c.Having != nil {
 		a.Shown = grouping.NewShown(false)
 	}
-	if a.Changes && a.every == a.size { // of overlapping windows, each has other partials
+	if a.Changes && a.every == a.size { // overlapping windows each merge different partials
 		list.Repeat()
 	}
 	a.shared = list.InAnyOrder()
@@ -176,7 +176,7 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	return meter.Charge(b, s.bytes)
 }
 
-// addColumns adds the rows that wait to the panes that were used last.
+// addColumns adds the rows that were collected in in.Rows to the groups of the last used pane.
 func (a *Aggregate) addColumns(in *grouping.Input, s *share, b *dataflow.Batch) {
 	if len(in.Rows) > 0 {
 		a.List.AddColumns(s.last.Groups, in.Slots, b, in.Rows, in.Operands)

@@ -73,7 +73,7 @@ func (w *Hopping) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 		earliest, latest := hoppingWindows(w.calendar.At(b.Times[row]), w.size, w.every)
 		start := earliest
 		if closed := w.calendar.At(b.Watermarks[row]); closed >= earliest.Plus(w.size) {
-			start = firstBehind(closed, w.size, w.every)
+			start = firstEndingAfter(closed, w.size, w.every)
 		}
 		if start > latest {
 			out.Late(b, int(row), w.calendar.Begin(earliest), w.calendar.Begin(latest.Plus(w.size)))
@@ -89,11 +89,11 @@ func (w *Hopping) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 // hoppingWindows returns the starts of the first and the last window that contain t.
 func hoppingWindows(t dataflow.Time, size, every int64) (earliest, latest dataflow.Time) {
 	latest, _ = TumblingWindow(t, every)
-	return firstBehind(t, size, every), latest
+	return firstEndingAfter(t, size, every), latest
 }
 
-// firstBehind returns the start of the first window that ends after t.
-func firstBehind(t dataflow.Time, size, every int64) dataflow.Time {
+// firstEndingAfter returns the start of the first window that ends after t.
+func firstEndingAfter(t dataflow.Time, size, every int64) dataflow.Time {
 	_, next := TumblingWindow(t.Minus(size), every)
 	return next
 }

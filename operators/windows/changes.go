@@ -30,13 +30,13 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	if !a.Changes {
 		return true, nil
 	}
-	if !a.giving {
+	if !a.emitting {
 		a.gatherAll()
 		a.beginChanges()
 	}
 	for limit := grouping.ChunkRows; ; {
 		if len(a.pending) == 0 && !a.collectChanges() {
-			a.changesGiven()
+			a.endChanges()
 			return true, nil
 		}
 		next := a.fillChanges(limit)
@@ -59,10 +59,10 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 }
 
-// sweep goes through some segments window by window.
+// sweep iterates over windows in order, and keeps track of the segments that belong to the current one.
 type sweep struct {
 	list []*segment // by first window
-	of   []*segment // those of the present window; the rest of list begins later
+	of   []*segment // those of the current window; the rest of list begins later
 }
 
 func newSweep(list []*segment) sweep {
@@ -70,7 +70,7 @@ func newSweep(list []*segment) sweep {
 	return sweep{list: list}
 }
 
-// move makes the window with the given end the present one. Ends must not decrease.
+// move makes the window with the given end the current one. Ends must not decrease.
 func (s *sweep) move(end dataflow.Time) {
 	s.of = slices.DeleteFunc(s.of, func(x *segment) bool { return x.last < end })
 	for len(s.list) > 0 && s.list[0].first <= end {
@@ -110,7 +110,7 @@ func (a *Aggregate) beginChanges() {
 	slices.SortFunc(changed, func(x, y *segment) int {
 		return cmp.Or(cmp.Compare(x.first, y.first), cmp.Compare(x.last, y.last))
 	})
-	a.giving, a.given, a.changing = true, a.progress.closed, newSweep(slices.Compact(changed))
+	a.emitting, a.changesEnd, a.changing = true, a.progress.closed, newSweep(slices.Compact(changed))
 	if a.every != a.size {
 		a.around = newSweep(slices.Collect(maps.Values(a.segments)))
 	}
@@ -119,7 +119,7 @@ func (a *Aggregate) beginChanges() {
 // collectChanges lists the changed groups of the next open window that has any. It returns false if no such window is
 // left.
 func (a *Aggregate) collectChanges() (found bool) {
-	if a.given, found = a.changing.next(a.given, a.every); !found {
+	if a.changesEnd, found = a.changing.next(a.changesEnd, a.every); !found {
 		return false
 	}
 	a.pending = a.pending[:0]
@@ -138,9 +138,9 @@ func (a *Aggregate) collectChanges() (found bool) {
 	return true
 }
 
-// changesGiven is called when all changes have been emitted.
-func (a *Aggregate) changesGiven() {
-	a.giving, a.pending, a.changing, a.around = false, nil, sweep{}, sweep{}
+// endChanges is called when all changes have been emitted.
+func (a *Aggregate) endChanges() {
+	a.emitting, a.pending, a.changing, a.around = false, nil, sweep{}, sweep{}
 	for _, s := range a.shares {
 		for _, p := range s.dirty {
 			p.Dirty.Clear()
@@ -151,8 +151,8 @@ func (a *Aggregate) changesGiven() {
 	}
 }
 
-// recount updates the memory of a segment after results were computed from it, because large groups keep what their
-// last result has found. of may be nil.
+// recount updates the memory of a segment after results were computed from it, because large groups cache data from
+// their last result. of may be nil.
 func (a *Aggregate) recount(of *segment) {
 	if of == nil {
 		return
@@ -168,8 +168,8 @@ func (a *Aggregate) recount(of *segment) {
 func (a *Aggregate) fillChanges(limit int) (next int) {
 	limit = min(limit, len(a.pending))
 	a.BeginChunk(limit)
-	over, size := a.segmentsOf(a.given), 0
-	start, end := a.bounds(a.given)
+	over, size := a.segmentsOf(a.changesEnd), 0
+	start, end := a.bounds(a.changesEnd)
 	for ; next < limit && size < grouping.ChunkBytes; next++ {
 		key := a.pending[next]
 		hash := codecs.KeyHash(key)

@@ -21,8 +21,8 @@ type share struct {
 	written int64 // bytes the next incremental snapshot will take
 }
 
-// spares holds emptied panes for reuse. Their memory stays unchanged until then, so views of emitted rows stay valid.
-// All shares of an Aggregate, and of its copies, use the same.
+// spares holds emptied panes for reuse. Their memory is not overwritten before that, so views of emitted rows stay
+// valid. All shares of an Aggregate, and of its copies, use the same.
 type spares struct {
 	mu    sync.Mutex
 	list  []*panes
@@ -62,7 +62,7 @@ func (s *spares) take(of pane, list *aggregates.List) *panes {
 	return p
 }
 
-// use returns the panes struct of a pane, and creates it if necessary.
+// use returns the groups of a pane in a share, and creates them if necessary.
 func (a *Aggregate) use(s *share, of pane) *panes {
 	if s.last != nil && s.last.pane == of {
 		return s.last
@@ -242,7 +242,7 @@ func (a *Aggregate) Import(exported []byte) (err error) {
 	return nil
 }
 
-// adopt takes over panes with what has changed in them: everything.
+// adopt takes over panes of a copy. All their groups count as changed.
 func (s *share) adopt(p *panes, changes bool) {
 	s.panes[p.pane] = p
 	s.fresh, s.changed = append(s.fresh, p), append(s.changed, p)

@@ -140,7 +140,7 @@ func (p *prepared) decoded(ctx context.Context) *prepared {
 	return p
 }
 
-// takeHead waits for the next batch from ahead, if there is one to come.
+// takeHead waits for the next batch from ahead, unless ahead has finished.
 func (r *partitionReader) takeHead() {
 	if r.ahead == nil || r.head != nil {
 		return

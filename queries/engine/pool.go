@@ -62,7 +62,7 @@ type portion struct {
 	parts   []*part        // by worker; nil for one without a batch
 	full    bool           // no batch follows
 	working int            // batches that are being processed
-	failed  bool           // the job has to process it again, alone
+	failed  bool           // the job has to process it again without the pool
 	remote  *remotePortion // instead of parts, if another node has computed it
 }
 
@@ -87,7 +87,7 @@ const (
 	portionBatches = 4         // approximate number of full batches in a portion, per worker
 	portionBytes   = 16 << 20  // approximate limit for the records of a portion, which bounds its groups
 	retryAfterRows = 256 << 10 // that the job processes alone after a portion has failed
-	minPoolBatches = 64        // before a pool ends because a source has new records
+	minPoolBatches = 64        // batches that a pool reads before new records in a source can end it
 	maxPoolWorkers = 8         // more would wait, because reading is serial and takes an eighth of the time
 )
 
@@ -381,9 +381,9 @@ const (
 	allLent  // other nodes have all sources that are not finished
 )
 
-// pick returns the source that is estimated to be furthest behind in event time. The result is noSource if there is nothing
-// more to read, or if a source has records that came after the pool has begun. Idle markers may have to be applied
-// before these are read.
+// pick returns the source that is estimated to be furthest behind in event time. The result is noSource if there is
+// nothing more to read, or if a source has records that were appended after the pool began. Idle markers may have to be
+// applied before these are read.
 func (p *pool) pick() int {
 	best, lowest, waiting := noSource, dataflow.MaxTime, int64(0)
 	if p.loans > 0 {

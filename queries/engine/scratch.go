@@ -10,8 +10,8 @@ import (
 	"leat/queries/spec"
 )
 
-// Output takes the output of a run without logs, in the order that the logs would have. A row is
-// valid during the call. An error ends the run. Rows for nil functions are dropped.
+// Output receives the rows of a run that stores nothing, in the order in which a stored query would write them. A row
+// is valid during the call. An error ends the run. Rows for nil functions are dropped.
 type Output struct {
 	Results, Late, DeadLetters func(row []byte) error
 	// Committed, if not nil, is called after the rows of each epoch.

@@ -12,12 +12,12 @@ import (
 )
 
 // silence advances event time with log time while all partitions are idle, if all sources have "idle_advance". The idle
-// markers record how far, so a job that continues from the checkpoint sees the same times. It moves in steps of the
-// idle timeout, and only while operators hold something.
+// markers record how far it has advanced, so a job that continues from the checkpoint sees the same times. It moves in
+// steps of the idle timeout, and only while operators hold something.
 type silence struct {
 	holds func() bool
-	ms    int64     // known time without a new record in any partition
-	next  time.Time // when to ask again
+	ms    int64     // how long no partition has had a new record, as far as is known
+	next  time.Time // when to measure again
 }
 
 // forget is called when a partition is not idle.
