@@ -47,7 +47,7 @@ clean: ## remove what make build and make dist have made
 .PHONY: test
 test: ## pass every test
 	$(GO) build ./... # otherwise tests that build the program compile the same packages as go test, at the same time
-	$(GO) test -vet=off -timeout 60m ./... # make check vets
+	$(GO) test -vet=off -timeout 60m ./cluster ./tests/... ./... # the slow packages first; make check vets
 	console/e2e/run
 
 ZONES ?= /usr/share/zoneinfo/tzdata.zi

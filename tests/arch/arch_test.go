@@ -25,7 +25,7 @@ const (
 )
 
 // layers says for every package which packages of the module it may import. A new package is
-// added here and, unless it is a small helper, to ARCHITECTURE.md.
+// added here and, if it is one of the main ones, to ARCHITECTURE.md.
 var layers = map[string][]string{
 	"internal/fault":             {},
 	"internal/suggest":           {},
@@ -279,7 +279,7 @@ func TestLayers(t *testing.T) {
 	for _, s := range sources(t) {
 		allowed, known := layers[s.pkg]
 		if !known {
-			t.Errorf("%s: package %s is new; add it to layers and to ARCHITECTURE.md", s.path, s.pkg)
+			t.Errorf("%s: package %s is new; add it to layers", s.path, s.pkg)
 			continue
 		}
 		if s.pkg == "cmd/leat" || s.test {
