@@ -20,7 +20,7 @@ import (
 // This file has the types that Kafka Connect writes as bytes: decimals, bits and geometries.
 
 // appendDecimal appends a decimal that is written as a number, or as the base64 of its digits without the point.
-func (c *Converter) appendDecimal(dst, text []byte, scale int) ([]byte, bool) {
+func (c *converter) appendDecimal(dst, text []byte, scale int) ([]byte, bool) {
 	digits := view(text)
 	if content, ok := c.content(text); ok {
 		unscaled, err := base64.StdEncoding.AppendDecode(nil, content)
@@ -48,7 +48,7 @@ func twosComplement(b []byte) string {
 }
 
 // appendOwnScale appends a decimal of a column without a fixed scale.
-func (c *Converter) appendOwnScale(dst, text []byte) ([]byte, bool) {
+func (c *converter) appendOwnScale(dst, text []byte) ([]byte, bool) {
 	if text[0] != '{' {
 		return dst, false
 	}
@@ -60,7 +60,7 @@ func (c *Converter) appendOwnScale(dst, text []byte) ([]byte, bool) {
 }
 
 // member returns the text of a member of a valid JSON object, nil if there is none.
-func (c *Converter) member(object []byte, name string) (value []byte) {
+func (c *converter) member(object []byte, name string) (value []byte) {
 	jsontext.Each(object, 0, 0, &c.fault, func(own []byte, _, at int) int {
 		end := jsontext.Skip(object, at, 0, &c.fault)
 		if end >= 0 && string(own) == name {

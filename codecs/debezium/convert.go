@@ -28,11 +28,11 @@ func (o *Options) String() string {
 	return fmt.Sprintf("flat=%t stream=%t kept=%d", o.Flat, o.Stream, o.Kept)
 }
 
-// Converter rewrites the JSON text of rows and keys, so that each value means what it meant in the database.
+// converter rewrites the JSON text of rows, so that each value means what it meant in the database.
 // docs/queries/debezium.md lists the types. A value that is not written as its type says is left as it is, and so is
 // the placeholder of a value that Debezium could not read. The results are texts of codecs.Object values, in which
 // decimals are marked. Not safe for concurrent use.
-type Converter struct {
+type converter struct {
 	options Options
 	byText  map[string]*table       // by the JSON of a Connect schema
 	byType  map[*codecs.Type]*table // by the type of Avro records
@@ -50,63 +50,16 @@ type table struct {
 	defaults []byte // the members that rows lack and gain from Options.Pinned, each after a comma
 }
 
-// maxTables limits the number of schemas that a Converter remembers.
+// maxTables limits the number of schemas that a converter remembers.
 const maxTables = 64
 
-// NewConverter returns a Converter.
-func NewConverter(options Options) *Converter {
-	return &Converter{options: options, byText: map[string]*table{}, byType: map[*codecs.Type]*table{}, last: &table{}}
+// newConverter returns a converter that has seen no schema yet.
+func newConverter(options Options) *converter {
+	return &converter{options: options, byText: map[string]*table{}, byType: map[*codecs.Type]*table{}, last: &table{}}
 }
 
-// Key returns the columns of a record key in JSON, which may be a "payload" beside its "schema". Without a schema, the
-// key is returned as it is.
-func (c *Converter) Key(text string) string {
-	b, schema, payload := bytesOf(text), "", ""
-	start := jsontext.Validate(b, &c.fault)
-	if start < 0 || b[start] != '{' {
-		return text
-	}
-	others := false
-	jsontext.Each(b, start, 0, &c.fault, func(name []byte, _, at int) int {
-		end := jsontext.Skip(b, at, 0, &c.fault)
-		switch string(name) {
-		case "schema":
-			schema = text[at:end]
-		case "payload":
-			payload = text[at:end]
-		default:
-			others = true
-		}
-		return end
-	})
-	if others || schema == "" || payload == "" {
-		return text
-	}
-	return c.converted(payload, c.tableIn("key "+schema, func() *codecs.Type { return parseSchema(schema) }))
-}
-
-// Object returns the JSON text of a value that was written with a type, such as a record key in Avro that was decoded
-// with codecs.FormatSpec.Exact.
-func (c *Converter) Object(text string, written *codecs.Type) string {
-	return c.converted(text, c.tableOf(written, func() *codecs.Type { return written }))
-}
-
-// Document converts a value in MongoDB's extended JSON. Text that is not JSON is returned as it is.
-func (c *Converter) Document(text string) string {
-	from := len(c.out)
-	defer func() { c.out = c.out[:from] }()
-	return string(c.document(bytesOf(text)))
-}
-
-// converted returns a converted value in memory of its own.
-func (c *Converter) converted(text string, t *table) string {
-	from := len(c.out)
-	defer func() { c.out = c.out[:from] }()
-	return string(c.rewrite(bytesOf(text), t.row))
-}
-
-// tableIn returns the table for a schema in JSON. written is only called for a new one.
-func (c *Converter) tableIn(text string, written func() *codecs.Type) *table {
+// tableIn returns the table for a schema in JSON.
+func (c *converter) tableIn(text string) *table {
 	if text == c.text {
 		return c.last
 	}
@@ -114,47 +67,48 @@ func (c *Converter) tableIn(text string, written func() *codecs.Type) *table {
 		if len(c.byText) == maxTables {
 			clear(c.byText)
 		}
-		c.last = c.newTable(written())
+		c.last = c.newTable(parseSchema(text))
 		c.byText[c.text] = c.last
 	}
 	return c.last
 }
 
-// tableOf returns the table for Avro records of a type. written is only called for a new one.
-func (c *Converter) tableOf(record *codecs.Type, written func() *codecs.Type) *table {
+// tableOf returns the table for Avro records of a type.
+func (c *converter) tableOf(record *codecs.Type) *table {
 	t := c.byType[record]
 	if t == nil {
 		if len(c.byType) == maxTables {
 			clear(c.byType)
 		}
-		t = c.newTable(written())
+		t = c.newTable(record)
 		c.addDefaults(t)
 		c.byType[record] = t
 	}
 	return t
 }
 
-func (c *Converter) newTable(written *codecs.Type) *table {
+func (c *converter) newTable(record *codecs.Type) *table {
+	written := c.options.RowOf(record)
 	if written == nil {
 		return &table{}
 	}
 	return &table{written: written, row: c.options.compile(written)}
 }
 
-func (c *Converter) addDefaults(t *table) {
+func (c *converter) addDefaults(t *table) {
 	if c.options.Pinned == nil || t.row == nil {
 		return
 	}
 	for _, f := range c.options.Pinned.Fields {
 		if t.row.fields[f.Name] == nil && f.Default != "" && f.Default != "null" {
 			t.defaults = append(codecs.AppendJSONString(append(t.defaults, ','), f.Name), ':')
-			t.defaults = append(t.defaults, c.converted(f.Default, &table{row: c.options.compile(f.Type)})...)
+			t.defaults = append(t.defaults, c.rewrite(bytesOf(f.Default), c.options.compile(f.Type))...)
 		}
 	}
 }
 
 // row returns the converted text of a row, which is valid until c.out is reset.
-func (c *Converter) row(text []byte, t *table) []byte {
+func (c *converter) row(text []byte, t *table) []byte {
 	text = c.rewrite(text, t.row)
 	if t.defaults == nil || len(text) <= len("{}") {
 		return text
@@ -166,18 +120,18 @@ func (c *Converter) row(text []byte, t *table) []byte {
 
 // rewriter copies a JSON text and replaces values in it.
 type rewriter struct {
-	*Converter
+	*converter
 	src    []byte
 	from   int // where the result begins in out
 	copied int // src[:copied] has been written to out
 }
 
 // rewrite returns the converted text of a value of a column, which may be nil.
-func (c *Converter) rewrite(text []byte, of *column) []byte {
+func (c *converter) rewrite(text []byte, of *column) []byte {
 	if of == nil || of.form == asItIs {
 		return text
 	}
-	r := rewriter{Converter: c, src: text, from: len(c.out)}
+	r := rewriter{converter: c, src: text, from: len(c.out)}
 	return r.result(r.value(of, jsontext.Start(text), 0))
 }
 
@@ -235,7 +189,7 @@ const placeholderBytes = "[95,95,100,101,98,101,122,105,117,109,95,"
 func isPlaceholder(array []byte) bool { return strings.HasPrefix(view(array), placeholderBytes) }
 
 // scalar appends the conversion of one valid JSON value.
-func (c *Converter) scalar(dst []byte, of *column, text []byte, depth int) ([]byte, bool) {
+func (c *converter) scalar(dst []byte, of *column, text []byte, depth int) ([]byte, bool) {
 	switch of.form {
 	case scaled:
 		return c.appendDecimal(dst, text, of.size)
@@ -270,7 +224,7 @@ func (c *Converter) scalar(dst []byte, of *column, text []byte, depth int) ([]by
 }
 
 // content returns the text in a valid JSON value if that is a string. It is valid until the next call.
-func (c *Converter) content(value []byte) (text []byte, ok bool) {
+func (c *converter) content(value []byte) (text []byte, ok bool) {
 	if len(value) < 2 || value[0] != '"' {
 		return nil, false
 	}

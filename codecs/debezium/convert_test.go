@@ -141,7 +141,7 @@ func decodeTyped(t testing.TB, options debezium.Options, record string, paths ..
 	return strings.Join(texts, " ")
 }
 
-// TestConversions: each type is converted alike after and before a change, in a flattened row and in a key.
+// TestConversions: each type is converted alike after and before a change, and in a flattened row.
 func TestConversions(t *testing.T) {
 	t.Parallel()
 	v := codecs.Step{Member: "v"}
@@ -164,10 +164,6 @@ func TestConversions(t *testing.T) {
 		flat := fmt.Sprintf(`{"schema":{%s},"payload":{"v":%s}}`, row, c.sent)
 		if got := decodeTyped(t, debezium.Options{Flat: true}, flat, codecs.NewPath(v)); got != want {
 			t.Errorf("%s, flattened: got %s, want %s", c.schema, got, want)
-		}
-		key := codecs.ObjectValue(debezium.NewConverter(debezium.Options{Flat: true}).Key(flat))
-		if got := string(codecs.AppendJSON(nil, key)); got != `{"v":`+want+`}` {
-			t.Errorf("%s, as a key: got %s, want %s", c.schema, got, want)
 		}
 	}
 }
@@ -250,10 +246,11 @@ func TestExtendedJSON(t *testing.T) {
 // TestGrowthOfRows: a schema cannot make a row grow without bounds.
 func TestGrowthOfRows(t *testing.T) {
 	t.Parallel()
-	key := `{"schema":{"type":"struct","fields":[{"field":"v",` + arrayOf(bitsOf(4096)) + `}]},"payload":{"v":[` +
+	row := `{"schema":{"type":"struct","fields":[{"field":"v",` + arrayOf(bitsOf(4096)) + `}]},"payload":{"v":[` +
 		strings.Repeat(`"",`, 2000) + `""]}}`
-	if got := debezium.NewConverter(debezium.Options{}).Key(key); len(got) > 1<<20 || jsoncodec.Valid([]byte(got)) != nil {
-		t.Errorf("a key of %d bytes becomes one of %d", len(key), len(got))
+	got := decodeTyped(t, debezium.Options{Flat: true}, row, codecs.NewPath())
+	if len(got) > 1<<20 || jsoncodec.Valid([]byte(got)) != nil {
+		t.Errorf("a row of %d bytes becomes one of %d", len(row), len(got))
 	}
 }
 
@@ -269,13 +266,13 @@ func FuzzConvert(f *testing.F) {
 		if jsoncodec.Valid([]byte(row)) != nil {
 			return
 		}
-		c := debezium.NewConverter(debezium.Options{})
-		key := `{"schema":{"type":"struct","fields":[{"field":"v",` + schema + `}]},"payload":` + row + `}`
-		if got := c.Key(key); got != key && jsoncodec.Valid([]byte(got)) != nil {
-			t.Errorf("%s becomes %s", key, got)
-		}
-		if got := c.Document(row); jsoncodec.Valid([]byte(got)) != nil {
-			t.Errorf("%s becomes %s", row, got)
+		flat := `{"schema":{"type":"struct","fields":[{"field":"v",` + schema + `}]},"payload":` + row + `}`
+		document := `{"op":"c","after":` + string(codecs.AppendJSONString(nil, row)) + `}`
+		for record, options := range map[string]debezium.Options{flat: {Flat: true}, document: {}} {
+			got := decodeTyped(t, options, record, codecs.NewPath())
+			if jsoncodec.Valid([]byte(record)) == nil && jsoncodec.Valid([]byte(got)) != nil {
+				t.Errorf("%s becomes %s", record, got)
+			}
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // decimals writes the decimals in the JSON text of rows as numbers. This is all that is converted for the queries that
-// release 0.3 stored, whose results and state must not change. Other queries use a Converter.
+// release 0.3 stored, whose results and state must not change. Other queries use a converter.
 type decimals struct {
 	schema string         // that scales are from
 	scales map[string]int // digits after the point, by column of the database; anyScale if each value has its own

@@ -34,11 +34,11 @@ func WrappersIn(text string) (set Wrappers) {
 }
 
 // document returns the converted text of a value in extended JSON, which is valid until c.out is reset.
-func (c *Converter) document(text []byte) []byte {
+func (c *converter) document(text []byte) []byte {
 	if !bytes.Contains(text, []byte(`"$`)) {
 		return text
 	}
-	r := rewriter{Converter: c, src: text, from: len(c.out)}
+	r := rewriter{converter: c, src: text, from: len(c.out)}
 	return r.result(r.extended(jsontext.Start(text), 0))
 }
 
@@ -102,7 +102,7 @@ func (r *rewriter) extended(at, depth int) int {
 }
 
 // appendUnwrapped appends the value that {wrapper: value} stands for.
-func (c *Converter) appendUnwrapped(dst []byte, wrapper string, value []byte) ([]byte, bool) {
+func (c *converter) appendUnwrapped(dst []byte, wrapper string, value []byte) ([]byte, bool) {
 	if wrapper == "$date" && value[0] == '{' {
 		value = bytes.Trim(c.member(value, "$numberLong"), `"`)
 	}
@@ -133,7 +133,7 @@ func (c *Converter) appendUnwrapped(dst []byte, wrapper string, value []byte) ([
 
 // appendBinary appends bytes in base64, or a UUID as its text. value is the base64 or, in version 2 of extended JSON,
 // an object that has the subtype as well.
-func (c *Converter) appendBinary(dst, value, subtype []byte) ([]byte, bool) {
+func (c *converter) appendBinary(dst, value, subtype []byte) ([]byte, bool) {
 	if value[0] == '{' {
 		value, subtype = c.member(value, "base64"), c.member(value, "subType")
 	}

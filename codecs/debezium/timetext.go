@@ -13,11 +13,11 @@ type Time struct {
 	seconds, nanos int64 // since 1970, or since midnight; nanos is not negative
 	digits         int   // after the point
 	infinite       int   // -1, 0 or 1
-	loose          bool  // the text is not one that a Converter writes
+	loose          bool  // the text is not one that a converter writes
 	far            bool  // the year is before 1 or after 9999
 }
 
-// ParseTime reads a time in one of the notations that a Converter writes.
+// ParseTime reads a time in one of the notations that a converter writes.
 func ParseTime(text string) (t Time, ok bool) {
 	t, ok = parseTime(text)
 	return t, ok && !t.loose
@@ -52,7 +52,7 @@ func (t Time) Milliseconds() int64 {
 	return t.seconds*1000 + t.nanos/1e6
 }
 
-// CompareTimes compares two texts as times, if one was written by a Converter and the other is a time of the same sort
+// CompareTimes compares two texts as times, if one was written by a converter and the other is a time of the same sort
 // in ISO 8601, which may have a space for the T and may lack the seconds. A time without a zone is compared with one
 // that has a zone as a time in the given zone. A date stands for its midnight.
 func CompareTimes(a, b string, zone *time.Location) (order int, ok bool) {

@@ -56,7 +56,7 @@ func typedPaths(flat bool) (paths []codecs.Path) {
 
 // typed is the part of a Decoder that converts values by their types.
 type typed struct {
-	*Converter
+	*converter
 	avro   codecs.ExactDecoder // nil if all records are JSON
 	values [][]byte            // the records of the batch
 	times  []int               // columns with ChangeTime
@@ -64,7 +64,7 @@ type typed struct {
 	sent   [2]rows             // the paths that are read from the rows without conversion
 }
 
-// NewTyped is like New, for a Decoder that converts values as a Converter does. A format with schemas has to be
+// NewTyped is like New, for a Decoder that converts values as a converter does. A format with schemas has to be
 // codecs.FormatSpec.Exact.
 func NewTyped(
 	paths []codecs.Path, options Options, decoderOf func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder),
@@ -77,7 +77,7 @@ func NewTyped(
 	if options.Flat { // it reads whole records, so they must not be shortened
 		d.envelope = inner
 	}
-	t := &typed{Converter: NewConverter(options)}
+	t := &typed{converter: newConverter(options)}
 	t.avro, _ = inner.(codecs.ExactDecoder)
 	var sent [2][]codecs.Path
 	for column, path := range paths {
@@ -136,13 +136,13 @@ func (d *Decoder) convert(row, side int, text []byte) []byte {
 func (d *Decoder) tableAt(row int) *table {
 	t := d.typed
 	if written := d.avroType(row); written != nil {
-		return t.tableOf(written, func() *codecs.Type { return t.options.RowOf(written) })
+		return t.tableOf(written)
 	}
 	text := d.cells.Cols[schema].Value(row).Str
 	if t.options.Flat && !d.hasPayload(row) {
 		text = ""
 	}
-	return t.tableIn(text, func() *codecs.Type { return t.options.RowOf(parseSchema(text)) })
+	return t.tableIn(text)
 }
 
 // avroType returns the type with which a record in the batch was written, nil if it is not Avro.
