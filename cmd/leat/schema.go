@@ -165,9 +165,7 @@ with the versions before it is refused.`,
 			}
 			done, err := c.Schemas().Register(cmd.Context(), args[0], sent)
 			return s.answer(done.JSON(), err, func(w io.Writer) error {
-				for _, warning := range done.Warnings {
-					fmt.Fprintf(s.err, "warning: %s\n", warning)
-				}
+				s.warn(done.Warnings...)
 				return line("%s has the schema with id %d", args[0], done.ID)(w)
 			})
 		}),

@@ -100,6 +100,17 @@ type Reader interface {
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 }
 
+// TimeAt returns the append time of the first record of a partition from an offset on.
+func TimeAt(topics Reader, topic string, p int32, offset log.Offset) (ms int64, ok bool) {
+	frames, err := topics.Read(topic, p, offset, 1, nil)
+	if err != nil {
+		return 0, false
+	}
+	cursor := frames.Records(offset)
+	r, ok := cursor.Next()
+	return r.TimeMs, ok
+}
+
 // Scan calls take with the values and keys of the records in a range of offsets, several at a time; first is the offset
 // of the first one. The values and keys are valid only during the call. Scan stops after maxBytes bytes, if that is not
 // 0, or at the end of the log, and returns the offset after the last record. buf is a buffer for reuse.

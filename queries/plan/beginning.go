@@ -3,7 +3,6 @@ package plan
 import (
 	"fmt"
 
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/spec"
@@ -62,8 +61,8 @@ type keptRecords struct {
 
 // span reports whether they were appended over at least so many ms.
 func (k keptRecords) span(ms int64) bool {
-	first, ok := k.timeAt(k.at.First)
-	last, _ := k.timeAt(k.at.Next - 1)
+	first, ok := output.TimeAt(k, k.topic, k.at.Partition, k.at.First)
+	last, _ := output.TimeAt(k, k.topic, k.at.Partition, k.at.Next-1)
 	return ok && last-first >= ms
 }
 
@@ -75,19 +74,8 @@ func (k keptRecords) beginBefore(start spec.Start) bool {
 	case spec.StartOffset:
 		return start.Offsets[k.at.Partition] > k.at.First
 	case spec.StartTimestamp:
-		first, ok := k.timeAt(k.at.First)
+		first, ok := output.TimeAt(k, k.topic, k.at.Partition, k.at.First)
 		return ok && first < start.Timestamp
 	}
 	return false
-}
-
-// timeAt returns the append time of the first record from an offset on.
-func (k keptRecords) timeAt(offset log.Offset) (ms int64, ok bool) {
-	frames, err := k.Read(k.topic, k.at.Partition, offset, 1, nil)
-	if err != nil {
-		return 0, false
-	}
-	cursor := frames.Records(offset)
-	r, ok := cursor.Next()
-	return r.TimeMs, ok
 }

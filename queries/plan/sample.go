@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -22,15 +23,7 @@ const (
 	sampleBytes   = 256 << 10 // maximum bytes read from one partition
 )
 
-// sample decodes paths from the last records of a source. It returns nil if there are no records or they cannot be
-// read.
-func (n Names) sample(ctx context.Context, source *source, paths []codecs.Path) *codecs.Columns {
-	if n.Records == nil || len(paths) == 0 {
-		return nil
-	}
-	return decodeSample(ctx, source, paths, n.lastValues(source.topic.Name))
-}
-
+// lastValues returns the last records of a topic, without those that cannot be read.
 func (n Names) lastValues(topic string) (values [][]byte) {
 	start, err := LastRecords(n.Topics, topic, SampleRecords)
 	if err != nil {
@@ -49,18 +42,10 @@ func (n Names) lastValues(topic string) (values [][]byte) {
 	return values
 }
 
-func decodeSample(ctx context.Context, source *source, paths []codecs.Path, values [][]byte) *codecs.Columns {
-	if len(values) == 0 || len(paths) == 0 {
-		return nil
-	}
-	into := &codecs.Columns{}
-	from := Source{Format: source.format, Debezium: source.debezium, Options: source.options}
-	decoder, framed := from.DecoderOf(paths)
-	if framed != nil && framed.Prepare(ctx, values) != nil {
-		return nil
-	}
-	decoder.Decode(values, into)
-	return into
+// decode is Source.decode for a source that has not been planned yet.
+func (s *source) decode(ctx context.Context, paths []codecs.Path, values [][]byte) *codecs.Columns {
+	from := Source{Format: s.format, Debezium: s.debezium, Options: s.options}
+	return from.decode(ctx, paths, values)
 }
 
 // notice returns warnings that follow from the last records of the sources.
@@ -70,17 +55,18 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 		return nil
 	}
 	for i := range b.sources {
-		warnings = append(warnings, b.noticeNames(i,
-			func(paths []codecs.Path) *codecs.Columns { return n.sample(ctx, &b.sources[i], paths) })...)
-		if at := b.sources[i].eventTime; at >= 0 && at < len(b.sources[i].paths) {
-			columns := n.sample(ctx, &b.sources[i], b.sources[i].paths[at:at+1])
+		s := &b.sources[i]
+		values := sync.OnceValue(func() [][]byte { return n.lastValues(s.topic.Name) })
+		sample := func(paths []codecs.Path) *codecs.Columns { return s.decode(ctx, paths, values()) }
+		warnings = append(warnings, b.noticeNames(i, sample)...)
+		if at := s.eventTime; at >= 0 && at < len(s.paths) {
+			columns := sample(s.paths[at : at+1])
 			if columns == nil {
 				continue
 			}
 			unit := misread(&columns.Cols[0], columns.Rows, b.Spec.Sources[i].Instants.Unit)
 			if unit != codecs.UnstatedUnit {
-				warnings = append(warnings,
-					MisreadTimes(b.sources[i].topic.Name, b.Spec.Sources[i].Instants.Unit, unit))
+				warnings = append(warnings, MisreadTimes(s.topic.Name, b.Spec.Sources[i].Instants.Unit, unit))
 			}
 		}
 	}
@@ -158,7 +144,7 @@ func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]b
 	for i := range b.sources {
 		source := &b.sources[i]
 		warnings = append(warnings, b.noticeNames(i, func(paths []codecs.Path) *codecs.Columns {
-			return decodeSample(ctx, source, paths, records(source.topic.Name))
+			return source.decode(ctx, paths, records(source.topic.Name))
 		})...)
 		if source.debezium {
 			first := decodeChanges(ctx, source, source.paths, records(source.topic.Name))

@@ -93,23 +93,12 @@ func (t *Trimmer) trimmable(q *catalogue.Query, of output.Log, topic string) (l 
 	l = writtenLog{query: q, of: of, topic: topic, first: p.First, written: min(taken, p.Next),
 		rowBytes: float64(p.Bytes) / float64(p.Next-p.First)}
 	var known bool
-	if l.oldestMs, known = t.timeOf(topic, l.first); !known {
+	if l.oldestMs, known = output.TimeAt(t.Topics, topic, 0, l.first); !known {
 		return l, false
 	}
-	l.newestMs, known = t.timeOf(topic, l.written-1)
+	l.newestMs, known = output.TimeAt(t.Topics, topic, 0, l.written-1)
 	l.newestMs++
 	return l, known
-}
-
-// timeOf returns the append time of a row.
-func (t *Trimmer) timeOf(topic string, offset log.Offset) (ms int64, ok bool) {
-	frames, err := t.Topics.Read(topic, 0, offset, 1, nil)
-	if err != nil {
-		return 0, false
-	}
-	cursor := frames.Records(offset)
-	r, ok := cursor.Next()
-	return r.TimeMs, ok
 }
 
 // before returns the offset up to which rows that may be trimmed are older than a time.

@@ -2,6 +2,7 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,12 +107,8 @@ func (t *Trimmer) led() []*catalogue.Query {
 // policy returns the retention of a query's logs.
 func (t *Trimmer) policy(q *catalogue.Query) bus.Retention {
 	keep := q.Parsed.Results
-	if keep.TTLMs == 0 {
-		keep.TTLMs = t.Default.TTLMs
-	}
-	if keep.MaxBytes == 0 {
-		keep.MaxBytes = t.Default.MaxBytes
-	}
+	keep.TTLMs = cmp.Or(keep.TTLMs, t.Default.TTLMs)
+	keep.MaxBytes = cmp.Or(keep.MaxBytes, t.Default.MaxBytes)
 	return keep
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"leat/codecs"
-	"leat/dataflow"
 	"leat/queries/expr/timepattern"
 )
 
@@ -98,11 +97,5 @@ func typeOfParsed(args []Operand) *codecs.Type {
 // withFormat is like applied, but also counts the work for each character of the format.
 func withFormat(c Call, f One) Prepared {
 	const stepsPerCharacter = 8
-	work := CallWork + stepsPerCharacter*len(c.Args[1].Str)
-	return func(b *dataflow.Batch, x codecs.Value) (codecs.Value, error) {
-		if err := b.Spend(work + len(x.Str)); err != nil {
-			return x, err
-		}
-		return f(x)
-	}
+	return spending(CallWork+stepsPerCharacter*len(c.Args[1].Str), f)
 }

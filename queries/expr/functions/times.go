@@ -83,9 +83,12 @@ func ofTime(f timeFunc) Prepare {
 }
 
 // applied returns a Prepared whose work is proportional to the length of the argument.
-func applied(f One) Prepared {
+func applied(f One) Prepared { return spending(CallWork, f) }
+
+// spending is like applied, with the given work for each call.
+func spending(work int, f One) Prepared {
 	return func(b *dataflow.Batch, x codecs.Value) (codecs.Value, error) {
-		if err := b.Spend(CallWork + len(x.Str)); err != nil {
+		if err := b.Spend(work + len(x.Str)); err != nil {
 			return x, err
 		}
 		return f(x)
