@@ -42,10 +42,17 @@ func (n Names) lastValues(topic string) (values [][]byte) {
 	return values
 }
 
-// decode is Source.decode for a source that has not been planned yet.
-func (s *source) decode(ctx context.Context, paths []codecs.Path, values [][]byte) *codecs.Columns {
+// sampler returns a function that decodes paths from some records of the source, like Source.decode. It gets the
+// records once, when they are first needed.
+func (s *source) sampler(ctx context.Context, records func(topic string) [][]byte) func([]codecs.Path) *codecs.Columns {
 	from := Source{Format: s.format, Debezium: s.debezium, Options: s.options}
-	return from.decode(ctx, paths, values)
+	values := sync.OnceValue(func() [][]byte { return records(s.topic.Name) })
+	return func(paths []codecs.Path) *codecs.Columns {
+		if len(paths) == 0 {
+			return nil
+		}
+		return from.decode(ctx, paths, values())
+	}
 }
 
 // notice returns warnings that follow from the last records of the sources.
@@ -56,8 +63,7 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 	}
 	for i := range b.sources {
 		s := &b.sources[i]
-		values := sync.OnceValue(func() [][]byte { return n.lastValues(s.topic.Name) })
-		sample := func(paths []codecs.Path) *codecs.Columns { return s.decode(ctx, paths, values()) }
+		sample := s.sampler(ctx, n.lastValues)
 		warnings = append(warnings, b.noticeNames(i, sample)...)
 		if at := s.eventTime; at >= 0 && at < len(s.paths) {
 			columns := sample(s.paths[at : at+1])
@@ -143,9 +149,7 @@ func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]b
 	b := p.bound
 	for i := range b.sources {
 		source := &b.sources[i]
-		warnings = append(warnings, b.noticeNames(i, func(paths []codecs.Path) *codecs.Columns {
-			return source.decode(ctx, paths, records(source.topic.Name))
-		})...)
+		warnings = append(warnings, b.noticeNames(i, source.sampler(ctx, records))...)
 		if source.debezium {
 			first := decodeChanges(ctx, source, source.paths, records(source.topic.Name))
 			warnings = append(warnings, b.noticeColumns(i, first)...)
