@@ -1,8 +1,8 @@
 package api
 
 import (
+	"cmp"
 	"crypto/tls"
-	"io"
 	"log/slog"
 	"time"
 
@@ -52,14 +52,12 @@ func (c Config) withDefaults() Config {
 	if c.Forwarding == nil {
 		c.Forwarding = c.Node
 	}
-	if c.NodeID == "" {
-		c.NodeID = "1"
-	}
+	c.NodeID = cmp.Or(c.NodeID, "1")
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
 	if c.Logger == nil {
-		c.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
+		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	c.Limits = c.Limits.WithDefaults()
 	return c

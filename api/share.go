@@ -236,9 +236,7 @@ func (h *shareHandler) await(req *transport.Request, p *poll, out []byte, buffer
 // whether one of these has happened.
 func (h *shareHandler) pause(ctx context.Context, req *transport.Request, permit *transport.Permit, p *poll,
 	changed <-chan struct{}, pause time.Duration) (woken bool, err error) {
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	channels := []any{timer.C, ctx.Done(), req.Stopped(), permit.Replaced()}
+	channels := []any{time.After(pause), ctx.Done(), req.Stopped(), permit.Replaced()}
 	others := len(channels)
 	channels = append(channels, changed)
 	for partition, end := range p.ends {

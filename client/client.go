@@ -7,6 +7,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/tls"
 	"fmt"
@@ -56,9 +57,7 @@ func New(o Options) (*Client, error) {
 	if len(o.Servers) == 0 {
 		o.Servers = []string{defaultServer}
 	}
-	if o.Retry == 0 {
-		o.Retry = defaultRetry
-	}
+	o.Retry = cmp.Or(o.Retry, defaultRetry)
 	o.Token = strings.TrimSpace(o.Token) // a file ends with a line end
 	if scheme, rest, cut := strings.Cut(o.Token, " "); cut && strings.EqualFold(scheme, "Bearer") {
 		o.Token = strings.TrimSpace(rest) // the user has copied the whole header

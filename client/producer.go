@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -87,15 +88,9 @@ func (e *ProduceError) Unwrap() error { return e.Err }
 
 // NewProducer returns a producer for a topic. The caller has to close it.
 func (c *Client) NewProducer(topic string, o ProducerOptions) *Producer {
-	if o.Linger == 0 {
-		o.Linger = 5 * time.Millisecond
-	}
-	if o.BatchBytes == 0 {
-		o.BatchBytes = 1 << 20
-	}
-	if o.BufferBytes == 0 {
-		o.BufferBytes = 64 << 20
-	}
+	o.Linger = cmp.Or(o.Linger, 5*time.Millisecond)
+	o.BatchBytes = cmp.Or(o.BatchBytes, 1<<20)
+	o.BufferBytes = cmp.Or(o.BufferBytes, 64<<20)
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Producer{client: c, topic: topic, options: o, id: rand.Text(), seed: maphash.MakeSeed(), cancel: cancel,
 		queues: make(map[uint64]*queue)}

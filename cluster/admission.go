@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/cluster/disk"
-	"leat/cluster/internal/tick"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 

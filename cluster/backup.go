@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"leat/cluster/backup"
-	"leat/cluster/internal/tick"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 

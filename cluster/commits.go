@@ -92,7 +92,7 @@ func (c *Consumers) readCommit(
 		return nil, err
 	}
 	a, err := reads.Do(ctx, c.shards.of(s.id).contents, reads.Committed{Group: groupID(topic, g)})
-	if now, ok := c.PartitionShard(g.Topic, g.Partition); ok && now != s.id {
+	if _, now, err := c.shards.locate(g.Topic, g.Partition); err == nil && now.id != s.id {
 		return nil, raftfault.Moving() // the old shard's offset is out of date or already removed
 	}
 	if err != nil || !a.Known {
@@ -124,15 +124,6 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 		return none, err
 	})
 	return err
-}
-
-// PartitionShard returns the shard of a partition according to this node's topic table. It never asks another node.
-func (c *Consumers) PartitionShard(topic string, partition int32) (shard uint64, ok bool) {
-	_, s, err := c.shards.locate(topic, partition)
-	if err != nil {
-		return 0, false
-	}
-	return s.id, true
 }
 
 // ShardLeader returns the leader of a shard and its raft term, as far as this node knows. leader is 0 if there is none.

@@ -7,10 +7,10 @@ import (
 	"math"
 	"time"
 
-	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 	"leat/log/compaction"

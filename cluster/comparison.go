@@ -6,10 +6,10 @@ import (
 	"sync"
 
 	"leat/cluster/fsm"
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 // comparison detects replicas whose state has diverged. The replicas of a shard are equal by construction, but a bug or

@@ -11,9 +11,9 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 

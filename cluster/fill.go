@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"leat/cluster/control"
-	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/split"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 

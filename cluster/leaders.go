@@ -10,9 +10,9 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 
 	"leat/cluster/control"
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
+	"leat/internal/tick"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/host"
-	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
+	"leat/internal/tick"
 )
 
 const (

@@ -16,9 +16,9 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 )

@@ -11,12 +11,12 @@ import (
 	"leat/cluster/batch"
 	"leat/cluster/disk"
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 var (

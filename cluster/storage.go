@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"leat/cluster/disk"
-	"leat/cluster/internal/tick"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 )

@@ -31,8 +31,7 @@ func ClientsKey(group string) string { return ClientsPrefix + group }
 // Present has the methods of a node that HasMembers needs.
 type Present interface {
 	ListTopics() []bus.Topic
-	PartitionShard(topic string, partition int32) (shard uint64, ok bool)
-	ShardLeader(shard uint64) (leader, term uint64)
+	Locate(topic string, partition int32) (bus.Location, bool)
 	DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error)
 }
 
@@ -43,15 +42,12 @@ func HasMembers(node Present, group string) (bool, error) {
 		return false, nil
 	}
 	for _, t := range node.ListTopics() {
-		shard, ok := node.PartitionShard(t.Name, 0)
-		if !ok {
-			continue // the topic was deleted meanwhile
-		}
-		if leader, _ := node.ShardLeader(shard); leader == 0 {
+		at, ok := node.Locate(t.Name, 0)
+		if !ok || at.Leader == 0 { // not ok: the topic was deleted meanwhile
 			continue
 		}
 		m := Member{Topic: t, Group: group}
-		found, err := node.DocsPage(shard, m.prefix(), "", 1)
+		found, err := node.DocsPage(at.Shard, m.prefix(), "", 1)
 		if err != nil || len(found) > 0 {
 			return len(found) > 0, err
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 
@@ -41,15 +42,8 @@ func NewLags(node Behind) *Lags {
 
 // Run takes a sample every minute until ctx ends.
 func (l *Lags) Run(ctx context.Context) {
-	ticker := time.NewTicker(lagEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			l.sample()
-		}
+	for range tick.Every(ctx, lagEvery) {
+		l.sample()
 	}
 }
 

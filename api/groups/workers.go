@@ -118,9 +118,7 @@ func (w *Workers) watch(q queue, l *line) {
 		if !w.call(q, l, records) {
 			return
 		}
-		timer := time.NewTimer(pause)
-		Receive(append(arrivals, timer.C, l.changed)...)
-		timer.Stop()
+		Receive(append(arrivals, time.After(pause), l.changed)...)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"leat/api/gate"
 	"leat/api/groups"
 	"leat/api/kafka/recordbatch"
+	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -66,10 +67,7 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 			groups.Receive(append(f.idle, waiting.Done())...)
 		}
 		if f.request.MinBytes > 1 {
-			select {
-			case <-waiting.Done():
-			case <-time.After(gatherEvery):
-			}
+			_ = tick.Sleep(waiting, gatherEvery) // the next round notices the end
 		}
 	}
 }

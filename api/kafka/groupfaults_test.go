@@ -53,8 +53,8 @@ func (n *troubledNode) failureAt(g bus.GroupOffset, grows, newCommand bool) erro
 	if newCommand && n.trouble.Load().oldNodes {
 		return fault.New(fault.Unavailable, "not_ready", "a node is too old")
 	}
-	shard, _ := n.PartitionShard(g.Topic, g.Partition)
-	return n.failure(shard, grows)
+	at, _ := n.Locate(g.Topic, g.Partition)
+	return n.failure(at.Shard, grows)
 }
 
 func (n *troubledNode) ShardLeader(shard uint64) (leader, term uint64) {
@@ -62,6 +62,14 @@ func (n *troubledNode) ShardLeader(shard uint64) (leader, term uint64) {
 		return 0, 0
 	}
 	return n.Node.ShardLeader(shard)
+}
+
+func (n *troubledNode) Locate(topic string, p int32) (bus.Location, bool) {
+	at, ok := n.Node.Locate(topic, p)
+	if ok {
+		at.Leader, _ = n.ShardLeader(at.Shard)
+	}
+	return at, ok
 }
 
 func (n *troubledNode) Shards() []bus.Shard {
@@ -185,8 +193,8 @@ func TestGroupCallsInTrouble(t *testing.T) {
 func (n *troubledNode) otherShard(t *testing.T, group string) (shard uint64, partition int32) {
 	t.Helper()
 	for p := range int32(2) {
-		if shard, _ := n.PartitionShard("t", p); shard != n.DataShard(group) {
-			return shard, p
+		if at, _ := n.Locate("t", p); at.Shard != n.DataShard(group) {
+			return at.Shard, p
 		}
 	}
 	t.Fatal("both partitions are in the shard of the group")

@@ -29,7 +29,6 @@ type Offsets interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 	DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error)
 	DataShard(hint string) uint64
-	PartitionShard(topic string, partition int32) (shard uint64, ok bool)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
@@ -123,8 +122,8 @@ func (r groupCall) shardOf(ctx context.Context, g bus.GroupOffset) (uint64, erro
 		return 0, err
 	}
 	if t, _ := r.server.config.Node.Topic(g.Topic); !t.Internal {
-		if shard, ok := r.server.config.Node.PartitionShard(g.Topic, g.Partition); ok {
-			return shard, nil
+		if at, ok := r.server.config.Node.Locate(g.Topic, g.Partition); ok {
+			return at.Shard, nil
 		}
 	}
 	p, err := r.partition(ctx, g.Topic, g.Partition)

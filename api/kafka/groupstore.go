@@ -15,6 +15,7 @@ import (
 
 	"leat/api/groups"
 	"leat/api/kafka/coordinator"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 
@@ -160,10 +161,7 @@ func (s *groupStore) announce(ctx context.Context, group string) (taken bool, er
 		if taken, err := groups.HasMembers(s.node, group); err != nil || !taken {
 			return false, err
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		_ = tick.Sleep(ctx, 10*time.Millisecond) // the next round notices the end
 	}
 	_, err = s.node.Transact(ctx, bus.Txn{Shard: home, Deletes: []string{list.Key}})
 	return true, err

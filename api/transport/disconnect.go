@@ -2,6 +2,8 @@ package transport
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
@@ -94,9 +96,7 @@ func (c *connectedClients) poll() {
 func (c *connectedClients) list(dst []*connected) []*connected {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for client := range c.all {
-		dst = append(dst, client)
-	}
+	dst = slices.AppendSeq(dst, maps.Keys(c.all))
 	c.polling = len(dst) > 0
 	return dst
 }

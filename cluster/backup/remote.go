@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 const (
@@ -66,12 +67,7 @@ func NewRemote(ctx context.Context, h Holder, lost func(error)) *Remote {
 
 // renew renews the lease until that fails or r.life ends.
 func (r *Remote) renew() error {
-	for {
-		select {
-		case <-r.life.Done():
-			return nil
-		case <-time.After(renewEvery):
-		}
+	for tick.Sleep(r.life, renewEvery) == nil {
 		ctx, cancel := context.WithTimeoutCause(r.life, lease,
 			fault.New(fault.Unavailable, "not_ready", "the node has not answered for %v", lease))
 		_, err := r.repeat(ctx, Request{ID: r.holder.ID, Renew: true})
@@ -80,6 +76,7 @@ func (r *Remote) renew() error {
 			return err
 		}
 	}
+	return nil
 }
 
 // repeat sends a request until it is answered or ctx ends.
@@ -89,10 +86,8 @@ func (r *Remote) repeat(ctx context.Context, request Request) (Reply, error) {
 		if !errors.Is(err, ErrUnanswered) {
 			return reply, err
 		}
-		select {
-		case <-ctx.Done():
+		if tick.Sleep(ctx, retryEvery) != nil {
 			return Reply{}, context.Cause(ctx)
-		case <-time.After(retryEvery):
 		}
 	}
 }

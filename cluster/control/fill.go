@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 

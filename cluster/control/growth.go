@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 // openPoll is the interval at which AddShards checks whether the new shards are open.

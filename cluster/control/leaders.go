@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/cluster/placement"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 
 	"leat/cluster/membership"
@@ -86,12 +87,8 @@ func (c *Controller) replace(l List, m *bus.Member, replaces uint64) (replica ui
 	}
 	old.State = membership.Leaving
 	next := nodeOf(m)
-	if next.RaftAddress == "" {
-		next.RaftAddress = old.RaftAddress
-	}
-	if next.URL == "" {
-		next.URL = old.URL
-	}
+	next.RaftAddress = cmp.Or(next.RaftAddress, old.RaftAddress)
+	next.URL = cmp.Or(next.URL, old.URL)
 	next.Priority = old.Priority
 	return l.Add(next), true, nil
 }

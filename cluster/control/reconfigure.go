@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"leat/cluster/internal/tick"
 	"leat/cluster/membership"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 

@@ -43,11 +43,9 @@ func (w *throttledWriter) Write(p []byte) (int, error) {
 		return n, err
 	}
 	for ahead := w.ahead(); ahead > 0; ahead = w.ahead() {
-		timer := time.NewTimer(min(ahead, throttleCheck))
 		select {
-		case <-timer.C:
+		case <-time.After(min(ahead, throttleCheck)):
 		case <-w.done:
-			timer.Stop()
 			return n, sm.ErrSnapshotStopped
 		}
 	}

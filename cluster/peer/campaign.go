@@ -6,6 +6,8 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/internal/tick"
 )
 
 const (
@@ -38,15 +40,9 @@ func (n *Network) insist(batch *pb.MessageBatch) {
 
 // repeat passes a batch to raft repeatedly until done returns true.
 func (n *Network) repeat(batch pb.MessageBatch, done func() bool) {
-	tick := time.NewTicker(campaignPause)
-	defer tick.Stop()
-	for range campaignTries {
-		select {
-		case <-n.life.Done():
-			return
-		case <-tick.C:
-		}
-		if done() {
+	tries := 0
+	for range tick.Every(n.life, campaignPause) {
+		if tries++; tries > campaignTries || done() {
 			return
 		}
 		n.messages(batch)

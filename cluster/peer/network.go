@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"leat/internal/fault"
+	"leat/internal/tick"
 )
 
 // Members knows the nodes of the cluster. It is safe for concurrent use.
@@ -125,10 +126,8 @@ func (n *Network) accept(server callServer) {
 			return
 		case err != nil:
 			n.logger.Warn("a connection between nodes was not taken", "error", err)
-			select {
-			case <-n.life.Done():
+			if tick.Sleep(n.life, acceptPause) != nil {
 				return
-			case <-time.After(acceptPause):
 			}
 			continue
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/internal/tick"
 )
 
 const (
@@ -222,13 +224,8 @@ func (l *link) reportEnd() {
 			}
 			return
 		}
-		if err == nil {
+		if err == nil || tick.Sleep(l.life, endedPause) != nil {
 			return
-		}
-		select {
-		case <-l.life.Done():
-			return
-		case <-time.After(endedPause):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 )
 
@@ -122,7 +123,7 @@ func Do[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
 	defer cancel()
 	for {
 		value, err := remote[A](ctx, r, read)
-		if !r.mayRetry(err) || !awaitRetry(ctx) {
+		if !r.mayRetry(err) || tick.Sleep(ctx, retryEvery) != nil {
 			return value, err
 		}
 		if r.IsCurrent() {
@@ -137,16 +138,6 @@ func (r *Reader) mayRetry(err error) bool {
 	closing := r.replica.Store.Closed() && !r.IsLacking()
 	f := fault.As(err)
 	return f != nil && f.Code == raftfault.CodeNoQuorum && !closing && !errors.Is(err, ErrDown)
-}
-
-// awaitRetry waits until the next attempt is due. It returns false if ctx ends first.
-func awaitRetry(ctx context.Context) bool {
-	select {
-	case <-time.After(retryEvery):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // remote makes one attempt to read at another node.
@@ -199,7 +190,7 @@ func (r *Reader) watch(key any, poll func(context.Context) error) <-chan struct{
 		call, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		if poll(call) != nil {
-			awaitRetry(ctx)
+			_ = tick.Sleep(ctx, retryEvery)
 		}
 		r.mu.Lock()
 		delete(r.watches, key)

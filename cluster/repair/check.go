@@ -8,6 +8,7 @@ import (
 
 	"leat/cluster/state"
 	"leat/internal/fault"
+	"leat/internal/tick"
 	"leat/log"
 )
 
@@ -29,7 +30,7 @@ func Check(ctx context.Context, shards func() []*Shard) {
 			for _, s := range shards() {
 				s.retry()
 			}
-			pause(ctx, retryEvery)
+			_ = tick.Sleep(ctx, retryEvery)
 		}
 	})
 	for ctx.Err() == nil {
@@ -40,14 +41,7 @@ func Check(ctx context.Context, shards func() []*Shard) {
 				s.logger.Warn("the files of a shard's state could not be checked", "error", err)
 			}
 		}
-		pause(ctx, time.Until(next))
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
+		_ = tick.Sleep(ctx, time.Until(next))
 	}
 }
 
@@ -83,7 +77,7 @@ func (s *Shard) check(ctx context.Context) {
 				break
 			}
 			buf, from = frames.Bytes(), frames.Next()
-			pause(ctx, time.Duration(len(frames.Stored()))*time.Second/checkBytesPerSecond-time.Since(began))
+			_ = tick.Sleep(ctx, time.Duration(len(frames.Stored()))*time.Second/checkBytesPerSecond-time.Since(began))
 		}
 	}
 }

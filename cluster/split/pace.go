@@ -3,6 +3,8 @@ package split
 import (
 	"context"
 	"time"
+
+	"leat/internal/tick"
 )
 
 const (
@@ -27,10 +29,7 @@ func (p *pace) wait(ctx context.Context, bytes int64) error {
 		return context.Cause(ctx)
 	}
 	pause := time.Until(p.last.Add(time.Duration(bytes) * time.Second / bytesPerSecond))
-	select {
-	case <-time.After(pause):
-	case <-ctx.Done():
-	}
+	_ = tick.Sleep(ctx, pause)
 	p.last = time.Now()
 	return context.Cause(ctx)
 }

@@ -2,6 +2,7 @@
 package compaction
 
 import (
+	"cmp"
 	"hash/maphash"
 	"sort"
 
@@ -30,9 +31,7 @@ const defaultKeys = 4 << 20
 // The segments up to Sealed.Compact have only one record of each key already. So it is enough to know the keys of the
 // segments after that.
 func Run(p *log.Partition, o Options) (freedBytes int64, err error) {
-	if o.Keys == 0 {
-		o.Keys = defaultKeys
-	}
+	o.Keys = cmp.Or(o.Keys, defaultKeys)
 	sealed := p.Sealed(o.Until, o.RaftIndex)
 	i := sort.Search(len(sealed.Ends), func(i int) bool { return sealed.Ends[i] > sealed.Compact })
 	if i == len(sealed.Ends) && o.Deletions == 0 {

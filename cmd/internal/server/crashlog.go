@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"leat/internal/tick"
 )
 
 // The files of a crashLog in the data directory. They only have to outlast the process, not the machine, so they are
@@ -139,16 +141,10 @@ func (l *crashLog) run(ctx context.Context) error {
 	}
 	defer func() { _ = debug.SetCrashOutput(nil, debug.CrashOptions{}) }() // cannot fail without a file
 	available := availableMemory(l.machine)
-	tick := time.NewTicker(memoryPoll)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			l.checkMemory(available)
-		}
+	for range tick.Every(ctx, memoryPoll) {
+		l.checkMemory(available)
 	}
+	return nil
 }
 
 // captureOutput makes the runtime print a crash to crashOutputFile, in addition to the standard error.
