@@ -44,11 +44,11 @@ func (p *Pattern) CheckReadable() error {
 	case has[weekYear] && p.hasPercent():
 		return errors.New(notStrftime)
 	case has[weekYear]:
-		return errors.New("Y is the year that a week belongs to, and cannot be read without w; the year is yyyy")
+		return errors.New("the letter Y is the year of a week, and cannot be read without w; the year is yyyy")
 	case has[weekOfYear]:
-		return errors.New("w cannot be read without the year that the week belongs to, which is YYYY")
+		return errors.New("the letter w cannot be read without the year that the week belongs to, which is YYYY")
 	case has[weekOfMonth] && !(has[month] && has[weekday]):
-		return errors.New("W cannot be read without the month and the weekday")
+		return errors.New("the letter W cannot be read without the month and the weekday")
 	}
 	narrow := func(it *item) bool { return it.count == 5 && it.kind == name && it.field != era && it.field != quarter }
 	if p.contains(p.items, narrow) {
