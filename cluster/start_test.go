@@ -125,12 +125,14 @@ func readToStart(t *testing.T, records int) int64 {
 }
 
 // TestStartReadsTheTail: how much a start reads does not depend on how much was ever written: after two million records,
-// which take 150 MB, it is no more than after 200,000.
+// which take 150 MB, it stays within the same limit as after 200,000.
 func TestStartReadsTheTail(t *testing.T) {
 	t.Parallel()
 	few, many := readToStart(t, 200_000), readToStart(t, 2_000_000)
 	t.Logf("read until ready: %d bytes after 200 k records, %d after 2 M", few, many)
-	if limit := int64(24 << 20); few > limit || many > limit {
+	// Up to 4 MiB of entries follow the last snapshot, depending on when it was taken. The raft log verifies them once,
+	// and dragonboat reads them about six times while it starts.
+	if limit := int64(48 << 20); few > limit || many > limit {
 		t.Errorf("a start reads %d bytes after 200 k records, %d after 2 M", few, many)
 	}
 }
