@@ -24,7 +24,7 @@ func (c *converter) appendDecimal(dst, text []byte, scale int) ([]byte, bool) {
 	digits := view(text)
 	if content, ok := c.content(text); ok {
 		unscaled, err := base64.StdEncoding.AppendDecode(nil, content)
-		if err != nil || len(unscaled) == 0 || len(unscaled) > decimal.MaxDigits || string(unscaled) == placeholderText {
+		if err != nil || len(unscaled) == 0 || len(unscaled) > decimal.MaxDigits || string(unscaled) == unchangedText {
 			return dst, false
 		}
 		digits = twosComplement(unscaled) + "e" + strconv.Itoa(-scale)
@@ -35,8 +35,6 @@ func (c *converter) appendDecimal(dst, text []byte, scale int) ([]byte, bool) {
 	}
 	return n.Append(append(dst, jsontext.DecimalMark)), true
 }
-
-const placeholderText = "__debezium_unavailable_value"
 
 // twosComplement returns the decimal digits of a big-endian signed integer.
 func twosComplement(b []byte) string {
@@ -78,7 +76,7 @@ const maxPadding = 4096
 // appendBits appends bits as a string of 0 and 1, the highest first.
 func appendBits(dst, encoded []byte, declared int) ([]byte, bool) {
 	b, err := base64.StdEncoding.AppendDecode(nil, encoded)
-	if err != nil || string(b) == placeholderText {
+	if err != nil || string(b) == unchangedText {
 		return dst, false
 	}
 	length := min(len(b), 1)

@@ -43,7 +43,7 @@ func typedPaths(flat bool) (paths []codecs.Path) {
 	inPayload := codecs.Step{Member: "payload"}
 	own := [][]codecs.Step{{{Member: "source"}, {Member: "ts_ms"}}}
 	if flat { // the members that Debezium's ExtractNewRecordState can add
-		own = [][]codecs.Step{{{Member: "__source_ts_ms"}}, {{Member: "__op"}}, {{Member: "__deleted"}}}
+		own = [][]codecs.Step{{{Member: "__source_ts_ms"}}, {{Member: "__op"}}, {{Member: DeletedMember}}}
 	}
 	for _, steps := range own {
 		paths = append(paths, codecs.NewPath(steps...), codecs.NewPath(append([]codecs.Step{inPayload}, steps...)...))
@@ -213,7 +213,7 @@ func (d *Decoder) flatMember(row, member int) codecs.Value {
 	}
 	kind, deleted := d.either(row, flatOp), d.either(row, flatDeleted)
 	switch {
-	case whole.IsNull(), deleted.Str == "true", deleted.Kind == codecs.Bool && deleted.Bool():
+	case whole.IsNull(), IsRewritten(deleted):
 		kind = codecs.StringValue("d")
 	case kind.Kind != codecs.String:
 		kind = codecs.StringValue("c")

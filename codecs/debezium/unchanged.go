@@ -178,7 +178,7 @@ func findColumn(row codecs.Value, column codecs.Path) (from, to int) {
 // value. For any other text it does nothing.
 func eachMember(object string, visit func(name string, from, to int)) {
 	var fault jsontext.Fault
-	b := []byte(object)
+	b := bytesOf(object)
 	start := jsontext.Start(b)
 	if start == len(b) || b[start] != '{' {
 		return
