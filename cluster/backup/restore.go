@@ -54,7 +54,7 @@ func Restore(t *Target, name string) error {
 		return t.Settings.FS.Remove(t.mark())
 	case name == "" && !interrupted:
 		return nil
-	case id != nil && id.Restored != "" && isOf(name, id.Restored):
+	case id != nil && id.Restored != "" && matchesBackup(name, id.Restored):
 		t.Keep()
 		return nil
 	case name == "":
@@ -92,8 +92,9 @@ func exists(t *Target, name string) (bool, error) {
 	return slices.Contains(names, name), nil
 }
 
-// isOf reports whether a file is the backup with an ID. It returns true if the file no longer exists.
-func isOf(name, id string) bool {
+// matchesBackup reports whether the named file is the backup with the given ID. A missing file matches, because an
+// operator may delete the backup after the restore.
+func matchesBackup(name, id string) bool {
 	if _, err := os.Stat(name); err != nil {
 		return true
 	}

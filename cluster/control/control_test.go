@@ -263,7 +263,7 @@ func TestLeaderOfRelease02(t *testing.T) {
 	})
 }
 
-// TestObstacles: a failure is listed once it has lasted, and no longer when its loop has stopped trying.
+// TestObstacles: a failure is listed after obstaclePatience, and expires when its loop stops reporting it.
 func TestObstacles(t *testing.T) {
 	simulate(t, 1, three, func(w *world) {
 		o := w.operator().r.Obstacles

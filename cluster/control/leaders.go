@@ -85,8 +85,8 @@ func (c *Controller) Preferred(shard uint64) uint64 {
 	}
 }
 
-// Candidates returns the members with the highest priority among those that are able to lead a shard. equal has all
-// voters of that priority, also those that are unreachable, full or damaged.
+// Candidates returns the preferred leaders of a shard. able has the members with the highest priority among those that
+// can lead it now. equal has all voters with that priority, including those that are unreachable, full or damaged.
 func (c *Controller) Candidates(m List, shard uint64) (able, equal []uint64) {
 	priority := 0
 	for _, member := range m.VotersByPriority(shard) {
