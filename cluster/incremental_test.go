@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"leat/cluster/backup"
 	"leat/internal/fault"
@@ -129,6 +130,11 @@ func TestIncrementalBackupIsSmall(t *testing.T) {
 		_, err := r.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block(long)})
 		must(t, err)
 	}
+	// A backup repeats the records of the last millisecond of the one before, and a fast disk fits several into it.
+	written := time.Now().UnixMilli()
+	testenv.Eventually(t, "the next millisecond begins", func() bool { return time.Now().UnixMilli() > written })
+	_, err = r.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block(long)})
+	must(t, err)
 	dir := t.TempDir()
 	first, second := filepath.Join(dir, "first"), filepath.Join(dir, "second")
 	r.continueBackup(t, first, "")
