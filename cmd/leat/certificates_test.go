@@ -1,7 +1,7 @@
 package main
 
 import (
-	"context"
+	"bufio"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -144,19 +144,16 @@ func underLoad(t *testing.T, url, ca string) (stop func()) {
 	var ended atomic.Bool
 	failed := make(chan error, clients)
 	for range clients {
-		var dialled int
-		transport := &http.Transport{TLSClientConfig: secure}
-		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			if dialled++; dialled > 1 {
-				return nil, errors.New("the connection was dropped")
-			}
-			return new(net.Dialer).DialContext(ctx, network, address)
+		// An http.Transport closes a connection by itself if its writing goroutine is 50 ms late, as on a busy machine.
+		conn, err := tls.Dial("tcp", strings.TrimPrefix(url, "https://"), secure)
+		if err != nil {
+			t.Fatal(err)
 		}
-		c := &http.Client{Transport: transport, Timeout: testenv.Patience}
 		go func() {
-			defer transport.CloseIdleConnections()
+			defer conn.Close()
+			answers := bufio.NewReader(conn)
 			for n := 0; !ended.Load(); n++ {
-				if err := produceOnce(c, url, n); err != nil {
+				if err := produceOnce(conn, answers, url, n); err != nil {
 					failed <- err
 					return
 				}
@@ -174,8 +171,16 @@ func underLoad(t *testing.T, url, ca string) (stop func()) {
 	}
 }
 
-func produceOnce(c *http.Client, url string, n int) error {
-	response, err := c.Post(url+"/broker/topics/tls/produce?partition=0", "", strings.NewReader(fmt.Sprint(n)))
+func produceOnce(conn net.Conn, answers *bufio.Reader, url string, n int) error {
+	request, err := http.NewRequest(http.MethodPost, url+"/broker/topics/tls/produce?partition=0",
+		strings.NewReader(fmt.Sprint(n)))
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(conn.SetDeadline(time.Now().Add(testenv.Patience)), request.Write(conn)); err != nil {
+		return fmt.Errorf("call %d: %w", n, err)
+	}
+	response, err := http.ReadResponse(answers, request)
 	if err != nil {
 		return fmt.Errorf("call %d: %w", n, err)
 	}
