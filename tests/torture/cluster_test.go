@@ -302,7 +302,8 @@ func (w *world) decide(t *testing.T, f *fleet, last bool) {
 }
 
 // loadCluster is load with clients that go on when they have no answer, and look at
-// records no more than settleCluster does: a node reads what it has.
+// records no more than settleCluster does: a node reads what it has. They keep their full
+// speed only if LEAT_FAULT_ROUNDS is set.
 func (w *world) loadCluster(t *testing.T, f *fleet, r *rand.Rand) (stop func()) {
 	ctx, end := context.WithCancel(t.Context())
 	all := []worker{w.single(w.plain), w.single(w.plain), w.lines(w.mixed, 20, 300), w.touch, w.touch,
@@ -312,6 +313,9 @@ func (w *world) loadCluster(t *testing.T, f *fleet, r *rand.Rand) (stop func()) 
 	}
 	ended := make(chan struct{}, len(all))
 	for i, work := range all {
+		if variable(t, "LEAT_FAULT_ROUNDS", 0) == 0 {
+			work = w.tiring(work)
+		}
 		c, own := f.dial(t), rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))
 		c.spread = i%2 == 0
 		go func() {
@@ -330,6 +334,23 @@ func (w *world) loadCluster(t *testing.T, f *fleet, r *rand.Rand) (stop func()) 
 		for range all {
 			<-ended
 		}
+	}
+}
+
+// tiring lets a worker run at full speed for its first answers, during which most faults begin, and paces it
+// afterwards. At full speed the workers use all processor time for as long as a test waits for the nodes to recover.
+func (w *world) tiring(work worker) worker {
+	const brisk, rest = 100, 40 * time.Millisecond
+	answers, paced := 0, w.paced(rest, work)
+	return func(ctx context.Context, c *client, r *rand.Rand) bool {
+		if answers >= brisk {
+			return paced(ctx, c, r)
+		}
+		answered := work(ctx, c, r)
+		if answered {
+			answers++
+		}
+		return answered
 	}
 }
 
