@@ -44,10 +44,23 @@ image: build ## build the container image, tagged with its version
 clean: ## remove what make build and make dist have made
 	rm -rf leat bin dist
 
+# /dev/shm, if it has 8 GiB free and may hold programs. Files and syncs cost the tests much less processor time there.
+IN_MEMORY = $(shell grep -qs ' /dev/shm .*noexec' /proc/mounts || \
+	df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 8 * 1024 * 1024 { print "/dev/shm" }')
+
+# The tests of clusters mostly wait, so a small machine runs a third package beside them.
+PACKAGES_AT_ONCE = $(if $(filter 1 2,$(shell nproc 2>/dev/null)),-p 3)
+
+# Compiling takes a third of the time of CI. It is quicker without DWARF, which only debuggers read, and with fewer garbage
+# collections in the compiler. The three targets have the same flags so that they share the compiled packages.
+QUICK_BUILD = -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400 GOMEMLIMIT=2GiB'
+test check clients: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+
 .PHONY: test
+test: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
 test: ## pass every test
 	$(GO) build ./... # otherwise tests that build the program compile the same packages as go test, at the same time
-	$(GO) test -vet=off -timeout 60m ./cluster ./tests/... ./... # the slow packages first; make check vets
+	$(GO) test -vet=off $(PACKAGES_AT_ONCE) -timeout 60m ./cluster ./tests/... ./... # the slow packages first; make check vets
 	console/e2e/run
 
 ZONES ?= /usr/share/zoneinfo/tzdata.zi
