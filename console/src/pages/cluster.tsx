@@ -3,6 +3,7 @@ import { useLive } from '../live'
 import { may } from '../session'
 import { bytes, count, plural } from '../ui/format'
 import { ask, Panel, Problem, State, tell, tellFailure } from '../ui/parts'
+import { right, Table } from '../ui/table'
 
 /** Nodes, who leads what, and what one more failure would mean. */
 export function Cluster() {
@@ -42,87 +43,79 @@ export function Cluster() {
         </p>
       ))}
       <Panel title="Nodes">
-        <div class="scroll" tabIndex={0} role="region" aria-label="Nodes">
-          <table>
-            <thead>
-              <tr>
-                <th scope="col">Node</th>
-                <th scope="col">State</th>
-                <th scope="col">Leads shards</th>
-                <th scope="col">Keeps shards</th>
-                <th scope="col" class="right">Their records</th>
-                <th scope="col">Free disk</th>
-                <th scope="col" class="right">Entries behind</th>
-                <th scope="col">Address</th>
+        <Table
+          label="Nodes"
+          columns={[
+            'Node',
+            'State',
+            'Leads shards',
+            'Keeps shards',
+            right('Their records'),
+            'Free disk',
+            right('Entries behind'),
+            'Address',
+          ]}
+        >
+          {members.map((m) => {
+            const node = nodes.get(m.id)
+            const behind = node?.entries_behind
+            const led = cluster.shards.filter((shard) => shard.leader_id === m.id)
+            const kept = cluster.shards.filter((shard) => shard.kind === 'data' && (shard.replicas?.some((r) => r.id === m.id) ?? true))
+            return (
+              <tr key={m.id}>
+                <td class="nowrap">
+                  {m.id}
+                  {m.id === cluster.node_id && <span class="quiet"> (this one)</span>}
+                </td>
+                <td>{!m.reachable ? <State state="failed" word="unreachable" /> : m.state === 'voting' ? <State state="running" /> : <State state="waiting" word={m.state} />}</td>
+                <td>{led.length === 0 ? <span class="quiet">none</span> : led.map((shard) => shard.shard).join(', ')}</td>
+                <td>{kept.length === 0 ? <span class="quiet">none</span> : kept.map((shard) => (shard.copying_to === m.id ? `${shard.shard} (being copied)` : shard.shard)).join(', ')}</td>
+                <td class="right nowrap">{bytes(kept.reduce((sum, shard) => sum + shard.record_bytes, 0))}</td>
+                <td class="nowrap">
+                  <Disk free={node?.disk_free_bytes} total={node?.disk_bytes} reserve={node?.disk_reserve_bytes ?? 0} />
+                </td>
+                <td class="right">{behind === undefined || behind === null ? '–' : count(behind)}</td>
+                <td class="small">{m.url ?? 'not known'}</td>
               </tr>
-            </thead>
-            <tbody>
-              {members.map((m) => {
-                const node = nodes.get(m.id)
-                const behind = node?.entries_behind
-                const led = cluster.shards.filter((shard) => shard.leader_id === m.id)
-                const kept = cluster.shards.filter((shard) => shard.kind === 'data' && (shard.replicas?.some((r) => r.id === m.id) ?? true))
-                return (
-                  <tr key={m.id}>
-                    <td class="nowrap">
-                      {m.id}
-                      {m.id === cluster.node_id && <span class="quiet"> (this one)</span>}
-                    </td>
-                    <td>{!m.reachable ? <State state="failed" word="unreachable" /> : m.state === 'voting' ? <State state="running" /> : <State state="waiting" word={m.state} />}</td>
-                    <td>{led.length === 0 ? <span class="quiet">none</span> : led.map((shard) => shard.shard).join(', ')}</td>
-                    <td>{kept.length === 0 ? <span class="quiet">none</span> : kept.map((shard) => (shard.copying_to === m.id ? `${shard.shard} (being copied)` : shard.shard)).join(', ')}</td>
-                    <td class="right nowrap">{bytes(kept.reduce((sum, shard) => sum + shard.record_bytes, 0))}</td>
-                    <td class="nowrap">
-                      <Disk free={node?.disk_free_bytes} total={node?.disk_bytes} reserve={node?.disk_reserve_bytes ?? 0} />
-                    </td>
-                    <td class="right">{behind === undefined || behind === null ? '–' : count(behind)}</td>
-                    <td class="small">{m.url ?? 'not known'}</td>
-                  </tr>
-                )
-              })}
-            </tbody>
-          </table>
-        </div>
+            )
+          })}
+        </Table>
       </Panel>
       <Panel title="Shards" aside={`raft log ${bytes(cluster.raft_log_bytes)}`} end={voting.length > 1 && <Balance nodes={leaders.length} shards={cluster.shards.filter((shard) => shard.kind === 'data').length} done={live.reload} />}>
-        <div class="scroll" tabIndex={0} role="region" aria-label="Shards">
-          <table>
-            <thead>
-              <tr>
-                <th scope="col">Shard</th>
-                <th scope="col">Holds</th>
-                <th scope="col">Leader</th>
-                <th scope="col" class="right">Partitions</th>
-                <th scope="col" class="right">Records</th>
-                <th scope="col" class="right">Keys and state</th>
-                <th scope="col" class="right">Term</th>
-                <th scope="col" class="right">Applied</th>
-              </tr>
-            </thead>
-            <tbody>
-              {cluster.shards.map((shard) => (
-                <tr key={shard.shard}>
-                  <td>{shard.shard}</td>
-                  <td>{shard.kind}</td>
-                  <td class="nowrap">{shard.leader_id === null ? <span class="state failed">none: writes wait</span> : `node ${shard.leader_id}`}</td>
-                  <td class="right nowrap">
-                    {count(shard.partitions)}
-                    {shard.filling && !shard.arriving && <span class="quiet">, waiting for its share</span>}
-                    {shard.arriving && (
-                      <span class="quiet">
-                        , {shard.arriving.partitions > 0 ? count(shard.arriving.partitions) : 'keys or queries'} moving here: {bytes(shard.arriving.copied_bytes)} of {bytes(shard.arriving.bytes)}
-                      </span>
-                    )}
-                  </td>
-                  <td class="right nowrap">{bytes(shard.record_bytes)}</td>
-                  <td class="right nowrap">{bytes(shard.document_bytes)}</td>
-                  <td class="right">{count(shard.term)}</td>
-                  <td class="right">{count(shard.applied_index)}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
+        <Table
+          label="Shards"
+          columns={[
+            'Shard',
+            'Holds',
+            'Leader',
+            right('Partitions'),
+            right('Records'),
+            right('Keys and state'),
+            right('Term'),
+            right('Applied'),
+          ]}
+        >
+          {cluster.shards.map((shard) => (
+            <tr key={shard.shard}>
+              <td>{shard.shard}</td>
+              <td>{shard.kind}</td>
+              <td class="nowrap">{shard.leader_id === null ? <span class="state failed">none: writes wait</span> : `node ${shard.leader_id}`}</td>
+              <td class="right nowrap">
+                {count(shard.partitions)}
+                {shard.filling && !shard.arriving && <span class="quiet">, waiting for its share</span>}
+                {shard.arriving && (
+                  <span class="quiet">
+                    , {shard.arriving.partitions > 0 ? count(shard.arriving.partitions) : 'keys or queries'} moving here: {bytes(shard.arriving.copied_bytes)} of {bytes(shard.arriving.bytes)}
+                  </span>
+                )}
+              </td>
+              <td class="right nowrap">{bytes(shard.record_bytes)}</td>
+              <td class="right nowrap">{bytes(shard.document_bytes)}</td>
+              <td class="right">{count(shard.term)}</td>
+              <td class="right">{count(shard.applied_index)}</td>
+            </tr>
+          ))}
+        </Table>
       </Panel>
     </>
   )

@@ -7,7 +7,7 @@ import { link, listParams } from '../route'
 import { may } from '../session'
 import { count, plural } from '../ui/format'
 import { isNarrow } from '../ui/graph'
-import { copy, Name, Panel, Problem } from '../ui/parts'
+import { copy, Name, Panel, Problem, submits } from '../ui/parts'
 import { areasOf, mentions } from './areas'
 import { Attention, Errors, LateGroups, Nodes } from './attention'
 import { FlowGraph, FlowList } from './flowgraph'
@@ -149,13 +149,7 @@ function Begin({ done }: { done: () => void }) {
         )}
         <Panel title="Use your own">
           <Import />
-          <form
-            class="stack"
-            onSubmit={(event) => {
-              event.preventDefault()
-              void run(paste)
-            }}
-          >
+          <form class="stack" onSubmit={submits(() => run(paste))}>
             <label class="field">
               Or JSON lines, for the topic
               <input value={topic} required onInput={(event) => setTopic(event.currentTarget.value)} />

@@ -4,6 +4,7 @@ import { useLive } from '../live'
 import { link, listParams } from '../route'
 import { count, plural, short } from '../ui/format'
 import { Problem, State } from '../ui/parts'
+import { right, Table } from '../ui/table'
 import { Reset } from './reset'
 
 /** Every group over all topics, the one that is furthest behind first. */
@@ -27,43 +28,38 @@ export function Groups() {
       )}
       {found.length > 0 && (
         <div class="panel">
-          <div class="scroll" tabIndex={0} role="region" aria-label="Groups">
-            <table class="middle">
-              <thead>
-                <tr>
-                  <th scope="col">Group</th>
-                  <th scope="col" class="roomy">Members</th>
-                  <th scope="col" class="right">Records behind</th>
-                  <th scope="col" class="roomy">Last hour</th>
-                  <th scope="col">
-                    <span class="hidden">Actions</span>
-                  </th>
-                </tr>
-              </thead>
-              <tbody>
-                {found.map((group) => (
-                  <tr key={`${group.topic}\n${group.group}`}>
-                    <td class="name">
-                      {lostGround(group) > 0 && <State state="waiting" word="falls behind" iconOnly />} {group.group}
-                      <div class="small">
-                        <a href={link(['topics', group.topic], { show: 'groups' })}>{group.topic}</a>
-                      </div>
-                    </td>
-                    <td class="roomy" title={group.members.join(', ')}>{group.members.length === 0 ? <span class="quiet">none</span> : group.members.length < 3 ? group.members.join(', ') : plural(group.members.length, 'member')}</td>
-                    <td class="right">{short(group.lag)}</td>
-                    <td class="roomy">
-                      <Spark lags={[...group.last_hour, group.lag]} />
-                    </td>
-                    <td class="right">
-                      <button type="button" aria-label={`Reset ${group.group}`} onClick={() => setChosen(group)}>
-                        Reset
-                      </button>
-                    </td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Table
+            label="Groups"
+            class="middle"
+            columns={[
+              'Group',
+              { title: 'Members', class: 'roomy' },
+              right('Records behind'),
+              { title: 'Last hour', class: 'roomy' },
+              { title: <span class="hidden">Actions</span> },
+            ]}
+          >
+            {found.map((group) => (
+              <tr key={`${group.topic}\n${group.group}`}>
+                <td class="name">
+                  {lostGround(group) > 0 && <State state="waiting" word="falls behind" iconOnly />} {group.group}
+                  <div class="small">
+                    <a href={link(['topics', group.topic], { show: 'groups' })}>{group.topic}</a>
+                  </div>
+                </td>
+                <td class="roomy" title={group.members.join(', ')}>{group.members.length === 0 ? <span class="quiet">none</span> : group.members.length < 3 ? group.members.join(', ') : plural(group.members.length, 'member')}</td>
+                <td class="right">{short(group.lag)}</td>
+                <td class="roomy">
+                  <Spark lags={[...group.last_hour, group.lag]} />
+                </td>
+                <td class="right">
+                  <button type="button" aria-label={`Reset ${group.group}`} onClick={() => setChosen(group)}>
+                    Reset
+                  </button>
+                </td>
+              </tr>
+            ))}
+          </Table>
         </div>
       )}
       {chosen && <Reset group={chosen} close={() => (setChosen(undefined), live.reload())} />}

@@ -4,7 +4,8 @@ import { textOf } from '../api/logs'
 import { useLive } from '../live'
 import { link, route, setParams } from '../route'
 import { bytes, duration, plural } from '../ui/format'
-import { ask, CopyCurl, Panel, Problem, tell, Time } from '../ui/parts'
+import { ask, CopyCurl, Panel, Problem, submits, tell, Time } from '../ui/parts'
+import { right, Table } from '../ui/table'
 import { Lifetime, lifetimeOf, NewKey } from './newkey'
 
 export function Keys({ namespace }: { namespace?: string }) {
@@ -63,36 +64,23 @@ function Namespace({ namespace }: { namespace: string }) {
         {live.error !== undefined && <Problem error={live.error} />}
         {page?.keys.length === 0 && <p class="empty">{prefix === '' ? 'The namespace has no keys.' : `No key begins with “${prefix}”.`}</p>}
         {page && page.keys.length > 0 && (
-          <div class="scroll tall" tabIndex={0} role="region" aria-label="Keys">
-            <table>
-              <thead>
-                <tr>
-                  <th scope="col">Key</th>
-                  <th scope="col" class="right">Size</th>
-                  <th scope="col">Changed</th>
-                  <th scope="col">Expires</th>
-                  <th scope="col" class="right roomy">cas</th>
-                </tr>
-              </thead>
-              <tbody>
-                {page.keys.map((key) => (
-                  <tr key={key.key} aria-selected={key.key === opened}>
-                    <td>
-                      <button type="button" class="plain offset" onClick={() => setOpened(key.key)}>
-                        {key.key}
-                      </button>
-                    </td>
-                    <td class="right nowrap">{bytes(key.size)}</td>
-                    <td>
-                      <Time ms={key.updated_ms} />
-                    </td>
-                    <td>{key.ttl_ms === null ? 'never' : `in ${duration(key.ttl_ms)}`}</td>
-                    <td class="right roomy">{key.cas}</td>
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Table label="Keys" tall columns={['Key', right('Size'), 'Changed', 'Expires', { title: 'cas', class: 'right roomy' }]}>
+            {page.keys.map((key) => (
+              <tr key={key.key} aria-selected={key.key === opened}>
+                <td>
+                  <button type="button" class="plain offset" onClick={() => setOpened(key.key)}>
+                    {key.key}
+                  </button>
+                </td>
+                <td class="right nowrap">{bytes(key.size)}</td>
+                <td>
+                  <Time ms={key.updated_ms} />
+                </td>
+                <td>{key.ttl_ms === null ? 'never' : `in ${duration(key.ttl_ms)}`}</td>
+                <td class="right roomy">{key.cas}</td>
+              </tr>
+            ))}
+          </Table>
         )}
         <p class="row">
           {after !== '' && (
@@ -157,14 +145,7 @@ function Value({ namespace, name, changed, close }: { namespace: string; name: s
     <Panel title={name} aside={`cas ${stored.cas}`} end={<CopyCurl command={() => curl('get', address('/kv/{namespace}/{key}', path))} />}>
       {error !== undefined && <Problem error={error} />}
       {stored.binary ? <pre>{stored.text}</pre> : <textarea rows={Math.min(16, text.split('\n').length + 1)} aria-label={`Value of ${name}`} value={text} onInput={(e) => setText(e.currentTarget.value)} />}
-      <form
-        class="row bottom"
-        style={{ marginTop: '8px' }}
-        onSubmit={(event) => {
-          event.preventDefault()
-          void save()
-        }}
-      >
+      <form class="row bottom" style={{ marginTop: '8px' }} onSubmit={submits(save)}>
         <Lifetime typed={lifetime} change={setLifetime} now="as it is" />
         <button type="submit" class="main" disabled={stored.binary || (text === stored.text && lifetime.trim() === '')}>
           Save

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { call } from '../api/client'
 import { go, link } from '../route'
-import { Problem, tell } from '../ui/parts'
+import { Problem, submits, tell } from '../ui/parts'
 
 const units: Record<string, number> = { ms: 1, s: 1000, min: 60_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const durations = '(\\d+(\\.\\d+)?) ?(ms|s|min|m|h|d)'
@@ -47,14 +47,7 @@ export function NewKey({ namespace, done }: { namespace: string; done: () => voi
   return (
     <details class="panel" style={{ marginBottom: '14px' }}>
       <summary>Set a new key</summary>
-      <form
-        class="stack"
-        style={{ marginTop: '10px' }}
-        onSubmit={(event) => {
-          event.preventDefault()
-          void create()
-        }}
-      >
+      <form class="stack" style={{ marginTop: '10px' }} onSubmit={submits(create)}>
         <div class="row bottom">
           <label class="field">
             Namespace

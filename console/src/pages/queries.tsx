@@ -6,6 +6,7 @@ import { lagMsOf, lagOf, shownState, sourcesOf, specOf, troublesOf } from '../qu
 import { link, listParams } from '../route'
 import { count, duration, rate, short } from '../ui/format'
 import { Problem, State } from '../ui/parts'
+import { right, Table } from '../ui/table'
 
 /** All queries with their status; every load also feeds the rates. */
 export async function loadQueries(signal: AbortSignal): Promise<QueryStatus[]> {
@@ -50,28 +51,24 @@ export function Queries() {
       )}
       {shown.length > 0 && (
         <div class="panel">
-          <div class="scroll" tabIndex={0} role="region" aria-label="Queries">
-            <table>
-              <thead>
-                <tr>
-                  <th scope="col">State</th>
-                  <th scope="col">Query</th>
-                  <th scope="col" class="roomy">Reads</th>
-                  <th scope="col" class="right">In</th>
-                  <th scope="col" class="right">Out</th>
-                  <th scope="col" class="right">Rate</th>
-                  <th scope="col" class="right">Lag</th>
-                  <th scope="col" class="right">Late</th>
-                  <th scope="col" class="right">Failed</th>
-                </tr>
-              </thead>
-              <tbody>
-                {shown.map(({ q, state, topics }) => (
-                  <QueryRow key={q.name} query={q} state={state} topics={topics} />
-                ))}
-              </tbody>
-            </table>
-          </div>
+          <Table
+            label="Queries"
+            columns={[
+              'State',
+              'Query',
+              { title: 'Reads', class: 'roomy' },
+              right('In'),
+              right('Out'),
+              right('Rate'),
+              right('Lag'),
+              right('Late'),
+              right('Failed'),
+            ]}
+          >
+            {shown.map(({ q, state, topics }) => (
+              <QueryRow key={q.name} query={q} state={state} topics={topics} />
+            ))}
+          </Table>
         </div>
       )}
       {live.data && live.data.length > 0 && found.length === 0 && <p class="empty">No query has “{search}” in its name or topics.</p>}

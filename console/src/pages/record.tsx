@@ -5,7 +5,7 @@ import { payloadOf } from '../api/logs'
 import { link } from '../route'
 import { may } from '../session'
 import { bytes } from '../ui/format'
-import { copy, Problem, tell, Time } from '../ui/parts'
+import { copy, Problem, submits, tell, Time } from '../ui/parts'
 import { RowTable } from '../ui/rows'
 
 const placeOf = (record: BrowsedRecord): string => `${record.partition}/${record.offset}`
@@ -167,10 +167,7 @@ function Correction({ text, change, send, cancel }: { text: string; change: (tex
   const field = useFocus<HTMLTextAreaElement>()
   return (
     <form
-      onSubmit={(event) => {
-        event.preventDefault()
-        send()
-      }}
+      onSubmit={submits(send)}
       onKeyDown={(event) => {
         if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) send()
         else if (event.key === 'Escape') cancel()

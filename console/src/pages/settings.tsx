@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import { address, call, curl, type Topic } from '../api/client'
 import type { JsonObject } from '../api/json'
 import { may } from '../session'
-import { CopyCurl, Problem, tell } from '../ui/parts'
+import { CopyCurl, Problem, submits, tell } from '../ui/parts'
 
 const hourMs = 3_600_000
 const megabyte = 1_000_000
@@ -35,13 +35,7 @@ export function Settings({ topic, done }: { topic: Topic; done: () => void }) {
     }
   }
   return (
-    <form
-      class="settings"
-      onSubmit={(event) => {
-        event.preventDefault()
-        void save()
-      }}
-    >
+    <form class="settings" onSubmit={submits(save)}>
       <label for="cleanup">
         Keeps <code>cleanup.policy</code>
       </label>

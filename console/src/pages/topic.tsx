@@ -4,7 +4,8 @@ import { useLive } from '../live'
 import { go, link, route, setParams } from '../route'
 import { may } from '../session'
 import { bytes, count, duration, plural, short } from '../ui/format'
-import { ask, copy, CopyCurl, Problem, Tabs, tell, tellFailure } from '../ui/parts'
+import { ask, copy, CopyCurl, Problem, submits, Tabs, tell, tellFailure } from '../ui/parts'
+import { right, Table } from '../ui/table'
 import { Import } from './import'
 import { Neighbours } from './neighbours'
 import { linesOf } from './produced'
@@ -95,41 +96,37 @@ function Groups({ topic }: { topic: string }) {
   const shared = live.data.some((group) => group.members)
   const queues = live.data.some((group) => group.partitions.some((p) => p.leased))
   return (
-    <div class="scroll" tabIndex={0} role="region" aria-label="Groups">
-      <table>
-        <thead>
-          <tr>
-            <th scope="col">Group</th>
-            <th scope="col" class="right">Records behind</th>
-            <th scope="col" class="right">Time behind</th>
-            {shared && <th scope="col">Members and their partitions</th>}
-            {queues && <th scope="col">Handed out to workers</th>}
-            <th scope="col">Committed, by partition</th>
+    <Table
+      label="Groups"
+      columns={[
+        'Group',
+        right('Records behind'),
+        right('Time behind'),
+        shared && 'Members and their partitions',
+        queues && 'Handed out to workers',
+        'Committed, by partition',
+      ]}
+    >
+      {live.data.map((group) => {
+        const lag = group.partitions.reduce((sum, p) => sum + p.lag, 0)
+        return (
+          <tr key={group.group}>
+            <td>
+              <a href={link(['groups'], { search: group.group })}>{group.group}</a>
+            </td>
+            <td class="right">{count(lag)}</td>
+            <td class="right nowrap">{group.age === undefined ? '–' : group.age === 0 ? '0 s' : duration(group.age)}</td>
+            {shared && (
+              <td class="small nowrap">
+                <Members group={group} />
+              </td>
+            )}
+            {queues && <td class="small nowrap">{leasesOf(group)}</td>}
+            <td class="small" style={{ minWidth: '240px' }}>{group.partitions.map((p) => `${p.partition}: ${p.committed_offset ?? 'none'}${p.lag > 0 ? ` (${short(p.lag)} left)` : ''}`).join(', ')}</td>
           </tr>
-        </thead>
-        <tbody>
-          {live.data.map((group) => {
-            const lag = group.partitions.reduce((sum, p) => sum + p.lag, 0)
-            return (
-              <tr key={group.group}>
-                <td>
-                  <a href={link(['groups'], { search: group.group })}>{group.group}</a>
-                </td>
-                <td class="right">{count(lag)}</td>
-                <td class="right nowrap">{group.age === undefined ? '–' : group.age === 0 ? '0 s' : duration(group.age)}</td>
-                {shared && (
-                  <td class="small nowrap">
-                    <Members group={group} />
-                  </td>
-                )}
-                {queues && <td class="small nowrap">{leasesOf(group)}</td>}
-                <td class="small" style={{ minWidth: '240px' }}>{group.partitions.map((p) => `${p.partition}: ${p.committed_offset ?? 'none'}${p.lag > 0 ? ` (${short(p.lag)} left)` : ''}`).join(', ')}</td>
-              </tr>
-            )
-          })}
-        </tbody>
-      </table>
-    </div>
+        )
+      })}
+    </Table>
   )
 }
 
@@ -199,32 +196,19 @@ function leasesOf({ partitions }: Group): string {
 
 function Partitions({ topic }: { topic: Described }) {
   return (
-    <div class="scroll" tabIndex={0} role="region" aria-label="Partitions">
-      <table>
-        <thead>
-          <tr>
-            <th scope="col">Partition</th>
-            <th scope="col" class="right">First offset</th>
-            <th scope="col" class="right">Next offset</th>
-            <th scope="col" class="right">Size</th>
-            <th scope="col">Leader</th>
-          </tr>
-        </thead>
-        <tbody>
-          {topic.detail.map((p) => (
-            <tr key={p.partition}>
-              <td>
-                <a href={link(['topics', topic.topic], { partition: String(p.partition) })}>{p.partition}</a>
-              </td>
-              <td class="right">{count(p.first_offset)}</td>
-              <td class="right">{count(p.next_offset)}</td>
-              <td class="right">{bytes(p.bytes)}</td>
-              <td>{p.leader === null ? 'none' : `node ${p.leader}`}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
+    <Table label="Partitions" columns={['Partition', right('First offset'), right('Next offset'), right('Size'), 'Leader']}>
+      {topic.detail.map((p) => (
+        <tr key={p.partition}>
+          <td>
+            <a href={link(['topics', topic.topic], { partition: String(p.partition) })}>{p.partition}</a>
+          </td>
+          <td class="right">{count(p.first_offset)}</td>
+          <td class="right">{count(p.next_offset)}</td>
+          <td class="right">{bytes(p.bytes)}</td>
+          <td>{p.leader === null ? 'none' : `node ${p.leader}`}</td>
+        </tr>
+      ))}
+    </Table>
   )
 }
 
@@ -253,13 +237,7 @@ function Produce({ topic }: { topic: Described }) {
   return (
     <div class="stack">
     <Import topic={topic.topic} />
-    <form
-      class="stack"
-      onSubmit={(event) => {
-        event.preventDefault()
-        void send()
-      }}
-    >
+    <form class="stack" onSubmit={submits(send)}>
       <label class="field" style={{ display: 'flex' }}>
         Or records: one JSON value, or one record a line
         <textarea rows={8} required value={lines} placeholder='{"flight":"UA1545","dep_delay":42}' onInput={(e) => setLines(e.currentTarget.value)} />

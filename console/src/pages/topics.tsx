@@ -4,7 +4,8 @@ import { useLive } from '../live'
 import { link, listParams } from '../route'
 import { may } from '../session'
 import { bytes, count, plural } from '../ui/format'
-import { Problem, tell, Time } from '../ui/parts'
+import { Problem, submits, tell, Time } from '../ui/parts'
+import { right, Table } from '../ui/table'
 import { Import } from './import'
 
 const perPage = 40
@@ -59,37 +60,24 @@ export function Topics() {
         {shown.length === 0 ? (
           <p class="empty">{list.data ? (list.data.length > 0 ? `No topic has “${search}” in its name.` : 'There is no topic yet. A record that is sent to one makes it.') : 'Loading…'}</p>
         ) : (
-          <div class="scroll" tabIndex={0} role="region" aria-label="Topics">
-            <table>
-              <thead>
-                <tr>
-                  <th scope="col">Topic</th>
-                  <th scope="col" class="right">Partitions</th>
-                  <th scope="col" class="right">Records</th>
-                  <th scope="col" class="right">Size</th>
-                  <th scope="col">Created</th>
+          <Table label="Topics" columns={['Topic', right('Partitions'), right('Records'), right('Size'), 'Created']}>
+            {shown.map((t) => {
+              const size = (sizes.data ?? sizes.old)?.get(t.topic)
+              return (
+                <tr key={t.topic}>
+                  <td class="name">
+                    <a href={link(['topics', t.topic])}>{t.topic}</a>
+                  </td>
+                  <td class="right">{t.partitions}</td>
+                  <td class="right">{size ? count(size.records) : '–'}</td>
+                  <td class="right nowrap">{size ? bytes(size.bytes) : '–'}</td>
+                  <td>
+                    <Time ms={t.created_ms} />
+                  </td>
                 </tr>
-              </thead>
-              <tbody>
-                {shown.map((t) => {
-                  const size = (sizes.data ?? sizes.old)?.get(t.topic)
-                  return (
-                    <tr key={t.topic}>
-                      <td class="name">
-                        <a href={link(['topics', t.topic])}>{t.topic}</a>
-                      </td>
-                      <td class="right">{t.partitions}</td>
-                      <td class="right">{size ? count(size.records) : '–'}</td>
-                      <td class="right nowrap">{size ? bytes(size.bytes) : '–'}</td>
-                      <td>
-                        <Time ms={t.created_ms} />
-                      </td>
-                    </tr>
-                  )
-                })}
-              </tbody>
-            </table>
-          </div>
+              )
+            })}
+          </Table>
         )}
         {found.length > perPage && (
           <p class="row">
@@ -126,14 +114,7 @@ function Create({ done }: { done: () => void }) {
   return (
     <details class="panel">
       <summary>Create a topic</summary>
-      <form
-        class="row bottom"
-        style={{ marginTop: '10px' }}
-        onSubmit={(event) => {
-          event.preventDefault()
-          void create()
-        }}
-      >
+      <form class="row bottom" style={{ marginTop: '10px' }} onSubmit={submits(create)}>
         <label class="field">
           Name
           <input required value={name} onInput={(e) => setName(e.currentTarget.value)} />

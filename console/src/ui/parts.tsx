@@ -67,6 +67,12 @@ export function Panel(props: { title: ComponentChildren; end?: ComponentChildren
   )
 }
 
+/** A handler for `onSubmit` that calls `action` instead of letting the browser load a page. */
+export const submits = (action: () => unknown) => (event: Event) => {
+  event.preventDefault()
+  action()
+}
+
 /** The server's own words about what it refused. */
 export function Problem({ error }: { error: unknown }) {
   const text = error instanceof Error ? error.message : String(error)
