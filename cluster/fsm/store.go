@@ -237,14 +237,8 @@ func (s *Store) KeysAtRisk(id state.PartitionID, key state.KeyHash) []state.KeyP
 	return s.state.KeysAtRisk(id, key)
 }
 
-// Group returns the committed offset of a group; ok is false before its first commit.
-func (s *Store) Group(id state.GroupID) (offset log.Offset, ok bool) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.state.Groups().Committed(id)
-}
-
-// GroupCommit is like Group, with the note of the offset. noteBytes is the length of all metadata in the shard.
+// GroupCommit returns the committed offset of a group with its note; ok is false before its first commit. noteBytes is
+// the length of all metadata in the shard.
 func (s *Store) GroupCommit(id state.GroupID) (c state.Commit, ok bool, noteBytes int64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

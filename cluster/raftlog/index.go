@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 
@@ -22,14 +23,9 @@ func newIndex() *index { return &index{replicas: make(map[raftio.NodeInfo]*repli
 
 // sortedIDs returns the replicas by shard and number. It needs mu.
 func (x *index) sortedIDs() []raftio.NodeInfo {
-	ids := make([]raftio.NodeInfo, 0, len(x.replicas))
-	for id := range x.replicas {
-		ids = append(ids, id)
-	}
-	slices.SortFunc(ids, func(a, b raftio.NodeInfo) int {
+	return slices.SortedFunc(maps.Keys(x.replicas), func(a, b raftio.NodeInfo) int {
 		return cmp.Or(cmp.Compare(a.ShardID, b.ShardID), cmp.Compare(a.ReplicaID, b.ReplicaID))
 	})
-	return ids
 }
 
 // replica returns a replica and adds it if it is new. It needs mu.

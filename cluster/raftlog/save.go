@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"fmt"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
@@ -60,21 +61,37 @@ func (db *DB) encode(b *batch, updates []pb.Update) (sync bool, err error) {
 	return sync, nil
 }
 
+// write appends a batch with the records that fill adds to it.
+func (db *DB) write(sync bool, fill func(*batch) error) error {
+	b := db.buffers.batch()
+	defer db.buffers.putBatch(b)
+	if err := fill(b); err != nil {
+		return err
+	}
+	_, err := db.journal.append(b, sync)
+	return err
+}
+
+// remove writes a record that makes others obsolete, and removes the segments that are then no longer needed.
+func (db *DB) remove(h header, sync bool) error {
+	if err := db.write(sync, func(b *batch) error { return b.add(h, nil) }); err != nil {
+		return err
+	}
+	return db.journal.freeSegments()
+}
+
 // SaveSnapshots writes the metadata of snapshots that the replicas created themselves. A snapshot that is not newer
 // than the last one is ignored.
 func (db *DB) SaveSnapshots(updates []pb.Update) error {
-	b := db.buffers.batch()
-	defer db.buffers.putBatch(b)
-	for i := range updates {
-		u := &updates[i]
-		if pb.IsEmptySnapshot(u.Snapshot) {
-			continue
+	err := db.write(true, func(b *batch) (err error) {
+		for i := 0; i < len(updates) && err == nil; i++ {
+			if u := &updates[i]; !pb.IsEmptySnapshot(u.Snapshot) {
+				err = b.addSnapshot(u.ShardID, u.ReplicaID, u.Snapshot, 0)
+			}
 		}
-		if err := b.addSnapshot(u.ShardID, u.ReplicaID, u.Snapshot, 0); err != nil {
-			return fmt.Errorf("save snapshots: %w", err)
-		}
-	}
-	if _, err := db.journal.append(b, true); err != nil {
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("save snapshots: %w", err)
 	}
 	return nil
@@ -82,13 +99,7 @@ func (db *DB) SaveSnapshots(updates []pb.Update) error {
 
 // SaveBootstrapInfo writes what a replica was started with.
 func (db *DB) SaveBootstrapInfo(shardID, replicaID uint64, info pb.Bootstrap) error {
-	b := db.buffers.batch()
-	defer db.buffers.putBatch(b)
-	err := b.addBootstrap(shardID, replicaID, info)
-	if err == nil {
-		_, err = db.journal.append(b, true)
-	}
-	if err != nil {
+	if err := db.write(true, func(b *batch) error { return b.addBootstrap(shardID, replicaID, info) }); err != nil {
 		return fmt.Errorf("save bootstrap of shard %d replica %d: %w", shardID, replicaID, err)
 	}
 	return nil
@@ -96,16 +107,7 @@ func (db *DB) SaveBootstrapInfo(shardID, replicaID uint64, info pb.Bootstrap) er
 
 // RemoveNodeData removes everything about a replica, and the segments that only it needed.
 func (db *DB) RemoveNodeData(shardID, replicaID uint64) error {
-	b := db.buffers.batch()
-	defer db.buffers.putBatch(b)
-	err := b.add(header{kind: typeRemoval, shard: shardID, replica: replicaID}, nil)
-	if err == nil {
-		_, err = db.journal.append(b, true)
-	}
-	if err == nil {
-		err = db.journal.freeSegments()
-	}
-	if err != nil {
+	if err := db.remove(header{kind: typeRemoval, shard: shardID, replica: replicaID}, true); err != nil {
 		return fmt.Errorf("remove shard %d replica %d: %w", shardID, replicaID, err)
 	}
 	return nil
@@ -113,21 +115,14 @@ func (db *DB) RemoveNodeData(shardID, replicaID uint64) error {
 
 // ImportSnapshot replaces everything about a replica by the snapshot.
 func (db *DB) ImportSnapshot(ss pb.Snapshot, replicaID uint64) error {
-	b := db.buffers.batch()
-	defer db.buffers.putBatch(b)
-	err := b.add(header{kind: typeRemoval, shard: ss.ShardID, replica: replicaID}, nil)
-	if err == nil {
-		err = b.addBootstrap(ss.ShardID, replicaID, pb.Bootstrap{Join: true, Type: ss.Type})
-	}
-	if err == nil {
-		err = b.addState(ss.ShardID, replicaID, pb.State{Term: ss.Term, Commit: ss.Index})
-	}
-	if err == nil {
-		err = b.addSnapshot(ss.ShardID, replicaID, ss, flagInstalled)
-	}
-	if err == nil {
-		_, err = db.journal.append(b, true)
-	}
+	err := db.write(true, func(b *batch) error {
+		return cmp.Or(
+			b.add(header{kind: typeRemoval, shard: ss.ShardID, replica: replicaID}, nil),
+			b.addBootstrap(ss.ShardID, replicaID, pb.Bootstrap{Join: true, Type: ss.Type}),
+			b.addState(ss.ShardID, replicaID, pb.State{Term: ss.Term, Commit: ss.Index}),
+			b.addSnapshot(ss.ShardID, replicaID, ss, flagInstalled),
+		)
+	})
 	if err != nil {
 		return fmt.Errorf("import snapshot of shard %d replica %d: %w", ss.ShardID, replicaID, err)
 	}
@@ -137,16 +132,7 @@ func (db *DB) ImportSnapshot(ss pb.Snapshot, replicaID uint64) error {
 // RemoveEntriesTo removes the entries up to index, and the segments that hold no other ones. After a crash the entries
 // may be there again, but only together with those after them.
 func (db *DB) RemoveEntriesTo(shardID, replicaID, index uint64) error {
-	b := db.buffers.batch()
-	defer db.buffers.putBatch(b)
-	err := b.add(header{kind: typeCompacted, shard: shardID, replica: replicaID, a: index}, nil)
-	if err == nil {
-		_, err = db.journal.append(b, false)
-	}
-	if err == nil {
-		err = db.journal.freeSegments()
-	}
-	if err != nil {
+	if err := db.remove(header{kind: typeCompacted, shard: shardID, replica: replicaID, a: index}, false); err != nil {
 		return fmt.Errorf("remove entries of shard %d replica %d up to %d: %w", shardID, replicaID, index, err)
 	}
 	return nil
