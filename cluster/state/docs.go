@@ -122,7 +122,7 @@ func expiredBytes(key string) int64 { return int64(2*len(key) + expiredOverhead)
 func (s *State) putDoc(stored storedDoc) {
 	key, d := stored.read()
 	s.docVersion = max(s.docVersion, d.Version)
-	write := docWrite{key, stored, docBytes(key, d), d.ExpiresMs}
+	write := docWrite{key: key, doc: stored, bytes: docBytes(key, d), expiresMs: d.ExpiresMs}
 	if s.replay != nil {
 		s.replay.add(write)
 	} else {

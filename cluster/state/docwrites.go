@@ -2,16 +2,12 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/tidwall/btree"
 )
-
-// docWrites are writes of documents that are not applied yet. In the order of their keys they take a fraction of the
-// time, because neighbours in the tree lie in the same nodes.
-type docWrites [][]docWrite // as they were made; all blocks are full but the last
 
 // docWrite puts a document, or removes it if there is none.
 type docWrite struct {
@@ -19,107 +15,23 @@ type docWrite struct {
 	doc       storedDoc
 	bytes     int64 // docBytes
 	expiresMs int64
-}
-
-const (
-	docWriteBlock  = 1 << 10
-	docWriteBlocks = 1 << 7 // that are sorted together
-)
-
-func (w *docWrites) add(write docWrite) {
-	last := len(*w) - 1
-	if last < 0 || len((*w)[last]) == docWriteBlock {
-		*w = append(*w, make([]docWrite, 0, docWriteBlock))
-		last++
-	}
-	(*w)[last] = append((*w)[last], write)
-}
-
-func (w docWrites) at(i int) *docWrite { return &w[i/docWriteBlock][i%docWriteBlock] }
-
-// writePlace is the place of a write, with a part of its key that decides most comparisons.
-type writePlace struct {
-	part uint64
-	at   int
-}
-
-// inKeyOrder returns the places of the writes by key, those of the same key as they were made.
-func (w docWrites) inKeyOrder() []writePlace {
-	var places []writePlace
-	if last := len(w) - 1; last >= 0 {
-		places = make([]writePlace, last*docWriteBlock+len(w[last]))
-	}
-	for i := range places {
-		places[i].at = i
-	}
-	w.sort(places)
-	return places
-}
-
-// sort sorts by the eight bytes after what all keys begin with, and then those that share these as well.
-func (w docWrites) sort(places []writePlace) {
-	if len(places) < 2 {
-		return
-	}
-	first := w.at(places[0].at).key
-	shared := len(first)
-	for _, p := range places {
-		shared = sharedPrefix(first[:shared], w.at(p.at).key)
-	}
-	for i, p := range places {
-		var part [8]byte
-		copy(part[:], w.at(p.at).key[shared:])
-		places[i].part = binary.BigEndian.Uint64(part[:])
-	}
-	slices.SortFunc(places, func(a, b writePlace) int {
-		return cmp.Or(cmp.Compare(a.part, b.part), cmp.Compare(a.at, b.at))
-	})
-	for from := 0; from < len(places); {
-		to := from + 1
-		for to < len(places) && places[to].part == places[from].part {
-			to++
-		}
-		if to-from < len(places) {
-			w.sort(places[from:to])
-		} else { // the same key, or zeros at the end of one
-			slices.SortFunc(places, func(a, b writePlace) int {
-				return cmp.Or(cmp.Compare(w.at(a.at).key, w.at(b.at).key), cmp.Compare(a.at, b.at))
-			})
-		}
-		from = to
-	}
-}
-
-func sharedPrefix(a, b string) int {
-	for i := range min(len(a), len(b)) {
-		if a[i] != b[i] {
-			return i
-		}
-	}
-	return min(len(a), len(b))
-}
-
-// sorted returns the writes by key, those of the same key as they were made.
-func (w docWrites) sorted() []docWrite {
-	places := w.inKeyOrder()
-	run := make([]docWrite, len(places))
-	for i, p := range places {
-		run[i] = *w.at(p.at)
-	}
-	return run
+	at        int // position in its run before that is sorted
 }
 
 // docReplay applies the writes of documents that a State replays from a file. Other goroutines sort them in runs, and
-// settle merges these.
+// settle merges these. In the order of their keys, writes take a fraction of the time, because neighbours in the tree
+// lie in the same nodes.
 type docReplay struct {
 	state   *State
 	dueMs   int64 // State.expire has nothing to do before this log time
-	pending docWrites
+	pending []docWrite
 	runs    []*[]docWrite // as they were made; complete once sorting is done
 	sorting sync.WaitGroup
 }
 
 const (
+	// docRunWrites is the number of writes that are sorted together.
+	docRunWrites = 1 << 17
 	// maxDocRuns bounds the memory of the writes that are not applied yet.
 	maxDocRuns = 8
 	// rebuildShare is how many documents the tree may have for each write, to be built again instead of changed. Adding
@@ -131,7 +43,8 @@ func (r *docReplay) add(w docWrite) {
 	if w.expiresMs > 0 {
 		r.dueMs = min(r.dueMs, w.expiresMs)
 	}
-	if r.pending.add(w); len(r.pending) <= docWriteBlocks {
+	w.at = len(r.pending)
+	if r.pending = append(r.pending, w); len(r.pending) < docRunWrites {
 		return
 	}
 	if r.flush(); len(r.runs) == maxDocRuns {
@@ -139,11 +52,13 @@ func (r *docReplay) add(w docWrite) {
 	}
 }
 
-// flush begins to sort the pending writes.
+// flush begins to sort the pending writes by key, those of the same key as they were made.
 func (r *docReplay) flush() {
-	writes, run := r.pending, new([]docWrite)
-	r.pending, r.runs = nil, append(r.runs, run)
-	r.sorting.Go(func() { *run = writes.sorted() })
+	run := r.pending
+	r.pending, r.runs = nil, append(r.runs, &run)
+	r.sorting.Go(func() {
+		slices.SortFunc(run, func(a, b docWrite) int { return cmp.Or(strings.Compare(a.key, b.key), a.at-b.at) })
+	})
 }
 
 // settle applies all writes. It has to come before everything that reads or changes documents.

@@ -64,7 +64,7 @@ func TestManyReplayedWrites(t *testing.T) {
 	t.Parallel()
 	rng := testenv.Rand(t)
 	live, restored := New(), New()
-	for _, writes := range []int{30_000, 2*docWriteBlocks*docWriteBlock + 1000, 100} {
+	for _, writes := range []int{30_000, 2*docRunWrites + 1000, 100} {
 		var ops []byte
 		for range writes {
 			key, version := strconv.Itoa(rng.IntN(100_000)), live.DocVersion()+1
