@@ -34,7 +34,7 @@ func Compare(a, b Value) int {
 		if b.Kind == Int {
 			return -compareIntFloat(int64(b.Num), a.Float())
 		}
-		return compareFloats(a.Float(), b.Float())
+		return CompareFloats(a.Float(), b.Float())
 	case String, Bytes:
 		return strings.Compare(a.Str, b.Str)
 	case Object, Array:
@@ -60,24 +60,8 @@ func rank(k Kind) int {
 	return 5
 }
 
-func compareFloats(x, y float64) int {
-	switch {
-	case x < y:
-		return -1
-	case x > y:
-		return 1
-	case x == y:
-		return 0
-	}
-	return cmp.Compare(nanRank(x), nanRank(y))
-}
-
-func nanRank(f float64) int {
-	if math.IsNaN(f) {
-		return 1
-	}
-	return 0
-}
+// CompareFloats compares x and y, with NaN above all other numbers. cmp.Compare puts it below them.
+func CompareFloats(x, y float64) int { return cmp.Compare(-y, -x) }
 
 const twoTo63 = 1 << 63 // can be represented exactly as a float64
 

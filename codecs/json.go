@@ -115,7 +115,7 @@ const hexDigits = "0123456789abcdef"
 // characters below U+0020. Each byte of s that is not part of valid UTF-8 is replaced by U+FFFD.
 func AppendJSONString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
-	if !jsontext.IsPlain(viewBytes(s)) {
+	if jsontext.SkipPlain(viewBytes(s), 0) < len(s) {
 		return appendSpecialText(dst, s)
 	}
 	dst = append(dst, s...)

@@ -1,5 +1,7 @@
 package codecs
 
+import "time"
+
 // ParseTime parses an RFC 3339 date and time, such as 2024-02-29T23:59:59.25+01:00. It returns the time in milliseconds
 // since the Unix epoch, rounded down. The letters T and Z may be in lower case, as the RFC allows. Leap seconds (60
 // seconds) are refused, because Unix time cannot represent them. The year can be 0000 to 9999. ParseTime does not
@@ -12,7 +14,7 @@ func ParseTime(s string) (ms int64, ok bool) {
 	year := twoDigits(s, 0)*100 + twoDigits(s, 2)
 	month, day := twoDigits(s, 5), twoDigits(s, 8)
 	hour, minute, second := twoDigits(s, 11), twoDigits(s, 14), twoDigits(s, 17)
-	if year < 0 || twoDigits(s, 2) < 0 || month < 1 || month > 12 || day < 1 || day > daysIn(year, month) ||
+	if year < 0 || twoDigits(s, 2) < 0 || month < 1 || month > 12 || day < 1 || day > 28 && day > daysIn(year, month) ||
 		hour < 0 || hour > 23 || minute < 0 || minute > 59 || second < 0 || second > 59 {
 		return 0, false
 	}
@@ -72,31 +74,10 @@ func parseZone(s string) (minutes int, ok bool) {
 }
 
 func daysIn(year, month int) int {
-	switch month {
-	case 2:
-		if year%4 == 0 && (year%100 != 0 || year%400 == 0) {
-			return 29
-		}
-		return 28
-	case 4, 6, 9, 11:
-		return 30
-	}
-	return 31
+	return time.Date(year, time.Month(month+1), 0, 0, 0, 0, 0, time.UTC).Day()
 }
 
-// daysSinceEpoch returns the number of days from 1970-01-01 to a date in the proleptic Gregorian calendar. Algorithm:
-// days_from_civil by Howard Hinnant, for years from 0 on.
+// daysSinceEpoch returns the number of days from 1970-01-01 to a date in the proleptic Gregorian calendar.
 func daysSinceEpoch(year, month, day int) int {
-	if month <= 2 {
-		year--
-		month += 12
-	}
-	dayOfYear := (153*(month-3)+2)/5 + day - 1 // years start on the first of March
-	era := year / 400
-	if year < 0 {
-		era = -1 // January and February of the year 0
-	}
-	yearOfEra := year - era*400
-	dayOfEra := yearOfEra*365 + yearOfEra/4 - yearOfEra/100 + dayOfYear
-	return era*146097 + dayOfEra - 719468
+	return int(time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC).Unix() / (24 * 60 * 60))
 }

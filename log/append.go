@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"leat/internal/fault"
@@ -211,14 +212,10 @@ func pathBelowRoot(dir, root string) []string {
 // mergeNames returns the union of two short lists.
 func mergeNames(a, b []string) []string {
 	merged := a[:len(a):len(a)]
-next:
 	for _, name := range b {
-		for _, have := range a {
-			if have == name {
-				continue next
-			}
+		if !slices.Contains(a, name) {
+			merged = append(merged, name)
 		}
-		merged = append(merged, name)
 	}
 	return merged
 }

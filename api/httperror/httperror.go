@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -117,12 +116,7 @@ func docsPath(code string) string {
 }
 
 // Clip shortens text from a client before it is quoted in a response or a log line.
-func Clip(s string) string {
-	if len(s) > 80 {
-		return strings.ToValidUTF8(s[:80], "") + "…"
-	}
-	return s
-}
+func Clip(s string) string { return fault.Clip(s, 80) }
 
 // InvalidParameter returns the error for an invalid query parameter. The message begins with the name of the parameter,
 // and format continues that sentence.

@@ -46,7 +46,7 @@ func (r *call) audit(response kmsg.Response) {
 		if isRefusal(code) && refusal != nil {
 			continue
 		}
-		details := []any{"name", clip(name, loggedBytes), "result", "OK"}
+		details := []any{"name", fault.Clip(name, loggedBytes), "result", "OK"}
 		if code != 0 {
 			details[3] = kerr.TypedErrorForCode(code).Message
 		}
@@ -127,5 +127,5 @@ func firstError(entry reflect.Value) int16 {
 // render returns an entry of a request as JSON for the log.
 func render(entry reflect.Value) string {
 	text, _ := json.Marshal(entry.Interface()) // the types of kmsg can always be encoded
-	return clip(strings.ReplaceAll(string(text), `,"UnknownTags":{}`, ""), loggedBytes)
+	return fault.Clip(strings.ReplaceAll(string(text), `,"UnknownTags":{}`, ""), loggedBytes)
 }

@@ -54,7 +54,7 @@ const maxTopicBytes = 1 << 10
 func (r *call) allow(topic string) error {
 	switch {
 	case !r.sees(topic):
-		return r.forbid(access.Forbidden(r.served.scope, clip(strings.TrimPrefix(topic, masked), maxTopicBytes)))
+		return r.forbid(access.Forbidden(r.served.scope, fault.Clip(strings.TrimPrefix(topic, masked), maxTopicBytes)))
 	case len(topic) > maxTopicBytes:
 		return refuse(kerr.InvalidTopicException.Code, "The name of the topic is too long")
 	}

@@ -3,7 +3,6 @@ package kafka
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -104,16 +103,8 @@ func messageOf(err error) *string {
 	if f := fault.As(err); f != nil {
 		text = f.Message
 	}
-	return new(clip(text, maxMessageBytes))
+	return new(fault.Clip(text, maxMessageBytes))
 }
 
 // maxMessageBytes bounds the text of an error, which may quote the request.
 const maxMessageBytes = 512
-
-// clip shortens a text to a number of bytes. The result does not keep a longer text in memory.
-func clip(text string, bytes int) string {
-	if len(text) <= bytes {
-		return text
-	}
-	return strings.ToValidUTF8(text[:bytes], "") + "…"
-}

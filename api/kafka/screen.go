@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/access"
+	"leat/internal/fault"
 )
 
 // masked is put in front of the name of a topic that the token does not cover. No topic has such a name.
@@ -60,7 +61,7 @@ func (r *call) screen(entry reflect.Value, list string) (keep bool) {
 	} else {
 		name.SetString(topic)
 	}
-	message := messageOf(access.Forbidden(r.served.scope, clip(topic, maxTopicBytes)))
+	message := messageOf(access.Forbidden(r.served.scope, fault.Clip(topic, maxTopicBytes)))
 	refuse := func(part reflect.Value, _ string) bool {
 		if part.Kind() != reflect.Struct {
 			return true

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/client"
+	"leat/internal/tick"
 	"leat/internal/usertext"
 )
 
@@ -94,9 +95,6 @@ func (o *outage) passes(ctx context.Context, err error) bool {
 	if o.began.IsZero() {
 		o.began = time.Now()
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(pause):
-	}
+	_ = tick.Sleep(ctx, pause) // the next call reports that ctx has ended
 	return time.Since(o.began) < longest
 }

@@ -15,6 +15,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/internal/tick"
 	"leat/internal/usertext"
 )
 
@@ -66,10 +67,8 @@ func (t *top) once(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(time.Second):
+	if err := tick.Sleep(ctx, time.Second); err != nil {
+		return err
 	}
 	now, err := t.look(ctx)
 	if err != nil {
@@ -96,10 +95,8 @@ func (t *top) live(ctx context.Context, every time.Duration) error {
 		if err := screen.Draw(trouble + shown + "\nCtrl+C ends\n"); err != nil {
 			return fmt.Errorf("write to the terminal: %w", err)
 		}
-		select {
-		case <-ctx.Done():
+		if tick.Sleep(ctx, pause) != nil {
 			return nil
-		case <-time.After(pause):
 		}
 		now, err := t.look(ctx)
 		if ctx.Err() != nil {

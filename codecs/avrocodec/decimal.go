@@ -3,9 +3,10 @@ package avrocodec
 import (
 	"bytes"
 	"encoding/hex"
-	"math/big"
 	"slices"
 	"strconv"
+
+	decimals "leat/codecs/decimal"
 )
 
 // appendDecimal appends the text of a decimal. unscaled is its unscaled value in big-endian two's complement, and scale
@@ -22,7 +23,7 @@ func appendDecimal(dst, unscaled []byte, scale int) []byte {
 		}
 		dst = strconv.AppendInt(dst, v, 10)
 	} else {
-		dst = bigUnscaled(unscaled).Append(dst, 10)
+		dst = decimals.TwosComplement(unscaled).Append(dst, 10)
 	}
 	if scale == 0 {
 		return dst
@@ -34,15 +35,6 @@ func appendDecimal(dst, unscaled []byte, scale int) []byte {
 		dst = slices.Insert(dst, start, zeros[:missing]...)
 	}
 	return slices.Insert(dst, len(dst)-scale, '.')
-}
-
-// bigUnscaled converts a big-endian two's complement number.
-func bigUnscaled(unscaled []byte) *big.Int {
-	v := new(big.Int).SetBytes(unscaled)
-	if unscaled[0] >= 0x80 {
-		v.Sub(v, new(big.Int).Lsh(big.NewInt(1), uint(8*len(unscaled))))
-	}
-	return v
 }
 
 // zeros has as many zeros as may have to be inserted into a decimal.

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"math/big"
 	"math/bits"
 	"slices"
 	"strconv"
@@ -27,7 +26,7 @@ func (c *converter) appendDecimal(dst, text []byte, scale int) ([]byte, bool) {
 		if err != nil || len(unscaled) == 0 || len(unscaled) > decimal.MaxDigits || string(unscaled) == unchangedText {
 			return dst, false
 		}
-		digits = twosComplement(unscaled) + "e" + strconv.Itoa(-scale)
+		digits = decimal.TwosComplement(unscaled).String() + "e" + strconv.Itoa(-scale)
 	}
 	n, ok := decimal.Parse(digits)
 	if !ok {
@@ -36,35 +35,24 @@ func (c *converter) appendDecimal(dst, text []byte, scale int) ([]byte, bool) {
 	return n.Append(append(dst, jsontext.DecimalMark)), true
 }
 
-// twosComplement returns the decimal digits of a big-endian signed integer.
-func twosComplement(b []byte) string {
-	n := new(big.Int).SetBytes(b)
-	if b[0] >= 0x80 {
-		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
-	}
-	return n.String()
-}
-
 // appendOwnScale appends a decimal of a column without a fixed scale.
 func (c *converter) appendOwnScale(dst, text []byte) ([]byte, bool) {
 	if text[0] != '{' {
 		return dst, false
 	}
-	scale, err := strconv.Atoi(view(c.member(text, "scale")))
-	if value := c.member(text, "value"); err == nil && value != nil {
+	scale, err := strconv.Atoi(view(memberOf(text, "scale")))
+	if value := memberOf(text, "value"); err == nil && value != nil {
 		return c.appendDecimal(dst, value, scale)
 	}
 	return dst, false
 }
 
-// member returns the text of a member of a valid JSON object, nil if there is none.
-func (c *converter) member(object []byte, name string) (value []byte) {
-	jsontext.Each(object, 0, 0, &c.fault, func(own []byte, _, at int) int {
-		end := jsontext.Skip(object, at, 0, &c.fault)
-		if end >= 0 && string(own) == name {
-			value = object[at:end]
+// memberOf returns the text of a member of a valid JSON object, nil if there is none.
+func memberOf(object []byte, name string) (value []byte) {
+	codecs.EachPart(object, func(own, text []byte) {
+		if string(own) == name {
+			value = text
 		}
-		return end
 	})
 	return value
 }

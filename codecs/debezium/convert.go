@@ -45,9 +45,8 @@ type converter struct {
 
 // table is what a schema says about rows.
 type table struct {
-	written  *codecs.Type // nil if the schema does not describe rows
-	row      *column
-	defaults []byte // the members that rows lack and gain from Options.Pinned, each after a comma
+	row      *column // nil if the schema does not describe rows
+	defaults []byte  // the members that rows lack and gain from Options.Pinned, each after a comma
 }
 
 // maxTables limits the number of schemas that a converter remembers.
@@ -92,7 +91,7 @@ func (c *converter) newTable(record *codecs.Type) *table {
 	if written == nil {
 		return &table{}
 	}
-	return &table{written: written, row: c.options.compile(written)}
+	return &table{row: c.options.compile(written)}
 }
 
 func (c *converter) addDefaults(t *table) {

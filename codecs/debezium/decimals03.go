@@ -96,5 +96,5 @@ func number(text []byte, scale int) (n decimal.Number, ok bool) {
 	if err != nil || len(digits) == 0 {
 		return n, false
 	}
-	return decimal.Parse(twosComplement(digits) + "e" + strconv.Itoa(-own.Scale))
+	return decimal.Parse(decimal.TwosComplement(digits).String() + "e" + strconv.Itoa(-own.Scale))
 }

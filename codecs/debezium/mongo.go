@@ -91,7 +91,7 @@ func (r *rewriter) extended(at, depth int) int {
 	}
 	r.replace(at, end, func(dst []byte) ([]byte, bool) {
 		if wrappers[wrapper] == "$binary" {
-			return r.appendBinary(dst, value, r.member(r.src[at:end], "$type"))
+			return r.appendBinary(dst, value, memberOf(r.src[at:end], "$type"))
 		}
 		if count > 1 {
 			return dst, false
@@ -104,7 +104,7 @@ func (r *rewriter) extended(at, depth int) int {
 // appendUnwrapped appends the value that {wrapper: value} stands for.
 func (c *converter) appendUnwrapped(dst []byte, wrapper string, value []byte) ([]byte, bool) {
 	if wrapper == "$date" && value[0] == '{' {
-		value = bytes.Trim(c.member(value, "$numberLong"), `"`)
+		value = bytes.Trim(memberOf(value, "$numberLong"), `"`)
 	}
 	content, isText := c.content(value)
 	switch wrapper {
@@ -135,7 +135,7 @@ func (c *converter) appendUnwrapped(dst []byte, wrapper string, value []byte) ([
 // an object that has the subtype as well.
 func (c *converter) appendBinary(dst, value, subtype []byte) ([]byte, bool) {
 	if value[0] == '{' {
-		value, subtype = c.member(value, "base64"), c.member(value, "subType")
+		value, subtype = memberOf(value, "base64"), memberOf(value, "subType")
 	}
 	content, ok := c.content(value)
 	if s := string(subtype); ok && (s == `"04"` || s == `"4"`) {

@@ -1,6 +1,7 @@
 package debezium
 
 import (
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -23,13 +24,7 @@ const (
 )
 
 // unitsPerSecond returns 10 to the power of digits.
-func unitsPerSecond(digits int) int64 {
-	n := int64(1)
-	for range digits {
-		n *= 10
-	}
-	return n
-}
+func unitsPerSecond(digits int) int64 { return int64(math.Pow10(digits)) }
 
 // appendTime appends the text for a number of days, or of units with so many digits after the second.
 func appendTime(dst []byte, n int64, f form, digits int) []byte {

@@ -47,12 +47,7 @@ func formsOfUnchanged() (forms []string, traces [][]byte) {
 
 // MayHaveUnchanged is a quick test of an encoded record. If it is false, the record has no placeholder.
 func MayHaveUnchanged(record []byte) bool {
-	for _, trace := range unchangedTraces {
-		if bytes.Contains(record, trace) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(unchangedTraces[:], func(trace []byte) bool { return bytes.Contains(record, trace) })
 }
 
 // MayBeUnchanged is a quicker test, of a decoded column. If it is false, the column is not the placeholder.

@@ -77,6 +77,15 @@ func FromUint(u uint64) Number { return Number{unscaled: new(big.Int).SetUint64(
 // FromBig returns i as a Number. The caller must not modify i afterwards.
 func FromBig(i *big.Int) Number { return Number{unscaled: i} }
 
+// TwosComplement returns the value of a big-endian signed integer, which has at least one byte.
+func TwosComplement(b []byte) *big.Int {
+	n := new(big.Int).SetBytes(b)
+	if b[0] >= 0x80 {
+		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
+	}
+	return n
+}
+
 // FromFloat returns the number with the shortest decimal digits that identify f, such as 0.1 for 0.1. f must be finite.
 func FromFloat(f float64) Number {
 	n, _ := Parse(strconv.FormatFloat(f, 'e', -1, 64)) // from 1e308 on, ok is false, but n is right

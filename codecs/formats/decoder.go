@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"leat/codecs"
@@ -339,14 +340,6 @@ func (d *decoder) forget() {
 	if len(d.byID)+len(d.byFingerprint) <= maxWriters {
 		return
 	}
-	for id, w := range d.byID {
-		if stale(w) {
-			delete(d.byID, id)
-		}
-	}
-	for mark, w := range d.byFingerprint {
-		if stale(w) {
-			delete(d.byFingerprint, mark)
-		}
-	}
+	maps.DeleteFunc(d.byID, func(_ uint32, w *writer) bool { return stale(w) })
+	maps.DeleteFunc(d.byFingerprint, func(_ uint64, w *writer) bool { return stale(w) })
 }

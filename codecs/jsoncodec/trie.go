@@ -2,9 +2,6 @@ package jsoncodec
 
 import "leat/codecs"
 
-// manyMembers is the number of members from which on a map is faster than a linear search.
-const manyMembers = 9
-
 // node is a position in a record at which a path ends or through which it leads. The paths of a decoder form a tree of
 // nodes.
 type node struct {
@@ -12,7 +9,7 @@ type node struct {
 	below    []int // columns of all nodes below; nil for a leaf that is not shared
 	shared   bool  // the name of the node also contains several steps of another path
 	members  []memberEdge
-	byName   map[string]*node // all members by name, from manyMembers on
+	byName   map[string]*node // the same nodes as members
 	elements []elementEdge
 	order    order
 	seen     uint64 // Decoder.stamp of the last record with a value for the node
@@ -59,28 +56,14 @@ func (n *node) add(steps []codecs.Step, column int) (first int) {
 func (n *node) addMember(name string, child *node) {
 	n.members = append(n.members, memberEdge{name, child})
 	n.longest = max(n.longest, len(name))
-	if len(n.members) == manyMembers {
-		n.byName = make(map[string]*node, 2*manyMembers)
-		for _, e := range n.members {
-			n.byName[e.name] = e.node
-		}
-	} else if n.byName != nil {
-		n.byName[name] = child
+	if n.byName == nil {
+		n.byName = map[string]*node{}
 	}
+	n.byName[name] = child
 }
 
 // member returns the node of a member, or nil.
-func (n *node) member(name []byte) *node {
-	if n.byName != nil {
-		return n.byName[string(name)]
-	}
-	for k := range n.members {
-		if n.members[k].name == string(name) {
-			return n.members[k].node
-		}
-	}
-	return nil
-}
+func (n *node) member(name []byte) *node { return n.byName[string(name)] }
 
 // element returns the node of the array element at index, or nil.
 func (n *node) element(index int) *node {

@@ -327,18 +327,13 @@ func appendTag(dst []byte, f *field, wire wireType) []byte {
 }
 
 func appendNumber(dst []byte, wire wireType, bits uint64) []byte {
-	size := 8
 	switch wire {
 	case wireVarint:
 		return binary.AppendUvarint(dst, bits)
 	case wire32:
-		size = 4
+		return binary.LittleEndian.AppendUint32(dst, uint32(bits))
 	}
-	for range size {
-		dst = append(dst, byte(bits))
-		bits >>= 8
-	}
-	return dst
+	return binary.LittleEndian.AppendUint64(dst, bits)
 }
 
 // describe returns the type of one value of f for error messages.

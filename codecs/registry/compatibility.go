@@ -91,7 +91,7 @@ func (s *session) compare(ctx context.Context, r *Registry, d *draft, level Leve
 		if len(reasons) > 0 {
 			return append(reasons,
 				fmt.Sprintf("{oldSchemaVersion: %d}", v.Number),
-				fmt.Sprintf("{oldSchema: '%s'}", clip(old.Text, maxTextInMessage)),
+				fmt.Sprintf("{oldSchema: '%s'}", fault.Clip(old.Text, maxTextInMessage)),
 				fmt.Sprintf("{compatibility: '%s'}", level)), nil
 		}
 	}

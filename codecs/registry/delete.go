@@ -42,7 +42,7 @@ func (r *Registry) DeleteSubject(ctx context.Context, subject string, permanent 
 		return s.remove(r, subject, record, slices.Clone(gone), permanent)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("delete subject %q: %w", clip(subject, 80), err)
+		return nil, fmt.Errorf("delete subject %q: %w", fault.Clip(subject, 80), err)
 	}
 	return numbers, nil
 }
@@ -71,7 +71,7 @@ func (r *Registry) DeleteVersion(ctx context.Context, subject string, number int
 		return s.remove(r, subject, record, []versionRecord{v}, permanent)
 	})
 	if err != nil {
-		return 0, fmt.Errorf("delete version %d of subject %q: %w", number, clip(subject, 80), err)
+		return 0, fmt.Errorf("delete version %d of subject %q: %w", number, fault.Clip(subject, 80), err)
 	}
 	return deleted, nil
 }

@@ -1,8 +1,6 @@
 package registry
 
 import (
-	"strings"
-
 	"leat/internal/fault"
 )
 
@@ -62,12 +60,4 @@ func errQuota(format string, args ...any) error {
 
 func errCorrupt(key string, err error) error {
 	return fault.New(fault.Corrupt, codeCorrupt, "document %q: %w", key, err)
-}
-
-// clip truncates a text for an error message.
-func clip(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	return strings.ToValidUTF8(text[:most], "") + "…"
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/fault"
 )
 
 // inclusion finds reasons why some values are valid for the writer's JSON Schema, but not for the reader's. If it finds
@@ -322,7 +323,8 @@ func (c *inclusion) values(w, r map[string]any, name, at string) {
 	}
 	for _, v := range has {
 		if !slices.ContainsFunc(takes, func(t any) bool { return c.equal(v, t) }) {
-			c.add(at, "ENUM_ARRAY_NARROWED", "does not take the value "+clip(string(encode(v)), 80)+" of the writer's schema")
+			c.add(at, "ENUM_ARRAY_NARROWED",
+				"does not take the value "+fault.Clip(string(encode(v)), 80)+" of the writer's schema")
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/registry/metaschema"
+	"leat/internal/fault"
 )
 
 // jsonParsed is a parsed JSON Schema.
@@ -58,7 +59,7 @@ func (p *jsonParsed) flaw() error {
 		return err
 	}
 	if ref := danglingReference(p.value, p.value); ref != "" {
-		return fmt.Errorf("the JSON Schema has no part %q, to which it refers", clip(ref, 80))
+		return fmt.Errorf("the JSON Schema has no part %q, to which it refers", fault.Clip(ref, 80))
 	}
 	return nil
 }

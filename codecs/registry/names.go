@@ -33,7 +33,7 @@ func CheckSubject(subject string) error {
 	default:
 		return nil
 	}
-	return fault.New(fault.Unprocessable, CodeInvalidSubject, "The subject %q %s", clip(subject, 80), reason)
+	return fault.New(fault.Unprocessable, CodeInvalidSubject, "The subject %q %s", fault.Clip(subject, 80), reason)
 }
 
 // ParseVersion parses a version number, which is at least 1, or "latest" or -1 for Latest.
@@ -44,7 +44,8 @@ func ParseVersion(text string) (int, error) {
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 1 || text[0] == '+' {
 		return 0, fault.New(fault.Unprocessable, CodeInvalidVersion,
-			"The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\"", clip(text, 80))
+			"The specified version '%s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string \"latest\"",
+			fault.Clip(text, 80))
 	}
 	return int(n), nil
 }

@@ -205,7 +205,7 @@ func (r *Registry) set(ctx context.Context, subject, prefix string, value any, c
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("configure %q: %w", clip(subject, 80), err)
+		return fmt.Errorf("configure %q: %w", fault.Clip(subject, 80), err)
 	}
 	return nil
 }

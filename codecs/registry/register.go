@@ -31,7 +31,7 @@ func (r *Registry) Register(ctx context.Context, subject string, d Draft) (Versi
 		return err
 	})
 	if err != nil {
-		return Version{}, fmt.Errorf("register a schema for %q: %w", clip(subject, 80), err)
+		return Version{}, fmt.Errorf("register a schema for %q: %w", fault.Clip(subject, 80), err)
 	}
 	return done, nil
 }

@@ -56,7 +56,7 @@ func (s *session) form(r *Registry, id int) (parsed, error) {
 func (r *Registry) parse(t Type, text string, sources []codecs.NamedSchema) (parsed, error) {
 	read := r.formats[t]
 	if read == nil {
-		return nil, errInvalidSchema("The schema type %q is not one of %s", clip(string(t), 80), r.typeNames())
+		return nil, errInvalidSchema("The schema type %q is not one of %s", fault.Clip(string(t), 80), r.typeNames())
 	}
 	if t != Protobuf && strings.TrimSpace(text) == "" {
 		return nil, errInvalidSchema(`The member "schema" is missing or empty: it has the text of the schema`)
@@ -120,8 +120,8 @@ func (w *walk) follow(references []Reference, depth int) error {
 		}
 		v, err := w.session.versionOf(reference.Subject, reference.Version, true)
 		if err != nil {
-			return errInvalidSchema("No schema reference found for subject %q and version %d", clip(reference.Subject, 80),
-				reference.Version)
+			return errInvalidSchema("No schema reference found for subject %q and version %d",
+				fault.Clip(reference.Subject, 80), reference.Version)
 		}
 		var record record
 		if found, err := w.session.load(idKey(v.ID), &record); err != nil || !found {
@@ -130,7 +130,7 @@ func (w *walk) follow(references []Reference, depth int) error {
 		known, again := w.texts[reference.Name]
 		switch {
 		case again && known != record.Text:
-			return errInvalidSchema("The name %q stands for two schemas among those it needs", clip(reference.Name, 80))
+			return errInvalidSchema("The name %q stands for two schemas among those it needs", fault.Clip(reference.Name, 80))
 		case again:
 			continue
 		}
@@ -199,8 +199,8 @@ func (s *session) pin(reference *Reference) error {
 	}
 	v, err := s.versionOf(reference.Subject, reference.Version, false)
 	if err != nil {
-		return errInvalidSchema("No schema reference found for subject %q and version %d", clip(reference.Subject, 80),
-			reference.Version)
+		return errInvalidSchema("No schema reference found for subject %q and version %d",
+			fault.Clip(reference.Subject, 80), reference.Version)
 	}
 	reference.Version = v.Number
 	return nil

@@ -6,6 +6,7 @@
 package nexmark
 
 import (
+	"cmp"
 	"math/bits"
 	"strconv"
 )
@@ -92,13 +93,7 @@ func stride(size int64) int64 {
 
 // time returns the event time of event n, in epoch ms.
 func (g Generator) time(n int64) int64 {
-	rate, start := g.Rate, g.StartMs
-	if rate == 0 {
-		rate = defaultRate
-	}
-	if start == 0 {
-		start = defaultStart
-	}
+	rate, start := cmp.Or(g.Rate, defaultRate), cmp.Or(g.StartMs, defaultStart)
 	return start + n/rate*msPerSecond + n%rate*msPerSecond/rate
 }
 

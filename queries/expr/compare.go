@@ -1,9 +1,9 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 
 	"leat/codecs"
@@ -117,9 +117,9 @@ func compareColumn(e *Expr, op opcode, col int, constant codecs.Value) testFunc 
 			c := &b.Columns.Cols[col]
 			switch c.Kinds[row] {
 			case codecs.Int:
-				return set.has(order(int64(c.Nums[row]), i)), nil
+				return set.has(cmp.Compare(int64(c.Nums[row]), i)), nil
 			case codecs.Float:
-				return set.has(order(math.Float64frombits(c.Nums[row]), f)), nil
+				return set.has(codecs.CompareFloats(math.Float64frombits(c.Nums[row]), f)), nil
 			}
 			return slow(c.Value(row))
 		}
@@ -128,7 +128,7 @@ func compareColumn(e *Expr, op opcode, col int, constant codecs.Value) testFunc 
 		return func(b *dataflow.Batch, row int) (truth, error) {
 			c := &b.Columns.Cols[col]
 			if c.Kinds[row] == codecs.Float {
-				return set.has(order(math.Float64frombits(c.Nums[row]), f)), nil
+				return set.has(codecs.CompareFloats(math.Float64frombits(c.Nums[row]), f)), nil
 			}
 			return slow(c.Value(row))
 		}
@@ -148,33 +148,19 @@ func compareColumn(e *Expr, op opcode, col int, constant codecs.Value) testFunc 
 	return func(b *dataflow.Batch, row int) (truth, error) { return slow(b.Columns.Cols[col].Value(row)) }
 }
 
-// order returns -1, 0 or 1. A NaN as a is above all numbers; b is never NaN.
-func order[T int64 | float64](a, b T) int {
-	switch {
-	case a < b:
-		return -1
-	case a == b:
-		return 0
-	}
-	return 1
-}
-
 // valueSet has the values of an `in` list, grouped by type. Numbers are found by their exact value.
 type valueSet struct {
-	texts   []string // up to fewTexts strings, searched linearly; more are in textSet
-	textSet map[string]struct{}
-	ints    map[int64]struct{}
-	floats  map[float64]struct{} // numbers that are not int64
-	others  map[string]struct{}  // numbers that are neither int64 nor float64, by their digits
-	bools   [2]bool
-	null    bool
+	texts  map[string]struct{}
+	ints   map[int64]struct{}
+	floats map[float64]struct{} // numbers that are not int64
+	others map[string]struct{}  // numbers that are neither int64 nor float64, by their digits
+	bools  [2]bool
+	null   bool
 }
-
-const fewTexts = 8
 
 func newValueSet(list []codecs.Value) *valueSet {
 	s := &valueSet{ints: make(map[int64]struct{}), floats: make(map[float64]struct{}),
-		others: make(map[string]struct{})}
+		others: make(map[string]struct{}), texts: make(map[string]struct{})}
 	for _, v := range list {
 		switch v = v.Canonical(); v.Kind {
 		case codecs.Uint, codecs.Decimal:
@@ -188,19 +174,12 @@ func newValueSet(list []codecs.Value) *valueSet {
 				s.floats[v.Float()] = struct{}{}
 			}
 		case codecs.String:
-			s.texts = append(s.texts, v.Str)
+			s.texts[v.Str] = struct{}{}
 		case codecs.Bool:
 			s.bools[v.Num] = true
 		default:
 			s.null = true
 		}
-	}
-	if len(s.texts) > fewTexts {
-		s.textSet = make(map[string]struct{}, len(s.texts))
-		for _, text := range s.texts {
-			s.textSet[text] = struct{}{}
-		}
-		s.texts = nil
 	}
 	return s
 }
@@ -236,10 +215,7 @@ func (s *valueSet) has(v codecs.Value) bool {
 		}
 		_, found = s.others[v.Str]
 	case codecs.String:
-		if s.textSet == nil {
-			return slices.Contains(s.texts, v.Str)
-		}
-		_, found = s.textSet[v.Str]
+		_, found = s.texts[v.Str]
 	}
 	return found
 }

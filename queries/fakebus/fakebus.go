@@ -5,6 +5,7 @@ package fakebus
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -233,12 +234,7 @@ func (b *Bus) InternalTopics() map[string]uint64 {
 func (b *Bus) TopicNames() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var names []string
-	for name := range b.topics {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+	return slices.Sorted(maps.Keys(b.topics))
 }
 
 func (b *Bus) partition(name string, p int32) (*topic, *log.Partition, error) {

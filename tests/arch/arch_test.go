@@ -41,7 +41,7 @@ var layers = map[string][]string{
 	"codecs/jsoncodec":           {"codecs", "codecs/internal/jsontext"},
 	"codecs/debezium":            {"codecs", "codecs/jsoncodec", "codecs/decimal", "codecs/internal/jsontext"},
 	"codecs/recordkey":           {"codecs", "codecs/internal/jsontext"},
-	"codecs/avrocodec":           {"codecs", "codecs/internal/asked", "codecs/internal/datum", "codecs/internal/jsontext", "codecs/internal/utf8text", "codecs/internal/varint"},
+	"codecs/avrocodec":           {"codecs", "codecs/decimal", "codecs/internal/asked", "codecs/internal/datum", "codecs/internal/jsontext", "codecs/internal/utf8text", "codecs/internal/varint"},
 	"codecs/compression":         {},
 	"codecs/avrocodec/container": {"codecs/avrocodec", "codecs/compression", "codecs/internal/varint"},
 	"codecs/recordfile":          {"codecs", "codecs/avrocodec/container", "codecs/internal/datum", "internal/usertext"},

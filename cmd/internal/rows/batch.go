@@ -18,11 +18,10 @@ const (
 
 // Batch is a run of records, one per line, each with its LF.
 type Batch struct {
-	Number int // from 0
-	Line   int // first line in the file, from 1, or number of the first record in an Avro container file
-	Lines  int
-	Bytes  []byte // valid until the next call of Next
-	size   int    // of the lines, without conversion
+	Line  int // first line in the file, from 1, or number of the first record in an Avro container file
+	Lines int
+	Bytes []byte // valid until the next call of Next
+	size  int    // of the lines, without conversion
 }
 
 // Batches divides the records of a file into batches. It is not safe for concurrent use.
@@ -32,7 +31,6 @@ type Batches struct {
 	format *Format // format to send; nil: records are sent unchanged
 	base64 bool
 	held   []byte // line that did not fit in the last batch
-	number int    // of the next batch
 	record []byte
 	buf    []byte
 }
@@ -84,7 +82,7 @@ func (b *Batches) Next() (Batch, bool, error) {
 			break
 		}
 	}
-	out.Number, b.number, b.buf = b.number, b.number+1, out.Bytes
+	b.buf = out.Bytes
 	return out, out.Lines > 0, nil
 }
 

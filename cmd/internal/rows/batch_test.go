@@ -29,9 +29,6 @@ func cut(t testing.TB, in io.Reader) (batches [][]string, numbers []int) {
 		if !ok {
 			return batches, numbers
 		}
-		if out.Number != len(batches) {
-			t.Errorf("batch %d has number %d", len(batches), out.Number)
-		}
 		lines := strings.SplitAfter(string(out.Bytes), "\n")
 		if last := len(lines) - 1; lines[last] != "" || last != out.Lines || last > batchLines {
 			t.Fatalf("a batch of %d lines says that it has %d", last, out.Lines)

@@ -17,6 +17,7 @@ type prompt struct {
 	mu      sync.Mutex
 	changed sync.Cond // signals changes of the fields below
 	batch   Batch
+	number  int   // of the batch, from 0
 	full    bool  // the batch takes no more records
 	due     bool  // its first record has waited for long enough
 	stopped bool  // the caller needs no more batches
@@ -91,7 +92,6 @@ func (p *prompt) next() (Batch, bool, error) {
 		return Batch{}, false, p.err
 	}
 	out := p.batch
-	out.Number = p.number
 	p.batch, p.buf = Batch{Bytes: p.buf[:0]}, out.Bytes
 	p.number++
 	p.full, p.due = false, false

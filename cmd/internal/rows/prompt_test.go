@@ -36,8 +36,8 @@ func TestPrompt(t *testing.T) {
 			after       time.Duration
 		}{{3, 1, time.Second}, {batchLines, 4, time.Hour + 800*time.Millisecond}, {batchLines, 4 + batchLines, 0}, {1, 4 + 2*batchLines, 0}} {
 			out, ok, err := next()
-			if err != nil || !ok || out.Number != i || out.Lines != want.lines || out.Line != want.line {
-				t.Errorf("batch %d, number %d, has %d lines from %d on, %t, %v", i, out.Number, out.Lines, out.Line, ok, err)
+			if err != nil || !ok || out.Lines != want.lines || out.Line != want.line {
+				t.Errorf("batch %d has %d lines from %d on, %t, %v", i, out.Lines, out.Line, ok, err)
 			}
 			if after := time.Since(began); want.after > 0 && after != want.after {
 				t.Errorf("batch %d comes after %s", i, after)

@@ -30,10 +30,8 @@ func Skip(b []byte, i, depth int, f *Fault) int {
 	case '"':
 		end, _ := SkipString(b, i+1, f)
 		return end
-	case '{':
-		return skipObject(b, i+1, depth+1, f)
-	case '[':
-		return skipArray(b, i+1, depth+1, f)
+	case '[', '{':
+		return skipParts(b, i+1, depth+1, f)
 	case 't', 'f', 'n':
 		return SkipLiteral(b, i, f)
 	}
@@ -60,67 +58,43 @@ func SkipLiteral(b []byte, i int, f *Fault) int {
 	return f.Unexpected(b, i, "a value")
 }
 
-func skipArray(b []byte, i, depth int, f *Fault) int {
+// skipParts skips the elements of the array, or the members of the object, whose opening bracket is b[i-1].
+func skipParts(b []byte, i, depth int, f *Fault) int {
 	if depth > MaxDepth {
 		return TooDeep(i-1, f)
 	}
-	i = SkipSpace(b, i)
-	if i < len(b) && b[i] == ']' {
-		return i + 1
-	}
-	for {
-		i = Skip(b, SkipSpace(b, i), depth, f)
-		if i < 0 {
-			return -1
-		}
-		i = SkipSpace(b, i)
-		if i >= len(b) {
-			return f.Unexpected(b, i, `"," or "]"`)
-		}
-		switch b[i] {
-		case ',':
-			i++
-		case ']':
-			return i + 1
-		default:
-			return f.Unexpected(b, i, `"," or "]"`)
-		}
-	}
-}
-
-func skipObject(b []byte, i, depth int, f *Fault) int {
-	if depth > MaxDepth {
-		return TooDeep(i-1, f)
+	closing, wanted := byte('}'), `"," or "}"`
+	if b[i-1] == '[' {
+		closing, wanted = ']', `"," or "]"`
 	}
 	i = SkipSpace(b, i)
-	if i < len(b) && b[i] == '}' {
+	if i < len(b) && b[i] == closing {
 		return i + 1
 	}
 	for {
 		i = SkipSpace(b, i)
-		if i >= len(b) || b[i] != '"' {
-			return f.Unexpected(b, i, "a member name in double quotes")
-		}
-		if i, _ = SkipString(b, i+1, f); i < 0 {
-			return -1
-		}
-		if i = SkipColon(b, i, f); i < 0 {
-			return -1
+		if closing == '}' {
+			if i >= len(b) || b[i] != '"' {
+				return f.Unexpected(b, i, "a member name in double quotes")
+			}
+			if i, _ = SkipString(b, i+1, f); i < 0 {
+				return -1
+			}
+			if i = SkipColon(b, i, f); i < 0 {
+				return -1
+			}
 		}
 		if i = Skip(b, i, depth, f); i < 0 {
 			return -1
 		}
 		i = SkipSpace(b, i)
-		if i >= len(b) {
-			return f.Unexpected(b, i, `"," or "}"`)
-		}
-		switch b[i] {
-		case ',':
+		switch {
+		case i < len(b) && b[i] == ',':
 			i++
-		case '}':
+		case i < len(b) && b[i] == closing:
 			return i + 1
 		default:
-			return f.Unexpected(b, i, `"," or "}"`)
+			return f.Unexpected(b, i, wanted)
 		}
 	}
 }

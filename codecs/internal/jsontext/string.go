@@ -2,6 +2,7 @@ package jsontext
 
 import (
 	"encoding/binary"
+	"encoding/hex"
 	"math/bits"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -36,24 +37,6 @@ func SkipPlain(b []byte, i int) int {
 		i++
 	}
 	return i
-}
-
-// IsPlain reports whether b has only ASCII characters that need no escapes in a string.
-func IsPlain(b []byte) bool {
-	last := len(b) - 8
-	switch {
-	case last >= 0:
-		for i := 0; i < last; i += 8 {
-			if stops(binary.LittleEndian.Uint64(b[i:])) != 0 {
-				return false
-			}
-		}
-		return stops(binary.LittleEndian.Uint64(b[last:])) == 0
-	case len(b) >= 4:
-		w := binary.LittleEndian.Uint32(b[len(b)-4:])
-		return stops(uint64(w)<<32|uint64(binary.LittleEndian.Uint32(b))) == 0
-	}
-	return SkipPlain(b, 0) == len(b)
 }
 
 // SkipText is like SkipPlain, but does not stop at bytes outside ASCII.
@@ -191,21 +174,11 @@ func skipEscape(b []byte, i int, f *Fault) int {
 
 // hex4 returns the value of the four hexadecimal digits at b[i], or -1.
 func hex4(b []byte, i int) int {
-	if len(b)-i < 4 {
+	var unit [2]byte
+	if n, _ := hex.Decode(unit[:], b[min(i, len(b)):min(i+4, len(b))]); n < len(unit) {
 		return -1
 	}
-	n := 0
-	for _, c := range b[i : i+4] {
-		switch {
-		case c-'0' <= 9:
-			n = n<<4 | int(c-'0')
-		case c|0x20 >= 'a' && c|0x20 <= 'f':
-			n = n<<4 | int(c|0x20-'a'+10)
-		default:
-			return -1
-		}
-	}
-	return n
+	return int(binary.BigEndian.Uint16(unit[:]))
 }
 
 // AppendUnescaped appends a string without its escapes. body is the text between the quotation marks, which SkipString

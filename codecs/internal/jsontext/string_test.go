@@ -29,9 +29,6 @@ func TestSkipPlainFindsTheFirst(t *testing.T) {
 					if got := SkipPlain(b, 0); got != want {
 						t.Fatalf("% x: %d, want %d", b, got, want)
 					}
-					if before := b[:at+1]; IsPlain(before) != (want > at) {
-						t.Fatalf("% x is plain: %v", before, want <= at)
-					}
 					for want < size && (plain(b[want]) || b[want] >= 0x80) {
 						want++
 					}
