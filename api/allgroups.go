@@ -24,7 +24,7 @@ type behindGroup struct {
 
 // all answers GET /broker/groups.
 func (h *groupHandler) all(req *transport.Request) (a allGroupsAnswer, err error) {
-	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	limit, err := req.Params.Limit(maxGroups, maxGroups)
 	if err != nil {
 		return a, err

@@ -165,7 +165,7 @@ type partitionQueue struct {
 
 // list answers GET /broker/topics/{topic}/groups.
 func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) {
-	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	t, err := h.node.TopicOf(req, access.Consume)
 	if err != nil {
 		return a, err

@@ -295,7 +295,7 @@ func (p *produceOptions) context(req *transport.Request) context.Context {
 	if p.timeout > 0 {
 		return req.Timeout(p.timeout)
 	}
-	return req.SharedDeadline()
+	return req.Deadline()
 }
 
 func (p *produceOptions) append(block *log.Block) bus.Append {

@@ -119,7 +119,7 @@ type topicsAnswer struct {
 
 // list answers GET /broker/topics with the topics that the token covers.
 func (h *topicHandler) list(req *transport.Request) (topicsAnswer, error) {
-	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	a := topicsAnswer{Topics: []listedTopic{}}
 	for _, t := range h.node.ListTopics() {
 		if !t.Internal && req.Grants.Allow(access.Admin|access.Produce|access.Consume, t.Name) {
@@ -158,7 +158,7 @@ type topicSchema struct {
 
 // describe answers GET /broker/topics/{topic}.
 func (h *topicHandler) describe(req *transport.Request) (a describedTopic, err error) {
-	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	t, err := h.node.TopicOf(req, access.Admin|access.Produce|access.Consume)
 	if err != nil {
 		return a, err

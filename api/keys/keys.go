@@ -52,7 +52,7 @@ func (h *Handler) space(req *transport.Request) (namespace, prefix string, err e
 
 // inShard calls try with the shard of the namespace with a prefix, and again if the namespace is moving to another one.
 func inShard[T any](h *Handler, req *transport.Request, prefix string, try func(shard uint64) (T, error)) (T, error) {
-	return bus.RetryMoving(req.SharedDeadline(), func() (T, error) { return try(h.node.NamespaceShard(prefix)) })
+	return bus.RetryMoving(req.Deadline(), func() (T, error) { return try(h.node.NamespaceShard(prefix)) })
 }
 
 // covers checks that grants cover a namespace.
@@ -94,7 +94,7 @@ func (h *Handler) upToDate(req *transport.Request, shard uint64) error {
 	if stale, err := req.Params.Flag("stale"); err != nil || stale {
 		return err
 	}
-	return h.node.Confirm(req.SharedDeadline(), shard)
+	return h.node.Confirm(req.Deadline(), shard)
 }
 
 // find reads a document.
@@ -272,7 +272,7 @@ func (h *Handler) Delete(req *transport.Request) (a Deleted, err error) {
 
 // change commits a transaction under the conditions of the request.
 func (h *Handler) change(req *transport.Request, d document, w conditions, txn bus.Txn) (bus.TxnResult, error) {
-	ctx := req.SharedDeadline()
+	ctx := req.Deadline()
 	for {
 		if w.cas >= 0 {
 			txn.Fence = &bus.Fence{Key: d.full, Version: uint64(w.cas)}

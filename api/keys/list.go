@@ -94,7 +94,7 @@ func (h *Handler) Namespaces(req *transport.Request) (a Names, err error) {
 	after, _ := req.Params.Get("after")
 	var names []string
 	for _, shard := range h.node.Shards() {
-		h.node.Settle(req.SharedDeadline(), shard.ID)
+		h.node.Settle(req.Deadline(), shard.ID)
 		more, err := h.spacesOf(req, shard, after, limit+1)
 		if err != nil {
 			return a, err

@@ -35,7 +35,7 @@ func (n *Node) CatchUp(req *transport.Request) (others bool, err error) {
 	if len(n.Members()) == 0 {
 		return false, nil
 	}
-	return true, n.Confirm(req.SharedDeadline(), bus.MetaShard)
+	return true, n.Confirm(req.Deadline(), bus.MetaShard)
 }
 
 // TopicOf finds the topic of the path, and checks that the token covers it.
@@ -127,11 +127,11 @@ func (n *Node) PartitionsOf(req *transport.Request, t bus.Topic) (all []bus.Part
 	all = make([]bus.Partition, t.Partitions)
 	settled := make(map[uint64]bool)
 	for p := range all {
-		if all[p], err = n.AwaitPartition(req.SharedDeadline(), t.Name, int32(p)); err != nil {
+		if all[p], err = n.AwaitPartition(req.Deadline(), t.Name, int32(p)); err != nil {
 			return nil, err
 		}
 		if shard := all[p].Shard; !settled[shard] {
-			n.Settle(req.SharedDeadline(), shard)
+			n.Settle(req.Deadline(), shard)
 			settled[shard] = true
 		}
 		if all[p], err = n.Partition(t.Name, int32(p)); err != nil {
@@ -144,13 +144,13 @@ func (n *Node) PartitionsOf(req *transport.Request, t bus.Topic) (all []bus.Part
 // PartitionOf returns a partition, which includes everything that was acknowledged before the request. If quorum is
 // false and the shard has no leader, it returns the possibly stale state of this node.
 func (n *Node) PartitionOf(req *transport.Request, t bus.Topic, partition int32, quorum bool) (bus.Partition, error) {
-	p, err := n.AwaitPartition(req.SharedDeadline(), t.Name, partition)
+	p, err := n.AwaitPartition(req.Deadline(), t.Name, partition)
 	if err != nil {
 		return p, err
 	}
 	if !quorum {
-		n.Settle(req.SharedDeadline(), p.Shard)
-	} else if err := n.Confirm(req.SharedDeadline(), p.Shard); err != nil {
+		n.Settle(req.Deadline(), p.Shard)
+	} else if err := n.Confirm(req.Deadline(), p.Shard); err != nil {
 		return p, err
 	}
 	return n.Partition(t.Name, partition)

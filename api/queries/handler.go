@@ -207,9 +207,9 @@ type Listed struct {
 
 // List answers GET /queries with the queries the token covers.
 func (h *Handler) List(req *transport.Request) (Listed, error) {
-	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	a := Listed{Queries: []queries.Status{}}
-	for _, q := range h.queries.List(req.SharedDeadline()) {
+	for _, q := range h.queries.List(req.Deadline()) {
 		if coversQuery(req.Grants, q.Touched) {
 			a.Queries = append(a.Queries, q)
 		}
@@ -219,12 +219,12 @@ func (h *Handler) List(req *transport.Request) (Listed, error) {
 
 // Get answers GET /queries/{name}.
 func (h *Handler) Get(req *transport.Request) (queries.Status, error) {
-	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	name, err := h.query(req)
 	if err != nil {
 		return queries.Status{}, err
 	}
-	return h.queries.Get(req.SharedDeadline(), name)
+	return h.queries.Get(req.Deadline(), name)
 }
 
 // Named answers a change of a query.
@@ -268,7 +268,7 @@ type LastHour struct {
 
 // History answers GET /queries/{name}/history.
 func (h *Handler) History(req *transport.Request) (a LastHour, err error) {
-	h.node.Settle(req.SharedDeadline(), bus.MetaShard)
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	name, err := h.query(req)
 	if err != nil {
 		return a, err

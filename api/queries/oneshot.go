@@ -109,7 +109,7 @@ func (h *Once) Query(req *transport.Request) (a Found, err error) {
 	if err != nil {
 		return a, err
 	}
-	q, problems := oneshot.ParseQuery(req.SharedDeadline(), body, h.formats)
+	q, problems := oneshot.ParseQuery(req.Deadline(), body, h.formats)
 	if q == nil {
 		return a, problems.Fault()
 	}
@@ -160,7 +160,7 @@ func (h *Once) Join(req *transport.Request) (a Joined, err error) {
 	if err != nil {
 		return a, err
 	}
-	j, problems := oneshot.ParseJoin(req.SharedDeadline(), body, h.formats)
+	j, problems := oneshot.ParseJoin(req.Deadline(), body, h.formats)
 	if j == nil {
 		return a, problems.Fault()
 	}

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"errors"
 	"net"
 	"os"
@@ -61,40 +60,5 @@ func TestArrivedRequest(t *testing.T) {
 		if err := c.Close(); err != nil {
 			t.Error(err)
 		}
-	})
-}
-
-// Calls that begin together share a context, which gives each the whole time.
-func TestDeadlines(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		base, cancel := context.WithCancel(context.Background())
-		var d deadlines
-		first := d.after(base, time.Second)
-		if again := d.after(base, time.Second); again != first {
-			t.Error("two calls at the same time have two contexts")
-		}
-		time.Sleep(slotTime - time.Millisecond)
-		if late := d.after(base, time.Second); late != first {
-			t.Error("the slot ended early")
-		}
-		time.Sleep(time.Second)
-		if err := first.Err(); err != nil {
-			t.Errorf("the last call of the slot had less than its time: %v", err)
-		}
-		second := d.after(base, time.Second)
-		if second == first {
-			t.Error("a context is handed out that is about to end")
-		}
-		time.Sleep(time.Millisecond)
-		synctest.Wait()
-		if !errors.Is(first.Err(), context.DeadlineExceeded) {
-			t.Errorf("after its time: %v", first.Err())
-		}
-		cancel()
-		if second.Err() == nil {
-			t.Error("a context outlives its base")
-		}
-		time.Sleep(slotTime)
 	})
 }

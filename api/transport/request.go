@@ -178,12 +178,6 @@ func (r *Request) Timeout(d time.Duration) context.Context {
 // Deadline returns a context with the default timeout, for requests that set none.
 func (r *Request) Deadline() context.Context { return r.Timeout(r.server.limits.CallTimeout) }
 
-// SharedDeadline is like Deadline, but cheaper: requests that arrive at about the same time share the context. Because
-// it cannot be cancelled, use it only for requests that leave nothing running.
-func (r *Request) SharedDeadline() context.Context {
-	return r.server.deadlines.after(r.server.base, r.server.limits.CallTimeout)
-}
-
 // Stopped returns a channel that is closed when the server begins to shut down.
 func (r *Request) Stopped() <-chan struct{} { return r.server.stopping }
 

@@ -111,7 +111,6 @@ type Server struct {
 	streams   atomic.Int64
 	buffers   Buffers
 	requests  sync.Pool
-	deadlines deadlines
 	connected connectedClients
 	ran       atomic.Bool
 }
