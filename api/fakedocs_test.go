@@ -66,6 +66,10 @@ func (f *fakeDocuments) Doc(_ uint64, key string) (bus.Doc, error) {
 	return f.docs[key], nil
 }
 
+func (f *fakeDocuments) DocContext(_ context.Context, shard uint64, key string) (bus.Doc, error) {
+	return f.Doc(shard, key)
+}
+
 func (f *fakeDocuments) DocExpired(_ uint64, key string) (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -75,10 +75,10 @@ func TestNamespaces(t *testing.T) {
 			t.Errorf("%d confirmations", f.confirms-before)
 		}
 	})
-	if value, version, failed := n.Value("app", "a/b"); failed != nil || string(value) != "hello" || version == 0 {
+	if value, version, failed := n.ValueContext(t.Context(), "app", "a/b"); failed != nil || string(value) != "hello" || version == 0 {
 		t.Errorf("the key holds %q at version %d", value, version)
 	}
-	if value, version, failed := n.Value("app", "a"); failed != nil || value != nil || version != 0 {
+	if value, version, failed := n.ValueContext(t.Context(), "app", "a"); failed != nil || value != nil || version != 0 {
 		t.Errorf("a key that is not there holds %q at version %d", value, version)
 	}
 	if err := n.Check("a/b", []byte("12345")); err != nil {

@@ -168,7 +168,7 @@ func TestAddAndRemove(t *testing.T) {
 		}
 		c := g.configs[i]
 		c.RaftListener = listenOn(t, c.RaftListener.Addr().String())
-		n, err := Open(c)
+		n, err := Open(t.Context(), c)
 		if err == nil { // nobody answered it in time
 			err = n.Run(t.Context())
 		}
@@ -270,7 +270,7 @@ func TestReplace(t *testing.T) {
 	g.stop(2)
 	for name, dir := range map[string]string{"old": aside, "empty": t.TempDir()} {
 		old.Dir, old.RaftListener = dir, listenOn(t, old.Members[2].RaftAddress)
-		n, err := Open(old)
+		n, err := Open(t.Context(), old)
 		if err == nil {
 			err = n.Run(t.Context())
 		}
@@ -280,7 +280,7 @@ func TestReplace(t *testing.T) {
 	}
 	fresh := g.configs[2]
 	fresh.Dir, fresh.RaftListener, fresh.Invitation = t.TempDir(), listenOn(t, old.Members[2].RaftAddress), g.invitation()
-	_, err = Open(fresh)
+	_, err = Open(t.Context(), fresh)
 	kind(t, err, fault.Conflict, "identity_lost")
 }
 

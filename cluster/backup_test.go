@@ -195,7 +195,7 @@ func TestWrongRestores(t *testing.T) {
 	must(t, err)
 	refused := func(c Config, code string) {
 		t.Helper()
-		n, err := Open(c)
+		n, err := Open(t.Context(), c)
 		if err == nil {
 			must(t, serve(t, n).stop())
 		}
@@ -241,7 +241,7 @@ func TestWrongRestores(t *testing.T) {
 	config := func(id string, l net.Listener, restore string) Config {
 		return Config{Dir: t.TempDir(), NodeID: id, Members: members, RaftListener: l, DataShards: 1, Restore: restore}
 	}
-	n, err := Open(config("a", a, file))
+	n, err := Open(t.Context(), config("a", a, file))
 	must(t, err)
 	run(t, n)
 	refused(config("b", b, ""), "other_cluster")

@@ -75,7 +75,7 @@ func listenOn(t testing.TB, address string) net.Listener {
 // open starts a node and does not wait until it is ready.
 func (g *group) open(i int) {
 	g.t.Helper()
-	n, err := Open(g.configs[i])
+	n, err := Open(context.Background(), g.configs[i])
 	if err != nil {
 		g.t.Errorf("open node %d: %v", i, err)
 		return
@@ -311,7 +311,7 @@ func TestLostIdentity(t *testing.T) {
 	g.stop(1)
 	g.configs[1].Dir = t.TempDir()
 	g.configs[1].RaftListener = listenOn(t, g.configs[1].Members[1].RaftAddress)
-	_, err := Open(g.configs[1])
+	_, err := Open(t.Context(), g.configs[1])
 	kind(t, err, fault.Conflict, "identity_lost")
 }
 

@@ -50,7 +50,7 @@ func TestReplicaDiverges(t *testing.T) {
 				t.Fatalf("it ended with %v", err)
 			}
 			g.nodes[victim] = nil
-			if _, err := Open(g.configs[victim]); err == nil || fault.As(err).Code != "diverged" {
+			if _, err := Open(t.Context(), g.configs[victim]); err == nil || fault.As(err).Code != "diverged" {
 				t.Errorf("it starts again: %v", err)
 			}
 			g.append("orders", 0, "last")

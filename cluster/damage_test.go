@@ -336,7 +336,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	h.do(t, &d)
 	c.RaftListener = listenOn(t, c.RaftListener.Addr().String())
 	had += g.write(20) // the others go on
-	n, err := Open(*c)
+	n, err := Open(t.Context(), *c)
 	if err == nil {
 		g.nodes[victim] = run(g.t, n)
 	}

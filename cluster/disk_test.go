@@ -198,7 +198,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		size += info.Size()
 	}
 	disk.set(startSpace + size - 1)
-	_, err := Open(c)
+	_, err := Open(t.Context(), c)
 	kind(t, err, fault.DiskFull, "disk_full")
 	disk.set(startSpace + size)
 	if err := start(t, c).stop(); err != nil {

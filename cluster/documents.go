@@ -23,9 +23,15 @@ type Documents struct {
 	shards *shards
 }
 
-// Doc returns a document. If there is none, its version is 0.
+// Doc is DocContext with a context that ends when the node stops.
 func (d *Documents) Doc(shard uint64, key string) (bus.Doc, error) {
-	return reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.Doc{Key: key})
+	return d.DocContext(d.shards.life(), shard, key)
+}
+
+// DocContext returns a document. If there is none, its version is 0. It only waits if this node has no current replica
+// of the shard, see reads.Do.
+func (d *Documents) DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error) {
+	return reads.Do(ctx, d.shards.of(shard).contents, reads.Doc{Key: key})
 }
 
 // DocExpired reports whether a missing document has expired within the last five minutes of log time.

@@ -149,7 +149,7 @@ func TestShardThatIsNotOpen(t *testing.T) {
 			kind(t, err, fault.Unavailable, "no_quorum")
 		}
 	}
-	_, err = Open(Config{Dir: t.TempDir(), Restore: r.backUp(t)})
+	_, err = Open(t.Context(), Config{Dir: t.TempDir(), Restore: r.backUp(t)})
 	kind(t, err, fault.Invalid, "invalid_backup")
 }
 

@@ -92,7 +92,7 @@ func TestCrashBeforeTheIdentity(t *testing.T) {
 			return h.hellos > len(g.nodes) // one has come again
 		})
 	}}
-	if _, err := Open(crashing); !errors.Is(err, errCrash) {
+	if _, err := Open(t.Context(), crashing); !errors.Is(err, errCrash) {
 		t.Fatal(err)
 	}
 	c.RaftListener = listenOn(t, address)

@@ -95,7 +95,7 @@ func TestNeverReached(t *testing.T) {
 	if err := other.Close(); err != nil {
 		t.Fatal(err)
 	}
-	n, err := Open(Config{
+	n, err := Open(t.Context(), Config{
 		Dir: t.TempDir(), NodeID: "a", RaftListener: own, DataShards: 1, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		Members: []membership.Node{{ID: "a", RaftAddress: own.Addr().String()}, {ID: "b", RaftAddress: nobody}, {ID: "c", RaftAddress: nobody}},
 	})

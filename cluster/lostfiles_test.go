@@ -72,7 +72,7 @@ func TestGuardAlone(t *testing.T) {
 			again := c
 			again.Dir = t.TempDir()
 			must(t, errors.Join(os.CopyFS(again.Dir, os.DirFS(c.Dir)), lost.do(again.Dir)))
-			n, err := Open(again)
+			n, err := Open(t.Context(), again)
 			if err == nil {
 				must(t, serve(t, n).stop())
 			}

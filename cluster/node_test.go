@@ -75,7 +75,7 @@ func (r *running) Forwarding() services { return servicesOf(r.Node.Forwarding) }
 // start opens a node and runs it until the test ends or stop is called.
 func start(t testing.TB, c Config) *running {
 	t.Helper()
-	n, err := Open(c)
+	n, err := Open(t.Context(), c)
 	if err != nil {
 		t.Fatalf("open: %v", err)
 	}

@@ -54,7 +54,7 @@ type peers struct {
 
 // connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a
 // node of this name with another directory. Then this node has lost its directory, and connect returns an error.
-func (p *peers) connect(isNew bool, handler *service, fail func(error)) error {
+func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail func(error)) error {
 	if !p.config.clustered() {
 		p.current.Store(&members{})
 		return nil
@@ -78,7 +78,7 @@ func (p *peers) connect(isNew bool, handler *service, fail func(error)) error {
 	if p.network.LimitIntake(p.intake); !isNew {
 		return nil
 	}
-	return p.probe(firstProbeTimeout, nil)
+	return p.probe(ctx, firstProbeTimeout, nil)
 }
 
 // close closes the network. Only call it if raft has not started: after that, raft owns the network.
@@ -96,14 +96,14 @@ func (p *peers) close() error {
 }
 
 // probe asks the other nodes whether they would accept this one. It returns the reason if one of them refuses
-// permanently.
-func (p *peers) probe(timeout time.Duration, ends map[uint64]uint64) error {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+// permanently, and an error if ctx has ended, because a refusal may then have been missed.
+func (p *peers) probe(ctx context.Context, timeout time.Duration, ends map[uint64]uint64) error {
+	call, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	others := p.members().others
 	refused := make(chan error, len(others))
 	for _, other := range others {
-		p.probes.Go(func() { refused <- p.network.Probe(ctx, other.ID, ends) })
+		p.probes.Go(func() { refused <- p.network.Probe(call, other.ID, ends) })
 	}
 	for range others {
 		// Ignore other errors: a node may not be running yet, or not know yet that this node was added.
@@ -111,7 +111,7 @@ func (p *peers) probe(timeout time.Duration, ends map[uint64]uint64) error {
 			return err
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // follow applies changes of the member list and polls the other nodes, until ctx ends. It calls saved after it has

@@ -92,7 +92,7 @@ func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked,
 	load.Wait()
 	_ = r.stop() // what it still writes goes to the disk that lost the power
 	c.FS, c.BootID = after.FS(), "second"
-	again, err := Open(c)
+	again, err := Open(t.Context(), c)
 	if err != nil {
 		return len(promised), len(promised)
 	}

@@ -17,7 +17,7 @@ func TestReadsOfOneNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for range 2 { // the second time there is something to catch up with
-		n, err := Open(Config{Dir: dir})
+		n, err := Open(t.Context(), Config{Dir: dir})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -115,7 +115,7 @@ func TestDamageOfALoneNode(t *testing.T) {
 	t.Parallel()
 	config := Config{Dir: t.TempDir()}
 	for _, restarted := range []bool{false, true} {
-		n, err := Open(config)
+		n, err := Open(t.Context(), config)
 		must(t, err)
 		r := run(t, n)
 		r.awaitReady(t)
@@ -132,7 +132,7 @@ func TestDamageOfALoneNode(t *testing.T) {
 		}
 		file := flip(t, config.Dir, topic+" 50 ")
 		if restarted {
-			n, err = Open(config)
+			n, err = Open(t.Context(), config)
 			must(t, err)
 			r = run(t, n)
 			r.awaitReady(t)

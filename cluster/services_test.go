@@ -418,7 +418,7 @@ func TestDataDirectoryIsLocked(t *testing.T) {
 	t.Parallel()
 	c := Config{Dir: t.TempDir()}
 	start(t, c)
-	_, err := Open(c)
+	_, err := Open(t.Context(), c)
 	kind(t, err, fault.Conflict, "data_dir_in_use")
 }
 

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"crypto/md5"
 	"errors"
 	"fmt"
@@ -46,7 +47,9 @@ const (
 const endsProbeTimeout = 500 * time.Millisecond
 
 // Open starts the node's replicas and waits until each has applied its raft log. The node serves no requests until Run.
-func Open(config Config) (*Node, error) {
+//
+// ctx ends the wait for the answers of the other nodes. It does not interrupt work on the disk, such as a restore.
+func Open(ctx context.Context, config Config) (*Node, error) {
 	if config.FS == nil {
 		config.FS = log.OS()
 	}
@@ -67,7 +70,7 @@ func Open(config Config) (*Node, error) {
 		return nil, fmt.Errorf("open node: %w", disk.Explain(config.FS, config.Dir, err))
 	}
 	n := newNode(&config, lock)
-	if err := n.open(); err != nil {
+	if err := n.open(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open node in %s: %w",
 			config.Dir, disk.Explain(config.FS, config.Dir, err)), n.peers.close(), lock.Close())
 	}
@@ -82,7 +85,7 @@ func abortWith(c *Config) func(error) {
 	return func(err error) { c.Abort(disk.Explain(c.FS, c.Dir, err)) }
 }
 
-func (n *Node) open() error {
+func (n *Node) open(ctx context.Context) error {
 	settings := n.config.settings()
 	if err := errors.Join(membership.CheckDiverged(settings), disk.CheckStart(n.config.FS, n.config.Dir)); err != nil {
 		return err
@@ -100,7 +103,7 @@ func (n *Node) open() error {
 		router: n.Topics.router, leaders: n.Leaders, comparison: n.comparison, life: n.life, config: n.config,
 		workers: n.Workers, filler: n.Filler, backups: &n.backups,
 	}
-	if err := n.peers.connect(isNew, handler, n.life.fail); err != nil {
+	if err := n.peers.connect(ctx, isNew, handler, n.life.fail); err != nil {
 		return err
 	}
 	if isNew { // save it only now, so that a crash cannot leave a directory that the others do not know
@@ -127,7 +130,7 @@ func (n *Node) open() error {
 		return err
 	}
 	n.maintenance.host = n.host
-	if err = n.startRaft(); err != nil {
+	if err = n.startRaft(ctx); err != nil {
 		n.host.Close()
 	}
 	return err
@@ -272,8 +275,9 @@ func engineConfig() dbconfig.EngineConfig {
 // Raft relies on a replica not to lose its votes or the entries that it has acknowledged. The checks detect such a loss
 // before raft starts. Package raftlog detects damaged files and some missing ends of the log. The checks here compare
 // the end of the log with the state of the shards, the identity of the directory, and what the other nodes know.
-func (n *Node) startRaft() error {
-	for _, check := range []func() error{n.checkEnds, n.askOthers, n.noteRaftLog} {
+func (n *Node) startRaft(ctx context.Context) error {
+	askOthers := func() error { return n.askOthers(ctx) }
+	for _, check := range []func() error{n.checkEnds, askOthers, n.noteRaftLog} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -324,7 +328,7 @@ func (n *Node) checkEnds() error {
 
 // askOthers asks the other nodes whether this one had more entries before. Then its directory is an old copy, and
 // askOthers returns an error. Nodes that do not answer are ignored.
-func (n *Node) askOthers() error {
+func (n *Node) askOthers(ctx context.Context) error {
 	if n.peers.network == nil {
 		return nil
 	}
@@ -333,7 +337,7 @@ func (n *Node) askOthers() error {
 	for _, s := range n.shards.here() {
 		ends[s.id] = db.DurableIndex(s.id, s.replica)
 	}
-	return n.peers.probe(endsProbeTimeout, ends)
+	return n.peers.probe(ctx, endsProbeTimeout, ends)
 }
 
 // startShard starts raft in a shard. added are the shards that were added to the running cluster.

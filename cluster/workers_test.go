@@ -20,7 +20,7 @@ func TestWorkers(t *testing.T) {
 	for i := range g.nodes[1:] { // Serve has to precede Run
 		g.stop(1 + i)
 		g.configs[1+i].RaftListener = listenOn(t, g.configs[1+i].Members[1+i].RaftAddress)
-		n, err := Open(g.configs[1+i])
+		n, err := Open(t.Context(), g.configs[1+i])
 		must(t, err)
 		n.Workers.Serve(func(_ context.Context, task []byte) ([]byte, error) { return append(task, " done"...), nil })
 		g.nodes[1+i] = serve(t, n)

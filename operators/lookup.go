@@ -29,9 +29,13 @@ type LookupTable interface {
 	// Added returns the memory that Find has allocated in this batch.
 	Added() int
 	// Find returns the result for a key, a cell for each of Columns, or nil if the key has no value. The cells are
-	// never changed later. The error is the reason why the value cannot be used.
+	// never changed later. The error is the reason why the value cannot be used, or wraps ErrLookupFailed.
 	Find(key []byte) ([]codecs.Value, error)
 }
+
+// ErrLookupFailed means that the store could not be read. That says nothing about the row, so it is no dead letter: the
+// batch fails, and is processed again when the query is retried.
+var ErrLookupFailed = errors.New("look up")
 
 // Lookup adds the value of a key to each row. A row without a value is dropped or kept, see LookupConfig.Inner. Dropped
 // rows of a source batch count as filtered. A row whose key cannot be computed, or whose value cannot be used, is a
@@ -64,6 +68,8 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		}
 		cells, err := l.find(table, b, int(row))
 		switch {
+		case errors.Is(err, ErrLookupFailed):
+			return err
 		case err != nil:
 			dead = append(dead, Rejected{Row: int(row), Reason: err.Error()})
 		case cells == nil && l.Inner:

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
 )
@@ -40,7 +39,7 @@ func (l *fakeCrashLog) listed() []string {
 // crashingValues has namespaces that take time to read. The time is the end of their name, and a name that begins with
 // "fatal" crashes the process then.
 type crashingValues struct {
-	engine.Values
+	Values
 	crashed chan struct{}
 	crash   func()
 }

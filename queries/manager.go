@@ -25,7 +25,7 @@ type ManagerConfig struct {
 	Docs   Documents
 	Sinks  sink.Topics     // topics for sinks; nil if no query has one
 	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
-	Values engine.Values   // namespaces for lookups; nil if no query has one
+	Values Values          // namespaces for lookups; nil if no query has one
 	sink.Outside
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats

@@ -118,7 +118,7 @@ func (c *stations) listen() net.Listener {
 // open starts a node and its queries; nil where that fails.
 func (c *stations) open(config cluster.Config) *station {
 	config.Dir, config.URL, config.Program = c.t.TempDir(), "http://"+config.NodeID, "test"
-	node, err := cluster.Open(config)
+	node, err := cluster.Open(context.Background(), config)
 	if err != nil {
 		c.t.Error(err)
 		return nil

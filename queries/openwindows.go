@@ -88,7 +88,8 @@ func (m *Manager) closeAll(
 	options.FixedEpochs = true
 	err = engine.NewJob(engine.Config{
 		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: untilEnd(compiled),
-		Topics: copied, Docs: copied, Values: m.config.Values, Clock: m.config.Clock, Options: options, Budget: m.budget,
+		Topics: copied, Docs: copied, Values: valuesUntil(ctx, m.config.Values), Clock: m.config.Clock,
+		Options: options, Budget: m.budget,
 	}).Run(ctx)
 	if errors.Is(err, errEnoughRows) {
 		err = nil

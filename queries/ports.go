@@ -25,3 +25,28 @@ type Documents interface {
 	// AddedShards returns the data shards that were added to the running cluster.
 	AddedShards() []uint64
 }
+
+// Values are the key-value namespaces for lookups, see engine.Values.
+type Values interface {
+	Fresh(ctx context.Context, namespace string) error
+	ValueContext(ctx context.Context, namespace, key string) (value []byte, version uint64, err error)
+}
+
+// jobValues are the namespaces of one job. Its operators have no context, so their reads end with that of the job.
+type jobValues struct {
+	Values
+	ctx context.Context
+}
+
+// valuesUntil returns namespaces whose reads stop waiting when ctx ends, nil if values is nil.
+func valuesUntil(ctx context.Context, values Values) engine.Values {
+	if values == nil {
+		return nil
+	}
+	return jobValues{values, ctx}
+}
+
+// Value implements engine.Values.
+func (v jobValues) Value(namespace, key string) (value []byte, version uint64, err error) {
+	return v.ValueContext(v.ctx, namespace, key)
+}

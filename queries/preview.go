@@ -61,7 +61,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	options := m.config.Options
 	options.FixedEpochs = true
 	config := engine.Config{
-		Plan: bounded, Values: m.config.Values, Clock: m.config.Clock, Options: options, Budget: m.budget,
+		Plan: bounded, Values: valuesUntil(ctx, m.config.Values), Clock: m.config.Clock, Options: options, Budget: m.budget,
 	}
 	last, err := engine.RunScratch(ctx, config, m.config.Topics,
 		engine.Output{Results: kept.add, Late: late.add, DeadLetters: dead.add})

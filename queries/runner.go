@@ -148,8 +148,8 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
 		StateNumbers: r.query.StateNumbers,
 		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
-		Plan:         p, Topics: u.Topics, Docs: u.Docs, Values: u.Values, Clock: u.Clock, Options: u.Options,
-		Peers: u.peersOf(r.query), Report: r.monitor.JobIs,
+		Plan:         p, Topics: u.Topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
+		Options: u.Options, Peers: u.peersOf(r.query), Report: r.monitor.JobIs,
 		Writers: u.writers.For(p),
 		Budget:  u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.Context())

@@ -14,8 +14,8 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 	}
 	if config.Owner = v.KeyOwner(); v.Role == catalogue.Current {
 		config.Sweeper = &sweep.Sweeper{
-			Node: u.node(), Catalogue: u.catalogue, Topics: u.Topics, Docs: u.Docs, Values: u.Values, Query: r.query,
-			Settled: r.monitor.Settled,
+			Node: u.node(), Catalogue: u.catalogue, Topics: u.Topics, Docs: u.Docs, Query: r.query,
+			Values: valuesUntil(r.Context(), u.Values), Settled: r.monitor.Settled,
 		}
 	}
 }

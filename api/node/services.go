@@ -90,6 +90,7 @@ type Documents interface {
 	// Doc, DocExpired, DocsPage, DocChanges and DocVersion read this node's state. They only fail if another node has to
 	// read it for this one. A missing document has version 0.
 	Doc(shard uint64, key string) (bus.Doc, error)
+	DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error)
 	DocExpired(shard uint64, key string) (bool, error)
 	// DocsPage lists up to limit documents with the prefix whose key is above
 	// after, by key.

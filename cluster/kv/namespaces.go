@@ -27,7 +27,7 @@ type Limits struct {
 type Documents interface {
 	NamespaceShard(prefix string) uint64
 	Confirm(ctx context.Context, shard uint64) error
-	Doc(shard uint64, key string) (bus.Doc, error)
+	DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error)
 }
 
 // Memory has the memory that the documents of a shard take.
@@ -60,8 +60,8 @@ func (n *Namespaces) Space(namespace string) (shard uint64, prefix string) {
 	return n.documents.NamespaceShard(prefix), prefix
 }
 
-// Fresh waits until Value reflects every write that any node acknowledged before the call. If that takes longer than
-// the limit, the error is Unavailable "no_quorum".
+// Fresh waits until ValueContext reflects every write that any node acknowledged before the call. If that takes
+// longer than the limit, the error is Unavailable "no_quorum".
 func (n *Namespaces) Fresh(ctx context.Context, namespace string) error {
 	ctx, cancel := context.WithTimeout(ctx, n.limits.Wait)
 	defer cancel()
@@ -70,21 +70,21 @@ func (n *Namespaces) Fresh(ctx context.Context, namespace string) error {
 		if err := n.documents.Confirm(ctx, shard); err != nil {
 			return bus.Doc{}, err
 		}
-		return n.documents.Doc(shard, prefix) // fails if the writes have gone to another shard
+		return n.documents.DocContext(ctx, shard, prefix) // fails if the writes have gone to another shard
 	})
 	return err
 }
 
-// Value returns the value of a key in the state of this node and its version, which is never reused for another value
-// of the key: 0 if the key does not exist or has expired.
-func (n *Namespaces) Value(namespace, key string) (value []byte, version uint64, err error) {
+// ValueContext returns the value of a key in the state of this node and its version, which is never reused for another
+// value of the key: 0 if the key does not exist or has expired. It waits while the namespace moves to another shard.
+func (n *Namespaces) ValueContext(ctx context.Context, namespace, key string) ([]byte, uint64, error) {
 	for {
 		shard, prefix := n.Space(namespace)
-		doc, err := n.documents.Doc(shard, prefix+key)
+		doc, err := n.documents.DocContext(ctx, shard, prefix+key)
 		if !bus.IsMoving(err) {
 			return doc.Value, doc.Version, err
 		}
-		if err := n.Fresh(context.Background(), namespace); err != nil {
+		if err := n.Fresh(ctx, namespace); err != nil {
 			return nil, 0, err
 		}
 	}

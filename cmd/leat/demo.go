@@ -72,7 +72,7 @@ func runDemo(ctx context.Context, s *session, c server.Settings, listener net.Li
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(c.DataDir)) }()
 	c.Limits = node.Limits{}
-	e, err := server.Open(c, listener, newLogger(s.err, slog.LevelError), s.abort)
+	e, err := server.Open(ctx, c, listener, newLogger(s.err, slog.LevelError), s.abort)
 	if err != nil {
 		return err
 	}

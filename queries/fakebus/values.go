@@ -88,3 +88,8 @@ func (v *Values) Value(namespace, key string) (value []byte, version uint64, err
 	held := v.held[[2]string{namespace, key}]
 	return held.value, held.version, nil
 }
+
+// ValueContext implements queries.Values.
+func (v *Values) ValueContext(_ context.Context, namespace, key string) (value []byte, version uint64, err error) {
+	return v.Value(namespace, key)
+}

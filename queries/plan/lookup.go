@@ -2,6 +2,7 @@ package plan
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
+	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/operators"
 	"leat/operators/tables"
@@ -244,9 +246,18 @@ func (p *Lookup) build(b *building) error {
 		b.add("lookup", p.title(), operators.NewLookup(c))
 		return nil
 	}
-	b.add("lookup", p.title(), tables.NewLookup(c, p.identity, b.plan.Unnests))
+	b.add("lookup", p.title(), tableLookup{tables.NewLookup(c, p.identity, b.plan.Unnests)})
 	b.Endless = append(b.Endless, b.last)
 	return nil
+}
+
+// tableLookup is a tables.Lookup whose batch fails if the store could not be read, as that of an operators.Lookup does.
+type tableLookup struct{ *tables.Lookup }
+
+// Process implements dataflow.Operator.
+func (l tableLookup) Process(port int, b *dataflow.Batch, out dataflow.Emitter) error {
+	err := l.Lookup.Process(port, b, out)
+	return cmp.Or(l.Tables[0].(*lookupTable).failed, err)
 }
 
 func (p *Lookup) text(*Plan) []string { return []string{"look up " + p.title()} }
@@ -295,6 +306,7 @@ type lookupTable struct {
 	columns   codecs.Columns
 	record    [1][]byte
 	wrapped   []byte
+	failed    error // of the store; it ends the job, so no other read waits after it
 
 	known map[string]*lookedUpValue
 	batch uint64
@@ -341,9 +353,13 @@ func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
 	if e != nil && e.batch == t.batch {
 		return e.cells, e.err
 	}
+	if t.failed != nil {
+		return nil, t.failed
+	}
 	value, version, err := t.values.Value(t.namespace, string(key))
 	if err != nil {
-		return nil, err
+		t.failed = fmt.Errorf("%w in namespace %q: %w", operators.ErrLookupFailed, t.namespace, err)
+		return nil, t.failed
 	}
 	if e == nil {
 		e = &lookedUpValue{}

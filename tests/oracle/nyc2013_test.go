@@ -309,7 +309,7 @@ func (f *flightTable) onNode(t *testing.T, n int) {
 // startNode runs a node until the test ends.
 func startNode(t *testing.T, ctx context.Context) *cluster.Node {
 	t.Helper()
-	node, err := cluster.Open(cluster.Config{Dir: t.TempDir()})
+	node, err := cluster.Open(t.Context(), cluster.Config{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,9 @@ func Listen(c Settings) (net.Listener, error) {
 
 // Open opens the node in the data directory. It takes ownership of the listener, even if it fails. abort ends the
 // process, see cluster.Config.
-func Open(c Settings, listener net.Listener, logger *slog.Logger, abort func(error)) (*runningNode, error) {
+func Open(
+	ctx context.Context, c Settings, listener net.Listener, logger *slog.Logger, abort func(error),
+) (*runningNode, error) {
 	_, port, err := net.SplitHostPort(listener.Addr().String())
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("read the address of the listener: %w", err), listener.Close())
@@ -84,7 +86,7 @@ func Open(c Settings, listener net.Listener, logger *slog.Logger, abort func(err
 	if e.kafkaListener, err = c.listenKafka(); err != nil {
 		return nil, errors.Join(err, e.closeListeners())
 	}
-	if e.node, err = cluster.Open(config); err != nil {
+	if e.node, err = cluster.Open(ctx, config); err != nil {
 		return nil, errors.Join(err, e.closeListeners())
 	}
 	if c.Own() != nil {

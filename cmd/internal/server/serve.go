@@ -61,8 +61,8 @@ func Serve(ctx context.Context, c Settings, o Environment, ready func(url string
 	if err != nil {
 		return err
 	}
-	n, err := openUntil(ctx, func() (*runningNode, error) { return Open(c, listener, o.Logger, o.Abort) })
-	if errors.Is(err, errAbandoned) {
+	n, err := openUntil(ctx, func() (*runningNode, error) { return Open(ctx, c, listener, o.Logger, o.Abort) })
+	if errors.Is(err, errAbandoned) || errors.Is(err, context.Canceled) {
 		o.Logger.Warn("stopped before the start was complete")
 		return nil
 	}

@@ -41,7 +41,7 @@ var (
 	_ queries.Documents  = (*cluster.Documents)(nil)
 	_ sink.Topics        = (*cluster.Topics)(nil)
 	_ sink.Namespaces    = (*kv.Namespaces)(nil)
-	_ engine.Values      = (*kv.Namespaces)(nil)
+	_ queries.Values     = (*kv.Namespaces)(nil)
 	_ plan.Formats       = (*schemaFormats)(nil)
 	_ supervisor.Leaders = (*cluster.Leaders)(nil)
 	_ retention.Storage  = (*cluster.Storage)(nil)
