@@ -7,8 +7,8 @@ import (
 	"unsafe"
 
 	"leat/dataflow"
+	"leat/dataflow/rows"
 	"leat/log"
-	"leat/operators/internal/rows"
 )
 
 // share is the state of one source partition. Process accesses no other state.

@@ -7,9 +7,9 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/rows"
 	"leat/operators/aggregates"
 	"leat/operators/internal/grouping"
-	"leat/operators/internal/rows"
 )
 
 // store has the partial sessions of one source partition in slots: the event times of each, its

@@ -8,9 +8,9 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/rows"
 	"leat/operators"
 	"leat/operators/internal/entry"
-	"leat/operators/internal/rows"
 	"leat/operators/joins"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"leat/codecs"
-	"leat/operators/internal/rows"
+	"leat/dataflow/rows"
 )
 
 // side has the rows of one side of a Join.

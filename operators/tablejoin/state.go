@@ -7,8 +7,8 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/rows"
 	"leat/operators/internal/entry"
-	"leat/operators/internal/rows"
 	"leat/operators/joins"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/rows"
 	"leat/operators"
 	"leat/operators/internal/entry"
-	"leat/operators/internal/rows"
 )
 
 // Lookup adds the value of a key to each row of tables, as operators.Lookup does. It keeps the cells that it added to a

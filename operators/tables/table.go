@@ -9,8 +9,8 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/rows"
 	"leat/operators"
-	"leat/operators/internal/rows"
 )
 
 // Config configures a Table.
