@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"leat/dataflow/keyed"
 )
 
 // Graph is a directed acyclic graph of operators. Its first nodes are the inputs; a batch enters
@@ -22,6 +24,7 @@ type Graph struct {
 	sinks   []Sink   // by source + 1: the sink of the current call
 	done    <-chan struct{}
 	account Account
+	store   *keyed.Store // see Store
 }
 
 // Input is where the batches of some source partitions enter. Text describes it in plans. Source
@@ -122,7 +125,8 @@ func (g *Graph) StopAt(done <-chan struct{}) {
 }
 
 // Process sends a source batch through the graph. All output that it causes goes to sink.
-func (g *Graph) Process(b *Batch, sink Sink) error {
+func (g *Graph) Process(b *Batch, sink Sink) (err error) {
+	defer keyed.Recover(&err)
 	g.sinks[b.Source+1] = sink
 	entry := g.nodes[g.entries[b.Source]]
 	rows := b.Rows
@@ -137,6 +141,7 @@ func (g *Graph) Process(b *Batch, sink Sink) error {
 // sink has room for, and Advance must be called again. moved reports whether the sink or an operator has accepted some
 // output. If not, calling Advance again is useless until the sink has room.
 func (g *Graph) Advance(w Time, sink Sink) (done, moved bool, err error) {
+	defer keyed.Recover(&err)
 	for i := range g.sinks {
 		g.sinks[i] = sink // an operator may emit rows of any source that it has held back
 	}
@@ -177,6 +182,7 @@ func (w *watched) Emit(b *Batch) error {
 // Changes makes the operators emit the current rows of groups that have changed. The results are
 // those of Advance.
 func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
+	defer keyed.Recover(&err)
 	g.sinks[0] = sink
 	for _, n := range g.nodes {
 		if n.can.change == nil {
@@ -194,7 +200,7 @@ func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 	return true, true, nil
 }
 
-// Snapshot writes the state of all operators. The error is that of w.Ahead.
+// Snapshot writes the state of the Stateful operators. The error is that of w.Ahead.
 func (g *Graph) Snapshot(w *StateWriter) error {
 	for _, n := range g.nodes {
 		if n.can.state == nil {
@@ -213,10 +219,10 @@ func (g *Graph) Restore(key, value []byte) error {
 		return err
 	}
 	for _, n := range g.nodes {
-		if n.can.state == nil || n.number != at {
+		if n.can.restorer == nil || n.number != at {
 			continue
 		}
-		if err := n.can.state.Restore(e); err != nil {
+		if err := n.can.restorer.Restore(e); err != nil {
 			return fmt.Errorf("restore the state of %s: %w", n.name, err)
 		}
 		return nil
@@ -227,7 +233,7 @@ func (g *Graph) Restore(key, value []byte) error {
 // StateNumbers returns the numbers that the nodes with state have in the state log.
 func (g *Graph) StateNumbers() (numbers []int) {
 	for _, n := range g.nodes {
-		if n.can.state != nil {
+		if n.hasState() {
 			numbers = append(numbers, n.number)
 		}
 	}
@@ -235,32 +241,50 @@ func (g *Graph) StateNumbers() (numbers []int) {
 }
 
 // NumberState sets the numbers of the nodes with state, in their order, to those that another graph
-// has used in the state log. Call it before Snapshot and Restore.
+// has used in the state log. Call it before Store, Snapshot and Restore.
 func (g *Graph) NumberState(numbers []int) error {
 	own := g.StateNumbers()
 	if len(own) != len(numbers) {
 		return fmt.Errorf("the state is that of %d operators, not %d", len(numbers), len(own))
 	}
 	for _, n := range g.nodes {
-		if n.can.state != nil {
+		if n.hasState() {
 			n.number, numbers = numbers[0], numbers[1:]
 		}
 	}
 	return nil
 }
 
-// StateBytes returns the memory that the state of all operators takes.
-func (g *Graph) StateBytes() int64 {
-	return g.sum(Stateful.StateBytes)
+func (n *node) hasState() bool { return n.can.restorer != nil }
+
+// stateBytes returns the size of the operator's state, see Graph.StateBytes.
+func (n *node) stateBytes() (total int64) {
+	if n.can.state != nil {
+		total = n.can.state.StateBytes()
+	}
+	for _, s := range n.can.spaces {
+		total += s.Bytes()
+	}
+	return total
 }
 
-// StateBytesOf returns the memory that the state of a stateful operator takes.
-func (g *Graph) StateBytesOf(node int) int64 { return g.nodes[node].can.state.StateBytes() }
+// StateBytes returns the memory that the state of all operators takes if none of it is on disk. It does not include
+// what a Cacher has not flushed.
+func (g *Graph) StateBytes() (total int64) {
+	for _, n := range g.nodes {
+		total += n.stateBytes()
+	}
+	return total
+}
+
+// StateBytesOf is like StateBytes for one operator.
+func (g *Graph) StateBytesOf(node int) int64 { return g.nodes[node].stateBytes() }
+
+// ResidentBytes returns the part of StateBytes that has to stay in memory: the state of Stateful operators.
+func (g *Graph) ResidentBytes() int64 { return g.sum(Stateful.StateBytes) }
 
 // ChangedBytes returns roughly how much the next incremental Snapshot will write.
-func (g *Graph) ChangedBytes() int64 {
-	return g.sum(Stateful.ChangedBytes)
-}
+func (g *Graph) ChangedBytes() int64 { return g.sum(Stateful.ChangedBytes) }
 
 func (g *Graph) sum(of func(Stateful) int64) int64 {
 	var total int64
@@ -274,9 +298,7 @@ func (g *Graph) sum(of func(Stateful) int64) int64 {
 
 // Stateful reports whether an operator keeps state. If so, a batch that has been processed cannot
 // be undone.
-func (g *Graph) Stateful() bool {
-	return slices.ContainsFunc(g.nodes, func(n *node) bool { return n.can.state != nil })
-}
+func (g *Graph) Stateful() bool { return slices.ContainsFunc(g.nodes, (*node).hasState) }
 
 // Shares reports whether Process may be called for one batch at a time only: see Sharer.
 func (g *Graph) Shares() bool {
@@ -302,7 +324,7 @@ func (g *Graph) Warnings() (lasting, pending []string) {
 // from Process.
 func (g *Graph) Divides() bool {
 	for _, n := range g.nodes {
-		if n.can.state != nil {
+		if n.hasState() {
 			op, ok := n.op.(Divisible)
 			return ok && op.Divides()
 		}

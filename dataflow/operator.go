@@ -3,6 +3,8 @@ package dataflow
 import (
 	"errors"
 	"fmt"
+
+	"leat/dataflow/keyed"
 )
 
 // ErrFull is returned by Emitter.Emit if the output of the epoch has no room for the batch. None
@@ -87,7 +89,8 @@ type Holder interface {
 	Behind(w Time) Time
 }
 
-// Stateful is an Operator whose state outlives an epoch.
+// Stateful is an Operator whose state outlives an epoch, and is all in memory. It is for state that watermarks release,
+// such as windows. State that grows with the number of keys belongs in the keyed store, see Keyed.
 type Stateful interface {
 	// Snapshot writes the entries that have changed since the last Snapshot, or all entries if
 	// w.Full. It writes each key at most once.
@@ -161,6 +164,11 @@ type capabilities struct {
 	state  Stateful
 	change ChangeHandler
 	drops  Withholder
+	keyed  Keyed
+	spaces []*keyed.Space // of keyed
+	cache  Cacher
+	// restorer is set for Stateful and Keyed operators.
+	restorer interface{ Restore(e StateEntry) error }
 }
 
 func capabilitiesOf(op Operator) capabilities {
@@ -170,5 +178,12 @@ func capabilitiesOf(op Operator) capabilities {
 	c.state, _ = op.(Stateful)
 	c.change, _ = op.(ChangeHandler)
 	c.drops, _ = op.(Withholder)
+	c.cache, _ = op.(Cacher)
+	if c.state != nil {
+		c.restorer = c.state
+	}
+	if k, ok := op.(Keyed); ok && len(k.Spaces()) > 0 {
+		c.keyed, c.spaces, c.restorer = k, k.Spaces(), k
+	}
 	return c
 }

@@ -35,9 +35,7 @@ func (g *Graph) Steps() []Step {
 	}
 	for _, n := range g.nodes {
 		list[n.step].Watermark, list[n.exit].Watermark = n.mark, n.mark
-		if n.can.state != nil {
-			list[n.step].StateBytes += n.can.state.StateBytes()
-		}
+		list[n.step].StateBytes += n.stateBytes()
 	}
 	return list
 }

@@ -57,18 +57,21 @@ var layers = map[string][]string{
 	"codecs/formatstest":         {"codecs", "codecs/formats", "codecs/registry", "internal/fault"},
 	"codecs/registry/metaschema": {"codecs"},
 	"codecs/registry":            {"codecs", "codecs/avrocodec", "codecs/registry/metaschema", "codecs/protocodec", "log/bus", "internal/fault"},
-	"dataflow":                   {"codecs", "log"},
+	"dataflow":                   {"dataflow/keyed", "codecs", "log"},
+	"dataflow/keyed":             {"dataflow/rows", "codecs"},
+	"dataflow/keyed/keyedtest":   {"dataflow/keyed"},
+	"queries/keyedlog":           {"dataflow/keyed", "queries/output", "log", "internal/fault"},
 	"operators/internal/entry":   {"dataflow", "codecs", "codecs/decimal"},
-	"operators/internal/rows":    {},
+	"dataflow/rows":              {},
 	"operators/aggregates":       {"operators/internal/entry", "dataflow", "codecs", "codecs/decimal"},
 	"operators":                  {"operators/internal/entry", "dataflow", "codecs", "log"},
-	"operators/joins":            {"operators", "operators/windows", "operators/internal/entry", "operators/internal/rows", "dataflow", "codecs", "log", "operators/tables", "codecs/debezium"},
+	"operators/joins":            {"operators", "operators/windows", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "log", "operators/tables", "codecs/debezium"},
 	"operators/held":             {"operators", "operators/internal/entry", "dataflow", "codecs", "log"},
 	"operators/held/heldtest":    {"dataflow", "codecs", "log"},
 	"operators/lag":              {"operators/held", "operators/internal/entry", "dataflow", "codecs"},
 	"operators/distinct":         {"operators/held", "operators/internal/entry", "dataflow"},
-	"operators/tablejoin":        {"operators", "operators/joins", "operators/internal/entry", "operators/internal/rows", "dataflow", "codecs"},
-	"operators/tables":           {"operators", "operators/internal/entry", "operators/internal/rows", "dataflow", "codecs", "codecs/debezium", "codecs/recordkey", "log"},
+	"operators/tablejoin":        {"operators", "operators/joins", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs"},
+	"operators/tables":           {"operators", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "codecs/debezium", "codecs/recordkey", "log"},
 	"operators/top":              {"operators/internal/entry", "dataflow", "codecs"},
 	"queries/expr/pattern":       {"dataflow"},
 	"queries/expr":               {"queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
@@ -79,7 +82,7 @@ var layers = map[string][]string{
 	"queries/latest":             {"queries/output", "codecs", "codecs/jsoncodec"},
 	"queries/plan":               {"queries/expr", "queries/spec", "queries/output", "queries/sink", "operators", "operators/windows", "operators/sessions", "operators/held", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/tablejoin", "operators/tables", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},
 	"queries/feeds":              {"queries/plan", "dataflow", "codecs", "log", "internal/fault"},
-	"queries/engine":             {"queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "operators/sessions", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
+	"queries/engine":             {"queries/keyedlog", "dataflow/keyed", "queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "operators/sessions", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/sink":               {"queries/spec", "queries/output", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault"},
 	"queries/querytest":          {"queries/plan", "queries/output", "queries/fakebus", "codecs", "codecs/avrocodec", "log", "log/bus"},
 	"queries/oneshot":            {"queries/expr", "queries/spec", "operators/aggregates", "operators/distinct", "dataflow", "codecs", "codecs/jsoncodec", "log", "internal/fault"},
@@ -93,7 +96,7 @@ var layers = map[string][]string{
 	"queries/writers":            {"queries/catalogue", "queries/engine", "queries/output", "queries/plan", "queries/results", "queries/sink", "dataflow", "internal/fault", "log"},
 	"queries":                    {"queries/catalogue", "queries/engine", "queries/feeds", "queries/monitor", "queries/output", "queries/plan", "queries/results", "queries/retention", "queries/sink", "queries/spec", "queries/supervisor", "queries/sweep", "queries/view", "queries/writers", "codecs", "dataflow", "internal/fault", "internal/usertext", "log", "log/bus"},
 	"queries/browse":             {"queries/expr", "queries/output", "queries/spec", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault"},
-	"queries/fakebus":            {"log", "log/crashfs", "log/bus", "internal/fault"},
+	"queries/fakebus":            {"dataflow/keyed", "dataflow/keyed/keyedtest", "queries/keyedlog", "queries/output", "log", "log/crashfs", "log/bus", "internal/fault"},
 	"queries/filerun":            {"queries/spec", "queries/plan", "queries/engine", "codecs", "codecs/jsoncodec", "codecs/recordfile", "codecs/formats", "log", "log/bus", "internal/fault", "internal/usertext"},
 	"cluster/internal/wire":      {},
 	"cluster/internal/durable":   {"internal/fault", "log"},
@@ -151,7 +154,7 @@ var layers = map[string][]string{
 	"cmd/leat":              nil, // wiring: sees everything
 
 	"operators/windows":               {"operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow", "codecs"},
-	"operators/sessions":              {"operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "operators/internal/rows", "dataflow", "codecs"},
+	"operators/sessions":              {"operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow/rows", "dataflow", "codecs"},
 	"operators/internal/grouping":     {"operators", "operators/aggregates", "operators/internal/entry", "dataflow", "codecs"},
 	"operators/internal/operatortest": {"dataflow", "codecs"},
 }
@@ -188,7 +191,6 @@ var doors = map[string]string{
 	"github.com/ncruces/go-sqlite3":     "(tests)",
 	"github.com/anishathalye/porcupine": "(tests)",
 	"github.com/rogpeppe/go-internal":   "(tests)",
-	"github.com/tidwall/btree":          "cluster/state",
 }
 
 // Any package may use a hash function, and ask what instructions the processor has.
@@ -200,9 +202,6 @@ const (
 // benchDoor is the one package besides the door that may import what the node
 // serves HTTP with: its ceiling is a handler of the same library.
 const benchDoor = "tests/bench"
-
-// orderDoor is the one package besides the door that keeps what it has in a B-tree.
-const orderDoor = "queries/latest"
 
 // standardOnly packages import nothing from outside the module and the standard
 // library.
@@ -312,8 +311,7 @@ func TestOneDoorPerDependency(t *testing.T) {
 				}
 				through := s.pkg == door || strings.HasPrefix(s.pkg, door+"/") || s.test && door == "(tests)" ||
 					s.test && s.pkg == "cmd/leat" || // its tests are clients
-					s.pkg == benchDoor && prefix == "github.com/gofiber/fiber" ||
-					s.pkg == orderDoor && prefix == "github.com/tidwall/btree"
+					s.pkg == benchDoor && prefix == "github.com/gofiber/fiber"
 				if !through {
 					t.Errorf("%s: %s is imported by %s only", s.path, prefix, door)
 				}

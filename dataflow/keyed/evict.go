@@ -1,0 +1,131 @@
+package keyed
+
+import (
+	"cmp"
+	"slices"
+)
+
+func (s *Space) setPartial(partial bool) {
+	if s.partial != partial {
+		s.partial = partial
+		s.era++
+	}
+}
+
+// bySize divides the spaces. small are the smallest ones, as many as fit in the given memory together, and large are
+// the others. Both lists begin with the smallest space.
+func (st *Store) bySize(bytes int64) (large, small []*Space) {
+	all := slices.SortedStableFunc(slices.Values(st.spaces), func(x, y *Space) int {
+		return cmp.Compare(x.Bytes(), y.Bytes())
+	})
+	for i, s := range all {
+		if bytes -= s.Bytes(); bytes < 0 {
+			return all[i:], all[:i]
+		}
+	}
+	return nil, all
+}
+
+// Evict removes entries from memory until they take at most the given number of bytes, or only changed ones are left.
+// The disk must have everything that the snapshots so far have written.
+//
+// The small spaces that take up to half of that memory stay complete, so that their misses cost nothing. In the others,
+// a clock spares the entries that were used since it last passed them.
+func (st *Store) Evict(d Disk, bytes int64) {
+	st.Close() // the cursors may not see the entries that are evicted now
+	excess := st.Usage().Memory - bytes
+	large, small := st.bySize(bytes / 2)
+	for _, s := range small {
+		if s.partial {
+			excess -= s.dropDeleted()
+		}
+	}
+	// Each round passes over the same share of each space. Two turns of the clock find every row.
+	const rounds = 64
+	for round := 0; round < 2*rounds && excess > 0; round++ {
+		for _, s := range large {
+			s.disk = d
+			excess -= s.evict(s.rows.Len()/rounds+1, excess)
+		}
+	}
+}
+
+// evict moves the clock over at most n rows, until it has freed the given memory. It returns the memory that it freed.
+func (s *Space) evict(n int, bytes int64) (freed int64) {
+	before := s.memory
+	for ; n > 0 && s.rows.Len() > 0 && before-s.memory < bytes; n-- {
+		if int(s.hand) >= s.rows.Len() {
+			s.hand = 0
+		}
+		row := s.hand
+		switch s.hand++; {
+		case !s.rows.Has(row) || s.marks[row]&changed != 0:
+		case s.marks[row]&used != 0:
+			s.marks[row] &^= used
+		default:
+			s.setPartial(true)
+			s.filled = nil
+			s.drop(row, true)
+		}
+	}
+	return before - s.memory
+}
+
+// dropDeleted removes the deleted rows that have not changed, and returns the memory that it freed.
+func (s *Space) dropDeleted() (freed int64) {
+	before := s.memory
+	for row := uint32(0); int(row) < s.rows.Len(); row++ {
+		if s.marks[row]&(deleted|changed) == deleted {
+			s.drop(row, false)
+		}
+	}
+	return before - s.memory
+}
+
+// unfilled returns the smallest partial space that should be in memory, if the entries may take the given number of
+// bytes. The limits are lower than those of Evict, so that the two do not undo each other's work.
+func (st *Store) unfilled(bytes int64) *Space {
+	u := st.Usage()
+	if !u.Partial {
+		return nil
+	}
+	if bytes = bytes / 4 * 3; u.Bytes > bytes {
+		bytes /= 3
+	}
+	_, small := st.bySize(bytes)
+	if i := slices.IndexFunc(small, func(s *Space) bool { return s.partial }); i >= 0 {
+		return small[i]
+	}
+	return nil
+}
+
+// CanFill reports whether Fill has anything to do.
+func (st *Store) CanFill(bytes int64) bool { return st.unfilled(bytes) != nil }
+
+// Fill reads at most n further entries into memory, of a partial space that fits if the entries may take the given
+// number of bytes. After its last entry the space is complete.
+func (st *Store) Fill(bytes int64, n int) (err error) {
+	defer Recover(&err)
+	s := st.unfilled(bytes)
+	if s == nil {
+		return nil
+	}
+	s.filled = s.readDisk(s.filled, func(name, value []byte) bool {
+		hash := hashOf(name)
+		if _, cached := s.find(hash, name); !cached {
+			s.add(hash, name, value, 0)
+		}
+		n -= 1 + len(value)>>10
+		return n > 0
+	})
+	if s.filled != nil {
+		return nil
+	}
+	s.dropDeleted()
+	for row := range s.marks {
+		s.marks[row] &^= incomplete
+	}
+	s.setPartial(false)
+	s.closeCursor()
+	return nil
+}

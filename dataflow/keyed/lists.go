@@ -1,0 +1,130 @@
+package keyed
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/tidwall/btree"
+
+	"leat/dataflow/rows"
+)
+
+// lists finds the rows of a Multimap by key. The existing rows of a key form a ring in no particular order, so that
+// adding or removing one takes constant time. A scan sorts a short ring. A long ring gets a tree when it is first
+// scanned, and keeps it.
+type lists struct {
+	first rows.Index // has one row of each ring, by the hash of its prefix
+	links []link     // by row
+	trees map[string]*btree.BTreeG[uint32]
+	pivot []byte // the name of pivotRow
+}
+
+type link struct{ next, previous uint32 }
+
+const (
+	// fewMembers is the number of members up to which a scan sorts them, and caches them if they are on disk.
+	fewMembers = 32
+	// pivotRow stands for lists.pivot in a search of a tree.
+	pivotRow = rows.None
+)
+
+func (s *Space) firstOf(prefix []byte) (row uint32, found bool) {
+	return s.findFirst(hashOf(prefix), prefix)
+}
+
+func (s *Space) findFirst(hash uint32, prefix []byte) (row uint32, found bool) {
+	return s.lists.first.Find(hash, func(row uint32) bool {
+		name, _ := s.entry(row)
+		return bytes.HasPrefix(name, prefix)
+	})
+}
+
+// hasAllMembers reports whether memory has all members of the key of a name.
+func (s *Space) hasAllMembers(name []byte) bool {
+	first, found := s.firstOf(prefixOf(name))
+	return found && s.marks[first]&incomplete == 0
+}
+
+func (s *Space) compare(x, y uint32) int {
+	name := func(row uint32) []byte {
+		if row == pivotRow {
+			return s.lists.pivot
+		}
+		name, _ := s.entry(row)
+		return name
+	}
+	return bytes.Compare(name(x), name(y))
+}
+
+// link adds a row to the ring of its key.
+func (s *Space) link(row uint32, name []byte) {
+	l, prefix := s.lists, prefixOf(name)
+	for int(row) >= len(l.links) {
+		l.links = append(l.links, link{})
+	}
+	hash := hashOf(prefix)
+	first, found := s.findFirst(hash, prefix)
+	if !found {
+		l.links[row] = link{row, row}
+		if l.first.Add(hash, row); s.partial {
+			s.marks[row] |= incomplete
+		}
+		return
+	}
+	last := l.links[first].previous
+	l.links[row] = link{first, last}
+	l.links[last].next, l.links[first].previous = row, row
+	if s.marks[first]&sorted != 0 {
+		l.trees[string(prefix)].Load(row) // quick if members come in order
+	}
+}
+
+// unlink removes a row from the ring of its key. evicted says that its entry still exists on disk.
+func (s *Space) unlink(row uint32, name []byte, evicted bool) {
+	l, prefix := s.lists, prefixOf(name)
+	hash := hashOf(prefix)
+	first, _ := s.findFirst(hash, prefix)
+	flags, at := s.marks[first]&(incomplete|sorted), l.links[row]
+	s.marks[row] &^= incomplete | sorted
+	if at.next == row {
+		if l.first.Remove(hash, row); flags&sorted != 0 {
+			delete(l.trees, string(prefix))
+		}
+		return
+	}
+	if flags&sorted != 0 {
+		l.trees[string(prefix)].Delete(row)
+	}
+	l.links[at.previous].next, l.links[at.next].previous = at.next, at.previous
+	if row == first {
+		first = at.next
+		l.first.Replace(hash, row, first)
+	}
+	if s.marks[first] |= flags; evicted {
+		s.marks[first] |= incomplete
+	}
+}
+
+// treeOf returns the tree of a ring, and makes it if necessary.
+func (s *Space) treeOf(first uint32) *btree.BTreeG[uint32] {
+	l := s.lists
+	name, _ := s.entry(first)
+	if s.marks[first]&sorted != 0 {
+		return l.trees[string(prefixOf(name))]
+	}
+	all := []uint32{first}
+	for row := l.links[first].next; row != first; row = l.links[row].next {
+		all = append(all, row)
+	}
+	slices.SortFunc(all, s.compare)
+	tree := btree.NewBTreeGOptions(func(x, y uint32) bool { return s.compare(x, y) < 0 }, btree.Options{NoLocks: true})
+	for _, row := range all {
+		tree.Load(row)
+	}
+	if l.trees == nil {
+		l.trees = map[string]*btree.BTreeG[uint32]{}
+	}
+	l.trees[string(prefixOf(name))] = tree
+	s.marks[first] |= sorted
+	return tree
+}

@@ -1,0 +1,117 @@
+package dataflow
+
+import (
+	"fmt"
+
+	"leat/dataflow/keyed"
+)
+
+// Keyed is an Operator that keeps state in spaces of the keyed store, which may be larger than memory. An operator can
+// be both Keyed and Stateful, if the order of some of its entries matters.
+//
+// Spaces are not safe for concurrent use. So if an operator may get batches of several sources, it is a Sharer, or
+// locks the spaces itself.
+type Keyed interface {
+	// Spaces returns the same spaces at each call. Their order is part of the stored format. An operator that returns
+	// none does not count as Keyed.
+	Spaces() []*keyed.Space
+	// Restore applies an entry of the state log, where releases up to 0.3 have kept all state. Entries come in the order
+	// in which they were written. The operator puts what they mean in its spaces, at the latest in Open.
+	Restore(e StateEntry) error
+	// SnapshotRelease03 is like Stateful.Snapshot for the contents of the spaces, see keyed.Space.Changes. It writes them
+	// as release 0.3 does, and is used instead of the keyed log as long as a node of the cluster has that release. All
+	// entries are in memory then, and the first snapshot after a restore is a full one.
+	SnapshotRelease03(w *StateWriter)
+}
+
+// Opener is a Keyed operator that has something to do after its state has been restored, before it gets batches or
+// watermarks. The work must not grow with the state, except after calls of Restore. An operator without state has to
+// work without Open.
+type Opener interface {
+	Open() error
+}
+
+// Cacher is a Keyed operator that has some of its state in memory of its own, such as decoded entries, or work that it
+// usually finishes before the epoch ends. Flush and Release may be called between any two other calls, also while the
+// operator is emitting a watermark or changes.
+type Cacher interface {
+	// Flush updates the spaces, so that they have the whole state. It is called before each snapshot.
+	Flush()
+	// Release frees the memory, as far as it can. It is called directly after a snapshot, if memory is short.
+	Release()
+	// Cached returns the memory of the cache, and roughly the bytes that Flush would change in the spaces.
+	Cached() (memory, unflushed int64)
+}
+
+// Store returns the store with the spaces of all operators, or nil if none is Keyed.
+func (g *Graph) Store() *keyed.Store {
+	if g.store != nil {
+		return g.store
+	}
+	for _, n := range g.nodes {
+		if n.can.keyed == nil {
+			continue
+		}
+		if g.store == nil {
+			g.store = &keyed.Store{}
+		}
+		g.store.Add(byte(n.number), n.can.keyed.Spaces()...)
+	}
+	return g.store
+}
+
+// Open is called after the state has been restored, see Opener.
+func (g *Graph) Open() (err error) {
+	defer keyed.Recover(&err)
+	for _, n := range g.nodes {
+		if op, ok := n.op.(Opener); ok {
+			if err := op.Open(); err != nil {
+				return fmt.Errorf("restore the state of %s: %w", n.name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Flush makes the spaces have all keyed state, see Cacher.
+func (g *Graph) Flush() (err error) {
+	defer keyed.Recover(&err)
+	for _, n := range g.nodes {
+		if n.can.cache != nil {
+			n.can.cache.Flush()
+		}
+	}
+	return nil
+}
+
+// Release frees the caches of the operators, see Cacher.
+func (g *Graph) Release() {
+	for _, n := range g.nodes {
+		if n.can.cache != nil {
+			n.can.cache.Release()
+		}
+	}
+}
+
+// Cached returns the sums over all operators, see Cacher.
+func (g *Graph) Cached() (memory, unflushed int64) {
+	for _, n := range g.nodes {
+		if n.can.cache != nil {
+			m, u := n.can.cache.Cached()
+			memory, unflushed = memory+m, unflushed+u
+		}
+	}
+	return memory, unflushed
+}
+
+// SnapshotRelease03 writes the keyed state to the state log, see Keyed. It follows Snapshot. The error is that of
+// w.Ahead.
+func (g *Graph) SnapshotRelease03(w *StateWriter) error {
+	for _, n := range g.nodes {
+		if n.can.keyed != nil {
+			w.node = byte(n.number)
+			n.can.keyed.SnapshotRelease03(w)
+		}
+	}
+	return w.err
+}
