@@ -31,3 +31,8 @@ func (t *Topics) createInTwoSteps(
 		return nil
 	})
 }
+
+// ReadsKeyedLogs reports whether all members can run a query whose state is in a keyed log. Release 0.3 cannot.
+func (t *Topics) ReadsKeyedLogs(ctx context.Context) bool {
+	return t.commands.everywhere(ctx, proposal.KindKeyedLogs) == nil
+}

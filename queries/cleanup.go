@@ -14,7 +14,9 @@ import (
 )
 
 // logsOf returns the topics of all logs that a version may have.
-func logsOf(id string) []string { return append(output.Topics(id), output.View.Topic(id)) }
+func logsOf(id string) []string {
+	return append(output.Topics(id), output.View.Topic(id), output.Keyed.Topic(id))
+}
 
 // cleanupTime limits how long cleaning up may delay other queries if a shard has no quorum.
 const cleanupTime = 5 * time.Second
@@ -41,7 +43,7 @@ func (m *Manager) cleanUpDiscarded(ctx context.Context, list []*catalogue.Query)
 	var unused []string
 	for _, q := range list {
 		for _, v := range q.Discarded {
-			for _, of := range []output.Log{output.State, output.Late, output.Dead} {
+			for _, of := range []output.Log{output.State, output.Keyed, output.Late, output.Dead} {
 				if _, exists := m.config.Topics.Topic(of.Topic(v.ID)); exists && m.config.node().Leads(v.Shard) {
 					unused = append(unused, of.Topic(v.ID))
 				}

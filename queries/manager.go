@@ -44,6 +44,11 @@ type ManagerConfig struct {
 	Results bus.Retention
 	// Crashes tells whether the node crashed, so that a query that causes crashes is paused. It may be nil.
 	Crashes CrashLog
+	// HoldCopy returns the local copy of the keyed log of a query, see engine.Config. If it is nil, all state has to fit
+	// in memory.
+	HoldCopy func(id string) engine.Copy
+	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
+	Upgraded func(context.Context) bool
 	// Options apply to all jobs. They may be zero.
 	Options engine.Options
 	// StateBytes limits the memory for the state of all queries on this node together. A query

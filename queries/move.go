@@ -34,7 +34,7 @@ func (m Mover) Logs() (all [][]string) {
 // movedLogs returns the topics that move with a query: the logs of all versions in its shard.
 func movedLogs(q *catalogue.Query) (topics []string) {
 	for _, v := range q.Versions() {
-		topics = append(topics, output.Topics(v.ID)...)
+		topics = append(append(topics, output.Topics(v.ID)...), output.Keyed.Topic(v.ID))
 		if v.Parsed == nil || v.Parsed.HasView() {
 			topics = append(topics, output.View.Topic(v.ID))
 		}

@@ -58,7 +58,7 @@ func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (Open
 		}
 		// The state log may have been trimmed since then, because there is a new snapshot of the state.
 		newer, _, moved := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
-		if ctx.Err() != nil || moved != nil || newer.StateFrom == at.StateFrom {
+		if ctx.Err() != nil || moved != nil || !newer.TrimmedSince(&at) {
 			return OpenRows{}, fmt.Errorf("open windows of query %q: %w", name, err)
 		}
 	}
@@ -89,7 +89,7 @@ func (m *Manager) closeAll(
 	err = engine.NewJob(engine.Config{
 		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: untilEnd(compiled),
 		Topics: copied, Docs: copied, Values: valuesUntil(ctx, m.config.Values), Clock: m.config.Clock,
-		Options: options, Budget: m.budget,
+		Options: options, Budget: m.budget, Transient: true,
 	}).Run(ctx)
 	if errors.Is(err, errEnoughRows) {
 		err = nil

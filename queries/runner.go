@@ -144,13 +144,17 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		return err
 	}
 	r.monitor.WatchRecords(u.Topics, p)
+	var holdCopy func() engine.Copy
+	if u.HoldCopy != nil {
+		holdCopy = func() engine.Copy { return u.HoldCopy(r.query.ID) }
+	}
 	return engine.NewJob(engine.Config{
 		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
 		StateNumbers: r.query.StateNumbers,
 		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:         p, Topics: u.Topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
 		Options: u.Options, Peers: u.peersOf(r.query), Report: r.monitor.JobIs,
-		Writers: u.writers.For(p),
-		Budget:  u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
+		Writers: u.writers.For(p), HoldCopy: holdCopy, Upgraded: u.Upgraded,
+		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.Context())
 }

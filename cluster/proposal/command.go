@@ -65,8 +65,11 @@ const (
 
 	KindResumable Kind = 34 // resumes u8, then as KindProduce: see Producer
 
+	// KindKeyedLogs is never proposed. A node that supports it can run queries whose state is in a keyed log.
+	KindKeyedLogs Kind = 35
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindResumable
+	LastKind = KindKeyedLogs
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"leat/dataflow/keyed"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/plan"
@@ -61,12 +62,13 @@ func (r *partitionReader) checkDeletions(topics Topics, committed log.Offset) er
 
 // endReadAgain reports whether a source that is being read again has come to where it was before. If so, rows may be
 // gone.
-func (s *sources) endReadAgain(source int) bool {
+func (s *sources) endReadAgain(source int) (ended bool, err error) {
 	r := s.readers[source]
 	if r.again == 0 || r.next < r.again {
-		return false
+		return false, nil
 	}
+	defer keyed.Recover(&err)
 	s.tables[source].EndReadAgain(source, int64(r.again))
 	r.again = 0
-	return true
+	return true, nil
 }

@@ -20,6 +20,8 @@ type Budget struct {
 
 	mu             sync.Mutex
 	reserved, lent int64
+	claims         []*claim // of keyed state, which is not part of reserved
+	wanted         int64    // sum over claims
 }
 
 // NewBudget returns a budget of max bytes.
@@ -32,6 +34,7 @@ type reservation struct {
 	bytes  int64
 	lent   int64       // part of bytes that the job yields
 	yields func() bool // nil = never
+	claim  *claim      // nil before the first call of share
 }
 
 // resize changes the reservation. It fails, and changes nothing, if the reservation would grow by
@@ -55,6 +58,9 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	}
 	b.reserved, r.bytes = others+bytes, bytes
 	b.lent, r.lent = lent+lend, lend
+	if b.wanted > b.shared() {
+		b.divide(r.claim)
+	}
 	return others, true
 }
 
@@ -68,8 +74,6 @@ func (r *reservation) halfFree() bool {
 	defer b.mu.Unlock()
 	return b.reserved <= b.max/2
 }
-
-func (r *reservation) release() { r.resize(0) }
 
 const codeStateLimit = "state_limit"
 
@@ -105,22 +109,31 @@ func withFullState(all spec.Warnings, held, most int64) spec.Warnings {
 	return all
 }
 
-// stateBytes returns the size of the state that counts against its limits. A restored state may have entries that had
+// stateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
 // expired, because the state log does not record that. They do not count, and the first watermark removes them.
 func (j *Job) stateBytes() int64 {
 	held := j.graph.StateBytes()
 	return max(held-j.expired, min(held, j.store.saved.StateBytes))
 }
 
+// residentBytes returns the size of the state that counts against its limits: all that cannot be moved to disk.
+func (j *Job) residentBytes() int64 {
+	if j.spills() {
+		return max(0, j.stateBytes()-j.keyed.store.Usage().Bytes)
+	}
+	_, unflushed := j.graph.Cached()
+	return j.stateBytes() + unflushed
+}
+
 // hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
 // another one of the node fails.
 func (j *Job) hasRoom() bool {
-	return j.stateBytes() < j.options.stateLimit(j.plan)/100*fullPercent && j.account.budget.halfFree()
+	return j.residentBytes() < j.options.stateLimit(j.plan)/100*fullPercent && j.account.budget.halfFree()
 }
 
 // checkStateLimit fails if the state takes more memory than the query may use, or than all
 // queries of the node may use together. The epoch is then not committed, so a resumed query
 // continues from the one before.
 func (j *Job) checkStateLimit() error {
-	return j.account.settle(j.stateBytes())
+	return j.account.settle(j.residentBytes())
 }

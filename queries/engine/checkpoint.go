@@ -26,7 +26,9 @@ type Checkpoint struct {
 	StateFrom log.Offset `json:"state_from"`
 	// StateLogBytes is the size of the state log from there on.
 	StateLogBytes int64 `json:"state_log_bytes"`
-	// StateBytes is the memory that the state takes.
+	// Keyed is absent if the query has no keyed state, or has it in the state log.
+	Keyed *KeyedProgress `json:"keyed,omitempty"`
+	// StateBytes is the memory that the state takes if none of it is on disk.
 	StateBytes int64 `json:"state_bytes"`
 	Completed  bool  `json:"completed,omitempty"` // a bounded run has ended
 	// Advanced is the watermark up to which all windows have been emitted; absent before the first. While closing
@@ -105,6 +107,11 @@ func (c *Checkpoint) Output() (watermark, oldestSession dataflow.Time) {
 		oldestSession = dataflow.Time(*c.OldestSession)
 	}
 	return watermark, oldestSession
+}
+
+// TrimmedSince reports whether a log with state has been trimmed since an earlier checkpoint.
+func (c *Checkpoint) TrimmedSince(earlier *Checkpoint) bool {
+	return c.StateFrom != earlier.StateFrom || c.Keyed != nil && earlier.Keyed != nil && c.Keyed.From != earlier.Keyed.From
 }
 
 // CheckpointKey returns the key of the checkpoint's document.

@@ -44,6 +44,9 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 			j.sources.readers[i].marker = marker
 		}
 	}
+	if err := j.graph.Flush(); err != nil {
+		return err
+	}
 	next, err := j.nextCheckpoint()
 	if err != nil {
 		return err
@@ -73,7 +76,6 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		}
 		j.sources.applyIdleMarkers()
 	}
-	j.needFullSnapshot = false
 	j.epoch.next()
 	j.lastCommit = j.clock.Now()
 	j.epoch.steps.busy[len(j.epoch.steps.busy)-1] += j.lastCommit.Sub(began) // time of the results step
@@ -95,23 +97,43 @@ func (j *Job) finishCommit() error {
 func (j *Job) snapshot(ctx context.Context, next *Checkpoint) (txn bus.Txn, err error) {
 	state := dataflow.StateWriter{
 		ChunkBytes: j.options.StateChunkBytes, Memory: j.stateMemory,
-		Ahead: func(chunk log.Block) error { return j.store.appendState(ctx, chunk) },
+		Ahead: func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
 	}
-	logged := next.StateLogBytes + j.graph.ChangedBytes()
-	state.Full = j.needFullSnapshot || logged > max(j.options.StateLogBytes, fullSnapshotFactor*next.StateBytes)
-	if err := j.graph.Snapshot(&state); err != nil {
+	k, migrates := &j.keyed, j.migrates(ctx)
+	together := k.store != nil && !k.logged && !migrates && !j.transient // the state log has the keyed state too
+	live, changed := j.graph.ResidentBytes(), j.graph.ChangedBytes()
+	if together {
+		live, changed = next.StateBytes, changed+j.changedKeyedBytes()
+	}
+	state.Full = j.needFullSnapshot || migrates ||
+		next.StateLogBytes+changed > max(j.options.StateLogBytes, fullSnapshotFactor*live)
+	j.needFullSnapshot = false
+	if err = j.graph.Snapshot(&state); err == nil && together {
+		err = j.graph.SnapshotRelease03(&state)
+	}
+	switch {
+	case err != nil || k.store == nil:
+	case together || j.transient:
+		k.store.ForgetChanges()
+	default:
+		err = j.snapshotKeyed(ctx, next, &txn, migrates)
+	}
+	if err != nil {
 		return txn, err
 	}
 	topic := output.State.Topic(j.store.id)
 	if state.Full {
 		next.StateFrom, next.StateLogBytes = j.store.stateNext, 0
-		txn.Trims = []bus.Trim{{Topic: topic, Before: j.store.stateNext}}
+		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: j.store.stateNext})
 	}
 	next.StateLogBytes += state.Bytes()
 	if state.Full || len(state.Chunks) > 0 {
 		var last log.Block
 		if len(state.Chunks) > 0 {
 			last = state.Chunks[0]
+		}
+		if state.Full && k.logged {
+			last.Add([]byte(keyedMark), []byte{1})
 		}
 		addEpochEnd(&last, next.Epoch)
 		j.stateMemory = last.Bytes
@@ -128,7 +150,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	next.StateBytes = j.stateBytes()
 	lasting, pending := j.graph.Warnings()
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
-	next.Warnings = withFullState(next.Warnings, next.StateBytes, j.options.stateLimit(j.plan))
+	next.Warnings = withFullState(next.Warnings, j.residentBytes(), j.options.stateLimit(j.plan))
 	next.Advanced = nil
 	if t := int64(j.advanced); j.advanced != dataflow.MinTime {
 		next.Advanced = &t
@@ -192,7 +214,7 @@ func withWarning(all spec.Warnings, text string) spec.Warnings {
 // While a partition has a backlog, it adds no new ones, because the records that they wait for may be in it.
 func (j *Job) withPending(lasting spec.Warnings, pending []string) (all, added spec.Warnings) {
 	all = lasting
-	behind := slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.backlog() > 0 })
+	behind := j.sources.hasBacklog()
 	for _, text := range pending {
 		text = output.Truncate(text, maxWarningBytes)
 		if !slices.Contains(lasting, text) && (!behind || slices.Contains(j.store.saved.Pending, text)) {

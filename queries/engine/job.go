@@ -18,7 +18,7 @@ import (
 	"leat/queries/spec"
 )
 
-// Config has what a job needs. Only Values, Peers, Writers, Options, Budget, Feeds, Yields and Report may be zero.
+// Config has what a job needs. ID, Owner, Shard, Plan, Topics, Docs and Clock are required.
 type Config struct {
 	ID     string // of the query: names its logs and its checkpoint
 	Owner  string // unique among all jobs ever created
@@ -47,6 +47,12 @@ type Config struct {
 	// ReadOnce is true if Topics may drop records once they have been read. Then other processors do not help the job,
 	// because it could not read again what they have read in vain.
 	ReadOnce bool
+	// HoldCopy returns the local copy of the query's keyed log. If it is nil, all state has to fit in memory.
+	HoldCopy func() Copy
+	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
+	Upgraded func(context.Context) bool
+	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.
+	Transient bool
 }
 
 // Job runs one query. It continues from the checkpoint of the query, or makes the first one.
@@ -67,6 +73,11 @@ type Job struct {
 	random  *rand.Rand // nil: partitions are read by watermark
 	account stateAccount
 	reports func(Activity) // Config.Report
+
+	keyed     keyedState
+	holdCopy  func() Copy                // Config.HoldCopy
+	upgraded  func(context.Context) bool // Config.Upgraded
+	transient bool                       // Config.Transient
 
 	graph     *dataflow.Graph
 	decoders  []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
@@ -109,7 +120,7 @@ func NewJob(c Config) *Job {
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			logger: c.Options.Logger,
 		},
-		reports: c.Report, writers: c.Writers,
+		reports: c.Report, writers: c.Writers, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
 	}
 	j.changes = changes{plan: c.Plan, clock: c.Clock}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
@@ -127,6 +138,7 @@ func NewJob(c Config) *Job {
 // checkpoint.
 func (j *Job) Run(ctx context.Context) error {
 	defer j.account.budget.release()
+	defer j.closeKeyed()
 	defer func() { j.sources.leave() }()
 	defer j.stopReadingAhead()
 	defer j.helpers.stop()
@@ -164,6 +176,9 @@ func (j *Job) run(ctx context.Context) error {
 			if err := j.grow(ctx); err != nil || j.store.saved.Completed { // see Retire
 				return err
 			}
+		}
+		if err := j.fitState(ctx); err != nil {
+			return err
 		}
 		j.upstream.check(ctx, j.large)
 		if err := j.advance(ctx); err != nil {
@@ -265,9 +280,11 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 		return err
 	}
 	if j.due() {
-		return j.flush(ctx)
+		if err := j.flush(ctx); err != nil {
+			return err
+		}
 	}
-	return nil
+	return j.fill()
 }
 
 // take adds the output of a source to the epoch. Without state, sources may end up in different
@@ -283,8 +300,9 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	r := j.sources.readers[source]
 	r.covered, r.highest = r.next, j.sources.times[source].Highest(source)
 	r.aheadSince = j.sources.times[source].AheadSince(source)
-	j.changes.pending = j.sources.endReadAgain(source) || j.changes.pending
-	return nil
+	ended, err := j.sources.endReadAgain(source)
+	j.changes.pending = ended || j.changes.pending
+	return err
 }
 
 // stopOnError returns an error if the operation has a dead letter and the query has to stop at the first one. The epoch
@@ -340,6 +358,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		}
 		j.output.before = j.epoch.bytes()
 		j.output.begin(0)
+		changed := j.changedKeyedBytes()
 		done, moved, err := emit(&j.output)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -350,13 +369,14 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		if err != nil {
 			return err
 		}
-		progress := moved || len(j.output.rejects) > 0 || j.output.pending.Out > 0
+		progress := moved || len(j.output.rejects) > 0 || j.output.pending.Out > 0 || j.changedKeyedBytes() != changed
 		j.output.end()
 		j.epoch.take(&j.output)
 		switch {
 		case done:
 			return nil
-		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0:
+		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
+			j.changedKeyedBytes() >= int64(2*changedFactor*j.options.EpochBytes):
 			if err := j.commit(ctx, false); err != nil {
 				return err
 			}
@@ -364,7 +384,10 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 			return fault.New(fault.Unprocessable, "row_failed",
 				"query %q cannot put out a row: the rows of one change take too much memory", j.plan.Name)
 		}
-		if err := j.account.correct(j.stateBytes()); err != nil { // an operator may keep the output of another
+		if err := j.account.correct(j.residentBytes()); err != nil { // an operator may keep the output of another
+			return err
+		}
+		if err := j.fitState(ctx); err != nil {
 			return err
 		}
 	}
@@ -381,7 +404,7 @@ const changedFactor = 4
 // due reports whether to commit the epoch. The answer does not affect results.
 func (j *Job) due() bool {
 	if j.epoch.read >= j.options.EpochRows || j.epoch.bytes() >= j.options.EpochBytes ||
-		j.graph.ChangedBytes() >= int64(changedFactor*j.options.EpochBytes) {
+		j.graph.ChangedBytes()+j.changedKeyedBytes() >= int64(changedFactor*j.options.EpochBytes) || j.isCramped() {
 		return true
 	}
 	return !j.options.FixedEpochs && j.clock.Now().Sub(j.lastCommit) >= j.options.EpochInterval
@@ -404,8 +427,12 @@ func (j *Job) rest(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()):
+	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()),
+		j.owesKeyedCommit(ctx):
 		return j.commit(ctx, false)
+	case j.canFill():
+		j.report(Resting)
+		return j.fill()
 	}
 	return j.wait(ctx)
 }
@@ -451,6 +478,8 @@ func (j *Job) wait(ctx context.Context) error {
 	case <-j.changes.timer():
 		stop()
 	case <-j.growthTimer():
+		stop()
+	case <-j.account.budget.pressed():
 		stop()
 	}
 	all.Wait()

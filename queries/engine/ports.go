@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"leat/dataflow/keyed"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
@@ -61,6 +62,21 @@ type Peers interface {
 	// Compute returns the result of the function Compute on another node, for the same plan. It waits for some seconds
 	// at most.
 	Compute(ctx context.Context, node string, task []byte) (result []byte, err error)
+}
+
+// Copy is the local copy of a query's keyed log, see package keyedlog. It has the entries that result from the epochs
+// up to some offset. It may follow the log by itself, also while a job holds it. If it is lost or damaged meanwhile,
+// NewCursor fails until the next call of Advance has succeeded. Errors, also those of cursors, are faults that can be
+// retried.
+type Copy interface {
+	keyed.Disk
+	// Open returns the keyedlog.End.Next of the last epoch that the copy has, which is not below the first offset of the
+	// log. It returns 0 if there is no such copy. The copy may also have some entries of later epochs.
+	Open(ctx context.Context) (log.Offset, error)
+	// Advance returns when the copy has the epoch that ends at an offset. It makes the copy if there is none.
+	Advance(ctx context.Context, next log.Offset) error
+	// Release is called when the job no longer uses the copy. All cursors have been closed.
+	Release()
 }
 
 // Clock times epochs and retries. It never affects results.

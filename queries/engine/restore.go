@@ -166,6 +166,17 @@ func (j *Job) restore(ctx context.Context) error {
 		}
 		j.needFullSnapshot = true
 	}
+	if j.keyed.logged {
+		err = j.restoreKeyed(ctx)
+	} else if j.keyed.store != nil && next > 0 {
+		j.needFullSnapshot = true // see dataflow.Keyed.SnapshotRelease03
+	}
+	if err != nil {
+		return err
+	}
+	if err := j.graph.Open(); err != nil {
+		return err
+	}
 	j.expired = max(0, j.graph.StateBytes()-j.store.saved.StateBytes)
 	j.report(Working)
 	return nil
@@ -188,6 +199,10 @@ func (j *Job) build(ctx context.Context) error {
 	j.account.limit = j.options.stateLimit(j.plan)
 	j.graph, j.decoders, j.endless = built.Graph, built.Decoders, built.Endless
 	j.stateful = j.graph.Stateful()
+	j.closeKeyed()
+	if j.keyed.store = j.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
+		j.keyed.copy = j.holdCopy()
+	}
 	j.helpers = helpers{job: j}
 	j.sources.leave()
 	j.sources = newSources(j.plan, built.Times, saved)
@@ -252,6 +267,8 @@ func (j *Job) replay(ctx context.Context, from, to log.Offset) (end log.Offset, 
 				return 0, misfit // the epoch was committed, so its entries must be valid
 			case bytes.Equal(r.Key, []byte{epochEnd}):
 				end = r.Offset + 1
+			case string(r.Key) == keyedMark && j.keyed.store != nil:
+				j.keyed.logged = true // it is in the transaction that ends its epoch
 			case misfit == nil:
 				if err := j.graph.Restore(r.Key, r.Value); err != nil {
 					misfit = fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: %w", r.Offset, err)

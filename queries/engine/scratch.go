@@ -40,7 +40,7 @@ const scratchID = "scratch"
 // used.
 func RunScratch(ctx context.Context, c Config, topics SourceTopics, out Output) (last Checkpoint, err error) {
 	s := &scratch{SourceTopics: topics, output: out, next: map[string]log.Offset{}}
-	c.ID, c.Owner, c.Topics, c.Docs = scratchID, scratchID, s, s
+	c.ID, c.Owner, c.Topics, c.Docs, c.Transient = scratchID, scratchID, s, s, true
 	err = runRecovered(ctx, c)
 	last, _, lost := LoadCheckpoint(s, 0, scratchID)
 	if err == nil {

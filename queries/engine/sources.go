@@ -109,3 +109,8 @@ func (s *sources) applyIdleMarkers() {
 		}
 	}
 }
+
+// hasBacklog reports whether a partition has records that have not been read.
+func (s *sources) hasBacklog() bool {
+	return slices.ContainsFunc(s.readers, func(r *partitionReader) bool { return r.backlog() > 0 })
+}

@@ -28,7 +28,9 @@ type store struct {
 	saved     Checkpoint // the last one committed
 	version   uint64     // of its document
 	stateNext log.Offset // end of the state log
-	pending   *pendingCommit
+	// keyedEnd is the end of the last epoch in the keyed log, and keyedNext the end of that log.
+	keyedEnd, keyedNext log.Offset
+	pending             *pendingCommit
 }
 
 // load reads the checkpoint. found is false if there is none yet. It first waits for the source topics, so that the
@@ -58,11 +60,11 @@ func (s *store) createLogs(ctx context.Context) error {
 }
 
 // appendState appends a chunk of state before the checkpoint that covers it.
-func (s *store) appendState(ctx context.Context, chunk log.Block) error {
+func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block) error {
 	txn := bus.Txn{
 		Shard:   s.shard,
 		Fence:   &bus.Fence{Key: CheckpointKey(s.id), Version: s.version},
-		Appends: []bus.Append{{Topic: output.State.Topic(s.id), Block: chunk}},
+		Appends: []bus.Append{{Topic: to.Topic(s.id), Block: chunk}},
 	}
 	// It does no harm if a chunk is applied twice or late: each key is written once per epoch,
 	// and after the epoch the fence no longer holds.
@@ -160,17 +162,28 @@ func (s *store) write(ctx context.Context, next Checkpoint, txn bus.Txn) (versio
 	return version, bases, err
 }
 
-// followState sets stateNext to the end of the state log after a transaction.
+// followState records the ends of the logs with state after a transaction.
 func (s *store) followState(txn bus.Txn, bases []log.Offset) error {
 	for i, a := range txn.Appends {
-		if a.Topic != output.State.Topic(s.id) {
+		isKeyed := a.Topic == output.Keyed.Topic(s.id)
+		if !isKeyed && a.Topic != output.State.Topic(s.id) {
 			continue
 		}
+		var next log.Offset
 		if i < len(bases) {
-			s.stateNext = bases[i] + log.Offset(a.Block.Count)
-			return nil
+			next = bases[i] + log.Offset(a.Block.Count)
+		} else {
+			p, err := s.topics.Partition(a.Topic, 0)
+			if err != nil {
+				return fmt.Errorf("look at the state log: %w", err)
+			}
+			next = p.Next
 		}
-		return s.findStateEnd()
+		if isKeyed {
+			s.keyedEnd, s.keyedNext = next, next
+		} else {
+			s.stateNext = next
+		}
 	}
 	return nil
 }

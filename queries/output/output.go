@@ -21,7 +21,9 @@ const (
 	Results Log = "results"
 	Late    Log = "late"  // rows that came after their window had closed
 	Dead    Log = "dead"  // rows that could not be processed
-	State   Log = "state" // what the operators keep
+	State   Log = "state" // what the operators keep in memory
+	// Keyed has the state that may be larger than memory. Only queries with such state have it.
+	Keyed Log = "keyed"
 	// View has the rows that a view still needs of trimmed results. It exists once some have been
 	// trimmed.
 	View Log = "view"

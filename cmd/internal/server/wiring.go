@@ -67,7 +67,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Logger:     logger.With("component", "queries"),
 		Options:    engine.Options{GrowthCheck: 2 * time.Second},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
-		Peers: e.node.Workers, Crashes: e.crashes,
+		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs,
 	})
 	e.node.Workers.Serve(e.manager.Compute)
 	e.node.Filler.MoveQueries(e.manager.Mover())

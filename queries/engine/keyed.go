@@ -1,0 +1,170 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"leat/dataflow/keyed"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/keyedlog"
+	"leat/queries/output"
+)
+
+// The keyed state of a query has a log of its own, see package keyedlog. Each epoch appends the entries that have
+// changed. When the log has become much longer than the state, each epoch also writes some of the other entries again.
+// Once all have been written, the log is trimmed to where that began. So the log is compacted without a pause.
+//
+// Release 0.3 has all state in the state log. As long as a node of the cluster has that release, the job writes the
+// keyed state there too, so that any node can continue the query. It migrates with the first commit after that.
+
+// KeyedProgress is the part of a checkpoint that describes the keyed state.
+type KeyedProgress struct {
+	// From is the first offset of the keyed log, and Begin the offset at which its last epoch begins.
+	From  log.Offset `json:"from"`
+	Begin log.Offset `json:"begin"`
+	// LogBytes is the size of the log.
+	LogBytes int64 `json:"log_bytes"`
+	// Bytes is the part of Checkpoint.StateBytes that is keyed, and EncodedBytes the size of its keys and values.
+	Bytes        int64 `json:"bytes"`
+	EncodedBytes int64 `json:"encoded_bytes"`
+	// MemoryBytes is the memory that the job uses for it. Partial means that some entries are only on disk.
+	MemoryBytes int64 `json:"memory_bytes"`
+	Partial     bool  `json:"partial,omitempty"`
+	// Misses counts the reads from disk, over all jobs of the query.
+	Misses int64 `json:"misses,omitempty"`
+	// Backlog means that the job is catching up and has memory to spare. Local copies should then leave the processors
+	// to it.
+	Backlog bool `json:"backlog,omitempty"`
+}
+
+// keyedState is what a job knows about its keyed state.
+type keyedState struct {
+	store  *keyed.Store // nil if the query has none
+	copy   Copy         // nil if the state has to stay in memory
+	logged bool         // the keyed log has it; otherwise the state log does
+	misses int64        // of earlier jobs and stores
+
+	allowance int64 // memory that it may take, see Job.fitState
+	cramped   bool  // it needs the disk, and therefore the keyed log
+
+	rewriting    bool
+	rewriteFrom  log.Offset // where the log will begin
+	rewriteBytes int64      // size of the log from there on
+	block        log.Block  // buffer of the last snapshot, for reuse
+}
+
+const (
+	// The log is rewritten when it has keyedLogFactor times the size of the entries, and some slack. The slack spares
+	// a small state frequent passes.
+	keyedLogFactor = 3
+	maxKeyedSlack  = 32 << 20
+	// rewriteFactor is how many bytes an epoch writes again for each byte that has changed.
+	rewriteFactor = 2
+)
+
+// changedKeyedBytes returns roughly how much the next commit writes to the keyed log.
+func (j *Job) changedKeyedBytes() int64 {
+	if j.keyed.store == nil {
+		return 0
+	}
+	_, unflushed := j.graph.Cached()
+	return j.keyed.store.Usage().Changed + unflushed
+}
+
+// migrates reports whether the next commit has to move the keyed state to its own log.
+func (j *Job) migrates(ctx context.Context) bool {
+	k := &j.keyed
+	return k.store != nil && !k.logged && !j.transient && (k.cramped || j.upgraded == nil || j.upgraded(ctx))
+}
+
+// snapshotKeyed writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
+func (j *Job) snapshotKeyed(ctx context.Context, next *Checkpoint, txn *bus.Txn, migrates bool) error {
+	k, topic := &j.keyed, output.Keyed.Topic(j.store.id)
+	var p KeyedProgress
+	if migrates {
+		if err := j.store.beginKeyedLog(ctx); err != nil {
+			return err
+		}
+		p.From = j.store.keyedNext // after what earlier attempts have left
+		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
+	} else {
+		p = *next.Keyed
+	}
+	k.block.Reset()
+	w := keyedlog.Writer{Block: k.block, ChunkBytes: j.options.StateChunkBytes, Ahead: func(chunk log.Block) error {
+		return j.store.appendState(ctx, output.Keyed, chunk)
+	}}
+	k.store.Snapshot(&w, migrates)
+	rewritten, err := j.rewriteKeyed(ctx, &w, p.LogBytes)
+	if err != nil {
+		return err
+	}
+	if w.Bytes() > 0 || migrates || rewritten {
+		p.Begin = j.store.keyedNext
+		end := keyedlog.End{Epoch: next.Epoch, Generation: next.Generation, Begin: p.Begin, Sizes: k.store.Sizes()}
+		if err := w.End(end); err != nil {
+			return err
+		}
+		txn.Appends = append(txn.Appends, bus.Append{Topic: topic, Block: w.Block})
+	}
+	p.LogBytes, k.rewriteBytes = p.LogBytes+w.Bytes(), k.rewriteBytes+w.Bytes()
+	if rewritten {
+		p.From, p.LogBytes = k.rewriteFrom, k.rewriteBytes
+		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
+	}
+	j.measureKeyed(&p)
+	k.block, k.logged, next.Keyed = w.Block, true, &p
+	return nil
+}
+
+// rewriteKeyed writes further entries again if that is due, and reports whether the log can be trimmed to rewriteFrom.
+func (j *Job) rewriteKeyed(ctx context.Context, w *keyedlog.Writer, logBytes int64) (done bool, err error) {
+	k := &j.keyed
+	u := k.store.Usage()
+	longest := max(j.options.StateLogBytes, keyedLogFactor*u.Encoded+min(fullSnapshotFactor*u.Bytes, maxKeyedSlack))
+	if !k.rewriting && logBytes > longest {
+		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, j.store.keyedEnd, 0
+	}
+	if !k.rewriting {
+		return false, nil
+	}
+	done, err = k.store.Rewrite(w, max(rewriteFactor*w.Bytes(), int64(j.options.StateChunkBytes)))
+	if err != nil || !done {
+		return false, err
+	}
+	if k.rewriting = false; u.Partial { // the copy must not need the records that are trimmed
+		if err := k.copy.Advance(ctx, j.store.keyedEnd); err != nil {
+			return false, fmt.Errorf("write the state to disk: %w", err)
+		}
+	}
+	return true, nil
+}
+
+// measureKeyed sets the figures of a checkpoint.
+func (j *Job) measureKeyed(p *KeyedProgress) {
+	k := &j.keyed
+	u := k.store.Usage()
+	cached, _ := j.graph.Cached()
+	p.Bytes, p.EncodedBytes, p.MemoryBytes, p.Partial = u.Bytes, u.Encoded, u.Memory+cached, u.Partial
+	p.Misses = k.misses + u.Misses
+	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && j.sources.hasBacklog()
+}
+
+// owesKeyedCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
+// rewriting the log, to migrate, or because the figures in the checkpoint are outdated.
+func (j *Job) owesKeyedCommit(ctx context.Context) bool {
+	k, saved := &j.keyed, j.store.saved.Keyed
+	if k.store == nil || j.transient {
+		return false
+	}
+	if !k.logged {
+		return k.store.Usage().Bytes > 0 && j.migrates(ctx)
+	}
+	now := *saved
+	j.measureKeyed(&now)
+	const noticeable = 1 << 20 // bytes
+	grown := now.MemoryBytes - saved.MemoryBytes
+	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
+	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !j.canFill()
+}

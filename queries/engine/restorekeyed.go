@@ -1,0 +1,111 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/keyedlog"
+	"leat/queries/output"
+)
+
+// keyedMark is the key of a record in each full snapshot of the state log, once the keyed state has its own log. It
+// names an operator that does not exist, so releases up to 0.3 refuse the query instead of running it without state.
+const keyedMark = "\xfe\x00"
+
+// errNoRoom ends the replay of a keyed log whose entries do not fit in memory.
+var errNoRoom = errors.New("the state does not fit in memory")
+
+// restoreKeyed restores the keyed state from its log, into a store that is still empty.
+//
+// With a local copy, only the records that the copy lacks are read, and they stay in memory. If they do not fit there,
+// the copy has to catch up first.
+func (j *Job) restoreKeyed(ctx context.Context) error {
+	k, reader := &j.keyed, &keyedlog.Reader{Topics: j.topics, ID: j.store.id}
+	last, err := j.findKeyedEnd(ctx, reader)
+	if err != nil {
+		return err
+	}
+	saved := j.store.saved.Keyed
+	k.misses = saved.Misses
+	var copied log.Offset
+	if k.copy != nil {
+		j.allow(saved.Bytes, 0)
+		if copied, err = k.copy.Open(ctx); err != nil {
+			return fmt.Errorf("open the state on disk: %w", err)
+		}
+		if copied > last.Next {
+			return fault.New(fault.Unavailable, "not_ready", "the state on disk is newer than the checkpoint")
+		}
+	}
+	from := max(copied, saved.From)
+	if copied > 0 {
+		k.store.Attach(k.copy, last.Sizes)
+	}
+	if err = errNoRoom; k.copy == nil || copied > 0 || saved.Bytes <= k.allowance {
+		_, err = reader.Replay(ctx, from, last.Next, 0, j.restoreEntry())
+	}
+	if !errors.Is(err, errNoRoom) {
+		return err
+	}
+	k.store.Clear()
+	if err := k.copy.Advance(ctx, last.Next); err != nil {
+		return fmt.Errorf("write the state to disk: %w", err)
+	}
+	k.store.Attach(k.copy, last.Sizes)
+	return nil
+}
+
+// restoreEntry returns a function that applies an entry of the keyed log.
+func (j *Job) restoreEntry() func(key, value []byte, deleted bool) error {
+	const checkBytes = 64 << 10
+	k, unchecked := &j.keyed, 0
+	return func(key, value []byte, deleted bool) error {
+		if err := k.store.Restore(key, value, deleted); err != nil {
+			return fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state: %w", err)
+		}
+		if unchecked += len(key) + len(value); unchecked >= checkBytes && k.copy != nil {
+			if unchecked = 0; k.store.Usage().Memory > k.allowance {
+				return errNoRoom
+			}
+		}
+		return nil
+	}
+}
+
+// findKeyedEnd returns the last epoch in the keyed log.
+func (j *Job) findKeyedEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
+	s := &j.store
+	p, err := j.topics.Partition(output.Keyed.Topic(s.id), 0)
+	if err != nil {
+		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
+	}
+	if s.saved.Keyed == nil { // a node of release 0.3 has claimed the query, and dropped what it did not know
+		s.saved.Keyed = &KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
+	}
+	last, err := reader.Last(ctx, s.saved.Keyed.Begin, p.Next)
+	if err == nil && last.Next == 0 {
+		err = fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state has no complete epoch")
+	}
+	s.keyedEnd, s.keyedNext = last.Next, p.Next
+	return last, err
+}
+
+// beginKeyedLog creates the keyed log if it does not exist, and finds its end.
+func (s *store) beginKeyedLog(ctx context.Context) error {
+	topic := output.Keyed.Topic(s.id)
+	if err := output.Open(ctx, s.topics, topic, s.shard); err != nil {
+		return err
+	}
+	if err := s.barrier(ctx, topic); err != nil {
+		return err
+	}
+	p, err := s.topics.Partition(topic, 0)
+	if err != nil {
+		return fmt.Errorf("look at the log of the keyed state: %w", err)
+	}
+	s.keyedEnd, s.keyedNext = p.Next, p.Next
+	return nil
+}
