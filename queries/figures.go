@@ -5,7 +5,6 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/catalogue"
-	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
@@ -26,7 +25,7 @@ func (m *Manager) Plan(ctx context.Context, name, format string) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	figures, err := m.config.figures(q, sinks)
+	figures, err := m.figures(q, sinks)
 	if err != nil {
 		return nil, err
 	}
@@ -43,8 +42,9 @@ func (m *Manager) Plan(ctx context.Context, name, format string) ([]byte, error)
 }
 
 // figures returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
-func (c *ManagerConfig) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
-	saved, _, err := engine.LoadCheckpoint(c.Docs, q.Shard, q.ID)
+func (m *Manager) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
+	c := &m.config
+	saved, _, err := m.latestCheckpoint(q)
 	if err != nil {
 		return nil, err
 	}

@@ -183,7 +183,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 		s.State, s.Error = stateFailed, q.Unreadable.Error()
 		return s, nil
 	}
-	saved, version, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+	saved, version, err := m.latestCheckpoint(q)
 	if err != nil {
 		return s, err
 	}
@@ -200,6 +200,15 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 		m.progress.addCheckpoint(&s, q, &saved, ages)
 	}
 	return s, m.addWaits(&s, q, r, &saved)
+}
+
+// latestCheckpoint is like engine.LoadCheckpoint, but includes the progress that a job on this node has not committed.
+func (m *Manager) latestCheckpoint(q *catalogue.Query) (c engine.Checkpoint, version uint64, err error) {
+	c, version, err = engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+	if r := m.runner.runs.Find(q.ID); r != nil && err == nil {
+		c = r.monitor.Latest(c)
+	}
+	return c, version, err
 }
 
 // addWaits adds the sinks, and what keeps them or the query from advancing. r is nil if the query does not run here.

@@ -27,6 +27,9 @@ type Activity struct {
 	// Settled is the last durable epoch after which the operators held back no changes and no closed windows: up to there,
 	// the results follow from all records that had been read. It is nil before the job has reached such an epoch.
 	Settled *uint64
+	// Unsaved is the checkpoint after records that had no effect and have not been committed yet; nil if there are none.
+	// It has the Epoch of the stored checkpoint that it continues, and must not be changed.
+	Unsaved *Checkpoint
 }
 
 // Lull describes a job that has read all records of all partitions, while rows wait for a watermark that only another
@@ -61,7 +64,7 @@ func (j *Job) report(phase Phase) {
 	if epoch := j.store.saved.Epoch; phase == Resting && !j.changes.held() || j.settling != 0 && epoch >= j.settling {
 		j.settled, j.settling = &epoch, 0
 	}
-	a := Activity{Phase: phase, Settled: j.settled}
+	a := Activity{Phase: phase, Settled: j.settled, Unsaved: j.quiet.unsaved}
 	if phase > Restoring {
 		a.Hold = j.hold()
 	}

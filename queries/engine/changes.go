@@ -31,7 +31,7 @@ func (j *Job) flush(ctx context.Context) error {
 	if j.epoch.empty() {
 		return nil
 	}
-	err := j.commit(ctx, false)
+	err := j.endEpoch(ctx)
 	if j.store.pending != nil && !j.changes.held() { // an epoch with idle markers is not pending, and may close windows
 		j.settling = j.store.pending.next.Epoch
 	}

@@ -70,6 +70,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		}
 	}
 	j.store.begin(ctx, next, txn)
+	j.quiet.unsaved = nil
 	if completed || markers != nil {
 		if err := j.finishCommit(); err != nil {
 			return err
@@ -144,7 +145,7 @@ func (j *Job) snapshot(ctx context.Context, next *Checkpoint) (txn bus.Txn, err 
 
 // nextCheckpoint returns the checkpoint of the next epoch, without the position in the state log.
 func (j *Job) nextCheckpoint() (Checkpoint, error) {
-	next := j.store.saved
+	next := *j.latest()
 	next.Epoch++
 	next.Rows = j.epoch.rows
 	next.StateBytes = j.stateBytes()

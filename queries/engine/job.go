@@ -98,6 +98,7 @@ type Job struct {
 	settling uint64  // an epoch that is settled once it is durable; 0 = none
 
 	changes changes
+	quiet   quietEpochs
 	growth  growth
 
 	output           outputBuffer // output caused by watermarks
@@ -155,7 +156,11 @@ func (j *Job) Run(ctx context.Context) error {
 	}
 	j.lastCommit = j.clock.Now()
 	j.measured = j.lastCommit
-	return j.explainLoss(j.run(ctx))
+	err := j.run(ctx)
+	if ctx.Err() != nil {
+		j.saveQuietEpochs(ctx)
+	}
+	return j.explainLoss(err)
 }
 
 func (j *Job) run(ctx context.Context) error {
@@ -430,6 +435,8 @@ func (j *Job) rest(ctx context.Context) error {
 	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()),
 		j.owesKeyedCommit(ctx):
 		return j.commit(ctx, false)
+	case j.owesQuietCommit():
+		return j.endEpoch(ctx)
 	case j.canFill():
 		j.report(Resting)
 		return j.fill()
@@ -476,6 +483,8 @@ func (j *Job) wait(ctx context.Context) error {
 	case <-j.upstream.timer():
 		stop()
 	case <-j.changes.timer():
+		stop()
+	case <-j.quietTimer():
 		stop()
 	case <-j.growthTimer():
 		stop()

@@ -35,6 +35,9 @@ type Options struct {
 	StateChunkBytes int   // changed state above this size is written in separate transactions: 256 KiB
 	StateLogBytes   int64 // the state log may grow to it, or 4 times the live state: 1 MiB
 
+	// QuietInterval is the average time between the commits of epochs without output and without changes of the state.
+	// 0 commits each of them.
+	QuietInterval time.Duration
 	// GrowthCheck is how often a job that has nothing to read looks for new partitions of its topics; 0 for never.
 	GrowthCheck time.Duration
 

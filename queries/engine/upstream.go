@@ -265,6 +265,6 @@ func (j *Job) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
 // owesWatermark reports whether the watermark has moved without any output since the last checkpoint, from which the
 // readers of the query's topic learn it.
 func (j *Job) owesWatermark() bool {
-	saved := j.store.saved.Advanced
+	saved := j.latest().Advanced
 	return j.advanced != dataflow.MinTime && (saved == nil || *saved < int64(j.advanced)) && j.plan.WritesTopic()
 }

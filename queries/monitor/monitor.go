@@ -72,6 +72,9 @@ func (m *Monitor) JobIs(a engine.Activity) {
 	if a.Phase != engine.Starting || m.activity.Phase != engine.Starting { // retries do not reset the time
 		m.phaseSince = now
 	}
+	if a.Unsaved == nil { // its commit may still be in progress
+		a.Unsaved = m.activity.Unsaved
+	}
 	m.activity, m.rested = a, m.rested || a.Phase == engine.Resting
 }
 
@@ -80,6 +83,16 @@ func (m *Monitor) Settled(epoch uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.activity.Settled != nil && *m.activity.Settled >= epoch
+}
+
+// Latest returns the progress of the job: the stored checkpoint, or a later one that the job has not committed yet.
+func (m *Monitor) Latest(stored engine.Checkpoint) engine.Checkpoint {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if u := m.activity.Unsaved; u != nil && u.Generation == stored.Generation && u.Epoch >= stored.Epoch {
+		return *u
+	}
+	return stored
 }
 
 // JobFailed records why the job is started again.

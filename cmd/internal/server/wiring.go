@@ -65,7 +65,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
 		Formats: newSchemaFormats(subjects), Clock: WallClock{}, Leaders: e.node.Leaders, Owner: rand.Text(),
 		Logger:     logger.With("component", "queries"),
-		Options:    engine.Options{GrowthCheck: 2 * time.Second},
+		Options:    engine.Options{GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
 		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs,
 	})

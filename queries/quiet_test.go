@@ -1,0 +1,62 @@
+package queries
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/queries/engine"
+	"leat/queries/querytest"
+)
+
+func TestRecordsWithoutEffectAreSeldomCommitted(t *testing.T) {
+	t.Parallel()
+	for name, steps := range map[string]string{
+		"a filter": ``,
+		"windows":  `,"window":{"tumbling":10},"aggregate":{"n":"count()"},"emit":"changes"`,
+		"groups":   `,"group_by":["heat"],"aggregate":{"n":"count()"},"max_state_bytes":1000000`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				b := querytest.Bus(t, nil)
+				m := startManager(t, b, "one", func(c *ManagerConfig) { c.Options.QuietInterval = 5 * time.Second })
+				defer m.stop()
+				m.create(`{"name":"q","source":{"topic":"in","event_time":"t"},"filter":"heat > 100"` + steps + `}`)
+				sent := int64(0)
+				send := func(n int) {
+					for range n {
+						time.Sleep(100 * time.Millisecond)
+						querytest.Append(t, b, 0, `{"t":1,"heat":20}`)
+						if sent++; m.status("q").Rows.In != sent || m.status("q").Partitions[0].Lag != 0 {
+							t.Fatalf("after %d records: %+v", sent, m.status("q"))
+						}
+					}
+				}
+				wantStored := func(when string, epochs uint64) {
+					t.Helper()
+					synctest.Wait()
+					q, _ := m.catalogue.Find("q")
+					c, _, err := engine.LoadCheckpoint(b, q.Shard, q.ID)
+					if err != nil || c.Rows.In != sent || c.Epoch > epochs {
+						t.Fatalf("%s, epoch %d has %d of %d records: %v", when, c.Epoch, c.Rows.In, sent, err)
+					}
+				}
+				send(100)
+				time.Sleep(5 * time.Second)
+				wantStored("after a rest", 7)
+
+				send(10)
+				querytest.Append(t, b, 0, `{"t":1,"heat":101}`)
+				sent++
+				wantStored("directly after a match", 10)
+
+				send(10)
+				if err := m.Pause(t.Context(), "q"); err != nil {
+					t.Fatal(err)
+				}
+				wantStored("after a pause", 12)
+			})
+		})
+	}
+}
