@@ -115,3 +115,11 @@ func (g *Graph) SnapshotRelease03(w *StateWriter) error {
 	}
 	return w.err
 }
+
+// Worked is called by an operator that returns from OnWatermark or OnChanges with more to do although it has emitted
+// nothing, so that the job can commit and evict entries in between. The job then calls it again.
+func Worked(out Emitter) {
+	if w, ok := out.(*watched); ok {
+		w.moved = true
+	}
+}
