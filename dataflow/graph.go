@@ -145,6 +145,11 @@ func (g *Graph) Advance(w Time, sink Sink) (done, moved bool, err error) {
 	for i := range g.sinks {
 		g.sinks[i] = sink // an operator may emit rows of any source that it has held back
 	}
+	if w == MaxTime {
+		if done, moved, err := g.relieve(sink); !done {
+			return false, moved, err
+		}
+	}
 	for _, n := range g.nodes {
 		n.mark = w
 		for _, from := range n.inputs {
@@ -179,25 +184,46 @@ func (w *watched) Emit(b *Batch) error {
 	return err
 }
 
-// Changes makes the operators emit the current rows of groups that have changed. The results are
-// those of Advance.
+// Changes makes the operators emit the current rows of groups that have changed. The results are those of Advance.
+//
+// An operator emits when all before it are done, so that it can combine the changes of a key. Only a Queuer may emit
+// earlier.
 func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 	defer keyed.Recover(&err)
 	g.sinks[0] = sink
+	if done, moved, err := g.relieve(sink); !done {
+		return false, moved, err
+	}
 	for _, n := range g.nodes {
 		if n.can.change == nil {
 			continue
 		}
-		out := &watched{port: &n.ports[0]}
-		done, err := n.emit(sink, func() (bool, error) { return n.can.change.OnChanges(out) })
-		if err != nil {
-			return false, false, fmt.Errorf("%s: %w", n.name, err)
-		}
-		if !done {
-			return false, out.moved, nil
+		if done, moved, err := n.emitChanges(sink); !done {
+			return false, moved, err
 		}
 	}
 	return true, true, nil
+}
+
+// relieve lets the last operator that is backlogged emit. It is done if there is none. So no such operator gets a batch
+// while its queue is long.
+func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
+	for _, n := range slices.Backward(g.nodes) {
+		if n.can.queue != nil && n.can.queue.Backlogged() {
+			done, moved, err = n.emitChanges(sink)
+			return false, done || moved, err
+		}
+	}
+	return true, false, nil
+}
+
+// emitChanges calls OnChanges once. The results are those of Graph.Advance.
+func (n *node) emitChanges(sink Sink) (done, moved bool, err error) {
+	out := &watched{port: &n.ports[0]}
+	if done, err = n.emit(sink, func() (bool, error) { return n.can.change.OnChanges(out) }); err != nil {
+		return false, false, fmt.Errorf("%s: %w", n.name, err)
+	}
+	return done, out.moved, nil
 }
 
 // Snapshot writes the state of the Stateful operators. The error is that of w.Ahead.

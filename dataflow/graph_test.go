@@ -312,3 +312,56 @@ func TestTimeDoesNotWrap(t *testing.T) {
 		}
 	}
 }
+
+// doubler is a Queuer that emits two batches for each one that it gets. It is backlogged from limit batches on.
+type doubler struct {
+	reporter
+	limit, longest, early int
+	before                []*reporter
+}
+
+func (d *doubler) Process(int, *Batch, Emitter) error {
+	d.held += 2
+	d.longest = max(d.longest, d.held)
+	return nil
+}
+
+func (d *doubler) Backlogged() bool { return d.held >= d.limit }
+
+func (d *doubler) OnChanges(out Emitter) (bool, error) {
+	if slices.ContainsFunc(d.before, func(r *reporter) bool { return r.held > 0 }) {
+		d.early++
+	}
+	return d.reporter.OnChanges(out)
+}
+
+func (d *doubler) OnWatermark(_ Time, out Emitter) (bool, error) { return d.OnChanges(out) }
+
+// TestQueuesStayShort: an operator with a long queue emits before it gets more. Others wait for all before them.
+func TestQueuesStayShort(t *testing.T) {
+	t.Parallel()
+	const never = 1 << 20
+	for name, emit := range map[string]func(*Graph, Sink) (done, moved bool, err error){
+		"changes":       (*Graph).Changes,
+		"a bounded run": func(g *Graph, sink Sink) (bool, bool, error) { return g.Advance(MaxTime, sink) },
+	} {
+		table, first, second := &doubler{reporter: reporter{held: 50}, limit: never}, &doubler{limit: 5}, &doubler{limit: 3}
+		groups := &doubler{limit: never, before: []*reporter{&table.reporter, &first.reporter, &second.reporter}}
+		g := NewGraph(Input{Partitions: 1})
+		for from, op := range []*doubler{table, first, second, groups} {
+			g.Add("step", "", op, from)
+		}
+		var out record
+		for done := false; !done; {
+			var moved bool
+			var err error
+			if done, moved, err = emit(g, &out); err != nil || !moved {
+				t.Fatalf("%s: moved %v, %v", name, moved, err)
+			}
+		}
+		if first.longest != 6 || second.longest != 4 || groups.early > 0 || len(out.lines) != 400 {
+			t.Errorf("%s: queues of %d and %d batches; %d batches, %d of them early", name, first.longest, second.longest,
+				len(out.lines), groups.early)
+		}
+	}
+}

@@ -81,6 +81,14 @@ type ChangeHandler interface {
 	OnChanges(out Emitter) (done bool, err error)
 }
 
+// Queuer is a ChangeHandler that queues the rows which it gets, and whose memory grows with that queue.
+type Queuer interface {
+	ChangeHandler
+	// Backlogged reports whether the queue is long. The graph then calls OnChanges until it no longer is, before it lets
+	// earlier operators emit more. It does that at the end of a bounded run too.
+	Backlogged() bool
+}
+
 // Holder is an Operator that holds rows back: after it has acted on a watermark, it may still emit
 // rows with earlier event times.
 type Holder interface {
@@ -163,6 +171,7 @@ type capabilities struct {
 	holder Holder
 	state  Stateful
 	change ChangeHandler
+	queue  Queuer
 	drops  Withholder
 	keyed  Keyed
 	spaces []*keyed.Space // of keyed
@@ -177,6 +186,7 @@ func capabilitiesOf(op Operator) capabilities {
 	c.holder, _ = op.(Holder)
 	c.state, _ = op.(Stateful)
 	c.change, _ = op.(ChangeHandler)
+	c.queue, _ = op.(Queuer)
 	c.drops, _ = op.(Withholder)
 	c.cache, _ = op.(Cacher)
 	if c.state != nil {
