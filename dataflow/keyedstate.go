@@ -116,6 +116,16 @@ func (g *Graph) SnapshotRelease03(w *StateWriter) error {
 	return w.err
 }
 
+// EndRelease03 tells the operators that SnapshotRelease03 will not be called again, so that they can free what they
+// have kept for it.
+func (g *Graph) EndRelease03() {
+	for _, n := range g.nodes {
+		if op, ok := n.op.(interface{ EndRelease03() }); ok {
+			op.EndRelease03()
+		}
+	}
+}
+
 // Worked is called by an operator that returns from OnWatermark or OnChanges with more to do although it has emitted
 // nothing, so that the job can commit and evict entries in between. The job then calls it again.
 func Worked(out Emitter) {

@@ -3,64 +3,83 @@ package tablejoin
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/dataflow/rows"
+	"leat/dataflow/keyed"
 	"leat/operators"
 	"leat/operators/internal/entry"
 	"leat/operators/joins"
 )
 
+// Table is the operator whose rows a side of a Join gets. Rows may be filtered on their way, but not changed.
+type Table interface {
+	// AppendKey appends the key of a row that the table has emitted. It is not empty.
+	AppendKey(dst []byte, columns *codecs.Columns, row int) []byte
+	// Emitted returns all cells of the row that was last emitted for a key, or nil if there is none.
+	Emitted(key []byte) (cells []byte)
+}
+
 // Join joins the rows of two tables that have equal keys, and follows their changes: see dataflow.Batch.TakenBack.
 // A key that contains null matches no row. If the condition fails for a pair, the pair becomes a dead letter, and both
 // rows count as matched.
 //
-// Process only lists the changes. OnChanges, or the end of a bounded run, applies them one after the other: each is
+// Process only queues the changes. OnChanges, or the end of a bounded run, applies them one after the other: each is
 // joined to the rows that the other side has at that moment. So the emitted rows always add up to the join of the rows
 // that the changes so far have left. A change with more pairs than fit in a batch is continued by the next call.
 type Join struct {
 	joins.Config
-	cells  [2][]int // by side: columns that are stored
-	filled [2][]int // by side: columns of the joined rows that they are for
+	limits limits
 	sides  [2]side
 	next   uint64 // number of the next row
+	queue  queue
+	at     position // in the first change of the queue
+	page   page     // the partners that begin at at.from
+	peers  page     // the first rows with the same join key on the side of that change
 
-	changes []change
-	data    []byte // memory for the rows of later changes
-	first   uint64 // sequence number of changes[0]
-	begun   bool   // the rows of changes[0] have been replaced in its side
-	joined  uint64 // changes[0] has been joined to the rows with lower numbers
-	partner uint32 // the next row that changes[0] is joined to, if begun
+	out     dataflow.Batch
+	size    int     // bytes that were read for out
+	made    []int32 // rows of out that have not been emitted, without those that became dead letters
+	madeAt  backlog
+	tested  dataflow.Batch
+	pending keyed.Map // see state.go
 
-	out    dataflow.Batch
-	made   []int32 // rows of out without those that became dead letters
-	sent   int     // rows of made that have been emitted
-	sentAs uint64  // sequence number of made[0]
-	failed bool    // out has dead letters
-	most   int     // rows in a batch, from which none is begun
-	tested dataflow.Batch
-	state  state
+	arena    arena
+	id, key  []byte            // buffers
+	restored map[string][]byte // entries of release 0.3 by key, until Open
+	written  *written          // nil unless snapshots are for release 0.3
 }
 
-// The data of a row is the length of its join key, that key, which is empty if the row matches nothing, and the stored
-// cells. It never changes.
-
-// change replaces a row of a side by another one with the same join key. Either may be nil.
-type change struct {
-	side     int
-	old, new []byte
+// limits are the same for all joins, except in tests.
+type limits struct {
+	batch  int // rows in a batch, from which no pair is begun
+	page   int // entries in a page of partners; a stored position depends on it
+	few    int // entries of a join key that are searched at each change, see stored.matches
+	queue  int // changes from which the join is backlogged
+	copied int // bytes of cells up to which a row is stored although a table has it too
 }
 
-// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Condition and Names of the Config.
-func New(c joins.Config) *Join {
-	j := &Join{Config: c, state: newState(), most: maxRows}
+// maxBytes is roughly the size of the rows in a batch, in a page, and in the queue. A stored position depends on it.
+const maxBytes = 256 << 10
+
+// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Condition and Names of the Config. The table
+// of a side is nil if its rows come from another join.
+func New(c joins.Config, tables [2]Table) *Join {
+	return newJoin(c, tables, limits{batch: 1024, page: 1024, few: 32, queue: 4096, copied: 32})
+}
+
+func newJoin(c joins.Config, tables [2]Table, l limits) *Join {
+	j := &Join{Config: c, limits: l}
+	for i := range j.sides {
+		// An outer join with a condition searches a side without a pause in which the rows of a table could be evicted.
+		searched := c.Condition != nil && c.Outer[1-i]
+		j.sides[i] = side{rows: keyed.NewMultimap(), table: tables[i], refers: !searched, copied: l.copied}
+	}
 	for k, col := range c.Columns {
 		if col.Kind == joins.Cell {
-			j.cells[col.Side] = append(j.cells[col.Side], col.Column)
-			j.filled[col.Side] = append(j.filled[col.Side], k)
+			s := &j.sides[col.Side]
+			s.cells, s.filled = append(s.cells, col.Column), append(s.filled, k)
 		}
 	}
 	return j
@@ -68,26 +87,25 @@ func New(c joins.Config) *Join {
 
 // Process implements dataflow.Operator.
 func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error {
-	j.settle()
 	if compute := j.Computed[side]; compute != nil {
 		if err := compute.Add(b, out); err != nil {
 			return err
 		}
 	}
-	var old []byte
-	for _, row := range b.Selected {
-		data, size := j.encode(side, &b.Columns, int(row))
-		if err := b.Charge(len(data)); err != nil {
+	var old encoded
+	for _, at := range b.Selected {
+		r := j.encode(side, &b.Columns, int(at))
+		if err := b.Charge(len(r)); err != nil {
 			return err
 		}
-		switch {
+		switch size := len(j.key); {
 		case size > operators.MaxKeyBytes:
-			out.Dead(b, int(row), fmt.Sprintf("the join key has %d bytes, more than %d", size, operators.MaxKeyBytes))
-		case b.TakenBack[row]:
+			out.Dead(b, int(at), fmt.Sprintf("the join key has %d bytes, more than %d", size, operators.MaxKeyBytes))
+		case b.TakenBack[at]:
 			j.list(side, old, nil)
-			old = data
+			old = r
 		default:
-			j.list(side, old, data)
+			j.list(side, old, r)
 			old = nil
 		}
 	}
@@ -95,56 +113,43 @@ func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error 
 	return nil
 }
 
-// encode returns the data of a row, and the size of its join key.
-func (j *Join) encode(side int, columns *codecs.Columns, row int) (data []byte, size int) {
-	var keys [256]byte
-	key := keys[:0]
+// encode encodes a row of a batch, and sets j.key to its join key.
+func (j *Join) encode(side int, columns *codecs.Columns, at int) encoded {
+	s := &j.sides[side]
+	j.id, j.key = j.id[:0], j.key[:0]
 	for _, c := range j.Keys[side] {
-		v := columns.Cols[c].Value(row)
+		v := columns.Cols[c].Value(at)
 		if v.IsNull() {
-			key = key[:0]
+			j.key = j.key[:0]
 			break
 		}
-		key = codecs.AppendKey(key, v)
+		j.key = codecs.AppendKey(j.key, v)
 	}
-	if cap(j.data)-len(j.data) < dataBytes/8 {
-		j.data = make([]byte, 0, dataBytes)
+	if s.table != nil && len(j.key) > 0 {
+		j.id = s.table.AppendKey(j.id, columns, at)
 	}
-	from := len(j.data)
-	data = append(binary.AppendUvarint(j.data, uint64(len(key))), key...)
-	for _, c := range j.cells[side] {
-		data = entry.AppendValue(data, columns.Cols[c].Value(row))
+	data := entry.AppendSized(entry.AppendSized(j.arena.begin(), j.id), j.key)
+	for _, c := range s.cells {
+		data = entry.AppendValue(data, columns.Cols[c].Value(at))
 	}
-	j.data = data
-	return data[from:len(data):len(data)], len(key)
+	return j.arena.end(data)
 }
 
-// dataBytes is the size of the blocks of memory that the rows of changes are in.
-const dataBytes = 16 << 10
-
-// joinKey returns the key in the data of a row, a view.
-func joinKey(data []byte) []byte {
-	n, from := binary.Uvarint(data)
-	return data[from : from+int(n)]
-}
-
-// cellsOf returns the cells in the data of a row, a view.
-func cellsOf(data []byte) []byte {
-	n, from := binary.Uvarint(data)
-	return data[from+int(n):]
-}
-
-// list lists the change of a row, as two changes if its join key is another one.
-func (j *Join) list(side int, old, next []byte) {
-	if old != nil && next != nil && string(joinKey(old)) != string(joinKey(next)) {
+// list queues the change of a row, as two changes if its join key is another one.
+func (j *Join) list(side int, old, next encoded) {
+	if old != nil && next != nil && !bytes.Equal(old.row().key, next.row().key) {
 		j.list(side, old, nil)
 		old = nil
 	}
-	if old == nil && next == nil || string(old) == string(next) {
-		return
+	if !bytes.Equal(old, next) {
+		j.push(queued{side, old, next})
 	}
-	j.changes = append(j.changes, change{side, old, next})
-	j.state.bytes += int64(len(old) + len(next) + changeBytes)
+}
+
+// Backlogged implements dataflow.Queuer. A short queue waits for the changes of the other side, so that their joined
+// rows are in one batch. The next operator then drops a row that is added and taken back again.
+func (j *Join) Backlogged() bool {
+	return len(j.queue.changes) >= j.limits.queue || j.queue.bytes >= 2*maxBytes
 }
 
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it applies the changes.
@@ -157,20 +162,21 @@ func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, er
 
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch.
 func (j *Join) OnChanges(out dataflow.Emitter) (done bool, err error) {
-	j.settle()
-	for j.sent == len(j.made) {
-		if len(j.changes) == 0 {
+	if len(j.made) == 0 {
+		if len(j.queue.changes) == 0 {
 			return true, nil
 		}
-		if j.makeRows(out); len(j.made) == 0 && j.failed {
-			return false, nil // the dead letters refer to the batch
+		if j.makeRows(out); len(j.made) == 0 {
+			dataflow.Worked(out)
+			return false, nil
 		}
 	}
-	for limit := len(j.made) - j.sent; limit > 0; limit /= 2 {
-		j.out.Selected = append(j.out.Selected[:0], j.made[j.sent:j.sent+limit]...)
+	for limit := len(j.made); limit > 0; limit /= 2 {
+		j.out.Selected = append(j.out.Selected[:0], j.made[:limit]...)
 		sent, _, err := dataflow.TryEmit(out, &j.out)
 		if sent {
-			j.sent += limit
+			j.made = j.made[:copy(j.made, j.made[limit:])]
+			j.madeAt.advance(&j.pending, joinedEntry, limit)
 			return false, nil
 		}
 		if err != nil {
@@ -180,181 +186,20 @@ func (j *Join) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	return false, nil // there is no room until the epoch has been committed
 }
 
-// key returns the join key of the rows of a change.
-func (c *change) key() []byte {
-	if c.new != nil {
-		return joinKey(c.new)
+// arena has memory for short texts that never change.
+type arena struct{ block []byte }
+
+// begin returns an empty slice to which a text is appended.
+func (a *arena) begin() []byte {
+	const blockBytes = 16 << 10
+	if cap(a.block) < blockBytes/8 {
+		a.block = make([]byte, 0, blockBytes)
 	}
-	return joinKey(c.old)
+	return a.block
 }
 
-// makeRows fills the batch with the joined rows of the next changes.
-func (j *Join) makeRows(out dataflow.Emitter) {
-	o := &j.out
-	j.beginRows(j.most + perChange)
-	for size := 0; len(j.changes) > 0 && o.Rows < j.most && size < maxBytes; {
-		c := &j.changes[0]
-		own := len(c.old) + len(c.new)
-		others := &j.sides[1-c.side]
-		first := others.first(c.key())
-		if !j.begun {
-			j.replace(c)
-			j.alone(c.side, c.old, first, true, out)
-			j.partner = first
-		}
-		for ; j.partner != rows.None && o.Rows < j.most && size < maxBytes; j.partner = others.after(j.partner, first) {
-			data := others.Get(j.partner)
-			j.pair(c, data, out)
-			j.joined = others.links[j.partner].number + 1
-			size += len(data) + own
-		}
-		if j.partner != rows.None {
-			break
-		}
-		j.alone(c.side, c.new, first, false, out)
-		size += own
-		j.state.bytes -= int64(own + changeBytes)
-		j.changes[0] = change{}
-		j.changes, j.begun, j.joined = j.changes[1:], false, 0
-		j.first++
-	}
-	if len(j.changes) == 0 {
-		j.changes = nil
-	}
-	o.Columns.Rows = o.Rows
-}
-
-// beginRows begins a batch of joined rows.
-func (j *Join) beginRows(rows int) {
-	o := &j.out
-	j.sentAs += uint64(len(j.made))
-	j.made, j.sent, j.failed = j.made[:0], 0, false
-	o.Rows, o.Source, o.Names = 0, -1, j.Names
-	o.Columns.Reset(rows, len(j.Columns))
-	o.TakenBack, o.Times = o.TakenBack[:0], o.Times[:0]
-}
-
-// Limits of a batch of joined rows.
-const (
-	maxRows  = 1024
-	maxBytes = 256 << 10 // of cells, about
-)
-
-// perChange is the maximum number of rows that a change and one of its partners lead to.
-const perChange = 6
-
-// replace replaces the rows of a change in its side.
-func (j *Join) replace(c *change) {
-	j.begun = true
-	if len(c.key()) == 0 {
-		return
-	}
-	if c.old != nil {
-		j.remove(c.side, c.old)
-	}
-	if c.new != nil {
-		j.add(c.side, c.new, j.next)
-		j.next++
-	}
-}
-
-// pair makes the rows that change because of a row of the other side. Those that are taken back come before the others,
-// here and in makeRows, because they may have the same identity.
-func (j *Join) pair(c *change, partner []byte, out dataflow.Emitter) {
-	before, after := j.holds(c.side, c.old, partner), j.holds(c.side, c.new, partner)
-	alone := before != after && j.Outer[1-c.side] && !j.hasOther(c, partner) // the partner was, or is now
-	if before {
-		j.make(c.side, c.old, partner, true, out)
-	}
-	if alone && after {
-		j.make(c.side, nil, partner, true, out)
-	}
-	if after {
-		j.make(c.side, c.new, partner, false, out)
-	}
-	if alone && before {
-		j.make(c.side, nil, partner, false, out)
-	}
-}
-
-// hasOther reports whether a row of the other side matches a row besides those of the change.
-func (j *Join) hasOther(c *change, partner []byte) bool {
-	own, skipped := &j.sides[c.side], c.new == nil
-	first := own.first(c.key())
-	for row := first; row != rows.None; row = own.after(row, first) {
-		data := own.Get(row)
-		switch {
-		case !skipped && (j.Condition == nil || bytes.Equal(data, c.new)):
-			skipped = true
-		case j.holds(c.side, data, partner):
-			return true
-		}
-	}
-	return false
-}
-
-// alone makes the joined row for a row of a change if it matches nothing. first is the first row of the other side with
-// its join key.
-func (j *Join) alone(side int, row []byte, first uint32, takenBack bool, out dataflow.Emitter) {
-	if row == nil || !j.Outer[side] {
-		return
-	}
-	others := &j.sides[1-side]
-	for other := first; other != rows.None; other = others.after(other, first) {
-		if j.holds(side, row, others.Get(other)) {
-			return
-		}
-	}
-	j.make(side, row, nil, takenBack, out)
-}
-
-// holds reports whether two rows with equal keys match. They do if the condition fails.
-func (j *Join) holds(side int, own, other []byte) bool {
-	if own == nil || j.Condition == nil {
-		return own != nil
-	}
-	j.tested.Columns.Reset(1, len(j.Columns))
-	j.fill(&j.tested, 0, side, own, other)
-	j.tested.BeginRow()
-	v, err := j.Condition.Eval(&j.tested, 0)
-	return err != nil || v.Bool()
-}
-
-// make adds a joined row to the batch. One for which the condition fails is a dead letter.
-func (j *Join) make(side int, own, other []byte, takenBack bool, out dataflow.Emitter) {
-	o, row := &j.out, j.out.Rows
-	j.fill(o, row, side, own, other)
-	o.Rows++
-	o.TakenBack, o.Times = append(o.TakenBack, takenBack), append(o.Times, 0)
-	if j.Condition != nil && own != nil && other != nil {
-		o.BeginRow()
-		if _, err := j.Condition.Eval(o, row); err != nil {
-			out.Dead(o, row, err.Error())
-			j.failed = j.failed || !takenBack
-			return
-		}
-	}
-	j.made = append(j.made, int32(row))
-}
-
-// fill sets the columns of a joined row.
-func (j *Join) fill(o *dataflow.Batch, at, side int, own, other []byte) {
-	rows := [2][]byte{own, other}
-	if side == joins.Right {
-		rows = [2][]byte{other, own}
-	}
-	for side, data := range rows {
-		if data == nil {
-			for _, c := range j.filled[side] {
-				if j.Columns[c].Whole {
-					o.Columns.Cols[c].Set(at, codecs.NullValue())
-				}
-			}
-			continue
-		}
-		in := entry.Reader{Src: cellsOf(data)}
-		for _, c := range j.filled[side] {
-			o.Columns.Cols[c].Set(at, in.Value())
-		}
-	}
+// end ends the text.
+func (a *arena) end(text []byte) []byte {
+	a.block = text[len(text):]
+	return text[:len(text):len(text)]
 }

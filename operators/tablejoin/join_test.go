@@ -1,244 +1,172 @@
 package tablejoin
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 
-	"leat/codecs"
 	"leat/dataflow"
-	"leat/log"
-	"leat/operators/joins"
 )
 
-// tableRun is a Join whose output is added up. It has the room that is left for output rows.
-type tableRun struct {
-	t    *testing.T
-	j    *Join
-	room int
-	rows map[string]int
-	dead int
-	log  []log.Block
+// randomRig returns a join of any kind, with small limits.
+func randomRig(t *testing.T, random *rand.Rand) *rig {
+	var condition dataflow.Expr
+	if random.IntN(2) == 0 {
+		condition = &isLess{}
+	}
+	l := limits{batch: 1 + random.IntN(8), page: 1 + random.IntN(8), few: 1 + random.IntN(5), copied: 32}
+	noIDs := [2]bool{random.IntN(3) == 0, random.IntN(3) == 0}
+	return newRig(t, configOf(random.IntN(2) == 0, random.IntN(2) == 0, condition), l, noIDs)
 }
 
-func (r *tableRun) Emit(b *dataflow.Batch) error {
-	if len(b.Selected) > r.room {
-		return dataflow.ErrFull
+// changeAtRandom changes the tables in rounds, and verifies the output after each. It calls pause between the calls of
+// the join. At the end all rows are deleted.
+func changeAtRandom(r *rig, random *rand.Rand, pause func()) {
+	notes := []string{"", "", strings.Repeat("a", 30), strings.Repeat("b", 30)}
+	keys := 1 + random.Int64N(5)
+	feed := func() {
+		var rows []given
+		for _, id := range random.Perm(24)[:random.IntN(8)] {
+			rows = append(rows, given{int64(id), random.Int64N(keys+1) - 1, random.Int64N(4) - 1, notes[random.IntN(4)]})
+		}
+		r.feed(random.IntN(2), rows...)
 	}
-	r.room -= len(b.Selected)
-	for _, row := range b.Selected {
-		text := ""
-		for c := range b.Columns.Cols {
-			text = string(codecs.AppendJSON([]byte(text+" "), b.Columns.Cols[c].Value(int(row))))
+	for range 5 {
+		for range random.IntN(10) {
+			feed()
 		}
-		change := 1
-		if b.TakenBack[row] {
-			change = -1
-		}
-		if r.rows[text] += change; r.rows[text] < 0 {
-			r.t.Fatalf("%s is taken back, and was not there", text)
-		}
-		if r.rows[text] == 0 {
-			delete(r.rows, text)
-		}
-	}
-	return nil
-}
-
-func (r *tableRun) Filtered(int)                                            {}
-func (r *tableRun) Used(int)                                                {}
-func (r *tableRun) Waiting(int)                                             {}
-func (r *tableRun) LateWindows(int64)                                       {}
-func (r *tableRun) Unnested(int)                                            {}
-func (r *tableRun) Full() bool                                              { return r.room == 0 }
-func (r *tableRun) Late(*dataflow.Batch, int, dataflow.Time, dataflow.Time) {}
-
-func (r *tableRun) Dead(b *dataflow.Batch, row int, _ string) {
-	if !b.TakenBack[row] {
-		r.dead++
-	}
-}
-
-// isLess holds if the value of the left row is less than that of the right one, and fails for equal ones.
-type isLess struct{}
-
-func (isLess) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
-	left, right := b.Columns.Cols[2].Value(row).Int(), b.Columns.Cols[5].Value(row).Int()
-	if left == right {
-		return codecs.Value{}, errors.New("equal")
-	}
-	return codecs.BoolValue(left < right), nil
-}
-
-// given is a row: its number, join key, where -1 is null, and value.
-type given [3]int64
-
-func (r *tableRun) feed(side int, old, next *given) {
-	b := &dataflow.Batch{Source: -1}
-	b.Columns.Reset(2, 3)
-	for i, row := range []*given{old, next} {
-		if row == nil {
-			continue
-		}
-		for c, v := range row {
-			value := codecs.IntValue(v)
-			if c == 1 && v < 0 {
-				value = codecs.NullValue()
+		for more := 3; !r.step(random.IntN(10)); {
+			if pause(); more > 0 && random.IntN(10) == 0 {
+				feed()
+				more--
 			}
-			b.Columns.Cols[c].Set(b.Rows, value)
 		}
-		b.Selected, b.TakenBack = append(b.Selected, int32(b.Rows)), append(b.TakenBack, i == 0)
-		b.Rows++
+		r.verify()
 	}
-	if err := r.j.Process(side, b, r); err != nil {
-		r.t.Fatal(err)
-	}
-}
-
-// drain calls OnChanges until it is done. In between, the state is sometimes saved and restored.
-func (r *tableRun) drain(random *rand.Rand, start func() *Join) {
-	for done := false; !done; {
-		r.room = random.IntN(10)
-		var err error
-		if done, err = r.j.OnChanges(r); err != nil {
-			r.t.Fatal(err)
-		}
-		if random.IntN(4) > 0 {
-			continue
-		}
-		state := dataflow.StateWriter{ChunkBytes: 500, Full: random.IntN(5) == 0}
-		if state.Full {
-			r.log = nil
-		}
-		r.j.Snapshot(&state)
-		if r.log = append(r.log, state.Chunks...); random.IntN(2) == 0 {
-			before := r.j.StateBytes()
-			r.j = start()
-			restoreAll(r.t, r.j, r.log)
-			if after := r.j.StateBytes(); after != before {
-				r.t.Fatalf("%d bytes of state, restored %d", before, after)
+	for side, rows := range r.tables {
+		for id := range int64(24) {
+			if _, there := rows[idOf(id)]; there {
+				r.feed(side, given{id: id, value: -1})
 			}
 		}
 	}
+	r.drain()
+	r.j.Flush()
+	cached, unflushed := r.j.Cached()
+	held := len(r.j.sides[0].held) + len(r.j.sides[1].held)
+	if bytes := r.store.Usage().Bytes; len(r.rows) > 0 || bytes != 0 || cached != 0 || unflushed != 0 || held > 0 {
+		r.t.Fatalf("left are %d joined rows, %d held ones, %d bytes, %d cached and %d unflushed", len(r.rows), held, bytes,
+			cached, unflushed)
+	}
 }
 
-// joined joins the rows by plain loops.
-func joined(c *joins.Config, sides [2]map[int64]given) map[string]int {
-	rows := map[string]int{}
-	matched := [2]map[int64]bool{{}, {}}
-	text := func(r given) string {
-		if r[1] < 0 {
-			return fmt.Sprintf(" %d null %d", r[0], r[2])
-		}
-		return fmt.Sprintf(" %d %d %d", r[0], r[1], r[2])
-	}
-	for l, left := range sides[0] {
-		for r, right := range sides[1] {
-			if left[1] != right[1] || left[1] < 0 || c.Condition != nil && left[2] > right[2] {
-				continue
-			}
-			matched[0][l], matched[1][r] = true, true
-			if c.Condition == nil || left[2] != right[2] {
-				rows[text(left)+text(right)]++
-			}
-		}
-	}
-	const none = " null null null"
-	for side := range sides {
-		for number, r := range sides[side] {
-			if c.Outer[side] && !matched[side][number] {
-				rows[[2]string{text(r) + none, none + text(r)}[side]]++
-			}
-		}
-	}
-	return rows
-}
-
-// TestJoin changes the rows of two tables at random. After each round, the emitted rows are the join of what is there, in
-// batches of any size, between which the state is saved and restored.
+// TestJoin changes the rows of two tables at random. The emitted rows add up to the join of what is there, in batches
+// of any size, between which the state is evicted and restored.
 func TestJoin(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
-		random := rand.New(rand.NewPCG(seed, 1))
-		config := joins.Config{Keys: [2][]int{{1}, {1}}, Outer: [2]bool{random.IntN(2) == 0, random.IntN(2) == 0}}
-		for c := range 6 {
-			config.Columns = append(config.Columns, joins.Column{Side: c / 3, Column: c % 3})
-		}
-		if random.IntN(2) == 0 {
-			config.Condition = isLess{}
-		}
-		most, keys := 1+random.IntN(8), 1+random.Int64N(6)
-		start := func() *Join {
-			j := New(config)
-			j.most = most
-			return j
-		}
-		run := &tableRun{t: t, j: start(), rows: map[string]int{}}
-		sides := [2]map[int64]given{{}, {}}
-		for range 6 {
-			for range random.IntN(80) {
-				side, number := random.IntN(2), random.Int64N(50)
-				var old, next *given
-				if row, there := sides[side][number]; there {
-					old = &row
+	for seed := range uint64(80) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 1))
+			r := randomRig(t, random)
+			changeAtRandom(r, random, func() {
+				switch n := random.IntN(16); n {
+				case 0:
+					r.commit()
+				case 1, 2:
+					r.evict()
+				case 3, 4:
+					r.restart(n == 3)
 				}
-				if delete(sides[side], number); random.IntN(4) > 0 {
-					next = &given{number, random.Int64N(keys+1) - 1, random.Int64N(5)}
-					sides[side][number] = *next
-				}
-				run.feed(side, old, next)
-			}
-			run.drain(random, start)
-			if want := joined(&config, sides); !maps.Equal(run.rows, want) {
-				t.Fatalf("seed %d: the joined rows are\n%v\nwant\n%v", seed, run.rows, want)
-			}
-		}
-		for side, rows := range sides {
-			for _, row := range rows {
-				run.feed(side, &row, nil)
-			}
-		}
-		for run.room = 1 << 20; ; {
-			if done, err := run.j.OnChanges(run); done || err != nil {
-				break
-			}
-		}
-		if len(run.rows) > 0 || run.j.StateBytes() != 0 {
-			t.Fatalf("seed %d: %d rows and %d bytes are left", seed, len(run.rows), run.j.StateBytes())
+			})
+		})
+	}
+}
+
+// TestPartnersKeepTheirOrder: a row is joined to its partners in the order in which those came.
+func TestPartnersKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	for _, noIDs := range []bool{false, true} {
+		r := newRig(t, configOf(false, false, nil), usualLimits(), [2]bool{noIDs})
+		r.feed(0, given{id: 2, value: 2}, given{id: 3, value: 3}, given{id: 1, value: 1})
+		r.feed(1, given{})
+		r.drain()
+		if want := []string{`2 "" 0 ""`, `3 "" 0 ""`, `1 "" 0 ""`}; !slices.Equal(r.order, want) {
+			t.Errorf("got %q, want %q", r.order, want)
 		}
 	}
 }
 
-// restoreAll applies blocks of the state log, as a graph does.
-func restoreAll(t *testing.T, j *Join, blocks []log.Block) {
-	t.Helper()
-	for _, block := range blocks {
-		cursor := block.Records(0, 0)
-		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-			e := dataflow.StateEntry{Group: r.Key[1], Key: r.Key[2:], Value: r.Value[1:], Deleted: r.Value[0] == 0}
-			if err := j.Restore(e); err != nil {
-				t.Fatal(err)
+// TestHotKey: the work for a change of a row does not depend on how many rows its side has with the same join key. Those
+// rows are joined to a new partner in batches, and do not stay in memory.
+func TestHotKey(t *testing.T) {
+	t.Parallel()
+	const rows, changes = 5000, 20
+	for _, tt := range []struct {
+		name                 string
+		outer, filter, noIDs bool
+	}{
+		{name: "inner"}, {name: "equal rows without ids", noIDs: true}, {name: "outer", outer: true},
+		{name: "outer with a filter that no other row passes", outer: true, filter: true},
+	} {
+		var condition dataflow.Expr
+		evaluated := &isLess{}
+		if tt.filter {
+			condition = evaluated
+		}
+		r := newRig(t, configOf(tt.outer, tt.outer, condition), usualLimits(), [2]bool{tt.noIDs})
+		for id := range int64(rows) {
+			r.feed(0, given{id: id, value: 9})
+		}
+		r.drain()
+		r.evict()
+		for r.feed(1, given{value: 5}); !r.step(1 << 20); r.restart(true) {
+			if emitted, memory := 1<<20-r.room, r.store.Usage().Memory; emitted > 1030 || memory > 10_000 {
+				t.Fatalf("%s: a batch of %d rows, and %d bytes in memory", tt.name, emitted, memory)
 			}
+		}
+		r.disk.moves, r.disk.Written, evaluated.calls = 0, 0, 0
+		for i := range int64(changes) {
+			r.feed(0, given{id: rows, value: 1 - 2*(i%2)}, given{id: i, value: -1})
+			r.drain()
+			r.evict()
+		}
+		if d := &r.disk; d.moves > 10*changes || d.Written > 200*changes || evaluated.calls > 10*changes {
+			t.Errorf("%s: %d reads, %d bytes written, and %d calls of the filter", tt.name, d.moves, d.Written, evaluated.calls)
+		}
+		r.verify()
+	}
+}
+
+// TestNewRowsAreNotLookedUp: rows of a table are added to their side without reading it from the disk.
+func TestNewRowsAreNotLookedUp(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, configOf(false, false, nil), usualLimits(), [2]bool{})
+	for id := range int64(10) {
+		r.evict()
+		r.disk.moves = 0
+		r.feed(0, given{id: id})
+		if r.drain(); r.disk.moves > 0 {
+			t.Fatalf("%d reads", r.disk.moves)
 		}
 	}
 }
 
-// FuzzRestore: a damaged entry is refused, and any other can be used.
-func FuzzRestore(f *testing.F) {
-	f.Add([]byte{rowEntry, 0, 0, 0, 0, 0, 0, 0, 1, 1}, []byte{0, 0, 0, 0}, false)
-	f.Add([]byte{changeEntry, 0, 0, 0, 0, 0, 0, 0, 1}, []byte{1, 0, 4, 0, 0, 0, 0}, false)
-	f.Add([]byte{progressEntry, 1, 0, 0, 0, 0, 0, 0, 0, 1}, []byte{}, false)
-	f.Add([]byte{joinedEntry, 0, 0, 0, 0, 0, 0, 0, 1}, []byte{0, 0, 0, 0, 0, 0, 0}, false)
-	f.Fuzz(func(t *testing.T, key, value []byte, deleted bool) {
-		config := joins.Config{Keys: [2][]int{{1}, {1}}, Outer: [2]bool{true, true}}
-		for c := range 6 {
-			config.Columns = append(config.Columns, joins.Column{Side: c / 3, Column: c % 3})
-		}
-		run := &tableRun{t: t, j: New(config), rows: map[string]int{}, room: 10}
-		if run.j.Restore(dataflow.StateEntry{Key: key, Value: value, Deleted: deleted}) == nil {
-			_, _ = run.j.OnChanges(run)
-		}
-	})
+// TestPauseWithoutOutput: a change whose partners all fail the filter is not joined to them in a single call, because
+// the job could not evict the rows that it reads.
+func TestPauseWithoutOutput(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, configOf(false, false, &isLess{}), usualLimits(), [2]bool{})
+	for id := range int64(100) {
+		r.feed(0, given{id: id, value: 9, note: strings.Repeat("x", maxBytes/10)})
+	}
+	r.drain()
+	calls := 0
+	for r.feed(1, given{}); !r.step(1); {
+		calls++
+	}
+	if calls != 10 {
+		t.Errorf("%d calls", calls)
+	}
 }

@@ -1,100 +1,223 @@
 package tablejoin
 
 import (
-	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
 
-	"leat/codecs"
-	"leat/dataflow/rows"
+	"leat/dataflow/keyed"
+	"leat/operators/internal/entry"
 )
 
-// side has the rows of one side of a Join.
+// side has the rows of one side of a Join by their join keys. state.go describes the entries.
 type side struct {
-	rows.Rows
-	links  []link     // by row
-	byKey  rows.Index // has the first row of each join key
-	byData rows.Index // has the others, by all of their data
+	rows   *keyed.Multimap
+	cells  []int // columns that are stored
+	filled []int // columns of the joined rows that they are for
 
-	unsaved []uint32 // rows that the state log does not have, and others
-	gone    []gone   // rows that only the state log has
+	table  Table // nil = none
+	refers bool  // the cells of a row are read from the table, if they have more than copied bytes
+	copied int
+	// held has the cells of rows that the table has replaced while the change is still in the queue. It has a list for
+	// each key of the table, in the order of the queue.
+	held map[string][][]byte
+
+	member, value []byte   // buffers
+	columns       [][]byte // buffer
 }
 
-// link connects the rows with the same join key in a ring, in the order of their numbers.
-type link struct {
-	number         uint64 // unique, and larger than those of earlier rows
-	next, previous uint32
-	unsaved        bool // the state log does not have it
+// The first byte of a member.
+const (
+	passedMember  = iota // like countedMember, and sorted before it: see Join.restoreRows
+	countedMember        // equal rows without an id
+	idMember             // one row with an id
+)
+
+// stored is an entry of a side.
+type stored struct {
+	member []byte
+	cells  []byte // not nil; empty if the table has them
+	number uint64 // higher than those of earlier entries
+	copies uint64 // how many rows it stands for
+	// matches is 1 more than the number of rows on the other side that the row matches, or 0 if that is not known. An
+	// outer join counts them if the other side has many entries with the join key, so that it need not search those at
+	// each change.
+	matches uint64
 }
 
-// gone names the entry of a removed row.
-type gone struct {
-	number uint64
-	group  byte
+func readStored(member, value []byte) stored {
+	r := entry.Reader{Src: value}
+	e := stored{member: member, number: r.Uvarint(), copies: r.Uvarint(), matches: r.Uvarint()}
+	if e.cells = r.Src; e.isSpelled() {
+		e.cells = member[1:]
+	}
+	return e
 }
 
-func hashOf(text []byte) uint32 { return uint32(codecs.KeyHash(text)) }
+const (
+	maxSpelled = 32   // bytes of cells up to which they are the member of equal rows
+	digestMark = 0xFF // begins no cell
+)
 
-// first returns the first row with a join key, rows.None if there is none.
-func (s *side) first(key []byte) uint32 {
-	if len(key) == 0 {
-		return rows.None
-	}
-	row, found := s.byKey.Find(hashOf(key), func(row uint32) bool { return bytes.Equal(joinKey(s.Get(row)), key) })
-	if !found {
-		return rows.None
-	}
-	return row
+// isSpelled reports whether the member has the cells.
+func (e *stored) isSpelled() bool {
+	return e.member[0] != idMember && (len(e.member) == 1 || e.member[1] != digestMark)
 }
 
-// after returns the next row with the same join key, rows.None after the last one.
-func (s *side) after(row, first uint32) uint32 {
-	if next := s.links[row].next; next != first {
-		return next
+func (s *side) valueOf(e *stored) []byte {
+	s.value = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(s.value[:0], e.number), e.copies), e.matches)
+	if !e.isSpelled() {
+		s.value = append(s.value, e.cells...)
 	}
-	return rows.None
+	return s.value
 }
 
-// add adds a row behind the others with its join key.
-func (s *side) add(data []byte, number uint64) (row uint32) {
-	key := joinKey(data)
-	first := s.first(key)
-	row = s.Add(data)
-	if int(row) == len(s.links) {
-		s.links = append(s.links, link{})
+// memberOf returns the member of a kind for a row. It is valid until the next call.
+func (s *side) memberOf(kind byte, r *row) []byte {
+	switch s.member = append(s.member[:0], kind); {
+	case kind == idMember:
+		s.member = append(s.member, r.id...)
+	case len(r.cells) <= maxSpelled:
+		s.member = append(s.member, r.cells...)
+	default:
+		digest := sha256.Sum256(r.cells)
+		s.member = append(append(s.member, digestMark), digest[:16]...)
 	}
-	s.links[row] = link{number: number, next: row, previous: row}
-	if first == rows.None {
-		s.byKey.Add(hashOf(key), row)
-		return row
-	}
-	s.byData.Add(hashOf(data), row)
-	last := s.links[first].previous
-	s.links[row].next, s.links[row].previous = first, last
-	s.links[last].next, s.links[first].previous = row, row
-	return row
+	return s.member
 }
 
-// remove removes a row with this data.
-func (s *side) remove(data []byte) (removed link, found bool) {
-	key := joinKey(data)
-	row := s.first(key)
-	if row == rows.None {
-		return link{}, false
+// kind returns the kind of member that a new row gets.
+func (r *row) kind() byte {
+	if len(r.id) > 0 {
+		return idMember
 	}
-	if next := s.links[row].next; !bytes.Equal(s.Get(row), data) {
-		is := func(row uint32) bool { return bytes.Equal(s.Get(row), data) }
-		if row, found = s.byData.Find(hashOf(data), is); !found {
-			return link{}, false
+	return countedMember
+}
+
+// get returns the entry of a kind for a row. If there is none, the result has no copies.
+func (s *side) get(kind byte, r *row) stored {
+	member := s.memberOf(kind, r)
+	if value, found := s.rows.Get(r.key, member); found {
+		return readStored(member, value)
+	}
+	return stored{member: member, cells: r.cells}
+}
+
+func (s *side) put(key []byte, e *stored) { s.rows.Put(key, e.member, s.valueOf(e)) }
+
+// add adds a row. One with an id is known to be new, so the disk is not read.
+func (s *side) add(kind byte, r *row, number uint64) {
+	if kind == idMember {
+		e := stored{member: s.memberOf(kind, r), number: number, copies: 1}
+		if !s.isInTable(r) {
+			e.cells = r.cells
 		}
-		s.byData.Remove(hashOf(data), row)
-	} else if next == row {
-		s.byKey.Remove(hashOf(key), row)
-	} else {
-		s.byKey.Replace(hashOf(key), row, next)
-		s.byData.Remove(hashOf(s.Get(next)), next)
+		s.rows.Insert(r.key, e.member, s.valueOf(&e))
+		return
 	}
-	removed = s.links[row]
-	s.links[removed.previous].next, s.links[removed.next].previous = removed.next, removed.previous
-	s.links[row].unsaved = false
-	s.Remove(row)
-	return removed, true
+	e := s.get(kind, r)
+	if e.copies++; e.copies == 1 {
+		e.number = number
+	}
+	s.put(r.key, &e)
+}
+
+// remove removes a row. One with an id may be among the counted ones, because release 0.3 did not store ids.
+func (s *side) remove(r *row) {
+	s.release(r)
+	if len(r.id) > 0 && s.rows.Delete(r.key, s.memberOf(idMember, r)) {
+		return
+	}
+	for _, kind := range [...]byte{countedMember, passedMember} {
+		switch e := s.get(kind, r); {
+		case e.copies == 1:
+			s.rows.Delete(r.key, e.member)
+			return
+		case e.copies > 1:
+			e.copies--
+			s.put(r.key, &e)
+			return
+		}
+	}
+}
+
+// isInTable reports whether the entry of a row has no cells, because they are read from the table.
+func (s *side) isInTable(r *row) bool { return s.refers && len(r.id) > 0 && len(r.cells) > s.copied }
+
+// hold keeps the cells of a row that the table has taken back, until the row is removed.
+func (s *side) hold(r row) {
+	if !s.isInTable(&r) {
+		return
+	}
+	if s.held == nil {
+		s.held = map[string][][]byte{}
+	}
+	s.held[string(r.id)] = append(s.held[string(r.id)], r.cells)
+}
+
+// release undoes hold.
+func (s *side) release(r *row) {
+	if !s.isInTable(r) {
+		return
+	}
+	if list := s.held[string(r.id)]; len(list) > 1 {
+		s.held[string(r.id)] = list[1:]
+	} else {
+		delete(s.held, string(r.id))
+	}
+}
+
+// cellsOf returns the cells of an entry, and how many bytes it has read for them. They are nil if the table has lost
+// the row, which takes a filter or a join key that had another value when the row was taken back.
+func (s *side) cellsOf(e *stored, a *arena) (cells []byte, read int) {
+	if len(e.cells) > 0 || len(s.cells) == 0 || s.table == nil {
+		return e.cells, len(e.cells)
+	}
+	id := e.member[1:]
+	if list := s.held[string(id)]; list != nil {
+		return list[0], len(list[0])
+	}
+	all := s.table.Emitted(id)
+	s.columns = s.columns[:0]
+	for r := (entry.Reader{Src: all}); len(r.Src) > 0 && !r.Bad; {
+		rest := r.Src
+		r.Value()
+		s.columns = append(s.columns, rest[:len(rest)-len(r.Src)])
+	}
+	cells = a.begin()
+	for _, c := range s.cells {
+		if c >= len(s.columns) {
+			return nil, 0
+		}
+		cells = append(cells, s.columns[c]...)
+	}
+	return a.end(cells), len(all)
+}
+
+// page has consecutive entries of a join key, sorted by their numbers. So if one page has all of them, the rows are in
+// the order in which they came.
+type page struct {
+	entries []stored
+	next    []byte // the member with which the next page begins; nil if there is none
+	read    bool
+}
+
+// read fills a page with at most n entries, beginning with the member from.
+func (s *side) read(p *page, key, from []byte, n int) {
+	if *p = (page{entries: p.entries[:0], read: true}); len(key) == 0 || s.rows.Len() == 0 {
+		return
+	}
+	size := 0
+	for member, value := range s.rows.Scan(key, from) {
+		if len(p.entries) == n || size >= maxBytes {
+			p.next = member
+			break
+		}
+		e := readStored(member, value)
+		p.entries, size = append(p.entries, e), size+len(member)+len(e.cells)
+	}
+	if len(p.entries) > 1 {
+		slices.SortFunc(p.entries, func(x, y stored) int { return cmp.Compare(x.number, y.number) })
+	}
 }

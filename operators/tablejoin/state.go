@@ -2,292 +2,211 @@ package tablejoin
 
 import (
 	"encoding/binary"
-	"maps"
-	"slices"
 
-	"leat/codecs"
-	"leat/dataflow"
-	"leat/dataflow/rows"
+	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 	"leat/operators/joins"
 )
 
-// The state of a Join, as entries of the state log, numbers big endian:
+// The state of a Join is in three spaces. Numbers are uvarints unless stated otherwise, a text follows its size, and
+// cells are as package entry writes them.
 //
-//	row      key    'r' | number u64 | side u8
-//	         value  size of the join key uvarint | join key | cells
-//	change   key    'c' | sequence number u64
-//	         value  side u8 | size uvarint, row before | size uvarint, row after
-//	progress key    'p' | rows replaced u8 | joined u64
-//	joined   key    'o' | sequence number u64
+// The first two spaces are Multimaps with the rows of the left and the right side, by join key. Rows whose join key
+// contains null are not stored. The value is: number | copies | matches | cells, see stored. The member is one of:
+//
+//	02 | key of the row in its table      one row; the value has no cells if they are read from the table
+//	01 | cells                            equal rows without such a key; the value has no cells
+//	01 | FF | 16 bytes of their SHA-256   the same, if the cells have more than 32 bytes
+//	00 | ...                              like 01
+//
+// The third space is a Map with the work that is pending:
+//
+//	change   key    'c' | sequence number u64, big endian
+//	         value  side u8 | row before, a text | row after, a text
+//	joined   key    'o' | sequence number u64, big endian
 //	         value  taken back u8 | cells of all columns
+//	progress key    'p'
+//	         value  number of the next row | first change | changes | first joined | joined | position
 //
-// A row has the cells of its side, as package entry writes them, and so has each row of a change; size 0 stands for
-// none. Changes are those that have not been joined yet. Progress is that of the first one, see Join; it has no
-// value. Joined are rows that have been made and not yet emitted. Entries never change: they are written once, and
-// deleted when they no longer apply.
+// Changes are those in the queue. Their rows are as in type encoded, or empty for none. Joined are rows that have been
+// made and not yet emitted. The position is missing unless the first change has been begun. It is: from, a text |
+// entry | copy | matches. A join without other entries has no progress.
 
 const (
-	rowEntry      = 'r'
 	changeEntry   = 'c'
-	progressEntry = 'p'
 	joinedEntry   = 'o'
+	progressEntry = 'p'
 )
 
-// state has what the next snapshot writes, and what has been restored.
-type state struct {
-	pending map[string]struct{} // keys of the other entries in the state log
-	changed int64               // roughly the bytes of rows in the next snapshot
-	bytes   int64               // memory of the join
-
-	restored map[string][]byte // entries by key, see settle; nil = none
+// backlog has the sequence numbers of a list in memory that Flush copies to a space. Most elements leave the list
+// before that.
+type backlog struct {
+	first uint64 // of the first element
+	saved uint64 // the space has the elements before this one
 }
 
-// Approximate memory, and bytes in the state log, besides the data of rows.
-const (
-	rowBytes    = rows.Overhead + rows.IndexOverhead + 24
-	changeBytes = 64
-	entryBytes  = 24
-)
-
-func newState() state { return state{pending: map[string]struct{}{}} }
-
-// add adds a row to its side.
-func (j *Join) add(side int, data []byte, number uint64) {
-	s := &j.sides[side]
-	row := s.add(data, number)
-	s.links[row].unsaved = true
-	s.unsaved = append(s.unsaved, row)
-	j.state.bytes += int64(len(data) + rowBytes)
-	j.state.changed += int64(len(data) + entryBytes)
+func sequenceKey(kind byte, number uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 9), kind), number)
 }
 
-// remove removes a row from its side.
-func (j *Join) remove(side int, data []byte) {
-	s := &j.sides[side]
-	removed, found := s.remove(data)
-	if !found {
-		return
+// advance is called when the first n elements have left the list.
+func (b *backlog) advance(space *keyed.Map, kind byte, n int) {
+	end := b.first + uint64(n)
+	for number := b.first; number < min(end, b.saved); number++ {
+		space.Delete(sequenceKey(kind, number))
 	}
-	j.state.bytes -= int64(len(data) + rowBytes)
-	if removed.unsaved {
-		j.state.changed -= int64(len(data) + entryBytes)
-		return
-	}
-	s.gone = append(s.gone, gone{removed.number, groupOf(data)})
-	j.state.changed += entryBytes
+	b.first = end
 }
 
-// StateBytes implements dataflow.Stateful.
-func (j *Join) StateBytes() int64 {
-	j.settle()
-	return j.state.bytes
+// save adds the elements that the space does not have. The list has n elements.
+func (b *backlog) save(space *keyed.Map, kind byte, n int, value func(i int) []byte) {
+	for b.saved = max(b.saved, b.first); b.saved < b.first+uint64(n); b.saved++ {
+		space.Insert(sequenceKey(kind, b.saved), value(int(b.saved-b.first)))
+	}
 }
 
-// ChangedBytes implements dataflow.Stateful.
-func (j *Join) ChangedBytes() int64 { return j.state.changed }
-
-// Snapshot implements dataflow.Stateful.
-func (j *Join) Snapshot(w *dataflow.StateWriter) {
-	j.settle()
-	s := &j.state
-	if w.Full {
-		clear(s.pending)
-	}
-	for side := range j.sides {
-		j.sides[side].snapshot(w, byte(side))
-	}
-	s.changed = 0
-	kept := map[string]struct{}{}
-	j.eachPending(func(name []byte, value func() []byte) {
-		kept[string(name)] = struct{}{}
-		if _, written := s.pending[string(name)]; !written {
-			w.Put(0, name, value())
+// load calls add for each of the n elements in the space. It returns false if one is missing, or if add does.
+func (b *backlog) load(space *keyed.Map, kind byte, n uint64, add func(value []byte) bool) bool {
+	for b.saved = b.first; b.saved-b.first < n; b.saved++ {
+		if value, found := space.Get(sequenceKey(kind, b.saved)); !found || !add(value) {
+			return false
 		}
+	}
+	return true
+}
+
+// Spaces implements dataflow.Keyed.
+func (j *Join) Spaces() []*keyed.Space {
+	return []*keyed.Space{&j.sides[joins.Left].rows.Space, &j.sides[joins.Right].rows.Space, &j.pending.Space}
+}
+
+// Cached implements dataflow.Cacher.
+func (j *Join) Cached() (memory, unflushed int64) {
+	return j.queue.bytes + int64(len(j.queue.changes))*queuedBytes, j.queue.unsaved
+}
+
+// Release implements dataflow.Cacher. The entries in the pages keep memory of the spaces alive.
+func (j *Join) Release() { j.page, j.peers = page{}, page{} }
+
+// Flush implements dataflow.Cacher.
+func (j *Join) Flush() {
+	var value []byte
+	q := &j.queue
+	q.save(&j.pending, changeEntry, len(q.changes), func(i int) []byte {
+		c := &q.changes[i]
+		value = entry.AppendSized(entry.AppendSized(append(value[:0], byte(c.side)), c.old), c.new)
+		return value
 	})
-	for name := range s.pending {
-		if _, is := kept[name]; !is {
-			w.Delete(0, []byte(name))
+	q.unsaved = 0
+	j.madeAt.save(&j.pending, joinedEntry, len(j.made), func(i int) []byte {
+		if value = append(value[:0], 0); j.out.TakenBack[j.made[i]] {
+			value[0] = 1
 		}
+		for c := range j.Columns {
+			value = entry.AppendValue(value, j.out.Columns.Cols[c].Value(int(j.made[i])))
+		}
+		return value
+	})
+	if len(q.changes)+len(j.made) == 0 && j.sides[joins.Left].rows.Len()+j.sides[joins.Right].rows.Len() == 0 {
+		j.pending.Delete([]byte{progressEntry})
+		return
 	}
-	s.pending = kept
+	value = appendNumbers(value[:0], j.next, q.first, uint64(len(q.changes)), j.madeAt.first, uint64(len(j.made)))
+	if at := &j.at; at.begun {
+		value = appendNumbers(entry.AppendSized(value, at.from), uint64(at.entry), at.copy, at.matches)
+	}
+	j.pending.Put([]byte{progressEntry}, value)
 }
 
-// snapshot writes the rows that the state log does not have, or all.
-func (s *side) snapshot(w *dataflow.StateWriter, side byte) {
-	write := func(row uint32) {
-		data := s.Get(row)
-		w.Put(groupOf(data), rowName(side, s.links[row].number), data)
-		s.links[row].unsaved = false
+func appendNumbers(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
 	}
-	if w.Full {
-		for row := range uint32(s.Len()) {
-			if s.Has(row) {
-				write(row)
-			}
-		}
-	} else {
-		for _, row := range s.unsaved {
-			if s.links[row].unsaved {
-				write(row)
-			}
-		}
-		for _, g := range s.gone {
-			w.Delete(g.group, rowName(side, g.number))
-		}
-	}
-	s.unsaved, s.gone = s.unsaved[:0], s.gone[:0]
+	return dst
 }
 
-func groupOf(data []byte) byte { return byte(codecs.KeyHash(joinKey(data)) % dataflow.KeyGroups) }
-
-func rowName(side byte, number uint64) []byte {
-	return append(binary.BigEndian.AppendUint64([]byte{rowEntry}, number), side)
-}
-
-// eachPending calls put for the entries that are no rows.
-func (j *Join) eachPending(put func(name []byte, value func() []byte)) {
-	for i, c := range j.changes {
-		put(binary.BigEndian.AppendUint64([]byte{changeEntry}, j.first+uint64(i)), func() []byte {
-			value := []byte{byte(c.side)}
-			for _, row := range [2][]byte{c.old, c.new} {
-				value = append(binary.AppendUvarint(value, uint64(len(row))), row...)
-			}
-			return value
-		})
+// Open implements dataflow.Opener. It reads the pending work into memory.
+func (j *Join) Open() error {
+	if j.restored != nil {
+		j.openRelease03()
+		return nil
 	}
-	if j.begun {
-		put(binary.BigEndian.AppendUint64([]byte{progressEntry, 1}, j.joined), func() []byte { return nil })
+	value, found := j.pending.Get([]byte{progressEntry})
+	if !found {
+		return nil
 	}
-	for i, row := range j.made[j.sent:] {
-		put(binary.BigEndian.AppendUint64([]byte{joinedEntry}, j.sentAs+uint64(j.sent+i)), func() []byte {
-			value := []byte{0}
-			if j.out.TakenBack[row] {
-				value[0] = 1
-			}
-			for c := range j.Columns {
-				value = entry.AppendValue(value, j.out.Columns.Cols[c].Value(int(row)))
-			}
-			return value
-		})
+	r := entry.Reader{Src: value}
+	var changes, made uint64
+	j.next, j.queue.first, changes, j.madeAt.first, made = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
+	if len(r.Src) > 0 {
+		j.at = position{begun: true, from: r.Sized(), entry: int(r.Uvarint()), copy: r.Uvarint(), matches: r.Uvarint()}
 	}
-}
-
-// Restore implements dataflow.Stateful.
-func (j *Join) Restore(e dataflow.StateEntry) error {
-	if len(e.Key) < 9 || !e.Deleted && !j.isEntry(e.Key, e.Value) {
+	if r.Bad || len(r.Src) > 0 || j.at.entry < 0 || j.at.begun && changes == 0 || made > uint64(j.pending.Len()) {
 		return entry.ErrDamaged
 	}
-	if j.state.restored == nil {
-		j.state.restored = map[string][]byte{}
+	j.beginRows(int(made))
+	if !j.queue.load(&j.pending, changeEntry, changes, j.loadChange) ||
+		!j.madeAt.load(&j.pending, joinedEntry, made, j.loadJoined) {
+		return entry.ErrDamaged
 	}
-	if e.Deleted {
-		delete(j.state.restored, string(e.Key))
-	} else {
-		j.state.restored[string(e.Key)] = append([]byte{}, e.Value...)
-	}
+	j.queue.unsaved = 0
 	return nil
 }
 
-// isEntry reports whether an entry is undamaged.
-func (j *Join) isEntry(name, value []byte) bool {
+// readChange decodes the value of a change, without checking its rows.
+func readChange(value []byte) (c queued, ok bool) {
 	r := entry.Reader{Src: value}
-	switch {
-	case name[0] == rowEntry && len(name) == 10 && name[9] <= joins.Right:
-		return j.isRow(int(name[9]), value)
-	case name[0] == changeEntry && len(name) == 9:
-		side := int(r.Byte())
-		old, next := r.Take(int(r.Uvarint())), r.Take(int(r.Uvarint()))
-		return !r.Bad && len(r.Src) == 0 && side <= joins.Right && len(old)+len(next) > 0 &&
-			(len(old) == 0 || j.isRow(side, old)) && (len(next) == 0 || j.isRow(side, next))
-	case name[0] == progressEntry && len(name) == 10:
-		return len(value) == 0
-	case name[0] == joinedEntry && len(name) == 9:
-		return r.Byte() <= 1 && isCells(r, len(j.Columns))
+	c.side = int(r.Byte())
+	for _, e := range [...]*encoded{&c.old, &c.new} {
+		if text := r.Sized(); len(text) > 0 {
+			*e = text
+		}
 	}
-	return false
+	return c, !r.Bad && len(r.Src) == 0 && c.side <= joins.Right && c.size() > 0
 }
 
-func (j *Join) isRow(side int, data []byte) bool {
+// loadChange adds a change to the queue, unless it is damaged.
+func (j *Join) loadChange(value []byte) (ok bool) {
+	c, ok := readChange(value)
+	if ok = ok && j.hasRows(&c, 2); ok {
+		j.push(c)
+	}
+	return ok
+}
+
+// hasRows reports whether each row of a change is some texts and the cells of its side.
+func (j *Join) hasRows(c *queued, texts int) bool {
+	cells := len(j.sides[c.side].cells)
+	return (c.old == nil || consistsOf(c.old, texts, cells)) && (c.new == nil || consistsOf(c.new, texts, cells))
+}
+
+// consistsOf reports whether some bytes are the given numbers of texts and cells.
+func consistsOf(data []byte, texts, cells int) bool {
 	r := entry.Reader{Src: data}
-	r.Take(int(r.Uvarint()))
-	return isCells(r, len(j.cells[side]))
-}
-
-func isCells(r entry.Reader, n int) bool {
-	for range n {
+	for range texts {
+		r.Sized()
+	}
+	for range cells {
 		r.Value()
 	}
 	return !r.Bad && len(r.Src) == 0
 }
 
-// settle makes the join of the entries that have been restored.
-func (j *Join) settle() {
-	s := &j.state
-	if s.restored == nil {
-		return
-	}
-	entries := s.restored
-	s.restored = nil
-	names := slices.Sorted(maps.Keys(entries)) // so that rows and changes come in the order of their numbers
-	made := 0
-	for _, name := range names {
-		if name[0] == joinedEntry {
-			made++
-		}
-	}
-	j.beginRows(made)
-	for _, name := range names {
-		number, value := binary.BigEndian.Uint64([]byte(name[1:])), entries[name]
-		if name[0] != rowEntry {
-			s.pending[name] = struct{}{}
-		}
-		switch name[0] {
-		case rowEntry:
-			j.sides[name[9]].add(value, number)
-			s.bytes += int64(len(value) + rowBytes)
-			j.next = number + 1
-		case changeEntry:
-			if j.changes == nil {
-				j.first = number
-			}
-			r := entry.Reader{Src: value}
-			c := change{side: int(r.Byte())}
-			for _, row := range []*[]byte{&c.old, &c.new} {
-				if data := r.Take(int(r.Uvarint())); len(data) > 0 {
-					*row = data
-				}
-			}
-			j.changes = append(j.changes, c)
-			s.bytes += int64(len(c.old) + len(c.new) + changeBytes)
-		case progressEntry:
-			j.begun, j.joined = true, binary.BigEndian.Uint64([]byte(name[2:]))
-		case joinedEntry:
-			j.restoreJoined(number, value)
-		}
-	}
-	j.out.Columns.Rows = j.out.Rows
-	if !j.begun || len(j.changes) == 0 {
-		return
-	}
-	c := &j.changes[0]
-	others := &j.sides[1-c.side]
-	first := others.first(c.key())
-	for j.partner = first; j.partner != rows.None && others.links[j.partner].number < j.joined; {
-		j.partner = others.after(j.partner, first)
-	}
+func (j *Join) isJoined(value []byte) bool {
+	return len(value) > 0 && value[0] <= 1 && consistsOf(value[1:], 0, len(j.Columns))
 }
 
-// restoreJoined adds a row that has not been emitted to the batch.
-func (j *Join) restoreJoined(number uint64, value []byte) {
-	o := &j.out
-	if o.Rows == 0 {
-		j.sentAs = number
+// loadJoined adds a row that has not been emitted to the batch, unless it is damaged.
+func (j *Join) loadJoined(value []byte) (ok bool) {
+	if !j.isJoined(value) {
+		return false
 	}
-	for c, in := 0, (entry.Reader{Src: value[1:]}); c < len(j.Columns); c++ {
+	o, in := &j.out, entry.Reader{Src: value[1:]}
+	for c := range j.Columns {
 		o.Columns.Cols[c].Set(o.Rows, in.Value())
 	}
 	j.made = append(j.made, int32(o.Rows))
 	o.Rows++
-	o.TakenBack, o.Times = append(o.TakenBack, value[0] == 1), append(o.Times, 0)
+	o.Columns.Rows, o.TakenBack, o.Times = o.Rows, append(o.TakenBack, value[0] == 1), append(o.Times, 0)
+	return true
 }

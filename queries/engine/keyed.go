@@ -86,6 +86,7 @@ func (j *Job) snapshotKeyed(ctx context.Context, next *Checkpoint, txn *bus.Txn,
 		if err := j.store.beginKeyedLog(ctx); err != nil {
 			return err
 		}
+		j.graph.EndRelease03()
 		p.From = j.store.keyedNext // after what earlier attempts have left
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {

@@ -268,7 +268,11 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		}
 	}
 	if p.Tables {
-		return tablejoin.New(c)
+		var tables [2]tablejoin.Table
+		if tables[joins.Right] = b.tableOf(i + 1); i == 0 {
+			tables[joins.Left] = b.tableOf(0)
+		}
+		return tablejoin.New(c, tables)
 	}
 	c.Reach = joins.Interval(q.BeforeMs, q.AfterMs, c.Outer, q.Once)
 	if q.TumblingMs > 0 {
@@ -287,6 +291,20 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 	}
 	c.Partitions, c.Began = [2]int{left.Count, partitions[i+1].Count}, [2]int{left.Began, partitions[i+1].Began}
 	return joins.New(c)
+}
+
+// tableOf returns the table of a source, or nil if a later step of the source does more than to filter its rows.
+func (b *building) tableOf(source int) tablejoin.Table {
+	for _, s := range b.plan.bound.sources[source].steps {
+		if _, filters := s.(*filter); !filters {
+			return nil
+		}
+	}
+	first := 0
+	for _, before := range b.partitions[:source] {
+		first += before.Count
+	}
+	return b.Tables[first]
 }
 
 // names returns the names of the columns of the joined rows.

@@ -70,7 +70,7 @@ var layers = map[string][]string{
 	"operators/held/heldtest":    {"dataflow", "codecs", "log"},
 	"operators/lag":              {"operators/held", "operators/internal/entry", "dataflow", "codecs"},
 	"operators/distinct":         {"operators/held", "operators/internal/entry", "dataflow"},
-	"operators/tablejoin":        {"operators", "operators/joins", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs"},
+	"operators/tablejoin":        {"operators", "operators/joins", "operators/internal/entry", "dataflow/keyed", "dataflow", "codecs"},
 	"operators/tables":           {"operators", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "codecs/debezium", "codecs/recordkey", "log"},
 	"operators/top":              {"operators/internal/entry", "dataflow", "codecs"},
 	"queries/expr/pattern":       {"dataflow"},

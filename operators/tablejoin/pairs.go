@@ -1,0 +1,251 @@
+package tablejoin
+
+import (
+	"bytes"
+	"math"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/operators/internal/entry"
+	"leat/operators/joins"
+)
+
+// position says how far a change has been joined. The other side does not gain or lose entries in the meantime, so a
+// page that is read again is the same.
+type position struct {
+	begun   bool   // the rows of the change have been replaced in its side
+	from    []byte // the member with which the current page of partners begins
+	entry   int    // the next entry in that page
+	copy    uint64 // the next of the rows that this entry stands for
+	matches uint64 // how many of the partners so far match the new row
+}
+
+// perChange is the maximum number of rows that a change and one of its partners lead to.
+const perChange = 6
+
+// makeRows fills the batch with the joined rows of the next changes.
+func (j *Join) makeRows(out dataflow.Emitter) {
+	j.beginRows(j.limits.batch + perChange)
+	for len(j.queue.changes) > 0 && j.hasRoom() {
+		c := j.queue.changes[0].change()
+		if !j.apply(&c, out) {
+			break
+		}
+		j.size += c.size()
+		j.pop()
+	}
+	j.out.Columns.Rows = j.out.Rows
+}
+
+// size returns the bytes of the rows of a change.
+func (c *change) size() (bytes int) {
+	for _, r := range [...]*row{&c.old, &c.new} {
+		if r.cells != nil {
+			bytes += 1 + len(r.key) + len(r.cells)
+		}
+	}
+	return bytes
+}
+
+// beginRows begins a batch of joined rows.
+func (j *Join) beginRows(rows int) {
+	o := &j.out
+	o.Rows, o.Source, o.Names, j.size = 0, -1, j.Names, 0
+	o.Columns.Reset(rows, len(j.Columns))
+	o.TakenBack, o.Times = o.TakenBack[:0], o.Times[:0]
+}
+
+func (j *Join) hasRoom() bool { return j.out.Rows < j.limits.batch && j.size < maxBytes }
+
+// apply joins the first change of the queue until it is done, or the batch is full.
+func (j *Join) apply(c *change, out dataflow.Emitter) (done bool) {
+	at, begins := &j.at, !j.at.begun
+	if begins {
+		j.replace(c)
+		if c.old.cells != nil && c.new.cells != nil && bytes.Equal(c.old.cells, c.new.cells) {
+			return true // only the ids differ
+		}
+	}
+	partner := j.partner(c)
+	if begins && c.old.cells != nil && j.Outer[c.side] && !j.hasMatch(c) {
+		j.make(c.side, c.old.cells, nil, true, out)
+	}
+	for ; partner != nil; partner = j.partner(c) {
+		if !j.hasRoom() {
+			return false
+		}
+		j.pair(c, partner, out)
+		if at.copy++; at.copy >= partner.copies {
+			at.entry, at.copy = at.entry+1, 0
+		}
+	}
+	if c.new.cells == nil || !j.Outer[c.side] {
+		return true
+	}
+	if at.matches == 0 {
+		j.make(c.side, c.new.cells, nil, false, out)
+	}
+	if own := &j.sides[c.side]; len(at.from) > 0 || len(j.page.entries) > j.limits.few {
+		if e := own.get(c.new.kind(), &c.new); e.copies > 0 {
+			e.matches = 1 + at.matches
+			own.put(c.key, &e)
+		}
+	}
+	return true
+}
+
+// replace replaces the rows of a change in its side.
+func (j *Join) replace(c *change) {
+	if j.at.begun = true; len(c.key) == 0 {
+		return
+	}
+	if c.old.cells != nil {
+		j.sides[c.side].remove(&c.old)
+	}
+	if c.new.cells != nil {
+		j.sides[c.side].add(c.new.kind(), &c.new, j.next)
+		j.next++
+	}
+}
+
+// partner returns the entry of the other side that a change is joined to next, or nil after the last one.
+func (j *Join) partner(c *change) *stored {
+	for at, p := &j.at, &j.page; ; {
+		switch {
+		case !p.read:
+			j.sides[1-c.side].read(p, c.key, at.from, j.limits.page)
+		case at.entry < len(p.entries):
+			return &p.entries[at.entry]
+		case p.next == nil:
+			return nil
+		default:
+			at.from, at.entry, p.read = p.next, 0, false
+		}
+	}
+}
+
+// pair makes the rows that change because of a row of the other side. Those that are taken back come before the others,
+// here and in apply, because they may have the same identity.
+func (j *Join) pair(c *change, e *stored, out dataflow.Emitter) {
+	partner, read := j.sides[1-c.side].cellsOf(e, &j.arena)
+	if j.size += 1 + len(c.key) + read + c.size(); partner == nil {
+		return
+	}
+	before, after := j.holds(c.side, c.old.cells, partner), j.holds(c.side, c.new.cells, partner)
+	alone := before != after && j.Outer[1-c.side] && !j.hasOther(c, e, partner, after) // the partner was, or is now
+	if before {
+		j.make(c.side, c.old.cells, partner, true, out)
+	}
+	if alone && after {
+		j.make(c.side, nil, partner, true, out)
+	}
+	if after {
+		j.make(c.side, c.new.cells, partner, false, out)
+		j.at.matches++
+	}
+	if alone && before {
+		j.make(c.side, nil, partner, false, out)
+	}
+}
+
+// hasOther reports whether a partner matches a row besides those of the change, and updates its count of matches. It
+// matches either the old or the new row, and gained says that it is the new one.
+func (j *Join) hasOther(c *change, e *stored, partner []byte, gained bool) bool {
+	lost, added := uint64(1), uint64(0)
+	if gained {
+		lost, added = 0, 1
+	}
+	if e.matches == 0 {
+		if !j.peers.read {
+			j.sides[c.side].read(&j.peers, c.key, nil, j.limits.few)
+		}
+		if j.peers.next == nil {
+			return j.countIn(&j.peers, 1-c.side, partner, added+1) > added
+		}
+		e.matches = 1 + j.countFrom(c.key, nil, 1-c.side, partner, math.MaxUint64) - added + lost
+	}
+	other := e.matches > 1+lost
+	if j.at.copy+1 >= e.copies { // each copy needs the count from before the change
+		e.matches += added - lost
+	}
+	j.sides[1-c.side].put(c.key, e)
+	return other
+}
+
+// hasMatch reports whether the old row of a change matches any row. The first page of partners has been read.
+func (j *Join) hasMatch(c *change) bool {
+	return j.countIn(&j.page, c.side, c.old.cells, 1) > 0 ||
+		j.page.next != nil && j.countFrom(c.key, j.page.next, c.side, c.old.cells, 1) > 0
+}
+
+// countIn counts the rows in a page that match a row of a side. It stops when it has found enough.
+func (j *Join) countIn(p *page, side int, cells []byte, enough uint64) (n uint64) {
+	for i := 0; i < len(p.entries) && n < enough; i++ {
+		if e := &p.entries[i]; j.holds(side, cells, e.cells) {
+			n += e.copies
+		}
+	}
+	return n
+}
+
+// countFrom is like countIn for the entries of a join key on the other side, beginning with the member from.
+func (j *Join) countFrom(key, from []byte, side int, cells []byte, enough uint64) (n uint64) {
+	for member, value := range j.sides[1-side].rows.Scan(key, from) {
+		if e := readStored(member, value); j.holds(side, cells, e.cells) {
+			if n += e.copies; n >= enough {
+				break
+			}
+		}
+	}
+	return n
+}
+
+// holds reports whether two rows with equal keys match. They do if the condition fails.
+func (j *Join) holds(side int, own, other []byte) bool {
+	if own == nil || j.Condition == nil {
+		return own != nil
+	}
+	j.tested.Columns.Reset(1, len(j.Columns))
+	j.fill(&j.tested, 0, side, own, other)
+	j.tested.BeginRow()
+	v, err := j.Condition.Eval(&j.tested, 0)
+	return err != nil || v.Bool()
+}
+
+// make adds a joined row to the batch. One for which the condition fails is a dead letter.
+func (j *Join) make(side int, own, other []byte, takenBack bool, out dataflow.Emitter) {
+	o, row := &j.out, j.out.Rows
+	j.fill(o, row, side, own, other)
+	o.Rows++
+	o.TakenBack, o.Times = append(o.TakenBack, takenBack), append(o.Times, 0)
+	if j.Condition != nil && own != nil && other != nil {
+		o.BeginRow()
+		if _, err := j.Condition.Eval(o, row); err != nil {
+			out.Dead(o, row, err.Error())
+			return
+		}
+	}
+	j.made = append(j.made, int32(row))
+}
+
+// fill sets the columns of a joined row to the cells of its two rows. nil stands for a missing row.
+func (j *Join) fill(o *dataflow.Batch, at, side int, own, other []byte) {
+	rows := [2][]byte{own, other}
+	if side == joins.Right {
+		rows = [2][]byte{other, own}
+	}
+	for side, cells := range rows {
+		if cells == nil {
+			for _, c := range j.sides[side].filled {
+				if j.Columns[c].Whole {
+					o.Columns.Cols[c].Set(at, codecs.NullValue())
+				}
+			}
+			continue
+		}
+		in := entry.Reader{Src: cells}
+		for _, c := range j.sides[side].filled {
+			o.Columns.Cols[c].Set(at, in.Value())
+		}
+	}
+}

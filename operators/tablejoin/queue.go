@@ -1,0 +1,87 @@
+package tablejoin
+
+import "encoding/binary"
+
+// row is a row of a side. The zero value stands for none.
+type row struct {
+	id    []byte // its key in the table of the side; empty if that is not known
+	key   []byte // its join key; empty if it matches nothing
+	cells []byte // the columns that joined rows need, as package entry writes them; not nil
+}
+
+// encoded is a row as its id and its join key, each after its size, and its cells. nil stands for none.
+type encoded []byte
+
+func (e encoded) row() (r row) {
+	if e != nil {
+		r.id, e = cutSized(e)
+		r.key, r.cells = cutSized(e)
+	}
+	return r
+}
+
+func cutSized(data []byte) (text, rest []byte) {
+	n, from := uint64(data[0]), 1
+	if n >= 0x80 {
+		n, from = binary.Uvarint(data)
+	}
+	return data[from : from+int(n)], data[from+int(n):]
+}
+
+// change replaces a row of a side by another one with the same join key. Either may be none.
+type change struct {
+	side     int
+	key      []byte
+	old, new row
+}
+
+// queued is a change in the queue.
+type queued struct {
+	side     int
+	old, new encoded
+}
+
+// queuedBytes is the memory of a queued change besides its rows.
+const queuedBytes = 64
+
+func (q *queued) size() int64 { return int64(len(q.old) + len(q.new)) }
+
+func (q *queued) change() change {
+	c := change{side: q.side, old: q.old.row(), new: q.new.row()}
+	if c.key = c.new.key; q.new == nil {
+		c.key = c.old.key
+	}
+	return c
+}
+
+// queue has the changes that have not been joined completely. It is short, see Join.Backlogged.
+type queue struct {
+	backlog
+	changes []queued
+	bytes   int64 // of their rows
+	unsaved int64 // the part of bytes that Join.pending does not have
+}
+
+// push adds a change to the queue.
+func (j *Join) push(c queued) {
+	q := &j.queue
+	q.changes, q.bytes, q.unsaved = append(q.changes, c), q.bytes+c.size(), q.unsaved+c.size()
+	if c.old != nil && (len(q.changes) > 1 || !j.at.begun) {
+		j.sides[c.side].hold(c.old.row())
+	}
+}
+
+// pop removes the first change from the queue.
+func (j *Join) pop() {
+	q := &j.queue
+	size := q.changes[0].size()
+	if q.bytes -= size; q.first >= q.saved {
+		q.unsaved -= size
+	}
+	q.advance(&j.pending, changeEntry, 1)
+	q.changes[0] = queued{}
+	if q.changes = q.changes[1:]; len(q.changes) == 0 {
+		q.changes = nil
+	}
+	j.at, j.page.read, j.peers.read = position{}, false, false
+}

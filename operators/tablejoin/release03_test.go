@@ -1,0 +1,143 @@
+package tablejoin
+
+import (
+	"bufio"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"leat/dataflow"
+)
+
+// TestRollingUpgrade: the join goes on from any snapshot that it has written for release 0.3. At some point it moves
+// its state to the keyed log.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(80) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 2))
+			r := randomRig(t, random)
+			pauses := random.IntN(400)
+			changeAtRandom(r, random, func() {
+				switch pauses--; {
+				case pauses > 0 && random.IntN(2) == 0:
+					r.full = r.full || random.IntN(20) == 0
+					if r.commit03(); random.IntN(10) == 0 {
+						r.restore03()
+					}
+				case pauses == 0:
+					r.j.Flush()
+					r.store.Snapshot(&r.disk, true)
+					r.j.EndRelease03()
+				case pauses < 0 && len(r.log) > 0 && r.disk.Len() > 0 && random.IntN(10) == 0:
+					r.restart(true)
+				}
+			})
+		})
+	}
+}
+
+// TestPassedPartnersStayPassed: snapshots in the middle of a change also write the partners whose counts of matches it
+// has changed. Those remain before the progress.
+func TestPassedPartnersStayPassed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, configOf(true, false, nil), limits{batch: 1, page: 2, few: 1}, [2]bool{})
+	r.feed(0, given{id: 1, value: 1}, given{id: 2, value: 2}, given{id: 3, value: 3}, given{id: 4, value: 4})
+	r.feed(1, given{id: 1})
+	r.drain()
+	r.feed(1, given{id: 2, value: 5})
+	for range 3 {
+		r.step(1)
+		r.commit03()
+	}
+	r.restore03()
+	r.drain()
+	r.verify()
+}
+
+// halfJoined returns a full join that has stopped in the middle of a change with six partners, of which some are equal.
+// Further changes are in its queue, and some joined rows have not been emitted.
+func halfJoined(t *testing.T) *rig {
+	l := usualLimits()
+	l.batch = 4
+	r, wide := newRig(t, configOf(true, true, nil), l, [2]bool{}), strings.Repeat("w", 30)
+	r.feed(0, given{6, 1, 1, ""}, given{5, 1, 2, wide}, given{4, 1, 1, ""}, given{3, 1, 2, wide}, given{2, 1, 3, ""},
+		given{1, 1, 4, ""}, given{7, 2, 5, ""})
+	r.drain()
+	r.feed(1, given{1, 1, 7, "right"})
+	r.feed(0, given{5, 2, 2, wide}, given{id: 6, value: -1})
+	r.step(2)
+	return r
+}
+
+// TestStateOfRelease03: testdata/release03.txt has the entries that release 0.3 wrote in the situation of halfJoined.
+// The join writes the same ones, apart from the numbers in their keys, and goes on from them.
+func TestStateOfRelease03(t *testing.T) {
+	t.Parallel()
+	file, err := os.Open("testdata/release03.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	golden := map[string][]byte{}
+	for lines := bufio.NewScanner(file); lines.Scan(); {
+		var key, value string
+		if _, err := fmt.Sscanf(lines.Text(), "%q %q", &key, &value); err != nil {
+			t.Fatal(err)
+		}
+		golden[key] = []byte(value)
+	}
+	r := halfJoined(t)
+	r.commit03()
+	if got, want := meaningOf(r.log), meaningOf(golden); !slices.Equal(got, want) {
+		t.Errorf("got\n%q\nwant\n%q", got, want)
+	}
+	r.log = golden
+	r.restore03()
+	r.feed(0, given{3, 1, 6, ""}, given{id: 4, value: -1})
+	r.feed(1, given{1, 1, 8, "right"}, given{2, 2, 9, ""})
+	r.drain()
+	r.verify()
+}
+
+// meaningOf lists the changes and the joined rows in order, and the rows that have the join key 1 on either side of
+// the progress.
+func meaningOf(log map[string][]byte) (list []string) {
+	var joined uint64
+	var rows []string
+	for _, key := range slices.Sorted(maps.Keys(log)) {
+		switch key[0] {
+		case progressEntry:
+			joined = binary.BigEndian.Uint64([]byte(key[2:]))
+		case rowEntry:
+			joinKey, _ := cutSized(log[key])
+			passed := key[9] == 0 && string(joinKey) == idOf(1) && binary.BigEndian.Uint64([]byte(key[1:])) < joined
+			rows = append(rows, fmt.Sprintf("side %d, passed %v: %s", key[9], passed, log[key]))
+		default:
+			list = append(list, key[:1]+string(log[key]))
+		}
+	}
+	slices.Sort(rows)
+	return append(list, rows...)
+}
+
+// FuzzRestore: a damaged entry is refused, and any other can be used.
+func FuzzRestore(f *testing.F) {
+	f.Add([]byte{rowEntry, 0, 0, 0, 0, 0, 0, 0, 1, 1}, []byte{0, 0, 0}, false)
+	f.Add([]byte{changeEntry, 0, 0, 0, 0, 0, 0, 0, 1}, []byte{1, 0, 3, 0, 0, 0}, false)
+	f.Add([]byte{progressEntry, 1, 0, 0, 0, 0, 0, 0, 0, 1}, []byte{}, false)
+	f.Add([]byte{joinedEntry, 0, 0, 0, 0, 0, 0, 0, 1}, []byte{0, 0, 0, 0, 0}, false)
+	f.Fuzz(func(t *testing.T, key, value []byte, deleted bool) {
+		r := newRig(t, configOf(true, true, nil), usualLimits(), [2]bool{})
+		if r.j.Restore(dataflow.StateEntry{Key: key, Value: value, Deleted: deleted}) == nil {
+			r.check(r.j.Open())
+			r.step(0)
+			r.commit03()
+		}
+	})
+}
