@@ -32,12 +32,25 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
+// endEpoch takes a snapshot of an operator and discards it. It returns the memory that a job counts for the operator.
+func endEpoch(op dataflow.Operator) (counted int64) {
+	g := dataflow.NewGraph(dataflow.Input{})
+	g.Add("operator", "", op, 0)
+	_ = g.Flush() // only a disk makes these two fail
+	_ = g.Snapshot(&dataflow.StateWriter{ChunkBytes: 1 << 20})
+	if store := g.Store(); store != nil {
+		store.ForgetChanges()
+	}
+	cached, _ := g.Cached()
+	return g.StateBytes() + cached
+}
+
 // TestSemantics04StateIsCounted: StateBytes, by which state is bounded, is not much less
 // than the memory that state takes, however it is made up.
 func TestSemantics04StateIsCounted(t *testing.T) {
 	const many = 20_000
 	x := dataflow.Column(0)
-	hour := func(specs ...aggregates.Spec) dataflow.Stateful {
+	hour := func(specs ...aggregates.Spec) dataflow.Operator {
 		a, err := windows.New(windows.Config{SizeMs: many, EveryMs: many, Keys: []int{0}, Aggregates: specs, Partitions: 1})
 		if err != nil {
 			t.Fatal(err)
@@ -56,7 +69,7 @@ func TestSemantics04StateIsCounted(t *testing.T) {
 		Reach: joins.Windows(nil, 1000), Keys: [2][]int{{0}, {0}}, Partitions: [2]int{1, 1}, Columns: []joins.Column{{Side: joins.Left, Column: 0}},
 	})
 	for name, tt := range map[string]struct {
-		state dataflow.Stateful
+		state dataflow.Operator
 		apart dataflow.Time // event times of two rows
 	}{
 		"groups": {hour(aggregates.Spec{Fn: "sum", Arg: x, Text: "sum(x)"}), 0}, "sessions": {session, 1}, "windows": {moment, 1}, "buckets of a join": {joined, 1000},
@@ -75,11 +88,11 @@ func TestSemantics04StateIsCounted(t *testing.T) {
 			}
 		}
 		before := heap()
-		if err := tt.state.(dataflow.Operator).Process(0, b, ignore{}); err != nil {
+		if err := tt.state.Process(0, b, ignore{}); err != nil {
 			t.Fatal(err)
 		}
-		tt.state.Snapshot(&dataflow.StateWriter{ChunkBytes: 1 << 20})
-		taken, counted := heap()-before, tt.state.StateBytes()
+		counted := endEpoch(tt.state)
+		taken := heap() - before
 		t.Logf("%s: %d bytes, counted %d", name, taken, counted)
 		if taken > counted*3/2 || counted > 3*taken {
 			t.Errorf("%s take %d bytes, and %d are counted", name, taken, counted)
@@ -109,7 +122,6 @@ func pairsAt(n int, row func(i int) (key, x int, t dataflow.Time)) *dataflow.Bat
 func TestGarbageIsFreed(t *testing.T) {
 	type operator interface {
 		dataflow.Operator
-		dataflow.Stateful
 		dataflow.WatermarkHandler
 		dataflow.ChangeHandler
 	}
@@ -167,9 +179,9 @@ func TestGarbageIsFreed(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			tt.op.Snapshot(&dataflow.StateWriter{ChunkBytes: 1 << 20})
+			endEpoch(tt.op)
 		}
-		taken, counted := heap()-before, tt.op.StateBytes()
+		taken, counted := heap()-before, endEpoch(tt.op)
 		t.Logf("%s: %d bytes, counted %d", name, taken, counted)
 		if taken > 2*counted+tt.spare+1<<20 {
 			t.Errorf("%s take %d bytes, and %d are counted", name, taken, counted)

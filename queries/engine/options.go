@@ -31,6 +31,8 @@ type Options struct {
 
 	// StateLimit is the size of state above which the query fails. Default: 1 GiB.
 	StateLimit int64
+	// KeyedMemory, if not 0, is the most memory that keyed state takes if it can be moved to disk.
+	KeyedMemory int64
 
 	StateChunkBytes int   // changed state above this size is written in separate transactions: 256 KiB
 	StateLogBytes   int64 // the state log may grow to it, or 4 times the live state: 1 MiB

@@ -22,6 +22,9 @@ func (j *Job) spills() bool { return j.keyed.store != nil && j.keyed.copy != nil
 // node's budget. wanted is the memory that it would take if none of it were on disk, and held what it takes now.
 func (j *Job) allow(wanted, held int64) {
 	own := max(0, j.account.limit-j.graph.ResidentBytes())
+	if j.options.KeyedMemory > 0 {
+		own = min(own, j.options.KeyedMemory)
+	}
 	j.keyed.allowance = min(own, j.account.budget.share(min(own, wanted), held))
 }
 

@@ -2,15 +2,19 @@ package oracle
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
+	"leat/queries/keyedlog"
 	"leat/queries/output"
 	"leat/queries/plan"
 )
@@ -58,35 +62,69 @@ func (e *caseRun) checkAccounted(killed bool) error {
 			return err
 		}
 	}
+	if err := built.Graph.Flush(); err != nil {
+		return err
+	}
 	if got := built.Graph.StateBytes(); got > saved.StateBytes || got < saved.StateBytes && !(killed && e.plan.Changes) {
 		return fmt.Errorf("epoch %d has %d bytes of state, which are restored as %d", saved.Epoch, saved.StateBytes, got)
 	}
 	return nil
 }
 
-// restore applies the committed entries of the state log, from an offset on.
+// restore applies the committed entries of the state log from an offset on, and then those of the keyed log.
 func (e *caseRun) restore(g *dataflow.Graph, from log.Offset) error {
+	store := g.Store()
+	logged, err := e.restoreStateLog(g, from)
+	if err == nil && logged {
+		err = e.restoreKeyedLog(store)
+	}
+	if err != nil {
+		return err
+	}
+	return g.Open()
+}
+
+// restoreStateLog also reports whether the keyed state is in its own log.
+func (e *caseRun) restoreStateLog(g *dataflow.Graph, from log.Offset) (logged bool, err error) {
+	const epochEnd, keyedMark = "\xff", "\xfe\x00"
 	var epoch []log.Record
 	for {
 		frames, err := e.Bus.Read(output.State.Topic(queryID), 0, from, 1<<20, nil)
 		if err != nil || frames.Empty() {
-			return err
+			return logged, err
 		}
 		cursor := frames.Records(from)
 		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-			if string(r.Key) != "\xff" { // the record that ends an epoch
+			if string(r.Key) != epochEnd {
 				epoch = append(epoch, r)
 				continue
 			}
 			for _, entry := range epoch {
-				if err := g.Restore(entry.Key, entry.Value); err != nil {
-					return err
+				if string(entry.Key) == keyedMark {
+					logged = true
+				} else if err := g.Restore(entry.Key, entry.Value); err != nil {
+					return false, err
 				}
 			}
 			epoch = nil
 		}
 		from = frames.Next()
 	}
+}
+
+// restoreKeyedLog fails unless the entries have the sizes that the job has recorded. A job with part of its state on disk
+// only adds up the changes, so this finds an Insert of an entry that existed.
+func (e *caseRun) restoreKeyedLog(store *keyed.Store) error {
+	p, err := e.Bus.Partition(output.Keyed.Topic(queryID), 0)
+	if err != nil {
+		return err
+	}
+	reader := keyedlog.Reader{Topics: e.Bus, ID: queryID}
+	last, err := reader.Replay(context.Background(), p.First, p.Next, 0, store.Restore)
+	if got := store.Sizes(); err == nil && !maps.Equal(got, last.Sizes) {
+		return fmt.Errorf("the spaces of epoch %d have the sizes %v, and are restored with %v", last.Epoch, last.Sizes, got)
+	}
+	return err
 }
 
 // discard is a dataflow.Sink that drops everything.
@@ -109,7 +147,7 @@ func newPlainRun(t *testing.T, members string) *caseRun {
 	t.Helper()
 	c := &Case{Query: &Query{Topic: "events"}, Logs: make([][]Record, 1)}
 	e := &caseRun{Bus: fakebus.New(), c: c, s: newSchedule(c), held: &fakebus.Values{}}
-	e.s.options = engine.Options{}
+	e.s.options, e.s.keyed = engine.Options{}, keyedSchedule{}
 	if err := e.CreateTopic("events", 1); err != nil {
 		t.Fatal(err)
 	}

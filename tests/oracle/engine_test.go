@@ -157,5 +157,5 @@ func explain(ctx context.Context, seed uint64, err error) string {
 	c = Shrink(c, fails)
 	_, _, left := check(ctx, c)
 	return fmt.Sprintf("seed %d: %v\n\nshrunk: %v\n%s\n%+v\nrerun with: LEAT_ORACLE_SEED=%d LEAT_ORACLE_CASES=1 go test -run '^TestOracle$' ./tests/oracle",
-		seed, err, left, c, newSchedule(c).options, seed)
+		seed, err, left, c, newSchedule(c), seed)
 }

@@ -30,6 +30,7 @@ type observed struct {
 	stateBytes       int64
 	marks            []Mark
 	tasks            int64 // that other nodes have computed
+	keyed            keyedEvents
 }
 
 // schedule is one way to run a case. None of it may show in what is observed.
@@ -41,6 +42,7 @@ type schedule struct {
 	before  float64 // of a live query: part of the log that is there when it starts
 	rival   bool    // of a bounded query: two jobs fight for it
 	peers   int     // other nodes that compute portions
+	keyed   keyedSchedule
 	*rand.Rand
 }
 
@@ -68,6 +70,7 @@ func newSchedule(c *Case) *schedule {
 		s.trouble, s.output = pick(g, 0.3, 0.9), true
 		s.options.EpochBytes, s.options.EpochRows = pick(g, 1, 2000), pick(g, 100, 0)
 	}
+	s.chooseKeyed(c.Seed)
 	return s
 }
 
@@ -85,6 +88,7 @@ type caseRun struct {
 	held *fakebus.Values
 
 	tasks atomic.Int64 // that other nodes have computed
+	keyed keyedRun
 
 	mu     sync.Mutex
 	at     []log.Offset // where each lane of a live query waits
@@ -319,6 +323,7 @@ func (e *caseRun) job(n int) *engine.Job {
 		ID: queryID, Owner: fmt.Sprint("owner ", n), Shard: fakebus.DataShard, Plan: e.plan,
 		Topics: e, Docs: e, Values: e.held, Clock: &hurry{random: rand.New(rand.NewPCG(e.c.Seed, uint64(n)))}, Options: options,
 	}
+	e.configureKeyed(&c, n)
 	there := engine.Config{Plan: e.plan, Topics: e.Bus, Clock: c.Clock, Options: options}
 	c.Peers = &querytest.Peers{
 		Nodes: e.s.peers, Seed: e.c.Seed + uint64(n), Trouble: e.s.trouble,
@@ -413,6 +418,9 @@ func (h *hurry) After(time.Duration) <-chan time.Time {
 func (e *caseRun) observe() (*observed, error) {
 	o, err := observe(e.Bus, queryID)
 	if err != nil {
+		return nil, err
+	}
+	if o.keyed, err = e.keyedEvents(); err != nil {
 		return nil, err
 	}
 	if o.tasks = e.tasks.Load(); e.marks != nil {

@@ -1,0 +1,135 @@
+package oracle
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+
+	"leat/dataflow/keyed"
+	"leat/log"
+	"leat/queries/engine"
+	"leat/queries/fakebus"
+	"leat/queries/keyedlog"
+	"leat/queries/output"
+)
+
+// keyedSchedule is the part of a schedule that decides where keyed state is kept.
+type keyedSchedule struct {
+	copies    bool    // jobs have a local copy of the keyed log
+	following float64 // chance that the copy catches up with the log before a job opens a cursor
+	losing    float64 // chance that it is discarded at that moment
+	release03 int     // how often jobs are told that a node has release 0.3, before all are upgraded
+}
+
+// maxLosses is how often the copy of a running job is discarded at most. Each time costs a job.
+const maxLosses = 5
+
+func (s *schedule) chooseKeyed(seed uint64) {
+	g := newGenerator(seed, 44, leaves{})
+	s.keyed.release03 = pick(g, 0, 0, 0, 2, 10, 40, 1<<30)
+	if s.keyed.copies = g.chance(0.7); s.keyed.copies {
+		s.keyed.following, s.keyed.losing = pick(g, 0, 0.1, 1), pick(g, 0, 0, 0.05)
+		s.options.KeyedMemory = pick[int64](g, 1, 1, 500, 3000, 0)
+	}
+}
+
+func (s *schedule) String() string { return fmt.Sprintf("%+v %+v", s.options, s.keyed) }
+
+// keyedRun has the local copies of a run. Two nodes take turns in running the query, and a third one runs its rival.
+type keyedRun struct {
+	copies [3]*fakebus.Copy
+	asked  atomic.Int64 // calls of Config.Upgraded
+	losses atomic.Int64
+	// migrated is set if the keyed state was in the state log when a job learned that all nodes are upgraded.
+	migrated atomic.Bool
+}
+
+// configureKeyed sets what job number n does with keyed state. Rivals have negative numbers.
+func (e *caseRun) configureKeyed(c *engine.Config, n int) {
+	s, k := e.s.keyed, &e.keyed
+	c.Upgraded = func(context.Context) bool {
+		if k.asked.Add(1) <= int64(s.release03) {
+			return false
+		}
+		if saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID); err == nil && saved.StateBytes > 0 {
+			k.migrated.Store(true)
+		}
+		return true
+	}
+	if !s.copies {
+		return
+	}
+	random := rand.New(rand.NewPCG(e.c.Seed, uint64(n)+44))
+	node := random.IntN(2)
+	if n < 0 {
+		node = 2
+	}
+	if k.copies[node] == nil {
+		k.copies[node] = &fakebus.Copy{Bus: e.Bus, ID: queryID}
+	}
+	local := &unsteadyCopy{Copy: k.copies[node], schedule: s, losses: &k.losses, random: random}
+	switch random.IntN(4) { // what has become of the copy since its node last ran the query
+	case 0:
+		local.Discard()
+	case 1:
+		local.follow(random.Float64())
+	case 2:
+		local.follow(1)
+	}
+	c.HoldCopy = func() engine.Copy { return local }
+}
+
+// unsteadyCopy is a local copy that follows the log by itself, and is sometimes lost. If a rival has taken the query
+// over, the copy gets ahead of its job.
+type unsteadyCopy struct {
+	*fakebus.Copy
+	schedule keyedSchedule
+	losses   *atomic.Int64
+
+	mu     sync.Mutex
+	random *rand.Rand
+}
+
+// follow advances the copy to the last epoch in the given part of the log. Like a follower, it leaves the copy as it is
+// if the log does not exist or is trimmed meanwhile.
+func (c *unsteadyCopy) follow(part float64) {
+	p, err := c.Bus.Partition(output.Keyed.Topic(c.ID), 0)
+	if err != nil {
+		return
+	}
+	ctx, reader := context.Background(), keyedlog.Reader{Topics: c.Bus, ID: c.ID}
+	from, _ := c.Open(ctx)
+	last, err := reader.Last(ctx, max(from, p.First), p.First+log.Offset(part*float64(p.Next-p.First)))
+	if err == nil && last.Next > 0 {
+		_ = c.Advance(ctx, last.Next)
+	}
+}
+
+// NewCursor implements keyed.Disk.
+func (c *unsteadyCopy) NewCursor() (keyed.Cursor, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.random.Float64() < c.schedule.losing && c.losses.Add(1) <= maxLosses:
+		c.Discard()
+	case c.random.Float64() < c.schedule.following:
+		c.follow(1)
+	}
+	return c.Copy.NewCursor()
+}
+
+// keyedEvents says what has happened to the keyed state of a run.
+type keyedEvents struct{ missed, trimmed, migrated, lost bool }
+
+func (e *caseRun) keyedEvents() (keyedEvents, error) {
+	saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
+	if err != nil || saved.Keyed == nil {
+		return keyedEvents{}, err
+	}
+	return keyedEvents{
+		missed: saved.Keyed.Misses > 0, trimmed: saved.Keyed.From > 0, migrated: e.keyed.migrated.Load(),
+		lost: e.keyed.losses.Load() > 0,
+	}, nil
+}
