@@ -1,0 +1,141 @@
+package localstore
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"leat/internal/fault"
+)
+
+// retryPause slows down Pebble, which repeats a failed flush or compaction at once and for ever.
+const retryPause = 200 * time.Millisecond
+
+// files is the file system as one store sees it. After disconnect it refuses all changes, so that another store can use
+// the directory while Pebble is still finishing its work.
+type files struct {
+	vfs.FS
+	store *Store
+
+	mu           sync.RWMutex // held for reading during a change of the directory
+	disconnected bool
+}
+
+// disconnect ends the access to the directory, and deletes it if it is asked to.
+func (f *files) disconnect(remove bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if remove && !f.disconnected {
+		_ = f.FS.RemoveAll(f.store.folder.path(f.store.name)) // what is left fails again
+	}
+	f.disconnected = true
+}
+
+func (f *files) change(do func() error) error {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if f.disconnected {
+		return errClosed
+	}
+	return do()
+}
+
+// asDiskFull returns a fault if an error means that the disk is full, and otherwise nil.
+func asDiskFull(err error) error {
+	if f, ok := errors.AsType[*fault.Error](err); ok && f.Kind == fault.DiskFull {
+		return f
+	}
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return fault.New(fault.DiskFull, "disk_full", "the disk is full: %w", err)
+	}
+	return nil
+}
+
+func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	var created vfs.File
+	isTable := strings.HasSuffix(name, ".sst")
+	err := f.change(func() (err error) {
+		created, err = f.FS.Create(name, category)
+		return err
+	})
+	if err != nil {
+		f.pause(isTable)
+		return nil, err
+	}
+	return &file{File: created, files: f, isTable: isTable}, nil
+}
+
+// pause is called before an error is returned to Pebble.
+func (f *files) pause(isTable bool) {
+	if isTable {
+		select {
+		case <-f.store.closing:
+		case <-time.After(retryPause):
+		}
+	}
+}
+
+func (f *files) OpenDir(name string) (vfs.File, error) {
+	dir, err := f.FS.OpenDir(name)
+	if err != nil {
+		return nil, err
+	}
+	return &file{File: dir, files: f}, nil
+}
+
+func (f *files) Link(from, to string) error {
+	return f.change(func() error { return f.FS.Link(from, to) })
+}
+
+func (f *files) Rename(from, to string) error {
+	return f.change(func() error { return f.FS.Rename(from, to) })
+}
+
+func (f *files) Remove(name string) error {
+	return f.change(func() error { return f.FS.Remove(name) })
+}
+
+func (f *files) MkdirAll(dir string, _ os.FileMode) error {
+	return f.change(func() error { return f.FS.MkdirAll(dir, 0o700) })
+}
+
+// Lock does nothing. The node has locked its data directory, and the folder opens each store only once.
+func (f *files) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+// file is a directory, or a file that is being written.
+type file struct {
+	vfs.File
+	files   *files
+	isTable bool // otherwise it is small, and Pebble cannot go on without it
+}
+
+func (f *file) Write(p []byte) (n int, err error) {
+	s := f.files.store
+	if err = s.Err(); err == nil && f.isTable {
+		err = s.folder.config.Admit(len(p))
+	}
+	if err == nil {
+		n, err = f.File.Write(p)
+	}
+	if err != nil {
+		f.files.pause(f.isTable)
+	}
+	return n, err
+}
+
+// synced makes the store fail after an error, and hides that error from Pebble, which would panic.
+func (f *file) synced(err error) error {
+	if err != nil {
+		f.files.store.Fail(err)
+	}
+	return nil
+}
+
+func (f *file) Sync() error     { return f.synced(f.File.Sync()) }
+func (f *file) SyncData() error { return f.synced(f.File.SyncData()) }

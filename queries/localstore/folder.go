@@ -1,0 +1,186 @@
+// Package localstore has the sorted key-value stores that a node keeps on its own disk. They are copies of what the
+// replicated log has, so they are neither replicated nor part of a backup, and any of them may be deleted at any time.
+//
+// A store is written in atomic batches, each with a position that says how far it has followed its source. There is no
+// write-ahead log: after a crash a store has the batches up to some earlier one, and the position of that batch.
+//
+// A store that is damaged, or whose disk reports an error, has failed for good. Its files are deleted and all of its
+// methods return an error. The owner then closes it, opens it again, which gives an empty store, and fills that. A full
+// disk does not make a store fail.
+//
+// All errors are faults that can be retried. This is the only package that imports Pebble.
+package localstore
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"leat/internal/fault"
+)
+
+// Config configures a Folder.
+type Config struct {
+	// Dir is created with the first store. If it is "", the stores are in memory, for tests.
+	Dir string
+	// MemoryBytes is the memory for the block cache and the memtables of all stores together.
+	MemoryBytes int64
+	// Admit is called before bytes are written, and returns an error if the disk has no space for them. It may be nil.
+	Admit func(bytes int) error
+	// Logger may be nil.
+	Logger *slog.Logger
+
+	files vfs.FS // replaces the file system in tests
+}
+
+const (
+	// MaxOpenFiles is the number of tables that the stores of a folder keep open together.
+	MaxOpenFiles = 256
+	// minMemory is the least memory that a folder works with.
+	minMemory = 2 << 20
+	// A store has at most memtableCopies memtables: one that is written, and two that are being flushed or reused.
+	memtableCopies = 3
+	minMemtable    = 256 << 10
+	maxMemtable    = 8 << 20
+)
+
+// Folder has the stores of a node. It is safe for concurrent use. Without open stores it has no goroutines and takes no
+// memory.
+type Folder struct {
+	config Config
+
+	mu        sync.Mutex
+	open      map[string]*Store
+	users     int // stores that use the caches
+	cache     *pebble.Cache
+	tables    *pebble.FileCache
+	memtables int64 // bytes that the memtables of these stores may take
+}
+
+// NewFolder returns a folder. It does not touch the disk.
+func NewFolder(config Config) *Folder {
+	if config.files == nil {
+		if config.files = vfs.Default; config.Dir == "" {
+			config.files, config.Dir = vfs.NewMem(), "stores"
+		}
+	}
+	if config.Logger == nil {
+		config.Logger = slog.New(slog.DiscardHandler)
+	}
+	if config.Admit == nil {
+		config.Admit = func(int) error { return nil }
+	}
+	config.MemoryBytes = max(config.MemoryBytes, minMemory)
+	return &Folder{config: config, open: map[string]*Store{}}
+}
+
+func (f *Folder) path(name string) string { return f.config.files.PathJoin(f.config.Dir, name) }
+
+// Open opens a store, or creates it. A store that cannot be opened is replaced with an empty one. The name has to be a
+// valid name of a file, and must not be that of an open store. It begins with a word for the owner, such as "state-".
+func (f *Folder) Open(name string, options Options) (*Store, error) {
+	existed := f.Has(name)
+	s, err := f.openOnce(name, options)
+	if err != nil && existed && !f.Has(name) {
+		s, err = f.openOnce(name, options)
+	}
+	return s, err
+}
+
+func (f *Folder) openOnce(name string, options Options) (*Store, error) {
+	s := newStore(f, name)
+	if err := f.add(s, options); err != nil {
+		return nil, err
+	}
+	if err := s.open(options); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+// add gives a store its share of the memory. Pebble subtracts memtables from the cache. They get at most half of it,
+// except that each store has memtables of the minimum size.
+func (f *Folder) add(s *Store, options Options) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.open[s.name] != nil {
+		return fault.New(fault.Unavailable, "not_ready", "the local store %s is in use", s.name)
+	}
+	if f.users++; f.users == 1 {
+		f.cache, f.tables = pebble.NewCache(f.config.MemoryBytes), pebble.NewFileCache(1, MaxOpenFiles)
+	}
+	s.memtable = minMemtable
+	if !options.IngestOnly {
+		left := f.config.MemoryBytes/2 - f.memtables
+		s.memtable = min(max(left/2/memtableCopies, minMemtable), maxMemtable)
+	}
+	f.open[s.name], f.memtables = s, f.memtables+memtableCopies*s.memtable
+	return nil
+}
+
+// forget makes the name of a store available.
+func (f *Folder) forget(s *Store) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.open[s.name] == s {
+		delete(f.open, s.name)
+	}
+}
+
+// release takes back what add has given to a store.
+func (f *Folder) release(s *Store) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.memtables -= memtableCopies * s.memtable
+	if f.users--; f.users == 0 {
+		f.cache.Unref()
+		f.tables.Unref()
+		f.cache, f.tables = nil, nil
+	}
+}
+
+// Has reports whether a store exists.
+func (f *Folder) Has(name string) bool {
+	_, err := f.config.files.Stat(f.path(name))
+	return err == nil
+}
+
+// Names returns the names of all stores, in no particular order.
+func (f *Folder) Names() ([]string, error) {
+	names, err := f.config.files.List(f.config.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fault.New(fault.Unavailable, "not_ready", "list the local stores: %w", err)
+	}
+	return names, nil
+}
+
+// DiskBytes returns the size of the files of a store, which need not be open. It is 0 if there is no such store.
+func (f *Folder) DiskBytes(name string) (bytes int64) {
+	files := f.config.files
+	names, _ := files.List(f.path(name))
+	for _, file := range names {
+		if info, err := files.Stat(files.PathJoin(f.path(name), file)); err == nil {
+			bytes += info.Size()
+		}
+	}
+	return bytes
+}
+
+// Delete deletes a store, if it exists. If it is open, it fails, and its owner still has to close it.
+func (f *Folder) Delete(name string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if s := f.open[name]; s != nil {
+		s.end(errDeleted)
+		s.files.disconnect(false)
+	}
+	if err := f.config.files.RemoveAll(f.path(name)); err != nil {
+		return fault.New(fault.Unavailable, "not_ready", "delete the local store %s: %w", name, err)
+	}
+	return nil
+}

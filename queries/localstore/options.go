@@ -1,0 +1,66 @@
+package localstore
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
+)
+
+// Options describe a store.
+type Options struct {
+	// Format names the layout of the keys and values, such as "state.1". A store that was written with another Format
+	// is replaced with an empty one. It has to change whenever PrefixLen does.
+	Format string
+	// PrefixLen returns the length of the part of a key that Bloom filters and Cursor.SeekPrefixGE use. nil stands for
+	// the whole key. It gets arbitrary bytes, also parts of keys. Keys must sort by their prefixes first, which they do
+	// if a prefix has a fixed length or contains its length.
+	PrefixLen func(key []byte) int
+	// IngestOnly says that the store is written with Ingest, so that it needs no memory for batches.
+	IngestOnly bool
+}
+
+const bloomBitsPerKey = 10
+
+func (s *Store) pebbleOptions(options Options) *pebble.Options {
+	comparer := *pebble.DefaultComparer
+	comparer.Name, comparer.ComparePointSuffixes = "leat."+options.Format, bytes.Compare
+	if options.PrefixLen != nil {
+		comparer.Split = options.PrefixLen
+	}
+	o := &pebble.Options{
+		FS: s.files, Cache: s.folder.cache, FileCache: s.folder.tables, Comparer: &comparer, Logger: logger{s},
+		FormatMajorVersion: pebble.FormatColumnarBlocks, DisableWAL: true,
+		MemTableSize: uint64(s.memtable), MaxManifestFileSize: 1 << 20,
+		// A write that Pebble has stalled cannot be interrupted, so Store.throttle does the waiting.
+		MemTableStopWritesThreshold: math.MaxInt32, L0StopWritesThreshold: math.MaxInt32,
+		EventListener: &pebble.EventListener{
+			BackgroundError: s.backgroundError,
+			DataCorruption:  func(info pebble.DataCorruptionInfo) { s.Fail(info.Details) },
+			FlushEnd:        func(info pebble.FlushInfo) { s.notify(info.Err) },
+			CompactionEnd:   func(info pebble.CompactionInfo) { s.notify(info.Err) },
+		},
+	}
+	o.Levels[0] = pebble.LevelOptions{
+		FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey),
+		Compression:  func() *sstable.CompressionProfile { return sstable.SnappyCompression },
+	}
+	o.EnsureDefaults()
+	return o
+}
+
+// logger implements pebble.Logger.
+type logger struct{ store *Store }
+
+func (logger) Infof(string, ...any) {}
+
+func (l logger) Errorf(format string, args ...any) {
+	l.store.folder.config.Logger.Debug(fmt.Sprintf(format, args...), "store", l.store.name)
+}
+
+// Fatalf returns, although Pebble expects it to end the process. A panic would do that in Pebble's own goroutines. What
+// Pebble does afterwards has no effect, because it can no longer reach its files and its results are not used.
+func (l logger) Fatalf(format string, args ...any) { l.store.Fail(fmt.Errorf(format, args...)) }

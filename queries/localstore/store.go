@@ -1,0 +1,190 @@
+package localstore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"leat/internal/fault"
+)
+
+// KeyLimit is greater than all keys of a store. It is the key of the position.
+const KeyLimit = "\xff\xff\xff"
+
+// closeTimeout is how long Close waits for Pebble, which may hang after a panic.
+const closeTimeout = 5 * time.Second
+
+var (
+	errClosed  = errors.New("it has been closed")
+	errDeleted = errors.New("it has been deleted")
+)
+
+// Store is an open store. It is safe for concurrent use.
+type Store struct {
+	folder   *Folder
+	name     string
+	files    *files
+	memtable int64 // size of a memtable in bytes
+	options  *pebble.Options
+	db       *pebble.DB
+
+	err      atomic.Pointer[fault.Error] // set when it fails or is closed
+	ended    chan struct{}               // closed then
+	closing  chan struct{}               // closed when Pebble is about to be closed
+	refused  atomic.Pointer[error]       // why the last flush or compaction found no space, if it did not
+	progress chan struct{}               // has an element after a flush or compaction
+	writing  sync.Mutex                  // held during a write
+
+	mu       sync.Mutex
+	users    int           // calls, cursors and snapshots that use db, and 1 until Close
+	closed   bool          // Close has been called
+	released chan struct{} // closed after db
+	position []byte
+}
+
+func newStore(f *Folder, name string) *Store {
+	s := &Store{
+		folder: f, name: name, users: 1,
+		ended: make(chan struct{}), progress: make(chan struct{}, 1), released: make(chan struct{}),
+		closing: make(chan struct{}),
+	}
+	s.files = &files{FS: f.config.files, store: s}
+	return s
+}
+
+func (s *Store) open(options Options) error {
+	return s.use(func() (err error) {
+		s.options = s.pebbleOptions(options)
+		if s.db, err = pebble.Open(s.folder.path(s.name), s.options); err != nil {
+			return err
+		}
+		s.position, _, err = get(s.db, nil, []byte(KeyLimit))
+		return err
+	})
+}
+
+// Err returns nil until the store has failed or has been closed.
+func (s *Store) Err() error {
+	if err := s.err.Load(); err != nil {
+		return err
+	}
+	return nil
+}
+
+// end makes all further calls fail. It reports whether it was the first to do so.
+func (s *Store) end(cause error) (first bool) {
+	err := fault.New(fault.Unavailable, "not_ready", "the local store %s cannot be used: %w", s.name, cause)
+	if first = s.err.CompareAndSwap(nil, err); first {
+		close(s.ended)
+	}
+	return first
+}
+
+// Fail makes the store fail, and deletes its files. The owner calls it if the contents make no sense.
+func (s *Store) Fail(cause error) {
+	if s.end(cause) {
+		s.folder.config.Logger.Warn("a local store has failed and will be rebuilt from the log",
+			"store", s.name, "error", cause)
+		s.files.disconnect(true)
+	}
+}
+
+// check returns the error for the caller after Pebble has returned err, which may be nil.
+func (s *Store) check(err error) error {
+	if err != nil && s.Err() == nil {
+		if full := asDiskFull(err); full != nil {
+			return full
+		}
+		s.Fail(err)
+	}
+	return s.Err()
+}
+
+// survive has to be deferred around calls of Pebble. After a panic the store fails. err may be nil.
+func (s *Store) survive(err *error) {
+	if p := recover(); p != nil {
+		if s.Fail(fmt.Errorf("panic: %v", p)); err != nil {
+			*err = s.Err()
+		}
+	}
+}
+
+// use calls a function that uses db.
+func (s *Store) use(f func() error) (err error) {
+	if err := s.hold(); err != nil {
+		return err
+	}
+	defer s.drop()
+	defer s.survive(&err)
+	return s.check(f())
+}
+
+// hold keeps db open until drop is called.
+func (s *Store) hold() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.Err(); err != nil {
+		return err
+	}
+	s.users++
+	return nil
+}
+
+func (s *Store) drop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.users--; s.users > 0 {
+		return
+	}
+	close(s.closing)
+	go func() {
+		defer close(s.released)
+		defer s.survive(nil)
+		defer s.folder.release(s)
+		if s.db != nil {
+			_ = s.db.Close() // the next Open finds out whether the files are usable
+		}
+	}()
+}
+
+// Close closes the store. It loses the batches since the last Flush. Cursors and snapshots that are still open fail,
+// and have to be closed. The name can be opened again at once.
+func (s *Store) Close() {
+	s.end(errClosed)
+	s.files.disconnect(false)
+	s.mu.Lock()
+	again, idle := s.closed, s.users == 1
+	s.closed = true
+	s.mu.Unlock()
+	if again {
+		return
+	}
+	if s.drop(); idle {
+		select {
+		case <-s.released:
+		case <-time.After(closeTimeout):
+		}
+	}
+	s.folder.forget(s)
+}
+
+// Position returns the position of the last batch, or nil if there has been none. It must not be changed.
+func (s *Store) Position() []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.position
+}
+
+func (s *Store) setPosition(position []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.position = bytes.Clone(position)
+}
+
+// DiskBytes returns the size of the store's files.
+func (s *Store) DiskBytes() int64 { return s.folder.DiskBytes(s.name) }

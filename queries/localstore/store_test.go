@@ -1,0 +1,99 @@
+package localstore
+
+import (
+	"fmt"
+	"testing"
+
+	"leat/dataflow/keyed"
+)
+
+var _ keyed.Cursor = (*Cursor)(nil)
+
+// byLetter has the first byte of a key as its prefix.
+var byLetter = Options{Format: "test", PrefixLen: func(key []byte) int { return min(1, len(key)) }}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(t testing.TB, f *Folder, options Options) *Store {
+	t.Helper()
+	s, err := f.Open("s", options)
+	must(t, err)
+	t.Cleanup(s.Close)
+	return s
+}
+
+// commit writes pairs of a key and a value. An empty value deletes the key.
+func commit(t testing.TB, s *Store, position string, pairs ...string) {
+	t.Helper()
+	b := s.NewBatch()
+	for i := 0; i < len(pairs); i += 2 {
+		if pairs[i+1] == "" {
+			b.Delete([]byte(pairs[i]))
+		} else {
+			b.Put([]byte(pairs[i]), []byte(pairs[i+1]))
+		}
+	}
+	must(t, b.Commit(t.Context(), []byte(position)))
+}
+
+type reader interface {
+	Position() []byte
+	NewCursor(from, to []byte) (*Cursor, error)
+}
+
+func contents(r reader) (string, error) {
+	c, err := r.NewCursor(nil, nil)
+	if err != nil {
+		return "", err
+	}
+	text := fmt.Appendf(nil, "%s:", r.Position())
+	for more := c.First(); more; more = c.Next() {
+		text = fmt.Appendf(text, " %s=%s", c.Key(), c.Value())
+	}
+	return string(text), c.Close()
+}
+
+func expect(t *testing.T, r reader, want string) {
+	t.Helper()
+	if got, err := contents(r); got != want || err != nil {
+		t.Fatalf("the store has %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestBatchesAreAtomicWithTheirPosition(t *testing.T) {
+	f := NewFolder(Config{Dir: t.TempDir()})
+	s := open(t, f, byLetter)
+	expect(t, s, ":")
+	commit(t, s, "1", "a1", "x", "a2", "y", "b1", "z")
+	before, err := s.Snapshot()
+	must(t, err)
+	must(t, s.Ingest(t.Context(), []byte("2"), func(table *Table) {
+		table.Delete([]byte("a1"))
+		table.Put([]byte("a3"), []byte("w"))
+	}))
+	commit(t, s, "3", "b1", "")
+	must(t, s.Flush(t.Context()))
+	commit(t, s, "4", "c1", "lost")
+	expect(t, before, "1: a1=x a2=y b1=z")
+	before.Close()
+	expect(t, s, "4: a2=y a3=w c1=lost")
+
+	c, err := s.NewCursor(nil, nil)
+	must(t, err)
+	if !c.SeekPrefixGE([]byte("a3")) || c.Next() || c.SeekPrefixGE([]byte("b")) {
+		t.Error("a cursor has left its prefix")
+	}
+	s.Close()
+	if c.First() || c.Close() == nil {
+		t.Error("a cursor of a closed store has no error")
+	}
+	s = open(t, f, byLetter)
+	expect(t, s, "3: a2=y a3=w")
+	s.Close()
+	expect(t, open(t, f, Options{Format: "other"}), ":")
+}

@@ -1,0 +1,172 @@
+package localstore
+
+import (
+	"context"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// maxOverlap is the number of overlapping new tables at which writes wait for compactions. A read looks at each.
+const maxOverlap = 12
+
+// Batch collects changes in memory. It is not safe for concurrent use. Its methods copy their arguments. Keys must not
+// be empty, and have to be less than KeyLimit. Of two changes of a key, the later one counts.
+type Batch struct {
+	store *Store
+	batch pebble.Batch
+}
+
+// NewBatch returns an empty batch. It need not be closed.
+func (s *Store) NewBatch() *Batch { return &Batch{store: s} }
+
+// Put sets the value of a key.
+func (b *Batch) Put(key, value []byte) { _ = b.batch.Set(key, value, nil) } // only an indexed batch has errors
+
+// Delete removes a key.
+func (b *Batch) Delete(key []byte) { _ = b.batch.Delete(key, nil) }
+
+// DeleteRange removes the keys that are not less than from, and less than to.
+func (b *Batch) DeleteRange(from, to []byte) { _ = b.batch.DeleteRange(from, to, nil) }
+
+// Bytes returns the size of the changes.
+func (b *Batch) Bytes() int { return b.batch.Len() }
+
+// Commit applies all changes and sets the position, or does nothing. In both cases the batch is empty afterwards. New
+// cursors and snapshots see the changes at once. It waits if flushes or compactions are behind.
+func (b *Batch) Commit(ctx context.Context, position []byte) error {
+	s := b.store
+	defer func() { b.batch = pebble.Batch{} }() // Pebble may keep the memory
+	b.Put([]byte(KeyLimit), position)
+	return s.write(ctx, position, func() error { return s.db.Apply(&b.batch, pebble.NoSync) })
+}
+
+// write calls a function that changes the entries and the position.
+func (s *Store) write(ctx context.Context, position []byte, apply func() error) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if err := s.throttle(ctx); err != nil {
+		return err
+	}
+	err := s.use(apply)
+	if err == nil {
+		s.setPosition(position)
+	}
+	return err
+}
+
+// backgroundError is called when a flush or compaction has failed. If the disk is full, Pebble tries again.
+func (s *Store) backgroundError(err error) {
+	err = s.check(err)
+	s.refused.Store(&err)
+}
+
+// notify is called at the end of a flush or compaction.
+func (s *Store) notify(err error) {
+	if err != nil {
+		return
+	}
+	s.refused.Store(nil)
+	select {
+	case s.progress <- struct{}{}:
+	default:
+	}
+}
+
+// throttle waits until the store can take a write.
+func (s *Store) throttle(ctx context.Context) error {
+	for {
+		behind := false
+		err := s.use(func() error {
+			m := s.db.Metrics()
+			behind = int64(m.MemTable.Size) > 2*s.memtable || m.Levels[0].Sublevels >= maxOverlap
+			return s.folder.config.Admit(0)
+		})
+		if err != nil || !behind {
+			return err
+		}
+		if _, err := s.await(ctx, s.progress); err != nil {
+			return err
+		}
+	}
+}
+
+// await waits a short time for an event of the background work. It fails if that work cannot go on.
+func (s *Store) await(ctx context.Context, event <-chan struct{}) (happened bool, err error) {
+	select {
+	case <-event:
+		return true, s.Err()
+	case <-ctx.Done():
+		return false, context.Cause(ctx)
+	case <-s.ended:
+		return false, s.Err()
+	case <-time.After(retryPause):
+	}
+	if refused := s.refused.Swap(nil); refused != nil {
+		return false, *refused
+	}
+	return false, nil
+}
+
+// Flush returns when the batches so far would survive a crash.
+func (s *Store) Flush(ctx context.Context) error {
+	var flushed <-chan struct{}
+	err := s.use(func() (err error) {
+		flushed, err = s.db.AsyncFlush()
+		return err
+	})
+	for done := false; err == nil && !done; {
+		done, err = s.await(ctx, flushed)
+	}
+	return err
+}
+
+// Table takes the changes for Ingest. Keys have to come in ascending order, each once, and are otherwise like those of
+// a Batch. Its methods copy their arguments.
+type Table struct {
+	writer *sstable.Writer
+	err    error
+}
+
+// Put sets the value of a key.
+func (t *Table) Put(key, value []byte) {
+	if t.err == nil {
+		t.err = t.writer.Set(key, value)
+	}
+}
+
+// Delete removes a key.
+func (t *Table) Delete(key []byte) {
+	if t.err == nil {
+		t.err = t.writer.Delete(key)
+	}
+}
+
+// Ingest is like Batch.Commit and Flush, for the changes that fill writes. They go straight to a file, which takes less
+// time and memory if they are many.
+func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) error {
+	return s.write(ctx, position, func() error {
+		path := s.files.PathJoin(s.folder.path(s.name), "new.sst")
+		file, err := s.files.Create(path, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return err
+		}
+		options := s.options.MakeWriterOptions(0, s.db.TableFormat())
+		t := Table{writer: sstable.NewWriter(objstorageprovider.NewFileWritable(file), options)}
+		fill(&t)
+		t.Put([]byte(KeyLimit), position)
+		if err = t.writer.Close(); t.err != nil {
+			err = t.err
+		}
+		if err == nil {
+			err = s.db.Ingest(context.WithoutCancel(ctx), []string{path})
+		}
+		if err != nil {
+			_ = s.files.Remove(path) // the next call would replace it
+		}
+		return err
+	})
+}
