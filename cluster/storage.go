@@ -278,3 +278,10 @@ func (s *Storage) Shortage() int64 {
 	}
 	return lack
 }
+
+// AdmitCopy returns an error if this node has no space for bytes of a local copy of data that the log has. Otherwise it
+// counts them as written.
+func (s *Storage) AdmitCopy(bytes int) error { return s.disk.AdmitCopy(bytes) }
+
+// Spare returns how many bytes can be added to the disk of this node before it begins to free space.
+func (s *Storage) Spare() int64 { return disk.Spare(s.disk.State()) }

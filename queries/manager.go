@@ -122,6 +122,19 @@ func (m *Manager) Run(ctx context.Context) error {
 	return nil
 }
 
+// Jobs returns the shard of each version that has a job unless it is paused or has ended, by ID. If a query cannot be
+// read, it returns the others and an error.
+func (m *Manager) Jobs() (map[string]uint64, error) {
+	list, err := m.catalogue.All()
+	shards := make(map[string]uint64, len(list))
+	for _, q := range list {
+		for _, v := range q.Jobs() {
+			shards[v.ID] = v.Shard
+		}
+	}
+	return shards, err
+}
+
 // reconcile starts and stops jobs so that each query has one, and then cleans up. A document that
 // cannot be read does not affect other queries.
 func (m *Manager) reconcile(ctx context.Context) error {

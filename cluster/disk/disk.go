@@ -82,6 +82,18 @@ func (d *Space) Admit(size int) error {
 		d.free.Load()>>20)
 }
 
+// AdmitCopy is like Admit for bytes of a local copy of data that the log has. It refuses them earlier, so that copies
+// do not make the node refuse writes.
+func (d *Space) AdmitCopy(size int) error {
+	margin := Reserve(d.total.Load()) / 2
+	if d.measured.Load() && (d.full.Load() || d.admitted.Load()+int64(size) > d.quota.Load()-margin) {
+		return fault.New(fault.DiskFull, "disk_full", "the disk has %d MiB left, which the node keeps for its log",
+			d.free.Load()>>20)
+	}
+	d.admitted.Add(int64(size))
+	return nil
+}
+
 // Cost returns the disk space that a write of size bytes takes on each replica.
 func Cost(size int) int64 { return writeCopies * int64(size) }
 

@@ -33,6 +33,8 @@ type End struct {
 	Epoch, Generation uint64
 	// Begin is the offset of its first record, and Next the offset after its last one.
 	Begin, Next log.Offset
+	// TimeMs is the append time of its last record. It is set by a Reader.
+	TimeMs int64
 	// Sizes are those of the spaces after the epoch.
 	Sizes map[keyed.ID]keyed.Size
 }
@@ -57,6 +59,7 @@ func decodeEnd(r *log.Record) (End, error) {
 		return n
 	}
 	e := End{Epoch: number(), Generation: number(), Begin: log.Offset(number()), Next: r.Offset + 1}
+	e.TimeMs = r.TimeMs
 	for e.Sizes = map[keyed.ID]keyed.Size{}; src.Len() >= 2 && !bad; {
 		node, _ := src.ReadByte()
 		space, _ := src.ReadByte()

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"strings"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -29,6 +30,8 @@ type Config struct {
 	Dir string
 	// MemoryBytes is the memory for the block cache and the memtables of all stores together.
 	MemoryBytes int64
+	// OpenFiles is the number of tables that all stores together keep open.
+	OpenFiles int
 	// Admit is called before bytes are written, and returns an error if the disk has no space for them. It may be nil.
 	Admit func(bytes int) error
 	// Logger may be nil.
@@ -38,8 +41,7 @@ type Config struct {
 }
 
 const (
-	// MaxOpenFiles is the number of tables that the stores of a folder keep open together.
-	MaxOpenFiles = 256
+	minOpenFiles = 16
 	// minMemory is the least memory that a folder works with.
 	minMemory = 2 << 20
 	// A store has at most memtableCopies memtables: one that is written, and two that are being flushed or reused.
@@ -74,7 +76,7 @@ func NewFolder(config Config) *Folder {
 	if config.Admit == nil {
 		config.Admit = func(int) error { return nil }
 	}
-	config.MemoryBytes = max(config.MemoryBytes, minMemory)
+	config.MemoryBytes, config.OpenFiles = max(config.MemoryBytes, minMemory), max(config.OpenFiles, minOpenFiles)
 	return &Folder{config: config, open: map[string]*Store{}}
 }
 
@@ -112,10 +114,10 @@ func (f *Folder) add(s *Store, options Options) error {
 		return fault.New(fault.Unavailable, "not_ready", "the local store %s is in use", s.name)
 	}
 	if f.users++; f.users == 1 {
-		f.cache, f.tables = pebble.NewCache(f.config.MemoryBytes), pebble.NewFileCache(1, MaxOpenFiles)
+		f.cache, f.tables = pebble.NewCache(f.config.MemoryBytes), pebble.NewFileCache(1, f.config.OpenFiles)
 	}
 	s.memtable = minMemtable
-	if !options.IngestOnly {
+	if !options.FewBatches {
 		left := f.config.MemoryBytes/2 - f.memtables
 		s.memtable = min(max(left/2/memtableCopies, minMemtable), maxMemtable)
 	}
@@ -183,4 +185,21 @@ func (f *Folder) Delete(name string) error {
 		return fault.New(fault.Unavailable, "not_ready", "delete the local store %s: %w", name, err)
 	}
 	return nil
+}
+
+// HasPanicked reports whether the output of a crashed process shows a panic in one of Pebble's own goroutines. Nothing
+// can recover such a panic. The next process should call DeleteAll, so that the same files do not cause it again.
+func HasPanicked(output string) bool {
+	_, stacks, _ := strings.Cut(output, "\ngoroutine ")
+	first, _, _ := strings.Cut(stacks, "\n\n")
+	return strings.HasPrefix(output, "panic: ") && strings.Contains(first, "github.com/cockroachdb/pebble/v2")
+}
+
+// DeleteAll deletes all stores, as far as it can.
+func (f *Folder) DeleteAll() {
+	names, err := f.Names()
+	for _, name := range names {
+		err = errors.Join(err, f.Delete(name))
+	}
+	f.config.Logger.Warn("the local stores were deleted and will be rebuilt from the log", "error", err)
 }

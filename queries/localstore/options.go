@@ -19,8 +19,8 @@ type Options struct {
 	// the whole key. It gets arbitrary bytes, also parts of keys. Keys must sort by their prefixes first, which they do
 	// if a prefix has a fixed length or contains its length.
 	PrefixLen func(key []byte) int
-	// IngestOnly says that the store is written with Ingest, so that it needs no memory for batches.
-	IngestOnly bool
+	// FewBatches says that the store is mostly written with Ingest, so that it needs little memory for batches.
+	FewBatches bool
 }
 
 const bloomBitsPerKey = 10

@@ -39,6 +39,7 @@ type Store struct {
 	refused  atomic.Pointer[error]       // why the last flush or compaction found no space, if it did not
 	progress chan struct{}               // has an element after a flush or compaction
 	writing  sync.Mutex                  // held during a write
+	batched  bool                        // there has been a batch since the last Ingest; guarded by writing
 
 	mu       sync.Mutex
 	users    int           // calls, cursors and snapshots that use db, and 1 until Close
@@ -78,7 +79,7 @@ func (s *Store) Err() error {
 
 // end makes all further calls fail. It reports whether it was the first to do so.
 func (s *Store) end(cause error) (first bool) {
-	err := fault.New(fault.Unavailable, "not_ready", "the local store %s cannot be used: %w", s.name, cause)
+	err := fault.New(fault.Unavailable, "not_ready", "the local store %s cannot be used: %v", s.name, cause)
 	if first = s.err.CompareAndSwap(nil, err); first {
 		close(s.ended)
 	}
@@ -108,6 +109,7 @@ func (s *Store) check(err error) error {
 // survive has to be deferred around calls of Pebble. After a panic the store fails. err may be nil.
 func (s *Store) survive(err *error) {
 	if p := recover(); p != nil {
+		fault.LogPanic(s.folder.config.Logger, "the local store "+s.name, p)
 		if s.Fail(fmt.Errorf("panic: %v", p)); err != nil {
 			*err = s.Err()
 		}
@@ -142,7 +144,7 @@ func (s *Store) drop() {
 		return
 	}
 	close(s.closing)
-	go func() {
+	go func() { // it ends when Pebble has finished its background work
 		defer close(s.released)
 		defer s.survive(nil)
 		defer s.folder.release(s)

@@ -41,13 +41,14 @@ func (b *Batch) Commit(ctx context.Context, position []byte) error {
 	s := b.store
 	defer func() { b.batch = pebble.Batch{} }() // Pebble may keep the memory
 	b.Put([]byte(KeyLimit), position)
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.batched = true
 	return s.write(ctx, position, func() error { return s.db.Apply(&b.batch, pebble.NoSync) })
 }
 
-// write calls a function that changes the entries and the position.
+// write calls a function that changes the entries and the position. The caller holds writing.
 func (s *Store) write(ctx context.Context, position []byte, apply func() error) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
 	if err := s.throttle(ctx); err != nil {
 		return err
 	}
@@ -148,6 +149,14 @@ func (t *Table) Delete(key []byte) {
 // Ingest is like Batch.Commit and Flush, for the changes that fill writes. They go straight to a file, which takes less
 // time and memory if they are many.
 func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if s.batched { // Pebble would wait for that flush itself, and for ever if it fails
+		if err := s.Flush(ctx); err != nil {
+			return err
+		}
+		s.batched = false
+	}
 	return s.write(ctx, position, func() error {
 		path := s.files.PathJoin(s.folder.path(s.name), "new.sst")
 		file, err := s.files.Create(path, vfs.WriteCategoryUnspecified)

@@ -60,6 +60,7 @@ var layers = map[string][]string{
 	"dataflow":                   {"dataflow/keyed", "codecs", "log"},
 	"dataflow/keyed":             {"dataflow/rows", "codecs"},
 	"dataflow/keyed/keyedtest":   {"dataflow/keyed"},
+	"queries/statecopy":          {"queries/engine", "queries/keyedlog", "queries/localstore", "queries/output", "queries/supervisor", "dataflow/keyed", "log", "log/bus", "internal/fault"},
 	"queries/localstore":         {"internal/fault"},
 	"queries/keyedlog":           {"dataflow/keyed", "queries/output", "log", "internal/fault"},
 	"operators/internal/entry":   {"dataflow", "codecs", "codecs/decimal"},
@@ -143,7 +144,7 @@ var layers = map[string][]string{
 	"cmd/internal/server": {
 		"api", "api/access", "api/kafka", "api/node", "api/queries", "api/schemas", "api/transport", "cluster", "cluster/kv", "cluster/membership", "cluster/peer", "codecs", "codecs/formats",
 		"codecs/inline", "codecs/registry", "log/bus", "internal/fault", "internal/suggest", "internal/tick", "internal/usertext", "log", "queries", "queries/retention", "queries/supervisor",
-		"queries/browse", "queries/engine", "queries/oneshot", "queries/plan", "queries/sink", "queries/spec",
+		"queries/browse", "queries/engine", "queries/localstore", "queries/statecopy", "queries/oneshot", "queries/plan", "queries/sink", "queries/spec",
 	},
 	"cmd/internal/output":   {},
 	"cmd/internal/rows":     {"client", "codecs", "codecs/avrocodec", "codecs/avrocodec/container", "codecs/formats", "codecs/jsoncodec", "codecs/protocodec", "codecs/recordfile"},

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"leat/internal/tick"
+	"leat/queries/localstore"
 )
 
 // The files of a crashLog in the data directory. They only have to outlast the process, not the machine, so they are
@@ -48,6 +49,8 @@ type crashLog struct {
 	logger  *slog.Logger
 	cause   string   // how the previous process crashed; "" if it did not
 	ids     []string // its list, if it crashed
+	// inLocalStore means that it ended with a panic in the background work of a local store, which cannot be recovered.
+	inLocalStore bool
 
 	mu     sync.Mutex
 	now    catchingUp
@@ -71,6 +74,7 @@ func openCrashLog(dir string, machine fs.FS, logger *slog.Logger) *crashLog {
 	if l.cause != "" {
 		l.ids = before.IDs
 	}
+	l.inLocalStore = localstore.HasPanicked(headOf(filepath.Join(dir, crashOutputFile)))
 	l.Set(nil)
 	if err := os.WriteFile(filepath.Join(dir, crashOutputFile), nil, 0o600); err != nil {
 		logger.Warn("crashes of the node cannot be recorded", "error", err)
@@ -78,15 +82,20 @@ func openCrashLog(dir string, machine fs.FS, logger *slog.Logger) *crashLog {
 	return l
 }
 
-// causeIn describes the crash whose output is in a file. It returns "" if there is none.
-func causeIn(file string) string {
+// headOf returns the beginning of a file, or "" if it cannot be read.
+func headOf(file string) string {
 	f, err := os.Open(file)
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(f, 4<<10))
-	text := strings.TrimSpace(string(head))
+	return strings.TrimSpace(string(head))
+}
+
+// causeIn describes the crash whose output is in a file. It returns "" if there is none.
+func causeIn(file string) string {
+	text := headOf(file)
 	has := func(part string) bool { return strings.Contains(text, part) }
 	switch {
 	case !has("goroutine ") && !has("runtime stack:"):

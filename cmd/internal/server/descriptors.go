@@ -27,12 +27,13 @@ func DivideFiles(limit uint64) descriptors {
 }
 
 // limitFiles sets the limits of a node according to the process's limit of open files. If that is unknown, the defaults
-// apply.
-func limitFiles(limits *node.Limits, config *cluster.Config) {
+// apply. It returns the number of files for the local stores, which get an eighth of those of the partitions.
+func limitFiles(limits *node.Limits, config *cluster.Config) (storeFiles int) {
 	limit, err := OpenFileLimit()
 	if err != nil {
-		return
+		return minFiles / 8
 	}
 	d := DivideFiles(limit)
-	limits.Connections, config.OpenFiles = d.Connections, d.files
+	limits.Connections, config.OpenFiles = d.Connections, d.files-d.files/8
+	return d.files / 8
 }

@@ -15,6 +15,8 @@ import (
 	"leat/cluster"
 	"leat/cluster/membership"
 	"leat/queries"
+	"leat/queries/localstore"
+	"leat/queries/statecopy"
 )
 
 const (
@@ -35,6 +37,10 @@ type runningNode struct {
 	server   *transport.Server
 	listener net.Listener
 	logger   *slog.Logger
+
+	stores     *localstore.Folder
+	storeFiles int // open files that they may use
+	copies     *statecopy.Copies
 
 	kafka         *kafka.Server // nil unless Kafka's protocol is served
 	kafkaListener net.Listener
@@ -82,7 +88,7 @@ func Open(
 	config.Restore = c.Restore
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
 	config.Services, config.Program = c.Kafka.services(), c.Version
-	limitFiles(&c.Limits, &config)
+	e.storeFiles = limitFiles(&c.Limits, &config)
 	if e.kafkaListener, err = c.listenKafka(); err != nil {
 		return nil, errors.Join(err, e.closeListeners())
 	}
@@ -162,6 +168,7 @@ func (e *runningNode) Run(ctx context.Context, ready func() error, further ...st
 	stages := append([]stage{
 		{"log", e.node.Run},
 		{"crashes", e.crashes.run},
+		{"copies", e.copies.Run},
 		{"queries", e.manager.Run},
 		{"http", e.serveHTTP},
 	}, further...)

@@ -61,13 +61,14 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	subjects := registry.New(own.Documents, registry.Limits{})
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
 	e.crashes = openCrashLog(c.DataDir, os.DirFS("/"), logger)
+	e.wireLocalStores(c, logger.With("component", "queries"))
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
 		Formats: newSchemaFormats(subjects), Clock: WallClock{}, Leaders: e.node.Leaders, Owner: rand.Text(),
 		Logger:     logger.With("component", "queries"),
 		Options:    engine.Options{GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
-		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs,
+		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs, HoldCopy: e.copies.Hold,
 	})
 	e.node.Workers.Serve(e.manager.Compute)
 	e.node.Filler.MoveQueries(e.manager.Mover())

@@ -1,0 +1,95 @@
+package statecopy
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/supervisor"
+)
+
+// Each write of a copy leads to compactions whose cost hardly depends on its size, while a job reads a few megabytes of
+// the log at its start in no time. So a follower waits until there is enough to write.
+const (
+	// followEvery is how often a follower looks at its log.
+	followEvery = 250 * time.Millisecond
+	// quietBytes is the lag that is worth a write when the log has stopped growing.
+	quietBytes = 1 << 20
+	// maxDelay is the time after which any lag is.
+	maxDelay = 10 * time.Second
+)
+
+// follower advances a copy in the background.
+type follower struct {
+	*stateCopy
+	seen     log.Offset // the end of the log at the last look
+	grown    time.Time  // when it was last seen to have changed
+	written  time.Time  // when the copy was last written, or seen without lag
+	measured time.Time  // when the figures were last updated
+}
+
+func (f *follower) run(ctx context.Context) {
+	node := f.all.config.Node
+	node.Logger = node.Logger.With("id", f.id)
+	node.Repeat(ctx, followEvery, slog.LevelDebug, "queries: a local copy of state could not be advanced", func() error {
+		err := f.catchUp(ctx)
+		if err != nil {
+			node.Sleep(ctx, supervisor.MaxBackoff)
+		}
+		return err
+	})
+}
+
+// catchUp writes as long as that is due. A job can use the copy between the steps.
+func (f *follower) catchUp(ctx context.Context) (err error) {
+	defer f.all.config.Recover("the local copy of a state", &err)
+	for applied := true; applied && err == nil; {
+		err = f.locked(ctx, func() error {
+			applied = false
+			p, err := f.check(ctx, 0)
+			if err != nil {
+				return err
+			}
+			if due, err := f.isDue(p); err != nil || !due {
+				return err
+			}
+			applied, err = f.step(ctx, p, p.Next)
+			return err
+		})
+	}
+	return err
+}
+
+// isDue reports whether the copy should be written now.
+func (f *follower) isDue(p bus.Partition) (bool, error) {
+	now := f.all.config.Clock.Now()
+	if p.Next != f.seen {
+		f.seen, f.grown = p.Next, now
+	}
+	from, quiet := max(f.position.next, p.First), now.Sub(f.grown)
+	if now.Sub(f.measured) >= reviewEvery {
+		f.measure(p)
+		f.measured = now
+	}
+	if from >= p.Next {
+		f.written = now
+		return false, nil
+	}
+	saved, _, err := engine.LoadCheckpoint(f.all.config.Docs, f.shard.Load(), f.id)
+	state := saved.Keyed
+	if err != nil || state == nil || state.Begin < from { // the records belong to no epoch, or not yet
+		return false, err
+	}
+	if state.Backlog && quiet < maxDelay { // the flag stays set if the query is paused
+		return false, nil
+	}
+	lag := int64(float64(state.LogBytes) * float64(p.Next-from) / float64(p.Next-p.First))
+	due := lag >= int64(f.all.runBytes/2) || lag >= quietBytes && quiet >= followEvery || now.Sub(f.written) >= maxDelay
+	if due {
+		f.written = now
+	}
+	return due, nil
+}
