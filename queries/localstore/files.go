@@ -7,15 +7,11 @@ import (
 	"strings"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"leat/internal/fault"
 )
-
-// retryPause slows down Pebble, which repeats a failed flush or compaction at once and for ever.
-const retryPause = 200 * time.Millisecond
 
 // files is the file system as one store sees it. After disconnect it refuses all changes, so that another store can use
 // the directory while Pebble is still finishing its work.
@@ -46,39 +42,27 @@ func (f *files) change(do func() error) error {
 	return do()
 }
 
-// asDiskFull returns a fault if an error means that the disk is full, and otherwise nil.
-func asDiskFull(err error) error {
-	if f, ok := errors.AsType[*fault.Error](err); ok && f.Kind == fault.DiskFull {
-		return f
-	}
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fault.New(fault.DiskFull, "disk_full", "the disk is full: %w", err)
-	}
-	return nil
-}
-
 func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	var created vfs.File
-	isTable := strings.HasSuffix(name, ".sst")
 	err := f.change(func() (err error) {
 		created, err = f.FS.Create(name, category)
 		return err
 	})
 	if err != nil {
-		f.pause(isTable)
-		return nil, err
+		return nil, f.writeFailed(err)
 	}
-	return &file{File: created, files: f, isTable: isTable}, nil
+	return &file{File: created, files: f, isTable: strings.HasSuffix(name, ".sst")}, nil
 }
 
-// pause is called before an error is returned to Pebble.
-func (f *files) pause(isTable bool) {
-	if isTable {
-		select {
-		case <-f.store.closing:
-		case <-time.After(retryPause):
-		}
+// writeFailed returns the error of a write, as a fault if the disk is full. Then it also pauses.
+func (f *files) writeFailed(err error) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		err = fault.New(fault.DiskFull, "disk_full", "the disk is full: %w", err)
 	}
+	if fault.KindOf(err) == fault.DiskFull {
+		f.store.pause()
+	}
+	return err
 }
 
 func (f *files) OpenDir(name string) (vfs.File, error) {
@@ -124,9 +108,9 @@ func (f *file) Write(p []byte) (n int, err error) {
 		n, err = f.File.Write(p)
 	}
 	if err != nil {
-		f.files.pause(f.isTable)
+		return n, f.files.writeFailed(err)
 	}
-	return n, err
+	return n, nil
 }
 
 // synced makes the store fail after an error, and hides that error from Pebble, which would panic.

@@ -12,11 +12,13 @@
 package localstore
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -37,10 +39,13 @@ type Config struct {
 	// Logger may be nil.
 	Logger *slog.Logger
 
-	files vfs.FS // replaces the file system in tests
+	files vfs.FS        // replaces the file system in tests
+	pause time.Duration // replaces retryPause in tests
 }
 
 const (
+	// retryPause is the time between two attempts of background work that fails.
+	retryPause   = 200 * time.Millisecond
 	minOpenFiles = 16
 	// minMemory is the least memory that a folder works with.
 	minMemory = 2 << 20
@@ -77,6 +82,7 @@ func NewFolder(config Config) *Folder {
 		config.Admit = func(int) error { return nil }
 	}
 	config.MemoryBytes, config.OpenFiles = max(config.MemoryBytes, minMemory), max(config.OpenFiles, minOpenFiles)
+	config.pause = cmp.Or(config.pause, retryPause)
 	return &Folder{config: config, open: map[string]*Store{}}
 }
 

@@ -48,6 +48,9 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 		FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey),
 		Compression:  func() *sstable.CompressionProfile { return sstable.SnappyCompression },
 	}
+	// The default scheduler has a goroutine that wakes ten times a second, and never ends if Open fails. It is only
+	// needed if the number of concurrent compactions can change.
+	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	o.EnsureDefaults()
 	return o
 }

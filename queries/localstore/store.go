@@ -98,8 +98,8 @@ func (s *Store) Fail(cause error) {
 // check returns the error for the caller after Pebble has returned err, which may be nil.
 func (s *Store) check(err error) error {
 	if err != nil && s.Err() == nil {
-		if full := asDiskFull(err); full != nil {
-			return full
+		if fault.KindOf(err) == fault.DiskFull {
+			return fault.As(err)
 		}
 		s.Fail(err)
 	}

@@ -59,10 +59,20 @@ func (s *Store) write(ctx context.Context, position []byte, apply func() error) 
 	return err
 }
 
-// backgroundError is called when a flush or compaction has failed. If the disk is full, Pebble tries again.
+// backgroundError is called when background work has failed. If the disk is full, Pebble tries again.
 func (s *Store) backgroundError(err error) {
-	err = s.check(err)
+	if err = s.check(err); s.Err() != nil {
+		s.pause() // only now, because Pebble may hold a lock that readers need
+	}
 	s.refused.Store(&err)
+}
+
+// pause slows down Pebble, which repeats failed work at once and for ever.
+func (s *Store) pause() {
+	select {
+	case <-s.closing:
+	case <-time.After(s.folder.config.pause):
+	}
 }
 
 // notify is called at the end of a flush or compaction.
@@ -104,7 +114,7 @@ func (s *Store) await(ctx context.Context, event <-chan struct{}) (happened bool
 		return false, context.Cause(ctx)
 	case <-s.ended:
 		return false, s.Err()
-	case <-time.After(retryPause):
+	case <-time.After(s.folder.config.pause):
 	}
 	if refused := s.refused.Swap(nil); refused != nil {
 		return false, *refused

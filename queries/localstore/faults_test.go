@@ -1,0 +1,211 @@
+package localstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"leat/internal/fault"
+)
+
+// rounds is enough for a compaction.
+const rounds = 6
+
+// writeRound gives some keys the number of a round as their value, and makes that durable.
+func writeRound(ctx context.Context, s *Store, round int) error {
+	value := fmt.Append(nil, round)
+	if round%2 == 0 {
+		return s.Ingest(ctx, value, func(t *Table) {
+			t.Put([]byte("a"), value)
+			t.Put([]byte("b"), value)
+		})
+	}
+	b := s.NewBatch()
+	b.Put([]byte("a"), value)
+	b.Put([]byte("b"), value)
+	if err := b.Commit(ctx, value); err != nil {
+		return err
+	}
+	return s.Flush(ctx)
+}
+
+// writeRounds opens a store, writes all rounds and reads them. It fails the test if it reads anything else.
+func writeRounds(t *testing.T, f *Folder) error {
+	s, err := f.Open("s", byLetter)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	for round := range rounds {
+		if err := writeRound(t.Context(), s, round); err != nil {
+			return err
+		}
+		for s.Err() == nil && s.refused.Load() == nil && s.db.Metrics().Compact.NumInProgress > 0 {
+			runtime.Gosched()
+		}
+		if err := checkRound(t, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkRound fails the test if the entries of a store can be read and are not those of its position.
+func checkRound(t *testing.T, s *Store) error {
+	t.Helper()
+	got, err := contents(s)
+	if want := fmt.Sprintf("%s: a=%[1]s b=%[1]s", s.Position()); err == nil && got != want && got != ":" {
+		t.Fatalf("the store has %q, want %q", got, want)
+	}
+	return err
+}
+
+func TestAnErrorOfAnyOperationOnlyCostsTheStore(t *testing.T) {
+	for _, c := range []struct {
+		cause   error
+		lasting bool
+	}{{syscall.EIO, false}, {syscall.EIO, true}, {syscall.ENOSPC, true}} {
+		// Most kinds of operations occur early. The later rounds repeat them.
+		for at, reached := int64(1), true; reached; at += 1 + at/40 {
+			t.Run(fmt.Sprint(c, at), func(t *testing.T) {
+				var count atomic.Int64
+				var healed atomic.Bool
+				files := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(errorfs.Op) error {
+					if n := count.Add(1); !healed.Load() && (n == at || c.lasting && n > at) {
+						return c.cause
+					}
+					return nil
+				}))
+				f := NewFolder(Config{Dir: "d", files: files, pause: time.Millisecond})
+				if err := writeRounds(t, f); err != nil && !fault.Retryable(err) {
+					t.Fatalf("%v from operation %d: %v cannot be retried", c, at, err)
+				}
+				reached = count.Load() >= at
+				healed.Store(true)
+				if err := writeRounds(t, f); err != nil {
+					t.Fatalf("after %v from operation %d: %v", c, at, err)
+				}
+			})
+		}
+	}
+}
+
+func TestDamagedFilesAreNeverRead(t *testing.T) {
+	damages := map[string]func(path string, text []byte) error{
+		"deleted":   func(path string, _ []byte) error { return os.Remove(path) },
+		"emptied":   func(path string, _ []byte) error { return os.Truncate(path, 0) },
+		"truncated": func(path string, text []byte) error { return os.Truncate(path, int64(len(text)/2)) },
+		"changed": func(path string, text []byte) error {
+			for i := 3; i < len(text); i += len(text)/2 + 1 {
+				text[i] ^= 0x10
+			}
+			return os.WriteFile(path, text, 0o600)
+		},
+	}
+	whole := t.TempDir()
+	s := open(t, NewFolder(Config{Dir: whole}), byLetter)
+	must(t, errors.Join(writeRound(t.Context(), s, 0), writeRound(t.Context(), s, 1)))
+	s.Close()
+	files, err := os.ReadDir(filepath.Join(whole, "s"))
+	must(t, err)
+	for name, damage := range damages {
+		for _, file := range files {
+			t.Run(name+" "+file.Name(), func(t *testing.T) {
+				dir := t.TempDir()
+				must(t, os.CopyFS(dir, os.DirFS(whole)))
+				path := filepath.Join(dir, "s", file.Name())
+				text, err := os.ReadFile(path)
+				must(t, errors.Join(err, damage(path, text)))
+				f := NewFolder(Config{Dir: dir})
+				s := open(t, f, byLetter)
+				if checkRound(t, s) != nil {
+					s.Close()
+					s = open(t, f, byLetter)
+					expect(t, s, ":")
+				}
+			})
+		}
+	}
+}
+
+func TestAFullDiskKeepsTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var space atomic.Int64
+		space.Store(1 << 20)
+		s := open(t, NewFolder(Config{Admit: func(bytes int) error {
+			if int64(bytes) > space.Load() {
+				return fault.New(fault.DiskFull, "disk_full", "no space")
+			}
+			return nil
+		}}), byLetter)
+		must(t, writeRound(t.Context(), s, 0))
+		for round, left := range []int64{-1, -1, 0, 0} {
+			space.Store(left)
+			if err := writeRound(t.Context(), s, round); fault.KindOf(err) != fault.DiskFull {
+				t.Fatalf("round %d on a full disk: %v", round, err)
+			}
+			must(t, checkRound(t, s))
+		}
+		space.Store(1 << 20)
+		if writeRound(t.Context(), s, 4) != nil { // it may still report the last attempt of a flush
+			must(t, writeRound(t.Context(), s, 4))
+		}
+		expect(t, s, "4: a=4 b=4")
+	})
+}
+
+func TestAPanicMakesTheStoreFail(t *testing.T) {
+	f := NewFolder(Config{})
+	s := open(t, f, Options{PrefixLen: func(key []byte) int {
+		if string(key) == "bad" {
+			panic("test")
+		}
+		return len(key)
+	}})
+	commit(t, s, "1", "a", "x")
+	c, err := s.NewCursor(nil, nil)
+	must(t, err)
+	if c.SeekPrefixGE([]byte("bad")) || !fault.Retryable(c.Close()) || f.Has("s") {
+		t.Errorf("after a panic the store has the error %v; its files exist: %v", s.Err(), f.Has("s"))
+	}
+}
+
+func TestHasPanicked(t *testing.T) {
+	const ours, pebbles = "goroutine 1 [running]:\nleat/log.f()\n\n", "goroutine 2 [running]:\n" +
+		"github.com/cockroachdb/pebble/v2.(*DB).flush()\n\n"
+	for output, want := range map[string]bool{
+		"":                                   false,
+		"panic: x\n\n" + pebbles + ours:      true,
+		"panic: x\n\n" + ours + pebbles:      false,
+		"SIGQUIT: quit\n\n" + pebbles + ours: false,
+	} {
+		if HasPanicked(strings.TrimSpace(output)) != want {
+			t.Errorf("HasPanicked(%q) is not %v", output, want)
+		}
+	}
+}
+
+func TestMemtablesShareHalfOfTheMemory(t *testing.T) {
+	const memory, stores = 64 << 20, 12
+	f := NewFolder(Config{MemoryBytes: memory})
+	for i := range stores {
+		s, err := f.Open(fmt.Sprint(i), byLetter)
+		must(t, err)
+		defer s.Close()
+	}
+	if most := int64(memory/2 + stores*memtableCopies*minMemtable); f.memtables > most {
+		t.Errorf("the memtables may take %d bytes, want at most %d", f.memtables, most)
+	}
+}

@@ -1,0 +1,131 @@
+package statecopy
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/internal/fault"
+	"leat/queries/engine"
+	"leat/queries/localstore"
+)
+
+// large returns a rig whose checkpoint says that the state is large, and whose log is long enough for that.
+func large(t *testing.T) *rig {
+	r := newRig(t, "")
+	r.saved.Keyed.EncodedBytes = largeBytes + 1
+	r.commit(map[string]string{key(1): strings.Repeat("x", largeBytes/16), key(2): strings.Repeat("y", largeBytes/16)})
+	return r
+}
+
+func (r *rig) hasCopy() bool { return r.stores.Has(storePrefix + id) }
+
+func TestWhichCopiesANodeKeeps(t *testing.T) {
+	sized := func(p engine.KeyedProgress) func(*rig) { return func(r *rig) { *r.saved.Keyed = p } }
+	for name, c := range map[string]struct {
+		change      func(*rig)
+		made, stays bool
+	}{
+		"large":            {func(*rig) {}, true, true},
+		"small entries":    {sized(engine.KeyedProgress{EncodedBytes: 4 << 20, Bytes: 100 << 20}), true, true},
+		"partial":          {sized(engine.KeyedProgress{EncodedBytes: 1 << 20, Partial: true}), true, true},
+		"a little smaller": {sized(engine.KeyedProgress{EncodedBytes: largeBytes / 2}), false, true},
+		"small":            {sized(engine.KeyedProgress{EncodedBytes: 1 << 20}), false, false},
+		"completed":        {func(r *rig) { r.saved.Completed = true }, false, false},
+		"deleted":          {func(r *rig) { r.deleted.Store(true) }, false, false},
+		"moved":            {func(r *rig) { r.moved.Store(true) }, false, false},
+		"little space":     {func(r *rig) { r.spare.Store(largeBytes) }, false, true},
+		"no space":         {func(r *rig) { r.spare.Store(0) }, false, false},
+		"no space for a leader": {func(r *rig) {
+			r.spare.Store(0)
+			r.leads.Store(true)
+			r.saved.Keyed.Partial = true
+		}, true, true},
+	} {
+		for _, exists := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				r, want := large(t), c.made
+				if r.run(); exists {
+					r.pass(2 * reviewEvery)
+					want = c.stays
+				}
+				c.change(r)
+				r.save()
+				if r.pass(2 * reviewEvery); r.hasCopy() != want {
+					t.Errorf("%s: there was a copy: %v; there is one: %v", name, exists, r.hasCopy())
+				}
+			})
+		}
+	}
+}
+
+func TestOnlyStrayCopiesAreDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, "")
+		for _, name := range []string{"state-6", "view-6"} {
+			s, err := r.stores.Open(name, localstore.Options{})
+			must(t, err)
+			s.Close()
+		}
+		job := r.copies.Hold(id)
+		must(t, job.Advance(t.Context(), r.commit(map[string]string{key(1): "a"})))
+		r.spare.Store(0)
+		r.run()
+		r.pass(3 * reviewEvery)
+		r.expect(job)
+		job.Release()
+		r.deleted.Store(true)
+		r.pass(3 * reviewEvery)
+		if names, _ := r.stores.Names(); len(names) != 1 || names[0] != "view-6" || len(r.copies.ids()) > 0 {
+			t.Errorf("the stores are %v, and the copies %v", names, r.copies.ids())
+		}
+	})
+}
+
+func TestAFollowerWritesWhenThatIsWorthIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := large(t)
+		r.saved.Keyed.Backlog = true
+		r.run()
+		for range 30 {
+			r.commit(map[string]string{key(3): "a"})
+			r.pass(time.Second)
+		}
+		r.opensAt(0)
+		r.saved.Keyed.Backlog = false
+		r.save()
+		r.pass(time.Second)
+		end := r.next()
+		r.opensAt(end)
+
+		r.saved.Keyed.LogBytes = 1000
+		r.commit(map[string]string{key(3): "b"})
+		r.pass(maxDelay / 2)
+		if r.opensAt(end); r.copies.Figures(id).Lag != 2 {
+			t.Errorf("the figures are %+v, want a lag of 2", r.copies.Figures(id))
+		}
+		r.pass(maxDelay)
+		r.opensAt(r.next())
+
+		must(t, r.stores.Delete(storePrefix+id))
+		r.pass(2 * maxDelay)
+		r.opensAt(r.next())
+	})
+}
+
+func TestAJobWaitsForSpace(t *testing.T) {
+	r := newRig(t, "")
+	job := r.copies.Hold(id)
+	first := r.commit(map[string]string{key(1): "a"})
+	must(t, job.Advance(t.Context(), first))
+	r.full.Store(true)
+	end := r.commit(map[string]string{key(1): "b"})
+	if err := job.Advance(t.Context(), end); fault.KindOf(err) != fault.DiskFull {
+		t.Fatalf("Advance on a full disk: %v", err)
+	}
+	r.opensAt(first)
+	r.full.Store(false)
+	must(t, job.Advance(t.Context(), end))
+	r.expect(job)
+}
