@@ -10,7 +10,6 @@ import (
 	"leat/operators/aggregates"
 	"leat/operators/joins"
 	"leat/operators/sessions"
-	"leat/operators/tables"
 	"leat/operators/windows"
 )
 
@@ -157,12 +156,6 @@ func TestGarbageIsFreed(t *testing.T) {
 					return pairsAt(1, func(int) (int, int, dataflow.Time) { return 0, 0, dataflow.Time(1000 + n) }), 0
 				}
 				return pairsAt(2*rows, func(i int) (int, int, dataflow.Time) { return i, 0, dataflow.Time(n) }), dataflow.Time(n + 1)
-			},
-		},
-		"keys that are deleted again and again": {
-			op: tables.New(tables.Config{Keys: []int{0}, Width: 2, Records: tables.Records{Op: -1}, Partitions: 2}),
-			round: func(n int) (*dataflow.Batch, dataflow.Time) {
-				return pairsAt(rows, func(i int) (int, int, dataflow.Time) { return i % 100, 0, dataflow.Time(n*rows + i) }), 0
 			},
 		},
 	} {

@@ -1,11 +1,29 @@
 package tables
 
-import "leat/dataflow"
+import (
+	"slices"
+
+	"leat/dataflow"
+)
 
 // resumed is where a job has continued to read a partition.
 type resumed struct {
-	from, next int64 // offsets: where it began, and after the last record so far
-	gap        bool  // compaction has removed records between the two
+	from, next int64  // offsets: where it began, and after the last record so far
+	gap        bool   // compaction has removed records between the two
+	again      bool   // it is being read again
+	marks      uint64 // see passOf; 0 until that has been called
+}
+
+// omission says that a partition has been read again, so that those of its rows that did not come again are gone. They
+// are deleted as truncated rows are, see sweep.
+type omission struct {
+	partition int
+	until     int64  // offset up to which it was read again
+	pass      uint64 // that the rows which came again have
+}
+
+func (o *omission) deletes(v *version) bool {
+	return v.place.partition == o.partition && v.place.offset < o.until && v.pass < o.pass
 }
 
 // Resume is called with the offset from which a source partition is read, before its first batch.
@@ -29,31 +47,38 @@ func (t *Table) mayBeOutdated(row place) bool {
 // ReadAgain is called when a source partition is read again from its first record on, because compaction may have
 // removed deletions before the query read them.
 func (t *Table) ReadAgain(source int) {
-	if t.again == nil {
-		t.again = map[int]map[string]struct{}{}
+	r := &t.resumed[source-t.First]
+	r.again, r.marks = true, 0
+}
+
+// passOf returns the number with which the records of a partition mark their rows: 0 unless it is being read again.
+// Each pass has a higher number than all before. ReadAgain cannot choose it, because the state is restored later.
+func (t *Table) passOf(partition int) uint64 {
+	r := &t.resumed[partition]
+	if r.again && r.marks == 0 {
+		t.passes++
+		r.marks = t.passes
 	}
-	t.again[source-t.First] = map[string]struct{}{}
+	return r.marks
+}
+
+// seenAgain marks the row of t.key when its partition is read again and has a record that is older than the row.
+func (t *Table) seenAgain(record *version) {
+	if old, _ := t.lookup(t.key); t.exists(&old) && old.place.partition == record.place.partition {
+		v := old
+		v.pass = record.pass
+		t.set(t.key, &old, &v)
+	}
 }
 
 // EndReadAgain is called when a source partition has been read again up to the offset until. It deletes the rows from
 // before that offset whose keys did not appear again.
 func (t *Table) EndReadAgain(source int, until int64) {
-	partition := source - t.First
-	seen := t.again[partition]
-	delete(t.again, partition)
-	var gone []uint32
-	for number := range uint32(t.rows.Len()) {
-		if !t.rows.Has(number) {
-			continue
-		}
-		row := t.rows.Get(number)
-		p := placeOf(row)
-		if _, there := seen[string(keyOf(row))]; !there && !isDeleted(row) && p.partition == partition && p.offset < until {
-			gone = append(gone, number)
-		}
-	}
-	for _, number := range gone {
-		v := versionOf(t.rows.Get(number))
-		t.put(number, true, v.key, version{place: v.place, alias: v.alias})
-	}
+	next := omission{partition: source - t.First, until: until, pass: t.passOf(source - t.First)}
+	r := &t.resumed[next.partition]
+	r.again, r.marks = false, 0
+	t.omissions = append(slices.DeleteFunc(t.omissions, func(o omission) bool {
+		return o.partition == next.partition && o.until <= until
+	}), next)
+	t.beginSweep()
 }

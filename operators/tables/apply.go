@@ -134,11 +134,8 @@ func (t *Table) upsert(r *record) (reason string) {
 	if reason != "" {
 		return reason
 	}
-	if seen := t.again[r.place.partition]; seen != nil {
-		seen[string(t.key)] = struct{}{}
-	}
 	t.cells = t.appendCells(t.cells[:0], t.values)
-	v := version{place: r.place, position: r.position, cells: t.cells}
+	v := version{place: r.place, position: r.position, cells: t.cells, pass: t.passOf(r.place.partition)}
 	v.alias = t.aliasFor(r)
 	if t.Op >= 0 && !t.ByRecord && len(v.alias) > 0 {
 		v.commit = debezium.CommitOf(t.envelopeOf(r), 0)
@@ -147,7 +144,10 @@ func (t *Table) upsert(r *record) (reason string) {
 		v.cells = nil
 	}
 	newest := t.store(r, v)
-	if waiting != nil || r.displaced || len(t.handovers.byName) > 0 {
+	if !newest && v.pass > 0 {
+		t.seenAgain(&v)
+	}
+	if waiting != nil || r.displaced || t.handovers.byName.Len() > 0 {
 		t.settle(r, newest || r.displaced, unchanged, waiting)
 	}
 	return ""
@@ -225,10 +225,8 @@ func (t *Table) store(r *record, v version) (newest bool) {
 	if len(v.alias) == 0 {
 		return t.newest(t.key, v)
 	}
-	number, known := t.find(t.key)
-	var old version
+	old, known := t.lookup(t.key)
 	if known {
-		old = versionOf(t.rows.Get(number))
 		// The deletion of one row does not hold back another one that takes over its key from a different partition.
 		another := len(old.cells) == 0 && len(old.alias) > 0 && !bytes.Equal(old.alias, v.alias) &&
 			old.place.partition != v.place.partition
@@ -246,17 +244,17 @@ func (t *Table) store(r *record, v version) (newest bool) {
 		t.displace(r, old)
 		t.takeAlias(r, &v)
 	}
-	t.put(number, known, t.key, v)
+	t.put(t.key, &old, v)
 	return true
 }
 
 // newest sets the row of a key, unless the present one comes from a later place.
 func (t *Table) newest(key []byte, v version) (newest bool) {
-	number, known := t.find(key)
-	if known && v.place.before(placeOf(t.rows.Get(number))) {
+	old, known := t.lookup(key)
+	if known && v.place.before(old.place) {
 		return false
 	}
-	t.put(number, known, key, v)
+	t.put(key, &old, v)
 	return true
 }
 

@@ -1,12 +1,9 @@
 package tables
 
 import (
-	"bytes"
-	"maps"
-	"slices"
-
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 )
 
@@ -28,10 +25,13 @@ type handover struct {
 
 // handovers has the handovers of a table.
 type handovers struct {
-	byName  map[string]*handover
-	unsaved map[string]struct{}
-	bytes   int64
-	expired dataflow.Time // those before it have been removed, except complete moves
+	byName  keyed.Map
+	lacking *keyed.Multimap // has the names of those for which lacksColumns holds
+	bytes   uint64          // sum of their sizes
+	expired dataflow.Time   // those before it have been removed, except complete moves
+
+	expiring dataflow.Time // what expired will be at the end of walk; 0 = there is no such walk
+	walk     keyed.Walk
 }
 
 // The first byte of a handover's name. The name of the record key follows for a row, see moveName for the others.
@@ -42,7 +42,6 @@ const (
 )
 
 const (
-	handoverEntry = 'h'
 	// handoverMs is how far apart the append times of the two records may be at least. Kafka's producers give up on a
 	// record after two minutes.
 	handoverMs = 10 * 60 * 1000
@@ -57,7 +56,7 @@ func (all *handovers) hasRoom() bool { return all.bytes < spareHandoverBytes }
 
 // handover returns a copy of the handover of a name, or an empty one for a record with the append time now.
 func (t *Table) handover(name string, now dataflow.Time) handover {
-	if h := t.handovers.byName[name]; h != nil {
+	if h := t.handovers.get(name); h != nil {
 		return *h
 	}
 	return handover{t: now}
@@ -66,10 +65,10 @@ func (t *Table) handover(name string, now dataflow.Time) handover {
 // setRow stores the handover of a row if it is still needed.
 func (t *Table) setRow(name string, h handover) {
 	if len(h.wanted) == 0 && h.cells == nil {
-		t.setHandover(name, nil)
+		t.handovers.set(name, nil)
 		return
 	}
-	t.setHandover(name, &h)
+	t.handovers.set(name, &h)
 }
 
 // setMove stores the handover of a move if it is still needed. A complete move whose values a row has taken stays for a
@@ -77,54 +76,104 @@ func (t *Table) setRow(name string, h handover) {
 func (t *Table) setMove(name string, h handover) {
 	complete := h.arrived && h.cells != nil && (len(h.wanted) == 0 || h.source == "")
 	if complete && (name[0] != loggedMoveHandover || h.heir == "" || !t.handovers.hasRoom()) {
-		t.setHandover(name, nil)
+		t.handovers.set(name, nil)
 		return
 	}
-	t.setHandover(name, &h)
+	t.handovers.set(name, &h)
 }
 
-// setHandover replaces the handover of a name, or removes it if h is nil. A handover does not change once it is set.
-func (t *Table) setHandover(name string, h *handover) {
-	all := &t.handovers
-	if h == nil && all.byName[name] == nil {
+// get returns a copy of the handover of a name, or nil.
+func (all *handovers) get(name string) *handover {
+	if all.byName.Len() == 0 || name == "" {
+		return nil
+	}
+	value, found := all.byName.Get([]byte(name))
+	if !found {
+		return nil
+	}
+	h, _ := readHandover(value)
+	return h
+}
+
+// set replaces the handover of a name, or removes it if h is nil.
+func (all *handovers) set(name string, h *handover) {
+	old := all.get(name)
+	if old == nil && h == nil {
 		return
 	}
-	if all.byName == nil {
-		all.byName, all.unsaved = map[string]*handover{}, map[string]struct{}{}
-	}
-	size := func(h *handover) int64 {
-		if h == nil {
-			return 0
-		}
-		return int64(256 + len(name) + len(h.source) + len(h.cells) + len(h.heir) + len(h.key) + 64*len(h.wanted))
-	}
-	growth := size(h) - size(all.byName[name])
-	t.bytes, all.bytes, t.changed = t.bytes+growth, all.bytes+growth, t.changed+size(h)
-	if all.unsaved[name] = struct{}{}; h == nil {
-		delete(all.byName, name)
+	key := []byte(name)
+	if all.bytes += h.size(name) - old.size(name); h == nil {
+		all.byName.Delete(key)
 	} else {
-		all.byName[name] = h
+		all.byName.Put(key, h.appendTo(nil))
+	}
+	switch was, is := old.lacksColumns(name), h.lacksColumns(name); {
+	case is && !was:
+		all.lacking.Insert(nil, key, nil)
+	case was && !is:
+		all.lacking.Delete(nil, key)
 	}
 }
 
-// expireHandovers removes the handovers whose other record can no longer come.
-func (t *Table) expireHandovers() {
-	if len(t.handovers.byName) == 0 || t.reached < 2*handoverMs {
-		return
+// size returns what a handover counts against spareHandoverBytes; 0 for nil.
+func (h *handover) size(name string) uint64 {
+	if h == nil {
+		return 0
 	}
-	before := t.reached - t.reached%handoverMs - handoverMs // moves in steps, so that few calls look at all of them
-	last := t.handovers.expired
-	if before == last {
-		return
+	return uint64(256 + len(name) + len(h.source) + len(h.cells) + len(h.heir) + len(h.key) + 64*len(h.wanted))
+}
+
+// lacksColumns reports whether a handover, which may be nil, stands for a row with columns that are null for now.
+func (h *handover) lacksColumns(name string) bool {
+	return h != nil && name[0] == rowHandover && h.lacks && len(h.wanted) > 0
+}
+
+// expireHandovers removes some of the handovers whose other record can no longer come, and reports whether those were
+// all.
+func (t *Table) expireHandovers() (done bool) {
+	all := &t.handovers
+	if all.expiring == 0 {
+		if all.byName.Len() == 0 || t.reached < 2*handoverMs {
+			return true
+		}
+		before := t.reached - t.reached%handoverMs - handoverMs // moves in steps, so that few calls look at all of them
+		if before <= all.expired {
+			return true
+		}
+		all.expiring = before
 	}
-	t.handovers.expired = before
-	for name, h := range t.handovers.byName {
+	done = all.byName.Walk(&all.walk, maxEntries, func(e keyed.Entry) {
+		h, _ := readHandover(e.Value)
 		// A complete move stays for one more step, which is the first one after a connector has been down.
-		if h.t < last || h.t < before && (!h.arrived || h.cells == nil) {
-			t.warnings.addUnknown(t.Topic, t.unknownColumns(name, h))
-			t.setHandover(name, nil)
+		if h.t < all.expired || h.t < all.expiring && (!h.arrived || h.cells == nil) {
+			t.warnings.addUnknown(t.Topic, t.unknownColumns(string(e.Key), h))
+			all.set(string(e.Key), nil)
+		}
+	})
+	if !done {
+		return false
+	}
+	all.expired, all.expiring = all.expiring, 0
+	return t.expireHandovers() // the watermark may have moved on meanwhile
+}
+
+// findUnknown sets t.unknown to the warnings about columns that are null until a record comes. It looks at a limited
+// number of rows. A column that only other rows lack is reported when their handovers expire.
+func (t *Table) findUnknown() {
+	var columns []codecs.Path
+	if left := 256; t.handovers.lacking.Len() > 0 {
+		for member := range t.handovers.lacking.Scan(nil, nil) {
+			name := string(member)
+			if h := t.handovers.get(name); len(without(h.wanted, columns)) > 0 {
+				columns = append(columns, without(t.unknownColumns(name, h), columns)...)
+			}
+			if left--; left == 0 {
+				break
+			}
 		}
 	}
+	t.unknown = nil
+	t.unknown.addUnknown(t.Topic, columns)
 }
 
 // unknownColumns returns the columns that are null in the table because a handover has not got their values.
@@ -135,22 +184,6 @@ func (t *Table) unknownColumns(name string, h *handover) []codecs.Path {
 		}
 	}
 	return nil
-}
-
-func (all *handovers) snapshot(w *dataflow.StateWriter) {
-	names := maps.Keys(all.unsaved)
-	if w.Full {
-		names = maps.Keys(all.byName)
-	}
-	for _, name := range slices.Sorted(names) {
-		key := append([]byte{handoverEntry}, name...)
-		if h := all.byName[name]; h != nil {
-			w.Put(0, key, h.appendTo(nil))
-		} else {
-			w.Delete(0, key)
-		}
-	}
-	clear(all.unsaved)
 }
 
 // The flags in the entry of a handover.
@@ -174,15 +207,9 @@ func (h *handover) appendTo(dst []byte) []byte {
 	return entry.AppendPaths(dst, h.wanted)
 }
 
-func (t *Table) restoreHandover(e dataflow.StateEntry) error {
-	name := string(e.Key[1:])
-	defer func() { delete(t.handovers.unsaved, name); t.changed = 0 }()
-	if e.Deleted {
-		t.setHandover(name, nil)
-		return nil
-	}
-	r := entry.Reader{Src: bytes.Clone(e.Value)}
-	h := &handover{}
+// readHandover decodes a handover. Its cells and key are views.
+func readHandover(value []byte) (h *handover, ok bool) {
+	r, h := entry.Reader{Src: value}, &handover{}
 	if at := r.Take(8); at != nil {
 		h.t = entry.ReadTime(at)
 	}
@@ -195,9 +222,5 @@ func (t *Table) restoreHandover(e dataflow.StateEntry) error {
 		}
 	}
 	h.wanted = r.Paths()
-	if r.Bad || name == "" || !t.isRow(h.cells) {
-		return entry.ErrDamaged
-	}
-	t.setHandover(name, h)
-	return nil
+	return h, !r.Bad
 }

@@ -1,14 +1,12 @@
 package tables
 
 import (
-	"bytes"
 	"encoding/binary"
-	"maps"
 	"slices"
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/dataflow/rows"
+	"leat/dataflow/keyed"
 	"leat/operators"
 	"leat/operators/internal/entry"
 )
@@ -24,11 +22,7 @@ type Lookup struct {
 	identity []int // columns that tell the rows of the tables apart
 	unnested bool  // several rows may have one identity
 
-	found   rows.Rows // see appendFound
-	byKey   rows.Index
-	bytes   int64               // memory of found
-	unsaved map[string]struct{} // keys whose entries in the state log are outdated
-	changed int64               // roughly the bytes of the next snapshot
+	found keyed.Map
 
 	batch      map[string]*found // what the rows of the batch change in found, by key
 	batchBytes int               // memory of batch, counting cells for each row that has them
@@ -41,25 +35,21 @@ type found struct {
 	cells []byte // of LookupConfig.Columns, as package entry writes them
 }
 
-// The state of a Lookup has an entry for each key that rows have:
+// The state of a Lookup is one space, with an entry for each key that rows have:
 //
-//	key    'l' | canonical identity | if rows are unnested, a hash of the cells, 8 bytes |
+//	key    canonical identity | if rows are unnested, a hash of the cells, 8 bytes |
 //	       00 if the row has no key to look up, otherwise 01 and the text of the key
 //	value  number of rows uvarint | cells
-//
-// In memory it is the length of the key without 'l', that key, and the value.
-
-const lookupEntry = 'l'
 
 // NewLookup returns a Lookup without rows. identity are the columns that tell the rows of the tables apart.
 func NewLookup(c operators.LookupConfig, identity []int, unnested bool) *Lookup {
-	return &Lookup{
-		LookupConfig: c, identity: identity, unnested: unnested,
-		unsaved: map[string]struct{}{}, batch: map[string]*found{},
-	}
+	return &Lookup{LookupConfig: c, identity: identity, unnested: unnested, batch: map[string]*found{}}
 }
 
-// Process implements dataflow.Operator.
+// Spaces implements dataflow.Keyed.
+func (l *Lookup) Spaces() []*keyed.Space { return []*keyed.Space{&l.found.Space} }
+
+// Process implements dataflow.Operator. Rows of tables belong to no source, so there is one call at a time.
 func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	for _, c := range l.Columns {
 		b.Columns.Widen(c + 1)
@@ -85,9 +75,12 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		return err // the rows are offered again
 	}
 	for key, f := range l.batch {
-		l.keep([]byte(key), f)
-		l.unsaved[key] = struct{}{}
-		l.changed += int64(len(key) + len(f.cells) + entryBytes)
+		if l.key = append(l.key[:0], key...); f.rows == 0 {
+			l.found.Delete(l.key)
+			continue
+		}
+		l.data = append(binary.AppendUvarint(l.data[:0], uint64(f.rows)), f.cells...)
+		l.found.Put(l.key, l.data)
 	}
 	for row := range int32(b.Rows) {
 		if reason, is := dead[row]; is {
@@ -170,98 +163,12 @@ func (l *Lookup) inBatch(key []byte) *found {
 	f := l.batch[string(key)]
 	if f == nil {
 		f = &found{}
-		if number, known := l.find(key); known {
-			*f, _ = readFound(bodyOf(l.found.Get(number)))
+		if value, known := l.found.Get(key); known {
+			r := entry.Reader{Src: value}
+			f.rows = int(r.Uvarint())
+			f.cells = r.Src
 		}
 		l.batch[string(key)] = f
 	}
 	return f
 }
-
-func (l *Lookup) find(key []byte) (number uint32, known bool) {
-	return l.byKey.Find(hashOf(key), func(number uint32) bool { return bytes.Equal(keyOf(l.found.Get(number)), key) })
-}
-
-func appendFound(dst []byte, f *found) []byte {
-	return append(binary.AppendUvarint(dst, uint64(f.rows)), f.cells...)
-}
-
-func readFound(src []byte) (f found, ok bool) {
-	r := entry.Reader{Src: src}
-	f.rows = int(r.Uvarint())
-	f.cells = r.Src
-	return f, !r.Bad && f.rows > 0
-}
-
-// keep replaces the entry of a key, or removes it if it has no rows.
-func (l *Lookup) keep(key []byte, f *found) {
-	number, known := l.find(key)
-	if known {
-		l.bytes -= int64(len(l.found.Get(number)) + rowBytes)
-	}
-	if f.rows == 0 {
-		if known {
-			l.byKey.Remove(hashOf(key), number)
-			l.found.Remove(number)
-		}
-		return
-	}
-	l.data = appendFound(append(binary.AppendUvarint(l.data[:0], uint64(len(key))), key...), f)
-	if known {
-		l.found.Replace(number, l.data)
-	} else {
-		l.byKey.Add(hashOf(key), l.found.Add(l.data))
-	}
-	l.bytes += int64(len(l.data) + rowBytes)
-}
-
-// Snapshot implements dataflow.Stateful.
-func (l *Lookup) Snapshot(w *dataflow.StateWriter) {
-	write := func(key []byte, value []byte) {
-		w.Put(groupOf(key), append([]byte{lookupEntry}, key...), value)
-	}
-	if w.Full {
-		for number := range uint32(l.found.Len()) {
-			if l.found.Has(number) {
-				write(keyOf(l.found.Get(number)), bodyOf(l.found.Get(number)))
-			}
-		}
-	} else {
-		for _, key := range slices.Sorted(maps.Keys(l.unsaved)) {
-			if number, known := l.find([]byte(key)); known {
-				write([]byte(key), bodyOf(l.found.Get(number)))
-			} else {
-				w.Delete(groupOf([]byte(key)), append([]byte{lookupEntry}, key...))
-			}
-		}
-	}
-	clear(l.unsaved)
-	l.changed = 0
-}
-
-// Restore implements dataflow.Stateful.
-func (l *Lookup) Restore(e dataflow.StateEntry) error {
-	if len(e.Key) < 2 || e.Key[0] != lookupEntry {
-		return entry.ErrDamaged
-	}
-	if e.Deleted {
-		l.keep(e.Key[1:], &found{})
-		return nil
-	}
-	f, ok := readFound(e.Value)
-	r := entry.Reader{Src: f.cells}
-	for range l.Columns {
-		r.Value()
-	}
-	if !ok || r.Bad || len(r.Src) > 0 {
-		return entry.ErrDamaged
-	}
-	l.keep(e.Key[1:], &f)
-	return nil
-}
-
-// StateBytes implements dataflow.Stateful.
-func (l *Lookup) StateBytes() int64 { return l.bytes }
-
-// ChangedBytes implements dataflow.Stateful.
-func (l *Lookup) ChangedBytes() int64 { return l.changed }

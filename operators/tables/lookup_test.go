@@ -31,14 +31,21 @@ func (noRoom) Emit(*dataflow.Batch) error { return dataflow.ErrFull }
 // TestLookupTakesBackWhatItAdded also restores the operator after each row, and offers each row twice.
 func TestLookupTakesBackWhatItAdded(t *testing.T) {
 	t.Parallel()
+	for _, how := range []restart{fromLog, fromDisk, fromRelease03} {
+		takeBackWhatWasAdded(t, how)
+	}
+}
+
+func takeBackWhatWasAdded(t *testing.T, how restart) {
 	const dropped = "(dropped)"
 	table := &oneValue{}
-	create := func() *Lookup {
+	var l *Lookup
+	k := newKeeper(t, func() dataflow.Keyed {
 		c := operators.LookupConfig{Key: dataflow.Column(0), Inner: true, Columns: []int{1}, Tables: []operators.LookupTable{table}}
-		return NewLookup(c, []int{0}, false)
-	}
-	l := create()
-	var log []dataflow.StateEntry
+		l = NewLookup(c, []int{0}, false)
+		return l
+	})
+	k.release03 = how == fromRelease03
 	for i, step := range []struct {
 		id          int64
 		takenBack   bool
@@ -67,11 +74,9 @@ func TestLookupTakesBackWhatItAdded(t *testing.T) {
 		if got != step.want {
 			t.Errorf("step %d: %q, want %q", i, got, step.want)
 		}
-		log = operatortest.Snapshot(t, l, log, i == 3)
-		l = create()
-		restoreAll(t, l, log)
+		k.restart(how)
 	}
-	if l.StateBytes() != 0 {
-		t.Errorf("%d bytes are left without rows", l.StateBytes())
+	if bytes := k.store.Usage().Bytes; bytes != 0 {
+		t.Errorf("%d bytes are left without rows", bytes)
 	}
 }

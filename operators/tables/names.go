@@ -77,24 +77,13 @@ func (t *Table) keysFor(key recordkey.Key) (keys [][]byte, fits bool) {
 	return t.spellings, fits
 }
 
-// lookup returns the row of a key, which may be deleted.
-func (t *Table) lookup(key []byte) (v version, known bool) {
-	number, known := t.find(key)
-	if !known {
-		return v, false
-	}
-	return versionOf(t.rows.Get(number)), true
-}
-
 // withAlias returns the rows that have an alias. They may be deleted.
 func (t *Table) withAlias(alias []byte) (all []version) {
-	if len(alias) > 0 {
-		t.byAlias.Find(hashOf(alias), func(number uint32) bool {
-			if v := versionOf(t.rows.Get(number)); bytes.Equal(v.alias, alias) {
-				all = append(all, v)
-			}
-			return false
-		})
+	if len(alias) > 0 && t.aliases.Len() > 0 {
+		for key := range t.aliases.Scan(alias, nil) {
+			v, _ := t.lookup(key)
+			all = append(all, v)
+		}
 	}
 	return all
 }
@@ -120,7 +109,7 @@ func (t *Table) spellingsOf(key recordkey.Key) []version {
 // dropOtherSpellings deletes the rows of a table by key() whose keys are equal to t.key by value. It returns false, and
 // does nothing, if one of them is newer than the record.
 func (t *Table) dropOtherSpellings(r *record) (newest bool) {
-	if t.byAlias.Bytes() == 0 && (r.key.IsPlain() || string(r.nameOf()) == r.key.Text()) {
+	if t.aliases.Len() == 0 && (r.key.IsPlain() || string(r.nameOf()) == r.key.Text()) {
 		return true
 	}
 	others := t.spellingsOf(r.key)
@@ -164,7 +153,6 @@ func (t *Table) spelledAs(key recordkey.Key) version {
 // the row will be repeated too.
 func (t *Table) takeAlias(r *record, v *version) {
 	for _, old := range t.withAlias(v.alias) {
-		number, _ := t.find(old.key)
 		if v.place.before(old.place) { // from another partition, or the partition is being read again
 			if len(old.cells) == 0 && !old.shared {
 				v.cells = nil
@@ -173,15 +161,16 @@ func (t *Table) takeAlias(r *record, v *version) {
 			return
 		}
 		if (r.kind == update || v.commit.Before(old.commit)) && !old.shared {
-			t.put(number, true, old.key, r.grave())
+			t.put(old.key, &old, r.grave())
 			continue
 		}
 		if t.exists(&old) && t.Flat && r.key.HasMembers() {
 			t.warnings.add(fmt.Sprintf(sharedRecordKey, t.Topic))
 		}
 		v.shared = old.shared || t.exists(&old)
-		old.alias, old.shared = nil, false
-		t.touch(t.set(number, true, old.key, old))
+		plain := old
+		plain.alias, plain.shared = nil, false
+		t.set(old.key, &old, &plain)
 	}
 }
 

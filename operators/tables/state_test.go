@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"encoding/hex"
 	"errors"
 	"slices"
 	"testing"
@@ -8,7 +9,6 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/internal/entry"
-	"leat/operators/internal/operatortest"
 )
 
 func newKeyedRun(t *testing.T) *run {
@@ -19,15 +19,6 @@ func newKeyedRun(t *testing.T) *run {
 func (r *run) insert(ids ...string) {
 	for _, id := range ids {
 		r.put(`"`+id+`"`, `{"id":"`+id+`"}`, codecs.StringValue(id))
-	}
-}
-
-func restoreAll(t *testing.T, to dataflow.Stateful, log []dataflow.StateEntry) {
-	t.Helper()
-	for _, e := range log {
-		if err := to.Restore(e); err != nil {
-			t.Fatal(err)
-		}
 	}
 }
 
@@ -49,27 +40,87 @@ func TestReadAgain(t *testing.T) {
 	r.want("a", "c", "d")
 }
 
-// TestRestoreWithPendingChanges checks that a restored table emits exactly the changes that were still due.
-func TestRestoreWithPendingChanges(t *testing.T) {
+// TestReadAgainTwice: a row that came again in an interrupted pass is deleted if it is missing in the next one. A record
+// that is older than its row counts too.
+func TestReadAgainTwice(t *testing.T) {
 	t.Parallel()
-	for _, full := range []bool{false, true} {
+	for _, how := range []restart{fromLog, fromDisk, fromRelease03} {
 		r := newKeyedRun(t)
-		r.insert("a", "b")
-		r.want("a", "b")
-		log := operatortest.Snapshot(t, r.Table, nil, false)
-		r.insert("c")
+		r.keeper.release03 = how == fromRelease03
+		start := r.next
+		r.insert("a", "b", "c", "b")
+		until := int64(r.next) + 1
+		r.ReadAgain(0)
+		r.next = start
+		r.insert("a", "b", "c")
+		r.keeper.restart(how)
+		r.ReadAgain(0)
+		r.next = start + 1
+		r.insert("b", "c")
+		r.EndReadAgain(0, until)
+		r.keeper.restart(how)
+		r.want("b", "c")
+	}
+}
+
+// TestEntriesForARow: a change that is emitted in its epoch writes its row, and the summary.
+func TestEntriesForARow(t *testing.T) {
+	t.Parallel()
+	r := newKeyedRun(t)
+	r.insert("a", "b", "c")
+	r.want("a", "b", "c")
+	if r.keeper.commit(); r.keeper.disk.Len() != 3+1 {
+		t.Errorf("%d entries for 3 rows", r.keeper.disk.Len())
+	}
+	for _, id := range []string{"a", "b", "c"} {
+		r.put(`"`+id+`"`, "")
+	}
+	r.OnWatermark(dataflow.Time(r.next)+1, r)
+	r.want()
+	if r.keeper.commit(); r.keeper.disk.Len() != 0 {
+		t.Errorf("%d entries without rows", r.keeper.disk.Len())
+	}
+}
+
+// TestDeletedAgainAndAgain: while the watermark stands still, a key has one grave.
+func TestDeletedAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	r := newKeyedRun(t)
+	for range 10 {
+		r.insert("a")
 		r.put(`"a"`, "")
-		log = operatortest.Snapshot(t, r.Table, log, full)
-		restored := newKeyedRun(t)
-		restored.have = r.have
-		restoreAll(t, restored.Table, log)
-		restored.want("b", "c")
-		for _, e := range log {
-			for _, value := range [][]byte{e.Value[:3], append(slices.Clip(e.Value), 0xff)} {
-				if err := newKeyedRun(t).Restore(dataflow.StateEntry{Key: e.Key, Value: value}); !errors.Is(err, entry.ErrDamaged) {
-					t.Errorf("entry %q with the value %x: %v", e.Key, value, err)
-				}
+		r.want()
+	}
+	if r.keeper.commit(); r.keeper.disk.Len() != 3 {
+		t.Errorf("%d entries, want the grave, its index and the summary", r.keeper.disk.Len())
+	}
+}
+
+// TestStateLogOfRelease03 restores what the release has written for: a and b are inserted and emitted, then c is inserted
+// and a is deleted.
+func TestStateLogOfRelease03(t *testing.T) {
+	t.Parallel()
+	r := newKeyedRun(t)
+	r.have, r.next = map[string]bool{"a": true, "b": true}, 20
+	for _, text := range [][2]string{
+		{"7205610001", "800000000000000b000b030501610100"},
+		{"7205620001", "800000000000000c000c030501620100"},
+		{"7205610001", "800000000000000b000b03050161"},
+		{"7205620001", "800000000000000c000c03050162"},
+		{"7205630001", "800000000000000d000d030501630100"},
+		{"7205610001", "800000000000000e000e000103050161"},
+	} {
+		key, _ := hex.DecodeString(text[0])
+		value, _ := hex.DecodeString(text[1])
+		if err := r.Restore(dataflow.StateEntry{Key: key, Value: value}); err != nil {
+			t.Fatal(err)
+		}
+		for _, value := range [][]byte{value[:3], append(slices.Clip(value), 0xff)} {
+			if err := newKeyedRun(t).Restore(dataflow.StateEntry{Key: key, Value: value}); !errors.Is(err, entry.ErrDamaged) {
+				t.Errorf("entry %q with the value %x: %v", key, value, err)
 			}
 		}
 	}
+	r.insert("d")
+	r.want("b", "c", "d")
 }

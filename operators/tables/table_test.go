@@ -18,17 +18,20 @@ import (
 type run struct {
 	dataflow.Emitter
 	*Table
-	t    *testing.T
-	next log.Offset
-	have map[string]bool
-	room int // batches until Emit fails; negative = no limit
+	keeper *keeper
+	t      *testing.T
+	next   log.Offset
+	have   map[string]bool
+	room   int // batches until Emit fails; negative = no limit
 }
 
 func newRun(t *testing.T, c Config) *run {
 	c.Partitions, c.Rows = 1, func(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 		return jsoncodec.New(paths), nil
 	}
-	return &run{Table: New(c), t: t, next: 10, have: map[string]bool{}, room: -1}
+	r := &run{t: t, next: 10, have: map[string]bool{}, room: -1}
+	r.keeper = newKeeper(t, func() dataflow.Keyed { r.Table = New(c); return r.Table })
+	return r
 }
 
 func (r *run) Used(int)     {}
@@ -67,12 +70,13 @@ func (r *run) put(key, value string, columns ...codecs.Value) {
 	}
 }
 
-// emit emits changes until there are none or there is no room. It returns the largest size of the state meanwhile.
+// emit emits changes until there are none or there is no room. It returns the most memory that was in use.
 func (r *run) emit() (most int64) {
 	for done := false; !done; {
 		full := r.room == 0
 		done, _ = r.OnChanges(r)
-		most, done = max(most, r.StateBytes()), done || full
+		cached, _ := r.Cached()
+		most, done = max(most, r.keeper.store.Usage().Memory+cached), done || full
 	}
 	return most
 }
@@ -124,36 +128,41 @@ func TestStateOfRelease03(t *testing.T) {
 	}
 }
 
-// TestLargeTruncation: the state grows by no more than a batch while rows are deleted, and a restored table continues.
-func TestLargeTruncation(t *testing.T) {
+// TestManyDeletions: memory grows by no more than a batch while rows are deleted, and a restored table continues.
+func TestManyDeletions(t *testing.T) {
 	t.Parallel()
 	paths := []codecs.Path{codecs.NewPath(codecs.Step{Member: "id"}), debezium.Op}
-	c := Config{Records: Records{Op: 1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2}
-	r := newRun(t, c)
-	for id := range 10 * maxChanges {
-		r.put(fmt.Sprint(id), "{}", codecs.IntValue(int64(id)), codecs.StringValue("c"))
-	}
-	r.emit()
-	limit := r.StateBytes() + 2*maxChanges*changeBytes
-	r.put("", "{}", codecs.Value{}, codecs.StringValue("t"))
-	r.put("7", "{}", codecs.IntValue(7), codecs.StringValue("c"))
-	if r.room = 3; r.emit() > limit || len(r.have) < maxChanges {
-		t.Errorf("%d rows in %d bytes, want at most %d bytes", len(r.have), r.StateBytes(), limit)
-	}
-	w := &dataflow.StateWriter{Full: true, ChunkBytes: 1 << 30}
-	r.Snapshot(w)
-	restored := newRun(t, c)
-	restored.have = r.have
-	cursor := w.Chunks[0].Records(0, 0)
-	for e, ok := cursor.Next(); ok; e, ok = cursor.Next() {
-		if err := restored.Restore(dataflow.StateEntry{Key: e.Key[2:], Value: e.Value[1:]}); err != nil {
-			t.Fatal(err)
+	insert := func(r *run, id int) { r.put(fmt.Sprint(id), "{}", codecs.IntValue(int64(id)), codecs.StringValue("c")) }
+	for name, deleteAllBut7 := range map[string]func(*run){
+		"truncation": func(r *run) {
+			r.put("", "{}", codecs.Value{}, codecs.StringValue("t"))
+			insert(r, 7)
+		},
+		"reading again": func(r *run) {
+			r.ReadAgain(0)
+			insert(r, 7)
+			r.EndReadAgain(0, int64(r.next)+1)
+		},
+	} {
+		for _, how := range []restart{fromLog, fromDisk, fromRelease03} {
+			r := newRun(t, Config{Records: Records{Op: 1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2})
+			r.keeper.release03 = how == fromRelease03
+			for id := range 5 * maxEntries {
+				insert(r, id)
+			}
+			r.OnWatermark(dataflow.Time(r.next)+1, r)
+			r.emit()
+			limit := r.keeper.store.Usage().Memory + 2*maxEntries*changeBytes
+			r.keeper.commit()
+			deleteAllBut7(r)
+			if r.room = 2; r.emit() > limit || len(r.have) < maxEntries {
+				t.Errorf("%s: %d rows in %d bytes, want at most %d bytes", name, len(r.have), r.emit(), limit)
+			}
+			r.keeper.restart(how)
+			r.room = -1
+			r.want("7")
 		}
 	}
-	if restored.StateBytes() != r.StateBytes() {
-		t.Errorf("%d bytes, restored %d", r.StateBytes(), restored.StateBytes())
-	}
-	restored.want("7")
 }
 
 // TestOutdatedValue: a value is in doubt if records are missing between the two that an earlier job and this one read.

@@ -2,10 +2,9 @@ package tables
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 
-	"leat/operators/internal/entry"
+	"leat/dataflow/keyed"
 )
 
 // Debezium writes a truncation once, to any partition. So a Table keeps the last one of each partition, and compares
@@ -16,17 +15,11 @@ import (
 type truncated struct {
 	version      // without a row
 	unswept bool // the table may still have rows that it deletes
-	unsaved bool
 }
-
-const (
-	truncationEntry = 't'
-	truncationBytes = 128
-)
 
 // truncate applies a truncation.
 func (t *Table) truncate(r *record) {
-	t.addTruncation(truncated{version{place: r.place, position: r.position}, true, true})
+	t.addTruncation(truncated{version{place: r.place, position: r.position}, true})
 }
 
 func (t *Table) addTruncation(next truncated) {
@@ -34,14 +27,13 @@ func (t *Table) addTruncation(next truncated) {
 	switch {
 	case at < 0:
 		t.truncations = append(t.truncations, next)
-		t.bytes += truncationBytes
 	case next.place.offset >= t.truncations[at].place.offset: // otherwise the partition is being read again
 		t.truncations[at] = next
 	}
-	t.swept = 0
+	t.beginSweep()
 }
 
-// isTruncated reports whether a row was written before a truncation.
+// isTruncated reports whether a row was written before a truncation, or is gone because of an omission.
 func (t *Table) isTruncated(v *version) bool {
 	for i := range t.truncations {
 		c := &t.truncations[i]
@@ -55,57 +47,44 @@ func (t *Table) isTruncated(v *version) bool {
 			return true
 		}
 	}
+	for i := range t.omissions {
+		if t.omissions[i].deletes(v) {
+			return true
+		}
+	}
 	return false
 }
 
-// sweep deletes the truncated rows among the next changes. If there are no changes, it deletes further rows of the
-// table, at most a batch of them.
+// beginSweep is called when further rows may be truncated.
+func (t *Table) beginSweep() { t.swept, t.written.truncations = keyed.Walk{}, false }
+
+// sweeps reports whether the table may have truncated rows that it has not deleted yet.
+func (t *Table) sweeps() bool {
+	return len(t.omissions) > 0 || slices.ContainsFunc(t.truncations, func(c truncated) bool { return c.unswept })
+}
+
+// sweep deletes the truncated rows among the next rows of the table, at most a batch of them.
 func (t *Table) sweep() {
-	if !slices.ContainsFunc(t.truncations, func(c truncated) bool { return c.unswept }) {
+	if !t.sweeps() {
 		return
 	}
-	for _, c := range t.changes[:min(maxChanges, len(t.changes))] {
-		t.sweepRow(c.row)
-	}
-	if len(t.changes) > 0 {
-		return
-	}
-	for ; int(t.swept) < t.rows.Len() && len(t.changes) < maxChanges; t.swept++ {
-		if t.rows.Has(t.swept) {
-			t.sweepRow(t.swept)
-		}
-	}
-	if int(t.swept) >= t.rows.Len() {
+	done := t.rows.Walk(&t.swept, maxEntries, func(e keyed.Entry) {
+		var v version
+		v.read(e.Key, e.Value)
+		t.sweepRow(&v)
+	})
+	if done {
 		for i := range t.truncations {
-			c := &t.truncations[i]
-			c.unswept, c.unsaved = false, c.unsaved || c.unswept
+			t.truncations[i].unswept = false
 		}
+		t.omissions = nil
 	}
 }
 
-func (t *Table) sweepRow(number uint32) {
-	if v := versionOf(t.rows.Get(number)); len(v.cells) > 0 && t.isTruncated(&v) {
-		t.put(number, true, v.key, version{place: v.place, alias: v.alias})
+// sweepRow deletes a row if it is truncated.
+func (t *Table) sweepRow(v *version) (deleted bool) {
+	if deleted = len(v.cells) > 0 && t.isTruncated(v); deleted {
+		t.put(v.key, v, version{place: v.place, alias: v.alias})
 	}
-}
-
-func (c *truncated) entry() (key, value []byte) {
-	key = binary.AppendUvarint([]byte{truncationEntry}, uint64(c.place.partition))
-	value = appendPosition(appendPlace(nil, c.place), c.position)
-	if c.unswept {
-		return key, append(value, 1)
-	}
-	return key, append(value, 0)
-}
-
-func (t *Table) restoreTruncation(value []byte) error {
-	r := entry.Reader{Src: value}
-	c := truncated{version: version{place: readPlace(&r), position: readPosition(&r)}}
-	unswept := r.Byte()
-	if r.Bad || len(r.Src) > 0 || unswept > 1 {
-		return entry.ErrDamaged
-	}
-	c.unswept = unswept == 1
-	t.addTruncation(c)
-	return nil
+	return deleted
 }

@@ -60,7 +60,7 @@ func (t *Table) inherit(r *record, columns []codecs.Path) (waiting *handover) {
 // values. The new key has a previous row only if the move is repeated; its values stay unless the move has some.
 func (t *Table) arrive(r *record, waiting *handover) {
 	name := t.moveOf(r, r.oldKey, r.key)
-	if other := moveName(r.oldKey, r.key, 0); t.handovers.byName[name] == nil && t.handovers.byName[other] != nil {
+	if other := moveName(r.oldKey, r.key, 0); t.handovers.get(name) == nil && t.handovers.get(other) != nil {
 		name = other // compaction has left only the tombstone of the deletion
 	}
 	move := t.handover(name, r.place.t)
@@ -141,7 +141,7 @@ func (t *Table) settle(r *record, newest bool, unchanged []codecs.Path, waiting 
 		if len(h.wanted) > 0 && h.source == "" { // an older record of the row that waits
 			t.patch(name, &h, t.cells, without(h.wanted, unchanged))
 			h.lacks = h.lacks && len(within(h.wanted, unchanged)) > 0
-			t.setHandover(name, &h)
+			t.handovers.set(name, &h)
 		}
 		return
 	}
@@ -167,8 +167,8 @@ func (t *Table) displace(r *record, old version) {
 
 // displacedCells returns the cells of a record's row if another row has taken its key, and otherwise nil.
 func (t *Table) displacedCells(r *record) []byte {
-	if len(t.handovers.byName) > 0 {
-		if h := t.handovers.byName[rowName(r.nameOf())]; h != nil {
+	if t.handovers.byName.Len() > 0 {
+		if h := t.handovers.get(rowName(r.nameOf())); h != nil {
 			return h.cells
 		}
 	}
@@ -179,10 +179,10 @@ func (t *Table) displacedCells(r *record) []byte {
 func (t *Table) patch(name string, h *handover, cells []byte, columns []codecs.Path) {
 	if h.cells != nil {
 		h.cells = t.merged(h.cells, cells, columns)
-	} else if v, exists := t.rowOf(name, h); exists {
-		number, _ := t.find(h.key)
-		v.cells = t.merged(v.cells, cells, columns)
-		t.put(number, true, h.key, v)
+	} else if old, exists := t.rowOf(name, h); exists {
+		v := old
+		v.cells = t.merged(old.cells, cells, columns)
+		t.put(h.key, &old, v)
 	}
 }
 
@@ -209,9 +209,9 @@ func (t *Table) depart(r *record, old version) {
 		return
 	}
 	var own handover
-	if len(t.handovers.byName) > 0 {
+	if t.handovers.byName.Len() > 0 {
 		own = t.handover(rowName(r.nameOf()), r.place.t)
-		t.setHandover(rowName(r.nameOf()), nil)
+		t.handovers.set(rowName(r.nameOf()), nil)
 	}
 	if own.cells != nil {
 		old.cells = own.cells
@@ -230,10 +230,9 @@ func (t *Table) depart(r *record, old version) {
 		move.arrived = move.arrived && move.cells == nil
 		move.cells, move.wanted, move.source, move.lacks = bytes.Clone(old.cells), own.wanted, own.source, own.lacks
 	}
-	if source := t.handovers.byName[own.source]; source != nil && own.source == move.source && own.source != name {
-		next := *source
-		next.heir = name
-		t.setHandover(own.source, &next)
+	if source := t.handovers.get(own.source); source != nil && own.source == move.source && own.source != name {
+		source.heir = name
+		t.handovers.set(own.source, source)
 	}
 	t.passOn(name, move)
 }

@@ -54,15 +54,5 @@ func (w *warnings) addUnknown(topic string, columns []codecs.Path) {
 	}
 }
 
-// Warnings implements dataflow.Warner.
-func (t *Table) Warnings() (lasting, pending []string) {
-	var columns []codecs.Path
-	for name, h := range t.handovers.byName {
-		if h.lacks && len(without(h.wanted, columns)) > 0 {
-			columns = append(columns, without(t.unknownColumns(name, h), columns)...)
-		}
-	}
-	var unknown warnings
-	unknown.addUnknown(t.Topic, columns)
-	return t.warnings, unknown
-}
+// Warnings implements dataflow.Warner. The pending ones are those that held at the last Flush.
+func (t *Table) Warnings() (lasting, pending []string) { return t.warnings, t.unknown }

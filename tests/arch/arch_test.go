@@ -73,7 +73,7 @@ var layers = map[string][]string{
 	"operators/lag":              {"operators/held", "operators/internal/entry", "dataflow", "codecs"},
 	"operators/distinct":         {"operators/held", "operators/internal/entry", "dataflow"},
 	"operators/tablejoin":        {"operators", "operators/joins", "operators/internal/entry", "dataflow/keyed", "dataflow", "codecs"},
-	"operators/tables":           {"operators", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "codecs/debezium", "codecs/recordkey", "log"},
+	"operators/tables":           {"operators", "operators/internal/entry", "dataflow/keyed", "dataflow", "codecs", "codecs/debezium", "codecs/recordkey", "log"},
 	"operators/top":              {"operators/internal/entry", "dataflow", "codecs"},
 	"queries/expr/pattern":       {"dataflow"},
 	"queries/expr":               {"queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},

@@ -1,0 +1,268 @@
+package tables
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/dataflow"
+	"leat/operators/internal/entry"
+)
+
+// In the state log, a Table has an entry for each row. The key is 'r' and the canonical key. The value has the append
+// time, partition, offset and cells, see state.go. If the change of the row has not been emitted, the byte 01 and the
+// text of the cells before follow.
+//
+// Release 0.3 knows nothing else, but it ignores the deletion of a row that does not exist. So the rest of the state is
+// written as such deletions, called notes here, and survives as long as the query moves between newer nodes. The key of
+// a note is notePrefix, a byte for its kind, the text of a name, and a value:
+//
+//	's'  the key of the row before the note   its sections
+//	't'  no name                              a truncation
+//	'h'  the name of a handover               the handover; nothing if it is gone
+//
+// Format 37, which no release has, wrote the sections into the entry of the row, and the two others as entries whose
+// keys are their kind and name.
+//
+// The entries of a Lookup are those of its space, with 'l' before each key.
+
+const (
+	rowEntry    = 'r'
+	lookupEntry = 'l'
+	notePrefix  = "r\xff" // no key of a row begins with ff
+
+	sectionsNote   = 's'
+	truncationNote = 't'
+	handoverNote   = 'h'
+)
+
+// written03 is what SnapshotRelease03 has to know about its earlier calls.
+type written03 struct {
+	waiting     []waitingRow // the rows that it has written as waiting, in the order of their changes
+	truncations bool         // it has written the truncations, and the rows that they delete
+}
+
+type waitingRow struct {
+	key    []byte
+	change uint64
+}
+
+func groupOf(key []byte) byte { return byte(codecs.KeyHash(key) % dataflow.KeyGroups) }
+
+// SnapshotRelease03 implements dataflow.Keyed.
+func (t *Table) SnapshotRelease03(w *dataflow.StateWriter) {
+	if w.Full {
+		t.written = written03{}
+	}
+	known := t.snapshotChanges03(w)
+	for e := range t.rows.Changes(w.Full) {
+		var v version
+		if e.Deleted {
+			w.Delete(groupOf(e.Key), append([]byte{rowEntry}, e.Key...))
+		} else if v.read(e.Key, e.Value); v.change <= known {
+			t.writeRow03(w, &v)
+		}
+	}
+	if !t.written.truncations {
+		t.snapshotTruncations03(w)
+	}
+	for e := range t.handovers.byName.Changes(w.Full) {
+		writeNote(w, handoverNote, e.Key, e.Value)
+	}
+}
+
+// snapshotChanges03 writes the rows that no longer wait, and in their order those that have begun to. The changes of
+// the latter have higher numbers than known.
+func (t *Table) snapshotChanges03(w *dataflow.StateWriter) (known uint64) {
+	waiting := t.written.waiting
+	for ; len(waiting) > 0 && waiting[0].change <= t.changes.emitted; waiting = waiting[1:] {
+		if v, found := t.lookup(waiting[0].key); found && !t.waits(&v) {
+			t.writeRow03(w, &v)
+		}
+	}
+	if known = t.changes.emitted; len(waiting) > 0 {
+		known = waiting[len(waiting)-1].change
+	}
+	for number, c := range t.changes.after(known) {
+		if v, found := t.lookup(c.key); found {
+			t.writeRow03(w, &v)
+			waiting = append(waiting, waitingRow{c.key, number})
+		}
+	}
+	t.written.waiting = waiting
+	return known
+}
+
+func (t *Table) snapshotTruncations03(w *dataflow.StateWriter) {
+	if t.written.truncations = true; t.sweeps() && !w.Full {
+		for e := range t.rows.Changes(true) {
+			var v version
+			if v.read(e.Key, e.Value); len(v.cells) > 0 && t.isTruncated(&v) {
+				t.writeRow03(w, &v)
+			}
+		}
+	}
+	for i := range t.truncations {
+		writeNote(w, truncationNote, nil, t.truncations[i].appendTo(nil))
+	}
+}
+
+// writeRow03 writes a row. Release 0.3 does not sweep, so a truncated row is written as a deleted one that waits.
+func (t *Table) writeRow03(w *dataflow.StateWriter, v *version) {
+	before, waits := v.cells, t.waits(v)
+	if waits {
+		before = t.changes.before(v.change)
+	}
+	if len(v.cells) > 0 && t.isTruncated(v) {
+		v, waits = &version{key: v.key, place: v.place, alias: v.alias}, true
+	}
+	if t.row = entry.AppendSized(appendPlace(t.row[:0], v.place), v.cells); waits {
+		t.row = entry.AppendSized(append(t.row, beforeSection), before)
+	}
+	t.key = append(append(t.key[:0], rowEntry), v.key...)
+	w.Put(groupOf(v.key), t.key, t.row)
+	if t.row = v.appendSections(t.row[:0]); len(t.row) > 0 {
+		writeNote(w, sectionsNote, v.key, t.row)
+	}
+}
+
+func writeNote(w *dataflow.StateWriter, kind byte, name, value []byte) {
+	w.Delete(0, append(entry.AppendSized(append([]byte(notePrefix), kind), name), value...))
+}
+
+// Restore implements dataflow.Keyed.
+func (t *Table) Restore(e dataflow.StateEntry) error {
+	if note, is := bytes.CutPrefix(e.Key, []byte(notePrefix)); is && e.Deleted {
+		r := entry.Reader{Src: note}
+		if kind, name := r.Byte(), r.Sized(); !r.Bad {
+			return t.restoreNote(kind, name, r.Src)
+		}
+		return entry.ErrDamaged
+	}
+	switch {
+	case len(e.Key) < 2:
+		return entry.ErrDamaged
+	case e.Key[0] != rowEntry:
+		return t.restoreNote(e.Key[0], e.Key[1:], e.Value)
+	case !e.Deleted:
+		return t.restoreRow(e.Key[1:], e.Value)
+	}
+	if old, known := t.lookup(e.Key[1:]); known {
+		if t.waits(&old) {
+			t.changes.cancel(old.change)
+		} else if len(old.cells) == 0 {
+			t.graves.remove(old.place.t, old.key)
+		}
+		t.remove(&old)
+	}
+	return nil
+}
+
+func (t *Table) restoreRow(key, value []byte) error {
+	r := entry.Reader{Src: value}
+	v := version{place: readPlace(&r), cells: r.Sized()}
+	v.readSections(&r)
+	var before []byte
+	waits := len(r.Src) > 0
+	if waits {
+		r.Bad = r.Byte() != beforeSection || r.Bad
+		before = r.Sized()
+	}
+	if r.Bad || len(r.Src) > 0 || !t.isRow(v.cells) || !t.isRow(before) {
+		return entry.ErrDamaged
+	}
+	old, _ := t.lookup(key)
+	if waits && t.waits(&old) && bytes.Equal(before, t.changes.before(old.change)) {
+		v.change = old.change // it keeps its place in the queue
+	} else if waits {
+		v.change = t.changes.add(key, bytes.Clone(before))
+	}
+	if t.waits(&old) && v.change != old.change {
+		t.changes.cancel(old.change)
+	}
+	t.upgrade(key, &v)
+	t.set(key, &old, &v)
+	return nil
+}
+
+func (t *Table) restoreNote(kind byte, name, value []byte) error {
+	switch r := (entry.Reader{Src: value}); {
+	case kind == sectionsNote:
+		old, known := t.lookup(name)
+		v := version{place: old.place, cells: old.cells, change: old.change}
+		if v.readSections(&r); known && !r.Bad && len(r.Src) == 0 {
+			t.set(name, &old, &v)
+			return nil
+		}
+	case kind == truncationNote:
+		if c := readTruncation(&r); !r.Bad && len(r.Src) == 0 {
+			c.unswept = true // release 0.3 may have added older rows since
+			t.addTruncation(c)
+			return nil
+		}
+	case kind == handoverNote && len(name) > 0 && len(r.Src) == 0:
+		t.handovers.set(string(name), nil)
+		return nil
+	case kind == handoverNote && len(name) > 0:
+		if h, ok := readHandover(r.Src); ok && t.isRow(h.cells) {
+			t.handovers.set(string(name), h)
+			return nil
+		}
+	}
+	return entry.ErrDamaged
+}
+
+// upgrade looks at a restored row that release 0.3 may have written, which knew neither aliases nor placeholders.
+func (t *Table) upgrade(key []byte, v *version) {
+	if t.ByRecord && v.alias == nil {
+		if text, _, err := codecs.DecodeKey(key); err == nil && text.Kind == codecs.String {
+			v.alias = t.aliasFor(&record{key: t.reader.keys.Read([]byte(text.Str))})
+		}
+	}
+	if debezium.MayHaveUnchanged(v.cells) && slices.ContainsFunc(valuesOf(v.cells), debezium.HasUnchanged) {
+		t.warnings.add(fmt.Sprintf(storedPlaceholder, t.Topic))
+	}
+}
+
+// isRow reports whether the cells of a row fit the columns.
+func (t *Table) isRow(cells []byte) bool {
+	r, n := entry.Reader{Src: cells}, 0
+	for ; len(r.Src) > 0 && !r.Bad; n++ {
+		r.Value()
+	}
+	return !r.Bad && (n == 0 || n == t.Width)
+}
+
+// SnapshotRelease03 implements dataflow.Keyed.
+func (l *Lookup) SnapshotRelease03(w *dataflow.StateWriter) {
+	for e := range l.found.Changes(w.Full) {
+		if l.key = append(append(l.key[:0], lookupEntry), e.Key...); e.Deleted {
+			w.Delete(groupOf(e.Key), l.key)
+		} else {
+			w.Put(groupOf(e.Key), l.key, e.Value)
+		}
+	}
+}
+
+// Restore implements dataflow.Keyed.
+func (l *Lookup) Restore(e dataflow.StateEntry) error {
+	if len(e.Key) < 2 || e.Key[0] != lookupEntry {
+		return entry.ErrDamaged
+	}
+	if e.Deleted {
+		l.found.Delete(e.Key[1:])
+		return nil
+	}
+	r := entry.Reader{Src: e.Value}
+	rows := r.Uvarint()
+	for range l.Columns {
+		r.Value()
+	}
+	if rows == 0 || r.Bad || len(r.Src) > 0 {
+		return entry.ErrDamaged
+	}
+	l.found.Put(e.Key[1:], e.Value)
+	return nil
+}
