@@ -32,7 +32,10 @@ func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {
 // joined gives a query the figures of the join of a topic with itself, which reads it twice.
 func joined(q *fakeQuery) {
 	q.alter = func(status *queries.Status) {
-		status.StateBytes, status.LateBytes = 7, 11
+		status.StateSize = queries.StateSize{
+			StateBytes: 7, StateMemoryBytes: 3, StateDiskBytes: 5, StateMisses: 9, StateWarning: "nearly full",
+		}
+		status.LateBytes = 11
 		status.Waiting = []monitor.Wait{{Reason: "sink"}}
 		status.Sinks = []queries.SinkStatus{
 			{Log: "results", Kind: "kv", Name: "n", SinkProgress: queries.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
@@ -100,8 +103,8 @@ func TestMetricsCount(t *testing.T) {
 	for _, name := range []string{
 		"leat_http_requests_total", "leat_partition_next_offset", "leat_shard_queued_bytes", "leat_ready", "leat_query_rows_total",
 		"leat_query_running", "leat_query_failed", "leat_query_state_bytes", "leat_query_log_bytes", "leat_query_lag_records", "leat_query_lag_seconds",
-		"leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting",
-		"leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
+		"leat_query_state_memory_bytes", "leat_query_state_disk_bytes", "leat_query_state_misses_total", "leat_query_state_near_limit",
+		"leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting", "leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
 	} {
 		for _, m := range families[name].GetMetric() {
 			key := name
@@ -130,6 +133,10 @@ func TestMetricsCount(t *testing.T) {
 		"leat_query_running q":                                                    1,
 		"leat_query_failed q":                                                     0,
 		"leat_query_state_bytes q":                                                7,
+		"leat_query_state_memory_bytes q":                                         3,
+		"leat_query_state_disk_bytes q":                                           5,
+		"leat_query_state_misses_total q":                                         9,
+		"leat_query_state_near_limit q":                                           1,
 		"leat_query_log_bytes late q":                                             11,
 		"leat_query_lag_records 0 q t":                                            3,
 		"leat_query_lag_seconds 0 q t":                                            1.5,

@@ -29,7 +29,11 @@ func queryMetrics() []metric {
 		{"leat_query_sink_lag_rows", "gauge", sink, "Rows that the sink has yet to write."},
 		{"leat_query_sink_skipped_total", "counter", sink, "Rows that the sink could not write, and has passed over."},
 		{"leat_query_sink_written_total", "counter", sink, "Rows that the sink has written."},
-		{"leat_query_state_bytes", "gauge", query, "Memory of the query's state."},
+		{"leat_query_state_bytes", "gauge", query, "Size of the query's state: its memory if none of it is on disk."},
+		{"leat_query_state_disk_bytes", "gauge", query, "Keys and values of the state, which max_disk_bytes limits."},
+		{"leat_query_state_memory_bytes", "gauge", query, "Memory that the state takes now."},
+		{"leat_query_state_misses_total", "counter", query, "Reads of the state from disk."},
+		{"leat_query_state_near_limit", "gauge", query, "1 if the state has 80 % of a limit at which the query fails."},
 		{"leat_query_waiting", "gauge", []string{"query", "reason"},
 			"1 if the query or its sink does not advance: partition, sink, error, leader, start or stalled."},
 		{"leat_query_watermark_seconds", "gauge", partition, "Watermark in event time, since 1970."},
@@ -51,6 +55,10 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 		gauge("leat_query_failed", float64(oneIf(q.State == "failed" || q.State == "paused" && q.Error != "")), q.Name)
 		gauge("leat_query_running", float64(oneIf(q.State == "running")), q.Name)
 		gauge("leat_query_state_bytes", float64(q.StateBytes), q.Name)
+		gauge("leat_query_state_disk_bytes", float64(q.StateDiskBytes), q.Name)
+		gauge("leat_query_state_memory_bytes", float64(q.StateMemoryBytes), q.Name)
+		show("leat_query_state_misses_total", prometheus.CounterValue, float64(q.StateMisses), q.Name)
+		gauge("leat_query_state_near_limit", float64(oneIf(q.StateWarning != "")), q.Name)
 		gauge("leat_query_log_bytes", float64(q.ResultsBytes), q.Name, "results")
 		gauge("leat_query_log_bytes", float64(q.LateBytes), q.Name, "late")
 		gauge("leat_query_log_bytes", float64(q.DeadBytes), q.Name, "dead")

@@ -66,8 +66,15 @@ type Query struct {
 		Idle      bool   `json:"idle"`
 	} `json:"partitions"`
 	Sinks      []Sink  `json:"sinks"`
-	Busy       float64 `json:"busy"` // share of the recent time that the query was working
-	StateBytes int64   `json:"state_bytes"`
+	Busy       float64 `json:"busy"`        // share of the recent time that the query was working
+	StateBytes int64   `json:"state_bytes"` // memory that the state takes if none of it is on disk
+	// StateMemoryBytes is the memory that the state takes now, and StateDiskBytes what "max_disk_bytes" limits.
+	StateMemoryBytes int64 `json:"state_memory_bytes"`
+	StateDiskBytes   int64 `json:"state_disk_bytes"`
+	StateMisses      int64 `json:"state_misses"`  // reads from disk
+	StateSpilled     bool  `json:"state_spilled"` // some of the state is only on disk
+	// StateWarning is the one of Warnings that says that the state is close to a limit at which the query fails.
+	StateWarning string `json:"state_warning"`
 	// The disk space of the query's own logs.
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`

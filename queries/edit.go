@@ -109,7 +109,7 @@ func incompatible(old, next *plan.Plan, changed []string) (pointers []string) {
 	for _, name := range changed {
 		fits := false
 		switch name {
-		case "results", "max_state_bytes":
+		case "results", "max_state_bytes", "max_disk_bytes":
 			fits = true
 		case "emit": // only the interval between changes may differ
 			fits = old.Changes == next.Changes

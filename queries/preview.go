@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 const (
 	MaxPreviewRecords = 10_000
 	maxPreviewBytes   = 4 << 20 // maximum size of the returned rows
+	maxPreviewState   = 1 << 30 // maximum memory of its state, which the queries of the node would lack
 
 	maxPreviewFailures = 20 // maximum number of returned late rows, and of dead letters
 )
@@ -59,7 +61,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	kept := &previewRows{limit: limit}
 	late, dead := &previewRows{limit: maxPreviewFailures}, &previewRows{limit: maxPreviewFailures}
 	options := m.config.Options
-	options.FixedEpochs = true
+	options.FixedEpochs, options.StateLimit = true, cmp.Or(options.StateLimit, maxPreviewState)
 	config := engine.Config{
 		Plan: bounded, Values: valuesUntil(ctx, m.config.Values), Clock: m.config.Clock, Options: options, Budget: m.budget,
 	}
@@ -72,10 +74,11 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	return Preview{Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated}, nil
 }
 
-// untilEnd returns a copy of a plan that reads what its sources have, and does not withdraw rows.
+// untilEnd returns a copy of a plan that reads what its sources have, and does not withdraw rows. It has no
+// limit on its memory, because such a run cannot continue on disk as the query does.
 func untilEnd(p *plan.Plan) *plan.Plan {
 	bounded := *p
-	bounded.Changes = false
+	bounded.Changes, bounded.MaxStateBytes = false, 0
 	bounded.Sources = slices.Clone(p.Sources)
 	for i := range bounded.Sources {
 		bounded.Sources[i].UntilEnd = true

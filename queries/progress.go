@@ -26,7 +26,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 	if saved.Completed && s.State != stateFailed {
 		s.State = stateCompleted
 	}
-	s.Rows, s.StateBytes, s.Warnings = saved.Rows, saved.StateBytes, saved.Warnings
+	s.Rows, s.StateSize, s.Warnings = saved.Rows, stateSize(saved, s.State == stateRunning), saved.Warnings
 	if n := saved.Rows.AllDead(); n > 0 {
 		s.Warnings = append(slices.Clip(s.Warnings), fmt.Sprintf(
 			"no row has come out, and %d have failed: the dead letters have the reasons", n))
@@ -36,6 +36,10 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 		Epoch: saved.Epoch, Generation: saved.Generation,
 		StateFrom: int64(saved.StateFrom), StateLogBytes: saved.StateLogBytes,
 	}
+	if k := saved.Keyed; k != nil {
+		s.Checkpoint.StateFrom += int64(k.From)
+		s.Checkpoint.StateLogBytes += k.LogBytes
+	}
 	s.Partitions = r.partitions(plan.SourcesOf(q.Parsed), saved, ages)
 	if q.Paused && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
@@ -43,6 +47,21 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 	if (q.Parsed.Window != nil || q.Parsed.Join != nil) && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
 	}
+}
+
+// stateSize returns the figures about the state that a checkpoint has.
+func stateSize(saved *engine.Checkpoint, running bool) StateSize {
+	s := StateSize{StateBytes: saved.StateBytes, StateMemoryBytes: saved.StateBytes}
+	if k := saved.Keyed; k != nil {
+		s.StateMemoryBytes = max(0, saved.StateBytes-k.Bytes) + k.MemoryBytes
+		s.StateDiskBytes, s.StateMisses, s.StateSpilled = k.EncodedBytes, k.Misses, k.Partial
+	}
+	if running {
+		s.StateWarning = saved.LimitWarning()
+	} else {
+		s.StateMemoryBytes = 0
+	}
+	return s
 }
 
 // isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,

@@ -27,7 +27,7 @@ type Status struct {
 	Partitions []PartitionStatus `json:"partitions"`
 	Sinks      []SinkStatus      `json:"sinks,omitempty"`
 	Busy       float64           `json:"busy"` // fraction of the time in which the steps are working
-	StateBytes int64             `json:"state_bytes"`
+	StateSize
 	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`
@@ -49,6 +49,19 @@ type Status struct {
 	Touched Touched `json:"-"`
 }
 
+// StateSize describes the state of a query.
+type StateSize struct {
+	StateBytes int64 `json:"state_bytes"` // memory that it takes if none of it is on disk
+	// StateMemoryBytes is the memory that it takes now; 0 if the query does not run.
+	StateMemoryBytes int64 `json:"state_memory_bytes"`
+	// StateDiskBytes is the size of the keys and values that can be read from disk, which "max_disk_bytes" limits.
+	StateDiskBytes int64 `json:"state_disk_bytes"`
+	StateMisses    int64 `json:"state_misses"`            // reads from disk, since the query was created
+	StateSpilled   bool  `json:"state_spilled,omitempty"` // some of it is only on disk
+	// StateWarning says that it is close to a limit at which the query fails. It is also in Warnings.
+	StateWarning string `json:"state_warning,omitempty"`
+}
+
 // PartitionStatus is how far one source partition has been read. Lag is the number of records left up to the end of the
 // partition, or to the stop of a bounded run. LagMs is the age of the first of them by append time. Holds means that
 // the partition holds back the watermark of the query. Idle means that its watermark is ignored because it had no new
@@ -65,7 +78,8 @@ type PartitionStatus struct {
 }
 
 // CheckpointStatus describes the last committed epoch: its number; the generation of the job, which grows with every
-// start; the offset in the state log at which the last full snapshot begins, and the bytes from there on.
+// start; the sum of the first offsets of the two logs with its state, which grows when either is trimmed; and the size
+// of both.
 type CheckpointStatus struct {
 	Epoch         uint64 `json:"epoch"`
 	Generation    uint64 `json:"generation"`

@@ -114,7 +114,7 @@ func Table() []Entry {
 		{"unauthorized", "401", "There is no valid token.",
 			"Send `Authorization: Bearer TOKEN`; after a redirect, curl needs `--location-trusted`."},
 		{"unbounded_state", "422", "The state of the query would grow without limit.",
-			"Add `window`, `ttl` or `max_state_bytes`."},
+			"Add `window` or `ttl`, or a [limit](queries/state.md#limits) such as `max_disk_bytes`."},
 		{"unknown_backup", "409", "The older backup is from another cluster, or too old.",
 			"Make a full one, without `since`."},
 		{"unknown_member", "400", "The call does not know this member or parameter.",

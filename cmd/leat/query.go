@@ -166,6 +166,16 @@ func newQueryShow(s *session) *cobra.Command {
 	}
 }
 
+// stateText describes the size of a query's state, and where it is if some of it can be on disk.
+func stateText(q *client.Query) string {
+	text := usertext.Thousands(q.StateBytes) + " bytes"
+	if q.StateDiskBytes > 0 {
+		text += fmt.Sprintf("; %s in memory, %s on disk, %s reads from disk", usertext.Size(q.StateMemoryBytes),
+			usertext.Size(q.StateDiskBytes), usertext.Thousands(q.StateMisses))
+	}
+	return text
+}
+
 func drawQuery(w io.Writer, q *client.Query) error {
 	fmt.Fprintf(w, "%s is %s\n", q.Name, q.State)
 	if q.Error != nil {
@@ -184,7 +194,7 @@ func drawQuery(w io.Writer, q *client.Query) error {
 	for _, warning := range q.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning)
 	}
-	fmt.Fprintf(w, "rows: %s\nstate: %s bytes\n", counted(q.Rows), usertext.Thousands(q.StateBytes))
+	fmt.Fprintf(w, "rows: %s\nstate: %s\n", counted(q.Rows), stateText(q))
 	fmt.Fprintf(w, "on disk: %s MiB of results, %s of late rows, %s of dead letters\n",
 		usertext.Thousands(q.ResultsBytes>>20), usertext.Thousands(q.LateBytes>>20), usertext.Thousands(q.DeadBytes>>20))
 	for _, sink := range q.Sinks {

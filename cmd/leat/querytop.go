@@ -143,10 +143,14 @@ type queryRates struct {
 	LagMs      int64   `json:"lag_ms"`
 	Busy       float64 `json:"busy"`
 	StateBytes int64   `json:"state_bytes"`
+	Memory     int64   `json:"state_memory_bytes"`
+	Disk       int64   `json:"state_disk_bytes"`
+	Misses     float64 `json:"state_misses_per_second"`
 	Errors     int64   `json:"errors"` // dead letters
 	Error      any     `json:"error,omitempty"`
 
-	rows client.RowCounts
+	rows   client.RowCounts
+	misses int64
 }
 
 type allQueries struct {
@@ -161,6 +165,7 @@ func lookAtQueries(ctx context.Context, queries client.Queries) (view, error) {
 		q := &list.Queries[i]
 		all.Queries = append(all.Queries, queryRates{
 			Name: q.Name, State: q.State, Lag: q.Lag(), LagMs: q.LagMs(), Busy: q.Busy, StateBytes: q.StateBytes,
+			Memory: q.StateMemoryBytes, Disk: q.StateDiskBytes, misses: q.StateMisses,
 			Errors: q.Rows.Dead, Error: q.Error, rows: q.Rows,
 		})
 	}
@@ -174,25 +179,28 @@ func perSecond(now, earlier int64, seconds float64) float64 {
 }
 
 func (a *allQueries) since(earlier view, seconds float64) {
-	before := map[string]client.RowCounts{}
+	before := map[string]queryRates{}
 	for _, q := range earlier.(*allQueries).Queries {
-		before[q.Name] = q.rows
+		before[q.Name] = q
 	}
 	for i := range a.Queries {
 		q := &a.Queries[i]
-		if rows, known := before[q.Name]; known {
-			q.In, q.Out = perSecond(q.rows.In, rows.In, seconds), perSecond(q.rows.Out, rows.Out, seconds)
+		if old, known := before[q.Name]; known {
+			q.In, q.Out = perSecond(q.rows.In, old.rows.In, seconds), perSecond(q.rows.Out, old.rows.Out, seconds)
+			q.Misses = perSecond(q.misses, old.misses, seconds)
 		}
 	}
 }
 
 func (a *allQueries) table() (*output.Table, []string) {
-	g := &output.Table{Header: []string{"QUERY", "STATE", "IN/S", "OUT/S", "LAG", "BEHIND", "BUSY", "MEMORY", "ERRORS"},
-		Right: map[int]bool{2: true, 3: true, 4: true, 5: true, 6: true, 7: true, 8: true}}
+	g := &output.Table{
+		Header: []string{"QUERY", "STATE", "IN/S", "OUT/S", "LAG", "BEHIND", "BUSY", "MEMORY", "DISK", "MISSES/S", "ERRORS"},
+		Right:  map[int]bool{2: true, 3: true, 4: true, 5: true, 6: true, 7: true, 8: true, 9: true, 10: true},
+	}
 	var below []string
 	for _, q := range a.Queries {
 		g.Add(q.Name, q.State, rateText(q.In), rateText(q.Out), usertext.Thousands(q.Lag), behindText(q.LagMs),
-			percent(&q.Busy), sizeText(q.StateBytes), usertext.Thousands(q.Errors))
+			percent(&q.Busy), usertext.Size(q.Memory), usertext.Size(q.Disk), rateText(q.Misses), usertext.Thousands(q.Errors))
 		if q.Error != nil {
 			below = append(below, fmt.Sprintf("%s: %v", q.Name, q.Error))
 		}
@@ -236,7 +244,7 @@ func (a *allSteps) since(earlier view, seconds float64) {
 }
 
 func (a *allSteps) table() (*output.Table, []string) {
-	g := &output.Table{Header: []string{"STEP", "IN/S", "OUT/S", "ROWS IN", "ROWS OUT", "BUSY", "MEMORY", "WATERMARK", ""},
+	g := &output.Table{Header: []string{"STEP", "IN/S", "OUT/S", "ROWS IN", "ROWS OUT", "BUSY", "STATE", "WATERMARK", ""},
 		Right: map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true, 6: true}}
 	for _, step := range a.Steps {
 		watermark := "-"
@@ -244,7 +252,8 @@ func (a *allSteps) table() (*output.Table, []string) {
 			watermark = instant(*step.Watermark)
 		}
 		g.Add(step.ID, rateText(step.In), rateText(step.Out), usertext.Thousands(step.RowsIn),
-			usertext.Thousands(step.RowsOut), percent(step.Busy), sizeText(step.StateBytes), watermark, clip([]byte(step.Text)))
+			usertext.Thousands(step.RowsOut), percent(step.Busy), usertext.Size(step.StateBytes), watermark,
+			clip([]byte(step.Text)))
 	}
 	return g, nil
 }
@@ -277,17 +286,4 @@ func percent(share *float64) string {
 		return "-"
 	}
 	return fmt.Sprintf("%.1f%%", 100**share)
-}
-
-// sizeText formats bytes in kB, MB or GB.
-func sizeText(n int64) string {
-	switch {
-	case n < 1000:
-		return fmt.Sprintf("%d B", n)
-	case n < 1_000_000:
-		return fmt.Sprintf("%.0f kB", float64(n)/1e3)
-	case n < 1_000_000_000:
-		return fmt.Sprintf("%.1f MB", float64(n)/1e6)
-	}
-	return fmt.Sprintf("%.1f GB", float64(n)/1e9)
 }

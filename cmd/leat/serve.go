@@ -122,14 +122,14 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	flags.StringVar(&c.RaftTLS.Key, "raft-tls-key", "", "PEM file with the key of --raft-tls-cert")
 	flags.StringVar(&c.WriteConcern, "write-concern", "sync-majority",
 		"what a produce call waits for: async, sync-majority, sync-all or a number of nodes")
-	flags.IntVar(&c.Limits.BodyBytes, "max-body-bytes", 16<<20, "largest request body")
-	flags.IntVar(&c.Limits.RecordBytes, "max-record-bytes", 1<<20, "largest record, key and value together")
+	sizeVar(flags, &c.Limits.BodyBytes, "max-body-bytes", 16<<20, "largest request body")
+	sizeVar(flags, &c.Limits.RecordBytes, "max-record-bytes", 1<<20, "largest record, key and value together")
 	flags.IntVar(&c.Limits.Partitions, "max-partitions", 256, "most partitions of a topic")
-	flags.Int64Var(&c.StateBytes, "max-state-bytes", 0,
-		"memory for the state of all queries; one that needs more fails (default: half of the memory)")
+	sizeVar(flags, &c.StateBytes, "max-state-bytes", 0,
+		"memory for the state of all queries, like 4GiB; beyond it they continue on disk or fail (default: half of the memory)")
 	flags.StringVar(&c.ResultsTTL, "results-ttl", "",
 		"how long a query keeps results, late rows and dead letters, unless its spec says, like 7d (default: while there is space)")
-	flags.Int64Var(&c.Results.MaxBytes, "results-max-bytes", 0,
+	sizeVar(flags, &c.Results.MaxBytes, "results-max-bytes", 0,
 		"how much a query keeps of its results, late rows and dead letters, each, unless its spec says; 0 for all")
 	flags.StringVar(&c.CORSOrigin, "cors-origin", "",
 		"origins of web pages that may call this node, like https://app.example.com,…; * for all")

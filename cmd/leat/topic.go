@@ -158,7 +158,7 @@ both rules apply.`,
 		}),
 	}
 	addDuration(c.Flags(), &ttl, "ttl", 0, "keep records so long, like 7d; 0 for ever")
-	c.Flags().Int64Var(&maxBytes, "max-bytes", 0, "keep so much of every partition on disk; 0 for all")
+	sizeVar(c.Flags(), &maxBytes, "max-bytes", 0, "keep so much of every partition on disk; 0 for all")
 	c.Flags().IntVar(&partition, "partition", 0, "only this partition")
 	once(c.Flags(), "partition")
 	c.Flags().StringVar(&cleanup, "cleanup", "", "which records go: delete, compact or compact,delete")

@@ -24,7 +24,7 @@ var update = flag.Bool("update", false, "rewrite the transcripts under testdata"
 var (
 	anyTime    = regexp.MustCompile(`20[2-9]\d-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 	anyElapsed = regexp.MustCompile(`in [0-9.]+(ms|s|m\d+s)`)
-	anyMember  = regexp.MustCompile(`("?(?:batch_id|created_ms|elapsed_ms|lag_ms|state_bytes|results_bytes|late_bytes|dead_letter_bytes|epoch|generation|version|last_epoch_ms|updated_ms|time_ms)"?: ?)[0-9.]+`)
+	anyMember  = regexp.MustCompile(`("?(?:batch_id|created_ms|elapsed_ms|lag_ms|state_bytes|state_memory_bytes|state_disk_bytes|results_bytes|late_bytes|dead_letter_bytes|epoch|generation|version|last_epoch_ms|updated_ms|time_ms)"?: ?)[0-9.]+`)
 	anyVersion = regexp.MustCompile(`leat \S+ (\(.*\) )?go\S+ \S+`)
 )
 

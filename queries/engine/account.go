@@ -22,19 +22,27 @@ const (
 // stateAccount enforces the limits on the state of a job. Charge is safe for concurrent use; the other methods are
 // called while no operator is running.
 type stateAccount struct {
-	query    string
-	limit    int64
-	budget   reservation
+	query  string
+	limit  int64
+	budget reservation
+	spills bool // charges may be for keyed state that goes to disk after the step
+	// What helps if the state exceeds the limit or the budget.
+	limitAdvice, budgetAdvice string
+
 	measured int64        // state at the last call of settle
 	grown    atomic.Int64 // since then
 }
 
 // Charge implements dataflow.Account.
 func (a *stateAccount) Charge(bytes int64) error {
-	if grown := a.grown.Add(bytes); grown > uncheckedGrowth {
+	switch grown := a.grown.Add(bytes); {
+	case grown <= uncheckedGrowth:
+		return nil
+	case a.spills:
+		return a.reserve(a.measured + grown)
+	default:
 		return a.check(a.measured + grown)
 	}
-	return nil
 }
 
 // correct replaces the charges since the last call of settle by the real growth of the state.
@@ -53,13 +61,18 @@ func (a *stateAccount) settle(held int64) error {
 func (a *stateAccount) check(held int64) error {
 	if held > a.limit {
 		return fault.New(fault.Unprocessable, codeStateLimit,
-			"query %q holds %d bytes of state, more than the %d it may hold", a.query, held, a.limit)
+			"query %q holds %d bytes of state, more than the %d it may hold: %s", a.query, held, a.limit, a.limitAdvice)
 	}
+	return a.reserve(held)
+}
+
+// reserve takes the memory from the budget.
+func (a *stateAccount) reserve(held int64) error {
 	if others, ok := a.budget.resize(held); !ok {
 		return fault.New(fault.Unprocessable, codeStateLimit,
 			"query %q holds %d bytes of state and the other queries of this node %d, together more than the %d that "+
-				"all may hold",
-			a.query, held, others, a.budget.budget.max)
+				"all may hold: %s",
+			a.query, held, others, a.budget.budget.max, a.budgetAdvice)
 	}
 	return nil
 }

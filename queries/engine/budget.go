@@ -1,14 +1,6 @@
 package engine
 
-import (
-	"fmt"
-	"slices"
-	"strings"
-	"sync"
-
-	"leat/queries/plan"
-	"leat/queries/spec"
-)
+import "sync"
 
 // Budget limits the state of all jobs that share it. A job may yield: then the other jobs can take its memory, and it
 // fails. Budget is safe for concurrent use.
@@ -73,67 +65,4 @@ func (r *reservation) halfFree() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.reserved <= b.max/2
-}
-
-const codeStateLimit = "state_limit"
-
-// stateLimit returns the bytes of state that a query may hold.
-func (o *Options) stateLimit(of *plan.Plan) int64 {
-	switch {
-	case of.Tables: // its default is the usual limit
-		return of.MaxStateBytes
-	case of.MaxStateBytes > 0:
-		return min(o.StateLimit, of.MaxStateBytes)
-	}
-	return o.StateLimit
-}
-
-// fullState begins the warning about a state that takes more than fullPercent of its limit.
-const (
-	fullState   = "the state takes more than "
-	fullPercent = 80
-)
-
-// withFullState adds the warning, or removes it when the state has become smaller.
-func withFullState(all spec.Warnings, held, most int64) spec.Warnings {
-	full := held > most/100*fullPercent
-	text := fmt.Sprintf("%s%d %% of the %d bytes that it may take; at the limit the query fails", fullState, fullPercent,
-		most)
-	outdated := func(w string) bool { return strings.HasPrefix(w, fullState) && (w != text || !full) }
-	if slices.ContainsFunc(all, outdated) {
-		all = slices.DeleteFunc(slices.Clone(all), outdated)
-	}
-	if full {
-		all = withWarning(all, text)
-	}
-	return all
-}
-
-// stateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
-// expired, because the state log does not record that. They do not count, and the first watermark removes them.
-func (j *Job) stateBytes() int64 {
-	held := j.graph.StateBytes()
-	return max(held-j.expired, min(held, j.store.saved.StateBytes))
-}
-
-// residentBytes returns the size of the state that counts against its limits: all that cannot be moved to disk.
-func (j *Job) residentBytes() int64 {
-	if j.spills() {
-		return max(0, j.stateBytes()-j.keyed.store.Usage().Bytes)
-	}
-	_, unflushed := j.graph.Cached()
-	return j.stateBytes() + unflushed
-}
-
-// hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
-// another one of the node fails.
-func (j *Job) hasRoom() bool {
-	return j.residentBytes() < j.options.stateLimit(j.plan)/100*fullPercent && j.account.budget.halfFree()
-}
-
-// checkStateLimit fails if the state takes more memory than the query may use, or than all
-// queries of the node may use together. The epoch is then not committed, so a resumed query
-// continues from the one before.
-func (j *Job) checkStateLimit() error {
-	return j.account.settle(j.residentBytes())
 }

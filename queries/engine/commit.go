@@ -47,6 +47,9 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err := j.graph.Flush(); err != nil {
 		return err
 	}
+	if err := j.checkDiskLimit(); err != nil {
+		return err
+	}
 	next, err := j.nextCheckpoint()
 	if err != nil {
 		return err
@@ -151,7 +154,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	next.StateBytes = j.stateBytes()
 	lasting, pending := j.graph.Warnings()
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
-	next.Warnings = withFullState(next.Warnings, j.residentBytes(), j.options.stateLimit(j.plan))
+	next.Warnings = j.withLimitWarnings(next.Warnings)
 	next.Advanced = nil
 	if t := int64(j.advanced); j.advanced != dataflow.MinTime {
 		next.Advanced = &t

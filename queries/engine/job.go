@@ -433,7 +433,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()),
-		j.owesKeyedCommit(ctx):
+		j.owesKeyedCommit(ctx), j.owesLimitWarning():
 		return j.commit(ctx, false)
 	case j.owesQuietCommit():
 		return j.endEpoch(ctx)

@@ -29,7 +29,8 @@ type Options struct {
 	// are read, because the others would only add to it. Default: 64 MiB.
 	LeadBytes int64
 
-	// StateLimit is the size of state above which the query fails. Default: 1 GiB.
+	// StateLimit limits the memory of the state like "max_state_bytes", for runs that have no budget of their own.
+	// Default: none.
 	StateLimit int64
 	// KeyedMemory, if not 0, is the most memory that keyed state takes if it can be moved to disk.
 	KeyedMemory int64
@@ -74,7 +75,6 @@ func (o Options) withDefaults(partitions int) Options {
 	setDefault(&o.Workers, min(runtime.NumCPU(), runtime.GOMAXPROCS(0)))
 	setDefault(&o.Backlog, 16<<10)
 	setDefault(&o.LeadBytes, 64<<20)
-	setDefault(&o.StateLimit, 1<<30)
 	setDefault(&o.StateChunkBytes, 256<<10)
 	setDefault(&o.StateLogBytes, 1<<20)
 	o.BatchRows, o.BatchBytes = min(o.BatchRows, 4096), min(o.BatchBytes, 512<<10)

@@ -196,13 +196,13 @@ func (j *Job) build(ctx context.Context) error {
 	}
 	built.Graph.StopAt(ctx.Done())
 	built.Graph.ChargeTo(&j.account)
-	j.account.limit = j.options.stateLimit(j.plan)
 	j.graph, j.decoders, j.endless = built.Graph, built.Decoders, built.Endless
 	j.stateful = j.graph.Stateful()
 	j.closeKeyed()
 	if j.keyed.store = j.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
 		j.keyed.copy = j.holdCopy()
 	}
+	j.setLimits()
 	j.helpers = helpers{job: j}
 	j.sources.leave()
 	j.sources = newSources(j.plan, built.Times, saved)

@@ -41,7 +41,10 @@ func (p *Plan) String() string {
 		}
 	}
 	if p.MaxStateBytes > 0 {
-		line(1, "fail beyond %d bytes of state", p.MaxStateBytes)
+		line(1, "keep at most %d bytes of state in memory", p.MaxStateBytes)
+	}
+	if p.MaxDiskBytes > 0 {
+		line(1, "fail beyond %d bytes of state on disk", p.MaxDiskBytes)
 	}
 	if p.StopOnError {
 		line(1, "stop at the first row that fails")

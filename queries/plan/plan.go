@@ -36,8 +36,8 @@ type Plan struct {
 	// withdrawal has its value.
 	Withdraws bool
 	Fixed     []bool
-	// MaxStateBytes is the size of the state above which the query fails; 0 = no limit.
-	MaxStateBytes int64
+	// MaxStateBytes limits the memory of the state, and MaxDiskBytes the keys and values of the keyed state; 0 = no limit.
+	MaxStateBytes, MaxDiskBytes int64
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
 
@@ -75,7 +75,7 @@ func newPlan(b *bound) *Plan {
 	q := b.Spec
 	p := &Plan{
 		bound: b, steps: b.steps, Name: q.Name, Sources: SourcesOf(q), Window: q.Window, Row: b.row, Sinks: b.sinks,
-		StopOnError: q.StopOnError, Withdraws: q.Withdraws(), MaxStateBytes: q.MaxStateBytes,
+		StopOnError: q.StopOnError, Withdraws: q.Withdraws(), MaxStateBytes: q.MaxStateBytes, MaxDiskBytes: q.MaxDiskBytes,
 		Changes: q.Changes, ChangesEveryMs: q.ChangesEveryMs, Tables: q.Tables(), Notices: b.notices,
 	}
 	for _, s := range p.steps {

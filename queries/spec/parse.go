@@ -15,7 +15,8 @@ import (
 // The members of a query and of a source.
 var (
 	specMembers = []string{"name", "source", "join", "group_by", "window", "aggregate", "having",
-		"select", "emit", "allowed_lateness", "sink", "late", "on_error", "ttl", "max_state_bytes", "results"}
+		"select", "emit", "allowed_lateness", "sink", "late", "on_error", "ttl", "max_state_bytes", "max_disk_bytes",
+		"results"}
 	sourceMembers = []string{"topic", "start", "until", "filter", "event_time", "event_time_unit", "time_zone",
 		"max_out_of_orderness", "max_ahead",
 		"idle_timeout", "idle_advance", "format", "schema", "envelope"}
@@ -52,9 +53,10 @@ type parser struct {
 
 // specNodes are the members of a query that require or exclude each other.
 type specNodes struct {
-	root, join, groupBy, aggregate, window, having, lateness, selects, stateBytes, ttl *Node
+	root, join, groupBy, aggregate, window, having, lateness, selects, ttl *Node
 
-	waits bool // there is a step with Step.Waits
+	limit *Node // "max_state_bytes", or else "max_disk_bytes"
+	waits bool  // there is a step with Step.Waits
 }
 
 func (p *parser) parse(root *Node) {
@@ -87,7 +89,7 @@ func (p *parser) parse(root *Node) {
 	p.groupBy(p.at.groupBy)
 	p.aggregates(p.at.aggregate)
 	p.window(p.at.window)
-	p.stateBytes(root.Member("max_state_bytes"))
+	p.limits(root)
 	p.running(root.Member("ttl"))
 	p.having(p.at.having)
 	p.selects(p.at.selects)
@@ -179,10 +181,11 @@ func validName(name string, most int, marks string) bool {
 // shape checks which members require or exclude each other.
 func (p *parser) shape() {
 	at := &p.at
-	const bound = `state would grow without bound: add "window", for example {"tumbling":"1h"}, or "ttl" or ` +
-		`"max_state_bytes"`
+	const bound = `state would grow without bound: add "window", for example {"tumbling":"1h"}, or "ttl"; ` +
+		`to keep every group, add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it ` +
+		`continues on disk`
 	const compute = `without "aggregate": say what to compute, for example "aggregate": {"rows": "count()"}`
-	bounded := at.window != nil || at.ttl != nil || at.stateBytes != nil || p.spec.Tables()
+	bounded := at.window != nil || at.ttl != nil || at.limit != nil || p.spec.Tables()
 	switch null := at.root.written("window"); {
 	case !bounded && at.aggregate != nil && null != nil:
 		p.Invalid(null, `"window" is null: %s`, bound)
@@ -205,9 +208,9 @@ func (p *parser) shape() {
 			waiting = append(waiting, s.Name)
 		}
 	}
-	if s := p.spec; at.stateBytes != nil && s.Window == nil && at.window == nil && at.join == nil && !at.waits &&
-		!s.Tables() && p.found == 0 && s.MaxStateBytes > 0 {
-		p.Invalid(at.stateBytes, `"max_state_bytes" has no meaning without %s: the query keeps no state`,
+	if s := p.spec; at.limit != nil && s.Window == nil && at.window == nil && at.join == nil && !at.waits &&
+		!s.Tables() && p.found == 0 {
+		p.Invalid(at.limit, `%s has no meaning without %s: the query keeps no state`, describe(at.limit),
 			QuotedList(append([]string{"window", "aggregate", "join"}, waiting...)))
 	}
 	if at.having != nil && at.window == nil && at.aggregate == nil {
@@ -219,28 +222,15 @@ func (p *parser) shape() {
 	}
 }
 
-// running reads "ttl". A query that aggregates without a window has running groups, if something
-// bounds them.
+// running reads "ttl". A query that aggregates without a window has running groups, if it also says
+// how long or how much to keep.
 func (p *parser) running(n *Node) {
 	at := &p.at
 	at.ttl = n
 	w := &Window{Running: true, TTLMs: p.positive(n, `"ttl" is at least 1ms`)}
-	if at.window == nil && at.aggregate != nil && (n != nil || at.stateBytes != nil || p.spec.Tables()) {
+	if at.window == nil && at.aggregate != nil && (n != nil || at.limit != nil || p.spec.Tables()) {
 		p.spec.Window = w
 	}
-}
-
-// stateBytes reads the limit on the size of the state.
-func (p *parser) stateBytes(n *Node) {
-	p.at.stateBytes = n
-	if n == nil {
-		return
-	}
-	if n.Kind != codecs.Int || n.Value.Int() < 1 {
-		p.Invalid(n, `"max_state_bytes" is an integer of bytes, from 1`)
-		return
-	}
-	p.spec.MaxStateBytes = n.Value.Int()
 }
 
 func (p *parser) emit(n *Node) {

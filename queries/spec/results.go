@@ -1,9 +1,6 @@
 package spec
 
-import (
-	"leat/codecs"
-	"leat/log/bus"
-)
+import "leat/log/bus"
 
 // results reads the retention of the query's own logs. As in a topic's policy, 0 keeps everything, and the node's
 // setting applies to a missing limit.
@@ -18,13 +15,9 @@ func (p *parser) results(n *Node) {
 	if ttl := n.Member("ttl"); ttl != nil {
 		keep.TTLMs = orNoBound(p.duration(ttl))
 	}
-	size := n.Member("max_bytes")
-	switch {
-	case size == nil:
-	case size.Kind != codecs.Int || size.Value.Int() < 0:
-		p.Invalid(size, `"max_bytes" is an integer of bytes; 0 keeps all`)
-	default:
-		keep.MaxBytes = orNoBound(size.Value.Int())
+	if size := n.Member("max_bytes"); size != nil {
+		bytes, _ := p.size(size)
+		keep.MaxBytes = orNoBound(bytes)
 	}
 }
 

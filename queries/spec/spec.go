@@ -30,7 +30,8 @@ type Query struct {
 	StopOnError     bool             // the first dead letter ends the query
 	Changes         bool             // emit "changes"
 	ChangesEveryMs  int64            // minimum time between changes
-	MaxStateBytes   int64            // memory limit of the state; 0 = bounded only by the windows
+	MaxStateBytes   int64            // limit on the memory of the state; 0 = none of its own
+	MaxDiskBytes    int64            // limit on the keys and values of the state that can be on disk; 0 = none
 	Results         bus.Retention    // retention of each log: results, late rows and dead letters
 	Zones           codecs.ZoneRules // rules of the time zones that it names
 

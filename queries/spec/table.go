@@ -13,9 +13,6 @@ type Table struct {
 	At       *Node
 }
 
-// maxTableState is the limit of the state of a query over tables that has no "max_state_bytes".
-const maxTableState = 1 << 30
-
 // Tables reports whether the query reads tables, so that its rows change.
 func (q *Query) Tables() bool { return len(q.Sources) > 0 && q.Sources[0].Table != nil }
 
@@ -163,9 +160,6 @@ func (p *parser) ofTables() {
 	}
 	s, root := p.spec, p.at.root
 	s.Changes = true
-	if root.Member("max_state_bytes") == nil {
-		s.MaxStateBytes = maxTableState
-	}
 	for i := range s.Sources {
 		source := &s.Sources[i]
 		if source.Table == nil { // reported by tableJoin

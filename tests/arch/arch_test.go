@@ -79,7 +79,7 @@ var layers = map[string][]string{
 	"queries/expr":               {"queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
 	"queries/expr/timepattern":   {"codecs"},
 	"queries/expr/functions":     {"queries/expr/timepattern", "queries/expr/pattern", "dataflow", "codecs", "codecs/jsoncodec", "codecs/decimal"},
-	"queries/spec":               {"queries/expr", "dataflow", "operators/windows", "operators/sessions", "operators/aggregates", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/suggest"},
+	"queries/spec":               {"internal/usertext", "queries/expr", "dataflow", "operators/windows", "operators/sessions", "operators/aggregates", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/suggest"},
 	"queries/output":             {"operators", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/latest":             {"queries/output", "codecs", "codecs/jsoncodec"},
 	"queries/plan":               {"queries/expr", "queries/spec", "queries/output", "queries/sink", "operators", "operators/windows", "operators/sessions", "operators/held", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/tablejoin", "operators/tables", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},

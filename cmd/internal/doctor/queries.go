@@ -11,7 +11,8 @@ import (
 // maxQueryFindings limits the lines about queries, because one cause, such as a full disk, may stop all of them.
 const maxQueryFindings = 10
 
-// checkQueries warns of queries that have failed or stand still, and of sinks that wait or have skipped rows.
+// checkQueries warns of queries that have failed, stand still or are close to a limit, and of sinks that wait or have
+// skipped rows.
 func (d *Doctor) checkQueries(ctx context.Context) (found []Finding) {
 	list, err := d.Client.Queries().List(ctx)
 	if err != nil || len(list.Queries) == 0 {
@@ -29,9 +30,36 @@ func (d *Doctor) checkQueries(ctx context.Context) (found []Finding) {
 			fmt.Sprintf("%d more warnings about queries", more), `"leat query list" shows all of them`})
 	}
 	if found == nil {
-		return []Finding{healthy("queries", "none has failed or stands still")}
+		found = []Finding{healthy("queries", "none has failed or stands still")}
 	}
-	return found
+	return append(found, describeState(list.Queries)...)
+}
+
+// describeState says where the state of the queries is, if they have any. It names the query that reads most from disk.
+func describeState(all []client.Query) []Finding {
+	var memory, disk, spilled int64
+	var most *client.Query
+	for i := range all {
+		q := &all[i]
+		memory, disk = memory+q.StateMemoryBytes, disk+q.StateDiskBytes
+		if q.StateSpilled && q.State == "running" {
+			if spilled++; most == nil || q.StateMisses > most.StateMisses {
+				most = q
+			}
+		}
+	}
+	if memory+disk == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("%s in memory, %s on disk", usertext.Size(memory), usertext.Size(disk))
+	if most != nil {
+		text += fmt.Sprintf("; query %q has only a part in memory, and has read from disk %s times", most.Name,
+			usertext.Thousands(most.StateMisses))
+	}
+	if spilled > 1 {
+		text += fmt.Sprintf(`; "leat query top" shows it and %d more`, spilled-1)
+	}
+	return []Finding{healthy("state", "%s", text)}
 }
 
 // troublesOf returns the findings about one version of a query. subject names it.
@@ -45,6 +73,9 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 	}
 	if q.State == "paused" && q.Error != nil {
 		warn(fmt.Sprint(q.Error), "the log of the node that crashed has the details")
+	}
+	if q.StateWarning != "" {
+		warn(q.StateWarning, fmt.Sprintf(`"leat query top %s" shows which step has the state`, q.Name))
 	}
 	for _, w := range q.Waiting {
 		warn(w.Message, w.Advice)

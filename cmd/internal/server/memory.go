@@ -10,9 +10,8 @@ import (
 	"strings"
 )
 
-// FileRunStateBytes returns the limit for the state of a query that runs over files: that of a query in a node, unless
-// the process has little memory.
-func FileRunStateBytes() int64 { return min(1<<30, defaultStateBytes(os.DirFS("/"))) }
+// FileRunStateBytes returns the limit for the state of a query that runs over files: what a node would have for all.
+func FileRunStateBytes() int64 { return defaultStateBytes(os.DirFS("/")) }
 
 // defaultStateBytes is the default limit for the state of all queries: half the available memory, 1 GiB if that is
 // unknown.

@@ -91,7 +91,7 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 	case c.StateBytes == 0:
 		c.StateBytes = defaultStateBytes(os.DirFS("/"))
 	case c.StateBytes < 1<<20:
-		return nil, wrongSetting("--max-state-bytes has to be 1048576 or more")
+		return nil, wrongSetting("--max-state-bytes has to be 1048576 (1MiB) or more")
 	}
 	if c.Results.TTLMs, err = spec.ParseDuration(cmp.Or(c.ResultsTTL, "0s")); err != nil {
 		return nil, wrongSetting("--results-ttl: %v", err)

@@ -1702,6 +1702,11 @@ export interface components {
             spec: unknown;
             state: string;
             state_bytes: number;
+            state_disk_bytes: number;
+            state_memory_bytes: number;
+            state_misses: number;
+            state_spilled?: boolean;
+            state_warning?: string;
             text?: string;
             waiting?: {
                 advice: string;

@@ -221,8 +221,18 @@ function Figures({ query }: { query: QueryStatus }) {
         </div>
         <div>
           <dt>State</dt>
-          <dd>{bytes(query.state_bytes)}</dd>
+          <dd title="the memory that it takes if none of it is on disk">
+            {bytes(query.state_bytes)} {query.state_spilled && <small>{bytes(query.state_memory_bytes)} in memory</small>}
+          </dd>
         </div>
+        {query.state_disk_bytes > 0 && (
+          <div>
+            <dt>State on disk</dt>
+            <dd title="keys and values, which max_disk_bytes limits">
+              {bytes(query.state_disk_bytes)} <small>{query.state_misses === 1 ? '1 miss' : `${short(query.state_misses)} misses`}</small>
+            </dd>
+          </div>
+        )}
         <div>
           <dt>Results kept</dt>
           <dd>{bytes(query.results_bytes ?? 0)}</dd>

@@ -1,0 +1,169 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/queries/plan"
+	"leat/queries/spec"
+)
+
+// A query has two limits. That of its memory makes keyed state continue on disk, see spill.go, and fails the query only
+// if the rest of the state exceeds it. That of its disk always fails it.
+
+const (
+	codeStateLimit = "state_limit"
+	// noLimit is larger than any state, and small enough for sums.
+	noLimit = 1 << 60
+)
+
+// stateLimit returns the memory that the state of a query may take, apart from the budget.
+func (o *Options) stateLimit(of *plan.Plan) int64 {
+	limit := int64(noLimit)
+	if of.MaxStateBytes > 0 {
+		limit = min(limit, of.MaxStateBytes)
+	}
+	// Over tables, the spec can also raise the limit.
+	if o.StateLimit > 0 && (!of.Tables || of.MaxStateBytes == 0) {
+		limit = min(limit, o.StateLimit)
+	}
+	return limit
+}
+
+// setLimits tells the account what the state may take, and what to advise if it takes more.
+func (j *Job) setLimits() {
+	const (
+		resident = "windows, sessions, joins of streams and rows that wait for the watermark have to stay in memory"
+		smaller  = `rebuild the query with shorter windows or fewer groups`
+		onNode   = "create the query on a node, where tables and running groups continue on disk"
+	)
+	a := &j.account
+	a.limit, a.spills = j.options.stateLimit(j.plan), j.spills()
+	switch {
+	case !j.transient:
+		a.limitAdvice = fmt.Sprintf(`%s; raise "max_state_bytes" with "leat query edit %s", or %s`,
+			resident, j.plan.Name, smaller)
+		a.budgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
+			resident, smaller)
+		return
+	case a.limit == j.plan.MaxStateBytes:
+		a.limitAdvice = `this run keeps all state in memory; raise "max_state_bytes"`
+	default:
+		a.limitAdvice = "this run keeps all state in memory; give it fewer records"
+	}
+	if j.keyed.store != nil {
+		a.limitAdvice += ", or " + onNode
+	}
+	a.budgetAdvice = "this run keeps all state in memory; start the node with a higher --max-state-bytes"
+}
+
+// stateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
+// expired, because the state log does not record that. They do not count, and the first watermark removes them.
+func (j *Job) stateBytes() int64 {
+	held := j.graph.StateBytes()
+	return max(held-j.expired, min(held, j.store.saved.StateBytes))
+}
+
+// residentBytes returns the size of the state that cannot be moved to disk.
+func (j *Job) residentBytes() int64 {
+	if j.spills() {
+		return max(0, j.stateBytes()-j.keyed.store.Usage().Bytes)
+	}
+	_, unflushed := j.graph.Cached()
+	return j.stateBytes() + unflushed
+}
+
+// diskUse returns the size of the keys and values of the keyed state, and its limit. Both are 0 if there is no limit.
+func (j *Job) diskUse() (held, most int64) {
+	if j.keyed.store == nil || j.plan.MaxDiskBytes == 0 {
+		return 0, 0
+	}
+	return j.keyed.store.Usage().Encoded, j.plan.MaxDiskBytes
+}
+
+// hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
+// another one of the node fails.
+func (j *Job) hasRoom() bool {
+	return !nearlyFull(j.residentBytes(), j.account.limit) && !nearlyFull(j.diskUse()) && j.account.budget.halfFree()
+}
+
+// checkStateLimit fails if the state takes more memory than the query may use, or than all queries of the node may use
+// together, or too much disk. The epoch is then not committed, so a resumed query continues from the one before.
+func (j *Job) checkStateLimit() error {
+	if err := j.checkDiskLimit(); err != nil {
+		return err
+	}
+	return j.account.settle(j.residentBytes())
+}
+
+// checkDiskLimit fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
+func (j *Job) checkDiskLimit() error {
+	held, most := j.diskUse()
+	if held <= most {
+		return nil
+	}
+	how := ""
+	if !j.transient {
+		how = fmt.Sprintf(` with "leat query edit %s", and the query continues`, j.plan.Name)
+	}
+	return fault.New(fault.Unprocessable, codeStateLimit,
+		`query %q has %d bytes of state to keep on disk, more than the %d of "max_disk_bytes": raise that%s`,
+		j.plan.Name, held, most, how)
+}
+
+const (
+	// fullState begins the warning about a state that takes more than fullPercent of a limit.
+	fullState   = "the state takes more than "
+	fullPercent = 80
+	// noDiskState is the warning for a "max_disk_bytes" that guards nothing.
+	noDiskState = `"max_disk_bytes" has no effect, because all state of this query stays in memory: ` +
+		`"max_state_bytes" limits that`
+)
+
+func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
+
+// withLimitWarnings replaces the warnings about the limits by those that apply now.
+func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
+	ofLimits := func(w string) bool { return strings.HasPrefix(w, fullState) || w == noDiskState }
+	if slices.ContainsFunc(all, ofLimits) {
+		all = slices.DeleteFunc(slices.Clone(all), ofLimits)
+	}
+	warn := func(held, most int64, where, advice string) {
+		if nearlyFull(held, most) {
+			all = withWarning(all, fmt.Sprintf("%s%d %% of the %d bytes that it may take %s; at the limit the query "+
+				"fails%s", fullState, fullPercent, most, where, advice))
+		}
+	}
+	most, advice := j.account.limit, ""
+	if b := j.account.budget.budget; b != nil && b.max < most {
+		most, advice = b.max, ", so raise --max-state-bytes"
+	} else if most == j.plan.MaxStateBytes {
+		advice = `, so raise "max_state_bytes"`
+	}
+	warn(j.residentBytes(), most, "in memory", advice)
+	held, most := j.diskUse()
+	warn(held, most, "on disk", `, so raise "max_disk_bytes"`)
+	if j.plan.MaxDiskBytes > 0 && j.keyed.store == nil {
+		all = withWarning(all, noDiskState)
+	}
+	return all
+}
+
+// owesLimitWarning reports whether the checkpoint has outdated warnings about the limits, as after an edit.
+func (j *Job) owesLimitWarning() bool {
+	saved := j.store.saved.Warnings
+	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))
+}
+
+// LimitWarning returns the first warning that the state is close to a limit at which the query fails; "" if there is
+// none.
+func (c *Checkpoint) LimitWarning() string {
+	for _, w := range c.Warnings {
+		if strings.HasPrefix(w, fullState) {
+			return w
+		}
+	}
+	return ""
+}
