@@ -15,6 +15,8 @@ import (
 
 // Table is the operator whose rows a side of a Join gets. Rows may be filtered on their way, but not changed.
 type Table interface {
+	// HasKey reports whether the key of the table consists of these columns, in this order.
+	HasKey(columns []int) bool
 	// AppendKey appends the key of a row that the table has emitted. It is not empty.
 	AppendKey(dst []byte, columns *codecs.Columns, row int) []byte
 	// Emitted returns all cells of the row that was last emitted for a key, or nil if there is none.
@@ -74,7 +76,8 @@ func newJoin(c joins.Config, tables [2]Table, l limits) *Join {
 	for i := range j.sides {
 		// An outer join with a condition searches a side without a pause in which the rows of a table could be evicted.
 		searched := c.Condition != nil && c.Outer[1-i]
-		j.sides[i] = side{rows: keyed.NewMultimap(), table: tables[i], refers: !searched, copied: l.copied}
+		unique := tables[i] != nil && tables[i].HasKey(c.Keys[i])
+		j.sides[i] = side{rows: newEntries(unique), table: tables[i], unique: unique, refers: !searched, copied: l.copied}
 	}
 	for k, col := range c.Columns {
 		if col.Kind == joins.Cell {
@@ -125,7 +128,9 @@ func (j *Join) encode(side int, columns *codecs.Columns, at int) encoded {
 		}
 		j.key = codecs.AppendKey(j.key, v)
 	}
-	if s.table != nil && len(j.key) > 0 {
+	if s.unique {
+		j.id = append(j.id, j.key...)
+	} else if s.table != nil && len(j.key) > 0 {
 		j.id = s.table.AppendKey(j.id, columns, at)
 	}
 	data := entry.AppendSized(entry.AppendSized(j.arena.begin(), j.id), j.key)

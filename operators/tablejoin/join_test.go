@@ -18,7 +18,11 @@ func randomRig(t *testing.T, random *rand.Rand) *rig {
 	}
 	l := limits{batch: 1 + random.IntN(8), page: 1 + random.IntN(8), few: 1 + random.IntN(5), copied: 32}
 	noIDs := [2]bool{random.IntN(3) == 0, random.IntN(3) == 0}
-	return newRig(t, configOf(random.IntN(2) == 0, random.IntN(2) == 0, condition), l, noIDs)
+	c := configOf(random.IntN(2) == 0, random.IntN(2) == 0, condition)
+	for side := range c.Keys {
+		c.Keys[side][0] = min(1, random.IntN(4)) // sometimes the id
+	}
+	return newRig(t, c, l, noIDs)
 }
 
 // changeAtRandom changes the tables in rounds, and verifies the output after each. It calls pause between the calls of

@@ -127,7 +127,7 @@ func (j *Join) partner(c *change) *stored {
 // pair makes the rows that change because of a row of the other side. Those that are taken back come before the others,
 // here and in apply, because they may have the same identity.
 func (j *Join) pair(c *change, e *stored, out dataflow.Emitter) {
-	partner, read := j.sides[1-c.side].cellsOf(e, &j.arena)
+	partner, read := j.sides[1-c.side].cellsOf(c.key, e, &j.arena)
 	if j.size += 1 + len(c.key) + read + c.size(); partner == nil {
 		return
 	}
@@ -190,13 +190,12 @@ func (j *Join) countIn(p *page, side int, cells []byte, enough uint64) (n uint64
 
 // countFrom is like countIn for the entries of a join key on the other side, beginning with the member from.
 func (j *Join) countFrom(key, from []byte, side int, cells []byte, enough uint64) (n uint64) {
-	for member, value := range j.sides[1-side].rows.Scan(key, from) {
-		if e := readStored(member, value); j.holds(side, cells, e.cells) {
-			if n += e.copies; n >= enough {
-				break
-			}
+	j.sides[1-side].rows.scan(key, from, func(e stored) bool {
+		if j.holds(side, cells, e.cells) {
+			n += e.copies
 		}
-	}
+		return n < enough
+	})
 	return n
 }
 

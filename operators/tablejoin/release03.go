@@ -57,49 +57,55 @@ func (j *Join) isEntry(name, value []byte) bool {
 
 // openRelease03 makes the join of the entries that have been restored.
 func (j *Join) openRelease03() {
-	// In this order, changes, joined rows and the progress come before the rows, and each kind is sorted by number.
 	names := slices.Sorted(maps.Keys(j.restored))
-	from := func(kind byte) int {
-		at, _ := slices.BinarySearch(names, string(kind))
-		return at
+	of := func(kind byte) []string { // in the order of their numbers
+		from, _ := slices.BinarySearch(names, string(kind))
+		to, _ := slices.BinarySearch(names, string(kind+1))
+		return names[from:to]
 	}
-	j.beginRows(from(progressEntry) - from(joinedEntry))
+	changes, made := of(changeEntry), of(joinedEntry)
 	var joined uint64
-	for _, name := range names[:from(rowEntry)] {
-		switch value := j.restored[name]; name[0] {
-		case changeEntry:
-			c, _ := readChange(value)
-			j.push(queued{c.side, withEmptyID(c.old), withEmptyID(c.new)})
-		case joinedEntry:
-			j.loadJoined(value)
-		case progressEntry:
-			j.at.begun, joined = len(j.queue.changes) > 0, binary.BigEndian.Uint64([]byte(name[2:]))
-		}
+	for _, name := range of(progressEntry) {
+		j.at.begun, joined = len(changes) > 0, binary.BigEndian.Uint64([]byte(name[2:]))
 	}
-	j.restoreRows(names[from(rowEntry):], joined)
+	for _, name := range changes {
+		c, _ := readChange(j.restored[name])
+		j.push(queued{c.side, j.sides[c.side].withID(c.old), j.sides[c.side].withID(c.new)})
+	}
+	j.beginRows(len(made))
+	for _, name := range made {
+		j.loadJoined(j.restored[name])
+	}
+	j.restoreRows(of(rowEntry), joined)
 	j.restored = nil
 }
 
-func withEmptyID(data []byte) encoded {
+// withID converts a row of release 0.3. Its id is known only on a unique side.
+func (s *side) withID(data []byte) encoded {
 	if data == nil {
 		return nil
 	}
-	return append([]byte{0}, data...)
+	var id []byte
+	if s.unique {
+		id, _ = cutSized(data)
+	}
+	return append(entry.AppendSized(nil, id), data...)
 }
 
 // restoreRows adds the rows to their sides. If the first change has been begun, the partners that it has passed get
-// members that sort before all others, and it continues after those.
+// members that sort before all others, and it continues after those. A unique side has only the
+// partner that comes next.
 func (j *Join) restoreRows(names []string, joined uint64) {
 	var c change
 	if j.at.begun {
 		c = j.queue.changes[0].change()
 	}
 	for _, name := range names {
-		var r row
-		r.key, r.cells = cutSized(j.restored[name])
+		side, number := int(name[9]), binary.BigEndian.Uint64([]byte(name[1:]))
+		r := j.sides[side].withID(j.restored[name]).row()
 		delete(j.restored, name)
-		side, kind := int(name[9]), byte(countedMember)
-		if j.at.begun && side != c.side && bytes.Equal(r.key, c.key) && binary.BigEndian.Uint64([]byte(name[1:])) < joined {
+		kind := r.kind()
+		if j.at.begun && side != c.side && kind != idMember && bytes.Equal(r.key, c.key) && number < joined {
 			if kind, j.at.from = passedMember, []byte{countedMember}; j.holds(c.side, c.new.cells, r.cells) {
 				j.at.matches++
 			}
@@ -162,7 +168,7 @@ func (j *Join) writeRows(w *dataflow.StateWriter, side int, key []byte, e *store
 	var cells []byte
 	var copies uint64
 	if e.copies > 0 {
-		if cells, _ = j.sides[side].cellsOf(e, &j.arena); cells != nil {
+		if cells, _ = j.sides[side].cellsOf(key, e, &j.arena); cells != nil {
 			copies = e.copies
 		}
 	}
@@ -198,12 +204,13 @@ func (j *Join) orderPartners(w *dataflow.StateWriter, c *change) {
 		j.writeRows(w, 1-c.side, c.key, &stored{member: e.member})
 		j.writeRows(w, 1-c.side, c.key, &e)
 	}
-	for member, value := range others.rows.Scan(c.key, nil) {
-		if bytes.Compare(member, j.at.from) >= 0 {
-			break
+	others.rows.scan(c.key, nil, func(e stored) bool {
+		passed := bytes.Compare(e.member, j.at.from) < 0
+		if passed {
+			renumber(e)
 		}
-		renumber(readStored(member, value))
-	}
+		return passed
+	})
 	for p, more := (page{next: j.at.from}), true; more; more = p.next != nil {
 		others.read(&p, c.key, p.next, j.limits.page)
 		for _, e := range p.entries {

@@ -60,6 +60,28 @@ func TestPassedPartnersStayPassed(t *testing.T) {
 	r.verify()
 }
 
+// TestRestoredRowsAreKeptOnce: on a side that is joined by the key of its table, rows of release 0.3 are read from the
+// table too. That includes the new row of a change that is half joined.
+func TestRestoredRowsAreKeptOnce(t *testing.T) {
+	t.Parallel()
+	c := configOf(false, false, nil)
+	c.Keys[1][0] = 0
+	r, wide := newRig(t, c, limits{batch: 1, page: 2, copied: 32}, [2]bool{}), strings.Repeat("w", 1000)
+	r.feed(0, given{id: 1}, given{id: 2})
+	r.feed(1, given{value: 1, note: wide})
+	r.drain()
+	r.feed(1, given{value: 2, note: wide})
+	r.step(2)
+	r.commit03()
+	r.restore03()
+	r.feed(0, given{id: 3})
+	r.drain()
+	r.verify()
+	if bytes := r.store.Usage().Bytes; bytes > 500 {
+		t.Errorf("the join has %d bytes", bytes)
+	}
+}
+
 // halfJoined returns a full join that has stopped in the middle of a change with six partners, of which some are equal.
 // Further changes are in its queue, and some joined rows have not been emitted.
 func halfJoined(t *testing.T) *rig {

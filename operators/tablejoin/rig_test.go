@@ -33,6 +33,8 @@ type table map[string]given
 
 func idOf(id int64) string { return string(codecs.AppendKey(nil, codecs.IntValue(id))) }
 
+func (table) HasKey(columns []int) bool { return columns[0] == 0 }
+
 func (table) AppendKey(dst []byte, columns *codecs.Columns, row int) []byte {
 	return codecs.AppendKey(dst, columns.Cols[0].Value(row))
 }
@@ -249,10 +251,11 @@ func (r *rig) verify() {
 	r.t.Helper()
 	want, matched := map[string]int{}, [2]map[int64]bool{{}, {}}
 	text := func(row given) string { return textOf(row.values()[2:]...) }
+	keyOf := func(side int, row given) int64 { return [...]int64{row.id, row.key}[r.config.Keys[side][0]] }
 	filters := r.config.Condition != nil
 	for _, left := range r.tables[0] {
 		for _, right := range r.tables[1] {
-			if left.key != right.key || left.key < 0 || filters && left.value > right.value {
+			if key := keyOf(0, left); key != keyOf(1, right) || key < 0 || filters && left.value > right.value {
 				continue
 			}
 			matched[0][left.id], matched[1][right.id] = true, true

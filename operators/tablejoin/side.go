@@ -6,17 +6,17 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 )
 
 // side has the rows of one side of a Join by their join keys. state.go describes the entries.
 type side struct {
-	rows   *keyed.Multimap
+	rows   entries
 	cells  []int // columns that are stored
 	filled []int // columns of the joined rows that they are for
 
 	table  Table // nil = none
+	unique bool  // the join key is the key of the table, so it is the id of each row
 	refers bool  // the cells of a row are read from the table, if they have more than copied bytes
 	copied int
 	// held has the cells of rows that the table has replaced while the change is still in the queue. It has a list for
@@ -36,7 +36,7 @@ const (
 
 // stored is an entry of a side.
 type stored struct {
-	member []byte
+	member []byte // nil on a unique side
 	cells  []byte // not nil; empty if the table has them
 	number uint64 // higher than those of earlier entries
 	copies uint64 // how many rows it stands for
@@ -62,7 +62,7 @@ const (
 
 // isSpelled reports whether the member has the cells.
 func (e *stored) isSpelled() bool {
-	return e.member[0] != idMember && (len(e.member) == 1 || e.member[1] != digestMark)
+	return len(e.member) > 0 && e.member[0] != idMember && (len(e.member) == 1 || e.member[1] != digestMark)
 }
 
 func (s *side) valueOf(e *stored) []byte {
@@ -98,13 +98,13 @@ func (r *row) kind() byte {
 // get returns the entry of a kind for a row. If there is none, the result has no copies.
 func (s *side) get(kind byte, r *row) stored {
 	member := s.memberOf(kind, r)
-	if value, found := s.rows.Get(r.key, member); found {
+	if value, found := s.rows.get(r.key, member); found {
 		return readStored(member, value)
 	}
 	return stored{member: member, cells: r.cells}
 }
 
-func (s *side) put(key []byte, e *stored) { s.rows.Put(key, e.member, s.valueOf(e)) }
+func (s *side) put(key []byte, e *stored) { s.rows.put(key, e.member, s.valueOf(e)) }
 
 // add adds a row. One with an id is known to be new, so the disk is not read.
 func (s *side) add(kind byte, r *row, number uint64) {
@@ -113,7 +113,7 @@ func (s *side) add(kind byte, r *row, number uint64) {
 		if !s.isInTable(r) {
 			e.cells = r.cells
 		}
-		s.rows.Insert(r.key, e.member, s.valueOf(&e))
+		s.rows.insert(r.key, e.member, s.valueOf(&e))
 		return
 	}
 	e := s.get(kind, r)
@@ -126,13 +126,13 @@ func (s *side) add(kind byte, r *row, number uint64) {
 // remove removes a row. One with an id may be among the counted ones, because release 0.3 did not store ids.
 func (s *side) remove(r *row) {
 	s.release(r)
-	if len(r.id) > 0 && s.rows.Delete(r.key, s.memberOf(idMember, r)) {
+	if len(r.id) > 0 && s.rows.delete(r.key, s.memberOf(idMember, r)) || s.unique {
 		return
 	}
 	for _, kind := range [...]byte{countedMember, passedMember} {
 		switch e := s.get(kind, r); {
 		case e.copies == 1:
-			s.rows.Delete(r.key, e.member)
+			s.rows.delete(r.key, e.member)
 			return
 		case e.copies > 1:
 			e.copies--
@@ -170,11 +170,14 @@ func (s *side) release(r *row) {
 
 // cellsOf returns the cells of an entry, and how many bytes it has read for them. They are nil if the table has lost
 // the row, which takes a filter or a join key that had another value when the row was taken back.
-func (s *side) cellsOf(e *stored, a *arena) (cells []byte, read int) {
+func (s *side) cellsOf(key []byte, e *stored, a *arena) (cells []byte, read int) {
 	if len(e.cells) > 0 || len(s.cells) == 0 || s.table == nil {
 		return e.cells, len(e.cells)
 	}
-	id := e.member[1:]
+	id := key
+	if !s.unique {
+		id = e.member[1:]
+	}
 	if list := s.held[string(id)]; list != nil {
 		return list[0], len(list[0])
 	}
@@ -209,14 +212,14 @@ func (s *side) read(p *page, key, from []byte, n int) {
 		return
 	}
 	size := 0
-	for member, value := range s.rows.Scan(key, from) {
+	s.rows.scan(key, from, func(e stored) bool {
 		if len(p.entries) == n || size >= maxBytes {
-			p.next = member
-			break
+			p.next = e.member
+			return false
 		}
-		e := readStored(member, value)
-		p.entries, size = append(p.entries, e), size+len(member)+len(e.cells)
-	}
+		p.entries, size = append(p.entries, e), size+len(e.member)+len(e.cells)
+		return true
+	})
 	if len(p.entries) > 1 {
 		slices.SortFunc(p.entries, func(x, y stored) int { return cmp.Compare(x.number, y.number) })
 	}

@@ -19,6 +19,8 @@ import (
 //	01 | FF | 16 bytes of their SHA-256   the same, if the cells have more than 32 bytes
 //	00 | ...                              like 01
 //
+// If the join key of a side is the key of its table, the space is a Map instead, with the values of the first kind.
+//
 // The third space is a Map with the work that is pending:
 //
 //	change   key    'c' | sequence number u64, big endian
@@ -77,7 +79,7 @@ func (b *backlog) load(space *keyed.Map, kind byte, n uint64, add func(value []b
 
 // Spaces implements dataflow.Keyed.
 func (j *Join) Spaces() []*keyed.Space {
-	return []*keyed.Space{&j.sides[joins.Left].rows.Space, &j.sides[joins.Right].rows.Space, &j.pending.Space}
+	return []*keyed.Space{j.sides[joins.Left].rows.Space, j.sides[joins.Right].rows.Space, &j.pending.Space}
 }
 
 // Cached implements dataflow.Cacher.

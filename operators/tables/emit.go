@@ -1,6 +1,8 @@
 package tables
 
 import (
+	"slices"
+
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
@@ -79,6 +81,9 @@ func (t *Table) emitted() {
 		t.startOver()
 	}
 }
+
+// HasKey reports whether the key of the table consists of these columns, in this order.
+func (t *Table) HasKey(columns []int) bool { return slices.Equal(t.Keys, columns) }
 
 // AppendKey appends the canonical key of a row that the table has emitted.
 func (t *Table) AppendKey(dst []byte, columns *codecs.Columns, row int) []byte {
