@@ -2,6 +2,8 @@ package keyed
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"github.com/tidwall/btree"
@@ -15,11 +17,31 @@ import (
 type lists struct {
 	first rows.Index // has one row of each ring, by the hash of its prefix
 	links []link     // by row
-	trees map[string]*btree.BTreeG[uint32]
+	trees map[string]*btree.BTreeG[treeRow]
 	pivot []byte // the name of pivotRow
 }
 
 type link struct{ next, previous uint32 }
+
+// treeRow is a row in a tree. head has the first bytes of its member, so that most comparisons need not read the row.
+type treeRow struct {
+	head uint64
+	row  uint32
+}
+
+func newTreeRow(row uint32, name []byte) treeRow {
+	var head [8]byte
+	_, member := cut(name)
+	copy(head[:], member)
+	return treeRow{binary.BigEndian.Uint64(head[:]), row}
+}
+
+func (s *Space) compareInTree(x, y treeRow) int {
+	if x.head != y.head {
+		return cmp.Compare(x.head, y.head)
+	}
+	return s.compare(x.row, y.row)
+}
 
 const (
 	// fewMembers is the number of members up to which a scan sorts them, and caches them if they are on disk.
@@ -75,7 +97,7 @@ func (s *Space) link(row uint32, name []byte) {
 	l.links[row] = link{first, last}
 	l.links[last].next, l.links[first].previous = row, row
 	if s.marks[first]&sorted != 0 {
-		l.trees[string(prefix)].Load(row) // quick if members come in order
+		l.trees[string(prefix)].Load(newTreeRow(row, name)) // quick if members come in order
 	}
 }
 
@@ -93,7 +115,7 @@ func (s *Space) unlink(row uint32, name []byte, evicted bool) {
 		return
 	}
 	if flags&sorted != 0 {
-		l.trees[string(prefix)].Delete(row)
+		l.trees[string(prefix)].Delete(newTreeRow(row, name))
 	}
 	l.links[at.previous].next, l.links[at.next].previous = at.next, at.previous
 	if row == first {
@@ -106,23 +128,25 @@ func (s *Space) unlink(row uint32, name []byte, evicted bool) {
 }
 
 // treeOf returns the tree of a ring, and makes it if necessary.
-func (s *Space) treeOf(first uint32) *btree.BTreeG[uint32] {
+func (s *Space) treeOf(first uint32) *btree.BTreeG[treeRow] {
 	l := s.lists
 	name, _ := s.entry(first)
 	if s.marks[first]&sorted != 0 {
 		return l.trees[string(prefixOf(name))]
 	}
-	all := []uint32{first}
+	all := []treeRow{newTreeRow(first, name)}
 	for row := l.links[first].next; row != first; row = l.links[row].next {
-		all = append(all, row)
+		other, _ := s.entry(row)
+		all = append(all, newTreeRow(row, other))
 	}
-	slices.SortFunc(all, s.compare)
-	tree := btree.NewBTreeGOptions(func(x, y uint32) bool { return s.compare(x, y) < 0 }, btree.Options{NoLocks: true})
+	slices.SortFunc(all, s.compareInTree)
+	less := func(x, y treeRow) bool { return s.compareInTree(x, y) < 0 }
+	tree := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 	for _, row := range all {
 		tree.Load(row)
 	}
 	if l.trees == nil {
-		l.trees = map[string]*btree.BTreeG[uint32]{}
+		l.trees = map[string]*btree.BTreeG[treeRow]{}
 	}
 	l.trees[string(prefixOf(name))] = tree
 	s.marks[first] |= sorted

@@ -93,7 +93,7 @@ func (m *Multimap) ascend(first uint32, start []byte, yield func(name, value []b
 	}
 	if m.marks[first]&sorted != 0 || len(m.members) > fewMembers {
 		m.lists.pivot = start
-		m.treeOf(first).Ascend(pivotRow, each)
+		m.treeOf(first).Ascend(newTreeRow(pivotRow, start), func(r treeRow) bool { return each(r.row) })
 		return
 	}
 	if len(m.members) > 1 {
