@@ -20,6 +20,15 @@ func (e entry) number() uint32 { return uint32(e) - 1 }
 // Bytes returns the memory of the index.
 func (x *Index) Bytes() int { return 8 * len(x.table) }
 
+// Clear removes all rows, in time proportional to their number.
+func (x *Index) Clear() {
+	if 8*(x.used+1) < len(x.table) {
+		x.table = nil
+	}
+	clear(x.table)
+	x.used = 0
+}
+
 // Find returns the first row with a hash for which is holds.
 func (x *Index) Find(hash uint32, is func(number uint32) bool) (number uint32, found bool) {
 	if x.used == 0 {

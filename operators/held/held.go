@@ -3,7 +3,6 @@
 package held
 
 import (
-	"container/heap"
 	"fmt"
 	"unsafe"
 
@@ -24,7 +23,7 @@ type Rows struct {
 	Config
 	fresh   [][]*row // by source partition: rows since the last gather
 	keys    [][]byte // by source + 1: buffer for the key of a row
-	waiting rowHeap
+	waiting waitingRows
 	judged  []*row // rows that the current batch decides on
 	out     dataflow.Batch
 
@@ -39,12 +38,13 @@ type Rows struct {
 
 // Judge decides which rows are passed on.
 type Judge interface {
-	// Begin is called before the rows of a batch. If the batch cannot be emitted, Undo is called, and the rows come again.
-	Begin()
+	// Commit is called when the rows that have passed since the last Commit or Undo have been emitted. If they cannot be
+	// emitted, Undo is called, and they come again.
+	Commit()
 	Undo()
 	// Drops reports whether to drop a row. t does not decrease from row to row.
 	Drops(key []byte, t dataflow.Time) bool
-	// Passed is called for a row that is not dropped, when it is added to the batch.
+	// Passed follows Drops for a row that is not dropped, if the row is added to the batch.
 	Passed(key []byte, t dataflow.Time)
 }
 
@@ -81,21 +81,6 @@ type row struct {
 
 func (r *row) size() int64 { return int64(len(r.data)) + int64(unsafe.Sizeof(*r)) + 16 }
 
-// rowHeap is a heap with the first row at the top.
-type rowHeap []*row
-
-func (h rowHeap) Len() int           { return len(h) }
-func (h rowHeap) Less(i, j int) bool { return h[i].before(h[j].place) }
-func (h rowHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *rowHeap) Push(x any)        { *h = append(*h, x.(*row)) }
-func (h *rowHeap) Pop() any {
-	old := *h
-	x := old[len(old)-1]
-	old[len(old)-1] = nil
-	*h = old[:len(old)-1]
-	return x
-}
-
 // New returns Rows without any.
 func New(c Config) Rows {
 	return Rows{
@@ -111,7 +96,6 @@ func (h *Rows) Process(b *dataflow.Batch, by Judge, out dataflow.Emitter) error 
 	if b.Source >= 0 {
 		return h.hold(b, out)
 	}
-	by.Begin()
 	passed := b.Selected[:0]
 	var dead []int32
 	for _, at := range b.Selected {
@@ -128,6 +112,7 @@ func (h *Rows) Process(b *dataflow.Batch, by Judge, out dataflow.Emitter) error 
 		by.Undo() // the rows come again
 		return err
 	}
+	by.Commit()
 	for _, at := range dead {
 		_, err := h.Key(b, int(at))
 		out.Dead(b, int(at), err.Error())
@@ -181,7 +166,7 @@ func (h *Rows) gather() {
 		for _, r := range list {
 			h.bytes += r.size()
 			h.changed += r.size()
-			heap.Push(&h.waiting, r)
+			h.waiting.push(r)
 		}
 		h.unsaved = append(h.unsaved, list...)
 		clear(list)
@@ -193,7 +178,6 @@ func (h *Rows) gather() {
 func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bool, err error) {
 	h.gather()
 	for limit := maxRows; ; {
-		by.Begin()
 		h.judge(w, limit, by)
 		if h.out.Rows == 0 { // all rows in judged are dropped
 			h.settle(out)
@@ -201,12 +185,13 @@ func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bo
 		}
 		sent, fewer, err := dataflow.TryEmit(out, &h.out)
 		if sent {
+			by.Commit()
 			h.settle(out)
 			return false, nil
 		}
 		by.Undo()
 		for _, r := range h.judged {
-			heap.Push(&h.waiting, r)
+			h.waiting.push(r)
 		}
 		if fewer == 0 {
 			return false, err
@@ -219,13 +204,12 @@ func (h *Rows) Release(w dataflow.Time, by Judge, out dataflow.Emitter) (done bo
 func (h *Rows) judge(w dataflow.Time, limit int, by Judge) {
 	h.judged = h.judged[:0]
 	source, rows, size := -1, 0, 0
-	for len(h.waiting) > 0 && h.waiting[0].t < w && rows < limit && size < maxBytes {
-		r := h.waiting[0]
+	for r := h.waiting.first(); r != nil && r.t < w && rows < limit && size < maxBytes; r = h.waiting.first() {
 		dropped := by.Drops(keyOf(r.data), r.t)
 		if !dropped && source >= 0 && r.source != source {
 			break
 		}
-		heap.Pop(&h.waiting)
+		h.waiting.remove(r)
 		h.judged = append(h.judged, r)
 		if r.passes = !dropped; r.passes {
 			by.Passed(keyOf(r.data), r.t)
@@ -269,8 +253,8 @@ func (h *Rows) ChangedBytes() int64 {
 // All is the Judge that passes on all rows.
 type All struct{}
 
-// Begin implements Judge.
-func (All) Begin() {}
+// Commit implements Judge.
+func (All) Commit() {}
 
 // Undo implements Judge.
 func (All) Undo() {}

@@ -42,7 +42,7 @@ func TestExchangedRows(t *testing.T) {
 // once drops rows whose key has been passed on.
 type once struct{ seen, before []string }
 
-func (o *once) Begin()                                 { o.before = o.seen }
+func (o *once) Commit()                                { o.before = o.seen }
 func (o *once) Undo()                                  { o.seen = o.before }
 func (o *once) Drops(key []byte, _ dataflow.Time) bool { return slices.Contains(o.seen, string(key)) }
 func (o *once) Passed(key []byte, _ dataflow.Time)     { o.seen = append(o.seen, string(key)) }

@@ -1,7 +1,6 @@
 package held
 
 import (
-	"container/heap"
 	"encoding/binary"
 
 	"leat/codecs"
@@ -98,13 +97,13 @@ func (h *Rows) Snapshot(w *dataflow.StateWriter) {
 	h.gather()
 	rows := h.unsaved
 	if w.Full {
-		rows = h.waiting
+		rows = h.waiting.all()
 	}
 	var key []byte
 	for _, r := range rows {
 		if r.data != nil {
 			key = r.append(append(key[:0], rowEntry))
-			w.Put(Group(keyOf(r.data)), key, r.data)
+			w.Put(byte(codecs.KeyHash(keyOf(r.data))%dataflow.KeyGroups), key, r.data)
 		}
 	}
 	for _, r := range h.unsaved {
@@ -118,9 +117,6 @@ func (h *Rows) Snapshot(w *dataflow.StateWriter) {
 	h.advanced = false
 }
 
-// Group returns the key group of a key, see dataflow.StateWriter.
-func Group(key []byte) byte { return byte(codecs.KeyHash(key) % dataflow.KeyGroups) }
-
 // Restore applies an entry that Snapshot has written. It returns entry.ErrDamaged for any other.
 func (h *Rows) Restore(e dataflow.StateEntry) error {
 	switch {
@@ -132,7 +128,7 @@ func (h *Rows) Restore(e dataflow.StateEntry) error {
 		}
 		if h.restored == nil {
 			h.restored = map[place]struct{}{}
-			for _, waiting := range h.waiting {
+			for _, waiting := range h.waiting.all() {
 				h.restored[waiting.place] = struct{}{}
 			}
 		}
@@ -141,12 +137,12 @@ func (h *Rows) Restore(e dataflow.StateEntry) error {
 		}
 		h.restored[r.place] = struct{}{}
 		h.bytes += r.size()
-		heap.Push(&h.waiting, r)
+		h.waiting.push(r)
 		return nil
 	case e.Key[0] == placeEntry && len(e.Value) == placeBytes:
 		h.last = readPlace(e.Value)
-		for len(h.waiting) > 0 && !h.last.before(h.waiting[0].place) {
-			r := heap.Pop(&h.waiting).(*row)
+		for r := h.waiting.first(); r != nil && !h.last.before(r.place); r = h.waiting.first() {
+			h.waiting.remove(r)
 			delete(h.restored, r.place)
 			h.bytes -= r.size()
 		}

@@ -6,6 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/held"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/recent"
 )
 
 // Config configures a Lag.
@@ -18,31 +19,20 @@ type Config struct {
 }
 
 // Lag adds values of the row before to each row, in the order of package held. The first row of a key gets nulls.
+//
+// The state log has the rows that it holds back. The keyed store has the values of the last row of each key, as package
+// entry writes them.
 type Lag struct {
 	Config
-	rows held.Rows
-	keys map[string]*previous
-	// first and last are the ends of the list of keys, in order of event time.
-	first, last *previous
-	bytes       int64 // memory of the keys
-	changed     int64 // memory of those that no snapshot has
+	*recent.Keys
+	rows   held.Rows
+	values []byte // buffer
 }
-
-// previous has the values of the last row of a key. It is replaced, never changed, when the key has a new row.
-type previous struct {
-	key           string
-	t             dataflow.Time
-	values        []byte // see entry.AppendValue
-	before, after *previous
-	saved         bool // a snapshot has it
-}
-
-func (p *previous) size() int64 { return int64(len(p.key)+len(p.values)) + 160 }
 
 // New makes a Lag without state.
 func New(c Config) *Lag {
 	return &Lag{
-		Config: c, keys: map[string]*previous{},
+		Config: c, Keys: recent.New(c.WithinMs),
 		rows: held.New(held.Config{Step: "lag", By: c.By, Partitions: c.Partitions}),
 	}
 }
@@ -54,10 +44,8 @@ func (l *Lag) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch, of one partition.
 func (l *Lag) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
-	if done, err = l.rows.Release(w, held.All{}, emitter{out, l}); done {
-		l.expire(w)
-	}
-	return done, err
+	done, err = l.rows.Release(w, held.All{}, emitter{out, l})
+	return done && l.Expire(w, out), err
 }
 
 // emitter adds the values to the rows that it emits.
@@ -68,167 +56,70 @@ type emitter struct {
 
 // Emit implements dataflow.Emitter.
 func (e emitter) Emit(b *dataflow.Batch) error {
-	rows, err := e.lag.fill(b)
+	err := e.lag.fill(b)
 	if err == nil {
 		err = e.Emitter.Emit(b)
 	}
 	if err != nil {
-		return err // the rows come again
+		e.lag.Undo() // the rows come again
+		return err
 	}
-	for _, p := range rows {
-		e.lag.put(p)
-	}
+	e.lag.Commit()
 	return nil
 }
 
-// fill adds the values to the rows of a batch, and returns what the next rows of their keys need.
-func (l *Lag) fill(b *dataflow.Batch) (rows []*previous, err error) {
+// fill adds the values to the rows of a batch, and stages what the next rows of their keys need.
+func (l *Lag) fill(b *dataflow.Batch) error {
 	for _, c := range l.Columns {
 		b.Columns.Widen(c + 1)
 	}
-	latest := map[string]*previous{} // of this batch
 	size := 0
 	for _, at := range b.Selected {
 		if err := b.CheckSize(size); err != nil {
-			return nil, err
+			return err
 		}
 		key, _ := l.rows.Key(b, int(at)) // not too long: it has been computed before
-		p := latest[string(key)]
-		if p == nil {
-			p = l.keys[string(key)]
-		}
-		next := &previous{key: string(key), t: b.Times[at]}
+		l.values = l.values[:0]
 		for _, c := range l.Values {
-			next.values = entry.AppendValue(next.values, b.Columns.Cols[c].Value(int(at)))
+			l.values = entry.AppendValue(l.values, b.Columns.Cols[c].Value(int(at)))
 		}
-		rows, latest[next.key] = append(rows, next), next
-		if p != nil && p.t.Plus(l.WithinMs) <= next.t {
-			p = nil
-		}
-		var in entry.Reader
-		if p != nil {
-			in.Src = p.values
-		}
-		size += len(next.key) + len(next.values) + len(in.Src)
+		before, found := l.Get(key, b.Times[at])
+		l.Put(key, b.Times[at], l.values)
+		size += len(key) + len(l.values) + len(before)
+		in := entry.Reader{Src: before}
 		for _, c := range l.Columns {
 			v := codecs.NullValue()
-			if p != nil {
+			if found {
 				v = in.Value()
 			}
 			b.Columns.Cols[c].Set(int(at), v)
 		}
 	}
-	return rows, nil
-}
-
-// put sets the last row of its key. Keys are mostly put in the order of their times.
-func (l *Lag) put(p *previous) {
-	if old := l.keys[p.key]; old != nil {
-		l.remove(old)
-	}
-	l.keys[p.key] = p
-	p.before = l.last
-	for p.before != nil && p.before.t > p.t {
-		p.before = p.before.before
-	}
-	if p.before == nil {
-		p.after, l.first = l.first, p
-	} else {
-		p.after, p.before.after = p.before.after, p
-	}
-	if p.after == nil {
-		l.last = p
-	} else {
-		p.after.before = p
-	}
-	if l.bytes += p.size(); !p.saved {
-		l.changed += p.size()
-	}
-}
-
-func (l *Lag) remove(p *previous) {
-	if p.before == nil {
-		l.first = p.after
-	} else {
-		p.before.after = p.after
-	}
-	if p.after == nil {
-		l.last = p.before
-	} else {
-		p.after.before = p.before
-	}
-	delete(l.keys, p.key)
-	if l.bytes -= p.size(); !p.saved {
-		l.changed -= p.size()
-	}
-}
-
-// expire removes the keys that have no values for rows at t or later.
-func (l *Lag) expire(t dataflow.Time) {
-	for l.first != nil && l.first.t.Plus(l.WithinMs) <= t {
-		l.remove(l.first)
-	}
+	return nil
 }
 
 // StateBytes implements dataflow.Stateful.
-func (l *Lag) StateBytes() int64 { return l.rows.StateBytes() + l.bytes }
+func (l *Lag) StateBytes() int64 { return l.rows.StateBytes() }
 
 // ChangedBytes implements dataflow.Stateful.
-func (l *Lag) ChangedBytes() int64 { return l.rows.ChangedBytes() + l.changed }
-
-// The state of a Lag is that of its rows and:
-//
-//	key    +-----+-----+
-//	       | 'k' | key |
-//	       +-----+-----+
-//	value  event time of the last row of the key, i64 ^ 1<<63, then its values, see package entry
-//
-// Entries are never deleted: keys expire. They are written in the order of their times.
-const keyEntry = 'k'
+func (l *Lag) ChangedBytes() int64 { return l.rows.ChangedBytes() }
 
 // Snapshot implements dataflow.Stateful.
-func (l *Lag) Snapshot(w *dataflow.StateWriter) {
-	l.rows.Snapshot(w)
-	from := l.first
-	if !w.Full { // the changed keys are mostly the last ones
-		from = nil
-		for p, left := l.last, l.changed; left > 0; p = p.before {
-			if from = p; !p.saved {
-				left -= p.size()
-			}
-		}
-	}
-	var key, value []byte
-	for p := from; p != nil; p = p.after {
-		if p.saved && !w.Full {
-			continue
-		}
-		key = append(append(key[:0], keyEntry), p.key...)
-		value = append(entry.AppendTime(value[:0], p.t), p.values...)
-		w.Put(held.Group(key[1:]), key, value)
-		p.saved = true
-	}
-	l.changed = 0
-}
+func (l *Lag) Snapshot(w *dataflow.StateWriter) { l.rows.Snapshot(w) }
 
-// Restore implements dataflow.Stateful.
+// Restore implements dataflow.Stateful and dataflow.Keyed.
 func (l *Lag) Restore(e dataflow.StateEntry) error {
-	if e.Deleted || len(e.Key) == 0 || e.Key[0] != keyEntry {
+	values, ok := recent.IsEntry(e)
+	if !ok {
 		return l.rows.Restore(e)
 	}
-	if len(e.Value) < 8 {
-		return entry.ErrDamaged
-	}
-	p := &previous{key: string(e.Key[1:]), t: entry.ReadTime(e.Value), saved: true}
-	p.values = append(p.values, e.Value[8:]...)
-	in := entry.Reader{Src: p.values}
+	in := entry.Reader{Src: values}
 	for range l.Values {
 		in.Value()
 	}
 	if in.Bad || len(in.Src) > 0 {
 		return entry.ErrDamaged
 	}
-	l.expire(p.t) // the log may have many times more expired keys than live ones
-	l.put(p)
+	l.RestoreKey(e)
 	return nil
 }

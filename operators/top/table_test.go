@@ -1,6 +1,7 @@
 package top
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -10,15 +11,19 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/log"
+	"leat/operators/internal/statetest"
 )
 
 // results are the rows that a Table has put out and not withdrawn, by group.
 type results struct {
-	t    *testing.T
-	room int
-	rows map[int64]int64
+	t     *testing.T
+	room  int
+	rows  map[int64]int64
+	count int // of all rows and withdrawals
 }
+
+// unwritable is a value for which the row of a group cannot be computed.
+const unwritable = 7
 
 func (r *results) Emit(b *dataflow.Batch) error {
 	if len(b.Selected) > r.room {
@@ -30,9 +35,13 @@ func (r *results) Emit(b *dataflow.Batch) error {
 		if known != (b.Acts[row] != dataflow.PutOut) {
 			r.t.Fatalf("group %d: act %d", key, b.Acts[row])
 		}
-		if r.rows[key] = value; b.Acts[row] == dataflow.Withdraw {
+		if value == unwritable {
+			b.Acts[row] = map[bool]dataflow.Act{true: dataflow.Withdraw, false: dataflow.OnlyTry}[known]
+		}
+		if r.rows[key] = value; b.Acts[row] == dataflow.Withdraw || b.Acts[row] == dataflow.OnlyTry {
 			delete(r.rows, key)
 		}
+		r.count++
 	}
 	return nil
 }
@@ -46,63 +55,71 @@ func (r *results) Full() bool                                              { ret
 func (r *results) Late(*dataflow.Batch, int, dataflow.Time, dataflow.Time) {}
 func (r *results) Dead(*dataflow.Batch, int, string)                       { r.t.Error("a dead letter") }
 
-// TestTable changes groups at random. The rows in the results are the first ones of each parity, also if the state is
-// restored in between.
+// TestTable changes groups at random. The rows in the results are the first ones of each ranking, also if the state is
+// evicted or restored in between, and if the query is edited at a restart.
 func TestTable(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(60) {
+	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		config := Config{By: dataflow.Column(1), N: 1 + random.IntN(5), Keys: 1, Per: []dataflow.Expr{dataflow.Column(2)}}
-		spare := 1 + random.IntN(4)
-		start := func() *Table {
-			table := NewTable(config)
-			table.spare = spare
-			return table
-		}
-		table, out, groups := start(), &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
-		var entries []log.Block
-		for range 30 {
-			for range random.IntN(40) {
-				change(t, table, out, random, groups)
+		var config Config
+		rig := statetest.New(t, func() *Table {
+			if config.N == 0 || random.IntN(4) == 0 {
+				config = Config{By: dataflow.Column(1), Descending: random.IntN(2) == 0, N: 1 + random.IntN(5), Keys: 1}
+				config.Per = []dataflow.Expr{dataflow.Column(2)}[:random.IntN(2)]
+			}
+			return NewTable(config, fmt.Sprint(config))
+		})
+		rig.Release03 = random.IntN(2) == 0
+		out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
+		for round := range 31 {
+			for range random.IntN(20) {
+				key := random.Int64N(40)
+				if delete(groups, key); random.IntN(3) > 0 {
+					groups[key] = random.Int64N(100)
+				}
+				change(t, rig.Op, out, key, groups)
+			}
+			for key := int64(0); round == 30 && key < 40; key++ {
+				delete(groups, key)
+				change(t, rig.Op, out, key, groups)
 			}
 			for done := false; !done; {
-				out.room = 1 + random.IntN(5)
-				var err error
-				if done, err = table.OnChanges(out); err != nil {
-					t.Fatal(err)
-				}
-				if random.IntN(4) > 0 {
-					continue
-				}
-				state := dataflow.StateWriter{ChunkBytes: 500, Full: random.IntN(5) == 0}
-				if state.Full {
-					entries = nil
-				}
-				table.Snapshot(&state)
-				entries = append(entries, state.Chunks...)
-				before := table.StateBytes()
-				table = start()
-				restoreTable(t, table, entries)
-				if after := table.StateBytes(); after != before {
-					t.Fatalf("seed %d: %d bytes of state, restored %d", seed, before, after)
-				}
+				rig.Disturb(random)
+				out.room = random.IntN(5)
+				done = step(t, rig.Op, out)
 			}
-			if want := firstOf(groups, config.N); !maps.Equal(out.rows, want) {
+			if want := firstOf(groups, config); !maps.Equal(out.rows, want) {
 				t.Fatalf("seed %d: the first groups are %v, want %v", seed, out.rows, want)
 			}
+		}
+		if left := rig.Bytes(); left != 0 {
+			t.Fatalf("seed %d: %d bytes are left without groups", seed, left)
 		}
 	}
 }
 
-// change sets or removes a group.
-func change(t *testing.T, table *Table, out *results, random *rand.Rand, groups map[int64]int64) {
+func step(t *testing.T, table *Table, out *results) (done bool) {
 	t.Helper()
-	key, value := random.Int64N(40), random.Int64N(100)
+	done, err := table.OnChanges(out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return done
+}
+
+func drain(t *testing.T, table *Table, out *results) {
+	t.Helper()
+	for out.room = maxRows; !step(t, table, out); {
+	}
+}
+
+// change tells a table the value of a group, or that it is gone. Column 2 is the parity of the value.
+func change(t *testing.T, table *Table, out *results, key int64, groups map[int64]int64) {
+	t.Helper()
 	b := &dataflow.Batch{Source: -1, Rows: 1, Selected: []int32{0}, Acts: []dataflow.Act{dataflow.PutOut}}
-	if delete(groups, key); random.IntN(3) == 0 {
+	value, found := groups[key]
+	if !found {
 		b.Acts[0] = dataflow.Withdraw
-	} else {
-		groups[key] = value
 	}
 	b.Columns.Reset(1, 3)
 	for c, v := range []int64{key, value, value % 2} {
@@ -113,29 +130,101 @@ func change(t *testing.T, table *Table, out *results, random *rand.Rand, groups 
 	}
 }
 
-func firstOf(groups map[int64]int64, n int) map[int64]int64 {
-	first := map[int64]int64{}
-	for parity := range int64(2) {
-		keys := slices.DeleteFunc(slices.Collect(maps.Keys(groups)), func(k int64) bool { return groups[k]%2 != parity })
-		slices.SortFunc(keys, func(a, b int64) int {
-			return cmp.Or(cmp.Compare(groups[a], groups[b]), cmp.Compare(a, b))
-		})
-		for _, key := range keys[:min(n, len(keys))] {
+func firstOf(groups map[int64]int64, c Config) map[int64]int64 {
+	keys := slices.SortedFunc(maps.Keys(groups), func(a, b int64) int {
+		return cmp.Or(compareRanked(codecs.IntValue(groups[a]), codecs.IntValue(groups[b]), c.Descending), cmp.Compare(a, b))
+	})
+	first, taken := map[int64]int64{}, map[int64]int{}
+	for _, key := range keys {
+		per := groups[key] % 2 * int64(len(c.Per))
+		if taken[per]++; taken[per] <= c.N && groups[key] != unwritable {
 			first[key] = groups[key]
 		}
 	}
 	return first
 }
 
-func restoreTable(t *testing.T, table *Table, blocks []log.Block) {
-	t.Helper()
-	for _, block := range blocks {
-		cursor := block.Records(0, 0)
-		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-			e := dataflow.StateEntry{Group: r.Key[1], Key: r.Key[2:], Value: r.Value[1:], Deleted: r.Value[0] == 0}
-			if err := table.Restore(e); err != nil {
-				t.Fatal(fmt.Errorf("%x: %w", r.Key, err))
+// TestTableOnDisk: after a restart, the replacement of a leader reads and writes a few entries, however many groups
+// there are. Nothing is emitted again.
+func TestTableOnDisk(t *testing.T) {
+	t.Parallel()
+	config := Config{By: dataflow.Column(1), N: 3, Keys: 1}
+	rig := statetest.New(t, func() *Table { return NewTable(config, "") })
+	out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
+	for key := range int64(5000) {
+		groups[key] = 100 + key
+		change(t, rig.Op, out, key, groups)
+	}
+	drain(t, rig.Op, out)
+	rig.Commit(false)
+	rig.Restart(true)
+	rig.Disk.Written, out.count = 0, 0
+	delete(groups, 1)
+	change(t, rig.Op, out, 1, groups)
+	drain(t, rig.Op, out)
+	rig.Commit(false)
+	if want := firstOf(groups, config); !maps.Equal(out.rows, want) || out.count != 2 {
+		t.Errorf("after %d rows the first groups are %v, want %v", out.count, out.rows, want)
+	}
+	if u := rig.Usage(); u.Misses > 10 || u.Memory > 10_000 || rig.Disk.Written > 500 {
+		t.Errorf("%d bytes were written, and the store has %+v", rig.Disk.Written, u)
+	}
+}
+
+// TestTableWithdrawsMany: an edit merges more rankings than are decided on in one go.
+func TestTableWithdrawsMany(t *testing.T) {
+	t.Parallel()
+	config := Config{By: dataflow.Column(1), N: 1, Keys: 1, Per: []dataflow.Expr{dataflow.Column(0)}}
+	rig := statetest.New(t, func() *Table { return NewTable(config, fmt.Sprint(config)) })
+	out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
+	for key := range int64(maxDecided + 10) {
+		groups[key] = 100 + key
+		change(t, rig.Op, out, key, groups)
+	}
+	if drain(t, rig.Op, out); len(out.rows) != len(groups) {
+		t.Fatalf("%d of %d groups were emitted", len(out.rows), len(groups))
+	}
+	rig.Commit(false)
+	config.Per = nil
+	rig.Restart(false)
+	if drain(t, rig.Op, out); len(out.rows) != 1 || out.rows[0] != 100 {
+		t.Errorf("%d rows are left", len(out.rows))
+	}
+}
+
+// TestRanks: the bytes of ranks sort as the values do, whatever follows them.
+func TestRanks(t *testing.T) {
+	t.Parallel()
+	values := []codecs.Value{
+		codecs.NullValue(), {}, codecs.BoolValue(false), codecs.IntValue(-1), codecs.IntValue(1), codecs.FloatValue(1),
+		{Kind: codecs.Decimal, Str: "1.00000000000000000000001"}, codecs.IntValue(1 << 60), codecs.IntValue(1<<60 + 1),
+		codecs.StringValue(""), codecs.StringValue("a"), codecs.StringValue("a\x00"), codecs.ObjectValue("{}"),
+	}
+	for _, descending := range []bool{false, true} {
+		for _, a := range values {
+			for _, b := range values {
+				x, y := appendRank(nil, a, descending), appendRank(nil, b, descending)
+				want := compareRanked(a, b, descending)
+				if bytes.Compare(x, y) != want || want != 0 && bytes.HasPrefix(x, y) {
+					t.Errorf("%v and %v have the ranks %x and %x", a, b, x, y)
+				}
 			}
 		}
+	}
+}
+
+// TestTableOfRelease03 continues with three groups. The first two are in the results, and the first one is gone.
+func TestTableOfRelease03(t *testing.T) {
+	t.Parallel()
+	rig := statetest.New(t, func() *Table { return NewTable(Config{By: dataflow.Column(1), N: 2, Keys: 1}, "") })
+	rig.RestoreRelease03(
+		"0d6704bff0000000000000 0103030100000000000000030a00000000000000030000000000000000",
+		"9c6704c000000000000000 0101030200000000000000031400000000000000030000000000000000",
+		"1e6704c008000000000000 0100030300000000000000031e00000000000000030000000000000000",
+	)
+	rig.Migrate()
+	out := &results{t: t, rows: map[int64]int64{1: 10, 2: 20}}
+	if drain(t, rig.Op, out); !maps.Equal(out.rows, map[int64]int64{2: 20, 3: 30}) {
+		t.Errorf("the first groups are %v", out.rows)
 	}
 }

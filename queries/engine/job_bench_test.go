@@ -147,3 +147,23 @@ func BenchmarkTables(b *testing.B) {
 		"left":{"topic":"in","until":"end","table":{"key":"id"}},"right":{"topic":"in","until":"end","table":{"key":"id"}}},
 		"group_by":["left.user"],"aggregate":{"n":"count()","total":"sum(right.amount)"}}`, 2*rows, Options{})
 }
+
+// BenchmarkKeyedSteps runs the steps that keep an entry for each key, with few keys and with a new key in each row.
+func BenchmarkKeyedSteps(b *testing.B) {
+	const rows = 200_000
+	const stream = benchSource + `,"select":{"id":"id"},`
+	const table = `"source":{"topic":"in","until":"end","table":{"key":"id"}},"aggregate":{"total":"sum(amount)"},`
+	for _, c := range []struct{ name, members string }{
+		{"distinct/few", stream + `"distinct":{"by":["user"],"within":"30s"}`},
+		{"distinct/many", stream + `"distinct":{"by":["id"],"within":"30s"}`},
+		{"lag/few", stream + `"lag":{"by":["user"],"within":"30s","values":{"before":"amount"}}`},
+		{"lag/many", stream + `"lag":{"by":["id"],"within":"30s","values":{"before":"amount"}}`},
+		{"top/few", table + `"group_by":["user"],"top":{"by":"-total","n":10}`},
+		{"top/many", table + `"group_by":["url"],"top":{"by":"-total","n":10}`},
+		{"top/per", table + `"group_by":["user","qty"],"top":{"by":"-total","n":3,"per":["user"]}`},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			runJobs(b, benchBus(b, rows, 1), `{"name":"q",`+c.members+`}`, rows, Options{EpochRows: 20_000})
+		})
+	}
+}

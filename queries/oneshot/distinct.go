@@ -2,6 +2,7 @@ package oneshot
 
 import (
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators/distinct"
 )
 
@@ -25,12 +26,15 @@ func (f rowsTo) end() error { return nil }
 // distinctRows drops repeated rows, and passes on the others in the order of their times.
 type distinctRows struct {
 	operator *distinct.Distinct
+	keys     keyed.Store
 	ordered  bool // no row is older than the one before
 	out      distinctOutput
 }
 
 func newDistinctRows(c distinct.Config, ordered bool, to rowTaker) *distinctRows {
-	return &distinctRows{operator: distinct.New(c), ordered: ordered, out: distinctOutput{to: to}}
+	d := &distinctRows{operator: distinct.New(c), ordered: ordered, out: distinctOutput{to: to}}
+	d.keys.Add(0, d.operator.Spaces()...)
+	return d
 }
 
 func (d *distinctRows) take(b *dataflow.Batch) (held int, err error) {
@@ -41,7 +45,8 @@ func (d *distinctRows) take(b *dataflow.Batch) (held int, err error) {
 	if d.ordered && b.Rows > 0 {
 		err = d.advance(b.Times[b.Rows-1])
 	}
-	return int(d.operator.StateBytes()), err
+	d.keys.ForgetChanges()
+	return int(d.operator.StateBytes() + d.keys.Usage().Bytes), err
 }
 
 func (d *distinctRows) end() error { return d.advance(dataflow.MaxTime) }

@@ -154,7 +154,7 @@ func (r *rankedRows) compile(p *Plan) {
 
 func (r *rankedRows) build(b *building) error {
 	if b.plan.Tables {
-		b.add("top", b.plan.Top.Text, top.NewTable(b.plan.Top.Config))
+		b.add("top", b.plan.Top.Text, top.NewTable(b.plan.Top.Config, b.plan.Top.Text+": "+b.plan.selectText()))
 		b.Endless = append(b.Endless, b.last)
 		return nil
 	}

@@ -52,6 +52,9 @@ func (e *caseRun) checkAccounted(killed bool) error {
 	if err := e.restore(built.Graph, saved.StateFrom); err != nil {
 		return err
 	}
+	if built.Graph.Store() != nil && saved.Keyed == nil {
+		return nil // the format of release 0.3 has no indexes, and they are not rebuilt with the same size
+	}
 	for done := advanced == dataflow.MinTime; !done; {
 		if done, _, err = built.Graph.Advance(advanced, discard{}); err != nil {
 			return err

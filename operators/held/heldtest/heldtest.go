@@ -1,5 +1,5 @@
 // Package heldtest runs operators whose results depend on the order of rows, with random watermarks, room for output,
-// snapshots and restarts.
+// snapshots, evictions and restarts.
 package heldtest
 
 import (
@@ -12,6 +12,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
+	"leat/operators/internal/statetest"
 )
 
 // Operator is what the package runs. It gets the columns key and value.
@@ -77,11 +78,22 @@ func (o *Output) Dead(*dataflow.Batch, int, string)                       {}
 // Value returns the value of a row, which is also its record.
 func Value(partition int, offset log.Offset) string { return fmt.Sprintf("%d/%d", partition, offset) }
 
+// MaxWithinMs is the longest time for which an operator in Run may keep a key.
+const MaxWithinMs = 60
+
 // Run gives an operator random rows, and returns them in order. create makes the operator, also after a restart.
 func Run(t *testing.T, random *rand.Rand, partitions int, create func() Operator) (rows []Row, out *Output) {
 	t.Helper()
-	op, out := create(), &Output{room: random.IntN(3)}
-	var chunks []log.Block
+	rig, out := statetest.New(t, create), &Output{room: random.IntN(3)}
+	rig.Release03 = random.IntN(2) == 0
+	advance := func(w dataflow.Time) {
+		for done := false; !done; rig.Disturb(random) {
+			var err error
+			if done, err = rig.Op.OnWatermark(w, out); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	offsets := make([]log.Offset, partitions)
 	w := dataflow.Time(0)
 	for range 60 {
@@ -89,32 +101,16 @@ func Run(t *testing.T, random *rand.Rand, partitions int, create func() Operator
 		r := Row{w + dataflow.Time(random.IntN(20)), p, offsets[p], fmt.Sprint("k", random.IntN(4))}
 		offsets[p]++
 		rows = append(rows, r)
-		give(t, op, out, r)
-		if random.IntN(4) == 0 {
+		Give(t, rig.Op, out, r)
+		if rig.Disturb(random); random.IntN(4) == 0 {
 			w += dataflow.Time(random.IntN(10))
-			Advance(t, op, out, w)
-		}
-		if random.IntN(6) > 0 {
-			continue
-		}
-		state := dataflow.StateWriter{ChunkBytes: 1, Full: random.IntN(5) == 0}
-		op.Snapshot(&state)
-		if state.Full {
-			chunks = nil
-		}
-		chunks = append(append(chunks, state.Chunks...), state.Chunks[:min(1, len(state.Chunks))]...) // one comes again later
-		if changed := op.ChangedBytes(); changed != 0 {
-			t.Fatalf("%d bytes are changed right after a snapshot", changed)
-		}
-		if before := op.StateBytes(); random.IntN(2) == 0 {
-			if op = restored(t, create(), chunks); op.StateBytes() < before { // keys that have expired come back
-				t.Fatalf("%d bytes of state are restored as %d", before, op.StateBytes())
-			}
+			advance(w)
 		}
 	}
-	Advance(t, op, out, dataflow.MaxTime)
-	if out.waiting != 0 || op.StateBytes() != 0 || op.ChangedBytes() != 0 {
-		t.Fatalf("%d rows wait, %d bytes are left", out.waiting, op.StateBytes())
+	rig.Release03 = false
+	advance(w + 20 + MaxWithinMs)
+	if rig.Commit(false); out.waiting != 0 || rig.Bytes() != 0 || rig.Disk.Len() != 0 {
+		t.Fatalf("%d rows wait, %d bytes are left, and %d entries on disk", out.waiting, rig.Bytes(), rig.Disk.Len())
 	}
 	slices.SortFunc(rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
@@ -122,7 +118,8 @@ func Run(t *testing.T, random *rand.Rand, partitions int, create func() Operator
 	return rows, out
 }
 
-func give(t *testing.T, op Operator, out *Output, r Row) {
+// Give passes a row to an operator.
+func Give(t *testing.T, op Operator, out *Output, r Row) {
 	t.Helper()
 	value := Value(r.Partition, r.Offset)
 	b := &dataflow.Batch{
@@ -149,20 +146,4 @@ func Advance(t *testing.T, op dataflow.WatermarkHandler, out *Output, w dataflow
 			return
 		}
 	}
-}
-
-// restored gives an operator the entries of a state log, of which some chunks were written twice.
-func restored(t *testing.T, op Operator, chunks []log.Block) Operator {
-	t.Helper()
-	for i, chunk := range chunks {
-		for range 1 + i%2 {
-			records := chunk.Records(0, 0)
-			for r, ok := records.Next(); ok; r, ok = records.Next() {
-				if err := op.Restore(dataflow.StateEntry{Group: r.Key[1], Key: r.Key[2:], Value: r.Value[1:]}); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
-	}
-	return op
 }

@@ -1,0 +1,56 @@
+package top
+
+import (
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/operators/internal/entry"
+)
+
+// In release 0.3, a Table has an entry for each group in the state log:
+//
+//	key    'g' | canonical group key
+//	value  flags u8 | cells
+//
+// The flags are written and gone.
+const groupEntry = 'g'
+
+// SnapshotRelease03 implements dataflow.Keyed.
+func (t *Table) SnapshotRelease03(w *dataflow.StateWriter) {
+	var key, value []byte
+	for e := range t.groups.Changes(w.Full) {
+		key = append(append(key[:0], groupEntry), e.Key...)
+		number := byte(codecs.KeyHash(e.Key) % dataflow.KeyGroups)
+		if e.Deleted {
+			w.Delete(number, key)
+			continue
+		}
+		g := decodeGroup(e.Value)
+		value = append(append(value[:0], byte(g.flags)), g.cells...)
+		w.Put(number, key, value)
+	}
+}
+
+// Restore implements dataflow.Keyed. The next OnChanges emits the first groups of all rankings again.
+func (t *Table) Restore(e dataflow.StateEntry) error {
+	if len(e.Key) == 0 || e.Key[0] != groupEntry {
+		return entry.ErrDamaged
+	}
+	defer t.stamp()
+	key := e.Key[1:]
+	if e.Deleted {
+		if old, found := t.group(key); found {
+			t.move(key, old, true, group{flags: gone, per: old.per})
+		}
+		return nil
+	}
+	in, columns := entry.Reader{Src: e.Value}, 0
+	f := flags(in.Byte())
+	for ; len(in.Src) > 0 && !in.Bad; columns++ {
+		in.Value()
+	}
+	if in.Bad || columns < max(1, t.Keys) || f > written|gone {
+		return entry.ErrDamaged
+	}
+	t.place(key, f, e.Value[1:])
+	return nil
+}

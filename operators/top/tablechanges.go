@@ -1,0 +1,183 @@
+package top
+
+import (
+	"bytes"
+	"slices"
+
+	"leat/dataflow"
+)
+
+// emitting is the progress of a Table in emitting its changes. It can be dropped at any time, because a ranking stays
+// dirty until the results agree with it.
+type emitting struct {
+	acts     []groupAct // to emit next
+	rankings [][]byte   // that agree with the results after these acts
+	from     []byte     // no dirty ranking is before it
+
+	out    dataflow.Batch
+	groups []group  // by row of out
+	stay   [][]byte // buffer
+}
+
+// groupAct is what becomes of the row of a group.
+type groupAct struct {
+	key []byte
+	act dataflow.Act
+}
+
+// maxDecided is the number of groups after which no further rankings are compared with the results in one go.
+const maxDecided = 1 << 14
+
+func (e *emitting) forget() { e.acts, e.rankings, e.from = nil, nil, nil }
+
+// OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it emits the first groups.
+func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
+	if w == dataflow.MaxTime {
+		return t.OnChanges(out)
+	}
+	return true, nil
+}
+
+// OnChanges implements dataflow.ChangeHandler: each call emits at most one batch.
+func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
+	e := &t.emitting
+	switch {
+	case t.outdated:
+		t.rerank()
+		dataflow.Worked(out)
+		return false, nil
+	case len(e.acts) == 0:
+		if t.decide(); len(e.acts) == 0 && len(e.rankings) == 0 {
+			return true, nil
+		}
+	}
+	if len(e.acts) > 0 {
+		if sent, err := t.emit(out); !sent {
+			return false, err
+		}
+	}
+	if len(e.acts) == 0 {
+		for _, per := range e.rankings {
+			t.dirty.Delete(nil, per)
+		}
+		e.acts, e.rankings = nil, nil
+		t.stamp()
+		dataflow.Worked(out)
+	}
+	return false, nil
+}
+
+// decide lists what has to be emitted for the next dirty rankings: first the withdrawals, then the first groups in
+// order.
+func (t *Table) decide() {
+	e := &t.emitting
+	if t.dirty.Len() == 0 { // spares a read from disk
+		return
+	}
+	var rows []groupAct
+	work := 0
+	for per := range t.dirty.Scan(nil, e.from) {
+		e.from = per
+		before := len(rows)
+		var seen int
+		rows, seen = t.compareFirst(rows, per)
+		if !t.compareWritten(per) {
+			rows = rows[:before]
+			break
+		}
+		e.rankings = append(e.rankings, per)
+		if work += 1 + seen; work+len(e.acts) >= maxDecided {
+			break
+		}
+	}
+	e.acts = append(e.acts, rows...)
+}
+
+// compareFirst appends the acts for the first groups of a ranking, and returns how many groups these are. It sets stay
+// to the keys of those whose rows are in the results.
+func (t *Table) compareFirst(rows []groupAct, per []byte) (_ []groupAct, seen int) {
+	e := &t.emitting
+	e.stay = e.stay[:0]
+	for member, value := range t.order.Scan(per, nil) {
+		key, f := decodePlace(member, value)
+		act := dataflow.PutOut
+		if f&written != 0 {
+			act, e.stay = dataflow.Replace, append(e.stay, key)
+		}
+		if f&settled == 0 {
+			rows = append(rows, groupAct{key, act})
+		}
+		if seen++; seen == t.N {
+			break
+		}
+	}
+	return rows, seen
+}
+
+// compareWritten lists the withdrawals of the rows of a ranking that do not stay. all is false if it has stopped early.
+// There may be far more than N, because a group takes its row along when it moves to another ranking.
+func (t *Table) compareWritten(per []byte) (all bool) {
+	e := &t.emitting
+	defer clear(e.stay)
+	slices.SortFunc(e.stay, bytes.Compare)
+	stay, limit := e.stay, len(e.acts)+maxDecided
+	for key := range t.written.Scan(per, nil) {
+		switch {
+		case len(stay) > 0 && bytes.Equal(stay[0], key):
+			stay = stay[1:]
+		case len(e.acts) == limit:
+			return false
+		default:
+			e.acts = append(e.acts, groupAct{key, dataflow.Withdraw})
+		}
+	}
+	return true
+}
+
+// emit emits a batch with the rows of the first acts, if the output has room.
+func (t *Table) emit(out dataflow.Emitter) (sent bool, err error) {
+	e := &t.emitting
+	for limit := min(maxRows, len(e.acts)); !sent; {
+		t.fill(limit)
+		if sent, limit, err = dataflow.TryEmit(out, &e.out); !sent && limit == 0 {
+			return false, err
+		}
+	}
+	for row, g := range e.groups {
+		t.emitted(e.acts[row], g, e.out.Acts[row])
+	}
+	e.acts = e.acts[len(e.groups):]
+	clear(e.groups)
+	return true, nil
+}
+
+// fill fills the batch with the rows of the first acts, at most limit.
+func (t *Table) fill(limit int) {
+	e, o := &t.emitting, &t.emitting.out
+	e.groups = e.groups[:0]
+	for size := 0; len(e.groups) < limit && size < maxBytes; {
+		g, _ := t.group(e.acts[len(e.groups)].key)
+		e.groups, size = append(e.groups, g), size+len(g.cells)
+	}
+	o.Source, o.Rows, o.Selected, o.Acts = -1, len(e.groups), o.Selected[:0], o.Acts[:0]
+	o.Columns.Reset(o.Rows, columnsOf(e.groups[0].cells))
+	for row, g := range e.groups {
+		setCells(o, row, g.cells)
+		o.Selected, o.Acts = append(o.Selected, int32(row)), append(o.Acts, e.acts[row].act)
+	}
+}
+
+// emitted records what has become of the row of a group.
+func (t *Table) emitted(a groupAct, g group, became dataflow.Act) {
+	if isWritten := became == dataflow.PutOut || became == dataflow.Replace; isWritten != g.is(written) {
+		g.flags ^= written
+		if t.putGroup(a.key, g); isWritten {
+			t.written.Insert(g.per, a.key, nil)
+		} else {
+			t.written.Delete(g.per, a.key)
+		}
+	}
+	if !g.is(gone) {
+		t.order.Put(g.per, t.memberOf(a.key, g), t.placeOf(g, a.act != dataflow.Withdraw))
+	}
+}
