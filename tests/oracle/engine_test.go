@@ -31,9 +31,13 @@ func TestOracle(t *testing.T) {
 	debug.SetGCPercent(gcPercent)
 	var refused, untyped atomic.Uint64
 	var passedOver, tooLate, takenBack atomic.Uint64
+	var keyed keyedTally
 	cases := eachCase(t, defaultCases, func(seed uint64) error {
 		c := Generate(seed)
 		with, got, err := checkBoth(t.Context(), c)
+		if got != nil {
+			keyed.add(got.keyed)
+		}
 		if got != nil && slices.ContainsFunc(got.keys, isWithdrawal) {
 			takenBack.Add(1)
 		}
@@ -64,6 +68,7 @@ func TestOracle(t *testing.T) {
 	if cases >= defaultCases && takenBack.Load() == 0 {
 		t.Error("rows were withdrawn in no case")
 	}
+	keyed.check(t, cases >= defaultCases)
 	t.Logf("idle marks closed windows in %d cases and made rows late in %d; rows were withdrawn in %d; %d were refused over a schema",
 		passedOver.Load(), tooLate.Load(), takenBack.Load(), untyped.Load())
 }

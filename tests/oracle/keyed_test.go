@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"testing"
 
 	"leat/dataflow/keyed"
 	"leat/log"
@@ -132,4 +133,28 @@ func (e *caseRun) keyedEvents() (keyedEvents, error) {
 		missed: saved.Keyed.Misses > 0, trimmed: saved.Keyed.From > 0, migrated: e.keyed.migrated.Load(),
 		lost: e.keyed.losses.Load() > 0,
 	}, nil
+}
+
+// keyedTally counts the runs in which each of the keyedEvents has happened. It is safe for concurrent use.
+type keyedTally struct{ missed, trimmed, migrated, lost atomic.Uint64 }
+
+func (k *keyedTally) add(got keyedEvents) {
+	for count, happened := range map[*atomic.Uint64]bool{
+		&k.missed: got.missed, &k.trimmed: got.trimmed, &k.migrated: got.migrated, &k.lost: got.lost,
+	} {
+		if happened {
+			count.Add(1)
+		}
+	}
+}
+
+// check fails if all is set and one of the events has never happened.
+func (k *keyedTally) check(t *testing.T, all bool) {
+	t.Helper()
+	missed, trimmed, migrated, lost := k.missed.Load(), k.trimmed.Load(), k.migrated.Load(), k.lost.Load()
+	t.Logf("keyed state was read from disk in %d cases, trimmed in %d, migrated in %d, and its copy was lost in %d",
+		missed, trimmed, migrated, lost)
+	if all && min(missed, trimmed, migrated, lost) == 0 {
+		t.Error("that is too few")
+	}
 }

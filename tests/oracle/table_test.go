@@ -20,9 +20,10 @@ import (
 func TestTables(t *testing.T) {
 	t.Parallel()
 	var refused, withdrawn atomic.Uint64
+	var keyed keyedTally
 	cases := eachCase(t, defaultCases, func(seed uint64) error {
 		c := GenerateTable(seed)
-		gone, err := checkTable(t.Context(), c)
+		gone, err := checkTable(t.Context(), c, &keyed)
 		if errors.Is(err, errRefused) {
 			refused.Add(1)
 			return nil
@@ -36,6 +37,7 @@ func TestTables(t *testing.T) {
 		}
 		return nil
 	})
+	keyed.check(t, cases >= defaultCases)
 	if r := refused.Load(); cases >= 100 && r > cases/5 {
 		t.Errorf("%d of %d queries were refused", r, cases)
 	}
@@ -51,14 +53,14 @@ func TestRareTables(t *testing.T) {
 		30238, 52834, // a join replaces the rows of an array one by one, after a key that they look up has got a value
 		71977, 99010, // collect has decimals that are no floats
 	} {
-		if _, err := checkTable(t.Context(), GenerateTable(seed)); err != nil {
+		if _, err := checkTable(t.Context(), GenerateTable(seed), &keyedTally{}); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 	}
 }
 
 // checkTable runs a case. withdrawn reports whether a row has been withdrawn.
-func checkTable(ctx context.Context, c *TableCase) (withdrawn bool, err error) {
+func checkTable(ctx context.Context, c *TableCase, keyed *keyedTally) (withdrawn bool, err error) {
 	live := &Case{Seed: c.Seed, Query: c.Query, Logs: make([][]Record, len(c.Rounds[0])), Left: c.Left, Third: c.Third,
 		Held: c.Held}
 	e := &caseRun{Bus: fakebus.New(), c: live, s: newSchedule(live), held: &fakebus.Values{}}
@@ -116,7 +118,9 @@ func checkTable(ctx context.Context, c *TableCase) (withdrawn bool, err error) {
 				strings.Join(want, "\n"))
 		}
 	}
-	return withdrawn, nil
+	events, err := e.keyedEvents()
+	keyed.add(events)
+	return withdrawn, err
 }
 
 // dialectFor returns a dialect in which the oracle knows the result of a case. Behind an envelope, new queries compute
