@@ -35,7 +35,14 @@ func (l *latestRows) begin() {
 		restore(l.starts, old.group, old.start, old.open)
 	}
 	l.settle()
+	if len(l.rows) > maxRunningRows && len(l.starts) == 0 {
+		clear(l.rows)
+	}
 }
+
+// maxRunningRows limits the hashes for running groups, of which there may be more than fit in memory. When they are
+// forgotten, the next row of each key is written even if it is the same as the last one.
+const maxRunningRows = 1 << 19
 
 func restore[V any](in map[uint64]V, key uint64, v V, exists bool) {
 	if exists {

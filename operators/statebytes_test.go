@@ -9,6 +9,7 @@ import (
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/operators/joins"
+	"leat/operators/running"
 	"leat/operators/sessions"
 	"leat/operators/windows"
 )
@@ -138,8 +139,7 @@ func TestGarbageIsFreed(t *testing.T) {
 		round func(n int) (b *dataflow.Batch, watermark dataflow.Time)
 	}{
 		"values that are replaced": {
-			op: must(sessions.New(sessions.Config{GapMs: sessions.Endless, Keys: []int{0},
-				Aggregates: greatest, Running: true, Changes: true, Table: true})),
+			op: must(running.New(running.Config{Keys: []int{0}, Aggregates: greatest, Changes: true, Table: true})),
 			round: func(n int) (*dataflow.Batch, dataflow.Time) {
 				b := pairsAt(rows, func(i int) (int, int, dataflow.Time) { return i / 2, n + i%2, 0 })
 				for i := range rows {

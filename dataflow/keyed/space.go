@@ -100,6 +100,9 @@ func (s *Space) overhead() int64 {
 // Len returns the number of entries. In a Multimap each member is an entry.
 func (s *Space) Len() int64 { return s.size.Entries }
 
+// InMemory reports whether all entries are in memory.
+func (s *Space) InMemory() bool { return !s.partial }
+
 // Bytes returns the memory that the entries take if all are in memory. It depends only on what the space contains.
 func (s *Space) Bytes() int64 { return s.size.Encoded + s.size.Entries*s.overhead() }
 

@@ -63,6 +63,10 @@ type accumulator struct {
 	total    *Groups      // reused by sums
 	repeated bool         // results are asked for again and again while the group grows
 	longest  int          // size of the longest text that is accepted
+
+	takesBack bool  // the rows are those of a table
+	sets      *sets // nil unless the list is Stored
+	common    bool  // see Stored
 }
 
 // operand is the input of an aggregate from one row.
@@ -157,6 +161,9 @@ func (a *accumulator) join(p *Groups, into uint32, from Partial) {
 }
 
 func (a *accumulator) result(parts []Partial) (codecs.Value, error) {
+	if a.sets != nil {
+		return a.storedResult(parts)
+	}
 	if a.bag != nil {
 		return a.mergeBags(parts)
 	}

@@ -2,6 +2,7 @@ package aggregates
 
 import (
 	"fmt"
+	"math/bits"
 
 	"leat/codecs"
 )
@@ -16,7 +17,9 @@ type bag struct {
 	list   []byte // items, see collect.go
 	items  int
 	sketch *sketch
+	set    *set // only in a Stored list
 
+	changes int // rows since the last snapshot
 	apart   bool
 	written bool  // the state log has entries of all values but the changed ones; only if apart
 	saved   place // end of the items in the state log; only if apart
@@ -47,10 +50,17 @@ type divisible interface {
 	restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool)
 }
 
-// The largest bags that are written into the entry of their group. Releases up to 0.2 read no larger ones.
+// The largest bags that releases up to 0.3 have written into the entry of their group.
 const (
 	maxWholeValues = 10_000
 	maxWholeBytes  = 256 << 10
+)
+
+// A bag stays in the entry of its group if it is small. One of medium size does as long as so much of it changes in
+// each epoch that entries for the changed values would take more.
+const (
+	smallBagBytes  = 1 << 10
+	mediumBagBytes = 16 << 10
 )
 
 // valueEntryBytes is the approximate size of a value's entry besides the value.
@@ -59,7 +69,11 @@ const valueEntryBytes = 48
 // size returns the approximate size of the bag in the next snapshot.
 func (b *bag) size() int {
 	if b.apart {
-		return b.pending + len(b.list) - b.saved.bytes
+		n := b.pending + len(b.list) - b.saved.bytes
+		if b.sketch != nil {
+			n += bits.OnesCount64(b.sketch.changed) * (blockRegisters + valueEntryBytes)
+		}
+		return n
 	}
 	n := len(b.list)
 	if b.tally != nil {
@@ -80,6 +94,9 @@ func (b *bag) memory() int64 {
 	if b.sketch != nil {
 		n += int64(b.sketch.memory())
 	}
+	if b.set != nil {
+		n += int64(setBytes + len(b.set.summary))
+	}
 	return n
 }
 
@@ -92,6 +109,9 @@ func (p *Groups) grown(b *bag, memory int64, size int) {
 	p.growth += int64(max(0, b.size()-size))
 }
 
+// recount is like grown for a change that no snapshot of the state log writes.
+func (p *Groups) recount(b *bag, memory int64) { p.bagBytes += b.memory() - memory }
+
 func (a *accumulator) addToBag(p *Groups, slot uint32, in *operand) {
 	b := p.bag(slot, a.bagAt)
 	if b.lost {
@@ -99,6 +119,7 @@ func (a *accumulator) addToBag(p *Groups, slot uint32, in *operand) {
 	}
 	memory, size := b.memory(), b.size()
 	a.bag.add(a, p, b, in)
+	b.changes++
 	p.grown(b, memory, size)
 }
 
@@ -109,6 +130,7 @@ func (a *accumulator) joinBags(p *Groups, into uint32, from Partial) {
 		*b = bag{lost: true}
 	} else {
 		a.bag.join(a, b, other)
+		b.changes += other.changes
 	}
 	p.grown(b, memory, size)
 }
@@ -129,13 +151,21 @@ const (
 	bagWhole = iota // the contents follow
 	bagLost         // release 0.1 or 0.2 had too many values to keep
 	bagApart        // the values have entries of their own, see values.go
+	bagSet          // the values are in a set, see set.go
 )
 
-func (a *accumulator) appendBag(dst []byte, b *bag) []byte {
-	if !b.apart && (b.items > maxWholeValues || len(b.list) > maxWholeBytes ||
-		b.tally != nil && (b.tally.Len() > maxWholeValues || len(b.tally.keys) > maxWholeBytes)) {
+// isLarge reports whether the values should have entries of their own.
+func (b *bag) isLarge() bool {
+	size := b.size()
+	return size > mediumBagBytes || b.changes > 0 && size > smallBagBytes+b.changes*valueEntryBytes
+}
+
+// appendBag encodes a bag for the state log. Release 0.3 cannot read a sketch that is apart.
+func (a *accumulator) appendBag(dst []byte, b *bag, release03 bool) []byte {
+	if !b.apart && b.isLarge() && (b.sketch == nil || !release03) {
 		_, b.apart = a.bag.(divisible)
 	}
+	b.changes = 0
 	switch {
 	case b.lost:
 		return append(dst, bagLost)
@@ -153,7 +183,7 @@ func (a *accumulator) restoreBag(r *reader, p *Groups, slot uint32) {
 		*b = bag{}
 	}
 	switch _, divides := a.bag.(divisible); {
-	case flag > bagApart, flag != bagWhole && !divides:
+	case flag > bagApart, flag != bagWhole && !divides, flag == bagApart && a.sets != nil:
 		r.Bad = true
 	case flag == bagApart:
 		b.apart, b.written = true, true

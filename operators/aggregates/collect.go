@@ -12,7 +12,7 @@ import (
 
 var collect = Function{
 	Name: "collect", Doc: "an array of all values, by event time; of a table in ascending order", Type: anArray,
-	bag: items{}, counted: countedRanks(false),
+	bag: items{}, counted: countedRanks(false, allValues),
 }
 
 // A bag of collect has the values in the order of the log, as items
@@ -22,7 +22,8 @@ var collect = Function{
 //	| u64, little endian |       |
 //	+--------------------+-------+
 //
-// with the value as state.go says. The result has them in the order of (event time, partition, offset).
+// with the value as state.go says. The result has them in the order of (event time, partition, offset). In a set, each
+// item is a member, named by its number in 8 bytes.
 type items struct{}
 
 // collected is a decoded item.
@@ -43,11 +44,20 @@ func (items) join(_ *accumulator, b, from *bag) {
 func (items) result(a *accumulator, parts []Partial) codecs.Value {
 	var all []collected
 	for _, part := range parts {
-		for r := readerOf(part.bag(a).list); len(r.Src) > 0; {
+		b := part.bag(a)
+		if b.set != nil {
+			a.sets.eachItem(b.set, func(item []byte) {
+				r := readerOf(item)
+				all = append(all, r.item())
+			})
+		}
+		for r := readerOf(b.list); len(r.Src) > 0; {
 			all = append(all, r.item())
 		}
 	}
-	slices.SortStableFunc(all, func(x, y collected) int { return cmp.Compare(x.t, y.t) })
+	if byTime := func(x, y collected) int { return cmp.Compare(x.t, y.t) }; !slices.IsSortedFunc(all, byTime) {
+		slices.SortStableFunc(all, byTime)
+	}
 	return arrayValue(len(all), func(i int) codecs.Value { return all[i].v })
 }
 
@@ -115,4 +125,39 @@ func (items) restoreValue(_ *accumulator, key, value []byte, b *bag) (ok bool) {
 		b.saved = place{b.items, len(b.list)}
 	}
 	return number < uint64(b.items)
+}
+
+func (items) store(a *accumulator, s *set, b *bag) {
+	in := a.sets
+	for r := readerOf(b.list); len(r.Src) > 0; s.members++ {
+		before := r.Src
+		r.item()
+		in.member = binary.BigEndian.AppendUint64(in.member[:0], s.members)
+		in.members.Insert(in.key(s, 0), in.member, before[:len(before)-len(r.Src)])
+	}
+	s.bytes += uint64(len(b.list))
+}
+
+// eachItem calls visit with the items of a set, in order.
+func (s *sets) eachItem(of *set, visit func(item []byte)) {
+	for _, item := range s.members.Scan(s.key(of, 0), nil) {
+		visit(item)
+	}
+}
+
+func (items) load(a *accumulator, s *set, b *bag) {
+	a.sets.eachItem(s, func(item []byte) { b.list, b.items = append(b.list, item...), b.items+1 })
+}
+
+func (l items) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, error) {
+	var bytes uint64
+	for _, part := range parts {
+		if s := part.bag(a).set; s != nil {
+			bytes += s.bytes
+		}
+	}
+	if err := a.checkListed(bytes); err != nil {
+		return codecs.NullValue(), err
+	}
+	return l.result(a, parts), nil
 }

@@ -10,7 +10,7 @@ import (
 var correlation = Function{
 	Name: "corr", Second: &Second{Name: "by", Meaning: "what %s relates the value to"},
 	Doc:     "Pearson's correlation of x and y, from -1 to 1; null where x or y is always the same",
-	Numbers: true, Type: aFloat, words: correlations{}, ofTables: exactTotals{by: true},
+	Numbers: true, rounds: true, Type: aFloat, words: correlations{}, ofTables: exactTotals{by: true},
 }
 
 // corr has the words

@@ -9,8 +9,16 @@ import (
 // The results of functions over tables, from the values of a group and their numbers. Values are in the form of group
 // keys, because it does not matter which of several equal ones came first.
 
+// arrangedFor returns the arrangement in which the greatest or the smallest values come first.
+func arrangedFor(greatest bool) arrangement {
+	if greatest {
+		return descending
+	}
+	return ascending
+}
+
 func countedExtreme(greatest bool) *tallies {
-	return &tallies{of: func(a *accumulator, r *reading) codecs.Value {
+	return &tallies{arranged: arrangedFor(greatest), of: func(a *accumulator, r *reading) codecs.Value {
 		if r.total.live() == 0 {
 			return codecs.NullValue()
 		}
@@ -20,12 +28,6 @@ func countedExtreme(greatest bool) *tallies {
 
 // extreme returns the slot of the smallest or the greatest value. There must be one.
 func (r *reading) extreme(greatest bool) uint32 {
-	switch {
-	case r.kept() && greatest:
-		return r.sorted().last()
-	case r.kept():
-		return r.sorted().from(r.total, nil)
-	}
 	slots := r.total.slots()
 	best := slots[0]
 	for _, slot := range slots[1:] {
@@ -38,7 +40,7 @@ func (r *reading) extreme(greatest bool) uint32 {
 
 // countedBy is for min_by and max_by. Of rows with equal second arguments, it chooses the smallest value.
 func countedBy(greatest bool) *tallies {
-	return &tallies{by: true, of: func(a *accumulator, r *reading) codecs.Value {
+	return &tallies{by: true, arranged: arrangedFor(greatest), of: func(a *accumulator, r *reading) codecs.Value {
 		if r.total.live() == 0 {
 			return codecs.NullValue()
 		}
@@ -54,8 +56,8 @@ func countedBy(greatest bool) *tallies {
 }
 
 // countedRanks is for min_k and max_k, and for collect, which has no k.
-func countedRanks(greatest bool) *tallies {
-	return &tallies{of: func(a *accumulator, r *reading) codecs.Value {
+func countedRanks(greatest bool, lists listing) *tallies {
+	return &tallies{arranged: arrangedFor(greatest), lists: lists, of: func(a *accumulator, r *reading) codecs.Value {
 		slots := r.sorted().slots()
 		var values []codecs.Value
 		for i := range slots {

@@ -28,6 +28,7 @@ type Function struct {
 	Nulls      bool // it takes rows without a value too
 	AnyLength  bool // it keeps no texts, so they can be longer than MaxTextBytes
 	InAnyOrder bool // the order in which values are added never changes the result
+	rounds     bool // the result depends on how the values were divided among partials
 
 	// Type returns the type of the result.
 	Type func(x Argument) *codecs.Type

@@ -18,6 +18,8 @@ type List struct {
 	all   []accumulator
 	size  layout
 	table bool // the last aggregate counts the rows of a group, and has no result
+
+	upgraded bool // see WriteFor
 }
 
 // Compile fails if an aggregate has an unknown function or lacks an argument.
@@ -45,7 +47,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		}
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
-			param: s.Param, text: s.Text, typ: s.Type, longest: MaxTextBytes,
+			param: s.Param, text: s.Text, typ: s.Type, longest: MaxTextBytes, takesBack: table,
 		}
 		if table && fn.ofTables != nil {
 			a.words, a.bag = fn.ofTables, nil
@@ -60,7 +62,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		}
 		list[i] = a
 	}
-	return &List{list, size, table}, nil
+	return &List{all: list, size: size, table: table}, nil
 }
 
 // Len returns the number of aggregates.
@@ -80,7 +82,7 @@ func (l *List) InAnyOrder() bool {
 }
 
 // Repeat prepares for results that are asked for again and again while groups grow: large groups then keep what the
-// last result has found.
+// last result has found. It is not for tables, nor for lists that are Stored.
 func (l *List) Repeat() {
 	for i := range l.all {
 		l.all[i].repeated = true
@@ -89,6 +91,9 @@ func (l *List) Repeat() {
 
 // Operands are the inputs of all aggregates from one row.
 type Operands []operand
+
+// Operands returns the number of operands of a row.
+func (l *List) Operands() int { return len(l.all) }
 
 // NewOperands returns memory for Evaluate.
 func (l *List) NewOperands() Operands { return make(Operands, len(l.all)) }

@@ -10,12 +10,12 @@ import (
 
 var greatestK = Function{
 	Name: "max_k", Second: &howMany, Doc: "an array of the k greatest values, at most 1000, the greatest first",
-	InAnyOrder: true, Type: anArray, bag: ranked{order: 1}, counted: countedRanks(true),
+	InAnyOrder: true, Type: anArray, bag: ranked{order: 1}, counted: countedRanks(true, fewOfThem),
 }
 
 var leastK = Function{
 	Name: "min_k", Second: &howMany, Doc: "an array of the k smallest values, at most 1000, the smallest first",
-	InAnyOrder: true, Type: anArray, bag: ranked{order: -1}, counted: countedRanks(false),
+	InAnyOrder: true, Type: anArray, bag: ranked{order: -1}, counted: countedRanks(false, fewOfThem),
 }
 
 // ranked has up to k values in bag.list, as the length and the canonical key of each. The first one is the next to
@@ -90,10 +90,11 @@ func (ranked) append(dst []byte, b *bag) []byte {
 }
 
 func (r ranked) restore(a *accumulator, from *reader, b *bag) {
+	var before []byte
 	for n := from.Uvarint(); n > 0 && !from.Bad; n-- {
-		key := from.Take(int(from.Uvarint()))
-		if from.Bad = from.Bad || !a.isValue(key) || int64(b.items) == a.param; !from.Bad {
-			r.insert(b, key, a.param)
-		}
+		key := from.Sized()
+		from.Bad = from.Bad || !a.isValue(key) || int64(b.items) == a.param ||
+			before != nil && r.order*bytes.Compare(key, before) < 0
+		b.list, b.items, before = appendSized(b.list, key), b.items+1, key
 	}
 }

@@ -36,7 +36,7 @@ func newOrder(t *tally) *order {
 	return o
 }
 
-// update takes in the values that are Dirty.
+// update takes in the values that are Dirty. Their counts must not have fallen.
 func (o *order) update(t *tally) {
 	for _, slot := range t.Dirty.List() {
 		for int(slot) >= len(o.counted) {
@@ -57,19 +57,14 @@ func (o *order) update(t *tally) {
 		}
 		b, more := &o.blocks[at], t.words[slot]-o.counted[slot]
 		i, _ := slices.BinarySearchFunc(b.slots, key, func(x uint32, key []byte) int { return bytes.Compare(t.Key(x), key) })
-		switch {
-		case o.counted[slot] == 0:
+		if o.counted[slot] == 0 {
 			b.slots = slices.Insert(b.slots, i, slot)
-		case t.words[slot] == 0:
-			b.slots = slices.Delete(b.slots, i, i+1)
 		}
 		b.count += more
 		o.count += more
 		o.counted[slot] = t.words[slot]
 		if len(b.slots) > maxBlock {
 			o.split(at)
-		} else if len(b.slots) == 0 {
-			o.blocks = slices.Delete(o.blocks, at, at+1)
 		}
 	}
 }
@@ -119,12 +114,6 @@ func (o *order) from(t *tally, key []byte) uint32 {
 	})
 	i, _ := slices.BinarySearchFunc(o.blocks[at].slots, key, below)
 	return o.blocks[at].slots[i]
-}
-
-// last returns the slot of the greatest value. There must be one.
-func (o *order) last() uint32 {
-	slots := o.blocks[len(o.blocks)-1].slots
-	return slots[len(slots)-1]
 }
 
 // slots returns the slots of all values in order.

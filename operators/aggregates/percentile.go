@@ -16,7 +16,7 @@ var percentile = Function{
 		"with up to 3 decimals",
 	Numbers: true, InAnyOrder: true, Type: oneOfThem,
 	Notice: func(x Argument, param int64) string { return noticeOfPercent("percentile", x, param) },
-	bag: tallies{of: func(a *accumulator, r *reading) codecs.Value {
+	bag: tallies{arranged: byRank, of: func(a *accumulator, r *reading) codecs.Value {
 		if key := r.sorted().percentile(r.total, a.param); key != nil {
 			return a.keyValue(key)
 		}
@@ -34,7 +34,7 @@ var approxPercentile = Function{
 		return oneOfThem(x)
 	},
 	Notice: func(x Argument, param int64) string { return noticeOfPercent("approx_percentile", x, param) },
-	bag: tallies{coarse: coarse, of: func(a *accumulator, r *reading) codecs.Value {
+	bag: tallies{coarse: coarse, arranged: byRank, of: func(a *accumulator, r *reading) codecs.Value {
 		v := codecs.NullValue()
 		if key := r.sorted().percentile(r.total, a.param); key != nil {
 			v, _, _ = codecs.DecodeKey(key) // a float, whatever the type of the values

@@ -38,6 +38,8 @@ const (
 type sketch struct {
 	sparse []uint32 // register<<6 | rank, ascending; nil once there is an array
 	dense  []byte   // ranks by register
+	// changed has a bit for each block in which a register has risen since the last snapshot, see sketchblocks.go.
+	changed uint64
 }
 
 // add adds a value by its hash.
@@ -48,10 +50,14 @@ func (s *sketch) add(hash uint64) {
 
 // raise sets a register to rank if that is higher.
 func (s *sketch) raise(register uint32, rank byte) {
+	block := uint64(1) << (register / blockRegisters)
 	if s.dense != nil {
-		s.dense[register] = max(s.dense[register], rank)
+		if rank > s.dense[register] {
+			s.dense[register], s.changed = rank, s.changed|block
+		}
 		return
 	}
+	s.changed |= block
 	entry := register<<6 | uint32(rank)
 	at, _ := slices.BinarySearch(s.sparse, register<<6)
 	switch {
@@ -85,16 +91,18 @@ func (s *sketch) merge(from *sketch) {
 	if s.dense == nil {
 		s.spread()
 	}
+	s.changed = math.MaxUint64
 	for i, rank := range from.dense {
 		s.dense[i] = max(s.dense[i], rank)
 	}
 }
 
-// estimate returns the estimated number of distinct values, with the improved raw estimator of O. Ertl, "New
-// cardinality estimation algorithms for HyperLogLog sketches", arXiv:1702.01284, algorithm 6. Products are rounded
-// before they are added, so that no processor fuses the two.
+// rankCounts has the number of registers with each rank.
+type rankCounts [maxRank + 1]int
+
+// estimate returns the estimated number of distinct values.
 func (s *sketch) estimate() int64 {
-	var count [maxRank + 1]int
+	var count rankCounts
 	count[0] = registers - len(s.sparse)
 	for _, entry := range s.sparse {
 		count[entry&63]++
@@ -105,6 +113,13 @@ func (s *sketch) estimate() int64 {
 			count[rank]++
 		}
 	}
+	return count.estimate()
+}
+
+// estimate uses the improved raw estimator of O. Ertl, "New cardinality estimation algorithms for HyperLogLog
+// sketches", arXiv:1702.01284, algorithm 6. Products are rounded before they are added, so that no processor fuses the
+// two.
+func (count *rankCounts) estimate() int64 {
 	if count[0] == registers {
 		return 0
 	}

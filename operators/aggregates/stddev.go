@@ -12,7 +12,7 @@ import (
 
 var deviation = Function{
 	Name: "stddev", Doc: "the standard deviation of a sample; null for fewer than two values",
-	Numbers: true, Type: aFloat, words: spreads{}, ofTables: exactTotals{},
+	Numbers: true, rounds: true, Type: aFloat, words: spreads{}, ofTables: exactTotals{},
 }
 
 // stddev is the standard deviation of a sample: the root of the sum of the squared

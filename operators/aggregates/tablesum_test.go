@@ -77,52 +77,6 @@ func TestTakeBack(t *testing.T) {
 	}
 }
 
-// TestTakeBackOfMany: large groups keep what their last result has found, also if values have gone since.
-func TestTakeBackOfMany(t *testing.T) {
-	t.Parallel()
-	r := testenv.Rand(t)
-	for _, fn := range Functions {
-		if !fn.FollowsTables() || fn.tableBag() == nil {
-			continue
-		}
-		list, err := CompileTable([]Spec{callOf(fn.Name, 40)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		list.Repeat()
-		p, left := list.NewGroups(), []Operands(nil)
-		slot := p.Find(1, []byte("k"))
-		for step := range 12_000 {
-			if grows := step < 5000; len(left) > 0 && r.IntN(10) < 3 == grows {
-				at := r.IntN(len(left))
-				list.TakeBack(p, slot, left[at])
-				left[at] = left[len(left)-1]
-				left = left[:len(left)-1]
-			} else {
-				in := Operands{{v: codecs.IntValue(r.Int64N(4000)), by: codecs.IntValue(r.Int64N(4000))}, {}}
-				list.Add(p, slot, in)
-				left = append(left, in)
-			}
-			if step%500 != 0 {
-				continue
-			}
-			fresh := list.NewGroups()
-			fresh.Find(1, []byte("k"))
-			for _, in := range left {
-				list.Add(fresh, 0, in)
-			}
-			got, _ := list.Result(0, []Partial{p.Partial(slot, 0)})
-			if want, _ := list.Result(0, []Partial{fresh.Partial(0, 0)}); got != want {
-				t.Fatalf("%s of %d values is %v, want %v", fn.Name, len(left), got, want)
-			}
-			if step%2000 == 0 { // as a snapshot does
-				list.Append(nil, p, slot)
-				list.Values(p, slot, false, func(_, _ []byte) {})
-			}
-		}
-	}
-}
-
 // TestInstead: each function follows tables, or says what does.
 func TestInstead(t *testing.T) {
 	t.Parallel()

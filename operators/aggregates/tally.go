@@ -17,6 +17,9 @@ type tallies struct {
 	// coarse rounds numbers before they are counted; nil = all values are counted as they are.
 	coarse func(float64) float64
 	by     bool // the values are pairs: the second argument, then the first one
+
+	arranged arrangement
+	lists    listing
 }
 
 func (t tallies) add(_ *accumulator, p *Groups, b *bag, in *operand) {
@@ -42,6 +45,7 @@ func (a *accumulator) takeFromBag(p *Groups, slot uint32, in *operand) {
 	b, key := p.bag(slot, a.bagAt), a.bag.(tallies).keyOf(p, in)
 	memory, size := b.memory(), b.size()
 	b.count(codecs.KeyHash(key), key, math.MaxUint64) // -1
+	b.changes++
 	p.grown(b, memory, size)
 }
 
@@ -81,7 +85,6 @@ type tally struct {
 	reading *reading // the one that is kept, which has not seen the changes of Dirty slots yet; nil = none
 	gone    int      // values that have been taken back: their count is 0
 	unkeyed int      // bytes of their keys
-	shrunk  bool     // a count has fallen since the last result
 }
 
 // live returns the number of values.
@@ -109,7 +112,6 @@ func (t *tally) add(hash uint64, key []byte, n uint64) uint32 {
 		t.gone++
 		t.unkeyed += len(key)
 	}
-	t.shrunk = t.shrunk || int64(n) < 0
 	if t.reading != nil {
 		t.Dirty.Add(slot)
 	}
@@ -144,7 +146,7 @@ type reading struct {
 }
 
 // fewValues is the number of values up to which it takes less to begin again than to keep a reading.
-const fewValues = 1 << 10
+const fewValues = 256
 
 // read returns the reading of the parts.
 func (a *accumulator) read(parts []Partial) *reading {
@@ -244,15 +246,14 @@ func (r *reading) sorted() *order {
 	return r.order
 }
 
-// mostFrequent returns the slots of the n most frequent values, of equally frequent ones the smaller first. As long as
-// counts only grow, whatever has become one of them has changed since the last result.
+// mostFrequent returns the slots of the n most frequent values, of equally frequent ones the smaller first. Readings
+// are only kept over streams, where counts grow. So whatever has become one of them has changed since the last result.
 func (r *reading) mostFrequent(n int64) []uint32 {
 	total := r.total
 	slots := slices.Clone(total.Dirty.List())
-	if r.most == nil || total.shrunk {
-		slots, r.most = total.slots(), nil
+	if r.most == nil {
+		slots = total.slots()
 	}
-	total.shrunk = false
 	for _, slot := range r.most {
 		if !total.Dirty.Has(slot) {
 			slots = append(slots, slot)

@@ -15,7 +15,7 @@ var topK = Function{
 			{Name: "value", Type: anArray(x).Items}, {Name: "count", Type: anInteger(x)},
 		}})
 	},
-	bag: tallies{of: func(a *accumulator, r *reading) codecs.Value {
+	bag: tallies{arranged: byFrequency, of: func(a *accumulator, r *reading) codecs.Value {
 		text := []byte{'['}
 		for i, slot := range r.mostFrequent(a.param) {
 			if i > 0 {

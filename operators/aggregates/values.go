@@ -10,6 +10,7 @@ import (
 //
 //	           name                                value
 //	items      u16 bag, u64 number of the item     the item, as collect.go says
+//	sketches   u16 bag, number of the block        the block, see sketchblocks.go
 //	others     u16 bag, canonical key of the value uvarint count
 //
 // Numbers in names are big endian. Bags are numbered in the order of the aggregates that have one.

@@ -22,20 +22,21 @@ type groupLog struct {
 	group   []byte
 	names   []string // of the values, in the order of the log
 	values  map[string][]byte
-	written int // entries of values in the last snapshot
+	written int // approximate bytes of the last snapshot
 }
 
 func (s *groupLog) snapshot(p *Groups, full bool) {
 	if full || s.values == nil {
 		s.names, s.values = nil, map[string][]byte{}
 	}
-	s.group, s.written = s.list.Append(nil, p, 0), 0
+	s.group = s.list.Append(nil, p, 0)
+	s.written = len(s.group)
 	s.list.Values(p, 0, full, func(name, value []byte) {
 		if s.values[string(name)] == nil {
 			s.names = append(s.names, string(name))
 		}
 		s.values[string(name)] = bytes.Clone(value)
-		s.written++
+		s.written += valueEntryBytes + len(value)
 	})
 }
 
@@ -128,35 +129,53 @@ func plainResults(all []int64) []string {
 		strings.ReplaceAll(fmt.Sprint(all), " ", ",")}
 }
 
-// TestLargeBagsAreWrittenByValue: after a change of a large bag, a snapshot has only what has changed. Up to the size
-// that older versions read, a bag is in the entry of its group.
-func TestLargeBagsAreWrittenByValue(t *testing.T) {
+// TestWrittenBytesDoNotDependOnTheSize: whatever a group holds, single rows write few bytes to the state log, apart from
+// one snapshot in which a bag of medium size gets entries for its values. The restored group has the same result.
+func TestWrittenBytesDoNotDependOnTheSize(t *testing.T) {
 	t.Parallel()
-	for _, fn := range []string{"count_distinct", "percentile", "top_k", "collect"} {
-		list, err := Compile([]Spec{{Fn: fn, Arg: oneRow{}, Param: 5}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		p, log := list.NewGroups(), groupLog{list: list}
-		p.Find(1, []byte("k"))
-		add := func(values []codecs.Value) {
-			for _, v := range values {
-				list.Add(p, 0, Operands{{v: v}})
+	for _, f := range Functions {
+		for _, size := range []int{1, 70, 80, 300, 1000, 1300, maxSparse + 100, 9000, maxWholeValues + 1} {
+			list, err := Compile([]Spec{callOf(f.Name, 5)})
+			if err != nil {
+				t.Fatal(err)
 			}
-			p.MarkChanged(0, 1)
+			list.WriteFor(false)
+			p, log := list.NewGroups(), groupLog{list: list}
+			p.Find(1, []byte("k"))
+			var written []int
+			for from, to := 0, size; to < size+10; from, to = to, to+1 {
+				for _, v := range numbers(from, to) {
+					list.Add(p, 0, Operands{{v: v, by: v}})
+				}
+				log.snapshot(p, false)
+				written = append(written, log.written)
+			}
+			if written = slices.Sorted(slices.Values(written[1:])); written[8] > 80<<10 || written[7] > 1200 {
+				t.Errorf("%s of %d values: single rows write %d bytes", f.Name, size, written)
+			}
+			want, _ := list.Result(0, []Partial{p.Partial(0, 0)})
+			if got, _ := list.Result(0, []Partial{log.restore(t).Partial(0, 0)}); got != want {
+				t.Errorf("%s of %d values: restored %.80v, want %.80v", f.Name, size, got, want)
+			}
 		}
-		add(numbers(0, maxWholeValues))
-		if log.snapshot(p, false); log.written != 0 || log.group[0] != bagWhole {
-			t.Errorf("%s: %d entries for a bag that fits into one", fn, log.written)
+	}
+}
+
+// TestSketchesAreWholeForRelease03: that release cannot read the blocks of a sketch.
+func TestSketchesAreWholeForRelease03(t *testing.T) {
+	t.Parallel()
+	list, err := Compile([]Spec{callOf("approx_count_distinct", 0)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := list.NewGroups()
+	p.Find(1, []byte("k"))
+	for _, values := range [][]codecs.Value{numbers(0, 9000), numbers(9000, 9001)} {
+		for _, v := range values {
+			list.Add(p, 0, Operands{{v: v}})
 		}
-		add(numbers(maxWholeValues, maxWholeValues+1))
-		if log.snapshot(p, false); log.written != maxWholeValues+1 {
-			t.Errorf("%s: %d entries for the first snapshot by value", fn, log.written)
-		}
-		p.ForgetChanges()
-		add(numbers(7, 10))
-		if log.snapshot(p, false); log.written != 3 || p.ChangedBytes() > 500 {
-			t.Errorf("%s: %d entries, about %d bytes, for three values", fn, log.written, p.ChangedBytes())
+		if flag := list.Append(nil, p, 0)[0]; flag != bagWhole {
+			t.Errorf("the sketch has the flag %d", flag)
 		}
 	}
 }

@@ -1,5 +1,4 @@
-// Package sessions aggregates rows in session windows. Running groups, which have no window, are sessions too: their
-// gap is their time to live, or Endless.
+// Package sessions aggregates rows in session windows.
 package sessions
 
 import (
@@ -15,32 +14,22 @@ import (
 	"leat/operators/internal/grouping"
 )
 
-// Config configures a Aggregate. Rows of a session are less than the gap apart.
+// Config configures an Aggregate. Rows of a session are less than the gap apart.
 type Config struct {
-	GapMs      int64                // 1 to MaxGapMs, or Endless
+	GapMs      int64                // 1 to MaxGapMs
 	Keys       []int                // columns that form the group key
 	Computed   []operators.Computed // those of Keys that are computed here
 	Types      []*codecs.Type       // by key, for codecs.Type.Decimals; nil = no decimals
 	Aggregates []aggregates.Spec
 	Having     dataflow.Expr // condition on the grouped row; nil = every row is emitted
 	Partitions int           // number of source partitions, 0 after an exchange
-	// Running is for groups without windows, which end when they have had no row for the gap. Their
-	// rows have no window_start and window_end.
-	Running bool
-	Changes bool // also emit the current rows of open sessions, see OnChanges
+	Changes    bool          // also emit the current rows of open sessions, see OnChanges
 	// Strict makes every row late that is older than its watermark, also one within an open session.
 	Strict bool
-	// Table is for endless running groups whose rows can be taken back, see dataflow.Batch. A group is removed with its
-	// last row.
-	Table bool
 }
 
 // MaxGapMs bounds the gap of sessions, so that an event time plus a gap never overflows.
 const MaxGapMs = dataflow.MaxEventTime
-
-// Endless is a gap that is longer than any time between two rows: the sessions end only with the final
-// watermark, and are emitted by key.
-const Endless = 2*dataflow.MaxEventTime + 1
 
 // Aggregate aggregates by session windows. A session has the rows of a key, from all source partitions, that are less
 // than the gap apart. It begins with the first event time and ends the gap after the last one. When the watermark has
@@ -55,16 +44,14 @@ const Endless = 2*dataflow.MaxEventTime + 1
 // A row is late if its event time is below the watermark that the row itself carries, unless it lies within a partial
 // session of its partition that ends after this watermark: such a row does not change the bounds of any session, so it
 // cannot belong to one that has been emitted. Checking only the end of the row's own session, its event time plus the
-// gap, would not be enough. With an Endless gap no row is late.
+// gap, would not be enough.
 //
 // Process may be called for several source partitions at the same time.
 type Aggregate struct {
 	grouping.Grouper
 	gap     int64
 	compute *operators.Compute
-	running bool
 	strict  bool
-	table   bool
 	stores  []*store // by source partition
 
 	closing  []closedSession // by end and key; those before at have been emitted
@@ -95,30 +82,21 @@ type cursor struct {
 	at, newest uint32
 }
 
-// New makes a Aggregate without state. It fails if the gap is out of range, or if
+// New makes an Aggregate without state. It fails if the gap is out of range, or if
 // an aggregate has an unknown function or lacks an argument.
 func New(c Config) (*Aggregate, error) {
-	if c.GapMs < 1 || c.GapMs > MaxGapMs && c.GapMs != Endless {
+	if c.GapMs < 1 || c.GapMs > MaxGapMs {
 		return nil, fmt.Errorf("a session gap of %d ms", c.GapMs)
 	}
-	compile := aggregates.Compile
-	if c.Table {
-		compile = aggregates.CompileTable
-	}
-	list, err := compile(c.Aggregates)
+	list, err := aggregates.Compile(c.Aggregates)
 	if err != nil {
 		return nil, err
 	}
 	a := &Aggregate{Grouper: grouping.New(c.Keys, c.Types, list, c.Having), gap: c.GapMs,
-		compute: operators.NewCompute(c.Computed), running: c.Running, strict: c.Strict, table: c.Table}
+		compute: operators.NewCompute(c.Computed), strict: c.Strict}
 	if a.Changes = c.Changes; a.Changes {
 		list.Repeat()
-	}
-	if a.running {
-		a.Bounds = 0
-	}
-	if a.Changes && (!a.running || c.Having != nil || a.table) {
-		a.Shown = grouping.NewShown(a.running && a.gap != Endless)
+		a.Shown = grouping.NewShown()
 	}
 	for source := range max(1, c.Partitions) {
 		a.stores = append(a.stores, newStore(source, c.GapMs, list))
@@ -136,9 +114,8 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	used, meter := 0, grouping.NewMeter(s.bytes(), s.capacity())
 	for _, row := range b.Selected {
 		t := b.Times[row]
-		reason := a.computeKey(&s.input, b, int(row))
-		if a.gap != Endless && t < b.Watermarks[row] &&
-			(a.strict || reason != "" || !s.isWithin(s.input.Key, t, b.Watermarks[row])) {
+		reason := a.ComputeKey(a.compute, &s.input, b, int(row))
+		if t < b.Watermarks[row] && (a.strict || reason != "" || !s.isWithin(s.input.Key, t, b.Watermarks[row])) {
 			out.Late(b, int(row), t, t.Plus(a.gap))
 			continue
 		}
@@ -150,11 +127,7 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 			continue
 		}
 		slot := s.take(s.input.Key, t)
-		if b.TakenBack != nil && b.TakenBack[row] {
-			a.List.TakeBack(s.cells, slot, s.input.Operands)
-		} else {
-			a.List.Add(s.cells, slot, s.input.Operands)
-		}
+		a.List.Add(s.cells, slot, s.input.Operands)
 		s.touch(slot)
 		if a.Changes {
 			s.cells.Dirty.Add(slot)
@@ -173,24 +146,6 @@ func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	}
 	return meter.Charge(b, s.bytes())
 }
-
-// computeKey computes the key of a row. If that fails, it returns the reason.
-func (a *Aggregate) computeKey(in *grouping.Input, b *dataflow.Batch, row int) (reason string) {
-	bytes, err := a.compute.AddRow(b, row)
-	if err != nil {
-		reason = err.Error()
-	} else {
-		reason = a.EvaluateKey(in, b, row)
-	}
-	if bytes > maxLingering {
-		a.compute.ClearRow(b, row)
-	}
-	return reason
-}
-
-// maxLingering is the size up to which the computed keys of a row stay in the batch, where a dead letter shows them.
-// Rows are added to the state one by one, so the batch cannot be refused when their keys turn out to be large.
-const maxLingering = 1 << 10
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
@@ -219,7 +174,7 @@ func (a *Aggregate) emitChunk(out dataflow.Emitter, final bool) (stop bool, err 
 			next = a.fill(limit)
 			a.Out.Final = final
 		}
-		if !final && !a.table { // a row that fails is reported when its session ends
+		if !final { // a row that fails is reported when its session ends
 			a.Dead = a.Dead[:0]
 		}
 		passed := func() {
@@ -381,11 +336,7 @@ func (a *Aggregate) fill(limit int) (next int) {
 	for next = a.at; row < limit && size < grouping.ChunkBytes && next < len(a.closing); row++ {
 		c := a.closing[next]
 		key := a.groupKey(c)
-		act := dataflow.PutOut
-		if a.replaced(c) {
-			act = dataflow.OnlyTry
-		}
-		size += len(key) + a.FillRow(row, key, a.partials[c.from:c.to], c.start, c.end, act)
+		size += len(key) + a.FillRow(row, key, a.partials[c.from:c.to], c.start, c.end)
 		next++
 	}
 	a.EndChunk(row)

@@ -10,10 +10,8 @@ import (
 	"leat/operators/internal/grouping"
 )
 
-// With changes, OnChanges also emits the current row of each open session that has changed since its last call. Of a
-// running group, only the newest session counts: the rows of a group replace each other, so the row of an older session
-// must not be written after that of a newer one. Which sessions have changed is not part of the state: after a restore,
-// all count as changed.
+// With changes, OnChanges also emits the current row of each open session that has changed since its last call.
+// Which sessions have changed is not part of the state: after a restore, all count as changed.
 
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch, by end and key. A row that cannot be
 // computed is skipped. If it still cannot be computed when its session ends, it becomes a dead letter.
@@ -30,24 +28,10 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		}
 	}
 	for _, s := range a.stores {
-		a.dropEmpty(s)
 		s.cells.Dirty.Clear()
 	}
 	a.tidy()
 	return true, nil
-}
-
-// dropEmpty removes the groups that have changed and have no rows left. Their rows have been withdrawn.
-func (a *Aggregate) dropEmpty(s *store) {
-	if !a.table {
-		return
-	}
-	for _, slot := range s.cells.Dirty.List() {
-		if s.slots[slot].live && a.List.IsEmpty(s.cells.Partial(slot, 0)) {
-			s.dropEntry(slot)
-			s.release(slot)
-		}
-	}
 }
 
 // collectChanges lists the sessions whose changes are to be emitted.
@@ -66,7 +50,7 @@ func (a *Aggregate) collectChanges() {
 	for _, g := range groups {
 		a.seek(g.Groups.Hash(g.Slot), keyOf(g))
 		for c, found := a.nextSession(); found; c, found = a.nextSession() {
-			if a.running && a.oldest() >= 0 || !a.hasChanged(c) {
+			if !a.hasChanged(c) {
 				a.discard(c)
 				continue
 			}
@@ -80,7 +64,7 @@ func (a *Aggregate) collectChanges() {
 // withdrawStarts lists the rows to withdraw: those of sessions that have become part of an earlier
 // session in the list. Their starts lie within that session.
 func (a *Aggregate) withdrawStarts() {
-	if a.Shown == nil || a.running {
+	if a.Shown == nil {
 		return
 	}
 	for _, c := range a.closing {
@@ -119,18 +103,4 @@ func (a *Aggregate) withdrawn() {
 
 func (a *Aggregate) hasChanged(c closedSession) bool {
 	return slices.ContainsFunc(a.partials[c.from:c.to], aggregates.Partial.IsDirty)
-}
-
-// replaced reports whether the row of a session must not be written because a newer session of its running group
-// replaces it.
-func (a *Aggregate) replaced(c closedSession) bool {
-	if !a.running || !a.Changes {
-		return false
-	}
-	p := a.partials[c.from]
-	hash, key := p.Groups.Hash(p.Slot), a.groupKey(c)
-	return slices.ContainsFunc(a.stores, func(s *store) bool {
-		newest, found := s.find(hash, key)
-		return found && s.slots[newest].first >= c.end
-	})
 }

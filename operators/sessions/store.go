@@ -34,7 +34,7 @@ type store struct {
 	timers     timers
 	indexes    map[string]sessionIndex // by group key; only of keys with many sessions
 
-	dropped []droppedSession // sessions that were joined, or left without rows, and still have an entry in the state log
+	dropped []droppedSession // sessions that were joined and still have an entry in the state log
 	written int64            // bytes the next incremental snapshot will take
 }
 
@@ -77,9 +77,6 @@ func (s *store) groupKey(slot uint32) []byte {
 
 // end returns the current end of a session.
 func (s *store) end(slot uint32) dataflow.Time {
-	if s.gap == Endless {
-		return dataflow.MaxTime
-	}
 	return s.slots[slot].last + dataflow.Time(s.gap)
 }
 

@@ -104,7 +104,7 @@ func New(c Config) (*Aggregate, error) {
 		progress: progress{closed: dataflow.MinTime, end: dataflow.MinTime},
 	}
 	if a.Changes = c.Changes; a.Changes && c.Having != nil {
-		a.Shown = grouping.NewShown(false)
+		a.Shown = grouping.NewShown()
 	}
 	if a.Changes && a.every == a.size { // overlapping windows each merge different partials
 		list.Repeat()

@@ -183,7 +183,7 @@ func (a *Aggregate) fillChanges(limit int) (next int) {
 				}
 			}
 		}
-		size += len(key) + a.FillRow(next, key, parts, start, end, dataflow.PutOut)
+		size += len(key) + a.FillRow(next, key, parts, start, end)
 		clear(parts)
 	}
 	a.EndChunk(next)

@@ -148,7 +148,7 @@ func (a *Aggregate) fill(limit int) (next int, last []byte) {
 		last = c.partials[first].Key()
 		for next++; next < len(c.partials) && bytes.Equal(c.partials[next].Key(), last); next++ {
 		}
-		size += len(last) + a.FillRow(row, last, c.partials[first:next], start, end, dataflow.PutOut)
+		size += len(last) + a.FillRow(row, last, c.partials[first:next], start, end)
 	}
 	a.EndChunk(row)
 	return next, last

@@ -10,7 +10,8 @@ import (
 
 // With "emit": "changes", each epoch also emits the current row of every group that has changed in an open window. The
 // last row of a group and window is the result; it is emitted when the window closes. Which rows are emitted before
-// that depends on when epochs end. After a restart, the current rows of all open groups are emitted again.
+// that depends on when epochs end. After a restart, the current rows of all open windows are emitted again.
+// Running groups store which of them have changes to emit.
 
 // flush commits the epoch, together with the changes if they are due.
 func (j *Job) flush(ctx context.Context) error {

@@ -101,7 +101,8 @@ func (j *Job) finishCommit() error {
 func (j *Job) snapshot(ctx context.Context, next *Checkpoint) (txn bus.Txn, err error) {
 	state := dataflow.StateWriter{
 		ChunkBytes: j.options.StateChunkBytes, Memory: j.stateMemory,
-		Ahead: func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
+		Upgraded: j.stateful && (j.upgraded == nil || j.upgraded(ctx)),
+		Ahead:    func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
 	}
 	k, migrates := &j.keyed, j.migrates(ctx)
 	together := k.store != nil && !k.logged && !migrates && !j.transient // the state log has the keyed state too

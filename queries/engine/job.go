@@ -11,7 +11,6 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log"
-	"leat/operators/sessions"
 	"leat/queries/feeds"
 	"leat/queries/output"
 	"leat/queries/plan"
@@ -89,8 +88,8 @@ type Job struct {
 	schedule  scheduler
 	idle      idleDetector
 	upstream  upstream
-	sessions  *sessions.Aggregate // see plan.Pipeline
-	workers   []*worker           // as many as the largest step so far had sources
+	sessions  plan.Sessions // see plan.Pipeline
+	workers   []*worker     // as many as the largest step so far had sources
 
 	helpers helpers
 

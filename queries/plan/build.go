@@ -7,7 +7,6 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/joins"
-	"leat/operators/sessions"
 	"leat/operators/tables"
 )
 
@@ -39,7 +38,14 @@ type Pipeline struct {
 	Endless  []int           // nodes whose state no watermark releases
 	Tables   []*tables.Table // by source partition; nil for streams
 	// Sessions is the operator of sessions or of groups with "ttl", if the query has a sink to a topic; otherwise nil.
-	Sessions *sessions.Aggregate
+	Sessions Sessions
+}
+
+// Sessions is an operator whose groups end after a time without rows.
+type Sessions interface {
+	// OldestStart returns the lowest start of the sessions that have not been emitted, MaxTime if there are none. It has
+	// to follow dataflow.Graph.Flush.
+	OldestStart() dataflow.Time
 }
 
 // Partitions has the number of partitions of a source, and the number that it had when the query began.

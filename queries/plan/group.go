@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/aggregates"
+	"leat/operators/running"
 	"leat/operators/sessions"
 	"leat/operators/windows"
 	"leat/queries/expr"
@@ -209,7 +209,7 @@ func (g *groupedRows) build(b *building) error {
 	if w.Running && w.TTLMs == 0 {
 		b.Endless = append(b.Endless, b.last)
 	} else if b.plan.WritesTopic() {
-		b.Sessions, _ = op.(*sessions.Aggregate)
+		b.Sessions, _ = op.(Sessions)
 	}
 	return nil
 }
@@ -242,11 +242,17 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 		having = g.having.Filter()
 	}
 	w := g.Spec.Window
-	if isSession(w) {
+	switch {
+	case w.Running:
+		return running.New(running.Config{
+			TTLMs: w.TTLMs, Keys: keys, Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having,
+			Partitions: b.behind, Changes: b.plan.Changes, Strict: g.strict, Table: b.plan.Tables,
+			Output: b.plan.outputHash(), Starts: b.plan.WritesTopic(),
+		})
+	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
-			Table: b.plan.Tables, GapMs: cmp.Or(w.SessionMs, w.TTLMs, sessions.Endless), Keys: keys,
-			Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having, Partitions: b.behind,
-			Running: w.Running, Changes: b.plan.Changes, Strict: g.strict,
+			GapMs: w.SessionMs, Keys: keys, Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having,
+			Partitions: b.behind, Changes: b.plan.Changes, Strict: g.strict,
 		})
 	}
 	size, every := lengths(w)
@@ -254,6 +260,18 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 		SizeMs: size, EveryMs: every, Calendar: calendar, Keys: keys, Types: types, Aggregates: specs,
 		Having: having, Partitions: b.behind, Changes: b.plan.Changes,
 	})
+}
+
+// outputHash identifies what the query makes of a grouped row, as far as an edit can change that.
+func (p *Plan) outputHash() uint64 {
+	var text []byte
+	for _, s := range p.Select {
+		text = fmt.Appendf(text, "%q = %s\n", s.Name, s.Expr)
+	}
+	if p.Top != nil {
+		text = append(text, p.Top.Text...)
+	}
+	return codecs.KeyHash(text)
 }
 
 // GroupedNames returns the columns of the grouped row, nil for a query without groups.

@@ -1,4 +1,5 @@
-// Package grouping makes the output rows of groups from their partial results, for the packages windows and sessions.
+// Package grouping makes the output rows of groups from their partial results, for the packages windows, sessions
+// and running.
 package grouping
 
 import (
@@ -41,7 +42,7 @@ type Grouper struct {
 	keys     []int          // columns that form the group key
 	types    []*codecs.Type // by key; nil for a key without decimals
 	having   dataflow.Expr  // nil = every row is emitted
-	rows     []Row          // groups of the rows in Out, if Changes is set
+	rows     []Row          // groups of the rows in Out, if there is a Shown
 	dropped  int            // rows of the chunk that having removed
 	withheld int            // rows that having removed from emitted chunks since the last call of Withheld
 }
@@ -49,7 +50,7 @@ type Grouper struct {
 // Row identifies the output row of a group in a window.
 type Row struct {
 	Key   []byte        // not a copy
-	Start dataflow.Time // of the window; 0 for running groups
+	Start dataflow.Time // of the window
 }
 
 // Input has the key and the operands of the row that is being processed. Each source partition has its own.
@@ -101,6 +102,24 @@ func (g *Grouper) EvaluateKey(in *Input, b *dataflow.Batch, row int) (reason str
 	return ""
 }
 
+// ComputeKey is like EvaluateKey for an operator that computes key columns itself, row by row.
+func (g *Grouper) ComputeKey(compute *operators.Compute, in *Input, b *dataflow.Batch, row int) (reason string) {
+	bytes, err := compute.AddRow(b, row)
+	if err != nil {
+		reason = err.Error()
+	} else {
+		reason = g.EvaluateKey(in, b, row)
+	}
+	if bytes > maxLingering {
+		compute.ClearRow(b, row)
+	}
+	return reason
+}
+
+// maxLingering is the size up to which the computed keys of a row stay in the batch, where a dead letter shows them.
+// Rows are added to the state one by one, so the batch cannot be refused when their keys turn out to be large.
+const maxLingering = 1 << 10
+
 // EvaluateOperands does the same for the operands of the aggregates.
 func (g *Grouper) EvaluateOperands(in *Input, b *dataflow.Batch, row int) (reason string) {
 	b.BeginRow()
@@ -131,6 +150,7 @@ func (g *Grouper) CutGroupKey(text []byte) (key, rest []byte, ok bool) {
 // PutGroup appends the accumulators of a group to g.Value, and writes that under g.Key. The values of a large group do
 // not fit into this entry, so it writes one more entry for each of them.
 func (g *Grouper) PutGroup(w *dataflow.StateWriter, groups *aggregates.Groups, slot uint32) {
+	g.List.WriteFor(!w.Upgraded)
 	g.Value = g.List.Append(g.Value, groups, slot)
 	w.Put(groups.KeyGroup(slot), g.Key, g.Value)
 	g.List.Values(groups, slot, w.Full, func(name, value []byte) {
@@ -154,11 +174,23 @@ func (g *Grouper) BeginChunk(limit int) {
 func (g *Grouper) EndChunk(rows int) { g.Out.Columns.Rows, g.Out.Rows = rows, rows }
 
 // FillRow writes the grouped row of a key in the window from start to end and returns
-// the size of its texts. The order of the partials is that in which they are merged. act
-// is PutOut or OnlyTry.
-func (g *Grouper) FillRow(
-	row int, key []byte, parts []aggregates.Partial, start, end dataflow.Time, act dataflow.Act,
-) int {
+// the size of its texts. The order of the partials is that in which they are merged.
+func (g *Grouper) FillRow(row int, key []byte, parts []aggregates.Partial, start, end dataflow.Time) int {
+	cols := g.Out.Columns.Cols
+	cols[len(cols)-2].Set(row, codecs.IntValue(int64(start)))
+	cols[len(cols)-1].Set(row, codecs.IntValue(int64(end)))
+	act := dataflow.PutOut
+	if g.Shown != nil {
+		if g.rows = append(g.rows, Row{key, start}); g.Shown.has(key, start) {
+			act = dataflow.Replace
+		}
+	}
+	return g.FillGroup(row, key, parts, act)
+}
+
+// FillGroup is FillRow without a window. act is OnlyTry, PutOut, or Replace if the results may already have a row of
+// the group. That row is withdrawn if the new one is not kept.
+func (g *Grouper) FillGroup(row int, key []byte, parts []aggregates.Partial, act dataflow.Act) int {
 	cols := g.Out.Columns.Cols
 	g.FillKey(row, key)
 	size, reason := 0, ""
@@ -169,10 +201,6 @@ func (g *Grouper) FillRow(
 		}
 		size += len(v.Str)
 		cols[len(g.keys)+i].Set(row, v)
-	}
-	if g.Bounds > 0 {
-		cols[len(cols)-2].Set(row, codecs.IntValue(int64(start)))
-		cols[len(cols)-1].Set(row, codecs.IntValue(int64(end)))
 	}
 	empty := g.List.IsEmpty(parts[0])
 	keep := !empty
@@ -193,7 +221,12 @@ func (g *Grouper) FillRow(
 	case keep:
 		g.Out.Selected = append(g.Out.Selected, int32(row))
 	}
-	g.settle(row, key, start, act, keep && reason == "")
+	if act == dataflow.Replace && (!keep || reason != "") {
+		act, g.Out.Selected = dataflow.Withdraw, append(g.Out.Selected, int32(row))
+	}
+	if g.Changes {
+		g.Out.Acts[row] = act
+	}
 	if reason == "" && len(g.Out.Selected) == before && !empty {
 		g.dropped++
 	}
@@ -207,24 +240,10 @@ func (g *Grouper) Withheld() int {
 	return n
 }
 
-// settle sets the action of a row. If the results may already have a row for its group and window, the new row replaces
-// it, or withdraws it if the new one is not kept.
-func (g *Grouper) settle(row int, key []byte, start dataflow.Time, act dataflow.Act, kept bool) {
-	if !g.Changes {
-		return
-	}
-	if g.Bounds == 0 {
-		start = 0
-	}
-	g.Out.Acts[row] = act
-	g.rows = append(g.rows, Row{key, start})
-	if act == dataflow.OnlyTry || !g.Shown.may(key, start) {
-		return
-	}
-	if g.Out.Acts[row] = dataflow.Replace; !kept {
-		g.Out.Acts[row] = dataflow.Withdraw
-		g.Out.Selected = append(g.Out.Selected, int32(row))
-	}
+// Stands reports whether a row of the emitted chunk of changes is now in the results.
+func (g *Grouper) Stands(row int) bool {
+	_, selected := slices.BinarySearch(g.Out.Selected, int32(row))
+	return selected && g.Out.Acts[row] != dataflow.Withdraw
 }
 
 // Note is called when the chunk has been emitted. It records the written rows in Shown. Final rows can never be
@@ -235,13 +254,12 @@ func (g *Grouper) Note(final bool) {
 		return
 	}
 	for row, r := range g.rows {
-		switch act := g.Out.Acts[row]; {
-		case act == dataflow.OnlyTry:
-		case final:
-			g.Shown.Forget(r.Key, r.Start)
+		switch {
+		case g.Out.Acts[row] == dataflow.OnlyTry:
+		case !final && g.Stands(row):
+			g.Shown.add(r.Key, r.Start)
 		default:
-			_, selected := slices.BinarySearch(g.Out.Selected, int32(row))
-			g.Shown.set(r.Key, r.Start, selected && act != dataflow.Withdraw)
+			g.Shown.Forget(r.Key, r.Start)
 		}
 	}
 }

@@ -31,8 +31,8 @@ func TestLargeGroupsAreRestored(t *testing.T) {
 		"windows": func() (grouped, error) {
 			return windows.New(windows.Config{SizeMs: 10, EveryMs: 10, Keys: []int{0}, Aggregates: specs, Partitions: 1, Changes: true})
 		},
-		"running groups": func() (grouped, error) {
-			return sessions.New(sessions.Config{GapMs: sessions.Endless, Keys: []int{0}, Aggregates: specs, Partitions: 1, Running: true, Changes: true})
+		"sessions": func() (grouped, error) {
+			return sessions.New(sessions.Config{GapMs: 10, Keys: []int{0}, Aggregates: specs, Partitions: 1, Changes: true})
 		},
 	} {
 		a, err := create()
@@ -40,7 +40,7 @@ func TestLargeGroupsAreRestored(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log []dataflow.StateEntry
-		for _, batch := range []struct{ from, to, entries int }{{0, 9_000, 2}, {9_000, 12_000, 24_002}, {11_000, 12_003, 2_008}} {
+		for _, batch := range []struct{ from, to, entries int }{{0, 900, 2}, {900, 12_000, 24_002}, {11_000, 12_003, 2_008}} {
 			n := batch.to - batch.from + 1 // the last row is in another group
 			b := operatortest.Column(append(slices.Repeat([]codecs.Value{codecs.IntValue(1)}, n-1), codecs.IntValue(2))...)
 			b.Columns.Widen(2)

@@ -1,7 +1,6 @@
 package grouping
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -18,26 +17,16 @@ import (
 //	              | 'v' | start       | group key |
 //	              | u8  | i64 ^ 1<<63 |           |
 //	              +-----+-------------+-----------+
-//	       value  +-------+
-//	              | there |
-//	              | u8    |
-//	              +-------+
+//	       value  the byte 1
 //
-// start is that of the window, 0 for running groups. there is 1 if the group has a row, and 0 if it is known to have
-// none. A group without an entry has no row, unless unknown is set.
+// start is that of the window.
 type Shown struct {
-	groups  map[string][]mark   // by group key, in the order of starts
-	unknown bool                // groups without a mark may have rows
-	changed map[string]struct{} // keys of entries that differ from the state log
-	held    int64               // memory
-	written int64               // bytes of the next snapshot
+	groups  map[string][]dataflow.Time // by group key: the starts in ascending order
+	changed map[string]struct{}        // keys of entries that differ from the state log
+	held    int64                      // memory
+	written int64                      // bytes of the next snapshot
 
 	key []byte
-}
-
-type mark struct {
-	start dataflow.Time
-	there bool
 }
 
 const (
@@ -45,65 +34,40 @@ const (
 	markBytes  = 64  // approximate memory of a mark without its key
 )
 
-// NewShown returns an empty Shown. If unknown is true, a group without a mark may have a row in the results.
-func NewShown(unknown bool) *Shown {
-	return &Shown{groups: map[string][]mark{}, unknown: unknown, changed: map[string]struct{}{}}
+// NewShown returns an empty Shown.
+func NewShown() *Shown {
+	return &Shown{groups: map[string][]dataflow.Time{}, changed: map[string]struct{}{}}
 }
 
-// may reports whether a group and window may have a row in the results; false for a nil Shown.
-func (s *Shown) may(key []byte, start dataflow.Time) bool {
-	if s == nil {
-		return false
-	}
+// has reports whether a group and window have a row in the results.
+func (s *Shown) has(key []byte, start dataflow.Time) bool {
+	_, found := slices.BinarySearch(s.groups[string(key)], start)
+	return found
+}
+
+// Within returns the starts, in the range [from, to), of the windows in which a group has a row. They are valid until
+// a mark changes.
+func (s *Shown) Within(key []byte, from, to dataflow.Time) []dataflow.Time {
 	list := s.groups[string(key)]
-	if i, found := s.find(list, start); found {
-		return list[i].there
-	}
-	return s.unknown
+	i, _ := slices.BinarySearch(list, from)
+	n, _ := slices.BinarySearch(list[i:], to)
+	return list[i : i+n]
 }
 
-func (s *Shown) find(list []mark, start dataflow.Time) (i int, found bool) {
-	return slices.BinarySearchFunc(list, start, func(m mark, t dataflow.Time) int { return cmp.Compare(m.start, t) })
-}
-
-// Within returns the starts, in the range [from, to), of the windows in which a group has a row.
-func (s *Shown) Within(key []byte, from, to dataflow.Time) (starts []dataflow.Time) {
+// add records that there is a row.
+func (s *Shown) add(key []byte, start dataflow.Time) {
 	list := s.groups[string(key)]
-	for i, _ := s.find(list, from); i < len(list) && list[i].start < to; i++ {
-		if list[i].there {
-			starts = append(starts, list[i].start)
-		}
-	}
-	return starts
-}
-
-// set records whether there is a row.
-func (s *Shown) set(key []byte, start dataflow.Time, there bool) {
-	if s.may(key, start) == there && !s.unknown {
-		return
-	}
-	if !there && !s.unknown {
-		s.Forget(key, start)
-		return
-	}
-	list := s.groups[string(key)]
-	i, found := s.find(list, start)
-	switch {
-	case found && list[i].there == there:
-		return
-	case found:
-		list[i].there = there
-	default:
-		s.groups[string(key)] = slices.Insert(list, i, mark{start, there})
+	if i, found := slices.BinarySearch(list, start); !found {
+		s.groups[string(key)] = slices.Insert(list, i, start)
 		s.held += int64(markBytes + len(key))
+		s.change(key, start)
 	}
-	s.change(key, start)
 }
 
 // Forget removes a mark.
 func (s *Shown) Forget(key []byte, start dataflow.Time) {
 	list := s.groups[string(key)]
-	i, found := s.find(list, start)
+	i, found := slices.BinarySearch(list, start)
 	if !found {
 		return
 	}
@@ -150,16 +114,15 @@ func (s *Shown) Snapshot(w *dataflow.StateWriter) {
 	}
 	if w.Full {
 		for key, list := range s.groups { // the order of entries does not matter
-			for _, m := range list {
-				s.put(w, []byte(key), m)
+			for _, start := range list {
+				s.put(w, []byte(key), start)
 			}
 		}
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(s.changed)) { // restored most quickly in the order of starts
 			start, key := entry.ReadTime([]byte(name[1:])), []byte(name[9:])
-			list := s.groups[string(key)]
-			if i, found := s.find(list, start); found {
-				s.put(w, key, list[i])
+			if s.has(key, start) {
+				s.put(w, key, start)
 			} else {
 				w.Delete(groupOf(key), []byte(name))
 			}
@@ -169,34 +132,23 @@ func (s *Shown) Snapshot(w *dataflow.StateWriter) {
 	s.written = 0
 }
 
-func (s *Shown) put(w *dataflow.StateWriter, key []byte, m mark) {
-	value := []byte{0}
-	if m.there {
-		value[0] = 1
-	}
-	s.key = append(entry.AppendTime(append(s.key[:0], ShownEntry), m.start), key...)
-	w.Put(groupOf(key), s.key, value)
+func (s *Shown) put(w *dataflow.StateWriter, key []byte, start dataflow.Time) {
+	s.key = append(entry.AppendTime(append(s.key[:0], ShownEntry), start), key...)
+	w.Put(groupOf(key), s.key, []byte{1})
 }
 
 func groupOf(key []byte) byte { return byte(codecs.KeyHash(key) % dataflow.KeyGroups) }
 
 // restore applies an entry whose key begins with ShownEntry.
 func (s *Shown) restore(e dataflow.StateEntry) error {
-	if s == nil || len(e.Key) < 9 || !e.Deleted && (len(e.Value) != 1 || e.Value[0] > 1) {
+	if s == nil || len(e.Key) < 9 || !e.Deleted && (len(e.Value) != 1 || e.Value[0] != 1) {
 		return entry.ErrDamaged
 	}
 	start, key := entry.ReadTime(e.Key[1:]), e.Key[9:]
 	if e.Deleted {
 		s.Forget(key, start)
 	} else {
-		list := s.groups[string(key)]
-		i, found := s.find(list, start)
-		if !found {
-			s.held += int64(markBytes + len(key))
-			list = slices.Insert(list, i, mark{start: start})
-		}
-		list[i].there = e.Value[0] == 1
-		s.groups[string(key)] = list
+		s.add(key, start)
 	}
 	clear(s.changed)
 	s.written = 0

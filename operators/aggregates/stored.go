@@ -1,0 +1,213 @@
+package aggregates
+
+import (
+	"errors"
+	"slices"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/dataflow/keyed"
+)
+
+// Stored is a List for groups that are entries of the keyed store. Such a group is decoded into slots, changed there,
+// and encoded again. So its entry has to be small: the values of large bags are kept in sets, see set.go.
+//
+// The accumulators of a group are divided among its slots. One slot has the common ones, whose results do not depend on
+// the order of the rows. The others are ordered, and have a further slot for each partial. Result takes the common slot
+// first, and then those of the partials.
+type Stored struct {
+	*List
+	sets *sets
+}
+
+// NewStored takes over a list.
+func NewStored(l *List) *Stored {
+	s := &Stored{l, &sets{members: keyed.NewMultimap()}}
+	for i := range l.all {
+		a := &l.all[i]
+		a.sets, a.common = s.sets, l.table || a.InAnyOrder
+	}
+	return s
+}
+
+// Spaces returns the spaces of the sets.
+func (s *Stored) Spaces() []*keyed.Space {
+	return []*keyed.Space{&s.sets.members.Space, &s.sets.unused.Space, &s.sets.counter.Space}
+}
+
+// HasOrdered reports whether the partials of a group need slots.
+func (s *Stored) HasOrdered() bool {
+	return slices.ContainsFunc(s.all, func(a accumulator) bool { return !a.common })
+}
+
+// JoinsExactly reports whether joining two neighbouring partials never changes a result.
+func (s *Stored) JoinsExactly() bool {
+	return !slices.ContainsFunc(s.all, func(a accumulator) bool { return a.rounds })
+}
+
+// AddTo adds a row to a group. ordered is not used unless HasOrdered.
+func (s *Stored) AddTo(common, ordered Partial, in Operands) {
+	for i := range s.all {
+		if a := &s.all[i]; a.common {
+			a.add(common.Groups, common.Slot, &in[i])
+		} else {
+			a.add(ordered.Groups, ordered.Slot, &in[i])
+		}
+	}
+}
+
+// Detach makes the operands of a row independent of the memory that their expressions have used, so that they can be
+// kept while other rows are evaluated. It returns the size of their texts.
+func (in Operands) Detach(b *dataflow.Batch) (bytes int) {
+	for i := range in {
+		if o := &in[i]; o.v.Str != "" || o.by.Str != "" {
+			o.v, o.by = b.Detach(o.v), b.Detach(o.by)
+			bytes += len(o.v.Str) + len(o.by.Str)
+		}
+	}
+	return bytes
+}
+
+// Encode appends the common or the ordered accumulators of a slot, and updates their sets.
+func (s *Stored) Encode(dst []byte, p Partial, common bool) []byte {
+	for i := range s.all {
+		switch a := &s.all[i]; {
+		case a.common != common:
+		case a.bag == nil:
+			dst = a.words.append(dst, p.Groups, p.words(a))
+		default:
+			a.settle(p)
+			dst = a.encodeBag(dst, p.bag(a))
+		}
+	}
+	return dst
+}
+
+func (a *accumulator) encodeBag(dst []byte, b *bag) []byte {
+	switch {
+	case b.lost:
+		return append(dst, bagLost)
+	case b.set != nil:
+		return b.set.append(append(dst, bagSet))
+	}
+	return a.bag.append(append(dst, bagWhole), b)
+}
+
+// Decode reads what Encode has appended into an empty slot, and returns the rest of src.
+func (s *Stored) Decode(src []byte, p Partial, common bool) (rest []byte, err error) {
+	r := &s.sets.reader
+	*r = readerOf(src)
+	for i := range s.all {
+		switch a := &s.all[i]; {
+		case a.common != common:
+		case a.bag == nil:
+			a.words.restore(r, p.Groups, p.words(a))
+		case len(r.Src) > 0 && r.Src[0] == bagSet:
+			r.Byte()
+			p.bag(a).set = r.set()
+			p.Groups.bagBytes += p.bag(a).memory()
+		default:
+			a.restoreBag(r, p.Groups, p.Slot)
+		}
+	}
+	if rest, r.Src = r.Src, nil; r.Bad {
+		return nil, errors.New("damaged accumulators")
+	}
+	return rest, nil
+}
+
+// Move adds the common or the ordered accumulators of a slot to those of another one, as if its rows had come later.
+// from has to be reset afterwards.
+func (s *Stored) Move(into, from Partial, common bool) {
+	for i := range s.all {
+		a := &s.all[i]
+		if a.common != common {
+			continue
+		}
+		if a.bag != nil {
+			a.joinSets(into, from)
+		}
+		a.join(into.Groups, into.Slot, from)
+	}
+}
+
+// joinSets leaves from without a set. The smaller set is moved if the order of the values does not matter.
+func (a *accumulator) joinSets(into, from Partial) {
+	b, other := into.bag(a), from.bag(a)
+	defer into.Groups.recount(b, b.memory())
+	defer from.Groups.recount(other, other.memory())
+	if b.lost || other.lost {
+		a.sets.discard(b)
+		a.sets.discard(other)
+	}
+	if other.set == nil {
+		return
+	}
+	if a.common && (b.set == nil || b.set.members < other.set.members) {
+		b.set, other.set = other.set, b.set
+	}
+	if other.set != nil {
+		all := bag{}
+		a.bag.(storable).load(a, other.set, &all)
+		a.bag.join(a, &all, other)
+		a.sets.discard(other)
+		*other = all
+	}
+}
+
+// Discard is called for the slots of a group that has ended, before they are reset. Sweep deletes their sets.
+func (s *Stored) Discard(p Partial) {
+	for i := range p.Groups.bagWidth {
+		b := p.Groups.bag(p.Slot, i)
+		memory := b.memory()
+		s.sets.discard(b)
+		p.Groups.recount(b, memory)
+	}
+}
+
+// Sweep deletes about n values of discarded sets, and reports whether none were left. noGroups says that all groups
+// have been discarded.
+func (s *Stored) Sweep(n int, noGroups bool) (done bool) { return s.sets.sweep(n, noGroups) }
+
+// settle moves the values of a bag to its set, if it has one or has become large.
+func (a *accumulator) settle(p Partial) {
+	b := p.bag(a)
+	contents, ok := a.bag.(storable)
+	if !ok || b.set == nil && !b.outgrowsEntry() || b.tally == nil && b.items == 0 && b.sketch == nil {
+		return
+	}
+	memory := b.memory()
+	if b.set == nil {
+		b.set = a.sets.create()
+	}
+	contents.store(a, b.set, b)
+	*b = bag{set: b.set}
+	p.Groups.recount(b, memory)
+}
+
+// storedResult is result for the slots of a Stored group.
+func (a *accumulator) storedResult(parts []Partial) (codecs.Value, error) {
+	if a.common {
+		parts = parts[:1]
+	} else {
+		parts = parts[1:]
+	}
+	if a.bag == nil {
+		return a.words.result(a, parts)
+	}
+	inSets := false
+	for _, p := range parts {
+		if p.bag(a).lost {
+			return a.mergeBags(parts)
+		}
+		a.settle(p)
+		inSets = inSets || p.bag(a).set != nil
+	}
+	if inSets {
+		return a.bag.(storable).resultOfSets(a, parts)
+	}
+	return a.mergeBags(parts)
+}
+
+// Variable returns the memory of the texts and bags of the groups.
+func (p *Groups) Variable() int64 { return p.bagBytes + int64(len(p.text)-p.unused) }

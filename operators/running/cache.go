@@ -1,0 +1,207 @@
+package running
+
+import (
+	"slices"
+	"unsafe"
+
+	"leat/codecs"
+	"leat/operators/aggregates"
+)
+
+// cache has decoded groups, with their newest sessions. The groups have numbers, which are valid until it is emptied.
+type cache struct {
+	groups []group
+	// heads finds the groups by key. The slot of a group has its number, and the common accumulators. heads.Changed are
+	// the groups whose entries are outdated.
+	heads *aggregates.Groups
+	// cells has the ordered accumulators of parts, and the common ones of the earlier sessions that are in use.
+	cells     *aggregates.Groups
+	freeSlots []uint32 // of cells
+	parts     int      // roughly their number
+	unflushed int64    // see Cached
+	limit     int64    // memory above which the cache is emptied
+}
+
+// group is a group in the cache.
+type group struct {
+	session        // the newest one
+	earlier uint64 // number of the other sessions
+	size    uint32 // of the value of its entry; 0 if it has none
+	exists  bool   // otherwise the cache only knows that there is no such group
+	shown   bool   // the results may have a row of it; only set if rows may have to be withdrawn
+	dirty   bool   // the newest session has changed since it was last emitted
+	queued  bool   // it is known to be in spaces.pending
+}
+
+const (
+	// maxCacheBytes limits the cache, because the store has the same groups in less memory.
+	maxCacheBytes = 64 << 20
+	groupBytes    = int64(unsafe.Sizeof(group{}))
+	partBytes     = int64(unsafe.Sizeof(part{}))
+	// newEntryBytes is what an entry is assumed to take besides its key and its last value.
+	newEntryBytes = 24
+)
+
+// load returns the number of a group, which need not exist. Pointers to other groups are invalid afterwards.
+func (a *Aggregate) load(hash uint64, key []byte) uint32 {
+	n := a.heads.Find(hash, key)
+	if int(n) < len(a.groups) {
+		return n
+	}
+	a.groups = slices.Grow(a.groups, 1)[:n+1]
+	g := &a.groups[n]
+	*g = group{session: session{common: a.heads.Partial(n, 0), parts: g.parts[:0]}}
+	if value, found := a.entries.Get(key); found {
+		a.decodeGroup(g, value)
+	}
+	return n
+}
+
+func (a *Aggregate) loadKey(key []byte) uint32 { return a.load(codecs.KeyHash(key), key) }
+
+// touch marks a group for the next flush.
+func (a *Aggregate) touch(n uint32) {
+	if a.heads.Changed.Add(n) {
+		a.unflushed += int64(len(a.heads.Key(n))) + int64(a.groups[n].size) + newEntryBytes
+	}
+}
+
+// remove removes a group that has only one session.
+func (a *Aggregate) remove(n uint32) {
+	g, key := &a.groups[n], a.heads.Key(n)
+	if g.size > 0 {
+		a.entries.Delete(key)
+	}
+	a.dequeue(n)
+	a.discard(&g.session)
+	a.empty(&g.session)
+	*g = group{session: g.session}
+}
+
+// discard is called for a session that has ended, before it is emptied.
+func (a *Aggregate) discard(s *session) {
+	a.stored.Discard(s.common)
+	for i := 0; a.ordered && i < len(s.parts); i++ {
+		a.stored.Discard(a.slotOf(&s.parts[i]))
+	}
+}
+
+// empty makes a session one without rows.
+func (a *Aggregate) empty(s *session) {
+	a.List.Reset(s.common.Groups, s.common.Slot)
+	for i := 0; a.ordered && i < len(s.parts); i++ {
+		a.freeSlot(s.parts[i].slot)
+	}
+	a.parts -= len(s.parts)
+	*s = session{common: s.common, parts: s.parts[:0]}
+}
+
+// newSession returns an empty session that is not the newest of a group. The caller has to free it.
+func (a *Aggregate) newSession() *session { return &session{common: a.cells.Partial(a.newSlot(), 0)} }
+
+func (a *Aggregate) free(s *session) {
+	a.empty(s)
+	a.freeSlots = append(a.freeSlots, s.common.Slot)
+}
+
+func (a *Aggregate) slotOf(p *part) aggregates.Partial { return a.cells.Partial(p.slot, 0) }
+
+func (a *Aggregate) newSlot() (slot uint32) {
+	last := len(a.freeSlots) - 1
+	if last < 0 {
+		return a.cells.AddSlot(0)
+	}
+	slot, a.freeSlots = a.freeSlots[last], a.freeSlots[:last]
+	return slot
+}
+
+func (a *Aggregate) freeSlot(slot uint32) {
+	a.List.Reset(a.cells, slot)
+	a.freeSlots = append(a.freeSlots, slot)
+}
+
+// variable returns the memory of the texts and bags in the cache.
+func (c *cache) variable() int64 { return c.heads.Variable() + c.cells.Variable() }
+
+// compact frees the texts that have been replaced.
+func (a *Aggregate) compact() {
+	a.List.Compact(a.heads)
+	a.List.Compact(a.cells)
+}
+
+// isFull reports whether the cache has reached its limit.
+func (c *cache) isFull() bool { return c.bytes() > c.limit }
+
+// bytes returns the memory of the cache without its spare capacity.
+func (c *cache) bytes() int64 {
+	return c.heads.Bytes() + c.cells.SlotBytes(c.cells.Len()) + int64(len(c.groups))*groupBytes + int64(c.parts)*partBytes
+}
+
+// trim empties the cache if it is full.
+func (a *Aggregate) trim() {
+	if a.isFull() {
+		a.recycle()
+	}
+}
+
+// recycle empties the cache, and keeps its memory.
+func (a *Aggregate) recycle() {
+	a.flush()
+	a.changes.listed = nil
+	a.heads.Dirty.Clear()
+	a.heads.Recycle()
+	a.cells.Recycle()
+	a.groups, a.freeSlots, a.parts = a.groups[:0], a.freeSlots[:0], 0
+}
+
+// flush writes the changed groups to the spaces.
+func (a *Aggregate) flush() {
+	for _, n := range a.heads.Changed.List() {
+		g, key := &a.groups[n], a.heads.Key(n)
+		if !g.exists {
+			continue
+		}
+		if a.Value = a.appendGroup(a.Value[:0], g); g.size > 0 {
+			a.entries.Put(key, a.Value)
+		} else {
+			a.entries.Insert(key, a.Value)
+		}
+		if g.size == 0 && a.entries.Len() == 1 {
+			a.noteOutput()
+		}
+		if g.size = uint32(len(a.Value)); g.dirty && !g.queued {
+			a.pending.Put(key, nil)
+			g.queued = true
+		}
+	}
+	a.heads.ForgetChanges()
+	a.unflushed = 0
+}
+
+// Flush implements dataflow.Cacher.
+func (a *Aggregate) Flush() {
+	a.flush()
+	a.compact()
+	a.findOldestStart()
+	if a.entries.Len() == 0 {
+		a.emitted.Delete(nil)
+		a.Release()
+	} else if len(a.heads.Dirty.List()) == 0 && len(a.changes.listed) == 0 && a.bytes() > a.limit/2 {
+		a.recycle() // if it became full in the next epoch, the groups that have changed would have to be queued
+	}
+}
+
+// Release implements dataflow.Cacher.
+func (a *Aggregate) Release() {
+	a.cache = cache{heads: a.List.NewGroups(), cells: a.List.NewGroups(), limit: a.limit}
+	a.changes.listed, a.ends.sorted = nil, nil
+}
+
+// Cached implements dataflow.Cacher.
+func (a *Aggregate) Cached() (memory, unflushed int64) {
+	if cap(a.groups) == 0 {
+		return 0, 0
+	}
+	return a.heads.Capacity() + a.cells.Capacity() + int64(cap(a.groups))*groupBytes + int64(a.parts)*partBytes,
+		a.unflushed
+}
