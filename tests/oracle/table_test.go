@@ -266,3 +266,24 @@ func TestMissedDeletions(t *testing.T) {
 		r.add(want[1], "d4", "c5")
 	}
 }
+
+// TestEditedTop: after an edit of "top" or "select", the results have the first groups of the new spec, although no
+// group has changed.
+func TestEditedTop(t *testing.T) {
+	t.Parallel()
+	spec := func(score, top string) string {
+		return `"group_by":["x"],"aggregate":{"n":"count()"},"select":{"x":"x","score":"` + score + `"},"top":` + top
+	}
+	r := newTableRun(t, spec("n", `{"by":"-score","n":1}`))
+	r.add(`{"x":2,"score":2}`, "a1", "b2", "c2", "d3")
+	for _, edit := range []struct{ score, top, want string }{
+		{"n", `{"by":"-score","n":2}`, `{"x":1,"score":1} {"x":2,"score":2}`},
+		{"n", `{"by":"score","n":2}`, `{"x":1,"score":1} {"x":3,"score":1}`},
+		{"n - x", `{"by":"score","n":1}`, `{"x":3,"score":-2}`},
+		{"x - n", `{"by":"score","n":1}`, `{"x":1,"score":0}`},
+		{"x - n", `{"by":"-x","n":1,"per":"score"}`, `{"x":2,"score":0} {"x":3,"score":2}`},
+	} {
+		r.plan = newTableRun(t, spec(edit.score, edit.top)).plan
+		r.add(edit.want)
+	}
+}
