@@ -207,14 +207,31 @@ func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 
 // relieve lets the last operator that is backlogged emit. It is done if there is none. So no such operator gets a batch
 // while its queue is long.
+//
+// Earlier operators that do not feed it still emit before it. For example, a second join gets the rows of its table
+// before those of the first join, which would otherwise find no partners and be taken back again.
 func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
-	for _, n := range slices.Backward(g.nodes) {
-		if n.can.queue != nil && n.can.queue.Backlogged() {
-			done, moved, err = n.emitChanges(sink)
-			return false, done || moved, err
+	for at, n := range slices.Backward(g.nodes) {
+		if n.can.queue == nil || !n.can.queue.Backlogged() {
+			continue
 		}
+		for from, earlier := range g.nodes[:at] {
+			if earlier.can.change == nil || g.feeds(from, at) {
+				continue
+			}
+			if done, moved, err := earlier.emitChanges(sink); !done {
+				return false, moved, err
+			}
+		}
+		done, moved, err = n.emitChanges(sink)
+		return false, done || moved, err
 	}
 	return true, false, nil
+}
+
+// feeds reports whether the output of a node leads to another one.
+func (g *Graph) feeds(from, to int) bool {
+	return slices.ContainsFunc(g.nodes[from].outputs, func(e edge) bool { return e.node == to || g.feeds(e.node, to) })
 }
 
 // emitChanges calls OnChanges once. The results are those of Graph.Advance.

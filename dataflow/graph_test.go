@@ -337,7 +337,8 @@ func (d *doubler) OnChanges(out Emitter) (bool, error) {
 
 func (d *doubler) OnWatermark(_ Time, out Emitter) (bool, error) { return d.OnChanges(out) }
 
-// TestQueuesStayShort: an operator with a long queue emits before it gets more. Others wait for all before them.
+// TestQueuesStayShort: an operator with a long queue emits before it gets more. It waits only for the tables of
+// later joins, and other operators wait for all before them.
 func TestQueuesStayShort(t *testing.T) {
 	t.Parallel()
 	const never = 1 << 20
@@ -347,10 +348,11 @@ func TestQueuesStayShort(t *testing.T) {
 	} {
 		table, first, second := &doubler{reporter: reporter{held: 50}, limit: never}, &doubler{limit: 5}, &doubler{limit: 3}
 		groups := &doubler{limit: never, before: []*reporter{&table.reporter, &first.reporter, &second.reporter}}
+		third := &doubler{reporter: reporter{held: 10}, limit: never}
+		first.before = []*reporter{&third.reporter}
 		g := NewGraph(Input{Partitions: 1})
-		for from, op := range []*doubler{table, first, second, groups} {
-			g.Add("step", "", op, from)
-		}
+		left, right := g.Add("table", "", table, 0), g.Add("table", "", third, 0)
+		g.Add("groups", "", groups, g.Add("join", "", second, g.Add("join", "", first, left), right))
 		var out record
 		for done := false; !done; {
 			var moved bool
@@ -359,9 +361,9 @@ func TestQueuesStayShort(t *testing.T) {
 				t.Fatalf("%s: moved %v, %v", name, moved, err)
 			}
 		}
-		if first.longest != 6 || second.longest != 4 || groups.early > 0 || len(out.lines) != 400 {
+		if first.longest != 6 || second.longest != 4 || first.early+groups.early > 0 || len(out.lines) != 440 {
 			t.Errorf("%s: queues of %d and %d batches; %d batches, %d of them early", name, first.longest, second.longest,
-				len(out.lines), groups.early)
+				len(out.lines), first.early+groups.early)
 		}
 	}
 }
