@@ -80,7 +80,7 @@ func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if err != nil {
 		return err
 	}
-	m.Forget(left.ID)
+	m.Forget(ctx, left.ID)
 	if !m.config.node().Leads(left.Shard) {
 		return nil
 	}

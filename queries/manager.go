@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/localstore"
 	"leat/queries/plan"
 	"leat/queries/retention"
 	"leat/queries/sink"
@@ -47,6 +48,8 @@ type ManagerConfig struct {
 	// HoldCopy returns the local copy of the keyed log of a query, see engine.Config. If it is nil, all state has to fit
 	// in memory.
 	HoldCopy func(id string) engine.Copy
+	// Stores has the local store for large views. If it is nil, all views have to fit in memory.
+	Stores *localstore.Folder
 	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
 	Upgraded func(context.Context) bool
 	// Options apply to all jobs. They may be zero.
@@ -67,7 +70,7 @@ func (c *ManagerConfig) names(pins, schemasOf []string) plan.Names {
 
 // Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
 type Manager struct {
-	*view.Views // provides View and ViewInOrder
+	*view.Views // provides View, ViewInOrder and OpenView
 
 	config    ManagerConfig
 	budget    *engine.Budget // nil if there is no common limit
@@ -91,7 +94,10 @@ func NewManager(c ManagerConfig) *Manager {
 	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats)}
 	m.progress = progressReader{topics: c.Topics, clock: c.Clock}
 	m.logs, m.tasks = semaphore.NewWeighted(1), semaphore.NewWeighted(maxTasks)
-	m.Views = view.New(c.Topics, c.Docs, m.catalogue, c.StateBytes)
+	m.Views = view.New(view.Config{
+		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Peers: c.Peers, Folder: c.Stores,
+		StateBytes: c.StateBytes,
+	})
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)
 	}
@@ -111,9 +117,10 @@ func (m *Manager) Run(ctx context.Context) error {
 	if c.Storage != nil {
 		background.Go(retention.New(retention.Config{
 			Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Storage: c.Storage,
-			Default: c.Results, Logs: m.logs,
+			Default: c.Results, Logs: m.logs, Views: m.Views,
 		}).Run)
 	}
+	background.Go(m.RunViews)
 	background.Go(m.runRebuilds)
 	background.Go(m.history.run)
 	background.Go(m.runStrays)

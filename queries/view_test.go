@@ -72,7 +72,7 @@ func TestViewOfARunningQuery(t *testing.T) {
 		}
 		querytest.WantRows(t, "out", querytest.Records(t, b, "out", 0)[:1], "a="+row("a", 0))
 		m.must(m.Delete)
-		if m.Forget("2") {
+		if m.Forget(t.Context(), "2") {
 			t.Error("the index of a deleted query is kept")
 		}
 		m.stop()

@@ -90,13 +90,14 @@ type resultsCounter struct {
 
 func (b *resultsCounter) Read(topic string, p int32, from log.Offset, most int, buf []byte) (log.Frames, error) {
 	frames, err := b.Bus.Read(topic, p, from, most, buf)
-	if strings.HasPrefix(topic, output.Results.Topic("")) {
+	if strings.HasPrefix(topic, output.Results.Topic("")) && most > 1 {
 		b.records.Add(int64(frames.Next() - from))
 	}
 	return frames, err
 }
 
-// TestViewReadsNewRows: a call reads the rows since the last call in the same order, whatever its page.
+// TestViewReadsNewRows: a call reads the rows since the last call, whatever its order and page. It reads them
+// twice: to find the last one of each group, and to apply those.
 func TestViewReadsNewRows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -111,17 +112,17 @@ func TestViewReadsNewRows(t *testing.T) {
 				t.Errorf("by %s: %d records were read for %d rows, want %d", by, b.records.Load(), len(rows), want)
 			}
 		}
-		read("-v", 3)
+		read("-v", 2*3)
 		read("-v", 0)
-		read("k", 3)
+		read("k", 0)
 		querytest.Append(t, b.Bus, 0, `{"k":"b","v":5}`)
 		synctest.Wait()
-		read("-v", 1)
+		read("-v", 2*1)
 		rows, _ := m.inOrder("-v", 1, nil)
 		querytest.WantRows(t, "after a change", rows, `{"k":"b","v":10}`, `{"k":"a","v":9}`, `{"k":"c","v":7}`)
 		m.must(m.Delete)
 		synctest.Wait()
-		if m.Forget("1") {
+		if m.Forget(t.Context(), "1") {
 			t.Error("the rows of a deleted query are kept")
 		}
 		m.stop()

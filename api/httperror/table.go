@@ -135,7 +135,7 @@ func Table() []Entry {
 		{"unsupported_format", "500", "This version does not know the format of the data.",
 			"Start the version that wrote it."},
 		{"value_too_large", "413", "The request or a part of it is too large.", "The message names the limit."},
-		{"view_behind", "503", "The view is still reading the results.", "Try again."},
+		{"view_behind", "503", "The view is still reading the results, or the disk has no room for it.", "Try again."},
 	}
 }
 

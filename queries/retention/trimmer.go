@@ -48,6 +48,7 @@ type Config struct {
 	Docs      engine.Documents
 	Spaces    sink.Namespaces
 	Storage   Storage
+	Views     *view.Views
 	Default   bus.Retention // for a query whose spec has none
 	// Logs is held during a trim, which may create a topic. Whoever deletes the logs of a query has to hold it too.
 	Logs *semaphore.Weighted
@@ -200,7 +201,7 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 	}
 	if of == output.Results && q.Parsed.HasView() && q.Role != catalogue.Replaced { // other logs have no view
 		options := view.TrimOptions{MustFree: mustFree, Overdue: !mustFree && t.overdue(q, p.First)}
-		if err := view.Trim(ctx, t.Topics, t.Docs, q, p, before, options); !errors.Is(err, view.ErrManyRows) {
+		if err := t.Views.Trim(ctx, q, p, before, options); !errors.Is(err, view.ErrManyRows) {
 			return err
 		}
 		t.futile[q.ID] = before - p.First

@@ -1,11 +1,12 @@
 package view
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"math"
+	"iter"
 
-	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -16,12 +17,11 @@ import (
 
 // A view returns the latest row of a group even after that row has been trimmed from the result log. Before rows are
 // trimmed, those that a view may still need are copied, with their keys, to the topic "$view/{id}". Each trim writes a
-// new copy after the old one. A copy has about one row for every group that the result log ever had.
+// new copy after the old one. A copy has at most about one row for every group that the result log ever had.
 
 // Copy is the document "view/{id}" in the shard of the query. The records From to End of the
-// view topic are the copy: for every group, its latest row before offset Results of the result
-// log, in the order of the results. The document changes in the transaction that trims the
-// results up to there.
+// view topic are the copy: the rows before offset Results of the result log that the view still needs. The rows of a
+// group are in the order of the results. The document changes in the transaction that trims the results up to there.
 //
 // Its version is a fence. Writing a copy begins by writing the document, so records of an earlier
 // attempt cannot be mixed in. Records outside the range belong to attempts that did not finish.
@@ -59,53 +59,45 @@ type TrimOptions struct {
 	MustFree bool
 }
 
+// ErrManyRows means that a trim would free too little, because the view needs most of the rows.
+var ErrManyRows = errors.New("the view needs most of the rows")
+
 // Trim drops the results of a query before an offset, after copying those that its view still needs. p is the present
 // extent of the result log.
-func Trim(
-	ctx context.Context, topics engine.Topics, docs engine.Documents, q *catalogue.Query, p bus.Partition,
-	before log.Offset, o TrimOptions,
-) error {
-	have, version, err := ReadCopy(docs, q.Shard, q.ID)
+func (v *Views) Trim(ctx context.Context, q *catalogue.Query, p bus.Partition, before log.Offset, o TrimOptions) error {
+	have, version, err := ReadCopy(v.config.Docs, q.Shard, q.ID)
 	if err != nil {
 		return err
 	}
-	rows, copied := before-p.First, have.End-have.From
-	if !o.Overdue && (rows < copied || rows < (p.Next-p.First)/8) {
+	dropped, copied := before-p.First, have.End-have.From
+	if before <= have.Results || !o.Overdue && (dropped < copied || dropped < (p.Next-p.First)/8) {
 		return nil
 	}
-	c := newCollector(topics, have.Rows(q.ID), output.Results.Range(q.ID, p.First, before))
-	if c.withdraws = q.Parsed.Withdraws(); c.withdraws {
-		if c.closed, err = closedBefore(docs, q); err != nil {
-			return err
-		}
-		// Read this after the checkpoint, so that it includes all withdrawals from closed windows.
-		end, err := topics.Partition(output.Results.Topic(q.ID), 0)
-		if err != nil {
-			return err
-		}
-		c.behind = output.Results.Range(q.ID, before, end.Next)
+	rows, err := v.rows(ctx, q, request{})
+	if errors.Is(err, errNoRoom) { // the table on the full disk can still serve to free some of it
+		rows, err = v.rows(ctx, q, request{anyEpoch: true})
 	}
-	if o.MustFree {
-		c.most = int64(copied + rows/2)
-	}
-	if err := output.Open(ctx, topics, output.View.Topic(q.ID), q.Shard); err != nil {
+	if err != nil {
 		return err
 	}
-	w := copyWriter{docs: docs, shard: q.Shard, id: q.ID, saved: have, version: version}
-	if err := c.collect(ctx, w.add); err != nil {
+	before = min(before, rows.Offset)
+	w := copyWriter{docs: v.config.Docs, shard: q.Shard, id: q.ID, saved: have, version: version}
+	if o.MustFree && count(rows.needed(before)) > copied+(before-p.First)/2 {
+		err = ErrManyRows
+	} else if err = output.Open(ctx, v.config.Topics, output.View.Topic(q.ID), q.Shard); err == nil {
+		err = w.addAll(ctx, rows.needed(before))
+	}
+	if err := cmp.Or(rows.Close(), err); err != nil {
 		return err
 	}
 	return w.finish(ctx, before)
 }
 
-// closedBefore returns the time such that all windows that start before it have closed, except long sessions. Rows of
-// closed windows are never withdrawn.
-func closedBefore(docs engine.Documents, q *catalogue.Query) (start int64, err error) {
-	saved, _, err := engine.LoadCheckpoint(docs, q.Shard, q.ID)
-	if q.Parsed.Tables() { // their rows belong to no window
-		return math.MinInt64, err
+func count(records iter.Seq[record]) (n log.Offset) {
+	for range records {
+		n++
 	}
-	return saved.ClosedBefore(q.Parsed.Window.LongestMs()), err
+	return n
 }
 
 // copyWriter writes a new copy to the view topic, after the previous one.
@@ -120,7 +112,23 @@ type copyWriter struct {
 	begun   bool
 }
 
-// add appends rows of the copy.
+// addAll appends the rows of the copy, in blocks.
+func (w *copyWriter) addAll(ctx context.Context, records iter.Seq[record]) error {
+	var block log.Block
+	for r := range records {
+		if block.Add(r.key, r.row); len(block.Bytes) >= copyBlockBytes {
+			if err := w.add(ctx, block); err != nil {
+				return err
+			}
+			block = log.Block{}
+		}
+	}
+	if block.Count == 0 {
+		return nil
+	}
+	return w.add(ctx, block)
+}
+
 func (w *copyWriter) add(ctx context.Context, rows log.Block) error {
 	t := bus.Txn{Appends: []bus.Append{{Topic: output.View.Topic(w.id), Block: rows}}}
 	if !w.begun {
@@ -144,7 +152,7 @@ func (w *copyWriter) add(ctx context.Context, rows log.Block) error {
 func (w *copyWriter) finish(ctx context.Context, results log.Offset) error {
 	t := bus.Txn{Trims: []bus.Trim{{Topic: output.Results.Topic(w.id), Before: results}}}
 	next := Copy{From: w.from, End: w.end, Results: results}
-	if !w.begun { // all rows were withdrawn, so there is nothing to copy
+	if !w.begun { // all rows were replaced or withdrawn, so there is nothing to copy
 		next.From, next.End = w.saved.End, w.saved.End
 	}
 	t.Trims = append(t.Trims, bus.Trim{Topic: output.View.Topic(w.id), Before: next.From})
@@ -172,13 +180,4 @@ func (w *copyWriter) transact(ctx context.Context, t bus.Txn) (base log.Offset, 
 		base = result.Bases[0]
 	}
 	return base, nil
-}
-
-// startOf returns the start of a row's window as a number; MinInt64 for running groups, which
-// have no window.
-func startOf(start codecs.Value) int64 {
-	if start.Kind == codecs.Int {
-		return start.Int()
-	}
-	return math.MinInt64
 }

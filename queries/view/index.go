@@ -3,228 +3,104 @@ package view
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"hash/maphash"
-	"maps"
-	"math"
 	"slices"
+	"time"
 
 	"leat/codecs"
-	"leat/internal/fault"
-	"leat/log"
-	"leat/queries/engine"
+	"leat/codecs/jsoncodec"
 	"leat/queries/output"
 )
 
-const (
-	// groupBytes is the memory of an index for each group whose last row it remembers: 17 bytes in a full table, twice
-	// that in a half-full one.
-	groupBytes = 26
-	// zoneRows is how many rows share one entry with the bounds of their window starts, which
-	// takes 16 bytes.
-	zoneRows = 4096
-)
+// maxIndexes is the number of orders that a table maintains. Another one replaces that which was used longest ago.
+const maxIndexes = 8
 
-// index finds the last row of a group in a log of grouped rows. It is built from the log on demand, and forgets
-// what is trimmed. For groups that it does not remember it reads the log backwards, so its limits never affect the
-// result.
+// ordering says how rows are sorted. The zero value sorts them by group.
+type ordering struct {
+	Path       []string // leads to the value by which they are sorted
+	Descending bool
+}
+
+// index has all latest rows of a table once more, by their place in an ordering, so a page is one sequential read.
 type index struct {
-	topics engine.Topics
-	topic  string
+	ordering
+	Space byte
+	// Missing is the key of the first latest row that has yet to be added; nil if the index is complete. Changes of all
+	// rows are applied to it from the beginning.
+	Missing []byte
 
-	most  int // maximum number of groups in latest
-	hash  func(group []byte) uint64
-	first log.Offset // offset at which zone 0 begins
-	begin log.Offset // offset of the first row in the log
-	next  log.Offset // the index covers the rows before this offset
-	// latest maps the hash of a group to the offset of its last row. Groups whose last row is before floor are missing.
-	latest map[uint64]log.Offset
-	floor  log.Offset
-	zones  []zone
-	buf    []byte
+	used time.Time
 }
 
-// zone has the bounds of the window starts of some rows.
-type zone struct{ low, high int64 }
-
-func newIndex(topics engine.Topics, topic string) *index {
-	seed := maphash.MakeSeed()
-	return &index{
-		topics: topics, topic: topic, most: math.MaxInt,
-		hash:   func(group []byte) uint64 { return maphash.Bytes(seed, group) },
-		latest: map[uint64]log.Offset{},
-	}
-}
-
-const codeBehind = "view_behind"
-
-func errBehind(rows log.Offset) error {
-	return fault.New(fault.Unavailable, codeBehind, "the view has not yet read all rows of the query, %d are left",
-		rows)
-}
-
-// follow reads the rows since the last call, up to an offset.
-func (v *index) follow(ctx context.Context, first, next log.Offset) error {
-	if len(v.zones) == 0 || first > v.next {
-		v.first, v.next, v.floor = first, first, first
-		v.zones = nil
-		clear(v.latest)
-	}
-	v.begin = first
-	if gone := (first - v.first) / zoneRows; gone > 0 {
-		v.zones = slices.Delete(v.zones, 0, min(int(gone), len(v.zones)))
-		v.first += gone * zoneRows
-	}
-	for v.next < next {
-		if ctx.Err() != nil {
-			return errBehind(next - v.next)
-		}
-		if err := v.read(v.next, next, v.add); err != nil {
-			return err
+// indexFor returns the index for an ordering, or nil.
+func (h *header) indexFor(by ordering) *index {
+	for i := range h.Indexes {
+		if ix := &h.Indexes[i]; ix.Descending == by.Descending && slices.Equal(ix.Path, by.Path) {
+			return ix
 		}
 	}
 	return nil
 }
 
-// add adds the next row to the index.
-func (v *index) add(r log.Record) {
-	v.next = r.Offset + 1
-	n := int((r.Offset - v.first) / zoneRows)
-	for len(v.zones) <= n {
-		v.zones = append(v.zones, zone{low: math.MaxInt64, high: math.MinInt64})
-	}
-	start, group, ok := output.GroupOf(r.Key)
-	if !ok {
-		return
-	}
-	if z := &v.zones[n]; start.Kind == codecs.Int {
-		z.low, z.high = min(z.low, start.Int()), max(z.high, start.Int())
-	}
-	v.latest[v.hash(group)] = r.Offset
-	if len(v.latest) > v.most {
-		v.shed()
-	}
-}
-
-// shed removes the half of the groups with the oldest last rows.
-func (v *index) shed() {
-	offsets := slices.Sorted(maps.Values(v.latest))
-	v.floor = offsets[len(offsets)/2]
-	for h, at := range v.latest {
-		if at < v.floor {
-			delete(v.latest, h)
+// buildIndex adds the next batch of rows to the index for an ordering, which it creates if necessary.
+func (t *table) buildIndex(ctx context.Context, by ordering, now time.Time, batchBytes int) error {
+	return t.update(ctx, func(e *edit) error {
+		ix := e.indexFor(by)
+		if ix == nil {
+			ix = t.addIndex(e, by)
 		}
-	}
-}
-
-// read calls each for the rows in a range, up to the end of a single read.
-func (v *index) read(from, to log.Offset, each func(log.Record)) error {
-	most := output.ReadBytes
-	if to-from == 1 {
-		most = 1 // read only the frame with the row
-	}
-	frames, err := v.topics.Read(v.topic, 0, from, most, v.buf)
-	if err != nil {
-		return fmt.Errorf("read the result log from offset %d: %w", from, err)
-	}
-	if frames.Empty() {
-		return fault.New(fault.Corrupt, "corrupt_record", "the result log ends at offset %d, before %d", from, to)
-	}
-	v.buf = frames.Bytes()
-	cursor := frames.Records(from)
-	for r, ok := cursor.Next(); ok && r.Offset < to; r, ok = cursor.Next() {
-		each(r)
-	}
-	if err := cursor.Err(); err != nil {
-		return fmt.Errorf("read the result log: %w", err)
-	}
-	return nil
-}
-
-// last searches the indexed rows for the last row of a group, and reports whether the search is over. Withdrawn rows
-// are skipped; then the result is the last row of another window.
-func (v *index) last(ctx context.Context, s *search) (settled bool, err error) {
-	end := v.next
-	if s.start == nil {
-		at, known := v.latest[v.hash(s.group)]
-		if known && at >= v.begin {
-			if err := v.read(at, at+1, s.take); err != nil || s.end() {
-				return err == nil, err
+		var rows []record
+		c, prefix, size := e.before, t.prefix(latestSpace), 0
+		ok := c.SeekGE(ix.Missing)
+		for ix.Missing, ix.used = nil, now; ok && bytes.HasPrefix(c.Key(), prefix); ok = c.Next() {
+			if size >= batchBytes {
+				ix.Missing = bytes.Clone(c.Key())
+				break
 			}
+			value := bytes.Clone(c.Value())
+			rows, size = append(rows, decodeRecord(value)), size+len(value)+rowOverhead
 		}
-		if end = at; !known { // if known, that row was withdrawn or belongs to another group with the same hash
-			end = v.floor
-		}
-	}
-	for end > v.begin {
-		if ctx.Err() != nil {
-			return false, errBehind(end - v.begin)
-		}
-		n := (end - 1 - v.first) / zoneRows
-		from := max(v.begin, v.first+n*zoneRows)
-		if z := v.zones[n]; s.start == nil || z.low <= *s.start && *s.start <= z.high {
-			for at := from; at < end; {
-				err := v.read(at, end, func(r log.Record) {
-					at = r.Offset + 1
-					s.take(r)
-				})
-				if err != nil {
-					return false, err
-				}
-			}
-			if s.end() {
-				return true, nil
-			}
-		}
-		end = from
-	}
-	return false, nil
+		t.index(e, *ix, rows)
+		return nil
+	})
 }
 
-// search finds the last row of a group. It receives the log in parts, the last part first. Within a part, rows come in
-// log order.
-type search struct {
-	group []byte
-	start *int64 // start of the requested window; nil = any
-
-	list []found        // rows of the group in the current part, in log order
-	gone []codecs.Value // starts of the windows whose rows have been withdrawn in later parts
-	row  []byte         // the result
-}
-
-// found is a row of the group; row is nil if it is withdrawn.
-type found struct {
-	start codecs.Value
-	row   []byte
-}
-
-func (s *search) take(r log.Record) {
-	start, of, ok := output.GroupOf(r.Key)
-	if !ok || !bytes.Equal(of, s.group) || s.start != nil && (start.Kind != codecs.Int || start.Int() != *s.start) {
-		return
+func (t *table) addIndex(e *edit, by ordering) *index {
+	if len(e.Indexes) == maxIndexes {
+		oldest := slices.MinFunc(e.Indexes, func(a, b index) int { return a.used.Compare(b.used) })
+		t.dropIndexes(e, func(ix index) bool { return ix.Space == oldest.Space })
 	}
-	f := found{start: start, row: bytes.Clone(r.Value)}
-	if output.IsWithdrawal(r.Key) {
-		f.row = nil
+	space := byte(firstIndexSpace)
+	for slices.ContainsFunc(e.Indexes, func(ix index) bool { return ix.Space == space }) {
+		space++
 	}
-	s.list = slices.DeleteFunc(s.list, func(other found) bool { return other.start == start })
-	s.list = append(s.list, f)
+	e.Indexes = append(e.Indexes, index{ordering: by, Space: space, Missing: t.prefix(latestSpace)})
+	return &e.Indexes[len(e.Indexes)-1]
 }
 
-// end is called after each part of the log. It reports whether the search is over: the row was found, or there is none.
-func (s *search) end() bool {
-	for _, f := range slices.Backward(s.list) {
-		switch {
-		case slices.Contains(s.gone, f.start):
-		case f.row != nil:
-			s.row = f.row
-			return true
-		case s.start != nil || f.start.Kind != codecs.Int:
-			return true
-		default:
-			s.gone = append(s.gone, f.start)
+func (t *table) dropIndexes(e *edit, drop func(index) bool) {
+	e.Indexes = slices.DeleteFunc(e.Indexes, func(ix index) bool {
+		if !drop(ix) {
+			return false
 		}
+		e.changes = append(e.changes, change{key: t.prefix(ix.Space), end: t.prefix(ix.Space + 1)})
+		return true
+	})
+}
+
+// index adds rows to an index, and removes those that have no encoding.
+func (t *table) index(e *edit, ix index, rows []record) {
+	steps, texts := make([]codecs.Step, len(ix.Path)), make([][]byte, len(rows))
+	for i, member := range ix.Path {
+		steps[i].Member = member
 	}
-	s.list = s.list[:0]
-	return false
+	for i := range rows {
+		texts[i] = output.Readable(rows[i].row)
+	}
+	var columns codecs.Columns
+	jsoncodec.New([]codecs.Path{codecs.NewPath(steps...)}).Decode(texts, &columns) // only objects have values
+	var by []byte
+	for i, r := range rows {
+		by = codecs.AppendKey(by[:0], columns.Cols[0].Value(i))
+		e.put(appendPlace(t.prefix(ix.Space), shortValue(by), r.group, ix.Descending), r.encoded)
+	}
 }

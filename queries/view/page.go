@@ -1,23 +1,17 @@
 package view
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
-	"leat/codecs"
 	"leat/internal/fault"
-	"leat/log"
-	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/latest"
 	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/spec"
 )
 
 // Order describes a request for the latest rows of all groups in order.
@@ -37,122 +31,98 @@ type Page struct {
 	Next string // "" if there are no more
 }
 
-// ViewInOrder returns the latest rows of all groups of a query, sorted. The first call reads the whole result log, and
-// so does the first one with another order or window. Later calls read only new rows, unless the rows do not fit into
-// the memory for views. A row that changes between two calls may be in both pages or in neither.
+// A page ends before its limit when it has maxPageBytes. A row counts with its place and with rowOverhead.
+const (
+	maxPageBytes = 16 << 20
+	rowOverhead  = 170
+)
+
+// ViewInOrder returns a page of the latest rows of all groups of a query. The first call with an order builds an index
+// for it. A row that changes between two calls may be in both pages or in neither.
 //
 // Errors are those of View.
-func (v *Views) ViewInOrder(ctx context.Context, name string, order Order) (Page, error) {
-	q, err := v.catalogue.Readable(name)
+func (v *Views) ViewInOrder(ctx context.Context, name string, order Order) (page Page, err error) {
+	q, want, err := v.requestOf(name, order)
 	if err != nil {
 		return Page{}, err
 	}
-	if err := viewable(q.Parsed, len(q.Parsed.Identity()), order.WindowStart != nil); err != nil {
-		return Page{}, err
-	}
-	options, after, err := rankingOf(q.Parsed, order)
-	if err != nil {
-		return Page{}, err
-	}
-	if _, ok := v.topics.Topic(output.Results.Topic(q.ID)); !ok {
+	err = v.read(ctx, q, func(l *logs) error {
+		rows, err := v.open(ctx, l, want)
+		if err != nil {
+			return err
+		}
+		page = rows.page(order.Limit)
+		return rows.Close()
+	})
+	switch {
+	case hasNoLog(err):
 		return Page{}, nil
+	case err != nil:
+		return Page{}, fmt.Errorf("view of query %q: %w", name, err)
 	}
-	page, err := v.page(ctx, q, options, after, order.Limit)
-	switch f := fault.As(err); {
-	case err == nil:
-		return page, nil // also if ctx has ended meanwhile
-	case f != nil && f.Code == spec.CodeUnknownTopic:
-		return Page{}, nil // the topic exists but is not open yet, or has just been deleted
-	case ctx.Err() != nil && (f == nil || f.Code != codeBehind):
-		return Page{}, errBehind(0)
-	}
-	return Page{}, fmt.Errorf("view of query %q: %w", name, err)
+	return page, nil
 }
 
-// rankingOf returns how to sort rows, and the place after which the page begins.
-func rankingOf(q *spec.Query, order Order) (o latest.Options, after latest.Place, err error) {
+// OpenView is like ViewInOrder, but returns all rows after order.After, however many they are. The caller has to close
+// them.
+func (v *Views) OpenView(ctx context.Context, name string, order Order) (*Rows, error) {
+	q, want, err := v.requestOf(name, order)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := v.rows(ctx, q, want)
+	switch {
+	case hasNoLog(err):
+		return &Rows{table: &table{}, cursor: newMemoryStore().snapshot()}, nil
+	case err != nil:
+		return nil, fmt.Errorf("view of query %q: %w", name, err)
+	}
+	return rows, nil
+}
+
+// requestOf checks the parameters of a request for sorted rows.
+func (v *Views) requestOf(name string, order Order) (q *catalogue.Query, want request, err error) {
 	invalid := func(parameter, format string, args ...any) error {
 		return fault.New(fault.Invalid, "invalid_parameter", format, args...).With("parameter", parameter)
 	}
-	o = latest.Options{Window: order.WindowStart, MinRows: MaxRows + 1}
-	o.Windows = q.Withdraws() && !q.Tables() && !q.Running() && order.WindowStart == nil
+	if q, err = v.config.Catalogue.Readable(name); err != nil {
+		return nil, want, err
+	}
+	if err := viewable(q.Parsed, len(q.Parsed.Identity()), order.WindowStart != nil); err != nil {
+		return nil, want, err
+	}
+	want.window = order.WindowStart
 	if name, descending := strings.CutPrefix(order.By, "-"); name != "" {
-		members := plan.OutputMembers(q)
+		members := plan.OutputMembers(q.Parsed)
 		path := []string{name}
 		if !slices.Contains(members, name) {
 			path = strings.Split(name, ".")
 		}
 		if members != nil && !slices.Contains(members, path[0]) { // whole records may have any member
-			return o, after, invalid("order", "the rows of query %q have no member %q; they have %s", q.Name, name,
+			return nil, want, invalid("order", "the rows of query %q have no member %q; they have %s", q.Name, name,
 				strings.Join(members, ", "))
 		}
-		steps := make([]codecs.Step, len(path))
-		for i, member := range path {
-			steps[i].Member = member
-		}
-		by := codecs.NewPath(steps...)
-		o.By, o.Descending = &by, descending
+		want.by = ordering{Path: path, Descending: descending}
 	}
 	if order.After != "" {
-		if after, err = latest.ParsePlace(order.After); err != nil {
-			return o, after, invalid("after", `after is the "next" of the page before`)
+		if want.after, err = parsePlace(order.After); err != nil {
+			return nil, want, invalid("after", `after is the "next" of the page before`)
 		}
 	}
-	return o, after, nil
+	return q, want, nil
 }
 
-// page returns the first rows of a query after a place.
-func (v *Views) page(
-	ctx context.Context, q *catalogue.Query, options latest.Options, after latest.Place, limit int,
-) (Page, error) {
-	view := v.of(q.Shard, q.ID)
-	key := rankingKey{id: q.ID, descending: options.Descending, windows: options.Windows, window: math.MinInt64}
-	if options.By != nil {
-		key.by = options.By.String()
-	}
-	if options.Window != nil {
-		key.window = *options.Window
-	}
-	r := v.ranking(key, options, after)
-	page, err := r.page(ctx, view, q, after, limit)
-	if errors.Is(err, errLeftOut) && !options.Windows && r.options.After != after {
-		r = v.rankingFrom(key, options, after)
-		page, err = r.page(ctx, view, q, after, limit)
-	}
-	if errors.Is(err, errLeftOut) {
-		return view.scan(ctx, options, after, limit)
-	}
-	return page, err
-}
-
-func pageOf(rows []json.RawMessage, next latest.Place) Page {
-	page := Page{Rows: rows}
-	if next != (latest.Place{}) {
-		page.Next = next.String()
+func (rows *Rows) page(limit int) (page Page) {
+	var last place
+	size := 0
+	for r := range rows.records() {
+		if len(page.Rows) == limit || size >= maxPageBytes {
+			page.Next = last.String()
+			break
+		}
+		row := bytes.Clone(output.Readable(r.row))
+		last = placeOf(rows.cursor.Key()[prefixLen:], r.group, rows.index.Descending)
+		page.Rows, size = append(page.Rows, row), size+rowOverhead+len(last.by)+len(last.group)+len(row)
 	}
 	return page
-}
-
-// scan finds a page in the logs, for a ranking that does not fit into memory.
-func (v *queryView) scan(
-	ctx context.Context, options latest.Options, after latest.Place, limit int,
-) (page Page, err error) {
-	withdraws := options.Windows
-	options.Windows, options.After, options.MinRows, options.MaxBytes = false, after, limit+1, 0
-	err = v.consistent(ctx, func(p bus.Partition, copied Copy) (bool, error) {
-		rows := latest.New(options)
-		c := newCollector(v.topics, copied.Rows(v.id), output.Results.Range(v.id, p.First, p.Next))
-		c.withdraws, c.closed, c.spare, c.start = withdraws, math.MaxInt64, 1, options.Window
-		err := c.collect(ctx, func(_ context.Context, b log.Block) error {
-			records := b.Records(0, 0)
-			for record, ok := records.Next(); ok; record, ok = records.Next() {
-				rows.Add([][]byte{record.Value}, [][]byte{record.Key})
-			}
-			return records.Err()
-		})
-		found, next, _ := rows.Page(after, limit)
-		page = pageOf(found, next)
-		return false, err
-	})
-	return page, err
 }

@@ -1,109 +1,84 @@
-// Package view finds the latest row of each group in the results of a query.
+// Package view answers with the latest row of each group in the results of a query.
+//
+// The replicated logs are the truth: the result log, and the Copy of the rows that have been trimmed from it. A node
+// applies them to a table, which is sorted by group and has an index for each order in use. Reads bring the table up to
+// date and then use a snapshot of it. The tables of small logs are in memory. Those of large logs share one store on
+// the node's disk, and follow their logs in the background. Any table may be dropped at any time.
 package view
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
 
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/localstore"
 	"leat/queries/output"
 	"leat/queries/spec"
+	"leat/queries/supervisor"
 )
 
+// The memory for views is a quarter of that for the state of queries, within these limits.
 const (
-	// maxViews is the maximum number of queries for which a node keeps indexes to find rows by key.
-	maxViews = 16
-	// minViewBytes and maxViewBytes limit the memory for views. Within these limits it is a quarter of that for the state
-	// of queries.
 	minViewBytes = 64 << 20
 	maxViewBytes = 1 << 30
-	// manyRows is the number of new rows above which a ranking asks the index for the last row of each group, because
-	// that is faster than sorting in all rows.
-	manyRows = 1 << 16
 )
 
-// Views answers requests for the views of all queries. For the most recently used ones it caches indexes, which find
-// rows by key, and rankings, which return them in order. It is safe for concurrent use.
+// Config has what Views need.
+type Config struct {
+	supervisor.Node
+	Catalogue *catalogue.Catalogue
+	Topics    engine.Topics
+	Docs      catalogue.Documents
+	Peers     engine.Peers       // nil if this node has a replica of every log
+	Folder    *localstore.Folder // nil if all views have to fit in memory
+	// StateBytes is the limit for the state of all queries on the node; 0 if there is none.
+	StateBytes int64
+}
+
+// Views answers requests for the views of all queries. It is safe for concurrent use.
 type Views struct {
-	topics    engine.Topics
-	docs      catalogue.Documents
-	catalogue *catalogue.Catalogue
-	most      int64      // memory for the rankings in bytes; the indexes together take about half as much
-	many      log.Offset // manyRows, less in tests
-
-	mu       sync.Mutex
-	list     []*queryView // the most recently used one is the last
-	rankings []*ranking   // the most recently used one is the last
+	config Config
+	tables tables
+	// These are smaller in tests.
+	largeBytes int64 // size of the logs from which a view is kept on disk
+	batchBytes int   // size of the rows that are written to a table at once
+	planGroups int   // number of groups at which a table stops reading ahead, see table.plan
 }
 
-// New returns the views of the queries in a catalogue. Their memory limit is derived from stateBytes, the limit for the
-// state of all queries on the node, which is 0 if there is none.
-func New(topics engine.Topics, docs catalogue.Documents, queries *catalogue.Catalogue, stateBytes int64) *Views {
-	v := &Views{topics: topics, docs: docs, catalogue: queries, most: maxViewBytes / 4, many: manyRows}
-	if stateBytes > 0 {
-		v.most = min(max(stateBytes/4, minViewBytes), maxViewBytes)
+// New returns the views of the queries in a catalogue.
+func New(c Config) *Views {
+	memory := int64(maxViewBytes / 4)
+	if c.StateBytes > 0 {
+		memory = min(max(c.StateBytes/4, minViewBytes), maxViewBytes)
 	}
-	return v
+	return &Views{
+		config: c, tables: tables{folder: c.Folder, clock: c.Clock, memory: memory, all: map[tableName]*table{}},
+		largeBytes: 8 << 20, batchBytes: 4 << 20, planGroups: int(memory / 128),
+	}
 }
 
-// of returns the indexes of a version, and drops the least recently used ones if there are too many.
-func (v *Views) of(shard uint64, id string) *queryView {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	at := slices.IndexFunc(v.list, func(view *queryView) bool { return view.id == id })
-	var view *queryView
-	switch {
-	case at >= 0 && v.list[at].shard == shard:
-		view = v.list[at]
-		v.list = slices.Delete(v.list, at, at+1)
-	case at >= 0: // the query has moved
-		v.list = slices.Delete(v.list, at, at+1)
-		fallthrough
-	default:
-		view = newQueryView(v.topics, v.docs, shard, id)
-		view.most = max(1<<16, int(v.most/8/groupBytes))
-		view.results.most = view.most
-	}
-	total := view.bytes.Load()
-	for i, other := range slices.Backward(v.list) {
-		if total += other.bytes.Load(); total > v.most/2 || len(v.list)-i >= maxViews {
-			v.list = slices.Delete(v.list, 0, i+1)
-			break
-		}
-	}
-	v.list = append(v.list, view)
-	return view
-}
-
-// Forget drops the indexes and rankings of a version of a query. It reports whether there were any.
-func (v *Views) Forget(id string) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	before := len(v.list) + len(v.rankings)
-	v.list = slices.DeleteFunc(v.list, func(view *queryView) bool { return view.id == id })
-	v.rankings = slices.DeleteFunc(v.rankings, func(r *ranking) bool { return r.key.id == id })
-	return len(v.list)+len(v.rankings) < before
+// Forget drops the tables of a version of a query. It reports whether there were any.
+func (v *Views) Forget(ctx context.Context, id string) bool {
+	return v.tables.dropIf(ctx, func(t *table) bool { return t.name.ID == id })
 }
 
 // View returns the last row of a group, or of a group in the window that starts at windowStart,
 // in epoch ms. keys are the texts of the group_by values in their order (see keyValues); there
 // are none for a query that aggregates without group_by.
 //
-// The first call reads this node's whole copy of the result log, later calls only new rows.
-//
 // Errors are faults: NotFound "unknown_query"; NotFound "not_found" if there is no such row;
 // Unprocessable "not_grouped" for a query without groups; Invalid "invalid_parameter" for a wrong
-// number of keys; Unavailable "view_behind" if ctx ended before the log was read; and those of
-// the log.
+// number of keys; Unavailable "view_behind" if ctx ended before the log was read, or if there is no room for the
+// view; and those of the log.
 func (v *Views) View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error) {
-	q, err := v.catalogue.Readable(name)
+	q, err := v.config.Catalogue.Readable(name)
 	if err != nil {
 		return nil, err
 	}
@@ -114,21 +89,53 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 	if err != nil {
 		return nil, err
 	}
-	none := fault.New(fault.NotFound, "not_found", "query %q has no row for that key yet", name)
-	if _, ok := v.topics.Topic(output.Results.Topic(q.ID)); !ok {
-		return nil, none
-	}
-	row, found, err := v.of(q.Shard, q.ID).find(ctx, groups, windowStart)
-	if f := fault.As(err); f != nil && f.Code == spec.CodeUnknownTopic {
-		return nil, none // the topic exists but is not open yet, or has just been deleted
-	}
-	if err != nil {
+	row, err := v.find(ctx, q, groups, windowStart)
+	switch {
+	case err != nil && !hasNoLog(err):
 		return nil, fmt.Errorf("view of query %q: %w", name, err)
-	}
-	if !found {
-		return nil, none
+	case err != nil || row == nil:
+		return nil, fault.New(fault.NotFound, "not_found", "query %q has no row for that key yet", name)
 	}
 	return output.Readable(row), nil
+}
+
+// find returns the row of the first of the groups that has one, or nil.
+func (v *Views) find(ctx context.Context, q *catalogue.Query, groups [][]byte, window *int64) (row []byte, err error) {
+	for i := range groups {
+		groups[i] = shortGroup(groups[i])
+	}
+	err = v.read(ctx, q, func(l *logs) error {
+		rows, err := v.open(ctx, l, request{})
+		if err != nil {
+			return err
+		}
+		row = nil
+		for i, group := range groups {
+			r, found := rows.table.latest(rows.cursor, group)
+			if found && (window == nil || i == 0 && r.start == *window) {
+				row = bytes.Clone(r.row)
+				break
+			}
+		}
+		if row == nil && window != nil {
+			row, err = l.inWindow(*window, rows).find(ctx, groups)
+		}
+		return cmp.Or(rows.Close(), err)
+	})
+	return row, err
+}
+
+// hasNoLog reports whether an error means that the result log is not open yet, or has just been deleted.
+func hasNoLog(err error) bool {
+	f := fault.As(err)
+	return f != nil && f.Code == spec.CodeUnknownTopic
+}
+
+const codeBehind = "view_behind"
+
+func errBehind(rows log.Offset) error {
+	return fault.New(fault.Unavailable, codeBehind, "the view has not yet read all rows of the query, %d are left",
+		rows)
 }
 
 // viewable checks whether the query has a view with this number of keys, and with windows if window is true.

@@ -1,0 +1,224 @@
+package view
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"iter"
+	"math"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/catalogue"
+	"leat/queries/output"
+)
+
+// Rows are the rows of a view at the end of one epoch. They do not hold up the query or other readers. They are not
+// safe for concurrent use.
+type Rows struct {
+	// Offset is the end of that epoch in the result log of the query's version. The changes since begin there.
+	Offset log.Offset
+
+	table  *table
+	cursor cursor
+	index  index
+	after  place
+	// For needed: see logs.keepsWindows and logs.closed.
+	keepsWindows bool
+	closed       int64
+}
+
+// All returns the rows in order. Each is valid until the next one. They are complete only if Close returns nil.
+func (rows *Rows) All() iter.Seq[json.RawMessage] {
+	return func(yield func(json.RawMessage) bool) {
+		for r := range rows.records() {
+			if !yield(output.Readable(r.row)) {
+				return
+			}
+		}
+	}
+}
+
+// Close has to be called once. It returns a fault that can be retried if rows could not be read.
+func (rows *Rows) Close() error { return rows.cursor.Close() }
+
+func (rows *Rows) records() iter.Seq[record] {
+	var from []byte
+	if p := rows.after; p.by != "" {
+		from = append(appendPlace(nil, []byte(p.by), []byte(p.group), rows.index.Descending), 0)
+	}
+	return scanPrefix(rows.cursor, rows.table.prefix(rows.index.Space), from)
+}
+
+// needed returns the rows before a position that the view has, or may have again after withdrawals. Those of a group
+// are in the order of the log.
+func (rows *Rows) needed(before log.Offset) iter.Seq[record] {
+	return func(yield func(record) bool) {
+		c, t := rows.cursor, rows.table
+		for r := range rows.records() {
+			list := []record{r}
+			if rows.keepsWindows {
+				key := bytes.Clone(c.Key())
+				list = t.neededWindows(c, r.group, rows.closed, func(*record) {})
+				c.SeekGE(key)
+			}
+			for _, r := range list {
+				if r.at < before && !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// scanPrefix returns the records whose keys begin with a prefix, from those on whose keys continue with from. Each is
+// valid until the cursor moves.
+func scanPrefix(c cursor, prefix, from []byte) iter.Seq[record] {
+	return func(yield func(record) bool) {
+		for ok := c.SeekGE(append(prefix, from...)); ok && bytes.HasPrefix(c.Key(), prefix); ok = c.Next() {
+			if !yield(decodeRecord(c.Value())) {
+				return
+			}
+		}
+	}
+}
+
+// request says which rows are wanted.
+type request struct {
+	by     ordering
+	after  place
+	window *int64
+	// anyEpoch accepts the epoch that the table has. Otherwise it has to reach the end of the logs.
+	anyEpoch bool
+	// yields is called between two batches with the number of records that are left. If it returns true, the request
+	// ends with errBehind. It may be nil.
+	yields func(left log.Offset) bool
+}
+
+// rows returns a snapshot of the view of a version.
+func (v *Views) rows(ctx context.Context, q *catalogue.Query, want request) (rows *Rows, err error) {
+	err = v.read(ctx, q, func(l *logs) (err error) {
+		rows, err = v.open(ctx, l, want)
+		return err
+	})
+	return rows, err
+}
+
+// read calls do with the present logs of a version. It calls it again if rows were trimmed meanwhile, or if the store
+// on disk has failed. A damaged store is replaced. After a second failure, as on a full disk, it uses memory.
+func (v *Views) read(ctx context.Context, q *catalogue.Query, do func(*logs) error) error {
+	for l, failures := v.logsOf(q), 0; ; {
+		changed := v.config.Docs.DocsChanged(q.Shard)
+		err := l.load()
+		if err == nil {
+			l.disk = v.config.Folder != nil && failures < 2 && l.isLarge(v.largeBytes)
+			err = do(l)
+		}
+		_, ofDisk := errors.AsType[diskError](err)
+		switch f := fault.As(err); {
+		case err == nil || f != nil && f.Code == codeBehind:
+			return err
+		case ctx.Err() != nil:
+			return errBehind(0)
+		case ofDisk:
+			failures++
+			continue
+		case fault.KindOf(err) != fault.OutOfRange:
+			return err
+		}
+		if now, _, err := ReadCopy(v.config.Docs, q.Shard, q.ID); err == nil && now == l.copy {
+			select {
+			case <-changed: // a trim is seen before its copy
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// open brings a table up to date and returns a snapshot of it. It works in batches, between which other requests get
+// their turn. If ctx ends, the table keeps the batches so far.
+func (v *Views) open(ctx context.Context, l *logs, want request) (rows *Rows, err error) {
+	name := tableName{ID: l.query.ID, Disk: l.disk}
+	if want.window != nil {
+		all, err := v.open(ctx, l, request{})
+		if err != nil {
+			return nil, err
+		}
+		defer all.Close() // logs.scan has checked its error
+		l, name.Windowed, name.Window = l.inWindow(*want.window, all), true, *want.window
+	}
+	for left := l.results.Next - l.copy.first(); rows == nil && err == nil; {
+		var t *table
+		if t, err = v.tables.get(name); err != nil {
+			break
+		}
+		if ctx.Err() != nil || t.lock.Acquire(ctx, 1) != nil {
+			return nil, errBehind(left)
+		}
+		if rows, err = v.step(ctx, t, l, &want); rows == nil && err == nil && !l.disk {
+			err = v.tables.fit(t)
+		}
+		left = max(t.header.Target, l.results.Next) - t.header.Next
+		t.lock.Release(1)
+	}
+	return rows, err
+}
+
+// step does one batch of the work that a table needs for a request. If none is needed, it returns the rows.
+func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Rows, error) {
+	switch usable, err := t.canFollow(ctx, l); {
+	case err != nil:
+		return nil, err
+	case !usable:
+		return nil, v.tables.drop(ctx, t)
+	}
+	h, now := &t.header, v.config.Clock.Now()
+	ix := h.indexFor(want.by)
+	if ix != nil {
+		ix.used = now
+	}
+	switch {
+	case h.Next < h.Target || h.Next < l.results.Next && (!want.anyEpoch || h.Next <= l.copy.Results):
+		if left := max(h.Target, l.results.Next) - h.Next; want.yields != nil && want.yields(left) {
+			return nil, errBehind(left)
+		}
+		return nil, t.advance(ctx, l, v)
+	case want.by.Path == nil:
+		ix = &index{Space: latestSpace}
+	case ix == nil || ix.Missing != nil:
+		return nil, t.buildIndex(ctx, want.by, now, v.batchBytes)
+	}
+	rows := &Rows{Offset: h.Next, table: t, index: *ix, after: want.after, keepsWindows: l.keepsWindows()}
+	if rows.closed = l.closed; h.Next < l.results.Next {
+		rows.closed = math.MinInt64
+	}
+	c, err := t.store.cursor(t.bounds())
+	if err != nil {
+		return nil, err
+	}
+	rows.cursor = c
+	return rows, nil
+}
+
+// canFollow reports whether a table can follow the logs. A new table begins at their first record.
+func (t *table) canFollow(ctx context.Context, l *logs) (bool, error) {
+	h := &t.header
+	if h.Name.ID == "" {
+		*h, t.verified = header{Name: t.name, Copy: l.copy, Next: l.copy.first(), Target: l.copy.first()}, true
+	}
+	// The table is ahead if another request has seen a later trim, or if the replica is still applying its raft log.
+	ahead := func() bool { return h.Copy.Results > l.copy.Results || !t.verified && h.Target > l.results.Next }
+	if ahead() {
+		if err := cmp.Or(l.topics.Barrier(ctx, l.query.Shard), l.load()); err != nil || ahead() {
+			return false, err
+		}
+	}
+	if !t.verified {
+		ms, _ := output.TimeAt(l.topics, l.topic(), 0, h.Target-1)
+		t.verified = ms == h.TargetMs || h.Target == l.results.First
+	}
+	trimmed := h.Next < l.copy.Results && h.Copy != l.copy
+	return t.verified && !trimmed && !t.dropped, nil
+}

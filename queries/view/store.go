@@ -1,0 +1,126 @@
+package view
+
+import (
+	"bytes"
+	"context"
+	"sync/atomic"
+
+	"github.com/tidwall/btree"
+
+	"leat/queries/localstore"
+)
+
+// store has the entries of tables, sorted by key.
+type store interface {
+	// cursor returns a snapshot that has at least the keys from one up to another.
+	cursor(from, to []byte) (cursor, error)
+	// write applies all changes or none, in their order. It may keep their keys and values.
+	write(ctx context.Context, changes []change) error
+}
+
+// cursor is like localstore.Cursor. A failure looks like the end of the entries, until Error or Close reports it.
+type cursor interface {
+	SeekGE(key []byte) bool
+	Next() bool
+	Key() []byte
+	Value() []byte
+	Error() error
+	Close() error
+}
+
+// change sets the value of a key. Without a value it deletes the key, or all keys from it up to end.
+type change struct{ key, value, end []byte }
+
+// diskError is an error of the store on disk.
+type diskError struct{ error }
+
+func (e diskError) Unwrap() error { return e.error }
+
+func onDisk(err error) error {
+	if err == nil {
+		return nil
+	}
+	return diskError{err}
+}
+
+// diskStore is shared by all tables on disk.
+type diskStore struct {
+	*localstore.Store
+	dirty atomic.Bool // it has been written since the last flush
+}
+
+type diskCursor struct{ *localstore.Cursor }
+
+func (c diskCursor) Close() error { return onDisk(c.Cursor.Close()) }
+
+func (s *diskStore) cursor(from, to []byte) (cursor, error) {
+	c, err := s.NewCursor(from, to)
+	return diskCursor{c}, onDisk(err)
+}
+
+func (s *diskStore) write(ctx context.Context, changes []change) error {
+	batch := s.NewBatch()
+	for _, c := range changes {
+		switch {
+		case c.value != nil:
+			batch.Put(c.key, c.value)
+		case c.end != nil:
+			batch.DeleteRange(c.key, c.end)
+		default:
+			batch.Delete(c.key)
+		}
+	}
+	defer s.dirty.Store(true)
+	return onDisk(batch.Commit(ctx, nil)) // each table has its position in its header
+}
+
+// memoryStore has one table, whose lock guards it.
+type memoryStore struct {
+	tree  *btree.BTreeG[entry]
+	bytes atomic.Int64
+}
+
+type entry struct{ key, value []byte }
+
+// size includes the entry's share of the tree.
+func (e entry) size() int64 { return int64(80 + cap(e.key) + cap(e.value)) }
+
+func newMemoryStore() *memoryStore {
+	less := func(a, b entry) bool { return bytes.Compare(a.key, b.key) < 0 }
+	return &memoryStore{tree: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+}
+
+func (s *memoryStore) cursor(_, _ []byte) (cursor, error) { return s.snapshot(), nil }
+
+func (s *memoryStore) snapshot() cursor { return &memoryCursor{s.tree.Copy().Iter()} }
+
+func (s *memoryStore) write(_ context.Context, changes []change) error {
+	remove := func(old entry, found bool) {
+		if found {
+			s.bytes.Add(-old.size())
+		}
+	}
+	for _, c := range changes {
+		switch e := (entry{c.key, c.value}); {
+		case c.value != nil:
+			remove(s.tree.Set(e))
+			s.bytes.Add(e.size())
+		case c.end != nil:
+			old := s.snapshot()
+			for ok := old.SeekGE(c.key); ok && bytes.Compare(old.Key(), c.end) < 0; ok = old.Next() {
+				remove(s.tree.Delete(entry{key: old.Key()}))
+			}
+		default:
+			remove(s.tree.Delete(e))
+		}
+	}
+	return nil
+}
+
+type memoryCursor struct{ btree.IterG[entry] }
+
+func (c *memoryCursor) SeekGE(key []byte) bool { return c.Seek(entry{key: key}) }
+func (c *memoryCursor) Key() []byte            { return c.Item().key }
+func (c *memoryCursor) Value() []byte          { return c.Item().value }
+func (c *memoryCursor) Error() error           { return nil }
+func (c *memoryCursor) Close() error           { return nil }
