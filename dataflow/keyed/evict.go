@@ -7,7 +7,7 @@ import (
 
 func (s *Space) setPartial(partial bool) {
 	if s.partial != partial {
-		s.partial = partial
+		s.partial, s.filter = partial, filter{}
 		s.era++
 	}
 }
@@ -65,10 +65,17 @@ func (s *Space) evict(n int, bytes int64) (freed int64) {
 		default:
 			s.setPartial(true)
 			s.filled = nil
+			if s.filter.words != nil && s.marks[row]&deleted == 0 {
+				name, _ := s.entry(row)
+				s.addToFilter(name)
+			}
 			s.drop(row, true)
 		}
 	}
-	return before - s.memory
+	if freed = before - s.memory; s.filter.bytes() > s.memory {
+		freed, s.filter = freed+s.filter.bytes(), filter{}
+	}
+	return freed
 }
 
 // dropDeleted removes the deleted rows that have not changed, and returns the memory that it freed.

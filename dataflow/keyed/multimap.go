@@ -61,7 +61,7 @@ func (m *Multimap) scan(key, from []byte, yield func(member, value []byte) bool)
 	m.prefix = appendName(m.prefix[:0], key, from)
 	start, prefix := m.prefix, m.prefix[:len(m.prefix)-len(from)]
 	first, found := m.firstOf(prefix)
-	whole := found && m.marks[first]&incomplete == 0 || !m.partial
+	whole := found && m.marks[first]&incomplete == 0 || !m.mayBeOnDisk(prefix)
 	if !whole {
 		m.misses++
 		if len(from) == 0 {
@@ -111,13 +111,16 @@ func (m *Multimap) loadMembers(prefix []byte) (whole bool) {
 	c := m.takeCursor()
 	m.seek = m.appendKey(m.seek[:0], prefix)
 	more := c.SeekPrefixGE(m.seek)
+	none := !more
 	for n := 0; more && n < fewMembers; n, more = n+1, c.Next() {
 		name := c.Key()[headBytes:]
 		if _, cached := m.find(hashOf(name), name); !cached {
 			m.add(hashOf(name), name, c.Value(), 0)
 		}
 	}
-	m.returnCursor(c)
+	if m.returnCursor(c); none {
+		m.searchedInVain()
+	}
 	if first, found := m.firstOf(prefix); found && !more {
 		m.marks[first] &^= incomplete
 	}

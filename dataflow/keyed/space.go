@@ -41,6 +41,7 @@ type Space struct {
 	era      int    // grows whenever partial changes
 	hand     uint32 // the next row that evict looks at
 	filled   []byte // the key on disk up to which fill has read; nil at its beginning
+	filter   filter // none unless the space is partial
 	id       ID
 	disk     Disk
 	cursor   Cursor // open and not in use; nil if there is none
@@ -116,18 +117,20 @@ func (s *Space) find(hash uint32, name []byte) (row uint32, found bool) {
 
 // load is like find, but looks on the disk too. It caches what it learns there, also that the entry does not exist.
 func (s *Space) load(hash uint32, name []byte) (row uint32, found bool) {
-	if row, found = s.find(hash, name); found || !s.partial || s.lists != nil && s.hasAllMembers(name) {
+	if row, found = s.find(hash, name); found || !s.mayBeOnDisk(name) || s.lists != nil && s.hasAllMembers(name) {
 		return row, found
 	}
 	c := s.takeCursor()
 	s.seek = s.appendKey(s.seek[:0], name)
-	if c.SeekPrefixGE(s.seek) && bytes.Equal(c.Key(), s.seek) {
+	if found = c.SeekPrefixGE(s.seek) && bytes.Equal(c.Key(), s.seek); found {
 		row = s.add(hash, name, c.Value(), 0)
 	} else {
 		row = s.add(hash, name, nil, deleted)
 	}
 	s.misses++
-	s.returnCursor(c)
+	if s.returnCursor(c); !found && s.lists == nil {
+		s.searchedInVain()
+	}
 	return row, true
 }
 

@@ -37,7 +37,7 @@ type Usage struct {
 // Usage returns the sums over all spaces.
 func (st *Store) Usage() (u Usage) {
 	for _, s := range st.spaces {
-		u.Bytes, u.Encoded, u.Memory = u.Bytes+s.Bytes(), u.Encoded+s.size.Encoded, u.Memory+s.memory
+		u.Bytes, u.Encoded, u.Memory = u.Bytes+s.Bytes(), u.Encoded+s.size.Encoded, u.Memory+s.memory+s.filter.bytes()
 		u.Changed, u.Misses, u.Partial = u.Changed+s.changed, u.Misses+s.misses, u.Partial || s.partial
 	}
 	return u
@@ -111,7 +111,7 @@ func (st *Store) Rewrite(w Writer, bytes int64) (done bool, err error) {
 func (st *Store) Attach(d Disk, sizes map[ID]Size) {
 	for _, s := range st.spaces {
 		// The disk may have entries of a space that is empty by now, but a complete space does not read them.
-		s.disk, s.size = d, sizes[s.id]
+		s.disk, s.size, s.filter = d, sizes[s.id], filter{}
 		s.setPartial(s.size.Entries > 0)
 	}
 }

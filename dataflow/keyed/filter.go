@@ -1,0 +1,85 @@
+package keyed
+
+import (
+	"math/bits"
+
+	"leat/codecs"
+)
+
+// filter is a Bloom filter with the keys of a space that have entries only on disk. It spares a new key the search of
+// the disk, which takes a hundred times as long even if the disk has filters of its own.
+//
+// It is not stored. A space builds one by reading its keys, a few with each search in vain, once those searches have
+// cost about as much as that will. So the work is in proportion to what it saves, and causes no pause. In the same way
+// it replaces a filter that has become too full.
+type filter struct {
+	words []uint64 // a key sets four bits of one word; nil if there is no filter
+	ready bool     // all keys on disk have been added
+	after []byte   // how far they have been read, see readDisk
+	keys  int64    // how many have been added
+	vain  int64    // searches in vain since the filter was begun
+}
+
+const (
+	// A filter is made for twice as many keys as the space has entries, with this many bits for each. It is useless
+	// with less than minFilterBits for each present entry.
+	filterBits    = 10
+	minFilterBits = 5
+	// A search in vain costs about as much as reading keysPerSearch keys.
+	keysPerSearch = 32
+	// While a filter is built, filterKeys keys are read after every filterSearches searches in vain.
+	filterKeys     = 4096
+	filterSearches = 32
+)
+
+func (f *filter) bytes() int64 { return 8 * int64(len(f.words)) }
+
+// place returns the word and the bits of a name's key.
+func (s *Space) place(name []byte) (word *uint64, mask uint64) {
+	if s.lists != nil {
+		name = prefixOf(name)
+	}
+	h := codecs.KeyHash(name)
+	at, _ := bits.Mul64(h, uint64(len(s.filter.words)))
+	return &s.filter.words[at], 1<<(h&63) | 1<<(h>>6&63) | 1<<(h>>12&63) | 1<<(h>>18&63)
+}
+
+// addToFilter is called for an entry that is only on disk. There has to be a filter.
+func (s *Space) addToFilter(name []byte) {
+	if word, mask := s.place(name); *word&mask != mask {
+		*word |= mask
+		s.filter.keys++
+	}
+}
+
+// mayBeOnDisk reports whether the key of a name may have entries that are not in memory.
+func (s *Space) mayBeOnDisk(name []byte) bool {
+	if !s.filter.ready {
+		return s.partial
+	}
+	word, mask := s.place(name)
+	return *word&mask == mask
+}
+
+// searchedInVain is called when the disk has had no entry of a key. The cursor of the space must not be in use.
+func (s *Space) searchedInVain() {
+	f := &s.filter
+	if f.vain++; f.vain%filterSearches != 0 {
+		return
+	}
+	if f.words == nil || f.ready {
+		bytes := min(s.size.Entries*2*filterBits/8, s.memory/4)
+		full := f.keys*filterBits >= 8*f.bytes() && bytes > f.bytes()/2*3 || f.keys*minFilterBits >= 8*f.bytes()
+		if !full || f.vain*keysPerSearch < s.size.Entries || 8*bytes < s.size.Entries*minFilterBits {
+			return
+		}
+		*f = filter{words: make([]uint64, bytes/8+1)}
+	}
+	n := filterKeys
+	f.after = s.readDisk(f.after, func(name, value []byte) bool {
+		s.addToFilter(name)
+		n -= 1 + len(value)>>8
+		return n > 0
+	})
+	f.ready = f.after == nil
+}
