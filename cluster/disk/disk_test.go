@@ -84,3 +84,17 @@ func TestSpaceForImage(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiesLeaveSpaceForTheLog(t *testing.T) {
+	t.Parallel()
+	const total, write = 1 << 30, 1 << 20
+	var d Space
+	d.Set(2*Reserve(total), total)
+	written := int64(0)
+	for d.AdmitCopy(write) == nil && written < total {
+		written += write
+	}
+	if err := d.Admit(write); written != Reserve(total)/2 || err != nil {
+		t.Errorf("copies have taken %d bytes; then a write to the log: %v", written, err)
+	}
+}

@@ -58,7 +58,7 @@ func (j *Job) fitState(ctx context.Context) error {
 	}
 	cached, _ := j.graph.Cached() // the caches will soon be as large again
 	j.graph.Release()
-	k.store.Evict(k.copy, k.allowance-min(k.allowance/8, maxEvictedBytes)-min(k.allowance/4, cached))
+	k.store.Evict(k.copy, k.allowance-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
 	return nil
 }
 

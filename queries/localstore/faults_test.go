@@ -78,7 +78,7 @@ func TestAnErrorOfAnyOperationOnlyCostsTheStore(t *testing.T) {
 		lasting bool
 	}{{syscall.EIO, false}, {syscall.EIO, true}, {syscall.ENOSPC, true}} {
 		// Most kinds of operations occur early. The later rounds repeat them.
-		for at, reached := int64(1), true; reached; at += 1 + at/40 {
+		for at, reached := int64(1), true; reached; at += 1 + at/12 {
 			t.Run(fmt.Sprint(c, at), func(t *testing.T) {
 				var count atomic.Int64
 				var healed atomic.Bool

@@ -23,7 +23,19 @@ type Options struct {
 	FewBatches bool
 }
 
-const bloomBitsPerKey = 10
+// The tables are tuned for processor time, see BenchmarkCopy in package statecopy. Compression would halve their size,
+// but make a write and a read cost a third more.
+const (
+	bloomBitsPerKey = 10
+	tableBytes      = 8 << 20
+	// New tables are compacted when so many overlap. More make writes cheaper, and reads dearer.
+	batchOverlap  = 4
+	ingestOverlap = 8
+	// Each of these compactions rewrites the whole first level. So that level is in proportion to the new tables, whose
+	// size follows from the node's memory.
+	minFirstLevel = 16 << 20
+	maxFirstLevel = 512 << 20
+)
 
 func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	comparer := *pebble.DefaultComparer
@@ -31,10 +43,16 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	if options.PrefixLen != nil {
 		comparer.Split = options.PrefixLen
 	}
+	overlap := batchOverlap
+	if options.FewBatches {
+		overlap = ingestOverlap
+	}
 	o := &pebble.Options{
 		FS: s.files, Cache: s.folder.cache, FileCache: s.folder.tables, Comparer: &comparer, Logger: logger{s},
 		FormatMajorVersion: pebble.FormatColumnarBlocks, DisableWAL: true,
-		MemTableSize: uint64(s.memtable), MaxManifestFileSize: 1 << 20,
+		L0CompactionThreshold: 2 * overlap, // Pebble begins at half of it
+		LBaseMaxBytes:         min(max(4*s.folder.config.MemoryBytes, minFirstLevel), maxFirstLevel),
+		MemTableSize:          uint64(s.memtable), MaxManifestFileSize: 1 << 20,
 		// A write that Pebble has stalled cannot be interrupted, so Store.throttle does the waiting.
 		MemTableStopWritesThreshold: math.MaxInt32, L0StopWritesThreshold: math.MaxInt32,
 		EventListener: &pebble.EventListener{
@@ -46,8 +64,10 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	}
 	o.Levels[0] = pebble.LevelOptions{
 		FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey),
-		Compression:  func() *sstable.CompressionProfile { return sstable.SnappyCompression },
+		Compression:  func() *sstable.CompressionProfile { return sstable.NoCompression },
 	}
+	o.TargetFileSizes[0] = tableBytes
+	o.Experimental.ReadSamplingMultiplier = -1 // reads do not cause compactions
 	// The default scheduler has a goroutine that wakes ten times a second, and never ends if Open fails. It is only
 	// needed if the number of concurrent compactions can change.
 	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()

@@ -11,7 +11,7 @@ import (
 )
 
 // maxOverlap is the number of overlapping new tables at which writes wait for compactions. A read looks at each.
-const maxOverlap = 12
+const maxOverlap = 20
 
 // Batch collects changes in memory. It is not safe for concurrent use. Its methods copy their arguments. Keys must not
 // be empty, and have to be less than KeyLimit. Of two changes of a key, the later one counts.

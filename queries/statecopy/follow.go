@@ -16,10 +16,11 @@ import (
 const (
 	// followEvery is how often a follower looks at its log.
 	followEvery = 250 * time.Millisecond
-	// quietBytes is the lag that is worth a write when the log has stopped growing.
-	quietBytes = 1 << 20
+	// quietBytes is the lag that is worth a write when the log has not grown for quietTime.
+	quietBytes = 4 << 20
+	quietTime  = time.Second
 	// maxDelay is the time after which any lag is.
-	maxDelay = 10 * time.Second
+	maxDelay = 30 * time.Second
 )
 
 // follower advances a copy in the background.
@@ -27,6 +28,8 @@ type follower struct {
 	*stateCopy
 	seen     log.Offset // the end of the log at the last look
 	grown    time.Time  // when it was last seen to have changed
+	from     log.Offset // where the copy was at the last look
+	goal     log.Offset // it is written until it is there, however little that is
 	written  time.Time  // when the copy was last written, or seen without lag
 	measured time.Time  // when the figures were last updated
 }
@@ -74,8 +77,10 @@ func (f *follower) isDue(p bus.Partition) (bool, error) {
 		f.measure(p)
 		f.measured = now
 	}
+	if from != f.from || from >= p.Next {
+		f.from, f.written = from, now
+	}
 	if from >= p.Next {
-		f.written = now
 		return false, nil
 	}
 	saved, _, err := engine.LoadCheckpoint(f.all.config.Docs, f.shard.Load(), f.id)
@@ -83,13 +88,12 @@ func (f *follower) isDue(p bus.Partition) (bool, error) {
 	if err != nil || state == nil || state.Begin < from { // the records belong to no epoch, or not yet
 		return false, err
 	}
-	if state.Backlog && quiet < maxDelay { // the flag stays set if the query is paused
+	if state.Backlog && quiet < 5*quietTime { // the flag stays set if the query is paused
 		return false, nil
 	}
 	lag := int64(float64(state.LogBytes) * float64(p.Next-from) / float64(p.Next-p.First))
-	due := lag >= int64(f.all.runBytes/2) || lag >= quietBytes && quiet >= followEvery || now.Sub(f.written) >= maxDelay
-	if due {
-		f.written = now
+	if lag >= quietBytes && quiet >= quietTime || now.Sub(f.written) >= maxDelay {
+		f.goal = state.Begin + 1
 	}
-	return due, nil
+	return from < f.goal || lag >= int64(f.all.runBytes/2), nil
 }
