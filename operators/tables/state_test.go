@@ -3,6 +3,7 @@ package tables
 import (
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -96,8 +97,32 @@ func TestDeletedAgainAndAgain(t *testing.T) {
 	}
 }
 
-// TestStateLogOfRelease03 restores what the release has written for: a and b are inserted and emitted, then c is inserted
-// and a is deleted.
+// TestManyGraves: the watermark removes graves in several calls, each of which counts as progress.
+func TestManyGraves(t *testing.T) {
+	t.Parallel()
+	r := newKeyedRun(t)
+	for id := range 2*maxEntries + 10 {
+		r.insert(fmt.Sprint(id))
+		r.put(fmt.Sprintf(`"%d"`, id), "")
+	}
+	r.want()
+	r.keeper.restart(fromDisk)
+	g := dataflow.NewGraph(dataflow.Input{})
+	g.Add("table", "", r.Table, 0)
+	for call, want := range []int64{maxEntries + 10, 10, 1} {
+		done, moved, err := g.Advance(dataflow.Time(r.next), noSteps{})
+		if done != (want == 1) || !moved || err != nil || r.rows.Len() != want {
+			t.Errorf("call %d: done %v, moved %v, %v, and %d graves, want %d", call, done, moved, err, r.rows.Len(), want)
+		}
+	}
+}
+
+type noSteps struct{ dataflow.Sink }
+
+func (noSteps) Enter(int) int { return 0 }
+
+// TestStateLogOfRelease03 restores what the release wrote when a and b were inserted and emitted, and then c was
+// inserted and a deleted.
 func TestStateLogOfRelease03(t *testing.T) {
 	t.Parallel()
 	r := newKeyedRun(t)

@@ -167,3 +167,17 @@ func BenchmarkKeyedSteps(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkTable counts the rows of a table, whose records insert rows or replace them. Its changes are emitted in each
+// epoch, or wait for the end.
+func BenchmarkTable(b *testing.B) {
+	const rows = 400_000
+	for _, c := range []struct{ name, key, emit string }{
+		{"insert", "id", `"changes"`}, {"update", "user", `"changes"`}, {"wait", "id", `{"every":"1h"}`},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			runJobs(b, benchBus(b, rows, 1), `{"name":"q","source":{"topic":"in","until":"end","table":{"key":"`+c.key+`"}},`+
+				`"group_by":["status"],"aggregate":{"n":"count()","total":"sum(amount)"},"emit":`+c.emit+`}`, rows, Options{})
+		})
+	}
+}
