@@ -211,9 +211,8 @@ func (s *Space) get(name []byte) (value []byte, found bool) {
 	return value, true
 }
 
-// put sets an entry. isNew says that it is known not to exist.
-func (s *Space) put(name, value []byte, isNew bool) {
-	var row uint32
+// put sets an entry, and returns its row. isNew says that it is known not to exist.
+func (s *Space) put(name, value []byte, isNew bool) (row uint32) {
 	var found bool
 	hash := hashOf(name)
 	if isNew {
@@ -226,7 +225,7 @@ func (s *Space) put(name, value []byte, isNew bool) {
 		_, old := s.entry(row)
 		if bytes.Equal(old, value) {
 			s.marks[row] |= used
-			return
+			return row
 		}
 		if s.marks[row]&changed != 0 {
 			s.changed += int64(len(value) - len(old))
@@ -234,7 +233,7 @@ func (s *Space) put(name, value []byte, isNew bool) {
 		s.size.Encoded += int64(len(value) - len(old))
 		s.replace(row, name, value)
 		s.touch(row, len(name)+len(value))
-		return
+		return row
 	case !found:
 		row = s.add(hash, name, value, unlogged)
 	case s.marks[row]&changed == 0:
@@ -247,6 +246,7 @@ func (s *Space) put(name, value []byte, isNew bool) {
 	s.size.Entries++
 	s.size.Encoded += int64(len(name) + len(value))
 	s.touch(row, len(name)+len(value))
+	return row
 }
 
 func (s *Space) delete(name []byte) (found bool) {
@@ -282,6 +282,13 @@ func (m *Map) Put(key, value []byte) { m.put(key, value, false) }
 
 // Insert is like Put for a key that has no value. It never reads the disk.
 func (m *Map) Insert(key, value []byte) { m.put(key, value, true) }
+
+// Keep is Insert if isNew is set, and otherwise Put. It also returns what Get would, for a caller that needs the value
+// again later.
+func (m *Map) Keep(key, value []byte, isNew bool) (stored []byte) {
+	_, stored = m.entry(m.put(key, value, isNew))
+	return stored
+}
 
 // Delete removes a key, and reports whether it had a value.
 func (m *Map) Delete(key []byte) (found bool) { return m.delete(key) }

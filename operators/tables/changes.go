@@ -12,6 +12,7 @@ import (
 type change struct {
 	key    []byte // empty if the change has been cancelled
 	before []byte // cells of the row that was emitted last; none if there was none
+	row    []byte // current entry of the row, which saves a lookup; nil once the change has been flushed
 }
 
 // changes is the queue of the changes that have not been emitted, in the order of the first change of their rows. They
@@ -38,7 +39,7 @@ const (
 	chunkChanges = 256
 	chunkBytes   = 16 << 10
 
-	changeBytes = 48 // memory of a change besides its texts
+	changeBytes = 72 // memory of a change besides its texts
 	// maxSpareChanges is the longest list whose memory is reused.
 	maxSpareChanges = 1 << 17
 )
@@ -58,9 +59,16 @@ func (q *changes) nameOf(number uint64) []byte {
 func (q *changes) add(key, before []byte) (number uint64) {
 	from := len(q.keys)
 	q.keys = append(q.keys, key...)
-	q.recent = append(q.recent, change{q.keys[from:], before})
+	q.recent = append(q.recent, change{key: q.keys[from:], before: before})
 	q.bytes += int64(len(key) + len(before))
 	return q.last()
+}
+
+// setRow is called when the entry of a row in the queue has changed.
+func (q *changes) setRow(number uint64, row []byte) {
+	if number > q.base {
+		q.recent[number-q.base-1].row = row
+	}
 }
 
 // cancel cancels a change. The queue must not have flushed changes.

@@ -42,11 +42,16 @@ func (t *Table) fill(limit int) {
 	const enough = 256 << 10 // bytes
 	size, sweeps := 0, t.sweeps()
 	for _, c := range t.changes.after(t.changes.emitted) {
-		v, known := t.lookup(c.key)
+		var v version
+		if c.row != nil {
+			v.read(c.key, c.row)
+		} else {
+			v, _ = t.lookup(c.key)
+		}
 		if sweeps && t.sweepRow(&v) {
 			v, _ = t.lookup(c.key)
 		}
-		if t.offered = append(t.offered, c); known && len(v.cells) == 0 {
+		if t.offered = append(t.offered, c); v.key != nil && len(v.cells) == 0 {
 			t.buried = append(t.buried, v)
 		}
 		if string(c.before) != string(v.cells) {

@@ -115,10 +115,9 @@ func (t *Table) put(key []byte, old *version, v version) {
 
 // set is like put, but lists no change.
 func (t *Table) set(key []byte, old, v *version) {
-	if t.row = v.appendTo(t.row[:0]); old.key == nil {
-		t.rows.Insert(key, t.row)
-	} else {
-		t.rows.Put(key, t.row)
+	t.row = v.appendTo(t.row[:0])
+	if stored := t.rows.Keep(key, t.row, old.key == nil); t.waits(v) {
+		t.changes.setRow(v.change, stored)
 	}
 	if old.key != nil && len(old.cells) == 0 && !t.waits(old) {
 		t.graves.remove(old.place.t, key)

@@ -173,7 +173,8 @@ func BenchmarkKeyedSteps(b *testing.B) {
 func BenchmarkTable(b *testing.B) {
 	const rows = 400_000
 	for _, c := range []struct{ name, key, emit string }{
-		{"insert", "id", `"changes"`}, {"update", "user", `"changes"`}, {"wait", "id", `{"every":"1h"}`},
+		{"insert", "id", `"changes"`}, {"update", "user", `"changes"`},
+		{"wait", "id", `{"changes":{"every":"1h"}}`},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			runJobs(b, benchBus(b, rows, 1), `{"name":"q","source":{"topic":"in","until":"end","table":{"key":"`+c.key+`"}},`+
