@@ -39,6 +39,7 @@ type Space struct {
 	text     []byte // buffer for the text of a row
 	partial  bool
 	era      int    // grows whenever partial changes
+	last     uint32 // the row that get has returned last; it may be gone
 	hand     uint32 // the next row that evict looks at
 	filled   []byte // the key on disk up to which fill has read; nil at its beginning
 	filter   filter // none unless the space is partial
@@ -208,17 +209,29 @@ func (s *Space) get(name []byte) (value []byte, found bool) {
 		return nil, false
 	}
 	_, value = s.entry(row)
+	s.last = row
 	return value, true
+}
+
+// isLast reports whether s.last is the row of a name. A put often follows a get of the same name.
+func (s *Space) isLast(name []byte) bool {
+	if int(s.last) >= s.rows.Len() || !s.rows.Has(s.last) {
+		return false
+	}
+	other, _ := s.entry(s.last)
+	return bytes.Equal(other, name)
 }
 
 // put sets an entry, and returns its row. isNew says that it is known not to exist.
 func (s *Space) put(name, value []byte, isNew bool) (row uint32) {
-	var found bool
-	hash := hashOf(name)
-	if isNew {
-		row, found = s.find(hash, name)
-	} else {
-		row, found = s.load(hash, name)
+	var hash uint32
+	row, found := s.last, !isNew && s.isLast(name)
+	if !found {
+		if hash = hashOf(name); isNew {
+			row, found = s.find(hash, name)
+		} else {
+			row, found = s.load(hash, name)
+		}
 	}
 	switch {
 	case found && s.marks[row]&deleted == 0:
