@@ -30,6 +30,9 @@ func queryMetrics() []metric {
 		{"leat_query_sink_skipped_total", "counter", sink, "Rows that the sink could not write, and has passed over."},
 		{"leat_query_sink_written_total", "counter", sink, "Rows that the sink has written."},
 		{"leat_query_state_bytes", "gauge", query, "Size of the query's state: its memory if none of it is on disk."},
+		{"leat_query_state_copy_bytes", "gauge", query, "Files of this node's local copy of the state."},
+		{"leat_query_state_copy_lag_records", "gauge", query, "Records of the state's log that this copy lacks."},
+		{"leat_query_state_copy_rebuilds_total", "counter", query, "Times that this copy was damaged or too old."},
 		{"leat_query_state_disk_bytes", "gauge", query, "Keys and values of the state, which max_disk_bytes limits."},
 		{"leat_query_state_memory_bytes", "gauge", query, "Memory that the state takes now."},
 		{"leat_query_state_misses_total", "counter", query, "Reads of the state from disk."},
@@ -55,6 +58,9 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 		gauge("leat_query_failed", float64(oneIf(q.State == "failed" || q.State == "paused" && q.Error != "")), q.Name)
 		gauge("leat_query_running", float64(oneIf(q.State == "running")), q.Name)
 		gauge("leat_query_state_bytes", float64(q.StateBytes), q.Name)
+		gauge("leat_query_state_copy_bytes", float64(q.StateCopy.DiskBytes), q.Name)
+		gauge("leat_query_state_copy_lag_records", float64(q.StateCopy.Lag), q.Name)
+		show("leat_query_state_copy_rebuilds_total", prometheus.CounterValue, float64(q.StateCopy.Rebuilds), q.Name)
 		gauge("leat_query_state_disk_bytes", float64(q.StateDiskBytes), q.Name)
 		gauge("leat_query_state_memory_bytes", float64(q.StateMemoryBytes), q.Name)
 		show("leat_query_state_misses_total", prometheus.CounterValue, float64(q.StateMisses), q.Name)

@@ -75,6 +75,12 @@ type Query struct {
 	StateSpilled     bool  `json:"state_spilled"` // some of the state is only on disk
 	// StateWarning is the one of Warnings that says that the state is close to a limit at which the query fails.
 	StateWarning string `json:"state_warning"`
+	// StateCopy describes the local copy of the state on the node that has answered. It is zero if there is none.
+	StateCopy struct {
+		Bytes    int64 `json:"bytes"`    // of its files
+		Lag      int64 `json:"lag"`      // records of the state's log that it lacks
+		Rebuilds int64 `json:"rebuilds"` // how often it was discarded since the node started
+	} `json:"state_copy"`
 	// The disk space of the query's own logs.
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`

@@ -48,6 +48,8 @@ type ManagerConfig struct {
 	// HoldCopy returns the local copy of the keyed log of a query, see engine.Config. If it is nil, all state has to fit
 	// in memory.
 	HoldCopy func(id string) engine.Copy
+	// DescribeCopy returns the figures of that copy. It may be nil.
+	DescribeCopy func(id string) CopyStatus
 	// Stores has the local store for large views. If it is nil, all views have to fit in memory.
 	Stores *localstore.Folder
 	// Upgraded reports whether all nodes can read the keyed log; nil = they can.

@@ -28,6 +28,7 @@ type Status struct {
 	Sinks      []SinkStatus      `json:"sinks,omitempty"`
 	Busy       float64           `json:"busy"` // fraction of the time in which the steps are working
 	StateSize
+	StateCopy CopyStatus `json:"state_copy,omitzero"`
 	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`
@@ -60,6 +61,13 @@ type StateSize struct {
 	StateSpilled   bool  `json:"state_spilled,omitempty"` // some of it is only on disk
 	// StateWarning says that it is close to a limit at which the query fails. It is also in Warnings.
 	StateWarning string `json:"state_warning,omitempty"`
+}
+
+// CopyStatus describes this node's local copy of the keyed state. The figures may be a few seconds old.
+type CopyStatus struct {
+	DiskBytes int64 `json:"bytes"`    // of its files
+	Lag       int64 `json:"lag"`      // records of the log that a job would have to read at its start
+	Rebuilds  int64 `json:"rebuilds"` // how often it was discarded since the node started
 }
 
 // PartitionStatus is how far one source partition has been read. Lag is the number of records left up to the end of the
@@ -190,6 +198,9 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	}
 	s.ResultsBytes = m.progress.logBytes(q, output.Results) + m.progress.logBytes(q, output.View)
 	s.LateBytes, s.DeadBytes = m.progress.logBytes(q, output.Late), m.progress.logBytes(q, output.Dead)
+	if m.config.DescribeCopy != nil {
+		s.StateCopy = m.config.DescribeCopy(q.ID)
+	}
 	if err := m.addVersions(&s, q, ages); err != nil {
 		return s, err
 	}

@@ -69,7 +69,8 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Options:    engine.Options{GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
 		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs, HoldCopy: e.copies.Hold,
-		Stores: e.stores,
+		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
+		Stores:       e.stores,
 	})
 	e.node.Workers.Serve(e.manager.Compute)
 	e.node.Filler.MoveQueries(e.manager.Mover())

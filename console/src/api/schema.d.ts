@@ -1702,6 +1702,11 @@ export interface components {
             spec: unknown;
             state: string;
             state_bytes: number;
+            state_copy?: {
+                bytes: number;
+                lag: number;
+                rebuilds: number;
+            };
             state_disk_bytes: number;
             state_memory_bytes: number;
             state_misses: number;
