@@ -191,9 +191,15 @@ func (o *systems) buildPeers() string {
 
 // testdata returns the path of a folder in testdata, which has the program of another system.
 func (s *settings) testdata(name string) (string, error) {
+	root, err := s.source()
+	return filepath.Join(root, "tests", "bench", "testdata", name), err
+}
+
+// source returns the root of the source of leat.
+func (s *settings) source() (string, error) {
 	root, err := exec.CommandContext(s.ctx, "go", "list", "-m", "-f", "{{.Dir}}", "leat").Output()
 	if err != nil {
 		return "", fmt.Errorf("find the source of leat: %w", err)
 	}
-	return filepath.Join(string(bytes.TrimSpace(root)), "tests", "bench", "testdata", name), nil
+	return string(bytes.TrimSpace(root)), nil
 }

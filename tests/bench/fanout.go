@@ -34,7 +34,7 @@ func (e *engineBench) manyQueries() error {
 func (e *engineBench) runQueries(topic string, atOnce int) (out outcome, err error) {
 	queries := e.leat.client.Queries()
 	name := func(i int) string { return fmt.Sprint("measured-", i) }
-	began := time.Now()
+	began, events := time.Now(), int64(0)
 	for first := 0; first < queriesAtOnce; first += atOnce {
 		for i := first; i < first+atOnce; i++ {
 			if _, err := queries.Create(e.ctx, []byte(`{"name":"`+name(i)+`",`+nthQuery(topic, i)+"}")); err != nil {
@@ -42,9 +42,11 @@ func (e *engineBench) runQueries(topic string, atOnce int) (out outcome, err err
 			}
 		}
 		for i := first; i < first+atOnce; i++ {
-			if _, err := e.await(e.leat, name(i), func(q *client.Query) bool { return done(q, "") }); err != nil {
+			now, err := e.await(e.leat, name(i), func(q *client.Query) bool { return done(q, "") })
+			if err != nil {
 				return out, err
 			}
+			events += now.Rows.In
 		}
 	}
 	took := time.Since(began)
@@ -53,7 +55,7 @@ func (e *engineBench) runQueries(topic string, atOnce int) (out outcome, err err
 			return out, err
 		}
 	}
-	return outcome{perSecond: queriesAtOnce * eventsToScan / took.Seconds()}, nil
+	return outcome{perSecond: float64(events) / took.Seconds()}, nil
 }
 
 // nthQuery is one of queriesAtOnce queries, which differ in the members that they filter, group and add up.

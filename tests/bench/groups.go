@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"leat/client"
 )
@@ -33,7 +32,7 @@ func (b *bench) groups() []group {
 		{"kv", b.documents},
 		{"engine", e.engine},
 		{"flink", e.flink},
-		{"latency", b.toResult},
+		{"latency", e.toResult},
 		{"formats", e.formats},
 		{"join", e.join},
 		{"tables", e.tables},
@@ -49,6 +48,11 @@ func (b *bench) groups() []group {
 		{"portions", c.portions},
 		{"nexmark", e.nexmark},
 		{"kafka", b.kafka},
+		{"release-nodes", b.besideRelease},
+		{"release-source", e.releaseBenchmarks},
+		{"state-disk", e.onDisk},
+		{"state-start", e.startWithState},
+		{"state-failover", c.failoverWithState},
 	}
 	if b.long {
 		groups = append(groups, group{"restart", b.restart}, group{"behind", c.behind})
@@ -196,43 +200,6 @@ func (b *bench) produceAlone() error {
 			fmt.Sprintf("P50 %.2f of a sync and a no-op call%s", all[2].slower(all[0], all[1]), against)),
 		rowOf("append 64 B and sync, without Leat", "syncs/s", 1, all[1], ""))
 	return nil
-}
-
-// toResult measures the time from a produce call to its row at a client that follows a query, one record at a time,
-// beside the two syncs that this needs: that of the record and that of the row.
-func (b *bench) toResult() error {
-	const name = "followed"
-	if _, err := b.topic(name, 1); err != nil {
-		return err
-	}
-	queries := b.leat.client.Queries()
-	spec := `{"name":"` + name + `","source":{"topic":"` + name + `"},"filter":"n > 0"}`
-	if _, err := queries.Create(b.ctx, []byte(spec)); err != nil {
-		return err
-	}
-	rows, err := queries.Follow(b.ctx, name, 0, 0)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	all, err := alternate(b.rounds, b.syncing(b.data, recordBytes), contestant{"a query", func() (out outcome, err error) {
-		for end := time.Now().Add(b.run); time.Now().Before(end) && err == nil; {
-			began := time.Now()
-			if _, err = b.leat.client.Produce(b.ctx, name, []byte(`{"n":1}`), client.ProduceOptions{}); err == nil {
-				_, err = rows.Next()
-			}
-			out.latency = append(out.latency, time.Since(began))
-		}
-		out.perSecond = float64(len(out.latency)) / b.run.Seconds()
-		return out, err
-	}})
-	if err != nil {
-		return err
-	}
-	b.report.add(rowOf("from produce to the result row, one record at a time", "rows/s", 1, all[1],
-		fmt.Sprintf("P50 is 2 syncs and %s", latency(all[1].quantile(0.5)-2*all[0].quantile(0.5)))))
-	_, err = queries.Delete(b.ctx, name)
-	return err
 }
 
 // ndjson measures requests with many records, compared with writing and syncing the same bytes.

@@ -38,6 +38,8 @@ type options struct {
 	run      time.Duration
 	long     bool
 	records  int
+	release  string
+	scale    float64
 }
 
 func command(ctx context.Context, args []string, out io.Writer) error {
@@ -52,8 +54,10 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 		"only the groups of rows whose name contains one of these, separated by commas")
 	flags.IntVar(&o.rounds, "rounds", 3, "how often each is measured, in turn")
 	flags.DurationVar(&o.run, "run", 1500*time.Millisecond, "how long each is measured in a round")
-	flags.BoolVar(&o.long, "long", false, "also fill nodes, kill and restart them")
+	flags.BoolVar(&o.long, "long", false, "also fill nodes, kill and restart them, and let Flink with RocksDB finish")
 	flags.IntVar(&o.records, "records", 10_000_000, "how many records -long fills in")
+	flags.StringVar(&o.release, "release", "", "program of "+releaseName+" (default: built from its commit)")
+	flags.Float64Var(&o.scale, "scale", 1, "factor for the data of the rows of release and state, to try them quickly")
 	flags.BoolVar(&noop, "serve-noop", false, "be the server that does nothing")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -61,8 +65,14 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	if noop {
 		return serveNoop(ctx)
 	}
+	if o.scale <= 0 || o.scale != 1 && o.document != "" {
+		return errors.New("-scale has to be above 0, and 1 with -write")
+	}
 	return measure(ctx, o, out)
 }
+
+// scaled applies the flag -scale to an amount of data.
+func (o *options) scaled(n int) int { return max(1, int(float64(n)*o.scale)) }
 
 // wants reports whether the flag -rows selects a group.
 func (o *options) wants(group string) bool {
@@ -136,9 +146,11 @@ func measure(ctx context.Context, o options, out io.Writer) (err error) {
 		if !o.wants(group.name) {
 			continue
 		}
+		began := time.Now()
 		if err := group.measure(); err != nil {
 			return fmt.Errorf("%s: %w: %s", group.name, err, lastLine(b.leat.log.String()))
 		}
+		fmt.Fprintf(os.Stderr, "%s took %v\n", group.name, time.Since(began).Round(time.Second))
 		if err := ctx.Err(); err != nil {
 			return err
 		}

@@ -96,13 +96,15 @@ func engineRows(all []series) []row {
 	}
 }
 
-// heldGroups is the number of groups in the query of manyGroups.
+// heldGroups is the number of groups in groupsQuery.
 const heldGroups = 1_000_000
+
+const groupsQuery = `"source":{"topic":"events","event_time":"ts"},
+	"group_by":["id"],"window":{"tumbling":"30d"},"aggregate":{"n":"count()","total":"sum(amount)"}`
 
 // manyGroups measures the memory that the groups of an open window add to a node.
 func (e *engineBench) manyGroups() error {
-	used, state, err := e.memory(heldGroups, `"source":{"topic":"events","event_time":"ts"},
-		"group_by":["id"],"window":{"tumbling":"30d"},"aggregate":{"n":"count()","total":"sum(amount)"}`, "events")
+	used, state, err := e.memory(heldGroups, groupsQuery, "events")
 	if err != nil {
 		return err
 	}
@@ -164,6 +166,53 @@ func (e *engineBench) toTopic() error {
 			all[0].ratio(all[1]))))
 	}
 	return nil
+}
+
+// toResult measures the time from a produce call to its row at a client that follows a query, one record at a time,
+// beside the two syncs that this needs: that of the record and that of the row.
+func (e *engineBench) toResult() error {
+	all, err := alternate(e.rounds, e.syncing(e.data, recordBytes), contestant{"a query", e.followRows})
+	if err != nil {
+		return err
+	}
+	e.report.add(rowOf("from produce to the result row, one record at a time", "rows/s", 1, all[1],
+		fmt.Sprintf("P50 is 2 syncs and %s", latency(all[1].quantile(0.5)-2*all[0].quantile(0.5)))))
+	return nil
+}
+
+// followRows produces records for a new query, each when the row of the one before has come.
+func (e *engineBench) followRows() (out outcome, err error) {
+	const name = "followed"
+	node, queries := e.leat.client, e.leat.client.Queries()
+	if _, err := node.CreateTopic(e.ctx, name, new(1)); err != nil {
+		return out, err
+	}
+	spec := `{"name":"` + name + `","source":{"topic":"` + name + `"},"filter":"n > 0"}`
+	if _, err := queries.Create(e.ctx, []byte(spec)); err != nil {
+		return out, err
+	}
+	rows, err := queries.Follow(e.ctx, name, 0, 0)
+	if err != nil {
+		return out, err
+	}
+	defer rows.Close()
+	for from := time.Now().Add(warmUp); time.Since(from) < e.run; {
+		began := time.Now()
+		if _, err = node.Produce(e.ctx, name, []byte(`{"n":1}`), client.ProduceOptions{}); err == nil {
+			_, err = rows.Next()
+		}
+		if err != nil {
+			return out, err
+		}
+		if began.After(from) {
+			out.latency = append(out.latency, time.Since(began))
+		}
+	}
+	out.perSecond = float64(len(out.latency)) / e.run.Seconds()
+	if _, err = queries.Delete(e.ctx, name); err == nil {
+		_, err = node.DeleteTopic(e.ctx, name)
+	}
+	return out, err
 }
 
 func eventRow(what string, s series, against string) row {

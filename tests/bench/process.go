@@ -218,3 +218,16 @@ func (s *server) residentBytes() (int64, error) {
 	pages, err := strconv.ParseInt(fields[1], 10, 64)
 	return pages * int64(os.Getpagesize()), err
 }
+
+// peakBytes returns the highest resident memory that the process has had.
+func (s *server) peakBytes() (int64, error) {
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(s.cmd.Process.Pid) + "/status")
+	var kibibytes int64
+	if _, rest, _ := strings.Cut(string(text), "VmHWM:"); err == nil {
+		_, err = fmt.Sscan(rest, &kibibytes)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read memory: %w", err)
+	}
+	return kibibytes << 10, nil
+}

@@ -1,0 +1,195 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// The rows about queries once more, with the program and with the last release in turn.
+
+// trial is a measurement that both programs can do. prepare fills a node, and returns what is measured.
+type trial struct {
+	what    string
+	unit    string // of the rate
+	prepare func(e *engineBench) (func() (outcome, error), error)
+}
+
+// input is a topic with events.
+type input struct {
+	topic              string
+	partitions, events int
+	sparse             bool // each event has a window of its own
+}
+
+// fillOnce creates and fills the topics that the node does not have yet.
+func (e *engineBench) fillOnce(inputs ...input) error {
+	for _, in := range inputs {
+		if _, err := e.leat.client.Topic(e.ctx, in.topic); err == nil {
+			continue
+		}
+		generated := newEvents()
+		if in.sparse {
+			generated.apart = windowMs
+		}
+		if err := e.fill(e.leat, in.topic, in.partitions, e.scaled(in.events), generated); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// queryTrial measures a bounded query. sink is the topic that it writes, "" for none.
+func queryTrial(what, spec, sink string, inputs ...input) trial {
+	return trial{what, "events/s", func(e *engineBench) (func() (outcome, error), error) {
+		return func() (outcome, error) { return e.runQuery(e.leat, spec, sink) }, e.fillOnce(inputs...)
+	}}
+}
+
+// windowTrials are the query with windows over one partition and over many.
+func windowTrials(cores string) (all []trial) {
+	for _, n := range []int{1, partitions} {
+		in := input{topic: fmt.Sprint("events-", n), partitions: n, events: eventsToRead}
+		all = append(all, queryTrial(fmt.Sprintf("query with windows, %s, %s", plural(n, "partition"), cores),
+			fmt.Sprintf(windowQuery, in.topic, "10s"), "", in))
+	}
+	return all
+}
+
+func oneCoreTrials() []trial {
+	return append(windowTrials("1 core"),
+		queryTrial("join of two topics", fmt.Sprintf(joinQuery, "left", "right"), "",
+			input{"left", 1, eventsToJoin, false}, input{"right", 1, eventsToJoin, false}),
+		queryTrial("join with one event to a window", fmt.Sprintf(joinQuery, "sparse-left", "sparse-right"), "",
+			input{"sparse-left", 1, eventsToJoin, true}, input{"sparse-right", 1, eventsToJoin, true}),
+		queryTrial("join of two tables with groups", fmt.Sprintf(tablesQuery, `"until":"end",`), "",
+			input{"rows-left", 1, rowsToJoin, false}, input{"rows-right", 1, rowsToJoin, false}))
+}
+
+func allCoreTrials() []trial {
+	all := windowTrials("all cores")
+	for _, n := range []int{1, partitions} {
+		in := input{topic: fmt.Sprint("events-", n), partitions: n, events: eventsToRead}
+		all = append(all, queryTrial("query that copies to a topic, "+plural(n, "partition"),
+			fmt.Sprintf(filterQuery, in.topic)+fmt.Sprintf(filterSink, "copied"), "copied", in))
+	}
+	atOnce := func(e *engineBench) (func() (outcome, error), error) {
+		return func() (outcome, error) { return e.runQueries("shared", queriesAtOnce) },
+			e.fillOnce(input{"shared", 2, eventsToScan, false})
+	}
+	followed := func(e *engineBench) (func() (outcome, error), error) { return e.followRows, nil }
+	return append(all, trial{fmt.Sprint(queriesAtOnce, " queries at once"), "events/s", atOnce},
+		trial{"from produce to the result row", "rows/s", followed})
+}
+
+func clusterTrials() (all []trial) {
+	for _, window := range []string{"10m", "10s"} {
+		all = append(all, queryTrial("query on two of 3 nodes, windows of "+window,
+			fmt.Sprintf(windowQuery, "events", window), "", input{"events", 12, 2 * eventsToRead, false}))
+	}
+	return all
+}
+
+// besideRelease compares the queries on nodes with those of the last release.
+func (b *bench) besideRelease() error {
+	old, err := b.releaseBinary()
+	if err != nil {
+		return err
+	}
+	sides := [2]*engineBench{{settings: b.settings}, {settings: b.settings}}
+	sides[1].binary = old
+	for _, part := range []struct {
+		trials []trial
+		start  func(*engineBench) (stop func(), err error)
+	}{
+		{oneCoreTrials(), (*engineBench).startBound},
+		{allCoreTrials(), (*engineBench).startAlone},
+		{clusterTrials(), (*engineBench).startTwoOfThree},
+	} {
+		if err := b.compare(sides, part.trials, part.start); err != nil {
+			return err
+		}
+	}
+	return b.compareMemory(sides)
+}
+
+// compare starts nodes of the program and of the release, and runs trials on both.
+func (b *bench) compare(sides [2]*engineBench, trials []trial, start func(*engineBench) (func(), error)) error {
+	for i, e := range sides {
+		e.data = filepath.Join(b.data, fmt.Sprint("side-", i))
+		defer os.RemoveAll(e.data)
+		stop, err := start(e)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
+	for _, t := range trials {
+		now, err1 := t.prepare(sides[0])
+		then, err2 := t.prepare(sides[1])
+		if err := errors.Join(err1, err2); err != nil {
+			return fmt.Errorf("%s: %w", t.what, err)
+		}
+		syscall.Sync() // otherwise the first round would share the disk with these records
+		all, err := alternate(b.rounds, contestant{t.what, now}, contestant{t.what + " in " + releaseName, then})
+		if err != nil {
+			return err
+		}
+		b.report.add(releaseRow(t.what, t.unit, all[0], all[1]))
+	}
+	return nil
+}
+
+func releaseRow(what, unit string, now, then series) row {
+	return row{what: "beside " + releaseName + ": " + what, rate: amount(now.perSecond()) + " " + unit,
+		against: fmt.Sprintf("%.2f of %s", now.ratio(then), releaseName)}
+}
+
+func (e *engineBench) startBound() (stop func(), err error) {
+	e.leat, err = e.startOnOneCore()
+	return e.leat.kill, err
+}
+
+func (e *engineBench) startAlone() (stop func(), err error) {
+	e.leat, err = startLeat(e.ctx, e.binary, e.data+"/node")
+	return e.leat.kill, err
+}
+
+// startTwoOfThree starts a cluster as for clusterBench.portions.
+func (e *engineBench) startTwoOfThree() (stop func(), err error) {
+	c := &clusterBench{settings: e.settings}
+	t, err := c.startTrio("trio", [3]int{2, 2, 1}, func(t *trio) { t.procs = 1 })
+	if err != nil {
+		return nil, err
+	}
+	e.leat = t.nodes[0]
+	return t.kill, nil
+}
+
+// compareMemory measures the rows about memory once.
+func (b *bench) compareMemory(sides [2]*engineBench) error {
+	for _, m := range []struct {
+		what, spec string
+		events     int
+		topics     []string
+	}{
+		{"memory for the join of two tables", fmt.Sprintf(tablesQuery, ""), rowsToJoin, []string{"rows-left", "rows-right"}},
+		{"memory for the groups of a window", groupsQuery, heldGroups, []string{"events"}},
+	} {
+		var used [2]int64
+		for i, e := range sides {
+			var err error
+			used[i], _, err = e.memory(e.scaled(m.events), m.spec, m.topics...)
+			if err = errors.Join(err, os.RemoveAll(e.data)); err != nil {
+				return fmt.Errorf("%s: %w", m.what, err)
+			}
+		}
+		b.report.add(row{what: "beside " + releaseName + ": " + m.what, rate: fmt.Sprintf("%d MiB", used[0]>>20),
+			against: fmt.Sprintf("%s takes %.2f times as much", releaseName, float64(used[1])/float64(used[0]))})
+	}
+	return nil
+}
