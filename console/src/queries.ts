@@ -4,7 +4,7 @@ import { deadOf, type Failures } from './api/logs'
 import { count, duration, localTime, plural, short } from './ui/format'
 
 /** What needs a hand, in full and in a few words. */
-export type Trouble = { level: 'red' | 'amber'; text: string; brief: string; remedy?: string; fix?: 'idle_timeout' | 'retry' | 'letters' }
+export type Trouble = { level: 'red' | 'amber'; text: string; brief: string; remedy?: string; advances?: boolean; fix?: 'idle_timeout' | 'retry' | 'letters' }
 
 const text = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
 const capital = (words: string): string => words.charAt(0).toUpperCase() + words.slice(1)
@@ -45,7 +45,7 @@ export const allFail = (rows: Failures & { in: number; out: number }): boolean =
 /** What a list shows: a running query that waits for something, or gets nothing done, says so. */
 export function shownState(q: QueryStatus): string {
   if (q.state !== 'running') return q.state
-  return allFail(q.rows) ? 'failing' : troublesOf(q).length > 0 ? 'waiting' : q.state
+  return allFail(q.rows) ? 'failing' : troublesOf(q).some((trouble) => !trouble.advances) ? 'waiting' : q.state
 }
 
 const named = (p: QueryProgress): string => `partition ${p.partition} of ${p.topic}`
@@ -95,6 +95,9 @@ export function troublesOf(q: QueryStatus): Trouble[] {
         ? `Windows wait for ${named(held.holds)}${more}: no records, so no event time.`
         : `Windows after ${localTime(held.holds.watermark)} wait for ${named(held.holds)}: it is ${duration(held.aheadMs)} behind the furthest and has no more records.`
     found.push({ level: 'amber', text: why, brief, remedy: 'Add "idle_timeout" to the source to pass over silent partitions.', fix: 'idle_timeout' })
+  }
+  if (q.state_warning) {
+    found.push({ level: 'amber', text: `${capital(q.state_warning)}.`, brief: 'close to a limit', remedy: 'The plan of the query shows which operator has the state.', advances: true })
   }
   return found
 }
