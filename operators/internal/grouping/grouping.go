@@ -243,7 +243,8 @@ func (g *Grouper) Withheld() int {
 // Stands reports whether a row of the emitted chunk of changes is now in the results.
 func (g *Grouper) Stands(row int) bool {
 	_, selected := slices.BinarySearch(g.Out.Selected, int32(row))
-	return selected && g.Out.Acts[row] != dataflow.Withdraw
+	act := g.Out.Acts[row] // the select sets OnlyTry for a row that it cannot compute
+	return selected && act != dataflow.Withdraw && act != dataflow.OnlyTry
 }
 
 // Note is called when the chunk has been emitted. It records the written rows in Shown. Final rows can never be
