@@ -29,7 +29,7 @@ const maxLosses = 5
 
 func (s *schedule) chooseKeyed(seed uint64) {
 	g := newGenerator(seed, 44, leaves{})
-	s.keyed.release03 = pick(g, 0, 0, 0, 2, 10, 40, 1<<30)
+	s.keyed.release03 = pick(g, 0, 0, 0, 4, 20, 80, 1<<30)
 	if s.keyed.copies = g.chance(0.7); s.keyed.copies {
 		s.keyed.following, s.keyed.losing = pick(g, 0, 0.1, 1), pick(g, 0, 0, 0.05)
 		s.options.KeyedMemory = pick[int64](g, 1, 1, 500, 3000, 0)
@@ -51,13 +51,12 @@ type keyedRun struct {
 func (e *caseRun) configureKeyed(c *engine.Config, n int) {
 	s, k := e.s.keyed, &e.keyed
 	c.Upgraded = func(context.Context) bool {
-		if k.asked.Add(1) <= int64(s.release03) {
-			return false
+		upgradedFor := k.asked.Add(1) - int64(s.release03)
+		if upgradedFor == 1 {
+			saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
+			k.migrated.Store(err == nil && saved.Keyed == nil && saved.StateBytes > 0)
 		}
-		if saved, _, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID); err == nil && saved.StateBytes > 0 {
-			k.migrated.Store(true)
-		}
-		return true
+		return upgradedFor > 0
 	}
 	if !s.copies {
 		return
