@@ -26,7 +26,7 @@ type set struct {
 	members uint64 // number of different values, items or blocks
 	total   uint64 // number of values, with repetitions
 	bytes   uint64 // size of the values in a result that lists all of them
-	below   uint64 // see byRank
+	below   uint64 // see byRank and byFrequency
 	summary []byte // depends on the function; it is replaced and never changed
 }
 

@@ -21,6 +21,8 @@ const (
 	// descending is like ascending with reversed members. Of a pair, only the second argument is reversed.
 	descending
 	// byFrequency also has a member for each value on side 1: the inverted count in 8 bytes, and the canonical key.
+	// Over streams counts only grow, so side 1 lacks the members after the summary, unless that is empty. set.below is
+	// the number of members on side 1.
 	byFrequency
 	// byRank is for percentiles. The summary is the key of the result. Smaller values are reversed on side 1 instead of
 	// side 0, and set.below is the sum of their counts. So the neighbours of the result come first on both sides, and a
@@ -113,8 +115,11 @@ func (t tallies) store(a *accumulator, s *set, b *bag) {
 			break
 		}
 	}
-	if t.arranged == byRank {
+	switch k := uint64(max(1, a.param)); {
+	case t.arranged == byRank:
 		in.balance(s, rankOf(s.total, a.param))
+	case t.arranged == byFrequency && !a.takesBack && s.below > 2*k:
+		in.keepMostFrequent(s, k)
 	}
 }
 
@@ -133,12 +138,29 @@ func (s *sets) setCount(of *set, side uint64, member []byte, before, after uint6
 
 func (s *sets) setFrequency(of *set, key []byte, before, after uint64) {
 	s.member = append(binary.BigEndian.AppendUint64(s.member[:0], ^before), key...)
-	if before > 0 {
+	isKept := func() bool { return len(of.summary) == 0 || bytes.Compare(s.member, of.summary) <= 0 }
+	if before > 0 && isKept() {
 		s.members.Delete(s.key(of, 1), s.member)
+		of.below--
 	}
-	if binary.BigEndian.PutUint64(s.member, ^after); after > 0 {
+	if binary.BigEndian.PutUint64(s.member, ^after); after > 0 && isKept() {
 		s.members.Insert(s.key(of, 1), s.member, nil)
+		of.below++
 	}
+}
+
+// keepMostFrequent removes all but the first k members from side 1, see byFrequency.
+func (s *sets) keepMostFrequent(of *set, k uint64) {
+	var members [][]byte
+	for member := range s.members.Scan(s.key(of, 1), nil) {
+		if members = append(members, member); uint64(len(members)) == of.below {
+			break
+		}
+	}
+	for _, member := range members[k:] {
+		s.members.Delete(s.key(of, 1), member)
+	}
+	of.summary, of.below = bytes.Clone(members[k-1]), k
 }
 
 // balance moves values between the sides of a set until the value of a rank is the first on side 0, see byRank.
@@ -190,7 +212,7 @@ func (t tallies) load(a *accumulator, s *set, b *bag) {
 // loadFirst adds the first members of a side to a bag, until the sum of their counts is at least n.
 func (t tallies) loadFirst(a *accumulator, s *set, side, n uint64, b *bag) {
 	from := s.summary
-	if side == 1 {
+	if side == 1 || t.arranged == byFrequency {
 		from = nil
 	}
 	for member, value := range a.sets.members.Scan(a.sets.key(s, side), from) {
