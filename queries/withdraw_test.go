@@ -164,7 +164,7 @@ func TestChangesBehindAJoin(t *testing.T) {
 		m.wantResults(want...)
 		m.stop()
 		m = startManager(t, b, "two")
-		m.wantResults(append(want, `{"left.k":"a","n":4}`, `{"left.k":"b","n":1}`)...)
+		m.wantResults(want...)
 		m.stop()
 	})
 }
@@ -193,7 +193,6 @@ func TestChangesOfGroupsThatLivedBefore(t *testing.T) {
 		m.stop()
 		m = kvManager(t, b, &fakebus.Spaces{}, "two")
 		querytest.Append(t, b, 0, `{"t":52,"k":"a"}`)
-		want = append(want, row("b")) // what is there comes out again, what is not does not
 		m.wantResults(want...)
 		synctest.Wait()
 		if got := b.Namespace("ns"); len(got) != 1 || got["b"] != row("b") {

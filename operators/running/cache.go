@@ -1,6 +1,7 @@
 package running
 
 import (
+	"cmp"
 	"slices"
 	"unsafe"
 
@@ -38,8 +39,8 @@ const (
 	maxCacheBytes = 64 << 20
 	groupBytes    = int64(unsafe.Sizeof(group{}))
 	partBytes     = int64(unsafe.Sizeof(part{}))
-	// newEntryBytes is what an entry is assumed to take besides its key and its last value.
-	newEntryBytes = 24
+	// A new entry is assumed to take this memory besides its key, and valueBytes for each aggregate.
+	entryBytes, valueBytes = 56, 16
 )
 
 // load returns the number of a group, which need not exist. Pointers to other groups are invalid afterwards.
@@ -62,7 +63,8 @@ func (a *Aggregate) loadKey(key []byte) uint32 { return a.load(codecs.KeyHash(ke
 // touch marks a group for the next flush.
 func (a *Aggregate) touch(n uint32) {
 	if a.heads.Changed.Add(n) {
-		a.unflushed += int64(len(a.heads.Key(n))) + int64(a.groups[n].size) + newEntryBytes
+		size := cmp.Or(int(a.groups[n].size), entryBytes+valueBytes*a.List.Operands())
+		a.unflushed += int64(len(a.heads.Key(n)) + size)
 	}
 }
 

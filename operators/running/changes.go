@@ -54,7 +54,7 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	n, err := a.emit(c.listed, false, out)
 	for row, d := range c.listed[:n] {
 		g := &a.groups[d.group]
-		if shown := a.withdraws && a.Stands(row); shown != g.shown {
+		if shown := a.withdraws && a.Stands(row, g.shown); shown != g.shown {
 			g.shown = shown
 			a.touch(d.group)
 		}

@@ -341,3 +341,25 @@ func TestPartitionsInParallel(t *testing.T) {
 	x.finish()
 	x.wantView(map[int64]string{0: "0 3072 2049 2048", 1: "1 3072 2049 2049"})
 }
+
+// failingSelect is an Emitter that cannot write the rows, as operators.Project says it.
+type failingSelect struct{ operatortest.Collector }
+
+func (*failingSelect) Emit(b *dataflow.Batch) error {
+	for _, row := range b.Selected {
+		b.Acts[row] = dataflow.OnlyTry
+	}
+	return nil
+}
+
+// TestUnwrittenRowsAreNotWithdrawn: the group has no row in the results if a later operator could not write it.
+func TestUnwrittenRowsAreNotWithdrawn(t *testing.T) {
+	t.Parallel()
+	x := newRig(t, Config{Aggregates: calls(), Table: true, Changes: true}, nil)
+	x.process(-1, []row{{}})
+	x.drain(func() (bool, error) { return x.a.OnChanges(&failingSelect{}) })
+	x.process(-1, []row{{takenBack: true}})
+	if x.emitChanges(); len(x.out.rows) > 0 {
+		t.Errorf("emitted %v", x.out.rows)
+	}
+}

@@ -240,8 +240,12 @@ func (g *Grouper) Withheld() int {
 	return n
 }
 
-// Stands reports whether a row of the emitted chunk of changes is now in the results.
-func (g *Grouper) Stands(row int) bool {
+// Stands reports whether the results have a row of a group after a chunk of changes has been emitted. before says
+// whether they had one until then.
+func (g *Grouper) Stands(row int, before bool) bool {
+	if g.Out.Acts[row] == dataflow.OnlyTry { // a later operator could not write it
+		return before
+	}
 	_, selected := slices.BinarySearch(g.Out.Selected, int32(row))
 	act := g.Out.Acts[row] // the select sets OnlyTry for a row that it cannot compute
 	return selected && act != dataflow.Withdraw && act != dataflow.OnlyTry
@@ -257,7 +261,7 @@ func (g *Grouper) Note(final bool) {
 	for row, r := range g.rows {
 		switch {
 		case g.Out.Acts[row] == dataflow.OnlyTry:
-		case !final && g.Stands(row):
+		case !final && g.Stands(row, false):
 			g.Shown.add(r.Key, r.Start)
 		default:
 			g.Shown.Forget(r.Key, r.Start)
