@@ -31,6 +31,9 @@ public class Shop {
         settings.setString("table.exec.mini-batch.size", "10000");
         long patience = Long.parseLong(new BufferedReader(new InputStreamReader(System.in)).readLine()) * 1_000_000;
         run(settings, empty, Long.MAX_VALUE); // loads the classes
+        if (!Files.readString(Path.of("/proc/self/maps")).contains("rocksdbjni")) {
+            throw new IllegalStateException("Flink has not loaded RocksDB");
+        }
         long start = run(settings, empty, Long.MAX_VALUE);
         try {
             System.out.println(Math.max(1, run(settings, full, start + patience) - start));
