@@ -218,7 +218,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 			return s, err
 		}
 		if failure.Error != "" {
-			s.State, s.Error = stateFailed, failure.Error
+			s.State, s.Error = stateFailed, engine.ExplainRelease03(failure.Error)
 		}
 	}
 	if version > 0 {
