@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"path/filepath"
 
+	"leat/internal/fault"
 	"leat/queries/localstore"
 	"leat/queries/statecopy"
 	"leat/queries/supervisor"
@@ -22,7 +23,7 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 	sorting := min(memory/2, maxSortBytes)
 	e.stores = localstore.NewFolder(localstore.Config{
 		Dir: filepath.Join(c.DataDir, localDir), MemoryBytes: memory - sorting, OpenFiles: e.storeFiles,
-		Admit: own.Storage.AdmitCopy, Logger: logger,
+		Admit: namingNode(c.NodeID, own.Storage.AdmitCopy), Logger: logger,
 	})
 	if e.crashes.inLocalStore {
 		e.stores.DeleteAll()
@@ -36,4 +37,16 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 			return here
 		},
 	})
+}
+
+// namingNode adds the name of a node, if it has one, to the errors of admit. Every node shows them in the status of a
+// query, and nothing else says whose disk is meant, because that node does not count as full yet.
+func namingNode(id string, admit func(bytes int) error) func(bytes int) error {
+	return func(bytes int) error {
+		err := admit(bytes)
+		if f := fault.As(err); f != nil && id != "" {
+			return fault.New(f.Kind, f.Code, "on node %q, %v", id, err)
+		}
+		return err
+	}
 }
