@@ -15,8 +15,8 @@ const ballastBytes = 64 << 20
 // called. A node has a small heap and allocates much, so the collector would run many times a second to free little.
 // The pages of the ballast are never touched and use no memory. The collector also runs more often when only a tenth of
 // the memory is left, so that the process is not killed for garbage. If GOGC or GOMEMLIMIT configure the collector,
-// nothing is done.
-func carryBallast(getenv func(string) string) (drop func()) {
+// nothing is done. stateBytes is the limit for the state of all queries.
+func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 	if getenv("GOGC") != "" || getenv("GOMEMLIMIT") != "" {
 		return func() {}
 	}
@@ -26,7 +26,7 @@ func carryBallast(getenv func(string) string) (drop func()) {
 	if memory := availableMemory(os.DirFS("/")); memory > 0 {
 		limit = debug.SetMemoryLimit(memory/10*9 + ballastBytes)
 	}
-	stop := afterCollections(func() { debug.SetGCPercent(garbagePercent(liveBytes())) })
+	stop := afterCollections(func() { debug.SetGCPercent(garbagePercent(liveBytes(), uint64(stateBytes))) })
 	return func() {
 		stop()
 		debug.SetGCPercent(before)
@@ -37,9 +37,13 @@ func carryBallast(getenv func(string) string) (drop func()) {
 
 // garbagePercent returns the GOGC that allows as much garbage as there is live data, and at least ballastBytes. live
 // includes the ballast, which must not count as live data in a large heap.
-func garbagePercent(live uint64) int {
+//
+// Garbage beyond half of stateBytes is allowed only up to half of the live data. So a node whose queries use all of
+// their memory stays within three times that. Their state has few pointers, which makes collections cheap.
+func garbagePercent(live, stateBytes uint64) int {
 	used := max(live, ballastBytes) - ballastBytes
-	return int(100 * max(used, ballastBytes) / (used + ballastBytes))
+	garbage := max(min(used, stateBytes/2), used/2, ballastBytes)
+	return int(100 * garbage / (used + ballastBytes))
 }
 
 // liveBytes returns the size of the live heap at the last garbage collection.

@@ -21,7 +21,7 @@ func TestBallast(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			drop := carryBallast(func(name string) string { return c.env[name] })
+			drop := carryBallast(func(name string) string { return c.env[name] }, 1<<30)
 			runtime.ReadMemStats(&after)
 			memory := availableMemory(os.DirFS("/"))
 			if limited := debug.SetMemoryLimit(-1) < memory+ballastBytes; memory > 0 && limited != c.carry {
@@ -38,11 +38,13 @@ func TestBallast(t *testing.T) {
 // TestGarbageOfLargeHeaps: the ballast allows garbage to small heaps, and none to large ones.
 func TestGarbageOfLargeHeaps(t *testing.T) {
 	const mib = 1 << 20
-	for _, c := range []struct{ used, garbage uint64 }{
-		{0, 64 * mib}, {10 * mib, 64 * mib}, {64 * mib, 64 * mib}, {100 * mib, 100 * mib}, {4096 * mib, 4096 * mib},
+	for _, c := range []struct{ used, state, garbage uint64 }{
+		{0, 1024, 64}, {10, 1024, 64}, {64, 1024, 64}, {100, 1024, 100}, {4096, 8192, 4096},
+		{100, 1, 64}, {200, 256, 128}, {4096, 256, 2048},
 	} {
+		c.used, c.state, c.garbage = c.used*mib, c.state*mib, c.garbage*mib
 		live := c.used + ballastBytes
-		garbage := live * uint64(garbagePercent(live)) / 100
+		garbage := live * uint64(garbagePercent(live, c.state)) / 100
 		if garbage > c.garbage || garbage+live/100+1 < c.garbage {
 			t.Errorf("%d MiB in use get %d MiB of garbage, want %d", c.used/mib, garbage/mib, c.garbage/mib)
 		}

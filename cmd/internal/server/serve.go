@@ -50,7 +50,7 @@ func openUntil(ctx context.Context, open func() (*runningNode, error)) (*running
 // Serve runs a node until ctx ends, or the terminal hangs up. It calls ready with the URL of the node once the node can
 // serve requests.
 func Serve(ctx context.Context, c Settings, o Environment, ready func(url string) error) error {
-	defer carryBallast(o.Getenv)()
+	defer carryBallast(o.Getenv, c.StateBytes)()
 	defer runDuringSyncs(o.Getenv)()
 	manager := serviceManager{o.Getenv("NOTIFY_SOCKET"), o.Logger}
 	ticker := time.NewTicker(startReport)
