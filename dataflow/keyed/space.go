@@ -39,6 +39,7 @@ type Space struct {
 	text     []byte // buffer for the text of a row
 	partial  bool
 	era      int    // grows whenever partial changes
+	shrinks  int    // how often the rows have got new numbers
 	last     uint32 // the row that get has returned last; it may be gone
 	hand     uint32 // the next row that evict looks at
 	filled   []byte // the key on disk up to which fill has read; nil at its beginning

@@ -19,18 +19,19 @@ func (s *Space) entryOf(name, value []byte) Entry {
 // Walk is the position of a pass over all entries of a space. The zero value is the beginning. It is not stored, so a
 // pass begins again after a restart.
 type Walk struct {
-	era    int
-	row    uint32 // the next row in memory
-	onDisk bool   // the rows in memory have been visited
-	after  []byte // see readDisk
+	era     int
+	shrinks int
+	row     uint32 // the next row in memory
+	onDisk  bool   // the rows in memory have been visited
+	after   []byte // see readDisk
 }
 
 // Walk continues a pass over the entries, in no particular order. It calls visit with the current values of at most n
 // entries, and reports whether the pass has ended. w is then at the beginning again.
 //
-// Each entry that exists during the whole pass is visited at least once. If part of the space is on disk, an entry may
-// be visited more than once. Entries that are added during the pass may or may not be visited. The space may be changed
-// between the calls, and by visit.
+// Each entry that exists during the whole pass is visited at least once. It may be visited again if part of the space
+// is on disk, or if most entries have been deleted. Entries that are added during the pass may or may not be visited.
+// The space may be changed between the calls, and by visit.
 func (s *Space) Walk(w *Walk, n int, visit func(Entry)) (done bool) {
 	return s.walk(w, n, func(name, value []byte) { visit(s.entryOf(name, value)) })
 }
@@ -40,6 +41,9 @@ func (s *Space) Walk(w *Walk, n int, visit func(Entry)) (done bool) {
 func (s *Space) walk(w *Walk, n int, visit func(name, value []byte)) (done bool) {
 	if w.era != s.era {
 		*w = Walk{era: s.era}
+	}
+	if w.shrinks != s.shrinks {
+		w.shrinks, w.row = s.shrinks, 0
 	}
 	for ; !w.onDisk && int(w.row) < s.rows.Len(); w.row++ {
 		if !s.rows.Has(w.row) || s.marks[w.row]&deleted != 0 {
@@ -138,5 +142,6 @@ func (s *Space) forgetChanges() {
 	if s.dirty, s.changed = s.dirty[:0], 0; cap(s.dirty) > maxSpareRows {
 		s.dirty = nil
 	}
+	s.shrink()
 	s.closeCursor() // it keeps files of the disk that have been replaced
 }

@@ -17,6 +17,9 @@ func newEntry(hash, number uint32) entry { return entry(hash)<<32 | entry(number
 func (e entry) hash() uint32   { return uint32(e >> 32) }
 func (e entry) number() uint32 { return uint32(e) - 1 }
 
+// Len returns the number of rows.
+func (x *Index) Len() int { return x.used }
+
 // Bytes returns the memory of the index.
 func (x *Index) Bytes() int { return 8 * len(x.table) }
 
