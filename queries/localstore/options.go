@@ -68,6 +68,11 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	}
 	o.TargetFileSizes[0] = tableBytes
 	o.Experimental.ReadSamplingMultiplier = -1 // reads do not cause compactions
+	// Pebble takes the further keys of a prefix for old versions that are seldom read, and would put their values in
+	// blocks of their own. Here they are read together with the first.
+	o.Experimental.SpanPolicyFunc = func([]byte) (pebble.SpanPolicy, []byte, error) {
+		return pebble.SpanPolicy{DisableValueSeparationBySuffix: true}, nil, nil
+	}
 	// The default scheduler has a goroutine that wakes ten times a second, and never ends if Open fails. It is only
 	// needed if the number of concurrent compactions can change.
 	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"leat/dataflow/keyed"
 )
 
@@ -96,4 +98,22 @@ func TestBatchesAreAtomicWithTheirPosition(t *testing.T) {
 	expect(t, s, "3: a2=y a3=w")
 	s.Close()
 	expect(t, open(t, f, Options{Format: "other"}), ":")
+}
+
+func TestValuesOfAPrefixStayWithTheirKeys(t *testing.T) {
+	s := open(t, NewFolder(Config{Dir: t.TempDir()}), byLetter)
+	commit(t, s, "1", "a1", "x", "a2", "y")
+	must(t, s.Ingest(t.Context(), []byte("2"), func(table *Table) {
+		table.Put([]byte("b1"), []byte("x"))
+		table.Put([]byte("b2"), []byte("y"))
+	}))
+	levels, err := s.db.SSTables(pebble.WithProperties())
+	must(t, err)
+	for _, tables := range levels {
+		for _, table := range tables {
+			if n := table.Properties.NumValuesInValueBlocks; n > 0 {
+				t.Errorf("the table from %s has %d values in blocks of their own", table.Smallest.UserKey, n)
+			}
+		}
+	}
 }

@@ -174,6 +174,7 @@ func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) 
 			return err
 		}
 		options := s.options.MakeWriterOptions(0, s.db.TableFormat())
+		options.DisableValueBlocks = true // see pebbleOptions
 		t := Table{writer: sstable.NewWriter(objstorageprovider.NewFileWritable(file), options)}
 		fill(&t)
 		t.Put([]byte(KeyLimit), position)
