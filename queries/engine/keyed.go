@@ -166,6 +166,7 @@ func (j *Job) owesKeyedCommit(ctx context.Context) bool {
 	j.measureKeyed(&now)
 	const noticeable = 1 << 20 // bytes
 	grown := now.MemoryBytes - saved.MemoryBytes
-	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
+	evicted := now.Partial && saved.MemoryBytes > k.allowance && now.MemoryBytes <= k.allowance
+	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable || evicted
 	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !j.canFill()
 }
