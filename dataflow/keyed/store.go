@@ -31,6 +31,7 @@ type Usage struct {
 	Memory  int64 // memory that the entries take now
 	Changed int64 // roughly the bytes that the next snapshot writes
 	Misses  int64 // how often entries were looked for on disk
+	Widest  int64 // the largest average size of an entry, among the Maps that are partly on disk
 	Partial bool  // some entries are only on disk
 }
 
@@ -39,6 +40,9 @@ func (st *Store) Usage() (u Usage) {
 	for _, s := range st.spaces {
 		u.Bytes, u.Encoded, u.Memory = u.Bytes+s.Bytes(), u.Encoded+s.size.Encoded, u.Memory+s.memory+s.filter.bytes()
 		u.Changed, u.Misses, u.Partial = u.Changed+s.changed, u.Misses+s.misses, u.Partial || s.partial
+		if s.partial && s.lists == nil && s.size.Entries > 0 {
+			u.Widest = max(u.Widest, s.size.Encoded/s.size.Entries)
+		}
 	}
 	return u
 }

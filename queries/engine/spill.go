@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"math"
 )
 
 // Keyed state that does not fit in memory is read from a local copy of its log. Entries can leave memory only when the
@@ -17,6 +18,28 @@ const (
 
 // spills reports whether the query has keyed state that may be moved to disk.
 func (j *Job) spills() bool { return j.keyed.store != nil && j.keyed.copy != nil }
+
+// Nothing is evicted within a step. So a step is limited by the state that it may add, and by what it may read from
+// disk.
+
+// keyedStepBytes returns the size of the records after which a step ends.
+func (j *Job) keyedStepBytes() int {
+	if !j.spills() {
+		return math.MaxInt
+	}
+	return int(min(max(j.keyed.allowance/8, stepGrowth/8), 2*stepGrowth))
+}
+
+// rowsOfWideState returns how many records a step may have if each reads an entry from disk. That entry may be far
+// larger than the record, as when a row with a long text is deleted.
+func (j *Job) rowsOfWideState() int {
+	if j.spills() {
+		if widest := j.keyed.store.Usage().Widest; widest > 0 {
+			return j.keyedStepBytes() / int(widest)
+		}
+	}
+	return math.MaxInt
+}
 
 // allow sets the memory that the keyed state may take: what the limit of the query leaves, and at most its share of the
 // node's budget. wanted is the memory that it would take if none of it were on disk, and held what it takes now.

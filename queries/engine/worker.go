@@ -32,6 +32,8 @@ type worker struct {
 // share is how much one source may do in a step.
 type share struct {
 	rows  int // limit of rows to process
+	bytes int // and of the bytes of their records; the last batch may exceed both
+	wide  int // further limit of the rows of a batch, see Job.rowsOfWideState
 	batch struct{ rows, bytes int }
 	alone bool // no other source takes part
 }
@@ -50,6 +52,8 @@ func (j *Job) shareOf(n int) share {
 	if j.schedule.waiting {
 		s.rows = 1
 	}
+	s.bytes, s.wide = max(1, j.keyedStepBytes()/n), max(1, j.rowsOfWideState()/n)
+	s.rows = min(s.rows, s.wide)
 	return s
 }
 
@@ -97,7 +101,8 @@ func (w *worker) process(ctx context.Context) error {
 	r := j.sources.readers[w.source]
 	r.alone = false
 	defer w.output.Enter(w.output.Enter(j.graph.EntryStep(w.source)))
-	for most := w.share.batch.rows; !r.finished() && int(w.output.rows.In) < w.share.rows; {
+	most, read := min(w.share.batch.rows, w.share.wide), 0
+	for !r.finished() && int(w.output.rows.In) < w.share.rows && read < w.share.bytes {
 		rows, bytes := w.nextBatchSize(most)
 		if r.fitting > 0 {
 			rows = min(rows, r.fitting)
@@ -130,6 +135,9 @@ func (w *worker) process(ctx context.Context) error {
 			}
 		}
 		err := w.processInSlot(ctx, r)
+		if err == nil {
+			read += w.records.bytes
+		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -206,7 +214,7 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 		if 2*left < all {
 			return 0, 0
 		}
-		return rows * left / all, bytes * left / all
+		return min(rows*left/all, w.share.wide), bytes * left / all
 	}
 	return min(rows, most), bytes
 }
