@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/operators/aggregates"
+	"leat/operators/internal/grouping"
 )
 
 // cache has decoded groups, with their newest sessions. The groups have numbers, which are valid until it is emptied.
@@ -59,6 +60,15 @@ func (a *Aggregate) load(hash uint64, key []byte) uint32 {
 }
 
 func (a *Aggregate) loadKey(key []byte) uint32 { return a.load(codecs.KeyHash(key), key) }
+
+// chunkGroups returns how many groups to load for the next batch. Wide groups that are read from disk and do not fit in
+// that batch may be evicted before the one after it, and would be read again and again.
+func (a *Aggregate) chunkGroups() int {
+	if a.entries.InMemory() || a.entries.Len() == 0 {
+		return grouping.ChunkRows
+	}
+	return int(min(1+grouping.ChunkBytes*a.entries.Len()/a.entries.Bytes(), grouping.ChunkRows))
+}
 
 // touch marks a group for the next flush.
 func (a *Aggregate) touch(n uint32) {

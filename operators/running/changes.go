@@ -8,7 +8,6 @@ import (
 
 	"leat/dataflow"
 	"leat/dataflow/keyed"
-	"leat/operators/internal/grouping"
 )
 
 // With Config.Changes, OnChanges emits the current row of each group whose newest session has changed. The rows of a
@@ -110,10 +109,11 @@ func prefixOf(key []byte) uint64 {
 // Config.Output. It returns false if there are none.
 func (a *Aggregate) loadChanges() (more bool) {
 	a.trim()
-	c := &a.changes
+	c, most := &a.changes, a.chunkGroups()
+	walked := min(most, walkedGroups)
 	// some calls step until a chunk is loaded or step returns true, and returns what step did last.
 	some := func(step func() bool) (done bool) {
-		for rows := 0; !done && rows < grouping.ChunkRows && (rows == 0 || !a.isFull()); rows += walkedGroups {
+		for rows := 0; !done && rows < most && (rows == 0 || !a.isFull()); rows += walked {
 			done = step()
 		}
 		return done
@@ -121,7 +121,7 @@ func (a *Aggregate) loadChanges() (more bool) {
 	switch {
 	case a.pending.Len() > 0:
 		some(func() bool {
-			return a.pending.Walk(&c.inPending, walkedGroups, func(e keyed.Entry) {
+			return a.pending.Walk(&c.inPending, walked, func(e keyed.Entry) {
 				n := a.loadKey(e.Key)
 				a.markDirty(n)
 				a.groups[n].queued = true
@@ -130,7 +130,7 @@ func (a *Aggregate) loadChanges() (more bool) {
 	case a.entries.Len() > 0 && !a.hasOutput():
 		a.emitted.Delete(nil) // the output may change back before the pass ends
 		done := some(func() bool {
-			return a.entries.Walk(&c.inEntries, walkedGroups, func(e keyed.Entry) {
+			return a.entries.Walk(&c.inEntries, walked, func(e keyed.Entry) {
 				n := a.loadKey(e.Key)
 				a.markDirty(n)
 				a.touch(n) // so that a flush queues it

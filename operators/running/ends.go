@@ -116,12 +116,12 @@ func (a *Aggregate) firedTimers(w dataflow.Time) (members [][]byte) {
 	if e.fired == nil {
 		e.fired = entry.AppendTime(nil, e.due)
 	}
-	first, next, size := e.fired, dataflow.MaxTime, 0
+	first, next, size, most := e.fired, dataflow.MaxTime, 0, a.chunkGroups()
 	for member := range a.timers.Scan(nil, e.fired) {
 		if len(members) == 0 {
 			first, next = member, entry.ReadTime(member)
 		}
-		if entry.ReadTime(member) > w || len(members) == grouping.ChunkRows || size >= grouping.ChunkBytes {
+		if entry.ReadTime(member) > w || len(members) == most || size >= grouping.ChunkBytes {
 			break
 		}
 		members, size = append(members, member), size+len(member)
@@ -192,10 +192,10 @@ func (a *Aggregate) listLast() (list []due, more bool) {
 	a.flush()
 	a.trim()
 	a.relistChanges()
-	e := &a.ends
+	e, most := &a.ends, a.chunkGroups()
 	add := func(key []byte) (room bool) {
 		list = append(list, due{group: a.loadKey(key)})
-		return len(list) < grouping.ChunkRows && (len(list)%walkedGroups != 1 || !a.isFull())
+		return len(list) < most && (len(list)%walkedGroups != 1 || !a.isFull())
 	}
 	switch {
 	case a.entries.Len() == 0:
