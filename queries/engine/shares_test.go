@@ -1,0 +1,54 @@
+package engine
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestKeyedStateSharesTheBudget(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	for _, c := range []struct {
+		name           string
+		resident       int64
+		wanted, shares []int64 // in MiB, of a budget of 300
+	}{
+		{"all fit, and each may use what is spare", 0, []int64{50, 100}, []int64{100, 150}},
+		{"large ones share what a small one leaves", 0, []int64{20, 500, 4000}, []int64{90, 90, 90}},
+		{"one of the large ones fits", 0, []int64{20, 80, 4000}, []int64{100, 100, 100}},
+		{"windows come first", 150, []int64{500, 500}, []int64{50, 50}},
+	} {
+		b := NewBudget(300 * mib)
+		windows := reservation{budget: b}
+		windows.resize(c.resident * mib)
+		jobs, got := make([]reservation, len(c.wanted)), make([]int64, len(c.wanted))
+		for range 2 { // in the second round each knows of the others
+			for i := range jobs {
+				jobs[i].budget = b
+				got[i] = jobs[i].share(c.wanted[i]*mib, 0) / mib
+			}
+		}
+		if !slices.Equal(got, c.shares) {
+			t.Errorf("%s: the shares are %v MiB, want %v", c.name, got, c.shares)
+		}
+	}
+}
+
+func TestRestingJobIsAskedForItsMemory(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	for name, grow := range map[string]func(*reservation){
+		"keyed state": func(r *reservation) { r.share(150*mib, 0) },
+		"windows":     func(r *reservation) { r.resize(150 * mib) },
+	} {
+		b := NewBudget(300 * mib)
+		resting, other := reservation{budget: b}, reservation{budget: b}
+		resting.share(150*mib, 150*mib)
+		if grow(&other); len(resting.pressed()) == 0 || resting.share(150*mib, 150*mib) != 100*mib {
+			t.Errorf("%s of another job has grown, and the resting one may keep its memory", name)
+		}
+		if other.release(); resting.share(150*mib, 100*mib) != 200*mib {
+			t.Errorf("the job with %s has ended, and its memory is not free", name)
+		}
+	}
+}
