@@ -46,7 +46,9 @@ func (d *distinctRows) take(b *dataflow.Batch) (held int, err error) {
 		err = d.advance(b.Times[b.Rows-1])
 	}
 	d.keys.ForgetChanges()
-	return int(d.operator.StateBytes() + d.keys.Usage().Bytes), err
+	// The second space has each key once more, by time. It does not count, so that the limit allows as many keys as in
+	// release 0.3.
+	return int(d.operator.StateBytes() + d.operator.Spaces()[0].Bytes()), err
 }
 
 func (d *distinctRows) end() error { return d.advance(dataflow.MaxTime) }
