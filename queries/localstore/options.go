@@ -21,13 +21,18 @@ type Options struct {
 	PrefixLen func(key []byte) int
 	// FewBatches says that the store is mostly written with Ingest, so that it needs little memory for batches.
 	FewBatches bool
+	// FewAbsent says that most keys that are looked for exist. The last level, which has most entries, then has no Bloom
+	// filters, which would only take up the cache.
+	FewAbsent bool
 }
 
 // The tables are tuned for processor time, see BenchmarkCopy in package statecopy. Compression would halve their size,
 // but make a write and a read cost a third more.
 const (
 	bloomBitsPerKey = 10
-	tableBytes      = 8 << 20
+	// The filter of a table is read and cached as a whole, and has about a fiftieth of its size. With larger tables a few
+	// filters fill a shard of the cache, and are read again for each key.
+	tableBytes = 4 << 20
 	// New tables are compacted when so many overlap. More make writes cheaper, and reads dearer.
 	batchOverlap  = 4
 	ingestOverlap = 8
@@ -66,7 +71,12 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 		FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey),
 		Compression:  func() *sstable.CompressionProfile { return sstable.NoCompression },
 	}
-	o.TargetFileSizes[0] = tableBytes
+	if options.FewAbsent {
+		o.Levels[len(o.Levels)-1].FilterPolicy = pebble.NoFilterPolicy
+	}
+	for level := range o.TargetFileSizes {
+		o.TargetFileSizes[level] = tableBytes
+	}
 	o.Experimental.ReadSamplingMultiplier = -1 // reads do not cause compactions
 	// Pebble takes the further keys of a prefix for old versions that are seldom read, and would put their values in
 	// blocks of their own. Here they are read together with the first.

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/dataflow/keyed"
 	"leat/queries/localstore"
 )
 
@@ -27,7 +26,7 @@ func BenchmarkCopy(b *testing.B) {
 	}
 	for b.Loop() {
 		folder := localstore.NewFolder(localstore.Config{Dir: b.TempDir(), MemoryBytes: 32 << 20, OpenFiles: 256})
-		store, err := folder.Open("s", localstore.Options{PrefixLen: keyed.PrefixLen, FewBatches: true})
+		store, err := folder.Open("s", storeOptions())
 		must(b, err)
 		began := processorTime()
 		report := func(unit string, n int) {

@@ -93,8 +93,12 @@ func (c *stateCopy) check(ctx context.Context, atLeast log.Offset) (bus.Partitio
 }
 
 func (c *stateCopy) open() (*localstore.Store, error) {
-	return c.all.config.Stores.Open(c.name(),
-		localstore.Options{Format: "state.1", PrefixLen: keyed.PrefixLen, FewBatches: true})
+	return c.all.config.Stores.Open(c.name(), storeOptions())
+}
+
+// storeOptions describes the store of a copy. Package keyed has its own filter for absent keys.
+func storeOptions() localstore.Options {
+	return localstore.Options{Format: "state.1", PrefixLen: keyed.PrefixLen, FewBatches: true, FewAbsent: true}
 }
 
 // reopen opens a store that an earlier process has left, or discards it if the log does not have its last epoch.
