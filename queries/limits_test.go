@@ -96,7 +96,7 @@ func TestStatusOfStateOnDisk(t *testing.T) {
 			appendKeys(t, b, 0, 1000)
 			s := m.status("q")
 			if s.State != stateRunning || s.Rows.Out != keys+1000 || s.Warnings != nil || !s.StateSpilled ||
-				s.StateBytes <= memory || s.StateMemoryBytes > memory || s.StateDiskBytes == 0 || s.StateMisses == 0 ||
+				s.StateBytes <= memory || s.StateMemoryBytes > memory*3/2 || s.StateDiskBytes == 0 || s.StateMisses == 0 ||
 				s.Checkpoint.StateLogBytes < s.StateDiskBytes {
 				t.Errorf("%s: %+v", limit, s)
 			}

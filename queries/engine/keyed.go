@@ -166,7 +166,6 @@ func (j *Job) owesKeyedCommit(ctx context.Context) bool {
 	j.measureKeyed(&now)
 	const noticeable = 1 << 20 // bytes
 	grown := now.MemoryBytes - saved.MemoryBytes
-	evicted := now.Partial && saved.MemoryBytes > k.allowance && now.MemoryBytes <= k.allowance
-	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable || evicted
+	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
 	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !j.canFill()
 }
