@@ -235,9 +235,10 @@ func TestStateOfATableOfConstantSize(t *testing.T) {
 				t.Errorf("the state has grown from %d to %d bytes", first, last)
 			}
 			e.appendRows(t, rows, func(i int) (key, value string) { return fmt.Sprint(i), "" })
-			// A deletion is remembered until there is a later record, so this one is all that remains.
+			// A deletion is remembered until there is a later record, so this one is all that remains. In each table it
+			// takes three entries: the row, its place in the index by time, and the counters.
 			e.appendRows(t, 1, func(int) (key, value string) { return "none", "" })
-			if left := e.catchUp(t); left > 200 {
+			if left := e.catchUp(t); left > 250*int64(len(e.plan.Sources)) {
 				t.Errorf("%d bytes of state are left of an empty table", left)
 			}
 		})
