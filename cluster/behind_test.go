@@ -89,7 +89,11 @@ func (g *group) appendHeaded() {
 	var b log.Block
 	b.AddWithHeaders(log.Headers{}.Set([]byte("trace"), []byte("x")), nil, []byte("v"))
 	g.do(2, func(n *running) error {
-		_, err := n.Append(within(g.t, 10*time.Second), bus.Append{Topic: "headed", Block: b})
+		ctx := within(g.t, 10*time.Second)
+		if _, err := n.AwaitPartition(ctx, "headed", 0); err != nil { // this node may not have learnt of the topic yet
+			return err
+		}
+		_, err := n.Append(ctx, bus.Append{Topic: "headed", Block: b})
 		return err
 	})
 }
