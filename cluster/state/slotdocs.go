@@ -91,7 +91,8 @@ func (d SlotDocs) Changed(q *SlotScan, after uint64) (ops []byte, next string, o
 			ops = append(append(ops, tagPut), doc...)
 			return len(ops)
 		}
-		ops = Delete{Key: key}.Append(ops)
+		// The copy may have the key as expired, from before it was written again. Only a Put makes it forget that.
+		ops = Delete{Key: key}.Append(Put{Key: key, Doc: Doc{Version: version}}.Append(ops))
 		if atMs, expired := s.expired.Get(key); expired {
 			ops = Expired{Key: key, AtMs: atMs}.Append(ops)
 		}

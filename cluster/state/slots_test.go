@@ -116,3 +116,25 @@ func TestPagesOfManyNamespacesEnd(t *testing.T) {
 		t.Errorf("%d pages have %v of %v", pages, got, want)
 	}
 }
+
+// TestCopyForgetsThatAKeyHadExpired: the key is written and deleted after its expiry has been copied.
+func TestCopyForgetsThatAKeyHadExpired(t *testing.T) {
+	t.Parallel()
+	from, to, key := New(), New(), namespaceKey(0, 0)
+	scan := SlotScan{Count: 1, Numbers: []int{0}, Bytes: 1000}
+	Put{Key: key, Doc: Doc{Version: 1, ExpiresMs: 5}}.Apply(from)
+	Clock{TimeMs: 10}.Apply(from)
+	SetSlots{Count: 1, Numbers: scan.Numbers, To: Slot{MoveState: Importing}}.Apply(to)
+	SetSlots{Count: 1, Numbers: scan.Numbers, To: Slot{MoveState: Copying}}.Apply(from)
+	began := from.DocVersion()
+	ops, _ := from.SlotDocs().Expired(&scan)
+	if (Import{ops}).Apply(to); !to.Expired(key) {
+		t.Fatal("the expiry was not copied")
+	}
+	Put{Key: key, Doc: Doc{Version: began + 1}}.Apply(from)
+	Delete{Key: key, Version: began + 2}.Apply(from)
+	ops, _, _ = from.SlotDocs().Changed(&scan, began)
+	if (Import{ops}).Apply(to); to.Expired(key) || to.Doc(key).Version != 0 {
+		t.Errorf("the copy has %+v, expired: %v", to.Doc(key), to.Expired(key))
+	}
+}
