@@ -27,7 +27,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 	commands := map[string][]string{ // every other command has the settings of one of these
 		"serve": nil, "topic list": nil, "query run": {plain, "--input", plain},
 	}
-	wrong := map[string]string{"bool": "perhaps", "int": "-5", "int64": "-5", "string": "a b:/?"}
+	wrong := map[string]string{"bool": "perhaps", "int": "-5", "int64": "-5", "size": "-5", "string": "a b:/?"}
 	cluster := []string{"--nodes", "a:127.0.0.1:1:1,b:127.0.0.1:2:1", "--node-id", "a", "--raft-tls"}
 	with := func(own string) (args []string) {
 		for _, flag := range []string{"raft-tls-ca", "raft-tls-cert", "raft-tls-key"} {

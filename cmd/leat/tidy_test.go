@@ -58,8 +58,8 @@ func TestTidySettings(t *testing.T) {
 	if got, _, err := configured(t, map[string]string{"LEAT_AUTO_CREATE": "no", "LEAT_PROXY_WRITES": "On"}); err != nil || got.AutoCreate || !got.Replication.ProxyWrites {
 		t.Errorf("switches: %+v, %v", got, err)
 	}
-	if _, _, err := configured(t, nil, "--max-body-bytes", "16MB"); err == nil || !strings.Contains(err.Error(), `--max-body-bytes has to be a whole number, not "16MB"`) {
-		t.Errorf("a size with a unit: %v", err)
+	if _, _, err := configured(t, nil, "--max-body-bytes", "16 bananas"); err == nil || !strings.Contains(err.Error(), `--max-body-bytes`) {
+		t.Errorf("a size with an unknown unit: %v", err)
 	}
 	if _, _, err := configured(t, map[string]string{"LEAT_HOST": "a\nb"}); err == nil || !strings.Contains(err.Error(), "--host has a line end") {
 		t.Errorf("a line end inside: %v", err)
