@@ -118,14 +118,17 @@ type SlotPage struct {
 	Left      uint64 // the last version at which one of them was fenced
 	Version   uint64 // of the last change in the shard
 	LogTimeMs int64
+	// Lefts has Left for each fenced slot by its number. Only NoDocs sets it, and nodes of release 0.3 never do.
+	Lefts map[int]uint64
 }
 
 // In implements Read.
 func (d SlotDocs) In(r *Replica) (a SlotPage, err error) {
 	r.Store.Moves().Read(func(s *state.State) {
+		lefts := map[int]uint64{}
 		for _, number := range d.Scan.Numbers {
 			if slot, _ := s.Slots.Find(number); !slot.Serves() {
-				a.Fenced, a.Left = true, max(a.Left, slot.Left)
+				a.Fenced, a.Left, lefts[number] = true, max(a.Left, slot.Left), slot.Left
 			}
 		}
 		a.Version, a.LogTimeMs = s.DocVersion(), s.LogTimeMs()
@@ -138,6 +141,8 @@ func (d SlotDocs) In(r *Replica) (a SlotPage, err error) {
 			var known bool
 			a.Ops, a.Next, known = s.SlotDocs().Changed(&d.Scan, d.After)
 			a.Lost = !known
+		case NoDocs:
+			a.Lefts = lefts
 		}
 	})
 	return a, nil

@@ -1,9 +1,11 @@
 package split
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -61,7 +63,24 @@ func (m *slots) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return m.set(ctx, m.to, state.Slot{MoveState: state.Settled, Attempt: m.attempt, Left: last.Left})
+	return m.settleSlots(ctx, last)
+}
+
+// settleSlots lets clients use the slots in the new shard. Watchers continue there from the version at which their slot
+// was fenced. That differs among the slots if an earlier attempt has fenced some of them.
+func (m *slots) settleSlots(ctx context.Context, fenced reads.SlotPage) error {
+	byLeft := map[uint64][]int{}
+	for _, number := range m.numbers {
+		left := cmp.Or(fenced.Lefts[number], fenced.Left)
+		byLeft[left] = append(byLeft[left], number)
+	}
+	for _, left := range slices.Sorted(maps.Keys(byLeft)) {
+		settled := state.Slot{MoveState: state.Settled, Attempt: m.attempt, Left: left}
+		if err := m.setSlots(ctx, m.to, byLeft[left], settled); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m *slots) set(ctx context.Context, shard uint64, to state.Slot) error {
