@@ -36,15 +36,19 @@ type Decoder struct {
 	width  int  // number of paths
 	copies []copied
 
-	cols    []codecs.Column // columns of the current batch
-	row     int
-	stamp   uint64 // number of the current record; nodes with a value in this record have the same number
-	visits  uint64 // number of calls of again
-	arena   []byte // unescaped text of the strings with escapes in this batch
-	bad     []codecs.RowError
-	found   found // buffer for known
-	vectors bool  // use readMembers
-	fault   jsontext.Fault
+	cols     []codecs.Column // columns of the current batch
+	row      int
+	stamp    uint64 // number of the current record; nodes with a value in this record have the same number
+	visits   uint64 // number of calls of again
+	arena    []byte // unescaped text of the strings with escapes in this batch
+	bad      []codecs.RowError
+	found    found // buffer for known
+	vectors  bool  // use readMembers and readOpenings
+	openings [4]opening
+	lengths  lengths
+	opened   int // number of members of each record that have been read into openings
+	taken    int // number of these for columns
+	fault    jsontext.Fault
 
 	starts, ends []int // buffers for Elements
 	marked       bool  // the text is that of a codecs.Value, in which decimals are marked
@@ -84,6 +88,9 @@ func (d *Decoder) decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 	for row, record := range values {
 		d.row = row
 		d.stamp++
+		if row%len(d.openings) == 0 {
+			d.open(values[row:])
+		}
 		if d.record(record) < 0 {
 			into.ClearRow(row)
 			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: reason(&d.fault)})
@@ -124,7 +131,12 @@ func (d *Decoder) record(b []byte) int {
 		d.fault = jsontext.Fault{Reason: notObject + insteadOf(b), Offset: start}
 		return -1
 	}
-	end := d.object(b, start+1, &d.root, 1)
+	var end int
+	if d.opened > 0 {
+		end = d.resume(b)
+	} else {
+		end = d.object(b, start+1, &d.root, 1)
+	}
 	if end < 0 {
 		return -1
 	}
@@ -148,7 +160,12 @@ func (d *Decoder) object(b []byte, i int, n *node, depth int) int {
 	if i < len(b) && b[i] == '}' {
 		return i + 1
 	}
-	for at := 0; ; at++ {
+	return d.members(b, i, n, 0, depth)
+}
+
+// members decodes the members of an object from b[i] on. The first one should have the position at in the order of n.
+func (d *Decoder) members(b []byte, i int, n *node, at, depth int) int {
+	for ; ; at++ {
 		var end ending
 		if i, at, end = d.known(b, i, n, at); end != behindValue {
 			if i, at = d.member(b, i, n, at, end, depth); i < 0 {

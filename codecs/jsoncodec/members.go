@@ -67,8 +67,14 @@ func (d *Decoder) known(b []byte, i int, n *node, at int) (next, place int, end 
 	} else {
 		count, i, at, end = readMembersAnywhere(b, i, n.order.places, at, &d.found)
 	}
-	for k := range d.found[:count] {
-		m := &d.found[k]
+	d.keep(b, d.found[:count])
+	return i, at, end
+}
+
+// keep puts members of a record into their columns.
+func (d *Decoder) keep(b []byte, members []member) {
+	for k := range members {
+		m := &members[k]
 		text := unsafe.String(&b[m.start], m.end-m.start)
 		column := &d.cols[m.column]
 		switch {
@@ -83,5 +89,4 @@ func (d *Decoder) known(b []byte, i int, n *node, at int) (next, place int, end 
 			column.Set(d.row, codecs.NumberValue(form, bits, text))
 		}
 	}
-	return i, at, end
 }

@@ -31,3 +31,10 @@ func readMembers(b []byte, i int, places []place, at int, found *found) (n, next
 //
 //go:noescape
 func readVectors(b *byte, size, i int, places *place, at, count int, found *found) (n, next, place int, end ending)
+
+// readOpenings reads the first members of all records, as long as each has the name of its place, and a string or
+// number that readVectors reads, with a comma behind it. It writes n members to found of each opening, and sets next.
+// at is the place of the next member.
+//
+//go:noescape
+func readOpenings(openings *[4]opening, places *place, count int) (n, at int)

@@ -1,12 +1,12 @@
 #include "go_asm.h"
 #include "textflag.h"
 
-// readVectors reads members of JSON records with AVX2; members_amd64.go says which. At any other text it stops and
-// returns its position, and the Go code continues there.
+// readVectors and readOpenings read members of JSON records with AVX2; members_amd64.go says which. At any other text they
+// stop and return its position, and the Go code continues there.
 //
-// It writes only to found and to place.last, both owned by the caller, and writes a member only once its whole value
-// has been read. It loads up to REACH bytes at once, also beyond the end of the text, but never from a page of memory
-// after that of the last byte.
+// They write only to found, to the openings, and to place.last, all owned by the caller, and write a member only once its
+// whole value has been read. They load up to REACH bytes at once, also beyond the end of the text, but never from a page
+// of memory after that of the last byte.
 
 DATA quotes<>+0(SB)/8, $0x2222222222222222
 DATA quotes<>+8(SB)/8, $0x2222222222222222
@@ -326,3 +326,227 @@ zero:
 	CMPL CX, $1
 	JEQ  integer
 	JMP  atValue
+
+// OPENING is a field of an opening, MEMBER one of its next member.
+#define OPENING(k, field) (k*opening__size+field)(R12)
+#define MEMBER(k, field) (k*opening__size+field)(R12)(R13*1)
+
+// BEGIN sets pos behind the brace of a record, and the last place from which a member can be read: REACH bytes must be
+// readable, and the record must not have ended.
+#define BEGIN(k, pos) \
+	MOVQ    OPENING(k, opening_base), pos; \
+	MOVQ    OPENING(k, opening_size), AX; \
+	ADDQ    pos, AX; \
+	LEAQ    -1(AX), BX; \
+	ORQ     $4095, BX; \
+	SUBQ    $(REACH+32-1), BX; \
+	CMPQ    BX, AX; \
+	CMOVQHI AX, BX; \
+	MOVQ    BX, OPENING(k, opening_size); \
+	INCQ    pos; \
+	CMPQ    pos, BX; \
+	JHI     none
+
+// CHECK stops if the record has ended before pos.
+#define CHECK(k, pos) \
+	CMPQ pos, OPENING(k, opening_size); \
+	JHI  stop
+
+// KEEP says that the record has been read up to pos.
+#define KEEP(k, pos) MOVQ pos, OPENING(k, opening_next)
+
+// NAME adds the bytes to BX that differ from the expected name, and moves pos behind it.
+#define NAME(pos) \
+	VPCMPEQB  (pos), Y12, Y0; \
+	VPMOVMSKB Y0, AX; \
+	ANDNQ     CX, AX, AX; \
+	ORQ       AX, BX; \
+	ADDQ      DX, pos
+
+// TEXT_VALUE sets BX behind the comma after a string of at most 64 bytes.
+#define TEXT_VALUE(pos) \
+	CMPB    (pos), $'"'; \
+	JNE     stop; \
+	STOPS(1(pos), AX); \
+	STOPS(33(pos), BX); \
+	SHLQ    $32, BX; \
+	ORQ     AX, BX; \
+	TZCNTQ  BX, BX; \
+	LEAQ    3(pos)(BX*1), BX; \
+	MOVWLZX -2(BX), AX; \
+	CMPL    AX, $(','<<8 | '"'); \
+	JNE     stop
+
+#define PASS_TEXT(pos) \
+	TEXT_VALUE(pos); \
+	MOVQ BX, pos
+
+// TAKE_TEXT has the column in DX.
+#define TAKE_TEXT(k, pos) \
+	TEXT_VALUE(pos); \
+	SUBQ OPENING(k, opening_base), pos; \
+	INCL pos; \
+	MOVL pos, MEMBER(k, member_start); \
+	LEAQ -2(BX), pos; \
+	SUBQ OPENING(k, opening_base), pos; \
+	MOVL pos, MEMBER(k, member_end); \
+	MOVL DX, MEMBER(k, member_column); \
+	MOVL $const_isString, MEMBER(k, member_scale); \
+	MOVQ BX, pos
+
+// NUMBER_VALUE sets CX to the number of digits before the point, and BX to the size of a number that a comma follows.
+// X1 has the digits.
+#define NUMBER_VALUE(pos, whole) \
+	VMOVDQU   (pos), X0; \
+	VPSUBB    zeros<>(SB), X0, X1; \
+	VPMINUB   nines<>(SB), X1, X2; \
+	VPCMPEQB  X1, X2, X2; \
+	VPMOVMSKB X2, AX; \
+	NOTL      AX; \
+	TZCNTL    AX, CX; \
+	MOVL      CX, BX; \
+	CMPB      (pos)(CX*1), $'.'; \
+	JNE       whole; \
+	BLSRL     AX, AX; \
+	TZCNTL    AX, BX; \
+	LEAL      -2(BX), AX; \
+	CMPL      AX, CX; \
+	JLT       stop; \
+whole: \
+	CMPL      CX, $0; \
+	JEQ       stop; \
+	CMPL      BX, $16; \
+	JHS       stop; \
+	CMPB      (pos)(BX*1), $','; \
+	JNE       stop; \
+	CMPB      (pos), $'0'; \
+	SETEQ     AL; \
+	CMPL      CX, $1; \
+	SETHI     AH; \
+	TESTB     AL, AH; \
+	JNE       stop
+
+#define PASS_NUMBER(pos, whole) \
+	NUMBER_VALUE(pos, whole); \
+	LEAQ 1(pos)(BX*1), pos
+
+#define TAKE_NUMBER(k, pos, whole, moved) \
+	NUMBER_VALUE(pos, whole); \
+	MOVL DX, MEMBER(k, member_column); \
+	SUBQ OPENING(k, opening_base), pos; \
+	MOVL pos, MEMBER(k, member_start); \
+	ADDQ BX, pos; \
+	MOVL pos, MEMBER(k, member_end); \
+	ADDQ OPENING(k, opening_base), pos; \
+	INCQ pos; \
+	MOVL BX, AX; \
+	SUBL CX, AX; \
+	CMPL AX, $1; \
+	ADCL $-1, AX; \
+	MOVL AX, MEMBER(k, member_scale); \
+	DIGITS(BX, moved); \
+	MOVQ AX, MEMBER(k, member_digits)
+
+// func readOpenings(openings *[4]opening, places *place, count int) (n, at int)
+//
+// The processor does not have to predict where a value ends, because it reads the other records while it finds out.
+//
+// R12 is the first opening, R13 the position of the next member in found, R9 the place, R11 the end of the places. SI,
+// DI, R8 and R10 are where the records are read.
+TEXT ·readOpenings(SB), NOSPLIT, $0-40
+	MOVQ    openings+0(FP), R12
+	MOVQ    places+8(FP), R9
+	MOVQ    count+16(FP), R11
+	SHLQ    $7, R11              // place__size
+	ADDQ    R9, R11
+	XORL    R13, R13
+	VMOVDQU quotes<>(SB), Y15
+	VMOVDQU slashes<>(SB), Y14
+	VMOVDQU spaces<>(SB), Y13
+	BEGIN(0, SI)
+	BEGIN(1, DI)
+	BEGIN(2, R8)
+	BEGIN(3, R10)
+
+member:
+	KEEP(0, SI)
+	KEEP(1, DI)
+	KEEP(2, R8)
+	KEEP(3, R10)
+	CMPQ    R9, R11
+	JEQ     stop
+	VMOVDQU place_head(R9), Y12
+	MOVQ    place_mask(R9), CX
+	MOVQ    place_size(R9), DX
+	XORL    BX, BX
+	NAME(SI)
+	NAME(DI)
+	NAME(R8)
+	NAME(R10)
+	TESTQ   BX, BX
+	JNZ     stop
+	MOVL    place_act(R9), AX
+	MOVL    place_column(R9), DX
+	CMPB    (SI), $'"'
+	JNE     number
+	CMPL    AX, $const_pass
+	JNE     takeText
+	PASS_TEXT(SI)
+	PASS_TEXT(DI)
+	PASS_TEXT(R8)
+	PASS_TEXT(R10)
+
+next:
+	CHECK(0, SI)
+	CHECK(1, DI)
+	CHECK(2, R8)
+	CHECK(3, R10)
+	ADDQ $place__size, R9
+	JMP  member
+
+takeText:
+	CMPL AX, $const_take
+	JNE  stop
+	TAKE_TEXT(0, SI)
+	TAKE_TEXT(1, DI)
+	TAKE_TEXT(2, R8)
+	TAKE_TEXT(3, R10)
+
+taken:
+	CHECK(0, SI)
+	CHECK(1, DI)
+	CHECK(2, R8)
+	CHECK(3, R10)
+	ADDQ $member__size, R13
+	ADDQ $place__size, R9
+	JMP  member
+
+number:
+	CMPL AX, $const_pass
+	JNE  takeNumber
+	PASS_NUMBER(SI, whole0)
+	PASS_NUMBER(DI, whole1)
+	PASS_NUMBER(R8, whole2)
+	PASS_NUMBER(R10, whole3)
+	JMP  next
+
+takeNumber:
+	CMPL AX, $const_take
+	JNE  stop
+	TAKE_NUMBER(0, SI, whole4, moved0)
+	TAKE_NUMBER(1, DI, whole5, moved1)
+	TAKE_NUMBER(2, R8, whole6, moved2)
+	TAKE_NUMBER(3, R10, whole7, moved3)
+	JMP  taken
+
+none:                            // a record is too short
+	MOVQ places+8(FP), R9
+
+stop:                            // one of the records has another member or value here
+	SHRQ $5, R13                 // member__size
+	MOVQ R13, n+24(FP)
+	SUBQ places+8(FP), R9
+	SHRQ $7, R9                  // place__size
+	MOVQ R9, at+32(FP)
+	VZEROUPPER
+	RET

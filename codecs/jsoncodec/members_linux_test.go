@@ -69,8 +69,8 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// TestVectorsInBatches is like TestVectors, for batches of similar records.
-func TestVectorsInBatches(t *testing.T) {
+// TestOpenings is like TestVectors, for batches of similar records.
+func TestOpenings(t *testing.T) {
 	t.Parallel()
 	r := testenv.Rand(t)
 	page := lastPage(t)

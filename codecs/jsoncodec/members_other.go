@@ -7,3 +7,5 @@ const hasVectors = false
 func readMembers(b []byte, i int, places []place, at int, found *found) (n, next, place int, end ending) {
 	return readMembersAnywhere(b, i, places, at, found)
 }
+
+func readOpenings(*[4]opening, *place, int) (n, at int) { return 0, 0 }
