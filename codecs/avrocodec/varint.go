@@ -16,8 +16,17 @@ const (
 
 // readLong reads the varint at b[i] and returns the index after it, or -1.
 func readLong(b []byte, i int) (v int64, next int) {
-	u, next := varint.Read(b, i)
-	return varint.Unzigzag(u), next
+	if uint(i) < uint(len(b)) {
+		if c := b[i]; c < 0x80 {
+			return int64(c>>1) ^ -int64(c&1), i + 1
+		}
+	}
+	return readLongSlow(b, i)
+}
+
+func readLongSlow(b []byte, i int) (int64, int) {
+	v, next := varint.Long(b, i)
+	return varint.Unzigzag(v), next
 }
 
 // isInt reports whether v, whose varint has size bytes, is a valid int.

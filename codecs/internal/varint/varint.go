@@ -3,7 +3,10 @@
 // most ten bytes. Encodings that are longer than necessary are accepted.
 package varint
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math/bits"
+)
 
 // MaxBytes is the maximum length of an encoded integer.
 const MaxBytes = 10
@@ -14,6 +17,22 @@ func Read(b []byte, i int) (v uint64, next int) {
 	if uint(i) < uint(len(b)) {
 		if c := b[i]; c < 0x80 {
 			return uint64(c), i + 1
+		}
+	}
+	return Long(b, i)
+}
+
+// Long is like Read, but faster for integers of more than one byte.
+func Long(b []byte, i int) (uint64, int) {
+	if len(b)-i >= 8 {
+		x := binary.LittleEndian.Uint64(b[i:])
+		if stop := ^x & 0x8080808080808080; stop != 0 {
+			x &= stop ^ (stop - 1) // keeps the bytes up to the first one without a continuation bit
+			x &= 0x7F7F7F7F7F7F7F7F
+			x = x&0x007F007F007F007F | x&0x7F007F007F007F00>>1
+			x = x&0x00003FFF00003FFF | x&0x3FFF00003FFF0000>>2
+			x = x&0x000000000FFFFFFF | x&0x0FFFFFFF00000000>>4
+			return x, i + bits.TrailingZeros64(stop)>>3 + 1
 		}
 	}
 	if i < len(b) {
