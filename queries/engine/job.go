@@ -103,6 +103,7 @@ type Job struct {
 	output           outputBuffer // output caused by watermarks
 	epoch            epochOutput
 	advanced         dataflow.Time // the watermark that the operators have fully acted on
+	draining         bool          // drain is running, so more epochs follow at once
 	lastCommit       time.Time
 	measured         time.Time // when the work of the steps was last added to a checkpoint
 	needFullSnapshot bool      // the state log ends with records that must not count
@@ -349,6 +350,8 @@ func (j *Job) advance(ctx context.Context) error {
 
 // drain calls emit until the operators hold no more output, over as many epochs as that takes.
 func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved bool, err error)) error {
+	j.draining = true
+	defer func() { j.draining = false }()
 	for {
 		if len(j.plan.Sources) > 1 {
 			if err := j.refreshValues(ctx); err != nil {

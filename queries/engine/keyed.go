@@ -149,7 +149,7 @@ func (j *Job) measureKeyed(p *KeyedProgress) {
 	cached, _ := j.graph.Cached()
 	p.Bytes, p.EncodedBytes, p.MemoryBytes, p.Partial = u.Bytes, u.Encoded, u.Memory+cached, u.Partial
 	p.Misses = k.misses + u.Misses
-	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && j.sources.hasBacklog()
+	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && (j.draining || j.sources.hasBacklog())
 }
 
 // owesKeyedCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
