@@ -9,15 +9,15 @@ import (
 // filter is a Bloom filter with the keys of a space that have entries only on disk. It spares a new key the search of
 // the disk, which takes a hundred times as long even if the disk has filters of its own.
 //
-// It is not stored. A space builds one by reading its keys, a few with each search in vain, once those searches have
+// It is not stored. A space builds one by reading its keys, a few at a time, once the lookups of absent keys have
 // cost about as much as that will. So the work is in proportion to what it saves, and causes no pause. In the same way
 // it replaces a filter that has become too full.
 type filter struct {
-	words []uint64 // a key sets four bits of one word; nil if there is no filter
-	ready bool     // all keys on disk have been added
-	after []byte   // how far they have been read, see readDisk
-	keys  int64    // how many have been added
-	vain  int64    // searches in vain since the filter was begun
+	words  []uint64 // a key sets four bits of one word; nil if there is no filter
+	ready  bool     // all keys on disk have been added
+	after  []byte   // how far they have been read, see readDisk
+	keys   int64    // how many have been added
+	absent int64    // lookups of absent keys since the filter was begun
 }
 
 const (
@@ -25,9 +25,9 @@ const (
 	// with less than minFilterBits for each present entry.
 	filterBits    = 10
 	minFilterBits = 5
-	// A search in vain costs about as much as reading keysPerSearch keys.
+	// A lookup of an absent key costs about as much as reading keysPerSearch keys.
 	keysPerSearch = 32
-	// While a filter is built, filterKeys keys are read after every filterSearches searches in vain.
+	// While a filter is built, filterKeys keys are read after every filterSearches lookups of absent keys.
 	filterKeys     = 4096
 	filterSearches = 32
 )
@@ -61,16 +61,16 @@ func (s *Space) mayBeOnDisk(name []byte) bool {
 	return *word&mask == mask
 }
 
-// searchedInVain is called when the disk has had no entry of a key. The cursor of the space must not be in use.
-func (s *Space) searchedInVain() {
+// noteAbsentKey is called when the disk has had no entry of a key. The cursor of the space must not be in use.
+func (s *Space) noteAbsentKey() {
 	f := &s.filter
-	if f.vain++; f.vain%filterSearches != 0 {
+	if f.absent++; f.absent%filterSearches != 0 {
 		return
 	}
 	if f.words == nil || f.ready {
 		bytes := min(s.size.Entries*2*filterBits/8, s.memory/4)
 		full := f.keys*filterBits >= 8*f.bytes() && bytes > f.bytes()/2*3 || f.keys*minFilterBits >= 8*f.bytes()
-		if !full || f.vain*keysPerSearch < s.size.Entries || 8*bytes < s.size.Entries*minFilterBits {
+		if !full || f.absent*keysPerSearch < s.size.Entries || 8*bytes < s.size.Entries*minFilterBits {
 			return
 		}
 		*f = filter{words: make([]uint64, bytes/8+1)}

@@ -119,7 +119,7 @@ func (m *Multimap) loadMembers(prefix []byte) (whole bool) {
 		}
 	}
 	if m.returnCursor(c); none {
-		m.searchedInVain()
+		m.noteAbsentKey()
 	}
 	if first, found := m.firstOf(prefix); found && !more {
 		m.marks[first] &^= incomplete

@@ -131,7 +131,7 @@ func (s *Space) load(hash uint32, name []byte) (row uint32, found bool) {
 	}
 	s.misses++
 	if s.returnCursor(c); !found && s.lists == nil {
-		s.searchedInVain()
+		s.noteAbsentKey()
 	}
 	return row, true
 }
