@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/operators/internal/grouping"
 )
 
 // With Config.Changes, OnChanges emits the current row of each group whose newest session has changed. The rows of a
@@ -79,7 +80,7 @@ func (a *Aggregate) listChanges() {
 	all := make([]ranked, 0, len(a.heads.Dirty.List()))
 	for _, n := range a.heads.Dirty.List() {
 		if g := &a.groups[n]; g.dirty {
-			all = append(all, ranked{g.end, prefixOf(a.heads.Key(n)), n})
+			all = append(all, ranked{g.end, grouping.KeyPrefix(a.heads.Key(n)), n})
 		}
 	}
 	a.heads.Dirty.Clear()
@@ -96,13 +97,6 @@ func (a *Aggregate) listChanges() {
 	for i := range all {
 		a.changes.listed[i].group = all[i].group
 	}
-}
-
-// prefixOf returns the first 8 bytes of a key, which decide most comparisons.
-func prefixOf(key []byte) uint64 {
-	var first [8]byte
-	copy(first[:], key)
-	return binary.BigEndian.Uint64(first[:])
 }
 
 // loadChanges brings some of the groups into the cache that are queued, or that were last emitted with another

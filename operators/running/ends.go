@@ -225,7 +225,7 @@ func (a *Aggregate) sortKeys() {
 	}
 	all := make([]sortedKey, 0, a.entries.Len())
 	for e := range a.entries.Changes(true) {
-		all = append(all, sortedKey{prefixOf(e.Key), e.Key})
+		all = append(all, sortedKey{grouping.KeyPrefix(e.Key), e.Key})
 	}
 	slices.SortFunc(all, func(x, y sortedKey) int {
 		if x.prefix != y.prefix {

@@ -105,7 +105,7 @@ func (a *Aggregate) sorted() []aggregates.Partial {
 			}
 			for slot := range uint32(p.Len()) {
 				if key := p.Key(slot); a.progress.holds(key) {
-					list = append(list, ranked{prefixOf(key), p.Partial(slot, int32(source*len(a.open)+i))})
+					list = append(list, ranked{grouping.KeyPrefix(key), p.Partial(slot, int32(source*len(a.open)+i))})
 				}
 			}
 		}
