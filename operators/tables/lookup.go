@@ -2,6 +2,7 @@ package tables
 
 import (
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"leat/codecs"
@@ -64,6 +65,8 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 			return err
 		}
 		switch stays, err := l.add(b, int(row)); {
+		case errors.Is(err, operators.ErrLookupFailed):
+			return err
 		case err != nil:
 			dead[row] = err.Error()
 		case stays:

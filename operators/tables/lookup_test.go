@@ -80,3 +80,26 @@ func takeBackWhatWasAdded(t *testing.T, how restart) {
 		t.Errorf("%d bytes are left without rows", bytes)
 	}
 }
+
+// brokenStore is a LookupTable that cannot be read.
+type brokenStore struct {
+	oneValue
+	reads int
+}
+
+func (s *brokenStore) Find([]byte) ([]codecs.Value, error) {
+	s.reads++
+	return nil, operators.ErrLookupFailed
+}
+
+func TestLookupFailsIfTheStoreCannotBeRead(t *testing.T) {
+	t.Parallel()
+	store, out := &brokenStore{}, &operatortest.Collector{}
+	c := operators.LookupConfig{Key: dataflow.Column(0), Columns: []int{1}, Tables: []operators.LookupTable{store}}
+	b := operatortest.Column(codecs.IntValue(1), codecs.IntValue(2))
+	b.TakenBack = make([]bool, b.Rows)
+	err := NewLookup(c, []int{0}, false).Process(0, b, out)
+	if !errors.Is(err, operators.ErrLookupFailed) || store.reads != 1 || len(out.Reasons) > 0 {
+		t.Errorf("error %v after %d reads, with the dead letters %q", err, store.reads, out.Reasons)
+	}
+}

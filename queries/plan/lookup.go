@@ -2,7 +2,6 @@ package plan
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/operators"
 	"leat/operators/tables"
@@ -246,18 +244,9 @@ func (p *Lookup) build(b *building) error {
 		b.add("lookup", p.title(), operators.NewLookup(c))
 		return nil
 	}
-	b.add("lookup", p.title(), tableLookup{tables.NewLookup(c, p.identity, b.plan.Unnests)})
+	b.add("lookup", p.title(), tables.NewLookup(c, p.identity, b.plan.Unnests))
 	b.Endless = append(b.Endless, b.last)
 	return nil
-}
-
-// tableLookup is a tables.Lookup whose batch fails if the store could not be read, as that of an operators.Lookup does.
-type tableLookup struct{ *tables.Lookup }
-
-// Process implements dataflow.Operator.
-func (l tableLookup) Process(port int, b *dataflow.Batch, out dataflow.Emitter) error {
-	err := l.Lookup.Process(port, b, out)
-	return cmp.Or(l.Tables[0].(*lookupTable).failed, err)
 }
 
 func (p *Lookup) text(*Plan) []string { return []string{"look up " + p.title()} }
@@ -306,7 +295,6 @@ type lookupTable struct {
 	columns   codecs.Columns
 	record    [1][]byte
 	wrapped   []byte
-	failed    error // of the store; it ends the job, so no other read waits after it
 
 	known map[string]*lookedUpValue
 	batch uint64
@@ -353,13 +341,9 @@ func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
 	if e != nil && e.batch == t.batch {
 		return e.cells, e.err
 	}
-	if t.failed != nil {
-		return nil, t.failed
-	}
 	value, version, err := t.values.Value(t.namespace, string(key))
 	if err != nil {
-		t.failed = fmt.Errorf("%w in namespace %q: %w", operators.ErrLookupFailed, t.namespace, err)
-		return nil, t.failed
+		return nil, fmt.Errorf("%w in namespace %q: %w", operators.ErrLookupFailed, t.namespace, err)
 	}
 	if e == nil {
 		e = &lookedUpValue{}
