@@ -250,7 +250,7 @@ func (g *Graph) Snapshot(w *StateWriter) error {
 			continue
 		}
 		w.node = byte(n.number)
-		n.can.state.Snapshot(w)
+		w.Snapshot(n.can.state)
 	}
 	return w.err
 }

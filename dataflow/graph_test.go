@@ -49,6 +49,9 @@ func (s *stub) Restore(e StateEntry) error {
 	return s.fail
 }
 
+func (s *stub) BeginRewrite()             {}
+func (s *stub) Rewrite(*StateWriter) bool { return true }
+
 func (s *stub) StateBytes() int64   { return 10 }
 func (s *stub) ChangedBytes() int64 { return 1 }
 

@@ -100,9 +100,15 @@ type Holder interface {
 // Stateful is an Operator whose state outlives an epoch, and is all in memory. It is for state that watermarks release,
 // such as windows. State that grows with the number of keys belongs in the keyed store, see Keyed.
 type Stateful interface {
-	// Snapshot writes the entries that have changed since the last Snapshot, or all entries if
-	// w.Full. It writes each key at most once.
+	// Snapshot writes the entries that have changed since the last Snapshot. It writes each key at most once.
 	Snapshot(w *StateWriter)
+	// BeginRewrite starts a pass in which all entries are written again, and abandons an earlier pass. It is called
+	// directly after a snapshot.
+	BeginRewrite()
+	// Rewrite continues the pass while w.More allows it, and reports whether the pass is complete. It is called directly
+	// after each snapshot until the passes of all operators are. The operator can then be restored from what has been
+	// written since BeginRewrite, with or without the entries before that.
+	Rewrite(w *StateWriter) (done bool)
 	// Restore applies an entry. Entries come in the order in which they were written.
 	Restore(e StateEntry) error
 	// StateBytes is the memory that the state takes. It depends only on what the state contains, so a restored operator

@@ -2,6 +2,7 @@ package dataflow
 
 import (
 	"errors"
+	"math"
 
 	"leat/log"
 )
@@ -56,11 +57,69 @@ type StateWriter struct {
 	key, value []byte
 	bytes      int64
 	err        error
+	muted      bool  // entries are dropped
+	steps      int64 // calls of More
+	limit      int64 // of effort, see More
+}
+
+// Snapshot writes the changes of an operator or, if w.Full, a whole pass over its entries in their place.
+func (w *StateWriter) Snapshot(of Stateful) {
+	w.muted = w.Full
+	of.Snapshot(w)
+	if w.muted = false; w.Full {
+		w.limit = math.MaxInt64
+		of.BeginRewrite()
+		of.Rewrite(w)
+	}
+}
+
+// Allow lets calls of Stateful.Rewrite write about so many more bytes.
+func (w *StateWriter) Allow(bytes int64) { w.limit = w.effort() + bytes }
+
+// stepBytes is what a step of a rewrite counts for besides what it writes, so that skipping entries is limited too.
+const stepBytes = 4
+
+func (w *StateWriter) effort() int64 { return w.bytes + stepBytes*w.steps }
+
+// More reports whether Stateful.Rewrite may take another step, in which it writes or skips an entry.
+func (w *StateWriter) More() bool {
+	if w.err != nil || w.effort() >= w.limit {
+		return false
+	}
+	w.steps++
+	return true
+}
+
+// BeginRewrite starts a pass over the entries of all Stateful operators.
+func (g *Graph) BeginRewrite() {
+	for _, n := range g.nodes {
+		if n.can.state != nil {
+			n.can.state.BeginRewrite()
+		}
+	}
+}
+
+// Rewrite continues the pass with about so many bytes, and reports whether it is complete. It follows Snapshot. The
+// error is that of w.Ahead.
+func (g *Graph) Rewrite(w *StateWriter, bytes int64) (done bool, err error) {
+	w.Allow(bytes)
+	for _, n := range g.nodes {
+		if n.can.state == nil {
+			continue
+		}
+		if w.node = byte(n.number); !n.can.state.Rewrite(w) {
+			return false, w.err
+		}
+	}
+	return true, w.err
 }
 
 // Put writes an entry, which replaces an earlier one with the same group and key. key and value
 // are copied; either may be empty.
 func (w *StateWriter) Put(group byte, key, value []byte) {
+	if w.muted {
+		return
+	}
 	w.key = append(append(w.key[:0], w.node, group), key...)
 	w.value = append(append(w.value[:0], stateLive), value...)
 	w.add()
@@ -68,6 +127,9 @@ func (w *StateWriter) Put(group byte, key, value []byte) {
 
 // Delete writes the deletion of an entry. key is copied.
 func (w *StateWriter) Delete(group byte, key []byte) {
+	if w.muted {
+		return
+	}
 	w.key = append(append(w.key[:0], w.node, group), key...)
 	w.value = append(w.value[:0], stateDeleted)
 	w.add()

@@ -47,6 +47,8 @@ type divisible interface {
 	contents
 	// write calls put for each value that has changed since the last call, or for all. name starts that of each entry.
 	write(p *Groups, b *bag, all bool, name []byte, put func(name, value []byte))
+	// rewrite calls put for the values from a place on, and moves the place, until put returns false without taking one.
+	rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool)
 	restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool)
 }
 

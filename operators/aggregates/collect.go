@@ -101,16 +101,26 @@ func (items) restore(_ *accumulator, r *reader, b *bag) {
 
 func (r *reader) item() collected { return collected{dataflow.Time(r.Word()), r.value()} }
 
-func (items) write(_ *Groups, b *bag, all bool, name []byte, put func(name, value []byte)) {
+func (l items) write(p *Groups, b *bag, all bool, name []byte, put func(name, value []byte)) {
 	if all {
 		b.saved = place{}
 	}
-	for r := readerOf(b.list[b.saved.bytes:]); len(r.Src) > 0; b.saved.items++ {
-		before := r.Src
+	l.rewrite(p, b, &b.saved, name, func(name, value []byte) bool {
+		put(name, value)
+		return true
+	})
+}
+
+func (items) rewrite(_ *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool) {
+	for r := readerOf(b.list[at.bytes:]); len(r.Src) > 0; {
 		r.item()
-		put(binary.BigEndian.AppendUint64(name, uint64(b.saved.items)), before[:len(before)-len(r.Src)])
+		end := len(b.list) - len(r.Src)
+		if !put(binary.BigEndian.AppendUint64(name, uint64(at.items)), b.list[at.bytes:end]) {
+			return false
+		}
+		*at = place{at.items + 1, end}
 	}
-	b.saved.bytes = len(b.list)
+	return true
 }
 
 func (items) restoreValue(_ *accumulator, key, value []byte, b *bag) (ok bool) {
@@ -118,13 +128,14 @@ func (items) restoreValue(_ *accumulator, key, value []byte, b *bag) (ok bool) {
 	if item := r.item(); r.Bad || len(r.Src) > 0 || item.v.Kind == codecs.Missing || len(key) != 8 {
 		return false
 	}
-	number := binary.BigEndian.Uint64(key)
-	if number == uint64(b.items) { // the state log may repeat an earlier one
+	// The state log may repeat an earlier item. If it begins with a rewrite, it may also have later ones too early, and
+	// has them again when the rewrite gets there.
+	if binary.BigEndian.Uint64(key) == uint64(b.items) {
 		b.list = append(b.list, value...)
 		b.items++
 		b.saved = place{b.items, len(b.list)}
 	}
-	return number < uint64(b.items)
+	return true
 }
 
 func (items) store(a *accumulator, s *set, b *bag) {

@@ -63,6 +63,17 @@ func (sketches) write(p *Groups, b *bag, all bool, name []byte, put func(name, v
 	s.changed = 0
 }
 
+// rewrite counts blocks in at.items.
+func (sketches) rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool) {
+	for ; b.sketch != nil && at.items < sketchBlocks; at.items++ {
+		p.scratch = b.sketch.appendBlock(p.scratch[:0], uint32(at.items))
+		if len(p.scratch) > 0 && !put(append(name, byte(at.items)), p.scratch) {
+			return false
+		}
+	}
+	return true
+}
+
 func (sketches) restoreValue(_ *accumulator, name, value []byte, b *bag) (ok bool) {
 	ok = b.sketchOf().mergeBlock(name, value)
 	b.sketch.changed = 0

@@ -346,6 +346,17 @@ func (tallies) write(p *Groups, b *bag, all bool, name []byte, put func(name, va
 	b.tally.forgetGone()
 }
 
+// rewrite counts slots in at.items. They keep their numbers, because the rows of streams are never taken back.
+func (tallies) rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool) {
+	for ; b.tally != nil && at.items < b.tally.Len(); at.items++ {
+		p.scratch = binary.AppendUvarint(p.scratch[:0], b.tally.words[at.items])
+		if !put(append(name, b.tally.Key(uint32(at.items))...), p.scratch) {
+			return false
+		}
+	}
+	return true
+}
+
 // forgetGone removes the values that were taken back, once they are more than half as many as the others, or their keys
 // take more room. The state log must have their counts. The remaining values get new slots.
 func (t *tally) forgetGone() {

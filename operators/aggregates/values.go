@@ -29,6 +29,32 @@ func (l *List) Values(p *Groups, slot uint32, full bool, put func(name, value []
 	}
 }
 
+// Position is a position among the values of a group. It stays valid while values are added. The zero value is the
+// beginning.
+type Position struct {
+	bag int
+	at  place
+}
+
+// RewriteValues is like Values for all values from a position on. The slot must not have changed since Values. put
+// returns false to refuse an entry, which is then the one at the position.
+func (l *List) RewriteValues(p *Groups, slot uint32, from *Position, put func(name, value []byte) bool) (done bool) {
+	for i := range l.all {
+		a := &l.all[i]
+		if a.bag == nil || a.bagAt < from.bag {
+			continue
+		}
+		if b := p.bag(slot, a.bagAt); b.apart {
+			name := binary.BigEndian.AppendUint16(nil, uint16(a.bagAt))
+			if !a.bag.(divisible).rewrite(p, b, &from.at, name, put) {
+				return false
+			}
+		}
+		*from = Position{bag: a.bagAt + 1}
+	}
+	return true
+}
+
 // RestoreValue applies an entry that Values has written.
 func (l *List) RestoreValue(name, value []byte, p *Groups, slot uint32) error {
 	if len(name) < 2 {

@@ -60,6 +60,12 @@ func (d *Distinct) ChangedBytes() int64 { return d.rows.ChangedBytes() }
 // Snapshot implements dataflow.Stateful.
 func (d *Distinct) Snapshot(w *dataflow.StateWriter) { d.rows.Snapshot(w) }
 
+// BeginRewrite implements dataflow.Stateful.
+func (d *Distinct) BeginRewrite() { d.rows.BeginRewrite() }
+
+// Rewrite implements dataflow.Stateful.
+func (d *Distinct) Rewrite(w *dataflow.StateWriter) (done bool) { return d.rows.Rewrite(w) }
+
 // Restore implements dataflow.Stateful and dataflow.Keyed.
 func (d *Distinct) Restore(e dataflow.StateEntry) error {
 	if values, ok := recent.IsEntry(e); ok && len(values) == 0 {

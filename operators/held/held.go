@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
+	"leat/operators/internal/journal"
 )
 
 // Config configures Rows.
@@ -24,14 +25,16 @@ type Rows struct {
 	fresh   [][]*row // by source partition: rows since the last gather
 	keys    [][]byte // by source + 1: buffer for the key of a row
 	waiting waitingRows
-	judged  []*row // rows that the current batch decides on
+	listed  journal.List[row, *row] // the rows of waiting and judged
+	judged  []*row                  // rows that the current batch decides on
 	out     dataflow.Batch
 
-	bytes    int64  // memory of waiting
-	changed  int64  // memory of those in waiting that no snapshot has
-	unsaved  []*row // rows that the state log does not have yet
-	last     place  // place of the last row that was decided on
-	advanced bool   // since the last snapshot
+	bytes     int64  // memory of waiting
+	changed   int64  // memory of those in waiting that no snapshot has
+	last      place  // place of the last row that was decided on
+	advanced  bool   // since the last snapshot
+	rewriting bool   // between BeginRewrite and the end of its pass
+	entryKey  []byte // buffer
 	// restored has the rows restored from the state log, which may contain some twice; nil after the restore.
 	restored map[place]struct{}
 }
@@ -72,11 +75,11 @@ func (p place) before(other place) bool {
 }
 
 type row struct {
+	journal.Link[row]
 	place
 	data []byte // see appendRow; nil once the row has been emitted or dropped
 	// passes reports whether the row is emitted.
 	passes bool
-	saved  bool // a snapshot has it
 }
 
 func (r *row) size() int64 { return int64(len(r.data)) + int64(unsafe.Sizeof(*r)) + 16 }
@@ -167,8 +170,8 @@ func (h *Rows) gather() {
 			h.bytes += r.size()
 			h.changed += r.size()
 			h.waiting.push(r)
+			h.listed.Add(r, false)
 		}
-		h.unsaved = append(h.unsaved, list...)
 		clear(list)
 		h.fresh[source] = list[:0]
 	}
@@ -227,7 +230,7 @@ func (h *Rows) settle(out dataflow.Emitter) {
 			dropped++
 		}
 		h.bytes -= r.size()
-		if !r.saved {
+		if h.listed.Remove(r); !r.Saved() {
 			h.changed -= r.size()
 		}
 		h.last, h.advanced = r.place, true

@@ -92,29 +92,48 @@ func (h *Rows) fill(source, rows int) {
 	}
 }
 
-// Snapshot writes the rows that have been added since the last call, or all of them if w.Full.
+// Snapshot writes the rows that have been added since the last call.
 func (h *Rows) Snapshot(w *dataflow.StateWriter) {
 	h.gather()
-	rows := h.unsaved
-	if w.Full {
-		rows = h.waiting.all()
+	for r := range h.listed.Save() {
+		h.writeRow(w, r)
 	}
-	var key []byte
-	for _, r := range rows {
-		if r.data != nil {
-			key = r.append(append(key[:0], rowEntry))
-			w.Put(byte(codecs.KeyHash(keyOf(r.data))%dataflow.KeyGroups), key, r.data)
-		}
+	if h.advanced {
+		h.writeLast(w)
 	}
-	for _, r := range h.unsaved {
-		r.saved = true
-	}
-	clear(h.unsaved)
-	h.unsaved, h.changed = h.unsaved[:0], 0
-	if h.last.t != dataflow.MinTime && (h.advanced || w.Full) {
+	h.changed, h.advanced = 0, false
+}
+
+func (h *Rows) writeRow(w *dataflow.StateWriter, r *row) {
+	h.entryKey = r.append(append(h.entryKey[:0], rowEntry))
+	w.Put(byte(codecs.KeyHash(keyOf(r.data))%dataflow.KeyGroups), h.entryKey, r.data)
+}
+
+func (h *Rows) writeLast(w *dataflow.StateWriter) {
+	if h.last.t != dataflow.MinTime {
 		w.Put(0, []byte{placeEntry}, h.last.append(nil))
 	}
-	h.advanced = false
+}
+
+// BeginRewrite is as in dataflow.Stateful.
+func (h *Rows) BeginRewrite() {
+	h.rewriting = true
+	h.listed.BeginRewrite()
+}
+
+// Rewrite is as in dataflow.Stateful.
+func (h *Rows) Rewrite(w *dataflow.StateWriter) (done bool) {
+	for ; h.listed.ToRewrite() != nil; h.listed.Rewritten() {
+		if !w.More() {
+			return false
+		}
+		h.writeRow(w, h.listed.ToRewrite())
+	}
+	if h.rewriting {
+		h.rewriting = false
+		h.writeLast(w)
+	}
+	return true
 }
 
 // Restore applies an entry that Snapshot has written. It returns entry.ErrDamaged for any other.
@@ -122,7 +141,7 @@ func (h *Rows) Restore(e dataflow.StateEntry) error {
 	switch {
 	case e.Deleted || len(e.Key) == 0:
 	case e.Key[0] == rowEntry && len(e.Key) == 1+placeBytes && rowIsWhole(e.Value):
-		r := &row{place: readPlace(e.Key[1:]), data: append([]byte(nil), e.Value...), saved: true}
+		r := &row{place: readPlace(e.Key[1:]), data: append([]byte(nil), e.Value...)}
 		if r.source >= len(h.fresh) {
 			return entry.ErrDamaged
 		}
@@ -138,11 +157,13 @@ func (h *Rows) Restore(e dataflow.StateEntry) error {
 		h.restored[r.place] = struct{}{}
 		h.bytes += r.size()
 		h.waiting.push(r)
+		h.listed.Add(r, true)
 		return nil
 	case e.Key[0] == placeEntry && len(e.Value) == placeBytes:
 		h.last = readPlace(e.Value)
 		for r := h.waiting.first(); r != nil && !h.last.before(r.place); r = h.waiting.first() {
 			h.waiting.remove(r)
+			h.listed.Remove(r)
 			delete(h.restored, r.place)
 			h.bytes -= r.size()
 		}

@@ -120,6 +120,9 @@ type Join struct {
 	final    dataflow.Time // all joined rows before it have been made
 	replaced int64         // table: slot after the last row whose predecessors have been dropped
 
+	rewriting bool     // between BeginRewrite and the end of its pass
+	toRewrite []*chunk // the chunks that the pass has yet to visit
+
 	pending  []joined // joined rows that are not yet emitted
 	progress progress
 	logged   bool             // the state log has rows

@@ -257,7 +257,7 @@ func TestJoinStateRoundTrip(t *testing.T) {
 				if state.Full {
 					entries = nil
 				}
-				restored.j.Snapshot(&state)
+				state.Snapshot(restored.j)
 				entries = append(entries, state.Chunks...)
 				if random.IntN(2) == 0 {
 					restored.j = New(restored.config)
@@ -322,7 +322,7 @@ func TestJoinBehindAJoin(t *testing.T) {
 	first.feed(4, dataflow.MinTime, givenRow{2, 0, 1})
 	first.advance(3)
 	state := &dataflow.StateWriter{Full: true, ChunkBytes: 1 << 20}
-	first.j.Snapshot(state)
+	state.Snapshot(first.j)
 	second := start()
 	restoreAll(t, second.j, state.Chunks)
 	second.feed(-1, dataflow.MinTime, givenRow{3, 3, 1})

@@ -1,9 +1,7 @@
 package joins
 
 import (
-	"cmp"
 	"encoding/binary"
-	"slices"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -64,29 +62,25 @@ type progress struct {
 // Snapshot implements dataflow.Stateful.
 func (j *Join) Snapshot(w *dataflow.StateWriter) {
 	j.gather()
+	for _, s := range j.shares {
+		j.writeUnsaved(w, s)
+		s.written = 0
+	}
 	if w.Full {
 		j.logged = false
 	}
-	for _, s := range j.shares {
-		if w.Full {
-			j.writeAll(w, s)
-		} else {
-			j.writeUnsaved(w, s)
+	j.writeProgress(w)
+	if !j.rewriting { // otherwise rows would leave the chunks that it has listed
+		for side := range j.sides {
+			j.compact(side)
 		}
-		for _, c := range slices.Backward(s.chunks) {
-			if c.saved == len(c.rows) {
-				break
-			}
-			c.saved = len(c.rows)
-		}
-		s.written = 0
 	}
-	if p := &j.progress; (p.changed || w.Full) && j.logged {
+}
+
+func (j *Join) writeProgress(w *dataflow.StateWriter) {
+	if p := &j.progress; p.changed && j.logged {
 		w.Put(0, []byte{progressEntry}, p.append(j.value[:0]))
 		p.changed = false
-	}
-	for side := range j.sides {
-		j.compact(side)
 	}
 }
 
@@ -97,28 +91,43 @@ func (j *Join) writeUnsaved(w *dataflow.StateWriter, s *share) {
 		from--
 	}
 	for _, c := range s.chunks[from:] {
-		for i := c.saved; i < len(c.rows); i++ {
-			if !c.rows[i].gone {
-				j.writeRow(w, c, uint32(i))
+		for ; c.saved < len(c.rows); c.saved++ {
+			if !c.rows[c.saved].gone {
+				j.writeRow(w, c, uint32(c.saved))
 			}
 		}
 	}
 }
 
-// writeAll writes all rows of a partition in the order of their offsets, which compact has changed.
-func (j *Join) writeAll(w *dataflow.StateWriter, s *share) {
-	var rows []waitingRow
-	for _, c := range s.chunks {
-		for i := range c.rows {
-			if r := &c.rows[i]; !r.gone {
-				rows = append(rows, waitingRow{r.t, c, uint32(i)})
+// BeginRewrite implements dataflow.Stateful.
+func (j *Join) BeginRewrite() {
+	j.rewriting, j.toRewrite = true, nil
+	for _, s := range j.shares {
+		j.toRewrite = append(j.toRewrite, s.chunks...)
+		for _, c := range s.chunks {
+			c.rewritten, c.toRewrite = 0, len(c.rows)
+		}
+	}
+}
+
+// Rewrite implements dataflow.Stateful.
+func (j *Join) Rewrite(w *dataflow.StateWriter) (done bool) {
+	if !j.rewriting {
+		return true
+	}
+	for ; len(j.toRewrite) > 0; j.toRewrite[0], j.toRewrite = nil, j.toRewrite[1:] {
+		for c := j.toRewrite[0]; c.rewritten < c.toRewrite; c.rewritten++ {
+			if !w.More() {
+				return false
+			}
+			if !c.rows[c.rewritten].gone {
+				j.writeRow(w, c, uint32(c.rewritten))
 			}
 		}
 	}
-	slices.SortFunc(rows, func(a, b waitingRow) int { return cmp.Compare(a.offset(), b.offset()) })
-	for _, r := range rows {
-		j.writeRow(w, r.chunk, r.i)
-	}
+	j.rewriting, j.toRewrite, j.progress.changed = false, nil, true
+	j.writeProgress(w)
+	return true
 }
 
 func (j *Join) writeRow(w *dataflow.StateWriter, c *chunk, i uint32) {

@@ -31,7 +31,7 @@ func TestJoinStateGolden(t *testing.T) {
 	}
 	first, second := &dataflow.StateWriter{Full: true, ChunkBytes: 1 << 20}, &dataflow.StateWriter{ChunkBytes: 1 << 20}
 	run.advance(90)
-	run.j.Snapshot(first)
+	first.Snapshot(run.j)
 	put("all, at watermark 90", first)
 	run.room = 1
 	if done, err := run.j.OnWatermark(130, run); done || err != nil {

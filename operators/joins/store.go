@@ -37,6 +37,8 @@ type chunk struct {
 	data  []byte // key and cells of each row
 	live  int    // number of rows that are still needed
 	saved int    // number of rows that are in the state log
+
+	rewritten, toRewrite int // the rows between these indexes have yet to be visited by Join.Rewrite
 }
 
 type chunkRow struct {
@@ -158,7 +160,7 @@ func (c *chunk) remove(i uint32) {
 	s.bytes -= c.bytes()
 	at := slices.Index(s.chunks, c) // found quickly: mostly one of the first chunks
 	s.chunks = slices.Delete(s.chunks, at, at+1)
-	c.rows, c.data, c.saved = c.rows[:0], c.data[:0], 0
+	c.rows, c.data, c.saved, c.toRewrite = c.rows[:0], c.data[:0], 0, 0
 	if len(s.spare) < maxSpare && cap(c.data) <= maxSpareBytes {
 		s.spare = append(s.spare, c)
 	}

@@ -107,6 +107,12 @@ func (l *Lag) ChangedBytes() int64 { return l.rows.ChangedBytes() }
 // Snapshot implements dataflow.Stateful.
 func (l *Lag) Snapshot(w *dataflow.StateWriter) { l.rows.Snapshot(w) }
 
+// BeginRewrite implements dataflow.Stateful.
+func (l *Lag) BeginRewrite() { l.rows.BeginRewrite() }
+
+// Rewrite implements dataflow.Stateful.
+func (l *Lag) Rewrite(w *dataflow.StateWriter) (done bool) { return l.rows.Rewrite(w) }
+
 // Restore implements dataflow.Stateful and dataflow.Keyed.
 func (l *Lag) Restore(e dataflow.StateEntry) error {
 	values, ok := recent.IsEntry(e)

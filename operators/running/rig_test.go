@@ -163,7 +163,18 @@ type inStateLog struct {
 	a *Aggregate
 }
 
-func (s inStateLog) Snapshot(w *dataflow.StateWriter) { s.a.SnapshotRelease03(w) }
+func (s inStateLog) Snapshot(w *dataflow.StateWriter) {
+	if !w.Full {
+		s.a.SnapshotRelease03(w)
+	}
+}
+
+func (s inStateLog) BeginRewrite() {}
+
+func (s inStateLog) Rewrite(w *dataflow.StateWriter) bool {
+	s.a.SnapshotRelease03(w)
+	return true
+}
 
 func (r *rig) commit() {
 	if r.a.Flush(); !r.release03 {

@@ -60,6 +60,8 @@ type Aggregate struct {
 	partials []aggregates.Partial // partials of the sessions in closing
 	cursors  []cursor
 	progress sessionProgress
+	// rewriting means that some sessions have not been written since BeginRewrite.
+	rewriting bool
 }
 
 // closedSession is a session whose end the watermark has reached, or one that has changed.
@@ -355,6 +357,9 @@ func (a *Aggregate) advance(next int) {
 
 func (a *Aggregate) forget(c closedSession) {
 	for _, p := range a.partials[c.from:c.to] {
+		if a.rewriting {
+			a.stores[p.Order].dropEntry(p.Slot)
+		}
 		a.stores[p.Order].release(p.Slot)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/aggregates"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/grouping"
 )
@@ -33,6 +34,9 @@ import (
 // deleted if it was joined to another one. Sessions that have been emitted are not deleted: the progress
 // entry says that all sessions before it in the log, up to its end and key, have been emitted. So in a
 // snapshot deletions come first, and progress comes last. For marks see grouping.Shown.
+//
+// Which partial sessions the progress covers depends on those of other partitions, and a log that begins with a rewrite
+// lacks some of them at first. So during a rewrite, emitted sessions are deleted, and no progress is written.
 
 const (
 	sessionEntry      = 's'
@@ -49,45 +53,79 @@ func (s *store) appendStateKey(dst []byte, slot uint32) []byte {
 func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 	for _, s := range a.stores {
 		for _, d := range s.dropped {
-			if !w.Full {
-				w.Delete(d.group, d.key)
-			}
+			w.Delete(d.group, d.key)
 		}
 		clear(s.dropped)
 		s.dropped = s.dropped[:0]
 	}
 	for _, s := range a.stores {
-		if w.Full {
-			for slot := range uint32(len(s.slots)) {
-				a.writeSession(w, s, slot)
-			}
-		} else {
-			for _, slot := range s.cells.Changed.List() {
-				a.writeSession(w, s, slot)
+		for _, slot := range s.cells.Changed.List() {
+			if a.beginEntry(s, slot) {
+				a.PutGroup(w, s.cells, slot)
 			}
 		}
 		s.cells.ForgetChanges()
 		s.written = 0
 	}
 	a.Shown.Snapshot(w)
-	if p := &a.progress; p.changed {
-		if !w.Full {
-			w.Put(0, []byte{progressEntry}, append(entry.AppendTime(nil, p.end), p.key...))
-		}
-		p.changed = false
+	if p := &a.progress; p.changed && !a.rewriting {
+		w.Put(0, []byte{progressEntry}, append(entry.AppendTime(nil, p.end), p.key...))
 	}
+	a.progress.changed = false
 }
 
-// writeSession writes the session in a slot, if the slot is used.
-func (a *Aggregate) writeSession(w *dataflow.StateWriter, s *store, slot uint32) {
+// beginEntry prepares a.Key and a.Value for the session in a slot. It returns false if the slot is not used.
+func (a *Aggregate) beginEntry(s *store, slot uint32) (live bool) {
 	x := &s.slots[slot]
 	if !x.live {
-		return
+		return false
 	}
 	x.persisted = true
 	a.Key = s.appendStateKey(a.Key[:0], slot)
 	a.Value = entry.AppendTime(entry.AppendTime(a.Value[:0], x.first), x.last)
-	a.PutGroup(w, s.cells, slot)
+	return true
+}
+
+// rewrite has the slots of a store that a pass over the entries has yet to visit.
+type rewrite struct {
+	slot, end uint32
+	values    aggregates.Position // in slot
+}
+
+// renumber is called before the unused slots are removed.
+func (r *rewrite) renumber(slots []session) {
+	used := func(end uint32) (n uint32) {
+		for i := range slots[:end] {
+			if slots[i].live {
+				n++
+			}
+		}
+		return n
+	}
+	r.slot, r.end = used(r.slot), used(r.end)
+}
+
+// BeginRewrite implements dataflow.Stateful.
+func (a *Aggregate) BeginRewrite() {
+	a.rewriting = true
+	for _, s := range a.stores {
+		s.rewrite = rewrite{end: uint32(len(s.slots))}
+	}
+	a.Shown.BeginRewrite()
+}
+
+// Rewrite implements dataflow.Stateful.
+func (a *Aggregate) Rewrite(w *dataflow.StateWriter) (done bool) {
+	for _, s := range a.stores {
+		for at := &s.rewrite; at.slot < at.end; at.slot, at.values = at.slot+1, (aggregates.Position{}) {
+			if !w.More() || a.beginEntry(s, at.slot) && !a.RewriteGroup(w, s.cells, at.slot, &at.values) {
+				return false
+			}
+		}
+		s.rewrite = rewrite{}
+	}
+	a.rewriting = false
+	return a.Shown.Rewrite(w)
 }
 
 // Restore implements dataflow.Stateful.

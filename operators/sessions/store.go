@@ -34,8 +34,9 @@ type store struct {
 	timers     timers
 	indexes    map[string]sessionIndex // by group key; only of keys with many sessions
 
-	dropped []droppedSession // sessions that were joined and still have an entry in the state log
+	dropped []droppedSession // sessions whose entries the next snapshot deletes
 	written int64            // bytes the next incremental snapshot will take
+	rewrite rewrite
 }
 
 // session is a partial session.
@@ -219,6 +220,9 @@ func (s *store) release(slot uint32) {
 	s.slots[x.newer].older, s.slots[x.older].newer = x.older, x.newer
 	s.unusedKeys += int(x.key & keyLengthMask)
 	*x = session{}
+	if slot == s.rewrite.slot {
+		s.rewrite.values = aggregates.Position{}
+	}
 	s.unused = append(s.unused, slot)
 	s.list.Reset(s.cells, slot)
 }
@@ -256,6 +260,7 @@ func (s *store) shrink() {
 	if len(s.slots) <= minSlots || 2*s.len() > len(s.slots) {
 		return
 	}
+	s.rewrite.renumber(s.slots)
 	moved := s.cells.Retain(func(slot uint32) bool { return s.slots[slot].live })
 	s.slots, s.unused = slices.Clone(slices.DeleteFunc(s.slots, func(x session) bool { return !x.live })), nil
 	for slot := range s.slots {
@@ -288,7 +293,7 @@ func (s *store) reset() {
 	if s.len() > 0 || len(s.slots) == 0 {
 		return
 	}
-	s.written = 0
+	s.written, s.rewrite = 0, rewrite{}
 	for _, d := range s.dropped {
 		s.written += int64(len(d.key))
 	}

@@ -9,6 +9,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/journal"
 )
 
 // Config configures a Top.
@@ -25,13 +26,14 @@ type Config struct {
 // of a window are emitted in order of Per and rank. A row for which an expression fails becomes a dead letter.
 type Top struct {
 	Config
-	windows []*window // in the order in which they have closed
-	gone    [][]byte  // state keys of rows that were emitted or dropped since the last snapshot
+	windows []*window                           // in the order in which they have closed
+	listed  journal.List[rankedRow, *rankedRow] // the rows of all windows
+	gone    [][]byte                            // state keys of rows that were emitted or dropped since the last snapshot
 	bytes   int64
 	changed int64 // of these: rows that are not in the state log
 
-	out      dataflow.Batch
-	key, per []byte
+	out             dataflow.Batch
+	key, per, value []byte
 }
 
 // Limits of a batch of rows.
@@ -55,11 +57,11 @@ type ranking struct {
 }
 
 type rankedRow struct {
-	in        *ranking
-	by        codecs.Value
-	key       string // canonical group key
-	cells     []codecs.Value
-	persisted bool // in the state log
+	journal.Link[rankedRow]
+	in    *ranking
+	by    codecs.Value
+	key   string // canonical group key
+	cells []codecs.Value
 }
 
 func New(c Config) *Top { return &Top{Config: c} }
@@ -108,7 +110,7 @@ func (t *Top) add(b *dataflow.Batch, row int, persisted bool) error {
 		in = &ranking{per: string(t.per)}
 		w.rankings[in.per] = in
 	}
-	r := &rankedRow{in: in, by: by, key: string(t.key), persisted: persisted}
+	r := &rankedRow{in: in, by: by, key: string(t.key)}
 	at := t.placeOf(r)
 	if at == t.N {
 		return nil
@@ -123,6 +125,7 @@ func (t *Top) add(b *dataflow.Batch, row int, persisted bool) error {
 	}
 	in.rows = slices.Insert(in.rows, at, r)
 	w.rows[r.key] = r
+	t.listed.Add(r, persisted)
 	if t.bytes += r.size(); !persisted {
 		t.changed += r.size()
 	}
@@ -220,7 +223,8 @@ func (t *Top) fill(list []*rankedRow, limit int) (rows int) {
 // forget removes a row from the state.
 func (t *Top) forget(w *window, r *rankedRow) {
 	delete(w.rows, r.key)
-	if t.bytes -= r.size(); r.persisted {
+	t.listed.Remove(r)
+	if t.bytes -= r.size(); r.Saved() {
 		t.gone = append(t.gone, r.stateKey(nil))
 	} else {
 		t.changed -= r.size()
@@ -254,30 +258,35 @@ func (r *rankedRow) stateKey(dst []byte) []byte {
 
 // Snapshot implements dataflow.Stateful.
 func (t *Top) Snapshot(w *dataflow.StateWriter) {
-	if !w.Full {
-		for _, key := range t.gone {
-			w.Delete(0, key)
-		}
-	}
-	all := t.windows
-	if !w.Full && t.changed == 0 {
-		all = nil
+	for _, key := range t.gone {
+		w.Delete(0, key)
 	}
 	t.gone, t.changed = nil, 0
-	var value []byte
-	for _, of := range all {
-		for _, r := range of.rows { // the order of entries does not matter
-			if r.persisted && !w.Full {
-				continue
-			}
-			r.persisted, value = true, value[:0]
-			for _, v := range r.cells {
-				value = entry.AppendValue(value, v)
-			}
-			t.key = r.stateKey(t.key[:0])
-			w.Put(0, t.key, value)
-		}
+	for r := range t.listed.Save() {
+		t.writeRow(w, r)
 	}
+}
+
+func (t *Top) writeRow(w *dataflow.StateWriter, r *rankedRow) {
+	t.key, t.value = r.stateKey(t.key[:0]), t.value[:0]
+	for _, v := range r.cells {
+		t.value = entry.AppendValue(t.value, v)
+	}
+	w.Put(0, t.key, t.value)
+}
+
+// BeginRewrite implements dataflow.Stateful.
+func (t *Top) BeginRewrite() { t.listed.BeginRewrite() }
+
+// Rewrite implements dataflow.Stateful.
+func (t *Top) Rewrite(w *dataflow.StateWriter) (done bool) {
+	for ; t.listed.ToRewrite() != nil; t.listed.Rewritten() {
+		if !w.More() {
+			return false
+		}
+		t.writeRow(w, t.listed.ToRewrite())
+	}
+	return true
 }
 
 // Restore implements dataflow.Stateful.
@@ -319,6 +328,7 @@ func (t *Top) remove(key []byte) {
 	}
 	at := t.placeOf(r)
 	r.in.rows = slices.Delete(r.in.rows, at, at+1)
+	t.listed.Remove(r)
 	t.bytes -= r.size()
 	if delete(w.rows, r.key); len(w.rows) == 0 {
 		t.windows = slices.Delete(t.windows, i, i+1)

@@ -81,7 +81,7 @@ func TestTopAcrossRestores(t *testing.T) {
 				return
 			}
 			w := dataflow.StateWriter{ChunkBytes: 1 << 20, Full: random.IntN(4) == 0}
-			op.Snapshot(&w)
+			w.Snapshot(op)
 			if w.Full {
 				state = nil
 			}

@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/aggregates"
 	"leat/operators/internal/grouping"
+	"leat/operators/internal/journal"
 )
 
 // Config configures an Aggregate. EveryMs must be positive and SizeMs a multiple of it; this is not checked.
@@ -53,6 +54,8 @@ type Aggregate struct {
 	changed  []*segment // since the last snapshot
 	dropped  []pane
 	roomy    oversized
+	listed   journal.List[segment, *segment] // all segments, for rewrites
+	rewrite  rewrite
 
 	emitting   bool                 // changes are being emitted, see OnChanges
 	changesEnd dataflow.Time        // end of the window whose changes are being emitted, or of the last closed window
@@ -75,6 +78,7 @@ type panes struct {
 
 // segment holds the groups of one pane.
 type segment struct {
+	journal.Link[segment]
 	pane
 	bySource  []*panes // by share; nil if the share has no rows in the pane
 	open      bool     // listed in Aggregate.open
@@ -206,6 +210,7 @@ func (a *Aggregate) segment(of pane) *segment {
 	if s == nil {
 		s = &segment{pane: of, bySource: make([]*panes, len(a.shares))}
 		a.segments[of] = s
+		a.listed.Add(s, true)
 		heap.Push(&a.order, of)
 	}
 	return s
@@ -214,6 +219,7 @@ func (a *Aggregate) segment(of pane) *segment {
 // drop removes a segment.
 func (a *Aggregate) drop(s *segment) {
 	delete(a.segments, s.pane)
+	a.listed.Remove(s)
 	for source, p := range s.bySource {
 		if p != nil {
 			delete(a.roomy, p)

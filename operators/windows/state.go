@@ -1,13 +1,12 @@
 package windows
 
 import (
-	"cmp"
 	"encoding/binary"
-	"maps"
 	"slices"
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/aggregates"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/grouping"
 )
@@ -53,30 +52,15 @@ func appendPane(dst []byte, kind byte, of pane) []byte {
 // Snapshot implements dataflow.Stateful.
 func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 	a.gatherAll()
-	if w.Full {
-		a.nextEnd() // after a restore, no segment has been opened yet
-		all := slices.SortedFunc(maps.Values(a.segments), func(x, y *segment) int {
-			return cmp.Or(cmp.Compare(x.last, y.last), cmp.Compare(x.first, y.first))
-		})
-		for _, s := range all {
-			a.writeSegment(w, s)
-		}
-	} else {
-		for _, of := range a.dropped {
-			w.Delete(0, appendPane(nil, segmentEntry, of))
-		}
-		for _, s := range a.changed {
-			a.writeChanges(w, s)
-		}
+	for _, of := range a.dropped {
+		w.Delete(0, appendPane(nil, segmentEntry, of))
+	}
+	for _, s := range a.changed {
+		a.writeChanges(w, s)
 	}
 	a.Shown.Snapshot(w)
-	if p := &a.progress; p.changed || w.Full && (p.emitted != nil || len(a.open) > 0) {
-		end := p.closed
-		if p.emitted != nil {
-			end = p.end
-		}
-		w.Put(0, []byte{progressEntry}, append(entry.AppendTime(entry.AppendTime(nil, p.closed), end), p.emitted...))
-		p.changed = false
+	if a.progress.changed {
+		a.progress.write(w)
 	}
 	for _, s := range a.changed {
 		s.changed = false
@@ -95,17 +79,13 @@ func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
 	}
 }
 
-// writeSegment writes all groups of a segment that have not been emitted.
-func (a *Aggregate) writeSegment(w *dataflow.StateWriter, from *segment) {
-	from.persisted = true
-	for source, p := range from.bySource {
-		if p == nil {
-			continue
-		}
-		for slot := range uint32(p.Len()) {
-			a.writePane(w, from, source, slot)
-		}
+func (p *progress) write(w *dataflow.StateWriter) {
+	end := p.closed
+	if p.emitted != nil {
+		end = p.end
 	}
+	w.Put(0, []byte{progressEntry}, append(entry.AppendTime(entry.AppendTime(nil, p.closed), end), p.emitted...))
+	p.changed = false
 }
 
 // writeChanges writes the changed groups of a segment, and nothing if the segment was dropped.
@@ -119,22 +99,81 @@ func (a *Aggregate) writeChanges(w *dataflow.StateWriter, from *segment) {
 			continue
 		}
 		for _, slot := range p.Changed.List() {
-			a.writePane(w, from, source, slot)
+			if a.beginEntry(from, source, slot) {
+				a.PutGroup(w, p.Groups, slot)
+			}
 		}
 	}
 }
 
-func (a *Aggregate) writePane(w *dataflow.StateWriter, of *segment, source int, slot uint32) {
-	p := of.bySource[source]
-	key := p.Key(slot)
+// beginEntry prepares a.Key and a.Value for a group. It returns false if the group has been emitted for the last time.
+func (a *Aggregate) beginEntry(of *segment, source int, slot uint32) (live bool) {
+	key := of.bySource[source].Key(slot)
 	if of.last == a.progress.end && !a.progress.holds(key) {
-		return
+		return false
 	}
 	a.Key = appendPane(a.Key[:0], paneEntry, of.pane)
 	a.Key = binary.BigEndian.AppendUint32(a.Key, uint32(source))
 	a.Key = append(a.Key, key...)
 	a.Value = a.Value[:0]
-	a.PutGroup(w, p.Groups, slot)
+	return true
+}
+
+// rewrite is the progress of a pass over the entries.
+type rewrite struct {
+	running bool
+	of      *segment // the segment that the following fields are about
+	source  int
+	slot    uint32
+	end     uint32 // number of slots when the pass came to the source, so later ones have been written; 0 before
+	values  aggregates.Position
+}
+
+// BeginRewrite implements dataflow.Stateful.
+func (a *Aggregate) BeginRewrite() {
+	a.rewrite = rewrite{running: true}
+	a.listed.BeginRewrite()
+	a.Shown.BeginRewrite()
+}
+
+// Rewrite implements dataflow.Stateful.
+func (a *Aggregate) Rewrite(w *dataflow.StateWriter) (done bool) {
+	if !a.rewrite.running {
+		return true
+	}
+	for ; a.listed.ToRewrite() != nil; a.listed.Rewritten() {
+		if !a.rewriteSegment(w, a.listed.ToRewrite()) {
+			return false
+		}
+	}
+	if !a.Shown.Rewrite(w) {
+		return false
+	}
+	a.nextEnd() // after a restore, no segment has been opened yet
+	if a.progress.emitted != nil || len(a.open) > 0 {
+		a.progress.write(w)
+	}
+	a.rewrite = rewrite{}
+	return true
+}
+
+func (a *Aggregate) rewriteSegment(w *dataflow.StateWriter, of *segment) (done bool) {
+	at := &a.rewrite
+	if at.of != of {
+		*at = rewrite{running: true, of: of}
+	}
+	for ; at.source < len(of.bySource); at.source, at.slot, at.end = at.source+1, 0, 0 {
+		p := of.bySource[at.source]
+		if p != nil && at.end == 0 {
+			at.end = uint32(p.Len())
+		}
+		for ; at.slot < at.end; at.slot, at.values = at.slot+1, (aggregates.Position{}) {
+			if !w.More() || a.beginEntry(of, at.source, at.slot) && !a.RewriteGroup(w, p.Groups, at.slot, &at.values) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Restore implements dataflow.Stateful.

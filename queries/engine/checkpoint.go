@@ -22,7 +22,7 @@ type Checkpoint struct {
 	Owner      string           `json:"owner"`      // of the job; different for jobs of one generation
 	Epoch      uint64           `json:"epoch"`
 	Rows       RowCounts        `json:"rows"`
-	// StateFrom is the offset in the state log where the last full snapshot begins.
+	// StateFrom is the offset in the state log where the last complete rewrite or full snapshot begins.
 	StateFrom log.Offset `json:"state_from"`
 	// StateLogBytes is the size of the state log from there on.
 	StateLogBytes int64 `json:"state_log_bytes"`

@@ -15,9 +15,6 @@ import (
 	"leat/queries/spec"
 )
 
-// fullSnapshotFactor limits the state log to a multiple of the live state.
-const fullSnapshotFactor = 4
-
 // commit ends the epoch: its output, the changes of state and the checkpoint become durable together, while the job
 // processes the next epoch. It first waits for the commit of the previous epoch. It waits for its own commit only if
 // this is the last epoch, or if the epoch has idle markers, which take effect when they are durable.
@@ -94,57 +91,6 @@ func (j *Job) finishCommit() error {
 		j.report(Committed)
 	}
 	return err
-}
-
-// snapshot writes the changed state, or all of it if the state log has grown too long, and records its position in the
-// checkpoint. txn has the part of the state that is written in the transaction of the checkpoint.
-func (j *Job) snapshot(ctx context.Context, next *Checkpoint) (txn bus.Txn, err error) {
-	state := dataflow.StateWriter{
-		ChunkBytes: j.options.StateChunkBytes, Memory: j.stateMemory,
-		Upgraded: j.stateful && (j.upgraded == nil || j.upgraded(ctx)),
-		Ahead:    func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
-	}
-	k, migrates := &j.keyed, j.migrates(ctx)
-	together := k.store != nil && !k.logged && !migrates && !j.transient // the state log has the keyed state too
-	live, changed := j.graph.ResidentBytes(), j.graph.ChangedBytes()
-	if together {
-		live, changed = next.StateBytes, changed+j.changedKeyedBytes()
-	}
-	state.Full = j.needFullSnapshot || migrates ||
-		next.StateLogBytes+changed > max(j.options.StateLogBytes, fullSnapshotFactor*live)
-	j.needFullSnapshot = false
-	if err = j.graph.Snapshot(&state); err == nil && together {
-		err = j.graph.SnapshotRelease03(&state)
-	}
-	switch {
-	case err != nil || k.store == nil:
-	case together || j.transient:
-		k.store.ForgetChanges()
-	default:
-		err = j.snapshotKeyed(ctx, next, &txn, migrates)
-	}
-	if err != nil {
-		return txn, err
-	}
-	topic := output.State.Topic(j.store.id)
-	if state.Full {
-		next.StateFrom, next.StateLogBytes = j.store.stateNext, 0
-		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: j.store.stateNext})
-	}
-	next.StateLogBytes += state.Bytes()
-	if state.Full || len(state.Chunks) > 0 {
-		var last log.Block
-		if len(state.Chunks) > 0 {
-			last = state.Chunks[0]
-		}
-		if state.Full && k.logged {
-			last.Add([]byte(keyedMark), []byte{1})
-		}
-		addEpochEnd(&last, next.Epoch)
-		j.stateMemory = last.Bytes
-		txn.Appends = append(txn.Appends, bus.Append{Topic: topic, Block: last})
-	}
-	return txn, nil
 }
 
 // nextCheckpoint returns the checkpoint of the next epoch, without the position in the state log.

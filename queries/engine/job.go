@@ -73,6 +73,7 @@ type Job struct {
 	account stateAccount
 	reports func(Activity) // Config.Report
 
+	stateLog  stateLog
 	keyed     keyedState
 	holdCopy  func() Copy                // Config.HoldCopy
 	upgraded  func(context.Context) bool // Config.Upgraded
@@ -100,15 +101,13 @@ type Job struct {
 	quiet   quietEpochs
 	growth  growth
 
-	output           outputBuffer // output caused by watermarks
-	epoch            epochOutput
-	advanced         dataflow.Time // the watermark that the operators have fully acted on
-	draining         bool          // drain is running, so more epochs follow at once
-	lastCommit       time.Time
-	measured         time.Time // when the work of the steps was last added to a checkpoint
-	needFullSnapshot bool      // the state log ends with records that must not count
-	expired          int64     // bytes of the restored state that the first watermark removes, see stateBytes
-	stateMemory      []byte    // buffer of the last snapshot, for reuse
+	output     outputBuffer // output caused by watermarks
+	epoch      epochOutput
+	advanced   dataflow.Time // the watermark that the operators have fully acted on
+	draining   bool          // drain is running, so more epochs follow at once
+	lastCommit time.Time
+	measured   time.Time // when the work of the steps was last added to a checkpoint
+	expired    int64     // bytes of the restored state that the first watermark removes, see stateBytes
 }
 
 // NewJob makes a job. It does nothing before Run.
@@ -435,7 +434,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()),
-		j.owesKeyedCommit(ctx), j.owesLimitWarning():
+		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning():
 		return j.commit(ctx, false)
 	case j.owesQuietCommit():
 		return j.endEpoch(ctx)

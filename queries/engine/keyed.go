@@ -123,7 +123,7 @@ func (j *Job) snapshotKeyed(ctx context.Context, next *Checkpoint, txn *bus.Txn,
 func (j *Job) rewriteKeyed(ctx context.Context, w *keyedlog.Writer, logBytes int64) (done bool, err error) {
 	k := &j.keyed
 	u := k.store.Usage()
-	longest := max(j.options.StateLogBytes, keyedLogFactor*u.Encoded+min(fullSnapshotFactor*u.Bytes, maxKeyedSlack))
+	longest := max(j.options.StateLogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
 	if !k.rewriting && logBytes > longest {
 		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, j.store.keyedEnd, 0
 	}

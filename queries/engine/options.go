@@ -37,6 +37,8 @@ type Options struct {
 
 	StateChunkBytes int   // changed state above this size is written in separate transactions: 256 KiB
 	StateLogBytes   int64 // the state log may grow to it, or 4 times the live state: 1 MiB
+	// RewriteBytes, if not 0, makes the job rewrite the state log all the time, with so many bytes in each epoch.
+	RewriteBytes int64
 
 	// QuietInterval is the average time between the commits of epochs without output and without changes of the state.
 	// 0 commits each of them.

@@ -1,32 +1,16 @@
 package engine
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"slices"
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/log"
 	"leat/log/bus"
-	"leat/queries/output"
 	"leat/queries/plan"
 )
-
-// The state log has the state of the operators (see dataflow/state.go), epoch by epoch. The last
-// record of an epoch with state has the key FF and the number of the epoch, a uvarint, as its
-// value. It is appended in the same transaction as the checkpoint. Records after the last of
-// these belong to an epoch that was never committed: they are ignored, and the next owner appends
-// a full snapshot after them.
-
-const epochEnd = 0xFF
-
-func addEpochEnd(b *log.Block, epoch uint64) {
-	b.Add([]byte{epochEnd}, binary.AppendUvarint(nil, epoch))
-}
 
 // maxClaims is how often a job tries to claim its query.
 const maxClaims = 3
@@ -151,25 +135,14 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	j.report(Restoring)
-	from, next := j.store.saved.StateFrom, j.store.stateNext
-	end, err := j.replay(ctx, from, next)
-	if err != nil {
+	if err := j.replay(ctx); err != nil {
 		return err
 	}
-	if end < next {
-		// Records after end were never committed, but may have been applied.
-		if err := j.build(ctx); err != nil {
-			return err
-		}
-		if _, err := j.replay(ctx, from, end); err != nil {
-			return err
-		}
-		j.needFullSnapshot = true
-	}
+	var err error
 	if j.keyed.logged {
 		err = j.restoreKeyed(ctx)
-	} else if j.keyed.store != nil && next > 0 {
-		j.needFullSnapshot = true // see dataflow.Keyed.SnapshotRelease03
+	} else if j.keyed.store != nil && j.store.stateNext > 0 {
+		j.stateLog.needsFull = true // see dataflow.Keyed.SnapshotRelease03
 	}
 	if err != nil {
 		return err
@@ -238,47 +211,4 @@ func (c *Checkpoint) partitions() []plan.Partitions {
 
 func (s *SourceProgress) counts() plan.Partitions {
 	return plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
-}
-
-// replay applies the state log from one offset to another and returns the offset after the last complete epoch. Entries
-// of an incomplete full snapshot after that may contradict earlier ones, because it does not list deletions. After the
-// first entry that cannot be applied, it only looks for the ends of epochs.
-func (j *Job) replay(ctx context.Context, from, to log.Offset) (end log.Offset, err error) {
-	topic := output.State.Topic(j.store.id)
-	end = from
-	var misfit error
-	var buf []byte
-	for at := from; at < to; {
-		if ctx.Err() != nil {
-			return 0, context.Cause(ctx)
-		}
-		frames, err := j.topics.Read(topic, 0, at, j.options.ReadBytes, buf)
-		if err != nil {
-			return 0, fmt.Errorf("read the state log from offset %d: %w", at, err)
-		}
-		if frames.Empty() {
-			return 0, fault.New(fault.Corrupt, "corrupt_record", "the state log ends at offset %d, before %d", at, to)
-		}
-		buf = frames.Bytes()
-		cursor := frames.Records(at)
-		for r, ok := cursor.Next(); ok && r.Offset < to; r, ok = cursor.Next() {
-			switch {
-			case bytes.Equal(r.Key, []byte{epochEnd}) && misfit != nil:
-				return 0, misfit // the epoch was committed, so its entries must be valid
-			case bytes.Equal(r.Key, []byte{epochEnd}):
-				end = r.Offset + 1
-			case string(r.Key) == keyedMark && j.keyed.store != nil:
-				j.keyed.logged = true // it is in the transaction that ends its epoch
-			case misfit == nil:
-				if err := j.graph.Restore(r.Key, r.Value); err != nil {
-					misfit = fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: %w", r.Offset, err)
-				}
-			}
-		}
-		if err := cursor.Err(); err != nil {
-			return 0, fmt.Errorf("read the state log: %w", err)
-		}
-		at = frames.Next()
-	}
-	return end, nil
 }

@@ -66,7 +66,7 @@ func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block)
 		Fence:   &bus.Fence{Key: CheckpointKey(s.id), Version: s.version},
 		Appends: []bus.Append{{Topic: to.Topic(s.id), Block: chunk}},
 	}
-	// It does no harm if a chunk is applied twice or late: each key is written once per epoch,
+	// It does no harm if a chunk is applied twice or late: a key has only one value in an epoch,
 	// and after the epoch the fence no longer holds.
 	err := s.retry(ctx, func() error {
 		_, err := s.docs.Transact(ctx, txn)

@@ -3,8 +3,10 @@ package oracle
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,7 +91,7 @@ func (e *caseRun) restore(g *dataflow.Graph, from log.Offset) error {
 
 // restoreStateLog also reports whether the keyed state is in its own log.
 func (e *caseRun) restoreStateLog(g *dataflow.Graph, from log.Offset) (logged bool, err error) {
-	const epochEnd, keyedMark = "\xff", "\xfe\x00"
+	const epochEnd, keyedMark, epochBegin = "\xff", "\xfe\x00", "\xfe\x01"
 	var epoch []log.Record
 	for {
 		frames, err := e.Bus.Read(output.State.Topic(queryID), 0, from, 1<<20, nil)
@@ -98,6 +100,11 @@ func (e *caseRun) restoreStateLog(g *dataflow.Graph, from log.Offset) (logged bo
 		}
 		cursor := frames.Records(from)
 		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
+			if string(r.Key) == epochBegin {
+				begin, _ := binary.Uvarint(r.Value)
+				epoch = slices.DeleteFunc(epoch, func(r log.Record) bool { return r.Offset < log.Offset(begin) })
+				continue
+			}
 			if string(r.Key) != epochEnd {
 				epoch = append(epoch, r)
 				continue

@@ -70,6 +70,7 @@ func newSchedule(c *Case) *schedule {
 		s.trouble, s.output = pick(g, 0.3, 0.9), true
 		s.options.EpochBytes, s.options.EpochRows = pick(g, 1, 2000), pick(g, 100, 0)
 	}
+	s.options.RewriteBytes = pick[int64](newGenerator(c.Seed, 44, leaves{}), 0, 0, 100, 1000)
 	s.chooseKeyed(c.Seed)
 	return s
 }

@@ -148,15 +148,38 @@ func (g *Grouper) CutGroupKey(text []byte) (key, rest []byte, ok bool) {
 }
 
 // PutGroup appends the accumulators of a group to g.Value, and writes that under g.Key. The values of a large group do
-// not fit into this entry, so it writes one more entry for each of them.
+// not fit into this entry, so it writes one more entry for each of them that has changed.
 func (g *Grouper) PutGroup(w *dataflow.StateWriter, groups *aggregates.Groups, slot uint32) {
 	g.List.WriteFor(!w.Upgraded)
 	g.Value = g.List.Append(g.Value, groups, slot)
 	w.Put(groups.KeyGroup(slot), g.Key, g.Value)
-	g.List.Values(groups, slot, w.Full, func(name, value []byte) {
-		g.Key[0] = ValueEntry
-		w.Put(groups.KeyGroup(slot), append(g.Key, name...), value)
+	g.List.Values(groups, slot, false, func(name, value []byte) { g.putValue(w, groups.KeyGroup(slot), name, value) })
+}
+
+// RewriteGroup is like PutGroup, but writes all values from a position on, as far as w allows and at least one. When it
+// is done, the position is the beginning again.
+func (g *Grouper) RewriteGroup(
+	w *dataflow.StateWriter, groups *aggregates.Groups, slot uint32, from *aggregates.Position,
+) (done bool) {
+	g.PutGroup(w, groups, slot)
+	first := true
+	done = g.List.RewriteValues(groups, slot, from, func(name, value []byte) bool {
+		if !first && !w.More() {
+			return false
+		}
+		first = false
+		g.putValue(w, groups.KeyGroup(slot), name, value)
+		return true
 	})
+	if done {
+		*from = aggregates.Position{}
+	}
+	return done
+}
+
+func (g *Grouper) putValue(w *dataflow.StateWriter, group byte, name, value []byte) {
+	g.Key[0] = ValueEntry
+	w.Put(group, append(g.Key, name...), value)
 }
 
 // BeginChunk prepares Out for up to limit rows.

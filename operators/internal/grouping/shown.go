@@ -2,6 +2,7 @@ package grouping
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 
 	"leat/codecs"
@@ -25,6 +26,11 @@ type Shown struct {
 	changed map[string]struct{}        // keys of entries that differ from the state log
 	held    int64                      // memory
 	written int64                      // bytes of the next snapshot
+
+	// A rewrite iterates over groups across epochs. Unlike iter.Pull, a MapIter does not have to be stopped.
+	rewrite     *reflect.MapIter // nil if no rewrite is in progress
+	rewriteKey  string           // the group that it is at
+	rewriteFrom dataflow.Time    // the lowest start of that group that it has not written; MaxTime if it has written all
 
 	key []byte
 }
@@ -107,29 +113,47 @@ func (s *Shown) ChangedBytes() int64 {
 	return s.written
 }
 
-// Snapshot writes the changed entries, or all in a full snapshot.
+// Snapshot writes the changed entries.
 func (s *Shown) Snapshot(w *dataflow.StateWriter) {
 	if s == nil {
 		return
 	}
-	if w.Full {
-		for key, list := range s.groups { // the order of entries does not matter
-			for _, start := range list {
-				s.put(w, []byte(key), start)
-			}
-		}
-	} else {
-		for _, name := range slices.Sorted(maps.Keys(s.changed)) { // restored most quickly in the order of starts
-			start, key := entry.ReadTime([]byte(name[1:])), []byte(name[9:])
-			if s.has(key, start) {
-				s.put(w, key, start)
-			} else {
-				w.Delete(groupOf(key), []byte(name))
-			}
+	for _, name := range slices.Sorted(maps.Keys(s.changed)) { // restored most quickly in the order of starts
+		start, key := entry.ReadTime([]byte(name[1:])), []byte(name[9:])
+		if s.has(key, start) {
+			s.put(w, key, start)
+		} else {
+			w.Delete(groupOf(key), []byte(name))
 		}
 	}
 	clear(s.changed)
 	s.written = 0
+}
+
+// BeginRewrite is as in dataflow.Stateful.
+func (s *Shown) BeginRewrite() {
+	if s != nil {
+		s.rewrite, s.rewriteFrom = reflect.ValueOf(s.groups).MapRange(), dataflow.MaxTime
+	}
+}
+
+// Rewrite is as in dataflow.Stateful.
+func (s *Shown) Rewrite(w *dataflow.StateWriter) (done bool) {
+	for s != nil && s.rewrite != nil {
+		key := []byte(s.rewriteKey)
+		for _, s.rewriteFrom = range s.Within(key, s.rewriteFrom, dataflow.MaxTime) {
+			if !w.More() {
+				return false
+			}
+			s.put(w, key, s.rewriteFrom)
+		}
+		if s.rewrite.Next() {
+			s.rewriteKey, s.rewriteFrom = s.rewrite.Key().String(), dataflow.MinTime
+		} else {
+			s.rewrite, s.rewriteKey = nil, ""
+		}
+	}
+	return true
 }
 
 func (s *Shown) put(w *dataflow.StateWriter, key []byte, start dataflow.Time) {

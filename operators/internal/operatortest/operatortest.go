@@ -67,7 +67,7 @@ func Column(values ...codecs.Value) *dataflow.Batch {
 func Snapshot(t testing.TB, a dataflow.Stateful, log []dataflow.StateEntry, full bool) []dataflow.StateEntry {
 	t.Helper()
 	w := dataflow.StateWriter{Full: full, ChunkBytes: 1 << 10}
-	a.Snapshot(&w)
+	w.Snapshot(a)
 	if full {
 		log = nil
 	}

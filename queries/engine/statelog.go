@@ -1,0 +1,177 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+)
+
+// The state log has the state of the Stateful operators (see dataflow/state.go), epoch by epoch. Each epoch appends the
+// entries that have changed. When the log has become much longer than the state, the job rewrites it: each epoch also
+// writes some of the other entries again, and once all have been written, the log is trimmed to where that began.
+//
+// A full snapshot is a rewrite within one epoch, which stops the query for as long as it takes. It is used only
+//   - if the state is so small that one epoch would rewrite it anyway,
+//   - while the log has to be readable by release 0.3, and when the keyed state leaves it, and
+//   - after a start that has found the log far too long, because earlier jobs ended before their rewrites did.
+
+// Keys of the records that the job adds to the entries of an epoch, in the transaction of its checkpoint.
+const (
+	// epochEnd is the last record. Its value is the number of the epoch, a uvarint. Records after the last of these
+	// belong to an epoch that was never committed.
+	epochEnd = "\xff"
+	// epochBegin has the offset at which the epoch begins, a uvarint. Records between the previous epoch and that offset
+	// were never committed. It is written if there are any, and at the end of a rewrite: like keyedMark, it makes
+	// release 0.3 refuse a log that it would misread.
+	epochBegin = "\xfe\x01"
+)
+
+// stateLogFactor is how many times larger than the state its log may be before it is rewritten.
+const stateLogFactor = 4
+
+// stateLog is what a job knows about the state log, besides the checkpoint.
+type stateLog struct {
+	needsFull   bool  // the next snapshot has to be a full one
+	restored    bool  // there has been no snapshot since the restore
+	uncommitted int64 // bytes at the end of the log that belong to no epoch
+	// inflation is the size of the entries for each byte of memory, as the last rewrite has found it. It is above 1 if
+	// many entries repeat a long group key.
+	inflation float64
+
+	rewriting bool
+	rewrite   stateRewrite
+	memory    []byte // buffer of the last snapshot, for reuse
+}
+
+// stateRewrite is the progress of a rewrite.
+type stateRewrite struct {
+	from      log.Offset // where the log will begin; set with the first bytes
+	logBytes  int64      // size of the log from there on
+	rewritten int64      // the part of logBytes that has not changed
+	live      int64      // the largest size of the state so far
+}
+
+// snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in the
+// checkpoint. txn has the part of the state that is written in the transaction of the checkpoint.
+func (j *Job) snapshot(ctx context.Context, next *Checkpoint) (txn bus.Txn, err error) {
+	w := dataflow.StateWriter{
+		ChunkBytes: j.options.StateChunkBytes, Memory: j.stateLog.memory,
+		Upgraded: j.stateful && (j.upgraded == nil || j.upgraded(ctx)),
+		Ahead:    func(chunk log.Block) error { return j.store.appendState(ctx, output.State, chunk) },
+	}
+	s, k, migrates := &j.stateLog, &j.keyed, j.migrates(ctx)
+	together := k.store != nil && !k.logged && !migrates && !j.transient // the state log has the keyed state too
+	live, changed := j.graph.ResidentBytes(), j.graph.ChangedBytes()
+	if together {
+		live, changed = next.StateBytes, changed+j.changedKeyedBytes()
+	}
+	var begins bool
+	if !j.transient { // otherwise the log is not kept
+		w.Full, begins = s.decide(&j.options, next.StateLogBytes, live, changed, together || !w.Upgraded)
+		w.Full = w.Full || migrates
+	}
+	if err = j.graph.Snapshot(&w); err == nil && together {
+		err = j.graph.SnapshotRelease03(&w)
+	}
+	switch {
+	case err != nil || k.store == nil:
+	case together || j.transient:
+		k.store.ForgetChanges()
+	default:
+		err = j.snapshotKeyed(ctx, next, &txn, migrates)
+	}
+	if err != nil {
+		return txn, err
+	}
+	rewritten, err := j.rewriteState(&w, live)
+	if err != nil {
+		return txn, err
+	}
+	j.endStateEpoch(&w, next, &txn, rewritten)
+	if begins && !w.Full {
+		s.rewriting, s.rewrite = true, stateRewrite{live: live}
+		j.graph.BeginRewrite()
+	}
+	return txn, nil
+}
+
+// decide returns whether the next snapshot is a full one and, if not, whether a rewrite begins after it. live is the
+// size of the state, and changed that of its changes.
+func (s *stateLog) decide(o *Options, logBytes, live, changed int64, release03 bool) (full, begins bool) {
+	encoded := int64(s.inflation * float64(live))
+	longest := max(o.StateLogBytes, stateLogFactor*live, 2*encoded)
+	logBytes += s.uncommitted
+	due := s.rewriting || logBytes+changed > longest || o.RewriteBytes > 0 && !release03
+	switch {
+	case s.needsFull, s.restored && logBytes > longest+longest/2:
+		full = true
+	case release03:
+		full = due || s.uncommitted > 0
+	default:
+		full = due && max(live, encoded) <= rewriteQuota(o, changed)
+	}
+	s.needsFull, s.restored = false, false
+	return full, due && !s.rewriting
+}
+
+// rewriteQuota returns how many bytes an epoch with so many bytes of changes writes again.
+func rewriteQuota(o *Options, changed int64) int64 {
+	return cmp.Or(o.RewriteBytes, max(rewriteFactor*changed, int64(o.StateChunkBytes)))
+}
+
+// rewriteState continues a rewrite after the changes of an epoch. It reports whether the log can be trimmed to
+// j.stateLog.rewrite.from, as it can after a full snapshot.
+func (j *Job) rewriteState(w *dataflow.StateWriter, live int64) (done bool, err error) {
+	s, r := &j.stateLog, &j.stateLog.rewrite
+	switch changed := w.Bytes(); {
+	case w.Full:
+		done, *r = true, stateRewrite{rewritten: w.Bytes()}
+	case s.rewriting:
+		done, err = j.graph.Rewrite(w, rewriteQuota(&j.options, changed))
+		r.rewritten += w.Bytes() - changed
+	default:
+		return false, nil
+	}
+	if r.logBytes == 0 {
+		r.from = j.store.stateNext
+	}
+	r.logBytes, r.live = r.logBytes+w.Bytes(), max(r.live, live)
+	if done {
+		s.rewriting, s.inflation = false, float64(r.rewritten)/float64(max(r.live, 1, r.rewritten/maxInflation))
+	}
+	return done, err
+}
+
+// maxInflation limits stateLog.inflation, which says little if the state was nearly empty.
+const maxInflation = 64
+
+// endStateEpoch adds the last records of the epoch to txn, if it has entries or completes a rewrite.
+func (j *Job) endStateEpoch(w *dataflow.StateWriter, next *Checkpoint, txn *bus.Txn, rewritten bool) {
+	if len(w.Chunks) == 0 && !rewritten {
+		return
+	}
+	s, topic := &j.stateLog, output.State.Topic(j.store.id)
+	next.StateLogBytes += s.uncommitted + w.Bytes()
+	if rewritten {
+		next.StateFrom, next.StateLogBytes = s.rewrite.from, s.rewrite.logBytes
+		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: s.rewrite.from})
+	}
+	var last log.Block
+	if len(w.Chunks) > 0 {
+		last = w.Chunks[0]
+	}
+	if rewritten && j.keyed.logged {
+		last.Add([]byte(keyedMark), []byte{1})
+	}
+	if !w.Full && (rewritten || s.uncommitted > 0) {
+		last.Add([]byte(epochBegin), binary.AppendUvarint(nil, uint64(j.store.stateNext)))
+	}
+	last.Add([]byte(epochEnd), binary.AppendUvarint(nil, next.Epoch))
+	s.memory, s.uncommitted = last.Bytes, 0
+	txn.Appends = append(txn.Appends, bus.Append{Topic: topic, Block: last})
+}
