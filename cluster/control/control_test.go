@@ -30,7 +30,11 @@ func TestJoin(t *testing.T) {
 		w.wantMembers("a b c:joining")
 		w.wantObstacle("")
 
-		c.behind = false
+		c.behind, c.empty = false, true // the shards have few entries, and their snapshots have not arrived
+		w.run()
+		w.wantEvents()
+
+		c.empty = false
 		w.run()
 		w.wantEvents("shard 1: Promote 3", "shard 2: Promote 3")
 		w.wantMembers("a b c")

@@ -45,6 +45,7 @@ type node struct {
 	r                *reconfigurer
 	state            Member
 	starting, behind bool
+	empty            bool     // its replicas have applied nothing
 	damaged          []uint64 // shards
 	old              *List    // what it uses instead of the current list, until it calls Read
 }
@@ -248,6 +249,9 @@ func (n *node) Replica(member, shard uint64) Replica {
 	r := Replica{
 		Open: true, Applied: 1000 - member, CaughtUp: other != n && !other.behind,
 		Damaged: slices.Contains(other.damaged, shard),
+	}
+	if other.empty {
+		r.Applied = 0
 	}
 	if !other.state.Release02 {
 		r.Settled = other.r.Settled(shard)

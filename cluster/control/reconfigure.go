@@ -153,12 +153,19 @@ func (r *reconfigurer) step(ctx context.Context, m List, shard uint64) (reached 
 			err := r.Raft.Add(ctx, shard, replica, member.ID)
 			return underWay, r.changed("a member joins a shard", shard, replica, err)
 		}
-		if r.View.Replica(member.ReplicaID, shard).CaughtUp && r.staysAvailable(votes, replica) {
+		if r.mayVote(member.ReplicaID, shard) && r.staysAvailable(votes, replica) {
 			err := r.Raft.Promote(ctx, shard, replica, member.ID)
 			return underWay, r.changed("a member has caught up and votes", shard, replica, err)
 		}
 	}
 	return reached, nil
+}
+
+// mayVote reports whether the new replica of a member has the contents of a shard. One that still waits for its
+// snapshot does not, even if it lacks only a few entries: they may be large, and an old replica is removed next.
+func (r *reconfigurer) mayVote(member, shard uint64) bool {
+	replica := r.View.Replica(member, shard)
+	return replica.CaughtUp && (replica.Applied > 0 || r.View.Replica(r.Self, shard).Applied == 0)
 }
 
 // wanted returns the replicas that a shard should have, and their members.
