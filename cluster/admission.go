@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/cluster/disk"
+	"leat/cluster/peer"
 	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log/bus"
@@ -19,6 +20,8 @@ import (
 //  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but goes on
 //     serving. This protects a node that has to catch up with writes that were admitted while it was down. See intake.
 //     Such a node cannot apply deletions either, so the leader treats it like one that is down.
+//
+// Both count the space for what the node has accepted but not yet written as used. See backlog.
 
 // admit returns a DiskFull error if a write of size bytes to a shard, whose leader is this node, does not fit on the
 // disk of this node or of another reachable replica.
@@ -114,6 +117,7 @@ func (p *peers) spare(shard uint64) (int64, error) {
 // intake decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
 type intake struct {
 	peers    *peers
+	backlog  *backlog
 	dropping atomic.Bool               // the last entries were refused
 	refused  atomic.Pointer[time.Time] // when entries or a snapshot were last refused
 }
@@ -162,18 +166,17 @@ func (i *intake) Entries(bytes int, urgent bool) bool {
 
 // Snapshot implements peer.Intake. A snapshot is first stored as a file. Then the old contents of the replica are
 // deleted, and the file is unpacked.
-func (i *intake) Snapshot(ctx context.Context, shard uint64, received int64) error {
-	p := i.peers
+func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
+	p, shard := i.peers, chunk.Shard
 	s := p.shards.findHere(shard)
 	if s == nil {
 		return nil // raft drops it
 	}
-	size := received
-	if status := p.leaderStatus(s.shard); status != nil && received == 0 {
-		size = status.Sizes[shard]
+	size := chunk.Offset + chunk.Bytes
+	if status := p.leaderStatus(s.shard); status != nil && chunk.Offset == 0 && !chunk.Last {
+		size = max(size, status.Sizes[shard])
 	}
-	need := size - received + max(0, size-s.store.Moves().SizeBytes())
-	if p.disk.Fits(need) {
+	if i.backlog.admitChunk(s, chunk, size) {
 		p.obstacles.Report(taskCopy, shard, nil)
 		return nil
 	}

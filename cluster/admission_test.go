@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -15,11 +16,18 @@ import (
 	"leat/log/bus"
 )
 
+// leastFree is the free space that a node always keeps on a small disk. Entries and snapshots that other nodes send
+// may use all but a quarter of the reserve. Half of that quarter is allowed for what is not admitted: checkpoints, and
+// the zeros ahead of the raft log. Leaders refuse writes earlier, but that is no bound: they do not limit snapshots, and
+// the status that they rely on may be late.
+const leastFree = reserve / 8
+
 // smallDisk is the machine's file system with a capacity. The files in the data directory count against it.
 type smallDisk struct {
 	log.FS
 	capacity atomic.Int64
 	least    atomic.Int64 // free bytes at the fullest measurement
+	applying sync.RWMutex // large writes to the files of shards wait while it is locked
 }
 
 func newSmallDisk(capacity int64) *smallDisk {
@@ -45,8 +53,35 @@ func (d *smallDisk) Space(dir string) (free, total int64, err error) {
 		}
 		return err
 	})
-	d.least.Store(min(d.least.Load(), free))
+	for least := d.least.Load(); free < least && !d.least.CompareAndSwap(least, free); {
+		least = d.least.Load()
+	}
 	return free, total, err
+}
+
+func (d *smallDisk) Create(name string) (log.File, error) { return d.gated(name, d.FS.Create) }
+func (d *smallDisk) Open(name string) (log.File, error)   { return d.gated(name, d.FS.Open) }
+
+func (d *smallDisk) gated(name string, open func(string) (log.File, error)) (log.File, error) {
+	f, err := open(name)
+	if err != nil || !strings.Contains(filepath.ToSlash(name), "/shards/") {
+		return f, err
+	}
+	return gatedFile{f, &d.applying}, nil
+}
+
+// gatedFile is a file whose large writes wait for a lock.
+type gatedFile struct {
+	log.File
+	gate *sync.RWMutex
+}
+
+func (f gatedFile) WriteAt(p []byte, offset int64) (int, error) {
+	if len(p) >= 64<<10 {
+		f.gate.RLock()
+		defer f.gate.RUnlock()
+	}
+	return f.File.WriteAt(p, offset)
 }
 
 // writeLarge appends a quarter of a MiB to a partition of the topic "orders". It reports whether that was refused
@@ -65,7 +100,8 @@ func (g *group) writeLarge(partition int32) (refused bool) {
 }
 
 // TestFullClusterGrows: three full nodes get a fourth. That one gets a shard and takes replicas from all
-// of them. Writes then go on until the cluster is full again, and no node comes close to the end of its disk.
+// of them. Writes then go on until the cluster is full again, and no node fills its disk, not even one that gets
+// replicas back from a node that was full before it.
 func TestFullClusterGrows(t *testing.T) {
 	t.Parallel()
 	var disks []*smallDisk
@@ -101,14 +137,15 @@ func TestFullClusterGrows(t *testing.T) {
 	}
 	writeUntil("the status asks for another node", func() bool { return g.showsObstacle("is full") })
 	for i, d := range disks {
-		if least := d.least.Load(); least < reserve/2 {
+		if least := d.least.Load(); least < leastFree {
 			t.Errorf("node %d had only %d MiB left", i, least>>20)
 		}
 	}
 }
 
 // TestCatchUpOnASmallDisk: a node that returns to more data than its disk can take stays behind instead of filling the
-// disk, and catches up once it has space. That holds for raft entries and for snapshots.
+// disk, and catches up once it has space. That holds for snapshots, and for raft entries even if the node applies them
+// much later than it stores them.
 func TestCatchUpOnASmallDisk(t *testing.T) {
 	t.Parallel()
 	for name, raftLogBytes := range map[string]int64{"entries": 0, "snapshot": 1 << 20} {
@@ -136,11 +173,30 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 				leader.maintenance.compact(within(t, testenv.Patience))
 			}
 			g.configs[2].RaftListener = listenOn(t, g.configs[2].RaftListener.Addr().String())
-			g.open(2)
+			small.applying.Lock()
+			apply := sync.OnceFunc(small.applying.Unlock)
+			defer apply()
+			n, err := Open(t.Context(), g.configs[2])
+			if err != nil {
+				t.Fatal(err)
+			}
+			if n.disk.Fits(small.capacity.Load()) {
+				t.Error("the node accepts any amount until it runs")
+			}
+			g.nodes[2] = run(t, n)
 			g.awaitObstacle("disk has only")
+			apply()
 			testenv.Eventually(t, "the others go on without it", func() bool { return !g.writeLarge(0) })
-			if least := small.least.Load(); least < 0 {
-				t.Errorf("the node has written %d MiB more than its disk has", -least>>20)
+			returned := g.nodes[2]
+			testenv.Eventually(t, "the node has applied what it has accepted", func() bool {
+				s := returned.shards.findHere(firstDataShard)
+				return returned.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Applied()) == 0
+			})
+			if _, _, err := small.Space(g.configs[2].Dir); err != nil {
+				t.Fatal(err)
+			}
+			if least := small.least.Load(); least < leastFree {
+				t.Errorf("the node had only %d MiB left", least>>20)
 			}
 			small.capacity.Store(1 << 30)
 			testenv.Eventually(t, "the node has caught up", func() bool {

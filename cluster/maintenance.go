@@ -35,6 +35,7 @@ type maintenance struct {
 	config  *Config
 	shards  *shards
 	disk    *disk.Space
+	backlog *backlog
 	peers   *peers
 	topics  *Topics
 	raftLog *host.RaftLog
@@ -192,11 +193,8 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 	var compacting atomic.Bool
 	failing := false
 	for short := 0; ; { // measurements since the disk became short of space
-		free, total, err := files.Space(m.config.Dir)
-		switch {
-		case err == nil:
-			m.measured(free, total)
-		case !failing:
+		err := m.backlog.measure(files, m.config.Dir, m.measured)
+		if err != nil && !failing {
 			m.config.Logger.Warn("the free space of the disk could not be measured", "error", err)
 		}
 		failing = err != nil

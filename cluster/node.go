@@ -102,7 +102,8 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir))
 	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk}
 	n.peers.obstacles, n.shards.peers = &control.Obstacles{Logger: config.Logger}, n.peers
-	n.peers.intake = &intake{peers: n.peers}
+	unwritten := &backlog{shards: n.shards, raftLog: n.raftLog, disk: n.disk, now: time.Now}
+	n.peers.intake = &intake{peers: n.peers, backlog: unwritten}
 	n.control = &control.Controller{
 		View: view{n}, Raft: raftGroups{n}, Obstacles: n.peers.obstacles, Logger: config.Logger,
 	}
@@ -140,6 +141,7 @@ func newNode(config *Config, lock *os.File) *Node {
 	n.comparison = &comparison{config: config, shards: n.shards, peers: n.peers, life: n.life}
 	n.maintenance = &maintenance{
 		config: config, shards: n.shards, disk: n.disk, peers: n.peers, topics: n.Topics, raftLog: n.raftLog,
+		backlog: unwritten,
 	}
 	return n
 }

@@ -103,6 +103,10 @@ func (n *Node) open(ctx context.Context) error {
 		router: n.Topics.router, leaders: n.Leaders, comparison: n.comparison, life: n.life, config: n.config,
 		workers: n.Workers, filler: n.Filler, backups: &n.backups,
 	}
+	if files, ok := n.config.FS.(disk.StatFS); ok && n.config.clustered() {
+		// The other nodes send entries and snapshots before Run. If this measurement fails, watchDisk reports it.
+		_ = n.maintenance.backlog.measure(files, n.config.Dir, n.maintenance.measured)
+	}
 	if err := n.peers.connect(ctx, isNew, handler, n.life.fail); err != nil {
 		return err
 	}

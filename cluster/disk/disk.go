@@ -72,9 +72,10 @@ func (d *Space) Lack() int64 { return d.lack.Load() }
 // the last measurement, because a fast writer could otherwise use up the reserve before the next one.
 func (d *Space) Admit(size int) error {
 	if !d.full.Load() {
-		if !d.measured.Load() || d.admitted.Add(Cost(size)) <= d.quota.Load() {
+		if !d.measured.Load() || d.admitted.Add(Cost(size))+d.received.Load() <= d.quota.Load() {
 			return nil
 		}
+		d.refund(Cost(size))
 		d.full.Store(true) // until the next measurement
 	}
 	return fault.New(fault.DiskFull, "disk_full",
@@ -82,11 +83,18 @@ func (d *Space) Admit(size int) error {
 		d.free.Load()>>20)
 }
 
+// refund undoes the counting of a write that was refused. A measurement may have reset the count meanwhile.
+func (d *Space) refund(bytes int64) {
+	for was := d.admitted.Load(); !d.admitted.CompareAndSwap(was, max(0, was-bytes)); {
+		was = d.admitted.Load()
+	}
+}
+
 // AdmitCopy is like Admit for bytes of a local copy of data that the log has. It refuses them earlier, so that copies
 // do not make the node refuse writes.
 func (d *Space) AdmitCopy(size int) error {
 	margin := Reserve(d.total.Load()) / 2
-	if d.measured.Load() && (d.full.Load() || d.admitted.Load()+int64(size) > d.quota.Load()-margin) {
+	if d.measured.Load() && (d.full.Load() || d.unmeasured()+int64(size) > d.quota.Load()-margin) {
 		return fault.New(fault.DiskFull, "disk_full", "the disk has %d MiB left, which the node keeps for its log",
 			d.free.Load()>>20)
 	}
@@ -103,7 +111,18 @@ func (d *Space) Fits(bytes int64) bool { return d.leaves(bytes, Reserve(d.total.
 
 // leaves reports whether more than least bytes are free after a write.
 func (d *Space) leaves(bytes, least int64) bool {
-	return !d.measured.Load() || d.free.Load()-d.pending.Load()-d.received.Load()-bytes > least
+	return !d.measured.Load() || d.free.Load()-d.pending.Load()-d.unmeasured()-bytes > least
+}
+
+// unmeasured returns the bytes that were accepted since the last measurement, as a leader and as a follower.
+func (d *Space) unmeasured() int64 { return d.admitted.Load() + d.received.Load() }
+
+// Take counts bytes as used until the next measurement. Do not call it concurrently with Set.
+func (d *Space) Take(bytes int64) {
+	if d.measured.Load() {
+		d.free.Add(-bytes)
+		d.quota.Add(-bytes)
+	}
 }
 
 // Receive reports whether raft entries of size bytes from another node fit, and counts them if they do. Urgent ones

@@ -34,8 +34,35 @@ func TestAdmissionBetweenMeasurements(t *testing.T) {
 		t.Errorf("%d MiB are admitted where there is room for 5", n)
 	}
 	g.Set(leastReserve+leastReserve/2+4*piece, total)
-	if n := fill(); n != 2 {
-		t.Errorf("%d MiB are admitted where there is room for 2 besides those on their way", n)
+	if n := fill(); n != 3 {
+		t.Errorf("%d MiB are admitted where there is room for 3 besides those on their way", n)
+	}
+}
+
+// TestWritersShareTheSpace: until the next measurement, the writes of a leader, local copies and the entries of other
+// leaders all count against the same free space, in whichever order they come.
+func TestWritersShareTheSpace(t *testing.T) {
+	t.Parallel()
+	const free, piece = 100 << 20, 1 << 20
+	writers := map[string]func(*Space) (bytes int64, ok bool){
+		"leader":   func(d *Space) (int64, bool) { return Cost(piece), d.Admit(piece) == nil },
+		"copy":     func(d *Space) (int64, bool) { return piece, d.AdmitCopy(piece) == nil },
+		"follower": func(d *Space) (int64, bool) { return Cost(piece), d.Receive(piece, false) },
+	}
+	for first := range writers {
+		for second := range writers {
+			var d Space
+			d.Set(free, free)
+			left := int64(free)
+			for _, name := range []string{first, second} {
+				for bytes, ok := writers[name](&d); ok; bytes, ok = writers[name](&d) {
+					left -= bytes
+				}
+			}
+			if left < leastReserve/4 {
+				t.Errorf("%s, then %s: %d MiB are left", first, second, left>>20)
+			}
+		}
 	}
 }
 

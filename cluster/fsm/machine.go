@@ -61,6 +61,7 @@ type Machine struct {
 	checkpoints checkpointer
 	images      images
 	digests     digests
+	unpacking   unpacking
 	throttle    func(io.Writer, <-chan struct{}, func() uint64) io.Writer
 	taken       atomic.Uint64 // bytes of entries applied since Open
 	streamed    atomic.Uint64 // see Streamed

@@ -19,7 +19,8 @@ import (
 // after a crash the Machine is empty and not partly restored. Dragonboat then recovers it again.
 func (m *Machine) RecoverFromSnapshot(from io.Reader, done <-chan struct{}) error {
 	from = bufio.NewReaderSize(from, snapshotRead)
-	r := &Restoration{machine: m}
+	r := &Restoration{machine: m, progress: &m.unpacking}
+	defer m.unpacking.set(Unpacking{})
 	err := r.begin(from, done)
 	if err == nil {
 		err = r.records(from, true, done)
@@ -36,6 +37,7 @@ func (m *Machine) RecoverFromSnapshot(from io.Reader, done <-chan struct{}) erro
 // Restoration replaces all contents of a Machine with the state of a snapshot and the records that are added to it.
 type Restoration struct {
 	machine  *Machine
+	progress *unpacking
 	index    uint64
 	state    *state.State
 	stateLog *log.Partition
@@ -45,7 +47,7 @@ type Restoration struct {
 // Restore removes the old contents and reads the half of a snapshot stream that SaveState wrote. It calls adapt to
 // modify the state. The Machine must not be used until Finish returns.
 func (m *Machine) Restore(from io.Reader, adapt func(*state.State)) (*Restoration, error) {
-	r := &Restoration{machine: m}
+	r := &Restoration{machine: m, progress: new(unpacking)}
 	if err := r.begin(from, nil); err != nil {
 		return nil, fmt.Errorf("restore the state of shard %d: %w", m.dir.shard, errors.Join(err, r.Close()))
 	}
@@ -104,7 +106,11 @@ func (r *Restoration) Records(from io.Reader, newest bool) error {
 // begin reads the first half of a snapshot stream, and creates the partitions.
 func (r *Restoration) begin(from io.Reader, done <-chan struct{}) error {
 	m := r.machine
-	if err := m.exclusively(m.discard); err != nil {
+	discard := func() error {
+		r.progress.set(Unpacking{Deleting: true})
+		return m.discard()
+	}
+	if err := m.exclusively(discard); err != nil {
 		return err
 	}
 	m.digests.reset()
@@ -117,6 +123,7 @@ func (r *Restoration) begin(from io.Reader, done <-chan struct{}) error {
 	if r.index = w.Uint(); w.Err != nil {
 		return fault.New(fault.Corrupt, "corrupt", "the head of the snapshot does not decode")
 	}
+	r.progress.set(Unpacking{Index: r.index})
 	if r.state, err = readState(sections, done); err != nil {
 		return err
 	}
@@ -208,6 +215,7 @@ func (r *Restoration) records(from io.Reader, newest bool, done <-chan struct{})
 		if err := r.run(&wire.Reader{Rest: body}, newest); err != nil {
 			return err
 		}
+		r.progress.wrote(sectionHeader + len(body))
 	}
 }
 

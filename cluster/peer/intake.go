@@ -12,9 +12,18 @@ type Intake interface {
 	// Entries reports whether raft entries of this size can be stored, and counts them as stored if so. Urgent
 	// entries may be deletions, and get the last of the space.
 	Entries(bytes int, urgent bool) bool
-	// Snapshot returns an error if the rest of a snapshot cannot be stored and unpacked. received is the number of its
-	// bytes that have been stored so far.
-	Snapshot(ctx context.Context, shard uint64, received int64) error
+	// Snapshot returns an error if the rest of a snapshot cannot be stored and unpacked. It is called before each
+	// chunk is stored.
+	Snapshot(ctx context.Context, chunk Chunk) error
+}
+
+// Chunk describes a piece of a snapshot.
+type Chunk struct {
+	Shard  uint64
+	Index  uint64 // raft index of the last entry that the state machine in the snapshot has applied
+	Offset int64  // bytes of the snapshot before this chunk
+	Bytes  int64
+	Last   bool // raft unpacks the snapshot after this chunk
 }
 
 // smallEntries is the size up to which the entries of a message are urgent, because deletions have to reach a full

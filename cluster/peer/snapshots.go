@@ -51,7 +51,11 @@ func (s *arrival) chunk(body []byte) error {
 		s.bytes = 0
 	}
 	if intake := s.network.intake; intake != nil {
-		if err := intake.Snapshot(s.network.life, chunk.ShardID, s.bytes); err != nil {
+		next := Chunk{
+			Shard: chunk.ShardID, Index: chunk.OnDiskIndex, Offset: s.bytes, Bytes: int64(len(chunk.Data)),
+			Last: chunk.IsLastChunk(),
+		}
+		if err := intake.Snapshot(s.network.life, next); err != nil {
 			return err
 		}
 	}

@@ -227,6 +227,22 @@ func (x *index) entriesWithin(shardID, replicaID uint64, bytes int64) (n uint64)
 	return n
 }
 
+// bytesAfter implements DB.BytesAfter. It leaves out mergeBytes, because a span of small records may also cover that
+// much of earlier entries and of other replicas.
+func (x *index) bytesAfter(shardID, replicaID, index uint64) (n int64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if r := x.replicas[raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}]; r != nil {
+		for _, s := range slices.Backward(r.spans) {
+			if s.last <= max(index, r.snapIndex) {
+				break
+			}
+			n += s.size
+		}
+	}
+	return max(0, n-mergeBytes)
+}
+
 // bytesAfterSnapshots returns the size of all entries after the last snapshots.
 func (x *index) bytesAfterSnapshots() (n int64) {
 	x.mu.Lock()

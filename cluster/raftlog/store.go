@@ -122,6 +122,12 @@ func (db *DB) EntriesWithin(shardID, replicaID uint64, bytes int64) uint64 {
 	return db.index.entriesWithin(shardID, replicaID, bytes)
 }
 
+// BytesAfter returns the approximate size of a replica's entries that follow both an index and its last snapshot. It is
+// 0 if there are only a few small ones.
+func (db *DB) BytesAfter(shardID, replicaID, index uint64) int64 {
+	return db.index.bytesAfter(shardID, replicaID, index)
+}
+
 // ReplayBytes returns the size of the entries after the last snapshots, which a start always reads.
 func (db *DB) ReplayBytes() int64 { return db.index.bytesAfterSnapshots() }
 

@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"leat/cluster/disk"
+	"leat/cluster/host"
+	"leat/cluster/peer"
+)
+
+// claimLife is how long space stays claimed for a snapshot that raft has not accepted. Raft ignores the snapshot of a
+// former leader, for example.
+const claimLife = 10 * time.Second
+
+// backlog is what this node has accepted and has yet to write: raft entries that are not applied, and snapshots that
+// are not unpacked. The node can no longer refuse them, so the space that they will take does not count as free.
+type backlog struct {
+	shards  *shards
+	raftLog *host.RaftLog
+	disk    *disk.Space
+	now     func() time.Time
+
+	mu     sync.Mutex // guards claims. It is held during a measurement, which would otherwise undo a new claim.
+	claims []claim
+}
+
+// claim is the space for unpacking a snapshot whose file is complete.
+type claim struct {
+	shard  *localShard
+	index  uint64 // see peer.Chunk
+	bytes  int64  // size of the snapshot
+	growth int64  // bytes less those of the old contents, which are deleted first
+	made   time.Time
+}
+
+// admitChunk reports whether there is space for the rest of a snapshot of size bytes, and for unpacking it.
+//
+// Until its last chunk, a snapshot can be refused if something else needs the space. So the space for unpacking it is
+// only claimed with that chunk.
+func (b *backlog) admitChunk(s *localShard, chunk peer.Chunk, size int64) bool {
+	growth := max(0, size-s.machine.ReplaceableBytes())
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	// Raft unpacks a snapshot once, even if it is sent again.
+	repeated := slices.ContainsFunc(b.claims, func(c claim) bool { return c.shard == s && c.index == chunk.Index })
+	if repeated {
+		growth = 0
+	}
+	if !b.disk.Fits(size - chunk.Offset + growth) {
+		return false
+	}
+	b.disk.Take(chunk.Bytes)
+	if chunk.Last && !repeated {
+		b.disk.Take(growth)
+		b.claims = append(b.claims, claim{shard: s, index: chunk.Index, bytes: size, growth: growth, made: b.now()})
+	}
+	return true
+}
+
+// measure measures the disk, and calls record with the bytes that are free once the backlog has been written. It reads
+// the backlog first, so that bytes that are written meanwhile are counted twice instead of being missed.
+//
+// While a replica deletes its contents to make way for a snapshot, it is unknown how much of the free space that
+// snapshot needs. Then measure does nothing, and the last measurement remains in force.
+func (b *backlog) measure(files disk.StatFS, dir string, record func(free, total int64)) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.claims = slices.DeleteFunc(b.claims, b.isOver)
+	var unwritten int64
+	for _, c := range b.claims {
+		switch progress := c.shard.machine.Unpacking(); {
+		case progress.Deleting:
+			return nil
+		case progress.Index == c.index:
+			unwritten += max(0, c.bytes-progress.Bytes)
+		default:
+			unwritten += c.growth
+		}
+	}
+	for _, s := range b.shards.here() {
+		unwritten += b.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Applied())
+	}
+	free, total, err := files.Space(dir)
+	if err == nil {
+		record(max(0, free-unwritten), total)
+	}
+	return err
+}
+
+// isOver reports whether the snapshot of a claim has been unpacked, or never will be.
+func (b *backlog) isOver(c claim) bool {
+	s := c.shard
+	applied := s.store.Applied()
+	switch {
+	case s.store.Closed():
+		return true
+	case s.machine.Unpacking().Index == c.index: // the image of the state is written after applied has advanced
+		return false
+	case applied >= c.index:
+		return true
+	case b.now().Sub(c.made) < claimLife:
+		return false
+	}
+	// A snapshot that raft has accepted may wait for long while others are unpacked.
+	accepted, err := b.raftLog.DB().GetSnapshot(s.id, s.replica)
+	return err != nil || accepted.OnDiskIndex < c.index
+}
