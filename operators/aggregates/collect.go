@@ -22,9 +22,12 @@ var collect = Function{
 //	| u64, little endian |       |
 //	+--------------------+-------+
 //
-// with the value as state.go says. The result has them in the order of (event time, partition, offset). In a set, each
-// item is a member, named by its number in 8 bytes.
+// with the value as state.go says. The result has them in the order of (event time, partition, offset). In a set, a
+// member has consecutive items that were stored together, and is named by the number of the first in 8 bytes.
 type items struct{}
+
+// memberItemBytes is the size of the items at which a member of a set ends.
+const memberItemBytes = 2 << 10
 
 // collected is a decoded item.
 type collected struct {
@@ -42,18 +45,26 @@ func (items) join(_ *accumulator, b, from *bag) {
 }
 
 func (items) result(a *accumulator, parts []Partial) codecs.Value {
-	var all []collected
+	n := 0
+	for _, part := range parts {
+		if n += part.bag(a).items; part.bag(a).set != nil {
+			n += int(part.bag(a).set.members)
+		}
+	}
+	all := make([]collected, 0, n)
+	decode := func(list []byte) {
+		for r := readerOf(list); len(r.Src) > 0 && !r.Bad; {
+			all = append(all, r.item())
+		}
+	}
 	for _, part := range parts {
 		b := part.bag(a)
 		if b.set != nil {
-			a.sets.eachItem(b.set, func(item []byte) {
-				r := readerOf(item)
-				all = append(all, r.item())
-			})
+			for _, list := range a.sets.members.Scan(a.sets.key(b.set, 0), nil) {
+				decode(list)
+			}
 		}
-		for r := readerOf(b.list); len(r.Src) > 0; {
-			all = append(all, r.item())
-		}
+		decode(b.list)
 	}
 	if byTime := func(x, y collected) int { return cmp.Compare(x.t, y.t) }; !slices.IsSortedFunc(all, byTime) {
 		slices.SortStableFunc(all, byTime)
@@ -140,24 +151,32 @@ func (items) restoreValue(_ *accumulator, key, value []byte, b *bag) (ok bool) {
 
 func (items) store(a *accumulator, s *set, b *bag) {
 	in := a.sets
-	for r := readerOf(b.list); len(r.Src) > 0; s.members++ {
-		before := r.Src
-		r.item()
+	for r := readerOf(b.list); len(r.Src) > 0; {
 		in.member = binary.BigEndian.AppendUint64(in.member[:0], s.members)
+		before := r.Src
+		for ; len(r.Src) > 0 && len(before)-len(r.Src) < memberItemBytes; s.members++ {
+			r.item()
+		}
 		in.members.Insert(in.key(s, 0), in.member, before[:len(before)-len(r.Src)])
 	}
 	s.bytes += uint64(len(b.list))
 }
 
-// eachItem calls visit with the items of a set, in order.
-func (s *sets) eachItem(of *set, visit func(item []byte)) {
-	for _, item := range s.members.Scan(s.key(of, 0), nil) {
-		visit(item)
+// eachItem calls visit with the number and the bytes of each item in a member of a set.
+func eachItem(member, value []byte, visit func(number uint64, item []byte)) {
+	number := binary.BigEndian.Uint64(member)
+	for r := readerOf(value); len(r.Src) > 0 && !r.Bad; number++ {
+		before := r.Src
+		r.item()
+		visit(number, before[:len(before)-len(r.Src)])
 	}
 }
 
 func (items) load(a *accumulator, s *set, b *bag) {
-	a.sets.eachItem(s, func(item []byte) { b.list, b.items = append(b.list, item...), b.items+1 })
+	for _, list := range a.sets.members.Scan(a.sets.key(s, 0), nil) {
+		b.list = append(b.list, list...)
+	}
+	b.items += int(s.members)
 }
 
 func (l items) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, error) {

@@ -8,18 +8,18 @@ import (
 
 var first = Function{
 	Name: "first", Doc: "the first value by event time", Type: oneOfThem, Instead: firstOfTable,
-	words: kept{prefers: func(next, old *operand) bool { return next.t < old.t }},
+	words: kept{prefers: func(next, old operand) bool { return next.t < old.t }},
 }
 
 var last = Function{
 	Name: "last", Doc: "the last value by event time", Type: oneOfThem, Instead: lastOfTable,
-	words: kept{prefers: func(next, old *operand) bool { return next.t >= old.t }},
+	words: kept{prefers: func(next, old operand) bool { return next.t >= old.t }},
 }
 
 var leastBy = Function{
 	Name: "min_by", Second: &chosenBy, Doc: "x of the row with the smallest y; of equal rows the first", Type: oneOfThem,
 	counted: countedBy(false),
-	words: kept{by: true, prefers: func(next, old *operand) bool {
+	words: kept{by: true, prefers: func(next, old operand) bool {
 		c := codecs.Compare(next.by, old.by)
 		return c < 0 || c == 0 && next.t < old.t
 	}},
@@ -28,7 +28,7 @@ var leastBy = Function{
 var greatestBy = Function{
 	Name: "max_by", Second: &chosenBy, Doc: "x of the row with the greatest y; of equal rows the first", Type: oneOfThem,
 	counted: countedBy(true),
-	words: kept{by: true, prefers: func(next, old *operand) bool {
+	words: kept{by: true, prefers: func(next, old operand) bool {
 		c := codecs.Compare(next.by, old.by)
 		return c > 0 || c == 0 && next.t < old.t
 	}},
@@ -51,8 +51,9 @@ var chosenBy = Second{Name: "by", Meaning: "what %s chooses the row by"}
 // Rows of a partition arrive in the order of their offsets, and partials are merged in the order of the
 // partitions. So of rows with the same event time, the first to arrive is the first in this order.
 type kept struct {
-	by      bool
-	prefers func(next, old *operand) bool // whether next, which came after old, replaces it
+	by bool
+	// prefers reports whether next, which came after old, replaces it. Pointers would move the operands to the heap.
+	prefers func(next, old operand) bool
 }
 
 const keptWords = 1 + extremeWords
@@ -65,10 +66,8 @@ func (k kept) layout() (n int, places []int) {
 }
 
 func (k kept) add(p *Groups, w []uint64, in *operand) {
-	if w[1] != uint64(codecs.Missing) {
-		if old := k.row(p, w); !k.prefers(in, &old) {
-			return
-		}
+	if w[1] != uint64(codecs.Missing) && !k.prefers(*in, k.row(p, w)) {
+		return
 	}
 	w[0] = uint64(in.t)
 	p.setExtreme(w[1:], orNull(in.v)) // Missing stands for no row
@@ -96,7 +95,7 @@ func (k kept) result(a *accumulator, parts []Partial) (codecs.Value, error) {
 	var best operand
 	for _, part := range parts {
 		next := k.row(part.Groups, part.words(a))
-		if next.v.Kind != codecs.Missing && (best.v.Kind == codecs.Missing || k.prefers(&next, &best)) {
+		if next.v.Kind != codecs.Missing && (best.v.Kind == codecs.Missing || k.prefers(next, best)) {
 			best = next
 		}
 	}

@@ -73,7 +73,9 @@ func (x Apart) put(side uint64, e keyed.Entry, put func(name, value []byte)) {
 	name := binary.BigEndian.AppendUint16(nil, uint16(x.a.bagAt))
 	switch t, isTally := x.a.bag.(tallies); {
 	case !isTally:
-		put(append(name, e.Member...), e.Value)
+		eachItem(e.Member, e.Value, func(number uint64, item []byte) {
+			put(binary.BigEndian.AppendUint64(name, number), item)
+		})
 	case side == 0 || t.arranged == byRank:
 		put(append(name, t.keyOfMember(side, e.Member)...), binary.AppendUvarint(nil, numberOf(e.Value)))
 	}
