@@ -83,12 +83,12 @@ func New(c Config) (*Aggregate, error) {
 		compute: operators.NewCompute(c.Computed), specs: c.Aggregates, ttl: dataflow.Time(c.TTLMs),
 		sources: max(1, c.Partitions), output: c.Output, strict: c.Strict, table: c.Table,
 		withdraws: c.Changes && (c.Having != nil || c.Table),
-		spaces:    spaces{earlier: keyed.NewMultimap(), timers: keyed.NewMultimap(), starts: keyed.NewMultimap()},
-		ends:      ends{due: dataflow.MinTime, start: dataflow.MinTime, hasStarts: c.Starts && c.TTLMs > 0},
+		spaces:    spaces{earlier: keyed.NewMultimap(), starts: keyed.NewMultimap()},
+		ends:      ends{start: dataflow.MinTime, hasStarts: c.Starts && c.TTLMs > 0},
 	}
 	a.Changes, a.Bounds, a.ordered = c.Changes, 0, a.stored.HasOrdered()
 	a.chunks.New = func() any { return &chunk{} }
-	a.limit = maxCacheBytes
+	a.timers.blocks, a.limit = keyed.NewMultimap(), maxCacheBytes
 	a.Release()
 	return a, nil
 }

@@ -22,6 +22,10 @@ type cache struct {
 	parts     int      // roughly their number
 	unflushed int64    // see Cached
 	limit     int64    // memory above which the cache is emptied
+	// kept is the memory above which it is emptied after an epoch. A small cache is faster if most groups are new, or
+	// get all their rows within a short time. So this grows only if rows need many groups again, see fit.
+	kept     int64
+	reloaded int // groups that were decoded from their entries, and have got rows
 }
 
 // group is a group in the cache.
@@ -32,12 +36,14 @@ type group struct {
 	exists  bool   // otherwise the cache only knows that there is no such group
 	shown   bool   // the results may have a row of it; only set if rows may have to be withdrawn
 	dirty   bool   // the newest session has changed since it was last emitted
+	used    bool   // it has got a row since it was loaded
 	queued  bool   // it is known to be in spaces.pending
 }
 
 const (
 	// maxCacheBytes limits the cache, because the store has the same groups in less memory.
 	maxCacheBytes = 64 << 20
+	minKeptBytes  = 2 << 20
 	groupBytes    = int64(unsafe.Sizeof(group{}))
 	partBytes     = int64(unsafe.Sizeof(part{}))
 	// A new entry is assumed to take this memory besides its key, and valueBytes for each aggregate.
@@ -47,16 +53,28 @@ const (
 // load returns the number of a group, which need not exist. Pointers to other groups are invalid afterwards.
 func (a *Aggregate) load(hash uint64, key []byte) uint32 {
 	n := a.heads.Find(hash, key)
-	if int(n) < len(a.groups) {
-		return n
-	}
-	a.groups = slices.Grow(a.groups, 1)[:n+1]
-	g := &a.groups[n]
-	*g = group{session: session{common: a.heads.Partial(n, 0), parts: g.parts[:0]}}
-	if value, found := a.entries.Get(key); found {
-		a.decodeGroup(g, value)
+	if int(n) == len(a.groups) {
+		value, _ := a.entries.Get(key)
+		a.admit(value)
 	}
 	return n
+}
+
+// admit adds the group for the newest slot of heads. value is that of its entry, and empty if it has none.
+func (a *Aggregate) admit(value []byte) {
+	n := len(a.groups)
+	a.groups = slices.Grow(a.groups, 1)[:n+1]
+	g := &a.groups[n]
+	if *g = (group{session: session{common: a.heads.Partial(uint32(n), 0), parts: g.parts[:0]}}); len(value) > 0 {
+		a.decodeGroup(g, value)
+	}
+}
+
+// noteUse is called for the first row of a group since it was loaded.
+func (a *Aggregate) noteUse(g *group) {
+	if g.used = true; g.exists {
+		a.reloaded++
+	}
 }
 
 func (a *Aggregate) loadKey(key []byte) uint32 { return a.load(codecs.KeyHash(key), key) }
@@ -163,7 +181,7 @@ func (a *Aggregate) recycle() {
 	a.heads.Dirty.Clear()
 	a.heads.Recycle()
 	a.cells.Recycle()
-	a.groups, a.freeSlots, a.parts = a.groups[:0], a.freeSlots[:0], 0
+	a.groups, a.freeSlots, a.parts, a.reloaded = a.groups[:0], a.freeSlots[:0], 0, 0
 }
 
 // flush writes the changed groups to the spaces.
@@ -193,27 +211,42 @@ func (a *Aggregate) flush() {
 // Flush implements dataflow.Cacher.
 func (a *Aggregate) Flush() {
 	a.flush()
+	a.timers.flush()
 	a.compact()
 	a.findOldestStart()
 	if a.entries.Len() == 0 {
 		a.emitted.Delete(nil)
 		a.Release()
-	} else if len(a.heads.Dirty.List()) == 0 && len(a.changes.listed) == 0 && a.bytes() > a.limit/2 {
-		a.recycle() // if it became full in the next epoch, the groups that have changed would have to be queued
+	} else if len(a.heads.Dirty.List()) == 0 && len(a.changes.listed) == 0 {
+		a.fit()
+	}
+}
+
+// fit empties the cache or lets it grow, if it is larger than cache.kept. Half of the limit is left to the next epoch,
+// because the groups that have changed would have to be queued if the cache became full then.
+func (a *Aggregate) fit() {
+	switch size := a.bytes(); {
+	case size <= min(a.kept, a.limit/2):
+	case size <= a.limit/2 && 4*a.reloaded > len(a.groups):
+		a.kept = 2 * size
+	default:
+		a.recycle()
 	}
 }
 
 // Release implements dataflow.Cacher.
 func (a *Aggregate) Release() {
-	a.cache = cache{heads: a.List.NewGroups(), cells: a.List.NewGroups(), limit: a.limit}
+	a.cache = cache{heads: a.List.NewGroups(), cells: a.List.NewGroups(), limit: a.limit, kept: minKeptBytes}
+	a.timers.release()
 	a.changes.listed, a.ends.sorted = nil, nil
 }
 
 // Cached implements dataflow.Cacher.
 func (a *Aggregate) Cached() (memory, unflushed int64) {
+	timers := int64(a.timers.bytes())
 	if cap(a.groups) == 0 {
-		return 0, 0
+		return timers, timers
 	}
-	return a.heads.Capacity() + a.cells.Capacity() + int64(cap(a.groups))*groupBytes + int64(a.parts)*partBytes,
-		a.unflushed
+	memory = a.heads.Capacity() + a.cells.Capacity() + int64(cap(a.groups))*groupBytes + int64(a.parts)*partBytes
+	return memory + timers, a.unflushed + timers
 }

@@ -6,24 +6,26 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/grouping"
 )
 
-// With a time to live, each session has a timer at its end or earlier. A timer that fires too early is set again, so
-// that a session can grow without rewriting its timer at each row.
+// With a time to live, each session has a timer after its start, and at its end or earlier. A timer that fires too
+// early is set again, so that a session can grow without rewriting its timer at each row. Sessions that are joined keep
+// their timers, which become one when they have been moved to the end.
 //
 // Without one, all groups end with the final watermark. They are then sorted by key: in memory if all are there, and
 // otherwise by giving each a timer at MaxTime.
 
 // ends is the progress of OnWatermark.
 type ends struct {
-	due    dataflow.Time // no timer is earlier
-	fired  []byte        // no member of spaces.timers is less; nil = unknown
-	sorted []sortedKey   // the remaining groups at the final watermark; nil if they have timers, or are not sorted yet
-	walk   keyed.Walk
+	list   []due       // buffer
+	sorted []sortedKey // the remaining groups at the final watermark; nil if they have timers, or are not sorted yet
+	walk   keyed.Walk  // gives the groups timers at the final watermark
+	walked bool        // it has ended, and no rows have come since
 
 	hasStarts bool
 	start     dataflow.Time // no member of spaces.starts is earlier; the first one after a flush
@@ -37,24 +39,13 @@ type sortedKey struct {
 // sweptValues is how many values of large sets are deleted in one call of OnWatermark or OnChanges.
 const sweptValues = 4096
 
-// arm sets the timer of a session that has none to its end.
-func (a *Aggregate) arm(s *session, key []byte) {
-	s.timer = s.end
-	a.timers.Insert(nil, a.timed(s.timer, key), nil)
-	if s.timer <= a.ends.due {
-		a.ends.due, a.ends.fired = s.timer, nil
-	}
-}
-
-func (a *Aggregate) disarm(s *session, key []byte) { a.timers.Delete(nil, a.timed(s.timer, key)) }
-
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	var list []due
 	more := false
 	switch {
-	case a.ttl > 0 && w >= a.ends.due:
-		list, more = a.listEnded(w)
+	case a.ttl > 0 && a.timers.isDue(w):
+		list, more = a.listEnded(w), true
 	case a.ttl == 0 && w == dataflow.MaxTime:
 		list, more = a.listLast()
 	}
@@ -63,8 +54,13 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 	}
 	n, err := a.emit(list, true, out)
 	for i, d := range list {
-		if i < n {
+		switch {
+		case i < n:
 			a.end(d)
+		case a.ttl > 0:
+			a.timers.add(cmp.Or(d.earlier, &a.groups[d.group].session).end, a.heads.Key(d.group))
+		case a.ends.sorted == nil:
+			a.timers.add(dataflow.MaxTime, a.heads.Key(d.group))
 		}
 		if d.earlier != nil {
 			a.free(d.earlier)
@@ -93,14 +89,7 @@ func (a *Aggregate) hasUnflushed() bool {
 func (a *Aggregate) end(d due) {
 	g, key := &a.groups[d.group], a.heads.Key(d.group)
 	s := cmp.Or(d.earlier, &g.session)
-	switch {
-	case a.ttl > 0:
-		a.disarm(s, key)
-		a.removeStart(s.start, key)
-	case a.timers.Len() > 0:
-		a.timers.Delete(nil, a.timed(dataflow.MaxTime, key))
-	}
-	if d.earlier == nil {
+	if a.removeStart(s.start, key); d.earlier == nil {
 		a.remove(d.group)
 		return
 	}
@@ -110,73 +99,59 @@ func (a *Aggregate) end(d due) {
 	a.touch(d.group)
 }
 
-// firedTimers returns the first members of spaces.timers up to w.
-func (a *Aggregate) firedTimers(w dataflow.Time) (members [][]byte) {
-	e := &a.ends
-	if e.fired == nil {
-		e.fired = entry.AppendTime(nil, e.due)
-	}
-	first, next, size, most := e.fired, dataflow.MaxTime, 0, a.chunkGroups()
-	for member := range a.timers.Scan(nil, e.fired) {
-		if len(members) == 0 {
-			first, next = member, entry.ReadTime(member)
-		}
-		if entry.ReadTime(member) > w || len(members) == most || size >= grouping.ChunkBytes {
-			break
-		}
-		members, size = append(members, member), size+len(member)
-	}
-	e.fired, e.due = first, next
-	return members
-}
-
-// listEnded lists the next sessions that end at w or before, and sets the timers again that have fired too early. more
-// is false if no timer has fired.
-func (a *Aggregate) listEnded(w dataflow.Time) (list []due, more bool) {
+// listEnded takes the next timers up to w. It lists the sessions that end with them, and sets the timers again that
+// have fired too early.
+func (a *Aggregate) listEnded(w dataflow.Time) (list []due) {
 	a.trim()
 	a.relistChanges()
-	members := a.firedTimers(w)
-	var moved []byte // the first timer that was set again; later sessions have to wait for it
-	for i, member := range members {
+	list = a.ends.list[:0]
+	for i, size, most := 0, 0, a.chunkGroups(); i < most && size < grouping.ChunkBytes; i++ {
 		if i%walkedGroups == 1 && a.isFull() {
 			break
 		}
-		t, key := entry.ReadTime(member), member[8:]
-		d := due{group: a.loadKey(key)}
-		g := &a.groups[d.group]
-		if t <= g.start {
-			d.earlier = a.findEarlier(key, t-1, t)
+		t, key, found := a.timers.take(w)
+		if !found {
+			break
 		}
-		s := cmp.Or(d.earlier, &g.session)
-		switch {
-		case !g.exists || s.timer != t:
+		size += len(key)
+		switch d, end := a.sessionAt(t, key); {
+		case end < t:
 			a.err = fmt.Errorf("a timer of no group: %w", entry.ErrDamaged)
-			return nil, false
-		case s.end > t:
-			a.rearm(d, s, key)
-			if next := a.timed(s.timer, key); moved == nil || bytes.Compare(next, moved) < 0 {
-				moved = append(moved[:0], next...)
-			}
-		case moved == nil || bytes.Compare(member, moved) < 0:
+			return nil
+		case end == t:
 			list = append(list, d)
-			continue
-		}
-		if d.earlier != nil {
-			a.free(s)
+		default:
+			if a.timers.add(end, key); d.earlier != nil {
+				a.free(d.earlier)
+			}
 		}
 	}
-	return list, len(members) > 0
+	a.ends.list = list
+	return list
 }
 
-// rearm moves the timer of a session to its end.
-func (a *Aggregate) rearm(d due, s *session, key []byte) {
-	a.disarm(s, key)
-	if a.arm(s, key); d.earlier == nil {
-		a.touch(d.group)
-		return
+// sessionAt returns the end of the session that a timer belongs to, or MinTime if there is none. A session that ends
+// later than the timer need not be loaded, and d is zero then.
+func (a *Aggregate) sessionAt(t dataflow.Time, key []byte) (d due, end dataflow.Time) {
+	hash, cached := codecs.KeyHash(key), false
+	if d.group, cached = a.heads.Lookup(hash, key); !cached {
+		value, _ := a.entries.Get(key)
+		if end, only := endOfOnlySession(value); only && end > t {
+			return due{}, end
+		}
+		d.group = a.heads.Find(hash, key)
+		a.admit(value)
 	}
-	a.deleteEarlier(key, s)
-	a.putEarlier(key, s)
+	switch g := &a.groups[d.group]; {
+	case !g.exists:
+	case t > g.start:
+		return d, g.end
+	default:
+		if d.earlier = a.findEarlier(key, t-1, t); d.earlier != nil {
+			return d, d.earlier.end
+		}
+	}
+	return d, dataflow.MinTime
 }
 
 // relistChanges makes OnChanges list its remaining groups again, because some of them may end.
@@ -193,26 +168,28 @@ func (a *Aggregate) listLast() (list []due, more bool) {
 	a.trim()
 	a.relistChanges()
 	e, most := &a.ends, a.chunkGroups()
-	add := func(key []byte) (room bool) {
-		list = append(list, due{group: a.loadKey(key)})
-		return len(list) < most && (len(list)%walkedGroups != 1 || !a.isFull())
-	}
+	hasRoom := func() bool { return len(list) < most && (len(list)%walkedGroups != 1 || !a.isFull()) }
 	switch {
-	case a.entries.Len() == 0:
+	case a.entries.Len() == 0 && a.timers.isEmpty():
 		e.sorted = nil
 		return nil, false
-	case e.sorted != nil || a.entries.InMemory() && a.timers.Len() == 0:
-		a.sortKeys()
-		for i := 0; i < len(e.sorted) && add(e.sorted[i].key); i++ {
+	case e.sorted != nil || a.entries.InMemory() && a.timers.isEmpty():
+		for a.sortKeys(); len(list) < len(e.sorted) && hasRoom(); {
+			list = append(list, due{group: a.loadKey(e.sorted[len(list)].key)})
 		}
-	case a.timers.Len() < a.entries.Len():
-		a.entries.Walk(&e.walk, grouping.ChunkRows, func(x keyed.Entry) {
-			a.timers.Put(nil, a.timed(dataflow.MaxTime, x.Key), nil)
+	case !e.walked || a.timers.isEmpty():
+		e.walked = a.entries.Walk(&e.walk, grouping.ChunkRows, func(x keyed.Entry) {
+			a.timers.add(dataflow.MaxTime, x.Key)
 		})
-		e.fired, e.due = nil, dataflow.MinTime
 	default:
-		members := a.firedTimers(dataflow.MaxTime)
-		for i := 0; i < len(members) && add(members[i][8:]); i++ {
+		for i := 0; i < most && hasRoom(); i++ {
+			_, key, found := a.timers.take(dataflow.MaxTime)
+			if !found {
+				break
+			}
+			if n := a.loadKey(key); a.groups[n].exists { // OnChanges may have removed it
+				list = append(list, due{group: n})
+			}
 		}
 	}
 	return list, true

@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/internal/grouping"
@@ -91,7 +92,7 @@ func (a *Aggregate) addChunk(c *chunk, b *dataflow.Batch, rows []int32, out data
 		return a.err
 	}
 	a.trim()
-	a.ends.sorted = nil
+	a.ends.sorted, a.ends.walk, a.ends.walked = nil, keyed.Walk{}, false
 	used, from, before := 0, 0, a.variable()
 	for i := range c.rows {
 		in, row := &c.rows[i], int(rows[i])

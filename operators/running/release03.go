@@ -121,6 +121,7 @@ func (a *Aggregate) Open() error {
 		parts = parts[n:]
 	}
 	a.flush()
+	a.timers.flush()
 	a.emitted.Delete(nil)
 	a.Release()
 	return a.err

@@ -363,3 +363,19 @@ func TestUnwrittenRowsAreNotWithdrawn(t *testing.T) {
 		t.Errorf("emitted %v", x.out.rows)
 	}
 }
+
+// TestCacheGrowsOnlyForGroupsThatReturn: groups that get a single row do not stay decoded.
+func TestCacheGrowsOnlyForGroupsThatReturn(t *testing.T) {
+	t.Parallel()
+	const groups, epoch = 40_000, 4000
+	x := newRig(t, Config{Aggregates: calls()}, nil)
+	for pass := range 2 {
+		for first := int64(0); first < groups; first += epoch {
+			x.process(0, numbered(epoch, func(i int64) row { return row{key: first + i} }))
+			x.commit()
+		}
+		if cached := len(x.a.groups); pass == 0 && cached > groups/2 || pass == 1 && cached != groups {
+			t.Errorf("%d of %d groups are cached after pass %d", cached, groups, pass)
+		}
+	}
+}

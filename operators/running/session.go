@@ -12,7 +12,6 @@ import (
 // start to end of two sessions of a group never overlap. Without a time to live, all times are 0.
 type session struct {
 	start, end dataflow.Time // the first event time, and the time to live after the last one
-	timer      dataflow.Time // after start, and at most end
 	common     aggregates.Partial
 	parts      []part // by source, then by time; none if there are neither times nor ordered accumulators
 }
@@ -40,7 +39,9 @@ type rowOf struct {
 func (a *Aggregate) add(r *rowOf) {
 	n := a.load(r.hash, r.key)
 	g := &a.groups[n]
-	a.touch(n)
+	if a.touch(n); !g.used {
+		a.noteUse(g)
+	}
 	switch {
 	case !g.exists:
 		a.create(g)
@@ -66,7 +67,7 @@ func (a *Aggregate) create(g *group) { g.exists, g.shown = true, a.withdraws && 
 func (a *Aggregate) begin(s *session, key []byte, t dataflow.Time) {
 	if a.ttl > 0 {
 		s.start, s.end = t, t+a.ttl
-		a.arm(s, key)
+		a.timers.add(s.end, key)
 		a.addStart(s.start, key)
 	}
 }
@@ -104,7 +105,6 @@ func (a *Aggregate) reachesNewest(g *group, r *rowOf) bool {
 			into = s
 			continue
 		}
-		a.disarm(s, r.key)
 		a.removeStart(s.start, r.key)
 		a.extend(into, r.key, s.start, s.end)
 		a.stored.Move(into.common, s.common, true)

@@ -13,25 +13,26 @@ import (
 // see entry.AppendTime. Numbers in values are varints. Fields in brackets only exist with a time to live.
 //
 //	          key         member             value
-//	entries   group key                      u8 shown, [number of earlier sessions], the newest session
+//	entries   group key                      u8 shown, [number of earlier sessions, end], the newest session
 //	earlier   group key   end                a session that is not the newest of its group
-//	timers    empty       timer, group key   empty; one for each session, see ends.go
+//	timers    empty       time, group key    further timers, see timers.go and ends.go
 //	starts    empty       start, group key   empty; one for each session, if Config.Starts is set
 //	pending   group key                      empty; the group has changes that have not been emitted
 //	emitted   empty                          Config.Output, if the rows of all groups have been emitted with it
 //
-//	session   [timer], the common accumulators, and each part
+//	session   the common accumulators, and each part
 //	part      source, [first, last - first], the ordered accumulators
 type spaces struct {
-	entries                 keyed.Map
-	earlier, timers, starts *keyed.Multimap
-	pending, emitted        keyed.Map
+	entries          keyed.Map
+	earlier, starts  *keyed.Multimap
+	timers           timers
+	pending, emitted keyed.Map
 }
 
 // Spaces implements dataflow.Keyed.
 func (a *Aggregate) Spaces() []*keyed.Space {
 	return append([]*keyed.Space{
-		&a.entries.Space, &a.earlier.Space, &a.timers.Space, &a.starts.Space, &a.pending.Space, &a.emitted.Space,
+		&a.entries.Space, &a.earlier.Space, &a.timers.blocks.Space, &a.starts.Space, &a.pending.Space, &a.emitted.Space,
 	}, a.stored.Spaces()...)
 }
 
@@ -40,7 +41,7 @@ func (a *Aggregate) appendGroup(dst []byte, g *group) []byte {
 		dst[len(dst)-1] = 1
 	}
 	if a.ttl > 0 {
-		dst = binary.AppendUvarint(dst, g.earlier)
+		dst = appendTime(binary.AppendUvarint(dst, g.earlier), g.end)
 	}
 	return a.appendSession(dst, &g.session)
 }
@@ -49,15 +50,19 @@ func (a *Aggregate) decodeGroup(g *group, value []byte) {
 	r := entry.Reader{Src: value}
 	g.exists, g.size, g.shown = true, uint32(len(value)), r.Byte() == 1
 	if a.ttl > 0 {
-		g.earlier = r.Uvarint()
+		g.earlier, _ = r.Uvarint(), readTime(&r)
 	}
 	a.decodeSession(&g.session, &r)
 }
 
+// endOfOnlySession reads the entry of a group with a time to live. only is false unless the group has one session.
+func endOfOnlySession(value []byte) (end dataflow.Time, only bool) {
+	r := entry.Reader{Src: value}
+	_, earlier, end := r.Byte(), r.Uvarint(), readTime(&r)
+	return end, earlier == 0 && !r.Bad
+}
+
 func (a *Aggregate) appendSession(dst []byte, s *session) []byte {
-	if a.ttl > 0 {
-		dst = appendTime(dst, s.timer)
-	}
 	dst = a.stored.Encode(dst, s.common, true)
 	for i := range s.parts {
 		p := &s.parts[i]
@@ -74,7 +79,6 @@ func (a *Aggregate) appendSession(dst []byte, s *session) []byte {
 // decodeSession fills an empty session. It sets a.err if the entry is damaged.
 func (a *Aggregate) decodeSession(s *session, r *entry.Reader) {
 	if a.ttl > 0 {
-		s.timer = readTime(r)
 		s.start, s.end = dataflow.MaxTime, dataflow.MinTime
 	}
 	var err error
