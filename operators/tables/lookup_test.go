@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/internal/operatortest"
+	"leat/operators/internal/statetest"
 )
 
 // oneValue is a LookupTable in which every key has the same value. "" means none.
@@ -31,21 +32,21 @@ func (noRoom) Emit(*dataflow.Batch) error { return dataflow.ErrFull }
 // TestLookupTakesBackWhatItAdded also restores the operator after each row, and offers each row twice.
 func TestLookupTakesBackWhatItAdded(t *testing.T) {
 	t.Parallel()
-	for _, how := range []restart{fromLog, fromDisk, fromRelease03} {
+	for _, how := range statetest.Origins() {
 		takeBackWhatWasAdded(t, how)
 	}
 }
 
-func takeBackWhatWasAdded(t *testing.T, how restart) {
+func takeBackWhatWasAdded(t *testing.T, how statetest.Origin) {
 	const dropped = "(dropped)"
 	table := &oneValue{}
 	var l *Lookup
-	k := newKeeper(t, func() dataflow.Keyed {
+	k := statetest.New(t, func() *Lookup {
 		c := operators.LookupConfig{Key: dataflow.Column(0), Inner: true, Columns: []int{1}, Tables: []operators.LookupTable{table}}
 		l = NewLookup(c, []int{0}, false)
 		return l
 	})
-	k.release03 = how == fromRelease03
+	k.Release03 = how == statetest.FromRelease03
 	for i, step := range []struct {
 		id          int64
 		takenBack   bool
@@ -74,9 +75,9 @@ func takeBackWhatWasAdded(t *testing.T, how restart) {
 		if got != step.want {
 			t.Errorf("step %d: %q, want %q", i, got, step.want)
 		}
-		k.restart(how)
+		k.Resume(how)
 	}
-	if bytes := k.store.Usage().Bytes; bytes != 0 {
+	if bytes := k.Usage().Bytes; bytes != 0 {
 		t.Errorf("%d bytes are left without rows", bytes)
 	}
 }

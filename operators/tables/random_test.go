@@ -14,13 +14,15 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/statetest"
 )
 
 // follower feeds a Table records of Debezium with the columns id, email and text, and follows its output.
 type follower struct {
 	dataflow.Emitter
 	*Table
-	keeper  *keeper
+	rig     *statetest.Rig[*Table]
+	t       *testing.T
 	random  *rand.Rand // nil = it is not disturbed
 	decoder codecs.Decoder
 	reached dataflow.Time
@@ -48,9 +50,9 @@ func newFollower(t *testing.T, key, partitions int, random *rand.Rand) *follower
 		Records: Records{Paths: paths, Op: 3, Rows: rows, Envelopes: envelopes},
 		Keys:    []int{key}, KeyPaths: paths[key : key+1], Before: []int{4}, Width: 5, Partitions: partitions,
 	}
-	f := &follower{random: random, rows: map[string]string{}, reached: dataflow.MinTime}
+	f := &follower{t: t, random: random, rows: map[string]string{}, reached: dataflow.MinTime}
 	f.decoder, _ = rows(paths)
-	f.keeper = newKeeper(t, func() dataflow.Keyed { f.Table = New(c); return f.Table })
+	f.rig = statetest.New(t, func() *Table { f.Table = New(c); return f.Table })
 	return f
 }
 
@@ -74,7 +76,7 @@ func (f *follower) Emit(b *dataflow.Batch) error {
 		cell := func(c int) codecs.Value { return b.Columns.Cols[c].Value(int(row)) }
 		key, text := string(f.AppendKey(nil, &b.Columns, int(row))), textOf([]codecs.Value{cell(0), cell(1), cell(2)})
 		if had := f.rows[key]; b.TakenBack[row] && had != text || !b.TakenBack[row] && had != "" {
-			f.keeper.t.Fatalf("%q follows %q, taken back: %v", text, had, b.TakenBack[row])
+			f.t.Fatalf("%q follows %q, taken back: %v", text, had, b.TakenBack[row])
 		}
 		if f.rows[key] = text; b.TakenBack[row] {
 			delete(f.rows, key)
@@ -89,14 +91,18 @@ func (f *follower) checkEmitted() {
 		for _, v := range []codecs.Value{codecs.IntValue(id), codecs.StringValue(fmt.Sprint("e", id))} {
 			key := codecs.AppendKey(nil, v)
 			if got := textOf(valuesOf(f.Emitted(key))); got != f.rows[string(key)] {
-				f.keeper.t.Fatalf("Emitted returns %q, want %q", got, f.rows[string(key)])
+				f.t.Fatalf("Emitted returns %q, want %q", got, f.rows[string(key)])
 			}
 		}
 	}
 }
 
 func (f *follower) disturb() {
-	if f.random != nil && f.keeper.disturb(f.random) {
+	if f.random == nil {
+		return
+	}
+	before := f.Table
+	if f.rig.Disturb(f.random); f.Table != before {
 		f.advance(f.reached)
 	}
 }
@@ -131,7 +137,9 @@ func (f *follower) apply(e event) {
 		Offsets: []log.Offset{f.offsets[e.partition]}, Times: []dataflow.Time{e.t},
 	}
 	f.decoder.Decode(b.Values, &b.Columns)
-	f.keeper.check(f.Process(0, b, f))
+	if err := f.Process(0, b, f); err != nil {
+		f.t.Fatal(err)
+	}
 	f.disturb()
 }
 
@@ -152,7 +160,7 @@ func TestAgainstModel(t *testing.T) {
 	for seed := range uint64(12) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		f := newFollower(t, byID, 2, random)
-		f.keeper.release03 = seed%3 == 0
+		f.rig.Release03 = seed%3 == 0
 		var newest [8]dataflow.Time
 		var rows, emitted [8]string
 		var changed []int
@@ -181,7 +189,7 @@ func TestAgainstModel(t *testing.T) {
 				}
 			}
 			want, emitted, changed = slices.DeleteFunc(want, func(s string) bool { return s == "" }), rows, nil
-			if f.emit(); f.keeper.release03 { // the state log does not have the exact order
+			if f.emit(); seed%3 == 0 { // the state log does not have the exact order
 				slices.Sort(f.order)
 				slices.Sort(want)
 			}
@@ -190,9 +198,9 @@ func TestAgainstModel(t *testing.T) {
 			}
 		}
 		f.advance(1 << 20)
-		if f.keeper.commit(); f.keeper.store.Usage().Bytes != f.Table.rows.Bytes()+f.summary.Bytes() ||
+		if f.rig.Commit(false); f.rig.Usage().Bytes != f.Table.rows.Bytes()+f.summary.Bytes() ||
 			f.Table.rows.Len() != int64(len(f.rows)) {
-			t.Errorf("seed %d: %d rows in %v", seed, len(f.rows), f.keeper.store.Sizes())
+			t.Errorf("seed %d: %d rows in %+v", seed, len(f.rows), f.rig.Usage())
 		}
 	}
 }
@@ -234,14 +242,14 @@ func TestDisturbed(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 2))
 		key, partitions := int(seed%2), int(1+seed/2%2)
 		calm, f := newFollower(t, key, partitions, nil), newFollower(t, key, partitions, random)
-		f.keeper.release03 = seed%3 == 0
+		f.rig.Release03 = seed%3 == 0
 		for step := 1; step <= 200; step++ {
 			emits := random.IntN(5) == 0
 			for _, e := range randomEvents(random, step, partitions) {
 				calm.apply(e)
 				f.apply(e)
 				// The state log has no truncated rows, whose values a move can still take until they are swept.
-				emits = emits || f.keeper.release03 && strings.Contains(e.value, `"op":"t"`)
+				emits = emits || f.rig.Release03 && strings.Contains(e.value, `"op":"t"`)
 			}
 			calm.advance(dataflow.Time(step * 30_000))
 			if f.advance(calm.reached); !emits {
@@ -255,7 +263,7 @@ func TestDisturbed(t *testing.T) {
 			if f.Flush(); !slices.Equal(f.unknown, calm.unknown) || f.existing != uint64(len(f.rows)) {
 				t.Fatalf("seed %d, step %d: %d rows, warnings %q, want %q", seed, step, f.existing, f.unknown, calm.unknown)
 			}
-			if f.keeper.release03 {
+			if f.rig.Release03 {
 				f.checkAsRelease03()
 			}
 		}
@@ -264,12 +272,13 @@ func TestDisturbed(t *testing.T) {
 
 // checkAsRelease03 reads the state log as release 0.3 does, when no change waits.
 func (f *follower) checkAsRelease03() {
-	f.keeper.commit()
+	f.rig.Commit(false)
 	rows := map[string]string{}
-	for _, e := range f.keeper.log {
+	for _, record := range f.rig.Records() {
+		e := dataflow.StateEntry{Key: record.Key[2:], Value: record.Value[1:], Deleted: record.Value[0] == 0}
 		r := entry.Reader{Src: e.Value}
 		if len(e.Key) < 2 || e.Key[0] != 'r' {
-			f.keeper.t.Fatalf("entry %q", e.Key)
+			f.t.Fatalf("entry %q", e.Key)
 		}
 		if delete(rows, string(e.Key[1:])); e.Deleted {
 			continue
@@ -280,13 +289,13 @@ func (f *follower) checkAsRelease03() {
 			text = fmt.Sprint(text, " waits after ", r.Sized())
 		}
 		if r.Bad || len(r.Src) > 0 {
-			f.keeper.t.Fatalf("entry %q has the value %q", e.Key, e.Value)
+			f.t.Fatalf("entry %q has the value %q", e.Key, e.Value)
 		}
 		if text != "" {
 			rows[string(e.Key[1:])] = text
 		}
 	}
 	if !maps.Equal(rows, f.rows) {
-		f.keeper.t.Fatalf("the state log has %q, want %q", rows, f.rows)
+		f.t.Fatalf("the state log has %q, want %q", rows, f.rows)
 	}
 }

@@ -3,6 +3,7 @@ package tables
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 
 	"leat/codecs"
@@ -124,7 +125,11 @@ func (t *Table) writeRow03(w *dataflow.StateWriter, v *version) {
 	t.key = append(append(t.key[:0], rowEntry), v.key...)
 	w.Put(groupOf(v.key), t.key, t.row)
 	if t.row = v.appendSections(t.row[:0]); len(t.row) > 0 {
+		// The note stays in the chunk of its row. A row that was applied again without it would lose its sections.
+		limit := w.ChunkBytes
+		w.ChunkBytes = math.MaxInt
 		writeNote(w, sectionsNote, v.key, t.row)
+		w.ChunkBytes = limit
 	}
 }
 

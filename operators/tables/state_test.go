@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/statetest"
 )
 
 func newKeyedRun(t *testing.T) *run {
@@ -45,21 +46,21 @@ func TestReadAgain(t *testing.T) {
 // that is older than its row counts too.
 func TestReadAgainTwice(t *testing.T) {
 	t.Parallel()
-	for _, how := range []restart{fromLog, fromDisk, fromRelease03} {
+	for _, how := range statetest.Origins() {
 		r := newKeyedRun(t)
-		r.keeper.release03 = how == fromRelease03
+		r.rig.Release03 = how == statetest.FromRelease03
 		start := r.next
 		r.insert("a", "b", "c", "b")
 		until := int64(r.next) + 1
 		r.ReadAgain(0)
 		r.next = start
 		r.insert("a", "b", "c")
-		r.keeper.restart(how)
+		r.rig.Resume(how)
 		r.ReadAgain(0)
 		r.next = start + 1
 		r.insert("b", "c")
 		r.EndReadAgain(0, until)
-		r.keeper.restart(how)
+		r.rig.Resume(how)
 		r.want("b", "c")
 	}
 }
@@ -70,16 +71,16 @@ func TestEntriesForARow(t *testing.T) {
 	r := newKeyedRun(t)
 	r.insert("a", "b", "c")
 	r.want("a", "b", "c")
-	if r.keeper.commit(); r.keeper.disk.Len() != 3+1 {
-		t.Errorf("%d entries for 3 rows", r.keeper.disk.Len())
+	if r.rig.Commit(false); r.rig.Disk.Len() != 3+1 {
+		t.Errorf("%d entries for 3 rows", r.rig.Disk.Len())
 	}
 	for _, id := range []string{"a", "b", "c"} {
 		r.put(`"`+id+`"`, "")
 	}
 	r.OnWatermark(dataflow.Time(r.next)+1, r)
 	r.want()
-	if r.keeper.commit(); r.keeper.disk.Len() != 0 {
-		t.Errorf("%d entries without rows", r.keeper.disk.Len())
+	if r.rig.Commit(false); r.rig.Disk.Len() != 0 {
+		t.Errorf("%d entries without rows", r.rig.Disk.Len())
 	}
 }
 
@@ -92,8 +93,8 @@ func TestDeletedAgainAndAgain(t *testing.T) {
 		r.put(`"a"`, "")
 		r.want()
 	}
-	if r.keeper.commit(); r.keeper.disk.Len() != 3 {
-		t.Errorf("%d entries, want the grave, its index and the summary", r.keeper.disk.Len())
+	if r.rig.Commit(false); r.rig.Disk.Len() != 3 {
+		t.Errorf("%d entries, want the grave, its index and the summary", r.rig.Disk.Len())
 	}
 }
 
@@ -106,7 +107,7 @@ func TestManyGraves(t *testing.T) {
 		r.put(fmt.Sprintf(`"%d"`, id), "")
 	}
 	r.want()
-	r.keeper.restart(fromDisk)
+	r.rig.Resume(statetest.FromDisk)
 	g := dataflow.NewGraph(dataflow.Input{})
 	g.Add("table", "", r.Table, 0)
 	for call, want := range []int64{maxEntries + 10, 10, 1} {

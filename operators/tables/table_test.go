@@ -12,17 +12,18 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators/internal/entry"
+	"leat/operators/internal/statetest"
 )
 
 // run feeds a Table, and keeps its rows by their first column.
 type run struct {
 	dataflow.Emitter
 	*Table
-	keeper *keeper
-	t      *testing.T
-	next   log.Offset
-	have   map[string]bool
-	room   int // batches until Emit fails; negative = no limit
+	rig  *statetest.Rig[*Table]
+	t    *testing.T
+	next log.Offset
+	have map[string]bool
+	room int // batches until Emit fails; negative = no limit
 }
 
 func newRun(t *testing.T, c Config) *run {
@@ -30,7 +31,7 @@ func newRun(t *testing.T, c Config) *run {
 		return jsoncodec.New(paths), nil
 	}
 	r := &run{t: t, next: 10, have: map[string]bool{}, room: -1}
-	r.keeper = newKeeper(t, func() dataflow.Keyed { r.Table = New(c); return r.Table })
+	r.rig = statetest.New(t, func() *Table { r.Table = New(c); return r.Table })
 	return r
 }
 
@@ -76,7 +77,7 @@ func (r *run) emit() (most int64) {
 		full := r.room == 0
 		done, _ = r.OnChanges(r)
 		cached, _ := r.Cached()
-		most, done = max(most, r.keeper.store.Usage().Memory+cached), done || full
+		most, done = max(most, r.rig.Usage().Memory+cached), done || full
 	}
 	return most
 }
@@ -144,21 +145,21 @@ func TestManyDeletions(t *testing.T) {
 			r.EndReadAgain(0, int64(r.next)+1)
 		},
 	} {
-		for _, how := range []restart{fromLog, fromDisk, fromRelease03} {
+		for _, how := range statetest.Origins() {
 			r := newRun(t, Config{Records: Records{Op: 1, Paths: paths}, Keys: []int{0}, KeyPaths: paths[:1], Width: 2})
-			r.keeper.release03 = how == fromRelease03
+			r.rig.Release03 = how == statetest.FromRelease03
 			for id := range 5 * maxEntries {
 				insert(r, id)
 			}
 			r.OnWatermark(dataflow.Time(r.next)+1, r)
 			r.emit()
-			limit := r.keeper.store.Usage().Memory + 2*maxEntries*changeBytes
-			r.keeper.commit()
+			limit := r.rig.Usage().Memory + 2*maxEntries*changeBytes
+			r.rig.Commit(false)
 			deleteAllBut7(r)
 			if r.room = 2; r.emit() > limit || len(r.have) < maxEntries {
 				t.Errorf("%s: %d rows in %d bytes, want at most %d bytes", name, len(r.have), r.emit(), limit)
 			}
-			r.keeper.restart(how)
+			r.rig.Resume(how)
 			r.room = -1
 			r.want("7")
 		}

@@ -3,6 +3,7 @@
 package statetest
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"testing"
 
@@ -79,17 +80,48 @@ func (r *Rig[O]) Commit(full bool) []log.Block {
 	return w.Chunks
 }
 
+// Records returns the records of the state log, since its last full snapshot.
+func (r *Rig[O]) Records() (all []log.Record) {
+	for _, chunk := range r.chunks {
+		cursor := chunk.Records(0, 0)
+		for record, ok := cursor.Next(); ok; record, ok = cursor.Next() {
+			all = append(all, record)
+		}
+	}
+	return all
+}
+
+// Origin says where the keyed state comes from after a restart.
+type Origin int
+
+// The origins. FromRelease03 needs Rig.Release03.
+const (
+	FromLog Origin = iota
+	FromDisk
+	FromRelease03
+)
+
+// Origins returns all of them.
+func Origins() []Origin { return []Origin{FromLog, FromDisk, FromRelease03} }
+
+// Resume takes a snapshot, and restarts the operator.
+func (r *Rig[O]) Resume(from Origin) {
+	r.t.Helper()
+	r.Commit(false)
+	r.Restart(from == FromDisk)
+}
+
 // Restart replaces the operator by one with the state of the last snapshot. The keyed state stays on disk if onDisk is
 // set. It must not have changed since the snapshot.
 func (r *Rig[O]) Restart(onDisk bool) {
 	r.t.Helper()
 	sizes := r.graph.Store().Sizes()
 	r.start()
-	for _, chunk := range r.chunks {
-		records := chunk.Records(0, 0)
-		for record, ok := records.Next(); ok; record, ok = records.Next() {
-			r.check(r.graph.Restore(record.Key, record.Value))
-		}
+	for _, record := range r.Records() {
+		key, value := bytes.Clone(record.Key), bytes.Clone(record.Value)
+		r.check(r.graph.Restore(key, value))
+		clear(key) // the operator must not keep them
+		clear(value)
 	}
 	if r.migrated && onDisk {
 		r.graph.Store().Attach(&r.Disk, sizes)
