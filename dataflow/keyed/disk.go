@@ -63,7 +63,7 @@ func PrefixLen(key []byte) int {
 func (s *Space) appendKey(dst, name []byte) []byte {
 	key := name
 	if s.lists != nil {
-		key, _ = cut(name)
+		key, _ = Cut(name)
 	}
 	return append(append(dst, byte(codecs.KeyHash(key)), s.id.Node, s.id.Space), name...)
 }

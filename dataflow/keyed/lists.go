@@ -31,7 +31,7 @@ type treeRow struct {
 
 func newTreeRow(row uint32, name []byte) treeRow {
 	var head [8]byte
-	_, member := cut(name)
+	_, member := Cut(name)
 	copy(head[:], member)
 	return treeRow{binary.BigEndian.Uint64(head[:]), row}
 }

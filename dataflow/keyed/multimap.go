@@ -25,7 +25,7 @@ func appendName(dst, key, member []byte) []byte {
 
 // prefixOf returns the part of a name that all members of its key have in common.
 func prefixOf(name []byte) []byte {
-	_, member := cut(name)
+	_, member := Cut(name)
 	return name[:len(name)-len(member)]
 }
 

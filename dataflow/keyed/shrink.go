@@ -23,7 +23,7 @@ func (s *Space) shrink() {
 	}
 	for row := range uint32(old.Len()) {
 		if old.Has(row) {
-			name, value := cut(old.Get(row))
+			name, value := Cut(old.Get(row))
 			s.add(hashOf(name), name, value, marks[row]&(deleted|used))
 		}
 	}

@@ -36,7 +36,8 @@ type Space struct {
 	memory   int64
 	changed  int64 // roughly the bytes that the next snapshot writes
 	misses   int64
-	text     []byte // buffer for the text of a row
+	text     []byte   // buffer for the text of a row
+	hashes   []uint32 // buffer for Prefetch
 	partial  bool
 	era      int    // grows whenever partial changes
 	shrinks  int    // how often the rows have got new numbers
@@ -79,7 +80,9 @@ const (
 
 // The name of an entry is its key in a Map. In a Multimap it is the length of the key, the key and the member.
 
-func cut(text []byte) (name, value []byte) {
+// Cut returns the bytes that follow their length, a uvarint, at the beginning of a text, and the rest of the text. It
+// does not check the length.
+func Cut(text []byte) (first, rest []byte) {
 	n, from := uint64(text[0]), 1
 	if n >= 0x80 {
 		n, from = binary.Uvarint(text)
@@ -88,7 +91,7 @@ func cut(text []byte) (name, value []byte) {
 	return text[from:end:end], text[end:]
 }
 
-func (s *Space) entry(row uint32) (name, value []byte) { return cut(s.rows.Get(row)) }
+func (s *Space) entry(row uint32) (name, value []byte) { return Cut(s.rows.Get(row)) }
 
 // hashOf uses other bits than the key group does, so that it also spreads the keys of one group.
 func hashOf(name []byte) uint32 { return uint32(codecs.KeyHash(name) >> 32) }

@@ -12,7 +12,7 @@ func (s *Space) entryOf(name, value []byte) Entry {
 	if s.lists == nil {
 		return Entry{Key: name, Value: value}
 	}
-	key, member := cut(name)
+	key, member := Cut(name)
 	return Entry{Key: key, Member: member, Value: value}
 }
 

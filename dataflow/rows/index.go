@@ -4,6 +4,7 @@ package rows
 type Index struct {
 	table []entry // open addressing, the length is a power of two; an entry is next to its place or after it
 	used  int
+	seen  entry // keeps the compiler from removing the reads of Prefetch
 }
 
 // IndexOverhead is the approximate memory of a row in an Index.
@@ -44,6 +45,18 @@ func (x *Index) Find(hash uint32, is func(number uint32) bool) (number uint32, f
 		}
 	}
 	return 0, false
+}
+
+// Prefetch brings the places of some hashes into the processor's cache.
+func (x *Index) Prefetch(hashes []uint32) {
+	if len(x.table) == 0 {
+		return
+	}
+	mask, seen := uint32(len(x.table)-1), entry(0)
+	for _, hash := range hashes {
+		seen |= x.table[hash&mask]
+	}
+	x.seen = seen
 }
 
 // Add adds a row that the index does not have.

@@ -27,6 +27,7 @@ const perChange = 6
 func (j *Join) makeRows(out dataflow.Emitter) {
 	j.beginRows(j.limits.batch + perChange)
 	for len(j.queue.changes) > 0 && j.hasRoom() {
+		j.prefetch()
 		c := j.queue.changes[0].change()
 		if !j.apply(&c, out) {
 			break

@@ -1,6 +1,6 @@
 package tablejoin
 
-import "encoding/binary"
+import "leat/dataflow/keyed"
 
 // row is a row of a side. The zero value stands for none.
 type row struct {
@@ -14,18 +14,10 @@ type encoded []byte
 
 func (e encoded) row() (r row) {
 	if e != nil {
-		r.id, e = cutSized(e)
-		r.key, r.cells = cutSized(e)
+		r.id, e = keyed.Cut(e)
+		r.key, r.cells = keyed.Cut(e)
 	}
 	return r
-}
-
-func cutSized(data []byte) (text, rest []byte) {
-	n, from := uint64(data[0]), 1
-	if n >= 0x80 {
-		n, from = binary.Uvarint(data)
-	}
-	return data[from : from+int(n)], data[from+int(n):]
 }
 
 // change replaces a row of a side by another one with the same join key. Either may be none.
@@ -46,6 +38,14 @@ const queuedBytes = 64
 
 func (q *queued) size() int64 { return int64(len(q.old) + len(q.new)) }
 
+// key returns the join key of the rows.
+func (q *queued) key() []byte {
+	if q.new != nil {
+		return q.new.row().key
+	}
+	return q.old.row().key
+}
+
 func (q *queued) change() change {
 	c := change{side: q.side, old: q.old.row(), new: q.new.row()}
 	if c.key = c.new.key; q.new == nil {
@@ -60,6 +60,8 @@ type queue struct {
 	changes []queued
 	bytes   int64 // of their rows
 	unsaved int64 // the part of bytes that Join.pending does not have
+	// prefetched is the sequence number of the first change that Join.prefetch has not seen.
+	prefetched uint64
 }
 
 // push adds a change to the queue.
@@ -68,6 +70,25 @@ func (j *Join) push(c queued) {
 	q.changes, q.bytes, q.unsaved = append(q.changes, c), q.bytes+c.size(), q.unsaved+c.size()
 	if c.old != nil && (len(q.changes) > 1 || !j.at.begun) {
 		j.sides[c.side].hold(c.old.row())
+	}
+}
+
+// prefetch prepares both sides for the first changes of the queue, unless it has done so for the first one.
+func (j *Join) prefetch() {
+	q := &j.queue
+	if q.first < q.prefetched {
+		return
+	}
+	next := q.changes[:min(len(q.changes), keyed.PrefetchedKeys)]
+	q.prefetched = q.first + uint64(len(next))
+	for side := range j.sides {
+		j.sides[side].rows.prefetch(func(yield func([]byte) bool) {
+			for i := range next {
+				if !yield(next[i].key()) {
+					return
+				}
+			}
+		})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 	"leat/operators/joins"
 )
@@ -87,7 +88,7 @@ func (s *side) withID(data []byte) encoded {
 	}
 	var id []byte
 	if s.unique {
-		id, _ = cutSized(data)
+		id, _ = keyed.Cut(data)
 	}
 	return append(entry.AppendSized(nil, id), data...)
 }
@@ -234,7 +235,7 @@ func (j *Join) writePending(w *dataflow.StateWriter) {
 			value := []byte{byte(c.side)}
 			for _, data := range [...][]byte{c.old, c.new} {
 				if data != nil {
-					_, data = cutSized(data)
+					_, data = keyed.Cut(data)
 				}
 				value = entry.AppendSized(value, data)
 			}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 )
 
 // TestRollingUpgrade: the join goes on from any snapshot that it has written for release 0.3. At some point it moves
@@ -137,7 +138,7 @@ func meaningOf(log map[string][]byte) (list []string) {
 		case progressEntry:
 			joined = binary.BigEndian.Uint64([]byte(key[2:]))
 		case rowEntry:
-			joinKey, _ := cutSized(log[key])
+			joinKey, _ := keyed.Cut(log[key])
 			passed := key[9] == 0 && string(joinKey) == idOf(1) && binary.BigEndian.Uint64([]byte(key[1:])) < joined
 			rows = append(rows, fmt.Sprintf("side %d, passed %v: %s", key[9], passed, log[key]))
 		default:

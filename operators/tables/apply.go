@@ -8,6 +8,7 @@ import (
 	"leat/codecs/debezium"
 	"leat/codecs/recordkey"
 	"leat/dataflow"
+	"leat/dataflow/keyed"
 	"leat/operators"
 	"leat/operators/internal/entry"
 )
@@ -33,7 +34,10 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	}
 	t.resumed[b.Source-t.First].pass(b)
 	used, passed := 0, 0
-	for _, row := range b.Selected {
+	for i, row := range b.Selected {
+		if i%keyed.PrefetchedKeys == 0 && len(t.Computed) == 0 {
+			t.prefetch(b, b.Selected[i:min(len(b.Selected), i+keyed.PrefetchedKeys)])
+		}
 		r := t.read(b, int(row))
 		reason := ""
 		switch {
@@ -60,6 +64,18 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	out.Used(used)
 	out.Filtered(passed)
 	return t.reader.err
+}
+
+// prefetch prepares the lookups for some records whose keys need not be computed.
+func (t *Table) prefetch(b *dataflow.Batch, rows []int32) {
+	t.rows.Prefetch(func(yield func([]byte) bool) {
+		for _, row := range rows {
+			if t.key = t.AppendKey(t.key[:0], &b.Columns, int(row)); !yield(t.key) {
+				return
+			}
+		}
+	})
+	t.key = t.key[:0]
 }
 
 const (
