@@ -30,7 +30,7 @@ type Config struct {
 	// Strict makes every row late that is older than its watermark, also one within an open session.
 	Strict bool
 	// Table is for groups without TTLMs whose rows can be taken back, see dataflow.Batch. A group is removed with its last
-	// row.
+	// row, unless there are no Keys.
 	Table bool
 	// Starts is for callers of OldestStart. It must be the same whenever the state is used.
 	Starts bool
@@ -52,6 +52,7 @@ type Aggregate struct {
 	output    uint64
 	strict    bool
 	table     bool
+	total     bool // see total.go
 	ordered   bool // see aggregates.Stored.HasOrdered
 	withdraws bool // rows may have to be withdrawn
 	chunks    sync.Pool
@@ -87,6 +88,9 @@ func New(c Config) (*Aggregate, error) {
 		ends:      ends{start: dataflow.MinTime, hasStarts: c.Starts && c.TTLMs > 0},
 	}
 	a.Changes, a.Bounds, a.ordered = c.Changes, 0, a.stored.HasOrdered()
+	if a.total = c.isTotal(); a.total {
+		a.Changes, a.withdraws = true, true
+	}
 	a.chunks.New = func() any { return &chunk{} }
 	a.timers.blocks, a.limit = keyed.NewMultimap(), maxCacheBytes
 	a.Release()

@@ -45,6 +45,9 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	if !a.Changes {
 		return true, nil
 	}
+	if a.total {
+		a.createTotal()
+	}
 	if len(c.listed) == 0 {
 		if len(a.heads.Dirty.List()) == 0 && !a.loadChanges() {
 			return a.sweep(out)
@@ -58,7 +61,7 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 			g.shown = shown
 			a.touch(d.group)
 		}
-		if a.List.IsEmpty(g.common) {
+		if a.List.IsEmpty(g.common) && !a.total {
 			a.remove(d.group)
 		} else {
 			a.dequeue(d.group)

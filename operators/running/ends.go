@@ -44,6 +44,8 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 	var list []due
 	more := false
 	switch {
+	case a.total && w == dataflow.MaxTime:
+		return a.OnChanges(out)
 	case a.ttl > 0 && a.timers.isDue(w):
 		list, more = a.listEnded(w), true
 	case a.ttl == 0 && w == dataflow.MaxTime:

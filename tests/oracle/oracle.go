@@ -105,6 +105,7 @@ func Evaluate(c *Case, marks ...Mark) *Outcome {
 		e.release(e.held, &lowest)
 	}
 	e.sessionWindows()
+	e.addEmptyTotal()
 	for _, end := range slices.Sorted(maps.Keys(e.windows)) {
 		if q.UntilEnd || all && q.instant(end) <= lowest {
 			e.close(end)

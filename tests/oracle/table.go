@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -296,6 +297,13 @@ func (g *generator) tableGroups(q *Query) {
 	g.leaf = groupedLeaves(q)
 	if g.chance(0.3) {
 		q.Having = g.condition(1)
+	}
+}
+
+// addEmptyTotal gives an aggregate without groups its row if the table has none.
+func (e *evaluation) addEmptyTotal() {
+	if q := e.q; len(q.Aggregates) > 0 && q.Aggregates[0].OfTable && len(q.GroupBy) == 0 && len(e.windows) == 0 {
+		e.windows[math.MaxInt64] = map[string]*group{"": {}}
 	}
 }
 

@@ -225,7 +225,7 @@ func (g *Grouper) FillGroup(row int, key []byte, parts []aggregates.Partial, act
 		size += len(v.Str)
 		cols[len(g.keys)+i].Set(row, v)
 	}
-	empty := g.List.IsEmpty(parts[0])
+	empty := len(g.keys) > 0 && g.List.IsEmpty(parts[0]) // without keys, an empty table has a row too
 	keep := !empty
 	if g.having != nil && reason == "" && keep {
 		g.Out.BeginRow()
