@@ -48,7 +48,7 @@ func (t *Table) Restore(e dataflow.StateEntry) error {
 	for ; len(in.Src) > 0 && !in.Bad; columns++ {
 		in.Value()
 	}
-	if in.Bad || columns < max(1, t.Keys) || f > written|gone {
+	if in.Bad || columns < max(1, len(t.rows.Identity)) || f > written|gone {
 		return entry.ErrDamaged
 	}
 	t.place(key, f, e.Value[1:])

@@ -9,31 +9,48 @@ import (
 	"leat/operators/internal/entry"
 )
 
-// Table keeps the first groups of tables, whose rows change, in the same order as Top. It knows all groups, because one
-// may become one of the first when another leaves them. OnChanges, or the end of a bounded run, emits the groups that
-// are among the first and have changed, and withdraws the others that it has emitted.
+// Rows describes the rows that a Table ranks.
+type Rows struct {
+	Identity []int // columns that tell them apart
+	// Windowed gives each window its own rankings, see tablewindows.go. The last column has the end of the window.
+	Windowed bool
+	// Sessions says that no row follows with the identity of one in a batch that is Final, see finals.go.
+	Sessions bool
+	Names    []string // of the columns, see dataflow.Batch
+}
+
+// Table keeps the first of some rows that change, in the same order as Top, with their identity as the group key. Its
+// input has Acts, or rows that are TakenBack. It knows all rows, because one may become one of the first when another
+// leaves them. OnChanges, or the end of a bounded run, emits the rows that are among the first and have changed, and
+// withdraws the others that it has emitted.
 //
-// The groups with the same values of Per form a ranking. See tablestate.go for the entries.
+// The rows with the same values of Per form a ranking. See tablestate.go for the entries.
 type Table struct {
 	Config
-	groups, version       keyed.Map
-	order, written, dirty *keyed.Multimap
+	rows                                Rows
+	onlyFinal                           bool // it emits no changes
+	groups, version, counts             keyed.Map
+	order, written, dirty, finals, open *keyed.Multimap
 
 	spec     uint32     // hash of the spec that ranks the groups
 	outdated bool       // some groups were ranked by another spec
 	reranked keyed.Walk // how far those have been ranked again
 	emitting emitting
+	due      dataflow.Time // no ranking belongs to a window that ends earlier
 
-	row                                  dataflow.Batch // of a stored group
-	key, per, rank, cells, member, value []byte         // buffers
+	standing                                          // of the current row
+	row                                dataflow.Batch // of a stored group
+	key, cells, member, inverse, value []byte         // buffers
+	listed                             [][2][]byte    // buffer for members and their values
 }
 
-// NewTable makes a Table without groups. Keys is the number of leading columns with the group key. spec is a text that
-// changes whenever an edit of the query may change the ranks or the output rows.
-func NewTable(c Config, spec string) *Table {
+// NewTable makes a Table without rows. spec is a text that changes whenever an edit of the query may change the ranks
+// or the output rows. It must not change if the Table has dropped final rows.
+func NewTable(c Config, rows Rows, spec string) *Table {
 	return &Table{
-		Config: c, order: keyed.NewMultimap(), written: keyed.NewMultimap(), dirty: keyed.NewMultimap(),
-		spec: uint32(codecs.KeyHash([]byte(spec))),
+		Config: c, rows: rows, order: keyed.NewMultimap(), written: keyed.NewMultimap(), dirty: keyed.NewMultimap(),
+		finals: keyed.NewMultimap(), open: keyed.NewMultimap(), spec: uint32(codecs.KeyHash([]byte(spec))),
+		due: dataflow.MinTime,
 	}
 }
 
@@ -42,26 +59,9 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	t.emitting.forget()
 	defer t.stamp()
 	for _, row := range b.Selected {
-		t.key = t.key[:0]
-		for _, c := range b.Columns.Cols[:t.Keys] {
-			t.key = codecs.AppendKey(t.key, c.Value(int(row)))
-		}
-		if b.Acts != nil && b.Acts[row] == dataflow.Withdraw {
-			t.remove(t.key)
-			continue
-		}
-		if err := t.evaluate(b, int(row)); err != nil {
-			t.remove(t.key)
-			out.Dead(b, int(row), err.Error())
-			continue
-		}
-		t.cells = t.cells[:0]
-		for i := range b.Columns.Cols {
-			t.cells = entry.AppendValue(t.cells, b.Columns.Cols[i].Value(int(row)))
-		}
 		before := t.groups.Bytes() + t.order.Bytes()
-		if old, found := t.group(t.key); !found || old.is(gone) || !bytes.Equal(old.cells, t.cells) {
-			t.move(t.key, old, found, group{flags: old.flags & written, per: t.per, rank: t.rank, cells: t.cells})
+		if err := t.change(b, int(row)); err != nil {
+			out.Dead(b, int(row), err.Error())
 		}
 		if err := b.Charge(int(t.groups.Bytes() + t.order.Bytes() - before)); err != nil {
 			return err
@@ -70,24 +70,48 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	return nil
 }
 
-// evaluate sets t.per and t.rank for a grouped row. An expression that fails counts as null.
-func (t *Table) evaluate(b *dataflow.Batch, row int) (failure error) {
-	b.BeginRow()
-	value := func(e dataflow.Expr) codecs.Value {
-		v, err := e.Eval(b, row)
-		if err == nil {
-			return v
-		}
-		if failure == nil {
-			failure = err
-		}
-		return codecs.NullValue()
+// change applies a row. The error is the reason for a dead letter.
+func (t *Table) change(b *dataflow.Batch, row int) error {
+	t.key = t.key[:0]
+	for _, c := range t.rows.Identity {
+		t.key = codecs.AppendKey(t.key, b.Columns.Cols[c].Value(row))
 	}
-	t.rank, t.per = appendRank(t.rank[:0], value(t.By), t.Descending), t.per[:0]
-	for _, per := range t.Per {
-		t.per = codecs.AppendKey(t.per, value(per))
+	switch {
+	case b.TakenBack != nil && b.TakenBack[row], b.Acts != nil && b.Acts[row] == dataflow.Withdraw:
+		t.remove(t.key)
+		return nil
+	case b.Acts != nil && b.Acts[row] == dataflow.OnlyTry: // a later row of the group has come before
+		return nil
 	}
-	return failure
+	final := t.rows.Sessions && b.Final
+	if err := t.evaluate(b, row); err != nil || final && !t.admits(t.key) {
+		t.remove(t.key)
+		return err
+	}
+	if t.put(b, row); final {
+		t.addFinal(t.key)
+	}
+	return nil
+}
+
+// evaluate sets t.standing for a row.
+func (t *Table) evaluate(b *dataflow.Batch, row int) error {
+	if t.reset(); t.rows.Windowed {
+		t.per = entry.AppendTime(t.per, dataflow.Time(b.Columns.Cols[len(b.Columns.Cols)-1].Value(row).Int()))
+	}
+	return t.Config.evaluate(&t.standing, b, row)
+}
+
+// put stores a row under t.key, at t.standing.
+func (t *Table) put(b *dataflow.Batch, row int) {
+	t.cells = t.cells[:0]
+	for i := range b.Columns.Cols {
+		t.cells = entry.AppendValue(t.cells, b.Columns.Cols[i].Value(row))
+	}
+	old, found := t.group(t.key)
+	if !found || old.is(gone) || !bytes.Equal(old.cells, t.cells) || !bytes.Equal(old.rank, t.rank) {
+		t.move(t.key, old, found, group{flags: old.flags & written, per: t.per, rank: t.rank, cells: t.cells})
+	}
 }
 
 // remove removes a group. If its row is in the results, it is kept until that has been withdrawn.
@@ -122,7 +146,12 @@ func (t *Table) move(key []byte, old group, found bool, next group) {
 	if found && !samePer {
 		t.dirty.Put(nil, old.per, nil)
 	}
-	t.dirty.Put(nil, next.per, nil)
+	if !t.onlyFinal {
+		t.dirty.Put(nil, next.per, nil)
+	}
+	if t.rows.Windowed && !samePer {
+		t.noteOpen(next.per)
+	}
 	next.spec = t.spec
 	t.putGroup(key, next)
 }

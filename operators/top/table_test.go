@@ -64,10 +64,10 @@ func TestTable(t *testing.T) {
 		var config Config
 		rig := statetest.New(t, func() *Table {
 			if config.N == 0 || random.IntN(4) == 0 {
-				config = Config{By: dataflow.Column(1), Descending: random.IntN(2) == 0, N: 1 + random.IntN(5), Keys: 1}
+				config = Config{By: by(1, random.IntN(2) == 0), N: 1 + random.IntN(5), Keys: 1}
 				config.Per = []dataflow.Expr{dataflow.Column(2)}[:random.IntN(2)]
 			}
-			return NewTable(config, fmt.Sprint(config))
+			return NewTable(config, byFirstColumn, fmt.Sprint(config))
 		})
 		rig.Release03 = random.IntN(2) == 0
 		out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
@@ -132,7 +132,7 @@ func change(t *testing.T, table *Table, out *results, key int64, groups map[int6
 
 func firstOf(groups map[int64]int64, c Config) map[int64]int64 {
 	keys := slices.SortedFunc(maps.Keys(groups), func(a, b int64) int {
-		return cmp.Or(compareRanked(codecs.IntValue(groups[a]), codecs.IntValue(groups[b]), c.Descending), cmp.Compare(a, b))
+		return cmp.Or(compareRanked(codecs.IntValue(groups[a]), codecs.IntValue(groups[b]), c.By[0].Descending), cmp.Compare(a, b))
 	})
 	first, taken := map[int64]int64{}, map[int64]int{}
 	for _, key := range keys {
@@ -148,8 +148,8 @@ func firstOf(groups map[int64]int64, c Config) map[int64]int64 {
 // there are. Nothing is emitted again.
 func TestTableOnDisk(t *testing.T) {
 	t.Parallel()
-	config := Config{By: dataflow.Column(1), N: 3, Keys: 1}
-	rig := statetest.New(t, func() *Table { return NewTable(config, "") })
+	config := Config{By: by(1, false), N: 3, Keys: 1}
+	rig := statetest.New(t, func() *Table { return NewTable(config, byFirstColumn, "") })
 	out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
 	for key := range int64(5000) {
 		groups[key] = 100 + key
@@ -174,8 +174,8 @@ func TestTableOnDisk(t *testing.T) {
 // TestTableWithdrawsMany: an edit merges more rankings than are decided on in one go.
 func TestTableWithdrawsMany(t *testing.T) {
 	t.Parallel()
-	config := Config{By: dataflow.Column(1), N: 1, Keys: 1, Per: []dataflow.Expr{dataflow.Column(0)}}
-	rig := statetest.New(t, func() *Table { return NewTable(config, fmt.Sprint(config)) })
+	config := Config{By: by(1, false), N: 1, Keys: 1, Per: []dataflow.Expr{dataflow.Column(0)}}
+	rig := statetest.New(t, func() *Table { return NewTable(config, byFirstColumn, fmt.Sprint(config)) })
 	out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
 	for key := range int64(maxDecided + 10) {
 		groups[key] = 100 + key
@@ -216,7 +216,7 @@ func TestRanks(t *testing.T) {
 // TestTableOfRelease03 continues with three groups. The first two are in the results, and the first one is gone.
 func TestTableOfRelease03(t *testing.T) {
 	t.Parallel()
-	rig := statetest.New(t, func() *Table { return NewTable(Config{By: dataflow.Column(1), N: 2, Keys: 1}, "") })
+	rig := statetest.New(t, func() *Table { return NewTable(Config{By: by(1, false), N: 2, Keys: 1}, byFirstColumn, "") })
 	rig.RestoreRelease03(
 		"0d6704bff0000000000000 0103030100000000000000030a00000000000000030000000000000000",
 		"9c6704c000000000000000 0101030200000000000000031400000000000000030000000000000000",
@@ -227,4 +227,23 @@ func TestTableOfRelease03(t *testing.T) {
 	if drain(t, rig.Op, out); !maps.Equal(out.rows, map[int64]int64{2: 20, 3: 30}) {
 		t.Errorf("the first groups are %v", out.rows)
 	}
+}
+
+var byFirstColumn = Rows{Identity: []int{0}}
+
+func by(column int, descending bool) []Order { return []Order{{dataflow.Column(column), descending}} }
+
+// compareRanked compares values for the ranking: null comes last in both directions.
+func compareRanked(a, b codecs.Value, descending bool) int {
+	switch {
+	case a.IsNull() && b.IsNull():
+		return 0
+	case a.IsNull():
+		return 1
+	case b.IsNull():
+		return -1
+	case descending:
+		return codecs.Compare(b, a)
+	}
+	return codecs.Compare(a, b)
 }

@@ -13,6 +13,7 @@ type emitting struct {
 	acts     []groupAct // to emit next
 	rankings [][]byte   // that agree with the results after these acts
 	from     []byte     // no dirty ranking is before it
+	final    bool       // instead of dirty rankings, these are those of windows that have closed
 
 	out    dataflow.Batch
 	groups []group  // by row of out
@@ -28,10 +29,13 @@ type groupAct struct {
 // maxDecided is the number of groups after which no further rankings are compared with the results in one go.
 const maxDecided = 1 << 14
 
-func (e *emitting) forget() { e.acts, e.rankings, e.from = nil, nil, nil }
+func (e *emitting) forget() { e.acts, e.rankings, e.from, e.final = nil, nil, nil, false }
 
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it emits the first groups.
 func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
+	if t.rows.Windowed {
+		return t.closeWindows(w, out)
+	}
 	if w == dataflow.MaxTime {
 		return t.OnChanges(out)
 	}
@@ -41,7 +45,12 @@ func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, e
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch.
 func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	e := &t.emitting
+	if e.final {
+		e.forget()
+	}
 	switch {
+	case t.onlyFinal:
+		return true, nil
 	case t.outdated:
 		t.rerank()
 		dataflow.Worked(out)
@@ -80,7 +89,7 @@ func (t *Table) decide() {
 		e.from = per
 		before := len(rows)
 		var seen int
-		rows, seen = t.compareFirst(rows, per)
+		rows, seen = t.compareFirst(rows, per, t.N)
 		if !t.compareWritten(per) {
 			rows = rows[:before]
 			break
@@ -93,21 +102,24 @@ func (t *Table) decide() {
 	e.acts = append(e.acts, rows...)
 }
 
-// compareFirst appends the acts for the first groups of a ranking, and returns how many groups these are. It sets stay
-// to the keys of those whose rows are in the results.
-func (t *Table) compareFirst(rows []groupAct, per []byte) (_ []groupAct, seen int) {
+// compareFirst appends the acts for the first n groups of a ranking, and returns how many groups these are. It sets
+// stay to the keys of those whose rows are in the results.
+func (t *Table) compareFirst(rows []groupAct, per []byte, n int) (_ []groupAct, seen int) {
 	e := &t.emitting
 	e.stay = e.stay[:0]
+	if n == 0 {
+		return rows, 0
+	}
 	for member, value := range t.order.Scan(per, nil) {
 		key, f := decodePlace(member, value)
 		act := dataflow.PutOut
 		if f&written != 0 {
 			act, e.stay = dataflow.Replace, append(e.stay, key)
 		}
-		if f&settled == 0 {
+		if f&settled == 0 || e.final {
 			rows = append(rows, groupAct{key, act})
 		}
-		if seen++; seen == t.N {
+		if seen++; seen == n {
 			break
 		}
 	}
@@ -144,7 +156,14 @@ func (t *Table) emit(out dataflow.Emitter) (sent bool, err error) {
 		}
 	}
 	for row, g := range e.groups {
-		t.emitted(e.acts[row], g, e.out.Acts[row])
+		switch a := e.acts[row]; {
+		case !e.final:
+			t.emitted(a, g, e.out.Acts[row])
+		case a.act == dataflow.Withdraw:
+			t.emitted(a, g, a.act)
+		default:
+			t.emittedFinal(a.key, g)
+		}
 	}
 	e.acts = e.acts[len(e.groups):]
 	clear(e.groups)
@@ -160,10 +179,14 @@ func (t *Table) fill(limit int) {
 		e.groups, size = append(e.groups, g), size+len(g.cells)
 	}
 	o.Source, o.Rows, o.Selected, o.Acts = -1, len(e.groups), o.Selected[:0], o.Acts[:0]
+	o.Final, o.Names = e.final, t.rows.Names
 	o.Columns.Reset(o.Rows, columnsOf(e.groups[0].cells))
 	for row, g := range e.groups {
 		setCells(o, row, g.cells)
 		o.Selected, o.Acts = append(o.Selected, int32(row)), append(o.Acts, e.acts[row].act)
+	}
+	if t.onlyFinal {
+		o.Acts = nil
 	}
 }
 

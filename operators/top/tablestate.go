@@ -3,13 +3,13 @@ package top
 import (
 	"encoding/binary"
 
-	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/operators/internal/entry"
 )
 
-// The state of a Table. key is the canonical key of a group, and per that of its values of Per.
+// The state of a Table. A group is any row that it ranks. key is the canonical key of its identity, and per that of
+// its values of Per, after the end of its window if it has one.
 //
 //	space       key    member      value
 //	0 groups    key                flags u8 | spec u32 | length, per | length, rank | cells
@@ -17,13 +17,19 @@ import (
 //	2 written   per    key                                      groups whose rows are in the results
 //	3 dirty     empty  per                                      rankings that may differ from the results
 //	4 version   empty              spec u32                     exists if there are groups, and all have this spec
+//	5 finals    per    reversed    key                          final rows, the last one first; see finals.go
+//	6 counts    per                number | member in order     of the final rows; the last one if there are N
+//	7 open      empty  per         number                       of a window's first rows that have been emitted as final
 //
-// The cells are the columns of the grouped row, as package entry writes them. spec is Table.spec at the time when per
+// The cells are the columns of the row, as package entry writes them. spec is Table.spec at the time when per
 // and rank were computed from them.
 
 // Spaces implements dataflow.Keyed.
 func (t *Table) Spaces() []*keyed.Space {
-	return []*keyed.Space{&t.groups.Space, &t.order.Space, &t.written.Space, &t.dirty.Space, &t.version.Space}
+	return []*keyed.Space{
+		&t.groups.Space, &t.order.Space, &t.written.Space, &t.dirty.Space, &t.version.Space,
+		&t.finals.Space, &t.counts.Space, &t.open.Space,
+	}
 }
 
 type flags byte
@@ -92,19 +98,6 @@ func decodePlace(member, value []byte) (key []byte, f flags) {
 }
 
 func (t *Table) versionText() []byte { return binary.BigEndian.AppendUint32(nil, t.spec) }
-
-// appendRank appends bytes that sort as compareRanked does. No rank is the beginning of another one.
-func appendRank(dst []byte, v codecs.Value, descending bool) []byte {
-	if v.IsNull() {
-		return append(dst, 0xFF) // neither a key nor an inverted key begins with it
-	}
-	from := len(dst)
-	dst = append(codecs.AppendKey(dst, v), 0) // the key of a number may be the beginning of a greater one
-	for i := from; descending && i < len(dst); i++ {
-		dst[i] = ^dst[i]
-	}
-	return dst
-}
 
 func columnsOf(cells []byte) (n int) {
 	for in := (entry.Reader{Src: cells}); len(in.Src) > 0 && !in.Bad; n++ {

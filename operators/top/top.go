@@ -1,4 +1,5 @@
-// Package top keeps the first rows of each window.
+// Package top keeps the first rows: Top those of the closed windows of an aggregate, Table those of rows that change,
+// and Stream those of a stream.
 package top
 
 import (
@@ -12,18 +13,17 @@ import (
 	"leat/operators/internal/journal"
 )
 
-// Config configures a Top.
+// Config says how rows are ranked.
 type Config struct {
-	By         dataflow.Expr // value of a grouped row that determines its rank
-	Descending bool
-	N          int             // at least 1
-	Per        []dataflow.Expr // keep N rows for each combination of these values
-	Keys       int             // number of leading columns with the group key; the last two are the window
+	By   []Order         // a later one decides between rows that are equal in the earlier ones
+	N    int             // at least 1
+	Per  []dataflow.Expr // keep N rows for each combination of these values
+	Keys int             // for Top: number of leading columns with the group key; the last two are the window
 }
 
-// Top keeps the first rows of each window, ordered by the value of an expression. Rows without a value come last, and
-// rows with equal values are ordered by group key. Its input is the rows of closed windows from an Aggregate. The rows
-// of a window are emitted in order of Per and rank. A row for which an expression fails becomes a dead letter.
+// Top keeps the first rows of each window, ordered by the values of expressions. Rows with equal values are ordered by
+// group key. Its input is the rows of closed windows from an Aggregate. The rows of a window are emitted in order of
+// Per and rank. A row for which an expression fails becomes a dead letter.
 type Top struct {
 	Config
 	windows []*window                           // in the order in which they have closed
@@ -32,8 +32,9 @@ type Top struct {
 	bytes   int64
 	changed int64 // of these: rows that are not in the state log
 
-	out             dataflow.Batch
-	key, per, value []byte
+	out        dataflow.Batch
+	key, value []byte
+	standing   // of the current row
 }
 
 // Limits of a batch of rows.
@@ -59,7 +60,7 @@ type ranking struct {
 type rankedRow struct {
 	journal.Link[rankedRow]
 	in    *ranking
-	by    codecs.Value
+	rank  string
 	key   string // canonical group key
 	cells []codecs.Value
 }
@@ -83,18 +84,9 @@ func (t *Top) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 // add keeps a row if it is among the first rows of its window. One of the state log may be of another spec, whose
 // values could be computed: if these cannot, they count as null, and the select makes a dead letter of the row.
 func (t *Top) add(b *dataflow.Batch, row int, persisted bool) error {
-	b.BeginRow()
-	by, err := t.By.Eval(b, row)
-	if err != nil && !persisted {
+	t.reset()
+	if err := t.evaluate(&t.standing, b, row); err != nil && !persisted {
 		return err
-	}
-	t.per = t.per[:0]
-	for _, per := range t.Per {
-		v, err := per.Eval(b, row)
-		if err != nil && !persisted {
-			return err
-		}
-		t.per = codecs.AppendKey(t.per, v)
 	}
 	cols := b.Columns.Cols
 	t.key = t.key[:0]
@@ -110,7 +102,7 @@ func (t *Top) add(b *dataflow.Batch, row int, persisted bool) error {
 		in = &ranking{per: string(t.per)}
 		w.rankings[in.per] = in
 	}
-	r := &rankedRow{in: in, by: by, key: string(t.key)}
+	r := &rankedRow{in: in, rank: string(t.rank), key: string(t.key)}
 	at := t.placeOf(r)
 	if at == t.N {
 		return nil
@@ -119,7 +111,6 @@ func (t *Top) add(b *dataflow.Batch, row int, persisted bool) error {
 		t.forget(w, in.rows[t.N-1])
 		in.rows = in.rows[:t.N-1]
 	}
-	r.by = r.by.Clone()
 	for _, c := range cols {
 		r.cells = append(r.cells, c.Value(row).Clone())
 	}
@@ -149,24 +140,9 @@ func (t *Top) window(start, end int64) *window {
 // placeOf returns the place of a row in its ranking.
 func (t *Top) placeOf(r *rankedRow) int {
 	at, _ := slices.BinarySearchFunc(r.in.rows, r, func(a, b *rankedRow) int {
-		return cmp.Or(compareRanked(a.by, b.by, t.Descending), cmp.Compare(a.key, b.key))
+		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.key, b.key))
 	})
 	return at
-}
-
-// compareRanked compares values for the ranking: null comes last in both directions.
-func compareRanked(a, b codecs.Value, descending bool) int {
-	switch {
-	case a.IsNull() && b.IsNull():
-		return 0
-	case a.IsNull():
-		return 1
-	case b.IsNull():
-		return -1
-	case descending:
-		return codecs.Compare(b, a)
-	}
-	return codecs.Compare(a, b)
 }
 
 // sort orders the rows for output.
@@ -233,7 +209,7 @@ func (t *Top) forget(w *window, r *rankedRow) {
 
 func (r *rankedRow) size() int64 {
 	const itself, cell = 200, 32 // with its place in the window
-	n := itself + len(r.in.per) + len(r.key) + len(r.by.Str)
+	n := itself + len(r.in.per) + len(r.key) + len(r.rank)
 	for _, v := range r.cells {
 		n += cell + len(v.Str)
 	}

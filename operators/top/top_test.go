@@ -40,9 +40,9 @@ func (failing) Eval(*dataflow.Batch, int) (codecs.Value, error) {
 // TestTopOfAnotherSpec: rows that wait to be written survive an edit of what they are ranked by, even if that fails.
 func TestTopOfAnotherSpec(t *testing.T) {
 	t.Parallel()
-	config := Config{By: dataflow.Column(1), Descending: true, N: 2, Per: []dataflow.Expr{dataflow.Column(2)}, Keys: 1}
+	config := Config{By: by(1, true), N: 2, Per: []dataflow.Expr{dataflow.Column(2)}, Keys: 1}
 	state := stateOf(t, config)
-	config.By, config.Per = failing{}, []dataflow.Expr{failing{}}
+	config.By, config.Per = []Order{{Expr: failing{}}}, []dataflow.Expr{failing{}}
 	if got, want := rowsOf(t, restored(t, config, state)), []string{"1 7", "2 6"}; !slices.Equal(got, want) {
 		t.Errorf("rows %q, want %q", got, want)
 	}
@@ -51,7 +51,7 @@ func TestTopOfAnotherSpec(t *testing.T) {
 // TestTopOfRepeatedState: a part of the state log that was written twice is there once, also after another snapshot.
 func TestTopOfRepeatedState(t *testing.T) {
 	t.Parallel()
-	config := Config{By: dataflow.Column(1), Descending: true, N: 2, Keys: 1}
+	config := Config{By: by(1, true), N: 2, Keys: 1}
 	state := stateOf(t, config)
 	again := restored(t, config, append(state, state...))
 	var w dataflow.StateWriter
@@ -70,7 +70,7 @@ func TestTopAcrossRestores(t *testing.T) {
 	seed := testenv.Seed(t)
 	random := rand.New(rand.NewPCG(seed, seed))
 	for range 100 {
-		config := Config{By: dataflow.Column(1), N: 1 + random.IntN(4), Per: []dataflow.Expr{dataflow.Column(2)}, Keys: 1}
+		config := Config{By: by(1, false), N: 1 + random.IntN(4), Per: []dataflow.Expr{dataflow.Column(2)}, Keys: 1}
 		var rows [][]int64 // per, by, key
 		for key := range random.Int64N(100) {
 			rows = append(rows, []int64{random.Int64N(9), random.Int64N(20), key})

@@ -134,8 +134,9 @@ func (r *rankedRows) settle(func(int) int) {} // it reads grouped rows
 
 func (r *rankedRows) compile(p *Plan) {
 	q := r.top
-	t := &Top{Config: top.Config{Descending: q.descending, N: q.n, Keys: len(r.keys)}}
-	t.By, _ = r.member(q.by)
+	t := &Top{Config: top.Config{N: q.n, Keys: len(r.keys)}}
+	value, _ := r.member(q.by)
+	t.By = []top.Order{{Expr: value, Descending: q.descending}}
 	by := memberText(q.by)
 	if q.descending {
 		by = "-" + by
@@ -154,7 +155,11 @@ func (r *rankedRows) compile(p *Plan) {
 
 func (r *rankedRows) build(b *building) error {
 	if b.plan.Tables {
-		b.add("top", b.plan.Top.Text, top.NewTable(b.plan.Top.Config, b.plan.Top.Text+": "+b.plan.selectText()))
+		var rows top.Rows
+		for column := range r.keys {
+			rows.Identity = append(rows.Identity, column)
+		}
+		b.add("top", b.plan.Top.Text, top.NewTable(b.plan.Top.Config, rows, b.plan.Top.Text+": "+b.plan.selectText()))
 		b.Endless = append(b.Endless, b.last)
 		return nil
 	}

@@ -75,7 +75,7 @@ var layers = map[string][]string{
 	"operators/distinct":         {"operators/held", "operators/internal/recent", "dataflow"},
 	"operators/tablejoin":        {"operators", "operators/joins", "operators/internal/entry", "dataflow/keyed", "dataflow", "codecs"},
 	"operators/tables":           {"operators", "operators/internal/entry", "dataflow/keyed", "dataflow", "codecs", "codecs/debezium", "codecs/recordkey", "log"},
-	"operators/top":              {"operators/internal/journal", "operators/internal/entry", "dataflow", "dataflow/keyed", "codecs"},
+	"operators/top":              {"operators/windows", "operators/internal/journal", "operators/internal/entry", "dataflow", "dataflow/keyed", "codecs"},
 	"queries/expr/pattern":       {"dataflow"},
 	"queries/expr":               {"queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
 	"queries/expr/timepattern":   {"codecs"},

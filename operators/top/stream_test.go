@@ -1,0 +1,253 @@
+package top
+
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/log"
+	"leat/operators/internal/statetest"
+	"leat/operators/windows"
+)
+
+// sample is a row with the columns id, a, b, per, and the start and end of a window or an identity.
+type sample struct {
+	id, a, b, per int64
+	t             dataflow.Time
+	source        int
+}
+
+func (r sample) batch(more ...int64) *dataflow.Batch {
+	b := &dataflow.Batch{Source: r.source, Rows: 1, Selected: []int32{0}, Times: []dataflow.Time{r.t},
+		Order: []log.Offset{log.Offset(r.id)}}
+	values := append([]int64{r.id, r.a, r.b, r.per}, more...)
+	b.Columns.Reset(1, len(values))
+	for c, v := range values {
+		b.Columns.Cols[c].Set(0, codecs.IntValue(v))
+	}
+	return b
+}
+
+func randomSample(random *rand.Rand, id int64) sample {
+	return sample{id: id, a: random.Int64N(4), b: random.Int64N(3), per: random.Int64N(3)}
+}
+
+// randomRanking ranks by -a and b, for each value of per.
+func randomRanking(random *rand.Rand) Config {
+	return Config{By: append(by(1, true), by(2, false)...), N: 1 + random.IntN(3), Per: []dataflow.Expr{dataflow.Column(3)}}
+}
+
+// firstIDs returns the IDs of the first n rows of each value of per, in order.
+func firstIDs(rows []sample, n int) (ids []int64) {
+	taken := map[int64]int{}
+	for _, r := range slices.SortedFunc(slices.Values(rows), func(x, y sample) int {
+		return cmp.Or(cmp.Compare(x.per, y.per), cmp.Compare(y.a, x.a), cmp.Compare(x.b, y.b), cmp.Compare(x.t, y.t),
+			cmp.Compare(x.source, y.source), cmp.Compare(x.id, y.id))
+	}) {
+		if taken[r.per]++; taken[r.per] <= n {
+			ids = append(ids, r.id)
+		}
+	}
+	return ids
+}
+
+// changelog applies acts to rows that are identified by a column.
+type changelog struct {
+	results
+	identity int
+	ids      map[string]int64  // of the rows that may still change
+	final    map[int64][]int64 // IDs by the end of the window
+}
+
+func newChangelog(t *testing.T, identity int) *changelog {
+	return &changelog{results: results{t: t}, identity: identity, ids: map[string]int64{}, final: map[int64][]int64{}}
+}
+
+func (c *changelog) Emit(b *dataflow.Batch) error {
+	if len(b.Selected) > c.room {
+		return dataflow.ErrFull
+	}
+	for _, row := range b.Selected {
+		cell := func(column int) codecs.Value { return b.Columns.Cols[column].Value(int(row)) }
+		key, act := string(codecs.AppendKey(nil, cell(c.identity))), dataflow.PutOut
+		if b.Acts != nil {
+			act = b.Acts[row]
+		}
+		if _, known := c.ids[key]; known != (act != dataflow.PutOut) {
+			c.t.Fatalf("row %d: act %d", cell(0).Int(), act)
+		}
+		if c.ids[key] = cell(0).Int(); act == dataflow.Withdraw || b.Final {
+			delete(c.ids, key)
+		}
+		if b.Final && act != dataflow.Withdraw {
+			c.final[cell(5).Int()] = append(c.final[cell(5).Int()], cell(0).Int())
+		}
+	}
+	return nil
+}
+
+func (c *changelog) want(seed uint64, ids []int64) {
+	c.t.Helper()
+	if got := slices.Sorted(maps.Values(c.ids)); !slices.Equal(got, slices.Sorted(slices.Values(ids))) {
+		c.t.Fatalf("seed %d: the first rows are %v, want %v", seed, got, ids)
+	}
+}
+
+// until calls emit until it is done, with little room and with disturbances.
+func (c *changelog) until(random *rand.Rand, disturb func(*rand.Rand), emit func() (bool, error)) {
+	for done := false; !done; {
+		disturb(random)
+		c.room = random.IntN(5)
+		var err error
+		if done, err = emit(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+func feed(t *testing.T, op dataflow.Operator, b *dataflow.Batch, out dataflow.Emitter) {
+	t.Helper()
+	if err := op.Process(0, b, out); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestStream: the results have the first rows so far, and the state has no others.
+func TestStream(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(60) {
+		random := rand.New(rand.NewPCG(seed, 2))
+		c := StreamConfig{Config: randomRanking(random), Identity: []int{4}, TTLMs: 12 * random.Int64N(2)}
+		ordered := c.TTLMs > 0 || random.IntN(2) == 0
+		rig, out := statetest.New(t, func() *Stream { return NewStream(c) }), newChangelog(t, 4)
+		var rows []sample
+		now, last := dataflow.Time(0), map[int64]dataflow.Time{}
+		for id := range int64(150) {
+			r := randomSample(random, id)
+			if r.t, r.source = dataflow.Time(random.IntN(5)), random.IntN(3); ordered {
+				r.t, r.source = now+r.t, -1
+			}
+			now = r.t
+			rows = slices.DeleteFunc(rows, func(x sample) bool { return c.TTLMs > 0 && last[x.per].Plus(c.TTLMs) <= now })
+			rows, last[r.per] = append(rows, r), now
+			if feed(t, rig.Op, r.batch(), out); random.IntN(5) > 0 {
+				continue
+			}
+			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
+			if out.want(seed, firstIDs(rows, c.N)); rig.Op.groups.Len() != int64(len(out.ids)) {
+				t.Fatalf("seed %d: %d rows are kept for %d results", seed, rig.Op.groups.Len(), len(out.ids))
+			}
+		}
+	}
+}
+
+// TestStreamInWindows: each window gives its first rows once and in order, and leaves no state.
+func TestStreamInWindows(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(60) {
+		random := rand.New(rand.NewPCG(seed, 3))
+		w := &Window{SizeMs: 10, EveryMs: []int64{10, 5, 4}[seed%3], Start: 4, End: 5}
+		c := StreamConfig{Config: randomRanking(random), Window: w}
+		rig, out := statetest.New(t, func() *Stream { return NewStream(c) }), newChangelog(t, 0)
+		byEnd := map[int64][]sample{}
+		for id := range int64(100) {
+			r, watermark := randomSample(random, id), dataflow.Time(id/2)
+			r.t, r.source = watermark+dataflow.Time(random.IntN(4)), random.IntN(3)
+			b := r.batch()
+			_, first := windows.TumblingWindow(r.t.Minus(w.SizeMs), w.EveryMs)
+			for start := int64(first); start <= int64(r.t); start += w.EveryMs {
+				byEnd[start+w.SizeMs] = append(byEnd[start+w.SizeMs], r)
+			}
+			if b.Windows = []dataflow.Time{first}; id == 99 {
+				watermark = dataflow.MaxTime
+			}
+			feed(t, rig.Op, b, out)
+			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnWatermark(watermark, out) })
+			for end, rows := range byEnd {
+				var want []int64
+				if dataflow.Time(end) <= watermark {
+					want = firstIDs(rows, c.N)
+				}
+				if !slices.Equal(out.final[end], want) {
+					t.Fatalf("seed %d: the window until %d has %v, want %v", seed, end, out.final[end], want)
+				}
+			}
+		}
+		if left := rig.Bytes(); left != 0 {
+			t.Fatalf("seed %d: %d bytes are left", seed, left)
+		}
+	}
+}
+
+// TestTableInWindows: the rows of open windows change, and those of closed windows are final and leave no state.
+func TestTableInWindows(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(60) {
+		random := rand.New(rand.NewPCG(seed, 4))
+		c := randomRanking(random)
+		rig := statetest.New(t, func() *Table { return NewTable(c, Rows{Identity: []int{0}, Windowed: true}, "") })
+		out, open := newChangelog(t, 0), map[int64]map[int64]sample{}
+		for closed := int64(0); closed < 6; closed++ {
+			for range 40 {
+				end := min(6, closed+1+random.Int64N(2))
+				r := randomSample(random, 100*end+random.Int64N(12))
+				if r.source = -1; open[end] == nil {
+					open[end] = map[int64]sample{}
+				}
+				b := r.batch(end-1, end)
+				if open[end][r.id] = r; random.IntN(4) == 0 {
+					b.Acts = []dataflow.Act{dataflow.Withdraw}
+					delete(open[end], r.id)
+				}
+				if feed(t, rig.Op, b, out); random.IntN(15) > 0 {
+					continue
+				}
+				out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
+				var want []int64
+				for _, rows := range open {
+					want = append(want, firstIDs(slices.Collect(maps.Values(rows)), c.N)...)
+				}
+				out.want(seed, want)
+			}
+			end := closed + 1
+			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnWatermark(dataflow.Time(end), out) })
+			if want := firstIDs(slices.Collect(maps.Values(open[end])), c.N); !slices.Equal(out.final[end], want) {
+				t.Fatalf("seed %d: the window until %d has %v, want %v", seed, end, out.final[end], want)
+			}
+			delete(open, end)
+		}
+		if out.want(seed, nil); rig.Bytes() != 0 {
+			t.Fatalf("seed %d: %d bytes are left", seed, rig.Bytes())
+		}
+	}
+}
+
+// TestTableOfSessions: of the sessions that have ended, only the first ones are kept.
+func TestTableOfSessions(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(30) {
+		random := rand.New(rand.NewPCG(seed, 5))
+		c := randomRanking(random)
+		rig := statetest.New(t, func() *Table { return NewTable(c, Rows{Identity: []int{0}, Sessions: true}, "") })
+		out, rows := newChangelog(t, 0), map[int64]sample{}
+		const open = 4
+		for id := range int64(80) {
+			for i := range int64(open) {
+				r := randomSample(random, id+i)
+				r.source = -1
+				b := r.batch()
+				b.Final, rows[r.id] = i == 0, r
+				feed(t, rig.Op, b, out)
+			}
+			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
+			out.want(seed, firstIDs(slices.Collect(maps.Values(rows)), c.N))
+		}
+		if kept := rig.Op.groups.Len(); kept >= int64(3*c.N+open) {
+			t.Fatalf("seed %d: %d sessions are kept", seed, kept)
+		}
+	}
+}
