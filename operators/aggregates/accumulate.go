@@ -62,6 +62,7 @@ type accumulator struct {
 	places   []int        // indexes of the words that are places
 	total    *Groups      // reused by sums
 	repeated bool         // results are asked for again and again while the group grows
+	overlap  *overlap     // nil unless that happens for overlapping windows
 	longest  int          // size of the longest text that is accepted
 
 	takesBack bool  // the rows are those of a table

@@ -19,7 +19,8 @@ type List struct {
 	size  layout
 	table bool // the last aggregate counts the rows of a group, and has no result
 
-	upgraded bool // see WriteFor
+	upgraded bool     // see WriteFor
+	overlap  *overlap // see Overlap
 }
 
 // Compile fails if an aggregate has an unknown function or lacks an argument.
@@ -133,6 +134,26 @@ func (l *List) Join(p *Groups, into uint32, from Partial) {
 	}
 }
 
+// JoinEither is like Join for two slots of p whose rows do not overlap in event time. It keeps the result in the slot
+// with the larger bags and returns that, so that only the values of the other one are moved and written again.
+func (l *List) JoinEither(p *Groups, earlier, later uint32) (into uint32) {
+	var difference int64
+	for i := range p.bagWidth {
+		difference += p.bag(later, i).memory() - p.bag(earlier, i).memory()
+	}
+	into, from := earlier, later
+	if difference > smallBagBytes {
+		// The order matters for words. The result of a bag does not depend on it, because collect sorts by event time.
+		into, from = later, earlier
+		x, y := p.row(earlier), p.row(later)
+		for i := range x {
+			x[i], y[i] = y[i], x[i]
+		}
+	}
+	l.Join(p, into, p.Partial(from, 0))
+	return into
+}
+
 // Partial is a group in one of several Groups whose results are merged.
 type Partial struct {
 	Groups *Groups
@@ -145,9 +166,6 @@ func (p *Groups) Partial(slot uint32, order int32) Partial { return Partial{p, s
 
 // Key is the canonical key of the group, a view.
 func (p Partial) Key() []byte { return p.Groups.Key(p.Slot) }
-
-// IsDirty reports whether the slot is dirty.
-func (p Partial) IsDirty() bool { return p.Groups.Dirty.Has(p.Slot) }
 
 func (p Partial) words(a *accumulator) []uint64 { return a.of(p.Groups, p.Slot) }
 

@@ -58,12 +58,32 @@ func keyAt(list []byte) (key []byte, size int) {
 	return list[from:size], size
 }
 
+// join merges the two lists, and drops the first values if there are more than k.
 func (r ranked) join(a *accumulator, b, from *bag) {
-	for list := from.list; len(list) > 0; {
-		key, size := keyAt(list)
-		r.insert(b, key, a.param)
-		list = list[size:]
+	if from.items == 0 {
+		return
 	}
+	x, y := b.list, from.list
+	merged, excess := make([]byte, 0, max(len(x), len(y))), max(0, b.items+from.items-int(a.param))
+	b.items += from.items - excess
+	for ; len(x) > 0 || len(y) > 0; excess-- {
+		if len(x) == 0 || len(y) > 0 && r.leavesBefore(y, x) {
+			x, y = y, x
+		}
+		_, size := keyAt(x)
+		if excess <= 0 {
+			merged = append(merged, x[:size]...)
+		}
+		x = x[size:]
+	}
+	b.list = merged
+}
+
+// leavesBefore compares the first values of two lists.
+func (r ranked) leavesBefore(x, y []byte) bool {
+	first, _ := keyAt(x)
+	second, _ := keyAt(y)
+	return r.order*bytes.Compare(first, second) < 0
 }
 
 func (r ranked) result(a *accumulator, parts []Partial) codecs.Value {

@@ -9,8 +9,9 @@ import (
 // is found without passing all values.
 type order struct {
 	blocks  []block
-	counted []uint64 // by slot: the count that the blocks include, 0 for a value that they do not have
-	count   uint64   // of all values
+	counted []uint64    // by slot: the count that the blocks include, 0 for a value that they do not have
+	count   uint64      // of all values
+	starts  []orderMark // by block; empty until whole needs them
 }
 
 type block struct {
@@ -45,6 +46,7 @@ func (o *order) update(t *tally) {
 		if o.counted[slot] == t.words[slot] {
 			continue
 		}
+		o.starts = o.starts[:0]
 		key := t.Key(slot)
 		at, found := slices.BinarySearchFunc(o.blocks, key, func(b block, key []byte) int {
 			return bytes.Compare(t.Key(b.slots[0]), key)

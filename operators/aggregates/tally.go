@@ -68,6 +68,11 @@ func (tallies) join(_ *accumulator, b, from *bag) {
 }
 
 func (t tallies) result(a *accumulator, parts []Partial) codecs.Value {
+	if a.overlap != nil {
+		if v, ok := t.overlapResult(a, parts); ok {
+			return v
+		}
+	}
 	r := a.read(parts)
 	result := t.of(a, r)
 	if r.kept() {
@@ -82,9 +87,10 @@ func (t tallies) result(a *accumulator, parts []Partial) codecs.Value {
 // tally counts the values of a group by their canonical keys. A value has a slot with one word, its count.
 type tally struct {
 	Groups
-	reading *reading // the one that is kept, which has not seen the changes of Dirty slots yet; nil = none
-	gone    int      // values that have been taken back: their count is 0
-	unkeyed int      // bytes of their keys
+	reading    *reading    // the one that is kept, which has not seen the changes of Dirty slots yet; nil = none
+	overlapped *overlapped // likewise, in overlapping windows
+	gone       int         // values that have been taken back: their count is 0
+	unkeyed    int         // bytes of their keys
 }
 
 // live returns the number of values.
@@ -112,7 +118,7 @@ func (t *tally) add(hash uint64, key []byte, n uint64) uint32 {
 		t.gone++
 		t.unkeyed += len(key)
 	}
-	if t.reading != nil {
+	if t.reading != nil || t.overlapped != nil {
 		t.Dirty.Add(slot)
 	}
 	return slot
@@ -148,31 +154,47 @@ type reading struct {
 // fewValues is the number of values up to which it takes less to begin again than to keep a reading.
 const fewValues = 256
 
-// read returns the reading of the parts.
-func (a *accumulator) read(parts []Partial) *reading {
-	var tallies []*tally
-	values := 0
+// talliesOf returns the tallies of the parts, and the sum of their numbers of values.
+func talliesOf(a *accumulator, parts []Partial) (tallies []*tally, values int) {
 	for _, part := range parts {
 		if t := part.bag(a).tally; t != nil {
 			tallies = append(tallies, t)
 			values += t.live()
 		}
 	}
-	if len(tallies) == 0 {
-		return &reading{total: newTally()}
+	return tallies, values
+}
+
+// sumOf returns a tally with the counts of all, which is the only one if there are no others.
+func sumOf(all []*tally) *tally {
+	if len(all) == 1 {
+		return all[0]
 	}
-	if r := tallies[0].reading; r != nil && values > fewValues && slices.Equal(r.parts, tallies) &&
-		!slices.ContainsFunc(tallies, func(t *tally) bool { return t.reading != r }) {
-		r.sum()
-		return r
+	total := newTally()
+	for _, t := range all {
+		total.addAll(t)
 	}
-	r := &reading{parts: tallies, total: tallies[0]}
-	if len(tallies) > 1 {
-		r.total = newTally()
-		for _, t := range tallies {
-			r.total.addAll(t)
+	return total
+}
+
+// countIn returns the sum of the counts of a value.
+func countIn(all []*tally, hash uint64, key []byte) (n uint64) {
+	for _, t := range all {
+		if at, found := t.Lookup(hash, key); found {
+			n += t.words[at]
 		}
 	}
+	return n
+}
+
+// read returns the reading of the parts.
+func (a *accumulator) read(parts []Partial) *reading {
+	tallies, values := talliesOf(a, parts)
+	if r := keptReading(tallies); r != nil {
+		r.sum(tallies)
+		return r
+	}
+	r := &reading{parts: tallies, total: sumOf(tallies)}
 	if !a.repeated {
 		return r
 	}
@@ -188,21 +210,35 @@ func (a *accumulator) read(parts []Partial) *reading {
 	return r
 }
 
-// sum takes the changes of several parts into the total.
-func (r *reading) sum() {
-	if len(r.parts) == 1 {
+// keptReading returns the largest reading that the tallies have kept, or nil if none can be continued. A group gets
+// more parts, and sessions merge, but a value never leaves its group. So such a reading has a part of the values.
+func keptReading(tallies []*tally) (largest *reading) {
+	for _, t := range tallies {
+		r := t.reading
+		if r == nil || (len(r.parts) == 1) != (len(tallies) == 1) { // only several parts have a total of their own
+			continue
+		}
+		if largest == nil || r.total.live() > largest.total.live() {
+			largest = r
+		}
+	}
+	return largest
+}
+
+// sum takes the changes of the present parts into the total. All values of a new part count as changed.
+func (r *reading) sum(parts []*tally) {
+	if r.parts = parts; len(parts) == 1 {
 		return
 	}
-	for _, part := range r.parts {
-		for _, slot := range part.Dirty.List() {
-			key, hash, n := part.Key(slot), part.hashes[slot], uint64(0)
-			for _, t := range r.parts {
-				if at, found := t.Lookup(hash, key); found {
-					n += t.words[at]
-				}
-			}
+	for _, part := range parts {
+		changed := part.Dirty.List()
+		if part.reading != r {
+			part.reading, changed = r, part.slots()
+		}
+		for _, slot := range changed {
+			key, hash := part.Key(slot), part.hashes[slot]
 			at := r.total.Find(hash, key)
-			r.total.words[at] = n
+			r.total.words[at] = countIn(parts, hash, key)
 			r.total.Dirty.Add(at)
 		}
 		part.Dirty.Clear()

@@ -235,7 +235,10 @@ func (a *Aggregate) collect(w dataflow.Time) {
 	for _, s := range a.stores {
 		for slot, ok := s.nextEnded(w); ok; slot, ok = s.nextEnded(w) {
 			if !s.slots[slot].leaving {
-				a.collectGroup(s.cells.Hash(slot), s.groupKey(slot), w)
+				a.seek(s.cells.Hash(slot), s.groupKey(slot))
+				if !a.continues(s.end(slot)) {
+					a.collectGroup(w)
+				}
 			}
 		}
 	}
@@ -257,9 +260,16 @@ func (a *Aggregate) groupKey(c closedSession) []byte {
 	return a.stores[p.Order].groupKey(p.Slot)
 }
 
-// collectGroup lists the sessions of a key that end at w or before.
-func (a *Aggregate) collectGroup(hash uint64, key []byte, w dataflow.Time) {
-	a.seek(hash, key)
+// continues reports whether the key of the cursors has a partial session that goes on past the end of another one. The
+// timer of that session then finds the end of both.
+func (a *Aggregate) continues(end dataflow.Time) bool {
+	return len(a.cursors) > 1 && slices.ContainsFunc(a.cursors, func(c cursor) bool {
+		return c.first() < end && c.end(c.before(c.newest, end)) > end
+	})
+}
+
+// collectGroup lists the sessions at the cursors that end at w or before.
+func (a *Aggregate) collectGroup(w dataflow.Time) {
 	for c, found := a.nextSession(); found; c, found = a.nextSession() {
 		if c.end > w {
 			a.discard(c)

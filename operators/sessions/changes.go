@@ -2,6 +2,7 @@ package sessions
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"leat/codecs"
@@ -36,29 +37,54 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 
 // collectChanges lists the sessions whose changes are to be emitted.
 func (a *Aggregate) collectChanges() {
-	var groups []aggregates.Partial // one partial of each changed group
+	var changed []aggregates.Partial
 	for source, s := range a.stores {
 		for _, slot := range s.cells.Dirty.List() {
 			if s.slots[slot].live {
-				groups = append(groups, s.cells.Partial(slot, int32(source)))
+				changed = append(changed, s.cells.Partial(slot, int32(source)))
 			}
 		}
 	}
 	keyOf := func(p aggregates.Partial) []byte { return a.stores[p.Order].groupKey(p.Slot) }
-	slices.SortFunc(groups, func(x, y aggregates.Partial) int { return bytes.Compare(keyOf(x), keyOf(y)) })
-	groups = slices.CompactFunc(groups, func(x, y aggregates.Partial) bool { return bytes.Equal(keyOf(x), keyOf(y)) })
-	for _, g := range groups {
-		a.seek(g.Groups.Hash(g.Slot), keyOf(g))
-		for c, found := a.nextSession(); found; c, found = a.nextSession() {
-			if !a.hasChanged(c) {
-				a.discard(c)
-				continue
-			}
-			a.closing = append(a.closing, c)
+	firstOf := func(p aggregates.Partial) dataflow.Time { return a.stores[p.Order].slots[p.Slot].first }
+	slices.SortFunc(changed, func(x, y aggregates.Partial) int {
+		if c := bytes.Compare(keyOf(x), keyOf(y)); c != 0 {
+			return c
 		}
+		return cmp.Compare(firstOf(x), firstOf(y))
+	})
+	var last closedSession
+	for i, p := range changed {
+		if i > 0 && firstOf(p) < last.end && bytes.Equal(keyOf(p), a.groupKey(last)) {
+			continue
+		}
+		a.seek(p.Groups.Hash(p.Slot), keyOf(p))
+		a.skipTo(firstOf(p))
+		last, _ = a.nextSession()
+		a.closing = append(a.closing, last)
 	}
 	a.sort()
 	a.withdrawStarts()
+}
+
+// skipTo moves the cursors from the oldest sessions of a key to the start of the session that has a row at t.
+func (a *Aggregate) skipTo(t dataflow.Time) {
+	for earlier := true; earlier; {
+		earlier = false
+		for _, c := range a.cursors {
+			if c.first() < t {
+				if slot := c.before(c.newest, t); c.end(slot) > t {
+					t, earlier = c.slots[slot].first, true
+				}
+			}
+		}
+	}
+	for i := range a.cursors {
+		if c := &a.cursors[i]; c.first() < t {
+			c.at = c.before(c.newest, t)
+			a.skip(i)
+		}
+	}
 }
 
 // withdrawStarts lists the rows to withdraw: those of sessions that have become part of an earlier
@@ -99,8 +125,4 @@ func (a *Aggregate) withdrawn() {
 	if a.gone = a.gone[a.Out.Rows:]; len(a.gone) == 0 {
 		a.gone = nil
 	}
-}
-
-func (a *Aggregate) hasChanged(c closedSession) bool {
-	return slices.ContainsFunc(a.partials[c.from:c.to], aggregates.Partial.IsDirty)
 }

@@ -30,7 +30,7 @@ import (
 //	                 | i64 ^ 1<<63 |           |
 //	                 +-------------+-----------+
 //
-// A session entry is a partial session. It is named by the event time of the row that began it, and
+// A session entry is a partial session. It is named by the event time of a row that began it or a part of it, and
 // deleted if it was joined to another one. Sessions that have been emitted are not deleted: the progress
 // entry says that all sessions before it in the log, up to its end and key, have been emitted. So in a
 // snapshot deletions come first, and progress comes last. For marks see grouping.Shown.
@@ -191,6 +191,7 @@ func (s *store) restore(key []byte, born, first, last dataflow.Time, words []byt
 	}
 	x := &s.slots[slot]
 	x.first, x.last, x.persisted = first, last, true
+	s.starts.lower(slot, first)
 	gap := dataflow.Time(s.gap)
 	newer, older := &s.slots[x.newer], &s.slots[x.older]
 	if newer.born > born && newer.first < last+gap || older.born < born && first < older.last+gap {
@@ -231,18 +232,4 @@ func (a *Aggregate) restoreProgress(value []byte) error {
 	a.at, a.gone = len(a.closing), nil
 	a.tidy()
 	return nil
-}
-
-// OldestStart returns the lowest start of the sessions that have not been emitted, MaxTime if there are none. It looks
-// at each of them.
-func (a *Aggregate) OldestStart() dataflow.Time {
-	oldest := dataflow.MaxTime
-	for _, s := range a.stores {
-		for i := range s.slots {
-			if s.slots[i].live {
-				oldest = min(oldest, s.slots[i].first)
-			}
-		}
-	}
-	return oldest
 }

@@ -32,6 +32,7 @@ type store struct {
 	keys       []byte
 	unusedKeys int // bytes of keys no longer referred to
 	timers     timers
+	starts     lowestStarts
 	indexes    map[string]sessionIndex // by group key; only of keys with many sessions
 
 	dropped []droppedSession // sessions whose entries the next snapshot deletes
@@ -43,7 +44,7 @@ type store struct {
 type session struct {
 	key          uint64 // offset<<24 | length in store.keys
 	first, last  dataflow.Time
-	born         dataflow.Time // event time of its first row in the log; unique among the sessions of the key
+	born         dataflow.Time // event time of a row that began it or a part of it; unique among the sessions of the key
 	due          dataflow.Time // time of its valid timer, MinTime for none; other timers of the slot are ignored
 	newer, older uint32        // neighbours in the ring; newer of the newest session is the oldest
 	live         bool
@@ -129,15 +130,28 @@ func (s *store) take(key []byte, t dataflow.Time) uint32 {
 func (s *store) extend(slot uint32, t dataflow.Time) uint32 {
 	x := &s.slots[slot]
 	if o := &s.slots[x.older]; o.first < x.first && t < o.last+dataflow.Time(s.gap) {
-		into := x.older
-		s.list.Join(s.cells, into, s.cells.Partial(slot, 0))
-		o.last = x.last
-		s.dropEntry(slot)
-		s.release(slot)
-		return into
+		return s.join(x.older, slot)
 	}
-	x.first, x.last = min(x.first, t), max(x.last, t)
+	if t < x.first {
+		x.first = t
+		s.starts.lower(slot, t)
+	}
+	x.last = max(x.last, t)
 	return slot
+}
+
+// join makes one session of two neighbours, and returns its slot.
+func (s *store) join(older, newer uint32) uint32 {
+	first, last := s.slots[older].first, s.slots[newer].last
+	into, from := s.list.JoinEither(s.cells, older, newer), newer
+	if into == newer {
+		from = older
+	}
+	s.dropEntry(from)
+	s.release(from)
+	s.slots[into].first, s.slots[into].last = first, last
+	s.starts.lower(into, first)
+	return into
 }
 
 // dropEntry makes the next snapshot delete the entry of a session, if it has one.
@@ -175,6 +189,7 @@ func (s *store) add(hash uint64, key []byte, t dataflow.Time) uint32 {
 	s.slots[slot] = session{key: uint64(len(s.keys))<<keyLengthBits | uint64(len(key)), first: t, last: t, born: t,
 		live: true}
 	s.keys = append(s.keys, key...)
+	s.starts.lower(slot, t)
 	s.arm(slot)
 	return slot
 }
@@ -219,6 +234,7 @@ func (s *store) release(slot uint32) {
 	}
 	s.slots[x.newer].older, s.slots[x.older].newer = x.older, x.newer
 	s.unusedKeys += int(x.key & keyLengthMask)
+	s.starts.remove(slot, x.first)
 	*x = session{}
 	if slot == s.rewrite.slot {
 		s.rewrite.values = aggregates.Position{}
@@ -274,7 +290,7 @@ func (s *store) shrink() {
 		}
 	}
 	s.renumberIndexes(moved)
-	s.timers = nil
+	s.timers, s.starts = nil, nil
 	s.retime()
 }
 
@@ -293,7 +309,7 @@ func (s *store) reset() {
 	if s.len() > 0 || len(s.slots) == 0 {
 		return
 	}
-	s.written, s.rewrite = 0, rewrite{}
+	s.written, s.rewrite, s.starts = 0, rewrite{}, nil
 	for _, d := range s.dropped {
 		s.written += int64(len(d.key))
 	}

@@ -110,8 +110,10 @@ func New(c Config) (*Aggregate, error) {
 	if a.Changes = c.Changes; a.Changes && c.Having != nil {
 		a.Shown = grouping.NewShown()
 	}
-	if a.Changes && a.every == a.size { // overlapping windows each merge different partials
+	if a.Changes && a.every == a.size {
 		list.Repeat()
+	} else if a.Changes {
+		list.Overlap(a.size / a.every)
 	}
 	a.shared = list.InAnyOrder()
 	spares := &spares{}

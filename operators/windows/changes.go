@@ -98,6 +98,7 @@ func (s *sweep) next(after dataflow.Time, every int64) (end dataflow.Time, found
 
 // beginChanges finds the segments with changed groups.
 func (a *Aggregate) beginChanges() {
+	a.List.BeginChanges()
 	var changed []*segment
 	for _, s := range a.shares {
 		for _, p := range s.dirty {
@@ -168,6 +169,7 @@ func (a *Aggregate) recount(of *segment) {
 func (a *Aggregate) fillChanges(limit int) (next int) {
 	limit = min(limit, len(a.pending))
 	a.BeginChunk(limit)
+	a.List.InWindow(int64(a.changesEnd), false)
 	over, size := a.segmentsOf(a.changesEnd), 0
 	start, end := a.bounds(a.changesEnd)
 	for ; next < limit && size < grouping.ChunkBytes; next++ {

@@ -139,6 +139,7 @@ func (a *Aggregate) fill(limit int) (next int, last []byte) {
 	c := a.closing
 	limit = min(limit, len(c.partials)-c.at)
 	a.BeginChunk(limit)
+	a.List.InWindow(int64(c.end), true)
 	a.Out.Final = true
 	next = c.at
 	start, end := a.bounds(c.end)

@@ -71,6 +71,19 @@ func Snapshot(t testing.TB, a dataflow.Stateful, log []dataflow.StateEntry, full
 	if full {
 		log = nil
 	}
+	return appendEntries(log, &w)
+}
+
+// Rewrite appends a snapshot to log, and so many bytes of the rewrite that has been begun.
+func Rewrite(a dataflow.Stateful, log []dataflow.StateEntry, bytes int64) (longer []dataflow.StateEntry, done bool) {
+	w := dataflow.StateWriter{ChunkBytes: 1 << 10}
+	w.Snapshot(a)
+	w.Allow(bytes)
+	done = a.Rewrite(&w)
+	return appendEntries(log, &w), done
+}
+
+func appendEntries(log []dataflow.StateEntry, w *dataflow.StateWriter) []dataflow.StateEntry {
 	for _, chunk := range w.Chunks {
 		cursor := chunk.Records(0, 0)
 		for rec, ok := cursor.Next(); ok; rec, ok = cursor.Next() {
