@@ -76,16 +76,25 @@ func TestTopAcrossRestores(t *testing.T) {
 			rows = append(rows, []int64{random.Int64N(9), random.Int64N(20), key})
 		}
 		op, state, got := New(config), []log.Block(nil), []string(nil)
+		rewriteFrom := -1 // in state
 		restart := func() {
 			if random.IntN(3) > 0 {
 				return
 			}
-			w := dataflow.StateWriter{ChunkBytes: 1 << 20, Full: random.IntN(4) == 0}
-			w.Snapshot(op)
-			if w.Full {
+			w := dataflow.StateWriter{ChunkBytes: 1 << 20, Full: rewriteFrom < 0 && random.IntN(4) == 0}
+			if w.Snapshot(op); w.Full {
 				state = nil
 			}
-			state = append(state, w.Chunks...)
+			if w.Allow(200); rewriteFrom >= 0 && op.Rewrite(&w) {
+				state, rewriteFrom = state[rewriteFrom:], -1
+			}
+			if state = append(state, w.Chunks...); rewriteFrom < 0 && random.IntN(3) == 0 {
+				rewriteFrom = len(state)
+				op.BeginRewrite()
+			}
+			if rewriteFrom >= 0 {
+				return
+			}
 			held := op.StateBytes()
 			if op = restored(t, config, state); op.StateBytes() != held {
 				t.Fatalf("seed %d: %d bytes after a restore, %d before", seed, op.StateBytes(), held)

@@ -115,11 +115,12 @@ func TestChangesOfLargeGroups(t *testing.T) {
 		var all []timedValues
 		var log []dataflow.StateEntry
 		for round := range 30 {
+			var in timedValues
+			for range []int{1, 3, 20, 700}[r.IntN(4)] {
+				in.values = append(in.values, codecs.IntValue(int64(r.IntN(1+r.IntN(9000)))))
+			}
 			for range 1 + r.IntN(2) {
-				in := timedValues{source: r.IntN(2), t: w + dataflow.Time(r.IntN(span))}
-				for range []int{1, 3, 20, 900}[r.IntN(4)] {
-					in.values = append(in.values, codecs.IntValue(int64(r.IntN(1+r.IntN(9000)))))
-				}
+				in.source, in.t = r.IntN(2), w+dataflow.Time(r.IntN(span))
 				all = append(all, in)
 				g.add(in)
 			}
