@@ -29,6 +29,7 @@ const MaxEventTime = 8_640_000_000_000_000
 // operator copies what it keeps.
 type Batch struct {
 	Source int // index of the partition in the list of all source partitions of the plan, or -1 after an exchange
+	Shift  int // see Lane
 	// Partition is the number of the partition in its topic. It has no meaning after an exchange.
 	Partition  int32
 	Rows       int
@@ -61,6 +62,16 @@ type Batch struct {
 
 	effort  effort  // work that expressions have done for the rows
 	account Account // of the graph; nil = none
+}
+
+// Lane returns the number of the source partition in the current stage of the query, or -1 after an exchange. A stage
+// numbers the partitions that reach it from 0, as if it were a query of its own. A partition that reaches it on two
+// paths, as in a union, has two lanes. Operators that keep state for each partition keep it by lane.
+func (b *Batch) Lane() int {
+	if b.Source < 0 {
+		return -1
+	}
+	return b.Source + b.Shift
 }
 
 // Act says how the row of a group changes the output. With "emit": "changes", the rows of a group and window form a

@@ -25,6 +25,9 @@ type Graph struct {
 	done    <-chan struct{}
 	account Account
 	store   *keyed.Store // see Store
+	inputs  []Input
+	shifts  []int // by input, see Shift
+	apart   Time  // see SetApart
 }
 
 // Input is where the batches of some source partitions enter. Text describes it in plans. Source
@@ -33,6 +36,7 @@ type Input struct {
 	Text       string
 	Partitions int
 	Step       string // see Graph.Begin
+	Apart      bool   // it has the watermark of SetApart
 }
 
 type node struct {
@@ -40,6 +44,7 @@ type node struct {
 	op         Operator
 	can        capabilities
 	inputs     []int
+	entries    []int // the inputs of the graph that lead to it
 	outputs    []edge
 	ports      []port // by source + 1
 	mark       Time   // the watermark of its output, see Advance
@@ -53,16 +58,17 @@ type edge struct{ node, input int }
 
 // NewGraph makes a graph of its inputs. Input k is node k.
 func NewGraph(inputs ...Input) *Graph {
-	g := &Graph{steps: []string{""}}
+	g := &Graph{steps: []string{""}, inputs: inputs, shifts: make([]int, len(inputs)), apart: MinTime}
 	for k, in := range inputs {
 		for range in.Partitions {
 			g.entries = append(g.entries, k)
 		}
 	}
 	g.sinks = make([]Sink, len(g.entries)+1)
-	for _, in := range inputs {
+	for k, in := range inputs {
 		g.Begin(in.Step)
 		g.add("source", in.Text, nil)
+		g.nodes[k].entries = []int{k}
 	}
 	return g
 }
@@ -74,9 +80,14 @@ func (g *Graph) Add(name, text string, op Operator, from ...int) int {
 	for input, f := range from {
 		g.nodes[n].inputs = append(g.nodes[n].inputs, f)
 		g.nodes[f].outputs = append(g.nodes[f].outputs, edge{n, input})
+		g.nodes[n].entries = append(g.nodes[n].entries, g.nodes[f].entries...)
 	}
+	g.nodes[n].entries = slices.Compact(slices.Sorted(slices.Values(g.nodes[n].entries)))
 	return n
 }
+
+// Shift sets Batch.Shift for the batches of an input.
+func (g *Graph) Shift(input, by int) { g.shifts[input] = by }
 
 // SkipNumbers leaves out numbers of the state log, so that the state of the nodes that follow is found where graphs
 // with more nodes have written it.
@@ -130,12 +141,17 @@ func (g *Graph) Process(b *Batch, sink Sink) (err error) {
 	g.sinks[b.Source+1] = sink
 	entry := g.nodes[g.entries[b.Source]]
 	rows := b.Rows
+	b.Shift = g.shifts[g.entries[b.Source]]
 	if err := entry.ports[b.Source+1].Emit(b); err != nil {
 		return err
 	}
 	sink.Passed(0, entry.step, rows)
 	return nil
 }
+
+// SetApart sets the watermark that Advance passes to the inputs with Input.Apart. No operator waits for their rows, so
+// they do not hold back the other inputs.
+func (g *Graph) SetApart(w Time) { g.apart = w }
 
 // Advance passes the watermark of the inputs to the operators. If done is false, an operator holds more output than the
 // sink has room for, and Advance must be called again. moved reports whether the sink or an operator has accepted some
@@ -150,8 +166,15 @@ func (g *Graph) Advance(w Time, sink Sink) (done, moved bool, err error) {
 			return false, moved, err
 		}
 	}
-	for _, n := range g.nodes {
-		n.mark = w
+	for i, n := range g.nodes {
+		switch {
+		case i >= len(g.inputs):
+			n.mark = MaxTime
+		case g.inputs[i].Apart:
+			n.mark = g.apart
+		default:
+			n.mark = w
+		}
 		for _, from := range n.inputs {
 			n.mark = min(n.mark, g.nodes[from].mark)
 		}
@@ -208,15 +231,15 @@ func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 // relieve lets the last operator that is backlogged emit. It is done if there is none. So no such operator gets a batch
 // while its queue is long.
 //
-// Earlier operators that do not feed it still emit before it. For example, a second join gets the rows of its table
-// before those of the first join, which would otherwise find no partners and be taken back again.
+// Earlier operators whose rows come from other inputs still emit before it. For example, a second join gets the rows of
+// its table before those of the first join, which would otherwise find no partners and be taken back again.
 func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
 	for at, n := range slices.Backward(g.nodes) {
 		if n.can.queue == nil || !n.can.queue.Backlogged() {
 			continue
 		}
 		for from, earlier := range g.nodes[:at] {
-			if earlier.can.change == nil || g.feeds(from, at) {
+			if earlier.can.change == nil || !g.independent(from, at) {
 				continue
 			}
 			if done, moved, err := earlier.emitChanges(sink); !done {
@@ -227,11 +250,6 @@ func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
 		return false, done || moved, err
 	}
 	return true, false, nil
-}
-
-// feeds reports whether the output of a node leads to another one.
-func (g *Graph) feeds(from, to int) bool {
-	return slices.ContainsFunc(g.nodes[from].outputs, func(e edge) bool { return e.node == to || g.feeds(e.node, to) })
 }
 
 // emitChanges calls OnChanges once. The results are those of Graph.Advance.
@@ -296,6 +314,17 @@ func (g *Graph) NumberState(numbers []int) error {
 		}
 	}
 	return nil
+}
+
+// NumberConsecutively numbers the nodes with state from 0, in their order. Call it before Store, Snapshot and Restore.
+func (g *Graph) NumberConsecutively() {
+	number := 0
+	for _, n := range g.nodes {
+		if n.hasState() {
+			n.number = number
+			number++
+		}
+	}
 }
 
 func (n *node) hasState() bool { return n.can.restorer != nil }
@@ -363,13 +392,13 @@ func (g *Graph) Warnings() (lasting, pending []string) {
 }
 
 // Divides reports whether copies of the graph can each process some of the batches of a source: if the first
-// operator with state allows it. The operators before it keep nothing that matters, and those behind it get no rows
-// from Process.
+// operator with state allows it, and the graph has no branches. The operators before it keep nothing that matters, and
+// those behind it get no rows from Process.
 func (g *Graph) Divides() bool {
 	for _, n := range g.nodes {
 		if n.hasState() {
 			op, ok := n.op.(Divisible)
-			return ok && op.Divides()
+			return ok && op.Divides() && !g.Forks()
 		}
 	}
 	return false
@@ -444,9 +473,7 @@ func (p *port) pass(outputs []edge, b *Batch) error {
 		return p.deliver(outputs[0], b)
 	}
 	for _, to := range outputs {
-		branch := *b // each branch removes rows from its own copy of Selected
-		branch.Selected = slices.Clone(b.Selected)
-		if err := p.deliver(to, &branch); err != nil {
+		if err := p.branch(to, b, b.Selected); err != nil {
 			return err
 		}
 	}

@@ -353,8 +353,8 @@ func TestQueuesStayShort(t *testing.T) {
 		groups := &doubler{limit: never, before: []*reporter{&table.reporter, &first.reporter, &second.reporter}}
 		third := &doubler{reporter: reporter{held: 10}, limit: never}
 		first.before = []*reporter{&third.reporter}
-		g := NewGraph(Input{Partitions: 1})
-		left, right := g.Add("table", "", table, 0), g.Add("table", "", third, 0)
+		g := NewGraph(Input{Partitions: 1}, Input{Partitions: 1})
+		left, right := g.Add("table", "", table, 0), g.Add("table", "", third, 1)
 		g.Add("groups", "", groups, g.Add("join", "", second, g.Add("join", "", first, left), right))
 		var out record
 		for done := false; !done; {

@@ -1,6 +1,7 @@
 package dataflow
 
 import (
+	"errors"
 	"fmt"
 
 	"leat/dataflow/keyed"
@@ -23,6 +24,16 @@ type Keyed interface {
 	// entries are in memory then, and the first snapshot after a restore is a full one.
 	SnapshotRelease03(w *StateWriter)
 }
+
+// NoRelease03 is embedded in a Keyed operator that release 0.3 does not have. Queries that need it are created only
+// when no node has that release, so its state is never in the state log.
+type NoRelease03 struct{}
+
+// Restore implements Keyed.
+func (NoRelease03) Restore(StateEntry) error { return errors.New("it has no entries in the state log") }
+
+// SnapshotRelease03 implements Keyed.
+func (NoRelease03) SnapshotRelease03(*StateWriter) {}
 
 // Opener is a Keyed operator that has something to do after its state has been restored, before it gets batches or
 // watermarks. The work must not grow with the state, except after calls of Restore. An operator without state has to

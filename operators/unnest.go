@@ -39,7 +39,8 @@ type UnnestConfig struct {
 	// Record is the column with the whole record, and Whole the column for the whole row; -1 if they are not needed.
 	Record, Whole int
 	KeepEmpty     bool // return a row with null for a record without elements
-	// Elements decode the element itself and then the values for Columns: the first for the rows of a table, then one
+	Timed         bool // the rows are those of a stage, which have their watermarks already
+	// Elements decode the element itself and then the values for Columns: the first for rows after an exchange, then one
 	// for each source partition. Those of other inputs are nil.
 	Elements []Elements
 }
@@ -205,7 +206,10 @@ func (s *unnested) count(u *Unnest, b *dataflow.Batch, ends []int) (total, given
 // fill makes the rows.
 func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 	o, width := &s.out, len(b.Columns.Cols)
-	o.Source, o.Rows, o.MaxRows, o.Indivisible = b.Source, total, b.MaxRows, b.Indivisible
+	o.Source, o.Shift, o.Rows, o.MaxRows, o.Indivisible = b.Source, b.Shift, total, b.MaxRows, b.Indivisible
+	if u.Timed {
+		o.Watermarks = codecs.Resize(o.Watermarks, total)
+	}
 	o.Columns.Reset(total, max(width, u.Whole+1, slices.Max(append(slices.Clip(u.Columns), 0))+1))
 	o.Values, o.Times = codecs.Resize(o.Values, total), codecs.Resize(o.Times, total)
 	o.Offsets, o.Order = codecs.Resize(o.Offsets, total), codecs.Resize(o.Order, total)
@@ -225,8 +229,16 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 			s.fillElement(u, at, s.cells.Cols[0].Value(first+i))
 			if o.Times[at] = b.Times[record]; b.TakenBack != nil {
 				o.TakenBack[at] = b.TakenBack[record]
-			} else {
-				o.Offsets[at], o.Order[at] = b.Offsets[record], b.Offsets[record]<<ElementBits|log.Offset(i)
+			}
+			if u.Timed {
+				o.Watermarks[at] = b.Watermarks[record]
+			}
+			if b.Source >= 0 {
+				position := b.Offsets[record]
+				if u.Timed { // an earlier stage may have unnested the record
+					position = b.Order[record]
+				}
+				o.Offsets[at], o.Order[at] = b.Offsets[record], position<<ElementBits|log.Offset(i)
 			}
 			o.Selected[at] = int32(at)
 			at++

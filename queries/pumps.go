@@ -58,8 +58,8 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
 	u.addSweep(&config, r, v)
-	for i := range v.Parsed.Sources {
-		config.Sources = append(config.Sources, v.Parsed.Sources[i].Topic)
+	for _, s := range v.Parsed.Topics() {
+		config.Sources = append(config.Sources, s.Topic)
 	}
 	r.monitor.SinkWaits(to, nil)
 	defer r.monitor.SinkWorks(to)

@@ -26,8 +26,8 @@ func touchedBy(q *spec.Query) (t Touched) {
 	if q == nil {
 		return t
 	}
-	for i := range q.Sources {
-		t.add(q.Sources[i].Topic)
+	for _, s := range q.Topics() {
+		t.add(s.Topic)
 	}
 	for _, name := range q.Namespaces {
 		t.add(name)

@@ -53,6 +53,10 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
 	}
+	if p.Needs04() && m.config.Upgraded != nil && !m.config.Upgraded(ctx) {
+		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", "release 0.3 cannot run this query, and not all "+
+			"nodes are known to have a later one: finish the upgrade of the cluster first")
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)

@@ -11,7 +11,8 @@ import (
 type Config struct {
 	By         []int // columns that form the key
 	WithinMs   int64
-	Partitions int // number of source partitions, 0 after an exchange
+	Partitions int   // number of source partitions, 0 after an exchange
+	Sources    []int // see held.Config
 }
 
 // Distinct drops a row if it has emitted another one with the same key less than WithinMs before it, by event time. It
@@ -26,7 +27,8 @@ type Distinct struct {
 // New makes a Distinct without state.
 func New(c Config) *Distinct {
 	return &Distinct{
-		Keys: recent.New(c.WithinMs), rows: held.New(held.Config{Step: "distinct", By: c.By, Partitions: c.Partitions}),
+		Keys: recent.New(c.WithinMs),
+		rows: held.New(held.Config{Step: "distinct", By: c.By, Partitions: c.Partitions, Sources: c.Sources}),
 	}
 }
 

@@ -17,6 +17,7 @@ type Config struct {
 	Step       string // the member of a query that names the key, for messages
 	By         []int  // columns that form the key
 	Partitions int    // number of source partitions, 0 after an exchange
+	Sources    []int  // by lane: its source partition, see dataflow.Batch.Lane; nil = the same number
 }
 
 // Rows has the rows that an operator holds back. A Session operator before it has to remove late rows.
@@ -124,8 +125,8 @@ func (h *Rows) Process(b *dataflow.Batch, by Judge, out dataflow.Emitter) error 
 }
 
 func (h *Rows) hold(b *dataflow.Batch, out dataflow.Emitter) error {
-	if b.Source >= len(h.fresh) {
-		return fmt.Errorf("source %d of %d", b.Source, len(h.fresh))
+	if b.Lane() >= len(h.fresh) {
+		return fmt.Errorf("source %d of %d", b.Lane(), len(h.fresh))
 	}
 	count := 0
 	for _, at := range b.Selected {
@@ -139,8 +140,8 @@ func (h *Rows) hold(b *dataflow.Batch, out dataflow.Emitter) error {
 			return err
 		}
 		count++
-		h.fresh[b.Source] = append(h.fresh[b.Source], &row{
-			place: place{b.Times[at], b.Source, int64(b.Order[at])}, data: appendRow(make([]byte, 0, size), key, b, int(at)),
+		h.fresh[b.Lane()] = append(h.fresh[b.Lane()], &row{
+			place: place{b.Times[at], b.Lane(), int64(b.Order[at])}, data: appendRow(make([]byte, 0, size), key, b, int(at)),
 		})
 	}
 	out.Waiting(count)
@@ -150,7 +151,7 @@ func (h *Rows) hold(b *dataflow.Batch, out dataflow.Emitter) error {
 // Key returns the canonical key of a row, which is valid until the next call for the same source. The error is the
 // reason for a dead letter.
 func (h *Rows) Key(b *dataflow.Batch, at int) ([]byte, error) {
-	key := &h.keys[b.Source+1]
+	key := &h.keys[b.Lane()+1]
 	*key = (*key)[:0]
 	for _, c := range h.By {
 		*key = codecs.AppendKey(*key, b.Columns.Cols[c].Value(at))

@@ -70,6 +70,9 @@ func keyOf(data []byte) []byte {
 func (h *Rows) fill(source, rows int) {
 	o := &h.out
 	o.Source, o.Rows, o.MaxRows = source, rows, maxRows
+	if h.Sources != nil && source >= 0 {
+		o.Source, o.Shift = h.Sources[source], source-h.Sources[source]
+	}
 	o.Columns.Reset(rows, 0)
 	o.Values, o.Offsets, o.Order = o.Values[:0], o.Offsets[:0], o.Order[:0]
 	o.Times, o.Watermarks, o.Selected = o.Times[:0], o.Watermarks[:0], o.Selected[:0]

@@ -34,13 +34,14 @@ type Config struct {
 	// Table joins each left row to the latest right row up to its event time. Only left rows may be emitted unmatched.
 	Table bool
 	Edits *Edits // of the table; nil = its rows are never deleted
-	// Behind means that the left side is the output of another join. It counts as one partition, in the order of
-	// arrival.
-	Behind     bool
-	First      int      // number of the first source partition
-	Partitions [2]int   // source partitions by side, those of the left first
-	Began      [2]int   // number of partitions before some were added; zero if none were
-	Names      []string // of the joined rows' columns
+	// Behind means that the left side is the output of another join or of a stage. It counts as one partition, in the
+	// order of arrival.
+	Behind      bool
+	RightBehind bool     // the same for the right side, which is then the output of a stage
+	First       int      // lane of the first source partition
+	Partitions  [2]int   // source partitions by side, those of the left first
+	Began       [2]int   // number of partitions before some were added; zero if none were
+	Names       []string // of the joined rows' columns
 }
 
 // Column is one column of a joined row: a column of the batches of a side, or a bound of the window, which only
@@ -105,9 +106,9 @@ type Join struct {
 	compute [2]*operators.Compute
 	cells   [2][]int // by side: columns that are stored
 	outer   [2]bool
-	table   bool // the right side is a table, see Config.Table
-	behind  bool // the left side is the output of another join
-	source0 int  // number of the first source partition
+	table   bool    // the right side is a table, see Config.Table
+	behind  [2]bool // by side, see Config.Behind
+	source0 int     // number of the first source partition
 
 	edits     *Edits
 	cellPaths []codecs.Path // table: by cell of a right row; debezium.Op for one that is not a field
@@ -161,8 +162,9 @@ func New(c Config) *Join {
 	}
 	j := &Join{
 		pairs: pairs{reach: c.Reach, columns: c.Columns, once: c.Once, condition: c.Condition},
-		keys:  c.Keys, compute: c.Computed, outer: c.Outer, table: c.Table, behind: c.Behind, source0: c.First,
-		final: dataflow.MinTime, progress: progress{t: dataflow.MinTime}, bySource: make(map[uint32]*share),
+		keys:  c.Keys, compute: c.Computed, outer: c.Outer, table: c.Table, source0: c.First,
+		behind: [2]bool{c.Behind, c.RightBehind},
+		final:  dataflow.MinTime, progress: progress{t: dataflow.MinTime}, bySource: make(map[uint32]*share),
 	}
 	j.at.t = dataflow.MinTime
 	j.gone = [2]dataflow.Time{dataflow.MinTime, dataflow.MinTime}
@@ -196,8 +198,8 @@ func New(c Config) *Join {
 }
 
 // Process implements dataflow.Operator.
-func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	s, err := j.shareOf(b.Source)
+func (j *Join) Process(input int, b *dataflow.Batch, out dataflow.Emitter) error {
+	s, err := j.shareOf(input, b.Lane())
 	if err != nil {
 		return err
 	}
@@ -246,7 +248,7 @@ func (j *Join) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 			return err
 		}
 		offset := s.next
-		if j.behind && s.side == Left {
+		if j.behind[s.side] {
 			s.next++
 		} else {
 			offset = b.Order[row]
@@ -275,13 +277,14 @@ func (j *Join) appendKey(dst []byte, side int, columns *codecs.Columns, row int)
 	return dst
 }
 
-// shareOf returns the state of a source partition. source is -1 for the rows of another join.
-func (j *Join) shareOf(source int) (*share, error) {
+// shareOf returns the state of a source partition. source is its lane, or -1 for rows after an exchange.
+func (j *Join) shareOf(side, source int) (*share, error) {
 	at := source - j.source0
-	if j.behind {
-		if at++; source < 0 {
-			at = 0
-		}
+	switch {
+	case source < 0 && j.behind[side]:
+		at = side * (len(j.shares) - 1)
+	case j.behind[Left]:
+		at++
 	}
 	if at < 0 || at >= len(j.shares) {
 		return nil, fmt.Errorf("source %d of %d, from %d", source, len(j.shares), j.source0)

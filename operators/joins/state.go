@@ -188,8 +188,11 @@ func (j *Join) restoreProgress(value []byte) error {
 		return entry.ErrDamaged
 	}
 	j.progress = p
-	if j.behind {
-		j.shares[0].next = max(j.shares[0].next, p.pair.left.offset+1)
+	if first := j.shares[0]; j.behind[Left] {
+		first.next = max(first.next, p.pair.left.offset+1)
+	}
+	if last := j.shares[len(j.shares)-1]; j.behind[Right] {
+		last.next = max(last.next, p.pair.right.offset+1)
 	}
 	for side := range j.gone {
 		j.gone[side] = max(j.gone[side], j.reach.needed(side, p.t))

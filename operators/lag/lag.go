@@ -16,6 +16,7 @@ type Config struct {
 	Columns    []int // by value: the column that it is put in
 	WithinMs   int64 // a row gets no values from one that is older by this or more
 	Partitions int   // number of source partitions, 0 after an exchange
+	Sources    []int // see held.Config
 }
 
 // Lag adds values of the row before to each row, in the order of package held. The first row of a key gets nulls.
@@ -33,7 +34,7 @@ type Lag struct {
 func New(c Config) *Lag {
 	return &Lag{
 		Config: c, Keys: recent.New(c.WithinMs),
-		rows: held.New(held.Config{Step: "lag", By: c.By, Partitions: c.Partitions}),
+		rows: held.New(held.Config{Step: "lag", By: c.By, Partitions: c.Partitions, Sources: c.Sources}),
 	}
 }
 

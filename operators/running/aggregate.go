@@ -138,6 +138,7 @@ func (a *Aggregate) emit(list []due, final bool, out dataflow.Emitter) (n int, e
 // fill fills the next chunk with the first sessions in a list, and returns their number.
 func (a *Aggregate) fill(list []due) (rows int) {
 	a.BeginChunk(len(list))
+	a.Out.Times = a.Out.Times[:0] // for a later stage: the last instant of each session
 	for size := 0; rows < len(list) && size < grouping.ChunkBytes; rows++ {
 		g := &a.groups[list[rows].group]
 		s, act := &g.session, dataflow.PutOut
@@ -149,7 +150,7 @@ func (a *Aggregate) fill(list []due) (rows int) {
 		case g.shown:
 			act = dataflow.Replace
 		}
-		a.partials = append(a.partials[:0], s.common)
+		a.partials, a.Out.Times = append(a.partials[:0], s.common), append(a.Out.Times, s.end-1)
 		for i := 0; a.ordered && i < len(s.parts); i++ {
 			a.partials = append(a.partials, a.slotOf(&s.parts[i]))
 		}

@@ -38,8 +38,8 @@ const (
 
 // Process implements dataflow.Operator.
 func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	if b.Source >= a.sources {
-		return fmt.Errorf("source %d of %d", b.Source, a.sources)
+	if b.Lane() >= a.sources {
+		return fmt.Errorf("source %d of %d", b.Lane(), a.sources)
 	}
 	a.compute.Widen(b)
 	c := a.chunks.Get().(*chunk)
@@ -96,7 +96,7 @@ func (a *Aggregate) addChunk(c *chunk, b *dataflow.Batch, rows []int32, out data
 	used, from, before := 0, 0, a.variable()
 	for i := range c.rows {
 		in, row := &c.rows[i], int(rows[i])
-		r := rowOf{key: c.keys[from:in.keyEnd], hash: in.hash, source: uint32(max(b.Source, 0)), t: b.Times[row],
+		r := rowOf{key: c.keys[from:in.keyEnd], hash: in.hash, source: uint32(max(b.Lane(), 0)), t: b.Times[row],
 			operands: c.operands[i*c.width:][:c.width], takenBack: b.TakenBack != nil && b.TakenBack[row]}
 		if from = in.keyEnd; a.ttl > 0 {
 			r.watermark = b.Watermarks[row]

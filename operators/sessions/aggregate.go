@@ -108,10 +108,10 @@ func New(c Config) (*Aggregate, error) {
 
 // Process implements dataflow.Operator.
 func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	if b.Source >= len(a.stores) {
-		return fmt.Errorf("source %d of %d", b.Source, len(a.stores))
+	if b.Lane() >= len(a.stores) {
+		return fmt.Errorf("source %d of %d", b.Lane(), len(a.stores))
 	}
-	s := a.stores[max(b.Source, 0)]
+	s := a.stores[max(b.Lane(), 0)]
 	a.compute.Widen(b)
 	used, meter := 0, grouping.NewMeter(s.bytes(), s.capacity())
 	for _, row := range b.Selected {

@@ -129,12 +129,12 @@ func (a *Aggregate) Shares() bool { return a.shared && len(a.shares) > 1 }
 
 // Process implements dataflow.Operator.
 func (a *Aggregate) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
-	if b.Source >= len(a.shares) {
-		return fmt.Errorf("source %d of %d", b.Source, len(a.shares))
+	if b.Lane() >= len(a.shares) {
+		return fmt.Errorf("source %d of %d", b.Lane(), len(a.shares))
 	}
-	in, s := &a.inputs[max(b.Source, 0)], a.shares[0]
+	in, s := &a.inputs[max(b.Lane(), 0)], a.shares[0]
 	if !a.shared {
-		s = a.shares[max(b.Source, 0)]
+		s = a.shares[max(b.Lane(), 0)]
 	}
 	used, missed, meter := 0, int64(0), grouping.NewMeter(s.bytes, s.bytes)
 	columns := a.List.TakesColumns(b)

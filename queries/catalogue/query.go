@@ -87,7 +87,7 @@ func Parse(e Entry) *Query {
 	}
 	q.Parsed, q.Sinks = parsed, sinks
 	for i := range q.Sinks {
-		if at := len(parsed.Sources); q.Sinks[i].Format.Name != "" && at < len(e.Formats) {
+		if at := len(parsed.Topics()); q.Sinks[i].Format.Name != "" && at < len(e.Formats) {
 			q.Sinks[i].Format.Pin = e.Formats[at]
 		}
 		if q.Sinks[i].Topic != "" && e.Dialect() != plan.CurrentDialect { // up to release 0.3, a null key is left out

@@ -36,7 +36,7 @@ func (q *Query) KeyedSink() *sink.Sink {
 // end of a source, because it then continues the earlier results and does not replace them.
 func (q *Query) Sweeps() bool {
 	return q.KeyedSink() != nil && q.Parsed.HasView() &&
-		!slices.ContainsFunc(q.Parsed.Sources, func(s spec.Source) bool { return s.Start.Kind == spec.StartLatest })
+		!slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest })
 }
 
 // inherits reports whether a version sweeps the target to which another one has written keys.

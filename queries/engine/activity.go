@@ -93,6 +93,9 @@ func (j *Job) lull() Lull {
 func (j *Job) hold() (h Hold) {
 	lowest, highest := j.sources.watermark(), dataflow.MinTime
 	for i, r := range j.sources.readers {
+		if r.source.Apart {
+			continue
+		}
 		w := j.sources.times[i].Watermark(i)
 		highest = max(highest, w, j.sources.times[i].Reached(i))
 		idle := r.idleMs > 0 && r.quietAt == r.next

@@ -22,7 +22,7 @@ type table interface {
 // readAgain makes the next job read partitions again from which deletions may be missing, and those that the last job
 // was reading again when it ended. It returns Partition.Deletions of all source partitions.
 func (c *Checkpoint) readAgain(of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
-	if !of.Tables {
+	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
 	}
 	for i := range c.Sources {
@@ -34,7 +34,7 @@ func (c *Checkpoint) readAgain(of *plan.Plan, topics Topics) (deletions []log.Of
 				return nil, err
 			}
 			deletions = append(deletions, p.Deletions)
-			if until := at.Offset; at.Again == nil && p.Deletions > until && until > 0 {
+			if until := at.Offset; at.Again == nil && of.Sources[i].Table && p.Deletions > until && until > 0 {
 				at.Again = &until
 			}
 			if at.Again != nil {

@@ -6,7 +6,9 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/operators"
 	"leat/queries/output"
+	"leat/queries/plan"
 )
 
 // outputBuffer is the sink of the graph. It collects the output of some batches of a source, or
@@ -22,17 +24,21 @@ type outputBuffer struct {
 	full                int       // bytes at which the epoch should be committed
 	encoder             rejectEncoder
 	routed              map[output.Log]bool // logs whose records have a route in their key
+	origins             []plan.Origin       // by step
+	branches            bool                // see plan.Plan.Branches
 	key                 []byte
 	steps               stepWork // of the operations that have ended
 	timer               stepClock
 	atOnce              int // buffers that are being filled at the same time
 
 	// Of the current operation.
+	records     int
 	pending     RowCounts
 	passed      []passedRows // by step
 	rejects     []rejectedRow
-	rejectBytes int // approximate encoded size of the rejected rows
-	undoBytes   int // bytes of the results of the current operation
+	encoded     []byte // the records of rejects
+	rejectBytes int    // approximate encoded size of the rejected rows
+	undoBytes   int    // bytes of the results of the current operation
 	undoCount   int
 }
 
@@ -45,19 +51,20 @@ func maxRejectBytes(rows, bytes int) int {
 	return rows*(rejectOverhead+output.MaxReasonBytes) + bytes*4/3
 }
 
-// rejectedRow is a row for the late or the dead-letter log.
+// rejectedRow is a row for the late or the dead-letter log. It is encoded at once, because the batch may be reused
+// within the operation.
 type rejectedRow struct {
-	batch            *dataflow.Batch
-	row              int
+	source, row      int
+	offset           log.Offset // of its record; 0 after an exchange
 	late             bool
-	start, end       dataflow.Time // window of a late row
-	operator, reason string        // operator and reason of a dead row
+	operator, reason string // of a dead row
+	from, to         int    // its record in outputBuffer.encoded
 }
 
 // compare orders source rows by the position of their records.
 func (r rejectedRow) compare(other rejectedRow) int {
-	if r.batch != other.batch && r.batch.Source >= 0 && other.batch.Source >= 0 {
-		return cmp.Or(cmp.Compare(r.batch.Offsets[r.row], other.batch.Offsets[other.row]), r.row-other.row)
+	if r.source >= 0 && other.source >= 0 {
+		return cmp.Or(cmp.Compare(r.offset, other.offset), r.row-other.row)
 	}
 	return r.row - other.row
 }
@@ -67,12 +74,16 @@ func (j *Job) newOutputBuffer(of *dataflow.Graph) outputBuffer {
 	for _, s := range j.plan.Sinks {
 		routed[s.Log] = true
 	}
-	steps := newStepWork(len(of.Steps()))
+	var origins []plan.Origin
+	for _, step := range of.Steps() {
+		origins = append(origins, j.origins[step.Name])
+	}
+	steps := newStepWork(len(origins))
 	return outputBuffer{
 		steps: steps, timer: stepClock{clock: j.clock, busy: steps.busy}, atOnce: 1,
 		passed: make([]passedRows, len(steps.passed)),
-		full:   j.options.EpochBytes, routed: routed,
-		encoder: rejectEncoder{readers: j.sources.readers, grouped: j.plan.GroupedNames()},
+		full:   j.options.EpochBytes, routed: routed, branches: j.branches, origins: origins,
+		encoder: rejectEncoder{readers: j.sources.readers},
 	}
 }
 
@@ -81,10 +92,10 @@ func (o *outputBuffer) bytes() int {
 }
 
 func (o *outputBuffer) begin(rows int) {
-	o.pending = RowCounts{In: int64(rows)}
+	o.records, o.pending = rows, RowCounts{In: int64(rows)}
 	clear(o.passed)
 	clear(o.rejects)
-	o.rejects, o.rejectBytes = o.rejects[:0], 0
+	o.rejects, o.encoded, o.rejectBytes = o.rejects[:0], operators.Reusable(o.encoded), 0
 	o.undoBytes, o.undoCount = len(o.results.Bytes), o.results.Count
 }
 
@@ -101,16 +112,53 @@ func (o *outputBuffer) end() {
 	for i := range o.rejects {
 		r := &o.rejects[i]
 		if r.late {
-			o.late.Add(o.route(output.Late, r.batch.Source), o.encoder.late(r.batch, r.row, r.start, r.end))
+			o.late.Add(o.route(output.Late, r.source), o.encoded[r.from:r.to])
 		} else {
-			o.dead.Add(o.route(output.Dead, r.batch.Source), o.encoder.dead(r.batch, r.row, r.operator, r.reason))
+			o.dead.Add(o.route(output.Dead, r.source), o.encoded[r.from:r.to])
 		}
+	}
+	if o.branches {
+		o.countRecordsOnce()
 	}
 	o.rows.add(o.pending)
 	for i, p := range o.passed {
 		o.steps.passed[i].In += p.In
 		o.steps.passed[i].Out += p.Out
 	}
+}
+
+// countRecordsOnce corrects the counts of an operation in which several stages may each have counted the same record. A
+// record counts as used unless it has been rejected. Each further rejection of it counts as another row that came in.
+func (o *outputBuffer) countRecordsOnce() {
+	var rejected int64
+	last := log.Offset(-1)
+	for _, r := range o.rejects { // in the order of their offsets, if the operation has records
+		if r.source >= 0 && r.offset != last && o.records > 0 {
+			rejected, last = rejected+1, r.offset
+		}
+	}
+	c := &o.pending
+	c.Used, c.Filtered = int64(o.records)-rejected, 0
+	c.In = c.Used + c.Late + c.DeadLettered
+}
+
+// Savepoint implements dataflow.Undoer.
+func (o *outputBuffer) Savepoint() (undo func()) {
+	pending, rejects, bytes, passed := o.pending, len(o.rejects), o.rejectBytes, slices.Clone(o.passed)
+	return func() {
+		o.pending, o.rejects, o.rejectBytes = pending, o.rejects[:rejects], bytes
+		copy(o.passed, passed)
+	}
+}
+
+// reject adds a rejected row with its record.
+func (o *outputBuffer) reject(b *dataflow.Batch, r rejectedRow, record []byte) {
+	if r.source = b.Source; r.source >= 0 {
+		r.offset = b.Offsets[r.row]
+	}
+	r.from, o.encoded = len(o.encoded), append(o.encoded, record...)
+	r.to = len(o.encoded)
+	o.rejects = append(o.rejects, r)
 }
 
 // route returns the key of a record that is not a grouped row; nil if the log has no sink.
@@ -195,7 +243,7 @@ func (o *outputBuffer) LateWindows(windows int64) { o.pending.LateWindows += win
 func (o *outputBuffer) Late(b *dataflow.Batch, row int, start, end dataflow.Time) {
 	o.pending.Late++
 	o.rejectBytes += rejectOverhead + len(b.Values[row])*4/3
-	o.rejects = append(o.rejects, rejectedRow{batch: b, row: row, late: true, start: start, end: end})
+	o.reject(b, rejectedRow{row: row, late: true}, o.encoder.late(b, row, o.origins[o.timer.step], start, end))
 }
 
 // Dead implements dataflow.Sink.
@@ -207,5 +255,6 @@ func (o *outputBuffer) Dead(b *dataflow.Batch, row int, operator, reason string)
 		o.pending.DeadLettered++
 		o.rejectBytes += len(b.Values[row]) * 4 / 3
 	}
-	o.rejects = append(o.rejects, rejectedRow{batch: b, row: row, operator: operator, reason: reason})
+	o.reject(b, rejectedRow{row: row, operator: operator, reason: reason},
+		o.encoder.dead(b, row, o.origins[o.timer.step], operator, reason))
 }

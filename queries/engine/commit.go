@@ -119,7 +119,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	for i := range next.Sources {
 		list := slices.Clone(next.Sources[i].Partitions)
 		for p, r := range readers[:len(list)] {
-			if j.sources.tables != nil {
+			if r.source.Table {
 				if err := r.checkDeletions(j.topics, list[p].Offset); err != nil {
 					return next, err
 				}

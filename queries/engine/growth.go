@@ -59,9 +59,8 @@ func (j *Job) grow(ctx context.Context) error {
 // withNewPartitions adds the new partitions to the progress of the sources.
 func (g *growth) withNewPartitions() ([]SourceProgress, error) {
 	all := slices.Clone(g.store.saved.Sources)
-	w := g.store.saved.watermark(g.plan)
 	for i := range all {
-		s := &all[i]
+		s, w := &all[i], g.store.saved.watermark(g.plan, g.plan.Sources[i].Apart)
 		for range g.newPartitions(i) {
 			number := len(s.Partitions)
 			p, err := g.topics.Partition(g.plan.Sources[i].Topic, int32(number))
@@ -79,12 +78,12 @@ func (g *growth) withNewPartitions() ([]SourceProgress, error) {
 	return all, nil
 }
 
-// watermark returns the watermark of the query at the checkpoint.
-func (c *Checkpoint) watermark(of *plan.Plan) dataflow.Time {
+// watermark returns the watermark at the checkpoint: that of the query, or of its sources with plan.Source.Apart.
+func (c *Checkpoint) watermark(of *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {
 		for _, p := range c.Sources[i].Partitions {
-			if !p.Finished() {
+			if !p.Finished() && of.Sources[i].Apart == apart {
 				w = min(w, p.Watermark(of.Sources[i].WatermarkDelay()))
 			}
 		}

@@ -52,7 +52,7 @@ type idleDetector struct {
 // mayIdle reports whether a partition may be ignored. A bounded run reads all partitions to their
 // ends anyway.
 func (d *idleDetector) mayIdle(r *partitionReader) bool {
-	return r.idleMs > 0 && r.stop < 0 && d.stateful
+	return r.idleMs > 0 && r.stop < 0 && d.stateful && !r.source.Apart
 }
 
 // check finds partitions that have become idle, and schedules the next check for when another one
@@ -111,7 +111,7 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
 	w, active := dataflow.MaxTime, false
 	idle := make([]bool, len(d.readers))
 	for i, r := range d.readers {
-		if r.finished() {
+		if r.finished() || r.source.Apart {
 			continue
 		}
 		end, err := d.atEnd(r)

@@ -83,6 +83,8 @@ type Job struct {
 	decoders  []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
 	deletions []log.Offset           // by source: Partition.Deletions when the job began; nil for streams
 	endless   []int                  // nodes whose state no watermark releases
+	origins   map[string]plan.Origin // see plan.Pipeline
+	branches  bool                   // see plan.Plan.Branches
 	stateful  bool                   // an operator keeps state
 	parallel  int                    // maximum number of sources in a step
 	sources   *sources
@@ -101,13 +103,14 @@ type Job struct {
 	quiet   quietEpochs
 	growth  growth
 
-	output     outputBuffer // output caused by watermarks
-	epoch      epochOutput
-	advanced   dataflow.Time // the watermark that the operators have fully acted on
-	draining   bool          // drain is running, so more epochs follow at once
-	lastCommit time.Time
-	measured   time.Time // when the work of the steps was last added to a checkpoint
-	expired    int64     // bytes of the restored state that the first watermark removes, see stateBytes
+	output        outputBuffer // output caused by watermarks
+	epoch         epochOutput
+	advanced      dataflow.Time // the watermark that the operators have fully acted on
+	advancedApart dataflow.Time // the same for the sources with plan.Source.Apart
+	draining      bool          // drain is running, so more epochs follow at once
+	lastCommit    time.Time
+	measured      time.Time // when the work of the steps was last added to a checkpoint
+	expired       int64     // bytes of the restored state that the first watermark removes, see stateBytes
 }
 
 // NewJob makes a job. It does nothing before Run.
@@ -121,6 +124,9 @@ func NewJob(c Config) *Job {
 			logger: c.Options.Logger,
 		},
 		reports: c.Report, writers: c.Writers, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
+	}
+	if c.Plan.Needs04() { // it was created after the last node had been upgraded
+		j.upgraded = nil
 	}
 	j.changes = changes{plan: c.Plan, clock: c.Clock}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
@@ -252,7 +258,7 @@ func (j *Job) large() bool { return releasableBytes(j.graph, j.endless) > j.opti
 // emitsEarly reports whether rows lead to results before the watermark has passed them: the query emits changes, and
 // its rows do not wait in a join or another step.
 func (j *Job) emitsEarly() bool {
-	return j.plan.Changes && len(j.plan.Sources) == 1 && j.epoch.rows.Waiting == 0
+	return j.plan.Changes && len(j.plan.Sources) == 1 && !j.plan.HasStages() && j.epoch.rows.Waiting == 0
 }
 
 // releasableBytes returns the memory of the state that watermarks release: all but that of the nodes endless.
@@ -318,8 +324,8 @@ func (j *Job) stopOnError(o *outputBuffer) error {
 	for i := range o.rejects {
 		if r := &o.rejects[i]; !r.late {
 			place := "a grouped row"
-			if r.batch.Source >= 0 {
-				place = fmt.Sprintf("%s, offset %d", j.sources.readers[r.batch.Source], r.batch.Offsets[r.row])
+			if r.source >= 0 {
+				place = fmt.Sprintf("%s, offset %d", j.sources.readers[r.source], r.offset)
 			}
 			return fault.New(fault.Unprocessable, "row_failed", `stopped at %s: %s: %s; "on_error" is "stop"`,
 				place, r.operator, output.Truncate(r.reason, output.MaxReasonBytes))
@@ -332,7 +338,12 @@ func (j *Job) stopOnError(o *outputBuffer) error {
 // idle markers of one of these epochs may move it on. At the end of a bounded run the watermark
 // is MaxTime.
 func (j *Job) advance(ctx context.Context) error {
-	for w := j.sources.watermark(); w > j.advanced; w = j.sources.watermark() {
+	for {
+		w, apart := j.sources.watermark(), max(j.advancedApart, j.sources.watermarkApart())
+		if w <= j.advanced && apart == j.advancedApart {
+			break
+		}
+		j.graph.SetApart(apart)
 		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = j.graph.Advance(w, sink)
 			j.changes.pending = j.changes.pending || moved && !done // a join has passed rows to the operators after it
@@ -341,7 +352,7 @@ func (j *Job) advance(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		j.advanced = w
+		j.advanced, j.advancedApart = w, apart
 	}
 	j.expired = 0
 	return nil
@@ -352,12 +363,12 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 	j.draining = true
 	defer func() { j.draining = false }()
 	for {
-		if len(j.plan.Sources) > 1 {
+		if len(j.plan.Sources) > 1 || j.plan.HasStages() {
 			if err := j.refreshValues(ctx); err != nil {
 				return err
 			}
 		}
-		if len(j.plan.Sources) > 2 { // the second join keeps the output of the first
+		if len(j.plan.Sources) > 2 || j.plan.HasStages() { // the second join keeps the output of the first
 			if err := j.checkStateLimit(); err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/output"
+	"leat/queries/plan"
 )
 
 // rejectEncoder writes the records of the late and the dead-letter log:
@@ -14,17 +15,19 @@ import (
 //	{"topic","partition","offset","event_time","watermark","window_start","window_end","value_b64"}
 //	{"topic","partition","offset","operator","reason","value_b64"}
 //
+// A row that a stage in "with" rejects has "stage" after "offset".
+//
 // For a dead grouped or joined row, partition and offset are null, and the value is the JSON of the row. That of a
 // joined row has the fields that the query uses, by their paths.
 type rejectEncoder struct {
 	readers []*partitionReader // by source: only topic and partition are used
-	grouped []string           // names of the columns of a grouped row
 	buf     []byte
 	row     []byte
 }
 
-func (e *rejectEncoder) late(b *dataflow.Batch, row int, start, end dataflow.Time) []byte {
+func (e *rejectEncoder) late(b *dataflow.Batch, row int, in plan.Origin, start, end dataflow.Time) []byte {
 	e.head(b, row)
+	e.stage(in.Stage)
 	e.number(`,"event_time":`, int64(b.Times[row]))
 	e.number(`,"watermark":`, int64(b.Watermarks[row]))
 	e.number(`,"window_start":`, int64(start))
@@ -32,14 +35,15 @@ func (e *rejectEncoder) late(b *dataflow.Batch, row int, start, end dataflow.Tim
 	return e.value(b.Values[row])
 }
 
-func (e *rejectEncoder) dead(b *dataflow.Batch, row int, operator, reason string) []byte {
+func (e *rejectEncoder) dead(b *dataflow.Batch, row int, in plan.Origin, operator, reason string) []byte {
 	e.head(b, row)
+	e.stage(in.Stage)
 	e.buf = append(e.buf, `,"operator":`...)
 	e.buf = codecs.AppendJSONString(e.buf, operator)
 	e.buf = append(e.buf, `,"reason":`...)
 	e.buf = codecs.AppendJSONString(e.buf, output.Truncate(reason, output.MaxReasonBytes))
 	if b.Source < 0 {
-		return e.value(e.groupedRow(b, row))
+		return e.value(e.groupedRow(b, row, in.Grouped))
 	}
 	return e.value(b.Values[row])
 }
@@ -55,6 +59,12 @@ func (e *rejectEncoder) head(b *dataflow.Batch, row int) {
 	e.buf = codecs.AppendJSONString(e.buf, from.topic)
 	e.number(`,"partition":`, int64(from.partition))
 	e.number(`,"offset":`, int64(b.Offsets[row]))
+}
+
+func (e *rejectEncoder) stage(name string) {
+	if name != "" {
+		e.buf = codecs.AppendJSONString(append(e.buf, `,"stage":`...), name)
+	}
 }
 
 func (e *rejectEncoder) number(member string, n int64) {
@@ -73,9 +83,8 @@ func (e *rejectEncoder) value(v []byte) []byte {
 // as null. Without a bound, the result of collect could be larger than a record can be, or than clients read.
 const maxDeadRowBytes = 4 << 20
 
-func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int) []byte {
+func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) []byte {
 	e.row = append(e.row[:0], '{')
-	names := e.grouped
 	if b.Names != nil {
 		names = b.Names
 	}

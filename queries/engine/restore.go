@@ -170,7 +170,7 @@ func (j *Job) build(ctx context.Context) error {
 	built.Graph.StopAt(ctx.Done())
 	built.Graph.ChargeTo(&j.account)
 	j.graph, j.decoders, j.endless = built.Graph, built.Decoders, built.Endless
-	j.stateful = j.graph.Stateful()
+	j.stateful, j.origins, j.branches = j.graph.Stateful(), built.Origins, j.plan.Branches()
 	j.closeKeyed()
 	if j.keyed.store = j.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
 		j.keyed.copy = j.holdCopy()
@@ -181,7 +181,10 @@ func (j *Job) build(ctx context.Context) error {
 	j.sources = newSources(j.plan, built.Times, saved)
 	for source, t := range built.Tables {
 		r := j.sources.readers[source]
-		j.sources.tables, r.deletions = append(j.sources.tables, t), j.deletions[source]
+		if j.sources.tables = append(j.sources.tables, t); t == nil {
+			continue
+		}
+		r.deletions = j.deletions[source]
 		if t.Resume(source, int64(r.next)); r.again > 0 {
 			t.ReadAgain(source)
 		}
@@ -196,7 +199,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.upstream, j.sessions = j.newUpstream(), built.Sessions
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.graph.Steps()))}
 	j.output = j.newOutputBuffer(j.graph)
-	j.advanced, j.changes.pending = dataflow.MinTime, true
+	j.advanced, j.advancedApart, j.changes.pending = dataflow.MinTime, dataflow.MinTime, true
 	return nil
 }
 

@@ -25,7 +25,9 @@ func (s *silence) forget() { s.ms, s.next = 0, time.Time{} }
 
 // applies reports whether silence moves the watermark of the sources.
 func (s *silence) applies(d *idleDetector) bool {
-	return d.stateful && !slices.ContainsFunc(d.readers, func(r *partitionReader) bool { return !r.source.IdleAdvance })
+	return d.stateful && !slices.ContainsFunc(d.readers, func(r *partitionReader) bool {
+		return !r.source.IdleAdvance && !r.source.Apart
+	})
 }
 
 // watermark returns the event time reached while all partitions are idle, MinTime if it has not advanced.
@@ -40,7 +42,9 @@ func (s *silence) watermark(ctx context.Context, d *idleDetector) (dataflow.Time
 	}
 	w := dataflow.MinTime
 	for i, times := range d.times {
-		w = max(w, times.Reached(i))
+		if !d.readers[i].source.Apart {
+			w = max(w, times.Reached(i))
+		}
 	}
 	if s.ms == 0 || w == dataflow.MinTime {
 		return dataflow.MinTime, nil
@@ -56,6 +60,9 @@ func (s *silence) measure(ctx context.Context, d *idleDetector, now time.Time) e
 		step = max(step, r.idleMs)
 	}
 	for _, r := range d.readers {
+		if r.source.Apart {
+			continue
+		}
 		left, end, err := d.topics.Quiet(ctx, r.topic, r.partition, s.ms+step)
 		switch {
 		case err != nil && fault.Retryable(err) && ctx.Err() == nil:

@@ -12,7 +12,7 @@ import (
 type sources struct {
 	readers []*partitionReader
 	times   []*operators.EventTime // by reader
-	tables  []table                // by reader; nil for streams
+	tables  []table                // by reader; only those with plan.Source.Table have one
 }
 
 // newSources makes the readers of a plan from a checkpoint.
@@ -52,22 +52,35 @@ func (s *sources) add(r *partitionReader, at PartitionProgress) {
 	s.readers = append(s.readers, r)
 }
 
-// watermark returns the minimum over the partitions that may still have rows.
-func (s *sources) watermark() dataflow.Time {
+// watermark returns the minimum over the partitions that may still have rows, without those that are apart.
+func (s *sources) watermark() dataflow.Time { return s.lowest(false) }
+
+func (s *sources) lowest(apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i, r := range s.readers {
-		if !r.finished() {
+		if !r.finished() && r.source.Apart == apart {
 			w = min(w, s.times[i].Watermark(i))
 		}
 	}
 	return w
 }
 
-// highestWatermark returns the maximum over all partitions.
+// watermarkApart returns the watermark of the sources with plan.Source.Apart. It is MaxTime only when all sources have
+// ended, because tables then emit their rows for the last time. It is MinTime while only the others go on.
+func (s *sources) watermarkApart() dataflow.Time {
+	if w := s.lowest(true); w < dataflow.MaxTime || s.finished() {
+		return w
+	}
+	return dataflow.MinTime
+}
+
+// highestWatermark returns the maximum over the partitions that are not apart.
 func (s *sources) highestWatermark() dataflow.Time {
 	w := dataflow.MinTime
 	for i, times := range s.times {
-		w = max(w, times.Watermark(i))
+		if !s.readers[i].source.Apart {
+			w = max(w, times.Watermark(i))
+		}
 	}
 	return w
 }
@@ -84,7 +97,7 @@ func (s *sources) sequential() bool {
 func (s *sources) behind() (source int) {
 	w := s.watermark()
 	for i, r := range s.readers {
-		if !r.finished() && s.times[i].Watermark(i) == w {
+		if !r.finished() && !r.source.Apart && s.times[i].Watermark(i) == w {
 			return i
 		}
 	}

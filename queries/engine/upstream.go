@@ -82,7 +82,7 @@ type promise struct {
 func (j *Job) followsWriter(source int) bool {
 	waits, _ := j.plan.Waits()
 	waits = waits || j.plan.Window != nil && !j.plan.Tables
-	return j.writers != nil && waits && j.plan.Sources[source].IdleTimeout == 0
+	return j.writers != nil && waits && j.plan.Sources[source].IdleTimeout == 0 && !j.plan.Sources[source].Apart
 }
 
 // guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the

@@ -129,7 +129,7 @@ func (w *worker) process(ctx context.Context) error {
 				return fmt.Errorf("prepare to decode %s from offset %d: %w", r, r.next, err)
 			}
 		}
-		if len(j.plan.Sources) == 1 {
+		if len(j.plan.Sources) == 1 || j.plan.HasStages() {
 			if err := j.refreshValues(ctx); err != nil {
 				return err
 			}

@@ -26,6 +26,10 @@ type Fields struct {
 	// Row is the type of the rows in an envelope, nil if it is unknown. Unlike Format, it does not limit the fields.
 	Row *codecs.Type
 
+	// From is the Scope of the rows of a stage, if they are read instead of records. It numbers the columns, from 0 in
+	// the order of their first use. Nothing but Paths, Rules and Release then has a meaning.
+	From Scope
+
 	kinds      []Kinds // by column
 	timeTested bool    // see NoteNullTests
 }
@@ -41,19 +45,35 @@ const (
 )
 
 // TimeZone implements Scope.
-func (f *Fields) TimeZone(codecs.Path) *time.Location { return f.Zone }
+func (f *Fields) TimeZone(of codecs.Path) *time.Location {
+	if f.From != nil {
+		return f.From.TimeZone(of)
+	}
+	return f.Zone
+}
 
 // Zones implements Scope.
 func (f *Fields) Zones() codecs.ZoneRules { return f.Rules }
 
 // Changes implements Scope.
-func (f *Fields) Changes(codecs.Path) *Changes { return f.Envelope }
+func (f *Fields) Changes(of codecs.Path) *Changes {
+	if f.From != nil {
+		return f.From.Changes(of)
+	}
+	return f.Envelope
+}
 
 // Earlier implements Scope.
 func (f *Fields) Earlier() bool { return f.Release != CurrentRelease }
 
 // Field implements Scope.
 func (f *Fields) Field(path codecs.Path) (col int, kinds Kinds, err error) {
+	if f.From != nil {
+		if col, kinds, err = f.From.Field(path); err == nil && col == len(f.Paths) {
+			f.Paths = append(f.Paths, path)
+		}
+		return col, kinds, err
+	}
 	if err := f.checkChange(path); err != nil {
 		return 0, 0, err
 	}

@@ -65,9 +65,9 @@ func parse(text []byte) *spec.Query {
 
 // topicsOf returns the topics that a query reads, with duplicates if it joins a topic with itself.
 func topicsOf(q *spec.Query) (names []string) {
-	for i := range q.Sources {
-		if name := q.Sources[i].Topic; name != "" {
-			names = append(names, name)
+	for _, s := range q.Topics() {
+		if s.Topic != "" {
+			names = append(names, s.Topic)
 		}
 	}
 	return names
@@ -161,8 +161,7 @@ func kindOf(q *spec.Query, input *Input) recordKind {
 	if input.Base64 {
 		return base64Lines
 	}
-	for i := range q.Sources {
-		source := &q.Sources[i]
+	for _, source := range q.Topics() {
 		binary := source.Format != "" && source.Format != codecs.FormatJSON ||
 			source.Format == "" && strings.Contains(source.Schema, "{")
 		if source.Topic == input.Topic && binary {

@@ -45,11 +45,13 @@ type joinKey struct {
 // other records.
 func (s feeds) alignKeys(ctx context.Context, q *spec.Query, formats fileFormats) error {
 	var pairs [][2]joinKey
-	for i, j := 0, q.Join; j != nil; i, j = i+1, j.Next {
-		for k := range j.On {
-			right := s.key(&q.Sources[i+1], j.On[k][1].Path)
-			if left, ok := s.leftKey(q, i, &j.On[k][0]); ok && j.On[k][1].Expr == "" && right.feed != nil {
-				pairs = append(pairs, [2]joinKey{left, right})
+	for _, stage := range q.AllStages() {
+		for i, j := 0, stage.Join; j != nil; i, j = i+1, j.Next {
+			for k := range j.On {
+				right := s.key(&stage.Sources[i+1], j.On[k][1].Path)
+				if left, ok := s.leftKey(stage, i, &j.On[k][0]); ok && j.On[k][1].Expr == "" && right.feed != nil {
+					pairs = append(pairs, [2]joinKey{left, right})
+				}
 			}
 		}
 	}
@@ -83,6 +85,13 @@ func (s feeds) leftKey(q *spec.Query, i int, field *spec.Field) (key joinKey, ok
 }
 
 func (s feeds) key(source *spec.Source, path codecs.Path) joinKey {
+	for len(source.From) == 1 { // a stage may pass the fields of a topic on unchanged
+		from := source.From[0]
+		if from.Select != nil || from.Window != nil || len(from.Sources) != 1 {
+			break
+		}
+		source = &from.Sources[0]
+	}
 	return joinKey{feed: s[source.Topic], source: source, path: path}
 }
 

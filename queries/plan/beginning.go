@@ -13,8 +13,9 @@ import (
 func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings spec.Warnings) {
 	const missing = "so the table lacks the rows that have not changed since"
 	for i := range p.Sources {
-		s, ttl := &p.Sources[i], p.tableTTL(i)
-		if !p.Tables && ttl == 0 {
+		in, number := p.stageOf(i)
+		s, ttl := &p.Sources[i], in.tableTTL(number)
+		if !s.Table && ttl == 0 {
 			continue
 		}
 		topic, _ := topics.Topic(s.Topic)
@@ -25,10 +26,10 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 				continue
 			}
 			kept := keptRecords{records, s.Topic, at}
-			deleted = deleted || at.First > 0 && (p.Tables || !kept.span(ttl))
+			deleted = deleted || at.First > 0 && (s.Table || !kept.span(ttl))
 			skipped = skipped || kept.beginBefore(s.Start)
 		}
-		left := p.Sources[0].Start
+		left := in.Sources[0].Start
 		switch {
 		case s.Start.Kind == spec.StartTimestamp && left.Kind == spec.StartTimestamp &&
 			left.Timestamp-s.Start.Timestamp >= ttl: // the earlier rows have expired
@@ -45,7 +46,7 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 }
 
 // tableTTL returns how long the rows of a table on the right of a stream's join are valid, 0 for other sources.
-func (p *Plan) tableTTL(source int) (ms int64) {
+func (p *stage) tableTTL(source int) (ms int64) {
 	if source == 0 || p.Tables || !p.bound.join.steps[source-1].spec.Table {
 		return 0
 	}

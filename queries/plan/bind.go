@@ -19,7 +19,7 @@ type Topics interface {
 	Partition(topic string, p int32) (bus.Partition, error)
 }
 
-// bound is a spec with its names resolved and its expressions checked. It is immutable.
+// bound is a stage of a spec with its names resolved and its expressions checked. It is immutable.
 type bound struct {
 	Spec     *spec.Query
 	Warnings spec.Warnings
@@ -39,7 +39,8 @@ type bound struct {
 	strict     bool           // see Names.StrictSessions
 	dialect    Dialect
 	selects    []Output
-	with       []Output // members that whole records gain
+	output     *relation // nil for the last stage
+	with       []Output  // members that whole records gain
 	sinks      []sink.Sink
 	sinkRows   codecs.RowFormat   // writes the rows for the sink of the results; nil = they are JSON
 	row        *codecs.Type       // type of the output rows
@@ -58,19 +59,66 @@ const (
 	windowEnd   = "window_end"
 )
 
-// bind resolves the names in a spec and checks its expressions. It also finds further problems in a spec that has some
-// already. The result is nil if there are problems or no source.
-func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problems) {
-	topics := names.Topics
+// bind resolves the names in a spec and checks its expressions. It returns the stages in the order of
+// spec.Query.AllStages. It also finds further problems in a spec that has some already. The result is nil if there are
+// problems or no source.
+func bind(ctx context.Context, q *spec.Query, names Names) (all []*bound, _ spec.Problems) {
+	var binders []*binder
+	report, zones, outputs, topics := q.Reporter(), maps.Clone(q.Zones), map[*spec.Query]*relation{}, 0
+	for _, stage := range q.AllStages() {
+		b := newBinder(q, stage, report, names)
+		b.bound.zones = zones
+		for i := range stage.Sources {
+			b.sources[i].Rules, b.sources[i].Release = zones, names.Dialect.release()
+			if stage.Sources[i].From != nil {
+				b.readStages(i, outputs)
+				continue
+			}
+			b.bound.sources[i].index = topics
+			b.readTopic(ctx, names, i)
+			topics++
+		}
+		for _, k := range kinds {
+			k.bind(b, stage.Steps[k.Name])
+		}
+		binders, all, outputs[stage] = append(binders, b), append(all, b.bound), b.bound.output
+	}
+	// Only now it is known which fields of a stage its readers use.
+	for _, b := range binders {
+		b.changeFilters()
+	}
+	last := binders[len(binders)-1]
+	last.sinks(ctx, names)
+	last.withdrawals()
+	if report.Found() > 0 || q.Flawed && len(all) > 1 || len(q.Sources) == 0 {
+		return nil, report.Problems()
+	}
+	last.bound.row = last.rowType()
+	for _, b := range binders {
+		b.typeDecimals()
+	}
+	markAwaited(all)
+	for _, b := range binders {
+		for i := range b.bound.sources {
+			b.bound.sources[i].paths, b.bound.sources[i].meta = b.sources[i].Paths, b.sources[i].Meta
+		}
+		b.bound.settle()
+		if len(all) == 1 {
+			b.bound.arrange(names.Columns)
+		}
+		b.warn(ctx, names)
+	}
+	return all, nil
+}
+
+// newBinder returns the binder for a stage of a query.
+func newBinder(query, q *spec.Query, report *spec.Reporter, names Names) *binder {
 	b := &binder{
-		Reporter: q.Reporter(),
-		spec:     q,
-		exists:   names.Existing,
-		bound: &bound{Spec: q, zones: maps.Clone(q.Zones), sources: make([]source, len(q.Sources)), whole: -1,
-			strict:    names.StrictSessions,
-			dialect:   names.Dialect,
-			notices:   slices.Clone(q.Warnings),
-			ambiguous: make([][]expr.Ambiguity, len(q.Sources))},
+		Reporter: report, query: query, spec: q, exists: names.Existing,
+		bound: &bound{
+			Spec: q, sources: make([]source, len(q.Sources)), whole: -1, strict: names.StrictSessions,
+			dialect: names.Dialect, ambiguous: make([][]expr.Ambiguity, len(q.Sources)),
+		},
 		sources: make([]expr.Fields, len(q.Sources)),
 	}
 	for i := range b.sources {
@@ -85,36 +133,22 @@ func bind(ctx context.Context, q *spec.Query, names Names) (*bound, spec.Problem
 	case len(q.Sources) > 0:
 		b.rows, b.added = &b.sources[0], &b.bound.sources[0].added
 	}
-	for i := range q.Sources {
-		b.sources[i].Zone, b.sources[i].Rules = q.Sources[i].Instants.Zone, b.bound.zones
-		b.sources[i].WithMeta, b.sources[i].Release = true, names.Dialect.release()
-		b.topic(topics, &q.Sources[i], &b.bound.sources[i])
-		b.format(ctx, names, i)
-		b.keyFormat(ctx, names, i)
-		b.envelope(ctx, names, i)
-	}
-	for _, k := range kinds {
-		k.bind(b, q.Steps[k.Name])
-	}
-	b.changeFilters()
-	b.sinks(ctx, names)
-	b.withdrawals()
-	if b.Found() > 0 || len(q.Sources) == 0 {
-		return nil, b.Problems()
-	}
-	b.bound.row = b.rowType()
-	b.typeDecimals()
-	for i := range b.bound.sources {
-		b.bound.sources[i].paths, b.bound.sources[i].meta = b.sources[i].Paths, b.sources[i].Meta
-	}
-	b.bound.settle()
-	b.bound.arrange(names.Columns)
-	b.warn(ctx, names)
-	return b.bound, nil
+	return b
 }
 
+// readTopic resolves the topic of source i and the formats of its records.
+func (b *binder) readTopic(ctx context.Context, names Names, i int) {
+	b.sources[i].Zone, b.sources[i].WithMeta = b.spec.Sources[i].Instants.Zone, true
+	b.topic(names.Topics, &b.spec.Sources[i], &b.bound.sources[i])
+	b.format(ctx, names, i)
+	b.keyFormat(ctx, names, i)
+	b.envelope(ctx, names, i)
+}
+
+// binder resolves the names in one stage.
 type binder struct {
 	*spec.Reporter
+	query   *spec.Query // the whole
 	spec    *spec.Query
 	bound   *bound
 	exists  bool // see Names.Existing
@@ -176,12 +210,17 @@ func (b *binder) warn(ctx context.Context, n Names) {
 		b.warnKeys()
 		b.warnTables()
 	}
-	advances := func(s spec.Source) bool { return s.IdleAdvance }
-	if s := b.spec.Sources; slices.ContainsFunc(s, advances) && len(slices.DeleteFunc(slices.Clone(s), advances)) > 0 {
-		b.bound.Warnings = append(b.bound.Warnings, `"idle_advance" has no effect unless all sides of the join have it`)
+	advances := func(s *spec.Source) bool { return s.IdleAdvance }
+	if s := b.spec.Topics(); b.spec == b.query && slices.ContainsFunc(s, advances) &&
+		len(slices.DeleteFunc(s, advances)) > 0 {
+		all := "all sides of the join"
+		if b.spec.Stages != nil {
+			all = "all topics of the query"
+		}
+		b.bound.Warnings = append(b.bound.Warnings, `"idle_advance" has no effect unless `+all+` have it`)
 	}
 	b.warnWatermarks(ctx, n)
-	if w := b.spec.Window; b.spec.Running() && !b.spec.Changes && !b.spec.Sources[0].UntilEnd {
+	if w := b.spec.Window; b.spec == b.query && b.spec.Running() && !b.spec.Changes && !b.spec.Topics()[0].UntilEnd {
 		text := `without "ttl" no group ends, so no row is written; ` + changesToSee
 		if w.TTLMs > 0 {
 			text = fmt.Sprintf("a group is written only when it has had no record for %s; %s",
@@ -194,7 +233,7 @@ func (b *binder) warn(ctx context.Context, n Names) {
 // warnTables warns about joins with tables in which a left row waits until the table has a later record.
 func (b *binder) warnTables() {
 	for i, j := 1, b.spec.Join; j != nil; i, j = i+1, j.Next {
-		if right := &b.spec.Sources[i]; j.Table && !right.UntilEnd && right.IdleTimeout == 0 {
+		if right := &b.spec.Sources[i]; j.Table && right.From == nil && !right.UntilEnd && right.IdleTimeout == 0 {
 			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf("a left row waits until topic %q has a later record; "+
 				`"idle_timeout" in "right" limits the wait`, right.Topic))
 		}

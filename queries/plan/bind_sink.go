@@ -24,8 +24,8 @@ func SinksOf(q *spec.Query, d Dialect) ([]sink.Sink, spec.Problems) {
 
 func sinksOf(q *spec.Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 	taken := map[string]bool{}
-	for i := range q.Sources {
-		taken[q.Sources[i].Topic] = true
+	for _, s := range q.Topics() {
+		taken[s.Topic] = true
 	}
 	add := func(of output.Log, at *spec.Node, to sink.Target) {
 		if to.Name == "" {
@@ -36,7 +36,8 @@ func sinksOf(q *spec.Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 		}
 		taken[to.Topic] = true
 		s := sink.Sink{Log: of, Target: to, Members: OutputMembers(q)}
-		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables())
+		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables() &&
+			q.Stages == nil)
 		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables()
 		bindKey(q, d, &s, r)
 		sinks = append(sinks, s)
@@ -58,10 +59,11 @@ func sinksOf(q *spec.Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 // bindKey resolves the key of the rows.
 func bindKey(q *spec.Query, d Dialect, s *sink.Sink, r *spec.Reader) {
 	row := &outputScope{Fields: expr.Fields{Release: d.release()}, members: s.Members}
-	if len(q.Sources) == 1 {
-		row.Zone = q.Sources[0].Instants.Zone
+	topics := q.Topics()
+	if len(topics) == 1 {
+		row.Zone = topics[0].Instants.Zone
 	}
-	if slices.ContainsFunc(q.Sources, func(s spec.Source) bool { return s.Envelope != "" }) {
+	if slices.ContainsFunc(topics, func(s *spec.Source) bool { return s.Envelope != "" }) {
 		row.Zone = cmp.Or(row.Zone, time.UTC)
 		row.Envelope = &expr.Changes{Zone: row.Zone}
 	}
@@ -130,6 +132,13 @@ func OutputMembers(q *spec.Query) []string {
 		members = groupedNames(q)
 	case q.Join != nil:
 		members = joinedMembers(q)
+	case len(q.Sources) > 0:
+		members = membersOfStages(&q.Sources[0])
+		for _, m := range q.Added {
+			if members != nil && !slices.Contains(members, m.Text) {
+				members = append(members, m.Text)
+			}
+		}
 	}
 	return members
 }

@@ -1,27 +1,36 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/joins"
 	"leat/operators/tables"
+	"leat/queries/spec"
 )
 
 // building is a graph to which steps add their operators.
 type building struct {
 	Pipeline
 	plan       *Plan
-	partitions []Partitions // by source
+	partitions []Partitions // by source of the plan
 	values     KeyValues    // for lookups
 	total      int          // number of the partitions of all sources
-	ends       []int        // by source: its last node
-	last       int          // node whose output the next step reads
-	behind     int          // number of source partitions that these rows belong to; 0 after a join, which mixes them
+	produced   map[*bound]produced
 
-	edits map[int]*joins.Edits // by source that is the table of a stream's join
+	// Of the current stage.
+	stage  *stage
+	lanes  []lanes // by source
+	ends   []int   // by source: its last node
+	last   int     // node whose output the next step reads
+	behind int     // number of lanes that these rows belong to; 0 after a join, which mixes them
+
+	tables map[int]*tables.Table // by source that is a table of a topic
+	edits  map[int]*joins.Edits  // by source that is the table of a stream's join
 }
 
 // add adds an operator that reads the rows of the previous one.
@@ -39,6 +48,14 @@ type Pipeline struct {
 	Tables   []*tables.Table // by source partition; nil for streams
 	// Sessions is the operator of sessions or of groups with "ttl", if the query has a sink to a topic; otherwise nil.
 	Sessions Sessions
+	// Origins says where the steps of the graph belong, by their names.
+	Origins map[string]Origin
+}
+
+// Origin describes the stage of a step, for its dead letters and late rows.
+type Origin struct {
+	Stage   string   // "" for the query itself, and for an implicit stage
+	Grouped []string // the columns of its grouped rows
 }
 
 // Sessions is an operator whose groups end after a time without rows.
@@ -53,25 +70,96 @@ type Partitions struct{ Count, Began int }
 
 // Build creates the operators of the plan. partitions are in the order of Sources. values is used by lookups.
 func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error) {
-	b := &building{plan: p, partitions: partitions, values: values, edits: map[int]*joins.Edits{}}
+	b := &building{plan: p, partitions: partitions, values: values, produced: map[*bound]produced{}}
 	inputs := make([]dataflow.Input, len(p.Sources))
 	for i := range p.Sources {
+		s, source := p.stageOf(i)
 		inputs[i] = dataflow.Input{Text: fmt.Sprintf("%s, %d partitions", p.Sources[i].Topic, partitions[i].Count),
-			Partitions: partitions[i].Count, Step: p.sourceID(i)}
+			Partitions: partitions[i].Count, Step: s.id(s.sourceID(source)), Apart: p.Sources[i].Apart}
 		b.total += partitions[i].Count
 	}
-	b.Graph, b.behind = dataflow.NewGraph(inputs...), b.total
-	for _, s := range p.steps {
-		nodes := s.nodes(p)
-		b.Graph.Begin(nodes[0].ID)
-		if err := s.build(b); err != nil {
+	b.Graph, b.Origins, b.Tables = dataflow.NewGraph(inputs...), map[string]Origin{}, make([]*tables.Table, b.total)
+	for _, s := range p.stages {
+		if err := b.addStage(s); err != nil {
 			return Pipeline{}, fmt.Errorf("build query %q: %w", p.Name, err)
+		}
+	}
+	if p.HasStages() { // there may be more nodes than numbers
+		b.Graph.NumberConsecutively()
+	}
+	return b.Pipeline, nil
+}
+
+// addStage adds the operators of a stage.
+func (b *building) addStage(s *stage) error {
+	b.begin(s)
+	origin := Origin{Grouped: s.groupedNames()}
+	if s.bound.output != nil && !s.bound.Spec.Implicit {
+		origin.Stage = s.bound.Spec.Name
+	}
+	for _, step := range s.steps {
+		nodes := s.nodesOf(step)
+		b.Graph.Begin(nodes[0].ID)
+		b.Origins[nodes[0].ID] = origin
+		if err := step.build(b); err != nil {
+			return err
 		}
 		for _, n := range nodes[1:] { // it has no operator of its own
 			b.Graph.LeaveBy(b.last, n.ID)
 		}
 	}
-	return b.Pipeline, nil
+	return nil
+}
+
+// begin makes a stage the current one. It gets the settings that callers may have changed in their copy of the plan.
+func (b *building) begin(s *stage) {
+	current := *s
+	current.Sources, current.Changes = slices.Clone(s.Sources), s.Changes && b.plan.Changes
+	b.stage, b.lanes, b.ends, b.behind = &current, nil, nil, 0
+	b.tables, b.edits = map[int]*tables.Table{}, map[int]*joins.Edits{}
+	first := len(b.Times)
+	for i := range s.bound.sources {
+		var own lanes
+		switch from := &s.bound.sources[i]; {
+		case from.stages == nil:
+			current.Sources[i], own.Partitions = b.plan.Sources[from.index], b.partitions[from.index]
+			for p := range own.Count {
+				own.sources = append(own.sources, first+p)
+			}
+			b.Graph.Shift(from.index, b.behind-first)
+			first += own.Count
+		case s.bound.Spec.Sources[i].Partitioned():
+			own, _ = unite(b.entries(from))
+		}
+		b.lanes, b.behind = append(b.lanes, own), b.behind+own.Count
+	}
+}
+
+// firstLane returns the lane of the first partition of a source.
+func (b *building) firstLane(source int) (lane int) {
+	for _, before := range b.lanes[:source] {
+		lane += before.Count
+	}
+	return lane
+}
+
+// maxStateful is the maximum number of operators with state. Each has a number of one byte in the logs of the state.
+const maxStateful = 250
+
+// checkSize returns a problem if the query has too many operators with state.
+func (p *Plan) checkSize() spec.Problems {
+	if !p.HasStages() {
+		return nil
+	}
+	numbers, _ := p.StateNumbers() // a plan that cannot be built fails when it runs
+	if len(numbers) <= maxStateful {
+		return nil
+	}
+	q := p.last().bound.Spec
+	r := q.Reporter()
+	r.Invalid(cmp.Or(q.At.Member("with"), q.At), `the query has %d tables, joins and other steps with state, more than `+
+		`%d: make some stages a query of their own, and read that with {"query": NAME}`, len(numbers), maxStateful)
+	return r.Problems()
 }
 
 // StateNumbers returns the numbers that the operators with state have in the state log.

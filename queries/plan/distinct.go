@@ -34,14 +34,16 @@ type distinctRows struct{ heldRows }
 
 func (d *distinctRows) build(b *building) error {
 	d.prepare(b, "distinct", "key")
-	b.add("distinct", d.title, distinct.New(distinct.Config{By: d.by, WithinMs: d.withinMs, Partitions: b.behind}))
+	b.add("distinct", d.title, distinct.New(distinct.Config{
+		By: d.by, WithinMs: d.withinMs, Partitions: b.behind, Sources: b.lanes[0].sources,
+	}))
 	return nil
 }
 
-func (d *distinctRows) nodes(*Plan) []planNode {
+func (d *distinctRows) nodes(*stage) []planNode {
 	return []planNode{{ID: "distinct", Kind: "distinct", Text: d.title}}
 }
 
-func (d *distinctRows) text(p *Plan) []string {
+func (d *distinctRows) text(p *stage) []string {
 	return []string{"distinct " + d.title + ", judged " + p.closeText()}
 }

@@ -22,7 +22,7 @@ func (b *binder) envelopeOptions(i int) *debezium.Options {
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
 	// A query that reads _id["$oid"] converts such values itself.
-	b.spec.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
+	b.query.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
 	return o
 }
 
@@ -119,7 +119,7 @@ type changeFilter struct {
 	about string
 }
 
-func (f *changeFilter) nodes(*Plan) []planNode {
+func (f *changeFilter) nodes(*stage) []planNode {
 	return []planNode{{ID: "envelope", Kind: "filter", Text: f.about}}
 }
 

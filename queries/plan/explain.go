@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"leat/codecs"
 	"leat/queries/expr"
@@ -20,24 +22,31 @@ func (p *Plan) String() string {
 		fmt.Fprintf(&b, format, args...)
 		b.WriteByte('\n')
 	}
-	figures := func(ids ...string) {
+	figures := func(indent int, ids ...string) {
 		for _, text := range p.figureLines(ids...) {
-			line(2, "%s", text)
+			line(indent+1, "%s", text)
 		}
 	}
 	line(0, "query %s", p.Name)
-	var ids []string // of the nodes whose figures follow
-	for _, s := range p.steps {
-		for _, n := range s.nodes(p) {
-			ids = append(ids, n.ID)
+	for _, s := range p.stages {
+		indent := 1
+		if s.bound.output != nil {
+			line(1, "stage %s", s.bound.Spec.Name)
+			indent = 2
 		}
-		lines := s.text(p)
-		for i, text := range lines {
-			line(min(i, 1)+1, "%s", text)
-		}
-		if lines != nil {
-			figures(ids...)
-			ids = nil
+		var ids []string // of the nodes whose figures follow
+		for _, step := range s.steps {
+			for _, n := range s.nodesOf(step) {
+				ids = append(ids, n.ID)
+			}
+			lines := step.text(s)
+			for i, text := range lines {
+				line(indent+min(i, 1), "%s", text)
+			}
+			if lines != nil {
+				figures(indent, ids...)
+				ids = nil
+			}
 		}
 	}
 	if p.MaxStateBytes > 0 {
@@ -51,7 +60,7 @@ func (p *Plan) String() string {
 	}
 	for _, s := range p.Sinks {
 		line(1, "%s", s.Text())
-		figures(SinkStep(s.Log))
+		figures(1, SinkStep(s.Log))
 	}
 	return b.String()
 }
@@ -64,7 +73,7 @@ func memberText(name string) string {
 	return strconv.Quote(name)
 }
 
-func (p *Plan) closeText() string {
+func (p *stage) closeText() string {
 	lateness := p.Sources[0].AllowedLateness
 	if lateness == 0 {
 		return "by the watermark"
@@ -81,11 +90,14 @@ func SinkStep(of output.Log) string { return "sink_" + string(of) }
 // planNode is one step of a plan in its JSON form.
 type planNode struct {
 	ID     string         `json:"id"`
+	Stage  string         `json:"stage,omitempty"` // absent for the steps of the query itself
 	Kind   string         `json:"kind"`
 	Text   string         `json:"text"`
 	Inputs []string       `json:"inputs"`
 	Detail map[string]any `json:"detail,omitempty"` // encoding/json sorts the members
 	*Figures
+
+	stages []string // the last nodes of the stages that it reads, which replace Inputs
 }
 
 // nodes returns the steps of the plan, each after its inputs.
@@ -129,9 +141,22 @@ func (p *Plan) Mermaid() string {
 		if n.Figures != nil {
 			label += "<br/>" + n.Figures.text()
 		}
-		fmt.Fprintf(&b, "  %s[\"%s\"]\n", n.ID, label)
+		fmt.Fprintf(&b, "  %s[\"%s\"]\n", mermaidID(n.ID), label)
 		for _, input := range n.Inputs {
-			fmt.Fprintf(&b, "  %s --> %s\n", input, n.ID)
+			fmt.Fprintf(&b, "  %s --> %s\n", mermaidID(input), mermaidID(n.ID))
+		}
+	}
+	return b.String()
+}
+
+// mermaidID returns the ID of a node without the characters that Mermaid would read as syntax.
+func mermaidID(id string) string {
+	var b strings.Builder
+	for _, r := range id {
+		if r == '_' || r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
+			b.WriteRune(r)
+		} else {
+			fmt.Fprintf(&b, "_%x_", r)
 		}
 	}
 	return b.String()

@@ -33,15 +33,15 @@ type filter struct {
 
 func (f *filter) settle(place func(int) int) { f.condition = f.condition.WithColumns(place) }
 
-func (f *filter) compile(*Plan) { f.compiled = f.condition.Filter() }
+func (f *filter) compile(*stage) { f.compiled = f.condition.Filter() }
 
 func (f *filter) build(b *building) error {
 	b.add("filter", f.condition.String(), operators.NewFilter(f.compiled))
 	return nil
 }
 
-func (f *filter) nodes(*Plan) []planNode {
+func (f *filter) nodes(*stage) []planNode {
 	return []planNode{{ID: "filter", Kind: "filter", Text: f.condition.String()}}
 }
 
-func (f *filter) text(*Plan) []string { return []string{"filter " + f.condition.String()} }
+func (f *filter) text(*stage) []string { return []string{"filter " + f.condition.String()} }

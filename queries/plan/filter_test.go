@@ -141,7 +141,7 @@ func TestFilterForms(t *testing.T) {
 
 // conditionOf returns the filter of a plan, nil if it has none.
 func conditionOf(p *Plan) dataflow.Expr {
-	for _, s := range p.steps {
+	for _, s := range p.last().steps {
 		if f, ok := s.(*filter); ok {
 			return f.compiled
 		}

@@ -78,8 +78,8 @@ func (b *binder) format(ctx context.Context, n Names, i int) {
 	}
 	q := codecs.FormatSpec{Topic: s.Topic, Name: s.Format, Schema: s.Schema, SchemasOf: n.SchemasOf,
 		Exact: bound.options != nil}
-	if i < len(n.Pins) {
-		q.Pin = n.Pins[i]
+	if bound.index < len(n.Pins) {
+		q.Pin = n.Pins[bound.index]
 	}
 	f, err := n.Formats.Source(ctx, q)
 	if err != nil {
@@ -128,7 +128,7 @@ func (b *binder) sinkFormat(ctx context.Context, n Names, s *sink.Sink) {
 			"format %q is not available in this version", s.Format.Name)
 		return
 	}
-	if at := len(b.spec.Sources); at < len(n.Pins) {
+	if at := len(b.spec.Topics()); at < len(n.Pins) {
 		s.Format.Pin = n.Pins[at]
 	}
 	s.Format.SchemasOf = n.SchemasOf
@@ -238,10 +238,10 @@ func (p *Plan) Pins(ctx context.Context) ([]string, error) {
 			pins = append(pins, f.Pin())
 		}
 	}
-	if p.bound.sinkRows == nil {
+	if p.last().bound.sinkRows == nil {
 		return pins, nil
 	}
-	pin, err := p.bound.sinkRows.Register(ctx)
+	pin, err := p.last().bound.sinkRows.Register(ctx)
 	if err != nil {
 		return nil, noRegistration(err)
 	}

@@ -50,7 +50,7 @@ func (g *groupedRows) settle(place func(int) int) {
 	}
 }
 
-func (g *groupedRows) compile(*Plan) {}
+func (g *groupedRows) compile(*stage) {}
 
 // lengths returns the size of tumbling and hopping windows, and the time between their starts.
 func lengths(w *spec.Window) (size, every int64) {
@@ -208,7 +208,7 @@ func (g *groupedRows) build(b *building) error {
 	b.add("aggregate", text, op)
 	if w.Running && w.TTLMs == 0 {
 		b.Endless = append(b.Endless, b.last)
-	} else if b.plan.WritesTopic() {
+	} else if b.writesTopic() {
 		b.Sessions, _ = op.(Sessions)
 	}
 	return nil
@@ -246,24 +246,24 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 	case w.Running:
 		return running.New(running.Config{
 			TTLMs: w.TTLMs, Keys: keys, Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.plan.Changes, Strict: g.strict, Table: b.plan.Tables,
-			Output: b.plan.outputHash(), Starts: b.plan.WritesTopic(),
+			Partitions: b.behind, Changes: b.stage.Changes, Strict: g.strict, Table: b.stage.Tables,
+			Output: b.stage.outputHash(), Starts: b.writesTopic(),
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
 			GapMs: w.SessionMs, Keys: keys, Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.plan.Changes, Strict: g.strict,
+			Partitions: b.behind, Changes: b.stage.Changes, Strict: g.strict,
 		})
 	}
 	size, every := lengths(w)
 	return windows.New(windows.Config{
 		SizeMs: size, EveryMs: every, Calendar: calendar, Keys: keys, Types: types, Aggregates: specs,
-		Having: having, Partitions: b.behind, Changes: b.plan.Changes,
+		Having: having, Partitions: b.behind, Changes: b.stage.Changes,
 	})
 }
 
 // outputHash identifies what the query makes of a grouped row, as far as an edit can change that.
-func (p *Plan) outputHash() uint64 {
+func (p *stage) outputHash() uint64 {
 	var text []byte
 	for _, s := range p.Select {
 		text = fmt.Appendf(text, "%q = %s\n", s.Name, s.Expr)
@@ -274,8 +274,8 @@ func (p *Plan) outputHash() uint64 {
 	return codecs.KeyHash(text)
 }
 
-// GroupedNames returns the columns of the grouped row, nil for a query without groups.
-func (p *Plan) GroupedNames() []string {
+// groupedNames returns the columns of the grouped row, nil for a stage without groups.
+func (p *stage) groupedNames() []string {
 	if p.Window == nil {
 		return nil
 	}
@@ -284,14 +284,14 @@ func (p *Plan) GroupedNames() []string {
 
 // rowKey returns the columns of a grouped row that form the key of its record in the result log, see output.GroupOf. It
 // is nil for a stream without groups.
-func (p *Plan) rowKey() []int {
+func (p *stage) rowKey() []int {
 	switch {
 	case p.Window == nil && p.Tables:
 		return append([]int{-1}, p.bound.identity...)
 	case p.Window == nil:
 		return nil
 	}
-	columns := []int{len(p.GroupedNames()) - 2}
+	columns := []int{len(p.groupedNames()) - 2}
 	if p.Window.Running {
 		columns[0] = -1
 	}
@@ -301,7 +301,7 @@ func (p *Plan) rowKey() []int {
 	return columns
 }
 
-func (g *groupedRows) text(p *Plan) []string {
+func (g *groupedRows) text(p *stage) []string {
 	lines := []string{"window " + windowText(p.Window) + ", closed " + p.closeText()}
 	if p.Window.Running {
 		lines[0] = p.runningText()
@@ -317,7 +317,7 @@ func (g *groupedRows) text(p *Plan) []string {
 }
 
 // runningText describes when running groups end.
-func (p *Plan) runningText() string {
+func (p *stage) runningText() string {
 	switch {
 	case p.Tables:
 		return "groups of the rows that exist"
@@ -380,7 +380,7 @@ func (g *groupedRows) keyNames() []string {
 	return names
 }
 
-func (g *groupedRows) nodes(p *Plan) []planNode {
+func (g *groupedRows) nodes(p *stage) []planNode {
 	nodes := []planNode{g.node(p.Sources[0].AllowedLateness)}
 	if g.having != nil {
 		nodes = append(nodes, planNode{ID: "having", Kind: "filter", Text: g.having.String()})
@@ -423,3 +423,6 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 	return planNode{ID: "window", Kind: kind, Text: windowText(w) + ": " + strings.Join(g.aggregateTexts(), ", "),
 		Detail: detail}
 }
+
+// writesTopic reports whether a sink writes the rows of the current stage to a topic.
+func (b *building) writesTopic() bool { return b.stage.bound.output == nil && b.plan.WritesTopic() }

@@ -37,7 +37,7 @@ func (h *heldRows) settle(place func(int) int) {
 	}
 }
 
-func (h *heldRows) compile(*Plan) {}
+func (h *heldRows) compile(*stage) {}
 
 // prepare adds the operators that remove late rows and compute columns. computes names these columns.
 func (h *heldRows) prepare(b *building, step, computes string) {

@@ -198,18 +198,18 @@ func (j *joinStep) settle(place func(int) int) {
 	}
 }
 
-func (j *joinStep) compile(*Plan) {}
+func (j *joinStep) compile(*stage) {}
 
 func (j *joinStep) build(b *building) error {
-	b.last = b.Graph.Add("join", j.title(b.plan), j.operator(b), b.last, b.ends[j.number+1])
-	if b.plan.Tables {
+	b.last = b.Graph.Add("join", j.title(b.stage), j.operator(b), b.last, b.ends[j.number+1])
+	if b.stage.Tables {
 		b.Endless = append(b.Endless, b.last)
 	}
 	b.behind = 0
 	return nil
 }
 
-func (j *joinStep) text(p *Plan) []string {
+func (j *joinStep) text(p *stage) []string {
 	text := j.title(p)
 	if !p.Tables {
 		text += ", closed " + p.closeText()
@@ -249,7 +249,7 @@ func (j *joinStep) id() string {
 
 // operator returns the operator of the join.
 func (j *joinStep) operator(b *building) dataflow.Operator {
-	p, partitions, q, i := b.plan, b.partitions, j.spec, j.number
+	p, partitions, q, i := b.stage, b.lanes, j.spec, j.number
 	c := joins.Config{Keys: j.keys, Names: j.all.names()}
 	c.Outer = [2]bool{q.Type == "left" || q.Type == "full", q.Type == "right" || q.Type == "full"}
 	for k := range j.all.columns {
@@ -278,33 +278,33 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 	if q.TumblingMs > 0 {
 		c.Reach = joins.Windows(calendarOperator(q.Calendar, q.TumblingMs), q.TumblingMs)
 	}
-	left := partitions[i]
-	if i > 0 {
-		left = Partitions{Count: 1, Began: 1}
-		for _, before := range partitions[:i+1] {
-			c.First += before.Count
-		}
+	left, right := partitions[i].Partitions, partitions[i+1].Partitions
+	c.Once, c.Table, c.Behind, c.RightBehind = q.Once, q.Table, i > 0 || left.Count == 0, right.Count == 0
+	if c.Behind {
+		left, c.First = Partitions{Count: 1, Began: 1}, b.firstLane(i+1)
 	}
-	c.Once, c.Table, c.Behind = q.Once, q.Table, i > 0
+	if c.RightBehind {
+		right = Partitions{Count: 1, Began: 1}
+	}
 	if c.Edits = b.edits[i+1]; c.Edits != nil {
 		c.Edits.Times = b.Times[c.Edits.Versions.First]
 	}
-	c.Partitions, c.Began = [2]int{left.Count, partitions[i+1].Count}, [2]int{left.Began, partitions[i+1].Began}
+	c.Partitions, c.Began = [2]int{left.Count, right.Count}, [2]int{left.Began, right.Began}
 	return joins.New(c)
 }
 
-// tableOf returns the table of a source, or nil if a later step of the source does more than to filter its rows.
+// tableOf returns the table of a source, or nil if it is a stage, or if a later step of the source does more than to
+// filter its rows.
 func (b *building) tableOf(source int) tablejoin.Table {
-	for _, s := range b.plan.bound.sources[source].steps {
+	for _, s := range b.stage.bound.sources[source].steps {
 		if _, filters := s.(*filter); !filters {
 			return nil
 		}
 	}
-	first := 0
-	for _, before := range b.partitions[:source] {
-		first += before.Count
+	if t := b.tables[source]; t != nil {
+		return t
 	}
-	return b.Tables[first]
+	return nil
 }
 
 // names returns the names of the columns of the joined rows.
@@ -316,7 +316,7 @@ func (j *join) names() (names []string) {
 }
 
 // keyText returns the path or the expression that is compared on a side.
-func (j *joinStep) keyText(p *Plan, side, key int) (text string, isExpr bool) {
+func (j *joinStep) keyText(p *stage, side, key int) (text string, isExpr bool) {
 	column := j.keys[side][key]
 	if j.number == 0 || side == joins.Right {
 		return p.Sources[j.number+side].columnText(column)
@@ -329,7 +329,7 @@ func (j *joinStep) keyText(p *Plan, side, key int) (text string, isExpr bool) {
 	return pathText(j.all.columns[column].path), false
 }
 
-func (j *joinStep) nodes(p *Plan) []planNode {
+func (j *joinStep) nodes(p *stage) []planNode {
 	q, left := j.spec, p.sourceID(0)
 	if j.number > 0 {
 		left = j.all.steps[j.number-1].id()
@@ -363,7 +363,7 @@ func (j *joinStep) nodes(p *Plan) []planNode {
 }
 
 // title describes the join.
-func (j *joinStep) title(p *Plan) string {
+func (j *joinStep) title(p *stage) string {
 	var on []string
 	for k := range j.keys[0] {
 		left, isExpr := j.keyText(p, joins.Left, k)
@@ -375,6 +375,9 @@ func (j *joinStep) title(p *Plan) string {
 	}
 	q := j.spec
 	text := q.Type + " join on " + strings.Join(on, " and ")
+	if q.Unkeyed {
+		text = q.Type + " join with a single row"
+	}
 	if j.filter != nil {
 		text += " and " + j.filter.String()
 	}

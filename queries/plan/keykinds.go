@@ -63,7 +63,7 @@ func (j *joinStep) keyWarning(k int, kinds [2]expr.Kinds, where string) string {
 
 // noticeKeys warns about pairs in "on" whose values have kinds that are never equal in sampled records, if warnKeys
 // could not tell. settled is true if further records cannot lead to another warning.
-func (p *Plan) noticeKeys(seen func(source int, field codecs.Path) expr.Kinds) (warnings spec.Warnings, settled bool) {
+func (p *stage) noticeKeys(seen func(source int, field codecs.Path) expr.Kinds) (warnings spec.Warnings, settled bool) {
 	if settled = true; p.bound.join == nil {
 		return nil, true
 	}
@@ -124,7 +124,7 @@ func (b *binder) noteEqualities(e *expr.Expr, names expr.Scope) {
 
 // noticeEqualities warns about comparisons of a number with a text in sampled records. settled is true if further
 // records cannot lead to another warning.
-func (p *Plan) noticeEqualities(seen func(int, codecs.Path) expr.Kinds) (warnings spec.Warnings, settled bool) {
+func (p *stage) noticeEqualities(seen func(int, codecs.Path) expr.Kinds) (warnings spec.Warnings, settled bool) {
 	settled = true
 	for _, sides := range p.bound.equalities {
 		kinds := [2]expr.Kinds{sides[0].kinds, sides[1].kinds}

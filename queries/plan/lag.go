@@ -185,14 +185,15 @@ func (l *laggedRows) build(b *building) error {
 	l.prepare(b, "lag", "keys and values")
 	b.add("lag", l.title, lag.New(lag.Config{
 		By: l.by, Values: l.values, Columns: l.columns, WithinMs: l.withinMs, Partitions: b.behind,
+		Sources: b.lanes[0].sources,
 	}))
 	return nil
 }
 
-func (l *laggedRows) nodes(*Plan) []planNode {
+func (l *laggedRows) nodes(*stage) []planNode {
 	return []planNode{{ID: "lag", Kind: "lag", Text: l.title + ": " + strings.Join(l.members, ", ")}}
 }
 
-func (l *laggedRows) text(p *Plan) []string {
+func (l *laggedRows) text(p *stage) []string {
 	return append([]string{"lag " + l.title + ", ordered " + p.closeText()}, l.members...)
 }

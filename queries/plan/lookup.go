@@ -232,7 +232,7 @@ func (p *Lookup) settle(place func(int) int) {
 	}
 }
 
-func (p *Lookup) compile(all *Plan) { all.Lookups = append(all.Lookups, p) }
+func (p *Lookup) compile(all *stage) { all.Lookups = append(all.Lookups, p) }
 
 func (p *Lookup) build(b *building) error {
 	c := operators.LookupConfig{Key: p.key.Value(), Inner: !p.Left, Columns: p.Columns}
@@ -240,16 +240,16 @@ func (p *Lookup) build(b *building) error {
 	for range b.total + 1 {
 		c.Tables = append(c.Tables, newLookupTable(p, b.values, cached))
 	}
-	if !b.plan.Tables {
+	if !b.stage.Tables {
 		b.add("lookup", p.title(), operators.NewLookup(c))
 		return nil
 	}
-	b.add("lookup", p.title(), tables.NewLookup(c, p.identity, b.plan.Unnests))
+	b.add("lookup", p.title(), tables.NewLookup(c, p.identity, b.stage.Unnests))
 	b.Endless = append(b.Endless, b.last)
 	return nil
 }
 
-func (p *Lookup) text(*Plan) []string { return []string{"look up " + p.title()} }
+func (p *Lookup) text(*stage) []string { return []string{"look up " + p.title()} }
 
 func (p *Lookup) kind() string {
 	if p.Left {
@@ -262,7 +262,7 @@ func (p *Lookup) title() string {
 	return fmt.Sprintf("%s in kv %s as %s, %s", p.key.String(), p.KV, memberText(p.As), p.kind())
 }
 
-func (p *Lookup) nodes(*Plan) []planNode {
+func (p *Lookup) nodes(*stage) []planNode {
 	id := "lookup"
 	if p.number > 1 {
 		id += fmt.Sprint(p.number)

@@ -63,7 +63,7 @@ func TestLookupBound(t *testing.T) {
 	if got := fmt.Sprint(plan.Lookups[0].Columns); fields != 6 || got != "[6 7 8 9]" {
 		t.Errorf("columns %s behind %d fields", got, fields)
 	}
-	if keys := plan.bound.keys; keys[0].Column != 7 || keys[1].Column != 4 {
+	if keys := plan.last().bound.keys; keys[0].Column != 7 || keys[1].Column != 4 {
 		t.Errorf("keys are %+v", keys)
 	}
 	if got := string(plan.JSON()); !strings.Contains(got, `{"id":"lookup","kind":"lookup","text":"o in kv airports as airport, inner","inputs":["source"],"detail":{"as":"airport","fields":["airport.size","airport.name","airport.b","airport[\"c d\"]"],"key":"o","kv":"airports","type":"inner"}}`) {

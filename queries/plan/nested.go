@@ -77,7 +77,7 @@ func (b *binder) inSource(path codecs.Path, names expr.Scope) []sourceField {
 
 // noticeArrayCalls warns about calls whose arguments are no arrays in sampled records. With unseen, it also warns about
 // nested ones of which the records tell nothing. settled is true if further records cannot lead to another warning.
-func (p *Plan) noticeArrayCalls(
+func (p *stage) noticeArrayCalls(
 	seen func(source int, field codecs.Path) expr.Kinds, unseen bool,
 ) (warnings spec.Warnings, settled bool) {
 	settled = true
@@ -100,8 +100,8 @@ func (p *Plan) noticeArrayCalls(
 			continue
 		}
 		if call.nested {
-			text += `; aggregates cannot be nested: write the inner one to a topic with "sink", and aggregate that ` +
-				`topic in a second query`
+			text += `; aggregates cannot be nested: make the inner one a stage in "with", and aggregate its rows ` +
+				`with "source": {"query": NAME}`
 		} else {
 			text += `; the aggregate goes into "aggregate"`
 		}

@@ -16,33 +16,26 @@ import (
 // durations are in milliseconds. It is immutable.
 type Plan struct {
 	Name    string
-	Sources []Source
-	Lookups []*Lookup    // one after the other
-	Window  *spec.Window // nil = no groups
-	Top     *Top         // nil = all grouped rows
-	Select  []Output     // nil = the whole record, or the whole grouped row
+	Sources []Source     // the topics of all stages, see spec.Query.Topics
+	Lookups []*Lookup    // of all stages
+	Window  *spec.Window // of the last stage; nil = no groups
 	Row     *codecs.Type // type of the output rows as far as it is known; without Fields, their members are unknown
-	Whole   int          // column of the whole record; -1 = not used, or as stored
 	Sinks   []sink.Sink  // copy the query's own logs
 	// Unnests says that a source may return several rows for one record.
 	Unnests bool
 	// StopOnError makes the query fail instead of writing a dead letter.
 	StopOnError bool
-	// Changes also emits the current rows of open windows, with at least ChangesEveryMs in between.
+	// Changes also emits the current rows of open windows, with at least ChangesEveryMs in between. If it is cleared in a
+	// copy of a plan, no stage emits a row of a group before it is final.
 	Changes        bool
 	ChangesEveryMs int64
-	Tables         bool // the rows are those of tables, which change
-	// Withdraws emits a withdrawal for each row of changes that is no longer valid. Fixed says, by member, whether a
-	// withdrawal has its value.
-	Withdraws bool
-	Fixed     []bool
+	Tables         bool // the rows of the last stage are those of tables, which change
 	// MaxStateBytes limits the memory of the state, and MaxDiskBytes the keys and values of the keyed state; 0 = no limit.
 	MaxStateBytes, MaxDiskBytes int64
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
 
-	steps   []step             // all that it does with the rows, in this order
-	bound   *bound             // the resolved spec of this plan
+	stages  []*stage           // each after those that it reads
 	figures map[string]Figures // by the ids of the nodes, see Live; nil = none
 }
 
@@ -55,14 +48,17 @@ func (p *Plan) Topics() []string {
 	return names
 }
 
+// Needs04 reports whether release 0.3 cannot run the query.
+func (p *Plan) Needs04() bool { return p.last().bound.Spec.Needs04 }
+
 // Zones are the rules of the time zones that the query names: see Names.
-func (p *Plan) Zones() codecs.ZoneRules { return p.bound.zones }
+func (p *Plan) Zones() codecs.ZoneRules { return p.last().bound.zones }
 
 // Columns returns the names of the columns of the rows in the state of the query's steps, nil if these keep no rows.
-func (p *Plan) Columns() []string { return p.bound.stored() }
+func (p *Plan) Columns() []string { return p.last().bound.stored() }
 
 // Order returns Names.Columns if the columns are in another order without it, otherwise nil.
-func (p *Plan) Order() []string { return p.bound.order }
+func (p *Plan) Order() []string { return p.last().bound.order }
 
 // Computed is a column with the values of an expression.
 type Computed struct {
@@ -70,16 +66,27 @@ type Computed struct {
 	Text string
 }
 
-// newPlan compiles a bound query. It cannot fail: bind has found all problems.
-func newPlan(b *bound) *Plan {
-	q := b.Spec
+// newPlan compiles the bound stages of a query. It cannot fail: bind has found all problems.
+func newPlan(all []*bound) *Plan {
+	last := all[len(all)-1]
+	q := last.Spec
 	p := &Plan{
-		bound: b, steps: b.steps, Name: q.Name, Sources: SourcesOf(q), Window: q.Window, Row: b.row, Sinks: b.sinks,
-		StopOnError: q.StopOnError, Withdraws: q.Withdraws(), MaxStateBytes: q.MaxStateBytes, MaxDiskBytes: q.MaxDiskBytes,
-		Changes: q.Changes, ChangesEveryMs: q.ChangesEveryMs, Tables: q.Tables(), Notices: b.notices,
+		Name: q.Name, Window: q.Window, Row: last.row, Sinks: last.sinks, StopOnError: q.StopOnError,
+		MaxStateBytes: q.MaxStateBytes, MaxDiskBytes: q.MaxDiskBytes,
+		Changes: q.Changes, ChangesEveryMs: q.ChangesEveryMs, Tables: q.Tables(), Notices: slices.Clone(q.Warnings),
 	}
-	for _, s := range p.steps {
-		s.compile(p)
+	for _, b := range all {
+		p.stages = append(p.stages, newStage(b))
+	}
+	waits, _ := p.Waits()
+	for _, s := range p.stages {
+		p.Lookups, p.Unnests = append(p.Lookups, s.Lookups...), p.Unnests || s.Unnests
+		p.Notices = append(p.Notices, s.bound.notices...)
+		for i, from := range s.bound.sources {
+			if s.Sources[i].Apart = waits && !from.awaited; from.stages == nil {
+				p.Sources = append(p.Sources, s.Sources[i])
+			}
+		}
 	}
 	return p
 }
@@ -99,15 +106,20 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 
 // CompileSpec is like Compile, for a query that was parsed without problems.
 func (n Names) CompileSpec(ctx context.Context, q *spec.Query) (*Plan, spec.Warnings, spec.Problems) {
-	bound, problems := bind(ctx, q, n)
-	if bound == nil {
+	all, problems := bind(ctx, q, n)
+	if all == nil {
 		return nil, nil, problems
 	}
-	warnings := slices.Concat(bound.notices, bound.Warnings)
-	if !n.PresentTypes {
-		warnings = append(warnings, n.notice(ctx, bound)...)
+	p := newPlan(all)
+	if problems := p.checkSize(); problems != nil {
+		return nil, nil, problems
 	}
-	p := newPlan(bound)
+	warnings := slices.Clone(p.Notices)
+	for _, b := range all {
+		if warnings = append(warnings, b.Warnings...); !n.PresentTypes {
+			warnings = append(warnings, n.notice(ctx, b)...)
+		}
+	}
 	if n.Records != nil && !n.PresentTypes {
 		values, _ := p.noticeValues(ctx, n.lastValues, true)
 		warnings = slices.Concat(warnings, values, p.MissingBeginnings(n.Topics, n.Records))

@@ -29,7 +29,7 @@ func TestPlanColumns(t *testing.T) {
 	if plan.Sources[0].EventTime != 0 || plan.Sources[0].AllowedLateness != 60_000 {
 		t.Errorf("source is %+v", plan.Sources[0])
 	}
-	w := plan.bound
+	w := plan.last().bound
 	if w.keys[0] != (Key{Name: `a["b"]`, Column: 1}) || w.keys[1] != (Key{Name: "c", Column: 2}) || w.aggregates[0].Arg != nil || w.aggregates[1].String() != "sum(a.b + d)" {
 		t.Errorf("window is %+v", w)
 	}
@@ -40,8 +40,8 @@ func TestPlanColumns(t *testing.T) {
 		batch.Columns.Cols[c].Set(0, codecs.IntValue(int64(c)))
 	}
 	for i, want := range []int64{0, 2, 6, 5, 4} {
-		if v, err := plan.Select[i].Expr.Value().Eval(batch, 0); err != nil || v.Int() != want {
-			t.Errorf("%s is column %v (%v), want %d", plan.Select[i].Name, v.Int(), err, want)
+		if v, err := plan.last().Select[i].Expr.Value().Eval(batch, 0); err != nil || v.Int() != want {
+			t.Errorf("%s is column %v (%v), want %d", plan.last().Select[i].Name, v.Int(), err, want)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func FuzzParse(f *testing.F) {
 			last = p
 		}
 		if plan != nil {
-			for _, o := range plan.Select {
+			for _, o := range plan.last().Select {
 				_, _ = o.Expr.Value().Eval(rowOf(make([]codecs.Path, len(plan.Sources[0].Paths)+300), nil), 0)
 			}
 			if where := conditionOf(plan); where != nil {

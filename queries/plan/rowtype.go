@@ -59,6 +59,9 @@ func typeIn(rows expr.Scope, path codecs.Path) *codecs.Type {
 	case typedScope:
 		return rows.typeOf(path)
 	case *expr.Fields:
+		if rows.From != nil {
+			return typeIn(rows.From, path)
+		}
 		if rows.Envelope != nil {
 			return changeType(rows, path)
 		}

@@ -63,6 +63,9 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 	}
 	for i := range b.sources {
 		s := &b.sources[i]
+		if s.stages != nil {
+			continue
+		}
 		sample := s.sampler(ctx, n.lastValues)
 		warnings = append(warnings, b.noticeNames(i, sample)...)
 		if at := s.eventTime; at >= 0 && at < len(s.paths) {
@@ -146,9 +149,9 @@ func LastRecords(topics Topics, name string, records int64) (map[int32]log.Offse
 
 // NoticeNames returns warnings about names and values that the query expects and the given records do not have.
 func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]byte) (warnings spec.Warnings) {
-	b := p.bound
-	for i := range b.sources {
-		source := &b.sources[i]
+	for topic := range p.Sources {
+		s, i := p.stageOf(topic)
+		b, source := s.bound, &s.bound.sources[i]
 		warnings = append(warnings, b.noticeNames(i, source.sampler(ctx, records))...)
 		if source.debezium {
 			first := decodeChanges(ctx, source, source.paths, records(source.topic.Name))

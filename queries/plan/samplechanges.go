@@ -104,8 +104,11 @@ func (c changes) rowType() *codecs.Type {
 
 // NoticeChanges returns warnings about the newest changes of the sources with an envelope, such as a column that has
 // been renamed.
-func (n Names) NoticeChanges(ctx context.Context, p *Plan) spec.Warnings {
-	return n.noticeChanges(ctx, p.bound)
+func (n Names) NoticeChanges(ctx context.Context, p *Plan) (warnings spec.Warnings) {
+	for _, s := range p.stages {
+		warnings = append(warnings, n.noticeChanges(ctx, s.bound)...)
+	}
+	return warnings
 }
 
 func (n Names) noticeChanges(ctx context.Context, b *bound) (warnings spec.Warnings) {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -28,7 +29,8 @@ var selectKind = kind{
 		switch {
 		case b.spec.Window != nil:
 			scope = &groupedScope{bound: b.bound, rows: b.rows}
-		case b.spec.Select == nil && b.spec.Join != nil:
+		case b.spec != b.query: // the readers of a stage say what they need
+		case b.spec.Select == nil && OutputMembers(b.spec) != nil:
 			b.wholeRows()
 		case b.spec.Select == nil && len(b.sources) > 0:
 			b.wholeRecords()
@@ -45,7 +47,12 @@ var selectKind = kind{
 		if b.spec.Tables() && b.spec.Window == nil {
 			b.bound.identity = b.identity()
 		}
-		b.bound.steps = append(b.bound.steps, &outputRows{b.bound})
+		var last step = &outputRows{b.bound}
+		if b.spec != b.query {
+			b.bound.output = newRelation(b, scope)
+			last = &stageOutput{b.bound, b.bound.output}
+		}
+		b.bound.steps = append(b.bound.steps, last)
 	},
 	keeps: func(old, next *Plan) bool { // the schema of a sink may be derived from the rows
 		hasFormat := func(s sink.Sink) bool { return s.Format.Name != "" }
@@ -53,12 +60,12 @@ var selectKind = kind{
 	},
 }
 
-// wholeRows makes a join return the whole joined row.
+// wholeRows makes a query return all members of its joined rows, or of the rows of the stages that it reads.
 func (b *binder) wholeRows() {
-	for _, name := range joinedMembers(b.spec) {
+	for _, name := range OutputMembers(b.spec) {
 		t, err := expr.Field(b.rows, codecs.NewPath(codecs.Step{Member: name}))
 		if err != nil {
-			b.Invalid(b.spec.At.Member("join"), "%v", err)
+			b.Invalid(cmp.Or(b.spec.At.Member("join"), b.spec.Sources[0].At), "%v", err)
 			continue
 		}
 		b.bound.selects = append(b.bound.selects, Output{name, t})
@@ -67,7 +74,7 @@ func (b *binder) wholeRows() {
 
 // wholeRecords makes a query return whole records, with the values that steps have added as further members.
 func (b *binder) wholeRecords() {
-	plain := b.sources[0].Format == nil && !b.bound.sources[0].debezium
+	plain := b.sources[0].Format == nil && b.sources[0].From == nil && !b.bound.sources[0].debezium
 	if plain && b.spec.Added == nil && !b.spec.Tables() && b.scopes[0] == expr.Scope(&b.sources[0]) {
 		return // the output is the stored record
 	}
@@ -113,7 +120,7 @@ func (o *outputRows) settle(place func(int) int) {
 	}
 }
 
-func (o *outputRows) compile(p *Plan) {
+func (o *outputRows) compile(p *stage) {
 	p.Whole = o.whole
 	p.Select = o.selects
 	if p.Withdraws {
@@ -122,7 +129,7 @@ func (o *outputRows) compile(p *Plan) {
 }
 
 func (o *outputRows) build(b *building) error {
-	p := b.plan
+	p := b.stage
 	project := operators.NewProject(p.members(), b.total)
 	if columns := p.rowKey(); columns != nil {
 		project.KeyBy(columns...)
@@ -146,10 +153,14 @@ func (o *outputRows) build(b *building) error {
 	return nil
 }
 
-func (o *outputRows) nodes(p *Plan) []planNode {
-	results := planNode{ID: stepResults, Kind: "results", Text: "emit " + p.emitText()}
+func (o *outputRows) nodes(p *stage) []planNode {
+	return append(p.selectNodes(), planNode{ID: stepResults, Kind: "results", Text: "emit " + p.emitText()})
+}
+
+// selectNodes returns the node of "select", if the stage has one.
+func (p *stage) selectNodes() []planNode {
 	if p.Select == nil {
-		return []planNode{results}
+		return nil
 	}
 	outputs := make([]map[string]string, len(p.Select))
 	texts := make([]string, len(p.Select))
@@ -158,11 +169,14 @@ func (o *outputRows) nodes(p *Plan) []planNode {
 		texts[i] = memberText(s.Name) + " = " + s.Expr.String()
 	}
 	return []planNode{{ID: "select", Kind: "project", Text: strings.Join(texts, ", "),
-		Detail: map[string]any{"members": outputs}}, results}
+		Detail: map[string]any{"members": outputs}}}
 }
 
-func (o *outputRows) text(p *Plan) []string {
-	lines := []string{"emit " + p.emitText()}
+func (o *outputRows) text(p *stage) []string {
+	return append([]string{"emit " + p.emitText()}, p.selectLines()...)
+}
+
+func (p *stage) selectLines() (lines []string) {
 	for _, s := range p.Select {
 		lines = append(lines, memberText(s.Name)+" = "+s.Expr.String())
 	}
@@ -170,20 +184,20 @@ func (o *outputRows) text(p *Plan) []string {
 }
 
 // members returns the members of the output rows, none for whole records.
-func (p *Plan) members() []operators.Member {
+func (p *stage) members() []operators.Member {
 	var list []operators.Member
 	for _, o := range p.Select {
 		list = append(list, operators.Member{Name: o.Name, Expr: o.Expr.Value()})
 	}
 	if p.Select == nil && p.Window != nil {
-		for i, name := range p.GroupedNames() {
+		for i, name := range p.groupedNames() {
 			list = append(list, operators.Member{Name: name, Expr: dataflow.Column(i)})
 		}
 	}
 	return list
 }
 
-func (p *Plan) selectText() string {
+func (p *stage) selectText() string {
 	if p.Select == nil {
 		return "*"
 	}
@@ -194,7 +208,7 @@ func (p *Plan) selectText() string {
 	return strings.Join(texts, ", ")
 }
 
-func (p *Plan) emitText() string {
+func (p *stage) emitText() string {
 	if p.Tables {
 		return p.changesText()
 	}
@@ -215,7 +229,7 @@ func (p *Plan) emitText() string {
 	}
 	switch {
 	case p.Window != nil && p.Select == nil:
-		return when + ": " + strings.Join(p.GroupedNames(), ", ")
+		return when + ": " + strings.Join(p.groupedNames(), ", ")
 	case p.Window != nil:
 		return when
 	case len(p.Sources) > 1:

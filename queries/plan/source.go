@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -37,6 +38,12 @@ type Source struct {
 	IdleTimeout       int64 // 0 = partitions are never treated as idle
 	IdleAdvance       bool  // event time advances with the clock while all partitions are idle
 
+	Table bool // it is read as a table, without "ttl"
+	// Apart means that no step waits for its watermark, although one waits for that of another source. So it does not
+	// hold back the watermark of the query.
+	Apart bool
+
+	isStage bool           // it reads stages instead of a topic
 	isTable bool           // of either kind: keys and headers of records say which rows they replace or delete
 	gained  map[int]string // by column: the text of what its steps have added
 }
@@ -51,18 +58,20 @@ func (s *Source) ReadsKeys() bool {
 	return s.isTable || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys)
 }
 
-// SourcesOf returns the sources of a query, without the fields that Source.bind sets.
-func SourcesOf(q *spec.Query) []Source {
-	plans := make([]Source, len(q.Sources))
-	for i := range plans {
-		s := &q.Sources[i]
-		plans[i] = Source{
-			Topic: s.Topic, Start: s.Start, UntilEnd: s.UntilEnd,
-			Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness,
-			AllowedLateness: q.AllowedLateness, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
-		}
+// SourcesOf returns the topics that a query reads, without the fields that Source.bind sets.
+func SourcesOf(q *spec.Query) (list []Source) {
+	for _, s := range q.Topics() {
+		list = append(list, sourceOf(s))
 	}
-	return plans
+	return list
+}
+
+func sourceOf(s *spec.Source) Source {
+	return Source{
+		Topic: s.Topic, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil, isStage: s.From != nil,
+		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness,
+		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
+	}
 }
 
 // bind sets the fields that are known only after the names have been resolved.
@@ -83,11 +92,15 @@ func (s *Source) bind(from *source) {
 	}
 }
 
-// sourceKind reads a topic.
+// sourceKind reads a topic, or the output of stages.
 var sourceKind = kind{bind: func(b *binder, _ any) {
 	for i := range b.spec.Sources {
 		s := &b.bound.sources[i]
-		if b.spec.Sources[i].Table != nil {
+		switch {
+		case b.spec.Sources[i].Table == nil:
+		case s.stages != nil:
+			b.stageKey(i)
+		default:
 			b.table(i)
 		}
 		if where := b.spec.Sources[i].Filter; where != nil {
@@ -108,8 +121,13 @@ var eventTimeKind = kind{bind: func(b *binder, _ any) {
 	}
 }}
 
-// source is a topic that is read, with the fields that the query uses.
+// source is a topic or the output of stages, with the fields that its stage uses.
 type source struct {
+	stages    *stageScope // nil for a topic
+	index     int         // of a topic in Plan.Sources
+	key       []int       // columns of the key, if the rows of stages are a table
+	unnested  int         // how often the rows of a partition have been unnested, here and in earlier stages
+	awaited   bool        // a step of this stage or a later one waits for its watermark
 	topic     bus.Topic
 	paths     []codecs.Path
 	meta      []dataflow.MetaColumn // columns after those of paths
@@ -188,7 +206,7 @@ func (s *source) place(col int) int {
 }
 
 // sourceID returns the ID of the step that reads a source.
-func (p *Plan) sourceID(source int) string {
+func (p *stage) sourceID(source int) string {
 	switch {
 	case len(p.Sources) == 1:
 		return "source"
@@ -204,25 +222,46 @@ type sourceStep struct {
 	number int // of the source
 }
 
-func (s *sourceStep) compile(p *Plan) {
+func (s *sourceStep) compile(p *stage) {
 	p.Sources[s.number].bind(s.source)
-	p.Sources[s.number].isTable = s.table != nil || isVersioned(p.bound.Spec, s.number)
+	p.Sources[s.number].isTable = s.table != nil || p.bound.Spec.IsVersioned(s.number)
 	for _, own := range s.ownSteps() {
 		own.compile(p)
 	}
 }
 
-// build adds the operators that turn the records of the source into rows with event times. Its partitions are numbered
-// after those of the earlier sources.
-func (s *sourceStep) build(b *building) error {
-	from, first, partitions := &b.plan.Sources[s.number], len(b.Times), b.partitions[s.number].Count
+func (s *sourceStep) build(b *building) (err error) {
+	if s.stages == nil {
+		err = s.buildTopic(b)
+	} else {
+		s.buildInput(b)
+		err = s.buildOwn(b)
+	}
+	b.ends = append(b.ends, b.last)
+	b.last = b.ends[0]
+	return err
+}
+
+func (s *sourceStep) buildOwn(b *building) error {
+	for _, own := range s.ownSteps() {
+		if err := own.build(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buildTopic adds the operators that turn the records of the source into rows with event times. Its partitions are
+// numbered after those of the earlier sources.
+func (s *sourceStep) buildTopic(b *building) error {
+	from, first, partitions := &b.stage.Sources[s.number], len(b.Times), b.lanes[s.number].Count
 	decoders := make([]codecs.Decoder, b.total)
 	for i := range partitions {
 		decoder, prepare := from.Decoder()
 		decoders[first+i] = decoder
 		b.Decoders = append(b.Decoders, prepare)
 	}
-	b.last = s.number // the input of the graph
+	b.last = s.index // the input of the graph
 	decode := operators.NewDecode(decoders, from.Meta)
 	b.add("decode", from.formatText()+": "+strings.Join(from.pathTexts(), " "), decode)
 	if from.isTable {
@@ -233,17 +272,11 @@ func (s *sourceStep) build(b *building) error {
 	} else if from.isTable {
 		s.buildVersions(b, first)
 	}
-	for _, own := range s.ownSteps() {
-		if err := own.build(b); err != nil {
-			return err
-		}
-	}
+	err := s.buildOwn(b)
 	if s.table == nil {
 		from.buildTimes(b, partitions)
 	}
-	b.ends = append(b.ends, b.last)
-	b.last = b.ends[0]
-	return nil
+	return err
 }
 
 // buildTimes adds the operators that give the rows their event times.
@@ -259,7 +292,7 @@ func (s *Source) buildTimes(b *building, partitions int) {
 	delay := s.WatermarkDelay()
 	times := operators.NewEventTime(operators.EventTimeConfig{
 		Column: column, Instants: s.Instants, DelayMs: delay, MaxAheadMs: s.MaxAhead, Partitions: b.total,
-		CapsAhead: b.plan.bound.dialect != CurrentDialect,
+		CapsAhead: b.stage.bound.dialect != CurrentDialect,
 	})
 	for range partitions {
 		b.Times = append(b.Times, times)
@@ -282,9 +315,12 @@ func (s *Source) WatermarkDelay() int64 {
 	return int64(dataflow.Time(s.MaxOutOfOrderness).Plus(s.AllowedLateness))
 }
 
-func (s *sourceStep) text(p *Plan) []string {
+func (s *sourceStep) text(p *stage) []string {
 	from := &p.Sources[s.number]
 	lines := []string{"read topic " + from.Topic + " from " + from.Start.String() + from.untilText()}
+	if s.stages != nil {
+		lines[0] = "read " + stageNames(&p.bound.Spec.Sources[s.number])
+	}
 	if from.Format != nil {
 		lines = append(lines, "format: "+from.Format.String())
 	}
@@ -293,7 +329,9 @@ func (s *sourceStep) text(p *Plan) []string {
 			lines = append(lines, n.ID+": "+n.Text)
 		}
 	}
-	lines = append(lines, "event time: "+from.timeText())
+	if s.stages == nil {
+		lines = append(lines, "event time: "+from.timeText())
+	}
 	if from.IdleTimeout > 0 {
 		lines = append(lines, "ignore a partition that is idle for "+spec.FormatDuration(from.IdleTimeout))
 	}
@@ -306,8 +344,11 @@ func (s *sourceStep) text(p *Plan) []string {
 	return lines
 }
 
-func (s *sourceStep) nodes(p *Plan) []planNode {
+func (s *sourceStep) nodes(p *stage) []planNode {
 	node := p.Sources[s.number].node(p.sourceID(s.number))
+	if s.stages != nil {
+		node = p.inputNode(s.number)
+	}
 	for _, own := range s.ownSteps() {
 		for _, n := range own.nodes(p) {
 			node.Detail[n.ID] = n.Text
@@ -374,7 +415,9 @@ func (s *Source) timeText() string {
 func (s *Source) pathTexts() []string {
 	texts := make([]string, 0, len(s.Paths))
 	for _, path := range s.Paths {
-		if len(path.Steps()) > 0 && !debezium.IsOwn(path) { // an empty path is the whole record
+		if s.isStage {
+			texts = append(texts, cmp.Or(pathText(path), "(row)"))
+		} else if len(path.Steps()) > 0 && !debezium.IsOwn(path) { // an empty path is the whole record
 			within, _ := debezium.Column(path)
 			texts = append(texts, within.String())
 		}
@@ -384,6 +427,9 @@ func (s *Source) pathTexts() []string {
 
 // columnText returns the path or the expression of a column.
 func (s *Source) columnText(column int) (text string, isExpr bool) {
+	if column < len(s.Paths) && s.isStage {
+		return pathText(s.Paths[column]), false
+	}
 	if column < len(s.Paths) {
 		if within, _ := debezium.Column(s.Paths[column]); s.Options != nil && !within.Equal(s.Paths[column]) {
 			return expr.FieldText(s.Paths[column]), false

@@ -29,7 +29,8 @@ type kind struct {
 
 // KeepsState reports whether a query keeps its state when a member of its spec changes that a step describes.
 func KeepsState(member string, old, next *Plan) bool {
-	if old.Tables || next.Tables || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
+	if old.HasStages() || next.HasStages() || old.Tables || next.Tables ||
+		!slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
 		return false
 	}
 	i := slices.IndexFunc(kinds, func(k kind) bool { return k.Name == member && k.keeps != nil })
@@ -72,29 +73,36 @@ type step interface {
 	// index of a column.
 	settle(place func(column int) int)
 	// compile makes what build needs. All columns are final, and the steps before are compiled.
-	compile(p *Plan)
+	compile(s *stage)
 	// build adds the operators of the step to the graph.
 	build(b *building) error
 	// nodes describes the step in the JSON form of the plan. Without Inputs, a node reads from the one before it.
-	nodes(p *Plan) []planNode
+	nodes(s *stage) []planNode
 	// text describes the step in the text form of the plan: a line, and further lines below it. It returns nil if the
 	// text of the next step includes this one.
-	text(p *Plan) []string
+	text(s *stage) []string
 }
 
 // stepNodes returns the nodes of all steps, each after its inputs.
 func (p *Plan) stepNodes() (sorted []planNode) {
 	var all []planNode
-	for _, s := range p.steps {
-		for _, n := range s.nodes(p) {
-			if n.Inputs == nil {
-				n.Inputs = []string{all[len(all)-1].ID}
+	for _, s := range p.stages {
+		for _, step := range s.steps {
+			for _, n := range s.nodesOf(step) {
+				if n.Inputs == nil {
+					n.Inputs = []string{all[len(all)-1].ID}
+				}
+				all = append(all, n)
 			}
-			all = append(all, n)
 		}
 	}
+	added := map[string]bool{}
 	var add func(id string)
 	add = func(id string) {
+		if added[id] {
+			return
+		}
+		added[id] = true
 		n := all[slices.IndexFunc(all, func(n planNode) bool { return n.ID == id })]
 		for _, input := range n.Inputs {
 			add(input)

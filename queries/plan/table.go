@@ -44,7 +44,7 @@ func (b *binder) table(number int) {
 			}
 			return col
 		}
-		column(debezium.Op.Steps()...) // see Plan.records
+		column(debezium.Op.Steps()...) // see stage.records
 		for _, key := range t.key {
 			if key.Expr == "" {
 				t.before = append(t.before, column(append([]codecs.Step{debezium.Before}, key.Path.Steps()...)...))
@@ -57,6 +57,9 @@ func (b *binder) table(number int) {
 // identity returns the columns that tell the rows of tables apart before they are grouped.
 func (b *binder) identity() (columns []int) {
 	if b.spec.Join == nil {
+		if s := &b.bound.sources[0]; s.stages != nil {
+			return slices.Clone(s.key)
+		}
 		return slices.Clone(b.bound.sources[0].table.keys)
 	}
 	for _, field := range b.spec.RowKey() {
@@ -73,7 +76,7 @@ func (t *table) settle(place func(int) int) {
 	}
 }
 
-func (t *table) compile(p *Plan) {
+func (t *table) compile(p *stage) {
 	from := &p.Sources[t.number]
 	t.width = len(from.Paths) + len(from.Meta) + len(t.computed) // other columns are added to the rows that it emits
 	from.gained = map[int]string{}
@@ -83,18 +86,19 @@ func (t *table) compile(p *Plan) {
 }
 
 func (t *table) build(b *building) error {
-	from := &b.plan.Sources[t.number]
+	from := &b.stage.Sources[t.number]
 	c := tables.Config{
-		Keys: t.keys, Width: t.width, Names: t.columnNames(b.plan), First: len(b.Times) - b.partitions[t.number].Count,
-		Partitions: b.partitions[t.number].Count, Records: b.plan.records(t.number), Before: t.before,
+		Keys: t.keys, Width: t.width, Names: t.columnNames(b.stage), First: len(b.Times) - b.lanes[t.number].Count,
+		Partitions: b.lanes[t.number].Count, Records: b.stage.records(t.number), Before: t.before,
 		KeyPaths: from.pathsAt(t.keys), Computed: compiled(t.computed), FromRecordKey: t.readsOnlyRecordKey(from),
 	}
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.NewPath(codecs.Step{Member: operators.WithdrawnMember}).Equal)
 	op := tables.New(c)
-	for range c.Partitions {
-		b.Tables = append(b.Tables, op)
+	for p := range c.Partitions {
+		b.Tables[c.First+p] = op
 	}
+	b.tables[t.number] = op
 	b.add("table", t.title(), op)
 	b.Endless = append(b.Endless, b.last)
 	b.behind = 0
@@ -114,7 +118,7 @@ func (t *table) readsOnlyRecordKey(from *Source) bool {
 }
 
 // columnNames returns the names of the columns, for dead letters.
-func (t *table) columnNames(p *Plan) (names []string) {
+func (t *table) columnNames(p *stage) (names []string) {
 	for column := range t.width {
 		text, _ := p.Sources[t.number].columnText(column)
 		names = append(names, text)
@@ -122,11 +126,11 @@ func (t *table) columnNames(p *Plan) (names []string) {
 	return names
 }
 
-func (t *table) nodes(*Plan) []planNode {
+func (t *table) nodes(*stage) []planNode {
 	return []planNode{{ID: "table", Kind: "table", Text: t.title()}}
 }
 
-func (t *table) text(*Plan) []string { return nil } // see sourceStep.text
+func (t *table) text(*stage) []string { return nil } // see sourceStep.text
 
 func (t *table) title() string {
 	keys := make([]string, len(t.key))
@@ -144,7 +148,7 @@ func (b *binder) followsTables(at *spec.Node, fn string) {
 }
 
 // changesText describes what a query over tables emits.
-func (p *Plan) changesText() string {
+func (p *stage) changesText() string {
 	text := "the rows that are new, and withdraw those that are gone"
 	if p.Top != nil {
 		text += ", of " + p.Top.Text

@@ -22,7 +22,8 @@ func (p *Plan) timeOrigin(source int) timeOrigin {
 	if s.EventTime >= 0 && s.EventTime < len(s.Paths) {
 		return timeOrigin{fields: []codecs.Path{s.Paths[s.EventTime]}}
 	}
-	for _, c := range p.bound.sources[source].computed {
+	in, number := p.stageOf(source)
+	for _, c := range in.bound.sources[number].computed {
 		if c.column == s.EventTime {
 			return computedTime(c.expr, s.Paths)
 		}
@@ -46,7 +47,7 @@ func computedTime(e *expr.Expr, fields []codecs.Path) (o timeOrigin) {
 
 // before takes an origin in the output rows of a query, and returns it in the rows before the "select" of that query.
 // It can follow one expression in a chain; a time that is computed twice is unknown.
-func (o timeOrigin) before(writer *Plan) timeOrigin {
+func (o timeOrigin) before(writer *stage) timeOrigin {
 	if writer.Select == nil {
 		return o
 	}
@@ -73,7 +74,7 @@ func (o timeOrigin) before(writer *Plan) timeOrigin {
 }
 
 // selected returns the expression in "select" for the member with which a path begins; nil if there is none.
-func (p *Plan) selected(path []codecs.Step) *expr.Expr {
+func (p *stage) selected(path []codecs.Step) *expr.Expr {
 	for _, o := range p.Select {
 		if len(path) > 0 && o.Name == path[0].Member {
 			return o.Expr

@@ -53,7 +53,7 @@ var topKind = kind{
 				suggest.DidYouMean(name, members))
 		}
 	},
-	keeps: func(old, next *Plan) bool { return old.Top != nil && next.Top != nil },
+	keeps: func(old, next *Plan) bool { return old.last().Top != nil && next.last().Top != nil },
 }
 
 // topRows is the member "top".
@@ -132,7 +132,7 @@ type rankedRows struct {
 
 func (r *rankedRows) settle(func(int) int) {} // it reads grouped rows
 
-func (r *rankedRows) compile(p *Plan) {
+func (r *rankedRows) compile(p *stage) {
 	q := r.top
 	t := &Top{Config: top.Config{N: q.n, Keys: len(r.keys)}}
 	value, _ := r.member(q.by)
@@ -154,24 +154,24 @@ func (r *rankedRows) compile(p *Plan) {
 }
 
 func (r *rankedRows) build(b *building) error {
-	if b.plan.Tables {
+	if b.stage.Tables {
 		var rows top.Rows
 		for column := range r.keys {
 			rows.Identity = append(rows.Identity, column)
 		}
-		b.add("top", b.plan.Top.Text, top.NewTable(b.plan.Top.Config, rows, b.plan.Top.Text+": "+b.plan.selectText()))
+		b.add("top", b.stage.Top.Text, top.NewTable(b.stage.Top.Config, rows, b.stage.Top.Text+": "+b.stage.selectText()))
 		b.Endless = append(b.Endless, b.last)
 		return nil
 	}
-	b.add("top", b.plan.Top.Text, top.New(b.plan.Top.Config))
+	b.add("top", b.stage.Top.Text, top.New(b.stage.Top.Config))
 	return nil
 }
 
-func (r *rankedRows) nodes(p *Plan) []planNode {
+func (r *rankedRows) nodes(p *stage) []planNode {
 	return []planNode{{ID: "top", Kind: "top", Text: p.Top.Text}}
 }
 
-func (r *rankedRows) text(*Plan) []string { return nil } // see Plan.emitText
+func (r *rankedRows) text(*stage) []string { return nil } // see stage.emitText
 
 // member returns a member of the output row, or a field below one, as an expression over the grouped row.
 func (b *bound) member(name string) (value dataflow.Expr, ok bool) {
@@ -191,7 +191,7 @@ func (b *bound) member(name string) (value dataflow.Expr, ok bool) {
 }
 
 func (b *bound) outputMember(name string) *expr.Expr {
-	if b.Spec.Select == nil {
+	if b.Spec.Select == nil && b.Spec.Window != nil {
 		if col, kinds, ok := (&groupedScope{bound: b}).member(name); ok {
 			return expr.Column(col, name, kinds)
 		}

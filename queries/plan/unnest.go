@@ -26,6 +26,9 @@ var unnestKind = kind{
 	},
 }
 
+// maxUnnested is how often the index of an element fits in dataflow.Batch.Order beside the offset of its record.
+const maxUnnested = 2
+
 // unnestMember is the member "unnest".
 type unnestMember struct {
 	path      spec.Field // of the array
@@ -60,6 +63,10 @@ func (m *unnestMember) bind(b *binder, source int) {
 	if b.spec.Tables() && b.spec.Window == nil {
 		b.Invalid(m.at, `the rows that "unnest" makes of a row of a table have no key to tell them apart: group them, as `+
 			`"group_by": [%q], "aggregate": {"n": "count()"}`, m.as)
+	}
+	if s.unnested++; s.unnested > maxUnnested {
+		b.Invalid(m.at, `the rows of a record are unnested at most %d times: make one array of the inner ones first, as `+
+			`"select": {"parts": "flatten(map(items, .parts))"}`, maxUnnested)
 	}
 	col, kinds, err := b.sources[source].Field(m.path.Path)
 	switch {
@@ -162,7 +169,7 @@ func (u *unnest) settle(place func(int) int) {
 	}
 }
 
-func (u *unnest) compile(p *Plan) {
+func (u *unnest) compile(p *stage) {
 	p.Unnests = true
 	gained := map[int]string{u.whole: "the row"}
 	for i, column := range u.columns {
@@ -174,14 +181,14 @@ func (u *unnest) compile(p *Plan) {
 func (u *unnest) build(b *building) error {
 	c := operators.UnnestConfig{
 		Array: u.array, Columns: u.columns, As: u.as, Record: u.record, Whole: u.whole, KeepEmpty: u.keepEmpty,
-		Elements: make([]operators.Elements, b.total+1),
+		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.Tables && b.stage.Sources[u.source].isStage,
 	}
-	first, n := 1+len(b.Times), b.partitions[u.source].Count
-	if b.plan.Tables {
-		first, n = 0, 1
+	sources := b.lanes[u.source].sources
+	if !b.stage.bound.Spec.Sources[u.source].Partitioned() {
+		sources = []int{-1}
 	}
-	for i := range n {
-		c.Elements[first+i] = jsoncodec.New(append([]codecs.Path{{}}, u.paths...))
+	for _, source := range sources {
+		c.Elements[source+1] = jsoncodec.New(append([]codecs.Path{{}}, u.paths...))
 	}
 	b.add("unnest", u.title(), operators.NewUnnest(c))
 	return nil
@@ -195,8 +202,8 @@ func (u *unnest) title() string {
 	return text
 }
 
-func (u *unnest) nodes(*Plan) []planNode {
+func (u *unnest) nodes(*stage) []planNode {
 	return []planNode{{ID: "unnest", Kind: "unnest", Text: u.title()}}
 }
 
-func (u *unnest) text(*Plan) []string { return nil } // see sourceStep.text
+func (u *unnest) text(*stage) []string { return nil } // see sourceStep.text

@@ -60,16 +60,16 @@ func (u *Upstream) Through(writer *Plan, to *sink.Sink) Upstream {
 // newUpstream relates the source s, whose event time is time in the rows of writer, to that query.
 func newUpstream(s *Source, time timeOrigin, writer *Plan, to *sink.Sink) Upstream {
 	u := Upstream{writer: writer, reader: s}
-	origin := time.before(writer)
+	origin := time.before(writer.last())
 	switch {
 	case s.byArrival():
 	case to.Log != output.Results || writer.Tables:
 		u.Unordered = true
 	case writer.Window != nil:
 		u.ofGroups(origin)
-	case len(writer.Sources) > 1:
+	case len(writer.Sources) > 1 || writer.HasStages():
 		u.Unordered, u.bound = true, ownWatermark
-	case writer.bound.storesRows: // it releases its rows in the order of their event times
+	case writer.last().bound.storesRows: // it releases its rows in the order of their event times
 		u.bound = ownWatermark
 	default:
 		u.ByPartition, u.Unordered, u.time = true, writer.Sources[0].WatermarkDelay() > 0, origin
@@ -92,7 +92,7 @@ func (u *Upstream) ofGroups(origin timeOrigin) {
 	if origin.expr == nil && origin.fields != nil && len(origin.fields[0].Steps()) == 1 {
 		name = origin.fields[0].Steps()[0].Member
 	}
-	for _, a := range u.writer.bound.aggregates {
+	for _, a := range u.writer.last().bound.aggregates {
 		if a.Name == name {
 			fn = a.Fn
 		}
@@ -131,7 +131,13 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 		_, start := windows.TumblingWindow(calendar.At(watermark).Minus(size), every)
 		watermark = calendar.Begin(start)
 	}
-	return watermark.Minus(joinSpan(u.writer.bound.Spec))
+	for _, s := range u.writer.stages { // a member may have the time of any row that went into it
+		watermark = watermark.Minus(joinSpan(s.bound.Spec))
+		if w := s.Window; w != nil && s != u.writer.last() {
+			watermark = watermark.Minus(max(w.LongestMs(), w.TTLMs))
+		}
+	}
+	return watermark
 }
 
 // After returns a lower bound of the event times of the rows that follow the last records of a partition of the

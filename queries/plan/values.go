@@ -10,7 +10,9 @@ import (
 )
 
 // ExpectsKinds reports whether NoticeValues can have warnings.
-func (p *Plan) ExpectsKinds() bool { return p.bound.join != nil || p.bound.arrayCalls != nil }
+func (p *Plan) ExpectsKinds() bool {
+	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.bound.join != nil || s.bound.arrayCalls != nil })
+}
 
 // NoticeValues returns warnings about the kinds of values in the last records of the sources. Later records may change
 // them, unless settled is true. n needs Topics and Records.
@@ -23,9 +25,23 @@ func (n Names) NoticeValues(ctx context.Context, p *Plan) (warnings spec.Warning
 func (p *Plan) noticeValues(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {
+	settled = true
+	for _, s := range p.stages {
+		more, done := s.noticeValues(ctx, records, isNew)
+		warnings, settled = append(warnings, more...), settled && done
+	}
+	return warnings, settled
+}
+
+func (p *stage) noticeValues(
+	ctx context.Context, records func(topic string) [][]byte, isNew bool,
+) (warnings spec.Warnings, settled bool) {
 	samples := map[string][][]byte{}
 	seen := func(source int, field codecs.Path) expr.Kinds {
 		s := &p.Sources[source]
+		if s.isStage { // there are no records to look at
+			return expr.KindAny
+		}
 		if _, read := samples[s.Topic]; !read {
 			samples[s.Topic] = records(s.Topic)
 		}

@@ -9,22 +9,12 @@ import (
 	"leat/operators"
 	"leat/operators/joins"
 	"leat/operators/tables"
-	"leat/queries/spec"
 )
-
-// isVersioned reports whether a source is the table on the right side of a stream's join.
-func isVersioned(q *spec.Query, source int) bool {
-	j := q.Join
-	for ; j != nil && source > 1; source-- {
-		j = j.Next
-	}
-	return source == 1 && j != nil && j.Table
-}
 
 // keyFormat resolves the format of the record keys of source i, if it is a table of either kind.
 func (b *binder) keyFormat(ctx context.Context, n Names, i int) {
 	s, bound := &b.spec.Sources[i], &b.bound.sources[i]
-	if n.Formats == nil || bound.format == nil || s.Table == nil && !isVersioned(b.spec, i) {
+	if n.Formats == nil || bound.format == nil || s.Table == nil && !b.spec.IsVersioned(i) {
 		return
 	}
 	// Without a schema of its own, the format reads each key with the schema that its frame identifies.
@@ -36,7 +26,7 @@ func (b *binder) keyFormat(ctx context.Context, n Names, i int) {
 }
 
 // records describes the records of a source that is a table of either kind.
-func (p *Plan) records(source int) tables.Records {
+func (p *stage) records(source int) tables.Records {
 	from := &p.Sources[source]
 	r := tables.Records{
 		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.envelopeDecoder,
@@ -68,10 +58,10 @@ func (s *Source) pathsAt(columns []int) (paths []codecs.Path) {
 
 // buildVersions adds the operator that reads the records of the table in a stream's join.
 func (s *sourceStep) buildVersions(b *building, first int) {
-	from, keys := &b.plan.Sources[s.number], b.plan.bound.join.keysOf(s.number)
+	from, keys := &b.stage.Sources[s.number], b.stage.bound.join.keysOf(s.number)
 	c := tables.VersionsConfig{
-		Records: b.plan.records(s.number), Keys: keys, KeyPaths: from.pathsAt(keys),
-		HasEventTime: from.EventTime >= 0, Partitions: b.partitions[s.number].Count, First: first,
+		Records: b.stage.records(s.number), Keys: keys, KeyPaths: from.pathsAt(keys),
+		HasEventTime: from.EventTime >= 0, Partitions: b.lanes[s.number].Count, First: first,
 	}
 	early := append(slices.Clone(keys), from.EventTime)
 	for _, computed := range s.computed {

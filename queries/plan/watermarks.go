@@ -3,6 +3,7 @@ package plan
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"leat/dataflow"
@@ -20,20 +21,24 @@ type WriterCheck interface {
 func (b *bound) waits() bool {
 	q := b.Spec
 	endless := q.Running() && q.Window.TTLMs == 0
-	return q.Window != nil && !endless || q.Join != nil && !q.Tables() || b.storesRows
+	return q.Window != nil && !endless || q.Join != nil && !q.Tables() || b.storesRows ||
+		slices.ContainsFunc(q.Sources, func(s spec.Source) bool { return s.Merges() })
 }
 
 // Waits reports whether rows wait for the watermark, and by how much at most it has to move on after a row, in ms.
 func (p *Plan) Waits() (waits bool, spanMs int64) {
-	span := dataflow.Time(joinSpan(p.bound.Spec))
-	if w := p.Window; w != nil {
-		span = span.Plus(max(w.LongestMs(), w.TTLMs))
+	var span dataflow.Time
+	for _, s := range p.stages {
+		waits, span = waits || s.bound.waits(), span.Plus(joinSpan(s.bound.Spec))
+		if w := s.Window; w != nil {
+			span = span.Plus(max(w.LongestMs(), w.TTLMs))
+		}
 	}
 	var delay int64
 	for i := range p.Sources {
 		delay = max(delay, p.Sources[i].WatermarkDelay())
 	}
-	return p.bound.waits(), int64(span.Plus(delay))
+	return waits, int64(span.Plus(delay))
 }
 
 // joinSpan returns how far apart the event times of the rows that form a joined row can be, in ms. The rows of a table
@@ -51,10 +56,11 @@ func joinSpan(q *spec.Query) int64 {
 
 // warnWatermarks warns about sources whose watermark would not move, or would move too far.
 func (b *binder) warnWatermarks(ctx context.Context, n Names) {
-	if !b.bound.waits() {
-		return
-	}
-	for i, s := range SourcesOf(b.spec) {
+	for i := range b.spec.Sources {
+		s := sourceOf(&b.spec.Sources[i])
+		if s.isStage || !b.bound.sources[i].awaited {
+			continue
+		}
 		if !s.UntilEnd && s.IdleTimeout == 0 {
 			b.warnEmpty(n.Topics, b.bound.sources[i].topic, func(p int32) bool {
 				return n.Writers != nil && n.Writers.Passes(ctx, s.Topic, p, b.spec.Sources[i].EventTime == nil)

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -72,9 +73,7 @@ func (b *binder) withdrawals() {
 		known[name] = fixed[i]
 		if name == operators.WithdrawnMember {
 			n := b.spec.At.Member("aggregate")
-			if selects := b.spec.At.Member("select"); selects != nil {
-				n = selects
-			}
+			n = cmp.Or(b.spec.At.Member("select"), n, b.spec.Sources[0].At)
 			b.Invalid(n, "%q marks withdrawn rows: give this member another name", name)
 		}
 	}
@@ -117,8 +116,15 @@ func (b *binder) uniqueKey() {
 		if slices.ContainsFunc(keys, func(key spec.Field) bool { return b.bound.names(key, part) }) {
 			continue
 		}
+		if identity[part].Text == spec.UnionEntry {
+			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
+				"of the union have rows with the same one, they replace and delete each other there", keys[0].Text))
+			continue
+		}
 		hint := ""
-		if b.spec.Window == nil && b.spec.EitherKey() {
+		if identity[part].Hidden {
+			hint = `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
+		} else if b.spec.Window == nil && b.spec.EitherKey() {
 			hint = fmt.Sprintf(`, or be that of either side, as "select": {"id": "%s ?? %s"}`,
 				identity[0].Text, identity[1].Text)
 		} else if b.spec.Select == nil && b.spec.Window == nil && identity[part].Expr != "" {
@@ -131,7 +137,7 @@ func (b *binder) uniqueKey() {
 
 // names reports whether a field of the output row is a part of what tells rows over tables apart.
 func (b *bound) names(field spec.Field, part int) bool {
-	if b.Spec.Select == nil && b.Spec.Window == nil {
+	if b.Spec.Window == nil && (b.selects == nil || b.wholePairs()) {
 		of := b.Spec.Identity()[part]
 		return field.Expr == "" && of.Expr == "" && of.Path.Equal(field.Path)
 	}

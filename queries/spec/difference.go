@@ -103,9 +103,15 @@ func (d *differences) members(a, b *Node) {
 			d.add(m)
 		}
 	}
-	ordered := a.Parent != nil && a.Parent.Parent == nil && (a.Name == "select" || a.Name == "aggregate")
+	ordered := a.Parent != nil && a.Parent.isSpec() && (a.Name == "select" || a.Name == "aggregate")
 	sameName := func(x, y *Node) bool { return x.Name == y.Name }
 	if ordered && len(d.pointers) == before && !slices.EqualFunc(a.Children, b.Children, sameName) {
 		d.add(a)
 	}
+}
+
+// isSpec reports whether a node is a query or one of its stages.
+func (n *Node) isSpec() bool {
+	with := n.Parent
+	return with == nil || with.Name == "with" && with.Parent != nil && with.Parent.Parent == nil
 }

@@ -51,14 +51,14 @@ func (p *parser) join(n *Node) {
 			p.Invalid(n, `member "%s" is missing in "join": the topic of that side, like {"topic": "flights"}`, side)
 			continue
 		}
-		s.Sources[i] = p.source(m, "table")
+		s.Sources[i] = p.source(m)
 	}
 	switch table := n.Member("left").Member("table"); {
 	case table == nil:
 	case table.Member("ttl") != nil:
 		p.Invalid(table, `the table of a join is its right side: swap "left" and "right"`)
 	default:
-		s.Sources[0].Table = p.table(table)
+		p.tableOf(&s.Sources[0], table)
 	}
 	p.matching(n, s.Join, &s.Sources[1])
 	p.joinLateness(n)
@@ -82,7 +82,7 @@ func (p *parser) nextJoin(n *Node) *Join {
 	if m := n.Member("right"); m == nil {
 		p.Invalid(n, `member "right" is missing: %s`, form)
 	} else {
-		source = p.source(m, "table")
+		source = p.source(m)
 	}
 	if m := n.Member("as"); m == nil {
 		p.Invalid(n, `member "as" is missing, the name of the rows of "right": %s`, form)
@@ -101,10 +101,17 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	if m := n.Member("type"); m != nil {
 		p.joinType(m, j)
 	}
-	if m := n.Member("on"); m == nil {
-		p.Invalid(n, `member "on" is missing in "join": the fields that have to be equal, like [["origin", "origin"]]`)
-	} else {
+	switch m := n.Member("on"); {
+	case m != nil:
 		p.joinOn(m, j)
+	case right.oneRow() || j == p.spec.Join && p.spec.Sources[0].oneRow():
+		always := Field{Text: "true", Expr: "true", At: n}
+		j.Unkeyed, j.On = true, [][2]Field{{always, always}}
+	case right.From != nil:
+		p.Invalid(n, `member "on" is missing in "join": the fields that have to be equal, like [["origin", "origin"]]; it `+
+			`may be left out only if a side has at most one row, as a stage with "aggregate" and no "group_by" has`)
+	default:
+		p.Invalid(n, `member "on" is missing in "join": the fields that have to be equal, like [["origin", "origin"]]`)
 	}
 	j.Filter = p.Filter(n.Member("filter"))
 	table := n.Member("right").Member("table")
@@ -112,6 +119,10 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	case p.spec.Tables():
 		p.tableJoin(n, table, right)
 		return
+	case right.Table != nil:
+		p.Invalid(right.At, `the left side is a stream, and the rows of this side change, so the result would depend on `+
+			`when each row is read: make a table of the left side with "table": {"key": "id"}, or give both sides the same `+
+			`"window" without "emit": "changes", and join them with that window`)
 	case table != nil:
 		p.joinTable(n, table, j)
 	case m != nil:

@@ -16,7 +16,7 @@ import (
 var (
 	specMembers = []string{"name", "source", "join", "group_by", "window", "aggregate", "having",
 		"select", "emit", "allowed_lateness", "sink", "late", "on_error", "ttl", "max_state_bytes", "max_disk_bytes",
-		"results"}
+		"results", "with"}
 	sourceMembers = []string{"topic", "start", "until", "filter", "event_time", "event_time_unit", "time_zone",
 		"max_out_of_orderness", "max_ahead",
 		"idle_timeout", "idle_advance", "format", "schema", "envelope"}
@@ -36,19 +36,21 @@ func Parse(text []byte, zones codecs.ZoneRules, steps []Step) (*Query, Problems)
 	}
 	rules := codecs.ZoneRules{}
 	maps.Copy(rules, zones)
-	p := &parser{Reader: &Reader{Reporter: report, zones: rules}, spec: &Query{doc: doc, At: doc.root, Zones: rules},
-		known: steps}
-	p.parse(doc.root)
-	p.spec.Flawed, p.spec.Warnings = p.found > 0, p.warnings
-	return p.spec, p.Problems()
+	q := &Query{doc: doc, At: doc.root, Zones: rules}
+	g := &graph{Reader: &Reader{Reporter: report, zones: rules}, known: steps, root: q}
+	g.parseQuery()
+	for _, stage := range q.AllStages() {
+		stage.Flawed = g.found > 0
+	}
+	q.Warnings = g.warnings
+	return q, g.Problems()
 }
 
-// parser parses a Query.
+// parser parses a query or one of its stages.
 type parser struct {
-	*Reader
-	spec  *Query
-	known []Step // that a query may have
-	at    specNodes
+	*graph
+	spec *Query
+	at   specNodes
 }
 
 // specNodes are the members of a query that require or exclude each other.
@@ -59,8 +61,8 @@ type specNodes struct {
 	waits bool  // there is a step with Step.Waits
 }
 
-func (p *parser) parse(root *Node) {
-	known := slices.Clone(specMembers)
+func (p *parser) parse() {
+	root, known := p.spec.At, slices.Clone(specMembers)
 	for _, s := range p.known {
 		known = append(known, s.Name)
 	}
@@ -71,7 +73,9 @@ func (p *parser) parse(root *Node) {
 		window: root.Member("window"), having: root.Member("having"), lateness: root.Member("allowed_lateness"),
 		selects: root.Member("select"),
 	}
-	p.name(root)
+	if s == p.root {
+		p.name(root)
+	}
 	switch source, join := root.Member("source"), root.Member("join"); {
 	case source != nil && join != nil:
 		p.Invalid(source, `"source" and "join" exclude each other: the sides of a join are "left" and "right" in it`)
@@ -79,10 +83,8 @@ func (p *parser) parse(root *Node) {
 		p.at.join = join
 		p.joins(join)
 	case source != nil:
-		s.Sources = append(s.Sources, p.source(source, "table"))
-		if table := source.Member("table"); table != nil {
-			s.Sources[0].Table = p.table(table)
-		}
+		s.Sources = append(s.Sources, p.source(source))
+		p.tableOf(&s.Sources[0], source.Member("table"))
 	default:
 		p.Invalid(root, `member "source" is missing`)
 	}
@@ -94,14 +96,23 @@ func (p *parser) parse(root *Node) {
 	p.having(p.at.having)
 	p.selects(p.at.selects)
 	p.emit(root.Member("emit"))
+	if s != p.root {
+		p.stageMembers()
+	}
 	p.steps()
-	p.copies(root)
-	p.results(root.Member("results"))
+	if s == p.root {
+		p.copies(root)
+		p.results(root.Member("results"))
+	}
 	if n := p.at.lateness; n != nil {
 		s.AllowedLateness = p.duration(n)
 	}
 	p.ofTables()
 	p.shape()
+	if s.describeRows(p.at.waits); len(s.Key) > maxKeyFields && s != p.root {
+		p.Invalid(root, "it takes more than %d fields to tell the rows of this stage apart: group them", maxKeyFields)
+		s.Key = nil
+	}
 }
 
 // members reports unknown members of object n, with a similar known name, and members of later versions as unsupported.
@@ -125,6 +136,9 @@ func (p *Reader) members(n *Node, known, later []string) {
 func memberElsewhere(name string, known []string) string {
 	clause := strings.NewReplacer(" ", "", "_", "", "-", "").Replace(strings.ToLower(name))
 	for _, c := range []struct{ clauses, member, instead string }{
+		{"stages subqueries cte ctes let", "with", `: write "with": {"big": {"source": {"topic": "orders"}}}`},
+		{"union unionall sources topics", "source", `: a union is "source": [{"topic": "web"}, {"topic": "store"}]`},
+		{"stage", "query", `: write {"query": "name"}`},
 		{"where", "filter", `: write "filter"`},
 		{"from topic", "source", `: write "source": {"topic": "flights"}`},
 		{"orderby order sort sortby limit", "top",
@@ -185,7 +199,7 @@ func (p *parser) shape() {
 		`to keep every group, add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it ` +
 		`continues on disk`
 	const compute = `without "aggregate": say what to compute, for example "aggregate": {"rows": "count()"}`
-	bounded := at.window != nil || at.ttl != nil || at.limit != nil || p.spec.Tables()
+	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.Tables()
 	switch null := at.root.written("window"); {
 	case !bounded && at.aggregate != nil && null != nil:
 		p.Invalid(null, `"window" is null: %s`, bound)
@@ -209,14 +223,14 @@ func (p *parser) shape() {
 		}
 	}
 	if s := p.spec; at.limit != nil && s.Window == nil && at.window == nil && at.join == nil && !at.waits &&
-		!s.Tables() && p.found == 0 {
+		!s.Tables() && p.found == 0 && len(p.stages) == 0 {
 		p.Invalid(at.limit, `%s has no meaning without %s: the query keeps no state`, describe(at.limit),
 			QuotedList(append([]string{"window", "aggregate", "join"}, waiting...)))
 	}
 	if at.having != nil && at.window == nil && at.aggregate == nil {
 		p.Invalid(at.having, `"having" has no meaning without "aggregate": it keeps grouped rows`)
 	}
-	if at.lateness != nil && at.window == nil && at.join == nil && at.ttl == nil && !at.waits {
+	if at.lateness != nil && at.window == nil && at.join == nil && at.ttl == nil && !at.waits && !p.merges() {
 		p.Invalid(at.lateness, `"allowed_lateness" has no meaning without %s`,
 			QuotedList(append([]string{"window", "ttl", "join"}, waiting...)))
 	}
@@ -228,7 +242,7 @@ func (p *parser) running(n *Node) {
 	at := &p.at
 	at.ttl = n
 	w := &Window{Running: true, TTLMs: p.positive(n, `"ttl" is at least 1ms`)}
-	if at.window == nil && at.aggregate != nil && (n != nil || at.limit != nil || p.spec.Tables()) {
+	if at.window == nil && at.aggregate != nil && (n != nil || p.limited() || p.spec.Tables()) {
 		p.spec.Window = w
 	}
 }

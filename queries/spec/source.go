@@ -6,9 +6,13 @@ import (
 	"leat/codecs"
 )
 
-func (p *parser) source(n *Node, more ...string) (s Source) {
+// source reads a source, except for its member "table".
+func (p *parser) source(n *Node) (s Source) {
+	if n.Kind == codecs.Array {
+		return p.union(n)
+	}
 	s.At, s.Steps = n, map[string]any{}
-	known := slices.Concat(sourceMembers, more)
+	known := slices.Concat(sourceMembers, []string{"table", "query"})
 	for _, step := range p.known {
 		if step.OfSource {
 			known = append(known, step.Name)
@@ -17,8 +21,27 @@ func (p *parser) source(n *Node, more ...string) (s Source) {
 	if !p.Object(n, `"source" has to be an object like {"topic": "flights"}`, known...) {
 		return s
 	}
+	s.Filter = p.Filter(n.Member("filter"))
+	for _, step := range p.known {
+		if m := n.Member(step.Name); m != nil && step.OfSource {
+			s.Steps[step.Name] = step.Read(p.Reader, p.spec, m)
+		}
+	}
+	if n.Member("query") != nil {
+		p.reference(n, &s)
+	} else {
+		p.topic(n, &s)
+	}
+	return s
+}
+
+// topic reads the members of a source that say which records are read, and how.
+func (p *parser) topic(n *Node, s *Source) {
 	if topic := n.Member("topic"); topic == nil {
 		p.Invalid(n, `member "topic" is missing in "source"`)
+	} else if topic.Kind == codecs.Array {
+		p.Invalid(topic, `"topic" is one name: several topics are read as a union, with a source for each, like `+
+			`"source": [{"topic": "web"}, {"topic": "store"}]`)
 	} else if text, ok := p.Text(topic); ok && text == "" {
 		p.Invalid(topic, `"topic" is empty`)
 	} else {
@@ -30,12 +53,6 @@ func (p *parser) source(n *Node, more ...string) (s Source) {
 	if m := n.Member("until"); m != nil {
 		if s.UntilEnd = m.Kind == codecs.String && m.Value.Str == "end"; !s.UntilEnd {
 			p.Invalid(m, `"until" is "end"; without it the query runs on`)
-		}
-	}
-	s.Filter = p.Filter(n.Member("filter"))
-	for _, step := range p.known {
-		if m := n.Member(step.Name); m != nil && step.OfSource {
-			s.Steps[step.Name] = step.Read(p.Reader, p.spec, m)
 		}
 	}
 	if m := n.Member("event_time"); m != nil {
@@ -53,9 +70,8 @@ func (p *parser) source(n *Node, more ...string) (s Source) {
 	if s.IdleAdvance = p.Flag(advance); s.IdleAdvance && n.Member("idle_timeout") == nil {
 		p.Invalid(advance, `"idle_advance" needs "idle_timeout", the time without new records after which it applies`)
 	}
-	p.formatOf(n, &s)
+	p.formatOf(n, s)
 	s.Envelope = p.envelope(n)
-	return s
 }
 
 // Instants reads the format of event times.

@@ -10,10 +10,11 @@ import (
 )
 
 // Query is a query as written in the spec. Its syntax has been checked and defaults are set, but names are not resolved
-// and expressions are not parsed. It is immutable.
+// and expressions are not parsed. It is immutable. A stage of a query is a Query too, without what concerns the whole.
 type Query struct {
 	Name            string
-	Sources         []Source       // one source, or those of the joins, the left side first
+	Stages          []*Query       // those that the query reads, directly or not, each after the ones that it reads
+	Sources         []Source       // one source, or those of the joins, the left side first; see also Topics
 	Join            *Join          // nil = there is one source
 	Steps           map[string]any // by member: what Step.Read has returned
 	Namespaces      []string       // key-value namespaces that steps read
@@ -35,7 +36,11 @@ type Query struct {
 	Results         bus.Retention    // retention of each log: results, late rows and dead letters
 	Zones           codecs.ZoneRules // rules of the time zones that it names
 
-	At       *Node    // the whole text
+	StageRows
+	Implicit bool // the stage is not in "with": it reads an entry of a union, or a topic for several stages
+	Needs04  bool // release 0.3 cannot parse the spec
+
+	At       *Node    // the whole text, or the member of "with"
 	Flawed   bool     // Parse found problems
 	Warnings Warnings // about numbers that seem to be in another unit
 
@@ -47,7 +52,12 @@ func (q *Query) Reporter() *Reporter { return &Reporter{doc: q.doc} }
 
 // Source is the member "source".
 type Source struct {
-	Topic             string
+	Topic string
+	// From has the stage that is read, or the entries of a union; nil for a topic. If it is set, only Filter, Steps, Table
+	// and Newest say more about the rows.
+	From              []*Query
+	Newest            bool  // the stage has a stream, and Table keeps the newest row of each key
+	LatenessMs        int64 // the largest "allowed_lateness" of the stages that judge its rows
 	Start             Start
 	UntilEnd          bool
 	Filter            *Filter         // of records, before anything else; nil = every one
@@ -73,6 +83,8 @@ type Join struct {
 	Next *Join      // joins the joined rows with the next source; nil = none
 	Type string     // inner, left, right or full
 	On   [][2]Field // left and right field or expression of each pair that has to be equal
+	// Unkeyed means that "on" is left out, because a side has at most one row. On then compares two constants.
+	Unkeyed bool
 	// Filter is a further condition for a pair of rows; nil = none.
 	Filter *Filter
 	Once   bool // a left row matches at most one right row
@@ -93,9 +105,10 @@ type Distinct struct {
 
 // Field is a field path as written, or an expression in its place.
 type Field struct {
-	Text string      // text as written; for a member of "group_by" its name
-	Path codecs.Path // where Expr is ""
-	Expr string      // "" if there is a path
+	Text   string      // text as written; for a member of "group_by" its name
+	Path   codecs.Path // where Expr is ""
+	Expr   string      // "" if there is a path
+	Hidden bool        // it is a part of the key of a stage that is not a member of its rows, see StageRows.Key
 
 	At *Node
 }

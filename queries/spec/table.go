@@ -142,10 +142,12 @@ func (p *parser) table(n *Node) *Table {
 
 // tableJoin reads what a join of tables has besides "on" and "filter".
 func (p *parser) tableJoin(join, table *Node, right *Source) {
-	if table != nil {
-		right.Table = p.table(table)
-	}
-	if right.Table == nil && right.At != nil {
+	p.tableOf(right, table)
+	if right.Table == nil && right.From != nil {
+		p.Invalid(right.At, `the left side is a table, so this one has to be a table too, but the rows of %q are a stream: `+
+			`add "table": {"key": "id"} here for the newest row of each key, or "emit": "changes" to a stage with windows`,
+			right.From[0].Name)
+	} else if right.Table == nil && right.At != nil {
 		p.Invalid(right.At, `the left side is a table, so this one has to be a table too: add "table": true. `+
 			`A stream is joined to a table as its left side, and the table says {"ttl": "30d"}`)
 	}
@@ -166,11 +168,9 @@ func (p *parser) ofTables() {
 			source.Table = &Table{}
 			continue
 		}
-		p.keyInJoin(source)
-		p.refuse(source.At, `for a table: a row counts until it is replaced or deleted`, "event_time",
-			"event_time_unit", "max_out_of_orderness", "max_ahead", "idle_advance")
-		if start := source.At.Member("start"); start != nil && source.Start.Kind != StartEarliest {
-			p.Invalid(start, `a table is read from its first record on: rows that have not changed since would be missing`)
+		if source.From == nil {
+			p.keyInJoin(source)
+			p.checkTable(source)
 		}
 	}
 	p.refuse(root, `for a table: a row counts until it is replaced or deleted`, "ttl", "allowed_lateness")
@@ -194,6 +194,15 @@ func (p *parser) ofTables() {
 				p.Invalid(n, `%q cannot follow a table, whose rows change: %s`, step.Name, step.Unchanging)
 			}
 		}
+	}
+}
+
+// checkTable refuses the members that a topic cannot have if it is a table.
+func (p *parser) checkTable(s *Source) {
+	p.refuse(s.At, `for a table: a row counts until it is replaced or deleted`, "event_time", "event_time_unit",
+		"max_out_of_orderness", "max_ahead", "idle_advance")
+	if start := s.At.Member("start"); start != nil && s.Start.Kind != StartEarliest {
+		p.Invalid(start, `a table is read from its first record on: rows that have not changed since would be missing`)
 	}
 }
 

@@ -27,7 +27,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 	var p *plan.Plan
 	missed := dataflow.MinTime // the highest event time that a record may have which q has not read
 	for i, read := range saved.Sources {
-		name := earlier.Parsed.Sources[i].Topic
+		name := earlier.Parsed.Topics()[i].Topic
 		topic, exists := s.Topics.Topic(name)
 		now := slices.IndexFunc(sources, func(source plan.Source) bool { return source.Topic == name })
 		if !exists || topic.ID != read.TopicID || now < 0 {
@@ -40,8 +40,8 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 				return 0, err
 			case start == 0 || progress.Highest == nil:
 				continue
-			case earlier.Parsed.Join != nil || earlier.Parsed.Steps["lag"] != nil: // a record also affects later windows
-				return math.MaxInt64, nil
+			case earlier.Parsed.Join != nil || earlier.Parsed.Steps["lag"] != nil || earlier.Parsed.Stages != nil:
+				return math.MaxInt64, nil // a record also affects later windows
 			case p == nil:
 				if p, err = s.Catalogue.Compile(ctx, earlier); err != nil {
 					return allHistory(err)

@@ -128,8 +128,8 @@ func (s *Sweeper) hasRead(ctx context.Context, q *catalogue.Query, saved *engine
 
 // endsOfSources returns the ends of the partitions of each source; nil if one of them is not known.
 func (s *Sweeper) endsOfSources(ctx context.Context, q *catalogue.Query) (ends [][]log.Offset) {
-	for i := range q.Parsed.Sources {
-		name := q.Parsed.Sources[i].Topic
+	for i, source := range q.Parsed.Topics() {
+		name := source.Topic
 		topic, ok := s.Topics.Topic(name)
 		if !ok || s.failed(s.Topics.Barrier(ctx, q.Shard, name)) {
 			return nil
@@ -152,16 +152,15 @@ const writerPatience = 10 * time.Second
 // awaitsMarkers reports whether the job may be about to close windows that an earlier version has closed, because a
 // partition has not got its idle marker yet. Their rows would be deleted and then written again.
 func (s *Sweeper) awaitsMarkers(q *catalogue.Query, saved *engine.Checkpoint) bool {
-	if q.Parsed.Tables() || q.Parsed.Changes && q.Parsed.Join == nil && saved.Rows.Waiting == 0 { // no row waits for them
-		return false
+	if p := q.Parsed; p.Stages == nil && (p.Tables() || p.Changes && p.Join == nil && saved.Rows.Waiting == 0) {
+		return false // no row waits for them
 	}
 	if s.readAt.IsZero() {
 		s.readAt = s.Clock.Now()
 	}
 	var patience time.Duration
 	list, _ := s.Catalogue.All() // a query that cannot be read writes nothing
-	for i := range q.Parsed.Sources {
-		source := &q.Parsed.Sources[i]
+	for _, source := range q.Parsed.Topics() {
 		writes := func(other *catalogue.Query) bool {
 			return slices.ContainsFunc(other.Sinks, func(to sink.Sink) bool { return to.Topic == source.Topic })
 		}

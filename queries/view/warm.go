@@ -104,9 +104,10 @@ func (v *Views) hasBacklog(q *catalogue.Query) bool {
 		return false
 	}
 	left := log.Offset(0)
-	for i, source := range saved.Sources[:min(len(saved.Sources), len(q.Parsed.Sources))] {
+	topics := q.Parsed.Topics()
+	for i, source := range saved.Sources[:min(len(saved.Sources), len(topics))] {
 		for p, read := range source.Partitions {
-			if now, err := v.config.Topics.Partition(q.Parsed.Sources[i].Topic, int32(p)); err == nil && !read.Finished() {
+			if now, err := v.config.Topics.Partition(topics[i].Topic, int32(p)); err == nil && !read.Finished() {
 				left += now.Next - read.Offset
 			}
 		}

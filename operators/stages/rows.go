@@ -1,0 +1,108 @@
+package stages
+
+import (
+	"fmt"
+	"unsafe"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/operators"
+	"leat/operators/internal/entry"
+)
+
+// exchanged sets the limits of a batch of rows after an exchange, and returns it.
+func exchanged(b *dataflow.Batch) *dataflow.Batch {
+	b.MaxRows = 2 * operators.MaxElements // the rows before and after a change fit together
+	b.Indivisible = b.Indivisible || len(b.Selected) == 1
+	return b
+}
+
+// appendCells appends some columns of a row, as package entry writes them.
+func appendCells(dst []byte, b *dataflow.Batch, row int, columns []int) []byte {
+	for _, c := range columns {
+		dst = entry.AppendValue(dst, b.Columns.Cols[c].Value(row))
+	}
+	return dst
+}
+
+// addRow adds a selected row to a batch whose columns have room for it. Its values refer to cells.
+func addRow(b *dataflow.Batch, cells []byte, t dataflow.Time) {
+	in := entry.Reader{Src: cells}
+	for c := range b.Columns.Cols {
+		b.Columns.Cols[c].Set(b.Rows, in.Value())
+	}
+	b.Selected, b.Times = append(b.Selected, int32(b.Rows)), append(b.Times, t)
+	b.Watermarks = append(b.Watermarks, dataflow.MinTime)
+	b.Rows++
+}
+
+// reset empties a batch of rows after an exchange, and makes room for new ones.
+func reset(b *dataflow.Batch, rows, columns int) {
+	b.Source, b.Rows, b.Indivisible = -1, 0, false
+	b.Selected, b.Times, b.Watermarks = b.Selected[:0], b.Times[:0], b.Watermarks[:0]
+	b.Columns.Reset(rows, columns)
+}
+
+// Member is the value of a member of "select". Its errors name the member.
+type Member operators.Member
+
+// Eval implements dataflow.Expr.
+func (m Member) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
+	v, err := m.Expr.Eval(b, row)
+	if err != nil {
+		return v, fmt.Errorf("%s: %w", m.Name, err)
+	}
+	return v, nil
+}
+
+// Missing is the value of a member that an entry of a union does not have.
+type Missing struct{}
+
+// Eval implements dataflow.Expr.
+func (Missing) Eval(*dataflow.Batch, int) (codecs.Value, error) { return codecs.Value{}, nil }
+
+// Object is a whole row as one value: a record with further members, or these members alone.
+type Object struct {
+	Record  dataflow.Expr // nil = none
+	Members []operators.Member
+}
+
+var errLongRow = fmt.Errorf("the row has more than %d bytes", operators.MaxRowBytes)
+
+// Eval implements dataflow.Expr.
+func (o Object) Eval(b *dataflow.Batch, row int) (whole codecs.Value, err error) {
+	if o.Record != nil {
+		if whole, err = o.Record.Eval(b, row); err != nil {
+			return whole, err
+		}
+	}
+	text := []byte{'{'}
+	for i, m := range o.Members {
+		v, err := Member(m).Eval(b, row)
+		switch {
+		case err != nil:
+			return v, err
+		case len(text)+len(v.Str) > 8*operators.MaxRowBytes: // white space is removed later
+			return v, errLongRow
+		case o.Record != nil:
+			text = codecs.AppendJSONWith(nil, whole, m.Name, v)
+			whole = objectValue(text)
+			continue
+		case i > 0:
+			text = append(text, ',')
+		}
+		text = codecs.AppendElement(append(codecs.AppendJSONString(text, m.Name), ':'), v)
+	}
+	if o.Record == nil {
+		whole = objectValue(append(text, '}'))
+	}
+	if len(whole.Str) > operators.MaxRowBytes {
+		return codecs.Value{}, errLongRow
+	}
+	return whole, nil
+}
+
+// objectValue returns an object without copying its text, which must not change.
+func objectValue(text []byte) codecs.Value {
+	return codecs.ObjectValue(unsafe.String(unsafe.SliceData(text), len(text)))
+}

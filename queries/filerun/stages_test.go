@@ -1,0 +1,153 @@
+package filerun
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"leat/queries/engine"
+	"leat/queries/querytest"
+)
+
+// shop has the topics of the tests of stages.
+var shop = map[string]string{
+	"web": `{"user":"a","amount":1,"t":1,"tags":["x","y"]}
+{"user":"b","amount":2,"t":5,"tags":["y"]}
+{"user":"a","amount":3,"t":12}
+{"user":"b","amount":10,"t":25}`,
+	"store": `{"user":"c","amount":100,"at":3}
+{"user":"a","amount":200,"at":21}`,
+	"orders": `{"id":1,"customer":"a","amount":10}
+{"id":2,"customer":"a","amount":20}
+{"id":3,"customer":"b","amount":5}
+{"id":4,"customer":"c","amount":1}
+{"id":2,"customer":"b","amount":50}`,
+	"returns": `{"id":1,"customer":"b","amount":-5}`,
+}
+
+const (
+	web     = `{"topic":"web","event_time":"t","event_time_unit":"ms"}`
+	store   = `{"topic":"store","event_time":"at","event_time_unit":"ms"}`
+	orders  = `{"topic":"orders","table":{"key":"id"}}`
+	perUser = `{"source":` + web + `,"window":{"tumbling":"10ms"},"group_by":["user"],"aggregate":{"total":"sum(amount)"}}`
+	spent   = `{"source":` + orders + `,"group_by":["customer"],"aggregate":{"total":"sum(amount)"}}`
+)
+
+// runInShop runs a spec without its name over the topics that it reads.
+func runInShop(t *testing.T, members string) collected {
+	t.Helper()
+	var inputs []Input
+	for topic, text := range shop {
+		if strings.Contains(members, `"topic":"`+topic+`"`) {
+			inputs = append(inputs, input(topic, text))
+		}
+	}
+	got, err := runOver(t.Context(), `{"name":"q",`+members+`}`, 1, inputs...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return got
+}
+
+func TestStagesOfStreams(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		spec string
+		want []string
+	}{
+		"a window of windows": {
+			`"with":{"u":` + perUser + `},"source":{"query":"u"},"window":{"tumbling":"20ms"},
+			"aggregate":{"mean":"avg(total)"}`,
+			[]string{`{"mean":2,"window_start":0,"window_end":20}`, `{"mean":10,"window_start":20,"window_end":40}`},
+		},
+		"the share of a total": {
+			`"with":{"u":` + perUser + `,"all":{"source":{"query":"u"},"window":{"tumbling":"10ms"},
+			"aggregate":{"total":"sum(total)"}}},
+			"join":{"left":{"query":"u"},"right":{"query":"all"},"window":{"tumbling":"10ms"}},
+			"select":{"user":"left.user","percent":"int(100 * left.total / right.total)"}`,
+			[]string{`{"user":"a","percent":33}`, `{"user":"b","percent":66}`, `{"user":"a","percent":100}`,
+				`{"user":"b","percent":100}`},
+		},
+		"a union of topics": {
+			`"source":[` + web + `,` + store + `],"window":{"tumbling":"20ms"},"aggregate":{"total":"sum(amount)"}`,
+			[]string{`{"total":106,"window_start":0,"window_end":20}`, `{"total":210,"window_start":20,"window_end":40}`},
+		},
+		"a union of windows and a topic": {
+			`"with":{"u":` + perUser + `},"source":[{"query":"u"},` + store + `],"select":{"n":"total ?? amount"}`,
+			[]string{`{"n":100}`, `{"n":1}`, `{"n":2}`, `{"n":3}`, `{"n":200}`, `{"n":10}`},
+		},
+		"whole records": {
+			`"with":{"big":{"source":` + web + `,"filter":"amount > 5"}},"source":{"query":"big"}`,
+			[]string{`{"user":"b","amount":10,"t":25}`},
+		},
+		"fields below a member, and unnest": {
+			`"with":{"s":{"source":` + web + `,"select":{"o":"{list: tags}"}}},
+			"source":{"query":"s","unnest":{"path":"o.list","as":"tag"}},"select":{"tag":"tag"}`,
+			[]string{`{"tag":"x"}`, `{"tag":"y"}`, `{"tag":"y"}`},
+		},
+		"groups that end": {
+			`"with":{"s":{"source":` + web + `,"ttl":"15ms","group_by":["user"],"aggregate":{"n":"count()"}}},
+			"source":{"query":"s"},"window":{"tumbling":"30ms"},"aggregate":{"rows":"sum(n)"},"select":{"rows":"rows"}`,
+			[]string{`{"rows":3}`, `{"rows":1}`},
+		},
+		"running groups of running groups": {
+			`"with":{"s":{"source":` + web + `,"group_by":["user"],"aggregate":{"total":"sum(amount)"}}},
+			"source":{"query":"s"},"aggregate":{"mean":"avg(total)"},"max_state_bytes":"1GiB"`,
+			[]string{`{"mean":8}`},
+		},
+		"the newest rows of a stream": {
+			`"with":{"u":` + perUser + `},"source":{"query":"u","table":{"key":"user"}},"aggregate":{"n":"sum(total)"}`,
+			[]string{`{"n":13}`},
+		},
+	} {
+		t.Run(name, func(t *testing.T) { querytest.WantRows(t, "rows", runInShop(t, c.spec).rows, c.want...) })
+	}
+}
+
+func TestStagesOfTables(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		spec string
+		want []string
+	}{
+		"above the average": {
+			`"with":{"spent":` + spent + `,"typical":{"source":{"query":"spent"},"aggregate":{"mean":"avg(total)"}}},
+			"join":{"left":{"query":"spent"},"right":{"query":"typical"}},"filter":"left.total > 2 * right.mean",
+			"select":{"customer":"left.customer","total":"left.total"}`,
+			[]string{`{"customer":"b","total":55}`},
+		},
+		"a select without the key": {
+			`"with":{"s":{"source":` + orders + `,"select":{"who":"customer"}}},"source":{"query":"s"}`,
+			[]string{`{"who":"a"}`, `{"who":"b"}`, `{"who":"b"}`, `{"who":"c"}`},
+		},
+		"a union": {
+			`"source":[` + orders + `,{"topic":"returns","table":{"key":"id"}}],"select":{"id":"id","amount":"amount"},
+			"filter":"id == 1"`,
+			[]string{`{"id":1,"amount":-5}`, `{"id":1,"amount":10}`},
+		},
+		"a table beside its groups": {
+			`"with":{"spent":` + spent + `},"join":{"left":` + orders + `,"right":{"query":"spent"},
+			"on":[["customer","customer"]]},"filter":"left.amount < right.total","select":{"id":"left.id"}`,
+			[]string{`{"id":2}`, `{"id":3}`},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			querytest.WantRows(t, "rows", slices.Sorted(slices.Values(runInShop(t, c.spec).rows)), c.want...)
+		})
+	}
+}
+
+// TestTopicIsReadOnce: two stages read the same records, of which each rejects one.
+func TestTopicIsReadOnce(t *testing.T) {
+	t.Parallel()
+	got := runInShop(t, `"with":{"a":{"source":`+web+`,"select":{"n":"1 % (amount - 1)"}},
+		"b":{"source":`+web+`,"select":{"n":"1 % (amount - 2)"}}},"source":[{"query":"a"},{"query":"b"}]`)
+	if want := (engine.RowCounts{In: 4, Used: 2, DeadLettered: 2, Out: 6}); got.counts != want {
+		t.Errorf("counts %+v, want %+v", got.counts, want)
+	}
+	for i, want := range []string{`"offset":0,"stage":"a","operator":"select"`, `"offset":1,"stage":"b"`} {
+		if i >= len(got.dead) || !strings.Contains(got.dead[i], want) {
+			t.Errorf("dead letter %d of %q lacks %s", i, got.dead, want)
+		}
+	}
+}

@@ -1,0 +1,282 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/internal/suggest"
+	"leat/operators"
+	"leat/operators/stages"
+	"leat/queries/expr"
+	"leat/queries/spec"
+)
+
+// relation is the output of a stage that other stages read. Its columns are the fields that these readers use, each
+// resolved when it is first named. So a stage without "select" and groups decodes and keeps only those fields.
+type relation struct {
+	stage    *binder
+	rows     expr.Scope // of the rows before "select"
+	members  []string   // of the output rows; nil if they are not known
+	grouped  bool
+	columns  []int          // of the batches of the stage, by column of the relation
+	computed []derived      // those of the batches' columns that the stage adds last
+	named    map[string]int // columns of computed, by what they stand for
+
+	// The answers to questions that each reader would otherwise pass on to all stages before this one.
+	types   map[string]*codecs.Type // by member
+	row     *codecs.Type
+	zone    *time.Location
+	changes *expr.Changes
+}
+
+// derived is a column of a stage's batches with one value that is computed, or with a whole row.
+type derived struct {
+	column  int
+	name    string     // of the member, for messages
+	value   *expr.Expr // for a whole row, its record if the members are added to one; nil = missing
+	members []Output   // of a whole row
+}
+
+// newRelation returns the output of a stage whose steps have been bound. All members of "select" are computed, so that
+// whether a row fails does not depend on its readers.
+func newRelation(b *binder, rows expr.Scope) *relation {
+	r := &relation{
+		stage: b, rows: rows, members: OutputMembers(b.spec), grouped: b.spec.Window != nil,
+		named: map[string]int{}, types: map[string]*codecs.Type{},
+	}
+	if len(b.sources) > 0 {
+		r.zone, r.changes = rows.TimeZone(codecs.Path{}), rows.Changes(codecs.Path{}).Indirect()
+	}
+	for _, s := range b.bound.selects {
+		r.compute(memberPath(s.Name).String(), derived{name: s.Name, value: s.Expr})
+	}
+	return r
+}
+
+func memberPath(name string) codecs.Path { return codecs.NewPath(codecs.Step{Member: name}) }
+
+// compute returns the column of the batches that has a value. what tells it from the others.
+func (r *relation) compute(what string, d derived) int {
+	if d.value != nil && d.members == nil {
+		if column, is := d.value.IsField(); is {
+			return column
+		}
+	}
+	if column, known := r.named[what]; known {
+		return column
+	}
+	if d.column = len(groupedNames(r.stage.spec)) + len(r.computed); !r.grouped {
+		d.column = r.stage.added.next(memberPath(d.name), "output "+what)
+	}
+	r.named[what], r.computed = d.column, append(r.computed, d)
+	return d.column
+}
+
+// pass returns the column of the relation for a column of the batches.
+func (r *relation) pass(column int) int {
+	at := slices.Index(r.columns, column)
+	if at < 0 {
+		at, r.columns = len(r.columns), append(r.columns, column)
+	}
+	return at
+}
+
+// constant returns the column of the relation that has a number in each row.
+func (r *relation) constant(n int) int {
+	text := strconv.Itoa(n)
+	e, _ := expr.Parse(text, r.rows) // a number is a valid expression
+	return r.pass(r.compute("number "+text, derived{name: spec.UnionEntry, value: e}))
+}
+
+// missing returns the column of the relation that has no value in any row.
+func (r *relation) missing() int { return r.pass(r.compute("missing", derived{name: "(missing)"})) }
+
+// key returns the column of the relation with a field of spec.StageRows.Key.
+func (r *relation) key(i int) int {
+	q := r.stage.spec
+	switch {
+	case r.grouped && i < len(q.GroupBy):
+		return r.pass(i)
+	case r.grouped:
+		return r.pass(len(q.GroupBy) + len(q.Aggregate)) // the start of the window
+	case i < len(r.stage.bound.identity):
+		return r.pass(r.stage.bound.identity[i])
+	}
+	return 0 // the stage has a problem
+}
+
+// hidden returns the index of the hidden field of the key at a path, -1 if the path is something else.
+func (r *relation) hidden(path codecs.Path) int {
+	return slices.IndexFunc(r.stage.spec.Key, func(f spec.Field) bool { return f.Hidden && f.Path.Equal(path) })
+}
+
+// field returns the column of the relation with the values at a path, and their kinds.
+func (r *relation) field(path codecs.Path) (column int, kinds expr.Kinds, err error) {
+	if i := r.hidden(path); i >= 0 {
+		return r.key(i), expr.KindAny, nil
+	}
+	if len(path.Steps()) == 0 {
+		whole, err := r.whole()
+		return r.pass(r.compute("row", whole)), expr.KindOther, err
+	}
+	e, err := r.value(path)
+	if e == nil {
+		return 0, expr.KindAny, err
+	}
+	return r.pass(r.compute(path.String(), derived{name: pathText(path), value: e})), e.Kinds(), nil
+}
+
+// value returns the expression for the field of the output rows at a path, which is not empty. It is nil after an
+// error, and if the stage has a problem with that member.
+func (r *relation) value(path codecs.Path) (*expr.Expr, error) {
+	q, steps := r.stage.spec, path.Steps()
+	if q.Select == nil {
+		e, err := expr.Field(r.rows, path)
+		if err != nil && !q.Implicit && (q.Window != nil || q.Join != nil || q.Sources[0].From == nil) {
+			err = fmt.Errorf("in stage %q, %w", q.Name, err)
+		}
+		return e, err
+	}
+	name := steps[0].Member
+	switch e := r.stage.bound.outputMember(name); {
+	case expr.MetaKinds(path) != 0:
+		return nil, fmt.Errorf(`%s belongs to a record, and the rows of stage %q have only the members of its "select": `+
+			`give it a name there`, pathText(path), q.Name)
+	case e != nil && len(steps) == 1:
+		return e, nil
+	case e != nil && e.Kinds().Excludes(expr.KindOther):
+		return nil, fmt.Errorf("%q of stage %q is %s, and has no fields", name, q.Name, e.Kinds())
+	case e != nil:
+		return e.Part(codecs.NewPath(steps[1:]...)), nil
+	case q.Flawed || slices.Contains(r.members, name):
+		return nil, nil
+	}
+	return nil, fmt.Errorf("%q is not a member of the rows of stage %q, which have %s%s", pathText(path), q.Name,
+		strings.Join(r.members, ", "), suggest.DidYouMean(name, r.members))
+}
+
+// whole returns how a whole output row is put together.
+func (r *relation) whole() (derived, error) {
+	d, names := derived{name: "(row)"}, r.members
+	if b := r.stage; names == nil && len(b.sources) > 0 {
+		column, kinds, err := b.scopes[0].Field(codecs.Path{})
+		if err != nil {
+			return d, err
+		}
+		d.value = expr.Column(column, "the row", kinds)
+		for _, m := range b.spec.Added {
+			names = append(names, m.Text)
+		}
+	}
+	for _, name := range names {
+		e, err := r.value(memberPath(name))
+		if err != nil {
+			return d, err
+		}
+		if e != nil {
+			d.members = append(d.members, Output{name, e})
+		}
+	}
+	return d, nil
+}
+
+// origin returns the field of the rows before "select" that a field of the output is computed from; the zero Path if
+// there is none. same reports whether it has the same values.
+func (r *relation) origin(path codecs.Path) (from codecs.Path, same bool) {
+	steps := path.Steps()
+	if len(steps) == 0 || r.stage.spec.Select == nil {
+		return path, true
+	}
+	return r.stage.bound.outputMember(steps[0].Member).Field(), false
+}
+
+// timeZone is expr.Scope.TimeZone for the output rows.
+func (r *relation) timeZone(of codecs.Path) *time.Location {
+	if from, _ := r.origin(of); len(from.Steps()) > 0 && len(r.stage.sources) > 0 {
+		return r.rows.TimeZone(from)
+	}
+	return r.zone
+}
+
+// converted is expr.Scope.Changes for the output rows.
+func (r *relation) converted(of codecs.Path) *expr.Changes {
+	from, same := r.origin(of)
+	switch {
+	case len(from.Steps()) == 0 || r.changes == nil:
+		return r.changes
+	case same:
+		return r.rows.Changes(from)
+	}
+	return r.rows.Changes(from).Indirect()
+}
+
+// typeOf returns the type of a field of the output rows, as far as it is known.
+func (r *relation) typeOf(path codecs.Path) *codecs.Type {
+	b, steps := r.stage, path.Steps()
+	switch {
+	case b.Found() > 0 || b.spec.Flawed || r.hidden(path) >= 0:
+		return codecs.UnknownType()
+	case len(steps) == 0:
+		return r.rowType()
+	case b.spec.Select == nil && !r.grouped:
+		return b.fieldType(path)
+	case b.spec.Select == nil:
+		if column, _, ok := r.rows.(*groupedScope).column(path); ok {
+			return r.memberType(groupedNames(b.spec)[column])
+		}
+	}
+	if t, err := r.memberType(steps[0].Member).At(codecs.NewPath(steps[1:]...)); err == nil {
+		return t
+	}
+	return codecs.UnknownType()
+}
+
+// memberType returns the type of a member of "select" or of a grouped row.
+func (r *relation) memberType(name string) *codecs.Type {
+	if r.types[name] == nil {
+		r.types[name] = codecs.UnknownType()
+		if e := r.stage.bound.outputMember(name); e != nil {
+			r.types[name] = e.Type(r.stage.columnTypes(r.grouped))
+		}
+	}
+	return r.types[name]
+}
+
+func (r *relation) rowType() *codecs.Type {
+	switch {
+	case r.row != nil:
+	case r.members == nil:
+		r.row = r.stage.fieldType(codecs.Path{})
+	default:
+		row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
+		for _, name := range r.members {
+			row.Fields = append(row.Fields, codecs.TypeField{Name: name, Type: r.typeOf(memberPath(name))})
+		}
+		r.row = row
+	}
+	return r.row
+}
+
+// operator returns the column as operators compute it.
+func (d *derived) operator() operators.Computed {
+	var value dataflow.Expr = stages.Missing{}
+	if d.value != nil {
+		value = stages.Member{Name: d.name, Expr: d.value.Value()}
+	}
+	if d.members == nil {
+		return operators.Computed{Column: d.column, Expr: value}
+	}
+	var whole stages.Object
+	if d.value != nil {
+		whole.Record = value
+	}
+	for _, m := range d.members {
+		whole.Members = append(whole.Members, operators.Member{Name: m.Name, Expr: m.Expr.Value()})
+	}
+	return operators.Computed{Column: d.column, Expr: whole}
+}

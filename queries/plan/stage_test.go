@@ -1,0 +1,98 @@
+package plan
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"leat/queries/fakebus"
+)
+
+// chainOf returns the members of a query with stages s0, s1 and so on. body is a stage that reads the previous one, %s.
+func chainOf(stages int, first, body string) string {
+	list := []string{`"s0":` + first}
+	for i := 1; i < stages; i++ {
+		list = append(list, fmt.Sprintf(`"s%d":%s`, i, strings.ReplaceAll(body, "%s", fmt.Sprint("s", i-1))))
+	}
+	return fmt.Sprintf(`"with":{%s},"source":{"query":"s%d"}`, strings.Join(list, ","), stages-1)
+}
+
+func topicIn(t *testing.T) *fakebus.Bus {
+	t.Helper()
+	b := fakebus.New()
+	if err := b.CreateTopic("in", 2); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestRefusedStages(t *testing.T) {
+	t.Parallel()
+	const (
+		stream = `{"source":{"topic":"in"}}`
+		table  = `{"source":{"topic":"in","table":{"key":"id"}}}`
+	)
+	for _, c := range []struct{ members, pointer, says string }{
+		{`"with":{"a":{"source":{"query":"b"}},"b":{"source":{"query":"a"}}},"source":{"query":"a"}`,
+			"/with/b/source/query", "a reads b reads a"},
+		{`"with":{"a":{"source":{"query":"a"}}},"source":{"topic":"in"}`, "/with/a/source/query", "a reads a"},
+		{`"with":{"spent":` + stream + `},"source":{"query":"spend"}`, "/source/query", `"spent"`},
+		{`"source":[{"topic":"in"},{"topic":"in","table":true}]`, "/source/1", `"table": {"key": "id"}`},
+		{chainOf(65, stream, `{"source":{"query":"%s"}}`), "/with/s64", "65 stages, more than 64"},
+		{chainOf(12, stream, `{"source":[{"query":"%s"},{"query":"%s"}]}`), "/with/s9/source", "more than 256 times"},
+		{`"source":{"topic":["in","in"]}`, "/source/topic", "union"},
+		{`"with":{"a":{"source":{"topic":"in"},"sink":{"topic":"out"}}},"source":{"query":"a"}`, "/with/a/sink", "beside"},
+		{`"with":{"a":` + stream + `},"source":{"query":"a","event_time":"t"}`, "/source/event_time", "reads the topic"},
+		{`"with":{"a":{"source":{"topic":"in"},"select":{"total":"x"}}},"source":{"query":"a"},"filter":"totl > 1"`,
+			"/filter", `rows of stage "a", which have total`},
+		{`"with":{"a":` + table + `},"join":{"left":{"topic":"in"},"right":{"query":"a"},"on":[["id","id"]]}`,
+			"/join/right", "the left side is a stream"},
+		{`"with":{"a":` + table + `},"join":{"left":{"query":"a"},"right":{"query":"a"}}`, "/join", "at most one row"},
+	} {
+		_, _, problems := Names{Topics: topicIn(t)}.Compile(t.Context(), []byte(`{"name":"q",`+c.members+`}`))
+		if len(problems) == 0 || problems[0].Pointer != c.pointer || !strings.Contains(problems[0].Message, c.says) {
+			t.Errorf("%.200s:\n%swant %s: %s", c.members, problems, c.pointer, c.says)
+		}
+	}
+}
+
+// TestLongChainsCompile: each of these stages uses the one before twice, so the work would double with each of them if
+// anything were resolved anew for each use.
+func TestLongChainsCompile(t *testing.T) {
+	t.Parallel()
+	const first = `{"source":{"topic":"in","table":{"key":"id"},"envelope":"debezium"},"select":{"id":"id","x":"x"}}`
+	const join = `"join":{"left":{"query":"%s"},"right":{"query":"%s"},"on":[["id","id"]]}`
+	for _, body := range []string{
+		`{"source":{"query":"%s"},"select":{"id":"id","x":"x + x"}}`,
+		`{` + join + `,"select":{"id":"left.id","x":"[left, right]"}}`,
+	} {
+		p, _, problems := Names{Topics: topicIn(t)}.Compile(t.Context(), []byte(`{"name":"q",`+chainOf(64, first, body)+`}`))
+		if len(problems) > 0 {
+			t.Fatal(problems)
+		}
+		if nodes := len(p.nodes()); nodes > 64*5+1 {
+			t.Errorf("%s: %d nodes", body, nodes)
+		}
+	}
+}
+
+func TestPlanOfStages(t *testing.T) {
+	t.Parallel()
+	p, warnings, problems := Names{Topics: topicIn(t)}.Compile(t.Context(), []byte(`{"name":"q","with":{
+		"spent":{"source":{"topic":"in","table":true},"group_by":["customer"],"aggregate":{"total":"sum(amount)"}},
+		"idle":{"source":{"topic":"in"}}},
+		"join":{"left":{"topic":"in","table":true},"right":{"query":"spent"},"on":[["customer","customer"]]},
+		"select":{"share":"left.amount / right.total"}}`))
+	if len(problems) > 0 || len(warnings) != 1 || !strings.Contains(warnings[0], `stage "idle" does not run`) {
+		t.Fatal(problems, warnings)
+	}
+	var got []string
+	for _, n := range p.nodes() {
+		got = append(got, strings.Join(append([]string{n.ID}, n.Inputs...), "<"))
+	}
+	const want = "in.source in.rows<in.source left<in.rows spent.source<in.rows spent.window<spent.source " +
+		"spent.rows<spent.window right<spent.rows join<left<right select<join results<select"
+	if text := strings.Join(got, " "); text != want || len(p.Sources) != 1 {
+		t.Errorf("%d topics, nodes\n%s, want\n%s\n%s", len(p.Sources), text, want, p)
+	}
+}

@@ -1,0 +1,112 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"leat/operators"
+	"leat/operators/stages"
+)
+
+// stepRows is the ID of the last step of a stage that others read.
+const stepRows = "rows"
+
+// stageOutput is the step that passes the rows of a stage to its readers.
+type stageOutput struct {
+	*bound
+	*relation
+}
+
+// produced is the output of a stage in a graph.
+type produced struct {
+	node    int
+	columns []int // of its batches, by column of the relation
+	lanes   lanes
+}
+
+func (o *stageOutput) settle(place func(int) int) {
+	if o.grouped { // the columns of grouped rows have their places
+		return
+	}
+	for i := range o.columns {
+		o.columns[i] = place(o.columns[i])
+	}
+	for i := range o.relation.computed {
+		d := &o.relation.computed[i]
+		d.column, d.value = place(d.column), d.value.WithColumns(place)
+		for k := range d.members {
+			d.members[k].Expr = d.members[k].Expr.WithColumns(place)
+		}
+	}
+	for i := range o.identity {
+		o.identity[i] = place(o.identity[i])
+	}
+	for i := range o.selects {
+		o.selects[i].Expr = o.selects[i].Expr.WithColumns(place)
+	}
+}
+
+func (o *stageOutput) compile(s *stage) { s.Select = o.selects }
+
+func (o *stageOutput) build(b *building) error {
+	var computed []operators.Computed
+	for i := range o.relation.computed {
+		computed = append(computed, o.relation.computed[i].operator())
+	}
+	q, out := o.Spec, produced{columns: o.columns}
+	if o.grouped && q.Changes {
+		keys := slices.DeleteFunc(b.stage.rowKey(), func(column int) bool { return column < 0 })
+		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: o.columns, Computed: computed})
+		out.node = b.last
+		b.produced[o.bound] = out
+		return nil
+	}
+	b.add("select", b.stage.selectText(), operators.NewCompute(computed))
+	switch {
+	case q.Partitioned:
+		out.lanes = b.lanes[0]
+	case o.grouped && !q.Running():
+		b.add("select", "with the times of their windows", stages.NewOrdered(len(groupedNames(q))-1))
+	case !q.Changes:
+		b.add("select", "in order", stages.NewOrdered(stages.OwnTimes))
+	}
+	out.node = b.last
+	b.produced[o.bound] = out
+	return nil
+}
+
+// latest adds the operator that keeps the newest row of each key, and returns the places of its columns.
+func (b *building) latest(name string, c stages.LatestConfig) (places []int) {
+	b.add(name, "the newest row of each key", stages.NewLatest(c))
+	b.Endless = append(b.Endless, b.last)
+	for i := range c.Columns {
+		places = append(places, i)
+	}
+	return places
+}
+
+func (o *stageOutput) nodes(s *stage) []planNode {
+	rows := planNode{ID: stepRows, Kind: "stage", Text: "stage " + o.Spec.Name + ": " + o.title(),
+		Detail: map[string]any{"stage": o.Spec.Name, "table": o.Spec.Changes}}
+	return append(s.selectNodes(), rows)
+}
+
+func (o *stageOutput) text(s *stage) []string {
+	return append([]string{"pass on " + o.title()}, s.selectLines()...)
+}
+
+// title says what kind of rows the readers get.
+func (o *stageOutput) title() string {
+	q := o.Spec
+	var key []string
+	for _, f := range q.Key {
+		key = append(key, f.Text)
+	}
+	text := "a stream"
+	if q.Changes && key == nil {
+		text = "a table of one row"
+	} else if q.Changes {
+		text = "a table by " + strings.Join(key, ", ")
+	}
+	return text
+}

@@ -1,0 +1,178 @@
+package spec
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+)
+
+// maxUnion is the maximum number of entries of a union.
+const maxUnion = 64
+
+// UnionEntry is the hidden member with the number of the entry that a row of a union of tables comes from, from 1.
+const UnionEntry = "(source)"
+
+// reference reads a source that names a stage.
+func (p *parser) reference(n *Node, s *Source) {
+	p.root.Needs04 = true
+	for _, m := range n.given() {
+		switch {
+		case m.Name == "topic":
+			p.AddName(m, fault.Invalid, CodeInvalid, `"topic" and "query" exclude each other; a list of both is their union, like `+
+				`[{"topic": "orders"}, {"query": "returns"}]`)
+		case m.Name != "filter" && slices.Contains(sourceMembers, m.Name):
+			p.AddName(m, fault.Invalid, CodeInvalid, `%q has no meaning with "query", whose rows come with their types and event `+
+				`times: write it in the source that reads the topic`, m.Name)
+		}
+	}
+	name, ok := p.Text(n.Member("query"))
+	if !ok {
+		return
+	}
+	from := p.stage(n.Member("query"), name)
+	if from == nil {
+		return
+	}
+	if s.From = []*Query{from}; from.Changes {
+		s.Table = &Table{Key: keyAt(from.Key, n), At: n}
+	}
+}
+
+// keyAt returns the key of a stage for a reader at a node, to which problems with it point.
+func keyAt(key []Field, n *Node) []Field {
+	key = slices.Clone(key)
+	for i := range key {
+		key[i].At = n
+	}
+	return key
+}
+
+// tableOf reads the member "table" of a source, which may be nil.
+func (p *parser) tableOf(s *Source, n *Node) {
+	switch {
+	case n == nil:
+	case s.From == nil:
+		s.Table = p.table(n)
+	case s.Table != nil && (n.Kind != codecs.Bool || !n.Value.Bool()):
+		p.Invalid(n, `the rows of %q change, so they are a table already, with a key of their own: leave "table" out`,
+			s.From[0].Name)
+	case s.Table == nil:
+		p.newestOf(s, n)
+	}
+}
+
+// newestOf makes a table of the newest row of each key in the stream of a stage.
+func (p *parser) newestOf(s *Source, n *Node) {
+	from := s.From[0]
+	if s.Table = p.table(n); s.Table == nil {
+		return
+	}
+	s.Newest = true
+	switch {
+	case n.Member("envelope") != nil:
+		p.Invalid(n.Member("envelope"), `"envelope" has no meaning with "query": write it in the source that reads the topic`)
+	case n.Member("key") == nil && from.Window != nil:
+		s.Table.Key = keyAt(from.Key, n)
+	case n.Member("key") == nil:
+		p.Invalid(n, `the rows of %q have no key: say which fields tell them apart, as "table": {"key": "id"}`, from.Name)
+	}
+	for _, f := range s.Table.Key {
+		if f.Expr != "" && n.Member("key") != nil {
+			p.Invalid(f.At, `with "query" a key is a path: give the expression a name in the "select" of %q`, from.Name)
+		}
+	}
+}
+
+// union reads a list of sources.
+func (p *parser) union(n *Node) (s Source) {
+	p.root.Needs04 = true
+	s.At, s.Steps = n, map[string]any{}
+	if len(n.Children) == 0 || len(n.Children) > maxUnion {
+		p.Invalid(n, `a union is a list of 1 to %d sources, like [{"topic": "web"}, {"topic": "store"}]`, maxUnion)
+		return s
+	}
+	var entries []*Query
+	for _, m := range n.Children {
+		entry := p.entry(m)
+		switch {
+		case entry == nil:
+		case entries != nil && entry.Changes != entries[0].Changes:
+			p.mixedUnion(m, entry.Changes)
+		default:
+			entries = append(entries, entry)
+		}
+	}
+	if len(entries) == 0 {
+		return s
+	}
+	if s.From = entries; s.paths() > maxPaths {
+		p.Invalid(n, "through this union and earlier ones a record comes more than %d times: list each stage once", maxPaths)
+		s.From = entries[:1]
+	}
+	if entries[0].Changes {
+		s.Table = &Table{Key: keyAt(unionKey(s.From), n), At: n}
+	}
+	return s
+}
+
+// entry returns the stage with the rows of an entry of a union; nil after a problem.
+func (p *parser) entry(n *Node) *Query {
+	if n.Kind == codecs.Array {
+		p.Invalid(n, "a union is one list: write the entries of this one in the list around it")
+		return nil
+	}
+	s := p.source(n)
+	p.tableOf(&s, n.Member("table"))
+	name := s.Topic
+	switch {
+	case s.From != nil && s.Filter == nil && len(s.Steps) == 0 && !s.Newest:
+		return s.From[0]
+	case s.From != nil:
+		name = s.From[0].Name
+	case name == "":
+		return nil
+	case s.Table != nil:
+		p.checkTable(&s)
+	}
+	q := p.implicitStage(name, s)
+	p.stages = append(p.stages, q)
+	return q
+}
+
+// mixedUnion reports an entry whose rows are of another kind than those of the first.
+func (p *parser) mixedUnion(n *Node, isTable bool) {
+	kinds := "the first entry is a table, whose rows change, and this one is a stream"
+	if isTable {
+		kinds = "the first entry is a stream, and this one is a table, whose rows change"
+	}
+	p.Invalid(n, `a union has streams or tables, but %s: make a table of the stream with "table": {"key": "id"}, or read `+
+		`the topic of the table without "table" for a stream of all its records`, kinds)
+}
+
+// unionKey returns the key of a union of tables: the number of the entry, and the key of the row in that entry. If the
+// entries have different keys, these are the hidden members of UnionKeyField.
+func unionKey(entries []*Query) []Field {
+	first, width, same := entries[0].Key, 0, true
+	if len(entries) == 1 {
+		return first
+	}
+	for _, q := range entries {
+		width = max(width, len(q.Key))
+		same = same && slices.EqualFunc(q.Key, first, func(a, b Field) bool {
+			return !a.Hidden && !b.Hidden && a.Expr == b.Expr && a.Path.Equal(b.Path)
+		})
+	}
+	key := []Field{hiddenField(UnionEntry)}
+	if same {
+		return append(key, first...)
+	}
+	for i := range width {
+		key = append(key, hiddenField(UnionKeyField(i)))
+	}
+	return key
+}
+
+// UnionKeyField returns the hidden member of a union of tables that has a field of the key of each entry.
+func UnionKeyField(index int) string { return fmt.Sprintf("(key %d)", index+1) }

@@ -1,0 +1,208 @@
+package spec
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/internal/suggest"
+)
+
+// MaxStages is the maximum number of members of "with".
+const MaxStages = 64
+
+// queryMembers are the members that concern a whole query, which a stage does not have.
+var queryMembers = []string{"name", "with", "sink", "late", "on_error", "results"}
+
+// graph is what the parsers of the stages of a query share. A stage is parsed when it is first read, so that its reader
+// knows what kind of rows it gets.
+type graph struct {
+	*Reader
+	known []Step // that a stage may have
+	root  *Query
+	with  *Node // nil if there is none, or if it has a problem
+
+	parsed  map[string]*Query // by name; nil for a stage that has a problem with its form
+	reading []string          // the stages that are being parsed, each a reader of the next
+	stages  []*Query          // those that have been parsed, each after the ones that it reads
+	names   map[string]bool   // of all stages, implicit ones included
+}
+
+// AllStages returns the stages of a query and then the query itself, each after those that it reads.
+func (q *Query) AllStages() []*Query { return append(slices.Clip(q.Stages), q) }
+
+// Topics returns the sources of all stages that are topics. Their order is that of checkpoints.
+func (q *Query) Topics() (topics []*Source) {
+	for _, stage := range q.AllStages() {
+		for i := range stage.Sources {
+			if s := &stage.Sources[i]; s.From == nil {
+				topics = append(topics, s)
+			}
+		}
+	}
+	return topics
+}
+
+// parseQuery parses the whole query.
+func (g *graph) parseQuery() {
+	g.parsed, g.names = map[string]*Query{}, map[string]bool{}
+	g.readWith(g.root.At.Member("with"))
+	(&parser{graph: g, spec: g.root}).parse()
+	g.root.Stages = slices.Clip(g.stages)
+	g.checkUnused()
+	g.passLatenessBack()
+	g.shareTopics()
+	for _, stage := range g.root.Stages {
+		g.root.Namespaces = append(g.root.Namespaces, stage.Namespaces...)
+	}
+	g.addLimits()
+}
+
+// readWith checks the form of "with".
+func (g *graph) readWith(n *Node) {
+	if n == nil {
+		return
+	}
+	g.root.Needs04 = true
+	switch {
+	case n.Kind != codecs.Object:
+		g.Invalid(n, `"with" is an object with a spec for each stage, like {"big": {"source": {"topic": "orders"}, `+
+			`"filter": "amount > 100"}}, not %s`, Article(n.Kind))
+	case len(n.given()) > MaxStages:
+		g.AddName(n.given()[MaxStages], fault.Invalid, CodeInvalid, `"with" has %d stages, more than %d: make some `+
+			`of them a query of their own, and read that with {"query": NAME}`, len(n.given()), MaxStages)
+		fallthrough
+	default:
+		g.with = n
+		for _, m := range n.given() {
+			if g.names[m.Name] = true; !validName(m.Name, 128, "") {
+				g.AddName(m, fault.Invalid, CodeInvalid, "a stage's name is 1 to 128 of the characters A-Z a-z 0-9 . _ - and "+
+					"starts with a letter or digit")
+			}
+		}
+	}
+}
+
+// stage returns the stage that the member "query" of a source names; nil after a problem.
+func (g *graph) stage(reference *Node, name string) *Query {
+	if at := slices.Index(g.reading, name); at >= 0 {
+		circle := append(slices.Clone(g.reading[at:]), name)
+		g.Invalid(reference, `stages cannot read each other in a cycle, and here %s: let one of them read a topic, like `+
+			`{"topic": %q}, or another stage`, strings.Join(circle, " reads "), name)
+		return nil
+	}
+	if q, parsed := g.parsed[name]; parsed {
+		return q
+	}
+	n := g.with.Member(name)
+	switch {
+	case n == nil:
+		return g.unknownStage(reference, name)
+	case len(g.parsed)+len(g.reading) >= MaxStages: // reported by readWith
+		return nil
+	case n.Kind != codecs.Object:
+		g.Invalid(n, `a stage is a spec without "name" and "sink", like {"source": {"topic": "orders"}}, not %s`,
+			Article(n.Kind))
+		g.parsed[name] = nil
+		return nil
+	}
+	q := &Query{Name: name, At: n, Zones: g.zones, doc: g.doc}
+	g.reading = append(g.reading, name)
+	(&parser{graph: g, spec: q}).parse()
+	g.reading = g.reading[:len(g.reading)-1]
+	g.parsed[name], g.stages = q, append(g.stages, q)
+	return q
+}
+
+// unknownStage is called for a name that is not in "with".
+func (g *graph) unknownStage(reference *Node, name string) *Query {
+	if g.with == nil && g.root.At.Member("with") != nil {
+		return nil // the problem has been reported
+	}
+	g.Invalid(reference, `there is no stage %q%s: define it in "with", or read a topic with {"topic": %[1]q}`, name,
+		suggest.DidYouMean(name, slices.Sorted(maps.Keys(g.names))))
+	return nil
+}
+
+// checkUnused parses the stages that the query does not read, for their problems.
+func (g *graph) checkUnused() {
+	if g.with == nil {
+		return
+	}
+	for _, m := range g.with.given()[:min(len(g.with.given()), MaxStages)] {
+		if q := g.stage(m, m.Name); q != nil && !slices.Contains(g.root.Stages, q) {
+			g.warnings = append(g.warnings, fmt.Sprintf(`stage %q does not run, because the query does not read it with `+
+				`{"query": %[1]q}`, m.Name))
+		}
+	}
+}
+
+// implicitStage returns a stage that passes on the rows of a source. name is what it reads.
+func (g *graph) implicitStage(name string, source Source) *Query {
+	q := &Query{Name: name, Implicit: true, Sources: []Source{source}, At: source.At, Zones: g.zones, doc: g.doc}
+	for n := 2; g.names[q.Name]; n++ {
+		q.Name = fmt.Sprintf("%s_%d", name, n)
+	}
+	g.names[q.Name], q.Changes = true, q.Tables()
+	q.describeRows(false)
+	return q
+}
+
+// passLatenessBack sets Source.LatenessMs. Rows are late or not by the watermarks that they get in their source, also
+// if they pass other stages before they reach the one that waits for them.
+func (g *graph) passLatenessBack() {
+	wanted := map[*Query]int64{}
+	for _, q := range slices.Backward(g.root.AllStages()) {
+		for i := range q.Sources {
+			s := &q.Sources[i]
+			s.LatenessMs = max(q.AllowedLateness, wanted[q])
+			for _, from := range s.From {
+				if from.Partitioned {
+					wanted[from] = max(wanted[from], s.LatenessMs)
+				}
+			}
+		}
+	}
+}
+
+// addLimits gives a query without a limit of its own the sum of those of its stages.
+func (g *graph) addLimits() {
+	const most = 1 << 56 // so that sums do not overflow
+	var memory, disk int64
+	for _, q := range g.root.Stages {
+		memory, disk = memory+min(q.MaxStateBytes, most), disk+min(q.MaxDiskBytes, most)
+	}
+	if g.root.MaxStateBytes == 0 {
+		g.root.MaxStateBytes = memory
+	}
+	if g.root.MaxDiskBytes == 0 {
+		g.root.MaxDiskBytes = disk
+	}
+}
+
+// stageMembers checks what a stage has in place of the members of a whole query.
+func (p *parser) stageMembers() {
+	for _, name := range queryMembers {
+		n := p.at.root.Member(name)
+		switch {
+		case n == nil:
+		case name == "name":
+			p.AddName(n, fault.Invalid, CodeInvalid, `a stage has no "name": its name is that of its member in "with"`)
+		case name == "with":
+			p.AddName(n, fault.Invalid, CodeInvalid, `stages are not nested: move these to the "with" of the query, where any `+
+				`stage may read any other`)
+		default:
+			p.AddName(n, fault.Invalid, CodeInvalid, `%q belongs to the whole query, not to a stage: write it beside "with"`, name)
+		}
+	}
+	if p.spec.ChangesEveryMs > 0 {
+		p.Invalid(p.at.root.Member("emit"), `a stage passes its changes on at once: write "emit": "changes" here, and `+
+			`"every" in the "emit" of the query`)
+	}
+	if q := p.spec; q.Running() && q.Window.TTLMs == 0 { // its rows are never final
+		q.Changes = true
+	}
+}
