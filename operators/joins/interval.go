@@ -13,8 +13,8 @@ type interval struct {
 }
 
 // Interval joins a left row to the right rows from beforeMs before it to afterMs after it. Neither may be negative.
-// outer says of which sides unmatched rows are emitted. With once, a left row is joined only to the first matching
-// right row.
+// outer says of which sides rows are emitted alone, at their own event time: the unmatched ones of an outer join, and
+// the left ones of a semi or an anti join. With once, a left row is joined only to the first matching right row.
 func Interval(beforeMs, afterMs int64, outer [2]bool, once bool) Reach {
 	r := interval{reach: [2]int64{Left: afterMs, Right: beforeMs}, once: once}
 	for side, is := range outer {

@@ -26,6 +26,8 @@ type Config struct {
 	Computed [2]*operators.Compute // by side: computes columns that Keys refers to; nil = none
 	Columns  []Column              // of the joined rows
 	Outer    [2]bool               // by side: unmatched rows are emitted too
+	// Existence makes it a semi or an anti join. Outer and Once must not be set then.
+	Existence Existence
 	// Once joins each left row to at most one right row: the first by (event time, partition, offset).
 	Once bool
 	// Condition is a further condition for joined rows, a Bool over the columns; nil = none. If it fails for a pair,
@@ -161,11 +163,12 @@ func New(c Config) *Join {
 		c.Began = c.Partitions
 	}
 	j := &Join{
-		pairs: pairs{reach: c.Reach, columns: c.Columns, once: c.Once, condition: c.Condition},
+		pairs: pairs{reach: c.Reach, columns: c.Columns, once: c.Once, condition: c.Condition, existence: c.Existence},
 		keys:  c.Keys, compute: c.Computed, outer: c.Outer, table: c.Table, source0: c.First,
 		behind: [2]bool{c.Behind, c.RightBehind},
 		final:  dataflow.MinTime, progress: progress{t: dataflow.MinTime}, bySource: make(map[uint32]*share),
 	}
+	j.outer[Left] = j.outer[Left] || c.Existence == Anti
 	j.at.t = dataflow.MinTime
 	j.gone = [2]dataflow.Time{dataflow.MinTime, dataflow.MinTime}
 	j.out.Source, j.out.Names = -1, c.Names
@@ -370,13 +373,13 @@ func (j *Join) left(rows int) {
 	j.pending = j.pending[:copy(j.pending, j.pending[rows:])]
 }
 
-func (l *lists) timeOf(p joined) dataflow.Time {
+func (j *pairs) timeOf(p joined) dataflow.Time {
 	t := dataflow.MinTime
 	if p.left >= 0 {
-		t = l.sides[Left].row(p.left).t
+		t = j.sides[Left].row(p.left).t
 	}
-	if p.right >= 0 {
-		t = max(t, l.sides[Right].row(p.right).t)
+	if p.right >= 0 && j.existence == Pairs {
+		t = max(t, j.sides[Right].row(p.right).t)
 	}
 	return t
 }

@@ -71,8 +71,8 @@ func (j *Join) begin(t dataflow.Time) {
 	}
 	own := len(at.lefts)
 	for ; right.swept < right.end() && right.row(right.swept).t == t; right.swept++ {
-		if j.table {
-			continue // with a table, joined rows have the event time of their left row
+		if j.table || j.existence != Pairs {
+			continue // these joined rows have the event time of their left row
 		}
 		r := right.row(right.swept)
 		from, to := j.lefts(r)
@@ -150,6 +150,9 @@ func (j *Join) partners(c candidate) {
 	at.rights, at.k = at.rights[:0], 0
 	slot := int64(-1)
 	switch {
+	case j.existence != Pairs:
+		j.decide(left)
+		return
 	case l.t < at.t:
 		slot = c.rights
 	case j.table:

@@ -16,6 +16,7 @@ type pairs struct {
 	filled    [2][]int // by side: those with its cells
 	bounds    []int    // those with bounds of the window
 	once      bool
+	existence Existence
 	condition dataflow.Expr  // nil = every pair of equal keys in reach
 	tested    dataflow.Batch // the pair that condition is evaluated for
 }
@@ -74,14 +75,22 @@ func (j *pairs) fillWindow(o *dataflow.Batch, t dataflow.Time, row int) {
 	}
 }
 
-// holds reports whether two rows of equal keys in reach fulfil the condition.
+// holds reports whether two rows of equal keys in reach match. They do if the condition fails.
 func (j *pairs) holds(left, right int64) bool {
 	if j.condition == nil {
 		return true
 	}
-	j.fill(&j.tested, []joined{{left, right}})
-	v, err := j.evaluate(&j.tested, 0)
+	v, err := j.test(left, right)
 	return err != nil || v
+}
+
+// test evaluates the condition for two rows.
+func (j *pairs) test(left, right int64) (bool, error) {
+	if j.condition == nil {
+		return true, nil
+	}
+	j.fill(&j.tested, []joined{{left, right}})
+	return j.evaluate(&j.tested, 0)
 }
 
 func (j *pairs) evaluate(b *dataflow.Batch, row int) (bool, error) {

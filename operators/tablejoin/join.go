@@ -4,6 +4,7 @@ package tablejoin
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -36,9 +37,12 @@ type Join struct {
 	sides  [2]side
 	next   uint64 // number of the next row
 	queue  queue
-	at     position // in the first change of the queue
-	page   page     // the partners that begin at at.from
-	peers  page     // the first rows with the same join key on the side of that change
+	// removed has the right rows of a semi or an anti join that the current batch takes back. They are queued last, so
+	// that a key which loses one row and gains another is not without rows in between.
+	removed []encoded
+	at      position // in the first change of the queue
+	page    page     // the partners that begin at at.from
+	peers   page     // the first rows with the same join key on the side of that change
 
 	out     dataflow.Batch
 	size    int     // bytes that were read for out
@@ -65,8 +69,8 @@ type limits struct {
 // maxBytes is roughly the size of the rows in a batch, in a page, and in the queue. A stored position depends on it.
 const maxBytes = 256 << 10
 
-// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Condition and Names of the Config. The table
-// of a side is nil if its rows come from another join.
+// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Existence, Condition and Names of the
+// Config. The table of a side is nil if its rows come from another join.
 func New(c joins.Config, tables [2]Table) *Join {
 	return newJoin(c, tables, limits{batch: 1024, page: 1024, few: 32, queue: 4096, copied: 32})
 }
@@ -79,8 +83,11 @@ func newJoin(c joins.Config, tables [2]Table, l limits) *Join {
 		unique := tables[i] != nil && tables[i].HasKey(c.Keys[i])
 		j.sides[i] = side{rows: newEntries(unique), table: tables[i], unique: unique, refers: !searched, copied: l.copied}
 	}
+	if c.Existence != joins.Pairs {
+		j.sides[joins.Right] = side{rows: newEntries(c.Condition == nil)}
+	}
 	for k, col := range c.Columns {
-		if col.Kind == joins.Cell {
+		if col.Kind == joins.Cell && (col.Side == joins.Left || c.Existence == joins.Pairs || c.Condition != nil) {
 			s := &j.sides[col.Side]
 			s.cells, s.filled = append(s.cells, col.Column), append(s.filled, k)
 		}
@@ -113,6 +120,11 @@ func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error 
 		}
 	}
 	j.list(side, old, nil)
+	for _, r := range j.removed {
+		j.push(queued{side, r, nil})
+	}
+	clear(j.removed)
+	j.removed = j.removed[:0]
 	return nil
 }
 
@@ -146,7 +158,11 @@ func (j *Join) list(side int, old, next encoded) {
 		j.list(side, old, nil)
 		old = nil
 	}
-	if !bytes.Equal(old, next) {
+	switch {
+	case bytes.Equal(old, next):
+	case next == nil && side == joins.Right && j.Existence != joins.Pairs:
+		j.removed = append(j.removed, old)
+	default:
 		j.push(queued{side, old, next})
 	}
 }
@@ -155,6 +171,12 @@ func (j *Join) list(side int, old, next encoded) {
 // rows are in one batch. The next operator then drops a row that is added and taken back again.
 func (j *Join) Backlogged() bool {
 	return len(j.queue.changes) >= j.limits.queue || j.queue.bytes >= 2*maxBytes
+}
+
+// OnlyAdds implements dataflow.Adder. In an outer or an anti join, a new partner takes back the row that had none.
+func (j *Join) OnlyAdds() bool {
+	return j.Outer == [2]bool{} && j.Existence != joins.Anti && j.queue.olds == 0 &&
+		!slices.ContainsFunc(j.made, func(row int32) bool { return j.out.TakenBack[row] })
 }
 
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it applies the changes.

@@ -74,17 +74,20 @@ func TestJoin(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			r := randomRig(t, random)
-			changeAtRandom(r, random, func() {
-				switch n := random.IntN(16); n {
-				case 0:
-					r.commit()
-				case 1, 2:
-					r.evict()
-				case 3, 4:
-					r.restart(n == 3)
-				}
-			})
+			changeAtRandom(r, random, func() { r.pauseAtRandom(random) })
 		})
+	}
+}
+
+// pauseAtRandom sometimes commits, evicts the state or restarts the join.
+func (r *rig) pauseAtRandom(random *rand.Rand) {
+	switch n := random.IntN(16); n {
+	case 0:
+		r.commit()
+	case 1, 2:
+		r.evict()
+	case 3, 4:
+		r.restart(n == 3)
 	}
 }
 

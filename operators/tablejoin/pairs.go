@@ -60,6 +60,9 @@ func (j *Join) hasRoom() bool { return j.out.Rows < j.limits.batch && j.size < m
 
 // apply joins the first change of the queue until it is done, or the batch is full.
 func (j *Join) apply(c *change, out dataflow.Emitter) (done bool) {
+	if j.Existence != joins.Pairs {
+		return j.applyExistence(c, out)
+	}
 	at, begins := &j.at, !j.at.begun
 	if begins {
 		j.replace(c)
@@ -205,11 +208,20 @@ func (j *Join) holds(side int, own, other []byte) bool {
 	if own == nil || j.Condition == nil {
 		return own != nil
 	}
+	v, err := j.test(side, own, other)
+	return err != nil || v
+}
+
+// test evaluates the condition for two rows.
+func (j *Join) test(side int, own, other []byte) (bool, error) {
+	if j.Condition == nil {
+		return true, nil
+	}
 	j.tested.Columns.Reset(1, len(j.Columns))
 	j.fill(&j.tested, 0, side, own, other)
 	j.tested.BeginRow()
 	v, err := j.Condition.Eval(&j.tested, 0)
-	return err != nil || v.Bool()
+	return v.Bool(), err
 }
 
 // make adds a joined row to the batch. One for which the condition fails is a dead letter.

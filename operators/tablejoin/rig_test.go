@@ -252,21 +252,25 @@ func (r *rig) verify() {
 	want, matched := map[string]int{}, [2]map[int64]bool{{}, {}}
 	text := func(row given) string { return textOf(row.values()[2:]...) }
 	keyOf := func(side int, row given) int64 { return [...]int64{row.id, row.key}[r.config.Keys[side][0]] }
-	filters := r.config.Condition != nil
+	filters, existence := r.config.Condition != nil, r.config.Existence
 	for _, left := range r.tables[0] {
 		for _, right := range r.tables[1] {
 			if key := keyOf(0, left); key != keyOf(1, right) || key < 0 || filters && left.value > right.value {
 				continue
 			}
-			matched[0][left.id], matched[1][right.id] = true, true
-			if !filters || left.value != right.value {
+			fails := filters && left.value == right.value
+			if !fails || existence != joins.Semi {
+				matched[0][left.id], matched[1][right.id] = true, true
+			}
+			if !fails && existence == joins.Pairs {
 				want[text(left)+" "+text(right)]++
 			}
 		}
 	}
 	for side, format := range [2]string{"%s null null", "null null %s"} {
 		for _, row := range r.tables[side] {
-			if r.config.Outer[side] && !matched[side][row.id] {
+			kept := side == joins.Left && existence != joins.Pairs && matched[side][row.id] == (existence == joins.Semi)
+			if kept || r.config.Outer[side] && !matched[side][row.id] {
 				want[fmt.Sprintf(format, text(row))]++
 			}
 		}

@@ -19,7 +19,8 @@ import (
 //	01 | FF | 16 bytes of their SHA-256   the same, if the cells have more than 32 bytes
 //	00 | ...                              like 01
 //
-// If the join key of a side is the key of its table, the space is a Map instead, with the values of the first kind.
+// If the join key of a side is the key of its table, the space is a Map instead, with the values of the first kind. The
+// right side of a semi or an anti join without a condition is a Map too, with values of the second kind.
 //
 // The third space is a Map with the work that is pending:
 //

@@ -71,11 +71,13 @@ func (s feeds) alignKeys(ctx context.Context, q *spec.Query, formats fileFormats
 func (s feeds) leftKey(q *spec.Query, i int, field *spec.Field) (key joinKey, ok bool) {
 	path, source := field.Path, 0
 	if i > 0 {
-		steps := path.Steps()
-		if len(steps) < 2 {
+		switch steps := path.Steps(); {
+		case len(steps) > 0 && steps[0].Member != "left" && q.FiltersLeft():
+		case len(steps) < 2 || steps[0].IsIndex:
 			return key, false
+		default:
+			source, path = slices.Index(q.VisibleSides(), steps[0].Member), codecs.NewPath(steps[1:]...)
 		}
-		source, path = slices.Index(q.Sides(), steps[0].Member), codecs.NewPath(steps[1:]...)
 	}
 	if field.Expr != "" || source < 0 || source > i {
 		return key, false

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,17 +17,12 @@ func (b *binder) noteAmbiguities(found []expr.Ambiguity, names expr.Scope) {
 		return
 	}
 	for _, d := range found {
-		side := 0
-		for i := range b.sources {
-			if b.spec.Join != nil && names == b.scopes[i] {
-				d.Field = codecs.NewPath(append([]codecs.Step{{Member: b.spec.Sides()[i]}}, d.Field.Steps()...)...)
-			}
-		}
+		side, within := b.sourceOfPath(d.Field, names)
 		if b.spec.Join != nil {
-			steps := d.Field.Steps()
-			if side = slices.Index(b.spec.Sides(), steps[0].Member); side < 0 || len(steps) < 2 {
+			if side < 0 || len(within.Steps()) == 0 {
 				continue
 			}
+			d.Field = inSide(b.spec.Sides()[side], within)
 		}
 		if len(b.bound.ambiguous[side]) < maxAmbiguous {
 			b.bound.ambiguous[side] = append(b.bound.ambiguous[side], d)

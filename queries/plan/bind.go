@@ -128,8 +128,8 @@ func newBinder(query, q *spec.Query, report *spec.Reporter, names Names) *binder
 	switch {
 	case q.Join != nil:
 		b.bound.join = &join{}
-		b.rows = b.joinedRows(len(q.Sources))
-		b.added.joins = b.bound.join
+		b.joined = b.joinedRows(len(q.Sources))
+		b.rows, b.added.joins = b.joined, b.bound.join
 	case len(q.Sources) > 0:
 		b.rows, b.added = &b.sources[0], &b.bound.sources[0].added
 	}
@@ -155,6 +155,7 @@ type binder struct {
 	sources []expr.Fields
 	scopes  []expr.Scope  // by source: scope of its rows
 	rows    expr.Scope    // the rows of the source, or the joined ones
+	joined  *joinedScope  // the rows after the last join; nil without a join
 	added   *addedColumns // columns that operators add to these rows
 }
 
@@ -179,10 +180,12 @@ func (b *binder) examine(e *expr.Expr, names expr.Scope) {
 			b.bound.notices = append(b.bound.notices, text)
 		}
 	}
+	own := b.sourceOfScope(names)
 	for i := range b.sources {
-		if b.spec.Join == nil || names == b.scopes[i] || names == expr.Scope(&b.sources[i]) {
+		if i == own || i == 0 && own < 0 && b.joined.plain {
 			b.sources[i].NoteNullTests(e)
-		} else {
+		}
+		if i != own {
 			b.sources[i].NoteNullTests(e, codecs.Step{Member: b.spec.Sides()[i]})
 		}
 	}

@@ -130,7 +130,7 @@ func OutputMembers(q *spec.Query) []string {
 		}
 	case q.Window != nil:
 		members = groupedNames(q)
-	case q.Join != nil:
+	case q.Join != nil && !q.FiltersLeft():
 		members = joinedMembers(q)
 	case len(q.Sources) > 0:
 		members = membersOfStages(&q.Sources[0])

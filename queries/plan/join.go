@@ -4,11 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/internal/suggest"
 	"leat/operators"
 	"leat/operators/joins"
 	"leat/operators/tablejoin"
@@ -40,6 +38,7 @@ type joinColumn struct {
 	path   codecs.Path // as expressions write it
 	side   int         // index of the source, or boundOfWindow or added if it belongs to none
 	column int         // column in the batches of the side
+	hidden bool        // the side is the right one of a semi or an anti join, so only that join has its values
 }
 
 // The sides of columns that belong to no source.
@@ -47,103 +46,6 @@ const (
 	boundOfWindow = -1
 	added         = -2 // by an operator after the join
 )
-
-// joinedScope is the Scope of joined rows: left, right and so on, their fields and, in a tumbling join, window_start
-// and window_end. Fields that are used become columns.
-type joinedScope struct {
-	names   []string // of the sides
-	sides   []expr.Scope
-	bound   *join
-	windows bool
-	flawed  bool
-}
-
-// joinedRows returns the Scope of the rows in which the given number of sources are joined.
-func (b *binder) joinedRows(sources int) *joinedScope {
-	return &joinedScope{names: b.spec.Sides()[:sources], sides: b.scopes[:sources], bound: b.bound.join,
-		windows: b.spec.TumblingJoin(), flawed: b.spec.Flawed}
-}
-
-// Zones implements Scope.
-func (s *joinedScope) Zones() codecs.ZoneRules { return s.sides[0].Zones() }
-
-// Changes implements Scope. Where the side is not known, it describes the first one with an envelope.
-func (s *joinedScope) Changes(of codecs.Path) *expr.Changes {
-	if steps := of.Steps(); len(steps) > 0 {
-		if side := slices.Index(s.names, steps[0].Member); side >= 0 && len(steps) > 1 {
-			return s.sides[side].Changes(codecs.NewPath(steps[1:]...))
-		}
-	}
-	for _, side := range s.sides {
-		if c := side.Changes(codecs.Path{}); c != nil {
-			return c.Indirect()
-		}
-	}
-	return nil
-}
-
-// Earlier implements Scope.
-func (s *joinedScope) Earlier() bool { return s.sides[0].Earlier() }
-
-// TimeZone implements Scope. Where the side is not known, it returns the zone of all sides, or nil if they have
-// different ones.
-func (s *joinedScope) TimeZone(of codecs.Path) *time.Location {
-	if steps := of.Steps(); len(steps) > 0 {
-		if side := slices.Index(s.names, steps[0].Member); side >= 0 {
-			return s.sides[side].TimeZone(codecs.NewPath(steps[1:]...))
-		}
-	}
-	zone := s.sides[0].TimeZone(codecs.Path{})
-	for _, side := range s.sides[1:] {
-		if other := side.TimeZone(codecs.Path{}); zone == nil || other == nil || other.String() != zone.String() {
-			return nil
-		}
-	}
-	return zone
-}
-
-// typeOf implements typedScope.
-func (s *joinedScope) typeOf(path codecs.Path) *codecs.Type {
-	steps := path.Steps()
-	side := slices.Index(s.names, steps[0].Member)
-	if side < 0 {
-		return instantType() // a bound of the window
-	}
-	// The side may have no matching row.
-	return typeIn(s.sides[side], codecs.NewPath(steps[1:]...)).With(codecs.Kinds(codecs.Null))
-}
-
-// Field implements Scope.
-func (s *joinedScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
-	first, kinds := path.Steps()[0].Member, expr.KindInt
-	c := joinColumn{path: path, side: slices.Index(s.names, first)}
-	switch {
-	case c.side >= 0:
-	case s.windows && len(path.Steps()) == 1 && (first == windowStart || first == windowEnd):
-	case s.flawed:
-		return 0, expr.KindAny, nil
-	default:
-		known := slices.Clone(s.names)
-		if s.windows {
-			known = append(known, windowStart, windowEnd)
-		}
-		return 0, 0, fmt.Errorf("%q is not a member of the joined row, which has %s%s", first,
-			strings.Join(known, ", "), suggest.DidYouMean(first, known))
-	}
-	if c.side >= 0 {
-		if c.column, kinds, err = s.sides[c.side].Field(codecs.NewPath(path.Steps()[1:]...)); err != nil {
-			return 0, 0, err
-		}
-		kinds |= expr.KindNull // the side may have no matching row
-	}
-	for i := range s.bound.columns {
-		if s.bound.columns[i].path.Equal(path) {
-			return i, kinds, nil
-		}
-	}
-	s.bound.columns = append(s.bound.columns, c)
-	return len(s.bound.columns) - 1, kinds, nil
-}
 
 // joinKind joins the rows of several sources.
 var joinKind = kind{bind: func(b *binder, _ any) {
@@ -163,7 +65,7 @@ var joinKind = kind{bind: func(b *binder, _ any) {
 			}
 		}
 		if j.Filter != nil {
-			step.filter = b.condition(j.Filter, b.joinedRows(i+2), "a filter")
+			step.filter = b.condition(j.Filter, b.pairsOf(i), "a filter")
 		}
 	}
 }}
@@ -178,7 +80,7 @@ func sideText(side, text string, isExpr bool) string {
 
 // joinedMembers returns the members of a whole joined row.
 func joinedMembers(q *spec.Query) []string {
-	members := q.Sides()
+	members := slices.DeleteFunc(q.VisibleSides(), func(name string) bool { return name == "" })
 	if q.TumblingJoin() {
 		members = append(members, windowStart, windowEnd)
 	}
@@ -223,7 +125,7 @@ func (j *joinStep) text(p *stage) []string {
 func (c *joinColumn) behind(i, k int, tumbling bool) joins.Column {
 	whole := c.side >= 0 && len(c.path.Steps()) == 1
 	switch {
-	case c.side == added || c.side > i+1:
+	case c.side == added || c.side > i+1 || c.hidden && c.side <= i:
 		return joins.Column{Kind: joins.Blank}
 	case c.side == i+1:
 		return joins.Column{Side: joins.Right, Column: c.column, Whole: whole}
@@ -241,10 +143,18 @@ func (c *joinColumn) behind(i, k int, tumbling bool) joins.Column {
 
 // id returns the ID of the step that makes the join.
 func (j *joinStep) id() string {
-	if j.spec.As == "right" {
+	if j.number == 0 {
 		return "join"
 	}
-	return "join_" + j.spec.As
+	return "join_" + j.label()
+}
+
+// label tells a further join from the others. Semi and anti joins need no names of their own.
+func (j *joinStep) label() string {
+	if slices.ContainsFunc(j.all.steps[1:j.number], func(other *joinStep) bool { return other.spec.As == j.spec.As }) {
+		return fmt.Sprintf("%s#%d", j.spec.As, j.number+1)
+	}
+	return j.spec.As
 }
 
 // operator returns the operator of the join.
@@ -252,8 +162,10 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 	p, partitions, q, i := b.stage, b.lanes, j.spec, j.number
 	c := joins.Config{Keys: j.keys, Names: j.all.names()}
 	c.Outer = [2]bool{q.Type == "left" || q.Type == "full", q.Type == "right" || q.Type == "full"}
+	c.Existence = map[string]joins.Existence{"semi": joins.Semi, "anti": joins.Anti}[q.Type]
+	setsBounds := q.TumblingMs > 0 && (!q.Filters() || p.bound.Spec.FiltersLeft())
 	for k := range j.all.columns {
-		c.Columns = append(c.Columns, j.all.columns[k].behind(i, k, q.TumblingMs > 0))
+		c.Columns = append(c.Columns, j.all.columns[k].behind(i, k, setsBounds))
 	}
 	if j.filter != nil {
 		c.Condition = j.filter.Filter()
@@ -274,7 +186,8 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		}
 		return tablejoin.New(c, tables)
 	}
-	c.Reach = joins.Interval(q.BeforeMs, q.AfterMs, c.Outer, q.Once)
+	alone := [2]bool{c.Outer[joins.Left] || q.Filters(), c.Outer[joins.Right]}
+	c.Reach = joins.Interval(q.BeforeMs, q.AfterMs, alone, q.Once)
 	if q.TumblingMs > 0 {
 		c.Reach = joins.Windows(calendarOperator(q.Calendar, q.TumblingMs), q.TumblingMs)
 	}

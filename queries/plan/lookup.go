@@ -185,8 +185,12 @@ func (b *binder) lookup(l *lookup, number int) {
 
 // newMember reports a problem at n if the rows already have a member of that name.
 func (b *binder) newMember(n *spec.Node, name string) {
+	if b.spec.FiltersLeft() && name != "left" {
+		b.newField(n, 0, name)
+		return
+	}
 	if b.spec.Join != nil {
-		if slices.Contains(append(b.spec.Sides(), windowStart, windowEnd), name) {
+		if slices.Contains(append(b.spec.VisibleSides(), windowStart, windowEnd), name) {
 			b.Add(n, fault.Unprocessable, spec.CodeInvalid,
 				"the joined row has a member %q of its own: take another name", name)
 		}

@@ -60,17 +60,11 @@ func (s *groupedScope) origin(member codecs.Path) codecs.Path {
 
 // inSource returns the field of a source that a path in a scope names, as a list of one; nil if it names none.
 func (b *binder) inSource(path codecs.Path, names expr.Scope) []sourceField {
-	steps := path.Steps()
-	if len(steps) == 0 || expr.IsMeta(path) {
+	if len(path.Steps()) == 0 || expr.IsMeta(path) {
 		return nil
 	}
-	for i := range b.sources {
-		if b.spec.Join == nil || names == b.scopes[i] || names == expr.Scope(&b.sources[i]) {
-			return []sourceField{{i, path}}
-		}
-	}
-	if side := slices.Index(b.spec.Sides(), steps[0].Member); side >= 0 {
-		return []sourceField{{side, codecs.NewPath(steps[1:]...)}}
+	if source, within := b.sourceOfPath(path, names); source >= 0 {
+		return []sourceField{{source, within}}
 	}
 	return nil
 }

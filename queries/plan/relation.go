@@ -164,7 +164,7 @@ func (r *relation) value(path codecs.Path) (*expr.Expr, error) {
 func (r *relation) whole() (derived, error) {
 	d, names := derived{name: "(row)"}, r.members
 	if b := r.stage; names == nil && len(b.sources) > 0 {
-		column, kinds, err := b.scopes[0].Field(codecs.Path{})
+		column, kinds, err := b.records().Field(codecs.Path{})
 		if err != nil {
 			return d, err
 		}

@@ -26,6 +26,9 @@ var selectKind = kind{
 	}},
 	bind: func(b *binder, _ any) {
 		scope := b.rows
+		if b.spec.FiltersLeft() && b.spec.Select == nil && b.spec.Window == nil {
+			b.joined.beLeftRows()
+		}
 		switch {
 		case b.spec.Window != nil:
 			scope = &groupedScope{bound: b.bound, rows: b.rows}
@@ -75,10 +78,10 @@ func (b *binder) wholeRows() {
 // wholeRecords makes a query return whole records, with the values that steps have added as further members.
 func (b *binder) wholeRecords() {
 	plain := b.sources[0].Format == nil && b.sources[0].From == nil && !b.bound.sources[0].debezium
-	if plain && b.spec.Added == nil && !b.spec.Tables() && b.scopes[0] == expr.Scope(&b.sources[0]) {
+	if plain && b.spec.Added == nil && !b.spec.Tables() && b.records() == expr.Scope(&b.sources[0]) {
 		return // the output is the stored record
 	}
-	b.bound.whole, _, _ = b.scopes[0].Field(codecs.Path{})
+	b.bound.whole, _, _ = b.records().Field(codecs.Path{})
 	for _, m := range b.spec.Added {
 		if e, err := expr.Field(b.rows, codecs.NewPath(codecs.Step{Member: m.Text})); err != nil {
 			b.Invalid(m.At, "%v", err)
@@ -232,7 +235,7 @@ func (p *stage) emitText() string {
 		return when + ": " + strings.Join(p.groupedNames(), ", ")
 	case p.Window != nil:
 		return when
-	case len(p.Sources) > 1:
+	case len(p.Sources) > 1 && !p.bound.Spec.FiltersLeft():
 		return "each joined row"
 	case p.Select == nil && p.bound.with != nil:
 		var with []string

@@ -213,7 +213,7 @@ func (p *stage) sourceID(source int) string {
 	case source < 2:
 		return [...]string{"left", "right"}[source]
 	}
-	return "source_" + p.bound.join.steps[source-1].spec.As
+	return "source_" + p.bound.join.steps[source-1].label()
 }
 
 // sourceStep is the step that reads a source.

@@ -62,8 +62,9 @@ func (b *binder) identity() (columns []int) {
 		}
 		return slices.Clone(b.bound.sources[0].table.keys)
 	}
-	for _, field := range b.spec.RowKey() {
-		col, _, _, _ := b.field(&field, b.rows, b.added, nil) // always a field: see spec
+	rows := b.joinedRows(len(b.sources))
+	for _, field := range b.spec.JoinedKey() {
+		col, _, _, _ := b.field(&field, rows, b.added, nil) // always a field: see spec
 		columns = append(columns, col)
 	}
 	return columns

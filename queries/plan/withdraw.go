@@ -43,7 +43,7 @@ func (b *bound) fixed(e *expr.Expr) bool {
 
 // wholePairs reports whether the output rows are whole joined rows of tables. A withdrawal has the last ones.
 func (b *bound) wholePairs() bool {
-	return b.join != nil && b.Spec.Tables() && b.Spec.Select == nil && b.Spec.Window == nil
+	return b.join != nil && !b.Spec.FiltersLeft() && b.Spec.Tables() && b.Spec.Select == nil && b.Spec.Window == nil
 }
 
 // fixedMembers returns, by member of the output row, whether a withdrawal has its value.

@@ -14,11 +14,35 @@ var (
 		"right"}
 	nextJoinMembers   = []string{"as", "type", "on", "filter", "window", "dedupe_once", "right", "left"}
 	joinWindowMembers = []string{"tumbling", "within", "before", "after", "time_zone", "offset", "allowed_lateness"}
-	joinTypes         = []string{"inner", "left", "right", "full"}
+	joinTypes         = []string{"inner", "left", "right", "full", "semi", "anti"}
 )
 
 // maxJoins is the maximum number of joins in a query.
 const maxJoins = 8
+
+// Filters reports whether it is a semi or an anti join, which keeps some of its left rows and adds nothing to them.
+func (j *Join) Filters() bool { return j.Type == "semi" || j.Type == "anti" }
+
+// FiltersLeft reports whether the query has joins, and all of them are semi or anti joins. Its rows are then those of
+// its first source.
+func (q *Query) FiltersLeft() bool {
+	j := q.Join
+	for j != nil && j.Filters() {
+		j = j.Next
+	}
+	return q.Join != nil && j == nil
+}
+
+// VisibleSides is like Sides, but has "" for the right side of a semi or an anti join, which the joined rows lack.
+func (q *Query) VisibleSides() []string {
+	names := q.Sides()
+	for i, j := 1, q.Join; j != nil; i, j = i+1, j.Next {
+		if j.Filters() {
+			names[i] = ""
+		}
+	}
+	return names
+}
 
 // joins reads the member "join": a join, or a list of them.
 func (p *parser) joins(n *Node) {
@@ -60,6 +84,7 @@ func (p *parser) join(n *Node) {
 	default:
 		p.tableOf(&s.Sources[0], table)
 	}
+	p.joinType(n, s.Join)
 	p.matching(n, s.Join, &s.Sources[1])
 	p.joinLateness(n)
 }
@@ -84,10 +109,14 @@ func (p *parser) nextJoin(n *Node) *Join {
 	} else {
 		source = p.source(m)
 	}
-	if m := n.Member("as"); m == nil {
+	p.joinType(n, j)
+	if m := n.Member("as"); m == nil && j.Filters() {
+		j.As = "right"
+	} else if m == nil {
 		p.Invalid(n, `member "as" is missing, the name of the rows of "right": %s`, form)
 	} else if text, ok := p.Text(m); ok {
-		taken := append(p.spec.Sides(), "window_start", "window_end")
+		taken := slices.DeleteFunc(p.spec.VisibleSides(), func(name string) bool { return name == "" })
+		taken = append(taken, "window_start", "window_end")
 		if j.As = text; text == "" || slices.Contains(taken, text) {
 			p.Invalid(m, `"as" has to be a new name, not %q: the joined row has %s`, text, strings.Join(taken, ", "))
 		}
@@ -98,9 +127,6 @@ func (p *parser) nextJoin(n *Node) *Join {
 
 // matching reads the members that determine which rows of the two sides match. right is the source on the right.
 func (p *parser) matching(n *Node, j *Join, right *Source) {
-	if m := n.Member("type"); m != nil {
-		p.joinType(m, j)
-	}
 	switch m := n.Member("on"); {
 	case m != nil:
 		p.joinOn(m, j)
@@ -131,7 +157,10 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		p.Invalid(n, `member "window" is missing in "join": how near in time rows have to be, %s; or the right side `+
 			`has a "table"`, joinWindowForms)
 	}
-	j.Once = p.Flag(n.Member("dedupe_once"))
+	if j.Once = p.Flag(n.Member("dedupe_once")); j.Once && j.Filters() && table == nil {
+		p.Invalid(n.Member("dedupe_once"), `"dedupe_once" has no meaning with "type": %q, which keeps each left row at `+
+			`most once`, j.Type)
+	}
 }
 
 // joinLateness reads "allowed_lateness", which may be in the join, in its window or at the top.
@@ -167,17 +196,24 @@ func (p *parser) joinTable(join, n *Node, j *Join) {
 		p.Invalid(m, `"dedupe_once" has no meaning with a table: each left row gets one row of it`)
 	}
 	if j.Type == "right" || j.Type == "full" {
-		p.Invalid(join.Member("type"), `the "type" of a join with a table is "inner" or "left", not %q`, j.Type)
+		p.Invalid(join.Member("type"), `the "type" of a join with a table is "inner", "left", "semi" or "anti", not %q`,
+			j.Type)
 	}
 }
 
-func (p *parser) joinType(n *Node, j *Join) {
+// joinType reads the member "type" of a join, if it has one.
+func (p *parser) joinType(join *Node, j *Join) {
+	n := join.Member("type")
+	if n == nil {
+		return
+	}
 	text, ok := p.Text(n)
 	if !ok {
 		return
 	}
 	if slices.Contains(joinTypes, text) {
 		j.Type = text
+		p.root.Needs04 = p.root.Needs04 || j.Filters()
 		return
 	}
 	p.Invalid(n, `the "type" of a join is %s%s`, QuotedList(joinTypes), suggest.DidYouMean(text, joinTypes))

@@ -81,7 +81,7 @@ type Source struct {
 type Join struct {
 	As   string     // the member of the joined row that has the right row
 	Next *Join      // joins the joined rows with the next source; nil = none
-	Type string     // inner, left, right or full
+	Type string     // inner, left, right, full, semi or anti
 	On   [][2]Field // left and right field or expression of each pair that has to be equal
 	// Unkeyed means that "on" is left out, because a side has at most one row. On then compares two constants.
 	Unkeyed bool
@@ -212,7 +212,7 @@ const (
 	maxInValues   = 10_000 // of one "in"
 )
 
-// Sides returns the members of a joined row that have the rows of the sources, in their order; nil without a join.
+// Sides returns the names of the rows of the sources in a join, in their order; nil without a join.
 func (q *Query) Sides() (members []string) {
 	for j := q.Join; j != nil; j = j.Next {
 		if members == nil {
@@ -226,7 +226,7 @@ func (q *Query) Sides() (members []string) {
 // TumblingJoin reports whether the joined rows have the bounds of a window.
 func (q *Query) TumblingJoin() bool {
 	for j := q.Join; j != nil; j = j.Next {
-		if j.TumblingMs > 0 {
+		if j.TumblingMs > 0 && !j.Filters() {
 			return true
 		}
 	}

@@ -75,9 +75,14 @@ func (q *Query) outside(f Field) Field {
 			return f
 		}
 	}
+	spellings := []Field{f}
+	if q.FiltersLeft() && q.Window == nil {
+		spellings = append(spellings, f.of("left"))
+	}
 	for _, s := range q.Select {
 		path, err := expr.ParsePath(s.Expr)
-		if s.Expr == f.Text || f.Expr == "" && err == nil && path.Equal(f.Path) {
+		is := func(f Field) bool { return s.Expr == f.Text || f.Expr == "" && err == nil && path.Equal(f.Path) }
+		if slices.ContainsFunc(spellings, is) {
 			return memberField(s.Name)
 		}
 	}

@@ -27,6 +27,14 @@ func (q *Query) Identity() []Field {
 // RowKey returns the fields that tell the rows of tables apart before they are grouped: the key of the table. Joined
 // rows need the keys of both sides, unless each row of a side has at most one partner.
 func (q *Query) RowKey() []Field {
+	if q.FiltersLeft() {
+		return q.Sources[0].Table.Key
+	}
+	return q.JoinedKey()
+}
+
+// JoinedKey is like RowKey, but in a join each field begins with the name of its side.
+func (q *Query) JoinedKey() []Field {
 	fields, _ := q.rowKey()
 	return fields
 }
@@ -44,6 +52,9 @@ func (q *Query) rowKey() (fields []Field, either bool) {
 		fields = keyOf("left", fields)
 	}
 	for i, j := 1, q.Join; j != nil && i < len(q.Sources); i, j = i+1, j.Next {
+		if j.Filters() {
+			continue
+		}
 		right := keyOf(j.As, q.Sources[i].Table.Key)
 		leftOnce, rightOnce := true, true // whether a row of the other side has at most one partner on this one
 		for _, f := range fields {

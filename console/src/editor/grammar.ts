@@ -40,7 +40,7 @@ const calendar: Member[] = [
 
 const joined: Member[] = [
   m('on', 'pairs of equal fields, left and right', '[["${}", "${}"]]', { values: ['@pair'] }),
-  m('type', 'which rows without a match stay', '"${inner}"', { values: ['inner', 'left', 'right', 'full'] }),
+  m('type', 'which rows without a match stay', '"${inner}"', { values: ['inner', 'left', 'right', 'full', 'semi', 'anti'] }),
   m('window', 'how near in time', '{ "within": "${15m}" }', { inside: 'near' }),
   m('filter', 'a further condition for a match', '"${}"', { inside: 'condition', ...expression }),
   m('dedupe_once', 'one match for each left row', '${true}', { values: ['true', 'false'] }),

@@ -1,0 +1,40 @@
+package joins
+
+// Existence turns a join into a filter of its left rows: each is emitted at most once, without a right row.
+//
+// A pair for which the condition fails proves neither that a left row has a partner nor that it lacks one. So both
+// kinds drop such a row, unless the condition holds for another of its pairs.
+type Existence uint8
+
+// The values of Existence.
+const (
+	Pairs Existence = iota // an ordinary join
+	Semi                   // keeps the left rows that have a partner
+	Anti                   // keeps the left rows that have none
+)
+
+// decide emits a left row of a semi or an anti join if it is kept. All right rows in its reach have arrived. If the
+// answer is unknown, it emits the first pair for which the condition fails, which becomes a dead letter.
+func (j *Join) decide(left int64) {
+	l, right := j.sides[Left].row(left), &j.sides[Right]
+	from, to := j.reach.span(Left, l.t)
+	var slot int64
+	if !j.table {
+		slot = j.first(Right, l.key, from, to)
+	} else if slot = j.latest(l.key, l.t); slot >= 0 && j.isDeleted(slot, l.t) {
+		slot = -1
+	}
+	found, failed := false, int64(-1)
+	for ; slot >= 0 && right.row(slot).t <= to && !found; slot = right.row(slot).next {
+		holds, err := j.test(left, slot)
+		if found = holds && err == nil; err != nil && failed < 0 {
+			failed = slot
+		}
+	}
+	switch {
+	case !found && failed >= 0:
+		j.push(joined{left, failed})
+	case found == (j.existence == Semi):
+		j.push(joined{left, -1})
+	}
+}

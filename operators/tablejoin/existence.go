@@ -1,0 +1,169 @@
+package tablejoin
+
+import (
+	"bytes"
+
+	"leat/dataflow"
+	"leat/operators/joins"
+)
+
+// A semi or an anti join emits and takes back left rows only. Its right side has no ids, so equal rows are counted in
+// one entry.
+//
+// Without a condition the right rows have no cells. A join key then has a single entry on that side, and its left rows
+// are visited only when the entry appears or disappears. With a condition, the entry of each left row has the number of
+// its partners, see stored.matches.
+
+// applyExistence is like apply for a semi or an anti join.
+func (j *Join) applyExistence(c *change, out dataflow.Emitter) (done bool) {
+	if c.side == joins.Left {
+		return j.changeLeft(c, out)
+	}
+	return j.changeRight(c, out)
+}
+
+// keeps reports whether a left row with this number of partners is in the result.
+func (j *Join) keeps(partners uint64) bool { return partners > 0 == (j.Existence == joins.Semi) }
+
+// rightRows returns the number of right rows with a join key. The join must have no condition.
+func (j *Join) rightRows(key []byte) uint64 {
+	if len(key) == 0 {
+		return 0
+	}
+	return j.sides[joins.Right].get(countedMember, &row{key: key}).copies
+}
+
+// counts reports whether a pair counts as a match, and whether the condition fails for it. A missing right row is nil.
+func (j *Join) counts(left, right []byte) (match, failed bool) {
+	if right == nil {
+		return false, false
+	}
+	holds, err := j.test(joins.Left, left, right)
+	if err != nil {
+		return j.Existence == joins.Anti, true // in both kinds of join, that is no reason to keep the row
+	}
+	return holds, false
+}
+
+// changeLeft applies the change of a left row.
+func (j *Join) changeLeft(c *change, out dataflow.Emitter) (done bool) {
+	at, lefts, counted := &j.at, &j.sides[joins.Left], j.Condition != nil && len(c.key) > 0
+	if !at.begun {
+		var before uint64
+		if !counted {
+			before = j.rightRows(c.key)
+			at.matches = before
+		} else if c.old.cells != nil {
+			before = max(1, lefts.get(c.old.kind(), &c.old).matches) - 1
+		}
+		j.replace(c)
+		if c.old.cells != nil && c.new.cells != nil && bytes.Equal(c.old.cells, c.new.cells) { // only the ids differ
+			if counted {
+				lefts.setMatches(&c.new, before)
+			}
+			return true
+		}
+		if c.old.cells != nil && j.keeps(before) {
+			j.make(joins.Left, c.old.cells, nil, true, out)
+		}
+	}
+	if c.new.cells == nil {
+		return true
+	}
+	if counted {
+		if !j.countPartners(c, out) {
+			return false
+		}
+		lefts.setMatches(&c.new, at.matches)
+	}
+	if j.keeps(at.matches) {
+		j.make(joins.Left, c.new.cells, nil, false, out)
+	}
+	return true
+}
+
+// countPartners counts the partners of a new left row in j.at.matches, until it is done or the batch is full.
+func (j *Join) countPartners(c *change, out dataflow.Emitter) (done bool) {
+	for e := j.partner(c); e != nil; e = j.partner(c) {
+		if !j.hasRoom() {
+			return false
+		}
+		j.size += 1 + len(e.cells) + c.size()
+		match, failed := j.counts(c.new.cells, e.cells)
+		if match {
+			j.at.matches += e.copies
+		}
+		if failed {
+			j.make(joins.Left, c.new.cells, e.cells, false, out) // a dead letter
+		}
+		j.at.entry++
+	}
+	return true
+}
+
+// changeRight applies the change of a right row.
+func (j *Join) changeRight(c *change, out dataflow.Emitter) (done bool) {
+	at := &j.at
+	if !at.begun {
+		j.replace(c)
+		if j.Condition == nil {
+			if rows := j.rightRows(c.key); rows > 1 || rows == 1 && c.old.cells != nil {
+				return true // the key had a row before, and still has one
+			}
+		}
+	}
+	for e := j.partner(c); e != nil; e = j.partner(c) {
+		if !j.hasRoom() {
+			return false
+		}
+		if finished := j.revise(c, e, out); finished {
+			at.entry, at.copy = at.entry+1, 0
+		} else {
+			at.copy++
+		}
+	}
+	return true
+}
+
+// revise emits or takes back one of the left rows that an entry stands for, if the change of a right row alters its
+// answer. finished means that there is nothing to do for further rows of the entry.
+func (j *Join) revise(c *change, e *stored, out dataflow.Emitter) (finished bool) {
+	lefts := &j.sides[joins.Left]
+	left, read := lefts.cellsOf(c.key, e, &j.arena)
+	if j.size += 1 + len(c.key) + read + c.size(); left == nil {
+		return true
+	}
+	lost, _ := j.counts(left, c.old.cells)
+	gained, failed := j.counts(left, c.new.cells)
+	if failed && j.at.copy == 0 {
+		j.make(joins.Left, left, c.new.cells, false, out) // a dead letter
+	}
+	if lost == gained {
+		return true
+	}
+	others := max(1, e.matches) - 1 // partners besides the rows of the change
+	if lost && others > 0 {
+		others--
+	}
+	if others == 0 {
+		j.make(joins.Left, left, nil, gained == (j.Existence == joins.Anti), out)
+		if j.at.copy+1 < e.copies {
+			return false // each row needs the count from before the change
+		}
+	}
+	if j.Condition != nil {
+		if e.matches = 1 + others; gained {
+			e.matches++
+		}
+		lefts.put(c.key, e)
+	}
+	return true
+}
+
+// setMatches stores the number of partners in the entry of a row.
+func (s *side) setMatches(r *row, partners uint64) {
+	if e := s.get(r.kind(), r); e.copies > 0 {
+		e.matches = 1 + partners
+		s.put(r.key, &e)
+	}
+}
