@@ -65,9 +65,11 @@ type Query struct {
 		Holds     bool   `json:"holds"`
 		Idle      bool   `json:"idle"`
 	} `json:"partitions"`
-	Sinks      []Sink  `json:"sinks"`
-	Busy       float64 `json:"busy"`        // share of the recent time that the query was working
-	StateBytes int64   `json:"state_bytes"` // memory that the state takes if none of it is on disk
+	// CatchingUp is nil unless the query is over tables, and has yet to read a backlog and to write what follows from it.
+	CatchingUp *CatchUp `json:"catching_up"`
+	Sinks      []Sink   `json:"sinks"`
+	Busy       float64  `json:"busy"`        // share of the recent time that the query was working
+	StateBytes int64    `json:"state_bytes"` // memory that the state takes if none of it is on disk
 	// StateMemoryBytes is the memory that the state takes now, and StateDiskBytes what "max_disk_bytes" limits.
 	StateMemoryBytes int64 `json:"state_memory_bytes"`
 	StateDiskBytes   int64 `json:"state_disk_bytes"`
@@ -96,6 +98,12 @@ type Query struct {
 	ResultsFrom int64 `json:"results_from"`
 	// Rebuild is the status of the new spec during a rebuild, else nil.
 	Rebuild *Query `json:"rebuild"`
+}
+
+// CatchUp says how far a query over tables is with the records that it reads before it writes anything.
+type CatchUp struct {
+	Records int64 `json:"records"` // the size of the backlog; it grows if new records arrive
+	Left    int64 `json:"left"`    // 0 while the first rows are being written
 }
 
 // Wait is a reason why a query, or one of its sinks, does not advance.

@@ -49,6 +49,7 @@ type node struct {
 	ports      []port // by source + 1
 	mark       Time   // the watermark of its output, see Advance
 	number     int    // identifies the node in the state log
+	fixed      bool   // see FixNumber
 	step       int    // index of the node's step
 	exit       int    // index of the step that its output rows are counted in, see LeaveBy
 }
@@ -228,6 +229,13 @@ func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 	return true, true, nil
 }
 
+// Relieve is the part of Changes that keeps the queues of the operators short. The results are those of Advance.
+func (g *Graph) Relieve(sink Sink) (done, moved bool, err error) {
+	defer keyed.Recover(&err)
+	g.sinks[0] = sink
+	return g.relieve(sink)
+}
+
 // relieve lets the last operator that is backlogged emit. It is done if there is none. So no such operator gets a batch
 // while its queue is long.
 //
@@ -294,7 +302,7 @@ func (g *Graph) Restore(key, value []byte) error {
 // StateNumbers returns the numbers that the nodes with state have in the state log.
 func (g *Graph) StateNumbers() (numbers []int) {
 	for _, n := range g.nodes {
-		if n.hasState() {
+		if n.isNumbered() {
 			numbers = append(numbers, n.number)
 		}
 	}
@@ -309,7 +317,7 @@ func (g *Graph) NumberState(numbers []int) error {
 		return fmt.Errorf("the state is that of %d operators, not %d", len(numbers), len(own))
 	}
 	for _, n := range g.nodes {
-		if n.hasState() {
+		if n.isNumbered() {
 			n.number, numbers = numbers[0], numbers[1:]
 		}
 	}
@@ -320,12 +328,18 @@ func (g *Graph) NumberState(numbers []int) error {
 func (g *Graph) NumberConsecutively() {
 	number := 0
 	for _, n := range g.nodes {
-		if n.hasState() {
+		if n.isNumbered() {
 			n.number = number
 			number++
 		}
 	}
 }
+
+// FixNumber gives a node a number in the logs of the state that no other node can get. StateNumbers and the methods
+// that change numbers leave it out, so it can be added to the graph of a query that has run without it.
+func (g *Graph) FixNumber(node, number int) { g.nodes[node].number, g.nodes[node].fixed = number, true }
+
+func (n *node) isNumbered() bool { return n.hasState() && !n.fixed }
 
 func (n *node) hasState() bool { return n.can.restorer != nil }
 

@@ -127,6 +127,15 @@ func (g *Graph) SnapshotRelease03(w *StateWriter) error {
 	return w.err
 }
 
+// BeginRelease03 tells the operators that their state will be written by SnapshotRelease03, before they get any rows.
+func (g *Graph) BeginRelease03() {
+	for _, n := range g.nodes {
+		if op, ok := n.op.(interface{ BeginRelease03() }); ok {
+			op.BeginRelease03()
+		}
+	}
+}
+
 // EndRelease03 tells the operators that SnapshotRelease03 will not be called again, so that they can free what they
 // have kept for it.
 func (g *Graph) EndRelease03() {

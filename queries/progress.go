@@ -31,7 +31,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 		s.Warnings = append(slices.Clip(s.Warnings), fmt.Sprintf(
 			"no row has come out, and %d have failed: the dead letters have the reasons", n))
 	}
-	s.Busy = saved.BusyAt(r.clock.Now())
+	s.Busy, s.CatchingUp = saved.BusyAt(r.clock.Now()), saved.CatchUp
 	s.Checkpoint = CheckpointStatus{
 		Epoch: saved.Epoch, Generation: saved.Generation,
 		StateFrom: int64(saved.StateFrom), StateLogBytes: saved.StateLogBytes,

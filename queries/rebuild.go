@@ -148,10 +148,10 @@ func (m *Manager) retire(ctx context.Context, v *catalogue.Query, sending []*cat
 }
 
 // rebuildHasCaughtUp reports whether the new version is at most a second behind the topics that it reads, or at least
-// as far as the current version.
+// as far as the current version. A query over tables also has to have written its rows.
 func (m *Manager) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
 	next, err := m.status(q.Rebuild, true)
-	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 {
+	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil {
 		return false, err
 	}
 	now, err := m.status(q, false)

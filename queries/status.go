@@ -25,8 +25,11 @@ type Status struct {
 	State      string            `json:"state"` // running, paused, completed, failed
 	Rows       engine.RowCounts  `json:"rows"`
 	Partitions []PartitionStatus `json:"partitions"`
-	Sinks      []SinkStatus      `json:"sinks,omitempty"`
-	Busy       float64           `json:"busy"` // fraction of the time in which the steps are working
+	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
+	// that follow from it.
+	CatchingUp *engine.CatchUp `json:"catching_up,omitempty"`
+	Sinks      []SinkStatus    `json:"sinks,omitempty"`
+	Busy       float64         `json:"busy"` // fraction of the time in which the steps are working
 	StateSize
 	StateCopy CopyStatus `json:"state_copy,omitzero"`
 	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.

@@ -133,7 +133,7 @@ func drawQueries(w, warnings io.Writer, list []client.Query) error {
 	return err
 }
 
-// noteOf says in a few words what is wrong with a query; "" if nothing is.
+// noteOf says in a few words why a query writes no rows, or not all; "" if there is no such reason.
 func noteOf(q *client.Query) string {
 	var notes []string
 	if q.State == "failed" {
@@ -141,6 +141,9 @@ func noteOf(q *client.Query) string {
 	}
 	if q.State == "paused" && q.Error != nil {
 		notes = append(notes, "paused after crashes")
+	}
+	if c := q.CatchingUp; c != nil && q.State == "running" {
+		notes = append(notes, fmt.Sprintf("catching up (%d%%)", 100*(c.Records-c.Left)/max(1, c.Records)))
 	}
 	for _, w := range q.Waiting {
 		notes = append(notes, "waiting ("+w.Reason+")")
@@ -180,6 +183,12 @@ func drawQuery(w io.Writer, q *client.Query) error {
 	fmt.Fprintf(w, "%s is %s\n", q.Name, q.State)
 	if q.Error != nil {
 		fmt.Fprintf(w, "  because of: %v\n", q.Error)
+	}
+	if c := q.CatchingUp; c != nil && c.Left > 0 {
+		fmt.Fprintf(w, "catching up: %s of %s records read; it writes no rows until it has read all\n",
+			usertext.Thousands(c.Records-c.Left), usertext.Thousands(c.Records))
+	} else if c != nil {
+		fmt.Fprintf(w, "catching up: all %s records read; it is writing the rows\n", usertext.Thousands(c.Records))
 	}
 	if next := q.Rebuild; next != nil {
 		fmt.Fprintf(w, "a new spec is %s: %s rows read, %s records left\n", next.State, usertext.Thousands(next.Rows.In),

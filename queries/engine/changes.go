@@ -27,7 +27,11 @@ func (j *Job) flush(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		j.changes.pending, j.changes.last = false, j.clock.Now()
+		j.changes.pending, j.changes.last, j.catchUp.active = false, j.clock.Now(), false
+	} else if !j.isConsistent() { // a join may get rows from the windows of a stream meanwhile
+		if err := j.drain(ctx, j.graph.Relieve); err != nil {
+			return err
+		}
 	}
 	if j.epoch.empty() {
 		return nil
@@ -46,16 +50,17 @@ func (withoutDead) Dead(*dataflow.Batch, int, string, string) {}
 
 // changes says when rows of open windows are emitted.
 type changes struct {
-	plan    *plan.Plan
-	clock   Clock
-	pending bool      // rows have been used since changes were emitted
-	last    time.Time // time at which changes were last emitted
+	plan       *plan.Plan
+	clock      Clock
+	consistent func() bool // see Job.isConsistent
+	pending    bool        // rows have been used since changes were emitted
+	last       time.Time   // time at which changes were last emitted
 }
 
 // held reports whether there may be changes that have not been emitted.
 func (c *changes) held() bool { return c.plan.Changes && c.pending }
 
-func (c *changes) due() bool { return c.held() && c.left() <= 0 }
+func (c *changes) due() bool { return c.held() && c.consistent() && c.left() <= 0 }
 
 func (c *changes) left() time.Duration {
 	every := time.Duration(c.plan.ChangesEveryMs) * time.Millisecond
@@ -67,7 +72,7 @@ func (c *changes) left() time.Duration {
 
 // timer fires when changes are due while there is nothing to read; nil if there are none.
 func (c *changes) timer() <-chan time.Time {
-	if !c.held() {
+	if !c.held() || !c.consistent() {
 		return nil
 	}
 	return c.clock.After(max(0, c.left()))

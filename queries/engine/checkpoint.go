@@ -31,6 +31,8 @@ type Checkpoint struct {
 	// StateBytes is the memory that the state takes if none of it is on disk.
 	StateBytes int64 `json:"state_bytes"`
 	Completed  bool  `json:"completed,omitempty"` // a bounded run has ended
+	// CatchUp is absent once the query has caught up and has emitted the changes until then.
+	CatchUp *CatchUp `json:"catch_up,omitempty"`
 	// Advanced is the watermark up to which all windows have been emitted; absent before the first. While closing
 	// windows takes several epochs, the watermark of the sources is ahead of it.
 	Advanced *int64 `json:"advanced,omitempty"`

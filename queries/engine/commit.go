@@ -51,7 +51,9 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err != nil {
 		return err
 	}
-	next.Completed = completed
+	if next.Completed = completed; completed {
+		next.CatchUp = nil
+	}
 	txn, err := j.snapshot(ctx, &next)
 	if err != nil {
 		return err
@@ -97,7 +99,7 @@ func (j *Job) finishCommit() error {
 func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	next := *j.latest()
 	next.Epoch++
-	next.Rows = j.epoch.rows
+	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
 	next.StateBytes = j.stateBytes()
 	lasting, pending := j.graph.Warnings()
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)

@@ -100,6 +100,7 @@ type Job struct {
 	settling uint64  // an epoch that is settled once it is durable; 0 = none
 
 	changes changes
+	catchUp catchUp
 	quiet   quietEpochs
 	growth  growth
 
@@ -128,7 +129,7 @@ func NewJob(c Config) *Job {
 	if c.Plan.Needs04() { // it was created after the last node had been upgraded
 		j.upgraded = nil
 	}
-	j.changes = changes{plan: c.Plan, clock: c.Clock}
+	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.isConsistent}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
@@ -289,7 +290,11 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err := j.checkStateLimit(); err != nil {
 		return err
 	}
-	if j.due() {
+	caughtUp, err := j.catchUp.update(j.sources.readers, j.topics)
+	if err != nil {
+		return err
+	}
+	if caughtUp || j.due() {
 		if err := j.flush(ctx); err != nil {
 			return err
 		}
@@ -445,7 +450,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()),
-		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning():
+		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning(), j.owesCatchUpCommit():
 		return j.commit(ctx, false)
 	case j.owesQuietCommit():
 		return j.endEpoch(ctx)

@@ -65,8 +65,11 @@ func (j *Job) claim(ctx context.Context) error {
 			next.Warnings = withWarning(next.Warnings, text)
 		}
 	}
+	if j.catchUp, err = beginCatchUp(j.plan, j.topics, &next); err != nil {
+		return err
+	}
 	next.Generation++
-	next.Owner = j.owner
+	next.Owner, next.CatchUp = j.owner, j.catchUp.saved()
 	return j.store.commit(ctx, next, bus.Txn{})
 }
 
@@ -146,6 +149,9 @@ func (j *Job) restore(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if k := &j.keyed; k.store != nil && !k.logged && !j.transient && !j.migrates(ctx) {
+		j.graph.BeginRelease03()
 	}
 	if err := j.graph.Open(); err != nil {
 		return err

@@ -1,0 +1,114 @@
+package queries
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/engine"
+	"leat/queries/fakebus"
+	"leat/queries/querytest"
+)
+
+// stallingBus lets a test stop a job before it reads the topic "lines" from an offset on.
+type stallingBus struct {
+	*fakebus.Bus
+	from    log.Offset
+	resumed chan struct{}
+	fails   bool // the read then ends the job
+}
+
+func (b *stallingBus) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+	if topic == "lines" && from >= b.from && maxBytes > 1 && maxBytes < 1000 { // the job, not the status
+		if <-b.resumed; b.fails {
+			return log.Frames{}, fault.New(fault.Unavailable, "not_ready", "stalled")
+		}
+	}
+	return b.Bus.Read(topic, p, from, maxBytes, buf)
+}
+
+// shop has orders in the topic "in", and their lines.
+type shop struct {
+	t *testing.T
+	*stallingBus
+}
+
+func newShop(t *testing.T) shop {
+	s := shop{t, &stallingBus{Bus: querytest.Bus(t, nil), from: 1 << 30, resumed: make(chan struct{})}}
+	if err := s.CreateTopic("lines", 1); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// add appends a record with each of some ids to the topics.
+func (s shop) add(from, to int, topics ...string) {
+	for _, topic := range topics {
+		for id := from; id < to; id++ {
+			if err := s.Append(topic, 0, fmt.Appendf(nil, `{"id":%d}`, id)); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+	}
+}
+
+// start starts a node whose epochs have a few records.
+func (s shop) start(owner string) *managed {
+	return startManager(s.t, s.Bus, owner, func(c *ManagerConfig) {
+		c.Topics, c.Options = s.stallingBus, engine.Options{BatchRows: 5, EpochRows: 5, ReadBytes: 100, Workers: 1}
+	})
+}
+
+const withoutLines = `{"name":"q","join":{"type":"left","on":[["id","id"]],"left":{"topic":"in","table":{"key":"id"}},` +
+	`"right":{"topic":"lines","table":{"key":"id"}}},"filter":"right == nil","select":{"id":"left.id"}}`
+
+func (m *managed) wantCatchingUp(name string, records int64) {
+	m.t.Helper()
+	s := m.status(name)
+	if s.Rebuild != nil {
+		s = *s.Rebuild
+	}
+	if c := s.CatchingUp; c == nil || c.Records != records || c.Left <= 0 || c.Left >= records {
+		m.t.Errorf("catching up: %+v, want a part of %d records", c, records)
+	}
+}
+
+// TestCatchingUp: an alarm over two tables writes no false row while one of them is read far behind the other. That
+// holds at its start, for records that come meanwhile, after a restart in the middle, and after a pause.
+func TestCatchingUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		s.add(0, 50, "in", "lines")
+		s.add(-1, 0, "in")
+		s.from, s.fails = 20, true
+		m := s.start("one")
+		m.create(withoutLines)
+		m.wantCatchingUp("q", 101)
+		m.wantResults()
+		close(s.resumed)
+		m.stop()
+
+		s.from, s.fails, s.resumed = 40, false, make(chan struct{})
+		m = s.start("two")
+		m.wantCatchingUp("q", 101)
+		s.add(50, 70, "in", "lines")
+		m.wantResults()
+		close(s.resumed)
+		m.wantResults(`{"id":-1}`)
+		if c := m.status("q").CatchingUp; c != nil {
+			t.Errorf("still catching up: %+v", c)
+		}
+		m.stop()
+
+		s.add(70, 120, "in", "lines")
+		s.add(-1, 0, "lines")
+		m = s.start("three")
+		m.wantResults(`{"id":-1}`, `{"id":-1,"withdrawn":true}`)
+		s.add(120, 121, "in")
+		m.wantResults(`{"id":-1}`, `{"id":-1,"withdrawn":true}`, `{"id":120}`)
+		m.stop()
+	})
+}
