@@ -31,6 +31,7 @@ type changes struct {
 	recent []change
 	keys   []byte // memory of the keys in recent
 	bytes  int64  // of the keys and cells in recent
+	olds   int    // number of the changes in recent that have a row before
 	name   []byte // buffer for a key of a space
 }
 
@@ -60,7 +61,7 @@ func (q *changes) add(key, before []byte) (number uint64) {
 	from := len(q.keys)
 	q.keys = append(q.keys, key...)
 	q.recent = append(q.recent, change{key: q.keys[from:], before: before})
-	q.bytes += int64(len(key) + len(before))
+	q.bytes, q.olds = q.bytes+int64(len(key)+len(before)), q.olds+min(1, len(before))
 	return q.last()
 }
 
@@ -74,10 +75,15 @@ func (q *changes) setRow(number uint64, row []byte) {
 // cancel cancels a change. The queue must not have flushed changes.
 func (q *changes) cancel(number uint64) {
 	c := &q.recent[number-q.base-1]
-	q.bytes -= int64(len(c.key) + len(c.before))
+	q.forget(c)
 	for *c = (change{}); q.len() > 0 && len(q.recent[q.emitted-q.base].key) == 0; {
 		q.emitted++
 	}
+}
+
+// forget updates the counts for a change in recent that leaves the queue.
+func (q *changes) forget(c *change) {
+	q.bytes, q.olds = q.bytes-int64(len(c.key)+len(c.before)), q.olds-min(1, len(c.before))
 }
 
 // before returns the cells of the row before a change that is in the queue.
@@ -133,7 +139,7 @@ func (q *changes) after(number uint64) iter.Seq2[uint64, change] {
 func (q *changes) remove(first []change) {
 	for _, c := range first {
 		if q.emitted++; q.emitted > q.base {
-			q.bytes -= int64(len(c.key) + len(c.before))
+			q.forget(&c)
 		} else if len(c.before) > 0 {
 			q.befores.Delete(q.nameOf(q.emitted))
 		}
@@ -176,7 +182,7 @@ func (q *changes) flush() {
 
 func (q *changes) clearRecent() {
 	clear(q.recent)
-	q.base, q.recent, q.keys, q.bytes = q.last(), q.recent[:0], q.keys[:0], 0
+	q.base, q.recent, q.keys, q.bytes, q.olds = q.last(), q.recent[:0], q.keys[:0], 0, 0
 	if cap(q.recent) > maxSpareChanges || cap(q.keys) > maxSpareChanges*changeBytes {
 		q.recent, q.keys = nil, nil
 	}

@@ -32,6 +32,9 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	return done, nil
 }
 
+// OnlyAdds implements dataflow.Adder.
+func (t *Table) OnlyAdds() bool { return t.changes.olds == 0 && t.changes.befores.Len() == 0 && !t.sweeps() }
+
 // fill fills the batch with the first changes, at most limit, and lists them in t.offered.
 func (t *Table) fill(limit int) {
 	o := &t.out

@@ -133,6 +133,7 @@ func (o *outputRows) compile(p *stage) {
 
 func (o *outputRows) build(b *building) error {
 	p := b.stage
+	o.buildNet(b)
 	project := operators.NewProject(p.members(), b.total)
 	if columns := p.rowKey(); columns != nil {
 		project.KeyBy(columns...)

@@ -1,0 +1,149 @@
+package netting
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"leat/dataflow/keyed"
+	"leat/operators/internal/entry"
+)
+
+// The state of a Net is in two Maps, which are empty unless an epoch has ended while changes were waiting. Numbers are
+// uvarints, and a text follows its size. A row is the number of its columns and their cells, as package entry writes
+// them; it is empty for none.
+//
+// The first Map has the changes, and the second one their order:
+//
+//	change   key    the canonical keys of the columns that tell rows apart
+//	         value  row before, a text | row after
+//	chunk    key    number of the chunk
+//	         value  number of keys | the keys of some changes, each a text
+//	progress key    empty
+//	         value  number of the first chunk | that of the next one | keys of the first that have been emitted
+
+// chunkBytes is the size of its keys at which a chunk ends, unless it has maxChanges of them before that.
+const chunkBytes = 16 << 10
+
+func chunkKey(number uint64) []byte { return binary.AppendUvarint(nil, number) }
+
+// Spaces implements dataflow.Keyed.
+func (n *Net) Spaces() []*keyed.Space {
+	return []*keyed.Space{&n.queue.stored.Space, &n.queue.chunks.Space}
+}
+
+// Cached implements dataflow.Cacher.
+func (n *Net) Cached() (memory, unflushed int64) { return n.queue.memory(), n.queue.memory() }
+
+// Release implements dataflow.Cacher.
+func (n *Net) Release() {
+	if len(n.queue.recent) == 0 {
+		n.queue.release()
+	}
+}
+
+// Flush implements dataflow.Cacher.
+func (n *Net) Flush() {
+	q := &n.queue
+	if q.flushRecent(); !q.hasStored() {
+		q.chunks.Delete(nil)
+		return
+	}
+	q.value = binary.AppendUvarint(binary.AppendUvarint(q.value[:0], q.firstChunk), q.nextChunk)
+	q.chunks.Put(nil, binary.AppendUvarint(q.value, uint64(q.skipped)))
+}
+
+// Open implements dataflow.Opener.
+func (n *Net) Open() error {
+	q := &n.queue
+	value, found := q.chunks.Get(nil)
+	if !found {
+		return nil
+	}
+	r := entry.Reader{Src: value}
+	q.firstChunk, q.nextChunk, q.skipped, n.takesBack = r.Uvarint(), r.Uvarint(), int(r.Uvarint()), true
+	if r.Bad || len(r.Src) > 0 || q.skipped < 0 || q.nextChunk-q.firstChunk != uint64(q.chunks.Len()-1) {
+		return entry.ErrDamaged
+	}
+	return nil
+}
+
+// flushRecent moves the changes that are only in memory to the spaces, except for those that change nothing.
+func (q *queue) flushRecent() {
+	var keys []byte
+	count := 0
+	endChunk := func() {
+		q.chunks.Insert(chunkKey(q.nextChunk), append(binary.AppendUvarint(q.value[:0], uint64(count)), keys...))
+		q.nextChunk++
+		keys, count = keys[:0], 0
+	}
+	for _, c := range q.recent[q.head:] {
+		if bytes.Equal(q.at(c.before), q.at(c.after)) {
+			continue
+		}
+		q.stored.Insert(q.at(c.key), q.valueOf(q.at(c.before), q.at(c.after)))
+		keys = entry.AppendSized(keys, q.at(c.key))
+		if count++; count == maxChanges || len(keys) >= chunkBytes {
+			endChunk()
+		}
+	}
+	if count > 0 {
+		endChunk()
+	}
+	q.clearRecent()
+}
+
+func (q *queue) valueOf(before, after []byte) []byte {
+	q.value = append(entry.AppendSized(q.value[:0], before), after...)
+	return q.value
+}
+
+// storedChange returns the change of a key, if it is in the space.
+func (q *queue) storedChange(key []byte) (c change, found bool) {
+	value, found := q.stored.Get(key)
+	r := entry.Reader{Src: value}
+	c = change{key: key, before: r.Sized()}
+	c.after = r.Src
+	return c, found
+}
+
+// updateStored sets the current row of a key, if its change is in the space.
+func (q *queue) updateStored(key, after []byte) (found bool) {
+	c, found := q.storedChange(key)
+	if found {
+		q.stored.Put(key, q.valueOf(c.before, after))
+	}
+	return found
+}
+
+// oldestChunk returns the number of keys in the first chunk, and a reader of them.
+func (q *queue) oldestChunk() (keys int, r entry.Reader) {
+	r.Src, _ = q.chunks.Get(chunkKey(q.firstChunk))
+	if keys = int(r.Uvarint()); keys <= q.skipped {
+		panic("netting: a chunk of the queue is missing")
+	}
+	return keys, r
+}
+
+// firstStored is like first for the changes in the spaces.
+func (q *queue) firstStored(list []change) []change {
+	keys, r := q.oldestChunk()
+	for i, size := 0, 0; i < keys && size < maxBytes; i++ {
+		if key := r.Sized(); i >= q.skipped {
+			c, _ := q.storedChange(key)
+			list, size = append(list, c), size+len(c.before)+len(c.after)
+		}
+	}
+	return list
+}
+
+// removeStored is like remove for the changes in the spaces.
+func (q *queue) removeStored(list []change) {
+	for i := range list {
+		q.stored.Delete(list[i].key)
+	}
+	keys, _ := q.oldestChunk()
+	if q.skipped += len(list); q.skipped == keys {
+		q.chunks.Delete(chunkKey(q.firstChunk))
+		q.firstChunk, q.skipped = q.firstChunk+1, 0
+	}
+}
