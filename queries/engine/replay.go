@@ -49,7 +49,7 @@ func (j *Job) findEpochs(ctx context.Context) (committed []offsetRange, rest int
 		rest += int64(len(r.Key) + len(r.Value))
 		switch string(r.Key) {
 		case epochBegin:
-			at, n := binary.Uvarint(r.Value)
+			at, n := binary.Uvarint(r.Value[min(1, len(r.Value)):])
 			if n <= 0 || at < uint64(begin) || at > uint64(r.Offset) {
 				return fault.New(fault.Corrupt, "corrupt_record", "state log, offset %d: damaged record", r.Offset)
 			}

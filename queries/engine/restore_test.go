@@ -13,7 +13,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestTailOfAnotherTime: a query goes on after a full snapshot that was cut off, in which
+// TestTailOfAnotherTime: a query goes on after epochs that were cut off, in which
 // two sessions are one that were still two when the last epoch was committed.
 func TestTailOfAnotherTime(t *testing.T) {
 	t.Parallel()
@@ -21,7 +21,7 @@ func TestTailOfAnotherTime(t *testing.T) {
 		`"group_by":["k"],"window":{"session":5},"aggregate":{"n":"count()"}}`
 	rows := []string{
 		`{"t":0,"k":"a"}`, `{"t":10,"k":"a"}`, `{"t":0,"k":"b"}`, // committed
-		`{"t":1,"k":"b"}`, `{"t":0,"k":"c"}`, `{"t":1,"k":"c"}`, // cut off: the next epoch writes all there is
+		`{"t":1,"k":"b"}`, `{"t":0,"k":"c"}`, `{"t":1,"k":"c"}`, // cut off
 		`{"t":4,"k":"a"}`, `{"t":8,"k":"a"}`, // cut off again: all of a is one session
 		`{"t":0,"k":"d"}`,
 	}

@@ -25,9 +25,9 @@ const (
 	// epochEnd is the last record. Its value is the number of the epoch, a uvarint. Records after the last of these
 	// belong to an epoch that was never committed.
 	epochEnd = "\xff"
-	// epochBegin has the offset at which the epoch begins, a uvarint. Records between the previous epoch and that offset
-	// were never committed. It is written if there are any, and at the end of a rewrite: like keyedMark, it makes
-	// release 0.3 refuse a log that it would misread.
+	// epochBegin has the byte 1 and the offset at which the epoch begins, a uvarint. Records between the previous epoch
+	// and that offset were never committed. It is written if there are any, and at the end of a rewrite. To release 0.3
+	// it looks like keyedMark, so that release refuses a log that it would misread.
 	epochBegin = "\xfe\x01"
 )
 
@@ -169,7 +169,7 @@ func (j *Job) endStateEpoch(w *dataflow.StateWriter, next *Checkpoint, txn *bus.
 		last.Add([]byte(keyedMark), []byte{1})
 	}
 	if !w.Full && (rewritten || s.uncommitted > 0) {
-		last.Add([]byte(epochBegin), binary.AppendUvarint(nil, uint64(j.store.stateNext)))
+		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(j.store.stateNext)))
 	}
 	last.Add([]byte(epochEnd), binary.AppendUvarint(nil, next.Epoch))
 	s.memory, s.uncommitted = last.Bytes, 0

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
+	"leat/dataflow"
 	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/output"
@@ -63,7 +65,14 @@ func watchStateLog(t testing.TB, b *fakebus.Bus) *stateLogWatch {
 			for r, ok := records.Next(); ok && a.Topic == topic; r, ok = records.Next() {
 				n := len(r.Key) + len(r.Value)
 				w.sizes, w.epoch, size = append(w.sizes, n), w.epoch+n, size+int64(n)
-				begins = begins || string(r.Key) == epochBegin
+				if string(r.Key) != epochBegin {
+					continue
+				}
+				begins = true
+				// Release 0.3 passes the record to its graph.
+				if err := dataflow.NewGraph().Restore(r.Key, r.Value); !strings.HasSuffix(fmt.Sprint(err), refusedMark) {
+					t.Errorf("release 0.3 would fail with %v", err)
+				}
 			}
 		}
 		w.largestLog = max(w.largestLog, size)

@@ -101,7 +101,7 @@ func (e *caseRun) restoreStateLog(g *dataflow.Graph, from log.Offset) (logged bo
 		cursor := frames.Records(from)
 		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
 			if string(r.Key) == epochBegin {
-				begin, _ := binary.Uvarint(r.Value)
+				begin, _ := binary.Uvarint(r.Value[1:])
 				epoch = slices.DeleteFunc(epoch, func(r log.Record) bool { return r.Offset < log.Offset(begin) })
 				continue
 			}
