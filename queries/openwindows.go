@@ -36,7 +36,7 @@ func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (Open
 	if err != nil {
 		return OpenRows{}, err
 	}
-	if len(q.Parsed.Aggregate) == 0 || q.Parsed.Window == nil || q.Parsed.Running() {
+	if q.Parsed.Window == nil && q.Parsed.RankedWindow() == nil || q.Parsed.Running() {
 		return OpenRows{}, fault.New(fault.Unprocessable, "not_grouped", "query %q has no windows", name)
 	}
 	compiled, err := m.catalogue.Compile(ctx, q)

@@ -44,7 +44,8 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 	if q.Paused && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
 	}
-	if (q.Parsed.Window != nil || q.Parsed.Join != nil || q.Parsed.Stages != nil) && !saved.Completed {
+	if (q.Parsed.Window != nil || q.Parsed.Join != nil || q.Parsed.Stages != nil || q.Parsed.Top != nil) &&
+		!saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
 	}
 }

@@ -177,7 +177,7 @@ func (s *Stream) offer(b *dataflow.Batch, row, i int) {
 // position returns what orders rows with the same event time.
 func (s *Stream) position(b *dataflow.Batch, row int) (lane uint32, order uint64) {
 	if b.Source >= 0 {
-		return uint32(b.Source), uint64(b.Order[row])
+		return uint32(b.Lane()), uint64(b.Order[row])
 	}
 	value, _ := s.sequence.Get(nil)
 	order, _ = binary.Uvarint(value)

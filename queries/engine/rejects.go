@@ -88,7 +88,7 @@ func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) [
 	if b.Names != nil {
 		names = b.Names
 	}
-	for i, name := range names {
+	for i, name := range names[:min(len(names), len(b.Columns.Cols))] { // later operators may add the others
 		if i > 0 {
 			e.row = append(e.row, ',')
 		}

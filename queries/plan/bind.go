@@ -39,8 +39,9 @@ type bound struct {
 	strict     bool           // see Names.StrictSessions
 	dialect    Dialect
 	selects    []Output
-	output     *relation // nil for the last stage
-	with       []Output  // members that whole records gain
+	ranked     *rankedRows // nil without "top"
+	output     *relation   // nil for the last stage
+	with       []Output    // members that whole records gain
 	sinks      []sink.Sink
 	sinkRows   codecs.RowFormat   // writes the rows for the sink of the results; nil = they are JSON
 	row        *codecs.Type       // type of the output rows

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -168,8 +169,7 @@ func (b *binder) operand(o *spec.Operand) *expr.Expr {
 
 func (g *groupedRows) build(b *building) error {
 	w := g.Spec.Window
-	size, every := lengths(w)
-	calendar := calendarOperator(w.Calendar, every)
+	var calendar *dataflow.Calendar
 	text := ""
 	switch {
 	case w.Running && w.TTLMs == 0:
@@ -179,12 +179,8 @@ func (g *groupedRows) build(b *building) error {
 	case w.SessionMs > 0:
 		text = fmt.Sprintf("session %d ms ", w.SessionMs)
 		b.Graph.SkipNumbers(1)
-	case calendar != nil:
-		b.add("window", windowText(w), windows.NewHopping(calendar, size, every))
-	case every == size:
-		b.add("window", fmt.Sprintf("tumbling %d ms", size), windows.NewTumbling(size))
 	default:
-		b.add("window", fmt.Sprintf("hopping %d ms every %d ms", size, every), windows.NewHopping(nil, size, every))
+		calendar = b.assignWindows(w)
 	}
 	switch {
 	case g.computed == nil:
@@ -212,6 +208,21 @@ func (g *groupedRows) build(b *building) error {
 		b.Sessions, _ = op.(Sessions)
 	}
 	return nil
+}
+
+// assignWindows adds the operator that assigns rows to tumbling or hopping windows, and returns their calendar.
+func (b *building) assignWindows(w *spec.Window) *dataflow.Calendar {
+	size, every := lengths(w)
+	calendar := calendarOperator(w.Calendar, every)
+	switch {
+	case calendar != nil:
+		b.add("window", windowText(w), windows.NewHopping(calendar, size, every))
+	case every == size:
+		b.add("window", fmt.Sprintf("tumbling %d ms", size), windows.NewTumbling(size))
+	default:
+		b.add("window", fmt.Sprintf("hopping %d ms every %d ms", size, every), windows.NewHopping(nil, size, every))
+	}
+	return calendar
 }
 
 // isSession reports whether the rows of a group form sessions, as those of running groups do.
@@ -420,8 +431,8 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 	if g.computed != nil {
 		detail["keys"] = g.keyTexts()
 	}
-	return planNode{ID: "window", Kind: kind, Text: windowText(w) + ": " + strings.Join(g.aggregateTexts(), ", "),
-		Detail: detail}
+	computes := cmp.Or(strings.Join(g.aggregateTexts(), ", "), "each "+strings.Join(g.keyNames(), ", "))
+	return planNode{ID: "window", Kind: kind, Text: windowText(w) + ": " + computes, Detail: detail}
 }
 
 // writesTopic reports whether a sink writes the rows of the current stage to a topic.

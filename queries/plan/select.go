@@ -59,7 +59,7 @@ var selectKind = kind{
 	},
 	keeps: func(old, next *Plan) bool { // the schema of a sink may be derived from the rows
 		hasFormat := func(s sink.Sink) bool { return s.Format.Name != "" }
-		return sameColumns(old, next) && !slices.ContainsFunc(next.Sinks, hasFormat)
+		return sameColumns(old, next) && !old.dropsRows() && !slices.ContainsFunc(next.Sinks, hasFormat)
 	},
 }
 
@@ -225,7 +225,7 @@ func (p *stage) emitText() string {
 	} else if p.Changes {
 		when = "changes and " + when
 	}
-	if p.Top != nil {
+	if p.Top != nil && p.Window != nil {
 		when += ", " + p.Top.Text
 	}
 	if p.Withdraws {

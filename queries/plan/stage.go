@@ -12,7 +12,7 @@ type stage struct {
 	Sources []Source     // as in the spec; those that read stages have no Topic
 	Lookups []*Lookup    // one after the other
 	Window  *spec.Window // nil = no groups
-	Top     *Top         // nil = all grouped rows
+	Top     *Top         // nil = all rows
 	Select  []Output     // nil = the whole record, or the whole grouped row
 	Whole   int          // column of the whole record; -1 = not used, or as stored
 	// Unnests says that a source may return several rows for one record.

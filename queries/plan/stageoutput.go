@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"slices"
 	"strings"
 
 	"leat/operators"
@@ -54,8 +53,8 @@ func (o *stageOutput) build(b *building) error {
 		computed = append(computed, o.relation.computed[i].operator())
 	}
 	q, out := o.Spec, produced{columns: o.columns}
-	if o.grouped && q.Changes {
-		keys := slices.DeleteFunc(b.stage.rowKey(), func(column int) bool { return column < 0 })
+	if q.Changes && (o.grouped || q.Top != nil) { // the rows have acts
+		keys := b.stage.identityColumns()
 		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: o.columns, Computed: computed})
 		out.node = b.last
 		b.produced[o.bound] = out
@@ -67,6 +66,8 @@ func (o *stageOutput) build(b *building) error {
 		out.lanes = b.lanes[0]
 	case o.grouped && !q.Running():
 		b.add("select", "with the times of their windows", stages.NewOrdered(len(groupedNames(q))-1))
+	case q.RankedWindow() != nil:
+		b.add("select", "with the times of their windows", stages.NewOrdered(o.ranked.added[1]))
 	case !q.Changes:
 		b.add("select", "in order", stages.NewOrdered(stages.OwnTimes))
 	}

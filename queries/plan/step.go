@@ -11,8 +11,8 @@ import (
 // kinds lists what a query can do with its rows. Each kind is a value in a file of its own. The names in a query are
 // resolved in this order, which is also that of the operators, see topKind for the exception.
 var kinds = []kind{
-	sourceKind, unnestKind, eventTimeKind, joinKind, lookupKind, lagKind, filterKind, distinctKind, groupKind, selectKind,
-	topKind,
+	sourceKind, unnestKind, eventTimeKind, joinKind, lookupKind, lagKind, filterKind, distinctKind, groupKind,
+	topColumnsKind, selectKind, topKind,
 }
 
 // kind is a kind of step.

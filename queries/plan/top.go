@@ -8,186 +8,228 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/suggest"
+	"leat/operators/stages"
 	"leat/operators/top"
 	"leat/queries/expr"
 	"leat/queries/spec"
 )
 
-// Top keeps the first rows of each window.
+// Top keeps the first rows.
 type Top struct {
 	top.Config
 	Text string
 }
 
-// topKind keeps the first rows of each window. They are ranked by members of the output row, so its names are resolved
-// after those in "select". Its operator comes before that of "select", which then makes output rows only of these rows.
+// topKind keeps the first rows. They are ranked by members of the output row, so its names are resolved after those in
+// "select". Its operator comes before that of "select", which then makes output rows only of these rows.
 var topKind = kind{
 	Step: spec.Step{
 		Member: spec.Member{
-			Name: "top", About: "the [first rows](windows.md#the-first-rows) of each window",
+			Name: "top", About: "the [first rows](windows.md#the-first-rows)",
 			Value: `{ "by": "-${1}", "n": ${2:10} }`,
 			Inside: []spec.Member{
-				{Name: "by", About: "member of the output row, - the greatest first", Value: `"-${}"`, Offers: []string{"@order"}},
+				{Name: "by", About: "member of the output row, or a list; - the greatest first", Value: `"-${}"`,
+					Offers: []string{"@order"}},
 				{Name: "n", About: "how many rows", Value: `${1:10}`},
 				{Name: "per", About: "the first rows of each of these", Value: `["${}"]`, Offers: []string{"@outputs"}},
 			},
 		},
-		Read: func(r *spec.Reader, q *spec.Query, n *spec.Node) any { return readTop(r, q, n) },
 	},
-	bind: func(b *binder, read any) {
-		t, _ := read.(*topRows)
-		if t == nil || b.spec.Window == nil {
+	bind: func(b *binder, _ any) {
+		t, r := b.spec.Top, b.bound.ranked
+		unbounded := b.spec.Window == nil && (b.spec.Aggregate != nil || b.spec.GroupBy != nil) // that has been reported
+		if t == nil || unbounded {
 			return
 		}
-		b.bound.steps = slices.Insert(b.bound.steps, len(b.bound.steps)-1, step(&rankedRows{b.bound, t}))
-		for i, name := range append([]string{t.by}, t.per...) {
-			if _, ok := b.bound.member(name); ok || b.spec.Flawed {
-				continue
-			}
-			at := t.at.Member("by")
-			if i > 0 {
-				at = t.at.Member("per")
-			}
-			members := OutputMembers(b.spec)
-			b.Invalid(at, "%q is not a member of the output rows, which have %s%s", name, strings.Join(members, ", "),
-				suggest.DidYouMean(name, members))
+		for i := range t.By {
+			r.by = append(r.by, b.rankedMember(&t.By[i].Field))
 		}
+		for i := range t.Per {
+			r.per = append(r.per, b.rankedMember(&t.Per[i]))
+		}
+		b.bound.steps = slices.Insert(b.bound.steps, len(b.bound.steps)-1, step(r))
 	},
-	keeps: func(old, next *Plan) bool { return old.last().Top != nil && next.last().Top != nil },
+	keeps: func(old, next *Plan) bool { return old.last().Top != nil && next.last().Top != nil && !old.dropsRows() },
 }
 
-// topRows is the member "top".
-type topRows struct {
-	by         string // a member of the output rows
-	descending bool
-	n          int
-	per        []string // members: the first n rows of each combination of their values
-	at         *spec.Node
-}
-
-// maxTop bounds topRows.n.
-const maxTop = 10_000
-
-// readTop reads {"by", "n", "per"}.
-func readTop(r *spec.Reader, q *spec.Query, n *spec.Node) *topRows {
-	const form = `"top" is an object like {"by": "-total", "n": 10}`
-	if !r.Object(n, form, "by", "n", "per") {
-		return nil
+// topColumnsKind adds the columns that "top" sets in the rows of a stream, so that "select" can read them.
+var topColumnsKind = kind{bind: func(b *binder, _ any) {
+	t := b.spec.Top
+	if t == nil {
+		return
 	}
-	t := &topRows{at: n}
-	by, count, per := n.Member("by"), n.Member("n"), n.Member("per")
-	if by == nil || count == nil {
-		r.Invalid(n, `%s: "by" is a member of the output rows, with - the greatest first, and "n" how many rows to keep`, form)
-		return t
-	}
-	if text, ok := r.Text(by); ok {
-		t.by, t.descending = strings.CutPrefix(text, "-")
-		if name, found := strings.CutSuffix(strings.ToLower(text), " desc"); found {
-			r.Invalid(by, `the greatest first is written "-%s"`, text[:len(name)])
-		}
-	}
-	if t.n = int(count.Value.Int()); count.Kind != codecs.Int || count.Value.Int() < 1 || count.Value.Int() > maxTop {
-		r.Invalid(count, `"n" is an integer from 1 to %d`, maxTop)
+	r := &rankedRows{bound: b.bound}
+	b.bound.ranked, b.bound.storesRows = r, b.bound.storesRows || t.Window != nil || t.TTLMs > 0
+	add := func(name string) int {
+		r.added = append(r.added, b.added.next(memberPath(name), name))
+		return r.added[len(r.added)-1]
 	}
 	switch {
-	case per == nil:
-	case per.Kind == codecs.String:
-		t.per = []string{per.Value.Str}
-	case per.Kind != codecs.Array:
-		r.Invalid(per, `"per" is a list of members of the output rows, like ["country"]`)
-	default:
-		for _, m := range per.Children {
-			if text, ok := r.Text(m); ok {
-				t.per = append(t.per, text)
-			}
+	case t.Window != nil:
+		bounds := &lagScope{Scope: b.rows}
+		for _, name := range []string{windowStart, windowEnd} {
+			bounds.members = append(bounds.members, lagged{name, add(name), expr.KindInt, instantType()})
+		}
+		b.rows = bounds
+	case b.spec.RanksStream():
+		for _, f := range b.spec.Key {
+			b.bound.identity = append(b.bound.identity, add("key "+f.Text))
 		}
 	}
-	checkTop(r, q, n)
-	return t
-}
+}}
 
-// checkTop checks that the query has windows that end together.
-func checkTop(r *spec.Reader, q *spec.Query, n *spec.Node) {
-	switch w := q.Window; {
-	case q.Tables() && w == nil:
-		r.Invalid(n, `"top" goes with "aggregate": it keeps the first groups. The rows of a table in order are at `+
-			`GET /queries/NAME/view?order=-total`)
-	case q.Tables():
-	case q.At.Member("window") == nil && (w == nil || w.Running):
-		r.Invalid(n, `"top" has no meaning without "window": it keeps the first rows of each. The latest rows of all groups `+
-			`in order are at GET /queries/NAME/view?order=-total`)
-	case w != nil && w.SessionMs > 0:
-		r.Invalid(n, `"top" goes with tumbling and hopping windows: sessions have no common end`)
-	case q.Changes:
-		r.Invalid(n, `"top" gives the rows of windows that have closed, and no changes; leave "top" out and read the present `+
-			`ones in order at GET /queries/NAME/view?order=-total`)
+// dropsRows reports whether the state lacks the rows of open windows that were not among the first, so that they cannot
+// be ranked in another way.
+func (p *Plan) dropsRows() bool { return p.last().bound.Spec.RankedWindow() != nil }
+
+// rankedMember resolves an element of "by" or "per". The result is nil after a problem.
+func (b *binder) rankedMember(f *spec.Field) *expr.Expr {
+	if b.spec.Select != nil || b.spec.Window != nil {
+		e := b.bound.member(f.Text)
+		if members := OutputMembers(b.spec); e == nil && !b.spec.Flawed && !slices.Contains(members, f.Text) {
+			b.Invalid(f.At, "%q is not a member of the output rows, which have %s%s", f.Text, strings.Join(members, ", "),
+				suggest.DidYouMean(f.Text, members))
+		}
+		return e
 	}
+	if len(f.Path.Steps()) == 0 {
+		b.Invalid(f.At, `%q is not the path of a field: give the expression a name in "select", and write that here`, f.Text)
+		return nil
+	}
+	e, err := expr.Field(b.rows, f.Path)
+	if err != nil {
+		b.Invalid(f.At, "%v", err)
+	}
+	return e
 }
 
 // rankedRows is the step of "top".
 type rankedRows struct {
 	*bound
-	top *topRows
+	by, per []*expr.Expr
+	added   []int // columns that the operator sets: the bounds of the window, or bound.identity of the rows of a stream
 }
 
-func (r *rankedRows) settle(func(int) int) {} // it reads grouped rows
+func (r *rankedRows) settle(place func(int) int) {
+	if r.Spec.Window != nil { // it reads grouped rows
+		return
+	}
+	for _, list := range [][]*expr.Expr{r.by, r.per} {
+		for i := range list {
+			list[i] = list[i].WithColumns(place)
+		}
+	}
+	for i := range r.added {
+		r.added[i] = place(r.added[i])
+	}
+}
 
 func (r *rankedRows) compile(p *stage) {
-	q := r.top
-	t := &Top{Config: top.Config{N: q.n, Keys: len(r.keys)}}
-	value, _ := r.member(q.by)
-	t.By = []top.Order{{Expr: value, Descending: q.descending}}
-	by := memberText(q.by)
-	if q.descending {
-		by = "-" + by
+	q := r.Spec.Top
+	t := &Top{Config: top.Config{N: q.N, Keys: len(r.keys)}}
+	var by, per []string
+	for i, f := range q.By {
+		t.By, by = append(t.By, top.Order{Expr: r.by[i].Value(), Descending: f.Descending}), append(by, memberText(f.Text))
+		if f.Descending {
+			by[i] = "-" + by[i]
+		}
 	}
-	t.Text = fmt.Sprintf("the first %d by %s", q.n, by)
-	var per []string
-	for _, name := range q.per {
-		value, _ := r.member(name)
-		t.Per, per = append(t.Per, value), append(per, memberText(name))
+	for i, f := range q.Per {
+		t.Per, per = append(t.Per, r.per[i].Value()), append(per, memberText(f.Text))
 	}
-	if per != nil {
+	if t.Text = fmt.Sprintf("the first %d by %s", q.N, strings.Join(by, ", ")); per != nil {
 		t.Text += " per " + strings.Join(per, ", ")
+	}
+	if q.Window != nil {
+		t.Text += " of each window " + windowText(q.Window)
+	} else if q.TTLMs > 0 {
+		t.Text += ", each until it has no row for " + spec.FormatDuration(q.TTLMs)
 	}
 	p.Top = t
 }
 
 func (r *rankedRows) build(b *building) error {
-	if b.stage.Tables {
-		var rows top.Rows
-		for column := range r.keys {
-			rows.Identity = append(rows.Identity, column)
+	q, t := r.Spec, b.stage.Top
+	var op dataflow.Operator
+	endless := true
+	switch {
+	case q.Top.Window != nil:
+		size, every := lengths(q.Top.Window)
+		w := &top.Window{SizeMs: size, EveryMs: every, Start: r.added[0], End: r.added[1]}
+		w.Calendar = b.assignWindows(q.Top.Window)
+		op, endless = top.NewStream(top.StreamConfig{Config: t.Config, Window: w, Names: r.columnNames()}), false
+	case q.RanksStream():
+		if q.Top.TTLMs > 0 && b.behind > 0 {
+			b.add("top", "in the order of event times", stages.NewMerge(r.columnNames()[:r.added[0]]))
 		}
-		b.add("top", b.stage.Top.Text, top.NewTable(b.stage.Top.Config, rows, b.stage.Top.Text+": "+b.stage.selectText()))
-		b.Endless = append(b.Endless, b.last)
-		return nil
+		op = top.NewStream(top.StreamConfig{Config: t.Config, Identity: r.added, TTLMs: q.Top.TTLMs, Names: r.columnNames()})
+	case q.Changes:
+		rows := top.Rows{Identity: b.stage.identityColumns()}
+		if w := q.Window; w == nil {
+			rows.Names = r.columnNames()
+		} else {
+			rows.Sessions, rows.Windowed = w.SessionMs > 0, !isSession(w)
+		}
+		op, endless = top.NewTable(t.Config, rows, t.Text+": "+b.stage.selectText()), !rows.Windowed
+	default:
+		op, endless = top.New(t.Config), false
 	}
-	b.add("top", b.stage.Top.Text, top.New(b.stage.Top.Config))
+	if b.add("top", t.Text, op); endless {
+		b.Endless = append(b.Endless, b.last)
+	}
 	return nil
+}
+
+// columnNames returns the names of the columns of rows that are not grouped, for dead letters.
+func (r *rankedRows) columnNames() []string {
+	if r.join != nil {
+		return r.stored()
+	}
+	return r.rowColumns()
+}
+
+// identityColumns returns the columns that tell apart the rows of a stage with changes, before "select".
+func (p *stage) identityColumns() []int {
+	if p.Window == nil {
+		return p.bound.identity
+	}
+	var columns []int
+	for i := range p.bound.keys {
+		columns = append(columns, i)
+	}
+	if !p.Window.Running {
+		columns = append(columns, len(p.groupedNames())-2) // the start of the window
+	}
+	return columns
 }
 
 func (r *rankedRows) nodes(p *stage) []planNode {
 	return []planNode{{ID: "top", Kind: "top", Text: p.Top.Text}}
 }
 
-func (r *rankedRows) text(*stage) []string { return nil } // see stage.emitText
+func (r *rankedRows) text(p *stage) []string {
+	if r.output == nil && p.Window != nil {
+		return nil // see stage.emitText
+	}
+	return []string{"keep " + p.Top.Text}
+}
 
-// member returns a member of the output row, or a field below one, as an expression over the grouped row.
-func (b *bound) member(name string) (value dataflow.Expr, ok bool) {
+// member returns a member of the output row, or a field below one, as an expression over the row before "select". It
+// returns nil if there is no such member.
+func (b *bound) member(name string) *expr.Expr {
 	if e := b.outputMember(name); e != nil {
-		return e.Value(), true
+		return e
 	}
 	path, err := codecs.ParsePath(name)
 	if err != nil || len(path.Steps()) < 2 {
-		return nil, false
+		return nil
 	}
 	steps := path.Steps()
 	e := b.outputMember(steps[0].Member)
 	if e == nil || e.Kinds().Excludes(expr.KindOther) {
-		return nil, false
+		return nil
 	}
-	return e.Part(codecs.NewPath(steps[1:]...)).Value(), true
+	return e.Part(codecs.NewPath(steps[1:]...))
 }
 
 func (b *bound) outputMember(name string) *expr.Expr {

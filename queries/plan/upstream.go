@@ -67,7 +67,7 @@ func newUpstream(s *Source, time timeOrigin, writer *Plan, to *sink.Sink) Upstre
 		u.Unordered = true
 	case writer.Window != nil:
 		u.ofGroups(origin)
-	case len(writer.Sources) > 1 || writer.HasStages():
+	case len(writer.Sources) > 1 || writer.HasStages() || writer.last().Top != nil:
 		u.Unordered, u.bound = true, ownWatermark
 	case writer.last().bound.storesRows: // it releases its rows in the order of their event times
 		u.bound = ownWatermark
@@ -135,6 +135,8 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 		watermark = watermark.Minus(joinSpan(s.bound.Spec))
 		if w := s.Window; w != nil && s != u.writer.last() {
 			watermark = watermark.Minus(max(w.LongestMs(), w.TTLMs))
+		} else if w := s.bound.Spec.RankedWindow(); w != nil {
+			watermark = watermark.Minus(w.LongestMs())
 		}
 	}
 	return watermark

@@ -32,6 +32,8 @@ func (p *Plan) Waits() (waits bool, spanMs int64) {
 		waits, span = waits || s.bound.waits(), span.Plus(joinSpan(s.bound.Spec))
 		if w := s.Window; w != nil {
 			span = span.Plus(max(w.LongestMs(), w.TTLMs))
+		} else if w := s.bound.Spec.RankedWindow(); w != nil {
+			span = span.Plus(w.LongestMs())
 		}
 	}
 	var delay int64
@@ -90,7 +92,7 @@ func (b *binder) warnEmpty(topics Topics, topic bus.Topic, passes func(partition
 		waits := "window closes"
 		if b.spec.Running() {
 			waits = "group ends"
-		} else if b.spec.Window == nil && b.bound.storesRows {
+		} else if b.spec.Window == nil && b.spec.RankedWindow() == nil && b.bound.storesRows {
 			waits = "row is written"
 		}
 		b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(

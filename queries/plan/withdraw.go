@@ -122,7 +122,10 @@ func (b *binder) uniqueKey() {
 			continue
 		}
 		hint := ""
-		if identity[part].Hidden {
+		if identity[part].Text == spec.StreamRow {
+			hint = fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
+				`"table": {"key": %q}`, keys[0].Text)
+		} else if identity[part].Hidden {
 			hint = `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
 		} else if b.spec.Window == nil && b.spec.EitherKey() {
 			hint = fmt.Sprintf(`, or be that of either side, as "select": {"id": "%s ?? %s"}`,

@@ -16,7 +16,7 @@ import (
 var (
 	specMembers = []string{"name", "source", "join", "group_by", "window", "aggregate", "having",
 		"select", "emit", "allowed_lateness", "sink", "late", "on_error", "ttl", "max_state_bytes", "max_disk_bytes",
-		"results", "with"}
+		"results", "with", "top"}
 	sourceMembers = []string{"topic", "start", "until", "filter", "event_time", "event_time_unit", "time_zone",
 		"max_out_of_orderness", "max_ahead",
 		"idle_timeout", "idle_advance", "format", "schema", "envelope"}
@@ -59,7 +59,11 @@ type specNodes struct {
 
 	limit *Node // "max_state_bytes", or else "max_disk_bytes"
 	waits bool  // there is a step with Step.Waits
+	ttlMs int64
 }
+
+// grouped reports whether the spec asks for groups.
+func (at *specNodes) grouped() bool { return at.groupBy != nil || at.aggregate != nil }
 
 func (p *parser) parse() {
 	root, known := p.spec.At, slices.Clone(specMembers)
@@ -95,6 +99,7 @@ func (p *parser) parse() {
 	p.running(root.Member("ttl"))
 	p.having(p.at.having)
 	p.selects(p.at.selects)
+	p.top(root.Member("top"))
 	p.emit(root.Member("emit"))
 	if s != p.root {
 		p.stageMembers()
@@ -108,6 +113,7 @@ func (p *parser) parse() {
 		s.AllowedLateness = p.duration(n)
 	}
 	p.ofTables()
+	p.rankedRows()
 	p.shape()
 	if s.describeRows(p.at.waits); len(s.Key) > maxKeyFields && s != p.root {
 		p.Invalid(root, "it takes more than %d fields to tell the rows of this stage apart: group them", maxKeyFields)
@@ -142,8 +148,8 @@ func memberElsewhere(name string, known []string) string {
 		{"where", "filter", `: write "filter"`},
 		{"from topic", "source", `: write "source": {"topic": "flights"}`},
 		{"orderby order sort sortby limit", "top",
-			`: the first rows of each window are "top": {"by": "-total", "n": 10}; the latest row of each group in order is ` +
-				`at GET /queries/NAME/view?order=-total&limit=10`},
+			`: the first rows are "top": {"by": "-total", "n": 10}; the latest row of each group in order is at ` +
+				`GET /queries/NAME/view?order=-total&limit=10`},
 		{"offset", "select", `: a query puts out all rows; "offset" is a parameter of GET /queries/NAME/results`},
 		{"columns fields", "select", `: write "select": {"airport": "origin"}`},
 		{"type size length duration sizems", "tumbling", `: write {"tumbling": "1h"}`},
@@ -198,21 +204,21 @@ func (p *parser) shape() {
 	const bound = `state would grow without bound: add "window", for example {"tumbling":"1h"}, or "ttl"; ` +
 		`to keep every group, add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it ` +
 		`continues on disk`
-	const compute = `without "aggregate": say what to compute, for example "aggregate": {"rows": "count()"}`
+	ranks := p.spec.Top != nil
+	p.root.Needs04 = p.root.Needs04 || at.groupBy != nil && at.aggregate == nil
 	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.Tables()
 	switch null := at.root.written("window"); {
-	case !bounded && at.aggregate != nil && null != nil:
+	case !bounded && at.grouped() && null != nil:
 		p.Invalid(null, `"window" is null: %s`, bound)
 	case !bounded && at.aggregate != nil:
 		p.Add(at.aggregate, fault.Unprocessable, codeUnboundedState, `"aggregate" without "window": %s`, bound)
 	case !bounded && at.groupBy != nil:
 		p.Add(at.groupBy, fault.Unprocessable, codeUnboundedState, `"group_by" without "window": %s`, bound)
-	case at.window != nil && at.aggregate == nil:
-		p.Invalid(at.window, `"window" %s`, compute)
-	case at.groupBy != nil && at.aggregate == nil:
-		p.Invalid(at.groupBy, `"group_by" %s`, compute)
-	case at.ttl != nil && at.aggregate == nil:
-		p.Invalid(at.ttl, `"ttl" has no meaning without "aggregate": the query keeps no groups`)
+	case at.window != nil && !at.grouped() && !ranks:
+		p.Invalid(at.window, `"window" without "aggregate", "group_by" or "top": say what to compute, for example `+
+			`"aggregate": {"rows": "count()"}`)
+	case at.ttl != nil && !at.grouped() && !ranks:
+		p.Invalid(at.ttl, `"ttl" has no meaning without "aggregate", "group_by" or "top": the query keeps no groups`)
 	case at.ttl != nil && at.window != nil:
 		p.Invalid(at.ttl, `"ttl" has no meaning with "window": groups end with their window`)
 	}
@@ -223,12 +229,12 @@ func (p *parser) shape() {
 		}
 	}
 	if s := p.spec; at.limit != nil && s.Window == nil && at.window == nil && at.join == nil && !at.waits &&
-		!s.Tables() && p.found == 0 && len(p.stages) == 0 {
+		!ranks && !s.Tables() && p.found == 0 && len(p.stages) == 0 {
 		p.Invalid(at.limit, `%s has no meaning without %s: the query keeps no state`, describe(at.limit),
 			QuotedList(append([]string{"window", "aggregate", "join"}, waiting...)))
 	}
-	if at.having != nil && at.window == nil && at.aggregate == nil {
-		p.Invalid(at.having, `"having" has no meaning without "aggregate": it keeps grouped rows`)
+	if at.having != nil && (at.window == nil || ranks) && !at.grouped() {
+		p.Invalid(at.having, `"having" has no meaning without "aggregate" or "group_by": it keeps grouped rows`)
 	}
 	if at.lateness != nil && at.window == nil && at.join == nil && at.ttl == nil && !at.waits && !p.merges() {
 		p.Invalid(at.lateness, `"allowed_lateness" has no meaning without %s`,
@@ -236,14 +242,13 @@ func (p *parser) shape() {
 	}
 }
 
-// running reads "ttl". A query that aggregates without a window has running groups, if it also says
+// running reads "ttl". A query that groups rows without a window has running groups, if it also says
 // how long or how much to keep.
 func (p *parser) running(n *Node) {
 	at := &p.at
-	at.ttl = n
-	w := &Window{Running: true, TTLMs: p.positive(n, `"ttl" is at least 1ms`)}
-	if at.window == nil && at.aggregate != nil && (n != nil || p.limited() || p.spec.Tables()) {
-		p.spec.Window = w
+	at.ttl, at.ttlMs = n, p.positive(n, `"ttl" is at least 1ms`)
+	if at.window == nil && at.grouped() && (n != nil || p.limited() || p.spec.Tables()) {
+		p.spec.Window = &Window{Running: true, TTLMs: at.ttlMs}
 	}
 }
 
@@ -264,9 +269,9 @@ func (p *parser) emit(n *Node) {
 	}
 	at := &p.at
 	switch {
-	case at.window == nil && s.Window == nil && (at.groupBy != nil || at.aggregate != nil):
+	case at.window == nil && s.Window == nil && at.grouped():
 		// reported by shape
-	case at.window == nil && s.Window == nil && !s.Tables():
+	case at.window == nil && s.Window == nil && !s.Tables() && s.Top == nil:
 		p.Invalid(n, `emit "changes" has no meaning without "window" or "aggregate": each row comes out at once`)
 	}
 }

@@ -24,6 +24,7 @@ type Query struct {
 	Window          *Window          // nil = no groups
 	Having          *Filter          // condition on grouped rows; nil = every row
 	Select          []Select         // as written; nil = there is no "select"
+	Top             *Top             // nil = all rows
 	AllowedLateness int64            // ms
 	Sink            *Node            // the member, which package sink reads; nil = only the query's own result log
 	Late            *Copy            // nil = only its late log
@@ -191,7 +192,7 @@ func (q *Query) Running() bool { return q.Window != nil && q.Window.Running }
 
 // Withdraws reports whether emitted rows may be withdrawn.
 func (q *Query) Withdraws() bool {
-	return q.Changes && (q.Tables() || q.Window != nil && (q.Window.SessionMs > 0 || q.Having != nil))
+	return q.Changes && (q.Tables() || q.Top != nil || q.Window != nil && (q.Window.SessionMs > 0 || q.Having != nil))
 }
 
 // Select is one member of "select".

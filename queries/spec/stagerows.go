@@ -62,6 +62,7 @@ func (q *Query) describeRows(waits bool) {
 	if q.Window == nil && q.Join == nil && first.oneRow() && len(first.Steps) == 0 {
 		q.OneRow = true
 	}
+	q.describeFirstRows()
 }
 
 // outside returns the field of the output rows that has the value of a field of the rows before "select". If there is

@@ -51,6 +51,7 @@ func (g *graph) parseQuery() {
 	g.parsed, g.names = map[string]*Query{}, map[string]bool{}
 	g.readWith(g.root.At.Member("with"))
 	(&parser{graph: g, spec: g.root}).parse()
+	g.splitAtTop()
 	g.root.Stages = slices.Clip(g.stages)
 	g.checkUnused()
 	g.passLatenessBack()
@@ -142,13 +143,20 @@ func (g *graph) checkUnused() {
 
 // implicitStage returns a stage that passes on the rows of a source. name is what it reads.
 func (g *graph) implicitStage(name string, source Source) *Query {
-	q := &Query{Name: name, Implicit: true, Sources: []Source{source}, At: source.At, Zones: g.zones, doc: g.doc}
-	for n := 2; g.names[q.Name]; n++ {
-		q.Name = fmt.Sprintf("%s_%d", name, n)
-	}
-	g.names[q.Name], q.Changes = true, q.Tables()
+	q := &Query{Implicit: true, Sources: []Source{source}, At: source.At, Zones: g.zones, doc: g.doc}
+	q.Name, q.Changes = g.unusedName(name), q.Tables()
 	q.describeRows(false)
 	return q
+}
+
+// unusedName reserves a name for an implicit stage, which begins with the given one.
+func (g *graph) unusedName(base string) string {
+	name := base
+	for n := 2; g.names[name]; n++ {
+		name = fmt.Sprintf("%s_%d", base, n)
+	}
+	g.names[name] = true
+	return name
 }
 
 // passLatenessBack sets Source.LatenessMs. Rows are late or not by the watermarks that they get in their source, also

@@ -38,7 +38,8 @@ function followsTable(spec: JsonObject): boolean {
 
 /** Undefined for a query that gives rows one after the other: it has neither groups nor a table. */
 export function shapeOf(spec: JsonObject): Shape | undefined {
-  if (!('aggregate' in spec)) return followsTable(spec) ? { start: '', end: '', groups: [], aggregates: [], sessions: false, together: () => 'sum', zero: () => false } : undefined
+  const ranksAll = 'top' in spec && !('window' in spec) // the first rows so far are a table
+  if (!('aggregate' in spec || 'group_by' in spec)) return followsTable(spec) || ranksAll ? { start: '', end: '', groups: [], aggregates: [], sessions: false, together: () => 'sum', zero: () => false } : undefined
   const { select } = spec
   // With "select" a member has another name, or is left out.
   const nameOf = (inner: string): string => (isObject(select) ? (Object.entries(select).find(([, text]) => expression(text) === inner)?.[0] ?? '') : inner)

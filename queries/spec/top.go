@@ -1,0 +1,227 @@
+package spec
+
+import (
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/queries/expr"
+)
+
+// Top is the member "top". Its fields name members of the output rows, or fields below these. Their Path is empty if
+// the text is neither a path nor a member of "select".
+type Top struct {
+	By  []Ranked
+	N   int
+	Per []Field // the first N rows of each combination of their values
+	// Window and TTLMs are "window" and "ttl" if the rows are not grouped.
+	Window *Window
+	TTLMs  int64
+
+	At *Node
+}
+
+// Ranked is an element of "by".
+type Ranked struct {
+	Field
+	Descending bool
+}
+
+// maxTop bounds Top.N.
+const maxTop = 10_000
+
+// StreamRow is the hidden member that tells the first rows of a stream apart.
+const StreamRow = "(position)"
+
+// RanksStream reports whether the query keeps the first rows so far of a stream, without groups or windows.
+func (q *Query) RanksStream() bool {
+	return q.Top != nil && q.Top.Window == nil && q.Window == nil && !q.Tables()
+}
+
+// RankedWindow returns the windows of which the query keeps the first rows without grouping them; nil if it does not.
+func (q *Query) RankedWindow() *Window {
+	if q.Top == nil {
+		return nil
+	}
+	return q.Top.Window
+}
+
+// top reads {"by", "n", "per"}. The members about groups and "select" have been read.
+func (p *parser) top(n *Node) {
+	const form = `"top" is an object like {"by": "-total", "n": 10}`
+	if n == nil {
+		return
+	}
+	s, t := p.spec, &Top{At: n}
+	if s.Top = t; !p.at.grouped() {
+		t.Window, s.Window = s.Window, nil
+		t.TTLMs = p.at.ttlMs
+	}
+	if !p.Object(n, form, "by", "n", "per") {
+		return
+	}
+	by, count := n.Member("by"), n.Member("n")
+	if by == nil || count == nil {
+		p.Invalid(n, `%s: "by" is a member of the output rows, with - the greatest first, and "n" how many rows to keep`, form)
+		return
+	}
+	p.topBy(by)
+	if t.N = int(count.Value.Int()); count.Kind != codecs.Int || count.Value.Int() < 1 || count.Value.Int() > maxTop {
+		p.Invalid(count, `"n" is an integer from 1 to %d`, maxTop)
+	}
+	p.topPer(n.Member("per"))
+}
+
+func (p *parser) topBy(n *Node) {
+	list := []*Node{n}
+	if n.Kind == codecs.Array {
+		if list, p.root.Needs04 = n.Children, true; len(list) == 0 || len(list) > MaxGroupBy {
+			p.Invalid(n, `"by" is a member of the output rows, or a list of 1 to %d, like ["-total", "name"]`, MaxGroupBy)
+			return
+		}
+	}
+	for _, m := range list {
+		text, ok := p.Text(m)
+		if !ok {
+			continue
+		}
+		if name, found := strings.CutSuffix(strings.ToLower(text), " desc"); found {
+			p.Invalid(m, `the greatest first is written "-%s"`, text[:len(name)])
+		}
+		name, descending := strings.CutPrefix(text, "-")
+		p.spec.Top.By = append(p.spec.Top.By, Ranked{p.outputField(name, m), descending})
+	}
+}
+
+func (p *parser) topPer(n *Node) {
+	t := p.spec.Top
+	switch {
+	case n == nil:
+	case n.Kind == codecs.String:
+		t.Per = []Field{p.outputField(n.Value.Str, n)}
+	case n.Kind != codecs.Array:
+		p.Invalid(n, `"per" is a list of members of the output rows, like ["country"]`)
+	default:
+		for _, m := range n.Children {
+			if text, ok := p.Text(m); ok {
+				t.Per = append(t.Per, p.outputField(text, m))
+			}
+		}
+	}
+}
+
+// outputField returns the field of the output rows with a name. Package plan reports unknown ones.
+func (p *parser) outputField(name string, n *Node) Field {
+	f := memberField(name)
+	if f.At = n; !slices.ContainsFunc(p.spec.Select, func(s Select) bool { return s.Name == name }) {
+		f.Path, _ = expr.ParsePath(name)
+	}
+	return f
+}
+
+// rankedRows checks that "top" fits the rows that it ranks, and sets what follows from it. It comes after "emit" and
+// the steps have been read.
+func (p *parser) rankedRows() {
+	s, at, t := p.spec, &p.at, p.spec.Top
+	if t == nil {
+		return
+	}
+	w := s.Window
+	ofWindows := w != nil && !w.Running && w.SessionMs == 0
+	p.root.Needs04 = p.root.Needs04 || w == nil || !s.Tables() && (s.Changes || !ofWindows)
+	emit := at.root.Member("emit")
+	switch {
+	case s.Tables(), ofWindows, at.grouped() && w == nil: // the last has been reported
+	case at.window != nil && w == nil:
+		p.rankedWindows(emit)
+	case emit != nil && emit.Value.Str == "final":
+		p.Invalid(emit, `the first rows change until the stream ends, so they are never final: leave "emit" out, or rank `+
+			`the rows of tumbling or hopping windows`)
+	default:
+		s.Changes = true
+		p.boundRankings()
+	}
+}
+
+// rankedWindows checks the windows of rows that are not grouped, and adds their bounds to the rows.
+func (p *parser) rankedWindows(emit *Node) {
+	s := p.spec
+	switch w := s.Top.Window; {
+	case w != nil && w.SessionMs > 0:
+		p.Invalid(p.at.window, `sessions are those of groups: add "group_by" or "aggregate" to rank the sessions, or rank `+
+			`these rows in windows like {"tumbling": "1h"}`)
+	case s.Changes:
+		p.Invalid(emit, `without groups, the first rows of a window are written when it closes: leave "emit" out, or leave `+
+			`"window" out for the first rows so far`)
+	}
+	s.Changes = false
+	for _, name := range []string{"window_start", "window_end"} {
+		if !s.TumblingJoin() && !slices.ContainsFunc(s.Added, func(f Field) bool { return f.Text == name }) {
+			s.Added = append(s.Added, Field{Text: name, At: p.at.window})
+		}
+	}
+}
+
+// boundRankings checks that something limits the state for the first rows of a stream, of sessions or of running
+// groups.
+func (p *parser) boundRankings() {
+	const limits = `add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it continues on disk`
+	t, w := p.spec.Top, p.spec.Window
+	switch {
+	case t.TTLMs > 0 && t.Per == nil && t.N > 0:
+		p.Invalid(p.at.ttl, `"ttl" has no meaning without "per" in "top": the query keeps only the first %d rows`, t.N)
+	case p.limited() || t.TTLMs > 0:
+	case p.spec.Running():
+		p.warnings = append(p.warnings, `"top" ranks the last row of every group, also after its "ttl", so the state `+
+			`grows with the number of groups: `+limits)
+	case t.Per != nil && w == nil:
+		p.Add(t.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" without "window": state would grow `+
+			`without bound: add "window", for example {"tumbling":"1h"}, or "ttl"; to keep the rows of every key, %s`, limits)
+	case t.Per != nil:
+		p.Add(t.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" keeps the first sessions of every key, `+
+			`so state would grow without bound: %s`, limits)
+	}
+}
+
+// describeFirstRows corrects StageRows for "top".
+func (q *Query) describeFirstRows() {
+	t := q.Top
+	if t == nil {
+		return
+	}
+	ofEachWindow := q.Changes && q.Window != nil && !q.Running() && q.Window.SessionMs == 0
+	q.Partitioned, q.OneRow = false, q.OneRow && t.Window == nil || t.N == 1 && t.Per == nil && !ofEachWindow
+	switch {
+	case !q.RanksStream():
+	case t.N == 1:
+		q.Key, q.OneRow = t.Per, t.Per == nil
+	default:
+		name := StreamRow
+		for slices.ContainsFunc(q.Select, func(s Select) bool { return s.Name == name }) {
+			name = "(" + name + ")"
+		}
+		q.Key, q.OneRow = []Field{hiddenField(name)}, false
+	}
+}
+
+// splitAtTop makes an implicit stage of a query whose first rows change and are not identified by a group and its
+// window, as the results of other queries with changes are. The query itself then passes on the table of that stage.
+func (g *graph) splitAtTop() {
+	q := g.root
+	if q.Top == nil || !q.Changes || len(q.Sources) == 0 || q.Window != nil && q.Window.SessionMs == 0 {
+		return
+	}
+	ranked := *q
+	ranked.Name, ranked.Implicit = g.unusedName("ranked"), true
+	ranked.Sink, ranked.Late, ranked.OnError = nil, nil, nil
+	ranked.ChangesEveryMs, ranked.MaxStateBytes, ranked.MaxDiskBytes = 0, 0, 0
+	g.stages = append(g.stages, &ranked)
+
+	at := q.Top.At
+	q.Sources = []Source{{From: []*Query{&ranked}, Table: &Table{Key: keyAt(ranked.Key, at), At: at}, At: at}}
+	q.Join, q.Steps, q.Namespaces, q.Added, q.AllowedLateness = nil, nil, nil, nil, 0
+	q.GroupBy, q.Aggregate, q.Window, q.Having, q.Select, q.Top = nil, nil, nil, nil, nil, nil
+	q.StageRows = StageRows{}
+	q.describeRows(false)
+}
