@@ -51,10 +51,15 @@ func (items) result(a *accumulator, parts []Partial) codecs.Value {
 			n += int(part.bag(a).set.members)
 		}
 	}
-	all := make([]collected, 0, n)
+	type ranked struct {
+		t     dataflow.Time
+		value int // in values
+	}
+	values, order := make([]codecs.Value, 0, n), make([]ranked, 0, n)
 	decode := func(list []byte) {
 		for r := readerOf(list); len(r.Src) > 0 && !r.Bad; {
-			all = append(all, r.item())
+			item := r.item()
+			order, values = append(order, ranked{item.t, len(values)}), append(values, item.v)
 		}
 	}
 	for _, part := range parts {
@@ -66,10 +71,13 @@ func (items) result(a *accumulator, parts []Partial) codecs.Value {
 		}
 		decode(b.list)
 	}
-	if byTime := func(x, y collected) int { return cmp.Compare(x.t, y.t) }; !slices.IsSortedFunc(all, byTime) {
-		slices.SortStableFunc(all, byTime)
-	}
-	return arrayValue(len(all), func(i int) codecs.Value { return all[i].v })
+	slices.SortFunc(order, func(x, y ranked) int {
+		if x.t != y.t {
+			return cmp.Compare(x.t, y.t)
+		}
+		return x.value - y.value
+	})
+	return arrayValue(len(order), func(i int) codecs.Value { return values[order[i].value] })
 }
 
 // arrayValue returns an array of n elements.
@@ -182,8 +190,9 @@ func (items) load(a *accumulator, s *set, b *bag) {
 func (l items) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, error) {
 	var bytes uint64
 	for _, part := range parts {
-		if s := part.bag(a).set; s != nil {
-			bytes += s.bytes
+		b := part.bag(a)
+		if bytes += uint64(len(b.list)); b.set != nil {
+			bytes += b.set.bytes
 		}
 	}
 	if err := a.checkListed(bytes); err != nil {

@@ -37,7 +37,7 @@ type storable interface {
 	store(a *accumulator, s *set, b *bag)
 	// load adds all values of a set to a bag.
 	load(a *accumulator, s *set, b *bag)
-	// resultOfSets is like result, for settled parts of which at least one has a set.
+	// resultOfSets is like result, for parts of which at least one has a set. Except for items they are settled.
 	resultOfSets(a *accumulator, parts []Partial) (codecs.Value, error)
 }
 

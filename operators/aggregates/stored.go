@@ -200,7 +200,9 @@ func (a *accumulator) storedResult(parts []Partial) (codecs.Value, error) {
 		if p.bag(a).lost {
 			return a.mergeBags(parts)
 		}
-		a.settle(p)
+		if _, isList := a.bag.(items); !isList { // its result reads all values anyway, wherever they are
+			a.settle(p)
+		}
 		inSets = inSets || p.bag(a).set != nil
 	}
 	if inSets {
