@@ -6,7 +6,7 @@ import (
 	"leat/dataflow/rows"
 )
 
-// A lookup in a large space spends most of its time waiting for one word of the index to come from main memory. The
+// A lookup in a large space spends most of its time waiting for the index and the entry to come from main memory. The
 // processor can wait for many words at once if they are read directly after each other. So an operator that knows its
 // next keys passes them to Prefetch.
 
@@ -42,6 +42,6 @@ func (m *Multimap) Prefetch(keys iter.Seq[[]byte]) {
 }
 
 func (s *Space) prefetch(index *rows.Index) {
-	index.Prefetch(s.hashes)
+	index.Prefetch(s.hashes, &s.rows)
 	s.hashes = s.hashes[:0]
 }

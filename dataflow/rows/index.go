@@ -47,14 +47,23 @@ func (x *Index) Find(hash uint32, is func(number uint32) bool) (number uint32, f
 	return 0, false
 }
 
-// Prefetch brings the places of some hashes into the processor's cache.
-func (x *Index) Prefetch(hashes []uint32) {
-	if len(x.table) == 0 {
+// Prefetch brings the places of some hashes into the processor's cache, and the beginning of a row with each hash. It
+// overwrites the hashes. Each loop is short and has independent reads, so that the processor waits for many at once.
+func (x *Index) Prefetch(hashes []uint32, r *Rows) {
+	if x.used == 0 {
 		return
 	}
-	mask, seen := uint32(len(x.table)-1), entry(0)
+	mask, seen, numbers := uint32(len(x.table)-1), entry(0), hashes[:0]
 	for _, hash := range hashes {
 		seen |= x.table[hash&mask]
+	}
+	for _, hash := range hashes {
+		if number, found := x.Find(hash, func(uint32) bool { return true }); found {
+			numbers = append(numbers, number)
+		}
+	}
+	for _, number := range numbers {
+		seen |= entry(len(r.Get(number)))
 	}
 	x.seen = seen
 }

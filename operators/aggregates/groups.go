@@ -103,6 +103,12 @@ func (p *Groups) AddSlot(hash uint64) uint32 {
 	return slot
 }
 
+// Reserve makes room for n more slots.
+func (p *Groups) Reserve(n int) {
+	p.hashes = slices.Grow(p.hashes, n)
+	p.words, p.bags = slices.Grow(p.words, n*p.width), slices.Grow(p.bags, n*p.bagWidth)
+}
+
 // crowded reports whether a table of groups has to grow. With a third of its places in use, most keys are found at the
 // first try. For many groups that would take too much memory.
 func crowded(groups, places int) bool {

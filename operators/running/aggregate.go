@@ -92,7 +92,7 @@ func New(c Config) (*Aggregate, error) {
 		a.Changes, a.withdraws = true, true
 	}
 	a.chunks.New = func() any { return &chunk{} }
-	a.timers.blocks, a.limit = keyed.NewMultimap(), maxCacheBytes
+	a.timers, a.limit = timers{blocks: keyed.NewMultimap(), owners: &a.entries}, maxCacheBytes
 	a.Release()
 	return a, nil
 }

@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"leat/codecs"
+	"leat/dataflow/keyed"
 	"leat/operators/aggregates"
 	"leat/operators/internal/grouping"
 )
@@ -25,7 +26,9 @@ type cache struct {
 	// kept is the memory above which it is emptied after an epoch. A small cache is faster if most groups are new, or
 	// get all their rows within a short time. So this grows only if rows need many groups again, see fit.
 	kept     int64
-	reloaded int // groups that were decoded from their entries, and have got rows
+	reloaded int  // groups that were decoded from their entries, and have got rows
+	loading  bool // many rows of the last chunk had groups that were not cached
+	removed  int  // groups that have been removed
 }
 
 // group is a group in the cache.
@@ -58,6 +61,19 @@ func (a *Aggregate) load(hash uint64, key []byte) uint32 {
 		a.admit(value)
 	}
 	return n
+}
+
+// reserve prepares the cache for up to n new groups. While it is small, its capacity grows in large steps, because
+// append would copy it many times.
+func (a *Aggregate) reserve(n int) {
+	const doubledGroups = 1 << 14
+	if have := len(a.groups); have+n > cap(a.groups) && have >= n/2 && have < doubledGroups {
+		n = max(n, 2*have)
+		a.groups = slices.Grow(a.groups, n)
+		if a.heads.Reserve(n); a.ordered {
+			a.cells.Reserve(n)
+		}
+	}
 }
 
 // admit adds the group for the newest slot of heads. value is that of its entry, and empty if it has none.
@@ -106,6 +122,7 @@ func (a *Aggregate) remove(n uint32) {
 	a.discard(&g.session)
 	a.empty(&g.session)
 	*g = group{session: g.session}
+	a.removed++
 }
 
 // discard is called for a session that has ended, before it is emptied.
@@ -181,12 +198,16 @@ func (a *Aggregate) recycle() {
 	a.heads.Dirty.Clear()
 	a.heads.Recycle()
 	a.cells.Recycle()
-	a.groups, a.freeSlots, a.parts, a.reloaded = a.groups[:0], a.freeSlots[:0], 0, 0
+	a.groups, a.freeSlots, a.parts, a.reloaded, a.removed = a.groups[:0], a.freeSlots[:0], 0, 0, 0
 }
 
 // flush writes the changed groups to the spaces.
 func (a *Aggregate) flush() {
-	for _, n := range a.heads.Changed.List() {
+	changed := a.heads.Changed.List()
+	for i, n := range changed {
+		if i%keyed.PrefetchedKeys == 0 {
+			a.prefetch(changed[i:min(len(changed), i+keyed.PrefetchedKeys)])
+		}
 		g, key := &a.groups[n], a.heads.Key(n)
 		if !g.exists {
 			continue
@@ -208,11 +229,18 @@ func (a *Aggregate) flush() {
 	a.unflushed = 0
 }
 
+// prefetch prepares the use of the entries of some groups.
+func (a *Aggregate) prefetch(groups []uint32) {
+	a.entries.Prefetch(func(yield func([]byte) bool) {
+		for i := 0; i < len(groups) && yield(a.heads.Key(groups[i])); i++ {
+		}
+	})
+}
+
 // Flush implements dataflow.Cacher.
 func (a *Aggregate) Flush() {
 	a.flush()
 	a.timers.flush()
-	a.compact()
 	a.findOldestStart()
 	if a.entries.Len() == 0 {
 		a.emitted.Delete(nil)
@@ -220,12 +248,16 @@ func (a *Aggregate) Flush() {
 	} else if len(a.heads.Dirty.List()) == 0 && len(a.changes.listed) == 0 {
 		a.fit()
 	}
+	a.compact()
 }
 
-// fit empties the cache or lets it grow, if it is larger than cache.kept. Half of the limit is left to the next epoch,
-// because the groups that have changed would have to be queued if the cache became full then.
+// fit empties the cache if most of its groups have ended. If it is larger than cache.kept, it is emptied or allowed to
+// grow. Half of the limit is left to the next epoch, because the groups that have changed would have to be queued if
+// the cache became full then.
 func (a *Aggregate) fit() {
 	switch size := a.bytes(); {
+	case 2*a.removed > len(a.groups): // compact would free the memory that the next groups need
+		a.recycle()
 	case size <= min(a.kept, a.limit/2):
 	case size <= a.limit/2 && 4*a.reloaded > len(a.groups):
 		a.kept = 2 * size

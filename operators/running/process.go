@@ -21,6 +21,12 @@ type chunk struct {
 	current  grouping.Input
 }
 
+func (c *chunk) eachKey(yield func([]byte) bool) {
+	for i, from := 0, 0; i < len(c.rows) && yield(c.keys[from:c.rows[i].keyEnd]); i++ {
+		from = c.rows[i].keyEnd
+	}
+}
+
 // input is a row of a chunk.
 type input struct {
 	hash   uint64
@@ -93,7 +99,10 @@ func (a *Aggregate) addChunk(c *chunk, b *dataflow.Batch, rows []int32, out data
 	}
 	a.trim()
 	a.ends.sorted, a.ends.walk, a.ends.walked = nil, keyed.Walk{}, false
-	used, from, before := 0, 0, a.variable()
+	if a.reserve(len(c.rows)); a.loading {
+		a.entries.Prefetch(c.eachKey)
+	}
+	used, from, before, cached := 0, 0, a.variable(), len(a.groups)
 	for i := range c.rows {
 		in, row := &c.rows[i], int(rows[i])
 		r := rowOf{key: c.keys[from:in.keyEnd], hash: in.hash, source: uint32(max(b.Lane(), 0)), t: b.Times[row],
@@ -116,6 +125,7 @@ func (a *Aggregate) addChunk(c *chunk, b *dataflow.Batch, rows []int32, out data
 		}
 	}
 	a.compact()
+	a.loading = 8*(len(a.groups)-cached) > len(c.rows)
 	a.unflushed += max(0, a.variable()-before)
 	if finished = true; b.Source >= 0 {
 		out.Used(used)

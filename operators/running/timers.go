@@ -29,6 +29,9 @@ type timers struct {
 	known  bool   // from is the first member
 	rest   []byte // its value, if known
 
+	// owners has an entry for each key. It is prefetched when the timers of a block are about to fire.
+	owners *keyed.Map
+
 	heap []timer
 	keys []byte // of the timers that have been in the heap since the last flush
 
@@ -132,6 +135,13 @@ func (q *timers) unpack() {
 		t += dataflow.Time(r.Uvarint())
 		q.push(t, r.Sized())
 	}
+	q.owners.Prefetch(func(yield func([]byte) bool) {
+		for r := (entry.Reader{Src: q.rest}); len(r.Src) > 0 && !r.Bad; {
+			if r.Uvarint(); !yield(r.Sized()) {
+				return
+			}
+		}
+	})
 	q.blocks.Delete(nil, q.from)
 	q.known, q.rest = false, nil
 }

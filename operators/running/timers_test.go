@@ -25,7 +25,7 @@ type storedTimers struct {
 func (q *storedTimers) restart() {
 	q.commit()
 	sizes := q.store.Sizes()
-	q.timers, q.store = timers{blocks: keyed.NewMultimap()}, keyed.Store{}
+	q.timers, q.store = timers{blocks: keyed.NewMultimap(), owners: &keyed.Map{}}, keyed.Store{}
 	q.store.Add(1, &q.blocks.Space)
 	q.store.Attach(&q.disk, sizes)
 }
