@@ -68,6 +68,7 @@ type Query struct {
 	// CatchingUp is nil unless the query is over tables, and has yet to read a backlog and to write what follows from it.
 	CatchingUp *CatchUp `json:"catching_up"`
 	Sinks      []Sink   `json:"sinks"`
+	Readers    []string `json:"readers"`     // the queries that read its results
 	Busy       float64  `json:"busy"`        // share of the recent time that the query was working
 	StateBytes int64    `json:"state_bytes"` // memory that the state takes if none of it is on disk
 	// StateMemoryBytes is the memory that the state takes now, and StateDiskBytes what "max_disk_bytes" limits.

@@ -38,7 +38,8 @@ type EventTimeConfig struct {
 	MaxAheadMs int64           // how far past its append time a row may be and still move the watermark; 0 = no limit
 	// CapsAhead makes a row that is further ahead count as its append time plus MaxAheadMs, as in release 0.3.
 	CapsAhead  bool
-	Partitions int // of all sources
+	Partitions int    // of all sources
+	Stamps     Stamps // of the rows of another query; nil for the records of a topic
 }
 
 // NewEventTime returns an EventTime.
@@ -103,7 +104,7 @@ func (e *EventTime) OnMoved(f func(source int, highest dataflow.Time)) { e.moved
 
 // Divides implements dataflow.Divisible. The copies get the highest event time before each batch by SetHighest. They do
 // not get AheadSince, so it has to be MinTime, and they fail at a row that would change it.
-func (e *EventTime) Divides() bool { return true }
+func (e *EventTime) Divides() bool { return e.c.Stamps == nil }
 
 // Merge implements dataflow.Divisible.
 func (e *EventTime) Merge(from dataflow.Operator) {
@@ -167,6 +168,9 @@ func (e *EventTime) watermark(source int, highest dataflow.Time) dataflow.Time {
 // Process implements dataflow.Operator. It sets Times and Watermarks.
 func (e *EventTime) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	b.Times = codecs.Resize(b.Times, b.Rows)
+	if e.c.Stamps != nil {
+		return e.processStamped(b, out)
+	}
 	b.Watermarks = codecs.Resize(b.Watermarks, b.Rows)
 	highest := e.highest[b.Source]
 	plain, highest := e.processPlain(b, highest)

@@ -41,6 +41,7 @@ type Project struct {
 	outputs  []*projection // by source + 1
 	latest   *latestRows   // filters unchanged rows, see OnlyChanged; nil: write all
 	first    bool          // see WithdrawFirst
+	stamping *Stamping     // see Stamp; nil: the rows have no times
 }
 
 // projection is the output of one batch.
@@ -103,6 +104,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	o := p.outputs[b.Source+1]
 	o.text, o.ends, o.dead = o.text[:0], o.ends[:0], o.dead[:0]
 	o.keys.text, o.keys.ends = o.keys.text[:0], o.keys.ends[:0]
+	o.out.Times, o.out.Watermarks = o.out.Times[:0], o.out.Watermarks[:0]
 	defer o.release(len(p.outputs))
 	if b.TakenBack != nil {
 		return o.processTable(p, b, out)
@@ -130,6 +132,9 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 		}
 		if p.keyed != nil {
 			o.appendKey(p.keyed, b, int(row), act == dataflow.Withdraw)
+		}
+		if p.stamping != nil {
+			o.stamp(p.stamping, b, row)
 		}
 	}
 	if err := out.Emit(o.batch(p, b)); err != nil {

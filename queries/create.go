@@ -46,6 +46,10 @@ func (m *Manager) Create(
 		if fault.KindOf(err) != fault.NotFound {
 			return true, err
 		}
+		plan, err := m.compileAgain(ctx, plan, body)
+		if err != nil {
+			return true, err
+		}
 		pins, err := plan.Pins(ctx)
 		if err != nil {
 			return true, err
@@ -55,7 +59,7 @@ func (m *Manager) Create(
 			Name: plan.Name, CreatedMs: m.config.Clock.Now().UnixMilli(),
 			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: m.config.Docs.NewShard(id),
 				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx)},
+				SchemasOf: schemasOf(ctx), Reads: plan.Reads()},
 		})
 	})
 	if err != nil {
@@ -92,9 +96,12 @@ func writtenText(body []byte) string {
 }
 
 // Delete removes a query from the catalogue. Its job is stopped and its logs are deleted
-// afterwards, even if this process ends before.
+// afterwards, even if this process ends before. The error is Conflict "query_has_readers" if other queries read it.
 func (m *Manager) Delete(ctx context.Context, name string) error {
 	return m.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if err := m.checkUnread(name); err != nil {
+			return true, err
+		}
 		t.Deletes = []string{catalogue.EntryPrefix + name}
 		m.catalogue.PutCleanup(t, q.WithDiscarded()...)
 		return false, nil

@@ -34,6 +34,9 @@ func (m *Manager) Edit(
 		if err == nil && !existing {
 			err = m.edit(ctx, q, &e, text)
 		}
+		if err == nil && !existing {
+			err = m.editReaders(ctx, t, catalogue.Parse(e))
+		}
 		if err != nil {
 			return true, err
 		}
@@ -84,7 +87,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	// The query continues to use the schemas that it was created with.
 	names := m.config.names(q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
-	names.Dialect = q.Dialect()
+	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, others{m, ctx}}
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()
@@ -96,7 +99,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 			strings.Join(bad, ", ")).With("differences", bad)
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns = text, e.Resumes+1, next.Zones(), next.Order()
-	if e.StateNumbers == nil {
+	if e.Reads = next.Reads(); e.StateNumbers == nil {
 		e.StateNumbers, err = old.StateNumbers()
 	}
 	return err

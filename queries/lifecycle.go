@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -74,11 +73,10 @@ func (m *Manager) setPaused(ctx context.Context, verb, name string, paused bool)
 // if there is one. A rebuild begins again, too.
 func (m *Manager) Restart(ctx context.Context, name string) error {
 	return m.catalogue.Alter(ctx, "restart", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
-		var err error
 		e := q.Entry
 		e.Discarded = m.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted = nil, nil, "", nil, true
-		if e.Formats, e.Zones, err = m.currentPins(ctx, q); err != nil {
+		if err := m.pinAgain(ctx, q, &e.Version); err != nil {
 			return true, err
 		}
 		e.Release = q.Meaning()
@@ -95,20 +93,22 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 	})
 }
 
-// currentPins returns the current formats and time zones of a query. They are nil if the query no longer compiles; its
-// job reports that.
-func (m *Manager) currentPins(
-	ctx context.Context, q *catalogue.Query,
-) (formats []string, zones codecs.ZoneRules, err error) {
-	names := m.config.names(nil, q.SchemasOf)
-	names.Existing, names.Dialect = true, q.Dialect()
-	plan, _, problems := names.Compile(ctx, q.Spec)
-	switch err := problems.Fault(); {
-	case err == nil:
-		formats, err := plan.Pins(ctx)
-		return formats, plan.Zones(), err
-	case err.Kind == fault.Unavailable || err.Kind == fault.Timeout:
-		return nil, nil, err
+// pinAgain gives the next version with the spec of q the current writers, formats and time zones. The last two are nil
+// if the query no longer compiles; its job reports that.
+func (m *Manager) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) (err error) {
+	if next.Reads, err = m.currentWriters(ctx, q); err != nil {
+		return err
 	}
-	return nil, nil, nil
+	names := m.config.names(nil, q.SchemasOf)
+	names.Existing, names.Dialect, names.Others = true, q.Dialect(), next.Reads
+	next.Formats, next.Zones = nil, nil
+	plan, _, problems := names.Compile(ctx, q.Spec)
+	switch refusal := problems.Fault(); {
+	case refusal == nil:
+		next.Zones = plan.Zones()
+		next.Formats, err = plan.Pins(ctx)
+	case refusal.Kind == fault.Unavailable || refusal.Kind == fault.Timeout:
+		return refusal
+	}
+	return err
 }

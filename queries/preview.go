@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
@@ -41,9 +42,18 @@ type Preview struct {
 //
 // Errors are faults: those of the spec and those of the log.
 func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) (Preview, error) {
-	compiled, _, problems := m.config.names(nil, schemasOf(ctx)).Compile(ctx, body)
+	names := m.config.names(nil, schemasOf(ctx))
+	names.Others, names.PresentRows = others{m, ctx}, m.catalogue
+	compiled, _, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return Preview{}, problems.Fault()
+	}
+	if err := m.runner.awaitWriters(ctx, compiled.Reads()); err != nil {
+		return Preview{}, fault.New(fault.Unavailable, "not_ready", "a query that the spec reads has not started: %v", err)
+	}
+	topics, _, err := m.runner.writers.Open(ctx, compiled, false)
+	if err != nil {
+		return Preview{}, err
 	}
 	if err := m.config.Topics.Barrier(ctx, bus.MetaShard, compiled.Topics()...); err != nil {
 		return Preview{}, fmt.Errorf("wait for the log to catch up: %w", err)
@@ -51,7 +61,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	bounded := untilEnd(compiled)
 	for i := range bounded.Sources {
 		s := &bounded.Sources[i]
-		start, err := plan.LastRecords(m.config.Topics, s.Topic,
+		start, err := plan.LastRecords(topics, s.Topic,
 			int64(min(records, MaxPreviewRecords)/len(bounded.Sources)))
 		if err != nil {
 			return Preview{}, err
@@ -65,7 +75,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	config := engine.Config{
 		Plan: bounded, Values: valuesUntil(ctx, m.config.Values), Clock: m.config.Clock, Options: options, Budget: m.budget,
 	}
-	last, err := engine.RunScratch(ctx, config, m.config.Topics,
+	last, err := engine.RunScratch(ctx, config, topics,
 		engine.Output{Results: kept.add, Late: late.add, DeadLetters: dead.add})
 	truncated := err != nil && ctx.Err() != nil
 	if err != nil && !truncated {

@@ -123,6 +123,9 @@ func (r *progressReader) partitions(sources []plan.Source, saved *engine.Checkpo
 		topic := sources[i].Topic
 		for number, p := range saved.Sources[i].Partitions {
 			s := PartitionStatus{Topic: topic, Partition: int32(number), Offset: int64(p.Offset)}
+			if w := sources[i].Writer; w != nil {
+				s.Query = w.Name
+			}
 			if s.Lag = r.lag(topic, s.Partition, p); ages && s.Lag > 0 {
 				s.LagMs = r.age(topic, s.Partition, p.Offset, &buf)
 			}

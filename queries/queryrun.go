@@ -29,6 +29,8 @@ type queryRun struct {
 	admitted chan struct{} // closed when its job and its sinks may start
 	blamed   chan struct{} // signals that the catalogue counts crashes for it
 	ended    chan struct{} // closed when the query has completed or failed
+	read     chan struct{} // closed by markRead, once another query reads this one
+	markRead func()
 	monitor  *monitor.Monitor
 
 	mu      sync.Mutex
@@ -38,7 +40,9 @@ type queryRun struct {
 }
 
 func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *queryRun {
+	read := make(chan struct{})
 	return &queryRun{
+		read: read, markRead: sync.OnceFunc(func() { close(read) }),
 		Group: g, query: q, ended: make(chan struct{}), state: stateRunning,
 		admitted: make(chan struct{}), blamed: make(chan struct{}, 1),
 		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(q.Name, clock),

@@ -28,7 +28,8 @@ import (
 // continues to run until the new one has caught up. Calling Rebuild with the spec of the current version cancels a
 // rebuild. existing is true if there is nothing to do.
 //
-// Errors are faults: those of the spec and NotFound "unknown_query".
+// Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "query_has_readers" if the spec would
+// break a query that reads this one.
 func (m *Manager) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -50,13 +51,20 @@ func (m *Manager) Rebuild(
 		if runs {
 			e.Text = writtenText(body)
 		} else {
+			next, err := m.compileAgain(ctx, next, body)
+			if err != nil {
+				return true, err
+			}
 			pins, err := next.Pins(ctx)
 			if err != nil {
 				return true, err
 			}
 			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx)}
+				SchemasOf: schemasOf(ctx), Reads: next.Reads()}
+			if err := m.checkReadersFit(ctx, q.WithVersion(*e.Rebuild, catalogue.Building)); err != nil {
+				return true, err
+			}
 		}
 		return false, catalogue.Put(t, e)
 	})
@@ -122,6 +130,9 @@ func (m *Manager) advanceRebuild(ctx context.Context, q *catalogue.Query) (done 
 		if err != nil {
 			return false, err
 		}
+	}
+	if started, err := m.followWriters(ctx, q); started || err != nil {
+		return false, err
 	}
 	if q.Rebuild == nil || q.Paused {
 		return true, nil

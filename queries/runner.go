@@ -61,6 +61,9 @@ func (u *runner) update(r *queryRun, q *catalogue.Query) {
 	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
 	}
+	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // after an error, the next change tries again
+		r.markRead()
+	}
 	if q.Crashes != nil && q.Crashes.ID == q.ID {
 		select {
 		case r.blamed <- struct{}{}:
@@ -94,7 +97,7 @@ func (u *runner) supervise(r *queryRun) {
 		Try: func() (progressed bool, err error) {
 			began := u.Clock.Now()
 			attempt++
-			err = u.runJob(r, attempt)
+			err = u.unlessOutdated(r.Context(), r.query, u.runJob(r, attempt))
 			return u.Clock.Now().Sub(began) > time.Minute, err
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.overtaken(err) },
@@ -143,6 +146,13 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	if err != nil {
 		return err
 	}
+	if err := u.awaitWriters(r.Context(), r.query.Reads); err != nil {
+		return err
+	}
+	topics, writers, err := u.writers.Open(r.Context(), p, saved.Generation == 0)
+	if err != nil {
+		return err
+	}
 	r.monitor.WatchRecords(u.Topics, p)
 	var holdCopy func() engine.Copy
 	if u.HoldCopy != nil {
@@ -152,9 +162,9 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
 		StateNumbers: r.query.StateNumbers,
 		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
-		Plan:         p, Topics: u.Topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
+		Plan:         p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
 		Options: u.Options, Peers: u.peersOf(r.query), Report: r.monitor.JobIs,
-		Writers: u.writers.For(p), HoldCopy: holdCopy, Upgraded: u.Upgraded,
+		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded,
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.Context())
 }

@@ -29,7 +29,8 @@ type Status struct {
 	// that follow from it.
 	CatchingUp *engine.CatchUp `json:"catching_up,omitempty"`
 	Sinks      []SinkStatus    `json:"sinks,omitempty"`
-	Busy       float64         `json:"busy"` // fraction of the time in which the steps are working
+	Busy       float64         `json:"busy"`              // fraction of the time in which the steps are working
+	Readers    []string        `json:"readers,omitempty"` // the queries that read its results
 	StateSize
 	StateCopy CopyStatus `json:"state_copy,omitzero"`
 	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
@@ -79,6 +80,7 @@ type CopyStatus struct {
 // records for the idle timeout.
 type PartitionStatus struct {
 	Topic     string `json:"topic"`
+	Query     string `json:"query,omitempty"` // whose results the topic has, if the source is another query
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"`
@@ -227,7 +229,11 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if version > 0 {
 		m.progress.addCheckpoint(&s, q, &saved, ages)
 	}
-	return s, m.addWaits(&s, q, r, &saved)
+	if err := m.addWaits(&s, q, r, &saved); err != nil {
+		return s, err
+	}
+	err = m.addReads(&s, q)
+	return s, err
 }
 
 // latestCheckpoint is like engine.LoadCheckpoint, but includes the progress that a job on this node has not committed.

@@ -13,21 +13,36 @@ import (
 type Touched struct {
 	Topics   []string // topics and key-value namespaces, including those of lookups and sinks
 	Subjects []string // of the registered schemas that it reads and writes with
+	// Queries is set by TouchedBy if a spec reads other queries. What these touch is checked later, see WithAccess.
+	Queries bool
 }
 
 // TouchedBy returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects that
 // are known only after schemas have been resolved.
 func TouchedBy(body []byte) Touched {
-	q, _ := plan.Parse(body, nil)
-	return touchedBy(q)
+	q, _ := plan.ParseReader(body, nil, anyQuery{})
+	t := touchedBy(q)
+	t.Queries = q != nil && q.Reads != nil
+	return t
 }
+
+// anyQuery implements spec.Others with a query of each name, about which nothing is known.
+type anyQuery struct{}
+
+func (anyQuery) Writer(name, _ string) (*spec.Writer, error) { return &spec.Writer{Name: name}, nil }
+func (anyQuery) Names() []string                             { return nil }
 
 func touchedBy(q *spec.Query) (t Touched) {
 	if q == nil {
 		return t
 	}
 	for _, s := range q.Topics() {
-		t.add(s.Topic)
+		if s.Writer == nil {
+			t.add(s.Topic)
+		}
+	}
+	for i := range q.Reads {
+		t.Topics, t.Subjects = append(t.Topics, q.Reads[i].Topics...), append(t.Subjects, q.Reads[i].Subjects...)
 	}
 	for _, name := range q.Namespaces {
 		t.add(name)
@@ -50,15 +65,20 @@ func (t *Touched) add(name string) {
 func touched(q *catalogue.Query) Touched {
 	var t Touched
 	for _, v := range q.Versions() { // the results also contain rows of earlier versions
-		if v.Parsed == nil {
-			continue
-		}
-		of := touchedBy(v.Parsed)
+		of := touchedByVersion(v)
 		t.Topics, t.Subjects = append(t.Topics, of.Topics...), append(t.Subjects, of.Subjects...)
-		for _, pin := range v.Formats { // ID/NUMBER/SUBJECT
-			if parts := strings.SplitN(pin, "/", 3); len(parts) == 3 {
-				t.Subjects = append(t.Subjects, parts[2])
-			}
+	}
+	return t
+}
+
+func touchedByVersion(v *catalogue.Query) (t Touched) {
+	if v.Parsed == nil {
+		return t
+	}
+	t = touchedBy(v.Parsed)
+	for _, pin := range v.Formats { // ID/NUMBER/SUBJECT
+		if parts := strings.SplitN(pin, "/", 3); len(parts) == 3 {
+			t.Subjects = append(t.Subjects, parts[2])
 		}
 	}
 	return t
@@ -87,4 +107,19 @@ func WithSchemasOf(ctx context.Context, prefixes []string) context.Context {
 func schemasOf(ctx context.Context) []string {
 	prefixes, _ := ctx.Value(schemaTopicsKey{}).([]string)
 	return prefixes
+}
+
+type accessKey struct{}
+
+// WithAccess returns a context in which specs may only read the queries for which check returns no error.
+func WithAccess(ctx context.Context, check func(name string, t Touched) error) context.Context {
+	return context.WithValue(ctx, accessKey{}, check)
+}
+
+// checkAccess applies the limit set by WithAccess.
+func checkAccess(ctx context.Context, name string, t Touched) error {
+	if check, ok := ctx.Value(accessKey{}).(func(string, Touched) error); ok {
+		return check(name, t)
+	}
+	return nil
 }

@@ -17,6 +17,7 @@ import (
 func (m *Manager) newNames(ctx context.Context) plan.Names {
 	names := m.config.names(nil, schemasOf(ctx))
 	names.Records, names.Sinks, names.Writers = m.config.Topics, sinkCheck{m}, m.runner.writers
+	names.Others, names.PresentRows = others{m, ctx}, m.catalogue
 	return names
 }
 

@@ -96,6 +96,8 @@ func Table() []Entry {
 			"Change it with `PUT /queries/NAME`, or choose another name."},
 		{"query_failed", "409", "The query has failed; the message says why.",
 			"Correct the cause, then pause and resume it."},
+		{"query_has_readers", "409", "The change would break the queries in `readers`, which read this one.",
+			"Change or delete them first."},
 		{"query_restarted", "409", "The query was restarted while you followed it.", "Follow it again from offset 0."},
 		{"quorum_at_risk", "409", "After this change, too few members would be left or answer.",
 			"First start the others, or add a node."},

@@ -74,7 +74,7 @@ func foreignTo(grants access.Grants, t queries.Touched) (topic string, foreign b
 			return topic, true
 		}
 	}
-	return "", len(t.Topics) == 0 && grants.Limited(access.Query)
+	return "", len(t.Topics) == 0 && !t.Queries && grants.Limited(access.Query)
 }
 
 // coversQuery reports whether grants cover all that a query touches: its sources, lookups and sinks, and their schemas.
@@ -101,6 +101,17 @@ func withSchemas(ctx context.Context, req *transport.Request) context.Context {
 		return ctx
 	}
 	return queries.WithSchemasOf(ctx, req.Grants.Prefixes(schemas.Readers))
+}
+
+// withLimits returns a context in which a query spec may only use the schemas and read the queries that the token may.
+func withLimits(ctx context.Context, req *transport.Request) context.Context {
+	grants := req.Grants
+	return queries.WithAccess(withSchemas(ctx, req), func(name string, t queries.Touched) error {
+		if !coversQuery(grants, t) {
+			return errForeignQuery(name)
+		}
+		return nil
+	})
 }
 
 // covers checks that grants cover all that a query reads and writes.

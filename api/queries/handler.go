@@ -100,7 +100,7 @@ func (h *Handler) createSpec(req *transport.Request, written, plain []byte, crea
 	var a Created
 	var existing bool
 	err := h.retryUnknown(req, func() (err error) {
-		a.Name, a.Warnings, existing, err = create(withSchemas(req.Deadline(), req), written)
+		a.Name, a.Warnings, existing, err = create(withLimits(req.Deadline(), req), written)
 		return err
 	})
 	if err != nil {
@@ -144,7 +144,7 @@ func (h *Handler) Validate(req *transport.Request) (a Valid, err error) {
 		return a, err
 	}
 	err = h.retryUnknown(req, func() (err error) {
-		a.Warnings, err = h.queries.Validate(withSchemas(req.Deadline(), req), spec)
+		a.Warnings, err = h.queries.Validate(withLimits(req.Deadline(), req), spec)
 		return err
 	})
 	a.Warnings = transport.NotNil(a.Warnings)
@@ -190,7 +190,7 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 	defer stop()
 	var p queries.Preview
 	err = h.retryUnknown(req, func() (err error) {
-		p, err = h.queries.Preview(withSchemas(reading, req), spec, int(records), limit)
+		p, err = h.queries.Preview(withLimits(reading, req), spec, int(records), limit)
 		return err
 	})
 	return Previewed{

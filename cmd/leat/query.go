@@ -216,6 +216,9 @@ func drawQuery(w io.Writer, q *client.Query) error {
 		}
 		fmt.Fprintln(w)
 	}
+	if q.Readers != nil {
+		fmt.Fprintf(w, "read by: %s\n", strings.Join(q.Readers, ", "))
+	}
 	fmt.Fprintln(w)
 	g := &output.Table{Header: []string{"TOPIC", "PARTITION", "OFFSET", "LAG", "WATERMARK", "HOLDS"}}
 	for _, p := range q.Partitions {

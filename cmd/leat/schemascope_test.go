@@ -70,3 +70,34 @@ func TestForeignSchemas(t *testing.T) {
 		t.Errorf("a query with a foreign schema answers %v", err)
 	}
 }
+
+// TestForeignQueries: a token with a prefix reads only the queries that it may see, and does not see their readers.
+func TestForeignQueries(t *testing.T) {
+	t.Parallel()
+	config := filepath.Join(t.TempDir(), "leat.yaml")
+	if err := os.WriteFile(config, []byte("tokens: root:app@query=app.\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	server := start(t, t.TempDir(), "--config", config)
+	root, app := dialAs(t, server.url, "root"), dialAs(t, server.url, "app")
+	for name, topic := range map[string]string{"own": "app.in", "foreign": "payroll"} {
+		root.mustPost(t, "/broker/topics/"+topic+"/produce", map[string]any{"a": 1})
+		root.mustStart(t, []byte(`{"name":"`+name+`","source":{"topic":"`+topic+`"}}`))
+		root.mustStart(t, []byte(`{"name":"of_`+name+`","source":{"query":"`+name+`"}}`))
+	}
+	app.mustStart(t, []byte(`{"name":"q","source":{"query":"of_own"}}`))
+	app.awaitRows(t, "q", 1)
+	for _, path := range []string{"/queries", "/queries/validate", "/queries/preview"} {
+		_, err := app.Call(t.Context(), client.Request{Method: http.MethodPost, Path: path,
+			Body: []byte(`{"name":"x","source":[{"topic":"app.in"},{"query":"of_foreign"}],"select":{"a":"a"}}`)})
+		if err == nil || !strings.Contains(err.Error(), "lacks the scope") || strings.Contains(err.Error(), "payroll") {
+			t.Errorf("%s answers %v", path, err)
+		}
+	}
+	if _, err := app.get(t.Context(), "/queries/of_foreign/results", nil); err == nil {
+		t.Error("the results of a reader of a foreign query can be read")
+	}
+	if _, err := root.Queries().Delete(t.Context(), "own"); err == nil || !strings.Contains(err.Error(), `read by "of_own"`) {
+		t.Errorf("deleting a query with a reader answers %v", err)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -45,6 +46,8 @@ type Catalogue struct {
 
 	mu    sync.Mutex
 	known map[string]*Query // by the key of the document
+
+	readers atomic.Pointer[readerIndex]
 }
 
 // New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.

@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
+	"leat/queries/spec"
 )
 
 // Entry is the document of a query. Paused, Resumes and Crashes may change, and an edit changes Spec too. A restart
@@ -56,6 +57,9 @@ type Version struct {
 	Formats []string `json:"formats,omitempty"`
 	// Zones pins the rules that its time zones had then, see Plan.Zones.
 	Zones codecs.ZoneRules `json:"zones,omitempty"`
+	// Reads describes the other queries that the spec reads, as they were when the version was created or one of them was
+	// last edited.
+	Reads spec.Pinned `json:"reads,omitempty"`
 	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
 	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.
 	Sessions int `json:"sessions,omitempty"`

@@ -76,7 +76,7 @@ func (q *Query) WithVersion(v Version, r Role) *Query {
 // Parse returns the Query for the current version of an entry. If the spec is invalid, it sets Query.Unreadable.
 func Parse(e Entry) *Query {
 	q := &Query{Entry: e}
-	parsed, problems := plan.Parse(e.Spec, e.Zones)
+	parsed, problems := plan.ParseReader(e.Spec, e.Zones, e.Reads)
 	var sinks []sink.Sink
 	if len(problems) == 0 {
 		sinks, problems = plan.SinksOf(parsed, e.Dialect())
@@ -134,12 +134,22 @@ func (c *Catalogue) RowType(ctx context.Context, q *Query) (*codecs.Type, error)
 	return p.Row, nil
 }
 
+// PresentRow implements plan.PresentRows.
+func (c *Catalogue) PresentRow(ctx context.Context, name string) (*codecs.Type, error) {
+	q, err := c.Find(name)
+	if err != nil {
+		return nil, err
+	}
+	return c.RowType(ctx, q)
+}
+
 func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*plan.Plan, error) {
 	if q.Unreadable != nil {
 		return nil, q.Unreadable
 	}
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
 	names.Columns, names.Existing, names.StrictSessions, names.Dialect = q.Columns, true, q.Sessions == 0, q.Dialect()
+	names.PresentRows = c
 	p, _, problems := names.CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {
 		return nil, problems.Fault()

@@ -45,6 +45,7 @@ type Lull struct {
 // Hold is a partition that has no new records and keeps the watermark of the query behind that of other partitions.
 type Hold struct {
 	Topic     string
+	Query     string // whose results the topic has; "" for other topics
 	Partition int32
 	Watermark dataflow.Time // MinTime if it has had no record
 	IdleMs    int64         // the idle timeout of its source, 0 for none
@@ -79,7 +80,7 @@ func (j *Job) lull() Lull {
 	w := j.sources.watermark()
 	waits, span := j.plan.Waits()
 	if w == dataflow.MinTime || !waits || j.emitsEarly() || j.idle.silence.applies(&j.idle) ||
-		releasableBytes(j.graph, j.endless) == 0 {
+		releasableBytes(j.graph, j.endless) == 0 || j.plan.Reads() != nil { // the remedy would be in the other query
 		return Lull{}
 	}
 	return Lull{
@@ -101,6 +102,9 @@ func (j *Job) hold() (h Hold) {
 		idle := r.idleMs > 0 && r.quietAt == r.next
 		if w == lowest && !r.ready && !r.finished() && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
 			h = Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs, Guided: r.guided}
+			if r.source.Writer != nil {
+				h.Query = r.source.Writer.Name
+			}
 		}
 	}
 	if h.Topic == "" {

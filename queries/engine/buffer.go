@@ -27,6 +27,7 @@ type outputBuffer struct {
 	origins             []plan.Origin       // by step
 	branches            bool                // see plan.Plan.Branches
 	key                 []byte
+	stamper             stamper
 	steps               stepWork // of the operations that have ended
 	timer               stepClock
 	atOnce              int // buffers that are being filled at the same time
@@ -166,12 +167,16 @@ func (o *outputBuffer) route(of output.Log, source int) []byte {
 	if !o.routed[of] {
 		return nil
 	}
-	partition := -1
-	if source >= 0 {
-		partition = int(o.encoder.readers[source].partition)
-	}
-	o.key = output.AppendRoute(o.key[:0], partition)
+	o.key = output.AppendRoute(o.key[:0], o.partition(source))
 	return o.key
+}
+
+// partition returns the number of a source partition in its topic, -1 for rows after an exchange.
+func (o *outputBuffer) partition(source int) int {
+	if source < 0 {
+		return -1
+	}
+	return int(o.encoder.readers[source].partition)
 }
 
 func (o *outputBuffer) reset() {
@@ -194,8 +199,13 @@ func (o *outputBuffer) Rows(b *dataflow.Batch) error {
 			size += len(b.Keys[row]) + 1
 		}
 	}
-	if size > maxEpochBytes {
+	if size += len(b.Times) * usualStampBytes; size > maxEpochBytes {
 		return dataflow.ErrFull
+	}
+	o.pending.Out += int64(len(b.Selected))
+	if len(b.Times) > 0 {
+		o.stamper.add(&o.results, b, o.partition(b.Source))
+		return nil
 	}
 	key := o.route(output.Results, b.Source)
 	for _, row := range b.Selected {
@@ -205,7 +215,6 @@ func (o *outputBuffer) Rows(b *dataflow.Batch) error {
 		}
 		o.results.Add(key, b.Values[row])
 	}
-	o.pending.Out += int64(len(b.Selected))
 	return nil
 }
 

@@ -58,6 +58,9 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err != nil {
 		return err
 	}
+	if w, _ := j.store.saved.Output(); j.plan.Partitioned() {
+		output.SetWatermark(j.epoch.results, w)
+	}
 	id := j.store.id
 	for _, own := range []struct {
 		topic string

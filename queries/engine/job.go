@@ -29,6 +29,8 @@ type Config struct {
 	Peers  Peers  // nil = the job computes everything on this node
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
 	Writers Writers
+	// Read is closed once another query reads the results; nil = none will.
+	Read <-chan struct{}
 	// StateNumbers are the numbers of the operators in a state log that another plan has started, see
 	// dataflow.Graph.NumberState; nil = the numbers of Plan.
 	StateNumbers []int
@@ -99,6 +101,7 @@ type Job struct {
 	settled  *uint64 // Activity.Settled
 	settling uint64  // an epoch that is settled once it is durable; 0 = none
 
+	readers readers
 	changes changes
 	catchUp catchUp
 	quiet   quietEpochs
@@ -129,6 +132,7 @@ func NewJob(c Config) *Job {
 	if c.Plan.Needs04() { // it was created after the last node had been upgraded
 		j.upgraded = nil
 	}
+	j.readers = readers{first: c.Read}
 	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.isConsistent}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
 	if seed := c.Options.ReadSeed; seed != 0 {
@@ -191,6 +195,7 @@ func (j *Job) run(ctx context.Context) error {
 		if err := j.fitState(ctx); err != nil {
 			return err
 		}
+		j.noticeReaders()
 		j.upstream.check(ctx, j.large)
 		if err := j.advance(ctx); err != nil {
 			return err
@@ -498,6 +503,8 @@ func (j *Job) wait(ctx context.Context) error {
 	case <-j.idle.timer():
 		stop()
 	case <-j.upstream.timer():
+		stop()
+	case <-j.readers.first:
 		stop()
 	case <-j.changes.timer():
 		stop()

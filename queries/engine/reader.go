@@ -53,7 +53,12 @@ type partitionReader struct {
 }
 
 // String returns the name of the partition for messages.
-func (r *partitionReader) String() string { return fmt.Sprintf("%s/%d", r.topic, r.partition) }
+func (r *partitionReader) String() string {
+	if r.source != nil && r.source.Writer != nil {
+		return fmt.Sprintf("the results of query %q", r.source.Writer.Name)
+	}
+	return fmt.Sprintf("%s/%d", r.topic, r.partition)
+}
 
 // finished reports whether a bounded run has read the whole partition.
 func (r *partitionReader) finished() bool { return r.stop >= 0 && r.next >= r.stop }

@@ -200,8 +200,10 @@ func (j *Job) build(ctx context.Context) error {
 		j.parallel = 1
 	}
 	j.schedule = scheduler{sources: j.sources, topics: j.topics, random: j.random}
-	j.idle = idleDetector{sources: j.sources, topics: j.topics, clock: j.clock, stateful: j.stateful,
-		silence: silence{holds: func() bool { return releasableBytes(j.graph, j.endless) > 0 }}}
+	j.idle = idleDetector{sources: j.sources, topics: j.topics, clock: j.clock, stateful: j.stateful || j.readers.exist,
+		silence: silence{holds: func() bool {
+			return j.readers.exist && !j.plan.Changes || releasableBytes(j.graph, j.endless) > 0
+		}}}
 	j.upstream, j.sessions = j.newUpstream(), built.Sessions
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.graph.Steps()))}
 	j.output = j.newOutputBuffer(j.graph)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"strings"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -68,7 +69,9 @@ type scratch struct {
 	next   map[string]log.Offset // ends of the job's own logs
 }
 
-func ownLog(name string) bool { return name != "" && name[0] == '$' }
+func ownLog(name string) bool {
+	return strings.HasPrefix(name, "$") && strings.HasSuffix(name, "/"+scratchID)
+}
 
 // Topic implements Topics.
 func (s *scratch) Topic(name string) (bus.Topic, bool) {

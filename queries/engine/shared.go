@@ -75,6 +75,9 @@ func (s *sources) join(cache *feeds.Cache, topics Topics, saved *Checkpoint, o *
 	for i := range saved.Sources {
 		of := &saved.Sources[i]
 		for _, r := range readers[:len(of.Partitions)] {
+			if r.source.Writer != nil { // the job changes the decoded columns, see operators.ResultKeys
+				continue
+			}
 			r.feed = cache.Join(feeds.Partition{
 				Log: topics, Source: r.source, TopicID: of.TopicID, Number: r.partition, Next: r.next,
 				ReadBytes: o.ReadBytes, MinReaders: max(2, min(o.Workers, maxMinReaders)),

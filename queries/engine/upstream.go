@@ -21,6 +21,9 @@ import (
 // If the rows in a partition are not in the order of their event times, the source is guided: only these markers move
 // its watermark. That is decided when the query starts. It ends for good when the writer is gone or the state has
 // become large, so the watermark never goes back.
+//
+// A source that reads the results of another query gets its markers in the same way. They have the watermark of that
+// query.
 
 // Writers finds the queries that write the topics of a job.
 type Writers interface {
@@ -81,8 +84,9 @@ type promise struct {
 // Groups without end wait for nothing, but a query that reads their topic waits for their watermark.
 func (j *Job) followsWriter(source int) bool {
 	waits, _ := j.plan.Waits()
-	waits = waits || j.plan.Window != nil && !j.plan.Tables
-	return j.writers != nil && waits && j.plan.Sources[source].IdleTimeout == 0 && !j.plan.Sources[source].Apart
+	waits = waits || j.plan.Window != nil && !j.plan.Tables || j.readers.exist && !j.plan.Changes
+	from := &j.plan.Sources[source]
+	return j.writers != nil && (from.Writer != nil || waits && from.IdleTimeout == 0 && !from.Apart)
 }
 
 // guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
@@ -162,6 +166,9 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	for i := l.from; i < l.to; i++ {
 		seen = max(seen, u.times[i].Reached(i))
 	}
+	if u.readers[l.from].source.Writer != nil { // the watermark of the results counts, whatever rows there are
+		seen = dataflow.MaxTime
+	}
 	if !u.gains(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
 		return nil
 	}
@@ -181,6 +188,9 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	defer stop()
 	if l.bounds == nil {
 		bounds, err := w.Earliest(ctx, l.to-l.from, seen)
+		if from := u.readers[l.from].source; from.Writer != nil && bounds != nil {
+			bounds[0] = bounds[0].Minus(from.WatermarkDelay())
+		}
 		if err != nil || !u.gains(l, bounds) {
 			return err
 		}
@@ -263,8 +273,8 @@ func (j *Job) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
 }
 
 // owesWatermark reports whether the watermark has moved without any output since the last checkpoint, from which the
-// readers of the query's topic learn it.
+// readers of the query or of its topic learn it.
 func (j *Job) owesWatermark() bool {
 	saved := j.latest().Advanced
-	return j.advanced != dataflow.MinTime && (saved == nil || *saved < int64(j.advanced)) && j.plan.WritesTopic()
+	return j.advanced != dataflow.MinTime && (saved == nil || *saved < int64(j.advanced)) && j.passesWatermark()
 }

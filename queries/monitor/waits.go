@@ -53,6 +53,11 @@ const checkCluster = `"leat cluster status" shows nodes that are down and shards
 // holdWait describes a partition that the query waits for.
 func holdWait(query string, h engine.Hold) Wait {
 	w := Wait{Reason: waitPartition}
+	if h.Query != "" {
+		w.Message = fmt.Sprintf("rows wait for event time to pass, because the watermark of query %q does not move", h.Query)
+		w.Advice = fmt.Sprintf(`"leat query show %s" says what holds it, and an "idle_timeout" there limits the wait`, h.Query)
+		return w
+	}
 	if h.Guided {
 		w.Message = fmt.Sprintf("rows wait for event time to pass, because the query that writes topic %q may still "+
 			"write older rows", h.Topic)

@@ -15,6 +15,10 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 	for i := range p.Sources {
 		in, number := p.stageOf(i)
 		s, ttl := &p.Sources[i], in.tableTTL(number)
+		if s.Writer != nil {
+			warnings = append(warnings, s.missingResults(topics, records, in.bound.sources[number].awaited)...)
+			continue
+		}
 		if !s.Table && ttl == 0 {
 			continue
 		}

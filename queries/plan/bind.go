@@ -140,6 +140,10 @@ func newBinder(query, q *spec.Query, report *spec.Reporter, names Names) *binder
 // readTopic resolves the topic of source i and the formats of its records.
 func (b *binder) readTopic(ctx context.Context, names Names, i int) {
 	b.sources[i].Zone, b.sources[i].WithMeta = b.spec.Sources[i].Instants.Zone, true
+	if b.spec.Sources[i].Writer != nil {
+		b.readQuery(ctx, names, i)
+		return
+	}
 	b.topic(names.Topics, &b.spec.Sources[i], &b.bound.sources[i])
 	b.format(ctx, names, i)
 	b.keyFormat(ctx, names, i)

@@ -124,6 +124,8 @@ func (s *outputScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err er
 func OutputMembers(q *spec.Query) []string {
 	var members []string
 	switch {
+	case q.Writer() != nil:
+		members = slices.Clone(q.Writer().Members)
 	case q.Select != nil:
 		for _, s := range q.Select {
 			members = append(members, s.Name)

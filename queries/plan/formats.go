@@ -44,6 +44,9 @@ type Names struct {
 	Sinks SinkCheck
 	// Writers spares warnings about topics that queries write; nil: there are none.
 	Writers WriterCheck
+	// Others are the queries that a spec may read; nil: there are none. PresentRows may be nil too.
+	Others      spec.Others
+	PresentRows PresentRows
 	// Dialect is that of the stored query.
 	Dialect Dialect
 	// StrictSessions makes each row late that is older than its watermark, even within an open session. Release 0.2

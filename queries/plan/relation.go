@@ -104,6 +104,9 @@ func (r *relation) key(i int) int {
 		return r.pass(i)
 	case r.grouped:
 		return r.pass(len(q.GroupBy) + len(q.Aggregate)) // the start of the window
+	case q.Writer() != nil && !q.Changes:
+		column, _, _, _ := r.stage.field(&q.Key[i], r.rows, r.stage.added, nil) // always a field
+		return r.pass(column)
 	case i < len(r.stage.bound.identity):
 		return r.pass(r.stage.bound.identity[i])
 	}

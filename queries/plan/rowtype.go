@@ -62,7 +62,7 @@ func typeIn(rows expr.Scope, path codecs.Path) *codecs.Type {
 		if rows.From != nil {
 			return typeIn(rows.From, path)
 		}
-		if rows.Envelope != nil {
+		if rows.Envelope != nil && rows.Envelope.Direct {
 			return changeType(rows, path)
 		}
 		return typeAt(rows.Format, path)

@@ -63,7 +63,7 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 	}
 	for i := range b.sources {
 		s := &b.sources[i]
-		if s.stages != nil {
+		if s.stages != nil || b.Spec.Writer() != nil {
 			continue
 		}
 		sample := s.sampler(ctx, n.lastValues)

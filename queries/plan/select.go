@@ -138,6 +138,7 @@ func (o *outputRows) build(b *building) error {
 	if columns := p.rowKey(); columns != nil {
 		project.KeyBy(columns...)
 	}
+	stampResults(project, o.Spec)
 	if p.Changes && p.Window != nil {
 		project.OnlyChanged()
 	}

@@ -19,7 +19,8 @@ import (
 
 // Source is a topic to read, with the settings for its event time.
 type Source struct {
-	Topic string
+	Topic  string
+	Writer *spec.Writer // whose results the topic has; nil for other topics
 	// Paths are the fields that the decoder reads from a record: column i of a source batch has the field Paths[i].
 	Paths             []codecs.Path
 	Meta              []dataflow.MetaColumn // columns after those of Paths
@@ -50,12 +51,12 @@ type Source struct {
 
 // ReadsHeaders reports whether the query uses headers of the records.
 func (s *Source) ReadsHeaders() bool {
-	return s.isTable || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsHeaders)
+	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsHeaders)
 }
 
 // ReadsKeys reports whether the query uses the keys of the records.
 func (s *Source) ReadsKeys() bool {
-	return s.isTable || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys)
+	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys)
 }
 
 // SourcesOf returns the topics that a query reads, without the fields that Source.bind sets.
@@ -68,7 +69,7 @@ func SourcesOf(q *spec.Query) (list []Source) {
 
 func sourceOf(s *spec.Source) Source {
 	return Source{
-		Topic: s.Topic, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil, isStage: s.From != nil,
+		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil, isStage: s.From != nil,
 		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness,
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
 	}
@@ -264,6 +265,9 @@ func (s *sourceStep) buildTopic(b *building) error {
 	b.last = s.index // the input of the graph
 	decode := operators.NewDecode(decoders, from.Meta)
 	b.add("decode", from.formatText()+": "+strings.Join(from.pathTexts(), " "), decode)
+	if from.Writer != nil {
+		return s.buildResults(b)
+	}
 	if from.isTable {
 		decode.KeepTombstones(debezium.IsTombstone)
 	}
@@ -317,6 +321,9 @@ func (s *Source) WatermarkDelay() int64 {
 
 func (s *sourceStep) text(p *stage) []string {
 	from := &p.Sources[s.number]
+	if from.Writer != nil {
+		return from.resultLines()
+	}
 	lines := []string{"read topic " + from.Topic + " from " + from.Start.String() + from.untilText()}
 	if s.stages != nil {
 		lines[0] = "read " + stageNames(&p.bound.Spec.Sources[s.number])
@@ -359,6 +366,9 @@ func (s *sourceStep) nodes(p *stage) []planNode {
 
 // node returns the step that reads the source.
 func (s *Source) node(id string) planNode {
+	if s.Writer != nil {
+		return s.resultsNode(id)
+	}
 	n := planNode{
 		ID: id, Kind: "source", Text: "topic " + s.Topic, Inputs: []string{},
 		Detail: map[string]any{

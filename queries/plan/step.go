@@ -42,7 +42,12 @@ func sameColumns(old, next *Plan) bool { return slices.Equal(old.Columns(), next
 
 // Parse parses the text of a query. zones are the time zone rules from its creation, nil for the current ones.
 func Parse(text []byte, zones codecs.ZoneRules) (*spec.Query, spec.Problems) {
-	return spec.Parse(text, zones, readHere())
+	return ParseReader(text, zones, nil)
+}
+
+// ParseReader is like Parse, for a query that may read others.
+func ParseReader(text []byte, zones codecs.ZoneRules, others spec.Others) (*spec.Query, spec.Problems) {
+	return spec.Parse(text, zones, readHere(), others)
 }
 
 // Members returns the members of queries that steps and sinks describe, in the order in which rows pass the steps. It

@@ -95,6 +95,9 @@ func (t *table) build(b *building) error {
 	}
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.NewPath(codecs.Step{Member: operators.WithdrawnMember}).Equal)
+	if from.Writer != nil {
+		from.ofResults(&c)
+	}
 	op := tables.New(c)
 	for p := range c.Partitions {
 		b.Tables[c.First+p] = op

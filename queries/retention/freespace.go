@@ -83,6 +83,11 @@ func (t *Trimmer) freeSpace(ctx context.Context, list []*catalogue.Query, need i
 // trimmable describes a log; ok is false if nothing of it may be trimmed.
 func (t *Trimmer) trimmable(q *catalogue.Query, of output.Log, topic string) (l writtenLog, ok bool) {
 	taken, sink, err := t.writtenBySink(q, of)
+	if err == nil && sink && of == output.Results && q.Role != catalogue.Replaced {
+		var unread log.Offset
+		unread, err = t.unread(q)
+		taken = min(taken, unread)
+	}
 	p, missing := t.Topics.Partition(topic, 0)
 	if err != nil || missing != nil || !sink || min(taken, p.Next) <= p.First {
 		return l, false

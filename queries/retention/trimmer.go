@@ -55,7 +55,8 @@ type Config struct {
 }
 
 // Trimmer enforces the retention of the logs of queries, running or not, whose shard this node
-// leads. Rows that a sink has yet to write, or needs for its sweep, are never trimmed.
+// leads. Rows that a sink has yet to write, or needs for its sweep, are never trimmed. Nor are results that another
+// query has yet to read.
 //
 // Each trim is a transaction in the shard of the query, so all replicas drop the same rows. It
 // may arrive late, because bounds only move forward.
@@ -65,10 +66,13 @@ type Trimmer struct {
 	// futile remembers, by ID of the version, how many rows the last attempt to free space would have dropped if it gave
 	// up because the view needed most of them. The next attempt waits until there are twice as many.
 	futile map[string]log.Offset
+	fences map[string]fence // by ID of the version: the last one after which the catalogue was up to date
 }
 
 // New returns a trimmer. It does nothing before Run is called.
-func New(c Config) *Trimmer { return &Trimmer{Config: c, futile: map[string]log.Offset{}} }
+func New(c Config) *Trimmer {
+	return &Trimmer{Config: c, futile: map[string]log.Offset{}, fences: map[string]fence{}}
+}
 
 // Run trims until ctx ends.
 func (t *Trimmer) Run(ctx context.Context) {
@@ -188,6 +192,14 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 	if before = min(before, taken, p.Next); err != nil || before <= p.First {
 		return err
 	}
+	txn := bus.Txn{Shard: q.Shard}
+	if of == output.Results && q.Role != catalogue.Replaced { // the readers of a replaced version are rebuilt
+		var unread log.Offset
+		if unread, txn.Fence, err = t.neededByReaders(ctx, q); err != nil || unread <= p.First {
+			return err
+		}
+		before = min(before, unread)
+	}
 	if err := t.Logs.Acquire(ctx, 1); err != nil {
 		return err
 	}
@@ -200,14 +212,23 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 		return nil
 	}
 	if of == output.Results && q.Parsed.HasView() && q.Role != catalogue.Replaced { // other logs have no view
-		options := view.TrimOptions{MustFree: mustFree, Overdue: !mustFree && t.overdue(q, p.First)}
+		options := view.TrimOptions{MustFree: mustFree, Overdue: !mustFree && t.overdue(q, p.First), Fence: txn.Fence}
 		if err := t.Views.Trim(ctx, q, p, before, options); !errors.Is(err, view.ErrManyRows) {
-			return err
+			return unlessFenced(err)
 		}
 		t.futile[q.ID] = before - p.First
 		return nil
 	}
-	_, err = t.Docs.Transact(ctx, bus.Txn{Shard: q.Shard, Trims: []bus.Trim{{Topic: topic, Before: before}}})
+	txn.Trims = []bus.Trim{{Topic: topic, Before: before}}
+	_, err = t.Docs.Transact(ctx, txn)
+	return unlessFenced(err)
+}
+
+// unlessFenced returns the error of a trim, or nil if a new reader has stopped it. The next round tries again.
+func unlessFenced(err error) error {
+	if bus.IsFenced(err) {
+		return nil
+	}
 	return err
 }
 

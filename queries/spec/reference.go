@@ -73,7 +73,7 @@ func (p *parser) newestOf(s *Source, n *Node) {
 	switch {
 	case n.Member("envelope") != nil:
 		p.Invalid(n.Member("envelope"), `"envelope" has no meaning with "query": write it in the source that reads the topic`)
-	case n.Member("key") == nil && from.Window != nil:
+	case n.Member("key") == nil && (from.Window != nil || from.Writer() != nil && from.Writer().Grouped):
 		s.Table.Key = keyAt(from.Key, n)
 	case n.Member("key") == nil:
 		p.Invalid(n, `the rows of %q have no key: say which fields tell them apart, as "table": {"key": "id"}`, from.Name)

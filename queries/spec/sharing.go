@@ -52,7 +52,7 @@ func (g *graph) share(sources []*Source) *Query {
 // envelope do: they include deletions only if the reader calls operation().
 func (s *Source) shareable() bool {
 	switch {
-	case s.From != nil:
+	case s.From != nil, s.Writer != nil:
 		return false
 	case s.Table == nil:
 		return s.Envelope == "" && len(s.Steps) == 0

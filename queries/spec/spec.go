@@ -37,6 +37,7 @@ type Query struct {
 	Results         bus.Retention    // retention of each log: results, late rows and dead letters
 	Zones           codecs.ZoneRules // rules of the time zones that it names
 
+	Reads Pinned // the other queries that the spec names
 	StageRows
 	Implicit bool // the stage is not in "with": it reads an entry of a union, or a topic for several stages
 	Needs04  bool // release 0.3 cannot parse the spec
@@ -54,6 +55,8 @@ func (q *Query) Reporter() *Reporter { return &Reporter{doc: q.doc} }
 // Source is the member "source".
 type Source struct {
 	Topic string
+	// Writer is set if Topic has the results of another query. Such a source is the only one of an implicit stage.
+	Writer *Writer
 	// From has the stage that is read, or the entries of a union; nil for a topic. If it is set, only Filter, Steps, Table
 	// and Newest say more about the rows.
 	From              []*Query

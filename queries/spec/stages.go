@@ -2,13 +2,11 @@ package spec
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/internal/suggest"
 )
 
 // MaxStages is the maximum number of members of "with".
@@ -21,11 +19,13 @@ var queryMembers = []string{"name", "with", "sink", "late", "on_error", "results
 // knows what kind of rows it gets.
 type graph struct {
 	*Reader
-	known []Step // that a stage may have
-	root  *Query
-	with  *Node // nil if there is none, or if it has a problem
+	known  []Step // that a stage may have
+	root   *Query
+	others Others // nil if no other query can be read
+	with   *Node  // nil if there is none, or if it has a problem
 
 	parsed  map[string]*Query // by name; nil for a stage that has a problem with its form
+	read    map[string]*Query // the stages that stand for other queries, by the names of these
 	reading []string          // the stages that are being parsed, each a reader of the next
 	stages  []*Query          // those that have been parsed, each after the ones that it reads
 	names   map[string]bool   // of all stages, implicit ones included
@@ -48,7 +48,7 @@ func (q *Query) Topics() (topics []*Source) {
 
 // parseQuery parses the whole query.
 func (g *graph) parseQuery() {
-	g.parsed, g.names = map[string]*Query{}, map[string]bool{}
+	g.parsed, g.read, g.names = map[string]*Query{}, map[string]*Query{}, map[string]bool{}
 	g.readWith(g.root.At.Member("with"))
 	(&parser{graph: g, spec: g.root}).parse()
 	g.splitAtTop()
@@ -118,14 +118,15 @@ func (g *graph) stage(reference *Node, name string) *Query {
 	return q
 }
 
-// unknownStage is called for a name that is not in "with".
+// unknownStage is called for a name that is not in "with". It is that of another query.
 func (g *graph) unknownStage(reference *Node, name string) *Query {
 	if g.with == nil && g.root.At.Member("with") != nil {
 		return nil // the problem has been reported
 	}
-	g.Invalid(reference, `there is no stage %q%s: define it in "with", or read a topic with {"topic": %[1]q}`, name,
-		suggest.DidYouMean(name, slices.Sorted(maps.Keys(g.names))))
-	return nil
+	if q := g.read[name]; q != nil {
+		return q
+	}
+	return g.otherQuery(reference, name)
 }
 
 // checkUnused parses the stages that the query does not read, for their problems.
@@ -166,7 +167,9 @@ func (g *graph) passLatenessBack() {
 	for _, q := range slices.Backward(g.root.AllStages()) {
 		for i := range q.Sources {
 			s := &q.Sources[i]
-			s.LatenessMs = max(q.AllowedLateness, wanted[q])
+			if s.Writer == nil || s.Writer.Partitioned { // other results are in order, and never late
+				s.LatenessMs = max(q.AllowedLateness, wanted[q])
+			}
 			for _, from := range s.From {
 				if from.Partitioned {
 					wanted[from] = max(wanted[from], s.LatenessMs)

@@ -10,6 +10,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/spec"
 )
 
 // endOfHistory returns sink.Version.From for an earlier version of a query. A sweep keeps the rows of windows before
@@ -28,6 +29,11 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 	missed := dataflow.MinTime // the highest event time that a record may have which q has not read
 	for i, read := range saved.Sources {
 		name := earlier.Parsed.Topics()[i].Topic
+		if again, err := s.recomputed(earlier.Parsed.Topics()[i].Writer, q); err != nil {
+			return allHistory(err)
+		} else if again {
+			continue
+		}
 		topic, exists := s.Topics.Topic(name)
 		now := slices.IndexFunc(sources, func(source plan.Source) bool { return source.Topic == name })
 		if !exists || topic.ID != read.TopicID || now < 0 {
@@ -58,6 +64,39 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 		return math.MinInt64, nil
 	}
 	return int64(missed.Plus(1)), nil
+}
+
+// recomputed reports whether q reads a later version of a writer, which has computed all rows again: it uses the same
+// topics, and has missed none of their records. earlier may be nil.
+func (s *Sweeper) recomputed(earlier *spec.Writer, q *catalogue.Query) (bool, error) {
+	if earlier == nil {
+		return false, nil
+	}
+	now, _ := q.Reads.Writer(earlier.Name, q.Name)
+	if now == nil || now.ID == earlier.ID || !slices.Equal(now.Topics, earlier.Topics) {
+		return false, nil
+	}
+	for todo, seen := []*spec.Writer{now}, map[string]bool{}; len(todo) > 0; todo = todo[1:] {
+		w, err := s.Catalogue.Readable(todo[0].Name)
+		if err != nil || w.ID != todo[0].ID {
+			return false, err
+		}
+		if at, err := s.Topics.Partition(todo[0].Topic(), 0); err != nil || at.First > 0 {
+			return false, err
+		}
+		for _, source := range plan.SourcesOf(w.Parsed) {
+			if source.Writer != nil && !seen[source.Topic] {
+				todo, seen[source.Topic] = append(todo, source.Writer), true
+			}
+			topic, _ := s.Topics.Topic(source.Topic)
+			for p := range topic.Partitions {
+				if start, err := engine.StartOf(s.Topics, &source, p); err != nil || start > 0 {
+					return false, err
+				}
+			}
+		}
+	}
+	return true, nil
 }
 
 // allHistory returns the result of endOfHistory after an error. If the error is permanent, all rows are kept.

@@ -166,7 +166,7 @@ func (s *Sweeper) awaitsMarkers(q *catalogue.Query, saved *engine.Checkpoint) bo
 		}
 		if source.IdleTimeout > 0 {
 			patience = max(patience, time.Duration(source.IdleTimeout)*time.Millisecond+time.Second)
-		} else if slices.ContainsFunc(list, writes) {
+		} else if source.Writer != nil || slices.ContainsFunc(list, writes) {
 			patience = max(patience, writerPatience)
 		}
 	}

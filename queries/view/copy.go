@@ -57,6 +57,25 @@ type TrimOptions struct {
 	Overdue bool
 	// MustFree makes Trim fail with ErrManyRows if the copy would grow by more than half of the dropped rows.
 	MustFree bool
+	// Fence, if it is set, makes Trim do nothing unless the document of the Copy has its version.
+	Fence *bus.Fence
+}
+
+// StopTrims makes all trims of the results of a version fail that have been decided before the call.
+func StopTrims(ctx context.Context, topics engine.Topics, docs engine.Documents, shard uint64, id string) error {
+	for {
+		if err := topics.Barrier(ctx, shard); err != nil {
+			return err
+		}
+		have, version, err := ReadCopy(docs, shard, id)
+		if err != nil {
+			return err
+		}
+		w := copyWriter{docs: docs, shard: shard, id: id, version: version}
+		if _, err = w.transact(ctx, bus.Txn{Puts: w.document(have)}); !bus.IsFenced(err) {
+			return err
+		}
+	}
 }
 
 // ErrManyRows means that a trim would free too little, because the view needs most of the rows.
@@ -66,7 +85,7 @@ var ErrManyRows = errors.New("the view needs most of the rows")
 // extent of the result log.
 func (v *Views) Trim(ctx context.Context, q *catalogue.Query, p bus.Partition, before log.Offset, o TrimOptions) error {
 	have, version, err := ReadCopy(v.config.Docs, q.Shard, q.ID)
-	if err != nil {
+	if err != nil || o.Fence != nil && o.Fence.Version != version {
 		return err
 	}
 	dropped, copied := before-p.First, have.End-have.From

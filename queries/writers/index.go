@@ -1,5 +1,6 @@
 // Package writers tells a query how far event time has advanced in the query that writes its source topic. With that,
-// a partition without new records does not hold back the watermark. See engine.Writers.
+// a partition without new records does not hold back the watermark. See engine.Writers. It also opens the results
+// of the queries that a query reads directly.
 package writers
 
 import (
@@ -128,20 +129,19 @@ func (x *Index) Passes(ctx context.Context, topic string, p int32, byAppendTime 
 	return false
 }
 
-// For returns the writers of the sources of a plan. The result belongs to one job.
-func (x *Index) For(reader *plan.Plan) engine.Writers {
-	return &jobWriters{index: x, reader: reader, known: map[int]*writer{}}
-}
-
 // jobWriters implements engine.Writers for one job.
 type jobWriters struct {
-	index  *Index
-	reader *plan.Plan
-	known  map[int]*writer // by source
+	index   *Index
+	reader  *plan.Plan
+	known   map[int]*writer // by source
+	results resultTopics
 }
 
 // Writer implements engine.Writers.
 func (j *jobWriters) Writer(ctx context.Context, source int) (engine.Writer, error) {
+	if l := j.results.find(j.reader.Sources[source].Topic); l != nil {
+		return l, nil
+	}
 	relate := func(p *plan.Plan, to *sink.Sink) plan.Upstream { return j.reader.Upstream(source, p, to) }
 	first, err := j.index.writerOf(ctx, j.reader.Sources[source].Topic, j.known[source], relate)
 	if first == nil {

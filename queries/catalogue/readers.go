@@ -1,0 +1,105 @@
+package catalogue
+
+import (
+	"slices"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+// readerIndex has the readers of each query, by its name. It is immutable.
+type readerIndex struct {
+	sequence uint64 // version of the document sequenceKey
+	of       map[string][]*Query
+}
+
+// Readers returns the queries that read the results of a query, sorted by name. A query counts if its current version
+// does, or the one that is being built.
+func (c *Catalogue) Readers(name string) ([]*Query, error) {
+	sequence, err := c.docs.Doc(bus.MetaShard, sequenceKey)
+	if err != nil {
+		return nil, err
+	}
+	if known := c.readers.Load(); known != nil && known.sequence == sequence.Version {
+		return known.of[name], nil
+	}
+	all, err := c.All()
+	if all == nil && err != nil { // an entry that cannot be decoded does not run, so it reads nothing
+		return nil, err
+	}
+	index := &readerIndex{sequence: sequence.Version, of: map[string][]*Query{}}
+	for _, q := range all {
+		for _, writer := range q.WriterNames() {
+			index.of[writer] = append(index.of[writer], q)
+		}
+	}
+	c.readers.Store(index)
+	return index.of[name], nil
+}
+
+// WriterNames returns the names of the queries that the jobs of q read, sorted.
+func (q *Query) WriterNames() (names []string) {
+	for _, v := range q.Jobs() {
+		names = append(names, v.Reads.Names()...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Dependents returns the queries that read a query, directly or through others, each after those that it reads.
+func (c *Catalogue) Dependents(name string) (list []*Query, err error) {
+	seen := map[string]bool{name: true}
+	var visit func(name string) error
+	visit = func(name string) error {
+		readers, err := c.Readers(name)
+		for _, q := range readers {
+			if err == nil && !seen[q.Name] {
+				seen[q.Name] = true
+				err = visit(q.Name)
+				list = append(list, q)
+			}
+		}
+		return err
+	}
+	err = visit(name)
+	slices.Reverse(list)
+	return list, err
+}
+
+// Chain returns the names of queries, each of which reads the next, from one to another; nil if there is no such chain.
+func (c *Catalogue) Chain(from, to string) []string {
+	seen := map[string]bool{}
+	var find func(name string) []string
+	find = func(name string) []string {
+		if name == to {
+			return []string{to}
+		}
+		q, err := c.Find(name)
+		if err != nil || seen[name] {
+			return nil
+		}
+		seen[name] = true
+		for _, writer := range q.WriterNames() {
+			if rest := find(writer); rest != nil {
+				return append([]string{name}, rest...)
+			}
+		}
+		return nil
+	}
+	return find(from)
+}
+
+// Outdated returns the name of a query that a version reads and that has since been rebuilt or restarted; "" if there
+// is none. Such a version gets no further rows, and has to be rebuilt.
+func (c *Catalogue) Outdated(v *Query) (writer string, err error) {
+	for i := range v.Reads {
+		now, err := c.Find(v.Reads[i].Name)
+		if err != nil && fault.KindOf(err) != fault.NotFound {
+			return "", err
+		}
+		if err != nil || now.ID != v.Reads[i].ID {
+			return v.Reads[i].Name, nil
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,177 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/operators"
+	"leat/operators/tables"
+	"leat/queries/expr"
+	"leat/queries/output"
+	"leat/queries/spec"
+)
+
+// The source of the stage that stands for another query reads the result log of that query, see spec.Writer. The value
+// of a record has the members of a row. Its key has the identity of the row, and its stamp the event time.
+
+// wholeIdentity is the hidden member with all of the identity of a row, by which the table of the reader keeps it. The
+// members of the identity would not do, because they may all be null, or there may be none.
+const wholeIdentity = "(identity)"
+
+// readQuery resolves source i, which reads the results of another query.
+func (b *binder) readQuery(ctx context.Context, n Names, i int) {
+	s, fields, w := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Writer
+	f := newResultFormat(ctx, w, n)
+	s.eventTime, s.format, fields.Format = -1, f, f
+	if w.Evolves {
+		fields.Envelope = &expr.Changes{Zone: fields.Zone}
+	}
+	if w.Table {
+		_, _ = fields.Decoded(memberPath(wholeIdentity)) // it is the first field, so there is room for it
+	}
+	if w.Silent {
+		b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of `+
+			`its groups ends: give it "emit": "changes"`, w.Name))
+	}
+}
+
+// buildResults adds the operators that turn the records of a result log into the rows of a stream or of a table.
+func (s *sourceStep) buildResults(b *building) error {
+	from := &b.stage.Sources[s.number]
+	if c := from.resultKeys(); c.Parts != nil || c.Whole >= 0 {
+		b.add("decode", "keys", operators.NewResultKeys(c))
+	}
+	c := operators.EventTimeConfig{Column: operators.AppendTime, DelayMs: from.WatermarkDelay(), Partitions: b.total}
+	if !from.Writer.Table {
+		c.Stamps = stampReader(from.Writer, s.awaited)
+	}
+	times := operators.NewEventTime(c)
+	b.Times = append(b.Times, times)
+	b.add("event_time", "of the rows", times)
+	return s.buildOwn(b)
+}
+
+// resultKeys says which columns come from the keys of the records.
+func (s *Source) resultKeys() operators.ResultKeysConfig {
+	w, c := s.Writer, operators.ResultKeysConfig{Identity: output.IdentityOf, Whole: -1}
+	// In the key of a record, the start of the window or null comes first.
+	index := func(name string) int {
+		at := slices.IndexFunc(w.Key, func(k spec.KeyMember) bool { return k.Path == "" && k.Name == name })
+		switch {
+		case at < 0:
+			return -1
+		case w.Windowed && at == len(w.Key)-1:
+			return 0
+		}
+		return at + 1
+	}
+	for column, path := range s.Paths {
+		switch name := onlyMember(path); {
+		case name == wholeIdentity && w.Table:
+			c.Whole = column
+		case index(name) >= 0 && name != spec.RecordKey:
+			c.Parts = append(c.Parts, operators.KeyPart{Column: column, Index: index(name)})
+		}
+	}
+	for i, m := range s.Meta {
+		if m.ReadsKeys() {
+			c.Parts = append(c.Parts, operators.KeyPart{Column: len(s.Paths) + i, Index: index(spec.RecordKey)})
+		}
+	}
+	return c
+}
+
+// onlyMember returns the name in a path of one member, "" for other paths.
+func onlyMember(path codecs.Path) string {
+	if steps := path.Steps(); len(steps) == 1 {
+		return steps[0].Member
+	}
+	return ""
+}
+
+// ofResults adapts the table of a source to the records that operators.ResultKeys makes.
+func (s *Source) ofResults(c *tables.Config) {
+	c.Keys, c.KeyPaths = []int{s.resultKeys().Whole}, nil
+	c.FromRecordKey, c.ByRecord, c.Withdrawable, c.Rewritten = false, false, false, false
+}
+
+// stampReader returns the stamps of the results of a query. needed says that a step uses the event times.
+func stampReader(w *spec.Writer, needed bool) operators.Stamps {
+	if w.WindowMs > 0 {
+		return func(b *dataflow.Batch, row int) (operators.Stamp, string) {
+			start, _, _ := output.GroupOf(b.RecordKeys[row])
+			return operators.OrderedStamp(dataflow.Time(start.Int()).Plus(w.WindowMs - 1)), ""
+		}
+	}
+	reason := ""
+	if needed {
+		reason = "the row has no event time: " + unstamped(w.Name)
+	}
+	return func(b *dataflow.Batch, row int) (operators.Stamp, string) {
+		if s, ok := output.StampOf(b.RecordKeys[row], b.Headers[row]); ok && s.Time != dataflow.MinTime {
+			return s, ""
+		}
+		return operators.OrderedStamp(dataflow.MinTime), reason
+	}
+}
+
+func unstamped(query string) string {
+	return fmt.Sprintf(`releases up to 0.3 did not store event times with results; "leat query restart %s" computes `+
+		`them again`, query)
+}
+
+// missingResults returns the warnings of MissingBeginnings for a source that reads another query. needed says that a
+// step uses its event times.
+func (s *Source) missingResults(topics Topics, records output.Reader, needed bool) (warnings spec.Warnings) {
+	w := s.Writer
+	at, err := topics.Partition(s.Topic, 0)
+	if err != nil {
+		return nil
+	}
+	if at.First > 0 && (!w.Table || w.Windowed) {
+		kept := "the results that are left"
+		if w.Table {
+			kept += ", and the last window of each group before them"
+		}
+		warnings = append(warnings, fmt.Sprintf(`the first results of query %q have been trimmed, so this query begins `+
+			`with %s; "results" in the spec of %[1]q says how long they are kept`, w.Name, kept))
+	}
+	if !needed || w.Table || w.WindowMs > 0 {
+		return warnings
+	}
+	frames, _ := records.Read(s.Topic, 0, at.First, 1, nil) // after an error there is no record to warn of
+	cursor := frames.Records(at.First)
+	if r, ok := cursor.Next(); ok {
+		if _, stamped := output.StampOf(r.Key, r.Headers); !stamped {
+			warnings = append(warnings, fmt.Sprintf("the older results of query %q become dead letters: %s", w.Name,
+				unstamped(w.Name)))
+		}
+	}
+	return warnings
+}
+
+// resultsText describes a source that reads another query.
+func (s *Source) resultsText() string { return "query " + s.Writer.Name }
+
+// resultsNode returns the step of such a source.
+func (s *Source) resultsNode(id string) planNode {
+	return planNode{ID: id, Kind: "source", Text: s.resultsText(), Inputs: []string{},
+		Detail: map[string]any{"query": s.Writer.Name, "fields": s.resultFields()}}
+}
+
+// resultLines returns the lines of such a source in the text of a plan.
+func (s *Source) resultLines() []string {
+	lines := []string{"read " + s.resultsText()}
+	if fields := s.resultFields(); len(fields) > 0 {
+		lines = append(lines, "fields: "+strings.Join(fields, ", "))
+	}
+	return lines
+}
+
+func (s *Source) resultFields() []string {
+	return slices.DeleteFunc(s.pathTexts(), func(text string) bool { return text == memberPath(wholeIdentity).String() })
+}

@@ -1,0 +1,144 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"leat/codecs"
+	"leat/codecs/jsoncodec"
+	"leat/internal/fault"
+	"leat/internal/suggest"
+	"leat/queries/spec"
+)
+
+// PresentRows knows the types in the envelopes that other queries read.
+type PresentRows interface {
+	// PresentRow returns Plan.Row of a query with Names.PresentTypes.
+	PresentRow(ctx context.Context, query string) (*codecs.Type, error)
+}
+
+// resultFormat is the codecs.Format of the results of another query: JSON whose values get their types back.
+type resultFormat struct {
+	writer *spec.Writer
+	row    *codecs.Type
+	// If the types of the writer evolve, they are looked up when the first records are decoded, because only then the
+	// writer is sure to have read a change that has them.
+	rows    PresentRows // nil if they do not
+	present atomic.Pointer[codecs.Type]
+}
+
+func newResultFormat(ctx context.Context, w *spec.Writer, n Names) *resultFormat {
+	f := &resultFormat{writer: w, row: w.Row.Type()}
+	if w.Evolves {
+		f.rows = n.PresentRows
+	}
+	if n.PresentTypes {
+		_ = f.lookUp(ctx) // without them, the types are those that were known when the reader was created
+	}
+	return f
+}
+
+// lookUp sets present, if that is possible and has not been done.
+func (f *resultFormat) lookUp(ctx context.Context) error {
+	if f.rows == nil || f.present.Load() != nil {
+		return nil
+	}
+	row, err := f.rows.PresentRow(ctx, f.writer.Name)
+	switch {
+	case fault.Retryable(err) || ctx.Err() != nil:
+		return err
+	case err != nil: // the writer can no longer run, but its rows can be read
+		row = f.row
+	}
+	f.present.Store(row)
+	return nil
+}
+
+// String implements codecs.Format.
+func (f *resultFormat) String() string { return "the rows of query " + f.writer.Name }
+
+// Pin implements codecs.Format.
+func (f *resultFormat) Pin() string { return "" }
+
+// TypeOf implements codecs.Format. A missing member is written as null, and so is a float that is not finite.
+func (f *resultFormat) TypeOf(path codecs.Path) (codecs.KindSet, error) {
+	t, err := f.typeIn(f.row, path)
+	if err != nil {
+		return 0, err
+	}
+	if t.Cells().Has(codecs.Missing) || t.Cells().Has(codecs.Float) {
+		return t.Cells() | codecs.Kinds(codecs.Null), nil
+	}
+	return t.Cells(), nil
+}
+
+// TypeAt implements codecs.Format.
+func (f *resultFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
+	if present := f.present.Load(); present != nil {
+		if t, err := f.typeIn(present, path); err == nil {
+			return t, nil
+		}
+	}
+	return f.typeIn(f.row, path)
+}
+
+func (f *resultFormat) typeIn(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {
+	w, name := f.writer, onlyMember(path)
+	if name == wholeIdentity && w.Table || slices.Contains(w.Key, spec.KeyMember{Name: name}) {
+		return codecs.UnknownType(), nil
+	}
+	t, err := row.At(f.stored(path))
+	if steps := f.stored(path).Steps(); err != nil && w.Members != nil && !slices.Contains(w.Members, steps[0].Member) {
+		err = fmt.Errorf("%q is not a member of the rows of query %q, which have %s%s", pathText(path), w.Name,
+			strings.Join(w.Members, ", "), suggest.DidYouMean(steps[0].Member, w.Members))
+	} else if err != nil {
+		err = fmt.Errorf("in query %q, %w", w.Name, err)
+	}
+	return t, err
+}
+
+// stored returns the path at which the JSON of a row has a field. A row that is grouped by the path a.b has a member
+// with the name "a.b".
+func (f *resultFormat) stored(path codecs.Path) codecs.Path {
+	steps := path.Steps()
+	for n := len(steps); n > 1 && f.writer.Grouped; n-- {
+		text := codecs.NewPath(steps[:n]...).String()
+		if i := slices.IndexFunc(f.writer.Key, func(k spec.KeyMember) bool { return k.Path == text }); i >= 0 {
+			return codecs.NewPath(append([]codecs.Step{{Member: f.writer.Key[i].Name}}, steps[n:]...)...)
+		}
+	}
+	return path
+}
+
+// Decoder implements codecs.Format.
+func (f *resultFormat) Decoder(paths []codecs.Path) codecs.FramedDecoder {
+	d := &resultDecoder{format: f, row: f.row}
+	for _, path := range paths {
+		d.paths = append(d.paths, f.stored(path))
+	}
+	d.Typed = jsoncodec.NewTyped(d.paths, d.row)
+	return d
+}
+
+// resultDecoder implements codecs.FramedDecoder for a resultFormat.
+type resultDecoder struct {
+	*jsoncodec.Typed
+	format *resultFormat
+	paths  []codecs.Path
+	row    *codecs.Type // that Typed was made for
+}
+
+// Prepare implements codecs.FramedDecoder.
+func (d *resultDecoder) Prepare(ctx context.Context, _ [][]byte) error {
+	err := d.format.lookUp(ctx)
+	if present := d.format.present.Load(); present != nil && present != d.row {
+		d.row, d.Typed = present, jsoncodec.NewTyped(d.paths, present)
+	}
+	return err
+}
+
+// Misfits implements codecs.FramedDecoder.
+func (d *resultDecoder) Misfits() []string { return nil }

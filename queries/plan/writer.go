@@ -1,0 +1,86 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"leat/operators"
+	"leat/queries/spec"
+)
+
+// Reads returns the other queries that the query reads; nil if there are none.
+func (p *Plan) Reads() spec.Pinned { return p.last().bound.Spec.Reads }
+
+// Partitioned reports whether the results are a stream whose rows belong to partitions, see spec.StageRows.
+func (p *Plan) Partitioned() bool { return p.last().bound.Spec.Partitioned }
+
+// AsWriter describes the results for a query that reads them, except for what only the catalogue knows.
+func (p *Plan) AsWriter() spec.Writer {
+	last := p.last().bound
+	q := last.Spec
+	w := spec.Writer{
+		Name: q.Name, Table: !hasFinalRows(q), Partitioned: q.Partitioned, OneRow: q.OneRow, Grouped: q.Window != nil,
+		Windowed: q.Window != nil && !q.Running(), WindowMs: fixedLength(q), Members: OutputMembers(q), Row: p.Row.Stored(),
+		Silent: !q.Changes && !hasFinalRows(q) && slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.UntilEnd }),
+	}
+	for i := 0; i < len(q.Key) && (w.Table || w.Grouped); i++ {
+		switch f := &q.Key[i]; {
+		case f.Hidden || f.Expr == spec.RecordKey:
+			w.Key = append(w.Key, spec.KeyMember{Name: f.Text})
+		case f.Expr != "":
+			w.Key = append(w.Key, spec.KeyMember{Name: "(" + f.Text + ")"})
+		default:
+			w.Key = append(w.Key, spec.KeyMember{Name: f.Text, Path: f.Path.String()})
+		}
+	}
+	var zones []string
+	for i := range p.Sources {
+		s, zone := &p.Sources[i], ""
+		if s.Options != nil || s.Writer != nil && s.Writer.Evolves {
+			w.Evolves, zone = true, "UTC"
+		}
+		if s.Instants.Zone != nil {
+			zone = s.Instants.Zone.String()
+		}
+		zones = append(zones, zone)
+	}
+	if len(slices.Compact(zones)) == 1 {
+		w.Zone = zones[0]
+	}
+	return w
+}
+
+// hasFinalRows reports whether the results of a query are a stream. Groups without an end have no final rows.
+func hasFinalRows(q *spec.Query) bool { return !q.Changes && (!q.Running() || q.Window.TTLMs > 0) }
+
+// fixedLength returns spec.Writer.WindowMs.
+func fixedLength(q *spec.Query) int64 {
+	if w := q.Window; w != nil && w.Calendar == nil && !q.Changes {
+		return cmp.Or(w.TumblingMs, w.HoppingMs)
+	}
+	return 0
+}
+
+// stampResults makes the results keep their event times, if a reader could not tell them from the keys.
+func stampResults(project *operators.Project, q *spec.Query) {
+	if !hasFinalRows(q) || fixedLength(q) > 0 {
+		return
+	}
+	s := operators.Stamping{End: -1, Partitioned: q.Partitioned}
+	if q.Window != nil && !q.Running() {
+		s.End = len(groupedNames(q)) - 1
+	}
+	project.Stamp(s)
+}
+
+// ReadsAlike reports whether the state of a query still fits after the queries that it reads were edited. old is its
+// plan from before, with the same spec.
+func (p *Plan) ReadsAlike(old *Plan) bool {
+	if numbers, err := old.StateNumbers(); err == nil && len(numbers) == 0 && !p.Changes {
+		return true
+	}
+	return slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
+		return a.Table == b.Table && slices.Equal(a.pathTexts(), b.pathTexts()) && slices.Equal(a.Meta, b.Meta) &&
+			(a.Writer == nil || a.Writer.Partitioned == b.Writer.Partitioned && a.Writer.WindowMs == b.Writer.WindowMs)
+	})
+}

@@ -1,0 +1,174 @@
+package queries
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/spec"
+)
+
+// A source {"query": NAME} that is not a stage reads the result log of another query, its writer. The version of the
+// reader stores a description of the writer's version, see spec.Writer. When the writer gets another version, the
+// reader is rebuilt, see followWriters. Changes that would break a reader are refused, see readers.go.
+
+// others implements spec.Others with the queries of the catalogue.
+type others struct {
+	*Manager
+	ctx context.Context
+}
+
+// Writer implements spec.Others.
+func (o others) Writer(name, reader string) (*spec.Writer, error) {
+	q, err := o.catalogue.Find(name)
+	if fault.KindOf(err) == fault.NotFound { // it may just have been created through another node
+		if err = o.config.Topics.Barrier(o.ctx, bus.MetaShard); err == nil {
+			q, err = o.catalogue.Find(name)
+		}
+	}
+	if fault.KindOf(err) == fault.NotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := checkAccess(o.ctx, name, touched(q)); err != nil {
+		return nil, err
+	}
+	if chain := o.catalogue.Chain(name, reader); chain != nil {
+		return nil, fault.New(fault.Invalid, spec.CodeInvalid, `queries cannot read each other in a cycle, and here %s reads `+
+			`%s: let one of them read a topic, or another query`, reader, strings.Join(chain, " reads "))
+	}
+	w, _, err := o.describe(o.ctx, q)
+	if err != nil && !fault.Retryable(err) {
+		return nil, fault.New(fault.Invalid, spec.CodeInvalid, "query %q cannot be read, as it cannot run: %v", name, err)
+	}
+	return w, err
+}
+
+// Names implements spec.Others. The names of queries are not secret.
+func (o others) Names() (names []string) {
+	list, _ := o.catalogue.All() // an entry that cannot be decoded cannot be read either
+	for _, q := range list {
+		names = append(names, q.Name)
+	}
+	return names
+}
+
+// editedReads implements spec.Others for an edit, after which a query continues to read the same versions.
+type editedReads struct {
+	pinned spec.Pinned
+	others
+}
+
+// Writer implements spec.Others.
+func (e editedReads) Writer(name, reader string) (*spec.Writer, error) {
+	if w, _ := e.pinned.Writer(name, reader); w != nil {
+		return w, nil
+	}
+	return e.others.Writer(name, reader)
+}
+
+// describe returns the description of a version for its readers, and its plan.
+func (m *Manager) describe(ctx context.Context, v *catalogue.Query) (*spec.Writer, *plan.Plan, error) {
+	p, err := m.catalogue.Compile(ctx, v)
+	if err != nil {
+		return nil, nil, err
+	}
+	w, t := p.AsWriter(), touchedByVersion(v)
+	slices.Sort(t.Topics)
+	slices.Sort(t.Subjects)
+	w.ID, w.Topics, w.Subjects = v.ID, slices.Compact(t.Topics), slices.Compact(t.Subjects)
+	return &w, p, nil
+}
+
+// compileAgain compiles a spec that reads other queries once more, as a part of a change of the catalogue. That change
+// then conflicts with any other that deletes or changes one of them. p is the plan from before the change.
+func (m *Manager) compileAgain(ctx context.Context, p *plan.Plan, body []byte) (*plan.Plan, error) {
+	if p.Reads() == nil {
+		return p, nil
+	}
+	p, _, _, err := m.compile(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	return p, m.checkRebuildsOfWriters(ctx, p, body)
+}
+
+// checkRebuildsOfWriters refuses a reader that will not fit a writer once the rebuild of that is complete.
+func (m *Manager) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body []byte) error {
+	for i, w := range p.Reads() {
+		q, err := m.catalogue.Find(w.Name)
+		if err != nil {
+			return err
+		}
+		if q.Rebuild == nil {
+			continue
+		}
+		next, _, err := m.describe(ctx, q.Rebuild)
+		if err != nil {
+			continue // it cannot run, so it will not replace the current version
+		}
+		names := m.config.names(nil, schemasOf(ctx))
+		names.Others = spec.Pinned(slices.Replace(slices.Clone(p.Reads()), i, i+1, *next))
+		if _, _, problems := names.Compile(ctx, body); len(problems) > 0 {
+			for k := range problems {
+				problems[k].Message += `; that holds for the new spec with which query "` + w.Name + `" is being rebuilt`
+			}
+			return problems.Fault()
+		}
+	}
+	return nil
+}
+
+// followWriters starts a rebuild of a query with the same spec if one of the queries that it reads has been rebuilt or
+// restarted. A rebuild that is under way begins again.
+func (m *Manager) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
+	newest := func(q *catalogue.Query) *catalogue.Query { return q.Jobs()[len(q.Jobs())-1] }
+	if writer, err := m.catalogue.Outdated(newest(q)); writer == "" {
+		return false, err
+	}
+	err = m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
+		now, err := m.catalogue.Find(q.Name)
+		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
+			return true, nil
+		}
+		v := newest(now)
+		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, Sessions: v.Sessions,
+			Release: v.Release, SchemasOf: v.SchemasOf}
+		if err := m.pinAgain(ctx, v, &next); err != nil {
+			return true, err
+		}
+		e := now.Entry
+		if e.Rebuild = &next; now.Rebuild != nil {
+			m.catalogue.PutCleanup(t, now.Rebuild)
+		}
+		return false, catalogue.Put(t, e)
+	})
+	return true, err
+}
+
+// currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the
+// result has its earlier description with its present ID.
+func (m *Manager) currentWriters(ctx context.Context, v *catalogue.Query) (spec.Pinned, error) {
+	list := slices.Clone(v.Reads)
+	for i := range list {
+		q, err := m.catalogue.Find(list[i].Name)
+		if err != nil {
+			return nil, err
+		}
+		switch w, _, err := m.describe(ctx, q); {
+		case fault.Retryable(err):
+			return nil, err
+		case err != nil:
+			list[i].ID = q.ID
+		default:
+			list[i] = *w
+		}
+	}
+	return list, nil
+}

@@ -1,0 +1,93 @@
+package spec
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/internal/suggest"
+)
+
+// RecordKey is the expression for the key of a record.
+const RecordKey = "key()"
+
+// otherQuery returns the implicit stage that reads the results of another query; nil after a problem.
+func (g *graph) otherQuery(reference *Node, name string) *Query {
+	if name == g.root.Name {
+		g.Invalid(reference, `a query cannot read its own results: to take another step, move the first ones to a stage `+
+			`in "with", and read that`)
+		return nil
+	}
+	if g.others == nil {
+		g.Invalid(reference, `there is no stage %q%s, and other queries can only be read on a server: put the spec of `+
+			`%[1]q in "with", without its "name" and "sink", or read a topic with {"topic": %[1]q}`, name,
+			suggest.DidYouMean(name, slices.Sorted(maps.Keys(g.names))))
+		return nil
+	}
+	w, err := g.others.Writer(name, g.root.Name)
+	switch f := fault.As(err); {
+	case f != nil:
+		g.Add(reference, f.Kind, f.Code, "%v", err)
+		return nil
+	case err != nil:
+		g.Add(reference, fault.KindOf(err), CodeInvalid, "%v", err)
+		return nil
+	case w == nil:
+		known := slices.DeleteFunc(g.others.Names(), func(other string) bool { return other == g.root.Name })
+		g.Invalid(reference, `there is no stage or query %q%s: define it in "with", create that query first, or read a `+
+			`topic with {"topic": %[1]q}`, name, similar(name, append(slices.Sorted(maps.Keys(g.names)), known...)))
+		return nil
+	}
+	q := g.stageOf(w, reference)
+	g.root.Reads, g.read[name], g.stages = append(g.root.Reads, *w), q, append(g.stages, q)
+	return q
+}
+
+// similar is like suggest.DidYouMean, for names that may have capital letters.
+func similar(name string, known []string) string {
+	lower := make([]string, len(known))
+	for i := range known {
+		lower[i] = strings.ToLower(known[i])
+	}
+	hint := suggest.DidYouMean(name, lower)
+	for i := range known {
+		if quoted := `"` + lower[i] + `"`; strings.Contains(hint, quoted) {
+			return strings.Replace(hint, quoted, `"`+known[i]+`"`, 1)
+		}
+	}
+	return hint
+}
+
+// stageOf returns a stage whose rows are those of a writer. If they are a stream, it has one partition.
+func (g *graph) stageOf(w *Writer, reference *Node) *Query {
+	source := Source{Topic: w.Topic(), Writer: w, At: reference.Parent}
+	if w.Zone != "" {
+		source.Instants.Zone, _ = g.zones.Zone(w.Zone) // the writer has been created with it
+	}
+	var key []Field
+	for _, k := range w.Key {
+		f := hiddenField(k.Name)
+		if path, err := codecs.ParsePath(k.Path); k.Path != "" && err == nil {
+			f = Field{Text: k.Name, Path: path}
+		} else if k.Name == RecordKey {
+			f = Field{Text: RecordKey, Expr: RecordKey}
+		}
+		key = append(key, f)
+	}
+	if key = keyAt(key, reference); w.Table {
+		source.Table = &Table{Key: key, At: reference}
+	}
+	q := g.implicitStage(w.Name, source)
+	q.Key, q.OneRow = key, w.OneRow
+	return q
+}
+
+// Writer returns the other query that a stage stands for, nil for other stages.
+func (q *Query) Writer() *Writer {
+	if len(q.Sources) == 0 {
+		return nil
+	}
+	return q.Sources[0].Writer
+}

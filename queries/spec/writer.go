@@ -1,0 +1,71 @@
+package spec
+
+import "leat/codecs"
+
+// Writer describes the results of another query for a query that reads them. The catalogue stores it with the reader,
+// whose spec can then be parsed and compiled without that of the writer. It is immutable.
+type Writer struct {
+	Name string `json:"name"`
+	ID   string `json:"id"` // of the version whose results are read
+	// Table means that the rows change. The other two are as in StageRows.
+	Table       bool `json:"table,omitempty"`
+	Partitioned bool `json:"partitioned,omitempty"`
+	OneRow      bool `json:"one_row,omitempty"`
+	// Grouped means that the rows are those of groups, and Windowed that these have windows. Then the last element of Key
+	// is the start of the window.
+	Grouped  bool        `json:"grouped,omitempty"`
+	Windowed bool        `json:"windowed,omitempty"`
+	Key      []KeyMember `json:"key,omitempty"` // see StageRows.Key
+	// WindowMs is the length of the windows, if the rows are final and all windows have the same length.
+	WindowMs int64             `json:"window_ms,omitempty"`
+	Members  []string          `json:"members,omitempty"` // of the rows; nil if they are whole records
+	Row      codecs.StoredType `json:"row"`
+	// Silent means that the query writes no rows, because its groups never end.
+	Silent bool `json:"silent,omitempty"`
+	// Evolves means that members come from envelopes, so that their types are only known from the records.
+	Evolves bool   `json:"evolves,omitempty"`
+	Zone    string `json:"time_zone,omitempty"` // of times in text that name none
+	// Topics and Subjects are all that the writer reads and writes. Whoever may see the reader has to have access to them.
+	Topics   []string `json:"topics,omitempty"`
+	Subjects []string `json:"subjects,omitempty"`
+}
+
+// Topic returns the internal topic with the results, see output.Log.Topic.
+func (w *Writer) Topic() string { return "$results/" + w.ID }
+
+// KeyMember is a part of the identity of a writer's rows.
+type KeyMember struct {
+	Name string `json:"name"`
+	// Path says where the rows have the value. If it is empty, only the key of the record has it, and Name is that of a
+	// hidden member or "key()".
+	Path string `json:"path,omitempty"`
+}
+
+// Others are the queries that a spec may read.
+type Others interface {
+	// Writer describes the query with a name for a reader; nil if there is none. An error says why it cannot be read.
+	Writer(name, reader string) (*Writer, error)
+	// Names returns the names of all queries.
+	Names() []string
+}
+
+// Pinned implements Others with the writers that are stored with a query.
+type Pinned []Writer
+
+// Writer implements Others.
+func (p Pinned) Writer(name, _ string) (*Writer, error) {
+	for i := range p {
+		if p[i].Name == name {
+			return &p[i], nil
+		}
+	}
+	return nil, nil
+}
+
+// Names implements Others.
+func (p Pinned) Names() (names []string) {
+	for i := range p {
+		names = append(names, p[i].Name)
+	}
+	return names
+}
