@@ -84,6 +84,11 @@ type Query struct {
 		Lag      int64 `json:"lag"`      // records of the state's log that it lacks
 		Rebuilds int64 `json:"rebuilds"` // how often it was discarded since the node started
 	} `json:"state_copy"`
+	// Now is the value of now() at the last checkpoint; nil if the query does not use it.
+	Now *struct {
+		TimeMs int64  `json:"time_ms"`
+		DueMs  *int64 `json:"due_ms"` // when the next row enters or leaves; nil if none will
+	} `json:"now"`
 	// The disk space of the query's own logs.
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`

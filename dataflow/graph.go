@@ -25,6 +25,7 @@ type Graph struct {
 	done    <-chan struct{}
 	account Account
 	store   *keyed.Store // see Store
+	timed   []*node      // those whose operators are Timed
 	inputs  []Input
 	shifts  []int // by input, see Shift
 	apart   Time  // see SetApart
@@ -102,6 +103,9 @@ func (g *Graph) add(name, text string, op Operator) int {
 		added.ports[i] = port{graph: g, node: n, sink: &g.sinks[i]}
 	}
 	g.nodes = append(g.nodes, added)
+	if _, ok := op.(Timed); ok {
+		g.timed = append(g.timed, added)
+	}
 	return n
 }
 
@@ -216,6 +220,9 @@ func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 	defer keyed.Recover(&err)
 	g.sinks[0] = sink
 	if done, moved, err := g.relieve(sink); !done {
+		return false, moved, err
+	}
+	if done, moved, err := g.passTime(sink); !done {
 		return false, moved, err
 	}
 	for _, n := range g.nodes {

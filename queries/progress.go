@@ -31,6 +31,9 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 		s.Warnings = append(slices.Clip(s.Warnings), fmt.Sprintf(
 			"no row has come out, and %d have failed: the dead letters have the reasons", n))
 	}
+	if now := saved.Now; now != nil && now.Time != dataflow.MinTime {
+		s.Now = &NowStatus{TimeMs: int64(now.Time), DueMs: now.Due}
+	}
 	s.Busy, s.CatchingUp = saved.BusyAt(r.clock.Now()), saved.CatchUp
 	s.Checkpoint = CheckpointStatus{
 		Epoch: saved.Epoch, Generation: saved.Generation,

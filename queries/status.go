@@ -31,6 +31,7 @@ type Status struct {
 	Sinks      []SinkStatus    `json:"sinks,omitempty"`
 	Busy       float64         `json:"busy"`              // fraction of the time in which the steps are working
 	Readers    []string        `json:"readers,omitempty"` // the queries that read its results
+	Now        *NowStatus      `json:"now,omitempty"`     // absent if the query does not use now()
 	StateSize
 	StateCopy CopyStatus `json:"state_copy,omitzero"`
 	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
@@ -52,6 +53,12 @@ type Status struct {
 	Rebuild *Status `json:"rebuild,omitempty"`
 
 	Touched Touched `json:"-"`
+}
+
+// NowStatus has the value of now(). An idle query commits no epochs, so it is then that of the last change.
+type NowStatus struct {
+	TimeMs int64  `json:"time_ms"`
+	DueMs  *int64 `json:"due_ms,omitempty"` // when the next row enters or leaves; absent if none will
 }
 
 // StateSize describes the state of a query.

@@ -204,6 +204,11 @@ func drawQuery(w io.Writer, q *client.Query) error {
 		fmt.Fprintf(w, "warning: %s\n", warning)
 	}
 	fmt.Fprintf(w, "rows: %s\nstate: %s\n", counted(q.Rows), stateText(q))
+	if now := q.Now; now != nil && now.DueMs != nil {
+		fmt.Fprintf(w, "now(): %s; the next row enters or leaves at %s\n", instant(now.TimeMs), instant(*now.DueMs))
+	} else if now != nil {
+		fmt.Fprintf(w, "now(): %s\n", instant(now.TimeMs))
+	}
 	fmt.Fprintf(w, "on disk: %s MiB of results, %s of late rows, %s of dead letters\n",
 		usertext.Thousands(q.ResultsBytes>>20), usertext.Thousands(q.LateBytes>>20), usertext.Thousands(q.DeadBytes>>20))
 	for _, sink := range q.Sinks {

@@ -33,6 +33,7 @@ type fileRun struct {
 	namespaces []string
 	partitions int32
 	appendTime string
+	now        string // value of now(), "" for the default
 	encoding   string // encoding of the lines, "" or b64
 	to         string // file for the rows
 	late, dead string // files for all late rows and dead letters
@@ -72,6 +73,7 @@ The counters, warnings, and the first late rows and dead letters are printed to 
 	flags.StringArrayVar(&r.namespaces, "kv", nil, `NAMESPACE=FILE with what a lookup reads, lines like {"key": "JFK", "value": {"name": "Kennedy"}}`)
 	flags.Int32Var(&r.partitions, "partitions", 1, "partitions of each topic, which get its lines in turn")
 	flags.StringVar(&r.appendTime, "append-time", "0", "append time of all records, epoch ms or like 2024-03-05T14:07:00Z")
+	flags.StringVar(&r.now, "now", "", "value of now(), written like --append-time (default: that, or the current time)")
 	flags.StringVar(&r.encoding, "encoding", "", "b64: each line is the base64 of a record")
 	flags.StringVar(&r.to, "to", "", "file to write the rows to: .ndjson, .csv, .tsv or, with a schema like that of a sink, .avro")
 	flags.StringVar(&r.late, "late", "", "file to write the late rows to")
@@ -201,7 +203,10 @@ func (r fileRun) config(s *session) (filerun.Config, error) {
 	if c.Hints, err = r.tables.hints(); err != nil {
 		return c, err
 	}
-	if c.AppendMs, err = readTime(r.appendTime); err != nil {
+	if c.AppendMs, err = readTime("--append-time", r.appendTime); err != nil {
+		return c, err
+	}
+	if c.NowMs, err = readNow(r.now); err != nil {
 		return c, err
 	}
 	files := []string{r.spec}
@@ -252,11 +257,20 @@ func checkPipes(files []string, path func(string) string) error {
 	return nil
 }
 
-// readTime reads an append time.
-func readTime(text string) (int64, error) {
+// readNow reads the value of --now; nil if there is none.
+func readNow(text string) (*int64, error) {
+	if text == "" {
+		return nil, nil
+	}
+	ms, err := readTime("--now", text)
+	return &ms, err
+}
+
+// readTime reads the value of a flag that is a time.
+func readTime(flag, text string) (int64, error) {
 	ms, err := codecs.Instants{}.Text(text)
 	if err != nil {
-		return 0, usage("--append-time has to be epoch milliseconds or a time like 2024-03-05T14:07:00Z: %v", err)
+		return 0, usage("%s has to be epoch milliseconds or a time like 2024-03-05T14:07:00Z: %v", flag, err)
 	}
 	return ms, nil
 }

@@ -17,6 +17,7 @@ import (
 func newQueryTest(s *session) *cobra.Command {
 	var inputs, namespaces []string
 	var update bool
+	var now string
 	var tables tableFlags
 	c := &cobra.Command{
 		Use:   "test DIR|SPEC.json...",
@@ -27,13 +28,15 @@ A case is a set of files with the same NAME:
   NAME.json                 the spec
   NAME.input.ndjson         its input; NAME.input.TOPIC.ndjson if there are several topics
   NAME.kv.NAMESPACE.ndjson  what a lookup reads: lines {"key": TEXT, "value": JSON}
+  NAME.now                  the value of now(), like 2024-03-05T14:07:00Z, if the spec uses it
   NAME.expected.ndjson      the expected rows, in this order
   NAME.late.ndjson          the expected late rows, if any
   NAME.dead_letters.ndjson  the expected dead letters, if any
 
 An input may also be .csv, .tsv, .jsonl or .avro, and compressed (.gz). The .json files of a directory
 are its cases, except inputs.json. That has files for all of them, relative to it: {"TOPIC": "FILE",
-"kv:NAMESPACE": "FILE"}. --input and --kv take precedence. Space in JSON makes no difference.
+"kv:NAMESPACE": "FILE", "now()": "TIME"}. --input, --kv and --now take precedence. Space in JSON makes
+no difference.
 
 --update writes the actual rows to the files of the expected ones: check the difference before you
 commit it. The exit code is 1 if a case fails.`,
@@ -51,18 +54,23 @@ commit it. The exit code is 1 if a case fails.`,
 			if err != nil {
 				return err
 			}
+			nowMs, err := readNow(now)
+			if err != nil {
+				return err
+			}
 			cases, err := filerun.FindCases(args, files)
 			if err != nil {
 				return err
 			}
 			for i := range cases {
-				cases[i].Hints = hints
+				cases[i].Hints, cases[i].NowMs = hints, nowMs
 			}
 			return runTestCases(cmd.Context(), s, cases, update)
 		},
 	}
 	c.Flags().StringArrayVar(&inputs, "input", nil, "TOPIC=FILE to read in all cases")
 	c.Flags().StringArrayVar(&namespaces, "kv", nil, "NAMESPACE=FILE with what lookups read in all cases")
+	c.Flags().StringVar(&now, "now", "", "value of now() in all cases, epoch ms or like 2024-03-05T14:07:00Z")
 	c.Flags().BoolVar(&update, "update", false, "write the files of what is expected")
 	tables.register(c)
 	return c

@@ -142,6 +142,9 @@ func (w *workplace) firstRows(t *testing.T, spec, want string) {
 			command += " --input " + topic + "=" + file
 		}
 	}
+	if strings.Contains(spec, "now()") {
+		command += " --now 2024-03-08T11:50:00Z"
+	}
 	if strings.Contains(spec, `"lookup"`) {
 		command += " --kv airlines=airlines.ndjson"
 	}

@@ -44,6 +44,13 @@ type Partition struct {
 	Moved     bool       // it was created in another shard
 }
 
+// PartitionTime says up to which time a partition is complete.
+type PartitionTime struct {
+	End     log.Offset // no record from here on has an append time before LogMs
+	LogMs   int64      // log time of the shard
+	ClockMs int64      // where log time would be if something were written; not confirmed by other nodes
+}
+
 // Location says where a partition is, as far as this node knows.
 type Location struct {
 	Shard  uint64

@@ -62,7 +62,7 @@ func (q *Query) AwaitsSweep(id string) bool {
 // HasHistory reports whether results stay valid when their records are gone, as those of windows do. Otherwise the
 // results describe the present state, as those of a table do.
 func (q *Query) HasHistory() bool {
-	return !q.Parsed.Tables() && !(q.Parsed.Running() && q.Parsed.Changes)
+	return q.Parsed.OnlyAdds() || !q.Parsed.Tables() && !(q.Parsed.Running() && q.Parsed.Changes)
 }
 
 // KeyOwner returns sink.Config.Owner. It differs from that of a deleted query with the same name.

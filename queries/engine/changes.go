@@ -15,6 +15,9 @@ import (
 
 // flush commits the epoch, together with the changes if they are due.
 func (j *Job) flush(ctx context.Context) error {
+	if err := j.followTime(ctx); err != nil {
+		return err
+	}
 	if j.changes.due() {
 		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			if !j.plan.Tables {
@@ -28,6 +31,7 @@ func (j *Job) flush(ctx context.Context) error {
 			return err
 		}
 		j.changes.pending, j.changes.last, j.catchUp.active = false, j.clock.Now(), false
+		j.settleTime()
 	} else if !j.isConsistent() { // a join may get rows from the windows of a stream meanwhile
 		if err := j.drain(ctx, j.graph.Relieve); err != nil {
 			return err

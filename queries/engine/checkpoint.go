@@ -39,6 +39,8 @@ type Checkpoint struct {
 	// OldestSession is the start of the oldest open session, for queries that read the topic of a sink; absent if there is
 	// no such session or sink.
 	OldestSession *int64 `json:"oldest_session,omitempty"`
+	// Now is absent if the query does not use now().
+	Now *NowProgress `json:"now,omitempty"`
 	// Steps has the progress of the plan's steps at MeasuredMs, by their names in the plan.
 	Steps      map[string]StepProgress `json:"steps,omitempty"`
 	MeasuredMs int64                   `json:"measured_ms,omitempty"`

@@ -107,6 +107,10 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	lasting, pending := j.graph.Warnings()
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
 	next.Warnings = j.withLimitWarnings(next.Warnings)
+	var err error
+	if next.Now, err = j.nowProgress(); err != nil {
+		return next, err
+	}
 	next.Advanced = nil
 	if t := int64(j.advanced); j.advanced != dataflow.MinTime {
 		next.Advanced = &t

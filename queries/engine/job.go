@@ -54,6 +54,8 @@ type Config struct {
 	Upgraded func(context.Context) bool
 	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.
 	Transient bool
+	// NowMs is the value of now() for RunScratch; nil = the time of Clock at the start.
+	NowMs *int64
 }
 
 // Job runs one query. It continues from the checkpoint of the query, or makes the first one.
@@ -104,6 +106,7 @@ type Job struct {
 	readers readers
 	changes changes
 	catchUp catchUp
+	time    timeKeeper
 	quiet   quietEpochs
 	growth  growth
 
@@ -450,6 +453,11 @@ func (j *Job) rest(ctx context.Context) error {
 	if err := j.store.finish(); err != nil {
 		return err
 	}
+	if due, err := j.awaitTime(ctx); due && err == nil {
+		return j.flush(ctx)
+	} else if err != nil {
+		return err
+	}
 	markers, err := j.newMarkers(ctx)
 	switch {
 	case err != nil:
@@ -507,6 +515,8 @@ func (j *Job) wait(ctx context.Context) error {
 	case <-j.readers.first:
 		stop()
 	case <-j.changes.timer():
+		stop()
+	case <-j.time.timer():
 		stop()
 	case <-j.quietTimer():
 		stop()

@@ -22,6 +22,7 @@ type LocalConfig struct {
 	Clock   Clock
 	Options Options
 	Output  Output
+	NowMs   *int64 // see Config
 }
 
 // RunLocal runs a plan over everything in the topics, closes every window and stores nothing.
@@ -39,8 +40,9 @@ func RunLocal(ctx context.Context, c LocalConfig) (RowCounts, error) {
 	}
 	p.Changes = false // which changes are emitted depends on the clock
 	first := &firstRecords{SourceTopics: c.Topics, values: map[string][][]byte{}}
-	last, err := RunScratch(ctx, Config{Plan: &p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true},
-		first, c.Output)
+	last, err := RunScratch(ctx, Config{
+		Plan: &p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,
+	}, first, c.Output)
 	if err != nil {
 		err = fmt.Errorf("run query %q: %w", p.Name, err)
 	}

@@ -31,6 +31,9 @@ type Topics interface {
 	// creation of its topic. end is the end of the partition, at least as recent as the answer.
 	// If nothing else moves log time, Quiet does.
 	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
+	// LogTimes returns the end of each partition of a topic with the log time up to which it is complete there. If
+	// nothing else moves log time, LogTimes does, but only once the clock of the shard has reached wantMs.
+	LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error)
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
 	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)

@@ -39,7 +39,12 @@ func (j *Job) open(ctx context.Context) error {
 func (j *Job) claim(ctx context.Context) error {
 	found, err := j.store.load(ctx, j.plan.Topics()...)
 	if err == nil && !found {
+		var now *NowProgress
+		if now, err = j.fixedTime(ctx); err != nil {
+			return err
+		}
 		j.store.saved, err = firstCheckpoint(j.topics, j.plan)
+		j.store.saved.Now = now
 		j.guide(ctx, &j.store.saved)
 	}
 	if err != nil || j.store.saved.Completed {
@@ -158,7 +163,7 @@ func (j *Job) restore(ctx context.Context) error {
 	}
 	j.expired = max(0, j.graph.StateBytes()-j.store.saved.StateBytes)
 	j.report(Working)
-	return nil
+	return j.resumeTime(ctx)
 }
 
 // build makes the operators and readers as the checkpoint describes them.

@@ -41,6 +41,10 @@ const scratchID = "scratch"
 // used.
 func RunScratch(ctx context.Context, c Config, topics SourceTopics, out Output) (last Checkpoint, err error) {
 	s := &scratch{SourceTopics: topics, output: out, next: map[string]log.Offset{}}
+	s.now = func() int64 { return c.Clock.Now().UnixMilli() }
+	if c.NowMs != nil {
+		s.now = func() int64 { return *c.NowMs }
+	}
 	c.ID, c.Owner, c.Topics, c.Docs, c.Transient = scratchID, scratchID, s, s, true
 	err = runRecovered(ctx, c)
 	last, _, lost := LoadCheckpoint(s, 0, scratchID)
@@ -67,6 +71,7 @@ type scratch struct {
 	output Output
 	doc    bus.Doc
 	next   map[string]log.Offset // ends of the job's own logs
+	now    func() int64          // returns the value of now()
 }
 
 func ownLog(name string) bool {
@@ -95,6 +100,11 @@ func (s *scratch) Quiet(
 ) (leftMs int64, end log.Offset, err error) {
 	at, err := s.Partition(topic, p)
 	return spanMs, at.Next, err
+}
+
+// LogTimes implements Topics as far as these runs need it: they only ask for the time at their start.
+func (s *scratch) LogTimes(context.Context, string, int64) ([]bus.PartitionTime, error) {
+	return []bus.PartitionTime{{LogMs: s.now()}}, nil
 }
 
 // OffsetAtTime implements Topics. It is not needed, because these runs do not start at a time.

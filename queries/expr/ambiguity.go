@@ -99,6 +99,10 @@ func (e *Expr) uses() (found []Ambiguity) {
 				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Milliseconds: true})
 			}
 		}
+	case e.op == opBound:
+		if a := e.onlyField(); a != nil {
+			found = append(found, Ambiguity{Field: a.path, Text: e.String(), Milliseconds: true})
+		}
 	case e.op >= opEq && e.op <= opGe:
 		for i, a := range e.args {
 			other := e.args[1-i]

@@ -38,6 +38,10 @@ func (w *walker) callOf(n ast.Node) *Expr {
 		return w.fail(n, `header() takes the name of a header as a literal string, like header("trace")`)
 	case "coalesce", "nullif":
 		return w.null(n, name, args)
+	case "duration":
+		return w.duration(n, args)
+	case "now":
+		return w.misplacedNow(n, args)
 	}
 	if name == "try" && (len(args) == 1 || len(args) == 2) {
 		e := &Expr{op: opTry, args: []*Expr{w.walk(args[0]), literal(codecs.NullValue())}}
@@ -144,8 +148,8 @@ func functionHint(name string) string {
 		return ` here: it is an aggregate and goes into "aggregate"`
 	}
 	switch name {
-	case "now", "getdate", "sysdate", "curdate", "today":
-		return ": results depend on the records alone; append_time() is when a record was stored"
+	case "getdate", "sysdate", "curdate", "today":
+		return `: a filter can compare now() with a time of the row, and append_time() is when a record was stored`
 	case "random", "rand", "uuid":
 		return ": results depend on the records alone"
 	}
@@ -168,8 +172,7 @@ var replacements = [][2]string{
 	{"right", "s[-3:]"},
 	{"date_part extract datepart", "hour(t)"},
 	{"datediff date_diff timestampdiff timestamp_diff", "(epoch_ms(b) - epoch_ms(a)) / 86400000"},
-	{"date_add dateadd timestampadd adddate", "epoch_ms(t) + 86400000"},
-	{"duration", "milliseconds: 3600000 is an hour"},
+	{"date_add dateadd timestampadd adddate", `epoch_ms(t) + duration("1d")`},
 	{"timezone convert_tz at_timezone from_utc_timestamp to_timezone", `rfc3339(t, "Europe/Berlin")`},
 	{"iif iff if", "condition ? a : b"},
 	{"cast try_cast convert", "int(x), float(x), decimal(x) or string(x)"},

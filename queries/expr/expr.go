@@ -43,6 +43,7 @@ type Expr struct {
 	kinds    Kinds            // what it can evaluate to
 	changes  *Changes         // nil unless a field, or an operand, may come from a source with an envelope
 	need     need             // opAs
+	bound    *bound           // opBound
 }
 
 // opcode is the operation of an Expr.
@@ -82,8 +83,9 @@ const (
 	opEach   // a function that evaluates an expression for the elements of an array, or one of the elements
 	opPart   // field below a value
 	opHasPart
-	opTry // the second argument if the first fails
-	opAs  // a converted value as an operation needs it, see changes.go
+	opTry   // the second argument if the first fails
+	opAs    // a converted value as an operation needs it, see changes.go
+	opBound // a comparison of now() with the sum of the arguments, see now.go
 )
 
 // parseError is a problem at a position in an expression.

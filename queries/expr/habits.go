@@ -102,7 +102,7 @@ func (s *rewriter) foreignWord(t token) string {
 	case t.is("if") && !capitalized(t.text) && !before.endsOperand() && next.startsOperand():
 		return "if is not available; write condition ? a : b"
 	case t.is("interval") && next.kind == tokenText:
-		return "interval is not available in expressions; times differ by milliseconds"
+		return `interval is not available in expressions; write duration("15m"), which is a number of milliseconds`
 	case t.is("select") && before.kind == tokenEnd && next.text == "*":
 		return "a query is no SQL statement: an expression is only a condition or a value, like amount > 10"
 	}

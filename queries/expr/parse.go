@@ -33,12 +33,20 @@ type Scope interface {
 
 // Parse parses and checks an expression. Of the syntax that expr-lang's parser accepts, only the parts that walker
 // handles are allowed.
-func Parse(text string, names Scope) (*Expr, error) {
+func Parse(text string, names Scope) (*Expr, error) { return parse(text, names, false) }
+
+// ParseTimed is like Parse for a filter that may compare now() with times of the row. If it does, the result can only
+// be compiled with Period.
+func ParseTimed(text string, names Scope) (*Expr, error) { return parse(text, names, true) }
+
+func parse(text string, names Scope, timed bool) (*Expr, error) {
 	w, root, failure := newWalker(text, names)
 	if failure != nil {
 		return nil, failure
 	}
+	w.timed = timed
 	e := w.walk(root)
+	w.checkBounds(e)
 	if w.failure != nil {
 		if strings.Contains(w.failure.message, "() is not available") {
 			w.failure.message += nameHint(text)

@@ -57,6 +57,7 @@ var typedForms = map[string][]string{
 		"split(§, §)[1]", "get(§, 'a')", "merge(pn, §).a", "(§ ?? 0) * d"},
 	"has": {"has(pn.a)"}, "header": {"header('a')"}, "decimal": {"decimal(round(f))", "decimal(s, ',')"},
 	"fromBase64": {"fromBase64(toBase64(§))"}, "fromHex": {"fromHex(toHex(§))"},
+	"duration": {"duration('1h') + i"}, "now": nil, // which is not a value
 	// Nothing is known about these results. The functions of changes have their types from the envelope.
 	"fromJSON": nil, "operation": nil, "change_time": nil, "before": nil,
 }

@@ -59,6 +59,8 @@ func (e *Expr) precedence() int {
 		return precAtom
 	case opField, opHas, opPart, opHasPart, opTry:
 		return precAtom
+	case opBound:
+		return precCompare
 	}
 	return symbols[e.op].precedence
 }
@@ -115,25 +117,31 @@ func (e *Expr) write(b *strings.Builder, place int) {
 	case opCall:
 		e.writeCall(b)
 	case opEach:
-		if e.isElement() {
-			e.args[0].write(b, precAtom)
-			b.WriteString("[" + literalText(e.value) + "]" + strings.TrimPrefix(e.body.name, "#"))
-			break
-		}
-		b.WriteString(e.call.Name + "(")
-		e.args[0].write(b, precTernary)
-		if e.rest() == 2 && (!e.call.Args[1].Optional || e.body.plain().name != "#") {
-			b.WriteString(", ")
-			e.body.write(b, precTernary)
-		}
-		for _, a := range e.args[1 : 1+e.more] {
-			b.WriteString(", ")
-			a.write(b, precTernary)
-		}
-		b.WriteByte(')')
+		e.writeEach(b)
+	case opBound:
+		e.writeBound(b)
 	default:
 		e.writeInfix(b, s)
 	}
+}
+
+func (e *Expr) writeEach(b *strings.Builder) {
+	if e.isElement() {
+		e.args[0].write(b, precAtom)
+		b.WriteString("[" + literalText(e.value) + "]" + strings.TrimPrefix(e.body.name, "#"))
+		return
+	}
+	b.WriteString(e.call.Name + "(")
+	e.args[0].write(b, precTernary)
+	if e.rest() == 2 && (!e.call.Args[1].Optional || e.body.plain().name != "#") {
+		b.WriteString(", ")
+		e.body.write(b, precTernary)
+	}
+	for _, a := range e.args[1 : 1+e.more] {
+		b.WriteString(", ")
+		a.write(b, precTernary)
+	}
+	b.WriteByte(')')
 }
 
 func (e *Expr) writeCall(b *strings.Builder) {

@@ -21,6 +21,8 @@ type walker struct {
 	depth   int
 	failure *parseError
 	large   map[int]codecs.Value // integer literals beyond an int64, by position
+	timed   bool                 // now() may be compared with times
+	now     ast.Node             // the first call of now() that is; nil if there is none
 }
 
 // fail records the first problem. It returns an expression so that callers need no branch.
@@ -284,6 +286,9 @@ func (w *walker) binary(n *ast.BinaryNode) *Expr {
 		return w.in(n)
 	case opMatches:
 		return w.matches(n)
+	}
+	if e := w.bound(n, op); e != nil {
+		return e
 	}
 	a, b := w.walk(n.Left), w.walk(n.Right)
 	if w.failure != nil {

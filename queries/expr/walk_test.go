@@ -17,8 +17,6 @@ func TestExprRefused(t *testing.T) {
 		"a +": "a value is missing after + (column 4 of the expression)",
 
 		"é + ünknown(1)":            "ünknown() is not available (column 5 of the expression)",
-		"now()":                     "now() is not available: results depend on the records alone; append_time() is when a record was stored (column 1 of the expression)",
-		"a > duration('1h')":        "duration() is not available; write milliseconds: 3600000 is an hour (column 5 of the expression)",
 		"a + random()":              "random() is not available: results depend on the records alone (column 5 of the expression)",
 		"find(a, # > 1)":            "find() is not available; write filter(list, .price > 10)[0] (column 1 of the expression)",
 		"any('a', # > 1)":           "any() takes an array, not string (column 5 of the expression)",

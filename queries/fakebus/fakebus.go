@@ -313,6 +313,21 @@ func (b *Bus) Quiet(ctx context.Context, name string, p int32, spanMs int64) (le
 	return spanMs - (b.nowMs - t.last[p]), part.Next(), ctx.Err()
 }
 
+// LogTimes implements engine.Topics. It counts as a call of Quiet.
+func (b *Bus) LogTimes(ctx context.Context, name string, _ int64) (list []bus.PartitionTime, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t := b.topics[name]
+	if t == nil {
+		return nil, unknownTopic(name)
+	}
+	b.asked++
+	for _, part := range t.parts {
+		list = append(list, bus.PartitionTime{End: part.Next(), LogMs: b.nowMs, ClockMs: b.nowMs})
+	}
+	return list, ctx.Err()
+}
+
 // OffsetAtTime implements engine.Topics.
 func (b *Bus) OffsetAtTime(name string, p int32, ms int64) (log.Offset, error) {
 	_, part, err := b.partition(name, p)

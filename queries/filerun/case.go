@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"leat/codecs"
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
 	"leat/internal/usertext"
@@ -26,8 +27,9 @@ import (
 //	NAME.json                 the spec
 //	NAME.input.ndjson         the input; NAME.input.TOPIC.ndjson if there are several topics
 //	NAME.kv.NAMESPACE.ndjson  the contents of a namespace for lookups: lines {"key": TEXT, "value": JSON}
-//	inputs.json               {"TOPIC": FILE, "kv:NAMESPACE": FILE}: inputs that the cases of
-//	                          the directory share
+//	NAME.now                  the value of now(), if the query uses it
+//	inputs.json               {"TOPIC": FILE, "kv:NAMESPACE": FILE, "now()": TIME}: inputs that the
+//	                          cases of the directory share
 //	NAME.expected.ndjson      the result rows
 //	NAME.late.ndjson          the late rows, if any are expected
 //	NAME.dead_letters.ndjson  the dead letters, if any are expected
@@ -39,11 +41,14 @@ type Case struct {
 	Spec   string            // file
 	Inputs map[string]string // by topic, or "kv:" and namespace; these take precedence over all others
 	Hints  recordfile.Hints  // for the inputs that are tables
+	NowMs  *int64            // the value of now(), which takes precedence over the files; nil = none
 }
 
 const (
 	sharedInputs = "inputs.json"
 	specEnd      = ".json"
+	nowEnd       = ".now"
+	sharedNow    = "now()" // in inputs.json; no topic has this name
 	maxSpecBytes = 1 << 20
 )
 
@@ -145,6 +150,10 @@ func (c *Case) run(
 	if err != nil {
 		return engine.RowCounts{}, err
 	}
+	now, err := c.now(q)
+	if err != nil {
+		return engine.RowCounts{}, err
+	}
 	into := func(i int) func([]byte) error {
 		return func(row []byte) error {
 			put[i] = append(put[i], bytes.Clone(row))
@@ -153,7 +162,8 @@ func (c *Case) run(
 	}
 	return Run(ctx, Config{
 		Spec: spec, Inputs: inputs, Namespaces: namespaces, Clock: clock, Options: engine.Options{FixedEpochs: true},
-		Hints: c.Hints, Output: engine.Output{Results: into(0), Late: into(1), DeadLetters: into(2), Warned: warned},
+		NowMs: now, Hints: c.Hints,
+		Output: engine.Output{Results: into(0), Late: into(1), DeadLetters: into(2), Warned: warned},
 	})
 }
 
@@ -174,6 +184,33 @@ func readJSON(file string) ([]byte, error) {
 		return nil, fault.New(fault.Invalid, CodeInvalidInput, "%s: %w", file, err)
 	}
 	return usertext.PlainJSON(text), nil
+}
+
+// now returns the value of now() for a query that uses it, and otherwise nil.
+func (c *Case) now(q *spec.Query) (*int64, error) {
+	if !q.Timed() || c.NowMs != nil {
+		return c.NowMs, nil
+	}
+	file := c.base() + nowEnd
+	text, err := readJSON(file)
+	if fault.KindOf(err) == fault.NotFound {
+		var shared map[string]string
+		if shared, err = c.shared(); err == nil && shared[sharedNow] == "" {
+			return nil, fault.New(fault.NotFound, "not_found", "the query uses now(), which has to be the same in each run: "+
+				"write a time like 2024-03-05T14:07:00Z in %s, or as %q in %s, or give it with --now", file, sharedNow,
+				sharedInputs)
+		}
+		file, text = sharedInputs, []byte(shared[sharedNow])
+	}
+	if err != nil {
+		return nil, err
+	}
+	ms, err := codecs.Instants{}.Text(strings.Trim(string(text), " \t\r\n\""))
+	if err != nil {
+		return nil, fault.New(fault.Invalid, CodeInvalidInput, "the value of now() in %s has to be epoch milliseconds or a "+
+			"time like 2024-03-05T14:07:00Z: %w", file, err)
+	}
+	return &ms, nil
 }
 
 // KVInput returns the name that the content of a namespace has among the inputs of a case.

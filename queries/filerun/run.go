@@ -3,6 +3,7 @@
 package filerun
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -42,9 +43,12 @@ type Config struct {
 	// AppendMs is the append time of all records in epoch ms. 0 means that there is none;
 	// "max_ahead" is then ignored.
 	AppendMs int64
-	Clock    engine.Clock // only affects how often output is delivered
-	Options  engine.Options
-	Output   engine.Output
+	// NowMs is the value of now(). If it is nil, that is AppendMs, or else the time of Clock at the start. In a query with
+	// now(), it also takes the place of an AppendMs of 0.
+	NowMs   *int64
+	Clock   engine.Clock // affects how often output is delivered
+	Options engine.Options
+	Output  engine.Output
 	// Planned, if not nil, is called before the first row.
 	Planned func(*plan.Plan) error
 }
@@ -93,6 +97,7 @@ func unique(names []string) (list []string) {
 func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 	var none engine.RowCounts
 	q := parse(c.Spec)
+	c.setNow(q)
 	sources, inputs, err := c.sources(topicsOf(q))
 	if err != nil {
 		return none, err
@@ -142,6 +147,7 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 	c.Output.Warned = func(more spec.Warnings) { warnings = append(warnings, more...) }
 	counts, err := engine.RunLocal(running, engine.LocalConfig{
 		Plan: plan, Topics: sources, Values: values, Clock: c.Clock, Options: c.Options, Output: c.Output,
+		NowMs: c.NowMs,
 	})
 	if cause := context.Cause(running); cause != nil && ctx.Err() == nil {
 		err = cause // a file that cannot be read
@@ -153,6 +159,17 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 		warned(warnings)
 	}
 	return counts, err
+}
+
+// setNow sets NowMs and AppendMs for a query with now().
+func (c *Config) setNow(q *spec.Query) {
+	if !q.Timed() {
+		return
+	}
+	if c.NowMs == nil {
+		c.NowMs = new(cmp.Or(c.AppendMs, c.Clock.Now().UnixMilli()))
+	}
+	c.AppendMs = cmp.Or(c.AppendMs, *c.NowMs)
 }
 
 // kindOf returns how the records of an input are written: as bytes if the spec has a binary

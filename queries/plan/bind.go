@@ -201,15 +201,20 @@ func (b *binder) examine(e *expr.Expr, names expr.Scope) {
 func (b *binder) condition(f *spec.Filter, names expr.Scope, what string) *expr.Expr {
 	e := f.Parse(b.Reporter, names, what)
 	if e != nil {
-		if e.NeverHolds() && !b.exists {
-			b.Invalid(f.At, "%s", e.FutileComparisons()[0])
-		}
-		b.examine(e, names)
-		b.noteAmbiguities(expr.Ambiguities(f.Expr, e), names)
-		b.noteArrayCalls(e, names, false)
-		b.noteEqualities(e, names)
+		b.examineCondition(f, e, names)
 	}
 	return e
+}
+
+// examineCondition is like examine for the expression of a condition.
+func (b *binder) examineCondition(f *spec.Filter, e *expr.Expr, names expr.Scope) {
+	if e.NeverHolds() && !b.exists {
+		b.Invalid(f.At, "%s", e.FutileComparisons()[0])
+	}
+	b.examine(e, names)
+	b.noteAmbiguities(expr.Ambiguities(f.Expr, e), names)
+	b.noteArrayCalls(e, names, false)
+	b.noteEqualities(e, names)
 }
 
 // warn adds warnings about a valid query whose behaviour may be unexpected.

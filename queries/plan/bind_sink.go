@@ -38,7 +38,7 @@ func sinksOf(q *spec.Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 		s := sink.Sink{Log: of, Target: to, Members: OutputMembers(q)}
 		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables() &&
 			q.Stages == nil && q.Top == nil)
-		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables()
+		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables() && !q.OnlyAdds()
 		bindKey(q, d, &s, r)
 		sinks = append(sinks, s)
 	}

@@ -18,8 +18,8 @@ var filterKind = kind{
 	},
 	bind: func(b *binder, read any) {
 		if f, _ := read.(*spec.Filter); f != nil {
-			if e := b.condition(f, b.rows, "a filter"); e != nil {
-				b.bound.steps = append(b.bound.steps, &filter{condition: e})
+			if s := b.filterStep(f, ofStage); s != nil {
+				b.bound.steps = append(b.bound.steps, s)
 			}
 		}
 	},

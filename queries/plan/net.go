@@ -33,7 +33,11 @@ func emitsNetChanges(q *spec.Query) bool {
 		return q.Running() && q.Window.TTLMs == 0
 	case q.Window != nil || q.Steps["top"] != nil:
 		return true
-	case q.Join != nil || len(source.From) > 1 || source.Newest:
+	case q.Join != nil || len(source.From) > 1 && !source.Rolling || source.Newest:
+		return false
+	case source.Rolling:
+		return true
+	case q.FiltersByTime(): // an updated row may be taken back before its new version is due
 		return false
 	default:
 		return source.From == nil || emitsNetChanges(source.From[0])

@@ -105,8 +105,8 @@ var sourceKind = kind{bind: func(b *binder, _ any) {
 			b.table(i)
 		}
 		if where := b.spec.Sources[i].Filter; where != nil {
-			if e := b.condition(where, &b.sources[i], "a filter"); e != nil {
-				s.steps = append(s.steps, &filter{condition: e})
+			if step := b.filterStep(where, i); step != nil {
+				s.steps = append(s.steps, step)
 			}
 		}
 		b.bound.steps = append(b.bound.steps, &sourceStep{s, i})

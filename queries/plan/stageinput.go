@@ -14,15 +14,16 @@ import (
 
 // stageScope is the Scope of the rows of a stage, or of a union of several, in a source that reads them.
 type stageScope struct {
-	entries []*relation
-	columns [][]int // by column of the source, then by entry: the column of the relation
-	rules   codecs.ZoneRules
-	earlier bool
+	entries  []*relation
+	columns  [][]int // by column of the source, then by entry: the column of the relation
+	rules    codecs.ZoneRules
+	earlier  bool
+	numbered bool // see rowNumber
 }
 
 // Field implements expr.Scope. A field is missing in the rows of an entry that does not have it.
 func (s *stageScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
-	columns, found := s.unionKey(path), false
+	columns, found := append(s.unionKey(path), s.rowNumber(path)...), false
 	if columns != nil {
 		return s.column(columns, expr.KindAny)
 	}
@@ -150,7 +151,7 @@ func membersOfStages(s *spec.Source) (members []string) {
 
 // readStages makes source i read the output of earlier stages.
 func (b *binder) readStages(i int, outputs map[*spec.Query]*relation) {
-	scope := &stageScope{rules: b.bound.zones, earlier: b.sources[i].Earlier()}
+	scope := &stageScope{rules: b.bound.zones, earlier: b.sources[i].Earlier(), numbered: b.spec.Sources[i].Rolling}
 	s := &b.bound.sources[i]
 	for _, from := range b.spec.Sources[i].From {
 		r := outputs[from]

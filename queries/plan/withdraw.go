@@ -49,7 +49,7 @@ func (b *bound) wholePairs() bool {
 // fixedMembers returns, by member of the output row, whether a withdrawal has its value.
 func (b *bound) fixedMembers() (fixed []bool) {
 	for _, s := range b.selects {
-		fixed = append(fixed, b.wholePairs() || b.fixed(s.Expr))
+		fixed = append(fixed, b.wholePairs() || b.numbered() || b.fixed(s.Expr))
 	}
 	if b.selects == nil {
 		for i := range OutputMembers(b.Spec) {
@@ -112,6 +112,11 @@ func (b *binder) uniqueKey() {
 		return
 	}
 	keys, identity := b.bound.sinks[i].Keys, b.spec.Identity()
+	if b.bound.numbered() {
+		b.Invalid(keys[0].At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
+			`others: add "group_by": [%[1]q] and aggregates, or read the source as a table with that key`, keys[0].Text)
+		return
+	}
 	for part := range identity {
 		if slices.ContainsFunc(keys, func(key spec.Field) bool { return b.bound.names(key, part) }) {
 			continue

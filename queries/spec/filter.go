@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/suggest"
+	"leat/queries/expr"
 )
 
 var (
@@ -21,7 +22,7 @@ func (p *Reader) Filter(n *Node) *Filter {
 	f := &Filter{At: n}
 	switch n.Kind {
 	case codecs.String:
-		f.Expr = n.Value.Str
+		f.Expr, f.timing = n.Value.Str, expr.TimingOf(n.Value.Str)
 		if strings.TrimSpace(f.Expr) == "" {
 			p.Invalid(n, `"filter" is empty; leave it out to keep every row`)
 			return nil

@@ -65,6 +65,15 @@ type specNodes struct {
 // grouped reports whether the spec asks for groups.
 func (at *specNodes) grouped() bool { return at.groupBy != nil || at.aggregate != nil }
 
+// nodesOf returns the members of a stage. join is its member "join", if that counts.
+func nodesOf(root, join *Node) specNodes {
+	return specNodes{
+		root: root, join: join, groupBy: root.Member("group_by"), aggregate: root.Member("aggregate"),
+		window: root.Member("window"), having: root.Member("having"), lateness: root.Member("allowed_lateness"),
+		selects: root.Member("select"),
+	}
+}
+
 func (p *parser) parse() {
 	root, known := p.spec.At, slices.Clone(specMembers)
 	for _, s := range p.known {
@@ -72,11 +81,7 @@ func (p *parser) parse() {
 	}
 	p.members(root, known, nil)
 	s := p.spec
-	p.at = specNodes{
-		root: root, groupBy: root.Member("group_by"), aggregate: root.Member("aggregate"),
-		window: root.Member("window"), having: root.Member("having"), lateness: root.Member("allowed_lateness"),
-		selects: root.Member("select"),
-	}
+	p.at = nodesOf(root, nil)
 	if s == p.root {
 		p.name(root)
 	}
@@ -92,6 +97,13 @@ func (p *parser) parse() {
 	default:
 		p.Invalid(root, `member "source" is missing`)
 	}
+	p.parseSteps()
+}
+
+// parseSteps reads all members of a stage but its sources.
+func (p *parser) parseSteps() {
+	p.splitAtNow()
+	s, root := p.spec, p.at.root
 	p.groupBy(p.at.groupBy)
 	p.aggregates(p.at.aggregate)
 	p.window(p.at.window)

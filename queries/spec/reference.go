@@ -52,7 +52,7 @@ func keyAt(key []Field, n *Node) []Field {
 // tableOf reads the member "table" of a source, which may be nil.
 func (p *parser) tableOf(s *Source, n *Node) {
 	switch {
-	case n == nil:
+	case n == nil, s.Rolling:
 	case s.From == nil:
 		s.Table = p.table(n)
 	case s.Table != nil && (n.Kind != codecs.Bool || !n.Value.Bool()):

@@ -32,7 +32,7 @@ func (p *parser) source(n *Node) (s Source) {
 	} else {
 		p.topic(n, &s)
 	}
-	return s
+	return p.rolling(s)
 }
 
 // topic reads the members of a source that say which records are read, and how.

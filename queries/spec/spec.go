@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/log/bus"
+	"leat/queries/expr"
 )
 
 // Query is a query as written in the spec. Its syntax has been checked and defaults are set, but names are not resolved
@@ -61,6 +62,7 @@ type Source struct {
 	// and Newest say more about the rows.
 	From              []*Query
 	Newest            bool  // the stage has a stream, and Table keeps the newest row of each key
+	Rolling           bool  // the stage has a stream, and Filter makes a table of it with now(), see RowNumber
 	LatenessMs        int64 // the largest "allowed_lateness" of the stages that judge its rows
 	Start             Start
 	UntilEnd          bool
@@ -121,6 +123,7 @@ type Field struct {
 type Filter struct {
 	Expr       string      // "" if the filter is a list
 	Conditions []Condition // all must hold
+	timing     expr.Timing
 
 	At *Node
 }
@@ -195,7 +198,8 @@ func (q *Query) Running() bool { return q.Window != nil && q.Window.Running }
 
 // Withdraws reports whether emitted rows may be withdrawn.
 func (q *Query) Withdraws() bool {
-	return q.Changes && (q.Tables() || q.Top != nil || q.Window != nil && (q.Window.SessionMs > 0 || q.Having != nil))
+	return q.Changes && !q.OnlyAdds() &&
+		(q.Tables() || q.Top != nil || q.Window != nil && (q.Window.SessionMs > 0 || q.Having != nil))
 }
 
 // Select is one member of "select".

@@ -113,7 +113,9 @@ func (s *Source) Partitioned() bool {
 	return s.Table == nil && !slices.ContainsFunc(s.From, func(q *Query) bool { return !q.Partitioned })
 }
 
-func (s *Source) oneRow() bool { return len(s.From) == 1 && s.From[0].OneRow && !s.Newest }
+func (s *Source) oneRow() bool {
+	return len(s.From) == 1 && s.From[0].OneRow && !s.Newest && !s.Rolling
+}
 
 func (s *Source) paths() (sum int) {
 	for _, from := range s.From {

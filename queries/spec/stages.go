@@ -53,6 +53,7 @@ func (g *graph) parseQuery() {
 	(&parser{graph: g, spec: g.root}).parse()
 	g.splitAtTop()
 	g.root.Stages = slices.Clip(g.stages)
+	g.root.Needs04 = g.root.Needs04 || callsTimeFunction(g.root.At)
 	g.checkUnused()
 	g.passLatenessBack()
 	g.shareTopics()
@@ -209,7 +210,7 @@ func (p *parser) stageMembers() {
 			p.AddName(n, fault.Invalid, CodeInvalid, `%q belongs to the whole query, not to a stage: write it beside "with"`, name)
 		}
 	}
-	if p.spec.ChangesEveryMs > 0 {
+	if p.spec.ChangesEveryMs > 0 && !p.spec.Implicit {
 		p.Invalid(p.at.root.Member("emit"), `a stage passes its changes on at once: write "emit": "changes" here, and `+
 			`"every" in the "emit" of the query`)
 	}

@@ -107,7 +107,7 @@ func (j *Join) compares(f Field, side int, own bool) bool {
 }
 
 // HasView reports whether the latest rows can be read by their identity.
-func (q *Query) HasView() bool { return q.Window != nil || q.Tables() }
+func (q *Query) HasView() bool { return q.Window != nil || q.Tables() && !q.OnlyAdds() }
 
 // table reads true or {"key", "envelope"}. The key is that of the record if none is given.
 func (p *parser) table(n *Node) *Table {

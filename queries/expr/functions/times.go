@@ -30,6 +30,10 @@ var times = []*Function{
 		Doc: "text like `\"2013-01-31T09:05:00.000Z\"`; years are 0 to 9999"},
 	{Name: "epoch_ms", Also: "unix_timestamp", Args: []Arg{moment}, Result: KindInt, Eval: ofTime(epochMs),
 		Doc: "milliseconds since 1970"},
+	// The compiler makes a literal of the first, and a period of a filter with the second.
+	{Name: "duration", Args: []Arg{anything(`"15m"`)}, Result: KindInt,
+		Doc: "a duration in milliseconds, written as everywhere in a spec: `duration(\"1h30m\")` is 5400000"},
+	{Name: "now", Result: KindInt, Doc: "the [time now](now.md), which a filter can compare with a time of the row"},
 	{Name: "date_trunc", Also: "datetrunc timestamp_trunc trunc_date trunc time_bucket start_of_day",
 		Args: []Arg{unit, moment, zone}, Result: KindInt, Eval: Prepare(dateTrunc),
 		Type: logical(KindInt, codecs.LogicalTimestamp),

@@ -1,0 +1,170 @@
+package timed
+
+import (
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/operators/internal/operatortest"
+	"leat/operators/internal/statetest"
+)
+
+// columns is the Period of rows whose two columns are their interval.
+type columns struct{}
+
+func (columns) Of(b *dataflow.Batch, row int) (dataflow.Interval, error) {
+	at := func(c int) dataflow.Time { return dataflow.Time(b.Columns.Cols[c].Value(row).Int()) }
+	return dataflow.Interval{From: at(0), Until: at(1)}, nil
+}
+
+func newFilter(stream bool) *Filter {
+	return New(Config{
+		Period: columns{}, Names: []string{"from", "until", "number"}, Kept: []int{0, 1}, Stream: stream, Number: 2,
+	})
+}
+
+func batchOf(rows []dataflow.Interval, takenBack []bool) *dataflow.Batch {
+	b := &dataflow.Batch{Source: -1, Rows: len(rows), TakenBack: takenBack}
+	b.Columns.Reset(len(rows), 2)
+	for row, in := range rows {
+		b.Columns.Cols[0].Set(row, codecs.IntValue(int64(in.From)))
+		b.Columns.Cols[1].Set(row, codecs.IntValue(int64(in.Until)))
+		b.Selected = append(b.Selected, int32(row))
+	}
+	return b
+}
+
+// result is the table that the emitted rows add up to.
+type result struct {
+	operatortest.Collector
+	t       *testing.T
+	now     dataflow.Time
+	rows    map[dataflow.Interval]int
+	numbers map[int64]dataflow.Interval // of the rows of a stream
+}
+
+func (r *result) Emit(b *dataflow.Batch) error {
+	if err := r.Collector.Emit(b); err != nil {
+		return err
+	}
+	for _, row := range b.Selected {
+		in, _ := columns{}.Of(b, int(row))
+		if !b.TakenBack[row] {
+			if r.rows[in]++; in.From > r.now || in.Until <= r.now {
+				r.t.Fatalf("%v enters at %d", in, r.now)
+			}
+		} else if r.rows[in]--; r.rows[in] == 0 {
+			delete(r.rows, in)
+		}
+		if r.numbers == nil {
+			continue
+		}
+		number := b.Columns.Cols[2].Value(int(row)).Int()
+		if before, known := r.numbers[number]; known != b.TakenBack[row] || known && before != in {
+			r.t.Fatalf("row %d is %v and %v", number, before, in)
+		}
+		r.numbers[number] = in
+	}
+	return nil
+}
+
+func randomInterval(random *rand.Rand, now dataflow.Time) dataflow.Interval {
+	in := dataflow.Always()
+	if random.IntN(3) > 0 {
+		in.From = now + dataflow.Time(random.IntN(12)-4)
+	}
+	if random.IntN(4) > 0 {
+		in.Until = now + dataflow.Time(random.IntN(16)-3)
+	}
+	return in
+}
+
+// TestFilter: after each step of the time, the output has the rows whose intervals include it, and the state has only
+// rows that are still to enter or leave. That also holds with full outputs, evictions and restarts.
+func TestFilter(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(40) {
+		random, stream := rand.New(rand.NewPCG(seed, 1)), seed%2 == 0
+		rig := statetest.New(t, func() *Filter { return newFilter(stream) })
+		out := &result{t: t, rows: map[dataflow.Interval]int{}}
+		if stream {
+			out.numbers = map[int64]dataflow.Interval{}
+		}
+		var input []dataflow.Interval
+		var now dataflow.Now
+		for range 60 {
+			now.Settled, now.Time = now.Time, now.Time+dataflow.Time(random.IntN(5))
+			out.now, out.Room = now.Time, random.IntN(4)
+			rig.Op.SetNow(now)
+			var rows []dataflow.Interval
+			var takenBack []bool
+			for range random.IntN(12) {
+				if back := !stream && len(input) > 0 && random.IntN(3) == 0; back {
+					at := random.IntN(len(input))
+					rows, takenBack = append(rows, input[at]), append(takenBack, true)
+					input = slices.Delete(input, at, at+1)
+					continue
+				}
+				input = append(input, randomInterval(random, now.Time))
+				rows, takenBack = append(rows, input[len(input)-1]), append(takenBack, false)
+			}
+			offer(t, rig.Op, rows, takenBack, out)
+			for _, emit := range []func(*Filter, dataflow.Emitter) (bool, error){(*Filter).OnChanges, (*Filter).OnTime} {
+				for done := false; !done; {
+					rig.Disturb(random)
+					rig.Op.SetNow(now)
+					done, _ = emit(rig.Op, out)
+				}
+			}
+			check(t, rig.Op, input, out)
+		}
+	}
+}
+
+// offer passes rows to a filter, in smaller batches if the output has no room for them.
+func offer(t *testing.T, f *Filter, rows []dataflow.Interval, takenBack []bool, out *result) {
+	err := f.Process(0, batchOf(rows, takenBack), out)
+	if half := len(rows) / 2; errors.Is(err, dataflow.ErrFull) {
+		offer(t, f, rows[:half], takenBack[:half], out)
+		offer(t, f, rows[half:], takenBack[half:], out)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func check(t *testing.T, f *Filter, input []dataflow.Interval, out *result) {
+	t.Helper()
+	want, due, stored := map[dataflow.Interval]int{}, dataflow.MaxTime, int64(0)
+	for _, in := range input {
+		switch {
+		case in.Empty() || in.Until <= out.now:
+		case in.From > out.now:
+			due, stored = min(due, in.From), stored+1
+		default:
+			if want[in]++; in.Until != dataflow.MaxTime {
+				due, stored = min(due, in.Until), stored+1
+			}
+		}
+	}
+	if !maps.Equal(out.rows, want) || f.Due() != due || f.waiting.Len()+f.passing.Len() > stored {
+		t.Fatalf("at %d: %v, due at %d, %d stored; want %v, %d, %d", out.now, out.rows, f.Due(),
+			f.waiting.Len()+f.passing.Len(), want, due, stored)
+	}
+}
+
+// TestHistoryOfStream: the state stays within the span although no changes are emitted.
+func TestHistoryOfStream(t *testing.T) {
+	t.Parallel()
+	f := newFilter(true)
+	for now := range dataflow.Time(1000) {
+		f.SetNow(dataflow.Now{Time: now})
+		offer(t, f, []dataflow.Interval{{From: dataflow.MinTime, Until: now + 10}}, nil, &result{})
+	}
+	if f.waiting.Len() != 10 {
+		t.Errorf("%d rows are stored", f.waiting.Len())
+	}
+}

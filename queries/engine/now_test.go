@@ -1,0 +1,268 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/fakebus"
+	"leat/queries/querytest"
+)
+
+// bubbleClock is the clock of a test in package synctest.
+type bubbleClock struct{}
+
+func (bubbleClock) Now() time.Time                         { return time.Now() }
+func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
+
+// timedRig runs a query over the topics "orders" and "payments". Log time is in minutes since 1970.
+type timedRig struct {
+	*fakebus.Bus
+	t       *testing.T
+	spec    string
+	options Options
+	minute  int64
+	down    atomic.Bool  // the shard of "payments" has no leader
+	commits atomic.Int64 // transactions
+	seen    int          // results that want has compared
+	jobs    int
+	stop    func()
+}
+
+func withTimedRig(t *testing.T, members string, test func(r *timedRig)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &timedRig{Bus: fakebus.New(), t: t, spec: `{"name":"q",` + members + `}`, stop: func() {}}
+		for _, topic := range []string{"orders", "payments"} {
+			if err := r.CreateTopic(topic, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.Watch(func(bus.Txn) { r.commits.Add(1) })
+		defer func() { r.stop() }()
+		test(r)
+	})
+}
+
+func (r *timedRig) LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error) {
+	if topic == "payments" && r.down.Load() {
+		return nil, fault.New(fault.Unavailable, "no_leader", "no leader")
+	}
+	return r.Bus.LogTimes(ctx, topic, wantMs)
+}
+
+// start starts a job, after it has stopped the previous one.
+func (r *timedRig) start() {
+	r.stop()
+	c := trialConfig(r.Bus, querytest.Plan(r.t, r, r.spec), r.options)
+	r.jobs++
+	c.Topics, c.Clock, c.Owner = r, bubbleClock{}, fmt.Sprint("job", r.jobs)
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := NewJob(c).Run(ctx); err != nil && ctx.Err() == nil {
+			r.t.Error(err)
+		}
+	}()
+	r.stop = func() { cancel(); <-ended }
+	synctest.Wait()
+}
+
+// at moves log time to a minute, and gives the job the time to notice.
+func (r *timedRig) at(minute int64) {
+	r.minute = minute
+	r.SetTime(minute * 60_000)
+	time.Sleep(maxTimeCheck)
+	synctest.Wait()
+}
+
+// add appends rows with the ids and the present time as t.
+func (r *timedRig) add(topic string, ids ...int) {
+	var values [][]byte
+	for _, id := range ids {
+		values = append(values, fmt.Appendf(nil, `{"id":%d,"t":%d}`, id, r.minute*60_000))
+	}
+	if err := r.Append(topic, 0, values...); err != nil {
+		r.t.Fatal(err)
+	}
+	synctest.Wait()
+}
+
+// want compares the results since the last call.
+func (r *timedRig) want(rows ...string) {
+	r.t.Helper()
+	got, err := querytest.WrittenBy(r, "q1")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	querytest.WantRows(r.t, fmt.Sprint("results at minute ", r.minute), got.Results[r.seen:], rows...)
+	r.seen = len(got.Results)
+}
+
+func (r *timedRig) checkpoint() Checkpoint {
+	c, _, err := LoadCheckpoint(r, fakebus.DataShard, "q1")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return c
+}
+
+const (
+	ordersTable   = `{"topic":"orders","table":{"key":"id"}`
+	paymentsTable = `{"topic":"payments","table":{"key":"id"}}`
+)
+
+// unpaidSpecs are the ways to ask for the orders that have had no payment for 15 minutes.
+var unpaidSpecs = []string{
+	`"join":{"type":"anti","on":[["id","id"]],"left":` + ordersTable + `},"right":` + paymentsTable + `},
+		"filter":"now() - left.t >= duration('15m')","select":{"id":"left.id"}`,
+	`"join":{"type":"left","on":[["id","id"]],"left":` + ordersTable + `},"right":` + paymentsTable + `},
+		"filter":"right.id == nil and now() - left.t >= duration('15m')","select":{"id":"left.id"}`,
+	`"join":{"type":"left","on":[["id","id"]],"left":` + ordersTable + `,"filter":"now() - t >= duration('15m')"},
+		"right":` + paymentsTable + `},"filter":"right.id == nil","select":{"id":"left.id"}`,
+	`"join":{"type":"left","on":[["id","id"]],"left":{"topic":"orders","filter":"now() - t >= duration('15m')"},
+		"right":` + paymentsTable + `},"filter":"right.id == nil","select":{"id":"left.id"}`,
+}
+
+// TestAlarms: an alarm is raised when it is due, and not while a source cannot say that it is complete. An idle query
+// commits nothing.
+func TestAlarms(t *testing.T) {
+	t.Parallel()
+	for _, spec := range unpaidSpecs[:3] {
+		withTimedRig(t, spec, func(r *timedRig) {
+			r.at(100)
+			r.start()
+			r.add("orders", 1, 2, 3)
+			r.at(110)
+			r.add("payments", 2)
+			commits, asked := r.commits.Load(), r.AskedQuiet()
+			r.at(114)
+			if r.want(); r.commits.Load() != commits || r.AskedQuiet() > asked+2 {
+				t.Errorf("%d commits and %d questions while idle", r.commits.Load()-commits, r.AskedQuiet()-asked)
+			}
+			r.down.Store(true)
+			r.at(130)
+			r.start()
+			r.want()
+			r.add("payments", 3)
+			r.down.Store(false)
+			r.at(131)
+			r.want(`{"id":1}`)
+			r.add("payments", 1)
+			r.want(`{"id":1,"withdrawn":true}`)
+			if now := r.checkpoint().Now; now.Time != 131*60_000 || now.Due != nil {
+				t.Errorf("the checkpoint has %+v", now)
+			}
+		})
+	}
+}
+
+// TestNoFalseAlarms: an order that was paid in time is never reported, however the topics are read afterwards.
+func TestNoFalseAlarms(t *testing.T) {
+	t.Parallel()
+	for i, spec := range unpaidSpecs {
+		for seed := range uint64(8) {
+			withTimedRig(t, spec, func(r *timedRig) {
+				r.options = Options{ReadSeed: seed, BatchRows: 1 + int(seed%3), EpochRows: 1 + int(seed)*7}
+				if seed%2 == 1 { // the backlog comes from a pause
+					r.start()
+					r.stop()
+				}
+				for id := range 40 {
+					r.at(int64(100 + id*10))
+					r.add("orders", id)
+					if r.at(r.minute + 9); id != 7 {
+						r.add("payments", id)
+					}
+				}
+				r.at(1000)
+				r.start()
+				if r.want(`{"id":7}`); r.t.Failed() {
+					t.Fatalf("spec %d, seed %d", i, seed)
+				}
+			})
+		}
+	}
+}
+
+// TestRollingResult: a stream's rows count for a span of time, and then leave the state too.
+func TestRollingResult(t *testing.T) {
+	t.Parallel()
+	const filter = `"filter":"t > now() - duration('1h')"`
+	for _, source := range []string{`{"topic":"orders"},` + filter, `{"topic":"orders",` + filter + `}`} {
+		withTimedRig(t, `"source":`+source+`,"group_by":["id"],"aggregate":{"n":"count()"}`, func(r *timedRig) {
+			r.add("orders", 9) // it has left before the query starts
+			r.at(100)
+			r.add("orders", 1, 1)
+			r.start()
+			r.want(`{"id":1,"n":2}`)
+			r.at(130)
+			r.add("orders", 1)
+			r.want(`{"id":1,"n":3}`)
+			r.start()
+			r.at(160)
+			r.want(`{"id":1,"n":1}`)
+			r.stop()
+			r.add("orders", 2) // its whole hour passes while the query is paused
+			r.at(500)
+			r.start()
+			r.want(`{"id":1,"n":null,"withdrawn":true}`)
+			if c := r.checkpoint(); c.StateBytes > 200 || c.Rows.In != 5 {
+				t.Errorf("%d bytes of state, rows %+v", c.StateBytes, c.Rows)
+			}
+		})
+	}
+}
+
+// TestTimedRows: which rows come out at minute 110, and at minute 130, for records at minute 100.
+func TestTimedRows(t *testing.T) {
+	t.Parallel()
+	const recent, old = `"t > now() - duration('20m')"`, `"t < now() - duration('20m')"`
+	for _, c := range []struct{ members, first, later string }{
+		{`"source":{"topic":"orders"},"filter":` + old + `,"select":{"i":"id"}`, ``, `{"i":1} {"i":1}`},
+		{`"source":{"topic":"orders"},"filter":` + recent + `,"select":{"i":"id"}`, `{"i":1} {"i":1}`,
+			`{"i":1,"withdrawn":true} {"i":1,"withdrawn":true}`},
+		{`"source":` + ordersTable + `},"filter":` + recent, `{"id":1,"t":6000000}`, `{"id":1,"t":6000000,"withdrawn":true}`},
+		{`"source":{"topic":"orders"},"group_by":["id"],"aggregate":{"t":"max(t)"},"max_state_bytes":"1MiB",
+			"having":` + old, ``, `{"id":1,"t":6000000}`},
+		{`"source":` + ordersTable + `},"group_by":["id"],"aggregate":{"t":"max(t)"},"having":` + old + `,"select":{"i":"id"}`,
+			``, `{"i":1}`},
+		{`"source":[{"topic":"orders"},{"topic":"payments"}],"filter":` + old + `,"group_by":["id"],"aggregate":{"n":"count()"}`,
+			``, `{"id":1,"n":2}`},
+		{`"with":{"a":{"source":{"topic":"orders"},"filter":` + old + `}},"source":{"query":"a"},
+			"filter":"t > now() - duration('1h')","select":{"i":"id"}`, ``, `{"i":1} {"i":1}`},
+		{`"source":{"topic":"orders","until":"end"},"filter":` + recent + `,"group_by":["id"],"aggregate":{"n":"count()"}`,
+			`{"id":1,"n":2}`, ``},
+		{`"source":{"topic":"orders","until":"end"},"filter":` + old, ``, ``},
+	} {
+		withTimedRig(t, c.members, func(r *timedRig) {
+			r.at(100)
+			r.add("orders", 1, 1)
+			r.at(110)
+			r.start()
+			r.want(strings.Fields(c.first)...)
+			r.at(130)
+			if r.want(strings.Fields(c.later)...); r.t.Failed() {
+				t.Errorf("for %s", c.members)
+			}
+		})
+	}
+}
+
+// TestOtherQueriesAskForNoTime: without now(), the log time is never asked for.
+func TestOtherQueriesAskForNoTime(t *testing.T) {
+	t.Parallel()
+	withTimedRig(t, `"source":`+ordersTable+`},"filter":"t < duration('1d')"`, func(r *timedRig) {
+		r.start()
+		r.add("orders", 1)
+		if r.at(100); r.AskedQuiet() != 0 || r.checkpoint().Now != nil {
+			t.Errorf("%d questions, time %v", r.AskedQuiet(), r.checkpoint().Now)
+		}
+	})
+}

@@ -1,0 +1,144 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/expr"
+)
+
+// A filter with now() takes rows back as time passes, so its result is a table. Over a table it stays where it is. Any
+// other chain of steps is split at the filter: the steps before it become an implicit stage, and the filter becomes
+// that of the source which reads this stage. The rest is then a query over a table.
+
+// RowNumber is the hidden member that tells the rows of a stream apart after a filter with now().
+const RowNumber = "(number)"
+
+// The members of a stage whose steps come before "filter", and those that come before "having" in addition.
+var (
+	beforeFilter = []string{"source", "join", "unnest", "lookup", "lag", "allowed_lateness"}
+	beforeHaving = []string{"filter", "distinct", "group_by", "window", "aggregate", "ttl", "max_state_bytes",
+		"max_disk_bytes"}
+)
+
+// Timing says how the result of the filter changes as time passes. f may be nil.
+func (f *Filter) Timing() expr.Timing {
+	if f == nil {
+		return expr.Timing{}
+	}
+	return f.timing
+}
+
+// isTimed reports whether a member, which may be nil, is a filter that calls now().
+func isTimed(n *Node) bool {
+	return n != nil && n.Kind == codecs.String && expr.Calls(n.Value.Str, "now")
+}
+
+// filter returns the member "filter" of a stage, nil if there is none.
+func (q *Query) filter() *Filter {
+	f, _ := q.Steps["filter"].(*Filter)
+	return f
+}
+
+// Timed reports whether a filter of the query or of one of its stages uses now().
+func (q *Query) Timed() bool { return slices.ContainsFunc(q.AllStages(), (*Query).FiltersByTime) }
+
+// FiltersByTime reports whether the filter of a stage or of one of its sources uses now().
+func (q *Query) FiltersByTime() bool {
+	return q.filter().Timing().Timed() ||
+		slices.ContainsFunc(q.Sources, func(s Source) bool { return s.Filter.Timing().Timed() })
+}
+
+// OnlyAdds reports whether the rows are those of a stream that filters with now() have delayed, and none of them ever
+// leaves. Nothing has to remember such rows once they have been written.
+func (q *Query) OnlyAdds() bool {
+	if !q.Tables() || q.Window != nil || q.Join != nil || q.Top != nil || q.filter().Timing().Leaves {
+		return false
+	}
+	s := &q.Sources[0]
+	return !s.Filter.Timing().Leaves && (s.Rolling || len(s.From) == 1 && !s.Newest && s.From[0].OnlyAdds())
+}
+
+// rolling makes a table of a source that is a stream, if its filter uses now(). It is called before "table" is read.
+func (p *parser) rolling(s Source) Source {
+	if !isTimed(s.At.Member("filter")) || s.Table != nil || s.From == nil && s.Topic == "" {
+		return s
+	}
+	if table := s.At.Member("table"); table != nil && (table.Kind != codecs.Bool || table.Value.Bool()) {
+		return s
+	}
+	if s.From == nil {
+		records := s
+		records.Filter, records.Steps = nil, map[string]any{}
+		q := p.implicitStage(s.Topic, records)
+		p.stages = append(p.stages, q)
+		s = Source{From: []*Query{q}, Filter: s.Filter, Steps: s.Steps, At: s.At}
+	}
+	s.Rolling, s.Table = true, &Table{Key: keyAt([]Field{hiddenField(RowNumber)}, s.At), At: s.At}
+	return s
+}
+
+// splitAtNow is called when the sources of a stage have been read. It splits the stage at its "having", or at its
+// "filter" over a stream, if that uses now().
+func (p *parser) splitAtNow() {
+	root := p.at.root
+	switch filter := root.Member("filter"); {
+	case len(p.spec.Sources) == 0:
+	case isTimed(p.at.having) && p.at.grouped():
+		p.split(p.at.having, "groups", slices.Concat(beforeFilter, beforeHaving))
+	case isTimed(filter) && !p.spec.Tables():
+		p.split(filter, cmp.Or(p.spec.Sources[0].Topic, "stream"), beforeFilter)
+	}
+	if len(p.spec.Sources) == 0 || !p.spec.Sources[0].Rolling {
+		return
+	}
+	for _, name := range []string{"window", "ttl", "distinct"} {
+		if n := p.at.root.Member(name); n != nil {
+			p.Invalid(n, `%q cannot follow a filter with now(), whose rows enter and leave as time passes: leave %[1]q out `+
+				`for a rolling result, or write it in a stage, and the filter in the query that reads that stage`, name)
+			p.at = nodesOf(p.at.root.with(func(m *Node) bool { return m != n }), p.at.join)
+		}
+	}
+}
+
+// split moves some members of the stage to an implicit stage, and reads that with a filter.
+func (p *parser) split(filter *Node, name string, members []string) {
+	s, root := p.spec, p.at.root
+	moves := func(m *Node) bool { return slices.Contains(members, m.Name) }
+	before := &Query{
+		Implicit: true, Sources: s.Sources, Join: s.Join, AllowedLateness: s.AllowedLateness, Zones: p.zones, doc: p.doc,
+		At: root.with(func(m *Node) bool { return moves(m) || m.Name == "emit" && filter == p.at.having }),
+	}
+	if s != p.root {
+		name = s.Name + "_" + name
+	}
+	before.Name = p.unusedName(name)
+	(&parser{graph: p.graph, spec: before, at: nodesOf(before.At, p.at.join)}).parseSteps()
+	before.ChangesEveryMs = 0 // that of the query counts
+	p.stages = append(p.stages, before)
+
+	reader := Source{From: []*Query{before}, Filter: p.Filter(filter), Steps: map[string]any{}, At: filter}
+	key := before.Key
+	if reader.Rolling = !before.Changes; reader.Rolling {
+		key = []Field{hiddenField(RowNumber)}
+	}
+	reader.Table = &Table{Key: keyAt(key, filter), At: filter}
+	s.Sources, s.Join, s.AllowedLateness = []Source{reader}, nil, 0
+	p.at = nodesOf(root.with(func(m *Node) bool { return !moves(m) && m != filter }), nil)
+}
+
+// with returns a copy of an object that has only some of its members.
+func (n *Node) with(keeps func(member *Node) bool) *Node {
+	part := *n
+	part.Children = slices.DeleteFunc(slices.Clone(n.Children), func(m *Node) bool { return !keeps(m) })
+	return &part
+}
+
+// callsTimeFunction reports whether an expression in a node calls now() or duration(), which release 0.3 lacks.
+func callsTimeFunction(n *Node) bool {
+	if n.Kind == codecs.String {
+		return expr.Calls(n.Value.Str, "now") || expr.Calls(n.Value.Str, "duration")
+	}
+	return slices.ContainsFunc(n.Children, callsTimeFunction)
+}
