@@ -1,12 +1,15 @@
 package spec
 
-import "leat/queries/expr"
+import (
+	"leat/codecs"
+	"leat/queries/expr"
+)
 
 // Parse converts the filter to an expression. The result is nil for an empty list and after a problem. what is the name
 // of the condition in messages.
 func (f *Filter) Parse(r *Reporter, names expr.Scope, what string) *expr.Expr {
 	var e *expr.Expr
-	if f.Expr != "" {
+	if f.At.Kind != codecs.Array {
 		var err error
 		if e, err = expr.Parse(f.Expr, names); err != nil {
 			r.Invalid(f.At, "%v", err)
@@ -50,6 +53,11 @@ func (c conditions) one(written *Condition) *expr.Expr {
 	var e *expr.Expr
 	var err error
 	switch written.Op {
+	case "":
+		if e, err = expr.Parse(written.Expr, c.names); err == nil && e.Kinds().Excludes(expr.KindBool) {
+			c.Invalid(written.At, "a condition is true or false, and this is %s", e.Kinds())
+			return nil
+		}
 	case "and":
 		return c.combine(expr.All, written.Nested)
 	case "or":

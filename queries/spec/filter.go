@@ -28,13 +28,40 @@ func (p *Reader) Filter(n *Node) *Filter {
 			return nil
 		}
 	case codecs.Array:
-		f.Conditions = p.conditions(n)
+		f.Conditions, f.Expr = p.conditions(n), expressionOf(n)
 	default:
 		p.Invalid(n, `"filter" is an expression like "dep_delay > 15" or a list of conditions like `+
 			`[{"field":"dep_delay","op":"gt","value":15}], not %s`, Article(n.Kind))
 		return nil
 	}
 	return f
+}
+
+// expressionOf returns a filter or one of its conditions as a single expression. It returns "" unless all parts are
+// written as expressions.
+func expressionOf(n *Node) string {
+	operator := "and"
+	if n.Kind == codecs.Object && len(n.Children) == 1 && slices.Contains(logicOps, n.Children[0].Name) {
+		operator, n = n.Children[0].Name, n.Children[0]
+	}
+	var operands []string
+	switch {
+	case operator == "not":
+		if text := expressionOf(n); text != "" {
+			return "not (" + text + ")"
+		}
+	case n.Kind == codecs.String:
+		return n.Value.Str
+	case n.Kind == codecs.Array:
+		for _, c := range n.Children {
+			text := expressionOf(c)
+			if text == "" {
+				return ""
+			}
+			operands = append(operands, "("+text+")")
+		}
+	}
+	return strings.Join(operands, " "+operator+" ")
 }
 
 // conditions reads the list of a filter.
@@ -58,7 +85,8 @@ func (p *conditionReader) list(n *Node, depth int) []Condition {
 	return list
 }
 
-const conditionForm = `a condition is an object like {"field":"dep_delay","op":"gt","value":15} or {"or":[…]}`
+const conditionForm = `a condition is an expression like "dep_delay > 15", or an object like ` +
+	`{"field":"dep_delay","op":"gt","value":15} or {"or":[…]}`
 
 func (p *conditionReader) one(n *Node, depth int) (c Condition, ok bool) {
 	if p.count++; p.count > maxConditions {
@@ -70,6 +98,10 @@ func (p *conditionReader) one(n *Node, depth int) (c Condition, ok bool) {
 	if depth > maxNesting {
 		p.Invalid(n, "conditions nested more than %d deep", maxNesting)
 		return c, false
+	}
+	if n.Kind == codecs.String && strings.TrimSpace(n.Value.Str) != "" {
+		p.needs04 = true
+		return Condition{Expr: n.Value.Str, At: n}, true
 	}
 	if n.Kind != codecs.Object || len(n.Children) == 0 {
 		p.Invalid(n, conditionForm)
@@ -95,12 +127,12 @@ func (p *conditionReader) one(n *Node, depth int) (c Condition, ok bool) {
 func (p *conditionReader) combination(c *Condition, m *Node, depth int) bool {
 	before := p.found
 	switch {
-	case c.Op == "not" && m.Kind == codecs.Object:
+	case c.Op == "not" && (m.Kind == codecs.Object || m.Kind == codecs.String):
 		if nested, ok := p.one(m, depth+1); ok {
 			c.Nested = []Condition{nested}
 		}
 	case c.Op == "not":
-		p.Invalid(m, `"not" holds one condition, an object`)
+		p.Invalid(m, `"not" holds one condition, an object or an expression`)
 	case m.Kind != codecs.Array || len(m.Children) == 0:
 		p.Invalid(m, "%q holds a list of conditions", c.Op)
 	default:

@@ -279,7 +279,7 @@ func (p *parser) having(n *Node) {
 	case n.Kind == codecs.String && strings.TrimSpace(n.Value.Str) != "":
 		p.spec.Having = &Filter{At: n, Expr: n.Value.Str}
 	case n.Kind == codecs.Array && len(n.Children) > 0:
-		p.spec.Having = &Filter{At: n, Conditions: p.conditions(n)}
+		p.spec.Having = &Filter{At: n, Conditions: p.conditions(n), Expr: expressionOf(n)}
 	default:
 		p.Invalid(n, `"having" is an expression like "flights > 10" or a list of conditions like `+
 			`[{"field":"flights","op":"gt","value":10}]`)

@@ -121,16 +121,17 @@ type Field struct {
 
 // Filter is a condition, such as the member "filter", in one of its two forms.
 type Filter struct {
-	Expr       string      // "" if the filter is a list
+	Expr       string      // for a list, its equivalent if it has only expressions, and otherwise ""
 	Conditions []Condition // all must hold
 	timing     expr.Timing
 
 	At *Node
 }
 
-// Condition is one element of a filter list: a comparison of a field with a value,
+// Condition is one element of a filter list: an expression, a comparison of a field with a value,
 // or a combination of conditions.
 type Condition struct {
+	Expr   string // if it is an expression; Op is then ""
 	Op     string // eq ne lt le gt ge in contains exists, or and or not
 	Field  codecs.Path
 	Values []codecs.Value // one; for in, any number; for exists, one Bool

@@ -55,6 +55,7 @@ func (g *graph) parseQuery() {
 	g.root.Stages = slices.Clip(g.stages)
 	g.root.Needs04 = g.root.Needs04 || callsTimeFunction(g.root.At)
 	g.checkUnused()
+	g.root.Needs04 = g.root.Needs04 || g.needs04
 	g.passLatenessBack()
 	g.shareTopics()
 	for _, stage := range g.root.Stages {
