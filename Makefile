@@ -95,6 +95,7 @@ faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and
 	{ $(GO) test ./cmd/leat -run Faults -count=1 -timeout 60m -v || echo "make faults: failed"; \
 	  LEAT_ORACLE_CASES=4000 $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$' -count=1 -timeout 2h -v || \
 	    echo "make faults: failed"; \
+	  LEAT_TPCH_SCALE=10 $(GO) test ./examples/tpch -count=1 -timeout 60m -v || echo "make faults: failed"; \
 	  $(GO) test ./tests/torture -count=1 -timeout 2h -parallel 3 -v || echo "make faults: failed"; } 2>&1 | tee $$log; \
 	printf '\nSummary\n'; sed -n 's/^.*summary: //p' $$log | sort; \
 	! grep '^make faults: failed' $$log; failed=$$?; rm $$log; exit $$failed

@@ -143,6 +143,8 @@ var layers = map[string][]string{
 	"examples":                   {},
 	"examples/nexmark":           {},
 	"examples/nexmark/generate":  {"examples/nexmark"},
+	"examples/tpch":              {},
+	"examples/tpch/generate":     {"examples/tpch"},
 	"tests/oracle":               {"codecs", "dataflow", "queries", "queries/fakebus", "log", "log/bus", "internal/fault"},
 	"cmd/internal/server": {
 		"api", "api/access", "api/kafka", "api/node", "api/queries", "api/schemas", "api/transport", "cluster", "cluster/kv", "cluster/membership", "cluster/peer", "codecs", "codecs/formats",
