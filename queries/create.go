@@ -34,6 +34,7 @@ func (m *Manager) Create(
 	if err != nil {
 		return m.sentAgain(ctx, resendCreate, body, err)
 	}
+	pushes := m.pushesFilters(ctx, plan)
 	err = m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		there, err := m.catalogue.Find(plan.Name)
 		if err == nil {
@@ -59,7 +60,7 @@ func (m *Manager) Create(
 			Name: plan.Name, CreatedMs: m.config.Clock.Now().UnixMilli(),
 			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: m.config.Docs.NewShard(id),
 				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx), Reads: plan.Reads()},
+				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), PushesFilters: pushes},
 		})
 	})
 	if err != nil {

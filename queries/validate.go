@@ -64,3 +64,8 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	}
 	return p, compact.Bytes(), w, nil
 }
+
+// pushesFilters returns catalogue.Version.PushesFilters for a new version.
+func (m *Manager) pushesFilters(ctx context.Context, p *plan.Plan) bool {
+	return p.PushesFilters() && (m.config.Upgraded == nil || m.config.Upgraded(ctx))
+}

@@ -66,6 +66,9 @@ type Version struct {
 	// Release names the release whose meaning of specs the version keeps; see Dialect. Release 0.3 and older ones do not
 	// write it.
 	Release string `json:"release,omitempty"`
+	// PushesFilters means that its joins store only the rows that may pass the filter after them. It is not set if a node
+	// of release 0.3 could run the version, because that would store all rows.
+	PushesFilters bool `json:"pushes_filters,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`

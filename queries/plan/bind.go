@@ -103,6 +103,10 @@ func bind(ctx context.Context, q *spec.Query, names Names) (all []*bound, _ spec
 		for i := range b.bound.sources {
 			b.bound.sources[i].paths, b.bound.sources[i].meta = b.sources[i].Paths, b.sources[i].Meta
 		}
+		// An edit of a query that is read can change the kinds of its fields, and so what could be pushed.
+		if !names.KeepsFilters && q.Reads == nil {
+			b.bound.pushFilter()
+		}
 		b.bound.settle()
 		if len(all) == 1 {
 			b.bound.arrange(names.Columns)

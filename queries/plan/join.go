@@ -210,7 +210,9 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 // filter its rows.
 func (b *building) tableOf(source int) tablejoin.Table {
 	for _, s := range b.stage.bound.sources[source].steps {
-		if _, filters := s.(*filter); !filters {
+		switch s.(type) {
+		case *filter, *pushedFilter:
+		default:
 			return nil
 		}
 	}
