@@ -2,8 +2,10 @@ package queries
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -111,4 +113,64 @@ func TestCatchingUp(t *testing.T) {
 		m.wantResults(`{"id":-1}`, `{"id":-1,"withdrawn":true}`, `{"id":120}`)
 		m.stop()
 	})
+}
+
+// TestRebuildWaitsForRows: the old spec keeps the results until the new one has written its rows, even if the backlog
+// of that one is less than a second old.
+func TestRebuildWaitsForRows(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		s.SetTime(time.Now().Add(time.Hour).UnixMilli())
+		s.add(0, 50, "in", "lines")
+		s.add(-1, 0, "in")
+		m := s.start("one")
+		m.create(withoutLines)
+		s.from = 20
+		if _, err := m.rebuild(strings.Replace(withoutLines, `"id":"left.id"`, `"order":"left.id"`, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if m.wantCatchingUp("q", 101); m.status("q").Rebuild == nil {
+			t.Error("the new spec has replaced the old one")
+		}
+		close(s.resumed)
+		time.Sleep(3 * time.Second)
+		m.wantResults(`{"id":-1}`, `{"order":-1}`)
+		m.stop()
+	})
+}
+
+// TestChangeOnBothSides: a change that reaches a join through both of its sides changes each row once. Here the mean
+// follows the rows, so none of them is ever above it.
+func TestChangeOnBothSides(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"id":1,"x":1}`, `{"id":2,"x":1}`})
+		m := startManager(t, b, "one")
+		m.create(`{"name":"q","with":{"rows":{"source":{"topic":"in","table":{"key":"id"}}},
+			"all":{"source":{"query":"rows"},"aggregate":{"mean":"avg(x)"}}},
+			"join":{"left":{"query":"rows"},"right":{"query":"all"}},"select":{"id":"left.id","above":"left.x > right.mean"}}`)
+		want := []string{`{"id":1,"above":false}`, `{"id":2,"above":false}`}
+		m.wantResults(want...)
+		for x := 2; x < 4; x++ { // more changes than a join has in one batch
+			var records []string
+			for id := range 1500 {
+				records = append(records, fmt.Sprintf(`{"id":%d,"x":%d}`, id+1, x))
+			}
+			if err := b.Append("in", 0, bytesOf(records)...); err != nil {
+				t.Fatal(err)
+			}
+			if out := m.status("q").Rows.Out; out != 1500 {
+				t.Errorf("%d rows have been written", out)
+			}
+		}
+		m.stop()
+	})
+}
+
+func bytesOf(texts []string) (list [][]byte) {
+	for _, text := range texts {
+		list = append(list, []byte(text))
+	}
+	return list
 }

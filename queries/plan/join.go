@@ -157,11 +157,16 @@ func (j *joinStep) label() string {
 	return j.spec.As
 }
 
+// outer returns, by side, whether the join keeps rows without a match beside its pairs.
+func (j *joinStep) outer() [2]bool {
+	kind := j.spec.Type
+	return [2]bool{kind == "left" || kind == "full", kind == "right" || kind == "full"}
+}
+
 // operator returns the operator of the join.
 func (j *joinStep) operator(b *building) dataflow.Operator {
 	p, partitions, q, i := b.stage, b.lanes, j.spec, j.number
-	c := joins.Config{Keys: j.keys, Names: j.all.names()}
-	c.Outer = [2]bool{q.Type == "left" || q.Type == "full", q.Type == "right" || q.Type == "full"}
+	c := joins.Config{Keys: j.keys, Names: j.all.names(), Outer: j.outer()}
 	c.Existence = map[string]joins.Existence{"semi": joins.Semi, "anti": joins.Anti}[q.Type]
 	setsBounds := q.TumblingMs > 0 && (!q.Filters() || p.bound.Spec.FiltersLeft())
 	for k := range j.all.columns {

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"leat/operators"
@@ -90,8 +89,7 @@ func (b *binder) withdrawals() {
 	}
 	for k, part := range b.bound.sinks[i].Key {
 		key := &b.bound.sinks[i].Keys[k]
-		of := func(identity spec.Field) bool { return identity.Expr == "" && identity.Path.Equal(key.Path) }
-		if b.bound.wholePairs() && !slices.ContainsFunc(b.spec.Identity(), of) {
+		if b.bound.wholePairs() && slices.ContainsFunc(b.bound.elementsOf(*key), b.bound.isOutsideIdentity) {
 			b.Invalid(key.At, `rows of this query may be withdrawn, so a key may only use what tells them apart, and %q `+
 				`is something else`, key.Text)
 			continue
@@ -102,72 +100,4 @@ func (b *binder) withdrawals() {
 		b.Invalid(key.At, "rows of this query may be withdrawn, so a key may only use \"group_by\" fields and "+
 			"the start of the window, and %q uses others", key.Text)
 	}
-}
-
-// uniqueKey checks that no two rows over tables can have the same key in the sink: the parts of the key have to include
-// all that tells rows apart.
-func (b *binder) uniqueKey() {
-	i := slices.IndexFunc(b.bound.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
-	if i < 0 || b.bound.sinks[i].Key == nil {
-		return
-	}
-	keys, identity := b.bound.sinks[i].Keys, b.spec.Identity()
-	if b.bound.numbered() {
-		b.Invalid(keys[0].At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
-			`others: add "group_by": [%[1]q] and aggregates, or read the source as a table with that key`, keys[0].Text)
-		return
-	}
-	for part := range identity {
-		if slices.ContainsFunc(keys, func(key spec.Field) bool { return b.bound.names(key, part) }) {
-			continue
-		}
-		if identity[part].Text == spec.UnionEntry {
-			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
-				"of the union have rows with the same one, they replace and delete each other there", keys[0].Text))
-			continue
-		}
-		hint := ""
-		if identity[part].Text == spec.StreamRow {
-			hint = fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
-				`"table": {"key": %q}`, keys[0].Text)
-		} else if identity[part].Hidden {
-			hint = `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
-		} else if b.spec.Window == nil && b.spec.EitherKey() {
-			hint = fmt.Sprintf(`, or be that of either side, as "select": {"id": "%s ?? %s"}`,
-				identity[0].Text, identity[1].Text)
-		} else if b.spec.Select == nil && b.spec.Window == nil && identity[part].Expr != "" {
-			hint = fmt.Sprintf(`: give it a name, as "select": {"id": "%s"}`, identity[part].Text)
-		}
-		b.Invalid(keys[0].At, "several rows of this query may have the same %q, so the key has to have %s too%s",
-			keys[0].Text, identity[part].Text, hint)
-	}
-}
-
-// names reports whether a field of the output row is a part of what tells rows over tables apart.
-func (b *bound) names(field spec.Field, part int) bool {
-	if b.Spec.Window == nil && (b.selects == nil || b.wholePairs()) {
-		of := b.Spec.Identity()[part]
-		return field.Expr == "" && of.Expr == "" && of.Path.Equal(field.Path)
-	}
-	name := field.Text
-	if !slices.Contains(OutputMembers(b.Spec), name) { // see bindKey
-		steps := field.Path.Steps()
-		if field.Expr != "" || len(steps) != 1 {
-			return false
-		}
-		name = steps[0].Member
-	}
-	e := b.outputMember(name)
-	if e == nil {
-		return false
-	}
-	if first, second, is := e.IsEither(); is && b.Spec.Window == nil && b.Spec.EitherKey() {
-		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
-		return first != second && slices.Contains(b.identity, first) && slices.Contains(b.identity, second)
-	}
-	column, is := e.IsField()
-	if b.Spec.Window == nil {
-		return is && column == b.identity[part]
-	}
-	return is && column == part
 }

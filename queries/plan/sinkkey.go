@@ -1,0 +1,215 @@
+package plan
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"leat/queries/expr"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// uniqueKey checks that no two rows over tables can have the same key in the sink: the parts of the key have to include
+// all that tells rows apart.
+func (b *binder) uniqueKey() {
+	i := slices.IndexFunc(b.bound.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
+	if i < 0 || b.bound.sinks[i].Key == nil {
+		return
+	}
+	to, identity := &b.bound.sinks[i], b.spec.Identity()
+	if first := &to.Keys[0]; b.bound.numbered() {
+		b.Invalid(first.At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
+			`others: add "group_by": [%[1]q] and aggregates, or read the source as a table with that key`, first.Text)
+		return
+	}
+	var keys []spec.Field
+	for _, key := range to.Keys {
+		keys = append(keys, b.bound.elementsOf(key)...)
+	}
+	needed, first := b.neededParts(), &to.Keys[0]
+	for _, part := range needed {
+		switch {
+		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.bound.names(key, part) }):
+		case identity[part].Text == spec.UnionEntry:
+			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
+				"of the union have rows with the same one, they replace and delete each other there", first.Text))
+		default:
+			b.Invalid(first.At, "several rows of this query may have the same %q, so the key has to have %s too%s",
+				first.Text, identity[part].Text, b.keyAdvice(to, needed, part))
+		}
+	}
+}
+
+// neededParts returns the indexes of the fields of the identity that tell output rows apart. The others are null in all
+// of them.
+func (b *binder) neededParts() (parts []int) {
+	var null []int
+	if b.spec.Window == nil {
+		null = b.nullColumns(nil)
+	}
+	for part := range b.spec.Identity() {
+		if null == nil || !slices.Contains(null, b.bound.identity[part]) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
+// elementsOf returns the elements of a part of a sink's key that is an array, such as [id, line], or else that part.
+func (b *bound) elementsOf(key spec.Field) (fields []spec.Field) {
+	if key.Expr == "" || slices.Contains(OutputMembers(b.Spec), key.Text) {
+		return []spec.Field{key}
+	}
+	e, err := expr.Parse(key.Expr, &expr.Fields{})
+	if err != nil || len(e.Elements()) < 2 { // bindKey reports problems
+		return []spec.Field{key}
+	}
+	for _, element := range e.Elements() {
+		field := spec.Field{Text: element.String(), Expr: element.String(), At: key.At}
+		if _, is := element.IsField(); is {
+			field.Path, field.Expr = element.Field(), ""
+		}
+		fields = append(fields, field)
+	}
+	return fields
+}
+
+// isOutsideIdentity reports whether a field of whole joined rows is none of those that tell them apart.
+func (b *bound) isOutsideIdentity(field spec.Field) bool {
+	return !slices.ContainsFunc(b.Spec.Identity(), func(of spec.Field) bool {
+		return of.Expr == "" && field.Expr == "" && of.Path.Equal(field.Path)
+	})
+}
+
+// names reports whether a field of the output row is, or contains, a part of what tells rows over tables apart.
+func (b *bound) names(field spec.Field, part int) bool {
+	if b.Spec.Window == nil && (b.selects == nil || b.wholePairs()) {
+		of := b.Spec.Identity()[part]
+		return field.Expr == "" && of.Expr == "" && of.Path.Equal(field.Path)
+	}
+	name := field.Text
+	if !slices.Contains(OutputMembers(b.Spec), name) { // see bindKey
+		steps := field.Path.Steps()
+		if field.Expr != "" || len(steps) != 1 {
+			return false
+		}
+		name = steps[0].Member
+	}
+	e := b.outputMember(name)
+	if e == nil {
+		return false
+	}
+	if first, second, is := e.IsEither(); is && b.Spec.Window == nil && b.Spec.EitherKey() {
+		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
+		return first != second && slices.Contains(b.identity, first) && slices.Contains(b.identity, second)
+	}
+	wanted := part
+	if b.Spec.Window == nil {
+		wanted = b.identity[part]
+	}
+	return slices.ContainsFunc(e.Elements(), func(element *expr.Expr) bool {
+		column, is := element.IsField()
+		return is && column == wanted
+	})
+}
+
+// keyAdvice returns the end of the message about a part of the identity that the key of a sink lacks. needed are all
+// parts that it has to have.
+func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
+	identity := b.spec.Identity()
+	switch {
+	case identity[part].Text == spec.StreamRow:
+		return fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
+			`"table": {"key": %q}`, to.Keys[0].Text)
+	case identity[part].Hidden:
+		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
+	case b.spec.Window == nil && b.spec.EitherKey():
+		return fmt.Sprintf(`, or be that of either side, as "select": {"id": "%s ?? %s"}`,
+			identity[0].Text, identity[1].Text)
+	}
+	needed = slices.DeleteFunc(slices.Clone(needed), func(part int) bool { return identity[part].Hidden })
+	fields, selects := b.keyMembers(to, needed)
+	text := `: write "key": ` + keyText(to, fields)
+	switch {
+	case selects == nil:
+	case b.spec.Select == nil:
+		text += `, with "select": {` + strings.Join(selects, ", ") + `}`
+	default:
+		text += `, and add ` + strings.Join(selects, ", ") + ` to "select"`
+	}
+	if side := b.testedSide(part); side != "" {
+		text += fmt.Sprintf(`; or, for the rows without a partner, test %s == nil in "filter"`, side)
+	}
+	return text
+}
+
+var notInNames = regexp.MustCompile(`[^\pL\d]+`)
+
+// keyMembers returns fields of the output rows that have some parts of the identity, and the members that "select"
+// needs for them.
+func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
+	identity, members := b.spec.Identity(), OutputMembers(b.spec)
+	for _, part := range parts {
+		field := identity[part]
+		at := slices.IndexFunc(members, func(name string) bool { return b.bound.names(memberField(name), part) })
+		if at >= 0 {
+			field = memberField(members[at])
+		} else if !b.bound.names(field, part) || to.Columns && !isMember(field.Path) {
+			field = spec.Field{}
+		}
+		fields = append(fields, field)
+	}
+	lacks := func(f spec.Field) bool { return f.Text == "" }
+	replaces := b.spec.Select == nil && slices.ContainsFunc(fields, lacks) // a new "select" has to have all parts
+	for i, part := range parts {
+		if !replaces && !lacks(fields[i]) {
+			continue
+		}
+		name := strings.Trim(notInNames.ReplaceAllString(identity[part].Text, "_"), "_")
+		for name == "" || name == "key" || !replaces && slices.Contains(members, name) ||
+			slices.ContainsFunc(fields[:i], func(f spec.Field) bool { return f.Text == name }) {
+			name = strings.TrimPrefix(name+"_id", "key_")
+		}
+		value := identity[part].Text
+		if b.spec.Window == nil && identity[part].Expr == "" {
+			value = expr.FieldText(identity[part].Path)
+		}
+		fields[i], selects = memberField(name), append(selects, fmt.Sprintf("%q: %q", name, value))
+	}
+	return fields, selects
+}
+
+func memberField(name string) spec.Field { return spec.Field{Text: name, Path: memberPath(name)} }
+
+// keyText returns the JSON of the "key" of a sink that consists of some fields. That of a topic cannot be a list.
+func keyText(to *sink.Sink, fields []spec.Field) string {
+	var texts, paths []string
+	for _, f := range fields {
+		texts, paths = append(texts, strconv.Quote(f.Text)), append(paths, expr.FieldText(f.Path))
+	}
+	switch {
+	case len(fields) == 1:
+		return texts[0]
+	case to.Topic != "":
+		return strconv.Quote("[" + strings.Join(paths, ", ") + "]")
+	}
+	return "[" + strings.Join(texts, ", ") + "]"
+}
+
+// testedSide returns the name of the side of a join that has a part of the identity, if the filter requires one of its
+// fields to be null. That does not prove that the side is missing, but is often meant so. Otherwise it returns "".
+func (b *binder) testedSide(part int) string {
+	if b.bound.join == nil || b.spec.Window != nil || b.spec.FiltersLeft() {
+		return ""
+	}
+	columns := b.bound.join.columns
+	side := columns[b.bound.identity[part]].side
+	if !slices.ContainsFunc(b.nullColumns(nil), func(k int) bool { return columns[k].side == side }) {
+		return ""
+	}
+	return b.spec.Sides()[side]
+}
