@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"leat/codecs/codecstest"
-	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
@@ -52,10 +51,8 @@ func benchBus(b *testing.B) (bus *fakebus.Bus, events map[string]int) {
 }
 
 // BenchmarkQueries runs each query from its source topics to its results, exactly once,
-// over a log in memory: reading, decoding, operators, encoding, commits. Q5 is both of
-// its queries and the copy of the first one's results into a topic, Q4 has that of q9 from
-// before. Events are those of the topics that are read; the rate per core is that in a
-// second of processor time of the whole process.
+// over a log in memory: reading, decoding, operators, encoding, commits. Events are those of the topics that are
+// read; the rate per core is that in a second of processor time of the whole process.
 func BenchmarkQueries(b *testing.B) {
 	specs, err := Specs()
 	if err != nil {
@@ -63,37 +60,17 @@ func BenchmarkQueries(b *testing.B) {
 	}
 	bus, topics := benchBus(b)
 	turn := 0 // of all runs: a job with the name of another would go on where that one ended
-	for i, spec := range specs {
-		switch spec.Name {
-		case "q5_counts":
-			continue
-		case "q4":
-			benchJob(b, bus, "q9", specs[i-1])
-			benchCopy(b, bus, "$results/q9", "q9")
-			p, err := bus.Partition("q9", 0)
-			if err != nil {
-				b.Fatal(err)
-			}
-			topics["q9"] = int(p.Next) // q6 reads it too
-		}
+	for _, spec := range specs {
 		read := 0
 		for topic, events := range topics {
-			if bytes.Contains(spec.JSON, []byte(`"topic": "`+topic+`", "event_time"`)) || bytes.Contains(spec.JSON, []byte(`"topic": "`+topic+`" }`)) {
+			if bytes.Contains(spec.JSON, []byte(`"topic": "`+topic+`"`)) {
 				read += events
 			}
-		}
-		if spec.Name == "q5" {
-			read = topics[Bid.Topic()]
 		}
 		b.Run(spec.Name, func(b *testing.B) {
 			b.ReportAllocs()
 			before := codecstest.ProcessorTime(b)
 			for ; b.Loop(); turn++ {
-				if spec.Name == "q5" {
-					id := fmt.Sprint("counts", turn)
-					benchJob(b, bus, id, specs[i-1])
-					benchCopy(b, bus, "$results/"+id, "q5_counts")
-				}
 				benchJob(b, bus, fmt.Sprint(spec.Name, turn), spec)
 				benchClean(b, bus)
 			}
@@ -121,37 +98,11 @@ func benchJob(b *testing.B, bus *fakebus.Bus, id string, spec Spec) {
 	}
 }
 
-// benchCopy copies a log to a topic of one partition, as a sink does.
-func benchCopy(b *testing.B, bus *fakebus.Bus, from, to string) {
-	b.Helper()
-	if err := bus.CreateTopic(to, 1); err != nil {
-		b.Fatal(err)
-	}
-	for at := log.Offset(0); ; {
-		frames, err := bus.Read(from, 0, at, 512<<10, nil)
-		if err != nil {
-			b.Fatal(err)
-		}
-		if frames.Empty() {
-			return
-		}
-		var values [][]byte
-		cursor := frames.Records(at)
-		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-			values = append(values, r.Value)
-		}
-		if err := bus.Append(to, 0, values...); err != nil {
-			b.Fatal(err)
-		}
-		at = frames.Next()
-	}
-}
-
 // benchClean deletes what the jobs have left.
 func benchClean(b *testing.B, bus *fakebus.Bus) {
 	b.Helper()
 	for _, name := range bus.TopicNames() {
-		if strings.HasPrefix(name, "$") || name == "q5_counts" {
+		if strings.HasPrefix(name, "$") {
 			if err := bus.DeleteTopic(context.Background(), name); err != nil {
 				b.Fatal(err)
 			}

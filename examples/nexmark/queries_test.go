@@ -2,7 +2,6 @@ package nexmark
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -12,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/log"
-	"leat/queries"
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
@@ -152,12 +149,9 @@ func TestAgainstSQL(t *testing.T) {
 		{"q1", func(t *testing.T, rows []string) { sameRows(t, each(s.bids, sqlQ1), rows) }},
 		{"q2", func(t *testing.T, rows []string) { sameRows(t, each(s.bids, sqlQ2), rows) }},
 		{"q3", func(t *testing.T, rows []string) { sameRows(t, sqlQ3(s.auctions, s.people), rows) }},
-		{"q5_counts", func(t *testing.T, rows []string) {
-			if want := sqlQ5Counts(s.bids); !slices.Equal(want, rows) {
-				sameRows(t, want, rows)
-				t.Error("the windows are out of order")
-			}
-		}},
+		{"q4", func(t *testing.T, rows []string) { sameRows(t, sqlQ4(s.auctions, s.bids), lastRows(rows)) }},
+		{"q5", func(t *testing.T, rows []string) { oneOfEach(t, sqlQ5(s.bids), rows) }},
+		{"q6", func(t *testing.T, rows []string) { sameRows(t, sqlQ6(s.auctions, s.bids), lastRows(rows)) }},
 		{"q7", func(t *testing.T, rows []string) { oneOfEach(t, sqlQ7(s.bids), rows) }},
 		{"q8", func(t *testing.T, rows []string) { sameRows(t, sqlQ8(s.people, s.auctions), rows) }},
 		{"q9", func(t *testing.T, rows []string) { sameRows(t, sqlQ9(s.auctions, s.bids), rows) }},
@@ -227,101 +221,12 @@ func near(t *testing.T, want, got []string) {
 	}
 }
 
-// TestChains runs queries as a node does of which one reads the topic that the other writes.
-func TestChains(t *testing.T) {
-	t.Parallel()
-	s := newStream(t)
-	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
-	defer stop()
-	m := queries.NewManager(queries.ManagerConfig{Topics: s, Docs: s, Sinks: s.Sinks(), Clock: wallClock{}, Owner: "one"})
-	running, end := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-	go func() { ended <- m.Run(running) }()
-	defer func() {
-		end()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	}()
-	result := func(name string) []string {
-		if _, _, _, err := m.Create(ctx, spec(t, name).Bounded()); err != nil {
-			t.Fatal(err)
-		}
-		return s.follow(ctx, t, m, "nexmark_"+name)
+// lastRows returns the last of the changing rows with the same first member.
+func lastRows(rows []string) []string {
+	last := map[string]string{}
+	for _, row := range rows {
+		key, _, _ := strings.Cut(row, ",")
+		last[key] = row
 	}
-	counts := sqlQ5Counts(s.bids)
-	sameRows(t, counts, result("q5_counts"))
-	s.fill(ctx, t, "q5_counts", log.Offset(len(counts)))
-	oneOfEach(t, sqlQ5(s.bids), result("q5"))
-
-	winning := sqlQ9(s.auctions, s.bids)
-	sameRows(t, winning, result("q9"))
-	s.fill(ctx, t, "q9", log.Offset(len(winning)))
-	latest := func(rows []string) []string { // of each category or seller
-		last := map[string]string{}
-		for _, row := range rows {
-			key, _, _ := strings.Cut(row, ",")
-			last[key] = row
-		}
-		return slices.Collect(maps.Values(last))
-	}
-	sameRows(t, sqlQ4(s.auctions, s.bids), latest(result("q4")))
-	sameRows(t, sqlQ6(s.auctions, s.bids), latest(result("q6")))
-}
-
-// follow reads the results of a query until they are complete.
-func (s *stream) follow(ctx context.Context, t *testing.T, m *queries.Manager, name string) (list []string) {
-	t.Helper()
-	for at := log.Offset(0); ; {
-		changed, err := m.WaitResults(name, at)
-		if err != nil {
-			t.Fatal(err)
-		}
-		rows, err := m.Results(name, at, 1000)
-		if err != nil || rows.Stopped != nil {
-			t.Fatal(err, rows.Stopped)
-		}
-		for _, r := range rows.Rows {
-			list = append(list, string(r))
-		}
-		at = rows.Next
-		switch {
-		case rows.Complete:
-			return list
-		case len(rows.Rows) > 0:
-			continue
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			t.Fatalf("%s: not complete after %d rows", name, len(list))
-		}
-	}
-}
-
-// fill waits until a topic has n records.
-func (s *stream) fill(ctx context.Context, t *testing.T, topic string, n log.Offset) {
-	t.Helper()
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		var all log.Offset
-		if about, ok := s.Topic(topic); ok {
-			for p := range about.Partitions {
-				standing, err := s.Partition(topic, p)
-				if err != nil {
-					t.Fatal(err)
-				}
-				all += standing.Next
-			}
-		}
-		if all == n {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("%s has %d records, want %d", topic, all, n)
-		}
-	}
+	return slices.Collect(maps.Values(last))
 }

@@ -84,16 +84,6 @@ func hops(bids []event) map[int64]map[int64]int64 {
 	return counts
 }
 
-func sqlQ5Counts(bids []event) (rows []string) {
-	counts := hops(bids)
-	for _, start := range slices.Sorted(maps.Keys(counts)) {
-		for _, auction := range slices.Sorted(maps.Keys(counts[start])) {
-			rows = append(rows, object("auction", auction, "num", counts[start][auction], "starttime", start, "endtime", start+10_000))
-		}
-	}
-	return rows
-}
-
 // sqlQ5 are the auctions with the most bids, all of them, window by window.
 func sqlQ5(bids []event) (windows [][]string) {
 	counts := hops(bids)

@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,7 +17,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// nexmarkQueries are the specs of examples/nexmark as the oracle understands them.
+// nexmarkQueries are the specs of examples/nexmark as the oracle understands them. Q7 and q19 are written with groups
+// here, which gives the same rows.
 func nexmarkQueries() map[string]*Query {
 	bid := fieldsOf("auction", "bidder", "price", "dateTime", "extra")
 	inEuros := slices.Clone(bid)
@@ -31,18 +31,11 @@ func nexmarkQueries() map[string]*Query {
 		"q2": ofBids(Query{
 			Filter: op("==", op("%", field("auction"), whole(123)), whole(0)), Select: fieldsOf("auction", "price"),
 		}),
-		"q5_counts": ofBids(Query{
+		"q5": ofBids(Query{
 			Window: 10 * second, Every: 2 * second, GroupBy: []*Expr{field("auction")},
 			Aggregates: []Aggregate{{Name: "num", Fn: "count"}}, Select: slices.Concat(fieldsOf("auction", "num"), window),
+			Top: &Top{By: "num", Desc: true, N: 1},
 		}),
-		"q5": {
-			Topic: "q5_counts", UntilEnd: true, EventTime: field("starttime"), Window: 2 * second,
-			Aggregates: []Aggregate{
-				{Name: "auction", Fn: "max_by", Arg: field("auction"), By: field("num")},
-				{Name: "num", Fn: "max", Arg: field("num")}, {Name: "endtime", Fn: "max", Arg: field("endtime")},
-			},
-			Select: append(fieldsOf("auction", "num"), Member{"starttime", field("window_start")}, Member{"endtime", field("endtime")}),
-		},
 		"q7": ofBids(Query{
 			Window: 10 * second,
 			Aggregates: []Aggregate{
@@ -73,7 +66,7 @@ func nexmarkQueries() map[string]*Query {
 	return all
 }
 
-// nexmarkJoins are the queries that join, and those that read or look up what others have written.
+// nexmarkJoins are the queries that join, and those that look up values or keep rows.
 func nexmarkJoins() map[string]*Query {
 	join := func(left, right string, leftKey, rightKey string, j Join, q Query) *Query {
 		q.Topic, q.UntilEnd, q.EventTime, q.OutOfOrder = left, true, field("dateTime"), 4*second
@@ -109,10 +102,6 @@ func nexmarkJoins() map[string]*Query {
 	return map[string]*Query{
 		"q3": join("auction", "person", "seller", "id", Join{Before: hour, After: 60 * second, Where: near},
 			Query{Where: inTen, Select: append(of("right", "name", "city", "state"), of("left", "id")...)}),
-		"q4": {
-			Topic: "q9", UntilEnd: true, GroupBy: []*Expr{field("category")}, Window: day, Session: true, Running: true,
-			Aggregates: []Aggregate{{Name: "avg_price", Fn: "avg", Arg: field("price")}},
-		},
 		"q8": join("person", "auction", "id", "seller", Join{Window: 10 * second, Once: true},
 			Query{Select: append(of("left", "id", "name"), Member{"starttime", field("window_start")})}),
 		"q9": join("auction", "bid", "id", "auction", Join{After: 60 * second}, Query{
@@ -269,31 +258,17 @@ func TestNexmark(t *testing.T) {
 	for _, kind := range []nexmark.Kind{nexmark.Person, nexmark.Auction, nexmark.Bid} {
 		events[kind.Topic()] = nexmarkEvents(kind, 50, midnight-55*second)
 	}
-	rowsOf := func(name string) (logs [][]Record) {
-		logs = make([][]Record, 3)
-		for i, row := range Evaluate(nexmarkCase(all[name], events)).Rows {
-			p := i * i % 3
-			logs[p] = append(logs[p], Record{Value: []byte(row)})
-		}
-		return logs
-	}
-	if len(all)+1 != len(specs) {
+	if len(all)+2 != len(specs) {
 		t.Errorf("%d specs, %d of which the oracle knows", len(specs), len(all))
 	}
 	for _, spec := range specs {
-		if spec.Name == "q6" {
-			continue // the oracle knows no slices of arrays
+		if spec.Name == "q4" || spec.Name == "q6" {
+			continue // these have stages; examples/nexmark compares them with their SQL
 		}
 		q := all[spec.Name]
 		if q == nil {
 			t.Errorf("the oracle does not know %s", spec.Name)
 			continue
-		}
-		switch spec.Name {
-		case "q4":
-			events[q.Topic] = rowsOf("q9")
-		case "q5":
-			events[q.Topic] = rowsOf("q5_counts")
 		}
 		c := nexmarkCase(q, events)
 		if spec.Name == "q14" { // it asks for the time of day
@@ -343,7 +318,6 @@ func runNexmark(t *testing.T, c *Case, spec []byte) *observed {
 		}
 	}
 	e.hold(c)
-	spec = bytes.Replace(spec, []byte(`"emit": "changes"`), []byte(`"emit": "final"`), 1) // the last rows are the same
 	if err := e.newFeed().run(func(*feeding) bool { return true }); err != nil {
 		t.Fatal(err)
 	}
