@@ -23,6 +23,8 @@ import (
 //
 // The cells are the columns of the row, as package entry writes them. spec is Table.spec at the time when per
 // and rank were computed from them.
+//
+// A Stream has four more spaces: Stream.sequence, with a uvarint under the empty key, and those of expiry.go.
 
 // Spaces implements dataflow.Keyed.
 func (t *Table) Spaces() []*keyed.Space {
