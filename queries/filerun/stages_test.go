@@ -151,3 +151,26 @@ func TestTopicIsReadOnce(t *testing.T) {
 		}
 	}
 }
+
+// TestStageOfDeadLetters: a dead letter names the member of "with" in which the failing expression is written.
+func TestStageOfDeadLetters(t *testing.T) {
+	t.Parallel()
+	const filter = `"filter":"1 % (amount - 1) >= 0"`
+	const plain = `"plain":{"source":` + web + `}`
+	for name, c := range map[string]struct{ spec, want string }{
+		"a topic in a union": {
+			`"with":{"u":{"source":[{"topic":"web",` + filter + `}]}},"source":{"query":"u"}`, `"stage":"u",`,
+		},
+		"a stage in a union": {
+			`"with":{` + plain + `,"u":{"source":[{"query":"plain",` + filter + `}]}},"source":{"query":"u"}`, `"stage":"u",`,
+		},
+		"a union of the query itself": {`"with":{` + plain + `},"source":[{"query":"plain",` + filter + `}]`, ``},
+	} {
+		t.Run(name, func(t *testing.T) {
+			want := `"offset":0,` + c.want + `"operator":"filter"`
+			if got := runInShop(t, c.spec).dead; len(got) != 1 || !strings.Contains(got[0], want) {
+				t.Errorf("dead letters %q, want one with %s", got, want)
+			}
+		})
+	}
+}

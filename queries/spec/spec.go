@@ -42,6 +42,9 @@ type Query struct {
 	StageRows
 	Implicit bool // the stage is not in "with": it reads an entry of a union, or a topic for several stages
 	Needs04  bool // release 0.3 cannot parse the spec
+	// PartOf is the member of "with" whose spec has the steps of this stage. It is "" for the query itself and its
+	// implicit stages, and for a topic that stages share.
+	PartOf string
 
 	At       *Node    // the whole text, or the member of "with"
 	Flawed   bool     // Parse found problems

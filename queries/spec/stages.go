@@ -112,7 +112,7 @@ func (g *graph) stage(reference *Node, name string) *Query {
 		g.parsed[name] = nil
 		return nil
 	}
-	q := &Query{Name: name, At: n, Zones: g.zones, doc: g.doc}
+	q := &Query{Name: name, PartOf: name, At: n, Zones: g.zones, doc: g.doc}
 	g.reading = append(g.reading, name)
 	(&parser{graph: g, spec: q}).parse()
 	g.reading = g.reading[:len(g.reading)-1]
@@ -148,6 +148,9 @@ func (g *graph) checkUnused() {
 func (g *graph) implicitStage(name string, source Source) *Query {
 	q := &Query{Implicit: true, Sources: []Source{source}, At: source.At, Zones: g.zones, doc: g.doc}
 	q.Name, q.Changes = g.unusedName(name), q.Tables()
+	if len(g.reading) > 0 {
+		q.PartOf = g.reading[len(g.reading)-1]
+	}
 	q.describeRows(false)
 	return q
 }
