@@ -120,6 +120,11 @@ func TestStagesOfTables(t *testing.T) {
 			`"with":{"s":{"source":` + orders + `,"select":{"who":"customer"}}},"source":{"query":"s"}`,
 			[]string{`{"who":"a"}`, `{"who":"b"}`, `{"who":"b"}`, `{"who":"c"}`},
 		},
+		"groups by two copies of a field": {
+			`"with":{"s":{"source":` + orders + `,"select":{"payer":"customer","receiver":"customer"}}},"source":{"query":"s"},
+			"group_by":["payer","receiver"],"aggregate":{"n":"count()"},"having":"n > 1"`,
+			[]string{`{"payer":"b","receiver":"b","n":2}`},
+		},
 		"a union": {
 			`"source":[` + orders + `,{"topic":"returns","table":{"key":"id"}}],"select":{"id":"id","amount":"amount"},
 			"filter":"id == 1"`,

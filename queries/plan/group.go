@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -85,6 +86,8 @@ func (b *binder) grouping() {
 	if !b.spec.Running() {
 		row.taken[windowStart], row.taken[windowEnd] = "the window's start", "the window's end"
 	}
+	// Different members of a stage share a column if its "select" copies them from one field.
+	overStages := slices.ContainsFunc(b.spec.Sources, func(s spec.Source) bool { return s.From != nil })
 	for i := range b.spec.GroupBy {
 		field := &b.spec.GroupBy[i]
 		col, kinds, value, ok := b.field(field, b.rows, b.added, &b.bound.computed)
@@ -93,7 +96,7 @@ func (b *binder) grouping() {
 			key.Text = value.String()
 		}
 		for _, k := range b.bound.keys {
-			if ok && k.Name != field.Text && k.Column == col {
+			if ok && !overStages && k.Name != field.Text && k.Column == col {
 				b.Invalid(field.At, "%q and %q are the same field", k.Name, field.Text)
 			}
 		}
