@@ -98,7 +98,9 @@ func markAwaited(all []*bound) {
 	for _, b := range slices.Backward(all) {
 		for i := range b.sources {
 			s := &b.sources[i]
-			if s.awaited = awaited[b] || b.waits(); s.stages == nil {
+			// Of the sides of a join of tables, only a stream that is made a table waits.
+			waits := b.waits() && (!b.Spec.Tables() || b.Spec.Sources[i].Merges())
+			if s.awaited = awaited[b] || waits; s.stages == nil {
 				continue
 			}
 			for _, r := range s.stages.entries {

@@ -96,3 +96,26 @@ func TestPlanOfStages(t *testing.T) {
 		t.Errorf("%d topics, nodes\n%s, want\n%s\n%s", len(p.Sources), text, want, p)
 	}
 }
+
+// TestSourcesApart: a topic for whose watermark no step waits does not hold back the others.
+func TestSourcesApart(t *testing.T) {
+	t.Parallel()
+	const stream, table = `"source":{"topic":"in","event_time":"t"}`, `{"topic":"in","table":true}`
+	const counted = stream + `,"group_by":["k"],"aggregate":{"n":"count()"}`
+	for _, c := range []struct{ stage, left, want string }{
+		{counted + `,"window":{"tumbling":"1h"},"emit":"changes"`, `{"query":"s"}`, "[false true]"},
+		{counted + `,"window":{"tumbling":"1h"}`, `{"query":"s","table":true}`, "[false true]"},
+		{stream, `{"query":"s","table":{"key":"k"}}`, "[false true]"},
+		{counted + `,"max_state_bytes":1000000`, `{"query":"s"}`, "[false false]"},
+	} {
+		text := fmt.Sprintf(`{"name":"q","with":{"s":{%s}},"join":{"left":%s,"right":%s,"on":[["k","k"]]}}`, c.stage,
+			c.left, table)
+		p, _, problems := Names{Topics: topicIn(t)}.Compile(t.Context(), []byte(text))
+		if len(problems) > 0 {
+			t.Fatal(text, problems)
+		}
+		if got := fmt.Sprint([]bool{p.Sources[0].Apart, p.Sources[1].Apart}); got != c.want {
+			t.Errorf("%s: the sources are apart: %s, want %s", text, got, c.want)
+		}
+	}
+}
