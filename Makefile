@@ -90,12 +90,14 @@ race: ## the tests under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race ./...
 
 .PHONY: faults
-faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; the oracle with 4000 seeds (needs root, strace and iptables)
+faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; the oracle with 4000 seeds and CASES=100000 graphs (needs root, strace and iptables)
 	@log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS); \
 	{ $(GO) test ./cmd/leat -run Faults -count=1 -timeout 60m -v || echo "make faults: failed"; \
 	  LEAT_ORACLE_CASES=4000 $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$' -count=1 -timeout 2h -v || \
 	    echo "make faults: failed"; \
 	  LEAT_TPCH_SCALE=10 $(GO) test ./examples/tpch -count=1 -timeout 60m -v || echo "make faults: failed"; \
+	  LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -run '^TestGraphs$$' -count=1 -timeout 2h -v || \
+	    echo "make faults: failed"; \
 	  $(GO) test ./tests/torture -count=1 -timeout 2h -parallel 3 -v || echo "make faults: failed"; } 2>&1 | tee $$log; \
 	printf '\nSummary\n'; sed -n 's/^.*summary: //p' $$log | sort; \
 	! grep '^make faults: failed' $$log; failed=$$?; rm $$log; exit $$failed

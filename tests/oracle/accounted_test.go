@@ -47,6 +47,9 @@ func (e *caseRun) checkAccounted(killed bool) error {
 	if advanced != watermark {
 		return nil // windows were being closed
 	}
+	if slices.ContainsFunc(e.plan.Sources, func(s plan.Source) bool { return s.Apart }) {
+		return nil // the checkpoint does not say up to which watermark of these sources the state has expired
+	}
 	built, err := e.plan.Build(partitions, e.held)
 	if err != nil {
 		return err

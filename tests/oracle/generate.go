@@ -14,6 +14,8 @@ type Case struct {
 	Logs  [][]Record
 	Left  int // joins: the first Left logs belong to the left side
 	Third int // second join: the last Third logs belong to its right side
+	// Topics has the topic of each log if the case runs a Graph, and is nil otherwise.
+	Topics []string
 	// Trimmed is the offset of the first record that each log still has. A query that
 	// begins at a time has nothing trimmed.
 	Trimmed [2 * maxPartitions]int

@@ -370,6 +370,8 @@ func (e *evaluation) sideRow(p, offset, element int, t, w int64, moved bool, rec
 func (c *Case) place(p int) (side int, topic string, partition int) {
 	third := len(c.Logs) - c.Third
 	switch {
+	case c.Topics != nil:
+		return 0, c.Topics[p], p - slices.Index(c.Topics, c.Topics[p])
 	case c.Query.Join == nil || p < c.Left:
 		return 0, c.Query.Topic, p
 	case p < third:
@@ -395,6 +397,9 @@ func (c *Case) right(p int) *Join {
 
 // partitionOf is the reverse of place.
 func (c *Case) partitionOf(topic string, partition int) int {
+	if c.Topics != nil {
+		return slices.Index(c.Topics, topic) + partition
+	}
 	switch topic {
 	case c.Query.Topic:
 		return partition
@@ -439,15 +444,23 @@ func (q *Query) sourceJSON(topic string, start Start, until bool, where *Expr, u
 }
 
 func (q *Query) joinJSON(left string) string {
-	first := q.Join.json(q, `"left":`+left)
+	right := func(j *Join) string {
+		return q.sourceJSON(j.Topic, j.Start, q.UntilEnd, j.Where, j.Unnest, j.EventTime, j.OutOfOrder, q.Idle)
+	}
+	return q.joinsJSON(left, right)
+}
+
+// joinsJSON returns the member "join". right returns the JSON of the right source of a join.
+func (q *Query) joinsJSON(left string, right func(*Join) string) string {
+	first := q.Join.json(q, `"left":`+left, right(q.Join))
 	if q.Join.Next == nil {
 		return `"join":` + first
 	}
-	return `"join":[` + first + "," + q.Join.Next.json(q, `"as":"third"`) + "]"
+	return `"join":[` + first + "," + q.Join.Next.json(q, `"as":"third"`, right(q.Join.Next)) + "]"
 }
 
-// json returns the JSON of the join with one more member.
-func (j *Join) json(q *Query, member string) string {
+// json returns the JSON of the join with one more member and a right source.
+func (j *Join) json(q *Query, member, right string) string {
 	var on []string
 	for _, pair := range j.On {
 		on = append(on, "["+quote(pair[0].operand())+","+quote(pair[1].operand())+"]")
@@ -460,8 +473,10 @@ func (j *Join) json(q *Query, member string) string {
 	case j.Before == j.After:
 		window = `{"within":` + duration(j.Before) + "}"
 	}
-	right := q.sourceJSON(j.Topic, j.Start, q.UntilEnd, j.Where, j.Unnest, j.EventTime, j.OutOfOrder, q.Idle)
-	parts := []string{`"type":` + quote(j.Type), `"on":[` + strings.Join(on, ",") + "]"}
+	parts := []string{`"type":` + quote(j.Type)}
+	if on != nil {
+		parts = append(parts, `"on":[`+strings.Join(on, ",")+"]")
+	}
 	switch {
 	case j.Tables:
 	case j.Table:

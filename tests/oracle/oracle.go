@@ -16,6 +16,7 @@ import (
 // Record is a record of a source partition. Its offset is its place in the log.
 type Record struct {
 	AppendMs int64
+	Key      []byte
 	Value    []byte // JSON
 	Stored   []byte // the bytes stored in the log; nil = Value
 	Deleted  bool   // before the query read it

@@ -117,6 +117,11 @@ func (q *Query) JSON() []byte {
 	} else {
 		parts = append(parts, `"source":`+source)
 	}
+	return []byte("{" + strings.Join(append(parts, q.stepsJSON()...), ",\n ") + "}")
+}
+
+// stepsJSON returns the members of the spec that say what happens to the rows of the source or the join.
+func (q *Query) stepsJSON() (parts []string) {
 	switch len(q.Lookups) {
 	case 0:
 	case 1:
@@ -153,7 +158,7 @@ func (q *Query) JSON() []byte {
 	if q.Select != nil {
 		parts = append(parts, `"select":`+membersJSON(q.Select))
 	}
-	return []byte("{" + strings.Join(parts, ",\n ") + "}")
+	return parts
 }
 
 // membersJSON returns the JSON object of expressions by name.
@@ -208,10 +213,11 @@ func (q *Query) windowJSON() (parts []string) {
 	for _, a := range q.Aggregates {
 		aggregates = append(aggregates, a.json(q.AggregateList))
 	}
-	list := strings.Join(aggregates, ",")
-	if q.AggregateList {
+	switch list := strings.Join(aggregates, ","); {
+	case list == "":
+	case q.AggregateList:
 		parts = append(parts, `"aggregate":[`+list+"]")
-	} else {
+	default:
 		parts = append(parts, `"aggregate":{`+list+"}")
 	}
 	switch {

@@ -35,14 +35,15 @@ type observed struct {
 
 // schedule is one way to run a case. None of it may show in what is observed.
 type schedule struct {
-	options engine.Options
-	trouble float64 // chance of each transaction to go wrong
-	output  bool    // only those go wrong that carry results
-	chunk   int     // records in one append
-	before  float64 // of a live query: part of the log that is there when it starts
-	rival   bool    // of a bounded query: two jobs fight for it
-	peers   int     // other nodes that compute portions
-	keyed   keyedSchedule
+	options  engine.Options
+	trouble  float64 // chance of each transaction to go wrong
+	troubles int     // how many go wrong at most
+	output   bool    // only those go wrong that carry results
+	chunk    int     // records in one append
+	before   float64 // of a live query: part of the log that is there when it starts
+	rival    bool    // of a bounded query: two jobs fight for it
+	peers    int     // other nodes that compute portions
+	keyed    keyedSchedule
 	*rand.Rand
 }
 
@@ -57,7 +58,7 @@ func newSchedule(c *Case) *schedule {
 			Workers: pick(g, 1, 2, 4), Backlog: pick(g, 1, 10, 0),
 		},
 		trouble: pick(g, 0, 0.01, 0.05, 0.3, 0.6), output: g.chance(0.4), chunk: pick(g, 1, 5, 100),
-		before: pick(g, 0, 0.5, 1), rival: g.chance(0.1), Rand: g.Rand,
+		before: pick(g, 0, 0.5, 1), rival: g.chance(0.1), troubles: 25, Rand: g.Rand,
 	}
 	s.options.Workers = pick(g, 1, 2, 4)
 	if c.Query.UntilEnd { // a live query would wait for rows that never come
@@ -88,8 +89,9 @@ type caseRun struct {
 	plan *plan.Plan
 	held *fakebus.Values
 
-	tasks atomic.Int64 // that other nodes have computed
-	keyed keyedRun
+	tasks   atomic.Int64 // that other nodes have computed
+	started atomic.Int64 // jobs
+	keyed   keyedRun
 
 	mu     sync.Mutex
 	at     []log.Offset // where each lane of a live query waits
@@ -224,24 +226,24 @@ func (f *feeding) one(p int) error {
 	if len(l) == 0 {
 		return nil
 	}
-	var values [][]byte
-	for _, r := range l {
-		if len(values) == f.e.s.chunk || r.AppendMs != l[0].AppendMs {
+	var block log.Block
+	for i, r := range l {
+		if i == f.e.s.chunk || r.AppendMs != l[0].AppendMs {
 			break
 		}
-		values = append(values, r.stored())
+		block.Add(r.Key, r.stored())
+		f.next[p]++
+		f.left--
 	}
 	f.e.SetTime(l[0].AppendMs)
-	f.next[p] += len(values)
-	f.left -= len(values)
 	_, topic, number := f.e.c.place(p)
-	return f.e.Append(topic, int32(number), values...)
+	return f.e.AppendBlock(topic, int32(number), block)
 }
 
 // judge spoils some transactions, though not for ever.
 func (e *caseRun) judge() func(int, bus.Txn) fakebus.Outcome {
 	random := rand.New(rand.NewPCG(e.s.Uint64(), 2))
-	left := 25
+	left := e.s.troubles
 	return func(_ int, t bus.Txn) fakebus.Outcome {
 		results := func(a bus.Append) bool { return a.Topic == "$results/"+queryID }
 		if e.s.output && !slices.ContainsFunc(t.Appends, results) {
@@ -316,6 +318,7 @@ func (e *caseRun) jobs(ctx context.Context, n int) error {
 }
 
 func (e *caseRun) job(n int) *engine.Job {
+	e.started.Add(1)
 	options := e.s.options
 	if options.ReadSeed != 0 {
 		options.ReadSeed += uint64(n)
@@ -391,7 +394,8 @@ func (e *caseRun) Quiet(ctx context.Context, name string, p int32, spanMs int64)
 
 // reads tells whether the query of a case reads a topic.
 func (c *Case) reads(topic string) bool {
-	return topic == c.Query.Topic || c.Query.Join != nil && topic == c.Query.Join.Topic || c.Third > 0 && topic == thirdTopic
+	return slices.Contains(c.Topics, topic) ||
+		topic == c.Query.Topic || c.Query.Join != nil && topic == c.Query.Join.Topic || c.Third > 0 && topic == thirdTopic
 }
 
 // hurry is a clock on which all waits are over at once, and time passes in leaps.

@@ -145,6 +145,11 @@ func presentRows(e *caseRun) (p present, err error) {
 	if err != nil {
 		return p, err
 	}
+	return left.present(false)
+}
+
+// present is presentRows of what has been observed. mayBeUnknown allows withdrawals of rows that are not there.
+func (left *observed) present(mayBeUnknown bool) (p present, err error) {
 	rows := map[string]string{}
 	for i, key := range left.keys {
 		if !isWithdrawal(key) {
@@ -153,6 +158,9 @@ func presentRows(e *caseRun) (p present, err error) {
 		}
 		name := key[:1] + key[2:]
 		written, known := rows[name]
+		if !known && mayBeUnknown {
+			continue
+		}
 		if !known {
 			return p, fmt.Errorf("%s is withdrawn, and not there", left.rows[i])
 		}

@@ -131,7 +131,7 @@ func newSharedTopic(ctx context.Context, seed uint64) (*sharedTopic, error) {
 	if g.chance(0.5) {
 		c = InFormats(c)
 	}
-	schedule := &schedule{chunk: pick(g, 1, 5, 100), trouble: pick(g, 0, 0, 0.01, 0.05), Rand: g.Rand}
+	schedule := &schedule{chunk: pick(g, 1, 5, 100), trouble: pick(g, 0, 0, 0.01, 0.05), troubles: 25, Rand: g.Rand}
 	s := &sharedTopic{caseRun: &caseRun{Bus: fakebus.New(), c: c, s: schedule}, ctx: ctx,
 		partitions: 1 + g.IntN(len(c.Logs)), deletes: g.chance(0.2)}
 	if err := s.CreateTopic(sharedName, int32(s.partitions)); err != nil {

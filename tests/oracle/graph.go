@@ -1,0 +1,288 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Graph is a query of several stages, with the logs that it reads.
+type Graph struct {
+	Seed     uint64
+	UntilEnd bool
+	Root     *Stage
+	Topics   []string // of each log; the partitions of a topic follow each other
+	Logs     [][]Record
+	// Rounds are the append times after which the topics are quiet until the query has read everything.
+	Rounds []int64
+
+	outcomes map[int64]*GraphOutcome // by the end of a round, if the generator has needed them
+	parsed   map[string]value        // records by their text, because each round evaluates all of them again
+}
+
+// Stage is the query itself or one of its stages. Of the Query, only the name, the joins and the steps count; Inputs
+// take the place of its sources.
+type Stage struct {
+	Query
+	Inputs  []*Input // the source, the entries of a union, or the sides of the joins
+	Union   bool
+	Ranking *Ranking // nil = all rows
+
+	columns []column // of its rows, for the generator
+}
+
+// Input is a source: a topic or another stage.
+type Input struct {
+	Topic      string
+	Stage      *Stage
+	Where      *Expr
+	Unnest     *Unnest
+	OutOfOrder int64 // ms, of a topic that is a stream; its event time is the field t
+	Table      bool  // reads a topic, or the stream of a stage, as a table
+	Key        *Expr // of that table; nil = the key of the record, or the group and window
+	TTL        int64 // ms, if a join reads the stream as a table; the join writes it
+}
+
+// Ranking is "top".
+type Ranking struct {
+	By  []string // members of the output row; with "-" the greatest first
+	N   int
+	Per []string
+}
+
+// shape is the way in which rows arrive.
+type shape int
+
+const (
+	partitioned shape = iota // a stream in the order of its logs, whose rows may be late
+	ordered                  // a stream of final rows in the order of their event times
+	changing                 // a table
+)
+
+func (in *Input) shape() shape {
+	switch {
+	case in.Table:
+		return changing
+	case in.Stage == nil:
+		return partitioned
+	}
+	return in.Stage.shape()
+}
+
+// inputShape returns the shape of the rows after the union or the joins.
+func (s *Stage) inputShape() shape {
+	of := partitioned
+	if s.Join != nil {
+		of = ordered
+	}
+	for _, in := range s.Inputs {
+		of = max(of, in.shape())
+	}
+	return of
+}
+
+func (s *Stage) shape() shape {
+	switch of := s.inputShape(); {
+	case of == changing, s.Changes, s.Window == endless, s.ranksAllRows():
+		return changing
+	case s.Window > 0, s.waits():
+		return ordered
+	default:
+		return of
+	}
+}
+
+// awaits reports whether a step of the stage waits for the watermark of an input.
+func (s *Stage) awaits(in *Input) bool {
+	if s.inputShape() == changing {
+		return in.Table && in.Stage != nil
+	}
+	return s.inputShape() == ordered || s.waits() || s.Window > 0 && s.Window != endless
+}
+
+// ranksAllRows reports whether the stage has a "top" that is not one of each window.
+func (s *Stage) ranksAllRows() bool { return s.Ranking != nil && (s.Window == 0 || s.Session) }
+
+// members returns the members of the rows of a stage, nil if they are those of records.
+func (s *Stage) members() (names []string) {
+	switch {
+	case s.Select != nil:
+		for _, m := range s.Select {
+			names = append(names, m.Name)
+		}
+	case s.Window > 0:
+		for _, k := range s.GroupBy {
+			names = append(names, k.Text)
+		}
+		for _, a := range s.Aggregates {
+			names = append(names, a.Name)
+		}
+		if !s.Running {
+			names = append(names, "window_start", "window_end")
+		}
+	case s.Join != nil:
+		names = append(s.joinedMembers(), s.added()...)
+	default:
+		if names = s.sourceMembers(); names != nil {
+			names = append(names, s.added()...)
+		}
+	}
+	return names
+}
+
+// joinedMembers returns the members of the rows after the joins.
+func (s *Stage) joinedMembers() (names []string) {
+	for _, m := range (&Query{Join: s.Join}).wholeJoined().Select {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
+// sourceMembers returns the members that the rows of any input have, nil if some of them are records.
+func (s *Stage) sourceMembers() (names []string) {
+	for _, in := range s.Inputs {
+		if in.Stage == nil || in.Stage.members() == nil {
+			return nil
+		}
+		own := in.Stage.members()
+		if in.Unnest != nil {
+			own = append(own, in.Unnest.As)
+		}
+		for _, name := range own {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// stages returns the stages that the root depends on and the root, each after those it reads.
+func (g *Graph) stages() (list []*Stage) {
+	var visit func(s *Stage)
+	visit = func(s *Stage) {
+		if s == nil || slices.Contains(list, s) {
+			return
+		}
+		for _, in := range s.Inputs {
+			visit(in.Stage)
+		}
+		list = append(list, s)
+	}
+	visit(g.Root)
+	return list
+}
+
+// JSON returns the spec of the query. Half of the specs have each stage before those that it reads.
+func (g *Graph) JSON() []byte {
+	var with []string
+	for _, s := range g.stages() {
+		if s != g.Root {
+			with = append(with, quote(s.Name)+":{"+g.stageJSON(s)+"}")
+		}
+	}
+	if g.Seed%2 == 0 {
+		slices.Reverse(with)
+	}
+	text := `{"name":"q",`
+	if with != nil {
+		text += "\"with\":{\n  " + strings.Join(with, ",\n  ") + "},"
+	}
+	return []byte(text + "\n " + g.stageJSON(g.Root) + "}")
+}
+
+func (g *Graph) stageJSON(s *Stage) string {
+	var sources []string
+	for _, in := range s.Inputs {
+		sources = append(sources, g.inputJSON(in))
+	}
+	from := `"source":` + sources[0]
+	switch {
+	case s.Union:
+		from = `"source":[` + strings.Join(sources, ",") + "]"
+	case s.Join != nil:
+		from = s.joinsJSON(sources[0], func(j *Join) string {
+			if j == s.Join {
+				return sources[1]
+			}
+			return sources[2]
+		})
+	}
+	parts := append([]string{from}, s.stepsJSON()...)
+	if s.inputShape() == changing { // its groups need no limit
+		parts = slices.DeleteFunc(parts, func(p string) bool { return strings.HasPrefix(p, `"max_state_bytes"`) })
+	}
+	if s.Ranking != nil {
+		parts = append(parts, s.Ranking.json())
+	}
+	return strings.Join(parts, ", ")
+}
+
+func (g *Graph) inputJSON(in *Input) string {
+	parts := []string{`"topic":` + quote(in.Topic)}
+	switch {
+	case in.Stage != nil:
+		parts[0] = `"query":` + quote(in.Stage.Name)
+	case !in.Table:
+		parts = append(parts, `"event_time":"t"`)
+	}
+	if in.Stage == nil && g.UntilEnd {
+		parts = append(parts, `"until":"end"`)
+	}
+	if in.OutOfOrder > 0 {
+		parts = append(parts, `"max_out_of_orderness":`+duration(in.OutOfOrder))
+	}
+	switch {
+	case in.Key != nil:
+		parts = append(parts, `"table":{"key":`+quote(in.Key.operand())+"}")
+	case in.Table:
+		parts = append(parts, `"table":true`)
+	}
+	if in.Where != nil {
+		parts = append(parts, `"filter":`+quote(in.Where.String()))
+	}
+	if in.Unnest != nil {
+		parts = append(parts, in.Unnest.json())
+	}
+	return "{" + strings.Join(parts, ",") + "}"
+}
+
+func (r *Ranking) json() string {
+	names := func(list []string) string {
+		var quoted []string
+		for _, name := range list {
+			quoted = append(quoted, quote(name))
+		}
+		return "[" + strings.Join(quoted, ",") + "]"
+	}
+	by := names(r.By)
+	if len(r.By) == 1 {
+		by = quote(r.By[0])
+	}
+	return fmt.Sprintf(`"top":{"by":%s,"n":%d,"per":%s}`, by, r.N, names(r.Per))
+}
+
+// logsUntil returns the records that have been appended up to a time.
+func (g *Graph) logsUntil(appendMs int64) (logs [][]Record) {
+	for _, log := range g.Logs {
+		n := len(log)
+		for n > 0 && log[n-1].AppendMs > appendMs {
+			n--
+		}
+		logs = append(logs, log[:n])
+	}
+	return logs
+}
+
+// String prints the query and its logs.
+func (g *Graph) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s\nrounds end at %v; partitions %v\n", g.JSON(), g.Rounds, g.Topics)
+	for p, log := range g.Logs {
+		for _, r := range log {
+			fmt.Fprintf(&b, "%s/%d at %d: %s %s\n", g.Topics[p], p-slices.Index(g.Topics, g.Topics[p]), r.AppendMs, r.Key,
+				r.Value)
+		}
+	}
+	return b.String()
+}
