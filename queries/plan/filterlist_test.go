@@ -12,6 +12,8 @@ func TestExpressionsInFilterLists(t *testing.T) {
 		{`"filter":[{"or":["a",{"and":["b",{"not":"c or d"}]}]}]`, "filter a or b and not (c or d)", ""},
 		{`"filter":["a > 1",{"field":"b","op":"eq","value":2}]`, "filter a > 1 and b == 2", ""},
 		{`"window":{"tumbling":10},"aggregate":{"n":"count()"},"having":["n > 1","n < 5"]`, "n > 1 and n < 5", ""},
+		{`"filter":["a or b","t > now() - 5"]`, "(a or b) and now() < t + 5", ""},
+		{`"filter":["t > now() - 5",{"field":"a","op":"exists"}]`, "", "/filter/0"},
 		{`"filter":["a","b >"]`, "", "/filter/1"},
 		{`"filter":["a",{"or":["b","c + 1"]}]`, "", "/filter/1/or/1"},
 		{`"filter":["a"," "]`, "", "/filter/1"},

@@ -16,7 +16,7 @@ func (f *Filter) Parse(r *Reporter, names expr.Scope, what string) *expr.Expr {
 			return nil
 		}
 	} else {
-		e = conditions{r, names}.combine(expr.All, f.Conditions)
+		e = conditions{r, names, f.Expr == ""}.combine(expr.All, f.Conditions)
 	}
 	if e != nil && e.Kinds().Excludes(expr.KindBool) {
 		r.Invalid(f.At, "%s is a condition, and this is %s", what, e.Kinds())
@@ -28,6 +28,7 @@ func (f *Filter) Parse(r *Reporter, names expr.Scope, what string) *expr.Expr {
 type conditions struct {
 	*Reporter
 	names expr.Scope
+	mixed bool // not all of them are expressions
 }
 
 // combine returns nil for an empty list and after a problem.
@@ -54,6 +55,10 @@ func (c conditions) one(written *Condition) *expr.Expr {
 	var err error
 	switch written.Op {
 	case "":
+		if c.mixed && expr.Calls(written.Expr, "now") {
+			c.Invalid(written.At, `a filter with now() cannot have conditions like {"field": …}: write them as expressions`)
+			return nil
+		}
 		if e, err = expr.Parse(written.Expr, c.names); err == nil && e.Kinds().Excludes(expr.KindBool) {
 			c.Invalid(written.At, "a condition is true or false, and this is %s", e.Kinds())
 			return nil

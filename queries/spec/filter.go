@@ -29,6 +29,7 @@ func (p *Reader) Filter(n *Node) *Filter {
 		}
 	case codecs.Array:
 		f.Conditions, f.Expr = p.conditions(n), expressionOf(n)
+		f.timing = expr.TimingOf(f.Expr)
 	default:
 		p.Invalid(n, `"filter" is an expression like "dep_delay > 15" or a list of conditions like `+
 			`[{"field":"dep_delay","op":"gt","value":15}], not %s`, Article(n.Kind))

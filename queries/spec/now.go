@@ -32,7 +32,7 @@ func (f *Filter) Timing() expr.Timing {
 
 // isTimed reports whether a member, which may be nil, is a filter that calls now().
 func isTimed(n *Node) bool {
-	return n != nil && n.Kind == codecs.String && expr.Calls(n.Value.Str, "now")
+	return n != nil && expr.Calls(expressionOf(n), "now")
 }
 
 // filter returns the member "filter" of a stage, nil if there is none.
