@@ -138,7 +138,7 @@ func (o *outputRows) build(b *building) error {
 	if columns := p.rowKey(); columns != nil {
 		project.KeyBy(columns...)
 	}
-	stampResults(project, o.Spec)
+	o.stampResults(project)
 	if p.Changes && p.Window != nil {
 		project.OnlyChanged()
 	}

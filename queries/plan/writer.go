@@ -62,13 +62,16 @@ func fixedLength(q *spec.Query) int64 {
 }
 
 // stampResults makes the results keep their event times, if a reader could not tell them from the keys.
-func stampResults(project *operators.Project, q *spec.Query) {
+func (b *bound) stampResults(project *operators.Project) {
+	q := b.Spec
 	if !hasFinalRows(q) || fixedLength(q) > 0 {
 		return
 	}
 	s := operators.Stamping{End: -1, Partitioned: q.Partitioned}
 	if q.Window != nil && !q.Running() {
 		s.End = len(groupedNames(q)) - 1
+	} else if q.RankedWindow() != nil {
+		s.End = b.ranked.added[1]
 	}
 	project.Stamp(s)
 }
