@@ -70,6 +70,8 @@ type PartitionProgress struct {
 	Guided bool `json:"guided,omitempty"`
 	// AheadSince is the result of operators.EventTime.AheadSince; absent for MinTime.
 	AheadSince *int64 `json:"ahead_since,omitempty"`
+	// Emitted is present while the job holds back changes. The results then follow from the records before it.
+	Emitted *log.Offset `json:"emitted,omitempty"`
 	// Again is the offset up to which the partition of a table is being read again, see readAgain; absent if it is not.
 	Again *log.Offset `json:"again_until,omitempty"`
 }

@@ -138,6 +138,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 					list[p].Again = nil
 				}
 			}
+			list[p].noteEmitted(j.changes.held())
 			list[p].Offset, list[p].Idle, list[p].Guided = r.covered, r.marker, r.guided
 			if t := int64(r.highest); r.highest != dataflow.MinTime {
 				list[p].Highest = &t

@@ -441,6 +441,9 @@ func (j *Job) due() bool {
 }
 
 func (j *Job) finish(ctx context.Context) error {
+	if err := j.followTime(ctx); err != nil { // it may have read a query that has completed
+		return err
+	}
 	if err := j.advance(ctx); err != nil {
 		return err
 	}
@@ -463,7 +466,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()),
-		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning(), j.owesCatchUpCommit():
+		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning(), j.owesEmitted(), j.owesCatchUpCommit():
 		return j.commit(ctx, false)
 	case j.owesQuietCommit():
 		return j.endEpoch(ctx)

@@ -25,23 +25,6 @@ type NowProgress struct {
 	Due *int64 `json:"due,omitempty"`
 }
 
-// timeSource is a source of a query as far as now() is concerned.
-type timeSource interface {
-	// completeUpTo returns how far the job has read the source. If the source has to do something to learn that it is
-	// complete, it need not do that before its clock has reached wanted. Errors are faults.
-	completeUpTo(ctx context.Context, wanted dataflow.Time) (completeness, error)
-}
-
-// completeness says how far a source has been read.
-type completeness struct {
-	time  dataflow.Time // the job has taken all changes that were made before it; MinTime if that is unknown
-	clock dataflow.Time // an estimate of the present time of the source, which says how long to wait for a later one
-}
-
-func (c completeness) and(other completeness) completeness {
-	return completeness{min(c.time, other.time), min(c.clock, other.clock)}
-}
-
 const (
 	// The time between two questions while rows wait. The upper limit is for clocks that jump.
 	minTimeCheck = 50 * time.Millisecond
@@ -53,7 +36,8 @@ const (
 // timeKeeper has the value of now().
 type timeKeeper struct {
 	dataflow.Now
-	sources []timeSource // nil if the time does not move, or is not used
+	sources timeSources          // nil if the time does not move, or is not used
+	readers [][]*partitionReader // by source
 	clock   Clock
 	paused  time.Time     // the sources are not asked before changes are emitted until then
 	wait    time.Duration // until they are asked again if there is nothing to read; 0 = they are not
@@ -94,11 +78,9 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		j.time.Now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled}
 	}
 	if readers := j.sources.readers; !j.hasFixedTime() {
-		for i, s := range saved.Sources {
-			j.time.sources = append(j.time.sources, &topicTime{
-				topics: j.topics, source: &j.plan.Sources[i], readers: readers[:len(s.Partitions)],
-			})
-			readers = readers[len(s.Partitions):]
+		j.time.sources = newTimeSources(j.plan.Sources, j.topics, j.writers)
+		for _, s := range saved.Sources {
+			j.time.readers, readers = append(j.time.readers, readers[:len(s.Partitions)]), readers[len(s.Partitions):]
 		}
 	}
 	j.graph.SetNow(j.time.Now)
@@ -114,21 +96,24 @@ func (j *Job) resumeTime(ctx context.Context) error {
 func (k *timeKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
 	asking, stop := context.WithTimeout(ctx, timeAnswered)
 	defer stop()
-	all := completeness{dataflow.MaxTime, dataflow.MaxTime}
-	for _, s := range k.sources {
-		one, err := s.completeUpTo(asking, wanted)
-		switch {
-		case ctx.Err() != nil:
-			return 0, context.Cause(ctx)
-		case err != nil && (fault.Retryable(err) || asking.Err() != nil):
-			k.paused = k.clock.Now().Add(timeAnswered)
-			return dataflow.MinTime, nil
-		case err != nil:
-			return 0, err
+	at := make([][]position, len(k.readers))
+	for i, readers := range k.readers {
+		for _, r := range readers {
+			at[i] = append(at[i], position{next: r.covered, finished: r.finished()})
 		}
-		all = all.and(one)
 	}
-	k.Time, k.paused = max(k.Time, min(all.time, dataflow.MaxEventTime)), time.Time{}
+	all, err := k.sources.completeUpTo(asking, at, wanted)
+	switch {
+	case ctx.Err() != nil:
+		return 0, context.Cause(ctx)
+	case err != nil && (fault.Retryable(err) || asking.Err() != nil || fault.KindOf(err) == fault.NotFound):
+		// The job notices by itself if a topic of its own is gone. One that a writer has lost only holds the time back.
+		k.paused = k.clock.Now().Add(timeAnswered)
+		return dataflow.MinTime, nil
+	case err != nil:
+		return 0, err
+	}
+	k.Time, k.paused = max(k.Time, all.time), time.Time{}
 	return all.clock, nil
 }
 

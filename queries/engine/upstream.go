@@ -7,6 +7,8 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/plan"
+	"leat/queries/spec"
 )
 
 // A topic that the sink of another query writes has partitions with few rows or none, and they would hold back the
@@ -30,6 +32,9 @@ type Writers interface {
 	// Writer returns the only writer of the topic of a source; nil if there is none. The result is the same value as long
 	// as the writer is not changed.
 	Writer(ctx context.Context, source int) (Writer, error)
+	// Progress returns the sources and the last checkpoint of a query whose results are read, also indirectly. The results
+	// of that checkpoint are visible to local reads.
+	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, Checkpoint, error)
 }
 
 // Writer is a query whose sink writes the topic of a source.

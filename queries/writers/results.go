@@ -112,6 +112,25 @@ func (l *resultLog) Written(ctx context.Context, _ log.Offset) (bool, error) {
 	return err == nil, err
 }
 
+// Progress implements engine.Writers.
+func (j *jobWriters) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, engine.Checkpoint, error) {
+	q, err := (&resultLog{index: j.index, writer: of}).query()
+	if err != nil {
+		return nil, engine.Checkpoint{}, err
+	}
+	saved, version, err := engine.LoadCheckpoint(j.index.docs, q.Shard, q.ID)
+	if err == nil && (version == 0 || saved.Ends != nil || q.Unreadable != nil) {
+		err = fault.New(fault.Unavailable, "not_ready", "query %q is not running", q.Name)
+	}
+	if err == nil {
+		err = j.index.topics.Barrier(ctx, q.Shard)
+	}
+	if err != nil {
+		return nil, saved, err
+	}
+	return plan.SourcesOf(q.Parsed), saved, nil
+}
+
 // resultTopics are the topics of a job that reads other queries.
 type resultTopics struct {
 	engine.Topics

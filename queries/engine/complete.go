@@ -1,0 +1,202 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/plan"
+	"leat/queries/spec"
+)
+
+// timeSource is a source of a query as far as now() is concerned.
+type timeSource interface {
+	// completeUpTo says up to which time a query has all changes of the source if it has read its partitions up to the
+	// given positions. If the source has to do something to learn that, it need not do it before its clock has reached
+	// wanted. Errors are faults.
+	completeUpTo(ctx context.Context, at []position, wanted dataflow.Time) (completeness, error)
+}
+
+// position is how far a query has read a partition.
+type position struct {
+	next     log.Offset
+	finished bool // it reads no further
+}
+
+// completeness says how far a source has been read.
+type completeness struct {
+	time  dataflow.Time // the query has all changes that were made before it; MinTime if that is unknown
+	clock dataflow.Time // an estimate of the present time of the source, which says how long to wait for a later one
+}
+
+// and returns the completeness of two sources together.
+func (c completeness) and(other completeness) completeness {
+	return completeness{min(c.time, other.time), min(c.clock, other.clock)}
+}
+
+// timeSources are the sources of a query, in the order of its plan.
+type timeSources []timeSource
+
+func newTimeSources(sources []plan.Source, topics Topics, writers Writers) (list timeSources) {
+	for i := range sources {
+		s := &sources[i]
+		own := topicTime{topics: topics, topic: s.Topic, bounded: s.UntilEnd}
+		if s.Writer == nil || writers == nil {
+			list = append(list, &own)
+		} else {
+			list = append(list, &queryTime{results: own, writers: writers, writer: s.Writer, reached: dataflow.MinTime})
+		}
+	}
+	return list
+}
+
+// completeUpTo asks all sources. at has the positions by source.
+func (list timeSources) completeUpTo(ctx context.Context, at [][]position, wanted dataflow.Time) (completeness, error) {
+	all := completeness{dataflow.MaxTime, dataflow.MaxTime}
+	for i, s := range list {
+		one, err := s.completeUpTo(ctx, at[i], wanted)
+		if err != nil {
+			return all, err
+		}
+		all = all.and(one)
+	}
+	return all, nil
+}
+
+// topicTime is the timeSource of a topic. A partition that has been read to its end is complete up to the log time of
+// its shard, and any other up to the append time of its next record.
+type topicTime struct {
+	topics  Topics
+	topic   string
+	bounded bool // partitions that are added to the topic are not read
+	buf     []byte
+}
+
+func (t *topicTime) completeUpTo(ctx context.Context, at []position, wanted dataflow.Time) (completeness, error) {
+	all := completeness{dataflow.MaxTime, dataflow.MaxTime}
+	times, err := t.topics.LogTimes(ctx, t.topic, int64(wanted))
+	if err != nil {
+		return all, fmt.Errorf("ask for the log time of topic %q: %w", t.topic, err)
+	}
+	if len(times) < len(at) || len(times) > len(at) && !t.bounded {
+		all.time = dataflow.MinTime // the job is about to find the new partitions, or that the topic has been replaced
+	}
+	for p, read := range at[:min(len(times), len(at))] {
+		one := completeness{dataflow.Time(times[p].LogMs), dataflow.Time(times[p].ClockMs)}
+		if !read.finished && read.next < times[p].End {
+			if one.time, err = t.appendTime(int32(p), read.next); err != nil {
+				return all, err
+			}
+		}
+		all = all.and(one)
+	}
+	return all, nil
+}
+
+// appendTime returns the append time of the first record from an offset on, MinTime if it is unknown.
+func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time, error) {
+	frames, err := t.topics.Read(t.topic, partition, from, 1, t.buf)
+	if fault.KindOf(err) == fault.OutOfRange { // the reader of the partition reports that
+		return dataflow.MinTime, nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read %s/%d from offset %d: %w", t.topic, partition, from, err)
+	}
+	t.buf = frames.Bytes()
+	cursor := frames.Records(from)
+	if _, timeMs, _, ok := cursor.NextValue(); ok {
+		return dataflow.Time(timeMs), nil
+	}
+	return dataflow.MinTime, nil
+}
+
+// queryTime is the timeSource of another query, the writer. The append times of its results say nothing, because it may
+// be behind. Its checkpoint says which records these results follow from, and so its own sources can be asked. Their
+// answer holds once the results of that checkpoint have been read. The writer takes no part in this, and may be idle.
+type queryTime struct {
+	results topicTime
+	writers Writers
+	writer  *spec.Writer
+	sources timeSources // of the writer; nil before the first question
+
+	reached  dataflow.Time
+	promised *promise // the oldest answer whose results have not been read; nil if there is none
+}
+
+func (q *queryTime) completeUpTo(ctx context.Context, at []position, wanted dataflow.Time) (completeness, error) {
+	c, err := q.ofWriter(ctx, wanted)
+	if err != nil {
+		return c, fmt.Errorf("ask how far query %q is: %w", q.writer.Name, err)
+	}
+	results, err := q.results.topics.Partition(q.results.topic, 0)
+	if err != nil {
+		return c, fmt.Errorf("look at the results of query %q: %w", q.writer.Name, err)
+	}
+	if p := q.promised; p != nil && at[0].next >= p.from {
+		q.reached, q.promised = max(q.reached, p.watermark), nil
+	}
+	if at[0].next >= results.Next {
+		q.reached = max(q.reached, c.time)
+	} else if q.promised == nil {
+		q.promised = &promise{from: results.Next, watermark: c.time}
+	}
+	return completeness{q.reached, c.clock}, nil
+}
+
+// ofWriter returns up to which time the results of the writer's last checkpoint are complete.
+func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (completeness, error) {
+	sources, saved, err := q.writers.Progress(ctx, q.writer)
+	switch {
+	case err != nil:
+		return completeness{}, err
+	case saved.Completed:
+		return q.results.completeUpTo(ctx, []position{{finished: true}}, wanted)
+	case q.sources == nil:
+		q.sources = newTimeSources(sources, q.results.topics, q.writers)
+	}
+	at, running := make([][]position, len(saved.Sources)), false
+	for i, s := range saved.Sources {
+		for _, p := range s.Partitions {
+			one := position{next: p.Offset, finished: p.Finished()}
+			if p.Emitted != nil {
+				one = position{next: *p.Emitted}
+			}
+			at[i], running = append(at[i], one), running || !p.Finished()
+		}
+	}
+	c, err := q.sources.completeUpTo(ctx, at, wanted)
+	switch now := saved.Now; {
+	case !running: // it is writing its last rows
+		c.time = dataflow.MinTime
+	case now != nil && saved.holdsChanges():
+		c.time = min(c.time, now.Settled)
+	case now != nil && now.Due != nil:
+		c.time = min(c.time, dataflow.Time(*now.Due))
+	}
+	return c, err
+}
+
+// holdsChanges reports whether the results may lack changes that follow from the records which have been read.
+func (c *Checkpoint) holdsChanges() bool {
+	return slices.ContainsFunc(c.Sources, func(s SourceProgress) bool {
+		return slices.ContainsFunc(s.Partitions, func(p PartitionProgress) bool { return p.Emitted != nil })
+	})
+}
+
+// noteEmitted sets Emitted in a copy of the previous checkpoint, before Offset is moved.
+func (p *PartitionProgress) noteEmitted(held bool) {
+	switch {
+	case !held:
+		p.Emitted = nil
+	case p.Emitted == nil:
+		p.Emitted = new(p.Offset)
+	}
+}
+
+// owesEmitted reports whether readers have to learn from a checkpoint that the job holds no changes any more.
+func (j *Job) owesEmitted() bool {
+	return j.readers.exist && !j.changes.held() && j.store.saved.holdsChanges()
+}
