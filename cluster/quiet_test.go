@@ -60,3 +60,33 @@ func TestQuiet(t *testing.T) {
 		t.Errorf("a topic that is not there: %v", err)
 	}
 }
+
+// TestLogTimes: log time is moved forward only when the caller needs that, and comes with the ends of the partitions.
+func TestLogTimes(t *testing.T) {
+	t.Parallel()
+	clock := newWallClock()
+	r, ctx := start(t, Config{Dir: t.TempDir(), Clock: clock.now, DataShards: 1}), within(t, 60*time.Second)
+	if _, err := r.CreateTopic(ctx, "t", 2); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.Append(ctx, bus.Append{Topic: "t", Block: block("a", "b")}); err != nil {
+		t.Fatal(err)
+	}
+	ask := func(wantMs int64) bus.PartitionTime {
+		t.Helper()
+		times, err := r.LogTimes(ctx, "t", wantMs)
+		if err != nil || len(times) != 2 || times[0].End != 2 || times[1].End != 0 {
+			t.Fatal(times, err)
+		}
+		return times[0]
+	}
+	const hour = 3_600_000
+	began := ask(0).LogMs
+	clock.advance(time.Hour)
+	if at := ask(began + 2*hour); at.LogMs >= began+hour || at.ClockMs < began+hour {
+		t.Errorf("before the wanted time: %+v, from %d", at, began)
+	}
+	if at := ask(began + hour); at.LogMs < began+hour {
+		t.Errorf("at the wanted time: %+v, from %d", at, began)
+	}
+}

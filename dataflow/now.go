@@ -28,6 +28,8 @@ type Now struct {
 	Time Time
 	// Settled is an earlier Time whose records have passed through all operators.
 	Settled Time
+	// Fixed says that the time will not move, and that nobody waits for the job to catch up. So no row has to be kept.
+	Fixed bool
 }
 
 // Timed is an Operator whose rows enter and leave as time passes.
@@ -35,8 +37,9 @@ type Timed interface {
 	ChangeHandler
 	// SetNow is called before the first batch, and whenever the time has moved on.
 	SetNow(now Now)
-	// OnTime emits the rows that enter or leave up to Now.Time. It is called like OnChanges, but only when the changes of
-	// all records are on their way ahead of these rows: an order that is overdue then finds its payment in the next join.
+	// OnTime emits the rows that enter or leave up to Now.Time. It is called like OnChanges, but only when the changes
+	// of all records are on their way ahead of these rows: an order that is overdue then finds its payment in the next
+	// join.
 	OnTime(out Emitter) (done bool, err error)
 	// Due returns the earliest time at which a row enters or leaves, MaxTime if there is none.
 	Due() Time

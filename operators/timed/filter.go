@@ -76,6 +76,9 @@ func (f *Filter) SetNow(now dataflow.Now) { f.now = now }
 // Due implements dataflow.Timed.
 func (f *Filter) Due() dataflow.Time { return min(f.waiting.due(), f.passing.due()) }
 
+// Backlogged implements dataflow.Queuer. While the time moves, rows wait for it to be known.
+func (f *Filter) Backlogged() bool { return f.now.Fixed && f.waiting.Len() > 0 }
+
 // OnlyAdds implements dataflow.Adder, as long as the time stays the same.
 func (f *Filter) OnlyAdds() bool { return f.passing.due() > f.now.Time }
 
@@ -88,8 +91,7 @@ func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	passed := b.Selected[:0]
 	var dead []operators.Rejected
 	for _, row := range b.Selected {
-		b.BeginRow()
-		switch in, err := f.Period.Of(b, int(row)); {
+		switch in, err := f.interval(b, int(row)); {
 		case err != nil:
 			dead = append(dead, operators.Rejected{Row: int(row), Reason: err.Error()})
 		case in.Empty():
@@ -106,6 +108,19 @@ func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	}
 	operators.Report(dead, b, out)
 	return nil
+}
+
+// interval returns the times at which a row passes.
+func (f *Filter) interval(b *dataflow.Batch, row int) (dataflow.Interval, error) {
+	b.BeginRow()
+	in, err := f.Period.Of(b, row)
+	switch {
+	case err != nil || !f.now.Fixed:
+		return in, err
+	case in.From <= f.now.Time && f.now.Time < in.Until:
+		return dataflow.Always(), nil
+	}
+	return dataflow.Interval{}, nil
 }
 
 // admit takes a new row of a table, and reports whether it passes at once.
@@ -174,8 +189,7 @@ func (f *Filter) hold(b *dataflow.Batch, out dataflow.Emitter) error {
 	number, _ := binary.Uvarint(stored)
 	used, filtered := 0, 0
 	for _, row := range b.Selected {
-		b.BeginRow()
-		switch in, err := f.Period.Of(b, int(row)); {
+		switch in, err := f.interval(b, int(row)); {
 		case err != nil:
 			out.Dead(b, int(row), err.Error())
 		case in.Empty() || in.Until <= f.now.Time:

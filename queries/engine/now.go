@@ -75,7 +75,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 	saved := &j.store.saved
 	j.time = timeKeeper{clock: j.clock, Now: dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}}
 	if saved.Now != nil {
-		j.time.Now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled}
+		j.time.Now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled, Fixed: j.transient}
 	}
 	if readers := j.sources.readers; !j.hasFixedTime() {
 		j.time.sources = newTimeSources(j.plan.Sources, j.topics, j.writers)

@@ -28,9 +28,10 @@ type timedRig struct {
 	spec    string
 	options Options
 	minute  int64
-	down    atomic.Bool  // the shard of "payments" has no leader
-	commits atomic.Int64 // transactions
-	seen    int          // results that want has compared
+	down    atomic.Bool                   // the shard of "payments" has no leader
+	slow    atomic.Pointer[chan struct{}] // if set, the job reads nothing until it is closed
+	commits atomic.Int64                  // transactions
+	seen    int                           // results that want has compared
 	jobs    int
 	stop    func()
 }
@@ -54,6 +55,13 @@ func (r *timedRig) LogTimes(ctx context.Context, topic string, wantMs int64) ([]
 		return nil, fault.New(fault.Unavailable, "no_leader", "no leader")
 	}
 	return r.Bus.LogTimes(ctx, topic, wantMs)
+}
+
+func (r *timedRig) Partition(topic string, p int32) (bus.Partition, error) {
+	if slow := r.slow.Load(); slow != nil {
+		<-*slow
+	}
+	return r.Bus.Partition(topic, p)
 }
 
 // start starts a job, after it has stopped the previous one.
@@ -167,12 +175,19 @@ func TestAlarms(t *testing.T) {
 func TestNoFalseAlarms(t *testing.T) {
 	t.Parallel()
 	for i, spec := range unpaidSpecs {
-		for seed := range uint64(8) {
+		for seed := range uint64(9) {
 			withTimedRig(t, spec, func(r *timedRig) {
-				r.options = Options{ReadSeed: seed, BatchRows: 1 + int(seed%3), EpochRows: 1 + int(seed)*7}
-				if seed%2 == 1 { // the backlog comes from a pause
+				r.options = Options{ReadSeed: seed, BatchRows: 1 + int(seed/3), EpochRows: 1 + int(seed/3)*7}
+				catchUp := r.start
+				switch seed % 3 {
+				case 1: // the backlog comes from a pause
 					r.start()
 					r.stop()
+				case 2: // or from a job that is slow
+					r.start()
+					slow := make(chan struct{})
+					r.slow.Store(&slow)
+					catchUp = func() { close(slow); synctest.Wait() }
 				}
 				for id := range 40 {
 					r.at(int64(100 + id*10))
@@ -182,9 +197,9 @@ func TestNoFalseAlarms(t *testing.T) {
 					}
 				}
 				r.at(1000)
-				r.start()
+				catchUp()
 				if r.want(`{"id":7}`); r.t.Failed() {
-					t.Fatalf("spec %d, seed %d", i, seed)
+					r.t.Fatalf("spec %d, seed %d", i, seed)
 				}
 			})
 		}

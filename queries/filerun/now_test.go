@@ -1,9 +1,13 @@
 package filerun
 
 import (
+	"fmt"
+	"io"
 	"maps"
 	"strings"
 	"testing"
+
+	"leat/queries/engine"
 )
 
 // TestNowOfCases: where the value of now() comes from. It is the append time of the records too.
@@ -34,5 +38,29 @@ func TestNowOfCases(t *testing.T) {
 		if r := cases[0].Run(t.Context(), stillClock{}, false); r.OK != (c.fails == "") || !strings.Contains(r.Error, c.fails) {
 			t.Errorf("%s%s: %+v", c.want, c.fails, r)
 		}
+	}
+}
+
+// TestNowKeepsNoRows: the rows of a file pass a filter with now() in their order, and need not fit in memory.
+func TestNowKeepsNoRows(t *testing.T) {
+	t.Parallel()
+	var input, want, got strings.Builder
+	for i := range 20_000 {
+		line := fmt.Sprintf(`{"t":%d}`+"\n", i*7919%1000)
+		if input.WriteString(line); i*7919%1000 < 900 {
+			want.WriteString(line)
+		}
+	}
+	_, err := Run(t.Context(), Config{
+		Spec:   []byte(`{"name":"q","source":{"topic":"in"},"filter":"t < now() < t + 5000"}`),
+		Inputs: []Input{{Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(input.String())), nil }}},
+		NowMs:  new(int64(900)), Clock: stillClock{}, Options: engine.Options{StateLimit: 500_000, EpochRows: 1000},
+		Output: engine.Output{Results: func(row []byte) error {
+			_, err := fmt.Fprintf(&got, "%s\n", row)
+			return err
+		}},
+	})
+	if err != nil || got.String() != want.String() {
+		t.Errorf("%v, rows %.100s", err, got.String())
 	}
 }
