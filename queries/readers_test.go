@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"leat/internal/fault"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
@@ -225,4 +226,41 @@ func TestWindowsOfARebuiltWriterAreSwept(t *testing.T) {
 		querytest.WantRows(t, "keys", slices.Sorted(maps.Keys(b.Namespace("ns"))), "40")
 		m.stop()
 	})
+}
+
+// TestReaderWaitsForItsWriter: a query over tables writes nothing while the query that it reads has not caught up.
+func TestReaderWaitsForItsWriter(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"id":1}`, `{"id":2}`})
+		_ = b.CreateTopic("lines", 1)
+		_ = b.Append("lines", 0, []byte(`{"id":1}`))
+		slow := &slowReads{Bus: b, topic: "lines", goOn: make(chan struct{})}
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Topics = slow })
+		m.create(named("w", `"source":{"topic":"lines"}`))
+		m.create(named("middle", fromW+`,"group_by":["id"],"aggregate":{"n":"count()"},"emit":"changes","max_state_bytes":1000000`))
+		m.create(named("q", `"join":{"type":"anti","left":{"topic":"in","table":{"key":"id"}},"right":{"query":"middle"},`+
+			`"on":[["id","id"]]},"select":{"id":"left.id"}`))
+		querytest.WantRows(t, "while it waits", m.rowsOf("q"))
+		if s := m.status("q"); s.CatchingUp == nil || !strings.Contains(fmt.Sprint(s.Waiting), `query "w" to catch up`) {
+			t.Errorf("the reader has %+v", s)
+		}
+		close(slow.goOn)
+		querytest.WantRows(t, "results", m.rowsOf("q"), `{"id":2}`)
+		m.stop()
+	})
+}
+
+// slowReads holds back the reads of a topic.
+type slowReads struct {
+	*fakebus.Bus
+	topic string
+	goOn  chan struct{}
+}
+
+func (b *slowReads) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+	if topic == b.topic {
+		<-b.goOn
+	}
+	return b.Bus.Read(topic, p, from, maxBytes, buf)
 }

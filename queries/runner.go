@@ -97,7 +97,7 @@ func (u *runner) supervise(r *queryRun) {
 		Try: func() (progressed bool, err error) {
 			began := u.Clock.Now()
 			attempt++
-			err = u.unlessOutdated(r.Context(), r.query, u.runJob(r, attempt))
+			err = u.unlessOutdated(r, u.runJob(r, attempt))
 			return u.Clock.Now().Sub(began) > time.Minute, err
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.overtaken(err) },
@@ -146,10 +146,7 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	if err != nil {
 		return err
 	}
-	if err := u.awaitWriters(r.Context(), r.query.Reads); err != nil {
-		return err
-	}
-	topics, writers, err := u.writers.Open(r.Context(), p, saved.Generation == 0)
+	topics, writers, err := u.openSources(r, p, saved.Generation == 0)
 	if err != nil {
 		return err
 	}

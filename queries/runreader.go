@@ -8,30 +8,74 @@ import (
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/writers"
 )
 
-// awaitWriters returns when all queries that a version reads have started, so that their logs exist. If the version is
-// outdated, it returns only when ctx ends: a rebuild is going to replace it.
+// awaitWriters returns when some queries have started, so that their logs exist.
 func (u *runner) awaitWriters(ctx context.Context, reads spec.Pinned) error {
-	for i := 0; i < len(reads); {
+	for i := range reads {
+		started := func(*catalogue.Query, *engine.Checkpoint) (bool, error) { return true, nil }
+		if err := u.awaitWriter(ctx, &reads[i], started); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitCaughtUp returns when the queries that a version reads have caught up, each with what the ones before it have
+// written by then. A query that has caught up once and is now paused or has failed does not hold up its readers.
+func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Query, done map[string]bool) error {
+	for i := range v.Reads {
+		w := &v.Reads[i]
+		if done[w.ID] {
+			continue
+		}
+		done[w.ID] = true
+		var backlog writers.Backlog
+		r.monitor.AwaitsWriter(w.Name)
+		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *engine.Checkpoint) (ready bool, err error) {
+			if saved.Completed || q.Parsed == nil || q.Paused || u.hasFailed(q) {
+				return saved.CatchUp == nil, nil
+			}
+			if backlog == nil {
+				if err = u.awaitCaughtUp(ctx, r, q, done); err == nil {
+					backlog, err = u.writers.BacklogOf(ctx, q)
+				}
+				r.monitor.AwaitsWriter(w.Name)
+			}
+			return saved.CatchUp == nil && backlog.IsRead(saved), err
+		})
+		if r.monitor.AwaitsWriter(""); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitWriter waits until a query has a checkpoint that is ready.
+func (u *runner) awaitWriter(
+	ctx context.Context, w *spec.Writer, ready func(*catalogue.Query, *engine.Checkpoint) (bool, error),
+) error {
+	for {
 		changed := u.catalogue.Changed()
-		q, err := u.catalogue.Find(reads[i].Name)
+		q, err := u.catalogue.Find(w.Name)
 		if err != nil && fault.KindOf(err) != fault.NotFound {
 			return err
 		}
-		if err != nil || q.ID != reads[i].ID {
-			<-ctx.Done()
-			return context.Cause(ctx)
+		if err != nil || q.ID != w.ID {
+			return errOutdated(w.Name)
 		}
 		written := u.Docs.DocsChanged(q.Shard)
-		_, version, err := engine.LoadCheckpoint(u.Docs, q.Shard, q.ID)
+		saved, version, err := engine.LoadCheckpoint(u.Docs, q.Shard, q.ID)
 		if err != nil {
 			return err
 		}
 		if version > 0 {
-			i++
-			continue
+			if ok, err := ready(q, &saved); ok || err != nil {
+				return err
+			}
 		}
 		select {
 		case <-ctx.Done():
@@ -41,17 +85,37 @@ func (u *runner) awaitWriters(ctx context.Context, reads spec.Pinned) error {
 		case <-u.Clock.After(time.Second): // this node may have no replica of the shard
 		}
 	}
-	return nil
+}
+
+func errOutdated(writer string) error {
+	return fault.New(fault.Unavailable, "not_ready", "query %q has just been rebuilt or restarted", writer)
+}
+
+// openSources waits until the job of a run can read the queries among its sources, and returns its topics and writers.
+// A query over tables also waits for them to catch up, because it must not write rows that follow from half a table. So
+// does a rebuild, which must not replace the current version before it has all rows.
+func (u *runner) openSources(r *queryRun, p *plan.Plan, starts bool) (engine.Topics, engine.Writers, error) {
+	ctx := r.Context()
+	if p.Tables || starts && r.query.Role == catalogue.Building {
+		if err := u.awaitCaughtUp(ctx, r, r.query, map[string]bool{}); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := u.awaitWriters(ctx, r.query.Reads); err != nil {
+		return nil, nil, err
+	}
+	return u.writers.Open(ctx, p, starts)
 }
 
 // unlessOutdated returns the error of a job. If a query that it reads has been rebuilt or restarted, the error is only
 // a consequence of that, and the job has not failed.
-func (u *runner) unlessOutdated(ctx context.Context, v *catalogue.Query, err error) error {
-	if writer, _ := u.catalogue.Outdated(v); err == nil || writer == "" {
+func (u *runner) unlessOutdated(r *queryRun, err error) error {
+	if writer, _ := u.catalogue.Outdated(r.query); err == nil || writer == "" {
 		return err
 	}
-	<-ctx.Done()
-	return context.Cause(ctx)
+	r.monitor.JobEnded()
+	<-r.Context().Done() // its sinks go on until the rebuild replaces it
+	return context.Cause(r.Context())
 }
 
 // addReads adds the readers of a query to its status, and what it has to know about the queries that it reads.
@@ -60,6 +124,9 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 		if s.Readers, err = m.readerNames(q.Name); err != nil {
 			return err
 		}
+	}
+	if q.Reads != nil && q.Parsed.Tables() && s.Checkpoint.Generation == 0 && s.State == stateRunning {
+		s.CatchingUp = &engine.CatchUp{} // see openSources
 	}
 	for i := range q.Reads {
 		w, err := m.catalogue.Find(q.Reads[i].Name)
@@ -74,7 +141,7 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 				"caught up, its results stay as they are"
 		case w.Paused:
 			text = `query %q, which it reads, is paused, so no new rows come: "leat query resume %[1]s" continues it`
-		case m.hasFailed(w):
+		case m.config.hasFailed(w):
 			text = `query %q, which it reads, has failed, so no new rows come: "leat query show %[1]s" says why`
 		}
 		if text != "" {
@@ -85,11 +152,11 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 }
 
 // hasFailed reports whether a query is known to have failed.
-func (m *Manager) hasFailed(q *catalogue.Query) bool {
-	saved, _, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
+func (c *ManagerConfig) hasFailed(q *catalogue.Query) bool {
+	saved, _, err := engine.LoadCheckpoint(c.Docs, q.Shard, q.ID)
 	if err != nil {
 		return false
 	}
-	failure, _ := m.config.failureOf(q, saved.Generation)
+	failure, _ := c.failureOf(q, saved.Generation)
 	return failure.Error != "" && failure.Resumes == q.Resumes
 }

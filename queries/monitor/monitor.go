@@ -35,6 +35,7 @@ type Monitor struct {
 	phaseSince time.Time
 	holdSince  time.Time
 	lullSince  time.Time
+	writer     string                 // the query that has to catch up before the job starts; "" = none
 	rested     bool                   // a job has had nothing to read
 	ended      bool                   // the job has completed or failed
 	err        error                  // the error of the last job, until another job has made progress
@@ -95,6 +96,13 @@ func (m *Monitor) Latest(stored engine.Checkpoint) engine.Checkpoint {
 	return stored
 }
 
+// AwaitsWriter records that the job starts when another query has caught up; "" if that is over.
+func (m *Monitor) AwaitsWriter(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.writer = name
+}
+
 // JobFailed records why the job is started again.
 func (m *Monitor) JobFailed(err error) {
 	m.mu.Lock()
@@ -153,6 +161,8 @@ func (m *Monitor) Report() (r Report) {
 	case m.ended:
 	case m.err != nil:
 		r.Error, r.Waits = errorText(m.err), []Wait{ErrorWait(m.err)}
+	case isSlow && m.writer != "":
+		r.Waits = []Wait{writerWait(m.writer)}
 	case isSlow:
 		r.Waits = []Wait{slow}
 	case hold.Topic != "" && (held >= holdReportedAfter || hold.Stops && held >= stopReportedAfter):

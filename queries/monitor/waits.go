@@ -148,6 +148,12 @@ func phaseWait(query string, phase engine.Phase, lasted time.Duration) (w Wait, 
 	return StalledWait(query), phase != engine.Resting && lasted >= StallReportedAfter
 }
 
+// writerWait describes a job that starts when a query that it depends on has caught up.
+func writerWait(writer string) Wait {
+	return Wait{waitStart, fmt.Sprintf("the query is waiting for query %q to catch up", writer),
+		fmt.Sprintf(`it then continues by itself; "leat query show %s" says how far that query is`, writer)}
+}
+
 // StalledWait describes a query that has committed nothing for StallReportedAfter although it has work.
 func StalledWait(query string) Wait {
 	return Wait{waitStalled, "the query has work to do, but has committed nothing for more than a minute",
