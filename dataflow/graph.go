@@ -17,6 +17,8 @@ import (
 // true. No other method may be called at the same time as another.
 type Graph struct {
 	nodes   []*node
+	order   []int    // the nodes in the order in which they emit, each after its inputs
+	ordered int      // how many at the beginning of order have been put there for a Negator
 	steps   []string // names; the first, "", stands for everything outside the graph
 	step    int      // index of the step that Add assigns to new nodes
 	skipped int      // see SkipNumbers
@@ -46,6 +48,7 @@ type node struct {
 	can        capabilities
 	inputs     []int
 	entries    []int // the inputs of the graph that lead to it
+	negated    []int // the nodes that lead to the negated input of a Negator
 	outputs    []edge
 	ports      []port // by source + 1
 	mark       Time   // the watermark of its output, see Advance
@@ -85,6 +88,7 @@ func (g *Graph) Add(name, text string, op Operator, from ...int) int {
 		g.nodes[n].entries = append(g.nodes[n].entries, g.nodes[f].entries...)
 	}
 	g.nodes[n].entries = slices.Compact(slices.Sorted(slices.Values(g.nodes[n].entries)))
+	g.orderNegated(g.nodes[n])
 	return n
 }
 
@@ -102,7 +106,7 @@ func (g *Graph) add(name, text string, op Operator) int {
 	for i := range added.ports {
 		added.ports[i] = port{graph: g, node: n, sink: &g.sinks[i]}
 	}
-	g.nodes = append(g.nodes, added)
+	g.nodes, g.order = append(g.nodes, added), append(g.order, n)
 	if _, ok := op.(Timed); ok {
 		g.timed = append(g.timed, added)
 	}
@@ -171,7 +175,8 @@ func (g *Graph) Advance(w Time, sink Sink) (done, moved bool, err error) {
 			return false, moved, err
 		}
 	}
-	for i, n := range g.nodes {
+	for _, i := range g.order {
+		n := g.nodes[i]
 		switch {
 		case i >= len(g.inputs):
 			n.mark = MaxTime
@@ -225,7 +230,8 @@ func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 	if done, moved, err := g.passTime(sink); !done {
 		return false, moved, err
 	}
-	for _, n := range g.nodes {
+	for _, i := range g.order {
+		n := g.nodes[i]
 		if n.can.change == nil {
 			continue
 		}
@@ -253,7 +259,8 @@ func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
 		if n.can.queue == nil || !n.can.queue.Backlogged() {
 			continue
 		}
-		for from, earlier := range g.nodes[:at] {
+		for _, from := range g.order[:slices.Index(g.order, at)] {
+			earlier := g.nodes[from]
 			if earlier.can.change == nil || !g.independent(from, at) {
 				continue
 			}

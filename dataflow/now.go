@@ -78,8 +78,9 @@ func (g *Graph) passTime(sink Sink) (done, moved bool, err error) {
 			end = max(end, at)
 		}
 	}
-	for _, n := range g.nodes[:end] {
-		if n.can.change == nil {
+	for _, i := range g.order {
+		n := g.nodes[i]
+		if i >= end || n.can.change == nil {
 			continue
 		}
 		if done, moved, err := n.emitChanges(sink); !done {

@@ -103,6 +103,9 @@ func (n *Net) Backlogged() bool { return !n.queue.isEmpty() && n.areFinal() }
 // OnlyAdds implements dataflow.Adder.
 func (n *Net) OnlyAdds() bool { return !n.takesBack }
 
+// Drained implements dataflow.Adder.
+func (n *Net) Drained() bool { return n.queue.isEmpty() }
+
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it emits the changes.
 func (n *Net) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	if w == dataflow.MaxTime {

@@ -173,11 +173,26 @@ func (j *Join) Backlogged() bool {
 	return len(j.queue.changes) >= j.limits.queue || j.queue.bytes >= 2*maxBytes
 }
 
-// OnlyAdds implements dataflow.Adder. In an outer or an anti join, a new partner takes back the row that had none.
+// Negated implements dataflow.Negator. In an outer or an anti join, a new partner takes back the row that had none.
+func (j *Join) Negated() (side int) {
+	switch {
+	case j.Outer[joins.Left] || j.Existence == joins.Anti:
+		return joins.Right
+	case j.Outer[joins.Right]:
+		return joins.Left
+	}
+	return -1
+}
+
+// OnlyAdds implements dataflow.Adder. In a full join the new rows of both sides may take rows back.
 func (j *Join) OnlyAdds() bool {
-	return j.Outer == [2]bool{} && j.Existence != joins.Anti && j.queue.olds == 0 &&
+	negated := j.Negated()
+	return j.Outer != [2]bool{true, true} && j.queue.olds == 0 && (negated < 0 || j.queue.bySide[negated] == 0) &&
 		!slices.ContainsFunc(j.made, func(row int32) bool { return j.out.TakenBack[row] })
 }
+
+// Drained implements dataflow.Adder.
+func (j *Join) Drained() bool { return len(j.queue.changes)+len(j.made) == 0 }
 
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it applies the changes.
 func (j *Join) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {

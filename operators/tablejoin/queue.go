@@ -58,9 +58,10 @@ func (q *queued) change() change {
 type queue struct {
 	backlog
 	changes []queued
-	olds    int   // number of those that have an old row
-	bytes   int64 // of their rows
-	unsaved int64 // the part of bytes that Join.pending does not have
+	olds    int    // number of those that have an old row
+	bySide  [2]int // numbers of the changes
+	bytes   int64  // of their rows
+	unsaved int64  // the part of bytes that Join.pending does not have
 	// prefetched is the sequence number of the first change that Join.prefetch has not seen.
 	prefetched uint64
 }
@@ -70,6 +71,7 @@ func (j *Join) push(c queued) {
 	q := &j.queue
 	q.changes, q.bytes, q.unsaved = append(q.changes, c), q.bytes+c.size(), q.unsaved+c.size()
 	q.olds += min(1, len(c.old))
+	q.bySide[c.side]++
 	if c.old != nil && (len(q.changes) > 1 || !j.at.begun) {
 		j.sides[c.side].hold(c.old.row())
 	}
@@ -102,6 +104,7 @@ func (j *Join) pop() {
 		q.unsaved -= size
 	}
 	q.olds -= min(1, len(q.changes[0].old))
+	q.bySide[q.changes[0].side]--
 	q.advance(&j.pending, changeEntry, 1)
 	q.changes[0] = queued{}
 	if q.changes = q.changes[1:]; len(q.changes) == 0 {

@@ -35,6 +35,9 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 // OnlyAdds implements dataflow.Adder.
 func (t *Table) OnlyAdds() bool { return t.changes.olds == 0 && t.changes.befores.Len() == 0 && !t.sweeps() }
 
+// Drained implements dataflow.Adder.
+func (t *Table) Drained() bool { return t.changes.len() == 0 && !t.sweeps() }
+
 // fill fills the batch with the first changes, at most limit, and lists them in t.offered.
 func (t *Table) fill(limit int) {
 	o := &t.out

@@ -148,6 +148,17 @@ func BenchmarkTables(b *testing.B) {
 		"group_by":["left.user"],"aggregate":{"n":"count()","total":"sum(right.amount)"}}`, 2*rows, Options{})
 }
 
+// BenchmarkJoinedRows writes the rows of a join of two tables.
+func BenchmarkJoinedRows(b *testing.B) {
+	const rows, table = 200_000, `{"topic":"in","until":"end","table":{"key":"id"}}`
+	for _, kind := range []string{"inner", "left", "full", "semi", "anti"} {
+		b.Run(kind, func(b *testing.B) {
+			runJobs(b, benchBus(b, rows, 1), `{"name":"q","join":{"type":"`+kind+`","on":[["id","id"]],"left":`+table+
+				`,"right":`+table+`},"select":{"id":"left.id","user":"left.user"}}`, 2*rows, Options{})
+		})
+	}
+}
+
 // BenchmarkKeyedSteps runs the steps that keep an entry for each key, with few keys and with a new key in each row.
 func BenchmarkKeyedSteps(b *testing.B) {
 	const rows = 200_000

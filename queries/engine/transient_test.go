@@ -33,6 +33,7 @@ func TestNoTransientRows(t *testing.T) {
 	for members, want := range map[string]int{
 		successors("inner"): 1499,
 		successors("left"):  1500,
+		successors("right"): 1500,
 		successors("full"):  1501,
 		successors("anti"):  1,
 		successors("left") + `,"filter":"right == nil"`:                                    1,
@@ -56,12 +57,12 @@ func TestNoTransientRows(t *testing.T) {
 func TestJoinBesideRelease03(t *testing.T) {
 	t.Parallel()
 	b := idRows(t)
-	config := trialConfig(b, querytest.Plan(t, b, `{"name":"q",`+successors("left")+`}`), Options{})
+	config := trialConfig(b, querytest.Plan(t, b, `{"name":"q",`+successors("full")+`}`), Options{})
 	config.StateNumbers, config.Upgraded = []int{4, 7, 8}, func(context.Context) bool { return false }
 	if numbers, err := config.Plan.StateNumbers(); err != nil || !slices.Equal(numbers, config.StateNumbers) {
 		t.Errorf("the state has the numbers %v; %v", numbers, err)
 	}
-	if got, err := RunTrial(t.Context(), config, nil); err != nil || len(got.Results) <= 1500 {
+	if got, err := RunTrial(t.Context(), config, nil); err != nil || len(got.Results) <= 1501 {
 		t.Errorf("%d rows, so the changes of the join have not passed as they came; %v", len(got.Results), err)
 	}
 }
