@@ -47,6 +47,7 @@ func (t *Table) fill(limit int) {
 	t.offered, t.buried = t.offered[:0], t.buried[:0]
 	const enough = 256 << 10 // bytes
 	size, sweeps := 0, t.sweeps()
+	t.prefetchFlushed(limit)
 	for _, c := range t.changes.after(t.changes.emitted) {
 		var v version
 		if c.row != nil {
@@ -69,6 +70,22 @@ func (t *Table) fill(limit int) {
 		}
 	}
 	o.Rows, o.Columns.Rows, o.Indivisible = len(o.Selected), len(o.Selected), len(t.offered) == 1
+}
+
+// prefetchFlushed prepares the lookups for the first changes if these have been flushed, as after a query has caught
+// up. It does nothing if the rows before them would have to be read too.
+func (t *Table) prefetchFlushed(limit int) {
+	q := &t.changes
+	if q.emitted >= q.base || q.befores.Len() > 0 {
+		return
+	}
+	t.rows.Prefetch(func(yield func([]byte) bool) {
+		for number, c := range q.after(q.emitted) {
+			if !yield(c.key) || number == q.emitted+uint64(limit) {
+				return
+			}
+		}
+	})
 }
 
 // addRow adds a row to the batch, unless it has no cells.
