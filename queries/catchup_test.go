@@ -81,38 +81,48 @@ func (m *managed) wantCatchingUp(name string, records int64) {
 // holds at its start, for records that come meanwhile, after a restart in the middle, and after a pause.
 func TestCatchingUp(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := newShop(t)
-		s.add(0, 50, "in", "lines")
-		s.add(-1, 0, "in")
-		s.from, s.fails = 20, true
-		m := s.start("one")
-		m.create(withoutLines)
-		m.wantCatchingUp("q", 101)
-		m.wantResults()
-		close(s.resumed)
-		m.stop()
+	const anti = `"join":{"type":"anti","on":[["id","id"]],"left":{"query":"orders"},` +
+		`"right":{"topic":"lines","table":{"key":"id"}}},"select":{"id":"id"}}`
+	for name, spec := range map[string]string{
+		"tables": withoutLines,
+		"groups of a stream": `{"name":"q","with":{"orders":{"source":{"topic":"in"},"group_by":["id"],` +
+			`"aggregate":{"n":"count()"},"max_state_bytes":1000000}},` + anti,
+	} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { checkCatchingUp(t, spec) }) })
+	}
+}
 
-		s.from, s.fails, s.resumed = 40, false, make(chan struct{})
-		m = s.start("two")
-		m.wantCatchingUp("q", 101)
-		s.add(50, 70, "in", "lines")
-		m.wantResults()
-		close(s.resumed)
-		m.wantResults(`{"id":-1}`)
-		if c := m.status("q").CatchingUp; c != nil {
-			t.Errorf("still catching up: %+v", c)
-		}
-		m.stop()
+func checkCatchingUp(t *testing.T, spec string) {
+	s := newShop(t)
+	s.add(0, 50, "in", "lines")
+	s.add(-1, 0, "in")
+	s.from, s.fails = 20, true
+	m := s.start("one")
+	m.create(spec)
+	m.wantCatchingUp("q", 101)
+	m.wantResults()
+	close(s.resumed)
+	m.stop()
 
-		s.add(70, 120, "in", "lines")
-		s.add(-1, 0, "lines")
-		m = s.start("three")
-		m.wantResults(`{"id":-1}`, `{"id":-1,"withdrawn":true}`)
-		s.add(120, 121, "in")
-		m.wantResults(`{"id":-1}`, `{"id":-1,"withdrawn":true}`, `{"id":120}`)
-		m.stop()
-	})
+	s.from, s.fails, s.resumed = 40, false, make(chan struct{})
+	m = s.start("two")
+	m.wantCatchingUp("q", 101)
+	s.add(50, 70, "in", "lines")
+	m.wantResults()
+	close(s.resumed)
+	m.wantResults(`{"id":-1}`)
+	if c := m.status("q").CatchingUp; c != nil {
+		t.Errorf("still catching up: %+v", c)
+	}
+	m.stop()
+
+	s.add(70, 120, "in", "lines")
+	s.add(-1, 0, "lines")
+	m = s.start("three")
+	m.wantResults(`{"id":-1}`, `{"id":-1,"withdrawn":true}`)
+	s.add(120, 121, "in")
+	m.wantResults(`{"id":-1}`, `{"id":-1,"withdrawn":true}`, `{"id":120}`)
+	m.stop()
 }
 
 // TestRebuildWaitsForRows: the old spec keeps the results until the new one has written its rows, even if the backlog

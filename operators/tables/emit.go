@@ -33,7 +33,9 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 }
 
 // OnlyAdds implements dataflow.Adder.
-func (t *Table) OnlyAdds() bool { return t.changes.olds == 0 && t.changes.befores.Len() == 0 && !t.sweeps() }
+func (t *Table) OnlyAdds() bool {
+	return t.changes.olds == 0 && t.changes.befores.Len() == 0 && !t.sweeps()
+}
 
 // Drained implements dataflow.Adder.
 func (t *Table) Drained() bool { return t.changes.len() == 0 && !t.sweeps() }
