@@ -142,6 +142,13 @@ func TestStagesOfTables(t *testing.T) {
 	}
 }
 
+// TestFirstRowsOfWindowsHaveTimes: results keep their event times for other queries, also those that "top" emits.
+func TestFirstRowsOfWindowsHaveTimes(t *testing.T) {
+	t.Parallel()
+	got := runInShop(t, `"source":`+web+`,"window":{"tumbling":"20ms"},"select":{"n":"amount"},"top":{"by":"-n","n":1}`)
+	querytest.WantRows(t, "rows", got.rows, `{"n":3}`, `{"n":10}`)
+}
+
 // TestTopicIsReadOnce: two stages read the same records, of which each rejects one.
 func TestTopicIsReadOnce(t *testing.T) {
 	t.Parallel()
