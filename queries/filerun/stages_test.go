@@ -176,6 +176,10 @@ func TestStageOfDeadLetters(t *testing.T) {
 		"a stage in a union": {
 			`"with":{` + plain + `,"u":{"source":[{"query":"plain",` + filter + `}]}},"source":{"query":"u"}`, `"stage":"u",`,
 		},
+		"before now()": {
+			`"with":{"u":{"source":{"topic":"web",` + filter + `},"filter":"t > now() - 5"}},"source":{"query":"u"}`,
+			`"stage":"u",`,
+		},
 		"a union of the query itself": {`"with":{` + plain + `},"source":[{"query":"plain",` + filter + `}]`, ``},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -113,7 +113,7 @@ func (p *parser) split(filter *Node, name string, members []string) {
 	if s != p.root {
 		name = s.Name + "_" + name
 	}
-	before.Name = p.unusedName(name)
+	before.Name, before.PartOf = p.unusedName(name), s.PartOf
 	(&parser{graph: p.graph, spec: before, at: nodesOf(before.At, p.at.join)}).parseSteps()
 	before.ChangesEveryMs = 0 // that of the query counts
 	p.stages = append(p.stages, before)
