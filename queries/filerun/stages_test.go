@@ -125,6 +125,18 @@ func TestStagesOfTables(t *testing.T) {
 			"group_by":["payer","receiver"],"aggregate":{"n":"count()"},"having":"n > 1"`,
 			[]string{`{"payer":"b","receiver":"b","n":2}`},
 		},
+		"a full join of two groups of nulls": {
+			`"with":{"s":{"source":` + orders + `,"group_by":["coupon"],"aggregate":{"n":"count()"}}},
+			"join":{"type":"full","left":{"query":"s"},"right":{"query":"s"},"on":[["coupon","coupon"]]},
+			"select":{"l":"left.n","r":"right.n"}`,
+			[]string{`{"l":4,"r":null}`, `{"l":null,"r":4}`},
+		},
+		"a full join of two single rows": {
+			`"with":{"s":{"source":` + orders + `,"aggregate":{"n":"count()"}},
+			"both":{"join":{"type":"full","left":{"query":"s"},"right":{"query":"s"},"filter":"left.n < right.n"},
+			"select":{"l":"left.n","r":"right.n"}}},"source":{"query":"both"}`,
+			[]string{`{"l":4,"r":null}`, `{"l":null,"r":4}`},
+		},
 		"a union": {
 			`"source":[` + orders + `,{"topic":"returns","table":{"key":"id"}}],"select":{"id":"id","amount":"amount"},
 			"filter":"id == 1"`,

@@ -123,6 +123,9 @@ func (r *relation) field(path codecs.Path) (column int, kinds expr.Kinds, err er
 	if i := r.hidden(path); i >= 0 {
 		return r.key(i), expr.KindAny, nil
 	}
+	if path.Equal(memberPath(spec.Present)) {
+		return r.constant(1), expr.KindAny, nil
+	}
 	if len(path.Steps()) == 0 {
 		whole, err := r.whole()
 		return r.pass(r.compute("row", whole)), expr.KindOther, err

@@ -45,13 +45,16 @@ func (b *binder) uniqueKey() {
 }
 
 // neededParts returns the indexes of the fields of the identity that tell output rows apart. The others are null in all
-// of them.
+// of them, or only tell apart two rows whose keys are null.
 func (b *binder) neededParts() (parts []int) {
 	var null []int
 	if b.spec.Window == nil {
 		null = b.nullColumns(nil)
 	}
-	for part := range b.spec.Identity() {
+	for part, field := range b.spec.Identity() {
+		if field.Hidden && strings.Contains(field.Text, spec.Present) {
+			continue
+		}
 		if null == nil || !slices.Contains(null, b.bound.identity[part]) {
 			parts = append(parts, part)
 		}

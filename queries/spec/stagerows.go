@@ -20,7 +20,8 @@ type StageRows struct {
 	// are in the order of Query.Identity. Rows of windows have window_start after these.
 	Key []Field
 
-	paths int // the most ways on which a record reaches the stage through unions
+	nullableKey bool // all fields of Key may be null in a row, or it has none
+	paths       int  // the most ways on which a record reaches the stage through unions
 }
 
 const (
@@ -53,7 +54,9 @@ func (q *Query) describeRows(waits bool) {
 			q.Key = append(q.Key, q.outside(f))
 		}
 		q.OneRow = q.OneRow || len(q.GroupBy) == 0 && (!q.Changes || q.Running())
+		q.nullableKey = q.Running()
 	case q.Tables():
+		_, _, q.nullableKey = q.rowKey()
 		for _, f := range q.RowKey() {
 			q.Key = append(q.Key, q.outside(f))
 		}

@@ -35,19 +35,25 @@ func (q *Query) RowKey() []Field {
 
 // JoinedKey is like RowKey, but in a join each field begins with the name of its side.
 func (q *Query) JoinedKey() []Field {
-	fields, _ := q.rowKey()
+	fields, _, _ := q.rowKey()
 	return fields
 }
 
 // EitherKey reports whether RowKey is two fields of which the one that is not null tells the rows apart too. So it is
 // after a full join by nothing but the keys of both sides: two rows with equal keys always become one.
 func (q *Query) EitherKey() bool {
-	_, either := q.rowKey()
+	_, either, _ := q.rowKey()
 	return either
 }
 
-func (q *Query) rowKey() (fields []Field, either bool) {
-	fields = q.Sources[0].Table.Key
+// Present is the hidden member that is 1 in each row of a stage. It is a part of the key after a full join if a row
+// of either side may have a key of nothing but nulls, as a group may. Two such rows without a partner would otherwise
+// have the same key.
+const Present = "(present)"
+
+// rowKey also reports whether all fields of the key may be null in a row.
+func (q *Query) rowKey() (fields []Field, either, nullable bool) {
+	fields, nullable = q.Sources[0].Table.Key, q.Sources[0].nullableKey()
 	if q.Join != nil {
 		fields = keyOf("left", fields)
 	}
@@ -63,16 +69,28 @@ func (q *Query) rowKey() (fields []Field, either bool) {
 		for _, f := range right {
 			rightOnce = rightOnce && j.compares(f, 1, true)
 		}
-		switch {
+		switch rightNullable := q.Sources[i].nullableKey(); {
 		case rightOnce && (j.Type == "inner" || j.Type == "left"):
 		case leftOnce && (j.Type == "inner" || j.Type == "right"):
-			fields, either = right, false
+			fields, either, nullable = right, false, rightNullable
 		default:
 			either = leftOnce && rightOnce && len(fields)+len(right) == 2 && len(j.On) == 1 && j.Filter == nil
 			fields = append(slices.Clip(fields), right...)
+			if j.Type == "full" && nullable && rightNullable {
+				present := hiddenField(Present).of(j.As)
+				present.At = q.Sources[i].At
+				fields = append(fields, present)
+			}
+			nullable = nullable || rightNullable
 		}
 	}
-	return fields, either
+	return fields, either, nullable
+}
+
+// nullableKey reports whether all fields of the key of a table may be null in a row. The records of topics have keys,
+// the rows of a union their entry, and those of a rolling stream their number.
+func (s *Source) nullableKey() bool {
+	return s.Newest || len(s.From) == 1 && !s.Rolling && s.From[0].nullableKey
 }
 
 // keyOf returns the key of a table as fields of joined rows.

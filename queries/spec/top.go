@@ -195,7 +195,7 @@ func (q *Query) describeFirstRows() {
 	switch {
 	case !q.RanksStream():
 	case t.N == 1:
-		q.Key, q.OneRow = t.Per, t.Per == nil
+		q.Key, q.OneRow, q.nullableKey = t.Per, t.Per == nil, true
 	default:
 		name := StreamRow
 		for slices.ContainsFunc(q.Select, func(s Select) bool { return s.Name == name }) {
