@@ -137,6 +137,11 @@ func TestStagesOfTables(t *testing.T) {
 			"select":{"l":"left.n","r":"right.n"}}},"source":{"query":"both"}`,
 			[]string{`{"l":4,"r":null}`, `{"l":null,"r":4}`},
 		},
+		"now() after an anti join of streams": {
+			`"join":{"type":"anti","left":` + web + `,"right":` + store + `,"on":[["user","user"]],"window":{"within":"1s"}},
+			"filter":"left.t < now() and amount > 0","group_by":["left.user"],"aggregate":{"n":"count()"}`,
+			[]string{`{"left.user":"b","n":2}`},
+		},
 		"a union": {
 			`"source":[` + orders + `,{"topic":"returns","table":{"key":"id"}}],"select":{"id":"id","amount":"amount"},
 			"filter":"id == 1"`,

@@ -63,6 +63,13 @@ func (b *binder) pairsOf(i int) *joinedScope {
 // the output of semi and anti joins without "select".
 func (s *joinedScope) beLeftRows() { s.bare = true }
 
+// continuesJoin reports whether the reader of a stage names fields as the steps after its joins do, "left.id" included.
+// That holds if the stage is the part of a spec before its filter with now(). A member "left" of the rows comes first.
+func (b *binder) continuesJoin() bool {
+	isLeft := func(member string) bool { return member == "left" || strings.HasPrefix(member, "left.") }
+	return b.spec.Implicit && b.spec.Top == nil && !slices.ContainsFunc(membersOfStages(&b.spec.Sources[0]), isLeft)
+}
+
 // records returns the Scope in which the empty path is the whole record, for a query that passes records on.
 func (b *binder) records() expr.Scope {
 	if b.joined != nil {

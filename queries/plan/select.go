@@ -26,7 +26,7 @@ var selectKind = kind{
 	}},
 	bind: func(b *binder, _ any) {
 		scope := b.rows
-		if b.spec.FiltersLeft() && b.spec.Select == nil && b.spec.Window == nil {
+		if b.spec.FiltersLeft() && b.spec.Select == nil && b.spec.Window == nil && !b.continuesJoin() {
 			b.joined.beLeftRows()
 		}
 		switch {
