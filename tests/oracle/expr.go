@@ -16,6 +16,7 @@ import (
 //	lit            the literal Value
 //	field, has     the field Path; Text is how a query writes it
 //	named          the first of Args, a key of groups with the name Text
+//	now, duration  the time, which the row resolves like a field, and a span of time
 //	not and or     three-valued
 //	== != < <= > >=
 //	nil, notnil    null tests
@@ -52,7 +53,9 @@ func (e *Expr) eval(r row) (value, error) {
 	switch e.Op {
 	case "lit":
 		return e.lit, nil
-	case "field":
+	case "duration": // its text is a number of ms, like "20ms"
+		return convert("int", ofText(strings.TrimSuffix(e.Args[0].lit.s, "ms")))
+	case "field", "now":
 		return r(e), nil
 	case "named":
 		return e.Args[0].eval(r)

@@ -27,6 +27,8 @@ type Stage struct {
 	Inputs  []*Input // the source, the entries of a union, or the sides of the joins
 	Union   bool
 	Ranking *Ranking // nil = all rows
+	// Bare is set if all joins are semi or anti joins, and the steps name the fields of the left row without "left".
+	Bare bool
 
 	columns []column // of its rows, for the generator
 }
@@ -81,9 +83,35 @@ func (s *Stage) inputShape() shape {
 	return of
 }
 
+// overTable reports whether the rows are those of a table after the filter, as they are if it uses now().
+func (s *Stage) overTable() bool { return s.inputShape() == changing || s.Filter.usesNow() }
+
+func (e *Expr) usesNow() bool {
+	return e != nil && (e.Op == "now" || slices.ContainsFunc(e.Args, (*Expr).usesNow))
+}
+
+// isTimed reports whether the rows of a graph depend on now().
+func (g *Graph) isTimed() bool {
+	return slices.ContainsFunc(g.stages(), func(s *Stage) bool {
+		return s.Filter.usesNow() || s.Having.usesNow() ||
+			slices.ContainsFunc(s.Inputs, func(in *Input) bool { return in.Where.usesNow() })
+	})
+}
+
+// filters reports whether a join only decides which left rows are kept.
+func (j *Join) filters() bool { return j.Type == "semi" || j.Type == "anti" }
+
+// onlyFilters reports whether a stage has joins, and all of them are semi or anti joins.
+func (s *Stage) onlyFilters() bool {
+	return s.Join != nil && s.Join.filters() && (s.Join.Next == nil || s.Join.Next.filters())
+}
+
+// grouped reports whether the stage has groups. A window without them is one of "top".
+func (s *Stage) grouped() bool { return len(s.GroupBy)+len(s.Aggregates) > 0 }
+
 func (s *Stage) shape() shape {
 	switch of := s.inputShape(); {
-	case of == changing, s.Changes, s.Window == endless, s.ranksAllRows():
+	case s.overTable(), s.Changes, s.Window == endless, s.ranksAllRows():
 		return changing
 	case s.Window > 0, s.waits():
 		return ordered
@@ -120,7 +148,7 @@ func (s *Stage) members() (names []string) {
 		if !s.Running {
 			names = append(names, "window_start", "window_end")
 		}
-	case s.Join != nil:
+	case s.Join != nil && !s.onlyFilters():
 		names = append(s.joinedMembers(), s.added()...)
 	default:
 		if names = s.sourceMembers(); names != nil {
@@ -131,16 +159,26 @@ func (s *Stage) members() (names []string) {
 }
 
 // joinedMembers returns the members of the rows after the joins.
-func (s *Stage) joinedMembers() (names []string) {
-	for _, m := range (&Query{Join: s.Join}).wholeJoined().Select {
-		names = append(names, m.Name)
+func (s *Stage) joinedMembers() []string {
+	names, tumbling := []string{"left"}, false
+	for i, j := 0, s.Join; j != nil; i, j = i+1, j.Next {
+		if tumbling = tumbling || j.Window > 0 && (!j.filters() || s.onlyFilters()); !j.filters() {
+			names = append(names, []string{"right", thirdTopic}[i])
+		}
+	}
+	if tumbling {
+		names = append(names, "window_start", "window_end")
 	}
 	return names
 }
 
-// sourceMembers returns the members that the rows of any input have, nil if some of them are records.
+// sourceMembers returns the members that the rows of the first source have, nil if some of them are records.
 func (s *Stage) sourceMembers() (names []string) {
-	for _, in := range s.Inputs {
+	entries := s.Inputs[:1]
+	if s.Union {
+		entries = s.Inputs
+	}
+	for _, in := range entries {
 		if in.Stage == nil || in.Stage.members() == nil {
 			return nil
 		}
@@ -209,11 +247,14 @@ func (g *Graph) stageJSON(s *Stage) string {
 		})
 	}
 	parts := append([]string{from}, s.stepsJSON()...)
-	if s.inputShape() == changing { // its groups need no limit
+	if s.overTable() { // its groups need no limit
 		parts = slices.DeleteFunc(parts, func(p string) bool { return strings.HasPrefix(p, `"max_state_bytes"`) })
 	}
 	if s.Ranking != nil {
 		parts = append(parts, s.Ranking.json())
+	}
+	if s.ranksAllRows() && s.Ranking.Per != nil && !s.overTable() && s.Window != endless {
+		parts = append(parts, `"max_state_bytes":1000000000`)
 	}
 	return strings.Join(parts, ", ")
 }

@@ -21,6 +21,7 @@ const (
 	smallClass               // a few integers, 0 among them
 	idClass                  // the keys of tables
 	numberClass              // any numbers
+	timeClass                // integers near the append times
 	arrayClass               // arrays of numbers
 )
 
@@ -69,7 +70,7 @@ func (in *Input) columns() []column {
 		columns = []column{
 			{field("k"), textClass, true}, {field("g"), smallClass, true}, {field("id"), idClass, true},
 			{field("ref"), idClass, true}, {field("a"), numberClass, true}, {field("b"), numberClass, true},
-			{field("arr"), arrayClass, true},
+			{field("arr"), arrayClass, true}, {field("t"), timeClass, true},
 		}
 	}
 	if in.Unnest != nil {
@@ -79,8 +80,10 @@ func (in *Input) columns() []column {
 }
 
 func windowColumns() []column {
-	return []column{{Expr: field("window_start"), class: numberClass}, {Expr: field("window_end"), class: numberClass}}
+	return []column{{Expr: field("window_start"), class: timeClass}, {Expr: field("window_end"), class: timeClass}}
 }
+
+func isWindowColumn(c column) bool { return strings.HasPrefix(c.Text, "window_") }
 
 // inSide returns the same columns in one side of joined rows.
 func inSide(side string, columns []column) (list []column) {
@@ -97,7 +100,10 @@ func ofClass(columns []column, classes ...class) []column {
 
 // numberOf returns a column of numbers. All rows have one.
 func (g *graphGenerator) numberOf(columns []column) column {
-	return pick(g, ofClass(columns, numberClass, smallClass)...)
+	if numbers := ofClass(columns, numberClass, smallClass); len(numbers) > 0 && g.chance(0.8) {
+		return pick(g, numbers...)
+	}
+	return pick(g, ofClass(columns, numberClass, smallClass, timeClass)...)
 }
 
 // keyOf returns a column to group by, if possible one with few values.
@@ -149,6 +155,30 @@ func (g *graphGenerator) test(columns []column) *Expr {
 	return op("!=", g.small(columns), lit(ofInt(2)))
 }
 
+// recent returns a condition that compares a time with now(), nil if the rows have no time. With leaves, each row
+// passes for a limited time.
+func (g *graphGenerator) recent(columns []column, leaves bool) *Expr {
+	times := ofClass(columns, timeClass)
+	if len(times) == 0 {
+		return nil
+	}
+	t, now := pick(g, times...).Expr, op("now")
+	span := func(ms ...int) *Expr { return op("duration", lit(ofText(fmt.Sprint(pick(g, ms...), "ms")))) }
+	young := op(pick(g, ">", ">="), t, op("-", now, span(20, 50, 80)))
+	old := op(pick(g, ">", ">="), op("-", now, t), span(5, 10, 15))
+	switch n := g.IntN(5); {
+	case n == 0:
+		return op("and", young, old)
+	case n == 1:
+		return op("and", op("notnil", pick(g, columns...).Expr), young)
+	case n == 2 && !leaves:
+		return old
+	case n == 3 && !leaves:
+		return op("or", op("nil", t), young)
+	}
+	return young
+}
+
 // namer gives the members of a row the names that records have for their class, so that the entries of unions have
 // members in common and names are reused from stage to stage.
 type namer struct {
@@ -157,7 +187,7 @@ type namer struct {
 }
 
 var usualNames = [][]string{textClass: {"k"}, smallClass: {"g"}, idClass: {"id", "ref"}, numberClass: {"a", "b"},
-	arrayClass: {"arr"}}
+	timeClass: {"t"}, arrayClass: {"arr"}}
 
 func (n *namer) has(name string) bool {
 	return slices.ContainsFunc(n.columns, func(c column) bool { return c.Text == name })
@@ -185,33 +215,34 @@ func (g *graphGenerator) groups(s *Stage, columns []column, keys int) []column {
 		switch used = append(used, c.Expr); {
 		case g.chance(0.15) && !row.has("g"):
 			s.GroupBy = append(s.GroupBy, named(row.add(smallClass, false), g.small(columns)))
-		case g.chance(0.4) || row.has(c.Text) || strings.HasPrefix(c.Text, "window_"):
+		case g.chance(0.4) || row.has(c.Text) || isWindowColumn(c):
 			s.GroupBy = append(s.GroupBy, named(row.add(c.class, false), c.Expr))
 		default:
 			s.GroupBy, row.columns = append(s.GroupBy, c.Expr), append(row.columns, column{Expr: c.Expr, class: c.class})
 		}
 	}
-	count := row.add(numberClass, false)
-	s.Aggregates = []Aggregate{{Name: count, Fn: "count"}}
-	for range g.IntN(3) {
-		s.Aggregates = append(s.Aggregates, g.aggregate(s, columns, row))
+	if len(ofClass(row.columns, numberClass, smallClass)) == 0 || g.chance(0.7) {
+		s.Aggregates = []Aggregate{{Name: row.add(numberClass, false), Fn: "count"}}
+		for range g.IntN(3) {
+			s.Aggregates = append(s.Aggregates, g.aggregate(s, columns, row))
+		}
 	}
 	if !s.Running {
 		row.columns = append(row.columns, windowColumns()...)
 	}
-	switch g.IntN(10) {
-	case 0, 1:
-		s.Having = op(pick(g, "<", "!=", ">="), field(count), lit(ofInt(2+g.Int64N(2))))
-	case 2:
-		if s.inputShape() == changing || s.shape() != changing {
-			s.Having = g.test(row.columns)
-		}
+	switch n := g.IntN(10); {
+	case n < 2 && s.Aggregates != nil:
+		s.Having = op(pick(g, "<", "!=", ">="), field(s.Aggregates[0].Name), lit(ofInt(2+g.Int64N(2))))
+	case n == 2 && (s.overTable() || s.shape() != changing):
+		s.Having = g.test(row.columns)
+	case n > 5 && s.Window == endless:
+		s.Having = g.recent(row.columns, false)
 	}
 	return row.columns
 }
 
 func (g *graphGenerator) aggregate(s *Stage, columns []column, row *namer) Aggregate {
-	a := Aggregate{Arg: g.amount(columns), OfTable: s.inputShape() == changing}
+	a := Aggregate{Arg: g.amount(columns), OfTable: s.overTable()}
 	for a.Fn == "" || a.OfTable && !followsTables(a.Fn) {
 		a.Fn = pick(g, "sum", "sum", "sum", "avg", "min", "max", "count", "count_distinct", "first", "last", "max_by",
 			"percentile", "collect", "collect_set")
@@ -221,6 +252,10 @@ func (g *graphGenerator) aggregate(s *Stage, columns []column, row *namer) Aggre
 	case "max_by":
 		c := g.keyOf(columns)
 		a.Arg, a.By, of = c.Expr, a.Arg, c.class
+	case "min", "max":
+		if times := ofClass(columns, timeClass); len(times) > 0 && g.chance(0.6) {
+			a.Arg, of = pick(g, times...).Expr, timeClass
+		}
 	case "percentile":
 		a.Param = 50_000
 	case "collect", "collect_set":
@@ -235,6 +270,10 @@ func (g *graphGenerator) output(s *Stage, columns []column, mayFail bool) []colu
 	if g.chance(0.45) && (s.Join == nil || s.Window > 0 || g.chance(0.5)) {
 		return columns
 	}
+	return g.selection(s, columns, mayFail)
+}
+
+func (g *graphGenerator) selection(s *Stage, columns []column, mayFail bool) []column {
 	row := &namer{g: g}
 	number := g.numberOf(columns).Expr
 	if mayFail {
@@ -250,11 +289,32 @@ func (g *graphGenerator) output(s *Stage, columns []column, mayFail bool) []colu
 	return row.columns
 }
 
-// rank gives a stage a "top".
-func (g *graphGenerator) rank(s *Stage, columns []column) {
+// rank gives a stage a "top" and often a "select", and returns the columns of the output rows.
+func (g *graphGenerator) rank(s *Stage, columns []column) []column {
+	if s.grouped() || !s.overTable() && s.Window == 0 && s.Join == nil {
+		columns = g.output(s, columns, false)
+	} else {
+		columns = g.selection(s, columns, false)
+	}
 	s.Ranking = &Ranking{N: 1 + g.IntN(3)}
-	s.Ranking.By = []string{pick(g, "", "-") + g.numberOf(columns).Text}
+	by := []column{g.numberOf(columns)}
 	if g.chance(0.3) {
+		by = append(by, g.keyOf(columns))
+	}
+	if s.overTable() && !s.grouped() { // ties would be decided by keys that the oracle does not have
+		columns = slices.Clone(columns)
+		for i := range columns {
+			columns[i].copied = false // null and missing are a tie
+		}
+		by = append(by, columns...)
+	}
+	for i, c := range by {
+		if !slices.ContainsFunc(by[:i], func(earlier column) bool { return earlier.Text == c.Text }) {
+			s.Ranking.By = append(s.Ranking.By, pick(g, "", "-")+c.Text)
+		}
+	}
+	if g.chance(0.4) {
 		s.Ranking.Per = []string{g.keyOf(columns).Text}
 	}
+	return columns
 }

@@ -15,8 +15,8 @@ type GraphOutcome struct {
 	Rows [][]string
 	Late []string // see lateText
 	Dead []Letter // of streams
-	// Failing has the stages in which a present row of a table fails. Their dead letters depend on which of the earlier
-	// rows the query has seen.
+	// Failing has the stages with dead letters that are not in Dead, because their number is not defined. Those of a
+	// table, for example, depend on which of its earlier rows the query has seen.
 	Failing []*Stage
 	In      int64 // records of all sources
 	Extra   int64 // rows that "unnest" has added
@@ -57,6 +57,7 @@ type flowRow struct {
 	lane     int
 	place    string // see Letter
 	appendMs int64
+	group    *group // of a grouped row
 	// watermark is that of the row's partition before it. It is unmoved for a row that cannot be late any more.
 	watermark int64
 }
@@ -69,16 +70,17 @@ type graphEvaluation struct {
 	topics   map[string]flow  // by reading
 	stages   map[*Stage]flow
 	lowest   int64 // the watermark of the query: the lowest of the topics that a step waits for
+	now      int64
 	out      *GraphOutcome
 }
 
-// Evaluate returns the results after all records up to an append time have been processed.
+// Evaluate returns the results after all records up to an append time have been processed. That time is now().
 func (g *Graph) Evaluate(appendMs int64) *GraphOutcome {
 	if known := g.outcomes[appendMs]; known != nil {
 		return known
 	}
 	e := &graphEvaluation{g: g, logs: g.logsUntil(appendMs), lateness: map[*Input]int64{}, topics: map[string]flow{},
-		stages: map[*Stage]flow{}, lowest: ended, out: &GraphOutcome{}}
+		stages: map[*Stage]flow{}, lowest: ended, now: appendMs, out: &GraphOutcome{}}
 	stages := g.stages()
 	for _, s := range stages {
 		e.allowLateness(s, s.Lateness)
@@ -123,7 +125,7 @@ func (e *graphEvaluation) lowestBefore(in *Input) int64 {
 // reading is the same for the inputs that read a topic in the same way, so that its records count once, and so do their
 // dead letters.
 func (e *graphEvaluation) reading(in *Input) string {
-	flat := !e.g.Root.Union && len(e.g.stages()) == 1
+	flat := !e.g.Root.Union && len(e.g.stages()) == 1 && !e.g.isTimed() && !e.g.Root.ranksAllRows()
 	switch {
 	case flat, in.TTL > 0, in.Unnest != nil && !in.Table:
 		return fmt.Sprintf("%p", in)
@@ -319,6 +321,15 @@ func (f flow) merged() flow {
 		one.rows = append(one.rows, flowRow{record: r.record, t: r.t, watermark: unmoved})
 	}
 	return one
+}
+
+// timeless returns the rows as those of a table.
+func (f flow) timeless() flow {
+	table := f.merged()
+	for i := range table.rows {
+		table.rows[i].t = 0
+	}
+	return table
 }
 
 // withMembers returns an object with the given members of a record.

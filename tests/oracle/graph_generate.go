@@ -3,6 +3,7 @@ package oracle
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 const (
@@ -30,7 +31,7 @@ func GenerateGraph(seed uint64) *Graph {
 		g.left, g.stages, g.topics = 2+g.IntN(maxStages-1), nil, nil
 		graph.Root = g.stage(g.chance(0.55))
 	}
-	if graph.Root.Window == endless && graph.Root.inputShape() != changing {
+	if graph.Root.Window == endless && !graph.Root.overTable() {
 		graph.Root.Changes = true // only in a stage is that the default
 	}
 	graph.UntilEnd = g.chance(0.25) || graph.Root.shape() != changing && g.chance(0.35)
@@ -53,12 +54,27 @@ func (g *graphGenerator) stage(table bool) *Stage {
 		s.Inputs = []*Input{g.input(overTables)}
 		columns = s.Inputs[0].columns()
 	}
-	if overTables {
+	switch {
+	case overTables:
 		s.columns = g.tableSteps(s, columns)
-	} else {
+	case table && len(ofClass(columns, timeClass)) > 0 && !s.hasTwoLefts() && g.chance(0.25):
+		s.Filter = g.recent(columns, true)
+		s.columns = g.tableSteps(s, columns)
+	default:
 		s.columns = g.streamSteps(s, columns, table)
 	}
+	if s.onlyFilters() && s.Select == nil && !s.grouped() && s.Lag == nil {
+		s.columns = s.Inputs[0].columns()
+	}
 	return g.add(s)
+}
+
+// hasTwoLefts reports whether "left" is both a member of the rows that semi or anti joins keep, and their side. After a
+// filter with now() over streams it is only the member.
+func (s *Stage) hasTwoLefts() bool {
+	return s.onlyFilters() && slices.ContainsFunc(s.sourceMembers(), func(name string) bool {
+		return strings.HasPrefix(name, "left")
+	})
 }
 
 func (g *graphGenerator) add(s *Stage) *Stage {
@@ -81,7 +97,7 @@ func (g *graphGenerator) input(table bool) *Input {
 		in.Stage = pick(g, known...)
 	case g.left > 0 && table && g.chance(0.12):
 		in.Stage, in.Table = g.stage(false), true
-		if in.Stage.Window == 0 || in.Stage.Running || g.chance(0.5) {
+		if !in.Stage.grouped() || in.Stage.Running || g.chance(0.5) {
 			in.Key = g.keyOf(in.Stage.columns).Expr
 		}
 	case g.left > 0 && g.chance(0.75):
@@ -114,6 +130,9 @@ func (g *graphGenerator) topic(table bool) *Input {
 func (g *graphGenerator) narrow(in *Input) {
 	if g.chance(0.15) {
 		in.Where = g.test(in.columns())
+	}
+	if in.shape() == changing && g.chance(0.05) {
+		in.Where = g.recent(in.columns(), false)
 	}
 	if in.shape() != changing && g.chance(0.15) {
 		g.addUnnest(in)
@@ -159,7 +178,12 @@ func (g *graphGenerator) joins(s *Stage, tables bool) (columns []column) {
 		s.Join.Next, columns = g.joinTo(s, tables, columns, columns, thirdTopic)
 		s.Join.Next.Topic = thirdTopic
 	}
-	if s.Join.Window > 0 || s.Join.Next != nil && s.Join.Next.Window > 0 {
+	ambiguous := func(c column) bool { return strings.Contains(c.Text, ".") || strings.HasPrefix(c.Text, "window_") }
+	if s.Bare = s.onlyFilters() && !slices.ContainsFunc(left, ambiguous) && g.chance(0.6); s.Bare {
+		return left
+	}
+	hasWindow := s.onlyFilters() && slices.Contains(s.sourceMembers(), "window_start") // which hides that of the join
+	if slices.Contains(s.joinedMembers(), "window_end") && !hasWindow {
 		columns = append(columns, windowColumns()...)
 	}
 	return columns
@@ -167,7 +191,8 @@ func (g *graphGenerator) joins(s *Stage, tables bool) (columns []column) {
 
 // joinTo adds an input to a stage and joins it to rows whose columns are left in "on", and joined in the result.
 func (g *graphGenerator) joinTo(s *Stage, tables bool, left, joined []column, as string) (*Join, []column) {
-	j := &Join{Type: pick(g, "inner", "inner", "left", "left", "right", "full"), Tables: tables}
+	j := &Join{Tables: tables}
+	j.Type = pick(g, "inner", "inner", "left", "left", "right", "full", "full", "semi", "anti", "anti")
 	single := g.left > 0 && g.chance(0.2)
 	if !tables {
 		g.joinWindow(j, single)
@@ -187,15 +212,18 @@ func (g *graphGenerator) joinTo(s *Stage, tables bool, left, joined []column, as
 	if g.chance(0.2) {
 		j.Filter = op(pick(g, "<", ">=", "!="), g.numberOf(joined).Expr, g.numberOf(added).Expr)
 	}
+	if j.filters() {
+		return j, joined
+	}
 	return j, slices.Concat(joined, added)
 }
 
 func (g *graphGenerator) joinWindow(j *Join, tumbling bool) {
-	j.Once = g.chance(0.15)
+	j.Once = !j.filters() && g.chance(0.15)
 	switch {
 	case tumbling || g.chance(0.4):
 		j.Window = g.length()
-	case g.chance(0.2) && (j.Type == "inner" || j.Type == "left"):
+	case g.chance(0.2) && j.Type != "right" && j.Type != "full":
 		j.Table, j.Once, j.Before = true, false, 2*g.length()
 	default:
 		j.Before, j.After = pick[int64](g, 0, 3, 10, 10), pick[int64](g, 0, 3, 10, 10)
@@ -234,7 +262,7 @@ func (g *graphGenerator) length() int64 { return pick[int64](g, 4, 5, 7, 10, 10,
 
 // streamSteps adds the steps of a stage over a stream, and returns the columns of its rows.
 func (g *graphGenerator) streamSteps(s *Stage, columns []column, table bool) []column {
-	if g.chance(0.12) {
+	if g.chance(0.12) && (s.Bare || !s.onlyFilters()) {
 		name := g.newName("before")
 		s.Lag = &Lag{By: []*Expr{g.keyOf(columns).Expr}, Values: []Member{{name, g.amount(columns)}}, Within: g.length()}
 		columns = append(slices.Clip(columns), column{Expr: field(name), class: numberClass})
@@ -245,21 +273,28 @@ func (g *graphGenerator) streamSteps(s *Stage, columns []column, table bool) []c
 	if g.chance(0.12) {
 		s.Distinct = &Distinct{By: []*Expr{pick(g, g.keyOf(columns).Expr, g.small(columns))}, Within: g.length()}
 	}
-	if table || g.chance(0.45) {
+	ranks := g.chance(0.2)
+	switch {
+	case ranks && table && g.chance(0.4): // the first rows so far
+	case ranks && !table && g.chance(0.4): // the first rows of each window
+		s.Window = g.length()
+		s.Every = pick(g, 0, 0, s.Window/2)
+		columns = append(slices.DeleteFunc(slices.Clone(columns), isWindowColumn), windowColumns()...)
+	case table || g.chance(0.45):
 		g.windowOf(s, table)
 		columns = g.groups(s, columns, pick(g, 0, 1, 1, 1, 2))
+		ranks = ranks && (table || !s.Session)
+	default:
+		ranks = false
 	}
 	mayBeLate := slices.ContainsFunc(s.Inputs, func(in *Input) bool { return in.shape() == partitioned })
 	if mayBeLate && (s.Join != nil || s.waits() || s.Window > 0 && s.Window != endless) && g.chance(0.25) {
 		s.Lateness = pick[int64](g, 2, 6)
 	}
-	ranks := !table && s.Window > 0 && !s.Session && g.chance(0.15)
-	// If the select of changes fails, it is not defined which earlier row remains.
-	columns = g.output(s, columns, !table && !ranks)
 	if ranks {
-		g.rank(s, columns)
+		return g.rank(s, columns)
 	}
-	return columns
+	return g.output(s, columns, !table) // if the select of changes fails, it is not defined which earlier row remains
 }
 
 func (g *graphGenerator) windowOf(s *Stage, changes bool) {
@@ -277,23 +312,25 @@ func (g *graphGenerator) windowOf(s *Stage, changes bool) {
 // tableSteps adds the steps of a stage over tables, and returns the columns of its rows.
 func (g *graphGenerator) tableSteps(s *Stage, columns []column) []column {
 	grouped := g.chance(0.5)
-	if in := s.Inputs[0]; grouped && len(s.Inputs) == 1 && !s.Union && g.chance(0.2) {
+	if in := s.Inputs[0]; grouped && len(s.Inputs) == 1 && !s.Union && in.Unnest == nil && g.chance(0.2) {
 		g.addUnnest(in)
 		columns = in.columns()
 	}
-	if g.chance(0.3) {
+	switch {
+	case s.Filter != nil:
+	case g.chance(0.1):
+		s.Filter = g.recent(columns, false)
+	case g.chance(0.3):
 		s.Filter = g.test(columns)
 	}
 	if grouped {
 		s.Window, s.Session, s.Running = endless, true, true
 		columns = g.groups(s, columns, pick(g, 0, 1, 1, 1, 2))
 	}
-	ranks := grouped && g.chance(0.15)
-	columns = g.output(s, columns, !ranks)
-	if ranks {
-		g.rank(s, columns)
+	if g.chance(0.15) {
+		return g.rank(s, columns)
 	}
-	return columns
+	return g.output(s, columns, true)
 }
 
 // fill writes the logs of the topics that a graph reads.

@@ -12,7 +12,7 @@ func (g *Graph) Shrink(fails func() bool) {
 	for s.progress && s.tries < graphShrinkTries {
 		s.progress = false
 		for _, stage := range g.stages() {
-			if stage != g.Root && (stage.Window != endless || stage.Changes || stage.inputShape() == changing) &&
+			if stage != g.Root && (stage.Window != endless || stage.Changes || stage.overTable()) &&
 				tryValue(s, &g.Root, stage) {
 				break
 			}
@@ -38,13 +38,17 @@ type graphShrinker struct {
 
 // simplify removes the steps of a stage that do not decide whether its rows are a stream or a table.
 func (s *graphShrinker) simplify(stage *Stage) {
-	tryZero(s, &stage.Filter)
+	if !stage.Filter.usesNow() || stage.inputShape() == changing {
+		tryZero(s, &stage.Filter)
+	}
 	tryZero(s, &stage.Having)
 	tryZero(s, &stage.Lateness)
 	tryZero(s, &stage.Every)
 	tryZero(s, &stage.Lag)
 	tryZero(s, &stage.Distinct)
-	tryZero(s, &stage.Ranking)
+	if stage.grouped() && (!stage.Session || stage.Window == endless) || stage.overTable() {
+		tryZero(s, &stage.Ranking)
+	}
 	tryWithout(s, &stage.Select, 1)
 	tryWithout(s, &stage.Aggregates, 1)
 	tryWithout(s, &stage.GroupBy, 1)

@@ -3,7 +3,6 @@ package oracle
 import (
 	"maps"
 	"slices"
-	"strings"
 )
 
 // steps applies the steps of a stage, each to all rows at once. No step changes the list that it is given.
@@ -25,45 +24,48 @@ func (e *graphEvaluation) stage(s *Stage) flow {
 	case s.Union:
 		f = at.union(inputs)
 	case s.Join != nil:
-		for i, j := 1, s.Join; j != nil; i, j = i+1, j.Next {
-			f = at.join(j, f, inputs[i])
-		}
-		members := s.joinedMembers()
-		for i, r := range f.rows {
-			f.rows[i].record = withMembers(r.record, members)
-		}
+		f = at.joins(inputs)
 	}
 	if s.Lag != nil {
 		f.rows = at.lag(f)
 	}
-	f.rows = at.filter(f.rows, s.Filter)
+	if f.rows = at.filter(f.rows, s.Filter); s.Filter.usesNow() {
+		f, at.ofTable = f.timeless(), true
+	}
 	if s.Distinct != nil {
 		f.rows = at.distinct(f)
 	}
-	if s.Window > 0 {
+	switch {
+	case s.grouped():
 		f = at.groups(f)
-	} else {
+	case s.Window > 0:
+		f = at.firstOfWindows(f)
+	default:
 		f.rows = at.output(f.rows)
 	}
 	if s.ranksAllRows() {
-		f.rows = s.Ranking.first(f.rows)
+		f.rows = s.Ranking.first(inOrderOfTies(f.rows))
 	}
-	if s.shape() == changing {
-		f = f.merged()
-		for i := range f.rows {
-			f.rows[i].t = 0
-		}
-	}
-	if s.shape() == ordered && (s != e.g.Root || s.inputShape() != partitioned) {
+	switch {
+	case s.shape() == changing:
+		return f.timeless()
+	case s.shape() == ordered && (s != e.g.Root || s.inputShape() != partitioned):
 		return f.merged()
 	}
 	return f
 }
 
 func (at steps) dead(r flowRow, operator string) {
-	if out := at.e.out; !at.ofTable {
-		out.Dead = append(out.Dead, Letter{at.s, operator, r.place})
-	} else if at.s != nil && !slices.Contains(out.Failing, at.s) {
+	if at.ofTable {
+		at.failing()
+	} else {
+		at.e.out.Dead = append(at.e.out.Dead, Letter{at.s, operator, r.place})
+	}
+}
+
+// failing notes that the stage has some dead letter.
+func (at steps) failing() {
+	if out := at.e.out; at.s != nil && !slices.Contains(out.Failing, at.s) {
 		out.Failing = append(out.Failing, at.s)
 	}
 }
@@ -89,7 +91,13 @@ func (at steps) filter(all []flowRow, filter *Expr) (rows []flowRow) {
 		return all
 	}
 	for _, r := range all {
-		if keep, err := filter.condition(r.record.field); err != nil {
+		fields := func(e *Expr) value {
+			if e.Op == "now" {
+				return ofInt(at.e.now)
+			}
+			return r.record.field(e)
+		}
+		if keep, err := filter.condition(fields); err != nil {
 			at.dead(r, "filter")
 		} else if keep.isTrue() {
 			rows = append(rows, r)
@@ -133,10 +141,16 @@ func (at steps) distinct(f flow) []flowRow {
 
 // output applies "select".
 func (at steps) output(all []flowRow) (rows []flowRow) {
-	if at.s.Select == nil {
+	leftRows := at.s.onlyFilters() && !at.s.Bare && !at.s.grouped()
+	if at.s.Select == nil && !leftRows {
 		return all
 	}
 	for _, r := range all {
+		if at.s.Select == nil {
+			r.record = r.record.member("left")
+			rows = append(rows, r)
+			continue
+		}
 		var names []string
 		var values []value
 		for _, m := range at.s.Select {
@@ -152,46 +166,6 @@ func (at steps) output(all []flowRow) (rows []flowRow) {
 		rows = append(rows, r)
 	}
 	return rows
-}
-
-// join returns the joined rows that are final. All rows of tables have the time 0, so they are in range of each other.
-func (at steps) join(j *Join, left, right flow) flow {
-	var sides [2][]*sideRow
-	for side, f := range []flow{left, right} {
-		for n, r := range f.rows {
-			row := &sideRow{offset: n, t: r.t, record: r.record}
-			if late, _, _ := j.lateForJoin(side, r.t, r.watermark, true); late {
-				at.late(r)
-			} else if !j.compares(side, row) {
-				at.dead(r, "join")
-			} else {
-				sides[side] = append(sides[side], row)
-			}
-		}
-	}
-	joined := flow{lanes: 1, watermark: min(left.watermark, right.watermark)}
-	if j.Tables {
-		joined.watermark = ended
-	} else if joined.watermark != unmoved && joined.watermark != ended {
-		joined.watermark = j.behind(joined.watermark)
-	}
-	pairs := j.pairs(sides)
-	if at.e.out.Largest = max(at.e.out.Largest, len(pairs)); len(pairs) > maxStageRows {
-		return joined // the generator makes the logs shorter
-	}
-	for _, pair := range pairs {
-		if pair.t >= joined.watermark {
-			break
-		}
-		if pair.left != nil && pair.right != nil {
-			if _, err := j.fulfils(pair.left, pair.right); err != nil {
-				at.dead(flowRow{}, "join")
-				continue
-			}
-		}
-		joined.rows = append(joined.rows, flowRow{record: j.record(pair), t: pair.t, watermark: unmoved})
-	}
-	return joined
 }
 
 // groups returns the output rows of the windows that have closed or, if the stage is a table, of all windows.
@@ -245,7 +219,7 @@ func (at steps) window(end int64, groups map[string]*group) (rows []flowRow) {
 		if !at.s.Running {
 			names, values = append(names, "window_start", "window_end"), append(values, ofInt(g.start), ofInt(end))
 		}
-		rows = append(rows, flowRow{record: objectOf(names, values), t: end - 1, watermark: unmoved})
+		rows = append(rows, flowRow{record: objectOf(names, values), t: end - 1, group: g, watermark: unmoved})
 	}
 	return rows
 }
@@ -254,35 +228,8 @@ func (at steps) having(rows []flowRow) []flowRow {
 	if at.s.Having == nil {
 		return rows
 	}
-	return at.filter(at.computable(rows, []*Expr{at.s.Having}, "aggregate"), at.s.Having)
-}
-
-// first returns the first rows of each value of Per in order. Equal rows keep their order.
-func (r *Ranking) first(all []flowRow) (rows []flowRow) {
-	per := func(a, b flowRow) int {
-		for _, name := range r.Per {
-			if c := compare(a.record.member(name), b.record.member(name)); c != 0 {
-				return c
-			}
-		}
-		return 0
+	if !at.s.Having.usesNow() {
+		rows = at.computable(rows, []*Expr{at.s.Having}, "aggregate")
 	}
-	all = slices.Clone(all)
-	slices.SortStableFunc(all, func(a, b flowRow) int {
-		c := per(a, b)
-		for i := 0; c == 0 && i < len(r.By); i++ {
-			name, falling := strings.CutPrefix(r.By[i], "-")
-			x, y := a.record.member(name), b.record.member(name)
-			if c = compare(x, y); falling || x.none() || y.none() { // rows without a value come last
-				c = -c
-			}
-		}
-		return c
-	})
-	for i, row := range all {
-		if i < r.N || per(row, all[i-r.N]) != 0 {
-			rows = append(rows, row)
-		}
-	}
-	return rows
+	return at.filter(rows, at.s.Having)
 }

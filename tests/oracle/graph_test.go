@@ -2,10 +2,10 @@ package oracle
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -92,6 +92,9 @@ func newGraphRun(g *Graph) *caseRun {
 	return e
 }
 
+// productLine matches the places in a stack that are outside of the runtime and the tests.
+var productLine = regexp.MustCompile(`(operators|dataflow|queries|codecs)/[\w/]+\.go:\d+`)
+
 // checkGraph runs a graph and compares its results after each round. The records of a round arrive while jobs are
 // killed and others continue.
 func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
@@ -100,7 +103,8 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 	e.s.options.Logger = slog.New(slog.NewTextHandler(&logged, nil))
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic: %v\n%s\n%s", cause, strings.ReplaceAll(logged.String(), `\n`, "\n"), debug.Stack())
+			lines := productLine.FindAllString(logged.String()+string(debug.Stack()), 10)
+			err = fmt.Errorf("panic: %v\n%s", cause, strings.Join(lines, "\n"))
 		}
 	}()
 	ctx, stop := context.WithTimeout(ctx, time.Minute) // so that a query that hangs is reported with its seed
@@ -118,6 +122,7 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 	e.plan = compiled
 	e.Interfere(e.judge())
 	feed := e.newFeed()
+	written := 0
 	for n, end := range g.Rounds {
 		if err := e.runRound(ctx, g, feed, end); err != nil {
 			return err
@@ -127,7 +132,10 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 			return err
 		}
 		want := g.Evaluate(end)
-		if err := graphDifference(g, want, got); err != nil {
+		if err = graphDifference(g, want, got); err == nil && e.startsComplete() && readsOnlyTables(e.plan) {
+			err = areNetChanges(got.keys[written:], n == 0)
+		}
+		if written = len(got.keys); err != nil {
 			return fmt.Errorf("after round %d: %w", n, err)
 		}
 		if n == len(g.Rounds)-1 {
@@ -140,152 +148,49 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 // runRound appends the records up to an append time, and runs the query until it has nothing more to do.
 func (e *caseRun) runRound(ctx context.Context, g *Graph, feed *feeding, end int64) error {
 	e.c.Logs = g.logsUntil(end)
-	e.at = slices.Repeat([]log.Offset{-1}, len(g.Logs))
 	for p, records := range e.c.Logs {
 		feed.left += len(records) - feed.next[p]
-		if !slices.ContainsFunc(e.plan.Sources, func(s plan.Source) bool { return s.Topic == g.Topics[p] }) {
-			e.at[p] = log.Offset(len(records)) // a shrunk graph may not read the topic
-		}
 	}
-	later := 0
-	if !g.UntilEnd {
-		later = int(float64(feed.left) * (1 - e.s.before))
+	run := func() error {
+		e.at = slices.Repeat([]log.Offset{-1}, len(g.Logs))
+		for p, topic := range g.Topics {
+			if !slices.ContainsFunc(e.plan.Sources, func(s plan.Source) bool { return s.Topic == topic }) {
+				e.at[p] = log.Offset(len(e.c.Logs[p])) // a shrunk graph may not read the topic
+			}
+		}
+		return e.run(ctx, feed)
+	}
+	later := int(float64(feed.left) * (1 - e.s.before))
+	if e.startsComplete() {
+		later = 0
+		e.SetTime(end) // log time does not go back with the append times
 	}
 	if err := feed.run(func(f *feeding) bool { return f.left > later }); err != nil {
 		return err
 	}
-	return e.run(ctx, feed)
+	if err := run(); err != nil || e.startsComplete() || !g.isTimed() {
+		return err
+	}
+	e.SetTime(end) // time passes without a record
+	return run()
 }
 
-// graphDifference says in what the engine departs from the oracle, nil if in nothing.
-func graphDifference(g *Graph, want *GraphOutcome, got *observed) error {
-	if err := sameGraphRows(g, want, got); err != nil {
-		return err
-	}
-	var late []string
-	for _, text := range got.late {
-		l, err := parseGraphLetter(text)
-		if err != nil {
-			return err
+// startsComplete reports whether all records of a round are there before a job starts.
+func (e *caseRun) startsComplete() bool { return e.c.Query.UntilEnd || e.s.before == 1 }
+
+func readsOnlyTables(p *plan.Plan) bool {
+	return !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return !isTableTopic(s.Topic) })
+}
+
+// areNetChanges fails if a query that has caught up with its tables has written a row on the way there. keys are those
+// of the results that it has written. first says that it had none before.
+func areNetChanges(keys []string, first bool) error {
+	seen := map[string]bool{}
+	for i, key := range keys {
+		if isWithdrawal(key) && (first || seen[key[:1]+key[2:]]) || seen[key] {
+			return fmt.Errorf("result %d of the round changes a row again, although the tables were complete: %q", i, key)
 		}
-		late = append(late, lateText(l.place(), l.EventTime, l.Watermark))
-	}
-	if err := sameSet("late row", want.Late, late); err != nil {
-		return err
-	}
-	if err := sameGraphDead(g, want, got); err != nil {
-		return err
-	}
-	n := got.counts
-	switch {
-	case n.In != n.Used+n.Filtered+n.Late+n.DeadLettered || min(n.Used, n.Filtered, n.Waiting) < 0:
-		return fmt.Errorf("rows got lost: %+v", n)
-	case n.In < want.In || n.In > want.In+want.Extra+n.Late+n.DeadLettered:
-		return fmt.Errorf("%d records with %d further elements are counted as %+v", want.In, want.Extra, n)
-	case n.Out != int64(len(got.rows)) || n.Late != int64(len(late)) || n.DeadLettered+n.FailedPanes != int64(len(got.dead)):
-		return fmt.Errorf("%d rows, %d late rows and %d dead letters are counted as %+v", len(got.rows), len(late),
-			len(got.dead), n)
-	case g.UntilEnd && (n.Waiting != 0 || got.stateBytes != 0 && g.Root.shape() != changing):
-		return fmt.Errorf("%d rows wait at the end, and %d bytes of state are left", n.Waiting, got.stateBytes)
+		seen[key] = true
 	}
 	return nil
-}
-
-func sameSet(what string, want, got []string) error {
-	return sameList(what+", sorted,", slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got)))
-}
-
-func sameGraphRows(g *Graph, want *GraphOutcome, got *observed) error {
-	switch root := g.Root; {
-	case root.shape() == changing:
-		// A group with "ttl" that ends is withdrawn if "having" drops it, although it may never have had a row.
-		mayBeUnknown := root.Running && root.Window != endless
-		p, err := got.present(mayBeUnknown)
-		if err != nil {
-			return err
-		}
-		return sameSet("present row", want.Rows[0], p.rows)
-	case len(want.Rows) == 1:
-		return sameList("row", want.Rows[0], got.rows)
-	}
-	return sameShuffle(want.Rows, got.rows)
-}
-
-// graphLetter is a record of the late or dead-letter log.
-type graphLetter struct {
-	letter
-	Stage     string `json:"stage"`
-	EventTime int64  `json:"event_time"`
-	Watermark int64  `json:"watermark"`
-}
-
-func parseGraphLetter(text string) (l graphLetter, err error) {
-	if err := json.Unmarshal([]byte(text), &l); err != nil || l.Topic == nil {
-		return l, fmt.Errorf("the letter %s has no topic: %v", text, err)
-	}
-	return l, nil
-}
-
-func (l graphLetter) place() string {
-	if l.Partition == nil {
-		return ""
-	}
-	return placeText(*l.Topic, *l.Partition, int(*l.Offset))
-}
-
-// sameGraphDead compares the dead letters of streams. Of tables it only expects one for each stage that fails now.
-func sameGraphDead(g *Graph, want *GraphOutcome, got *observed) error {
-	name := func(s *Stage) string {
-		if s == g.Root {
-			return ""
-		}
-		return s.Name
-	}
-	overTables := map[string]bool{}
-	for _, s := range g.stages() {
-		overTables[name(s)] = s.inputShape() == changing
-	}
-	var dead, wanted []string
-	failing, byStage := map[string]bool{}, map[Letter]int{}
-	for _, text := range got.dead {
-		l, err := parseGraphLetter(text)
-		if err != nil {
-			return err
-		}
-		failing[l.Stage] = true
-		if l.Partition == nil && overTables[l.Stage] || l.Partition != nil && isTableTopic(*l.Topic) {
-			continue
-		}
-		dead = append(dead, l.Operator+" "+l.place())
-		byStage[Letter{Operator: l.Stage + " " + l.Operator, Place: l.place()}]++
-	}
-	for _, l := range want.Dead {
-		wanted = append(wanted, l.Operator+" "+l.Place)
-	}
-	if err := sameSet("dead letter", wanted, dead); err != nil {
-		return fmt.Errorf("%w\nall are:\n%.2000s", err, strings.Join(got.dead, "\n"))
-	}
-	for _, l := range want.Dead {
-		if l.Stage == nil {
-			continue
-		}
-		in := Letter{Operator: name(l.Stage) + " " + l.Operator, Place: l.Place}
-		if byStage[in]--; byStage[in] < 0 {
-			return fmt.Errorf("the dead letter %s %s is not one of the stage %q:\n%.2000s", l.Operator, l.Place, name(l.Stage),
-				strings.Join(got.dead, "\n"))
-		}
-	}
-	for _, s := range want.Failing {
-		if !failing[name(s)] && !readsTopic(s) {
-			return fmt.Errorf("a row of a table fails in the stage %q, which has no dead letter", name(s))
-		}
-	}
-	return nil
-}
-
-func isTableTopic(name string) bool { return slices.Contains(tableTopics, name) }
-
-// readsTopic reports whether a stage has a source that it may share with others, whose dead letters are not its own.
-func readsTopic(s *Stage) bool {
-	return slices.ContainsFunc(s.Inputs, func(in *Input) bool { return in.Stage == nil && (in.Where != nil || in.Unnest != nil) })
 }
