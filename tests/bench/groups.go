@@ -36,6 +36,7 @@ func (b *bench) groups() []group {
 		{"formats", e.formats},
 		{"join", e.join},
 		{"tables", e.tables},
+		{"stages", e.stages},
 		{"rows-memory", e.tablesMemory},
 		{"fanout", e.manyQueries},
 		{"sink", e.toTopic},
