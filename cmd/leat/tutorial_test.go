@@ -112,6 +112,8 @@ func TestQueryPages(t *testing.T) {
 					w.runExample(t, strings.TrimSpace(line))
 					commands++
 				}
+			case language == "bash": // one command may have several lines
+				w.runExample(t, "set -e\n"+block)
 			case language == "json":
 				spec = block
 				w.firstRows(t, spec, "")
