@@ -71,6 +71,7 @@ type Query struct {
 	Readers    []string `json:"readers"`     // the queries that read its results
 	Busy       float64  `json:"busy"`        // share of the recent time that the query was working
 	StateBytes int64    `json:"state_bytes"` // memory that the state takes if none of it is on disk
+	Table      bool     `json:"table"`       // the results are a table, whose rows replace and withdraw each other
 	// StateMemoryBytes is the memory that the state takes now, and StateDiskBytes what "max_disk_bytes" limits.
 	StateMemoryBytes int64 `json:"state_memory_bytes"`
 	StateDiskBytes   int64 `json:"state_disk_bytes"`

@@ -45,6 +45,8 @@ type Status struct {
 	Warnings   spec.Warnings    `json:"warnings,omitempty"`
 	CreatedMs  int64            `json:"created_ms"`
 	Spec       json.RawMessage  `json:"spec"`
+	// Table says that the results are a table: rows replace and withdraw each other, and the view has the present ones.
+	Table bool `json:"table,omitempty"`
 	// Text is the spec as it was written. It is absent if that had neither comments nor line breaks, and in lists.
 	Text string `json:"text,omitempty"`
 	// ResultsFrom is the offset of the first result of the current spec, if a rebuild has replaced an earlier one.
@@ -193,7 +195,8 @@ func (m *Manager) List(ctx context.Context) []Status {
 func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
-		Text: q.Text,
+		Table: q.Parsed != nil && q.Parsed.Tables(),
+		Text:  q.Text,
 	}
 	if q.Unreadable == nil {
 		s.Touched = touched(q)

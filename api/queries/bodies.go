@@ -81,6 +81,7 @@ type Planned struct {
 // PlanNode is a step of a plan with its figures.
 type PlanNode struct {
 	ID         string         `json:"id"`
+	Stage      string         `json:"stage,omitempty"` // absent for the steps of the query itself
 	Kind       string         `json:"kind"`
 	Text       string         `json:"text"`
 	Inputs     []string       `json:"inputs"`

@@ -176,6 +176,30 @@ check('write a query, completed and tried on real records: 1 click and typing', 
     await page.getByRole('heading', { name: 'typed', level: 1 }).waitFor()
   }))
 
+check('write a query with a stage, whose name and members are completed, and see its steps', async () => {
+  await page.goto(`${node.address}/#/new`)
+  await editor.focus()
+  await page.keyboard.press('Control+A')
+  await page.keyboard.press('Delete')
+  const stage = '"with": {"counted": {"source": {"topic": "sales"}, "window": {"tumbling": "1h"}, "aggregate": {"tickets": "count()"}}}'
+  await page.keyboard.insertText(`{"name": "staged", ${stage},\n"source": {"query": ""}, "select": {"n": ""}}`)
+  const complete = async (moves, typed, name) => {
+    await page.keyboard.press('Control+End')
+    for (let i = 0; i < moves; i++) await page.keyboard.press('ArrowLeft')
+    await page.keyboard.type(typed)
+    await page.getByRole('option', { name }).waitFor()
+    await page.waitForTimeout(100) // the editor ignores a choice right after the list opens
+    await page.keyboard.press('Enter')
+  }
+  await complete('"}, "select": {"n": ""}}'.length, 'cou', 'counted')
+  await complete('"}}'.length, 'tick', 'tickets')
+  await page.keyboard.press('Control+Enter')
+  await page.getByRole('heading', { name: 'staged', level: 1 }).waitFor()
+  await page.getByRole('group', { name: /^Operators of staged/ }).getByText('counted.tumbling').waitFor()
+  assert.deepEqual((await call('GET', '/queries/staged')).spec.select, { n: 'tickets' })
+  await call('DELETE', '/queries/staged')
+})
+
 check('edit a query and keep its state: 2 clicks', () =>
   within(2, '/queries/by_shop', async () => {
     const before = (await call('GET', '/queries/by_shop')).rows.in

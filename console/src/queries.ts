@@ -1,6 +1,7 @@
 import type { QueryProgress, QueryStatus } from './api/client'
 import { inlineJson, isObject, type Json, type JsonObject } from './api/json'
 import { deadOf, type Failures } from './api/logs'
+import { inputsOf, queriesReadBy, stagesOf } from './stages'
 import { count, duration, localTime, plural, short } from './ui/format'
 
 /** What needs a hand, in full and in a few words. */
@@ -12,15 +13,8 @@ const member = (value: Json | undefined, name: string): Json | undefined => (isO
 
 export const specOf = (q: QueryStatus): JsonObject => (isObject(q.spec) ? q.spec : {})
 
-/** The joins of a spec: none, one, or a list. */
-const joinsOf = (spec: JsonObject): Json[] => (Array.isArray(spec['join']) ? spec['join'] : spec['join'] ? [spec['join']] : [])
-
 /** The topics that a query reads. */
-export function sourcesOf(spec: JsonObject): string[] {
-  const sources = [spec['source'], ...joinsOf(spec).flatMap((join) => [member(join, 'left'), member(join, 'right')])]
-  const topics = sources.map((source) => member(source, 'topic'))
-  return [...new Set(topics.map(text).filter(Boolean))]
-}
+export const sourcesOf = (spec: JsonObject): string[] => [...new Set(inputsOf(spec).map((input) => text(input['topic'])).filter(Boolean))]
 
 export type Sink = { kind: string; name: string; log: string }
 
@@ -33,7 +27,7 @@ export function sinksOf(q: QueryStatus): Sink[] {
 }
 
 /** Whether rows wait for event time to pass. */
-export const isWindowed = (spec: JsonObject): boolean => 'window' in spec || 'join' in spec || 'ttl' in spec
+export const isWindowed = (spec: JsonObject): boolean => stagesOf(spec).some((stage) => 'window' in stage || 'join' in stage || 'ttl' in stage)
 
 export const lagOf = (q: QueryStatus): number => q.partitions.reduce((sum, p) => sum + p.lag, 0)
 export const lagMsOf = (q: QueryStatus): number => Math.max(0, ...q.partitions.map((p) => p.lag_ms ?? 0))
@@ -106,7 +100,7 @@ export function troublesOf(q: QueryStatus): Trouble[] {
 export function whyNoRows(q: QueryStatus): string {
   const { rows } = q
   const spec = specOf(q)
-  const topics = sourcesOf(spec).join(' and ')
+  const topics = [...sourcesOf(spec), ...queriesReadBy(spec)].join(' and ')
   if (q.state === 'failed') return 'The query failed before its first row.'
   if (rows.in === 0) {
     if (lagOf(q) > 0) return `The query has yet to read ${plural(lagOf(q), 'record')} of ${topics}.`
@@ -121,4 +115,10 @@ export function whyNoRows(q: QueryStatus): string {
 
 /** The text of a spec with idle_timeout in each source that lacks it. */
 export const withIdleTimeout = (text: string): string =>
-  text.replace(/("(?:source|left|right)"\s*:\s*\{)(\s*)(?![^{}]*"idle_timeout")/g, '$1$2"idle_timeout": "30s",$2')
+  text.replace(/("(?:source|left|right)"\s*:\s*)(\{|\[(?:[^[\]]|\[[^[\]]*\])*\])/g, (all: string, name: string, value: string, at: number) => {
+    const rest = text.slice(at + all.length)
+    const lacks = (inside: string): boolean => !/^[^{}]*"(?:idle_timeout|query)"\s*:/.test(inside)
+    if (value === '{') return lacks(rest) ? `${all}${/^\s*/.exec(rest)?.[0] ?? ''}"idle_timeout": "30s",` : all
+    // The entries of a union are the objects that have a topic.
+    return name + value.replace(/\{(\s*)(?=[^{}]*"topic"\s*:)/g, (open: string, space: string, from: number) => (lacks(value.slice(from + 1)) ? `{${space}"idle_timeout": "30s",${space}` : open))
+  })

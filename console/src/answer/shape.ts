@@ -29,17 +29,9 @@ function functionsOf(aggregate: Json | undefined): Map<string, string> {
 
 const together: Record<string, Together> = { count: 'sum', count_if: 'sum', sum: 'sum', max: 'greatest', min: 'least' }
 
-/** Whether a query follows a table, so that its rows are updated and withdrawn. */
-function followsTable(spec: JsonObject): boolean {
-  const join = Array.isArray(spec['join']) ? spec['join'][0] : spec['join']
-  const first = spec['source'] ?? (isObject(join) ? join['left'] : undefined)
-  return isObject(first) && Boolean(first['table'])
-}
-
 /** Undefined for a query that gives rows one after the other: it has neither groups nor a table. */
-export function shapeOf(spec: JsonObject): Shape | undefined {
-  const ranksAll = 'top' in spec && !('window' in spec) // the first rows so far are a table
-  if (!('aggregate' in spec || 'group_by' in spec)) return followsTable(spec) || ranksAll ? { start: '', end: '', groups: [], aggregates: [], sessions: false, together: () => 'sum', zero: () => false } : undefined
+export function shapeOf(spec: JsonObject, isTable: boolean): Shape | undefined {
+  if (!('aggregate' in spec || 'group_by' in spec)) return isTable ? { start: '', end: '', groups: [], aggregates: [], sessions: false, together: () => 'sum', zero: () => false } : undefined
   const { select } = spec
   // With "select" a member has another name, or is left out.
   const nameOf = (inner: string): string => (isObject(select) ? (Object.entries(select).find(([, text]) => expression(text) === inner)?.[0] ?? '') : inner)

@@ -1,10 +1,11 @@
 import { snippet, snippetCompletion, type Completion, type CompletionContext, type CompletionResult } from '@codemirror/autocomplete'
 import type { EditorState } from '@codemirror/state'
 import type { SyntaxNode } from '@lezer/common'
-import { isObject, type Json } from '../api/json'
+import { isObject, type Json, type JsonObject } from '../api/json'
+import { groupedIn, membersOf as outputsOf } from '../stages'
 import { parseSpec } from '../written'
-import { durations, grammar, named, type Member } from './grammar'
-import { addedIn, pathAt, propertyAround, readsIn, treeOf, unquoted, type Read } from './outline'
+import { durations, grammar, named, ofWholeQuery, type Member } from './grammar'
+import { addedIn, inStage, pathAt, propertyAround, readsIn, treeOf, unquoted, type Read } from './outline'
 
 export type Field = { name: string; sample: string }
 type Call = [name: string, args: string, about: string]
@@ -15,9 +16,11 @@ export type Knowledge = { topics: () => Promise<string[]>; namespaces: () => Pro
 const text = (state: EditorState, node: SyntaxNode): string => state.sliceDoc(node.from, node.to)
 
 /** The members that the object at a path may have; those of a list may differ. */
-function membersOf(path: string[], inList: boolean, steps: Member[]): Member[] {
+function membersOf(whole: string[], inList: boolean, steps: Member[]): Member[] {
+  const [stage, path] = inStage(whole)
   let at = ''
   let here = (grammar[at] ?? []).flatMap((known) => (known.name === 'unnest' ? [known, ...steps] : [known]))
+  if (stage !== '') here = here.filter((known) => !ofWholeQuery.has(known.name))
   for (const name of path) {
     const member = [...here, ...(grammar[`${at}[]`] ?? [])].find((known) => known.name === name)
     if (!member) return []
@@ -30,19 +33,17 @@ function membersOf(path: string[], inList: boolean, steps: Member[]): Member[] {
 /** The member that a path leads to. */
 const memberAt = (path: string[], inList: boolean, steps: Member[]): Member | undefined => membersOf(path.slice(0, -1), inList, steps).find((known) => known.name === path.at(-1))
 
-/** The members of output rows: groups, aggregates and the window. */
-function outputsIn(source: string): string[] {
+/** The stages of the spec by their names, '' for the query itself; none while the spec is no JSON. */
+function stagesIn(state: EditorState): Map<string, JsonObject> {
   let spec: Json
   try {
-    spec = parseSpec(source)
+    spec = parseSpec(state.doc.toString())
   } catch {
-    return []
+    return new Map()
   }
-  if (!isObject(spec)) return []
-  const { aggregate, group_by: groups } = spec
-  const names = isObject(aggregate) ? Object.keys(aggregate) : Array.isArray(aggregate) ? aggregate.flatMap((a) => (isObject(a) && typeof a['as'] === 'string' ? [a['as']] : [])) : []
-  const by = (Array.isArray(groups) ? groups : []).flatMap((g) => (typeof g === 'string' ? [g] : isObject(g) ? Object.keys(g) : []))
-  return names.length > 0 ? [...names, ...by, 'window_start', 'window_end'] : []
+  if (!isObject(spec)) return new Map()
+  const all: [string, Json][] = [['', spec], ...(isObject(spec['with']) ? Object.entries(spec['with']) : [])]
+  return new Map(all.flatMap(([name, stage]) => (isObject(stage) ? [[name, stage] as const] : [])))
 }
 
 const called = ([label, detail, info]: Call): Completion => ({ label, detail, info, type: 'function' })
@@ -54,39 +55,49 @@ function unique(options: Completion[]): Completion[] {
 }
 
 export function completions(knowledge: Knowledge) {
-  async function fieldsOf(reads: Read[], prefixed: boolean): Promise<Completion[]> {
+  /** The fields of what a stage reads. `seen` has the stages that lead there, because they may form a cycle. */
+  async function fieldsOf(state: EditorState, reads: Read[], prefixed: boolean, seen = new Set<string>()): Promise<Completion[]> {
+    const ofStage = async (name: string): Promise<Completion[]> => {
+      const members = outputsOf(stagesIn(state).get(name) ?? {})
+      if (members.length > 0 || seen.has(name)) return members.map((member) => property(member))
+      return fieldsOf(state, readsIn(state, name), true, seen.add(name))
+    }
     const lists = await Promise.all(
-      reads.map(async ({ topic, name }) =>
-        (await knowledge.fields(topic)).map((field): Completion => ({ ...property((prefixed && name !== '' ? `${name}.` : '') + field.name, field.sample), boost: 5 })),
-      ),
+      reads.map(async ({ from, isStage, name }) => {
+        const fields = isStage ? await ofStage(from) : (await knowledge.fields(from)).map((field) => property(field.name, field.sample))
+        return fields.map((field): Completion => Object.assign(field, { label: (prefixed && name !== '' ? `${name}.` : '') + field.label, boost: 5 }))
+      }),
     )
     return lists.flat()
   }
 
-  /** The fields that a place can name: those of its own side, or of all topics. */
-  async function fieldOptions(state: EditorState, path: string[], node: SyntaxNode): Promise<Completion[]> {
-    const reads = readsIn(state)
+  /** The fields that a place can name: those of its own side, or of all that its stage reads. */
+  async function fieldOptions(state: EditorState, whole: string[], node: SyntaxNode): Promise<Completion[]> {
+    const [stage, path] = inStage(whole)
+    const reads = readsIn(state, stage)
     const own = path[0] === 'join' ? reads.filter((r) => r.side === path[1] && r.join.from <= node.from && r.join.to >= node.to) : []
-    return own.length > 0 ? fieldsOf(own, false) : [...(await fieldsOf(reads, true)), ...addedIn(state, (await knowledge.calls()).steps).map((name) => property(name))]
+    return own.length > 0 ? fieldsOf(state, own, false) : [...(await fieldsOf(state, reads, true)), ...addedIn(state, stage, (await knowledge.calls()).steps).map((name) => property(name))]
   }
 
   /** A pair of "on": fields of the rows so far, then of the topic that is added. */
-  async function pairOptions(state: EditorState, node: SyntaxNode): Promise<Completion[]> {
-    const reads = readsIn(state)
+  async function pairOptions(state: EditorState, stage: string, node: SyntaxNode): Promise<Completion[]> {
+    const reads = readsIn(state, stage)
     const own = reads.filter((r) => r.join.from <= node.from && r.join.to >= node.to)
     const first = node.prevSibling?.name !== 'String'
-    if (!first) return fieldsOf(own.filter((r) => r.side === 'right'), false)
+    if (!first) return fieldsOf(state, own.filter((r) => r.side === 'right'), false)
     const left = own.filter((r) => r.side === 'left')
-    return left.length > 0 ? fieldsOf(left, false) : fieldsOf(reads.filter((r) => !own.includes(r)), true)
+    return left.length > 0 ? fieldsOf(state, left, false) : fieldsOf(state, reads.filter((r) => !own.includes(r)), true)
   }
 
   async function valueOptions(member: Member, state: EditorState, path: string[], node: SyntaxNode): Promise<Completion[]> {
-    const outputs = () => outputsIn(state.doc.toString())
+    const [stage] = inStage(path)
+    const outputs = () => outputsOf(stagesIn(state).get(stage) ?? {})
     const known: Record<string, () => Completion[] | Promise<Completion[]>> = {
       '@topics': async () => (await knowledge.topics()).map((label) => ({ label, type: 'class' })),
       '@namespaces': async () => (await knowledge.namespaces()).map((label) => ({ label, type: 'class' })),
+      '@stages': () => [...stagesIn(state).keys()].filter((name) => name !== '' && name !== stage).map((label) => ({ label, type: 'class' })),
       '@fields': () => fieldOptions(state, path, node),
-      '@pair': () => pairOptions(state, node),
+      '@pair': () => pairOptions(state, stage, node),
       '@outputs': () => outputs().map((name) => property(name)),
       '@order': () => outputs().flatMap((name) => [property(`-${name}`, 'the greatest first'), property(name)]),
       '@aggregates': async () => (await knowledge.calls()).aggregates.map(called),
@@ -98,15 +109,16 @@ export function completions(knowledge: Knowledge) {
   }
 
   /** Fields and functions, for the word before the cursor. */
-  async function inExpression(context: CompletionContext, path: string[], node: SyntaxNode): Promise<CompletionResult | null> {
+  async function inExpression(context: CompletionContext, whole: string[], node: SyntaxNode): Promise<CompletionResult | null> {
     const word = context.matchBefore(/[\w.@$]*/)
     if (!word || (word.from === word.to && !context.explicit && word.from !== node.from + 1)) return null
-    const grouped = path[0] === 'having' || path[0] === 'select' ? outputsIn(context.state.doc.toString()) : []
+    const [stage, path] = inStage(whole)
+    const grouped = path[0] === 'having' || path[0] === 'select' ? groupedIn(stagesIn(context.state).get(stage) ?? {}) : []
     const { functions, aggregates } = await knowledge.calls()
     const calls = path[0] === 'aggregate' && path.length === 2 ? aggregates : functions
     const options = [
       ...grouped.map((name): Completion => ({ ...property(name), boost: 9 })),
-      ...(await fieldOptions(context.state, path, node)),
+      ...(await fieldOptions(context.state, whole, node)),
       ...calls.map((call) => snippetCompletion(`${call[0]}(\${})`, called(call))),
     ]
     return { from: word.from, options: unique(options), validFor: /^[\w.@$]*$/ }
@@ -116,7 +128,7 @@ export function completions(knowledge: Knowledge) {
     const around = propertyAround(node)
     const { steps } = await knowledge.calls()
     const member = memberAt(path, around?.parent?.parent?.name === 'Array', steps)
-    if (member ? member.values?.includes('@expression') : named.has(path[0] ?? '') || memberAt(path.slice(0, -1), false, steps)?.gains) return inExpression(context, path, node)
+    if (member ? member.values?.includes('@expression') : named.has(inStage(path)[1][0] ?? '') || memberAt(path.slice(0, -1), false, steps)?.gains) return inExpression(context, path, node)
     const options = member ? await valueOptions(member, context.state, path, node) : []
     return options.length > 0 ? { from: node.from + 1, options, validFor: /^[^"]*$/ } : null
   }

@@ -16,6 +16,7 @@ const lateness = m('allowed_lateness', 'how long windows stay open for late rows
 
 const source: Member[] = [
   m('topic', 'the topic to read', '"${}"', { values: ['@topics'] }),
+  m('query', 'a stage to read, or another query', '"${}"', { values: ['@stages'] }),
   m('event_time', 'when it happened: a field or expression', '"${}"', expression),
   m('max_out_of_orderness', 'how far the watermark stays behind', '"${10m}"', { values: durations }),
   m('idle_timeout', 'pass over partitions silent for so long', '"${30s}"', { values: durations }),
@@ -51,7 +52,8 @@ const right = m('right', 'the topic to add', '{ "topic": "${}" }', { inside: 'ri
 export const grammar: Record<string, Member[]> = {
   '': [
     m('name', 'of the query', '"${}"'),
-    m('source', 'the topic to read', '{ "topic": "${}" }', { inside: 'source' }),
+    m('source', 'the topic to read', '{ "topic": "${}" }', { inside: 'source', item: '{ "topic": "${}" }' }),
+    m('with', 'stages, for questions of several steps', '{ "${stage}": { "source": { "topic": "${}" } } }'),
     m('join', 'two topics or more instead of one', '{ "on": [["${key}", "${key}"]], "window": { "within": "${15m}" },\n    "left": { "topic": "${}" }, "right": { "topic": "${}" } }', {
       inside: 'join',
       item: '{ "as": "${}", "on": [["${left.key}", "${key}"]], "window": { "within": "${15m}" }, "right": { "topic": "${}" } }',
@@ -118,6 +120,9 @@ export const grammar: Record<string, Member[]> = {
     m('not', 'the opposite', '{ ${} }', { inside: 'condition' }),
   ],
 }
+
+/** Members that a stage does not have. */
+export const ofWholeQuery = new Set(['name', 'with', 'sink', 'late', 'on_error', 'results'])
 
 /** Members whose own members have names of the reader's choice, each with an expression. */
 export const named = new Set(['aggregate', 'select', 'group_by'])

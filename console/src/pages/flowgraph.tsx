@@ -2,6 +2,7 @@ import type { QueryStatus } from '../api/client'
 import { rateOf } from '../api/history'
 import { lagOf, shownState, sinksOf, sourcesOf, specOf, troublesOf, type Sink } from '../queries'
 import { link } from '../route'
+import { queriesReadBy } from '../stages'
 import { plural, rate, short } from '../ui/format'
 import { Graph, type Edge, type Node } from '../ui/graph'
 import { Name, State } from '../ui/parts'
@@ -81,6 +82,10 @@ export function FlowGraph({ areas }: { areas: Area[] }) {
     for (const q of area.queries) {
       const rates = rateOf(q.name)
       for (const topic of sourcesOf(specOf(q))) connect(place('topic', topic, 'read '), id, rates?.read ?? 0, false)
+      for (const name of queriesReadBy(specOf(q))) {
+        const writer = areas.find((other) => other.queries.some((one) => one.name === name))
+        if (writer && writer !== area) connect(`query:${writer.name}`, id, rates?.read ?? 0, false)
+      }
       for (const sink of sinksOf(q)) connect(id, place(sink.kind, sink.name, 'written '), sink.log === 'results' ? (rates?.written ?? 0) : 0, sink.log !== 'results')
     }
   }

@@ -42,7 +42,7 @@ export function Query({ name }: { name: string }) {
   const { query, plan } = kept.current ?? {}
   if (!query) return live.error === undefined ? <p class="empty">Loading {name}…</p> : <Missing name={name} error={live.error} />
   const spec = specOf(query)
-  const shape = shapeOf(spec)
+  const shape = shapeOf(spec, query.table === true)
   const rows = (
     <section class="panel">
       <Tabs<Show>

@@ -63,6 +63,12 @@ function topicOf(n: PlanNode): string | undefined {
   return typeof topic === 'string' ? topic : undefined
 }
 
+/** The kind of a step, after the name of its stage. */
+function titleOf({ id, kind, stage }: PlanNode): string {
+  if (kind === 'filter' || kind === 'project') return id
+  return stage === undefined ? kind : kind === 'stage' ? stage : `${stage}.${kind}`
+}
+
 /** What a step is, the rows it got and gave, how far its output is complete, its memory and how busy it is. */
 function Operator({ node, lag, holder }: { node: PlanNode; lag: number; holder: { name: string; why: string } | undefined }) {
   const { busy, watermark } = node
@@ -70,7 +76,7 @@ function Operator({ node, lag, holder }: { node: PlanNode; lag: number; holder: 
   return (
     <>
       <span class="title">
-        <span>{node.kind === 'filter' || node.kind === 'project' ? node.id : node.kind}</span>
+        <span title={node.id}>{titleOf(node)}</span>
         {busy !== null && (
           <small class={busy >= 0.8 ? 'busy high' : 'busy'} title="share of the last seconds that it worked">
             {percent(busy)}
