@@ -93,7 +93,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if len(problems) > 0 {
 		return problems.Fault()
 	}
-	if bad := incompatible(old, next, spec.ChangedButForPace(q.Spec, text)); len(bad) > 0 {
+	if bad := plan.Incompatible(old, next); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the state of the query does not fit the new spec because of %s: state=rebuild (leat query edit --rebuild) "+
 				"computes it anew",
@@ -107,24 +107,3 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 }
 
 const codeIncompatible = "state_incompatible"
-
-// incompatible returns pointers to the changed members with which a query cannot keep its state.
-func incompatible(old, next *plan.Plan, changed []string) (pointers []string) {
-	for _, name := range changed {
-		fits := false
-		switch name {
-		case "results", "max_state_bytes", "max_disk_bytes":
-			fits = true
-		case "emit": // only the interval between changes may differ
-			fits = old.Changes == next.Changes
-		case "having":
-			fits = !old.Changes // with changes, the state also has the rows that may have to be withdrawn
-		default:
-			fits = plan.KeepsState(name, old, next)
-		}
-		if !fits {
-			pointers = append(pointers, "/"+name)
-		}
-	}
-	return pointers
-}

@@ -30,7 +30,7 @@ func (p *Plan) String() string {
 	line(0, "query %s", p.Name)
 	for _, s := range p.stages {
 		indent := 1
-		if s.bound.output != nil {
+		if !s.isLast() {
 			line(1, "stage %s", s.bound.Spec.Name)
 			indent = 2
 		}

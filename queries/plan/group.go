@@ -439,4 +439,4 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 }
 
 // writesTopic reports whether a sink writes the rows of the current stage to a topic.
-func (b *building) writesTopic() bool { return b.stage.bound.output == nil && b.plan.WritesTopic() }
+func (b *building) writesTopic() bool { return b.stage.isLast() && b.plan.WritesTopic() }

@@ -86,6 +86,20 @@ func (r *relation) pass(column int) int {
 	return at
 }
 
+// names returns a name for each column of the relation, which stays the same as long as the column means the same.
+func (r *relation) names() (names []string) {
+	for _, column := range r.columns {
+		name := strconv.Itoa(column)
+		for _, d := range r.computed {
+			if d.column == column {
+				name = d.name
+			}
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
 // constant returns the column of the relation that has a number in each row.
 func (r *relation) constant(n int) int {
 	text := strconv.Itoa(n)

@@ -2,14 +2,12 @@ package plan
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
 	"leat/queries/expr"
-	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -57,10 +55,7 @@ var selectKind = kind{
 		}
 		b.bound.steps = append(b.bound.steps, last)
 	},
-	keeps: func(old, next *Plan) bool { // the schema of a sink may be derived from the rows
-		hasFormat := func(s sink.Sink) bool { return s.Format.Name != "" }
-		return sameColumns(old, next) && !old.dropsRows() && !slices.ContainsFunc(next.Sinks, hasFormat)
-	},
+	keeps: func(old, next *stage) bool { return sameColumns(old, next) && !old.dropsRows() && !next.hasSchema() },
 }
 
 // wholeRows makes a query return all members of its joined rows, or of the rows of the stages that it reads.

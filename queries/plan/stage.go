@@ -49,6 +49,9 @@ func newStage(b *bound) *stage {
 // last returns the stage that makes the results.
 func (p *Plan) last() *stage { return p.stages[len(p.stages)-1] }
 
+// isLast reports whether the stage makes the results.
+func (s *stage) isLast() bool { return s.bound.output == nil }
+
 // HasStages reports whether the query is more than one chain of steps.
 func (p *Plan) HasStages() bool { return len(p.stages) > 1 }
 
@@ -68,7 +71,7 @@ func stepID(of *spec.Query, step string) string { return of.Name + "." + step }
 
 // id returns the ID in the plan for a step of the stage.
 func (s *stage) id(step string) string {
-	if s.bound.output == nil {
+	if s.isLast() {
 		return step
 	}
 	return stepID(s.bound.Spec, step)
@@ -82,7 +85,7 @@ func (s *stage) nodesOf(of step) []planNode {
 		for k, input := range n.Inputs {
 			n.Inputs[k] = s.id(input)
 		}
-		if n.ID = s.id(n.ID); s.bound.output != nil {
+		if n.ID = s.id(n.ID); !s.isLast() {
 			n.Stage = s.bound.Spec.Name
 		}
 		if n.stages != nil {

@@ -24,21 +24,8 @@ type kind struct {
 	// a query without any. read is what Step.Read has returned.
 	bind func(b *binder, read any)
 	// keeps reports whether a running query keeps its state when the member changes; nil = it cannot.
-	keeps func(old, next *Plan) bool
+	keeps func(old, next *stage) bool
 }
-
-// KeepsState reports whether a query keeps its state when a member of its spec changes that a step describes.
-func KeepsState(member string, old, next *Plan) bool {
-	if old.HasStages() || next.HasStages() || old.Tables || next.Tables ||
-		!slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
-		return false
-	}
-	i := slices.IndexFunc(kinds, func(k kind) bool { return k.Name == member && k.keeps != nil })
-	return i >= 0 && kinds[i].keeps(old, next)
-}
-
-// sameColumns reports whether the rows in the state have the columns that the next plan needs.
-func sameColumns(old, next *Plan) bool { return slices.Equal(old.Columns(), next.Columns()) }
 
 // Parse parses the text of a query. zones are the time zone rules from its creation, nil for the current ones.
 func Parse(text []byte, zones codecs.ZoneRules) (*spec.Query, spec.Problems) {

@@ -49,7 +49,7 @@ var topKind = kind{
 		}
 		b.bound.steps = slices.Insert(b.bound.steps, len(b.bound.steps)-1, step(r))
 	},
-	keeps: func(old, next *Plan) bool { return old.last().Top != nil && next.last().Top != nil && !old.dropsRows() },
+	keeps: func(old, next *stage) bool { return old.Top != nil && next.Top != nil && !old.dropsRows() },
 }
 
 // topColumnsKind adds the columns that "top" sets in the rows of a stream, so that "select" can read them.
@@ -80,7 +80,7 @@ var topColumnsKind = kind{bind: func(b *binder, _ any) {
 
 // dropsRows reports whether the state lacks the rows of open windows that were not among the first, so that they cannot
 // be ranked in another way.
-func (p *Plan) dropsRows() bool { return p.last().bound.Spec.RankedWindow() != nil }
+func (p *stage) dropsRows() bool { return p.bound.Spec.RankedWindow() != nil }
 
 // rankedMember resolves an element of "by" or "per". The result is nil after a problem.
 func (b *binder) rankedMember(f *spec.Field) *expr.Expr {

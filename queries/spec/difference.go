@@ -22,26 +22,28 @@ func Differences(a, b []byte) []string {
 
 // ChangedMembers lists the names of the top-level members that differ between two specs, by the rules
 // of Differences.
-func ChangedMembers(a, b []byte) []string { return changedMembers(a, b, false) }
+func ChangedMembers(a, b []byte) []string {
+	left, _ := readDocument(a)
+	right, _ := readDocument(b)
+	return changedMembers(left.root, right.root, false)
+}
 
-// ChangedButForPace is like ChangedMembers, but ignores paceMembers in the sources.
-func ChangedButForPace(a, b []byte) []string { return changedMembers(a, b, true) }
+// ChangedButForPace is like ChangedMembers for two parsed queries or stages, but ignores paceMembers in the sources.
+func ChangedButForPace(a, b *Node) []string { return changedMembers(a, b, true) }
 
 // paceMembers only decide how the watermark moves from now on. It never goes back when they change, so the state of a
 // query does not depend on them.
 var paceMembers = []string{"idle_timeout", "idle_advance", "max_ahead"}
 
-func changedMembers(a, b []byte, anyPace bool) (names []string) {
-	left, _ := readDocument(a)
-	right, _ := readDocument(b)
-	for _, m := range left.root.Children {
+func changedMembers(left, right *Node, anyPace bool) (names []string) {
+	for _, m := range left.Children {
 		d := differences{anyPace: anyPace && (m.Name == "source" || m.Name == "join")}
-		if d.compare(m, right.root.Member(m.Name)); d.pointers != nil {
+		if d.compare(m, right.Member(m.Name)); d.pointers != nil {
 			names = append(names, m.Name)
 		}
 	}
-	for _, m := range right.root.Children {
-		if m.Kind != codecs.Null && left.root.written(m.Name) == nil {
+	for _, m := range right.Children {
+		if m.Kind != codecs.Null && left.written(m.Name) == nil {
 			names = append(names, m.Name)
 		}
 	}
@@ -58,7 +60,7 @@ func (d *differences) add(n *Node) {
 		return
 	}
 	if len(d.pointers) < maxDifferences {
-		d.pointers = append(d.pointers, n.pointer())
+		d.pointers = append(d.pointers, n.Pointer())
 	}
 }
 

@@ -63,8 +63,8 @@ func (n *Node) written(name string) *Node {
 	return nil
 }
 
-// pointer returns the RFC 6901 pointer of n.
-func (n *Node) pointer() string {
+// Pointer returns the RFC 6901 pointer of n.
+func (n *Node) Pointer() string {
 	if n.Parent == nil {
 		return ""
 	}
@@ -72,7 +72,7 @@ func (n *Node) pointer() string {
 	if n.Parent.Kind == codecs.Object {
 		token = strings.NewReplacer("~", "~0", "/", "~1").Replace(n.Name)
 	}
-	return n.Parent.pointer() + "/" + token
+	return n.Parent.Pointer() + "/" + token
 }
 
 // position converts an offset to a line and a column in characters, both from 1.

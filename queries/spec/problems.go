@@ -121,7 +121,7 @@ func (r *Reporter) at(n *Node, offset int, kind fault.Kind, code, message string
 	}
 	line, column := r.doc.position(offset)
 	r.problems = append(r.problems, Problem{
-		Pointer: n.pointer(), Message: message, Line: line, Column: column,
+		Pointer: n.Pointer(), Message: message, Line: line, Column: column,
 		Code: code, Kind: kind, offset: offset,
 	})
 }
