@@ -99,6 +99,9 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 				"computes it anew",
 			strings.Join(bad, ", ")).With("differences", bad)
 	}
+	if err := m.checkRebuildsOfWriters(ctx, next, text); err != nil {
+		return err
+	}
 	e.Spec, e.Resumes, e.Zones, e.Columns = text, e.Resumes+1, next.Zones(), next.Order()
 	if e.Reads = next.Reads(); e.StateNumbers == nil {
 		e.StateNumbers, err = old.StateNumbers()

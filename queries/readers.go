@@ -37,8 +37,8 @@ func (m *Manager) checkUnread(name string) error {
 	if len(names) > 1 {
 		advice = "delete these queries first, or rebuild them with another source"
 	}
-	return fault.New(fault.Conflict, codeHasReaders, `it is read by "%s": %s`, strings.Join(names, `", "`), advice).
-		With("readers", names)
+	return fault.New(fault.Conflict, codeHasReaders, `query %q is read by "%s": %s`, name, strings.Join(names, `", "`),
+		advice).With("readers", names)
 }
 
 func errBreaks(reader, reason string) error {

@@ -52,7 +52,7 @@ func TestQueriesThatCannotBeRead(t *testing.T) {
 			call                specCall
 			spec, pointer, text string
 		}{
-			{m.Create, named("q", `"source":{"query":"total"}`), "/source/query", `no stage or query "total", did you mean "Totals"?`},
+			{m.Create, named("q", `"source":{"query":"total"},`+sumBy), "/source/query", `no stage or query "total", did you mean "Totals"?`},
 			{m.Create, named("q", `"with":{"sums":{`+fromW+`}},"source":{"query":"sum"}`), "/source/query", `did you mean "sums"?`},
 			{m.Create, named("q", `"source":{"query":"q"}`), "/source/query", "cannot read its own results"},
 			{m.Rebuild, named("w", fromW), "/source/query", "cannot read its own results"},
@@ -65,7 +65,10 @@ func TestQueriesThatCannotBeRead(t *testing.T) {
 			if c.pointer == "/source/topic" {
 				code = spec.CodeUnknownTopic
 			}
-			wantFault(t, m.send(c.call, c.spec), code, c.pointer, c.text)
+			err := m.send(c.call, c.spec)
+			if wantFault(t, err, code, c.pointer, c.text); len(fault.As(err).Detail["problems"].([]spec.Problem)) != 1 {
+				t.Errorf("%s has the problems %v", c.spec, fault.As(err).Detail["problems"])
+			}
 		}
 		m.stop()
 	})

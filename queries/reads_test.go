@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/operators"
 	"leat/queries/fakebus"
+	"leat/queries/output"
 	"leat/queries/querytest"
 	"leat/queries/view"
 )
@@ -396,6 +398,67 @@ func TestPreviewOfAReader(t *testing.T) {
 				t.Errorf("%s gives %s, want %s", spec, rows, want)
 			}
 		}
+		m.stop()
+	})
+}
+
+// TestResultsCarryTheWatermark: a reader that is far behind learns it from the rows, so its windows close as it goes.
+func TestResultsCarryTheWatermark(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"t":30}`}, []string{`{"t":20}`})
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Sinks = b.Sinks() })
+		m.create(named("w", timedIn))
+		m.create(named("q", fromW+`,"sink":{"topic":"out"}`))
+		settle()
+		querytest.Append(t, b, 0, `{"t":25}`)
+		settle()
+		frames, _ := b.Read("$results/1", 0, 2, 1, nil)
+		records := frames.Records(2)
+		r, _ := records.Next()
+		if s, _ := output.StampOf(r.Key, r.Headers); s != (operators.Stamp{Time: 25, Watermark: 30, Reached: 20}) {
+			t.Errorf("the stamp is %+v", s)
+		}
+		if rows := querytest.Records(t, b, "out", 0); len(rows) != 3 || rows[2] != `-={"t":25}` {
+			t.Errorf("the sink of the reader has %q", rows)
+		}
+		m.stop()
+	})
+}
+
+// TestResultsOfRelease03: rows without a stamp are dead letters only if their time is needed, and the remedy works.
+func TestResultsOfRelease03(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, nil)
+		m := startManager(t, b, "one")
+		m.create(named("w", timedIn))
+		_ = b.Append("$results/1", 0, []byte(`{"t":1,"v":1}`))
+		m.create(named("plain", fromW))
+		querytest.WantRows(t, "without windows", m.rowsOf("plain"), `{"t":1,"v":1}`)
+		_, warnings, _, err := m.Create(t.Context(), []byte(named("q", perRange)))
+		if settle(); err != nil || !strings.Contains(fmt.Sprint(warnings), "leat query restart w") || m.status("q").Rows.DeadLettered != 1 {
+			t.Errorf("with windows: %q, %+v, %v", warnings, m.status("q").Rows, err)
+		}
+		querytest.Append(t, b, 0, `{"t":1,"v":1}`, `{"t":40}`)
+		_ = m.Restart(t.Context(), "w")
+		if rows := m.rowsOf("q"); len(rows) == 0 || rows[len(rows)-1] != `{"n":1,"v":1,"window_start":0,"window_end":40}` {
+			t.Errorf("after the restart: %q", rows)
+		}
+		m.stop()
+	})
+}
+
+// TestIdleAdvanceOfAWriter: its watermark goes on with the clock for its readers, although it holds no rows itself.
+func TestIdleAdvanceOfAWriter(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"t":1,"v":1}`})
+		m := startManager(t, b, "one")
+		m.create(named("w", `"source":{"topic":"in","event_time":"t","idle_timeout":"1s","idle_advance":true}`))
+		m.create(named("q", perRange))
+		b.Pass(5000)
+		querytest.WantRows(t, "results", m.rowsOf("q"), `{"n":1,"v":1,"window_start":0,"window_end":40}`)
 		m.stop()
 	})
 }

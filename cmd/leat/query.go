@@ -226,7 +226,8 @@ func drawQuery(w io.Writer, q *client.Query) error {
 	}
 	fmt.Fprintln(w)
 	g := &output.Table{Header: []string{"TOPIC", "PARTITION", "OFFSET", "LAG", "WATERMARK", "HOLDS"}}
-	for _, p := range q.Partitions {
+	sources := sourceNames(q)
+	for i, p := range q.Partitions {
 		watermark, holds := "-", ""
 		if p.Watermark != nil {
 			watermark = instant(*p.Watermark)
@@ -237,9 +238,22 @@ func drawQuery(w io.Writer, q *client.Query) error {
 		case p.Idle:
 			holds = "idle"
 		}
-		g.Add(p.Topic, p.Partition, p.Offset, p.Lag, watermark, holds)
+		g.Add(sources[i], p.Partition, p.Offset, p.Lag, watermark, holds)
 	}
 	return g.Write(w)
+}
+
+// sourceNames returns, for each partition that a query reads, its topic or the query whose results it has.
+func sourceNames(q *client.Query) []string {
+	var status struct{ Partitions []struct{ Query string } }
+	_ = json.Unmarshal(q.JSON(), &status) // q has been decoded from it
+	names := make([]string, len(q.Partitions))
+	for i, p := range q.Partitions {
+		if names[i] = p.Topic; i < len(status.Partitions) && status.Partitions[i].Query != "" {
+			names[i] = "query " + status.Partitions[i].Query
+		}
+	}
+	return names
 }
 
 // counted describes the row counts of a query in words.

@@ -218,7 +218,7 @@ func (p *parser) shape() {
 		`continues on disk`
 	ranks := p.spec.Top != nil
 	p.root.Needs04 = p.root.Needs04 || at.groupBy != nil && at.aggregate == nil
-	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.Tables()
+	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.Tables() || p.readsUnknown()
 	switch null := at.root.written("window"); {
 	case !bounded && at.grouped() && null != nil:
 		p.Invalid(null, `"window" is null: %s`, bound)
