@@ -217,7 +217,7 @@ func TestQuietPartition(t *testing.T) {
 				if w := before.Waiting; len(w) != 1 || w[0].Reason != "partition" || !strings.Contains(w[0].Message, tt.says) ||
 					!strings.Contains(w[0].Message, `partition 1 of topic "in"`) || !strings.Contains(w[0].Advice, "idle_timeout") ||
 					(before.Partitions[0].Lag > 0) != (tt.says == stopped) {
-					t.Fatalf("it waits for %+v, at %+v", w, before.Partitions)
+					t.Fatalf("it is %s (%s) and waits for %+v, at %+v", before.State, before.Error, w, before.Partitions)
 				}
 				text = strings.ReplaceAll(text, `"event_time"`, `"idle_timeout":"5s","event_time"`)
 				if _, _, _, err := m.Edit(t.Context(), []byte(text)); err != nil {

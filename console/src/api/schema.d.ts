@@ -1652,6 +1652,7 @@ export interface components {
             kind: string;
             rows_in: number;
             rows_out: number;
+            stage?: string;
             state_bytes: number;
             text: string;
             watermark: number | null;
@@ -1663,11 +1664,16 @@ export interface components {
             lag_ms: number;
             offset: number;
             partition: number;
+            query?: string;
             topic: string;
             watermark: number | null;
         };
         QueryStatus: {
             busy: number;
+            catching_up?: {
+                left: number;
+                records: number;
+            };
             checkpoint: {
                 epoch: number;
                 generation: number;
@@ -1679,7 +1685,12 @@ export interface components {
             error?: string;
             late_bytes: number;
             name: string;
+            now?: {
+                due_ms?: number;
+                time_ms: number;
+            };
             partitions: components["schemas"]["QueryProgress"][];
+            readers?: string[];
             rebuild?: components["schemas"]["QueryStatus"];
             results_bytes: number;
             results_from?: number;
@@ -1712,6 +1723,7 @@ export interface components {
             state_misses: number;
             state_spilled?: boolean;
             state_warning?: string;
+            table?: boolean;
             text?: string;
             waiting?: {
                 advice: string;
