@@ -115,6 +115,14 @@ func (g *Graph) Cached() (memory, unflushed int64) {
 	return memory, unflushed
 }
 
+// UnflushedOf returns the second result of Cached for one operator.
+func (g *Graph) UnflushedOf(node int) (unflushed int64) {
+	if cache := g.nodes[node].can.cache; cache != nil {
+		_, unflushed = cache.Cached()
+	}
+	return unflushed
+}
+
 // SnapshotRelease03 writes the keyed state to the state log, see Keyed. It follows Snapshot. The error is that of
 // w.Ahead.
 func (g *Graph) SnapshotRelease03(w *StateWriter) error {

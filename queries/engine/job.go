@@ -270,11 +270,13 @@ func (j *Job) emitsEarly() bool {
 	return j.plan.Changes && len(j.plan.Sources) == 1 && !j.plan.HasStages() && j.epoch.rows.Waiting == 0
 }
 
-// releasableBytes returns the memory of the state that watermarks release: all but that of the nodes endless.
+// releasableBytes returns the memory of the state that watermarks release: all but that of the nodes endless. It
+// includes what operators have cached, because that counts against the limits too.
 func releasableBytes(g *dataflow.Graph, endless []int) int64 {
-	held := g.StateBytes()
+	_, held := g.Cached()
+	held += g.StateBytes()
 	for _, node := range endless {
-		held -= g.StateBytesOf(node)
+		held -= g.StateBytesOf(node) + g.UnflushedOf(node)
 	}
 	return held
 }

@@ -31,7 +31,7 @@ func emitsNetChanges(q *spec.Query) bool {
 	switch source := &q.Sources[0]; {
 	case !q.Tables():
 		return q.Running() && q.Window.TTLMs == 0
-	case q.Window != nil || q.Steps["top"] != nil:
+	case q.Window != nil || q.Top != nil:
 		return true
 	case q.Join != nil || len(source.From) > 1 && !source.Rolling || source.Newest:
 		return false
