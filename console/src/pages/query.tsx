@@ -76,6 +76,11 @@ export function Query({ name }: { name: string }) {
         <TroubleNote key={trouble.text} trouble={trouble} name={name} reload={live.reload} />
       ))}
       <Rebuild query={query} />
+      {query.catching_up && query.catching_up.left > 0 && (
+        <p class="note" style={{ marginBottom: '12px' }}>
+          Rows are written once the query has caught up with its tables: {plural(query.catching_up.left, 'record')} left to read.
+        </p>
+      )}
       <div class="stack">
         {shape && <Answer key={query.created_ms} query={query} shape={shape} />}
         {!shape && rows}
