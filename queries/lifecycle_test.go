@@ -225,7 +225,7 @@ func TestResultsDoNotReadTheSource(t *testing.T) {
 		querytest.Append(t, b.Bus, 0, `{"t":22,"k":"a"}`)
 		before := b.reads.Load()
 		if touched, err := m.Touched("q"); err != nil || !slices.Equal(touched.Topics, []string{"in"}) {
-			t.Errorf("it touches %q, %v", touched, err)
+			t.Errorf("it touches %+v, %v", touched, err)
 		}
 		if rows := m.wantResults(firstRow); b.reads.Load() != before || rows.Watermark == nil || *rows.Watermark != 12 {
 			t.Errorf("%d readings, %+v", b.reads.Load()-before, rows)
