@@ -49,6 +49,27 @@ func runInShop(t *testing.T, members string) collected {
 	return got
 }
 
+// TestZoneInUnion: the zone of an entry holds after the union, unless another entry may have texts without one.
+func TestZoneInUnion(t *testing.T) {
+	t.Parallel()
+	const local = `{"topic":"local","time_zone":"+02:00"}`
+	for other, known := range map[string]bool{
+		`{"source":{"topic":"other"},"select":{"at":"int(at)"}}`: true,
+		`{"source":{"topic":"other"},"select":{"n":"at"}}`:       true,
+		`{"source":{"topic":"other","time_zone":"+02:00"}}`:      true,
+		`{"source":{"topic":"other","time_zone":"UTC"}}`:         false,
+		`{"source":{"topic":"other"}}`:                           false,
+	} {
+		for _, entries := range []string{local + `,{"query":"o"}`, `{"query":"o"},` + local} {
+			text := `{"name":"q","with":{"o":` + other + `},"source":[` + entries + `],"select":{"ms":"epoch_ms(at)"}}`
+			got, err := runOver(t.Context(), text, 1, input("local", `{"at":"1970-01-01 02:00:01"}`), input("other", `{"at":5}`))
+			if err != nil || slices.Contains(got.rows, `{"ms":1000}`) != known {
+				t.Errorf("%s: %v, %v", text, got.rows, err)
+			}
+		}
+	}
+}
+
 func TestStagesOfStreams(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

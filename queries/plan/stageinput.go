@@ -79,15 +79,33 @@ func (s *stageScope) unionKey(path codecs.Path) (columns []int) {
 	return columns
 }
 
-// TimeZone implements expr.Scope. It is nil if the entries have different zones.
-func (s *stageScope) TimeZone(of codecs.Path) *time.Location {
-	zone := s.entries[0].timeZone(of)
-	for _, r := range s.entries[1:] {
-		if other := r.timeZone(of); zone == nil || other == nil || other.String() != zone.String() {
+// TimeZone implements expr.Scope. It is nil if the entries have different zones. An entry without a zone does not count
+// if it has no text in the field.
+func (s *stageScope) TimeZone(of codecs.Path) (zone *time.Location) {
+	var without []*relation
+	for _, r := range s.entries {
+		switch own := r.timeZone(of); {
+		case own == nil:
+			without = append(without, r)
+		case zone != nil && own.String() != zone.String():
 			return nil
+		default:
+			zone = own
 		}
 	}
+	if zone == nil || slices.ContainsFunc(without, func(r *relation) bool { return r.mayHaveText(of) }) {
+		return nil
+	}
 	return zone
+}
+
+// mayHaveText reports whether an output row may have a text at a path, or inside the value there.
+func (r *relation) mayHaveText(path codecs.Path) bool {
+	if r.lacks(path) {
+		return false
+	}
+	kinds := r.typeOf(path).Kinds
+	return kinds.Has(codecs.String) || kinds.Has(codecs.Object) || kinds.Has(codecs.Array)
 }
 
 // Changes implements expr.Scope. It describes the first entry with an envelope.
