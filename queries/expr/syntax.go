@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"leat/codecs"
 )
 
 // syntaxError says what is wrong with an expression that the parser refuses, and what to write instead. at is the place
@@ -30,7 +32,7 @@ func syntaxError(text string, at int, said string) *parseError {
 	case strings.HasPrefix(said, "unrecognized character"):
 		failure.message = t.text + " is not part of the language; a text is written in quotes"
 	case strings.HasPrefix(said, "bad number syntax"), strings.HasPrefix(said, "invalid") && t.kind == tokenNumber:
-		failure.message = t.text + " is not a number"
+		failure.message = notANumber(t.text)
 	case strings.HasPrefix(said, "invalid char escape"):
 		failure.message = "a \\ in a text is written \\\\, or the text stands between backquotes"
 	case strings.HasPrefix(said, "compilation failed"):
@@ -112,7 +114,7 @@ func (s *rewriter) unexpected(t token) (at int, message string) {
 	case t.kind == tokenEnd:
 		return t.from, "the expression ends too early"
 	case t.kind == tokenNumber:
-		return t.from, t.text + " is not a number"
+		return t.from, notANumber(t.text)
 	}
 	return t.from, t.text + " cannot stand here"
 }
@@ -148,4 +150,12 @@ func (s *rewriter) comes(symbol string) bool {
 func (t token) joinsOperands() bool {
 	return t.is("and", "or", "not", "is", "in", "contains", "startswith", "endswith", "matches", "=", "==", "===", "<>",
 		"!=", "!==", "<", "<=", ">", ">=", "&&", "||", "+", "-", "*", "/", "%", "**", "^", "??", "?", ":", "|", "..")
+}
+
+// notANumber returns the message for a word that begins with a digit.
+func notANumber(text string) string {
+	if _, err := codecs.ParseDuration(text); err == nil {
+		return fmt.Sprintf("%s is not a number; a duration is written duration(%[1]q)", text)
+	}
+	return text + " is not a number"
 }

@@ -46,6 +46,7 @@ func TestSyntaxErrors(t *testing.T) {
 		"a > 5 # large":      "7: # begins no comment; write /* … */",
 		"a > 5 /* large":     "7: the comment is not closed; write */ at its end",
 		"a = €5":             "5: € is not part of the language; a text is written in quotes",
+		"a > 15m":            `5: 15m is not a number; a duration is written duration("15m")`,
 		"a == 0x":            "6: 0x is not a number",
 		"a == 1.2.3":         "6: 1.2.3 is not a number",
 		"a ?? b + 1":         "8: ?? needs parentheses beside other operators: (a ?? 0) + 1",

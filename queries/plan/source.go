@@ -151,7 +151,11 @@ func (b *binder) topic(topics Topics, source *spec.Source, bound *source) {
 	}
 	topic, ok := topics.Topic(source.Topic)
 	if !ok || topic.Internal {
-		b.Add(source.At.Member("topic"), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q", source.Topic)
+		hint := ""
+		if b.query.At.Member("with").Member(source.Topic) != nil {
+			hint = fmt.Sprintf(`: the stage of that name is read with {"query": %q}`, source.Topic)
+		}
+		b.Add(source.At.Member("topic"), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q%s", source.Topic, hint)
 		return
 	}
 	bound.topic = topic

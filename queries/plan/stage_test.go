@@ -31,6 +31,8 @@ func TestRefusedStages(t *testing.T) {
 	const (
 		stream = `{"source":{"topic":"in"}}`
 		table  = `{"source":{"topic":"in","table":{"key":"id"}}}`
+		recent = `{"topic":"in","filter":"t > now()"}`
+		within = `"on":[["id","id"]],"window":{"within":"1h"}}`
 	)
 	for _, c := range []struct{ members, pointer, says string }{
 		{`"with":{"a":{"source":{"query":"b"}},"b":{"source":{"query":"a"}}},"source":{"query":"a"}`,
@@ -48,6 +50,15 @@ func TestRefusedStages(t *testing.T) {
 		{`"with":{"a":` + table + `},"join":{"left":{"topic":"in"},"right":{"query":"a"},"on":[["id","id"]]}`,
 			"/join/right", "the left side is a stream"},
 		{`"with":{"a":` + table + `},"join":{"left":{"query":"a"},"right":{"query":"a"}}`, "/join", "at most one row"},
+		{`"join":{"type":"cross","left":{"topic":"in"},"right":{"topic":"in"},"on":[["id","id"]],"window":{"within":"1h"}}`,
+			"/join/type", `leave out "type" and "on"`},
+		{`"with":{"a":` + table + `},"source":{"topic":"a"}`, "/source/topic", `{"query": "a"}`},
+		{`"source":[` + recent + `,{"topic":"in"}]`, "/source/1", `"filter" after the union`},
+		{`"source":[{"topic":"in"},` + recent + `]`, "/source/1", `"filter" after the union`},
+		{`"join":{"left":` + recent + `,"right":{"topic":"in"},` + within, "/join/right", `"filter" after the join`},
+		{`"join":{"left":{"topic":"in"},"right":` + recent + `,` + within, "/join/right", `"filter" after the join`},
+		{`"with":{"a":{"source":{"topic":"in"},"filter":"t > now()"}},"join":{"left":{"query":"a"},` +
+			`"right":{"topic":"in","table":{"ttl":"1d"}},"on":[["id","id"]]}`, "/join/right", `"filter" after the join`},
 	} {
 		_, _, problems := Names{Topics: topicIn(t)}.Compile(t.Context(), []byte(`{"name":"q",`+c.members+`}`))
 		if len(problems) == 0 || problems[0].Pointer != c.pointer || !strings.Contains(problems[0].Message, c.says) {

@@ -142,6 +142,8 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	j.Filter = p.Filter(n.Member("filter"))
 	table := n.Member("right").Member("table")
 	switch m := n.Member("window"); {
+	case p.refuseRollingSide(right, table):
+		return
 	case p.spec.Tables():
 		p.tableJoin(n, table, right)
 		return
@@ -216,7 +218,11 @@ func (p *parser) joinType(join *Node, j *Join) {
 		p.root.Needs04 = p.root.Needs04 || j.Filters()
 		return
 	}
-	p.Invalid(n, `the "type" of a join is %s%s`, QuotedList(joinTypes), suggest.DidYouMean(text, joinTypes))
+	hint := suggest.DidYouMean(text, joinTypes)
+	if text == "cross" {
+		hint = `; to join each row to the single row of a stage, such as a total, leave out "type" and "on"`
+	}
+	p.Invalid(n, `the "type" of a join is %s%s`, QuotedList(joinTypes), hint)
 }
 
 const joinOnForm = `"on" is a list of 1 to 64 pairs of a left and a right field, like [["origin", "origin"]]`

@@ -60,6 +60,27 @@ func (q *Query) OnlyAdds() bool {
 	return !s.Filter.Timing().Leaves && (s.Rolling || len(s.From) == 1 && !s.Newest && s.From[0].OnlyAdds())
 }
 
+// rolls reports whether the rows are those of a stream, and a table only because of a filter with now().
+func (s *Source) rolls() bool {
+	return s.Rolling || len(s.From) == 1 && !s.Newest && s.From[0].rolls()
+}
+
+func (q *Query) rolls() bool {
+	return q.Window == nil && q.Top == nil && len(q.Sources) == 1 && q.Sources[0].rolls()
+}
+
+// refuseRollingSide reports a join of streams in which a filter with now() has made a table of only one side. table is
+// the member "table" of the right side.
+func (p *parser) refuseRollingSide(right *Source, table *Node) (refused bool) {
+	rightIsTable := right.Table != nil || table != nil && table.Member("ttl") == nil
+	if p.spec.Sources[0].rolls() && !rightIsTable && right.At != nil || !p.spec.Tables() && right.rolls() {
+		p.Invalid(right.At, `a filter with now() makes a table of one side, whose rows enter and leave as time passes, `+
+			`and the other side is a stream: move the condition with now() to the "filter" after the join`)
+		return true
+	}
+	return false
+}
+
 // rolling makes a table of a source that is a stream, if its filter uses now(). It is called before "table" is read.
 func (p *parser) rolling(s Source) Source {
 	if !isTimed(s.At.Member("filter")) || s.Table != nil || s.From == nil && s.Topic == "" {

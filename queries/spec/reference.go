@@ -99,7 +99,7 @@ func (p *parser) union(n *Node) (s Source) {
 		switch {
 		case entry == nil:
 		case entries != nil && entry.Changes != entries[0].Changes:
-			p.mixedUnion(m, entry.Changes)
+			p.mixedUnion(m, entries[0], entry)
 		default:
 			entries = append(entries, entry)
 		}
@@ -142,9 +142,14 @@ func (p *parser) entry(n *Node) *Query {
 }
 
 // mixedUnion reports an entry whose rows are of another kind than those of the first.
-func (p *parser) mixedUnion(n *Node, isTable bool) {
+func (p *parser) mixedUnion(n *Node, first, entry *Query) {
+	if first.rolls() || entry.rolls() {
+		p.Invalid(n, `a union has streams or tables, and a filter with now() makes a table of only one of these entries: `+
+			`move the condition with now() to the "filter" after the union, or give each entry such a filter`)
+		return
+	}
 	kinds := "the first entry is a table, whose rows change, and this one is a stream"
-	if isTable {
+	if entry.Changes {
 		kinds = "the first entry is a stream, and this one is a table, whose rows change"
 	}
 	p.Invalid(n, `a union has streams or tables, but %s: make a table of the stream with "table": {"key": "id"}, or read `+
