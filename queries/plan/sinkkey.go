@@ -147,7 +147,20 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	if side := b.testedSide(part); side != "" {
 		text += fmt.Sprintf(`; or, for the rows without a partner, test %s == nil in "filter"`, side)
 	}
+	if b.readsFirstOfEach() {
+		text += `; or, for a key of the fields in "per", write them in "group_by" instead of "top", with aggregates like ` +
+			`"newest": "max_by(id, created)"`
+	}
 	return text
+}
+
+// readsFirstOfEach reports whether the rows are the first one for each value of "per" in a "top".
+func (b *binder) readsFirstOfEach() bool {
+	from := b.spec.Sources[0].From
+	if b.spec.Join != nil || b.spec.Window != nil || len(from) != 1 {
+		return false
+	}
+	return from[0].Top != nil && from[0].Top.N == 1 && from[0].Top.Per != nil
 }
 
 var notInNames = regexp.MustCompile(`[^\pL\d]+`)

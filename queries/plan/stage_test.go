@@ -53,6 +53,8 @@ func TestRefusedStages(t *testing.T) {
 		{`"join":{"type":"cross","left":{"topic":"in"},"right":{"topic":"in"},"on":[["id","id"]],"window":{"within":"1h"}}`,
 			"/join/type", `leave out "type" and "on"`},
 		{`"with":{"a":` + table + `},"source":{"topic":"a"}`, "/source/topic", `{"query": "a"}`},
+		{`"source":{"topic":"in","table":{"key":"id"}},"top":{"by":"-t","n":1,"per":["k"]},"sink":{"kv":"n","key":"k"}`,
+			"/sink/key", `"group_by" instead of "top"`},
 		{`"source":[` + recent + `,{"topic":"in"}]`, "/source/1", `"filter" after the union`},
 		{`"source":[{"topic":"in"},` + recent + `]`, "/source/1", `"filter" after the union`},
 		{`"join":{"left":` + recent + `,"right":{"topic":"in"},` + within, "/join/right", `"filter" after the join`},
