@@ -184,7 +184,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.stateful, j.origins, j.branches = j.graph.Stateful(), built.Origins, j.plan.Branches()
 	j.closeKeyed()
 	if j.keyed.store = j.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
-		j.keyed.copy = j.holdCopy()
+		j.keyed.copy = j.ownCopy(j.holdCopy())
 	}
 	j.setLimits()
 	j.helpers = helpers{job: j}
