@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	maxStages = 6
+	maxStages  = 6
+	maxUnnests = 2 // a query is refused if it unnests the rows of a record more often
 	// maxStageRows limits the rows of a stage, because joins of joins multiply them.
 	maxStageRows = 150
 )
@@ -17,10 +18,11 @@ var streamTopics, tableTopics = []string{"events", "clicks", "views"}, []string{
 // graphGenerator makes a graph from its root towards its topics.
 type graphGenerator struct {
 	*generator
-	left   int      // stages that may still be made
-	stages []*Stage // those that are complete
-	topics []*Input // the ways in which topics are read so far
-	names  int      // members that have been given a numbered name
+	left    int      // stages that may still be made
+	stages  []*Stage // those that are complete
+	topics  []*Input // the ways in which topics are read so far
+	unnests int      // sources that have been given "unnest"
+	names   int      // members that have been given a numbered name
 }
 
 // GenerateGraph returns the graph of a seed. It has two to six stages, or a union.
@@ -28,7 +30,7 @@ func GenerateGraph(seed uint64) *Graph {
 	g := &graphGenerator{generator: newGenerator(seed, 45, leaves{})}
 	graph := &Graph{Seed: seed}
 	for graph.Root == nil || len(g.stages) < 2 && !graph.Root.Union {
-		g.left, g.stages, g.topics = 2+g.IntN(maxStages-1), nil, nil
+		g.left, g.stages, g.topics, g.unnests = 2+g.IntN(maxStages-1), nil, nil, 0
 		graph.Root = g.stage(g.chance(0.55))
 	}
 	if graph.Root.Window == endless && !graph.Root.overTable() {
@@ -140,7 +142,8 @@ func (g *graphGenerator) narrow(in *Input) {
 }
 
 func (g *graphGenerator) addUnnest(in *Input) {
-	if arrays := ofClass(in.columns(), arrayClass); len(arrays) > 0 {
+	if arrays := ofClass(in.columns(), arrayClass); len(arrays) > 0 && g.unnests < maxUnnests {
+		g.unnests++
 		in.Unnest = &Unnest{Path: pick(g, arrays...).Expr, As: g.newName("item"), Keep: g.chance(0.3)}
 	}
 }

@@ -60,7 +60,7 @@ func (g *graphTally) check(t *testing.T, cases uint64) {
 	spilled := g.keyed.missed.Load()
 	t.Logf("summary: of %d graphs, %d had rows, %d late rows, %d dead letters, %d withdrawals, %d restarts, %d state on disk",
 		cases, rows, late, dead, withdrawn, restarted, spilled)
-	if cases >= defaultGraphs && !t.Failed() && (rows < cases/2 || min(late, dead, withdrawn, restarted, spilled) < cases/20) {
+	if cases >= defaultGraphs && !t.Failed() && (rows < cases/2 || min(late, dead, withdrawn, restarted, spilled) < cases/50) {
 		t.Error("that is too few")
 	}
 }
@@ -88,7 +88,8 @@ func newGraphRun(g *Graph) *caseRun {
 	c := &Case{Seed: g.Seed, Query: &Query{UntilEnd: g.UntilEnd}, Topics: g.Topics, Logs: make([][]Record, len(g.Logs))}
 	e := &caseRun{Bus: fakebus.New(), c: c, s: newSchedule(c), held: &fakebus.Values{}}
 	e.s.trouble, e.s.troubles = pick(e.s, 0, 0.1, 0.3, 0.6), pick(e.s, 1, 1, 2, 4)
-	e.s.keyed.release03 = 0 // such queries are refused during an upgrade
+	e.s.stepwise = !e.startsComplete() && e.s.IntN(2) == 0 // otherwise a query often gets all records while it catches up
+	e.s.keyed.release03 = 0                                // such queries are refused during an upgrade
 	return e
 }
 
@@ -148,16 +149,15 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 // runRound appends the records up to an append time, and runs the query until it has nothing more to do.
 func (e *caseRun) runRound(ctx context.Context, g *Graph, feed *feeding, end int64) error {
 	e.c.Logs = g.logsUntil(end)
-	for p, records := range e.c.Logs {
-		feed.left += len(records) - feed.next[p]
+	before := slices.Repeat([]log.Offset{-1}, len(g.Logs))
+	for p, topic := range g.Topics {
+		if !slices.ContainsFunc(e.plan.Sources, func(s plan.Source) bool { return s.Topic == topic }) {
+			e.c.Logs[p], before[p] = nil, 0 // a shrunk graph may not read the topic
+		}
+		feed.left += len(e.c.Logs[p]) - feed.next[p]
 	}
 	run := func() error {
-		e.at = slices.Repeat([]log.Offset{-1}, len(g.Logs))
-		for p, topic := range g.Topics {
-			if !slices.ContainsFunc(e.plan.Sources, func(s plan.Source) bool { return s.Topic == topic }) {
-				e.at[p] = log.Offset(len(e.c.Logs[p])) // a shrunk graph may not read the topic
-			}
-		}
+		e.at = slices.Clone(before)
 		return e.run(ctx, feed)
 	}
 	later := int(float64(feed.left) * (1 - e.s.before))

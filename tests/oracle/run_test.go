@@ -41,6 +41,7 @@ type schedule struct {
 	output   bool    // only those go wrong that carry results
 	chunk    int     // records in one append
 	before   float64 // of a live query: part of the log that is there when it starts
+	stepwise bool    // of a live query: it gets the next records when it has read the others
 	rival    bool    // of a bounded query: two jobs fight for it
 	peers    int     // other nodes that compute portions
 	keyed    keyedSchedule
@@ -97,7 +98,7 @@ type caseRun struct {
 	at     []log.Offset // where each lane of a live query waits
 	caught func()       // called once all of them wait at the end
 	idle   int          // how often they are woken there first, without new records
-	feed   *feeding     // of a query with an idle timeout: it is fed when it waits
+	feed   *feeding     // of a query that is fed when it waits
 	marks  *markKeeper
 }
 
@@ -272,7 +273,7 @@ func (e *caseRun) run(ctx context.Context, feed *feeding) error {
 	}
 	var feeder sync.WaitGroup
 	var feedErr error
-	if e.c.Query.Idle > 0 {
+	if e.c.Query.Idle > 0 || e.s.stepwise {
 		e.feed = feed
 	} else {
 		feeder.Go(func() { feedErr = feed.run(func(*feeding) bool { return true }) })
