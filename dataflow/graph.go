@@ -222,6 +222,11 @@ func (w *watched) Emit(b *Batch) error {
 // An operator emits when all before it are done, so that it can combine the changes of a key. Only a Queuer may emit
 // earlier.
 func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
+	return g.ChangesBefore(len(g.nodes), sink)
+}
+
+// ChangesBefore is like Changes for the operators that were added before a node.
+func (g *Graph) ChangesBefore(node int, sink Sink) (done, moved bool, err error) {
 	defer keyed.Recover(&err)
 	g.sinks[0] = sink
 	if done, moved, err := g.relieve(sink); !done {
@@ -232,7 +237,7 @@ func (g *Graph) Changes(sink Sink) (done, moved bool, err error) {
 	}
 	for _, i := range g.order {
 		n := g.nodes[i]
-		if n.can.change == nil {
+		if n.can.change == nil || i >= node {
 			continue
 		}
 		if done, moved, err := n.emitChanges(sink); !done {

@@ -33,7 +33,7 @@ func (j *Job) flush(ctx context.Context) error {
 		j.changes.pending, j.changes.last, j.catchUp.active = false, j.clock.Now(), false
 		j.settleTime()
 	} else if !j.isConsistent() || j.time.Fixed { // a join or a filter may get the rows of a stream meanwhile
-		if err := j.drain(ctx, j.graph.Relieve); err != nil {
+		if err := j.drain(ctx, j.passEarly); err != nil {
 			return err
 		}
 	}
@@ -45,6 +45,14 @@ func (j *Job) flush(ctx context.Context) error {
 		j.settling = j.store.pending.next.Epoch
 	}
 	return err
+}
+
+// passEarly moves the changes that the operators hold as far on as is possible without writing any.
+func (j *Job) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
+	if j.gathers > 0 {
+		return j.graph.ChangesBefore(j.gathers, sink)
+	}
+	return j.graph.Relieve(sink)
 }
 
 // withoutDead is a sink that drops dead rows.

@@ -89,6 +89,7 @@ type Job struct {
 	endless   []int                  // nodes whose state no watermark releases
 	origins   map[string]plan.Origin // see plan.Pipeline
 	branches  bool                   // see plan.Plan.Branches
+	gathers   int                    // see plan.Pipeline
 	stateful  bool                   // an operator keeps state
 	parallel  int                    // maximum number of sources in a step
 	sources   *sources

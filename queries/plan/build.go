@@ -48,6 +48,8 @@ type Pipeline struct {
 	Tables   []*tables.Table // by source partition; nil for streams
 	// Sessions is the operator of sessions or of groups with "ttl", if the query has a sink to a topic; otherwise nil.
 	Sessions Sessions
+	// Gathers is the node of the groups if changes should be passed on to it while the query catches up; otherwise 0.
+	Gathers int
 	// Origins says where the steps of the graph belong, by their names.
 	Origins map[string]Origin
 }

@@ -204,7 +204,9 @@ func (g *groupedRows) build(b *building) error {
 	if g.having != nil {
 		text += ", having " + g.having.String()
 	}
-	b.add("aggregate", text, op)
+	if b.add("aggregate", text, op); b.gathersEarly() {
+		b.Gathers = b.last
+	}
 	if w.Running && w.TTLMs == 0 {
 		b.Endless = append(b.Endless, b.last)
 	} else if b.writesTopic() {
@@ -440,3 +442,15 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 
 // writesTopic reports whether a sink writes the rows of the current stage to a topic.
 func (b *building) writesTopic() bool { return b.stage.isLast() && b.plan.WritesTopic() }
+
+// gathersEarly reports whether the groups can take the rows of tables in whatever order these are read. That is faster
+// than to keep all changes until the tables are complete. It does not hold for joins other than inner ones, which would
+// pass on rows without their partners, nor for stages, where one change may touch all rows of a join.
+func (b *building) gathersEarly() bool {
+	for j := b.stage.bound.Spec.Join; j != nil; j = j.Next {
+		if j.Type != "inner" {
+			return false
+		}
+	}
+	return b.stage.Tables && !b.plan.HasStages() && !b.plan.Timed()
+}
