@@ -34,7 +34,8 @@ func (m *Manager) Create(
 	if err != nil {
 		return m.sentAgain(ctx, resendCreate, body, err)
 	}
-	pushes := m.pushesFilters(ctx, plan)
+	beside03 := m.beside03(ctx)
+	pushes := plan.PushesFilters() && !beside03
 	err = m.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		there, err := m.catalogue.Find(plan.Name)
 		if err == nil {
@@ -60,7 +61,7 @@ func (m *Manager) Create(
 			Name: plan.Name, CreatedMs: m.config.Clock.Now().UnixMilli(),
 			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: m.config.Docs.NewShard(id),
 				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), PushesFilters: pushes},
+				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), PushesFilters: pushes, Beside03: beside03},
 		})
 	})
 	if err != nil {

@@ -38,7 +38,8 @@ func (m *Manager) Rebuild(
 		return m.sentAgain(ctx, resendRebuild, body, err)
 	}
 	name = next.Name
-	pushes := m.pushesFilters(ctx, next)
+	beside03 := m.beside03(ctx)
+	pushes := next.PushesFilters() && !beside03
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		runs := spec.Differences(q.Spec, text) == nil
 		existing = runs && q.Rebuild == nil || q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil
@@ -62,7 +63,7 @@ func (m *Manager) Rebuild(
 			}
 			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
-				SchemasOf: schemasOf(ctx), Reads: next.Reads(), PushesFilters: pushes}
+				SchemasOf: schemasOf(ctx), Reads: next.Reads(), PushesFilters: pushes, Beside03: beside03}
 			if err := m.checkReadersFit(ctx, q.WithVersion(*e.Rebuild, catalogue.Building)); err != nil {
 				return true, err
 			}

@@ -54,7 +54,7 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if len(problems) > 0 {
 		return nil, nil, nil, problems.Fault()
 	}
-	if p.Needs04() && m.config.Upgraded != nil && !m.config.Upgraded(ctx) {
+	if p.Needs04() && m.beside03(ctx) {
 		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", "release 0.3 cannot run this query, and not all "+
 			"nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
@@ -65,7 +65,7 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	return p, compact.Bytes(), w, nil
 }
 
-// pushesFilters returns catalogue.Version.PushesFilters for a new version.
-func (m *Manager) pushesFilters(ctx context.Context, p *plan.Plan) bool {
-	return p.PushesFilters() && (m.config.Upgraded == nil || m.config.Upgraded(ctx))
+// beside03 reports whether the cluster may still have a node of release 0.3.
+func (m *Manager) beside03(ctx context.Context) bool {
+	return m.config.Upgraded != nil && !m.config.Upgraded(ctx)
 }

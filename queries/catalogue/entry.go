@@ -69,6 +69,9 @@ type Version struct {
 	// PushesFilters means that its joins store only the rows that may pass the filter after them. It is not set if a node
 	// of release 0.3 could run the version, because that would store all rows.
 	PushesFilters bool `json:"pushes_filters,omitempty"`
+	// Beside03 means that the version was created while a node of release 0.3 could run it. Its rows then have the
+	// columns that this release expects in the state.
+	Beside03 bool `json:"beside_03,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`

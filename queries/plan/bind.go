@@ -37,6 +37,7 @@ type bound struct {
 	valueTypes []*codecs.Type // by aggregate, see aggregates.Spec.Type
 	having     *expr.Expr     // nil = every grouped row
 	strict     bool           // see Names.StrictSessions
+	beside03   bool           // see Names.Beside03
 	dialect    Dialect
 	selects    []Output
 	ranked     *rankedRows // nil without "top"
@@ -122,7 +123,7 @@ func newBinder(query, q *spec.Query, report *spec.Reporter, names Names) *binder
 		Reporter: report, query: query, spec: q, exists: names.Existing,
 		bound: &bound{
 			Spec: q, sources: make([]source, len(q.Sources)), whole: -1, strict: names.StrictSessions,
-			dialect: names.Dialect, ambiguous: make([][]expr.Ambiguity, len(q.Sources)),
+			dialect: names.Dialect, beside03: names.Beside03, ambiguous: make([][]expr.Ambiguity, len(q.Sources)),
 		},
 		sources: make([]expr.Fields, len(q.Sources)),
 	}

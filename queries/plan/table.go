@@ -32,8 +32,9 @@ func (b *binder) table(number int) {
 			t.keys = append(t.keys, col)
 		}
 	}
-	if key := t.key; !s.debezium && len(key) == 1 && key[0].Expr == "" && b.bound.dialect != CurrentDialect {
-		// Nothing reads this column, but the rows in the state of a query from release 0.3 have it.
+	as03 := b.bound.dialect != CurrentDialect || b.bound.beside03
+	if key := t.key; as03 && !s.debezium && len(key) == 1 && key[0].Expr == "" {
+		// Nothing reads this column, but release 0.3 writes it to the state, and cannot restore rows without it.
 		b.field(&spec.Field{Text: "key()", Expr: "key()", At: key[0].At}, &b.sources[number], &s.added, &t.computed)
 	}
 	if s.debezium {
