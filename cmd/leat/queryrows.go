@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -142,6 +143,7 @@ type dropped struct {
 	Topic       *string `json:"topic"`
 	Partition   *int64  `json:"partition"`
 	Offset      *int64  `json:"offset"`
+	Stage       *string `json:"stage"`
 	EventTime   int64   `json:"event_time"`
 	Watermark   int64   `json:"watermark"`
 	WindowStart int64   `json:"window_start"`
@@ -161,15 +163,26 @@ func readDropped(rows []json.RawMessage) ([]dropped, error) {
 	return records, nil
 }
 
-func drawLate(rows []json.RawMessage) (*output.Table, error) {
-	g := &output.Table{Header: []string{"TOPIC", "PARTITION", "OFFSET", "EVENT TIME", "WATERMARK", "WINDOW START",
-		"WINDOW END", "VALUE"}}
+// drawDropped returns a table with the origin of each row, the given columns and the value. It has a column for the
+// stage only if a row has one.
+func drawDropped(rows []json.RawMessage, header []string, cells func(*dropped) []any) (*output.Table, error) {
 	records, err := readDropped(rows)
+	origin := []string{"TOPIC", "PARTITION", "OFFSET"}
+	if slices.ContainsFunc(records, func(l dropped) bool { return l.Stage != nil }) {
+		origin = append(origin, "STAGE")
+	}
+	g := &output.Table{Header: slices.Concat(origin, header, []string{"VALUE"})}
 	for _, l := range records {
-		g.Add(optional(l.Topic), optional(l.Partition), optional(l.Offset), instant(l.EventTime), instant(l.Watermark),
-			instant(l.WindowStart), instant(l.WindowEnd), clip(l.Value))
+		from := []any{optional(l.Topic), optional(l.Partition), optional(l.Offset), optional(l.Stage)}
+		g.Add(slices.Concat(from[:len(origin)], cells(&l), []any{clip(l.Value)})...)
 	}
 	return g, err
+}
+
+func drawLate(rows []json.RawMessage) (*output.Table, error) {
+	return drawDropped(rows, []string{"EVENT TIME", "WATERMARK", "WINDOW START", "WINDOW END"}, func(l *dropped) []any {
+		return []any{instant(l.EventTime), instant(l.Watermark), instant(l.WindowStart), instant(l.WindowEnd)}
+	})
 }
 
 func newQueryDead(s *session) *cobra.Command {
@@ -178,12 +191,9 @@ func newQueryDead(s *session) *cobra.Command {
 }
 
 func drawDead(rows []json.RawMessage) (*output.Table, error) {
-	g := &output.Table{Header: []string{"TOPIC", "PARTITION", "OFFSET", "OPERATOR", "REASON", "VALUE"}}
-	records, err := readDropped(rows)
-	for _, l := range records {
-		g.Add(optional(l.Topic), optional(l.Partition), optional(l.Offset), l.Operator, l.Reason, clip(l.Value))
-	}
-	return g, err
+	return drawDropped(rows, []string{"OPERATOR", "REASON"}, func(l *dropped) []any {
+		return []any{l.Operator, l.Reason}
+	})
 }
 
 // clip shortens a record so that it fits into a table.
