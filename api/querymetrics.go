@@ -23,6 +23,7 @@ func queryMetrics() []metric {
 		{"leat_query_lag_records", "gauge", partition, "Records still to read."},
 		{"leat_query_lag_seconds", "gauge", partition, "Age of the first record still to read."},
 		{"leat_query_log_bytes", "gauge", []string{"query", "log"}, "Results, late rows and dead letters on disk."},
+		{"leat_query_now_due_seconds", "gauge", query, "When now() lets the next row enter or leave, since 1970."},
 		{queryRows, "counter", []string{"query", "rows"},
 			"Rows read: in = used + filtered + late + dead_lettered; failed_panes: rows of groups or joins that failed."},
 		{"leat_query_running", "gauge", query, "1 if the query is running."},
@@ -68,6 +69,9 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 		gauge("leat_query_log_bytes", float64(q.ResultsBytes), q.Name, "results")
 		gauge("leat_query_log_bytes", float64(q.LateBytes), q.Name, "late")
 		gauge("leat_query_log_bytes", float64(q.DeadBytes), q.Name, "dead")
+		if q.Now != nil && q.Now.DueMs != nil {
+			gauge("leat_query_now_due_seconds", float64(*q.Now.DueMs)/1000, q.Name)
+		}
 		waiting := q.Rows.Waiting // these rows may still be filtered out, and a counter must never decrease
 		for what, n := range map[string]int64{
 			"in": q.Rows.In - waiting, "used": q.Rows.Used - waiting, "filtered": q.Rows.Filtered, "late": q.Rows.Late,
@@ -87,6 +91,9 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 		}
 		for _, p := range onePerPartition(q.Partitions) {
 			labels := []string{q.Name, p.Topic, strconv.Itoa(int(p.Partition))}
+			if p.Query != "" { // the topic of its results changes with each rebuild
+				labels[1] = "query:" + p.Query
+			}
 			gauge("leat_query_holds", float64(oneIf(p.Holds)), labels...)
 			gauge("leat_query_lag_records", float64(p.Lag), labels...)
 			gauge("leat_query_lag_seconds", float64(p.LagMs)/1000, labels...)
