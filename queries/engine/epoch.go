@@ -76,8 +76,7 @@ func (e *epochOutput) add(from [3]*log.Block) {
 		if full := len(to.Bytes) + len(from[i].Bytes); full > cap(to.Bytes) {
 			to.Bytes = slices.Grow(to.Bytes, full) // expect the size of the previous epoch
 		}
-		to.Bytes = append(to.Bytes, from[i].Bytes...)
-		to.Count += from[i].Count
+		to.Append(from[i])
 	}
 }
 

@@ -103,6 +103,13 @@ func recordsOf(segment []byte) (list []byte, err error) {
 		offset, time := bin.LittleEndian.Uint64(b[24:]), bin.LittleEndian.Uint64(b[32:])
 		at += frameHead + len(payload)
 		for range bin.LittleEndian.Uint32(b[12:]) {
+			if rest, has := bytes.CutPrefix(payload, []byte("\x80\x00")); has { // headers, see log/block.go
+				size, n := bin.Uvarint(rest)
+				if n <= 0 || size > uint64(len(rest)-n) {
+					return nil, fmt.Errorf("no whole headers in the frame that ends at byte %d", at)
+				}
+				list, payload = append(list, rest[:n+int(size)]...), rest[n+int(size):]
+			}
 			tag, n := bin.Uvarint(payload)
 			size, m := bin.Uvarint(payload[max(n, 0):])
 			whole := uint64(n+m) + max(tag, 1) - 1 + size
@@ -149,6 +156,7 @@ func TestRecordsOf(t *testing.T) {
 		"another time":   segment(frame(3, 7, a, b), frame(5, 9, c)),
 		"another order":  segment(frame(3, 7, b, a), frame(5, 8, c)),
 		"another value":  segment(frame(3, 7, a, b), frame(5, 8, a)),
+		"headers":        segment(frame(3, 7, a, b), frame(5, 8, "\x80\x00\x01h"+c)),
 		"one too few":    segment(frame(3, 7, a, b)),
 		"half a frame":   segment(frame(3, 7, a, b), frame(5, 8, c)[:41]),
 		"half a record":  segment(frame(3, 7, a, b), frame(5, 8, "\x00\x02c")),
