@@ -78,6 +78,14 @@ func TestMetricsTable(t *testing.T) {
 	}
 }
 
+// seriesOf returns the name of a metric with the values of its labels.
+func seriesOf(name string, m *dto.Metric) string {
+	for _, l := range m.GetLabel() {
+		name += " " + l.GetValue()
+	}
+	return name
+}
+
 func TestMetricsCount(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
@@ -107,11 +115,7 @@ func TestMetricsCount(t *testing.T) {
 		"leat_query_now_due_seconds", "leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting", "leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
 	} {
 		for _, m := range families[name].GetMetric() {
-			key := name
-			for _, l := range m.GetLabel() {
-				key += " " + l.GetValue()
-			}
-			got[key] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
+			got[seriesOf(name, m)] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
 		}
 	}
 	for key, want := range map[string]float64{
