@@ -125,9 +125,20 @@ func appendResidual(dst []byte, r int16) []byte {
 	return binary.BigEndian.AppendUint16(dst, uint16(r)^0x8000)
 }
 
+// shortKeyText is the length up to which a loop is faster than the calls that search and copy.
+const shortKeyText = 8
+
 // appendKeyText appends tag, s with its zero bytes escaped, and the end mark.
 func appendKeyText(dst []byte, tag byte, s string) []byte {
 	dst = append(dst, tag)
+	if len(s) <= shortKeyText {
+		for i := range len(s) {
+			if dst = append(dst, s[i]); s[i] == 0 {
+				dst = append(dst, 0xFF)
+			}
+		}
+		return append(dst, 0x00, 0x01)
+	}
 	for {
 		zero := strings.IndexByte(s, 0)
 		if zero < 0 {

@@ -108,6 +108,14 @@ type Expr interface {
 	Eval(b *Batch, row int) (codecs.Value, error)
 }
 
+// Selector is a condition that can be decided for many rows at once.
+type Selector interface {
+	// Select copies those elements of rows for which the condition is true to kept, and returns their number. kept has
+	// room for all of them. ok is false if the cells of a row are not sufficient for the decision. Then Eval has to be
+	// called for each row.
+	Select(b *Batch, rows, kept []int32) (n int, ok bool)
+}
+
 // Column is the Expr that reads column c.
 type Column int
 

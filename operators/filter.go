@@ -2,6 +2,7 @@ package operators
 
 import (
 	"fmt"
+	"slices"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -9,24 +10,46 @@ import (
 
 // Filter keeps the rows for which a condition is true. Rows for which it is false or null are counted as filtered,
 // unless they come through an exchange. If it fails or returns another type, the row becomes a dead letter.
-type Filter struct{ condition dataflow.Expr }
+type Filter struct {
+	condition dataflow.Expr
+	many      dataflow.Selector // the condition if it implements Selector, otherwise nil
+}
+
+// selectRows is the maximum number of rows in a call of a Selector.
+const selectRows = 256
 
 // NewFilter returns a Filter. The condition must return a Bool or Null.
-func NewFilter(condition dataflow.Expr) *Filter { return &Filter{condition} }
+func NewFilter(condition dataflow.Expr) *Filter {
+	many, _ := condition.(dataflow.Selector)
+	return &Filter{condition: condition, many: many}
+}
 
 // Process implements dataflow.Operator.
 func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	kept := b.Selected[:0]
 	filtered := 0
 	var dead []Rejected
-	for _, row := range b.Selected {
-		switch keep, reason := f.decide(b, int(row)); {
-		case reason != "":
-			dead = append(dead, Rejected{Row: int(row), Reason: reason})
-		case keep:
-			kept = append(kept, row)
-		default:
-			filtered++
+	var selected []int32
+	if f.many != nil {
+		selected = make([]int32, selectRows)
+	}
+	for rows := range slices.Chunk(b.Selected, selectRows) {
+		if f.many != nil {
+			if n, ok := f.many.Select(b, rows, selected); ok {
+				kept = append(kept, selected[:n]...)
+				filtered += len(rows) - n
+				continue
+			}
+		}
+		for _, row := range rows {
+			switch keep, reason := f.decide(b, int(row)); {
+			case reason != "":
+				dead = append(dead, Rejected{Row: int(row), Reason: reason})
+			case keep:
+				kept = append(kept, row)
+			default:
+				filtered++
+			}
 		}
 	}
 	b.Selected = kept

@@ -95,6 +95,16 @@ func (m *machine) items(x *detail, b []byte, i, depth int, index, count int64) i
 	for next < len(x.elements) && x.elements[next].index < index {
 		next++
 	}
+	if next == len(x.elements) && x.body.isText() {
+		for range count {
+			at := i
+			if _, i = findText(b, i); i < 0 {
+				m.fault.field = x.body.where[0]
+				return m.fault.text(b, at)
+			}
+		}
+		return i
+	}
 	for last := index + count; index < last; index++ {
 		body := x.body
 		if next < len(x.elements) && x.elements[next].index == index {
@@ -106,6 +116,11 @@ func (m *machine) items(x *detail, b []byte, i, depth int, index, count int64) i
 		}
 	}
 	return i
+}
+
+// isText reports whether a program only skips a string.
+func (pr *program) isText() bool {
+	return len(pr.steps) == 1 && pr.steps[0].op == opString && pr.steps[0].col < 0
 }
 
 // key reads the key of a map entry.

@@ -231,6 +231,11 @@ type keyLists struct {
 
 var noLists = keyLists{first: [2]int64{-1, -1}, last: [2]int64{-1, -1}, cursor: [2]int64{-1, -1}}
 
+func (x *keyIndex) clear() {
+	x.places.Clear()
+	x.keys, x.unused = x.keys[:0], x.unused[:0]
+}
+
 func (x *keyIndex) len() int { return len(x.keys) - len(x.unused) }
 
 // keyOf returns the canonical key for an index in keyIndex.keys.
@@ -349,10 +354,12 @@ func (j *Join) forget() {
 	if j.final > j.progress.t {
 		j.progress = progress{t: j.final, changed: true}
 	}
-	for side := range j.sides {
-		needed := j.reach.needed(side, j.final)
-		for s := &j.sides[side]; s.len() > 0 && s.row(s.first).t < needed; {
-			j.removeFirst(side)
+	needed := [2]dataflow.Time{j.reach.needed(Left, j.final), j.reach.needed(Right, j.final)}
+	if !j.forgetAll(needed) {
+		for side := range j.sides {
+			for s := &j.sides[side]; s.len() > 0 && s.row(s.first).t < needed[side]; {
+				j.removeFirst(side)
+			}
 		}
 	}
 	if j.table {
@@ -364,6 +371,33 @@ func (j *Join) forget() {
 	if j.index.len() == 0 && len(j.index.keys) > 64<<10 {
 		j.index = keyIndex{}
 	}
+}
+
+// forgetAll removes all rows in the lists at once if none of them is needed. That is the usual case when a window
+// closes.
+func (j *Join) forgetAll(needed [2]dataflow.Time) bool {
+	if j.table {
+		return false
+	}
+	rows := 0
+	for side := range j.sides {
+		s := &j.sides[side]
+		if s.len() > 0 && s.row(s.end()-1).t >= needed[side] {
+			return false
+		}
+		rows += s.len()
+	}
+	if 64*rows < j.index.places.Bytes() {
+		return false // clearing the hash table would take longer than removing the rows one by one
+	}
+	for side := range j.sides {
+		for s := &j.sides[side]; s.first < s.end(); s.first++ {
+			r := s.row(s.first)
+			r.chunk.remove(r.i)
+		}
+	}
+	j.index.clear()
+	return true
 }
 
 // compact copies the live rows of a side to new chunks if its chunks consist mostly of dead rows. All rows must be in

@@ -227,6 +227,12 @@ func compileIn(e *Expr) testFunc {
 	if e.changes != nil {
 		return compileConvertedIn(e, set)
 	}
+	if x := e.args[0]; x.op == opField {
+		col := x.col
+		return func(b *dataflow.Batch, row int) (truth, error) {
+			return truthOf(set.has(b.Columns.Cols[col].Value(row))), nil
+		}
+	}
 	x := compileValue(e.args[0])
 	return func(b *dataflow.Batch, row int) (truth, error) {
 		v, err := x(b, row)

@@ -59,7 +59,12 @@ func (f filterFunc) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 }
 
 // Filter compiles a condition. The result is a Bool for every row: null counts as false.
-func (e *Expr) Filter() dataflow.Expr { return filterFunc(compileTest(e)) }
+func (e *Expr) Filter() dataflow.Expr {
+	if s := newSelector(e); s != nil {
+		return s
+	}
+	return filterFunc(compileTest(e))
+}
 
 // Value compiles the expression.
 func (e *Expr) Value() dataflow.Expr {

@@ -86,8 +86,23 @@ func compileLogic(e *Expr, decisive truth) testFunc {
 	for i, a := range e.args {
 		operands[i] = compileTest(a)
 	}
+	other := decisive ^ yes
+	if len(operands) == 2 {
+		x, y := operands[0], operands[1]
+		return func(b *dataflow.Batch, row int) (truth, error) {
+			c, err := x(b, row)
+			if err != nil || c == decisive {
+				return c, err
+			}
+			d, err := y(b, row)
+			if err != nil || d == decisive || c == other {
+				return d, err
+			}
+			return unknown, nil
+		}
+	}
 	return func(b *dataflow.Batch, row int) (truth, error) {
-		result := decisive ^ yes
+		result := other
 		for _, x := range operands {
 			c, err := x(b, row)
 			if err != nil || c == decisive {
@@ -103,6 +118,12 @@ func compileLogic(e *Expr, decisive truth) testFunc {
 
 func compileNullTest(e *Expr) testFunc {
 	want := e.op == opIsNull
+	if x := e.args[0]; x.op == opField {
+		col := x.col
+		return func(b *dataflow.Batch, row int) (truth, error) {
+			return truthOf((b.Columns.Cols[col].Kinds[row] <= codecs.Null) == want), nil
+		}
+	}
 	x := compileValue(e.args[0])
 	return func(b *dataflow.Batch, row int) (truth, error) {
 		v, err := x(b, row)

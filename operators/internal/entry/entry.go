@@ -31,6 +31,9 @@ const notedNumber = 11
 // length and text for the others. Missing and Null have neither. A number that keeps its notation is preceded by the
 // byte 11, and followed by the length and the text of the notation.
 func AppendValue(dst []byte, v codecs.Value) []byte {
+	if v.Kind == codecs.String && len(v.Str) < 0x80 { // most are
+		return append(append(dst, byte(codecs.String), byte(len(v.Str))), v.Str...)
+	}
 	noted := v.Str != "" && (v.Kind == codecs.Int || v.Kind == codecs.Float)
 	if noted {
 		dst = append(dst, notedNumber)
@@ -99,6 +102,10 @@ func (r *Reader) text() string {
 
 // Value decodes a value that AppendValue has encoded. Its text is a view.
 func (r *Reader) Value() (v codecs.Value) {
+	if b := r.Src; !r.Bad && len(b) > 1 && b[0] == byte(codecs.String) && int(b[1]) < min(0x80, len(b)-1) { // most are
+		r.Src = b[2+b[1]:]
+		return codecs.StringValue(unsafe.String(unsafe.SliceData(b[2:]), int(b[1])))
+	}
 	kind := r.Byte()
 	noted := kind == notedNumber
 	if noted {

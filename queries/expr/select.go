@@ -1,0 +1,106 @@
+package expr
+
+import (
+	"cmp"
+	"math"
+
+	"leat/codecs"
+	"leat/dataflow"
+)
+
+// selector is a filter that consists of comparisons between columns and constants, which must all be true.
+type selector struct {
+	filterFunc
+	tests []columnTest
+}
+
+// columnTest compares a column with a text or a number.
+type columnTest struct {
+	col    int
+	isText bool
+	text   string
+	equal  bool // true: the column must equal text; false: it must differ
+	whole  int64
+	float  float64 // the constant as a float
+	set    outcomes
+}
+
+// newSelector returns the selector for a condition, nil if the condition has another form.
+func newSelector(e *Expr) *selector {
+	conditions := []*Expr{e}
+	if e.op == opAnd {
+		conditions = e.args
+	}
+	s := &selector{filterFunc: filterFunc(compileTest(e))}
+	for _, c := range conditions {
+		if c.op < opEq || c.op > opGe || c.changes != nil {
+			return nil
+		}
+		op, field, constant := c.op, c.args[0], c.args[1]
+		if field.op == opLiteral {
+			op, field, constant = mirrored(op), constant, field
+		}
+		if field.op != opField || constant.op != opLiteral {
+			return nil
+		}
+		t := columnTest{col: field.col, set: outcomesOf(op), equal: op == opEq}
+		switch v := constant.value; {
+		case v.Kind == codecs.String && !op.orders():
+			t.isText, t.text = true, v.Str
+		case v.Kind == codecs.Int && v.Int() > -1<<53 && v.Int() < 1<<53:
+			t.whole, t.float = v.Int(), float64(v.Int())
+		default:
+			return nil
+		}
+		s.tests = append(s.tests, t)
+	}
+	return s
+}
+
+// Select implements dataflow.Selector.
+func (s *selector) Select(b *dataflow.Batch, rows, kept []int32) (n int, ok bool) {
+	for i := range s.tests {
+		t := &s.tests[i]
+		column := &b.Columns.Cols[t.col]
+		if t.isText {
+			n, ok = t.texts(column, rows, kept)
+		} else {
+			n, ok = t.numbers(column, rows, kept)
+		}
+		if !ok {
+			return 0, false
+		}
+		rows = kept[:n]
+	}
+	return n, true
+}
+
+func (t *columnTest) texts(c *codecs.Column, rows, kept []int32) (n int, ok bool) {
+	for _, row := range rows {
+		kept[n] = row
+		switch kind := c.Kinds[row]; {
+		case kind == codecs.String:
+			if (c.Strs[row] == t.text) == t.equal {
+				n++
+			}
+		case kind > codecs.Null:
+			return 0, false
+		}
+	}
+	return n, true
+}
+
+func (t *columnTest) numbers(c *codecs.Column, rows, kept []int32) (n int, ok bool) {
+	for _, row := range rows {
+		kept[n] = row
+		switch kind := c.Kinds[row]; {
+		case kind == codecs.Int:
+			n += int(t.set.has(cmp.Compare(int64(c.Nums[row]), t.whole)))
+		case kind == codecs.Float:
+			n += int(t.set.has(codecs.CompareFloats(math.Float64frombits(c.Nums[row]), t.float)))
+		case kind > codecs.Null:
+			return 0, false
+		}
+	}
+	return n, true
+}
