@@ -108,8 +108,10 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 	t.Run("others are refused", func(t *testing.T) {
 		c := newTestBacklog(t, r, 40<<20)
 		first, second := c.replica("first"), c.replica("second")
-		if !c.completes(first, 1, 30<<20) || !c.completes(first, 1, 30<<20) {
-			t.Fatal("a snapshot that fits is refused")
+		for range 2 { // the second claim replaces the first
+			if !c.completes(first, 1, 30<<20) {
+				t.Fatal("a snapshot that fits is refused")
+			}
 		}
 		for _, when := range []string{"before the next measurement", "after it"} {
 			if c.completes(second, 1, 10<<20) || c.disk.Receive(5<<20, false) || c.disk.Admit(1) == nil {
