@@ -16,6 +16,10 @@ var ErrFull = errors.New("the output of the epoch is full")
 // has emitted nothing, and is called again with fewer records.
 var ErrManyRows = fmt.Errorf("a batch of too many rows: %w", ErrFull)
 
+// ErrInterrupted is returned for the batch of a source after the operator has failed in the middle of another source's
+// batch, for example because the disk could not be read. The error of that source is the cause.
+var ErrInterrupted = errors.New("the operator has failed for another partition")
+
 // Operator transforms batches.
 //
 // Process may be called concurrently for batches of different sources, but not of the same source (see Batch.Source;

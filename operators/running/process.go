@@ -1,7 +1,6 @@
 package running
 
 import (
-	"errors"
 	"fmt"
 
 	"leat/codecs"
@@ -81,16 +80,13 @@ func (a *Aggregate) evaluate(c *chunk, b *dataflow.Batch, rows []int32) {
 	}
 }
 
-// errInterrupted is what the other partitions get after the disk has failed for one of them.
-var errInterrupted = errors.New("the state of the groups could not be read")
-
 // addChunk adds the rows of a chunk, which are the first of the given ones, to their groups.
 func (a *Aggregate) addChunk(c *chunk, b *dataflow.Batch, rows []int32, out dataflow.Emitter) error {
 	a.mu.Lock()
 	finished := false
 	defer func() {
 		if !finished && a.err == nil {
-			a.err = errInterrupted
+			a.err = dataflow.ErrInterrupted
 		}
 		a.mu.Unlock()
 	}()

@@ -3,7 +3,6 @@ package top
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"strconv"
 	"sync"
 
@@ -69,15 +68,12 @@ func (s *Stream) Spaces() []*keyed.Space {
 	return append(s.Table.Spaces(), &s.sequence.Space, &s.lasts.Space, &s.timers.Space, &s.clock.Space)
 }
 
-// errInterrupted is what the other partitions get after the disk has failed for one of them.
-var errInterrupted = errors.New("the state of the first rows could not be read")
-
 // Process implements dataflow.Operator.
 func (s *Stream) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.failed {
-		return errInterrupted
+		return dataflow.ErrInterrupted
 	}
 	s.failed = true
 	err := s.process(b, out)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,16 +75,22 @@ func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 	}
 	j.workers[0].run(ctx)
 	others.Wait()
-	for i := range sources {
-		w := j.workers[i]
+	return failureOf(j.workers[:len(sources)])
+}
+
+// failureOf returns the error of the first worker that has one of its own. The caller decides by it whether the job can
+// be retried, so an error that only follows from that of another worker must not hide it.
+func failureOf(workers []*worker) (err error) {
+	for _, w := range workers {
 		if w.panic != nil {
 			panic(w.panic) // where the owner of the job can recover it
 		}
-		if w.err != nil {
+		if w.err != nil && !errors.Is(w.err, dataflow.ErrInterrupted) {
 			return w.err
 		}
+		err = cmp.Or(err, w.err)
 	}
-	return nil
+	return err
 }
 
 func (w *worker) run(ctx context.Context) {
