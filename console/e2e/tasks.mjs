@@ -177,7 +177,7 @@ check('write a query, completed and tried on real records: 1 click and typing', 
   }))
 
 check('write a query with a stage, whose name and members are completed, and see its steps', async () => {
-  await page.goto(`${node.address}/#/new`)
+  await page.goto(`${node.address}/#/new?topic=sales`)
   await editor.focus()
   await page.keyboard.press('Control+A')
   await page.keyboard.press('Delete')
@@ -193,7 +193,7 @@ check('write a query with a stage, whose name and members are completed, and see
   }
   await complete('"}, "select": {"n": ""}}'.length, 'cou', 'counted')
   await complete('"}}'.length, 'tick', 'tickets')
-  await page.keyboard.press('Control+Enter')
+  await button('Start').click() // it waits until the spec has been checked
   await page.getByRole('heading', { name: 'staged', level: 1 }).waitFor()
   await page.getByRole('group', { name: /^Operators of staged/ }).getByText('counted.tumbling').waitFor()
   assert.deepEqual((await call('GET', '/queries/staged')).spec.select, { n: 'tickets' })

@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { address, call, curl, type BrowsedRecord } from '../api/client'
 import { inlineJson, parseJson, prettyJson, type Json } from '../api/json'
 import { payloadOf } from '../api/logs'
@@ -193,7 +193,8 @@ function Correction({ text, change, send, cancel }: { text: string; change: (tex
 /** Focuses an element when it appears, and restores the previous focus when it is removed. */
 function useFocus<E extends HTMLElement>() {
   const element = useRef<E>(null)
-  useEffect(() => {
+  // An ordinary effect runs a frame later, and a key that is pressed until then would go to the body.
+  useLayoutEffect(() => {
     const before = document.activeElement
     element.current?.focus() // it may be below the screen
     return () => before instanceof HTMLElement && before.focus()
