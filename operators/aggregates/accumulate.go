@@ -75,6 +75,9 @@ type accumulator struct {
 	picked                             []int32 // reused by AddRows
 	operand                            operand // likewise
 
+	sameChoice int // the first aggregate that keeps the same row, see keptrows.go
+	choice     choice
+
 	takesBack bool  // the rows are those of a table
 	sets      *sets // nil unless the list is Stored
 	common    bool  // see Stored

@@ -22,7 +22,8 @@ type run struct {
 }
 
 // AddRows is Add for rows of a prepared batch that have no Reason. The aggregates that have bags are added to bags, and
-// the others to words. These are the same unless the list has CommonBags. AddRows uses scratch memory of l.
+// the others to words. These are the same unless the list has CommonBags. Of a Stored list, the common
+// accumulators are added to bags. AddRows uses scratch memory of l.
 func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bags Target) {
 	for i := range l.all {
 		a := &l.all[i]
@@ -30,7 +31,7 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 			a.pick(in.inputs[i].taken, rows)
 		}
 		r := run{Target: words, rows: rows, picked: l.all[a.sameFilter].picked}
-		if r.values, r.by = in.columns(a, b); a.bag != nil {
+		if r.values, r.by = in.columns(a, b); a.bag != nil || a.common {
 			r.Target = bags
 		}
 		switch w := a.words.(type) {
@@ -40,6 +41,8 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 			a.addSums(&r)
 		case extremes:
 			a.addExtremes(&r, w)
+		case kept:
+			l.addKept(i, w, in, &r, b.Times)
 		default:
 			switch {
 			case !a.isSketch():

@@ -84,6 +84,7 @@ func (l *List) Fork() *List {
 	fork.all = slices.Clone(l.all)
 	for i := range fork.all {
 		fork.all[i].total, fork.all[i].ranks, fork.all[i].picked = nil, nil, nil
+		fork.all[i].choice = choice{}
 	}
 	return &fork
 }

@@ -27,6 +27,7 @@ type input struct {
 	taken  []uint8  // 1 if the filter is true
 	hashes []uint64 // of the canonical keys of the values, for sketches
 	cells  cells    // of a column of the batch
+	by     cells    // likewise for the second argument, see accumulator.sameChoice
 }
 
 // cells describes the selected cells of a column.
@@ -76,6 +77,9 @@ func findShared(all []accumulator, specs []Spec) {
 				}
 			}
 		}
+		if a.sameChoice = slices.IndexFunc(all[:i], func(x accumulator) bool { return a.choosesLike(&x) }); a.sameChoice < 0 {
+			a.sameChoice = i
+		}
 	}
 }
 
@@ -102,6 +106,16 @@ func (l *List) Prepare(p *Prepared, b *dataflow.Batch) {
 	}
 }
 
+// PrepareColumns is like Prepare for a list without bags, but succeeds only if no expression has to be evaluated. No
+// row has a Reason then.
+func (l *List) PrepareColumns(p *Prepared, b *dataflow.Batch) (ready bool) {
+	if len(p.inputs) != len(l.all) {
+		p.inputs = make([]input, len(l.all))
+	}
+	p.ready = l.takeColumns(p, b)
+	return p.ready
+}
+
 // takeColumns prepares a batch without evaluating any expression. It returns false unless all arguments are columns
 // whose cells are all accepted, and all filters can be decided for the whole batch.
 func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
@@ -125,6 +139,16 @@ func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
 			a.Numbers && c.kinds.Values()&^(codecs.AnyInt|codecs.Kinds(codecs.Float, codecs.Decimal)) != 0 {
 			return false
 		}
+		if a.by == nil {
+			continue
+		}
+		if a.sameChoice == i {
+			in.by = cellsOf(&b.Columns.Cols[a.by.(dataflow.Column)], b.Selected)
+		}
+		by := &p.inputs[a.sameChoice].by
+		if bytes += by.bytes; by.infinite || by.longest > a.longest || bytes > maxPreparedBytes {
+			return false
+		}
 	}
 	return true
 }
@@ -134,7 +158,9 @@ func readsColumns(all []accumulator) bool {
 	return !slices.ContainsFunc(all, func(a accumulator) bool {
 		_, direct := a.arg.(dataflow.Column)
 		_, selects := a.filter.(dataflow.Selector)
-		return a.by != nil || a.arg != nil && !direct || a.filter != nil && !selects
+		_, keeps := a.words.(kept)
+		_, directBy := a.by.(dataflow.Column)
+		return a.by != nil && !(keeps && directBy) || a.arg != nil && !direct || a.filter != nil && !selects
 	})
 }
 
@@ -215,6 +241,8 @@ func (p *Prepared) columns(a *accumulator, b *dataflow.Batch) (values, by *codec
 	switch {
 	case a.arg == nil:
 		return nil, nil
+	case !p.evaluated && a.by != nil:
+		return &b.Columns.Cols[a.arg.(dataflow.Column)], &b.Columns.Cols[a.by.(dataflow.Column)]
 	case !p.evaluated:
 		return &b.Columns.Cols[a.arg.(dataflow.Column)], nil
 	case a.by == nil:

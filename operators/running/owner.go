@@ -16,6 +16,7 @@ type owner struct {
 	// err is set if an entry is damaged or could not be read. The state must not be used after that.
 	err error
 	cache
+	deferred deferred
 
 	fresh    newTimers
 	gotRows  bool    // since prepareLast has looked

@@ -33,10 +33,12 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 	}()
 	o.gotRows = true
 	o.relistChanges()
+	o.prepare(b)
 	for rows := b.Selected; len(rows) > 0 && o.err == nil; {
 		rows = rows[a.addRows(o, b, r, rows[:min(len(rows), keyed.PrefetchedKeys)], out):]
 	}
 	o.Input.Release()
+	o.deferred.batch = nil
 	finished = true
 	return o.err
 }
@@ -60,14 +62,15 @@ func (a *Aggregate) addRows(
 	for ; n < len(rows) && o.variable()-before+int64(keys) < stepBytes && o.err == nil; n++ {
 		row, reason := int(rows[n]), ""
 		r.key, reason = a.KeyOf(o.compute, &o.Input, b, routes, rows[n])
-		r.hash, r.t, r.takenBack = routes.Hashes[row], b.Times[row], b.TakenBack != nil && b.TakenBack[row]
+		r.row, r.hash, r.t = rows[n], routes.Hashes[row], b.Times[row]
+		r.takenBack = b.TakenBack != nil && b.TakenBack[row]
 		if keys += len(r.key); o.ttl > 0 {
 			if r.watermark = b.Watermarks[row]; r.t < r.watermark && (o.strict || reason != "" || !o.isWithin(&r)) {
 				out.Late(b, row, r.t, r.t.Plus(int64(o.ttl)))
 				continue
 			}
 		}
-		if reason == "" {
+		if reason == "" && o.deferred.batch == nil {
 			reason = a.EvaluateOperands(&o.Input, b, row)
 		}
 		if reason != "" {
@@ -76,6 +79,11 @@ func (a *Aggregate) addRows(
 		}
 		used++
 		o.addCharged(&r, b)
+	}
+	placed := o.variable()
+	o.addDeferred()
+	if err := b.Charge(int(o.variable() - placed)); err != nil {
+		o.err = err
 	}
 	o.compact()
 	o.loading = 8*(len(o.groups)-cached) > n

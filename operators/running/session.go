@@ -30,9 +30,10 @@ type rowOf struct {
 	key          []byte
 	hash         uint64
 	source       uint32
+	row          int32
 	takenBack    bool
 	t, watermark dataflow.Time
-	operands     aggregates.Operands
+	operands     aggregates.Operands // not set if the rows of the batch are deferred
 }
 
 // add adds a row to its group, which has the number n.
@@ -82,6 +83,7 @@ func (o *owner) extend(s *session, key []byte, start, end dataflow.Time) {
 
 // retire makes the newest session of a group an earlier one, and leaves an empty session in its place.
 func (o *owner) retire(g *group, key []byte) {
+	o.addDeferred()
 	o.putEarlier(key, &g.session)
 	o.empty(&g.session)
 	g.earlier++
@@ -144,9 +146,15 @@ func (o *owner) addToSession(s *session, r *rowOf) {
 		}
 		ordered = o.slotOf(&s.parts[at])
 	}
-	if r.takenBack {
+	switch d := &o.deferred; {
+	case r.takenBack:
 		o.List.TakeBack(s.common.Groups, s.common.Slot, r.operands)
-	} else {
+	case d.batch == nil:
+		o.stored.AddTo(s.common, ordered, r.operands)
+	case s.common.Groups == o.heads:
+		d.add(r.row, s.common.Slot, ordered.Slot)
+	default: // an earlier session is stored again at once
+		o.List.Evaluate(r.operands, d.batch, int(r.row)) // prepare has found that no row fails
 		o.stored.AddTo(s.common, ordered, r.operands)
 	}
 }
@@ -197,6 +205,7 @@ func (o *owner) partFor(s *session, r *rowOf) *part {
 func (o *owner) joinParts(s *session, i int) {
 	into, from := &s.parts[i], &s.parts[i+1]
 	if into.last = from.last; o.ordered {
+		o.addDeferred()
 		o.stored.Move(o.slotOf(into), o.slotOf(from), false)
 		o.freeSlot(from.slot)
 	}
