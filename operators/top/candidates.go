@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"unsafe"
 
 	"leat/dataflow"
 	"leat/dataflow/keyed"
@@ -103,7 +104,7 @@ type candidates struct {
 	name  []byte
 
 	isNew   bool   // heads does not have it
-	changed bool   // tail is in buffer, and the head has to be stored
+	changed bool   // tail has the memory of buffer, and the head has to be stored
 	buffer  []byte // kept from one ranking to the next
 }
 
@@ -113,9 +114,10 @@ type owner struct {
 	due   dataflow.Time // the earliest end of the rankings that it has added since the last watermark
 	grown int           // bytes of state that have not been charged
 
-	// A batch usually has several rows of a ranking, so each is read and stored once for all of them.
-	open  []candidates
-	index rows.Index // of open
+	// The rows of a ranking often come close together, so it stays open for several batches.
+	open              []candidates
+	index             rows.Index // of open
+	memory, unflushed int        // of open, see Windows.Cached
 
 	listed []*closed   // see Windows.list
 	sorted []candidate // memory for closed.rows
@@ -126,8 +128,13 @@ type owner struct {
 	name, key, rank, cells, value, kept []byte // buffers
 }
 
-// maxOpen is the length of owner.open at which its rankings are stored.
-const maxOpen = 512
+const (
+	// The open rankings of an owner are stored when they have reached this number, or this size at the end of a batch.
+	maxOpen      = 512
+	maxOpenBytes = 1 << 20
+
+	candidatesBytes = int(unsafe.Sizeof(candidates{}))
+)
 
 func (w *Windows) owner(number int) *owner {
 	if w.owners[number] == nil {
@@ -176,11 +183,29 @@ func (o *owner) store() {
 	}
 	o.open = o.open[:0]
 	o.index.Clear()
+	o.measure()
 }
 
-// endBatch stores the rankings, and frees the buffers that long rows have made large.
+// measure sets o.memory and o.unflushed, and returns the size of the open rankings.
+func (o *owner) measure() (size int) {
+	o.memory, o.unflushed = cap(o.open)*candidatesBytes+o.index.Bytes(), 0
+	for i, all := 0, o.open[:cap(o.open)]; i < len(all); i++ { // closed rankings keep their buffers
+		c := &all[i]
+		bytes := len(c.last) + len(c.tail)
+		if size += bytes; c.changed {
+			o.memory, o.unflushed = o.memory+cap(c.name)+len(c.last)+cap(c.tail), o.unflushed+len(c.name)+bytes
+		} else {
+			o.memory += cap(c.name) + cap(c.buffer)
+		}
+	}
+	return size
+}
+
+// endBatch frees the memory that long rows have taken.
 func (o *owner) endBatch() {
-	o.store()
+	if o.measure() > maxOpenBytes {
+		o.store()
+	}
 	o.grown, o.one[0] = 0, standing{}
 	for _, buffer := range [...]*[]byte{&o.name, &o.key, &o.rank, &o.cells, &o.value, &o.kept} {
 		*buffer = operators.Reusable(*buffer)
@@ -190,7 +215,7 @@ func (o *owner) endBatch() {
 // add adds a candidate.
 func (o *owner) add(c *candidates, rank, cells []byte) {
 	if !c.changed {
-		c.tail, c.changed = append(c.buffer[:0], c.tail...), true
+		c.tail, c.buffer, c.changed = append(c.buffer[:0], c.tail...), nil, true
 	}
 	row := candidate{rank, cells, len(cells)}
 	if o.grown += len(rank) + len(cells); row.size > longCells {

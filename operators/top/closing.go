@@ -85,13 +85,14 @@ func (w *Windows) eachOfChunk(rows int, task func(o *owner, r *closed)) error {
 // list begins the next round, with the first rankings that end at mark or before.
 func (w *Windows) list(mark dataflow.Time) error {
 	c := &w.closing
-	for _, o := range w.owners {
-		if o != nil {
-			w.due, o.due = min(w.due, o.due), dataflow.MaxTime
-		}
+	for o := range w.used {
+		w.due, o.due = min(w.due, o.due), dataflow.MaxTime
 	}
-	if c.from == nil {
-		if mark < w.due || w.heads.Len() == 0 {
+	if c.from == nil && mark < w.due {
+		return nil
+	}
+	if w.Flush(); c.from == nil {
+		if w.heads.Len() == 0 {
 			return nil
 		}
 		c.from = entry.AppendTime(nil, w.due)

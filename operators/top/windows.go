@@ -2,10 +2,12 @@ package top
 
 import (
 	"bytes"
+	"sync/atomic"
 
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
+	"leat/dataflow/rows"
 	"leat/operators"
 	"leat/operators/windows"
 )
@@ -67,6 +69,44 @@ func (w *Windows) Divide(workers dataflow.Workers) (owners int) {
 	return workers.Len()
 }
 
+// Flush implements dataflow.Cacher.
+func (w *Windows) Flush() {
+	rankings := 0
+	for o := range w.used {
+		rankings += len(o.open)
+	}
+	if rankings > 0 {
+		_ = keyed.Reraise(w.each(rankings, func(_ int, o *owner) { o.store() })) // only the disk can fail
+	}
+	if w.heads.Len() == 0 {
+		w.Release()
+	}
+}
+
+// Release implements dataflow.Cacher.
+func (w *Windows) Release() {
+	for o := range w.used {
+		o.open, o.index, o.memory = nil, rows.Index{}, 0
+	}
+}
+
+// Cached implements dataflow.Cacher.
+func (w *Windows) Cached() (memory, unflushed int64) {
+	for o := range w.used {
+		memory, unflushed = memory+int64(o.memory), unflushed+int64(o.unflushed)
+	}
+	return memory, unflushed
+}
+
+// used iterates over the owners that exist.
+func (w *Windows) used(yield func(*owner) bool) {
+	for _, o := range w.owners {
+		if o != nil && !yield(o) {
+			return
+		}
+	}
+}
+
 // Shares implements dataflow.Sharer.
 func (w *Windows) Shares() bool { return len(w.owners) == 1 }
 
@@ -79,6 +119,30 @@ func (w *Windows) Process(input int, b *dataflow.Batch, out dataflow.Emitter) er
 type standings struct {
 	standing           // of all rows, one after the other
 	spans    []rowSpan // by row
+
+	// Route encodes the cells of the rows while they are in the processor's cache, unless most of that work would be in
+	// vain. kept counts the rows that the owners have needed of the previous batch with these routes.
+	kept  atomic.Int64
+	cells []byte
+	ends  []cellSpan // by row; empty if no row has been encoded
+}
+
+// cellSpan is the place of a row in standings.cells. It is empty if Receive has to encode the row.
+type cellSpan struct{ from, to uint32 }
+
+// maxEncoded limits standings.cells. Few records can have far more cells, because unnest repeats them in many rows.
+const maxEncoded = 512 << 10
+
+// encode sets cells and ends for a batch.
+func (s *standings) encode(b *dataflow.Batch) {
+	s.ends = codecs.Resize(s.ends, b.Rows)
+	for _, row := range b.Selected {
+		from := len(s.cells)
+		if from < maxEncoded {
+			s.cells = appendCells(s.cells, b, int(row))
+		}
+		s.ends[row] = cellSpan{uint32(from), uint32(len(s.cells))}
+	}
 }
 
 // rowSpan is the place of a row in standings. Its rank is empty if Receive has to evaluate the row.
@@ -97,6 +161,12 @@ func (w *Windows) Route(_ int, b *dataflow.Batch, r *dataflow.Routes, _ dataflow
 	if w.ReadsBounds {
 		c = &Config{Per: w.Fixed}
 	}
+	if s.cells, s.ends = s.cells[:0], s.ends[:0]; cap(s.cells) > 2*maxEncoded {
+		s.cells = nil
+	}
+	if 4*s.kept.Swap(0) > int64(len(s.spans)) && !w.ReadsBounds {
+		s.encode(b)
+	}
 	s.per, s.rank, s.spans = operators.Reusable(s.per), operators.Reusable(s.rank), codecs.Resize(s.spans, b.Rows)
 	for _, row := range b.Selected {
 		per, rank := len(s.per), len(s.rank)
@@ -112,7 +182,7 @@ func (w *Windows) Route(_ int, b *dataflow.Batch, r *dataflow.Routes, _ dataflow
 // Receive implements dataflow.Receiver.
 func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, out dataflow.Emitter) error {
 	o, routed := w.owner(owner), r.Prepared.(*standings)
-	used, missed := 0, int64(0)
+	used, kept, missed := 0, int64(0), int64(0)
 	for _, row := range b.Selected {
 		at, n := routed.spans[row], w.count(b, int(row))
 		places := append(o.one[:0], standing{routed.per[at.perFrom:at.perTo], routed.rank[at.rankFrom:at.rankTo]})
@@ -123,11 +193,20 @@ func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, o
 				continue
 			}
 		}
-		used, missed, o.cells = used+1, missed+w.missed(b, int(row)), o.cells[:0]
+		used, missed = used+1, missed+w.missed(b, int(row))
+		var cells []byte // nil until the row is needed
 		for i := range n {
 			start, end := w.bounds(b, int(row), i)
-			o.offer(o.candidates(r.Hashes[row], start, end, places[min(i, len(places)-1)].per), b, int(row),
-				places[min(i, len(places)-1)].rank)
+			place := &places[min(i, len(places)-1)]
+			c := o.candidates(r.Hashes[row], start, end, place.per)
+			if !o.admits(c, b, int(row), place.rank) {
+				continue
+			}
+			if cells == nil {
+				cells, kept = o.cellsOf(b, row, routed), kept+1
+			}
+			c.arrived, c.width = c.arrived+1, uint64(len(b.Columns.Cols))
+			o.add(c, o.rank, cells)
 		}
 		if o.grown > 0 {
 			if err := b.Charge(o.grown); err != nil {
@@ -136,6 +215,7 @@ func (w *Windows) Receive(owner, _ int, b *dataflow.Batch, r *dataflow.Routes, o
 			o.grown = 0
 		}
 	}
+	routed.kept.Add(kept)
 	if o.endBatch(); b.Source >= 0 {
 		out.Used(used)
 		out.LateWindows(missed)
@@ -161,24 +241,27 @@ func (o *owner) evaluate(b *dataflow.Batch, row, n int) ([]standing, error) {
 	return o.places, nil
 }
 
-// offer adds a row to a ranking, unless N rows are known to be ahead of it.
-func (o *owner) offer(c *candidates, b *dataflow.Batch, row int, rank []byte) {
+// admits returns false if N rows of a ranking are known to be ahead of a row. Otherwise it sets o.rank to the rank of
+// the row with its position.
+func (o *owner) admits(c *candidates, b *dataflow.Batch, row int, rank []byte) bool {
 	if len(c.last) > 0 && bytes.Compare(rank, c.last[:len(c.last)-positionBytes]) > 0 {
-		return
+		return false
 	}
 	order := c.arrived
 	if b.Source >= 0 {
 		order = uint64(b.Order[row])
 	}
 	o.rank = appendPosition(append(o.rank[:0], rank...), b.Times[row], uint32(b.Lane()), order)
-	if len(c.last) > 0 && bytes.Compare(o.rank, c.last) > 0 {
-		return
+	return len(c.last) == 0 || bytes.Compare(o.rank, c.last) <= 0
+}
+
+// cellsOf returns the encoded cells of a row, which are valid until the next call.
+func (o *owner) cellsOf(b *dataflow.Batch, row int32, routed *standings) []byte {
+	if len(routed.ends) > 0 && routed.ends[row].from < routed.ends[row].to {
+		return routed.cells[routed.ends[row].from:routed.ends[row].to]
 	}
-	if len(o.cells) == 0 {
-		o.cells = appendCells(o.cells, b, row)
-	}
-	c.arrived, c.width = c.arrived+1, uint64(len(b.Columns.Cols))
-	o.add(c, o.rank, o.cells)
+	o.cells = appendCells(o.cells[:0], b, int(row))
+	return o.cells
 }
 
 // count returns the number of windows that a row is added to.

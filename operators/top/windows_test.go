@@ -109,7 +109,7 @@ func (w *windowsRun) check(mark dataflow.Time) {
 	w.emitted = nil
 }
 
-// runWindows returns the size of the state after each batch, and the counts and dead letters. Each restart has the next
+// runWindows returns the size of the state after some batches, and the counts and dead letters. Each restart has the next
 // number of workers.
 func runWindows(t *testing.T, seed uint64, workers ...int) (trace []string) {
 	random, disturbing := rand.New(rand.NewPCG(seed, 3)), rand.New(rand.NewPCG(seed, uint64(workers[0])))
@@ -135,7 +135,9 @@ func runWindows(t *testing.T, seed uint64, workers ...int) (trace []string) {
 		if feed(t, in, w.batch(rows), w); step == 29 {
 			mark = dataflow.MaxTime
 		}
-		trace = append(trace, fmt.Sprint(rig.Bytes()))
+		if step%3 == 0 { // in between, rankings stay open
+			trace = append(trace, fmt.Sprint(rig.Bytes()))
+		}
 		for done := false; !done; {
 			rig.Disturb(disturbing)
 			w.Room = disturbing.IntN(9)
