@@ -195,6 +195,7 @@ func (p *Part) dropAll(deleted []uint32) {
 		return
 	}
 	for some := range slices.Chunk(deleted, PrefetchedKeys) {
+		p.rows.Prefetch(some, false)
 		for _, row := range some {
 			name, value := p.entry(row)
 			p.memory -= int64(len(name)+len(value)) + p.space.overhead()

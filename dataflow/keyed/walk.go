@@ -149,7 +149,10 @@ func (p *Part) eachChange(all bool, yield func(name, value []byte, gone bool) bo
 		p.marks[row] |= changed
 	}
 	p.dirty = unique
-	for _, row := range unique {
+	for i, row := range unique {
+		if i%PrefetchedKeys == 0 {
+			p.rows.Prefetch(unique[i:min(len(unique), i+PrefetchedKeys)], p.marks[row]&deleted == 0)
+		}
 		name, value := p.entry(row)
 		gone := p.marks[row]&deleted != 0
 		if gone {

@@ -47,15 +47,9 @@ func (x *Index) Find(hash uint32, is func(number uint32) bool) (number uint32, f
 	return 0, false
 }
 
-// Prefetch brings the places of some hashes into the processor's cache, and the beginning of a row with each hash. It
-// overwrites the hashes. Each loop is short and has independent reads, so that the processor waits for many at once.
-func (x *Index) Prefetch(hashes []uint32, r *Rows) {
-	seen := entry(0)
-	for _, number := range x.Guess(hashes) {
-		seen |= entry(len(r.Get(number)))
-	}
-	x.seen |= seen
-}
+// Prefetch brings the places of some hashes into the processor's cache, and a row with each hash. It overwrites the
+// hashes. Each loop is short and has independent reads, so that the processor waits for many at once.
+func (x *Index) Prefetch(hashes []uint32, r *Rows) { r.Prefetch(x.Guess(hashes), true) }
 
 // Guess is the first half of Prefetch, for rows that are kept elsewhere. It overwrites the hashes with the number of a
 // row for each hash that the index has, and returns these numbers.

@@ -14,6 +14,7 @@ type Rows struct {
 	blocks []block
 	last   uint32   // block that grows
 	spare  []uint32 // blocks without memory
+	seen   byte     // keeps the compiler from removing the reads of Prefetch
 }
 
 type place struct{ block, offset uint32 }
@@ -60,6 +61,23 @@ func (r *Rows) Get(number uint32) []byte {
 	head := r.blocks[at.block].data[at.offset:]
 	end := headBytes + binary.LittleEndian.Uint32(head[4:])
 	return head[headBytes:end:end]
+}
+
+// Prefetch brings the beginnings of some rows into the processor's cache. With whole, it goes on for up to
+// prefetchedBytes of each.
+func (r *Rows) Prefetch(numbers []uint32, whole bool) {
+	const lineBytes, prefetchedBytes = 64, 512
+	longest, seen := 0, byte(0)
+	for _, number := range numbers {
+		longest = max(longest, len(r.Get(number)))
+	}
+	for i := 0; whole && longest > lineBytes && i < len(numbers); i++ {
+		text := r.Get(numbers[i])
+		for at := min(len(text), prefetchedBytes) - 1; at > 0; at -= lineBytes {
+			seen |= text[at]
+		}
+	}
+	r.seen = seen | byte(longest)
 }
 
 // Replace replaces the text of a row.

@@ -162,10 +162,11 @@ type prepared struct {
 	first     log.Offset // of those
 }
 
-// preparedRow is the place of a row in prepared.data. end is 0 for a row that its owner has to encode.
+// preparedRow is the place of a row in prepared.data.
 type preparedRow struct {
 	at, keyEnd, end uint32
 	rank            int32 // among the selected rows
+	pending         bool  // it is not in data, and its owner has to encode it
 }
 
 // maxPrepared limits prepared.data. Few records can have far more cells, because unnest repeats them in many rows. Such
@@ -193,24 +194,35 @@ func (j *Join) Route(input int, b *dataflow.Batch, r *dataflow.Routes, out dataf
 			continue
 		}
 		keyEnd := len(data)
-		if keyEnd > at {
-			r.Hashes[row] = codecs.KeyHash(data[at:])
-		} else if b.Order != nil {
-			r.Hashes[row] = spread(int64(b.Order[row]))
-		} else {
-			r.Hashes[row] = spread(int64(b.Times[row]) + int64(row))
-		}
 		if at < maxPrepared {
 			data = in.appendCells(data, int(row))
-			rows[row] = preparedRow{uint32(at), uint32(keyEnd), uint32(len(data)), int32(len(kept))}
+			rows[row] = preparedRow{uint32(at), uint32(keyEnd), uint32(len(data)), int32(len(kept)), false}
 		} else {
-			data, rows[row] = data[:at], preparedRow{rank: int32(len(kept))}
+			r.Hashes[row] = in.hash(data[at:], row)
+			data, rows[row] = data[:at], preparedRow{rank: int32(len(kept)), pending: true}
 		}
 		kept = append(kept, row)
+	}
+	for _, row := range kept { // reading a key directly after writing it would wait for all earlier writes
+		if made := &rows[row]; !made.pending {
+			r.Hashes[row] = in.hash(data[made.at:made.keyEnd], row)
+		}
 	}
 	b.Selected, *p = kept, prepared{data: data, rows: rows, kept: len(kept)}
 	in.used(in.dropped)
 	return nil
+}
+
+// hash returns the hash that decides on the owner of a row.
+func (in *intake) hash(key []byte, row int32) uint64 {
+	switch b := in.batch; {
+	case len(key) > 0:
+		return codecs.KeyHash(key)
+	case b.Order != nil:
+		return spread(int64(b.Order[row]))
+	default:
+		return spread(int64(b.Times[row]) + int64(row))
+	}
 }
 
 // spread returns a hash for a row without a key. Consecutive numbers get distant key groups.
@@ -233,7 +245,7 @@ func (j *Join) Receive(owner, input int, b *dataflow.Batch, r *dataflow.Routes, 
 		chunk, made := s.open(), &p.rows[row]
 		data := append(chunk.data, p.data[made.at:made.end]...)
 		keyEnd := len(chunk.data) + int(made.keyEnd-made.at)
-		if made.end == 0 {
+		if made.pending {
 			data = in.appendKey(data, int(row))
 			keyEnd = len(data)
 			data = in.appendCells(data, int(row))

@@ -141,15 +141,21 @@ func (x *keyIndex) remove(id uint32) {
 	x.unused = append(x.unused, id)
 }
 
-// appendAll appends rows in their order. It first hashes the keys of several rows, which have mostly left the
-// processor's cache while they waited, so that the processor fetches many of them at once.
+// appendAll appends rows in their order. They have mostly left the processor's cache while they waited. So it first
+// reads the keys of several rows in a short loop, in which the processor fetches many of them at once.
 func (l *lists) appendAll(side int, rows []waitingRow) {
 	var hashes [64]uint32
 	l.sides[side].rows = doubled(l.sides[side].rows, len(rows))
 	for group := range slices.Chunk(rows, len(hashes)) {
 		for i := range group {
+			if key := group[i].chunk.keyOf(group[i].i); len(key) > 0 {
+				hashes[i] = uint32(key[0] | key[len(key)-1])
+			}
+		}
+		for i := range group {
 			hashes[i] = indexHash(group[i].chunk.keyOf(group[i].i))
 		}
+		l.index.places.Touch(hashes[:len(group)])
 		for i := range group {
 			l.append(side, &group[i], hashes[i])
 		}

@@ -16,31 +16,24 @@ type Writer struct {
 	Ahead      func(log.Block) error
 	ChunkBytes int
 
-	value []byte
 	bytes int64
 	err   error
 	forks []*Writer
 }
 
 // Put writes an entry.
-func (w *Writer) Put(key, value []byte) {
-	w.value = append(append(w.value[:0], liveByte), value...)
-	w.add(key)
-}
+func (w *Writer) Put(key, value []byte) { w.add(key, liveByte, value) }
 
 // Delete writes the deletion of an entry.
-func (w *Writer) Delete(key []byte) {
-	w.value = append(w.value[:0], deletedByte)
-	w.add(key)
-}
+func (w *Writer) Delete(key []byte) { w.add(key, deletedByte, nil) }
 
-func (w *Writer) add(key []byte) {
+func (w *Writer) add(key []byte, kind byte, value []byte) {
 	if len(w.Block.Bytes) >= w.ChunkBytes {
 		w.writeAhead()
 	}
 	if w.err == nil {
 		before := len(w.Block.Bytes)
-		w.Block.Add(key, w.value)
+		w.Block.AddPieces(key, []byte{kind}, value)
 		w.bytes += int64(len(w.Block.Bytes) - before)
 	}
 }
