@@ -77,8 +77,8 @@ func (c *choice) prefetch(r *run) {
 
 func (c *cells) hasNulls() bool { return c.kinds&(1<<codecs.Missing|1<<codecs.Null) != 0 }
 
-// choose appends those of r.picked that no other row of their slot is preferred to. It may leave several rows of a slot,
-// which then keep their order.
+// choose appends those of r.picked that no other row of their slot is preferred to. It may leave several rows of a
+// slot, which then keep their order.
 func (k kept) choose(chosen []int32, r *run, times []dataflow.Time) []int32 {
 	var latest [256]uint16 // by the low bits of a slot: index in chosen + 1
 	for _, at := range r.picked {
