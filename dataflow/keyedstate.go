@@ -42,7 +42,7 @@ type Opener interface {
 	Open() error
 }
 
-// Cacher is a Keyed operator that has some of its state in memory of its own, such as decoded entries, or work that it
+// Cacher is an operator that has some of its keyed state in memory of its own, such as decoded entries, or work that it
 // usually finishes before the epoch ends. Flush and Release may be called between any two other calls, also while the
 // operator is emitting a watermark or changes.
 type Cacher interface {

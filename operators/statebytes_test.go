@@ -73,7 +73,8 @@ func TestSemantics04StateIsCounted(t *testing.T) {
 		apart dataflow.Time // event times of two rows
 	}{
 		"groups": {hour(aggregates.Spec{Fn: "sum", Arg: x, Text: "sum(x)"}), 0}, "sessions": {session, 1}, "windows": {moment, 1}, "buckets of a join": {joined, 1000},
-		"tallies": {hour(aggregates.Spec{Fn: "count_distinct", Arg: x, Text: "count_distinct(x)"}), 0},
+		"tallies": {hour(aggregates.Spec{Fn: "mode", Arg: x, Text: "mode(x)"}), 0},
+		"uniques": {hour(aggregates.Spec{Fn: "count_distinct", Arg: x, Text: "count_distinct(x)"}), 0},
 		"lists":   {hour(aggregates.Spec{Fn: "collect", Arg: x, Text: "collect(x)"}), 0},
 	} {
 		b := &dataflow.Batch{Rows: many, Times: make([]dataflow.Time, many)}

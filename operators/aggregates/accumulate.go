@@ -68,8 +68,8 @@ type accumulator struct {
 	overlap  *overlap         // nil unless that happens for overlapping windows
 	longest  int              // size of the longest text that is accepted
 
-	// The indexes of the first aggregates that have the same filter, that read the same column, and that are sketches of
-	// that column. They are that of the aggregate itself if no earlier one does.
+	// The indexes of the first aggregates that have the same filter, that read the same column, and that have the same
+	// hashes of that column. They are that of the aggregate itself if no earlier one does.
 	sameFilter, sameColumn, sameHashes int
 	column                             int     // of its values in Prepared.own
 	picked                             []int32 // reused by AddRows

@@ -8,14 +8,15 @@ import (
 	"leat/codecs"
 )
 
-// bag keeps the values of a group for an aggregate that needs them: as counts by value, as a list of items, or as a
-// sketch. Its size is limited only by the state that the query may have.
+// bag keeps the values of a group for an aggregate that needs them: as counts by value, as uniques, as a list of items,
+// or as a sketch. Its size is limited only by the state that the query may have.
 //
 // A snapshot has small bags in the entry of their group. The values of a large one have entries of their own, and only
 // new and changed ones are written. Then the bag is apart, for good.
 type bag struct {
-	// These are all that adding to a sketch reads, so they are next to each other.
+	// These are all that adding to a sketch or to uniques reads, so they are next to each other.
 	sketch  *sketch
+	uniques *uniques
 	changes int // rows since the last snapshot
 	apart   bool
 	written bool // the state log has entries of all values but the changed ones; only if apart
@@ -28,7 +29,7 @@ type bag struct {
 
 	saved   place // end of the items in the state log; only if apart
 	pending int   // approximate bytes of the changed counts in the next snapshot; only if apart
-	reading int64 // memory of the tally's reading
+	reading int64 // memory of what is kept for the next result
 }
 
 // place is a position in a list of items.
@@ -78,6 +79,10 @@ func (b *bag) size() int {
 		return bits.OnesCount64(b.sketch.changed) * (blockRegisters + valueEntryBytes)
 	case b.sketch != nil:
 		return b.sketch.size()
+	case b.uniques != nil && b.apart:
+		return len(b.uniques.list) - b.uniques.saved
+	case b.uniques != nil:
+		return len(b.uniques.list)
 	case b.apart:
 		return b.pending + len(b.list) - b.saved.bytes
 	}
@@ -96,6 +101,9 @@ func (b *bag) memory() int64 {
 	}
 	if b.sketch != nil {
 		n += int64(b.sketch.memory())
+	}
+	if b.uniques != nil {
+		n += b.uniques.memory()
 	}
 	if b.set != nil {
 		n += int64(setBytes + len(b.set.summary))
@@ -156,21 +164,31 @@ func (a *accumulator) mergeBags(parts []Partial) (codecs.Value, error) {
 
 // Flags at the beginning of a bag in the entry of its group.
 const (
-	bagWhole = iota // the contents follow
-	bagLost         // release 0.1 or 0.2 had too many values to keep
-	bagApart        // the values have entries of their own, see values.go
-	bagSet          // the values are in a set, see set.go
+	bagWhole  = iota // the contents follow
+	bagLost          // release 0.1 or 0.2 had too many values to keep
+	bagApart         // the values have entries of their own, see values.go
+	bagSet           // the values are in a set, see set.go
+	bagListed        // a list of uniques follows, see distinctlog.go
 )
 
 // isLarge reports whether the values should have entries of their own.
 func (b *bag) isLarge() bool {
 	size := b.size()
+	if b.uniques != nil {
+		size += tallyEntryBytes * int(b.uniques.n)
+	}
 	return size > mediumBagBytes || b.changes > 0 && size > smallBagBytes+b.changes*valueEntryBytes
 }
 
-// appendBag encodes a bag for the state log. Release 0.3 cannot read a sketch that is apart.
-func (a *accumulator) appendBag(dst []byte, b *bag, release03 bool) []byte {
-	if !b.apart && b.isLarge() && (b.sketch == nil || !release03) {
+// forms says which of the forms of bags that release 0.3 cannot read may be written.
+type forms struct {
+	sketchBlocks bool // a sketch that is apart
+	lists        bool // uniques as they are in memory
+}
+
+// appendBag encodes a bag for the state log.
+func (a *accumulator) appendBag(dst []byte, b *bag, allowed forms) []byte {
+	if !b.apart && b.isLarge() && (b.sketch == nil || allowed.sketchBlocks) {
 		_, b.apart = a.bag.(divisible)
 	}
 	b.changes = 0
@@ -179,6 +197,8 @@ func (a *accumulator) appendBag(dst []byte, b *bag, release03 bool) []byte {
 		return append(dst, bagLost)
 	case b.apart:
 		return append(dst, bagApart)
+	case b.uniques != nil && allowed.lists:
+		return appendSized(append(dst, bagListed), b.uniques.list)
 	}
 	return a.bag.append(append(dst, bagWhole), b)
 }
@@ -198,6 +218,9 @@ func (a *accumulator) restoreBag(r *reader, p *Groups, slot uint32) {
 		*b = bag{}
 	}
 	switch _, divides := a.bag.(divisible); {
+	case flag == bagListed && a.isDistinct():
+		ok := a.restoreListed(r.Sized(), b)
+		r.Bad = r.Bad || !ok
 	case flag > bagApart, flag != bagWhole && !divides, flag == bagApart && a.sets != nil:
 		r.Bad = true
 	case flag == bagApart:

@@ -22,8 +22,8 @@ type run struct {
 }
 
 // AddRows is Add for rows of a prepared batch that have no Reason. The aggregates that have bags are added to bags, and
-// the others to words. These are the same unless the list has CommonBags. Of a Stored list, the common
-// accumulators are added to bags. AddRows uses scratch memory of l.
+// the others to words. These are the same unless the list has CommonBags. Of a Stored list, the common accumulators are
+// added to bags. AddRows uses scratch memory of l, and may leave work for Groups.AddDeferred.
 func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bags Target) {
 	for i := range l.all {
 		a := &l.all[i]
@@ -43,15 +43,17 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 			a.addExtremes(&r, w)
 		case kept:
 			l.addKept(i, w, in, &r, b.Times)
-		default:
-			switch {
-			case !a.isSketch():
-				a.addEach(&r, b.Times)
-			case in.evaluated:
-				a.addHashes(&r, in.inputs[i].hashes)
+		case nil:
+			switch a.bag.(type) {
+			case sketches:
+				a.addHashes(&r, in.hashesOf(a, i))
+			case distincts:
+				l.queueUniques(a, &r, in.hashesOf(a, i))
 			default:
-				a.addHashes(&r, in.inputs[a.sameHashes].hashes)
+				a.addEach(&r, b.Times)
 			}
+		default:
+			a.addEach(&r, b.Times)
 		}
 		a.operand = operand{}
 	}

@@ -4,15 +4,19 @@ import "leat/codecs"
 
 var countDistinct = Function{
 	Name: "count_distinct", Doc: "the number of different values", InAnyOrder: true, Type: anInteger,
-	bag: tallies{of: func(_ *accumulator, r *reading) codecs.Value { return codecs.IntValue(int64(r.total.live())) }},
+	bag: distincts{}, counted: &countedDistinct,
 }
+
+// countedDistinct is the number of different values of a table.
+var countedDistinct = tallies{arranged: onlyCounted, of: func(_ *accumulator, r *reading) codecs.Value {
+	return codecs.IntValue(int64(r.total.live()))
+}}
 
 var approxCountDistinct = Function{
 	Name: "approx_count_distinct",
 	Doc: "the number of different values by HyperLogLog: standard error 0.81 %, at most 16 KiB a group and " +
 		"partition",
-	AnyLength: true, InAnyOrder: true, Type: anInteger, bag: sketches{},
-	counted: &tallies{of: func(_ *accumulator, r *reading) codecs.Value { return codecs.IntValue(int64(r.total.live())) }},
+	AnyLength: true, InAnyOrder: true, Type: anInteger, bag: sketches{}, counted: &countedDistinct,
 }
 
 // sketches has the values in a sketch, see sketch.go.

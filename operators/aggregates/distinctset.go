@@ -5,9 +5,10 @@ import (
 	"leat/dataflow/keyed"
 )
 
-// A count of different values over a stream only has to know whether a value is new. So once a group has a set, its
-// values go straight there instead of through a tally. They wait in a short list, so that the processor can fetch their
-// places in the set together.
+// The set of uniques has a member for each value on side 0: its canonical key, with a count that has no meaning.
+//
+// Once a group has a set, its values go straight there instead of through its uniques. They wait in a short list, so
+// that the processor can fetch their places in the set together.
 
 // waitingValues are values that have not been added to their sets yet.
 type waitingValues struct {
@@ -23,13 +24,7 @@ type waitingValue struct {
 // maxWaitingBytes is the longest text that takes this way. A longer one is counted in the memory of its group.
 const maxWaitingBytes = 256
 
-// onlyCounts reports whether the values of the accumulator may wait.
-func (a *accumulator) onlyCounts() bool {
-	t, isTally := a.bag.(tallies)
-	return isTally && t.arranged == onlyCounted && !a.takesBack
-}
-
-// addToSet is like accumulator.add for a group with a set, if onlyCounts holds.
+// addToSet is like accumulator.add for a group with a set, if the aggregate has uniques.
 func (s *sets) addToSet(to *set, v codecs.Value) {
 	w := &s.waiting
 	from := len(w.keys)
@@ -59,4 +54,28 @@ func (s *sets) addWaiting() {
 		}
 	}
 	w.list, w.keys = w.list[:0], w.keys[:0]
+}
+
+func (distincts) store(a *accumulator, s *set, b *bag) {
+	in, u, fresh := a.sets, b.uniques, s.members == 0
+	for at := 0; at < len(u.list); {
+		var x unique
+		x, at = u.at(at)
+		if key, member := in.key(s, 0), x.canonical(&in.member); fresh {
+			in.members.Insert(key, member, in.number(1))
+		} else if !in.members.Add(key, member, in.number(1)) {
+			continue
+		}
+		s.members++
+	}
+}
+
+func (distincts) load(a *accumulator, s *set, b *bag) {
+	for member := range a.sets.members.Scan(a.sets.key(s, 0), nil) {
+		b.uniquesOf().add(uniqueOfKey(member))
+	}
+}
+
+func (distincts) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, error) {
+	return codecs.IntValue(int64(parts[0].bag(a).set.members)), nil
 }

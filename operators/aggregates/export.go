@@ -13,6 +13,7 @@ import (
 
 // Export appends all groups of p, which must not be written to a state log afterwards.
 func (l *List) Export(dst []byte, p *Groups) []byte {
+	l.forms.lists = true
 	dst = binary.AppendUvarint(dst, uint64(p.Len()))
 	put := func(name, value []byte) { dst = appendSized(appendSized(dst, name), value) }
 	for slot := range uint32(p.Len()) {

@@ -26,7 +26,8 @@ type Groups struct {
 	bagBytes int64 // memory they hold
 	growth   int64 // bytes by which the bags grew, not yet in changedBytes
 	scratch  []byte
-	bagless  bool // see OmitBags
+	deferred *deferred // nil unless AddRows has queued values
+	bagless  bool      // see OmitBags
 
 	Changed      Slots // since the last snapshot
 	changedBytes int64 // of the next incremental snapshot
@@ -51,7 +52,7 @@ func (p *Groups) Recycle() {
 	p.unused = 0
 	clear(p.bags)
 	p.bags, p.bagBytes, p.growth = p.bags[:0], 0, 0
-	p.bagless = false
+	p.bagless, p.deferred = false, nil
 }
 
 // OmitBags is for empty Groups whose bags will stay empty, see List.CommonBags. All slots then share one row of bags,
@@ -214,12 +215,14 @@ func (p *Groups) SlotBytes(n int) int64 {
 
 // Capacity returns the memory that p has allocated. It is much more than Bytes if p was recycled from many groups.
 func (p *Groups) Capacity() int64 {
-	return p.bagBytes + int64(int(unsafe.Sizeof(*p))+4*cap(p.table)+8*cap(p.hashes)+8*cap(p.ends)+cap(p.keys)+
-		8*cap(p.words)+cap(p.text)+p.Changed.bytes()+p.Dirty.bytes()+int(unsafe.Sizeof(bag{}))*cap(p.bags))
+	return p.bagBytes + p.deferred.spareBytes() + int64(int(unsafe.Sizeof(*p))+4*cap(p.table)+8*cap(p.hashes)+
+		8*cap(p.ends)+cap(p.keys)+8*cap(p.words)+cap(p.text)+p.Changed.bytes()+p.Dirty.bytes()+
+		int(unsafe.Sizeof(bag{}))*cap(p.bags))
 }
 
-// Trim frees the spare capacity. The slots must have keys, and they keep their numbers.
+// Trim frees the spare capacity. The slots must have keys, and they keep their numbers. No values may be deferred.
 func (p *Groups) Trim() {
+	p.deferred = nil
 	p.hashes, p.ends, p.keys = slices.Clone(p.hashes), slices.Clone(p.ends), slices.Clone(p.keys)
 	p.words, p.text, p.bags = slices.Clone(p.words), slices.Clone(p.text), slices.Clone(p.bags)
 	p.Changed.trim()

@@ -23,8 +23,11 @@ type List struct {
 	readsColumns   bool // see takeColumns
 	operandColumns int  // width of Prepared.own
 
-	upgraded bool     // see WriteFor
-	overlap  *overlap // see Overlap
+	distinct bool          // an aggregate has uniques
+	forms    forms         // see WriteFor
+	queue    [1]valueQueue // reused by AddRows
+	block    uniquesBlock  // reused by Values
+	overlap  *overlap      // see Overlap
 }
 
 // Compile fails if an aggregate has an unknown function or lacks an argument.
@@ -73,7 +76,10 @@ func compile(specs []Spec, table bool) (*List, error) {
 		list[i] = a
 	}
 	findShared(list, specs)
-	return &List{all: list, size: size, table: table, readsColumns: readsColumns(list), operandColumns: columns}, nil
+	return &List{
+		all: list, size: size, table: table, readsColumns: readsColumns(list), operandColumns: columns,
+		distinct: slices.ContainsFunc(list, func(a accumulator) bool { return a.isDistinct() }),
+	}, nil
 }
 
 // Fork returns a list of the same aggregates with scratch memory of its own, for another goroutine. The two may be used
@@ -81,7 +87,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 // its partials, so they may then compute results from the same Groups too.
 func (l *List) Fork() *List {
 	fork := *l
-	fork.all = slices.Clone(l.all)
+	fork.all, fork.queue, fork.block = slices.Clone(l.all), [1]valueQueue{}, uniquesBlock{}
 	for i := range fork.all {
 		fork.all[i].total, fork.all[i].ranks, fork.all[i].picked = nil, nil, nil
 		fork.all[i].choice = choice{}
@@ -112,9 +118,9 @@ func (l *List) CommonBags() bool {
 	return l.size.bags > 0 && !slices.ContainsFunc(l.all, ordered)
 }
 
-// Tallies reports whether an aggregate counts the occurrences of each value.
-func (l *List) Tallies() bool {
-	return slices.ContainsFunc(l.all, func(a accumulator) bool {
+// KeepsEachValue reports whether an aggregate keeps each different value.
+func (l *List) KeepsEachValue() bool {
+	return l.distinct || slices.ContainsFunc(l.all, func(a accumulator) bool {
 		_, is := a.bag.(tallies)
 		return is
 	})

@@ -10,6 +10,7 @@ import (
 // The changes of hopping windows ask again and again for results over tallies, each of which belongs to many windows. A
 // sum of the tallies for each window would multiply the memory. Instead, a window keeps only its last result, and
 // updates that by looking up the changed values in each tally. A percentile is selected from the orders of the tallies.
+// Uniques are counted in the same way, see updateCount.
 
 // overlap says which results are being asked for. All accumulators of a List share it.
 type overlap struct {
@@ -44,9 +45,8 @@ func (l *List) InWindow(end int64, final bool) {
 
 // overlapped is what a tally keeps for the results of large groups in overlapping windows.
 type overlapped struct {
-	round          uint64   // the last one that has used the tally
-	changed        []uint32 // slots that had changed before that round
-	firstNew, seen int      // the slots between these had been added before that round
+	round   uint64   // the last one that has used the tally
+	changed []uint32 // slots that had changed before that round
 
 	order   *order             // for percentiles
 	results map[int64]*outcome // by window, for those in which this is the first tally
@@ -54,9 +54,7 @@ type overlapped struct {
 
 // outcome is the last result of a window.
 type outcome struct {
-	round    uint64
-	distinct int64    // for onlyCounted
-	most     [][]byte // for byFrequency: the keys of the most frequent values
+	most [][]byte // the keys of the most frequent values
 }
 
 // overlapResult is like result, but takes time only for the values that have changed. ok is false if that does not pay.
@@ -74,7 +72,7 @@ func (t tallies) overlapResult(a *accumulator, parts []Partial) (v codecs.Value,
 		if values > fewValues*len(all) {
 			return t.percentileOf(a, all), true
 		}
-	case t.arranged != onlyCounted && t.arranged != byFrequency: // the result lists all values
+	case t.arranged != byFrequency: // the result lists all values
 	case int64(values) > max(fewValues, o.windows*a.param/2): // so the outcomes take less memory than the values
 		return t.updateOutcome(a, all, values), true
 	}
@@ -96,35 +94,28 @@ func (t *tally) enter(round uint64) *overlapped {
 	if o.order != nil {
 		o.order.update(t)
 	}
-	o.round, o.firstNew, o.seen = round, o.seen, t.Len()
+	o.round = round
 	t.Dirty.Clear()
 	return o
 }
 
-// updateOutcome returns a result that depends on the number of different values, or on the most frequent ones.
+// updateOutcome returns a result that depends on the most frequent values.
 func (t tallies) updateOutcome(a *accumulator, all []*tally, values int) codecs.Value {
-	round, changed := a.overlap.round, 0
+	changed := 0
 	for _, part := range all {
-		changed += len(part.enter(round).changed)
+		changed += len(part.enter(a.overlap.round).changed)
 	}
 	first := all[0].overlapped
 	last := first.results[a.overlap.window]
-	var r *reading
-	switch {
-	case last == nil || changed*len(all) > values:
-		r, last = &reading{total: sumOf(all)}, &outcome{}
-		last.distinct = int64(r.total.live())
+	r := &reading{}
+	if last == nil || changed*len(all) > values {
+		r.total, last = sumOf(all), &outcome{}
 		if first.results == nil {
 			first.results = map[int64]*outcome{}
 		}
 		first.results[a.overlap.window] = last
-	case t.arranged == byFrequency:
-		r = &reading{total: candidates(all, last.most)}
-	case last.round != round:
-		last.distinct += countNew(all)
-	}
-	if last.round = round; t.arranged == onlyCounted {
-		return codecs.IntValue(last.distinct)
+	} else {
+		r.total = candidates(all, last.most)
 	}
 	result := t.of(a, r)
 	last.most = last.most[:0]
@@ -132,23 +123,6 @@ func (t tallies) updateOutcome(a *accumulator, all []*tally, values int) codecs.
 		last.most = append(last.most, bytes.Clone(r.total.Key(slot)))
 	}
 	return result
-}
-
-// countNew returns the number of values that none of the tallies had before this round.
-func countNew(all []*tally) (n int64) {
-	for i, t := range all {
-		for slot := uint32(t.overlapped.firstNew); int(slot) < t.Len(); slot++ {
-			counted := false
-			for k := 0; k < len(all) && !counted; k++ {
-				at, found := all[k].Lookup(t.hashes[slot], t.Key(slot))
-				counted = found && (k < i || int(at) < all[k].overlapped.firstNew)
-			}
-			if !counted {
-				n++
-			}
-		}
-	}
-	return n
 }
 
 // candidates returns the total counts of the values that were the most frequent ones, and of those that have changed

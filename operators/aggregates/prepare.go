@@ -25,7 +25,7 @@ type Prepared struct {
 // earlier one has the same, see accumulator.sameFilter and sameHashes.
 type input struct {
 	taken  []uint8  // 1 if the filter is true
-	hashes []uint64 // of the canonical keys of the values, for sketches
+	hashes []uint64 // of the canonical keys of the values for sketches, and their marks for uniques
 	cells  cells    // of a column of the batch
 	by     cells    // likewise for the second argument, see accumulator.sameChoice
 }
@@ -72,7 +72,7 @@ func findShared(all []accumulator, specs []Spec) {
 				a.sameFilter = k
 			}
 			if c, ok := other.arg.(dataflow.Column); direct && ok && c == column {
-				if a.sameColumn = k; other.isSketch() {
+				if a.sameColumn = k; other.Function == a.Function {
 					a.sameHashes = k
 				}
 			}
@@ -99,9 +99,12 @@ func (l *List) Prepare(p *Prepared, b *dataflow.Batch) {
 		return
 	}
 	for i := range l.all {
-		if a := &l.all[i]; a.isSketch() && (p.evaluated || a.sameHashes == i) {
-			values, _ := p.columns(a, b)
-			p.hash(&p.inputs[i], values, b)
+		if a := &l.all[i]; p.evaluated || a.sameHashes == i {
+			if values, _ := p.columns(a, b); a.isSketch() {
+				p.hash(&p.inputs[i], values, b)
+			} else if a.isDistinct() {
+				p.mark(&p.inputs[i], values, b)
+			}
 		}
 	}
 }
@@ -114,6 +117,14 @@ func (l *List) PrepareColumns(p *Prepared, b *dataflow.Batch) (ready bool) {
 	}
 	p.ready = l.takeColumns(p, b)
 	return p.ready
+}
+
+// hashesOf returns input.hashes of aggregate i.
+func (p *Prepared) hashesOf(a *accumulator, i int) []uint64 {
+	if !p.evaluated {
+		i = a.sameHashes
+	}
+	return p.inputs[i].hashes
 }
 
 // takeColumns prepares a batch without evaluating any expression. It returns false unless all arguments are columns
@@ -262,5 +273,20 @@ func (p *Prepared) hash(in *input, values *codecs.Column, b *dataflow.Batch) {
 	}
 	if cap(key) <= MaxTextBytes {
 		p.key = key
+	}
+}
+
+func (p *Prepared) mark(in *input, values *codecs.Column, b *dataflow.Batch) {
+	in.hashes = codecs.Resize(in.hashes, b.Rows)
+	marks, kinds, nums := in.hashes, values.Kinds, values.Nums
+	for _, row := range b.Selected {
+		if i := int64(nums[row]); kinds[row] == codecs.Int && isListedInt(i) {
+			marks[row] = markOfInt(i)
+		} else if kinds[row] > codecs.Null {
+			marks[row] = uniqueOf(values.Value(int(row)), &p.key).mark
+		}
+	}
+	if cap(p.key) > MaxTextBytes {
+		p.key = nil
 	}
 }

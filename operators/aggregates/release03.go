@@ -70,8 +70,10 @@ func (s *Stored) AppendApart(dst []Apart, p Partial) []Apart {
 
 // put converts a member on one side of the set to an entry as List.Values gives it.
 func (x Apart) put(side uint64, e keyed.Entry, put func(name, value []byte)) {
-	name := binary.BigEndian.AppendUint16(nil, uint16(x.a.bagAt))
+	name := x.a.valueName()
 	switch t, isTally := x.a.bag.(tallies); {
+	case x.a.isDistinct():
+		put(append(name, e.Member...), binary.AppendUvarint(nil, numberOf(e.Value)))
 	case !isTally:
 		eachItem(e.Member, e.Value, func(number uint64, item []byte) {
 			put(binary.BigEndian.AppendUint64(name, number), item)

@@ -14,9 +14,11 @@ import (
 // The values of a large bag of a Stored group form a set, in these spaces. Numbers are uvarints.
 //
 //	          key                               member, value
-//	members   u8 key group, 2 * number + side   see tallyset.go, collect.go and sketchblocks.go; side is 0 or 1
+//	members   u8 key group, 2 * number + side   depends on the function; side is 0 or 1
 //	unused    u8 key group, 2 * number + side   empty: the set was discarded, and this side may still have members
 //	counter   u8 key group                      the last number
+//
+// The members are described in tallyset.go, distinctset.go, collect.go and sketchblocks.go.
 //
 // A set has the key group of its group, so that both have the same owner. Its id is 256 * number + key group.
 //
@@ -55,6 +57,8 @@ func (b *bag) outgrowsEntry() bool {
 	switch {
 	case b.tally != nil:
 		return b.tally.live() > maxEntryValues || len(b.tally.keys)-b.tally.unkeyed > maxEntryBytes
+	case b.uniques != nil:
+		return b.uniques.n > maxEntryValues || len(b.uniques.list) > maxEntryBytes
 	case b.sketch != nil:
 		return b.sketch.dense != nil || len(b.sketch.sparse) > maxEntryRegisters
 	}

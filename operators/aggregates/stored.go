@@ -27,7 +27,7 @@ func NewStored(l *List) *Stored {
 	}
 	for i := range l.all {
 		a := &l.all[i]
-		a.sets, a.common, a.straight = s.sets, l.table || a.InAnyOrder, a.onlyCounts()
+		a.sets, a.common, a.straight = s.sets, l.table || a.InAnyOrder, a.isDistinct()
 	}
 	return s
 }
@@ -199,7 +199,8 @@ func (a *accumulator) settle(p Partial) {
 	a.sets.addWaiting()
 	b := p.bag(a)
 	contents, ok := a.bag.(storable)
-	if !ok || b.set == nil && !b.outgrowsEntry() || b.tally == nil && b.items == 0 && b.sketch == nil {
+	if !ok || b.set == nil && !b.outgrowsEntry() ||
+		b.tally == nil && b.uniques == nil && b.items == 0 && b.sketch == nil {
 		return
 	}
 	memory := b.memory()

@@ -350,6 +350,17 @@ func (tallies) append(dst []byte, b *bag) []byte {
 }
 
 func (t tallies) restore(a *accumulator, r *reader, b *bag) {
+	r.tally(func(key []byte, count uint64) bool {
+		ok := t.isValue(a, key)
+		if ok {
+			b.count(codecs.KeyHash(key), key, count)
+		}
+		return ok
+	})
+}
+
+// tally reads what tallies.append has written. add returns false if a key is damaged.
+func (r *reader) tally(add func(key []byte, count uint64) bool) {
 	n := r.Uvarint()
 	if n > maxWholeValues {
 		r.Bad = true
@@ -361,12 +372,9 @@ func (t tallies) restore(a *accumulator, r *reader, b *bag) {
 			return
 		}
 		key := r.Take(int(size))
-		count := r.Uvarint()
-		if count == 0 || !t.isValue(a, key) {
+		if count := r.Uvarint(); count == 0 || !add(key, count) {
 			r.Bad = true
-			return
 		}
-		b.count(codecs.KeyHash(key), key, count)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 type arrangement uint8
 
 const (
-	// onlyCounted is for the number of different values. Over streams the counts of existing members are not updated.
+	// onlyCounted is for the number of different values of a table.
 	onlyCounted arrangement = iota
 	// ascending is for the smallest values. The summary is the first member.
 	ascending
@@ -84,9 +84,6 @@ func (t tallies) store(a *accumulator, s *set, b *bag) {
 		if !fresh {
 			value, _ := in.members.Get(in.key(s, side), member)
 			before = numberOf(value)
-		}
-		if before > 0 && t.arranged == onlyCounted && !a.takesBack {
-			continue
 		}
 		after := before + more
 		in.setCount(s, side, member, before, after)

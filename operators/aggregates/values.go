@@ -11,6 +11,7 @@ import (
 //	           name                                value
 //	items      u16 bag, u64 number of the item     the item, as collect.go says
 //	sketches   u16 bag, number of the block        the block, see sketchblocks.go
+//	uniques    see distinctlog.go
 //	others     u16 bag, canonical key of the value uvarint count
 //
 // Numbers in names are big endian. Bags are numbered in the order of the aggregates that have one.
@@ -24,10 +25,20 @@ func (l *List) Values(p *Groups, slot uint32, full bool, put func(name, value []
 			continue
 		}
 		b := p.bag(slot, a.bagAt)
-		a.bag.(divisible).write(p, b, full || !b.written, binary.BigEndian.AppendUint16(nil, uint16(a.bagAt)), put)
+		if all := full || !b.written; b.uniques != nil && l.forms.lists {
+			l.block.write(a.bagAt, b.uniques, all, put)
+		} else {
+			a.bag.(divisible).write(p, b, all, a.valueName(), put)
+		}
 		b.written, b.pending = true, 0
 	}
+	if len(l.block.value) > 0 {
+		put(l.block.take())
+	}
 }
+
+// valueName returns the beginning of the names of the aggregate's values.
+func (a *accumulator) valueName() []byte { return binary.BigEndian.AppendUint16(nil, uint16(a.bagAt)) }
 
 // Position is a position among the values of a group. It stays valid while values are added. The zero value is the
 // beginning.
@@ -44,11 +55,14 @@ func (l *List) RewriteValues(p *Groups, slot uint32, from *Position, put func(na
 		if a.bag == nil || a.bagAt < from.bag {
 			continue
 		}
-		if b := p.bag(slot, a.bagAt); b.apart {
-			name := binary.BigEndian.AppendUint16(nil, uint16(a.bagAt))
-			if !a.bag.(divisible).rewrite(p, b, &from.at, name, put) {
+		switch b := p.bag(slot, a.bagAt); {
+		case !b.apart:
+		case b.uniques != nil && l.forms.lists:
+			if !l.block.rewrite(a.bagAt, b.uniques, &from.at, put) {
 				return false
 			}
+		case !a.bag.(divisible).rewrite(p, b, &from.at, a.valueName(), put):
+			return false
 		}
 		*from = Position{bag: a.bagAt + 1}
 	}
@@ -60,18 +74,28 @@ func (l *List) RestoreValue(name, value []byte, p *Groups, slot uint32) error {
 	if len(name) < 2 {
 		return entry.ErrDamaged
 	}
+	number := binary.BigEndian.Uint16(name)
+	if number == blockBag {
+		return l.restoreBlock(value, p, slot)
+	}
+	a := l.apartAt(uint64(number), p, slot)
+	if a == nil {
+		return entry.ErrDamaged
+	}
+	b := p.bag(slot, a.bagAt)
+	defer p.recount(b, b.memory())
+	if !a.bag.(divisible).restoreValue(a, name[2:], value, b) {
+		return entry.ErrDamaged
+	}
+	return nil
+}
+
+// apartAt returns the aggregate of the bag with a number. It is nil if there is no such bag, or if that is not apart.
+func (l *List) apartAt(number uint64, p *Groups, slot uint32) *accumulator {
 	for i := range l.all {
-		a := &l.all[i]
-		if a.bag == nil || a.bagAt != int(binary.BigEndian.Uint16(name)) || !p.bag(slot, a.bagAt).apart {
-			continue
-		}
-		b := p.bag(slot, a.bagAt)
-		memory := b.memory()
-		ok := a.bag.(divisible).restoreValue(a, name[2:], value, b)
-		p.bagBytes += b.memory() - memory
-		if ok {
-			return nil
+		if a := &l.all[i]; a.bag != nil && uint64(a.bagAt) == number && p.bag(slot, a.bagAt).apart {
+			return a
 		}
 	}
-	return entry.ErrDamaged
+	return nil
 }

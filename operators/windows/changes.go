@@ -63,6 +63,7 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 
 // beginChanges finds the segments from which the changed rows are computed.
 func (a *Aggregate) beginChanges() {
+	a.Flush()
 	a.List.BeginChanges()
 	r := &a.round
 	a.dirty = slices.DeleteFunc(a.dirty, func(s *segment) bool { return s.parts == nil })
@@ -121,7 +122,7 @@ func (a *Aggregate) collectChanges() (found bool) {
 		}
 	}
 	span := a.spanOf(end)
-	if span.levels > 0 && a.List.Tallies() {
+	if span.levels > 0 && a.List.KeepsEachValue() {
 		span.levels = 0 // copies would take time for all values, see aggregates.List.Overlap
 	}
 	a.list(&r.emission, end, func(o *owner, s *grouping.Scratch) *listing {

@@ -79,6 +79,7 @@ func (a *Aggregate) openNext() {
 
 // begin starts to emit the window with the given end.
 func (a *Aggregate) begin(end dataflow.Time) {
+	a.Flush()
 	for len(a.order) > 0 && a.order[0].first <= end {
 		a.openNext()
 	}

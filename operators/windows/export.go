@@ -11,6 +11,7 @@ func (a *Aggregate) Divides() bool { return a.shared }
 
 // Export implements dataflow.Divisible. For each part there are the ends of its first and last window, and its groups.
 func (a *Aggregate) Export() []byte {
+	a.Flush()
 	a.gather()
 	exported := make([]byte, 0, a.ChangedBytes())
 	for _, s := range a.changed { // a copy takes no snapshots and closes no windows, so these are all

@@ -1,14 +1,19 @@
 package windows
 
-import "leat/operators/aggregates"
+import (
+	"slices"
+
+	"leat/operators/aggregates"
+)
 
 // owner has the groups of a range of key groups. Receive accesses no other state, except spares.
 type owner struct {
-	number  int
-	parts   map[place]*part
-	touched []*part // parts that have got rows since the last call of gather
-	bytes   int64   // memory of the parts, without Aggregate.tableBytes
-	written int64   // bytes the next incremental snapshot will take
+	number    int
+	parts     map[place]*part
+	touched   []*part // parts that have got rows since the last call of gather
+	deferring []*part // parts for which HasDeferred was true when they were last settled
+	bytes     int64   // memory of the parts, without Aggregate.tableBytes
+	written   int64   // bytes the next incremental snapshot will take
 
 	closing  window // the parts of the open segments
 	changes  window // the parts of the window whose changes are being emitted
@@ -28,11 +33,12 @@ type place struct {
 type part struct {
 	place
 	*aggregates.Groups
-	owner   int
-	segment *segment // nil until it has been gathered
-	touched bool     // listed in owner.touched
-	counted int      // groups that are included in segment.groups
-	settled int64    // memory that is included in owner.bytes
+	owner     int
+	segment   *segment // nil until it has been gathered
+	touched   bool     // listed in owner.touched
+	deferring bool     // listed in owner.deferring
+	counted   int      // groups that are included in segment.groups
+	settled   int64    // memory that is included in owner.bytes
 }
 
 // owner returns an owner, and creates it if necessary.
@@ -72,8 +78,35 @@ func (o *owner) find(p *part, hash uint64, key []byte) uint32 {
 func (o *owner) settle(list *aggregates.List, p *part) {
 	list.Compact(p.Groups)
 	o.written += p.MarkGrown()
-	o.recount(p)
+	if o.recount(p); p.HasDeferred() && !p.deferring {
+		p.deferring, o.deferring = true, append(o.deferring, p)
+	}
 }
+
+// Flush adds the values that the aggregates have deferred. It has to be called before groups are read. It is the only
+// method of dataflow.Cacher that has anything to do, because StateBytes includes those values.
+func (a *Aggregate) Flush() {
+	if !slices.ContainsFunc(a.owners, func(o *owner) bool { return o != nil && len(o.deferring) > 0 }) {
+		return
+	}
+	_ = a.Workers().Each(len(a.owners), int(a.ChangedBytes()/stateKeyBytes), func(number int) error { // no task fails
+		if o := a.owners[number]; o != nil {
+			o.deferring = slices.DeleteFunc(o.deferring, func(p *part) bool {
+				p.AddDeferred()
+				o.settle(a.List, p)
+				p.deferring = p.HasDeferred()
+				return !p.deferring
+			})
+		}
+		return nil
+	})
+}
+
+// Release implements dataflow.Cacher.
+func (*Aggregate) Release() {}
+
+// Cached implements dataflow.Cacher.
+func (*Aggregate) Cached() (memory, unflushed int64) { return 0, 0 }
 
 // recount updates the memory of the owner after the size of a part has changed.
 func (o *owner) recount(p *part) {
@@ -85,6 +118,9 @@ func (o *owner) recount(p *part) {
 // remove removes a part that has been gathered.
 func (o *owner) remove(p *part) {
 	delete(o.parts, p.place)
+	if p.deferring {
+		o.deferring = slices.DeleteFunc(o.deferring, func(other *part) bool { return other == p })
+	}
 	o.written -= p.ChangedBytes()
 	o.bytes -= p.settled
 }

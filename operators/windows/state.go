@@ -53,6 +53,7 @@ func appendPane(dst []byte, kind byte, of pane) []byte {
 
 // Snapshot implements dataflow.Stateful.
 func (a *Aggregate) Snapshot(w *dataflow.StateWriter) {
+	a.Flush()
 	a.gather()
 	for _, of := range a.dropped {
 		w.Delete(0, appendPane(nil, segmentEntry, of))

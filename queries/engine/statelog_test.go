@@ -106,7 +106,7 @@ func TestRewriteIsSpreadOverEpochs(t *testing.T) {
 	for name, spec := range map[string]string{
 		"tumbling":    residentSpec(0, `"group_by":["k"],"window":{"tumbling":"1h"},`+counts),
 		"hopping":     residentSpec(0, `"group_by":["k"],"window":{"hopping":"2h","every":"1h"},`+counts),
-		"large group": residentSpec(0, `"window":{"tumbling":"1h"},"aggregate":{"n":"count_distinct(k)"}`),
+		"large group": residentSpec(0, `"window":{"tumbling":"1h"},"aggregate":{"n":"count_distinct(k)","m":"mode(k)"}`),
 		"sessions":    residentSpec(0, `"group_by":["k"],"window":{"session":"1h"},`+counts),
 		"join":        selfJoinSpec(`"window":{"within":400},`, ""),
 		"table":       selfJoinSpec("", `,"table":{"ttl":"1h"}`),

@@ -1,0 +1,196 @@
+package aggregates
+
+import (
+	"encoding/binary"
+	"math"
+
+	"leat/codecs"
+	"leat/operators/internal/entry"
+)
+
+// The state log has the values of uniques as they are in their lists. While all lists of a group are short, each is in
+// the entry of the group, after the flag bagListed and its length. Then the bags are apart, and each snapshot writes
+// one block with the values that have been added to any of them, or several blocks if there are many:
+//
+//	name    u16 0xFFFF, u64 hash of the value; so no block replaces another
+//	value   for one or more bags: the number of the bag, a length, and so many bytes of its list
+//
+// Numbers in the value are uvarints. Blocks can be applied in any order, and more than once.
+//
+// Release 0.3 can read neither, so while a node has it, uniques are written as tallies in which each count is 1. The
+// entries of Stored groups always have that form.
+
+const (
+	blockBag          = math.MaxUint16 // in the name of a block, in place of the number of a bag
+	uniquesBlockBytes = 32 << 10       // a block is full at this size
+	maxListedInEntry  = 128            // bytes of all lists of a group
+	tallyEntryBytes   = 10             // how much more a value takes in the form of a tally, roughly
+)
+
+// separateUniques makes the bags of a slot apart if their lists have become too long for the entry of the group.
+func (l *List) separateUniques(p *Groups, slot uint32) {
+	size := 0
+	for i := range p.bagWidth {
+		if u := p.bag(slot, i).uniques; u != nil {
+			size += len(u.list)
+		}
+	}
+	for i := 0; size > maxListedInEntry && i < p.bagWidth; i++ {
+		if b := p.bag(slot, i); b.uniques != nil {
+			b.apart = true
+		}
+	}
+}
+
+// piece returns the values from an offset on that fill a block, and at least one.
+func (u *uniques) piece(from int) []byte {
+	if len(u.list)-from <= uniquesBlockBytes {
+		return u.list[from:]
+	}
+	to := from
+	for to-from < uniquesBlockBytes {
+		_, to = u.compare(to, unique{})
+	}
+	return u.list[from:to]
+}
+
+// uniquesBlock is a block that is being filled.
+type uniquesBlock struct {
+	name  [2 + wordBytes]byte
+	value []byte
+}
+
+func (k *uniquesBlock) add(bag int, piece []byte) {
+	k.value = entry.AppendSized(binary.AppendUvarint(k.value, uint64(bag)), piece)
+}
+
+// take empties the block. The results are valid until the next call of add.
+func (k *uniquesBlock) take() (name, value []byte) {
+	binary.BigEndian.PutUint16(k.name[:], blockBag)
+	binary.BigEndian.PutUint64(k.name[2:], codecs.KeyHash(k.value))
+	value, k.value = k.value, k.value[:0]
+	return k.name[:], value
+}
+
+// write adds the new values of a bag, or all of them, and calls put whenever the block is full.
+func (k *uniquesBlock) write(bag int, u *uniques, all bool, put func(name, value []byte)) {
+	if all {
+		u.saved = 0
+	}
+	for u.saved < len(u.list) {
+		piece := u.piece(u.saved)
+		u.saved += len(piece)
+		if k.add(bag, piece); len(k.value) >= uniquesBlockBytes {
+			put(k.take())
+		}
+	}
+}
+
+// rewrite is like divisible.rewrite.
+func (k *uniquesBlock) rewrite(bag int, u *uniques, at *place, put func(name, value []byte) bool) (done bool) {
+	for at.bytes < len(u.list) {
+		piece := u.piece(at.bytes)
+		if k.add(bag, piece); !put(k.take()) {
+			return false
+		}
+		at.bytes += len(piece)
+	}
+	return true
+}
+
+// restoreBlock applies the value of a block.
+func (l *List) restoreBlock(value []byte, p *Groups, slot uint32) error {
+	for r := readerOf(value); len(r.Src) > 0; {
+		bag, piece := r.Uvarint(), r.Sized()
+		a := l.apartAt(bag, p, slot)
+		if r.Bad || a == nil || !a.isDistinct() {
+			return entry.ErrDamaged
+		}
+		b := p.bag(slot, a.bagAt)
+		memory := b.memory()
+		ok := a.restoreListed(piece, b)
+		if p.recount(b, memory); !ok {
+			return entry.ErrDamaged
+		}
+	}
+	return nil
+}
+
+// restoreListed adds a part of a list to a bag. It returns false if that is damaged.
+func (a *accumulator) restoreListed(piece []byte, b *bag) (ok bool) {
+	for r := readerOf(piece); len(r.Src) > 0; {
+		switch head := r.Uvarint(); {
+		case r.Bad:
+			return false
+		case head&1 == 0 && isListedInt(intOfHead(head)):
+			b.uniquesOf().add(unique{mark: markOfInt(intOfHead(head))})
+			b.uniques.saved = len(b.uniques.list)
+		case head&1 == 0 || head>>1 > uint64(len(r.Src)) || !a.restoreKey(r.Take(int(head>>1)), b):
+			return false
+		}
+	}
+	return true
+}
+
+// restoreKey adds a value that the state log has. It returns false if the key is damaged.
+func (a *accumulator) restoreKey(key []byte, b *bag) (ok bool) {
+	if !a.isValue(key) {
+		return false
+	}
+	b.uniquesOf().add(uniqueOfKey(key))
+	b.uniques.saved = len(b.uniques.list)
+	return true
+}
+
+// The remaining methods are for the form of tallies.
+
+func (distincts) append(dst []byte, b *bag) []byte {
+	u := b.uniques
+	if u == nil {
+		return append(dst, 0)
+	}
+	dst = binary.AppendUvarint(dst, uint64(u.n))
+	var buffer []byte
+	for at := 0; at < len(u.list); {
+		var x unique
+		x, at = u.at(at)
+		dst = append(entry.AppendSized(dst, x.canonical(&buffer)), 1)
+	}
+	return dst
+}
+
+func (distincts) restore(a *accumulator, r *reader, b *bag) {
+	r.tally(func(key []byte, _ uint64) bool { return a.restoreKey(key, b) })
+}
+
+func (d distincts) write(p *Groups, b *bag, all bool, name []byte, put func(name, value []byte)) {
+	if b.uniques == nil {
+		return // it was restored without values
+	}
+	var at place
+	if !all {
+		at.bytes = b.uniques.saved
+	}
+	d.rewrite(p, b, &at, name, func(name, value []byte) bool {
+		put(name, value)
+		return true
+	})
+	b.uniques.saved = at.bytes
+}
+
+func (distincts) rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool) {
+	once, prefix := []byte{1}, len(name)
+	for u := b.uniques; u != nil && at.bytes < len(u.list); {
+		x, next := u.at(at.bytes)
+		if name = append(name[:prefix], x.canonical(&p.scratch)...); !put(name, once) {
+			return false
+		}
+		at.bytes = next
+	}
+	return true
+}
+
+func (distincts) restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool) {
+	r := readerOf(value)
+	return r.Uvarint() > 0 && !r.Bad && len(r.Src) == 0 && a.restoreKey(key, b)
+}

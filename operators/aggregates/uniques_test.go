@@ -1,0 +1,210 @@
+package aggregates
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"testing"
+
+	"leat/codecs"
+	"leat/codecs/codecstest"
+	"leat/internal/testenv"
+)
+
+// similarValue returns values of all kinds, many of which are equal numbers in different forms.
+func similarValue(r *rand.Rand) codecs.Value {
+	n := int64(1)<<r.IntN(64) + r.Int64N(5) - 2
+	if r.IntN(2) == 0 {
+		n = -n
+	}
+	switch r.IntN(8) {
+	case 0:
+		return codecs.FloatValue(float64(n))
+	case 1:
+		return decimalOf(fmt.Sprint(n, ".00"))
+	case 2:
+		return codecs.StringValue(strings.Repeat("\x00a", r.IntN(200)))
+	case 3:
+		return codecstest.RandomValue(r)
+	case 4:
+		return codecs.IntValue(r.Int64N(3000))
+	}
+	return codecs.IntValue(n)
+}
+
+// TestUniquesAreCanonicalKeys: two values are the same exactly if their keys are, with either kind of table.
+func TestUniquesAreCanonicalKeys(t *testing.T) {
+	t.Parallel()
+	r := testenv.Rand(t)
+	for _, wide := range []bool{false, true} {
+		u, known := &uniques{}, map[string]bool{}
+		var buffer, other []byte
+		for range 20_000 {
+			if wide && u.wide == nil && u.table != nil {
+				u.wide = []uint64{}
+				u.index()
+			}
+			v := similarValue(r)
+			key, x := codecs.AppendKey(nil, v), uniqueOf(v, &buffer)
+			if size := u.add(x); (size == 0) != known[string(key)] {
+				t.Fatalf("%v adds %d bytes, but known is %v", v, size, known[string(key)])
+			}
+			at, found := u.find(x)
+			if listed, _ := u.at(at); !found || !bytes.Equal(listed.canonical(&other), key) {
+				t.Fatalf("%v is not found, or with the key %x", v, listed.canonical(&other))
+			}
+			known[string(key)] = true
+		}
+		if int(u.n) != len(known) || wide != (u.table == nil) {
+			t.Errorf("wide %v: %d values in %d narrow places, want %d", wide, u.n, len(u.table), len(known))
+		}
+	}
+}
+
+func compileDistinct(t *testing.T, n int) (*List, *Groups) {
+	t.Helper()
+	var specs []Spec
+	for range n {
+		specs = append(specs, callOf("count_distinct", 0))
+	}
+	list, err := Compile(specs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := list.NewGroups()
+	p.Find(1, []byte("k"))
+	return list, p
+}
+
+// TestUniquesAreRestored: snapshots and rewrites restore the values and their memory, also when the log changes from the
+// form of release 0.3 to lists.
+func TestUniquesAreRestored(t *testing.T) {
+	t.Parallel()
+	r := testenv.Rand(t)
+	for _, most := range []int{3, 30, 2500} {
+		for _, upgrade := range []int{0, 4, 99} {
+			list, p := compileDistinct(t, 2)
+			log, known := groupLog{list: list}, [2]map[string]bool{{}, {}}
+			for round := range 8 {
+				for range r.IntN(most) {
+					in := Operands{{v: similarValue(r)}, {v: codecs.IntValue(r.Int64N(int64(9 * most)))}}
+					for i := range in {
+						if in[i].v.Kind > codecs.Null {
+							known[i][string(codecs.AppendKey(nil, in[i].v))] = true
+						}
+					}
+					list.Add(p, 0, in)
+				}
+				list.WriteFor(round < upgrade)
+				if log.snapshot(p, false); r.IntN(3) == 0 {
+					log.rewrite(p)
+				}
+				restored := log.restore(t)
+				for i := range known {
+					v, _ := list.Result(i, []Partial{restored.Partial(0, 0)})
+					if v.Int() != int64(len(known[i])) || restored.Bytes() != p.Bytes() {
+						t.Fatalf("%d values in %d bytes, want %d in %d", v.Int(), restored.Bytes(), len(known[i]), p.Bytes())
+					}
+				}
+				if r.IntN(2) == 0 {
+					p = restored
+				}
+			}
+		}
+	}
+}
+
+// rewrite replaces the values in the log by those of a rewrite, which is interrupted after each entry.
+func (s *groupLog) rewrite(p *Groups) {
+	s.names, s.values = nil, map[string][]byte{}
+	var at Position
+	for done := false; !done; {
+		before := len(s.names)
+		done = s.list.RewriteValues(p, 0, &at, func(name, value []byte) bool {
+			if len(s.names) > before {
+				return false
+			}
+			s.names, s.values[string(name)] = append(s.names, string(name)), bytes.Clone(value)
+			return true
+		})
+	}
+}
+
+// TestUniquesAreWrittenOnce: a snapshot has one block for a group, with only the values that are new.
+func TestUniquesAreWrittenOnce(t *testing.T) {
+	t.Parallel()
+	list, p := compileDistinct(t, 3)
+	list.WriteFor(false)
+	log := groupLog{list: list}
+	for round := range 20 {
+		for _, v := range numbers(10_000, 10_050+50*round) {
+			list.Add(p, 0, Operands{{v: v}, {v: v}, {v: v}})
+		}
+		if log.snapshot(p, false); len(log.names) != round+1 || log.written > 3*50*3+70 {
+			t.Fatalf("snapshot %d has %d bytes, and the log has %d blocks", round, log.written, len(log.names))
+		}
+	}
+}
+
+// TestStoredUniques pins the forms of the state log.
+func TestStoredUniques(t *testing.T) {
+	t.Parallel()
+	list, p := compileDistinct(t, 1)
+	list.WriteFor(false)
+	for _, v := range []codecs.Value{codecs.IntValue(0), codecs.FloatValue(-1), codecs.IntValue(300),
+		codecs.IntValue(maxListedInt), codecs.IntValue(math.MinInt64), codecs.StringValue("a")} {
+		list.Add(p, 0, Operands{{v: v}})
+	}
+	const listed = "00" + "02" + "b009" + "fcffffffffffff3f" + "17043c1fffffffffffff8000" + "0905610001"
+	if got := hex.EncodeToString(list.Append(nil, p, 0)); got != "041d"+listed {
+		t.Errorf("the entry of the group is %s", got)
+	}
+	list.Add(p, 0, Operands{{v: codecs.StringValue(strings.Repeat("b", 100))}})
+	log := groupLog{list: list}
+	log.snapshot(p, false)
+	want := "008601" + listed + "cf0105" + strings.Repeat("62", 100) + "0001"
+	if got := hex.EncodeToString(log.values[log.names[0]]); got != want || log.names[0][:2] != "\xff\xff" {
+		t.Errorf("the block %x is %s", log.names[0], got)
+	}
+}
+
+// TestReadsTalliesAsUniques: releases up to 0.3 have stored how often each value has occurred.
+func TestReadsTalliesAsUniques(t *testing.T) {
+	t.Parallel()
+	old, err := os.ReadFile("testdata/distinct03.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(old)) {
+		stored, _ := hex.DecodeString(strings.Fields(line)[3])
+		list, p := compileDistinct(t, 1)
+		err := list.Restore(stored, p, 0)
+		if v, _ := list.Result(0, []Partial{p.Partial(0, 0)}); err != nil || v.Int() != int64(stored[1]) {
+			t.Errorf("%s has %d values: %v", line, v.Int(), err)
+		}
+	}
+}
+
+func TestDamagedUniques(t *testing.T) {
+	t.Parallel()
+	tooLarge := binary.AppendUvarint(nil, 4*(maxListedInt+1))
+	for _, piece := range [][]byte{{0x80}, tooLarge, {0x01}, {0x05, 0x05}, {0x03, 0x77}, {0x05, 0x02, 0x02}} {
+		list, p := compileDistinct(t, 1)
+		if list.Restore(appendSized([]byte{bagListed}, piece), p, 0) == nil {
+			t.Errorf("the list %x is accepted", piece)
+		}
+		if err := list.Restore([]byte{bagApart}, p, 0); err != nil {
+			t.Fatal(err)
+		}
+		for _, block := range [][]byte{appendSized([]byte{0}, piece), {1, 1, 0}, {0, 2, 0}} {
+			if list.RestoreValue([]byte{0xFF, 0xFF}, block, p, 0) == nil {
+				t.Errorf("the block %x is accepted", block)
+			}
+		}
+	}
+}
