@@ -170,6 +170,11 @@ func (g *Graph) SetApart(w Time) { g.apart = w }
 // sink has room for, and Advance must be called again. moved reports whether the sink or an operator has accepted some
 // output. If not, calling Advance again is useless until the sink has room.
 func (g *Graph) Advance(w Time, sink Sink) (done, moved bool, err error) {
+	return g.advance(g.order, w, sink)
+}
+
+// advance is Advance for the first nodes of g.order.
+func (g *Graph) advance(order []int, w Time, sink Sink) (done, moved bool, err error) {
 	defer keyed.Recover(&err)
 	for i := range g.sinks {
 		g.sinks[i] = sink // an operator may emit rows of any source that it has held back
@@ -179,7 +184,7 @@ func (g *Graph) Advance(w Time, sink Sink) (done, moved bool, err error) {
 			return false, moved, err
 		}
 	}
-	for _, i := range g.order {
+	for _, i := range order {
 		n := g.nodes[i]
 		switch {
 		case i >= len(g.inputs):

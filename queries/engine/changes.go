@@ -15,6 +15,11 @@ import (
 
 // flush commits the epoch, together with the changes if they are due.
 func (j *Job) flush(ctx context.Context) error {
+	if j.hasPostponed() {
+		if err := j.advanceAll(ctx); err != nil {
+			return err
+		}
+	}
 	if err := j.followTime(ctx); err != nil {
 		return err
 	}

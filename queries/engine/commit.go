@@ -57,7 +57,7 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if err != nil {
 		return err
 	}
-	j.snapshotTime = j.clock.Now().Sub(encoding)
+	j.noteSnapshot(j.clock.Now().Sub(encoding))
 	if w, _ := j.store.saved.Output(); j.plan.Partitioned() {
 		output.SetWatermark(j.epoch.results, w)
 	}

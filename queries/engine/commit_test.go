@@ -64,7 +64,7 @@ func TestShortestEpoch(t *testing.T) {
 		backlog        log.Offset
 		snapshot, want time.Duration
 	}{
-		{1 << 20, 50 * ms, 500 * ms},
+		{1 << 20, 20 * ms, 600 * ms},
 		{1 << 20, 900 * ms, 2000 * ms},
 		{100, 900 * ms, 0},
 	} {

@@ -15,15 +15,16 @@ const (
 
 	// While a job has a backlog, it works snapshotFactor times as long between two snapshots as the last one took, up to
 	// maxIntervalFactor times the usual interval. Otherwise a state in which most entries change all the time, such as
-	// many sets, would take longer to save than to compute.
-	snapshotFactor    = 10
+	// many sets, would take longer to save than to compute. The logs take several times as long as the snapshot itself
+	// to write it.
+	snapshotFactor    = 30
 	maxIntervalFactor = 10
 )
 
 // due reports whether to commit the epoch. The answer does not affect results.
 func (j *Job) due() bool {
 	o := &j.options
-	keyed := j.changedKeyedBytes() / changedFactor
+	keyed := j.changedKeyedBytes() * int64(o.EpochBytes) / j.mostKeyedBytes() // as a share of EpochBytes
 	if j.epoch.read >= o.EpochRows || j.epoch.bytes() >= o.EpochBytes || keyed >= int64(o.EpochBytes) || j.isCramped() {
 		return true
 	}
@@ -33,6 +34,25 @@ func (j *Job) due() bool {
 	}
 	lasted := j.clock.Now().Sub(j.lastCommit)
 	return (changed || lasted >= o.EpochInterval) && lasted >= j.shortestEpoch()
+}
+
+// mostKeyedBytes returns the size of the changed keyed state at which the epoch ends. If much other state has changed,
+// it is larger during a backlog, because each further epoch would write all rows that wait for the watermark.
+func (j *Job) mostKeyedBytes() int64 {
+	usual, resident := int64(changedFactor*j.options.EpochBytes), j.graph.ChangedBytes()
+	if changedFactor*resident <= usual || !j.hasBacklog() {
+		return usual
+	}
+	return min(changedFactor*resident, int64(residentFactor*j.options.EpochBytes))
+}
+
+// noteSnapshot records how long a commit has taken to encode the state. An epoch that only continues the output of the
+// one before counts together with that.
+func (j *Job) noteSnapshot(took time.Duration) {
+	if j.epoch.read > 0 {
+		j.snapshotTime = 0
+	}
+	j.snapshotTime += took
 }
 
 // shortestEpoch returns how long an epoch lasts at least, unless it is full.

@@ -121,9 +121,10 @@ type Job struct {
 	epoch         epochOutput
 	advanced      dataflow.Time // the watermark that the operators have fully acted on
 	advancedApart dataflow.Time // the same for the sources with plan.Source.Apart
+	joined        dataflow.Time // if it is later than advanced, the joins have acted on it; see postpone.go
 	draining      bool          // drain is running, so more epochs follow at once
 	lastCommit    time.Time
-	snapshotTime  time.Duration // how long the last commit took to encode the state
+	snapshotTime  time.Duration // see noteSnapshot
 	measured      time.Time     // when the work of the steps was last added to a checkpoint
 	expired       int64         // bytes of the restored state that the first watermark removes, see stateBytes
 }
@@ -219,6 +220,8 @@ func (j *Job) run(ctx context.Context) error {
 			return err
 		case len(sources) > 0:
 			err = j.step(ctx, sources)
+		case j.hasPostponed():
+			err = j.advanceAll(ctx)
 		case j.sources.finished():
 			return j.finish(ctx)
 		case !j.options.FixedEpochs && (!j.epoch.empty() || j.changes.due()):
@@ -383,6 +386,14 @@ func (j *Job) stopOnError(o *outputBuffer) error {
 // idle markers of one of these epochs may move it on. At the end of a bounded run the watermark
 // is MaxTime.
 func (j *Job) advance(ctx context.Context) error {
+	if j.postponesResults() {
+		return j.advanceJoins(ctx)
+	}
+	return j.advanceAll(ctx)
+}
+
+// advanceAll is advance without postponing results.
+func (j *Job) advanceAll(ctx context.Context) error {
 	for {
 		w, apart := j.sources.watermark(), max(j.advancedApart, j.sources.watermarkApart())
 		if w <= j.advanced && apart == j.advancedApart {
@@ -438,7 +449,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 		case done:
 			return nil
 		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
-			j.changedKeyedBytes() >= int64(2*changedFactor*j.options.EpochBytes):
+			j.changedKeyedBytes() >= 2*j.mostKeyedBytes():
 			if err := j.commit(ctx, false); err != nil {
 				return err
 			}

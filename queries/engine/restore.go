@@ -228,6 +228,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.graph.Steps()))}
 	j.output = j.newOutputBuffer(j.graph)
 	j.advanced, j.advancedApart, j.changes.pending = dataflow.MinTime, dataflow.MinTime, true
+	j.joined = dataflow.MinTime
 	return nil
 }
 

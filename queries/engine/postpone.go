@@ -1,0 +1,43 @@
+package engine
+
+import (
+	"context"
+
+	"leat/dataflow"
+)
+
+// Each epoch writes the rows that are waiting in a join, although most of them leave it a moment later. If groups after
+// the join have many results, these fill an epoch again and again, and nearly every row of the join is written.
+//
+// So during a backlog, only the operators up to the last join follow the watermark. The others get it when the epoch is
+// due, and then emit their results in several epochs in a row, of which only the first has rows of the join to write.
+// For those operators it is the same as a watermark that jumps, so the results do not change.
+
+// postponeFactor is how many times the output of an epoch the unsaved rows have to take for results to be postponed.
+const postponeFactor = 2
+
+// postponesResults reports whether the operators after the last join should wait for the watermark.
+func (j *Job) postponesResults() bool {
+	return j.graph.ActsAfterHolders() && j.graph.ChangedBytes() >= int64(postponeFactor*j.options.EpochBytes) &&
+		j.hasBacklog() && j.sources.watermark() < dataflow.MaxTime && j.sources.watermarkApart() <= j.advancedApart &&
+		j.hasRoom()
+}
+
+// advanceJoins passes the watermark to the operators up to the last join.
+func (j *Job) advanceJoins(ctx context.Context) error {
+	for w := j.sources.watermark(); w > max(j.joined, j.advanced); w = j.sources.watermark() {
+		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+			done, moved, err = j.graph.AdvanceHolders(w, sink)
+			j.changes.pending = j.changes.pending || moved && !done
+			return done, moved, err
+		})
+		if err != nil {
+			return err
+		}
+		j.joined = w
+	}
+	return nil
+}
+
+// hasPostponed reports whether the joins have acted on a watermark that the operators after them have not got.
+func (j *Job) hasPostponed() bool { return j.joined > j.advanced }
