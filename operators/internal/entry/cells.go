@@ -35,12 +35,16 @@ func ReadCells(into *codecs.Column, from int, sources [][]byte, lacking codecs.K
 		}
 		switch kind := codecs.Kind(src[0]); {
 		case kind == codecs.Int || kind == codecs.Float:
-			kinds[i], nums[i], strs[i] = kind, binary.LittleEndian.Uint64(src[1:]), ""
-			sources[i] = src[9:]
+			nums[i], sources[i] = binary.LittleEndian.Uint64(src[1:]), src[9:]
+			if kinds[i] != kind || strs[i] != "" { // other processors keep the lines that are not written in their caches
+				kinds[i], strs[i] = kind, ""
+			}
 		case kind == codecs.String && src[1] < 0x80:
 			text := src[2 : 2+int(src[1])]
-			kinds[i], nums[i], strs[i] = kind, 0, unsafe.String(unsafe.SliceData(text), len(text))
-			sources[i] = src[2+len(text):]
+			strs[i], sources[i] = unsafe.String(unsafe.SliceData(text), len(text)), src[2+len(text):]
+			if kinds[i] != kind || nums[i] != 0 {
+				kinds[i], nums[i] = kind, 0
+			}
 		case kind == codecs.String && src[2] < 0x80: // a length of two bytes
 			text := src[3 : 3+int(src[1]&0x7F)+int(src[2])<<7]
 			kinds[i], nums[i], strs[i] = kind, 0, unsafe.String(unsafe.SliceData(text), len(text))
