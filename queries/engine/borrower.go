@@ -31,7 +31,7 @@ const (
 	// that hangs, and lets each task time out, takes at most about a twentieth of the job's time.
 	pausePerWait = 20
 	// firstTasks is the number of tasks that the job has to wait for, however fast the node is.
-	firstTasks = 4
+	firstTasks = 6
 	// retryTasks is after how many tasks a node that has been slow gets one more partition again.
 	retryTasks = 32
 )
@@ -74,13 +74,17 @@ func (b *borrower) isFree() bool {
 // choose returns the sources for the node's next task, or none if their backlog is small. It prefers those that the
 // node has had, and then those that this node does not keep. The job is left one source that it can read here.
 func (b *borrower) choose(j *Job) (chosen []int) {
-	readers, open, local := j.sources.readers, 0, 0
+	readers, open, local, done := j.sources.readers, 0, 0, 0
 	for source, r := range readers {
 		if r.backlog() == 0 {
 			continue
 		}
 		open++
 		if r.loans > 0 && (r.inTask || r.borrower != b) {
+			continue
+		}
+		if r.loans > 0 && r.unlent() == 0 { // until the job has taken its portions, it counts for the node's share
+			done++
 			continue
 		}
 		if b.here[source] {
@@ -102,9 +106,9 @@ func (b *borrower) choose(j *Job) (chosen []int) {
 	slices.SortStableFunc(chosen, func(x, y int) int { return cmp.Compare(rank(x), rank(y)) })
 	share := (open + b.nodes - 1) / b.nodes
 	b.spared = max(0, min(b.spared, share-1))
-	left, records := share-b.spared, 0
+	left, records := share-b.spared-done, 0
 	chosen = slices.DeleteFunc(chosen, func(source int) bool {
-		if left == 0 || b.here[source] && local == 1 {
+		if left <= 0 || b.here[source] && local == 1 {
 			return true
 		}
 		if left--; b.here[source] {

@@ -217,6 +217,7 @@ func (l *loans) take(ctx context.Context, p *portion) error {
 	j.epoch.take(&output)
 	j.sources.readers[0].noteMisfits(p.Misfits)
 	for source := range p.from {
+		j.schedule.took(source, int(p.Next[source]-p.from[source])/j.options.BatchRows)
 		j.sources.skip(source, p.Next[source], p.Times[source])
 	}
 	return nil

@@ -2,9 +2,11 @@ package engine
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"leat/internal/testenv"
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
@@ -121,6 +124,44 @@ func TestAllAggregatesOfAnotherNode(t *testing.T) {
 	querytest.WantRows(t, "results", got.Results, stringsOf(want.Results)...)
 	if peers.Computed.Load() == 0 || got.Runs == 1 {
 		t.Errorf("%d tasks in %d runs show nothing", peers.Computed.Load(), got.Runs)
+	}
+}
+
+// TestLentPartitionsStayLevel: the job takes a portion only when its partitions are behind in event time. If it took
+// them earlier, it would leave its own partitions for the end, and the two nodes would work one after the other.
+func TestLentPartitionsStayLevel(t *testing.T) {
+	t.Parallel()
+	const spec = `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},"window":{"tumbling":100},` +
+		`"aggregate":{"n":"count()"}}`
+	const partitions, records, batchRows = 48, 600, 8
+	var rows []string
+	for i := range records {
+		rows = append(rows, fmt.Sprintf(`{"t":%d}`, i))
+	}
+	b := querytest.Bus(t, slices.Repeat([][]string{rows}, partitions)...)
+	var widest log.Offset
+	b.Interfere(func(_ int, txn bus.Txn) fakebus.Outcome {
+		var c Checkpoint
+		if len(txn.Puts) > 0 && json.Unmarshal(txn.Puts[0].Value, &c) == nil && len(c.Sources) > 0 {
+			least, most := log.Offset(records), log.Offset(0)
+			for _, p := range c.Sources[0].Partitions {
+				least, most = min(least, p.Offset), max(most, p.Offset)
+			}
+			widest = max(widest, most-least)
+		}
+		return fakebus.Pass
+	})
+	o := Options{Workers: 1, Backlog: 1, BatchRows: batchRows, EpochRows: 1000}
+	c := trialConfig(b, querytest.Plan(t, b, spec), o)
+	there, peers := c, &querytest.Peers{}
+	there.Clock = patient{}
+	peers.Work = func(ctx context.Context, task []byte) ([]byte, error) { return Compute(ctx, there, task) }
+	c.Peers = everywhere{peers}
+	if _, err := RunTrial(t.Context(), c, nil); err != nil {
+		t.Fatal(err)
+	}
+	if peers.Computed.Load() == 0 || widest == 0 || widest > 2*portionBatches*batchRows {
+		t.Errorf("with %d tasks, partitions were up to %d records apart", peers.Computed.Load(), widest)
 	}
 }
 
