@@ -58,6 +58,9 @@ func (a *applier) entry(entry *sm.Entry) ([]byte, error) {
 	if malformed != nil { // every replica reads the same bytes and so has the same result
 		answers = proposal.AppendAnswer(answers, proposal.Unreadable, nil)
 	}
+	if a.held {
+		return answers, a.store.mu.admitLogReaders(func() error { return a.writeFrames(entry.Index) })
+	}
 	return answers, a.writeFrames(entry.Index)
 }
 
@@ -83,8 +86,8 @@ func (a *applier) writeFrames(index uint64) error {
 	return nil
 }
 
-// hold locks out readers until the frames of the entry are written. So they see the documents of a transaction only
-// together with its records.
+// hold locks out the readers of documents until the frames of the entry are written. So they see the documents of a
+// transaction only together with its records.
 func (a *applier) hold() {
 	if !a.held {
 		a.dir.mu.Lock()

@@ -360,8 +360,16 @@ func TestTransactionIsSeenWhole(t *testing.T) {
 	update(5, proposal.EncodeOpen(nil, 1, []int32{0}))
 	writes := 0
 	disk.Before(func(o crashfs.Op) {
-		if o.Kind != "write" || !m.store.mu.TryRLock() {
-			return // nobody reads now
+		if o.Kind != "write" {
+			return
+		}
+		if m.store.mu.logs.TryRLock() {
+			m.store.mu.logs.RUnlock()
+		} else if strings.HasPrefix(o.Name, m.dir.partition(rows)) {
+			t.Errorf("no partition can be read during a write to %s", o.Name)
+		}
+		if !m.store.mu.all.TryRLock() {
+			return // nobody reads documents now
 		}
 		defer m.store.mu.RUnlock()
 		writes++
@@ -382,7 +390,7 @@ func TestTransactionIsSeenWhole(t *testing.T) {
 	if m.store.state.Doc("checkpoint").Version == 0 || m.store.state.Doc("other").Version == 0 || m.store.logs[rows].Next() != 2 || m.store.logs[other] == nil || writes == 0 {
 		t.Error("the entry was not applied whole")
 	}
-	if !m.store.mu.TryLock() || !m.dir.mu.TryLock() {
+	if !m.store.mu.all.TryLock() || !m.store.mu.logs.TryLock() || !m.dir.mu.TryLock() {
 		t.Error("readers are kept out after the entry")
 	}
 	m.store.mu.Unlock()

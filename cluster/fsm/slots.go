@@ -93,8 +93,8 @@ func (m Moves) State(id state.PartitionID) state.MoveState { return m.Partition(
 
 // Partition returns the state of a partition, the zero value if it is not open.
 func (m Moves) Partition(id state.PartitionID) (p state.Partition) {
-	m.store.mu.RLock()
-	defer m.store.mu.RUnlock()
+	m.store.mu.logs.RLock()
+	defer m.store.mu.logs.RUnlock()
 	if have := m.store.state.Partition(id); have != nil {
 		p.First, p.Compaction, p.MoveState, p.ArrivedMs = have.First, have.Compaction, have.MoveState, have.ArrivedMs
 	}
@@ -102,7 +102,11 @@ func (m Moves) Partition(id state.PartitionID) (p state.Partition) {
 }
 
 // HasFenced reports whether partitions have moved to another shard, or are about to.
-func (m Moves) HasFenced() bool { return look(m.store, (*state.State).HasFenced) }
+func (m Moves) HasFenced() bool {
+	m.store.mu.logs.RLock()
+	defer m.store.mu.logs.RUnlock()
+	return m.store.state.HasFenced()
+}
 
 // SizeBytes returns about how much a copy of the shard takes.
 func (m Moves) SizeBytes() int64 {

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 	"strings"
-	"sync"
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
@@ -20,7 +19,7 @@ import (
 type Store struct {
 	shard uint64
 
-	mu           sync.RWMutex // guards the fields below
+	mu           storeLock // guards the fields below
 	state        *state.State
 	logs         map[state.PartitionID]*log.Partition
 	stateLog     *log.Partition                   // operations on the state; nil while the machine is not open
@@ -101,8 +100,8 @@ func (s *Store) Applied() uint64 {
 
 // Serves reports whether the Machine is open and has applied the entry at a raft index.
 func (s *Store) Serves(index uint64) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	s.mu.logs.RLock()
+	defer s.mu.logs.RUnlock()
 	return !s.closed && s.applied >= index
 }
 
@@ -192,8 +191,8 @@ func (s *Store) TopicIDs() []uint64 {
 // Partition returns the log of a partition, or nil without an error if there is no such partition. It returns an error
 // if the shard is being restored or the Machine is closed.
 func (s *Store) Partition(id state.PartitionID) (*log.Partition, error) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	s.mu.logs.RLock()
+	defer s.mu.logs.RUnlock()
 	switch p := s.logs[id]; {
 	case p != nil:
 		return p, nil
@@ -230,8 +229,8 @@ func (s *Store) exclusively(replace func() error) error {
 
 // HasPartition reports whether the log of a partition can be read.
 func (s *Store) HasPartition(id state.PartitionID) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
+	s.mu.logs.RLock()
+	defer s.mu.logs.RUnlock()
 	return s.logs[id] != nil
 }
 
