@@ -14,42 +14,63 @@ import (
 // fence write them in chunks. The job does not wait for these, and the commit of the epoch does. Without the record
 // that ends the epoch, the chunks are ignored.
 
-// maxChunkQueue is the number of chunks in memory at which the job waits. It is enough for the usual changes of an
-// epoch, see changedFactor.
-const maxChunkQueue = 32
+const (
+	// At most chunksPerWrite chunks of maxWriteBytes share a transaction, and so a sync. A single chunk may be larger.
+	chunksPerWrite = 4
+	maxWriteBytes  = 1200 << 10
+	// maxChunkWrites is the number of transactions in memory at which the job waits. It is enough for the usual changes
+	// of an epoch, see changedFactor.
+	maxChunkWrites = 8
+)
 
-// chunkQueue has the chunks that are being written, one after the other.
+// chunkQueue has the chunks that are being written, one transaction after the other.
 type chunkQueue struct {
-	writes []*chunkWrite
-	spare  [][]byte // buffers of chunks that have been written
+	gathered []bus.Append // the chunks of the next transaction
+	writes   []*chunkWrite
+	spare    [][]byte // buffers of chunks that have been written
 }
 
-// chunkWrite is the transaction of a chunk.
+// chunkWrite is a transaction with chunks.
 type chunkWrite struct {
-	block log.Block
-	done  chan struct{} // closed when the following fields are set
-	err   error         // of this write or an earlier one
-	panic any
+	chunks []bus.Append
+	done   chan struct{} // closed when the following fields are set
+	err    error         // of this write or an earlier one
+	panic  any
 }
 
-// appendState begins to append a copy of a chunk, before the checkpoint that covers it. An error is that of an earlier
+// appendState has a copy of a chunk appended before the checkpoint that covers it. An error is that of an earlier
 // chunk.
 func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block) error {
-	q := &s.chunks
-	if err := q.shorten(maxChunkQueue - 1); err != nil {
+	q, bytes := &s.chunks, len(chunk.Bytes)
+	for _, other := range q.gathered {
+		bytes += len(other.Block.Bytes)
+	}
+	if bytes > maxWriteBytes {
+		s.writeGathered(ctx)
+	}
+	if err := q.shorten(maxChunkWrites - 1); err != nil {
 		return err
 	}
-	w, before := &chunkWrite{done: make(chan struct{})}, q.last()
+	copied := bus.Append{Topic: to.Topic(s.id)}
 	if last := len(q.spare) - 1; last >= 0 {
-		w.block.Bytes, q.spare = q.spare[last], q.spare[:last]
+		copied.Block.Bytes, q.spare = q.spare[last], q.spare[:last]
 	}
-	w.block.Append(&chunk)
-	q.writes = append(q.writes, w)
-	txn := bus.Txn{
-		Shard:   s.shard,
-		Fence:   &bus.Fence{Key: CheckpointKey(s.id), Version: s.version},
-		Appends: []bus.Append{{Topic: to.Topic(s.id), Block: w.block}},
+	copied.Block.Append(&chunk)
+	if q.gathered = append(q.gathered, copied); len(q.gathered) == chunksPerWrite {
+		s.writeGathered(ctx)
 	}
+	return nil
+}
+
+// writeGathered begins the transaction of the gathered chunks, if there are any.
+func (s *store) writeGathered(ctx context.Context) {
+	q := &s.chunks
+	if len(q.gathered) == 0 {
+		return
+	}
+	w, before := &chunkWrite{chunks: q.gathered, done: make(chan struct{})}, q.last()
+	q.gathered, q.writes = nil, append(q.writes, w)
+	txn := bus.Txn{Shard: s.shard, Fence: &bus.Fence{Key: CheckpointKey(s.id), Version: s.version}, Appends: w.chunks}
 	go func() { // chunkQueue.shorten waits for done
 		defer close(w.done)
 		defer func() {
@@ -58,15 +79,14 @@ func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block)
 			}
 		}()
 		if w.err = before.wait(); w.err == nil {
-			w.err = s.writeChunk(ctx, txn)
+			w.err = s.writeChunks(ctx, txn)
 		}
 	}()
-	return nil
 }
 
-// writeChunk may apply a chunk twice or late. That does no harm: a key has only one value in an epoch, and after the
+// writeChunks may apply chunks twice or late. That does no harm: a key has only one value in an epoch, and after the
 // epoch the fence no longer holds.
-func (s *store) writeChunk(ctx context.Context, txn bus.Txn) error {
+func (s *store) writeChunks(ctx context.Context, txn bus.Txn) error {
 	err := s.retry(ctx, func() error {
 		_, err := s.docs.Transact(ctx, txn)
 		return err
@@ -77,7 +97,7 @@ func (s *store) writeChunk(ctx context.Context, txn bus.Txn) error {
 	return nil
 }
 
-// wait returns when the chunk and all earlier ones have been written. w may be nil.
+// wait returns when the chunks and all earlier ones have been written. w may be nil.
 func (w *chunkWrite) wait() error {
 	if w == nil {
 		return nil
@@ -94,7 +114,7 @@ func (q *chunkQueue) last() *chunkWrite {
 	return q.writes[len(q.writes)-1]
 }
 
-// shorten waits until at most so many chunks are left. After an error, none is.
+// shorten waits until at most so many writes are left. After an error, none is.
 func (q *chunkQueue) shorten(most int) (err error) {
 	for len(q.writes) > most || err != nil && len(q.writes) > 0 {
 		w := q.writes[0]
@@ -102,7 +122,9 @@ func (q *chunkQueue) shorten(most int) (err error) {
 		if w.panic != nil {
 			panic(w.panic) // where the owner of the job can recover it
 		}
-		q.spare = append(q.spare, w.block.Bytes[:0])
+		for _, chunk := range w.chunks {
+			q.spare = append(q.spare, chunk.Block.Bytes[:0])
+		}
 	}
 	return err
 }

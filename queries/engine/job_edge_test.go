@@ -38,7 +38,7 @@ func TestHugeWindowLeavesOverManyEpochs(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, seed))
 	kills := 0
 	b.Interfere(func(int, bus.Txn) fakebus.Outcome {
-		if r.IntN(8) == 0 && kills < 12 {
+		if r.IntN(4) == 0 && kills < 12 {
 			kills++
 			return []fakebus.Outcome{fakebus.KillBefore, fakebus.KillAfter, fakebus.KillDelayed}[r.IntN(3)]
 		}

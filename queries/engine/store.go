@@ -77,6 +77,7 @@ type pendingCommit struct {
 func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, done: make(chan struct{})}
 	s.pending = p
+	s.writeGathered(ctx)
 	lastChunk := s.chunks.last()
 	go func() { // finish waits for done
 		defer close(p.done)
@@ -94,7 +95,8 @@ func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
 func (s *store) finish() error {
 	p := s.pending
 	if p == nil {
-		return s.chunks.shorten(0) // there are some if a snapshot has failed
+		s.chunks.gathered = nil // there are chunks if a snapshot has failed
+		return s.chunks.shorten(0)
 	}
 	s.pending = nil
 	<-p.done
