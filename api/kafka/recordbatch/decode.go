@@ -19,14 +19,15 @@ import (
 //	length | attributes i8 | time delta | offset delta | length of the key, -1 = null | key |
 //	length of the value, -1 = null | value | number of headers | headers, each with a key and a value
 const (
-	headerBytes = 61
-	lengthEnd   = 12 // end of the length field, which counts the bytes after it
-	magicAt     = 16
-	flagsAt     = 22 // the low byte of the attributes
-	checksumAt  = 17
-	checkedFrom = 21 // the checksum covers the bytes from here on
-	magic       = 2
-	minRecord   = 7 // bytes of an empty record
+	headerBytes    = 61
+	lengthEnd      = 12 // end of the length field, which counts the bytes after it
+	magicAt        = 16
+	flagsAt        = 22 // the low byte of the attributes
+	checksumAt     = 17
+	checkedFrom    = 21 // the checksum covers the bytes from here on
+	maxTimestampAt = 35
+	magic          = 2
+	minRecord      = 7 // bytes of an empty record
 	// storedOverhead is how many more bytes a record usually has in a block than in a batch: those for its timestamp.
 	storedOverhead = 16
 
@@ -79,7 +80,7 @@ func Compressed(src []byte) bool {
 }
 
 // Decode verifies the only batch in src. It appends its records to a block, unless the batch can be stored as it is:
-// see Batch.Packed. After an error the block is not usable.
+// see Batch.Packed. In that case it may correct the header in src. After an error the block is not usable.
 func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (Batch, error) {
 	var header kmsg.RecordBatch
 	if err := readHeader(&header, src); err != nil {

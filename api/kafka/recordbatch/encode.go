@@ -73,8 +73,12 @@ func appendBatch(dst []byte, records *log.Cursor, maxBytes int) (out []byte, nex
 		header.Attributes = flagAppendTime
 	}
 	header.AppendTo(b[:0])
-	binary.BigEndian.PutUint32(b[checksumAt:], crc32.Checksum(b[checkedFrom:], crc32.MakeTable(crc32.Castagnoli)))
+	setChecksum(b)
 	return dst, next, more
+}
+
+func setChecksum(batch []byte) {
+	binary.BigEndian.PutUint32(batch[checksumAt:], crc32.Checksum(batch[checkedFrom:], crc32.MakeTable(crc32.Castagnoli)))
 }
 
 // usualOverhead is how many bytes a record usually has besides its key, value and headers.

@@ -24,16 +24,17 @@ type Keeping struct {
 
 // keep returns a batch as the log stores it without decoding, or nil if it has to be decoded. That is the case if it is
 // invalid, if consumers would read other records from it than Decode does, or if it is very small or large. d is at its
-// first record.
+// first record. If the header has a wrong largest timestamp, keep corrects it in src, as Kafka does.
 func (k Keeping) keep(src []byte, header *kmsg.RecordBatch, d decoder) *log.Packed {
 	size := len(d.rest.Src)
 	p := &log.Packed{Bytes: src, Count: int(header.NumRecords)}
 	p.UnpackedBytes = size + storedOverhead*p.Count
 	if k == (Keeping{}) || d.appendTime || header.Attributes&^compressionMask != 0 || !p.Valid() ||
 		k.Excluded.Contains(src) ||
-		p.Count == 1 && size < smallRecord || !isPortable(header.Records, int(header.Attributes)) {
+		p.Count == 1 && size < smallRecord || !isPortable(header.Records, int(header.Attributes), size) {
 		return nil
 	}
+	var largestMs int64
 	for i := range header.NumRecords {
 		r, ok := d.plainRecord()
 		if !ok {
@@ -44,10 +45,14 @@ func (k Keeping) keep(src []byte, header *kmsg.RecordBatch, d decoder) *log.Pack
 		if r.offsetDelta != i || r.ms < max(k.EarliestMs, 0) || r.ms > k.LatestMs {
 			return nil
 		}
-		p.Keyless = p.Keyless || r.key == nil
+		p.Keyless, largestMs = p.Keyless || r.key == nil, max(largestMs, r.ms)
 	}
 	if len(d.rest.Src) > 0 {
 		return nil
+	}
+	if header.MaxTimestamp != largestMs {
+		binary.BigEndian.PutUint64(src[maxTimestampAt:], uint64(largestMs))
+		setChecksum(src)
 	}
 	return p
 }

@@ -104,6 +104,7 @@ func TestNotKept(t *testing.T) {
 		"one small record":    {change: func([]byte, *recordbatch.Limits) []byte { b, _ := batchOf(at(5, 10)); return b }},
 		"offsets left at 0":   {change: func(b []byte, _ *recordbatch.Limits) []byte { b[second+3] = 0; return b }},
 		"null of length -2":   {change: func(b []byte, _ *recordbatch.Limits) []byte { b[second+4] = 3; return b }},
+		"record's attributes": {change: func(b []byte, _ *recordbatch.Limits) []byte { b[second+1] = 0x81; return b }},
 		"before 1970":         {change: func(b []byte, _ *recordbatch.Limits) []byte { b[27] = 0xff; return b }},
 		"flag of append time": {change: func(b []byte, _ *recordbatch.Limits) []byte { b[22] |= 8; return b }},
 		"topic's append time": {change: func(b []byte, l *recordbatch.Limits) []byte { l.AppendTime = true; return b }},
@@ -122,6 +123,21 @@ func TestNotKept(t *testing.T) {
 		b, err := recordbatch.Decode(t.Context(), &block, batch, l)
 		if err != nil || (b.Packed != nil) != c.kept || (block.Count == 0) != c.kept {
 			t.Errorf("%s: kept: %t, %d records decoded, %v", name, b.Packed != nil, block.Count, err)
+		}
+	}
+}
+
+// TestLargestTimestampIsCorrected: some producers leave it at -1, or give that of the last record.
+func TestLargestTimestampIsCorrected(t *testing.T) {
+	t.Parallel()
+	plain, _ := batchOf(timedValue(5, 1), timedValue(9, 1), timedValue(7, 1))
+	want := compressedWith(t, kgo.SnappyCompression(), plain)
+	for _, ms := range []int64{-1, 7, 9, 1000} {
+		batch := bytes.Clone(want)
+		binary.BigEndian.PutUint64(batch[35:], uint64(ms))
+		b, err := recordbatch.Decode(t.Context(), new(log.Block), resealed(batch), keeping())
+		if err != nil || b.Packed == nil || !bytes.Equal(b.Packed.Bytes, want) {
+			t.Errorf("with %d it is kept as %v, %v", ms, b.Packed, err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ type fields struct {
 	key, value  []byte
 	ms          int64
 	offsetDelta int32 // some clients leave it at 0
-	irregular   bool  // null has another length than -1, which not all clients accept
+	irregular   bool  // it has attributes, or null has another length than -1, which not all clients accept
 }
 
 // record returns record number i of the batch. It is valid until the next call.
@@ -52,8 +52,8 @@ func (d *decoder) stored(r *fields) log.Record {
 // read reads the next record.
 func (d *decoder) read(r *fields) error {
 	in := kbin.Reader{Src: d.rest.VarintBytes()}
-	in.Int8() // attributes, which no version uses
-	*r = fields{ms: d.firstMs + in.Varlong(), offsetDelta: in.Varint()}
+	attributes := in.Int8() // no version uses them
+	*r = fields{ms: d.firstMs + in.Varlong(), offsetDelta: in.Varint(), irregular: attributes != 0}
 	r.key, r.value = r.bytes(&in), r.bytes(&in)
 	err := d.readHeaders(&in, r)
 	if err == nil && len(in.Src) > 0 {
@@ -107,7 +107,7 @@ func (d *decoder) readHeaders(in *kbin.Reader, r *fields) error {
 func (d *decoder) plainRecord() (r fields, ok bool) {
 	b := d.rest.Src
 	size, at := shortVarint(b, 0)
-	if size < minRecord-1 || size > len(b)-at {
+	if size < minRecord-1 || size > len(b)-at || b[at] != 0 {
 		return r, false
 	}
 	b = b[:at+size]
