@@ -2,14 +2,10 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -41,6 +37,11 @@ func (s *session) readSpec(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer in.Close()
+	return specFrom(name, in)
+}
+
+// specFrom reads a spec to the end of a stream with this name.
+func specFrom(name string, in io.Reader) ([]byte, error) {
 	spec, err := io.ReadAll(io.LimitReader(in, 4<<20)) // the server refuses specs that are too long
 	if err != nil {
 		return nil, fmt.Errorf("read the spec: %w", err)
@@ -330,24 +331,26 @@ func newQueryEdit(s *session) *cobra.Command {
 		Use:   "edit NAME [-f SPEC.json]",
 		Short: "Change the spec of a query, which keeps its state and results",
 		Long: `Change the spec of a query, which keeps its state and results. Without -f the spec opens in the
-editor that VISUAL or EDITOR names. A spec that does not fit the state is refused.
+editor that VISUAL or EDITOR names; a script uses -f. A spec that does not fit the state is refused.
 
 With --rebuild any spec is accepted: the results are computed again, and the old spec runs until
 that is done. "leat query show" has the progress.`,
 		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --rebuild",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if file != "" {
-				return s.sendSpec(cmd.Context(), c, args[0], file, rebuild)
+			send := func(spec []byte, err error) error {
+				if err != nil {
+					return err
+				}
+				return s.sendSpec(cmd.Context(), c, args[0], spec, rebuild)
 			}
-			editor := cmp.Or(s.getenv("VISUAL"), s.getenv("EDITOR"), "vi")
-			edited, err := editSpec(cmd.Context(), c, args[0], editor)
+			if file != "" {
+				return send(s.readSpec(file))
+			}
+			text, err := specText(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
-			if err := s.sendSpec(cmd.Context(), c, args[0], edited, rebuild); err != nil {
-				return fmt.Errorf("%w\nthe edited spec is in %s: mend it there and use -f", err, edited)
-			}
-			return os.Remove(edited)
+			return s.editSpec(cmd.Context(), args[0], text, send)
 		}),
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
@@ -356,12 +359,8 @@ that is done. "leat query show" has the progress.`,
 	return c
 }
 
-// sendSpec changes the spec of a query to that in a file.
-func (s *session) sendSpec(ctx context.Context, c *client.Client, name, file string, rebuild bool) error {
-	spec, err := s.readSpec(file)
-	if err != nil {
-		return err
-	}
+// sendSpec changes the spec of a query.
+func (s *session) sendSpec(ctx context.Context, c *client.Client, name string, spec []byte, rebuild bool) error {
 	change, outcome := client.Queries.Edit, "has the new spec"
 	if rebuild {
 		change, outcome = client.Queries.Rebuild, "is rebuilt with the new spec"
@@ -370,42 +369,14 @@ func (s *session) sendSpec(ctx context.Context, c *client.Client, name, file str
 	return s.answer(done.JSON(), err, line("query %s %s", name, outcome))
 }
 
-// editSpec opens the spec of a query in an editor and returns the name of the file with the edited text. The caller
-// removes the file.
-func editSpec(ctx context.Context, c *client.Client, name, editor string) (file string, err error) {
+// specText returns the spec of a query as its author wrote it, or else indented.
+func specText(ctx context.Context, c *client.Client, name string) ([]byte, error) {
 	status, err := c.Queries().Get(ctx, name)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	var text bytes.Buffer
-	if text.WriteString(strings.TrimSpace(status.Text)); text.Len() == 0 {
-		if err := json.Indent(&text, status.Spec, "", "  "); err != nil {
-			return "", fmt.Errorf("read the spec: %w", err)
-		}
+	if text := strings.TrimSpace(status.Text); text != "" {
+		return []byte(text), nil
 	}
-	return editText(ctx, name, &text, editor)
-}
-
-// editText is like editSpec, for the text of any spec.
-func editText(ctx context.Context, name string, text *bytes.Buffer, editor string) (file string, err error) {
-	text.WriteByte('\n')
-	f, err := os.CreateTemp("", name+"-*.json")
-	if err != nil {
-		return "", fmt.Errorf("edit the spec: %w", err)
-	}
-	defer func() {
-		if err != nil {
-			_ = os.Remove(f.Name())
-		}
-	}()
-	_, err = f.Write(text.Bytes())
-	if err := errors.Join(err, f.Close()); err != nil {
-		return "", fmt.Errorf("edit the spec: %w", err)
-	}
-	run := exec.CommandContext(ctx, "sh", "-c", editor+` "$1"`, "sh", f.Name())
-	run.Stdin, run.Stdout, run.Stderr = os.Stdin, os.Stdout, os.Stderr
-	if err := run.Run(); err != nil {
-		return "", fmt.Errorf("the editor %q failed: %w", editor, err)
-	}
-	return f.Name(), nil
+	return readableSpec(status.Spec)
 }

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -110,18 +108,11 @@ Without -f, --add and --remove, the spec opens in the editor that VISUAL or EDIT
 			if len(add)+len(remove) > 0 {
 				return send(withTables(&source, add, remove))
 			}
-			var text bytes.Buffer
-			if err := json.Indent(&text, source.Spec, "", "  "); err != nil {
-				return fmt.Errorf("read the spec: %w", err)
-			}
-			edited, err := editText(cmd.Context(), args[0], &text, cmp.Or(s.getenv("VISUAL"), s.getenv("EDITOR"), "vi"))
+			text, err := readableSpec(source.Spec)
 			if err != nil {
 				return err
 			}
-			if err := send(s.readSpec(edited)); err != nil {
-				return fmt.Errorf("%w\nthe edited spec is in %s: mend it there and use -f", err, edited)
-			}
-			return os.Remove(edited)
+			return s.editSpec(cmd.Context(), args[0], text, send)
 		}),
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the spec, - for the standard input")
