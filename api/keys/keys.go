@@ -41,8 +41,8 @@ type document struct {
 func (h *Handler) space(req *transport.Request) (namespace, prefix string, err error) {
 	namespace, ok := req.Path("namespace")
 	if !ok || !node.ValidName(namespace, node.MaxNameBytes) {
-		return "", "", fault.New(fault.Invalid, "invalid_namespace", "%q is not a valid name of a namespace",
-			httperror.Clip(namespace))
+		return "", "", fault.New(fault.Invalid, "invalid_namespace", "%q is not a valid name of a namespace: %s",
+			httperror.Clip(namespace), node.NameRule(node.MaxNameBytes))
 	}
 	if err := covers(namespace)(req.Grants); err != nil {
 		return "", "", err

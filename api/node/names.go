@@ -1,6 +1,8 @@
 package node
 
 import (
+	"fmt"
+
 	"leat/api/access"
 	"leat/api/httperror"
 	"leat/api/transport"
@@ -23,7 +25,8 @@ func TopicName(req *transport.Request, scopes access.Scope) (string, error) {
 // CheckTopic checks that a name is valid for a topic and that the token covers it.
 func CheckTopic(req *transport.Request, name string, scopes access.Scope) error {
 	if !bus.ValidTopic(name) {
-		return fault.New(fault.Invalid, "invalid_topic", "%q is not a valid name of a topic", httperror.Clip(name))
+		return fault.New(fault.Invalid, "invalid_topic", "%q is not a valid name of a topic: %s", httperror.Clip(name),
+			topicRule())
 	}
 	return CoversTopic(scopes, name)(req.Grants)
 }
@@ -41,7 +44,8 @@ func CoversTopic(scopes access.Scope, topic string) func(access.Grants) error {
 // CheckGroup returns an error for a name that a group cannot get over HTTP.
 func CheckGroup(name string) error {
 	if !bus.ValidTopic(name) {
-		return fault.New(fault.Invalid, "invalid_group", "%q is not a valid name of a group", httperror.Clip(name))
+		return fault.New(fault.Invalid, "invalid_group", "%q is not a valid name of a group: %s", httperror.Clip(name),
+			topicRule())
 	}
 	return nil
 }
@@ -51,3 +55,11 @@ func CheckGroup(name string) error {
 func ValidName(name string, maxBytes int) bool {
 	return len(name) <= maxBytes && bus.ValidTopic(name) && name[0] != '_'
 }
+
+// NameRule tells users which names ValidName accepts.
+func NameRule(maxBytes int) string {
+	return fmt.Sprintf("use up to %d of the characters A-Z a-z 0-9 . _ - and begin with a letter or digit", maxBytes)
+}
+
+// topicRule tells users which names bus.ValidTopic accepts.
+func topicRule() string { return NameRule(MaxNameBytes) + ", or with _" }
