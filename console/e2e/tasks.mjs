@@ -283,7 +283,7 @@ check('a cluster is balanced after a question that says what will happen', async
   const members = ['a', 'b', 'c'].map((id) => ({ ...own, id, state: 'voting', priority: id === 'c' ? 0 : 1, reachable: true }))
   const arriving = { partitions: 2, bytes: 4_000_000, copied_bytes: 1_000_000 }
   const shards = cluster.shards.map((shard) => ({ ...shard, leader_id: 'a', arriving: shard.kind === 'data' ? arriving : undefined }))
-  await page.route('**/cluster', (route) => route.fulfill({ json: { ...cluster, shards } }))
+  await page.route('**/cluster', (route) => route.fulfill({ json: { ...cluster, shards, nodes: members } }))
   await page.route('**/cluster/members', (route) => route.fulfill({ json: { ok: true, members } }))
   let asked = 0
   await page.route('**/cluster/balance', (route) => (asked++, route.fulfill({ json: { ok: true, data_shards: 2 } })))
@@ -298,6 +298,38 @@ check('a cluster is balanced after a question that says what will happen', async
   })
   assert.equal(asked, 1)
   await page.unrouteAll({ behavior: 'ignoreErrors' })
+})
+
+check('without a majority, the pages of the cluster and of a query show what is known', async () => {
+  const cluster = await call('GET', '/cluster')
+  const nodes = ['a', 'b', 'c'].map((id) => ({ ...cluster.nodes[0], id, reachable: id === 'a' }))
+  await page.route('**/cluster', (route) => route.fulfill({ json: { ...cluster, nodes, shards: cluster.shards.map((shard) => ({ ...shard, replicas: nodes })) } }))
+  for (const waiting of ['**/cluster/members', '**/queries/by_shop/plan']) await page.route(waiting, () => undefined)
+  await page.goto('about:blank')
+  await page.goto(`${node.address}/#/cluster`)
+  await page.getByText('Only 1 of 3 nodes are reachable').waitFor()
+  await page.goto(`${node.address}/#/queries/by_shop`)
+  await page.getByRole('heading', { name: 'by_shop', level: 1 }).waitFor()
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
+})
+
+check('long names fit a narrow page and its dialogs', async () => {
+  const name = 'inventory_adjustments_by_distribution_centre_and_hour_of_the_day'
+  await call('POST', '/queries', { name, source: { topic: 'sales' } })
+  await call('POST', `/kv/long/${name}`, 'value')
+  await page.setViewportSize({ width: 390, height: 800 })
+  const overflow = (selector) => page.locator(selector).evaluate((element) => element.scrollWidth - element.clientWidth)
+  await page.goto(`${node.address}/#/topics/sales`)
+  await page.getByRole('list', { name: 'Read by' }).getByRole('link', { name }).waitFor()
+  assert.equal(await overflow('html'), 0)
+  await page.goto(`${node.address}/#/keys/long`)
+  await button(name).click()
+  await button('Delete').click()
+  await page.getByRole('dialog').waitFor()
+  assert.deepEqual([await overflow('html'), await overflow('dialog')], [0, 0])
+  await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).click()
+  await page.setViewportSize({ width: 1600, height: 1000 })
+  await call('DELETE', `/queries/${name}`)
 })
 
 check('the list holds still under the pointer, and says how many are new', async () => {
@@ -423,6 +455,7 @@ check('the records of a topic are saved, and a schema is registered', async () =
   await button('Register').click()
   await page.getByRole('heading', { name: 'meters-value' }).waitFor()
   assert.equal((await call('GET', '/subjects/meters-value/versions/1')).schemaType, 'PROTOBUF')
+  await becomes(() => page.getByLabel('Format').inputValue(), 'PROTOBUF') // for the next version
 })
 
 check('a key is set, and when it expires is changed', async () => {

@@ -7,12 +7,10 @@ import { right, Table } from '../ui/table'
 
 /** Nodes, who leads what, and what one more failure would mean. */
 export function Cluster() {
-  const live = useLive(async (signal) => {
-    const [cluster, members] = await Promise.all([call('get', '/cluster', { signal }), call('get', '/cluster/members', { signal })])
-    return { cluster, members: members.members }
-  }, 'cluster', 2000)
+  const live = useLive((signal) => call('get', '/cluster', { signal }), 'cluster', 2000) // it answers without a majority too
   if (!live.data) return live.error === undefined ? <p class="empty">Loading…</p> : <Problem error={live.error} />
-  const { cluster, members } = live.data
+  const cluster = live.data
+  const members = cluster.nodes.map((node) => ({ ...node, state: node.state ?? 'voting', reachable: node.reachable ?? true })) // a lone node has neither
   const voting = members.filter((m) => m.state !== 'joining')
   const reachable = new Set(voting.filter((m) => m.reachable).map((m) => m.id))
   // The metadata shard comes first. In a large cluster, each data shard has fewer voters than it.
@@ -21,8 +19,6 @@ export function Cluster() {
     return { shard: shard.shard, spare: voters.filter((m) => reachable.has(m.id)).length - (Math.floor(voters.length / 2) + 1) }
   })
   const risk = riskOf(voting.length, reachable.size, majorities)
-  const leaders = voting.filter((m) => m.priority === Math.max(...voting.map((other) => other.priority ?? 0)))
-  const nodes = new Map(cluster.nodes.map((node) => [node.id, node]))
   return (
     <>
       <div class="head">
@@ -57,8 +53,7 @@ export function Cluster() {
           ]}
         >
           {members.map((m) => {
-            const node = nodes.get(m.id)
-            const behind = node?.entries_behind
+            const behind = m.entries_behind
             const led = cluster.shards.filter((shard) => shard.leader_id === m.id)
             const kept = cluster.shards.filter((shard) => shard.kind === 'data' && (shard.replicas?.some((r) => r.id === m.id) ?? true))
             return (
@@ -72,7 +67,7 @@ export function Cluster() {
                 <td>{kept.length === 0 ? <span class="quiet">none</span> : kept.map((shard) => (shard.copying_to === m.id ? `${shard.shard} (being copied)` : shard.shard)).join(', ')}</td>
                 <td class="right nowrap">{bytes(kept.reduce((sum, shard) => sum + shard.record_bytes, 0))}</td>
                 <td class="nowrap">
-                  <Disk free={node?.disk_free_bytes} total={node?.disk_bytes} reserve={node?.disk_reserve_bytes ?? 0} />
+                  <Disk free={m.disk_free_bytes} total={m.disk_bytes} reserve={m.disk_reserve_bytes ?? 0} />
                 </td>
                 <td class="right">{behind === undefined || behind === null ? '–' : count(behind)}</td>
                 <td class="small">{m.url ?? 'not known'}</td>
@@ -81,7 +76,7 @@ export function Cluster() {
           })}
         </Table>
       </Panel>
-      <Panel title="Shards" aside={`raft log ${bytes(cluster.raft_log_bytes)}`} end={voting.length > 1 && <Balance nodes={leaders.length} shards={cluster.shards.filter((shard) => shard.kind === 'data').length} done={live.reload} />}>
+      <Panel title="Shards" aside={`raft log ${bytes(cluster.raft_log_bytes)}`} end={voting.length > 1 && <Balance shards={cluster.shards.filter((shard) => shard.kind === 'data').length} done={live.reload} />}>
         <Table
           label="Shards"
           columns={[
@@ -122,8 +117,11 @@ export function Cluster() {
 }
 
 /** Adds the shards that are missing for every node to lead one. */
-function Balance({ nodes, shards, done }: { nodes: number; shards: number; done: () => void }) {
-  if (!may('admin')) return null
+function Balance({ shards, done }: { shards: number; done: () => void }) {
+  const live = useLive((signal) => call('get', '/cluster/members', { signal }), 'members', 2000)
+  if (!may('admin') || !live.data || live.error !== undefined) return null // the list needs a majority, as balancing does
+  const voting = live.data.members.filter((m) => m.state !== 'joining')
+  const nodes = voting.filter((m) => m.priority === Math.max(...voting.map((other) => other.priority ?? 0))).length
   const missing = nodes - shards
   if (missing <= 0) return <span class="quiet small">Every node can lead one with data.</span>
   const balance = async () => {

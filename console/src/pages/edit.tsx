@@ -236,7 +236,7 @@ async function launch(text: string, edited: string | undefined, original: string
   } catch (error) {
     if (!(error instanceof Refusal) || error.code !== 'state_incompatible') throw error
   }
-  const what = 'The state of the query does not fit this spec. It reads all records again beside the old one, and takes its place once it has caught up. The results then go on with all of its rows.'
+  const what = 'The state of the query does not fit this spec. A rebuild reads all records again with the new spec, while the old one keeps running. When it has caught up, all its rows are added to the results.'
   return (await ask(`Rebuild ${edited}?`, what, 'Rebuild', false)) ? (await change('rebuild')).name : undefined
 }
 
@@ -275,7 +275,7 @@ function PreviewPanel({ judged, text }: { judged: Judgement | undefined; text: s
         <div class="stack">
           <p class="small" data-counts>
             <b>{count(preview.counts.in)}</b> in = <b>{count(preview.counts.used)}</b> used + <b>{count(preview.counts.filtered)}</b> filtered + <b>{count(preview.counts.late)}</b> late +{' '}
-            <b>{count(preview.counts.dead_lettered)}</b> failed
+            <b>{count(preview.counts.dead_lettered)}</b> dead-lettered
             {(preview.counts.failed_panes ?? 0) > 0 && <>, and <b>{count(preview.counts.failed_panes ?? 0)}</b> failed {preview.counts.failed_panes === 1 ? 'row' : 'rows'} of groups or joins</>}
           </p>
           {preview.truncated && <p class="note">Time was up before all records were read; some rows are missing.</p>}

@@ -67,7 +67,7 @@ export function Import({ topic }: { topic?: string }) {
           }}
         />
       </label>
-      <details>
+      <details style={{ marginTop: '10px' }}>
         <summary>How to read a table</summary>
         <div class="row bottom">
           {Object.entries(tableSettings).map(([name, example]) => (

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks'
 import { call } from '../api/client'
+import { useLive } from '../live'
 import { go, link } from '../route'
 import { Problem, submits, tell, tellWarning } from '../ui/parts'
 
@@ -14,7 +15,9 @@ type Kind = keyof typeof examples
 /** A form that registers the first schema of a subject, or its next version. */
 export function NewSchema({ subject, done }: { subject: string; done: () => void }) {
   const [name, setName] = useState(subject)
-  const [kind, setKind] = useState<Kind>('AVRO')
+  const [chosen, setKind] = useState<Kind>()
+  const latest = useLive(async (signal) => (subject === '' ? undefined : call('get', '/subjects/{subject}/versions/{version}', { path: { subject, version: 'latest' }, signal })), subject, 0)
+  const kind = chosen ?? ((latest.data?.schemaType ?? 'AVRO') as Kind) // a new version usually has the format of the last one
   const [schema, setSchema] = useState('')
   const [error, setError] = useState<unknown>()
   const register = async () => {

@@ -62,7 +62,7 @@ export function Queries() {
               right('Rate'),
               right('Lag'),
               right('Late'),
-              right('Failed'),
+              right('Dead letters'),
             ]}
           >
             {shown.map(({ q, state, topics }) => (

@@ -1,5 +1,5 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
-import { address, call, curl, type PlanNode, type QueryStatus } from '../api/client'
+import { address, call, curl, type QueryStatus } from '../api/client'
 import { isStale, loadHistory, record, rateOf, samplesOf } from '../api/history'
 import { isObject, prettyJson, type Json, type JsonObject } from '../api/json'
 import { deadOf, numberMember, payloadOf, resultPages, tailOf, textMember, type LogName, type Tail } from '../api/logs'
@@ -27,20 +27,18 @@ export function Query({ name }: { name: string }) {
   const show: Show = asked === 'late' || asked === 'dead' || asked === 'spec' ? asked : 'results'
   const known = useRef<number | undefined>(undefined) // the query whose history is loaded
   const live = useLive(async (signal) => {
-    const path = { query: name }
-    const [query, plan] = await Promise.all([
-      call('get', '/queries/{query}', { path, signal }),
-      call('get', '/queries/{query}/plan', { path, signal }).catch(() => undefined), // the status says what is wrong
-    ])
+    const query = await call('get', '/queries/{query}', { path: { query: name }, signal })
     if (isStale(name) || known.current !== query.created_ms) await loadHistory(name, signal)
     known.current = query.created_ms
     record(query)
     const tail = show === 'spec' ? undefined : await tailOf(show, query, shownRows, signal)
-    return { query, plan: plan?.nodes, tail, of: show }
+    return { query, tail, of: show }
   }, `query/${name}/${show}`)
-  const kept = useRef<{ query: QueryStatus; plan: PlanNode[] | undefined } | undefined>(undefined)
-  if (live.data) kept.current = live.data
-  const { query, plan } = kept.current ?? {}
+  // The page does not wait for the plan, which needs a majority of the nodes. If it fails, the status says what is wrong.
+  const plan = useLive((signal) => call('get', '/queries/{query}/plan', { path: { query: name }, signal }), `plan/${name}`).data?.nodes
+  const kept = useRef<QueryStatus | undefined>(undefined)
+  if (live.data) kept.current = live.data.query
+  const query = kept.current
   if (!query) return live.error === undefined ? <p class="empty">Loading {name}…</p> : <Missing name={name} error={live.error} />
   const shape = shapeOf(specOf(query), query.table === true)
   const marked = isWindowed(query) && query.partitions.length > 1 && query.state !== 'completed'
