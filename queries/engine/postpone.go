@@ -13,14 +13,16 @@ import (
 // due, and then emit their results in several epochs in a row, of which only the first has rows of the join to write.
 // For those operators it is the same as a watermark that jumps, so the results do not change.
 
-// postponeFactor is how many times the output of an epoch the unsaved rows have to take for results to be postponed.
-const postponeFactor = 2
+// Results are postponed once the unsaved rows take postponeFactor times Options.EpochBytes, and the epoch has
+// 1/postponeShare of that much output. Few results do not end epochs, and are best made while other workers decode.
+const postponeFactor, postponeShare = 2, 8
 
 // postponesResults reports whether the operators after the last join should wait for the watermark.
 func (j *Job) postponesResults() bool {
-	return j.graph.ActsAfterHolders() && j.graph.ChangedBytes() >= int64(postponeFactor*j.options.EpochBytes) &&
-		j.hasBacklog() && j.sources.watermark() < dataflow.MaxTime && j.sources.watermarkApart() <= j.advancedApart &&
-		j.hasRoom()
+	most := j.options.EpochBytes
+	return j.epoch.bytes() >= most/postponeShare && j.graph.ActsAfterHolders() &&
+		j.graph.ChangedBytes() >= int64(postponeFactor*most) && j.hasBacklog() && j.hasRoom() &&
+		j.sources.watermark() < dataflow.MaxTime && j.sources.watermarkApart() <= j.advancedApart
 }
 
 // advanceJoins passes the watermark to the operators up to the last join.
