@@ -14,8 +14,8 @@ const (
 	// PrefetchedKeys is how many keys to pass to Prefetch at a time. With many more, the first would have left the
 	// processor's cache again when they are used.
 	PrefetchedKeys = 256
-	// minPrefetchedBytes is the size of an index below which it stays in the processor's cache anyway, with its entries.
-	minPrefetchedBytes = 256 << 10
+	// minPrefetchedBytes is the size of an index below which it stays in the processor's cache anyway.
+	minPrefetchedBytes = 512 << 10
 )
 
 // Prefetch makes the next use of some keys faster, by Get in a Map and by Scan in a Multimap. It changes nothing, and

@@ -3,7 +3,6 @@ package top
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 	"strconv"
 	"sync"
 
@@ -35,9 +34,6 @@ type Stream struct {
 	identity []int
 	expiry
 	sequence keyed.Map // has the number of rows that were kept from an exchange, while there are rows
-
-	upcoming upcoming
-	keeping  bool // most of the latest rows were kept
 
 	mu     sync.Mutex
 	failed bool // a call of Process has not returned, so the state must not be used
@@ -76,26 +72,17 @@ func (s *Stream) process(b *dataflow.Batch, out dataflow.Emitter) error {
 		b.Columns.Widen(column + 1)
 	}
 	used := 0
-	for rows := range slices.Chunk(b.Selected, prefetchedRows) {
-		if s.keeping && s.groups.Len() >= minPrefetchedGroups {
-			s.prefetch(b, rows)
+	for _, row := range b.Selected {
+		if err := s.evaluate(b, int(row)); err != nil {
+			out.Dead(b, int(row), err.Error())
+			continue
 		}
-		kept := 0
-		for _, row := range rows {
-			if err := s.evaluate(b, int(row)); err != nil {
-				out.Dead(b, int(row), err.Error())
-				continue
-			}
-			used++
-			before := s.groups.Bytes() + s.order.Bytes()
-			if s.offer(b, int(row)) {
-				kept++
-			}
-			if err := b.Charge(int(s.groups.Bytes() + s.order.Bytes() - before)); err != nil {
-				return err
-			}
+		used++
+		before := s.groups.Bytes() + s.order.Bytes()
+		s.offer(b, int(row))
+		if err := b.Charge(int(s.groups.Bytes() + s.order.Bytes() - before)); err != nil {
+			return err
 		}
-		s.keeping = 2*kept > len(rows)
 	}
 	if b.Source >= 0 {
 		out.Used(used)
@@ -104,22 +91,27 @@ func (s *Stream) process(b *dataflow.Batch, out dataflow.Emitter) error {
 }
 
 // offer keeps a row if it is among the first of the ranking s.per.
-// The rank of the row is extended by its position in the stream.
-func (s *Stream) offer(b *dataflow.Batch, row int) (kept bool) {
+//
+// The rank of the row is extended by its position in the stream, which also is its key. If N is 1, the key is that of
+// the ranking instead.
+func (s *Stream) offer(b *dataflow.Batch, row int) {
 	if s.ttl > 0 {
 		s.noteRow(b.Times[row])
 	}
 	lane, order := s.position(b, row)
+	position := len(s.rank)
 	s.rank = appendPosition(s.rank, b.Times[row], lane, order)
 	switch {
 	case s.N == 1:
 		if old, found := s.group(s.per); found && !old.is(gone) && bytes.Compare(old.rank, s.rank) < 0 {
-			return false
+			return
 		}
+		s.key = append(s.key[:0], s.per...)
 	case !s.admits(nil):
-		return false
+		return
+	default:
+		s.key = append(s.key[:0], s.rank[position:]...)
 	}
-	s.key = append(s.key[:0], s.keyOf(s.per, s.rank)...)
 	if b.Source < 0 {
 		s.value = binary.AppendUvarint(s.value[:0], order+1)
 		s.sequence.Put(nil, s.value)
@@ -128,15 +120,6 @@ func (s *Stream) offer(b *dataflow.Batch, row int) (kept bool) {
 	if s.put(b, row); s.N > 1 {
 		s.addFinal(s.key)
 	}
-	return true
-}
-
-// keyOf returns the key of a row, which is its position in the stream. If N is 1, it is that of the ranking instead.
-func (s *Stream) keyOf(per, rank []byte) []byte {
-	if s.N == 1 {
-		return per
-	}
-	return rank[len(rank)-positionBytes:]
 }
 
 // position returns what orders rows with the same event time.

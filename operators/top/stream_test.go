@@ -115,39 +115,6 @@ func feed(t *testing.T, op dataflow.Operator, b *dataflow.Batch, out dataflow.Em
 	}
 }
 
-// TestLargeStream: looking ahead at the rows of a batch does not change which are kept.
-func TestLargeStream(t *testing.T) {
-	t.Parallel()
-	for n, source := range map[int]int{1: 0, 2: -1} {
-		random, out := rand.New(rand.NewPCG(1, 2)), newChangelog(t, 4)
-		c := StreamConfig{Config: randomRanking(random), Identity: []int{4}}
-		c.N, out.room = n, maxRows
-		rows := make([]sample, 2*minPrefetchedGroups)
-		b := &dataflow.Batch{Source: source, Rows: len(rows), Times: make([]dataflow.Time, len(rows))}
-		b.Columns.Reset(len(rows), 5)
-		for i := range rows {
-			rows[i] = randomSample(random, int64(i))
-			r := &rows[i]
-			r.per = random.Int64N(2 * minPrefetchedGroups)
-			for column, v := range []int64{r.id, r.a, r.b, r.per} {
-				b.Columns.Cols[column].Set(i, codecs.IntValue(v))
-			}
-			b.Selected, b.Order = append(b.Selected, int32(i)), append(b.Order, log.Offset(i))
-		}
-		s := NewStream(c)
-		if feed(t, s, b, out); len(s.upcoming.spans) == 0 {
-			t.Errorf("n %d: no rows were prefetched", n)
-		}
-		for done := false; !done; {
-			var err error
-			if done, err = s.OnChanges(out); err != nil {
-				t.Fatal(err)
-			}
-		}
-		out.want(0, firstIDs(rows, n))
-	}
-}
-
 // TestStream: the results have the first rows so far, and the state has no others.
 func TestStream(t *testing.T) {
 	t.Parallel()
