@@ -67,7 +67,8 @@ func (distincts) result(a *accumulator, parts []Partial) codecs.Value {
 		}
 	}
 	var union *uniques
-	n, pays := int64(values), len(all) > 1 && values > fewValues
+	var n int64
+	pays := len(all) > 1 && values > fewValues
 	switch o := a.overlap; {
 	case o != nil && o.final:
 		for _, u := range all {
