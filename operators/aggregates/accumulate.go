@@ -78,6 +78,9 @@ type accumulator struct {
 	sameChoice int // the first aggregate that keeps the same row, see keptrows.go
 	choice     choice
 
+	family   []int // the later aggregates whose values are queued with its own, see deferred.go
+	inFamily bool  // it is one of those of another aggregate
+
 	takesBack bool  // the rows are those of a table
 	sets      *sets // nil unless the list is Stored
 	common    bool  // see Stored

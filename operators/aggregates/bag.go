@@ -146,7 +146,7 @@ func (a *accumulator) joinBags(p *Groups, into uint32, from Partial) {
 		*b = bag{lost: true}
 	} else {
 		a.bag.join(a, b, other)
-		b.changes += other.changes
+		b.changes += max(other.changes, 1)
 	}
 	p.grown(b, memory, size)
 }

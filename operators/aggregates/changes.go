@@ -1,8 +1,11 @@
 package aggregates
 
-import "slices"
+import (
+	"math/bits"
+	"slices"
+)
 
-// Slots is a set of slots in the order in which they were added.
+// Slots is a set of slots in the order in which they were added, unless Sort is called.
 type Slots struct {
 	list []uint32
 	bits []uint64
@@ -29,6 +32,20 @@ func (s *Slots) Has(slot uint32) bool {
 
 // List returns a view.
 func (s *Slots) List() []uint32 { return s.list }
+
+// Sort makes List ascending, if the set has so many of the slots that this takes little time. Visiting groups in that
+// order is faster.
+func (s *Slots) Sort() {
+	if len(s.list) < len(s.bits) {
+		return
+	}
+	s.list = s.list[:0]
+	for i, word := range s.bits {
+		for ; word != 0; word &= word - 1 {
+			s.list = append(s.list, uint32(64*i+bits.TrailingZeros64(word)))
+		}
+	}
+}
 
 // Clear removes all slots.
 func (s *Slots) Clear() {
@@ -73,7 +90,10 @@ func (p *Groups) MarkChanged(slot uint32, keyBytes int) int64 {
 	if p.Changed.Add(slot) {
 		size = int64(keyBytes + 8*p.width)
 		for i := range p.bagWidth {
-			size += int64(p.bag(slot, i).size())
+			// The size of an unchanged bag that is apart is 0, and computing it would cause a cache miss.
+			if b := p.bag(slot, i); !b.apart || b.changes > 0 {
+				size += int64(b.size())
+			}
 		}
 	}
 	p.changedBytes += size

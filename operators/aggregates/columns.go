@@ -23,8 +23,11 @@ type run struct {
 
 // AddRows is Add for rows of a prepared batch that have no Reason. The aggregates that have bags are added to bags, and
 // the others to words. These are the same unless the list has CommonBags. Of a Stored list, the common accumulators are
-// added to bags. AddRows uses scratch memory of l, and may leave work for Groups.AddDeferred.
+// added to bags. AddRows uses scratch memory of l, and may leave work for AddDeferred.
 func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bags Target) {
+	if l.distinct {
+		bags.Groups.beginRows(len(rows))
+	}
 	for i := range l.all {
 		a := &l.all[i]
 		if a.sameFilter == i {
@@ -48,7 +51,7 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 			case sketches:
 				a.addHashes(&r, in.hashesOf(a, i))
 			case distincts:
-				l.queueUniques(a, &r, in.hashesOf(a, i))
+				l.addUniques(i, in, &r)
 			default:
 				a.addEach(&r, b.Times)
 			}

@@ -23,11 +23,11 @@ type List struct {
 	readsColumns   bool // see takeColumns
 	operandColumns int  // width of Prepared.own
 
-	distinct bool          // an aggregate has uniques
-	forms    forms         // see WriteFor
-	queue    [1]valueQueue // reused by AddRows
-	block    uniquesBlock  // reused by Values
-	overlap  *overlap      // see Overlap
+	distinct bool         // an aggregate has uniques
+	forms    forms        // see WriteFor
+	dequeuer dequeuer     // reused by AddRows
+	block    uniquesBlock // reused by Values
+	overlap  *overlap     // see Overlap
 }
 
 // Compile fails if an aggregate has an unknown function or lacks an argument.
@@ -76,6 +76,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		list[i] = a
 	}
 	findShared(list, specs)
+	findFamilies(list)
 	return &List{
 		all: list, size: size, table: table, readsColumns: readsColumns(list), operandColumns: columns,
 		distinct: slices.ContainsFunc(list, func(a accumulator) bool { return a.isDistinct() }),
@@ -87,7 +88,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 // its partials, so they may then compute results from the same Groups too.
 func (l *List) Fork() *List {
 	fork := *l
-	fork.all, fork.queue, fork.block = slices.Clone(l.all), [1]valueQueue{}, uniquesBlock{}
+	fork.all, fork.dequeuer, fork.block = slices.Clone(l.all), dequeuer{}, uniquesBlock{}
 	for i := range fork.all {
 		fork.all[i].total, fork.all[i].ranks, fork.all[i].picked = nil, nil, nil
 		fork.all[i].choice = choice{}

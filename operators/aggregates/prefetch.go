@@ -78,24 +78,3 @@ func (s *sketch) prefetch() uint64 {
 	}
 	return uint64(s.sparse[len(s.sparse)/2])
 }
-
-// prefetchUniques reads where some values are about to be looked for, and where they would be added.
-//
-//go:noinline
-func (p *Groups) prefetchUniques(values []queuedValue) (sum uint64) {
-	for _, v := range values {
-		if u := p.bags[v.bag].uniques; u != nil {
-			sum += uint64(u.n)
-		}
-	}
-	for _, v := range values {
-		u := p.bags[v.bag].uniques
-		if u == nil {
-			continue
-		}
-		if sum += uint64(u.list[len(u.list)-1]); u.table != nil {
-			sum += uint64(u.table[homeOf(unique{mark: v.mark()}.hash(), len(u.table))])
-		}
-	}
-	return sum
-}

@@ -23,7 +23,8 @@ type uniques struct {
 	// list has a spare capacity of at least one word, so that a word can be read or written wherever a value begins.
 	list []byte
 	// table has 0 in a free place. Otherwise the low bits are 1 + the offset of a value in the list, and the other bits
-	// are from its hash. The length is a power of two, or 0 if there are so few values that the list is searched.
+	// are from its hash. The length is a power of two. It is nil until a value is looked for among more than
+	// maxUnindexed.
 	table      []uint32
 	n          uint32 // number of values
 	offsetBits uint8
@@ -135,7 +136,11 @@ func (u *uniques) compare(at int, x unique) (equal bool, next int) {
 }
 
 // find returns the offset of a value. If there is none, at is the free place of the table where it belongs.
+// It may make the table.
 func (u *uniques) find(x unique) (at int, found bool) {
+	if u.table == nil && u.wide == nil && u.n > maxUnindexed {
+		u.index()
+	}
 	switch {
 	case u.table != nil:
 		return probe(u, u.table, x)
@@ -189,7 +194,13 @@ func probe[T indexEntry](u *uniques, table []T, x unique) (at int, found bool) {
 
 // add adds a value unless it is there already. It returns by how many bytes the list has grown.
 func (u *uniques) add(x unique) (bytes int) {
-	place, found := u.find(x)
+	var place int
+	var found bool
+	if u.table != nil { // the usual case, without the call of find
+		place, found = probe(u, u.table, x)
+	} else {
+		place, found = u.find(x)
+	}
 	if found {
 		return 0
 	}
@@ -207,7 +218,7 @@ func (u *uniques) add(x unique) (bytes int) {
 	switch u.n++; {
 	case fits && !isCrowded(u.n, len(u.table)):
 		u.table[place] = tagOf[uint32](x.hash(), u.offsetBits) | uint32(at+1)
-	case u.n <= maxUnindexed:
+	case u.table == nil && u.wide == nil:
 	case fits && !isCrowded(u.n, len(u.wide)):
 		u.wide[place] = tagOf[uint64](x.hash(), u.offsetBits) | uint64(at+1)
 	default:
@@ -233,15 +244,22 @@ func (u *uniques) index() {
 	}
 	if needed := uint8(bits.Len(uint(len(u.list)))); needed <= 32 && u.wide == nil {
 		u.offsetBits = min(needed+spareBits, 32)
-		u.table = indexOf[uint32](u, places)
+		u.table = fillIndex(u, make([]uint32, places))
 	} else {
 		u.offsetBits = needed + spareBits
-		u.table, u.wide = nil, indexOf[uint64](u, places)
+		u.table, u.wide = nil, fillIndex(u, make([]uint64, places))
 	}
 }
 
-func indexOf[T indexEntry](u *uniques, places int) []T {
-	table := make([]T, places)
+// borrow makes an empty table that of uniques which have none, and whose list is short.
+func (u *uniques) borrow(table []uint32) {
+	u.offsetBits = uint8(bits.Len(uint(len(u.list) + maxBorrowing*wordBytes)))
+	u.table = fillIndex(u, table)
+}
+
+// fillIndex enters all values in an empty table.
+func fillIndex[T indexEntry](u *uniques, table []T) []T {
+	places := len(table)
 	for at := 0; at < len(u.list); {
 		word, size := u.head(at)
 		x, next := unique{mark: word}, at+size
@@ -276,7 +294,7 @@ func (u *uniques) clone() *uniques {
 }
 
 // indexBytes is the average size of the table for each value. The memory is counted with this, so that it does not jump
-// past the warning and the limit of a query when a table doubles.
+// past the warning and the limit of a query when a table is made or doubles.
 const indexBytes = 8
 
 // memory returns the size without the spare capacity of the list. It does not depend on the order of the values.

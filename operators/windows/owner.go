@@ -37,6 +37,7 @@ type part struct {
 	segment   *segment // nil until it has been gathered
 	touched   bool     // listed in owner.touched
 	deferring bool     // listed in owner.deferring
+	bagSlots  []uint32 // by slot: 1 + that of the same group in the part with the bags, 0 if unknown; see commonBags
 	counted   int      // groups that are included in segment.groups
 	settled   int64    // memory that is included in owner.bytes
 }
@@ -68,10 +69,28 @@ func (a *Aggregate) use(o *owner, at place) *part {
 // find returns the slot of a group that is about to change, and creates it if necessary.
 func (o *owner) find(p *part, hash uint64, key []byte) uint32 {
 	slot := p.Find(hash, key)
+	o.mark(p, slot, key)
+	return slot
+}
+
+// findBags is like find for the part with the bags of a group that is in a slot of words.
+func (o *owner) findBags(words *part, slot uint32, bags *part, key []byte) uint32 {
+	for int(slot) >= len(words.bagSlots) {
+		words.bagSlots = append(words.bagSlots, 0)
+	}
+	known := &words.bagSlots[slot]
+	if *known == 0 {
+		*known = 1 + bags.Find(words.Hash(slot), key)
+	}
+	o.mark(bags, *known-1, key)
+	return *known - 1
+}
+
+// mark is called before a group changes.
+func (o *owner) mark(p *part, slot uint32, key []byte) {
 	if !p.Changed.Has(slot) {
 		o.written += p.MarkChanged(slot, stateKeyBytes+len(key))
 	}
-	return slot
 }
 
 // settle compacts a part after rows have been added, and updates the sizes of the owner.
@@ -92,7 +111,7 @@ func (a *Aggregate) Flush() {
 	_ = a.Workers().Each(len(a.owners), int(a.ChangedBytes()/stateKeyBytes), func(number int) error { // no task fails
 		if o := a.owners[number]; o != nil {
 			o.deferring = slices.DeleteFunc(o.deferring, func(p *part) bool {
-				p.AddDeferred()
+				a.Scratch(number).List.AddDeferred(p.Groups)
 				o.settle(a.List, p)
 				p.deferring = p.HasDeferred()
 				return !p.deferring

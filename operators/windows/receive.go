@@ -88,8 +88,8 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 		if in.words == nil || b.Windows[row] != in.start || a.every != a.size && !in.inSlice(row) {
 			in.turnTo(row)
 		}
-		if i%prefetchRows == 0 {
-			in.prefetch(r.Hashes, b.Selected[i:min(i+prefetchRows, len(b.Selected))])
+		if i%prefetchRows == 0 { // the next rows are probably in the same pane
+			in.words.PrefetchKeys(r.Hashes, b.Selected[i:min(i+prefetchRows, len(b.Selected))])
 		}
 		in.add(row, r.Hashes[row], key, prepared)
 		used, missed = used+1, missed+in.late
@@ -110,13 +110,6 @@ func (a *Aggregate) Receive(number, _ int, b *dataflow.Batch, r *dataflow.Routes
 
 // prefetchRows is the number of groups that are fetched from memory at once.
 const prefetchRows = 64
-
-// prefetch fetches the keys of the next rows, assuming that these are in the current pane.
-func (in *receiving) prefetch(hashes []uint64, rows []int32) {
-	if in.words.PrefetchKeys(hashes, rows); in.bags != in.words {
-		in.bags.PrefetchKeys(hashes, rows)
-	}
-}
 
 func (in *receiving) inSlice(row int32) bool {
 	t := in.calendar.At(in.batch.Times[row])
@@ -153,7 +146,7 @@ func (in *receiving) add(row int32, hash uint64, key []byte, prepared bool) {
 	}
 	bags := slot
 	if in.bags != in.words {
-		bags = o.find(in.bags, hash, key)
+		bags = o.findBags(in.words, slot, in.bags, key)
 		o.bags = append(o.bags, bags)
 	}
 	if prepared {

@@ -93,6 +93,7 @@ func (a *Aggregate) writeChanges(owner int, w *dataflow.StateWriter) {
 	e := &a.Scratch(owner).Encoder
 	for _, s := range a.changed {
 		for _, p := range s.partsOf(owner) {
+			p.Changed.Sort()
 			for slots := range slices.Chunk(p.Changed.List(), prefetchRows) {
 				p.PrefetchSlots(slots)
 				for _, slot := range slots {
