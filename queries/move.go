@@ -70,7 +70,7 @@ func documentsOf(id string) []string {
 // meanwhile, runStrays finds what the move has created or copied since.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
 	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // never shrinks: a fenced log has to move
-	err := m.manager.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+	err := m.manager.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
 		gone := idsOf(moving.Topics)
 		list, unreadable := m.manager.catalogue.All()

@@ -46,11 +46,15 @@ type Catalogue struct {
 	known map[string]*Query // by the key of the document
 
 	readers atomic.Pointer[readerIndex]
+	turn    chan struct{} // has an element while a call of Change has its turn
 }
 
 // New returns a catalogue. spaces may be nil if no query writes to a namespace, and formats if all records are JSON.
 func New(topics engine.Topics, docs Documents, spaces sink.Namespaces, formats plan.Formats) *Catalogue {
-	return &Catalogue{topics: topics, docs: docs, spaces: spaces, formats: formats, known: map[string]*Query{}}
+	return &Catalogue{
+		topics: topics, docs: docs, spaces: spaces, formats: formats,
+		known: map[string]*Query{}, turn: make(chan struct{}, 1),
+	}
 }
 
 // Changed returns a channel that is closed when the catalogue may have changed.
@@ -113,37 +117,74 @@ func (c *Catalogue) parsed(doc bus.Doc) (*Query, error) {
 	return decode(doc)
 }
 
-// Change changes the catalogue in one transaction. prepare is called with the current catalogue
-// and adds to the transaction; if it returns done, there is nothing to write. It may be called
-// again after a conflict.
+// Change changes the catalogue in one transaction. prepare is called with the current catalogue and adds to the
+// transaction; if it returns done, there is nothing to write. It may be called again after a conflict. It must not take
+// long, or call Change.
+//
+// Of simultaneous transactions only one succeeds. So after a conflict, the calls on this node take turns until none is
+// left. They still compete with other nodes, for as long as those make changes and the context lasts.
 func (c *Catalogue) Change(ctx context.Context, prepare func(*bus.Txn, *IDs) (done bool, err error)) error {
-	const tries = 16
-	for n := 1; ; n++ {
-		if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
-			return fmt.Errorf("wait for the log to catch up: %w", err)
-		}
-		sequence, err := c.docs.Doc(bus.MetaShard, sequenceKey)
-		if err != nil {
-			return err
-		}
-		var ids IDs
-		if sequence.Version != 0 {
-			last, err := strconv.ParseUint(string(sequence.Value), 10, 64)
-			if err != nil {
-				return fault.New(fault.Corrupt, "corrupt_record", "document %q: %w", sequenceKey, err)
+	var last uint64 // version of the sequence in the previous attempt
+	hasTurn := false
+	for attempt, futile := 0, 0; ; attempt++ {
+		if !hasTurn && (attempt > 0 || len(c.turn) > 0) {
+			select {
+			case c.turn <- struct{}{}:
+				hasTurn = true
+				defer func() { <-c.turn }()
+			case <-ctx.Done():
+				return fault.New(fault.Unavailable, "overloaded", "too many queries are being changed at once; try again")
 			}
-			ids = IDs(last)
 		}
-		t := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: sequenceKey, Version: sequence.Version}}
-		if done, err := prepare(&t, &ids); err != nil || done {
-			return err
+		version, conflict, err := c.attempt(ctx, prepare)
+		if version == last {
+			futile++
 		}
-		t.Puts = append(t.Puts, bus.Doc{Key: sequenceKey, Value: []byte(ids.last())})
-		_, err = c.docs.Transact(ctx, t)
-		if fault.KindOf(err) != fault.Conflict || n == tries {
+		if last = version; !conflict || futile == maxAttempts {
 			return err
 		}
 	}
+}
+
+// ChangeSlowly is like Change for a prepare that may take long. Other changes do not wait for it, and it fails if they
+// keep interfering.
+func (c *Catalogue) ChangeSlowly(ctx context.Context, prepare func(*bus.Txn, *IDs) (done bool, err error)) error {
+	for n := 1; ; n++ {
+		if _, conflict, err := c.attempt(ctx, prepare); !conflict || n == maxAttempts {
+			return err
+		}
+	}
+}
+
+const maxAttempts = 16
+
+// attempt tries a change once. It returns the version of the sequence that it has read, and whether the error is a
+// conflict of the transaction.
+func (c *Catalogue) attempt(
+	ctx context.Context, prepare func(*bus.Txn, *IDs) (done bool, err error),
+) (version uint64, conflict bool, err error) {
+	if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
+		return 0, false, fmt.Errorf("wait for the log to catch up: %w", err)
+	}
+	sequence, err := c.docs.Doc(bus.MetaShard, sequenceKey)
+	if err != nil {
+		return 0, false, err
+	}
+	var ids IDs
+	if sequence.Version != 0 {
+		last, err := strconv.ParseUint(string(sequence.Value), 10, 64)
+		if err != nil {
+			return 0, false, fault.New(fault.Corrupt, "corrupt_record", "document %q: %w", sequenceKey, err)
+		}
+		ids = IDs(last)
+	}
+	t := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: sequenceKey, Version: sequence.Version}}
+	if done, err := prepare(&t, &ids); err != nil || done {
+		return sequence.Version, false, err
+	}
+	t.Puts = append(t.Puts, bus.Doc{Key: sequenceKey, Value: []byte(ids.last())})
+	_, err = c.docs.Transact(ctx, t)
+	return sequence.Version, fault.KindOf(err) == fault.Conflict, err
 }
 
 // Alter is like Change, for an existing query. verb describes the change in errors.

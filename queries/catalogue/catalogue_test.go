@@ -1,7 +1,12 @@
 package catalogue
 
 import (
+	"context"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"leat/log/bus"
 	"leat/queries/querytest"
@@ -40,4 +45,47 @@ func TestStoredSpecsAreParsedOnce(t *testing.T) {
 	if q := find(); q == first || !q.Paused || first.Paused {
 		t.Errorf("the query has changed, and is %+v", q)
 	}
+}
+
+// slowDocuments takes a millisecond for each transaction, and counts them.
+type slowDocuments struct {
+	Documents
+	transactions atomic.Int64
+}
+
+func (d *slowDocuments) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
+	d.transactions.Add(1)
+	time.Sleep(time.Millisecond)
+	return d.Documents.Transact(ctx, t)
+}
+
+// TestSimultaneousChangesTakeTurns: all of many changes succeed, also if they are made on several nodes, and the number
+// of transactions does not grow with the square of theirs.
+func TestSimultaneousChangesTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const nodes, each = 3, 100
+		b := querytest.Bus(t, nil)
+		docs := &slowDocuments{Documents: b}
+		var all sync.WaitGroup
+		for range nodes {
+			c := New(b, docs, nil, nil)
+			for range each {
+				all.Go(func() {
+					err := c.Change(t.Context(), func(txn *bus.Txn, ids *IDs) (bool, error) {
+						id := ids.Next()
+						return false, Put(txn, Entry{Name: "q" + id, Version: Version{ID: id, Spec: []byte(`{}`)}})
+					})
+					if err != nil {
+						t.Error(err)
+					}
+				})
+			}
+		}
+		all.Wait()
+		stored, err := b.Docs(bus.MetaShard, EntryPrefix)
+		if sent := docs.transactions.Load(); err != nil || len(stored) != nodes*each || sent > (nodes+1)*nodes*each {
+			t.Errorf("%d queries are stored after %d transactions: %v", len(stored), sent, err)
+		}
+	})
 }
