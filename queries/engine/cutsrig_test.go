@@ -269,7 +269,10 @@ func (q *bankQuery) states() (all []string) {
 func (q *bankQuery) want(states ...string) {
 	q.bankRig.t.Helper()
 	querytest.WantRows(q.bankRig.t, "states of "+q.name, q.states(), states...)
-	if whole := *q.checkpoint().Whole; whole != q.results {
+	whole := *q.checkpoint().Whole
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if whole != q.results {
 		q.bankRig.t.Errorf("%s is at rest with Whole %d and %d results", q.name, whole, q.results)
 	}
 }

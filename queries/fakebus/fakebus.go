@@ -267,9 +267,12 @@ func (b *Bus) Partition(name string, p int32) (bus.Partition, error) {
 	if err != nil {
 		return bus.Partition{}, err
 	}
+	b.mu.Lock()
+	deletions := t.deletions
+	b.mu.Unlock()
 	return bus.Partition{
 		Partition: p, First: part.First(), Next: part.Next(), Bytes: part.SizeBytes(), Shard: t.shard,
-		Deletions: t.deletions,
+		Deletions: deletions,
 	}, nil
 }
 
