@@ -17,8 +17,9 @@ import (
 //
 // Numbers in the value are uvarints. Blocks can be applied in any order, and more than once.
 //
-// Release 0.3 can read neither, so while a node has it, uniques are written as tallies in which each count is 1. The
-// entries of Stored groups always have that form.
+// Release 0.3 can read neither, so while a node has it, uniques are written as tallies in which each count is 1.
+//
+// The entry of a Stored group has the flag bagListed and the list too, until the values move to a set.
 
 const (
 	blockBag          = math.MaxUint16 // in the name of a block, in place of the number of a bag
@@ -130,6 +131,25 @@ func (a *accumulator) restoreListed(piece []byte, b *bag) (ok bool) {
 		}
 	}
 	return true
+}
+
+// decodeUniques reads the list in the entry of a Stored group. Such a group is decoded again and again, often for a
+// single row. Its values are known to differ, so they are only counted.
+func decodeUniques(r *reader) *uniques {
+	list := r.Sized()
+	u := &uniques{list: append(make([]byte, 0, len(list)+2*wordBytes), list...)}
+	r.Bad = r.Bad || len(list) == 0
+	for values := readerOf(list); len(values.Src) > 0 && !r.Bad; u.n++ {
+		switch head := values.Uvarint(); {
+		case head&1 == 0:
+			r.Bad = values.Bad || !isListedInt(intOfHead(head))
+		case values.Bad || head>>1 > uint64(len(values.Src)):
+			r.Bad = true
+		default:
+			values.Take(int(head >> 1))
+		}
+	}
+	return u
 }
 
 // restoreKey adds a value that the state log has. It returns false if the key is damaged.

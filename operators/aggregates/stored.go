@@ -117,6 +117,8 @@ func (a *accumulator) encodeBag(dst []byte, b *bag) []byte {
 		return append(dst, bagLost)
 	case b.set != nil:
 		return b.set.append(append(dst, bagSet))
+	case b.uniques != nil:
+		return appendSized(append(dst, bagListed), b.uniques.list)
 	}
 	return a.bag.append(append(dst, bagWhole), b)
 }
@@ -133,6 +135,10 @@ func (s *Stored) Decode(src []byte, p Partial, common bool) (rest []byte, err er
 		case len(r.Src) > 0 && r.Src[0] == bagSet:
 			r.Byte()
 			p.bag(a).set = r.set()
+			p.Groups.bagBytes += p.bag(a).memory()
+		case len(r.Src) > 0 && r.Src[0] == bagListed && a.isDistinct():
+			r.Byte()
+			p.bag(a).uniques = decodeUniques(r)
 			p.Groups.bagBytes += p.bag(a).memory()
 		default:
 			a.restoreBag(r, p.Groups, p.Slot)

@@ -208,3 +208,37 @@ func TestDamagedUniques(t *testing.T) {
 		}
 	}
 }
+
+// TestUniquesOfStoredGroups pins their form in an entry. The form of tallies is read too, and a damaged list is refused.
+func TestUniquesOfStoredGroups(t *testing.T) {
+	t.Parallel()
+	list, _ := compileDistinct(t, 1)
+	stored := NewStored(list)
+	decode := func(entry []byte) (Partial, error) {
+		p := stored.NewCommon()
+		slot := p.Partial(p.AddSlot(0), 0)
+		_, err := stored.Decode(entry, slot, true)
+		return slot, err
+	}
+	tally := append(appendSized([]byte{bagWhole, 1}, codecs.AppendKey(nil, codecs.IntValue(300))), 7)
+	listed, _ := hex.DecodeString("0402b009")
+	for _, entry := range [][]byte{tally, listed} {
+		for _, v := range []codecs.Value{codecs.StringValue("a"), codecs.IntValue(300), codecs.StringValue("a")} {
+			slot, err := decode(entry)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stored.AddTo(slot, Partial{}, Operands{{v: v}})
+			entry = stored.Encode(nil, slot, true)
+		}
+		slot, _ := decode(entry)
+		if n, _ := stored.Result(0, []Partial{slot}); n.Int() != 2 || hex.EncodeToString(entry) != "0407b0090905610001" {
+			t.Errorf("the entry %x has %d values", entry, n.Int())
+		}
+	}
+	for _, damaged := range [][]byte{{}, {0x80}, {0x05, 0x05}, binary.AppendUvarint(nil, 4*(maxListedInt+1))} {
+		if _, err := decode(appendSized([]byte{bagListed}, damaged)); err == nil {
+			t.Errorf("the list %x is accepted", damaged)
+		}
+	}
+}
