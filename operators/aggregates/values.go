@@ -37,6 +37,16 @@ func (l *List) Values(p *Groups, slot uint32, full bool, put func(name, value []
 	}
 }
 
+// HasValues reports whether Values can have anything to write for a slot. Append has to be called before.
+func (p *Groups) HasValues(slot uint32) bool {
+	for i := range p.bagWidth {
+		if p.bag(slot, i).apart {
+			return true
+		}
+	}
+	return false
+}
+
 // valueName returns the beginning of the names of the aggregate's values.
 func (a *accumulator) valueName() []byte { return binary.BigEndian.AppendUint16(nil, uint16(a.bagAt)) }
 

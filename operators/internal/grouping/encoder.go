@@ -20,6 +20,9 @@ func (e *Encoder) PutGroup(w *dataflow.StateWriter, groups *aggregates.Groups, s
 	e.List.WriteFor(!w.Upgraded)
 	e.Value = e.List.Append(e.Value, groups, slot)
 	w.Put(groups.KeyGroup(slot), e.Key, e.Value)
+	if !groups.HasValues(slot) { // the function below would be allocated for each group
+		return
+	}
 	e.List.Values(groups, slot, false, func(name, value []byte) { e.putValue(w, groups.KeyGroup(slot), name, value) })
 }
 
