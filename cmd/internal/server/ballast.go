@@ -20,7 +20,13 @@ func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 	if getenv("GOGC") != "" || getenv("GOMEMLIMIT") != "" {
 		return func() {}
 	}
-	ballast := make([]byte, ballastBytes)
+	// The runtime clears all of an allocation if any of its pages has been used before. With pieces, that touches little
+	// more than the pages that are in memory anyway.
+	const pieces = 64
+	ballast := make([][]byte, pieces)
+	for i := range ballast {
+		ballast[i] = make([]byte, ballastBytes/pieces)
+	}
 	before := debug.SetGCPercent(100)
 	limit := int64(-1) // leaves the limit as it is
 	if memory := availableMemory(os.DirFS("/")); memory > 0 {
