@@ -170,7 +170,8 @@ func (e *engineBench) startTwoOfThree() (stop func(), err error) {
 	return t.kill, nil
 }
 
-// compareMemory measures the rows about memory once.
+// compareMemory measures the rows about memory. They are medians, because the memory of a node depends on when its
+// garbage was last collected.
 func (b *bench) compareMemory(sides [2]*engineBench) error {
 	for _, m := range []struct {
 		what, spec string
@@ -180,16 +181,19 @@ func (b *bench) compareMemory(sides [2]*engineBench) error {
 		{"memory for the join of two tables", fmt.Sprintf(tablesQuery, ""), rowsToJoin, []string{"rows-left", "rows-right"}},
 		{"memory for the groups of a window", groupsQuery, heldGroups, []string{"events"}},
 	} {
-		var used [2]int64
-		for i, e := range sides {
-			var err error
-			used[i], _, err = e.memory(e.scaled(m.events), m.spec, m.topics...)
-			if err = errors.Join(err, os.RemoveAll(e.data)); err != nil {
-				return fmt.Errorf("%s: %w", m.what, err)
+		var mib [2][]float64
+		for range b.rounds {
+			for i, e := range sides {
+				used, _, err := e.memory(e.scaled(m.events), m.spec, m.topics...)
+				if err = errors.Join(err, os.RemoveAll(e.data)); err != nil {
+					return fmt.Errorf("%s: %w", m.what, err)
+				}
+				mib[i] = append(mib[i], float64(used)/(1<<20))
 			}
 		}
-		b.report.add(row{what: "beside " + releaseName + ": " + m.what, rate: fmt.Sprintf("%d MiB", used[0]>>20),
-			against: fmt.Sprintf("%s takes %.2f times as much", releaseName, float64(used[1])/float64(used[0]))})
+		now, then := median(mib[0]), median(mib[1])
+		b.report.add(row{what: "beside " + releaseName + ": " + m.what, rate: fmt.Sprintf("%.0f MiB", now),
+			against: fmt.Sprintf("%s takes %.2f times as much", releaseName, then/now)})
 	}
 	return nil
 }
