@@ -217,7 +217,7 @@ func TestClusters(t *testing.T) {
 // which can be read on the follower afterwards.
 func TestWritesOfFollowers(t *testing.T) {
 	t.Parallel()
-	g := startGroup(t, 3)
+	g := startLed(t) // among equal nodes, the first leader may hand its shard over to the follower at any moment
 	ctx := within(t, 60*time.Second)
 	f := g.nodes[g.follower(bus.MetaShard)]
 	_, err := f.CreateTopic(ctx, "orders", 3)
