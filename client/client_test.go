@@ -517,16 +517,21 @@ func TestWatchGoesOn(t *testing.T) {
 // oneLine ends a stream once a line with a text has gone through.
 type oneLine struct {
 	http.ResponseWriter
-	with string
-	end  func()
+	with  string
+	end   func()
+	ended bool // end takes effect a little later, and nothing more may pass meanwhile
 }
 
 func (o *oneLine) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
 func (o *oneLine) Write(p []byte) (int, error) {
+	if o.ended {
+		return 0, context.Canceled
+	}
 	n, err := o.ResponseWriter.Write(p)
 	if strings.Contains(string(p), o.with) {
 		_ = http.NewResponseController(o.ResponseWriter).Flush()
+		o.ended = true
 		o.end()
 	}
 	return n, err
