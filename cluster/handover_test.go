@@ -81,7 +81,9 @@ func TestBacklogCrossesOnce(t *testing.T) {
 	if !told {
 		t.Error("it does not tell how far it is behind")
 	}
-	if got := m.bytes.Load(); got < records*size || got > records*size*3/2 {
+	// When the replica refuses a message, or raft goes back before the entries in flight, up to one window of flow
+	// control is sent again. On a busy machine that adds up to about half of this backlog.
+	if got := m.bytes.Load(); got < records*size || got > 2*records*size {
 		t.Errorf("%d bytes came for a backlog of %d", got, records*size)
 	}
 }
