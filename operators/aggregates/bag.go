@@ -146,7 +146,7 @@ func (a *accumulator) joinBags(p *Groups, into uint32, from Partial) {
 		*b = bag{lost: true}
 	} else {
 		a.bag.join(a, b, other)
-		b.changes += max(other.changes, 1)
+		b.changes += max(other.changes, 1) // MarkChanged relies on a changed bag having changes
 	}
 	p.grown(b, memory, size)
 }

@@ -117,16 +117,29 @@ func (l *List) restoreBlock(value []byte, p *Groups, slot uint32) error {
 	return nil
 }
 
+// listedValue reads a value of a list. If head is odd, the value has a key, which is not verified.
+func (r *reader) listedValue() (head uint64, key []byte) {
+	switch head = r.Uvarint(); {
+	case head&1 == 0:
+		r.Bad = r.Bad || !isListedInt(intOfHead(head))
+	case head>>1 > uint64(len(r.Src)):
+		r.Bad = true
+	default:
+		key = r.Take(int(head >> 1))
+	}
+	return head, key
+}
+
 // restoreListed adds a part of a list to a bag. It returns false if that is damaged.
 func (a *accumulator) restoreListed(piece []byte, b *bag) (ok bool) {
 	for r := readerOf(piece); len(r.Src) > 0; {
-		switch head := r.Uvarint(); {
+		switch head, key := r.listedValue(); {
 		case r.Bad:
 			return false
-		case head&1 == 0 && isListedInt(intOfHead(head)):
+		case head&1 == 0:
 			b.uniquesOf().add(unique{mark: markOfInt(intOfHead(head))})
 			b.uniques.saved = len(b.uniques.list)
-		case head&1 == 0 || head>>1 > uint64(len(r.Src)) || !a.restoreKey(r.Take(int(head>>1)), b):
+		case !a.restoreKey(key, b):
 			return false
 		}
 	}
@@ -138,17 +151,11 @@ func (a *accumulator) restoreListed(piece []byte, b *bag) (ok bool) {
 func decodeUniques(r *reader) *uniques {
 	list := r.Sized()
 	u := &uniques{list: append(make([]byte, 0, len(list)+2*wordBytes), list...)}
-	r.Bad = r.Bad || len(list) == 0
-	for values := readerOf(list); len(values.Src) > 0 && !r.Bad; u.n++ {
-		switch head := values.Uvarint(); {
-		case head&1 == 0:
-			r.Bad = values.Bad || !isListedInt(intOfHead(head))
-		case values.Bad || head>>1 > uint64(len(values.Src)):
-			r.Bad = true
-		default:
-			values.Take(int(head >> 1))
-		}
+	values := readerOf(list)
+	for ; len(values.Src) > 0 && !values.Bad; u.n++ {
+		values.listedValue()
 	}
+	r.Bad = r.Bad || values.Bad || len(list) == 0
 	return u
 }
 

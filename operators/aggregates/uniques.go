@@ -251,7 +251,8 @@ func (u *uniques) index() {
 	}
 }
 
-// borrow makes an empty table that of uniques which have none, and whose list is short.
+// borrow builds the hash table in memory that the caller provides, which must be zeroed. The uniques must not have a
+// table yet, and their list must be short. The caller takes the memory back by setting u.table to nil.
 func (u *uniques) borrow(table []uint32) {
 	u.offsetBits = uint8(bits.Len(uint(len(u.list) + maxBorrowing*wordBytes)))
 	u.table = fillIndex(u, table)
