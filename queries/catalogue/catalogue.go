@@ -156,6 +156,8 @@ func (c *Catalogue) ChangeSlowly(ctx context.Context, prepare func(*bus.Txn, *ID
 	}
 }
 
+// maxAttempts is the number of conflicts after which a change fails. Change counts only those that are not explained by
+// another change of the catalogue.
 const maxAttempts = 16
 
 // attempt tries a change once. It returns the version of the sequence that it has read, and whether the error is a

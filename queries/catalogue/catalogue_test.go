@@ -47,7 +47,7 @@ func TestStoredSpecsAreParsedOnce(t *testing.T) {
 	}
 }
 
-// slowDocuments takes a millisecond for each transaction, and counts them.
+// slowDocuments counts transactions. Each takes a millisecond of synctest's clock, so that all callers overlap.
 type slowDocuments struct {
 	Documents
 	transactions atomic.Int64
