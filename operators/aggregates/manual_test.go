@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestManual compares the table of aggregates in the manual with Functions; -update rewrites it. A function that the
-// table lacks is not a failure, so that adding one takes nothing but its file and its line in Functions.
+// TestManual compares the table of aggregates in the manual with Functions; -update rewrites it.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	const path, head = "../../docs/queries/windows.md", "| aggregate | value |\n|---|---|\n"
@@ -21,12 +20,7 @@ func TestManual(t *testing.T) {
 		t.Fatal("the page has no table of aggregates")
 	}
 	table := head
-	var missing []string
 	for _, f := range Functions {
-		if !*update && !strings.Contains(rest[:len(rest)-len(after)], "`"+f.Name+"(") {
-			missing = append(missing, f.Name)
-			continue
-		}
 		table += "| "
 		if f.CountsRows {
 			table += "`" + f.Name + "()` "
@@ -42,7 +36,5 @@ func TestManual(t *testing.T) {
 	}
 	if string(page) != want {
 		t.Errorf("%s is out of date: run go test ./operators/aggregates -update", path)
-	} else if len(missing) > 0 {
-		t.Skipf("%s lacks %v: run go test ./operators/aggregates -update", path, missing)
 	}
 }

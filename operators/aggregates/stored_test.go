@@ -62,6 +62,6 @@ func TestStoredStateGolden(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if got != string(old) {
-		t.Skipf("%s lacks a new function: run go test ./operators/aggregates -update", path)
+		t.Errorf("%s lacks a new function: run go test ./operators/aggregates -update", path)
 	}
 }

@@ -54,12 +54,12 @@ func TestFold(t *testing.T) {
 	}
 }
 
-// TestAllAggregates is skipped, with a reminder, while the oracle does not know an aggregate function.
+// TestAllAggregates checks that the oracle knows every aggregate function.
 func TestAllAggregates(t *testing.T) {
 	t.Parallel()
 	for _, f := range aggregates.Functions {
 		if !slices.ContainsFunc(functions, func(known function) bool { return known.name == f.Name }) {
-			t.Skipf("random queries do not use %s: add a case to aggregates.go", f.Name)
+			t.Errorf("random queries do not use %s: add a case to aggregates.go", f.Name)
 		}
 	}
 }
