@@ -15,13 +15,15 @@ import (
 // what testdata/confluent/package-lock.json names.
 func TestConfluentClient(t *testing.T) {
 	t.Parallel()
+	client := npm(".")
+	client.needTools(t)
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("testdata/confluent")); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	if err := npm(".").run(ctx, dir); err != nil {
+	if err := client.run(ctx, dir); err != nil {
 		t.Skipf("SKIPPED, Confluent's client has not been run: %v", err)
 	}
 	server := start(t, filepath.Join(dir, "data"))

@@ -194,10 +194,7 @@ func (n *dashboardNode) testEvents(t *testing.T, query string) {
 
 // testPrometheus: Prometheus scrapes a view with the shipped configuration, and the shipped panel finds its series.
 func (n *dashboardNode) testPrometheus(t *testing.T, query string) {
-	program, err := exec.LookPath("prometheus")
-	if err != nil {
-		t.Skip("SKIPPED, no view has been scraped: no prometheus on this machine: apt-get install -y prometheus")
-	}
+	program := testenv.Tool(t, "prometheus")
 	shipped, err := os.ReadFile(filepath.Join(deploy, "prometheus.yml"))
 	if err != nil {
 		t.Fatal(err)

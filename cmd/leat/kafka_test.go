@@ -599,10 +599,7 @@ func TestKafkaLogin(t *testing.T) {
 // TestKcat uses the command line tool of librdkafka, with every compression.
 func TestKcat(t *testing.T) {
 	t.Parallel()
-	kcat, err := exec.LookPath("kcat")
-	if err != nil {
-		t.Skip("SKIPPED, librdkafka has not been run: no kcat on this machine: apt-get install -y kcat")
-	}
+	kcat := testenv.Tool(t, "kcat")
 	n := startKafka(t, t.TempDir(), 0)
 	run := func(in string, args ...string) string {
 		cmd := exec.CommandContext(deadline(t), kcat, append([]string{"-b", n.address(), "-q"}, args...)...)

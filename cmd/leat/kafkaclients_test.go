@@ -32,24 +32,25 @@ type kafkaClients struct {
 
 // download is a command that fetches what a client needs.
 type download struct {
-	folder  string // of the client, below kafkaClients.dir
-	runs    string // the program that runs the client
+	folder  string   // of the client, below kafkaClients.dir
+	tools   []string // the programs that download and run the client, except go
 	command []string
 }
 
 func npm(folder string) download {
-	return download{folder, "node", []string{"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"}}
+	return download{folder, []string{"node", "npm"},
+		[]string{"npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"}}
 }
 
 // maven copies the dependencies of the pom.xml in a folder to its folder "jars".
 func maven(folder string) download {
-	return download{folder, "java", []string{"mvn", "-q", "-B", "-gs", "../settings.xml", "dependency:copy-dependencies",
-		"-DoutputDirectory=jars"}}
+	return download{folder, []string{"java", "mvn"},
+		[]string{"mvn", "-q", "-B", "-gs", "../settings.xml", "dependency:copy-dependencies", "-DoutputDirectory=jars"}}
 }
 
 func pip(folder string) download {
-	return download{folder, "python3", []string{"python3", "-m", "pip", "install", "-q", "--target", ".",
-		"-r", "requirements.txt"}}
+	return download{folder, []string{"python3"},
+		[]string{"python3", "-m", "pip", "install", "-q", "--target", ".", "-r", "requirements.txt"}}
 }
 
 // newKafkaClients is downloadKafkaClients, and then starts a node for the clients.
@@ -60,12 +61,15 @@ func newKafkaClients(t *testing.T, folder string, downloads ...download) *kafkaC
 	return c
 }
 
-// downloadKafkaClients downloads the clients in a folder of testdata, and lets other tests run in parallel. If something
-// is missing, or not there in time, it skips the test with the reason.
+// downloadKafkaClients downloads the clients in a folder of testdata, and lets other tests run in parallel. If a
+// download fails or takes too long, it skips the test with the reason.
 func downloadKafkaClients(t *testing.T, folder string, downloads ...download) *kafkaClients {
 	t.Helper()
 	if os.Getenv("LEAT_KAFKA_CLIENTS") == "" {
 		t.Skip("\"make kafka\" runs this test: it downloads clients of Kafka")
+	}
+	for _, d := range downloads {
+		d.needTools(t)
 	}
 	limit, limited := t.Deadline()
 	if !limited {
@@ -96,13 +100,16 @@ func downloadKafkaClients(t *testing.T, folder string, downloads ...download) *k
 	return c
 }
 
+// needTools ends the test if one of the tools is missing, see testenv.Tool.
+func (d download) needTools(t *testing.T) {
+	t.Helper()
+	for _, tool := range d.tools {
+		testenv.Tool(t, tool)
+	}
+}
+
 // run downloads to a directory that has the folder of the client.
 func (d download) run(ctx context.Context, dir string) error {
-	for _, program := range []string{d.runs, d.command[0]} {
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("%w: apt-get install -y nodejs npm python3-pip default-jdk-headless maven", err)
-		}
-	}
 	cmd := exec.CommandContext(ctx, d.command[0], d.command[1:]...)
 	cmd.Dir, cmd.WaitDelay = filepath.Join(dir, d.folder), time.Second
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -112,7 +119,7 @@ func (d download) run(ctx context.Context, dir string) error {
 }
 
 func TestKafkaClientSarama(t *testing.T) {
-	c := newKafkaClients(t, "kafka", download{"sarama", "go", []string{"go", "mod", "download"}})
+	c := newKafkaClients(t, "kafka", download{"sarama", nil, []string{"go", "mod", "download"}})
 	c.run(t, "sarama", "", "go", "run", ".", c.address())
 }
 
@@ -126,7 +133,8 @@ func TestKafkaLibrdkafka(t *testing.T) {
 	node, _ := exec.LookPath("node")
 	node, _ = filepath.EvalSymlinks(node)
 	headers := "--nodedir=" + filepath.Dir(filepath.Dir(node))
-	c := newKafkaClients(t, "kafka", download{"librdkafka", "node", []string{"npm", "ci", "--no-audit", "--no-fund", headers}})
+	c := newKafkaClients(t, "kafka", download{"librdkafka", []string{"node", "npm"},
+		[]string{"npm", "ci", "--no-audit", "--no-fund", headers}})
 	c.run(t, "librdkafka", "", "node", "client.js", c.address())
 }
 

@@ -16,7 +16,7 @@ import (
 func TestKafkaTelegraf(t *testing.T) {
 	const install = "GOBIN=$PWD exec go install -tags custom,inputs.file,inputs.kafka_consumer,outputs.file,outputs.kafka," +
 		"parsers.influx,serializers.influx github.com/influxdata/telegraf/cmd/telegraf@v1.37.2"
-	c := newKafkaClients(t, "kafka", download{"telegraf", "go", []string{"sh", "-c", install}})
+	c := newKafkaClients(t, "kafka", download{"telegraf", nil, []string{"sh", "-c", install}})
 	if _, err := dial(t, c.url).CreateTopic(t.Context(), "metrics", new(1)); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leat/cmd/internal/server"
+	"leat/internal/testenv"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -47,11 +48,8 @@ func packages(t *testing.T, mask, out string) string {
 // same bytes, and the Debian package has what its unit and its scripts need.
 func TestPackages(t *testing.T) {
 	t.Parallel()
-	for _, tool := range []string{"dpkg-deb", "tar", "xz"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("SKIPPED: no package is built, because %s is missing", tool)
-		}
-	}
+	testenv.Tool(t, "dpkg-deb")
+	testenv.Tool(t, "xz")
 	out := t.TempDir()
 	first, second := packages(t, "022", out), packages(t, "077", t.TempDir())
 	if first != second || strings.Count(first, "\n") != 5 {

@@ -10,7 +10,7 @@ const check = (name, run) => checks.push({ name, run })
 const bin = findPostgres()
 if (!bin) {
   console.log('sources: browser checks NOT RUN: there is no Postgres; install it, or set LEAT_TEST_POSTGRES to its folder bin')
-  process.exit(0)
+  process.exit(process.env.CI === 'true' ? 1 : 0)
 }
 const database = await startPostgres(bin)
 const markup = '<img src=x onerror=alert(1)>'

@@ -15,12 +15,10 @@ for i in 1 2 3; do
 done`
 
 // OpenSSLCertificates makes certificates in a directory as users do who have a CA of their own: ca.crt, and nodeN.crt
-// and nodeN.key for nodes 1 to 3. If openssl is not installed, the test is skipped with a message.
+// and nodeN.key for nodes 1 to 3. It needs openssl, see Tool.
 func OpenSSLCertificates(t testing.TB, directory string) {
 	t.Helper()
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skipf("SKIPPED, certificates of openssl have not been tried: %v", err)
-	}
+	Tool(t, "openssl")
 	cmd := exec.Command("sh", "-ec", opensslCertificates)
 	cmd.Dir = directory
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -28,14 +28,13 @@ type Postgres struct {
 	process             *Process
 }
 
-// StartPostgres starts a server, with further settings such as "wal_level=logical". It skips the test if Postgres is
-// not installed where Debian has it. LEAT_TEST_POSTGRES may name another directory with its programs.
+// StartPostgres starts a server, with further settings such as "wal_level=logical". It needs Postgres where Debian
+// installs it, or in the directory that LEAT_TEST_POSTGRES names. Otherwise it ends the test as Tool does.
 func StartPostgres(t testing.TB, settings ...string) *Postgres {
 	t.Helper()
 	found, _ := filepath.Glob(cmp.Or(os.Getenv("LEAT_TEST_POSTGRES"), "/usr/lib/postgresql/*/bin") + "/initdb")
 	if len(found) == 0 {
-		t.Skip("SKIPPED, Postgres has not been run: no /usr/lib/postgresql/*/bin/initdb on this machine: " +
-			"apt-get install -y postgresql")
+		missing(t, "Postgres server", "apt-get install -y postgresql")
 	}
 	slices.Sort(found)
 	directory, err := os.MkdirTemp("", "postgres") // others may not enter t.TempDir
@@ -106,15 +105,10 @@ func (p *Postgres) Start(t testing.TB) {
 }
 
 // StartPooler starts PgBouncer in transaction mode before the server, with a single connection to it, and returns the
-// address for clients. It skips the test if PgBouncer is not installed.
+// address for clients. It needs pgbouncer, see Tool.
 func (p *Postgres) StartPooler(t testing.TB) (address string) {
 	t.Helper()
-	program, err := exec.LookPath("pgbouncer")
-	if err != nil {
-		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {
-			t.Skip("SKIPPED, PgBouncer has not been run: no pgbouncer on this machine: apt-get install -y pgbouncer")
-		}
-	}
+	program := Tool(t, "pgbouncer")
 	port := strconv.Itoa(Ports(t, 1))
 	file := filepath.Join(p.directory, "pgbouncer-"+port+".ini")
 	settings := "[databases]\npostgres = host=127.0.0.1 port=" + p.port + " user=leat\n[pgbouncer]\n" +

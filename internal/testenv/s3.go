@@ -23,13 +23,13 @@ type S3 struct {
 
 const s3Key, s3Secret = "leat-tests", "not-a-real-secret"
 
-// StartS3 starts a server. It skips the test if MinIO is not installed. LEAT_TEST_MINIO may name its program.
+// StartS3 starts a server. It needs minio in the PATH, or the program that LEAT_TEST_MINIO names. Otherwise it ends
+// the test as Tool does.
 func StartS3(t testing.TB) *S3 {
 	t.Helper()
 	program, err := exec.LookPath(cmp.Or(os.Getenv("LEAT_TEST_MINIO"), "minio"))
 	if err != nil {
-		t.Skip("SKIPPED, S3 has not been run: no minio on this machine: go install github.com/minio/minio@latest, " +
-			"or install minio-server from conda-forge")
+		missing(t, "minio", "go install github.com/minio/minio@latest, or install minio-server from conda-forge")
 	}
 	s := &S3{program: program, directory: t.TempDir(), address: "127.0.0.1:" + strconv.Itoa(Ports(t, 1))}
 	s.Endpoint = "http://" + s.address

@@ -30,11 +30,8 @@ func mountDisk(t *testing.T, size int64) string {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: only root may mount a small disk to fill: sudo go test ./tests/torture")
 	}
-	for _, tool := range []string{"mkfs.ext4", "mount", "umount"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("SKIPPED: no %s on this machine, so no small disk to fill: apt-get install -y e2fsprogs mount", tool)
-		}
-	}
+	mkfs := testenv.Tool(t, "mkfs.ext4")
+	testenv.Tool(t, "mount")
 	dir := t.TempDir()
 	image, at := filepath.Join(dir, "image"), filepath.Join(dir, "disk")
 	f, err := os.Create(image)
@@ -44,7 +41,7 @@ func mountDisk(t *testing.T, size int64) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("mkfs.ext4", "-q", "-F", "-m", "0", image).CombinedOutput(); err != nil {
+	if out, err := exec.Command(mkfs, "-q", "-F", "-m", "0", image).CombinedOutput(); err != nil {
 		t.Fatalf("mkfs.ext4: %v\n%s", err, out)
 	}
 	if out, err := exec.Command("mount", "-o", "loop", image, at).CombinedOutput(); err != nil {

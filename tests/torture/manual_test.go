@@ -20,9 +20,7 @@ import (
 // new node has what the cluster had.
 func TestOperationsManual(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skipf("SKIPPED, the commands of docs/operations.md have not been tried: %v", err)
-	}
+	testenv.Tool(t, "curl")
 	path, err := binary()
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"leat/internal/testenv"
 )
 
 const (
@@ -27,6 +29,9 @@ const (
 	linkPort   = 7100 // that of the slow link from node i to node j is linkPort + 10*i + j
 )
 
+// networkTools are the programs that make and break a network.
+var networkTools = []string{"ip", "iptables", "mount"}
+
 // isInside tells whether this is the process that inside has started for a test.
 func isInside(t *testing.T) bool { return os.Getenv(insideVariable) == t.Name() }
 
@@ -37,6 +42,9 @@ func inside(t *testing.T) bool {
 	t.Helper()
 	if isInside(t) {
 		return true
+	}
+	for _, tool := range networkTools {
+		testenv.Tool(t, tool)
 	}
 	if why := again(t); why != "" {
 		t.Skip("SKIPPED: " + why)
@@ -65,7 +73,7 @@ func again(t *testing.T) (why string) {
 	if os.Geteuid() != 0 {
 		return "only root may make network namespaces to part nodes in: sudo go test ./tests/torture"
 	}
-	for _, tool := range []string{"ip", "iptables", "mount"} {
+	for _, tool := range networkTools {
 		if _, err := exec.LookPath(tool); err != nil {
 			return fmt.Sprintf("no %s on this machine, so no network to break: apt-get install -y iproute2 iptables mount", tool)
 		}
