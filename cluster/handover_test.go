@@ -32,7 +32,8 @@ func TestHandOver(t *testing.T) {
 // meter is a listener that counts what comes in on its connections.
 type meter struct {
 	net.Listener
-	bytes atomic.Int64
+	perSecond int // the bytes that one connection carries in a second; 0 is no limit
+	bytes     atomic.Int64
 }
 
 type counted struct {
@@ -49,26 +50,35 @@ func (m *meter) Accept() (net.Conn, error) {
 	return counted{c, m}, nil
 }
 
-// Read reads and counts.
+// Read reads and counts. On a slow link it takes as long as the bytes need to cross.
 func (c counted) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.meter.bytes.Add(int64(n))
+	if c.meter.perSecond > 0 {
+		time.Sleep(time.Duration(n) * time.Second / time.Duration(c.meter.perSecond))
+	}
 	return n, err
 }
 
 // TestBacklogCrossesOnce: what a node has missed is sent to it about once, while others write
-// on, and it tells meanwhile how much it lacks.
+// on, and it tells meanwhile how much it lacks. On the slow link, raft repeats entries that are still in flight.
 func TestBacklogCrossesOnce(t *testing.T) {
+	t.Parallel()
+	t.Run("fast link", func(t *testing.T) { backlogCrossesOnce(t, 60, 0) })
+	t.Run("slow link", func(t *testing.T) { backlogCrossesOnce(t, 12, 2_000_000) })
+}
+
+func backlogCrossesOnce(t *testing.T, records int64, perSecond int) {
 	t.Parallel()
 	g := startLed(t)
 	g.createTopic("orders", 1)
-	const records, size = 60, 500_000
+	const size = 500_000
 	g.stop(2)
 	value := string(make([]byte, size))
 	for range records {
 		g.append("orders", 0, value)
 	}
-	m := &meter{Listener: listenOn(t, g.configs[2].Members[2].RaftAddress)}
+	m := &meter{Listener: listenOn(t, g.configs[2].Members[2].RaftAddress), perSecond: perSecond}
 	g.configs[2].RaftListener = m
 	g.open(2)
 	told := false
@@ -81,9 +91,7 @@ func TestBacklogCrossesOnce(t *testing.T) {
 	if !told {
 		t.Error("it does not tell how far it is behind")
 	}
-	// When the replica refuses a message, or raft goes back before the entries in flight, up to one window of flow
-	// control is sent again. On a busy machine that adds up to about half of this backlog.
-	if got := m.bytes.Load(); got < records*size || got > 2*records*size {
+	if got := m.bytes.Load(); got < records*size || got > records*size*3/2 {
 		t.Errorf("%d bytes came for a backlog of %d", got, records*size)
 	}
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/lni/dragonboat/v4/raftio"
@@ -8,36 +9,40 @@ import (
 )
 
 // Dragonboat sends a follower that is behind the same entries again at every heartbeat, and more entries at
-// every commit, even if many are still in flight. Flow control sends each entry about once and limits the
+// every commit, even if many are still in flight. Flow control sends each entry once, unless it is lost, and limits the
 // entries in flight.
 //
 // It only drops Replicate messages, or removes entries from them: the first ones or all. Raft tolerates both.
-// A lost message is sent again, and a Replicate message only says that its entries follow the one at
-// LogIndex. The answer to a message without entries tells the leader where to continue.
+// A lost message is sent again, and a Replicate message only says that its entries follow the one at LogIndex.
+//
+// A message without entries is a probe. Messages arrive and are answered in order, so the answer to a probe says
+// whether the entries before it have arrived. Entries are never taken for lost because they are slow.
 
 const (
 	// windowBytes of entries may be in flight to a replica: twice the size of all proposals that can be
 	// in flight.
 	windowBytes = 4 << 20
-	// repeatLimit is how often raft must repeat entries, as it does after each answered heartbeat, until
-	// they are considered lost and are sent again, unless they may still be crossing a slow link.
+	// repeatLimit is how many messages with nothing new are dropped before the next one is sent as a probe. Raft repeats
+	// a message after each answered heartbeat.
 	repeatLimit = 10
 	// backlogBytes of entries in one message show that the replica is behind: new proposals are
 	// smaller.
 	backlogBytes = 512 << 10
+	// maxProbes is how many unanswered probes are remembered. Forgetting one can only make entries cross twice.
+	maxProbes = 1024
 )
 
-// flow has the entries in flight to one replica of a shard.
+// flow has the messages in flight to one replica of a shard.
 type flow struct {
 	mu       sync.Mutex
 	term     uint64    // of the leader that sends
-	sent     []transit // oldest first, each follows the one before it
+	acked    uint64    // the highest index that the replica has confirmed in this term; 0 = not known
+	sent     []transit // messages with entries, oldest first; each follows the one before it
 	bytes    int       // of all of them
+	probes   []transit // other messages that may still be refused: probes, and those that follow lost entries
 	number   uint64    // of messages sent
-	probe    transit   // the last message without entries
-	repeats  int       // since the last progress, or since the last look at the link
-	mark     uint64    // position in the stream to the other node, after the entries; 0 = not known
-	withheld bool      // entries were taken from a message
+	repeats  int       // messages dropped since the last progress or probe
+	withheld bool      // entries were taken from a message that were not in flight
 }
 
 // transit is a message in flight.
@@ -48,68 +53,62 @@ type transit struct {
 }
 
 // admit removes the entries of a Replicate message that must not be sent now, and reports whether to send the rest.
-// link returns how many bytes were sent to the other node, and how many of these have arrived.
-func (f *flow) admit(m *pb.Message, link func() (sent, arrived uint64)) bool {
+func (f *flow) admit(m *pb.Message) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if m.Term != f.term {
 		f.clear()
-		f.term = m.Term
+		f.term, f.acked = m.Term, 0
 	}
-	if !f.trim(m, link) {
-		return false
-	}
-	s := transit{before: m.LogIndex, last: m.LogIndex + uint64(len(m.Entries))}
-	for i := range m.Entries {
-		s.bytes += m.Entries[i].SizeUpperLimit()
-	}
-	if len(f.sent) > 0 && f.bytes+s.bytes > windowBytes {
-		f.withheld, m.Entries = true, nil
-	}
-	f.number++
-	s.number = f.number
-	if len(m.Entries) == 0 {
-		f.probe = s
-		return true
-	}
-	f.sent = append(f.sent, s)
-	f.bytes += s.bytes
-	return true
-}
-
-// trim removes from a message the entries that are in flight, and entries that leave a gap
-// behind them. It reports whether the message is still to be sent. It needs mu.
-func (f *flow) trim(m *pb.Message, link func() (sent, arrived uint64)) bool {
-	if len(f.sent) == 0 || len(m.Entries) == 0 {
-		return true
-	}
-	first, end := f.sent[0].before, f.sent[len(f.sent)-1].last
-	switch last := m.LogIndex + uint64(len(m.Entries)); {
-	case m.LogIndex < first: // the replica lacks more than the leader thought
-		f.clear()
-	case last <= end:
-		if f.repeats++; f.repeats <= repeatLimit || f.crossing(link()) {
+	if !f.trim(m) {
+		if f.repeats++; f.repeats <= repeatLimit {
 			return false
 		}
-		f.clear()
-	case m.LogIndex < end:
-		have := end - m.LogIndex
-		m.LogIndex, m.LogTerm, m.Entries = end, m.Entries[have-1].Term, m.Entries[have:]
-	case m.LogIndex > end: // the replica would refuse them
-		f.withheld, m.Entries = true, nil
+		f.repeats = 0
+	}
+	f.number++
+	s := transit{f.number, m.LogIndex, m.LogIndex + uint64(len(m.Entries)), sizeOf(m.Entries)}
+	if len(m.Entries) > 0 {
+		f.sent, f.bytes = append(f.sent, s), f.bytes+s.bytes
+	} else if s.before > f.acked {
+		f.probes = append(f.probes[max(0, len(f.probes)+1-maxProbes):], s)
 	}
 	return true
 }
 
-// crossing reports whether the entries may not have reached the other node yet. The link may never be empty, because
-// other shards use it too. So the first call remembers how much was sent, and later ones wait until that has arrived.
-// It needs mu.
-func (f *flow) crossing(sent, arrived uint64) bool {
-	f.repeats = 0
-	if f.mark == 0 {
-		f.mark = sent
+// trim removes from a message the entries that the replica has or that are in flight, and those that it cannot take
+// now. It reports whether the rest tells the replica or asks it something new. It needs mu.
+func (f *flow) trim(m *pb.Message) (news bool) {
+	if len(f.sent) > 0 && len(m.Entries) > 0 && max(m.LogIndex, f.acked) < f.sent[0].before {
+		f.abandon(0) // the replica lacks more than the leader thought
 	}
-	return arrived < f.mark
+	end := f.acked // where the log of the replica ends once the entries in flight have arrived
+	if len(f.sent) > 0 {
+		end = f.sent[len(f.sent)-1].last
+	}
+	if end > 0 && m.LogIndex > end {
+		// The replica would refuse the entries. One refused probe makes raft go back.
+		f.withheld, m.Entries = true, nil
+		return !slices.ContainsFunc(f.probes, func(p transit) bool { return p.before > end })
+	}
+	if len(m.Entries) == 0 {
+		return true // it has the commit index
+	}
+	if m.LogIndex < end {
+		have := min(end-m.LogIndex, uint64(len(m.Entries)))
+		m.LogIndex, m.LogTerm, m.Entries = m.LogIndex+have, m.Entries[have-1].Term, m.Entries[have:]
+	}
+	if len(f.sent) > 0 && len(m.Entries) > 0 && f.bytes+sizeOf(m.Entries) > windowBytes {
+		f.withheld, m.Entries = true, nil
+	}
+	return len(m.Entries) > 0
+}
+
+func sizeOf(entries []pb.Entry) (bytes int) {
+	for i := range entries {
+		bytes += entries[i].SizeUpperLimit()
+	}
+	return bytes
 }
 
 // answered processes the answer to a Replicate message, and reports whether the leader has more entries
@@ -124,47 +123,55 @@ func (f *flow) answered(m *pb.Message) (more bool) {
 		f.refused(m.LogIndex, m.Hint)
 		return false
 	}
-	left := f.sent[:0]
-	for _, s := range f.sent {
-		if s.last > m.LogIndex {
-			left = append(left, s)
-			continue
-		}
-		more = more || f.withheld || s.bytes >= backlogBytes
-		f.bytes -= s.bytes
-		f.repeats, f.mark = 0, 0
+	if m.LogIndex <= f.acked {
+		return false
 	}
-	f.sent = left
-	f.withheld = f.withheld && !more
+	more = f.withheld
+	f.acked, f.repeats, f.withheld = m.LogIndex, 0, false
+	f.probes = slices.DeleteFunc(f.probes, func(p transit) bool { return p.before <= f.acked })
+	f.sent = slices.DeleteFunc(f.sent, func(s transit) bool {
+		if s.last > f.acked {
+			return false
+		}
+		more = more || s.bytes >= backlogBytes
+		f.bytes -= s.bytes
+		return true
+	})
 	return more
 }
 
-// refused removes messages after a refusal: the replica, whose log ends at end, has refused the message whose
-// entries follow index. Messages arrive in order. So those before it have arrived or are lost, and those
-// after it will be refused as well. It needs mu.
+// refused processes a refusal: the replica, whose log ends at end, has refused a message whose entries follow index.
+// If several such messages are in flight, it is the oldest, and says nothing about those sent after it. It needs mu.
 func (f *flow) refused(index, end uint64) {
-	number := uint64(0)
-	if f.probe.before == index {
-		number = f.probe.number
-	}
-	left, after := f.sent[:0], false
-	for _, s := range f.sent {
-		if s.before == index {
-			after, number = true, max(number, s.number)
+	f.acked = min(f.acked, end)
+	number := f.number + 1
+	for _, list := range [][]transit{f.probes, f.sent} {
+		for _, s := range list {
+			if s.before == index {
+				number = min(number, s.number)
+			}
 		}
 	}
-	for _, s := range f.sent {
-		if after && s.before >= index || s.number < number && s.last > end {
-			f.bytes -= s.bytes
-			continue
-		}
-		left = append(left, s)
+	if number > f.number {
+		return
 	}
-	f.sent = left
+	missing := func(s transit) bool { return s.number == number || s.number < number && s.last > end }
+	if i := slices.IndexFunc(f.sent, missing); i >= 0 {
+		f.abandon(i)
+	}
+	f.probes = slices.DeleteFunc(f.probes, func(p transit) bool { return p.number <= number })
 }
 
-// clear removes all messages. It needs mu.
-func (f *flow) clear() { f.sent, f.bytes, f.repeats, f.mark = f.sent[:0], 0, 0, 0 }
+// abandon gives up the entries of sent[from:], which are lost or will be refused. It needs mu.
+func (f *flow) abandon(from int) {
+	for _, s := range f.sent[from:] {
+		f.bytes -= s.bytes
+	}
+	f.sent, f.probes = f.sent[:from], append(f.probes, f.sent[from:]...)
+}
+
+// clear forgets all messages in flight. It needs mu.
+func (f *flow) clear() { f.sent, f.probes, f.bytes, f.repeats = f.sent[:0], f.probes[:0], 0, 0 }
 
 // lost is called when the connection with the entries has broken.
 func (f *flow) lost() {

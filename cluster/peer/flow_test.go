@@ -36,7 +36,7 @@ func refuses(index, end uint64) *pb.Message {
 // wantSent checks which entries of a message are sent; without any, whether it is sent at all.
 func wantSent(t *testing.T, f *flow, m pb.Message, sent bool, indexes ...uint64) {
 	t.Helper()
-	got := f.admit(&m, func() (sent, arrived uint64) { return 1, 1 })
+	got := f.admit(&m)
 	var have []uint64
 	for _, e := range m.Entries {
 		have = append(have, e.Index)
@@ -49,52 +49,80 @@ func wantSent(t *testing.T, f *flow, m pb.Message, sent bool, indexes ...uint64)
 	}
 }
 
-// TestFlowSendsOnce: entries that raft repeats while they are on their way are not sent again
-// but for when they seem to be lost, and of those that overlap only the new ones are.
+// TestFlowSendsOnce: entries that are in flight or have arrived are not sent again, however often raft repeats them. Of
+// those that overlap, only the new ones are sent.
 func TestFlowSendsOnce(t *testing.T) {
 	var f flow
 	wantSent(t, &f, entries(1, 3, 10), true, 1, 2, 3)
-	for range repeatLimit {
-		wantSent(t, &f, entries(1, 3, 10), false)
+	for range 3 {
+		for range repeatLimit {
+			wantSent(t, &f, entries(1, 3, 10), false)
+		}
+		wantSent(t, &f, entries(1, 3, 10), true) // as a probe
 	}
-	wantSent(t, &f, entries(1, 3, 10), true, 1, 2, 3)
 	wantSent(t, &f, entries(2, 5, 10), true, 4, 5)
 	f.answered(accepts(3))
+	wantSent(t, &f, entries(1, 5, 10), false) // raft has not yet seen the answer
 	wantSent(t, &f, entries(4, 5, 10), false)
-	f.answered(accepts(5))
-	wantSent(t, &f, entries(4, 5, 10), true, 4, 5) // the replica has lost them since
 	f.lost()
-	wantSent(t, &f, entries(4, 5, 10), true, 4, 5)
+	wantSent(t, &f, entries(1, 5, 10), true, 4, 5)
+	f.answered(accepts(5))
+	wantSent(t, &f, entries(4, 5, 10), false)
 	next := entries(4, 5, 10)
 	next.Term++
 	wantSent(t, &f, next, true, 4, 5)
 }
 
-// TestFlowOnBusyLink: entries that were lost are sent again, although there are always others on the link.
-func TestFlowOnBusyLink(t *testing.T) {
+// TestFlowRepairsLosses: if the replica has dropped entries, or raft has dropped the answer to them, a probe finds out.
+func TestFlowRepairsLosses(t *testing.T) {
 	var f flow
-	bytes := uint64(0)
-	busy := func() (sent, arrived uint64) {
-		bytes += 100
-		return bytes, bytes - 50
-	}
-	again := 0
-	for range 3*repeatLimit + 1 {
-		if m := entries(1, 3, 10); f.admit(&m, busy) {
-			again++
+	probe := func() {
+		t.Helper()
+		for range repeatLimit {
+			wantSent(t, &f, entries(1, 3, 10), false)
+		}
+		if m := entries(1, 3, 10); !f.admit(&m) || m.LogIndex != 3 || len(m.Entries) > 0 {
+			t.Fatalf("no probe for entry 3, but %d entries after %d", len(m.Entries), m.LogIndex)
 		}
 	}
-	if again != 2 {
-		t.Errorf("sent %d times", again)
-	}
+	wantSent(t, &f, entries(1, 3, 10), true, 1, 2, 3)
+	probe()
+	f.answered(refuses(3, 0))
+	wantSent(t, &f, entries(1, 3, 10), true, 1, 2, 3)
+	f.answered(accepts(3))
+	probe()
 }
 
-// TestFlowWindow: no more is on its way than the window takes, what does not fit or does not
-// follow goes without its entries, and the leader hears when there is room.
+// TestFlowLeavesNoGap: entries that follow withheld ones are not sent, also when nothing is in flight.
+func TestFlowLeavesNoGap(t *testing.T) {
+	var f flow
+	wantSent(t, &f, entries(1, 3, 1<<20), true, 1, 2, 3)
+	wantSent(t, &f, entries(4, 5, 1<<20), false)
+	f.answered(accepts(3))
+	wantSent(t, &f, entries(6, 7, 1<<20), true)
+	wantSent(t, &f, entries(8, 9, 1<<20), false)
+	f.answered(refuses(5, 3))
+	wantSent(t, &f, entries(4, 5, 1<<20), true, 4, 5)
+}
+
+// TestFlowIgnoresOldRefusals: the refusal of an earlier message says nothing about the same entries in a later one.
+func TestFlowIgnoresOldRefusals(t *testing.T) {
+	var f flow
+	wantSent(t, &f, entries(11, 12, 10), true, 11, 12)
+	wantSent(t, &f, entries(13, 14, 10), true, 13, 14)
+	f.answered(refuses(10, 8))
+	wantSent(t, &f, entries(9, 12, 10), true, 9, 10, 11, 12)
+	wantSent(t, &f, entries(13, 14, 10), true, 13, 14)
+	f.answered(refuses(12, 8))
+	wantSent(t, &f, entries(9, 14, 10), false)
+}
+
+// TestFlowWindow: no more is on its way than the window takes, entries that do not fit or do not
+// follow are withheld, and the leader hears when there is room.
 func TestFlowWindow(t *testing.T) {
 	var f flow
 	wantSent(t, &f, entries(1, 3, 1<<20), true, 1, 2, 3)
-	wantSent(t, &f, entries(4, 5, 1<<20), true)
+	wantSent(t, &f, entries(4, 5, 1<<20), false)
 	wantSent(t, &f, entries(6, 6, 10), true)
 	if f.answered(refuses(5, 3)) {
 		t.Error("the leader hears of room when a message was refused")
@@ -302,7 +330,7 @@ func TestSlowLinkGetsEntriesOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if sent := a.flow(raftio.NodeInfo{ShardID: 1, ReplicaID: 2}).number; sent != 1 {
-		t.Errorf("sent %d times", sent)
+	if sent := a.flow(raftio.NodeInfo{ShardID: 1, ReplicaID: 2}).sent; len(sent) != 1 || sent[0].number != 1 {
+		t.Errorf("in flight: %+v, instead of the first message", sent)
 	}
 }

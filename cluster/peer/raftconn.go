@@ -41,8 +41,7 @@ type raftConn struct {
 	urgent, entries link
 	end             context.CancelFunc
 	waiting         chan pb.MessageBatch // for the goroutine that writes entries
-	sent            uint64               // bytes of all batches for the entries connection
-	pending         atomic.Int64         // those of the batches that wait or are being written
+	pending         atomic.Int64         // bytes of the batches that wait or are being written
 	writing         sync.WaitGroup
 	flows           sync.Map // raftio.NodeInfo → *flow, of the replicas that entries were sent to
 }
@@ -92,7 +91,7 @@ func (c *raftConn) SendMessageBatch(batch pb.MessageBatch) error {
 		if m.Type != pb.Replicate {
 			c.urgent.network.campaigns.note(&m)
 			urgent.Requests = append(urgent.Requests, m)
-		} else if c.flow(&m).admit(&m, c.progress) {
+		} else if c.flow(&m).admit(&m) {
 			entries.Requests = append(entries.Requests, m)
 		}
 	}
@@ -107,7 +106,6 @@ func (c *raftConn) SendMessageBatch(batch pb.MessageBatch) error {
 
 func (c *raftConn) sendEntries(batch pb.MessageBatch) {
 	size := batch.SizeUpperLimit()
-	c.sent += uint64(size)
 	if c.pending.Load() == 0 && size <= inlineBytes {
 		c.entries.deliver(&batch)
 		return
@@ -119,15 +117,6 @@ func (c *raftConn) sendEntries(batch pb.MessageBatch) {
 		c.pending.Add(-int64(size))
 		c.lost()
 	}
-}
-
-// progress returns how many bytes of entries were sent, and how many of these the other node has received at least.
-func (c *raftConn) progress() (sent, arrived uint64) {
-	crossing := uint64(c.pending.Load())
-	if conn := c.entries.current.Load(); conn != nil {
-		crossing += uint64(unacknowledged(conn.tcp))
-	}
-	return c.sent, c.sent - min(crossing, c.sent)
 }
 
 // flow returns the flow to the receiver of a message.
@@ -155,11 +144,10 @@ type link struct {
 	network  *Network
 	node     string
 	life     context.Context
-	broken   func()                  // called when a connection has ended
-	reports  bool                    // tell Network.Ended when the process of the node has ended
-	current  atomic.Pointer[tracked] // conn, for other goroutines
-	gone     *atomic.Bool            // the connection has ended
-	tryAt    time.Time               // while there is no connection
+	broken   func()       // called when a connection has ended
+	reports  bool         // tell Network.Ended when the process of the node has ended
+	gone     *atomic.Bool // the connection has ended
+	tryAt    time.Time    // while there is no connection
 	watching sync.WaitGroup
 }
 
@@ -196,7 +184,6 @@ func (l *link) connect() error {
 	}
 	gone := new(atomic.Bool)
 	l.conn, l.gone = conn, gone
-	l.current.Store(conn)
 	l.watching.Go(func() {
 		defer context.AfterFunc(l.life, func() { _ = conn.Close() })()
 		_, _ = conn.Read(make([]byte, 1)) // the other side sends nothing: it returns when the connection has ended

@@ -16,12 +16,6 @@ func setUserTimeout(conn net.Conn, limit time.Duration) {
 	})
 }
 
-// unacknowledged returns how many written bytes the other side has not acknowledged.
-func unacknowledged(conn net.Conn) (n int) {
-	onSocket(conn, func(fd int) { n, _ = unix.IoctlGetInt(fd, unix.SIOCOUTQ) })
-	return n
-}
-
 // onSocket calls f with the socket of a TCP connection, unless it is closed.
 func onSocket(conn net.Conn, f func(fd int)) {
 	if tcp, ok := conn.(*net.TCPConn); ok {

@@ -9,6 +9,3 @@ import (
 
 // setUserTimeout does nothing: the operating system decides when to close a connection whose data is not acknowledged.
 func setUserTimeout(net.Conn, time.Duration) {}
-
-// unacknowledged returns 0: the number is not known.
-func unacknowledged(net.Conn) int { return 0 }
