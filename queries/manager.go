@@ -54,6 +54,8 @@ type ManagerConfig struct {
 	Stores *localstore.Folder
 	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
 	Upgraded func(context.Context) bool
+	// After04 reports whether all nodes have a release after 0.4; nil = they have.
+	After04 func(context.Context) bool
 	// Options apply to all jobs. They may be zero.
 	Options engine.Options
 	// StateBytes limits the memory for the state of all queries on this node together. A query

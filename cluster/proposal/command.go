@@ -71,9 +71,11 @@ const (
 	KindOwnedTopics Kind = 36
 	// KindPackedBatches is never proposed. A node that supports it accepts blocks with packed batches, see log.Packed.
 	KindPackedBatches Kind = 37
+	// KindAfter04 is never proposed. A node that supports it has a release after 0.4.
+	KindAfter04 Kind = 38
 
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindPackedBatches
+	LastKind = KindAfter04
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

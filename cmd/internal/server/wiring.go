@@ -70,7 +70,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
 		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs, HoldCopy: e.copies.Hold,
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
-		Stores:       e.stores,
+		Stores:       e.stores, After04: own.Topics.After04,
 	})
 	e.node.Workers.Serve(e.manager.Compute)
 	e.node.Filler.MoveQueries(e.manager.Mover())
