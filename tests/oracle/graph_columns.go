@@ -28,12 +28,13 @@ const (
 // firstAppend is the append time of the first records. Event times are close to append times.
 const firstAppend = 1000
 
-// graphRecord returns a record of a stream, or one that inserts, updates or deletes a row of a table.
-func (g *graphGenerator) graphRecord(table bool, appendMs int64) Record {
+// graphRecord returns a record of a stream, or one that inserts, updates or deletes a row of a table. deletes is
+// the chance of a deletion.
+func (g *graphGenerator) graphRecord(table bool, appendMs int64, deletes float64) Record {
 	r := Record{AppendMs: appendMs}
 	id := fmt.Sprint("r", g.IntN(2*g.keys))
 	if table {
-		if r.Key = []byte(id); g.chance(0.2) {
+		if r.Key = []byte(id); g.chance(deletes) {
 			return r
 		}
 	}

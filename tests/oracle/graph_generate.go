@@ -18,6 +18,7 @@ var streamTopics, tableTopics = []string{"events", "clicks", "views"}, []string{
 // graphGenerator makes a graph from its root towards its topics.
 type graphGenerator struct {
 	*generator
+	goal    goal
 	left    int      // stages that may still be made
 	stages  []*Stage // those that are complete
 	topics  []*Input // the ways in which topics are read so far
@@ -25,9 +26,56 @@ type graphGenerator struct {
 	names   int      // members that have been given a numbered name
 }
 
+// goal is something that few random graphs have by chance. Of any goalEvery consecutive seeds, one has each goal: its
+// graph is generated again until the oracle finds the goal in it.
+type goal uint64
+
+const (
+	lateRows    goal = iota // some records are late
+	retractions             // the result is a table that has fewer rows after the last round than after the first
+
+	goalEvery = 10 // the other remainders of a seed have no goal
+)
+
 // GenerateGraph returns the graph of a seed. It has two to six stages, or a union.
 func GenerateGraph(seed uint64) *Graph {
-	g := &graphGenerator{generator: newGenerator(seed, 45, leaves{})}
+	g := &graphGenerator{generator: newGenerator(seed, 45, leaves{}), goal: goal(seed % goalEvery)}
+	for {
+		graph := g.query(seed)
+		if !g.goal.isPossible(graph) {
+			continue
+		}
+		if g.fill(graph); g.goal.isReached(graph) {
+			return graph
+		}
+	}
+}
+
+// isPossible reports whether it is worth making logs for a graph.
+func (g goal) isPossible(graph *Graph) bool {
+	switch g {
+	case lateRows:
+		return slices.ContainsFunc(graph.stages(), func(s *Stage) bool { return slices.ContainsFunc(s.Inputs, s.awaits) })
+	case retractions:
+		return graph.Root.overTable() && !graph.UntilEnd
+	}
+	return true
+}
+
+// isReached reports whether a graph with logs has the goal, however its query is scheduled.
+func (g goal) isReached(graph *Graph) bool {
+	first, last := graph.Evaluate(graph.Rounds[0]), graph.Evaluate(graph.Rounds[len(graph.Rounds)-1])
+	switch g {
+	case lateRows:
+		return len(last.Late) > 0
+	case retractions:
+		return len(slices.Concat(last.Rows...)) < len(slices.Concat(first.Rows...))
+	}
+	return true
+}
+
+// query returns a graph without logs.
+func (g *graphGenerator) query(seed uint64) *Graph {
 	graph := &Graph{Seed: seed}
 	for graph.Root == nil || len(g.stages) < 2 && !graph.Root.Union {
 		g.left, g.stages, g.topics, g.unnests = 2+g.IntN(maxStages-1), nil, nil, 0
@@ -37,7 +85,6 @@ func GenerateGraph(seed uint64) *Graph {
 		graph.Root.Changes = true // only in a stage is that the default
 	}
 	graph.UntilEnd = g.chance(0.25) || graph.Root.shape() != changing && g.chance(0.35)
-	g.fill(graph)
 	return graph
 }
 
@@ -340,6 +387,9 @@ func (g *graphGenerator) tableSteps(s *Stage, columns []column) []column {
 func (g *graphGenerator) fill(graph *Graph) {
 	g.nulls, g.wrong, g.broken = pick(g, 0, 0.05, 0.15), pick(g, 0, 0, 0.1), pick(g, 0, 0, 0.05)
 	g.keys, g.jitter = pick(g, 2, 3, 5), pick[int64](g, 0, 4, 15)
+	if g.goal == lateRows {
+		g.jitter = pick[int64](g, 15, 40)
+	}
 	const span = 100 // ms of append time
 	for _, in := range g.topics {
 		if slices.Contains(graph.Topics, in.Topic) {
@@ -349,12 +399,18 @@ func (g *graphGenerator) fill(graph *Graph) {
 		n := pick(g, 3, 10, 10, 15, 20)
 		for i := range n {
 			p, appendMs := g.IntN(len(logs)), firstAppend+int64(i*span/n/5*5)
-			logs[p] = append(logs[p], g.graphRecord(in.Table, appendMs))
+			deletes := 0.2
+			if g.goal == retractions && appendMs > firstAppend+span/2 {
+				deletes = 0.6
+			}
+			logs[p] = append(logs[p], g.graphRecord(in.Table, appendMs, deletes))
 		}
 		graph.Logs = append(graph.Logs, logs...)
 		graph.Topics = append(graph.Topics, slices.Repeat([]string{in.Topic}, len(logs))...)
 	}
-	if !graph.UntilEnd {
+	if g.goal == retractions {
+		graph.Rounds = []int64{firstAppend + span/2}
+	} else if !graph.UntilEnd {
 		graph.Rounds = []int64{firstAppend + pick[int64](g, 0, span/3, span/2, span*3/4)}
 	}
 	graph.Rounds = append(graph.Rounds, firstAppend+span)

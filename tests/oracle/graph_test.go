@@ -60,7 +60,7 @@ func (g *graphTally) check(t *testing.T, cases uint64) {
 	spilled := g.keyed.missed.Load()
 	t.Logf("summary: of %d graphs, %d had rows, %d late rows, %d dead letters, %d withdrawals, %d restarts, %d state on disk",
 		cases, rows, late, dead, withdrawn, restarted, spilled)
-	if cases >= defaultGraphs && !t.Failed() && (rows < cases/2 || min(late, dead, withdrawn, restarted, spilled) < cases/50) {
+	if cases >= defaultGraphs && !t.Failed() && (rows < cases/2 || min(late, dead, withdrawn, restarted, spilled) < cases/20) {
 		t.Error("that is too few")
 	}
 }
