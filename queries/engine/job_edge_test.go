@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
@@ -465,13 +466,17 @@ func TestBudgetIsReleased(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"b"}`})
 		config := trialConfig(b, querytest.Plan(t, b, liveSpec), Options{StateLimit: limit, EpochRows: 1})
 		config.Budget = NewBudget(1 << 20)
+		ctx, stop := context.WithTimeout(t.Context(), testenv.Patience)
+		defer stop()
 		var most int64
 		b.Interfere(func(int, bus.Txn) fakebus.Outcome {
-			most = max(most, config.Budget.reserved)
+			config.Budget.mu.Lock()
+			defer config.Budget.mu.Unlock()
+			if most = max(most, config.Budget.reserved); most > 0 && limit == 0 {
+				stop() // the other job is ended by its limit
+			}
 			return fakebus.Pass
 		})
-		ctx, stop := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		defer stop()
 		if err := NewJob(config).Run(ctx); err == nil || (fault.KindOf(err) == fault.Unprocessable) != (limit > 0) {
 			t.Errorf("limit %d: %v", limit, err)
 		}
