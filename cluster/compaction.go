@@ -106,6 +106,8 @@ func (s *Storage) compactPartition(
 	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.deletions || c.Deletions == end {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout) // the partitions of other shards wait for this one
+	defer cancel()
 	if !cut.Whole { // the cut may keep the replaced records before Through, so the time begins again
 		return proposeCompaction(ctx, s.documents.router, shard.shard, id, c.Through, c.Deletions)
 	}
@@ -249,7 +251,13 @@ func (s *localShard) compactFiles(
 	}
 	sealed, end := p.Sealed(until, m), p.End()
 	worth := max(compactLeast, sealed.CompactBytes/2)
-	if min(end.Next, cut) > end.Segment && (end.SizeBytes >= worth || end.Segment < max(c.Through, overdue)) {
+	// New records in sealed segments count too, unless they are enough by themselves: then they are compacted without
+	// this segment, or wait for the minimum lag or the cut, and sealing in each round would only make small files.
+	newBytes := end.SizeBytes
+	if fresh := sealed.Bytes - sealed.CompactBytes; fresh < worth {
+		newBytes += fresh
+	}
+	if min(end.Next, cut) > end.Segment && (newBytes >= worth || end.Segment < max(c.Through, overdue)) {
 		// The segment can be compacted once a checkpoint does not need it.
 		if err := p.Seal(); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -150,4 +151,38 @@ func TestCompactedTopic(t *testing.T) {
 		{Topic: "prices", Block: block("no key")},
 	}})
 	kind(t, err, fault.Invalid, "missing_key")
+}
+
+// TestCompactionThreshold: a partition is compacted once it has compactLeast bytes of new records, in whichever
+// segments they are. Fewer stay until they are due, see TestCompactionLags.
+func TestCompactionThreshold(t *testing.T) {
+	t.Parallel()
+	n := start(t, Config{Dir: t.TempDir(), DataShards: 1, CheckpointEvery: time.Hour})
+	ctx, shard := within(t, testenv.Patience), n.shards.findHere(firstDataShard)
+	_, err := n.CreateTopicWith(ctx, "prices", 1, bus.XXHash, bus.TopicSettings{
+		Retention: bus.Retention{Cleanup: bus.CleanupCompact},
+	})
+	must(t, err)
+	topic, deletions := n.shards.topic("prices"), make(map[state.PartitionID]log.Offset)
+	id := state.PartitionID{Topic: topic.ID}
+	var b log.Block
+	b.Add([]byte("key"), make([]byte, compactLeast/4))
+	for _, step := range []struct {
+		appended int
+		seal     bool
+		want     int
+	}{{3, false, 3}, {1, false, 1}, {2, true, 3}, {1, false, 4}, {1, false, 1}} {
+		for range step.appended {
+			_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
+			must(t, err)
+		}
+		if _, p, _, _ := shard.store.Compaction(id); step.seal { // as a full segment is
+			must(t, p.Seal())
+		}
+		must(t, shard.machine.Sync())
+		must(t, n.Storage.compactPartition(ctx, topic, shard, id, deletions, new(cutCache)))
+		if _, records, _ := n.read(t); records != step.want {
+			t.Fatalf("step %+v: %d records are left", step, records)
+		}
+	}
 }
