@@ -63,7 +63,8 @@ func newBucket(address string, getenv func(string) string) (*bucket, error) {
 	}
 	b.credentials = s.credentials
 	b.client, err = minio.NewCore(s.endpoint.Host, &minio.Options{
-		Creds: s.credentials, Secure: secure, Region: s.region, Transport: transport, MaxRetries: attempts,
+		Creds: s.credentials, Secure: secure, Region: s.region, BucketLookup: s.addressing,
+		Transport: wholeAnswers{transport}, MaxRetries: attempts,
 	})
 	return b, err
 }

@@ -3,86 +3,124 @@ package objectstore
 import (
 	"cmp"
 	"errors"
-	"fmt"
+	"net"
 	"net/url"
-	"path/filepath"
-	"slices"
+	"strings"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"gopkg.in/ini.v1"
+
+	"leat/internal/usertext"
 )
 
 // settings say how to reach S3.
 type settings struct {
 	endpoint    *url.URL
 	region      string // "" = ask the store
+	addressing  minio.BucketLookupType
 	credentials *credentials.Credentials
 	caBundle    string // a file, "" = the certificates of the system
+	warnings    []string
+}
+
+// Warnings returns a sentence for each setting of the AWS tools that is present but not used for S3. It is empty if the
+// settings cannot be used at all, because New then returns an error.
+func Warnings(getenv func(string) string) []string {
+	s, _ := readSettings(getenv)
+	return s.warnings
 }
 
 // readSettings reads the variables and files that the AWS command line reads. Variables come before the profile.
-//
-// Unlike the AWS command line, it asks the metadata service of an EC2 instance for credentials only if
-// AWS_EC2_METADATA_SERVICE_ENDPOINT names it. On other machines that address may belong to anybody.
 func readSettings(getenv func(string) string) (s settings, err error) {
-	name, home := cmp.Or(getenv("AWS_PROFILE"), "default"), filepath.Join(getenv("HOME"), ".aws")
-	keyFile := cmp.Or(getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, "credentials"))
-	keys, err := readProfile(keyFile, name)
+	e, err := readEnvironment(getenv)
 	if err != nil {
 		return s, err
 	}
-	profile, err := readProfile(cmp.Or(getenv("AWS_CONFIG_FILE"), filepath.Join(home, "config")), "profile "+name, name)
-	if err != nil {
-		return s, err
-	}
-	s.region = cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), keys["region"], profile["region"])
-	s.caBundle = cmp.Or(getenv("AWS_CA_BUNDLE"), profile["ca_bundle"])
-	s.endpoint, err = url.Parse(cmp.Or(getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), keys["endpoint_url"],
-		profile["endpoint_url"], "https://s3.amazonaws.com"))
+	s.region = e.region()
+	s.caBundle = usertext.Path(cmp.Or(getenv("AWS_CA_BUNDLE"), e.profile["ca_bundle"]), getenv("HOME"))
+	configured := e.endpoint("s3")
+	s.endpoint, err = url.Parse(cmp.Or(configured, "https://s3.amazonaws.com"))
 	if err != nil || s.endpoint.Scheme != "http" && s.endpoint.Scheme != "https" || s.endpoint.Host == "" ||
 		s.endpoint.User != nil || len(s.endpoint.Path) > 1 {
 		return s, errors.New("AWS_ENDPOINT_URL, or endpoint_url in the profile, has to be like https://host:port")
 	}
-
-	id, secret := getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY")
-	isSet := func(variable string) bool { return getenv(variable) != "" }
-	switch {
-	case id != "" && secret != "":
-		s.credentials = credentials.NewStaticV4(id, secret, getenv("AWS_SESSION_TOKEN"))
-	case id != "" || secret != "":
-		return s, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set")
-	case keys["aws_access_key_id"] != "" || keys["credential_process"] != "":
-		s.credentials = credentials.NewFileAWSCredentials(keyFile, name)
-	case profile["aws_access_key_id"] != "" || profile["credential_process"] != "" || profile["sso_role_name"] != "":
-		s.credentials = credentials.NewFileAWSCredentials("", name)
-	case slices.ContainsFunc([]string{
-		"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-	}, isSet):
-		s.credentials = credentials.NewIAM("")
-	case isSet("AWS_EC2_METADATA_SERVICE_ENDPOINT"):
-		s.credentials = credentials.NewIAM(getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"))
-	default:
-		return s, fmt.Errorf("there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put "+
-			"them into the profile %q of %s; for the role of an EC2 instance, set AWS_EC2_METADATA_SERVICE_ENDPOINT",
-			name, keyFile)
+	s.addressing = e.addressing(s.endpoint.Hostname())
+	e.checkEndpointSettings(configured != "")
+	if _, err := e.findCredentials(); err != nil {
+		return s, err
 	}
+	s.credentials, s.warnings = credentials.New(&renewing{getenv: getenv}), e.warnings
 	return s, nil
 }
 
-// readProfile returns the first of the sections that a file has. It is empty if there is no such file or section.
-func readProfile(file string, sections ...string) (map[string]string, error) {
-	options := ini.LoadOptions{Loose: true, AllowNestedValues: true, SpaceBeforeInlineComment: true}
-	all, err := ini.LoadSources(options, file)
-	if ini.IsErrDelimiterNotFound(err) || ini.IsErrEmptyKeyName(err) { // the message has the line, which may be secret
-		return nil, fmt.Errorf("%s has a line that is neither [profile] nor name = value", file)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", file, err)
-	}
-	for _, name := range sections {
-		if all.HasSection(name) {
-			return all.Section(name).KeysHash(), nil
+func (e *environment) region() string {
+	return cmp.Or(e.getenv("AWS_REGION"), e.getenv("AWS_DEFAULT_REGION"), e.profile["region"])
+}
+
+// endpoint returns the configured endpoint of the service "s3" or "sts", "" if there is none.
+func (e *environment) endpoint(service string) string {
+	general := func(address string) string {
+		if u, err := url.Parse(address); err == nil && service != "s3" && isAmazonS3(u.Hostname()) {
+			return "" // it cannot be meant for another service
 		}
+		return address
 	}
-	return nil, nil
+	return cmp.Or(e.getenv("AWS_ENDPOINT_URL_"+strings.ToUpper(service)), general(e.getenv("AWS_ENDPOINT_URL")),
+		e.sections["services "+e.profile["services"]][service+".endpoint_url"], general(e.profile["endpoint_url"]))
+}
+
+// isAmazonS3 reports whether a host is like s3.amazonaws.com or bucket.vpce-1.s3.eu-west-1.vpce.amazonaws.com.
+func isAmazonS3(host string) bool {
+	return strings.HasSuffix(strings.TrimSuffix(host, ".cn"), ".amazonaws.com") && strings.Contains("."+host, ".s3")
+}
+
+// stsEndpoint returns the address of the service that hands out the credentials of roles, and its region.
+func (e *environment) stsEndpoint() (address, region string) {
+	region = e.region()
+	switch address = e.endpoint("sts"); {
+	case address != "":
+	case region == "":
+		address = "https://sts.amazonaws.com"
+	case strings.HasPrefix(region, "cn-"):
+		address = "https://sts." + region + ".amazonaws.com.cn"
+	default:
+		address = "https://sts." + region + ".amazonaws.com"
+	}
+	return address, cmp.Or(region, "us-east-1")
+}
+
+// addressing returns whether the name of a bucket is part of the host or of the path.
+func (e *environment) addressing(host string) minio.BucketLookupType {
+	switch e.profile["s3.addressing_style"] {
+	case "path":
+		return minio.BucketLookupPath
+	case "virtual":
+		if strings.Contains(host, ".") && net.ParseIP(host) == nil {
+			return minio.BucketLookupDNS
+		}
+		e.unused(inProfile("addressing_style", e.name), "%s is not a domain that can have the bucket in front", host)
+	}
+	return minio.BucketLookupAuto
+}
+
+// checkEndpointSettings warns about the settings that would select another endpoint.
+func (e *environment) checkEndpointSettings(configured bool) {
+	if name := e.profile["services"]; name != "" && e.sections["services "+name] == nil {
+		e.unused(inProfile("services", e.name), "there is no section [services %s]", name)
+	}
+	if e.profile["s3.endpoint_url"] != "" {
+		e.unused(inProfile(`endpoint_url below "s3 ="`, e.name), "write it on a line of the profile itself, not indented")
+	}
+	if configured {
+		if name := e.switchedOn("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "ignore_configured_endpoint_urls"); name != "" {
+			e.unused(name, "to reach S3 itself, set AWS_ENDPOINT_URL_S3=https://s3.amazonaws.com")
+		}
+		return
+	}
+	if name := e.switchedOn("AWS_USE_FIPS_ENDPOINT", "use_fips_endpoint"); name != "" {
+		e.unused(name, "set AWS_ENDPOINT_URL_S3=https://s3-fips.REGION.amazonaws.com instead")
+	}
+	if strings.EqualFold(e.profile["s3.use_accelerate_endpoint"], "true") {
+		e.unused(inProfile("use_accelerate_endpoint", e.name), "files go to the usual endpoint of the bucket")
+	}
 }

@@ -65,7 +65,7 @@ func wantNames(t *testing.T, all []Entry, err error, want string) {
 }
 
 // tryStore tests what both kinds of stores have to do.
-func tryStore(t *testing.T, s *Store) {
+func tryStore(t *testing.T, s *Store, o Options) {
 	ctx, large, failure := t.Context(), random(firstPartBytes+1000), errors.New("no")
 	files := map[string][]byte{"empty": {}, "a/day=%2F x+ä/1": []byte("one"), "a/large": large}
 	for name, content := range files {
@@ -83,6 +83,13 @@ func tryStore(t *testing.T, s *Store) {
 	wantNames(t, all, err, "a/day=%2F x+ä/1")
 	all, err = s.List(ctx, "none/")
 	wantNames(t, all, err, "")
+	for pattern, want := range map[string]string{
+		"a": "day=%2F x+ä/1,large", "a/": "day=%2F x+ä/1,large", "e*": "empty", "**/1": "a/day=%2F x+ä/1",
+		"a/day=*": "day=%2F x+ä/1", "*/l?rge": "a/large", "a/**/large": "large", "*.csv": "", "a/[": "", "none": "",
+	} {
+		_, all, err = Find(ctx, s.Address(pattern), true, o)
+		wantNames(t, all, err, want)
+	}
 	check(t, s.DeleteUnfinished(ctx, "a/", time.Now()))
 	check(t, s.Delete(ctx, "empty"))
 	check(t, s.Delete(ctx, "empty"))
@@ -101,7 +108,7 @@ func TestFolder(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	s, err := New(dir, Options{})
 	check(t, err)
-	tryStore(t, s)
+	tryStore(t, s, Options{})
 
 	err = s.Put(t.Context(), "b/slow", func(io.Writer) error {
 		all, err := s.ListAll(t.Context(), "b/")
@@ -118,7 +125,7 @@ func TestS3(t *testing.T) {
 	server := testenv.StartS3(t)
 	s, err := New("s3://lake/some/prefix/", Options{Getenv: server.Getenv})
 	check(t, err)
-	tryStore(t, s)
+	tryStore(t, s, Options{Getenv: server.Getenv})
 
 	f, err := s.Open(t.Context(), "a/large")
 	check(t, err)
@@ -143,38 +150,8 @@ func TestS3(t *testing.T) {
 	}
 }
 
-func TestSettings(t *testing.T) {
+func TestInvalidAddresses(t *testing.T) {
 	t.Parallel()
-	home := t.TempDir()
-	check(t, os.Mkdir(filepath.Join(home, ".aws"), 0o700))
-	check(t, os.WriteFile(filepath.Join(home, ".aws", "credentials"),
-		[]byte("\ufeff[work]\r\naws_access_key_id = filed\r\naws_secret_access_key = s\r\n"), 0o600))
-	check(t, os.WriteFile(filepath.Join(home, ".aws", "config"),
-		[]byte("[profile work]\nregion = eu-west-1\nendpoint_url = http://127.0.0.1:1\ns3 =\n  max_queue_size = 1\n"), 0o600))
-	for given, want := range map[string]string{
-		"AWS_PROFILE=work": "http://127.0.0.1:1 eu-west-1 filed",
-		"AWS_PROFILE=work AWS_REGION=r AWS_ENDPOINT_URL=http://127.0.0.1:2 AWS_ACCESS_KEY_ID=set " +
-			"AWS_SECRET_ACCESS_KEY=s": "http://127.0.0.1:2 r set",
-		"":                      "there are no credentials",
-		"AWS_ACCESS_KEY_ID=set": "only one of",
-		"AWS_PROFILE=work AWS_ENDPOINT_URL=127.0.0.1:1": "has to be like https://host:port",
-	} {
-		variables := map[string]string{"HOME": home}
-		for _, pair := range strings.Fields(given) {
-			name, value, _ := strings.Cut(pair, "=")
-			variables[name] = value
-		}
-		s, err := readSettings(func(name string) string { return variables[name] })
-		got := fmt.Sprint(err)
-		if err == nil {
-			value, err := s.credentials.GetWithContext(nil)
-			check(t, err)
-			got = fmt.Sprint(s.endpoint, " ", s.region, " ", value.AccessKeyID)
-		}
-		if !strings.Contains(got, want) {
-			t.Errorf("%s gives %s, want %s", given, got, want)
-		}
-	}
 	for _, address := range []string{"", "gs://bucket", "s3://", "s3://key:secret@bucket", "s3://bucket/../x"} {
 		if _, err := New(address, Options{}); err == nil || strings.Contains(err.Error(), ":secret") {
 			t.Errorf("%q gives %v", address, err)

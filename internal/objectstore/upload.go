@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"encoding/hex"
+	"fmt"
 	"io"
 	"time"
 
@@ -28,6 +30,7 @@ type upload struct {
 	buffer []byte
 	id     string // "" before the first part
 	parts  []minio.CompletePart
+	size   int64 // of the parts
 	err    error
 }
 
@@ -79,6 +82,7 @@ func (u *upload) sendPart() (err error) {
 	number := len(u.parts) + 1
 	part, err := u.client.PutObjectPart(ctx, u.name, u.key, u.id, number, bytes.NewReader(u.buffer), int64(len(u.buffer)),
 		minio.PutObjectPartOptions{Md5Base64: checksum, DisableContentSha256: true})
+	u.size += int64(len(u.buffer))
 	u.parts, u.buffer = append(u.parts, minio.CompletePart{PartNumber: number, ETag: part.ETag}), u.buffer[:0]
 	return err
 }
@@ -97,6 +101,36 @@ func (u *upload) finish() error {
 	// A store may take many minutes to join the parts of a very large object.
 	ctx, cancel := context.WithTimeout(u.ctx, patience*time.Duration(1+len(u.parts)/100))
 	defer cancel()
+	before, known := u.present(ctx)
 	_, err := u.client.CompleteMultipartUpload(ctx, u.name, u.key, u.id, u.parts, minio.PutObjectOptions{})
+	if err == nil {
+		return nil
+	}
+	// The store may have completed the upload although its answer was lost. A repeated request then finds no upload.
+	// An older object of the same size must not be taken for the result.
+	after, _ := u.present(ctx)
+	if after.Size == u.size && (after.ETag == u.expectedETag() || known && after.ETag != before.ETag) {
+		return nil
+	}
 	return err
+}
+
+// present describes the object that has the key now, and is zero if there is none. known is false if the store does
+// not tell.
+func (u *upload) present(ctx context.Context) (_ minio.ObjectInfo, known bool) {
+	info, err := u.client.StatObject(ctx, u.name, u.key, minio.StatObjectOptions{})
+	if err != nil {
+		return minio.ObjectInfo{}, minio.ToErrorResponse(err).Code == minio.NoSuchKey
+	}
+	return info, true
+}
+
+// expectedETag returns the ETag that most stores give to an object with these parts, unless they encrypt it.
+func (u *upload) expectedETag() string {
+	all := md5.New()
+	for _, part := range u.parts {
+		sum, _ := hex.DecodeString(part.ETag) // if it is no checksum, the result equals no ETag
+		all.Write(sum)
+	}
+	return fmt.Sprintf("%x-%d", all.Sum(nil), len(u.parts))
 }

@@ -161,7 +161,7 @@ var layers = map[string][]string{
 	"tests/bench":          {"client", "codecs/parquetfile", "examples/nexmark"},
 	"internal/testenv":     {},
 	"internal/diskfile":    {},
-	"internal/objectstore": {"internal/diskfile"},
+	"internal/objectstore": {"internal/diskfile", "internal/usertext"},
 	"tests/torture":        {},
 	"cmd/leat":             nil, // wiring: sees everything
 

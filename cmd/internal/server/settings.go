@@ -18,6 +18,7 @@ import (
 	"leat/api/access"
 	"leat/api/node"
 	"leat/codecs"
+	"leat/internal/objectstore"
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/sink"
@@ -131,7 +132,7 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 	if err := c.readOrigins(); err != nil {
 		return nil, err
 	}
-	warnings = append(warnings, replicated...)
+	warnings = append(append(warnings, replicated...), c.unusedForS3(getenv)...)
 	more, err := c.checkTLS()
 	if err != nil {
 		return nil, err
@@ -161,6 +162,14 @@ func (c *Settings) readOutside(getenv func(string) string) (err error) {
 		return wrongSetting("--postgres: %v", err)
 	}
 	return nil
+}
+
+// unusedForS3 returns warnings about the settings of the AWS tools that have no effect, if the node uses S3.
+func (c *Settings) unusedForS3(getenv func(string) string) []string {
+	if !strings.Contains(c.Files, "s3://") && !objectstore.IsURL(c.Backups.To) && !objectstore.IsURL(c.Restore) {
+		return nil
+	}
+	return objectstore.Warnings(getenv)
 }
 
 // listenToOthers makes a node of a cluster without an explicit host listen on its host in the list

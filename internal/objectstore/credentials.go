@@ -1,0 +1,241 @@
+package objectstore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"leat/internal/usertext"
+)
+
+// keySource gets credentials. They never expire if their Expiration is zero.
+type keySource func(*credentials.CredContext) (credentials.Value, error)
+
+// renewing is a credentials.Provider that reads the files again whenever its credentials have expired.
+type renewing struct {
+	credentials.Expiry
+	getenv  func(string) string
+	forever bool
+}
+
+func (r *renewing) IsExpired() bool { return !r.forever && r.Expiry.IsExpired() }
+
+func (r *renewing) Retrieve() (credentials.Value, error) { return r.RetrieveWithCredContext(nil) }
+
+func (r *renewing) RetrieveWithCredContext(cc *credentials.CredContext) (v credentials.Value, err error) {
+	e, err := readEnvironment(r.getenv)
+	if err != nil {
+		return v, err
+	}
+	source, err := e.findCredentials()
+	if err != nil {
+		return v, err
+	}
+	if v, err = source(cc); err != nil {
+		return v, err
+	}
+	r.forever = v.Expiration.IsZero()
+	r.SetExpiration(v.Expiration, credentials.DefaultExpiryWindow)
+	return v, nil
+}
+
+// findCredentials returns the first source that is configured. It does not call it.
+func (e *environment) findCredentials() (keySource, error) {
+	id, secret := e.getenv("AWS_ACCESS_KEY_ID"), e.getenv("AWS_SECRET_ACCESS_KEY")
+	role, hasRole := inProfile("role_arn", e.name), e.profile["role_arn"] != ""
+	if (id == "") != (secret == "") {
+		return nil, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set")
+	}
+	if id != "" {
+		if hasRole {
+			e.unused(role, "AWS_ACCESS_KEY_ID comes first, as for the AWS command line; unset it to assume the role")
+		}
+		return fixedKeys(id, secret, cmp.Or(e.getenv("AWS_SESSION_TOKEN"), e.getenv("AWS_SECURITY_TOKEN")), false), nil
+	}
+	var source keySource
+	var noRole error
+	if hasRole {
+		if source, noRole = e.role(e.name, nil); noRole == nil {
+			return source, nil
+		}
+	}
+	switch source = e.ownCredentials(e.name); {
+	case source == nil:
+		source = e.machineCredentials()
+	case e.getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
+		e.unused("AWS_WEB_IDENTITY_TOKEN_FILE", "the credentials of the AWS profile %q come first", e.name)
+	}
+	switch {
+	case source == nil && hasRole:
+		return nil, fmt.Errorf("%s cannot be used: %w", role, noRole)
+	case source == nil && e.profile["login_session"] != "":
+		return nil, fmt.Errorf("%s cannot be used: %s", inProfile("login_session", e.name), exportAdvice(e.name))
+	case source == nil:
+		return nil, fmt.Errorf("there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put "+
+			"them into the profile %q of %s; for the role of an EC2 instance, set AWS_EC2_METADATA_SERVICE_ENDPOINT",
+			e.name, e.keyFile)
+	case hasRole:
+		e.unused(role, "%v", noRole)
+	case e.getenv("AWS_ROLE_ARN") != "" && e.getenv("AWS_WEB_IDENTITY_TOKEN_FILE") == "":
+		e.unused("AWS_ROLE_ARN", "it needs AWS_WEB_IDENTITY_TOKEN_FILE; otherwise write role_arn in a profile")
+	}
+	return source, nil
+}
+
+func exportAdvice(profile string) string {
+	return "select another profile that has credential_process = aws configure export-credentials --profile " + profile
+}
+
+// fixedKeys returns a source of these keys. Those of a file expire at once, so that a change of it takes effect.
+func fixedKeys(id, secret, token string, ofFile bool) keySource {
+	return func(*credentials.CredContext) (credentials.Value, error) {
+		v := credentials.Value{
+			AccessKeyID: id, SecretAccessKey: secret, SessionToken: token, SignerType: credentials.SignatureV4,
+		}
+		if ofFile {
+			v.Expiration = time.Unix(1, 0)
+		}
+		return v, nil
+	}
+}
+
+// ownCredentials returns the credentials that a profile has without a role, nil if there are none.
+func (e *environment) ownCredentials(name string) keySource {
+	switch p := e.sections["profile "+name]; {
+	case p["aws_access_key_id"] != "":
+		token := cmp.Or(p["aws_session_token"], p["aws_security_token"])
+		return fixedKeys(p["aws_access_key_id"], p["aws_secret_access_key"], token, true)
+	case p["sso_role_name"] != "":
+		return named(inProfile("SSO", name), (&credentials.FileAWSCredentials{Profile: name}).RetrieveWithCredContext)
+	case p["credential_process"] != "":
+		return named(inProfile("credential_process", name), processKeys(p["credential_process"], e.getenv("HOME")))
+	}
+	return nil
+}
+
+// machineCredentials returns the credentials of a pod, a container or an EC2 instance, nil if there are none.
+func (e *environment) machineCredentials() keySource {
+	if file := e.getenv("AWS_WEB_IDENTITY_TOKEN_FILE"); file != "" {
+		return named("AWS_WEB_IDENTITY_TOKEN_FILE",
+			e.webIdentity(file, e.getenv("AWS_ROLE_ARN"), e.getenv("AWS_ROLE_SESSION_NAME")))
+	}
+	if source := e.container(); source != nil {
+		return source
+	}
+	return e.instance()
+}
+
+func (e *environment) webIdentity(tokenFile, role, session string) keySource {
+	var iam credentials.IAM
+	iam.Endpoint, _ = e.stsEndpoint()
+	iam.EKSIdentity.TokenFile = usertext.Path(tokenFile, e.getenv("HOME"))
+	iam.EKSIdentity.RoleARN, iam.EKSIdentity.RoleSessionName = role, session
+	return iam.RetrieveWithCredContext
+}
+
+func (e *environment) container() keySource {
+	var iam credentials.IAM
+	iam.Container.CredentialsRelativeURI = e.getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
+	iam.Container.CredentialsFullURI = e.getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
+	if iam.Container.CredentialsRelativeURI == "" && iam.Container.CredentialsFullURI == "" {
+		return nil
+	}
+	return named("the role of the container", iam.RetrieveWithCredContext)
+}
+
+// instance returns the credentials of an EC2 instance. Unlike the AWS tools, it returns nil unless a setting names the
+// address of the metadata service. On other machines than those of EC2, the usual address may belong to anybody.
+func (e *environment) instance() keySource {
+	const variable, disabled = "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_EC2_METADATA_DISABLED"
+	address := e.getenv(variable)
+	switch {
+	case e.switchedOn(disabled, "") == "":
+		address = cmp.Or(address, e.profile["ec2_metadata_service_endpoint"])
+	case address != "":
+		e.unused(disabled, "%s comes first; unset it to leave the metadata service alone", variable)
+	}
+	if address == "" {
+		return nil
+	}
+	return named("the role of the EC2 instance", (&credentials.IAM{Endpoint: address}).RetrieveWithCredContext)
+}
+
+// role returns the credentials of the role of a profile. chain has the profiles that have led to it by source_profile.
+func (e *environment) role(name string, chain []string) (keySource, error) {
+	p, what := e.sections["profile "+name], inProfile("role_arn", name)
+	if file := p["web_identity_token_file"]; file != "" {
+		return named(what, e.webIdentity(file, p["role_arn"], p["role_session_name"])), nil
+	}
+	if p["mfa_serial"] != "" {
+		return nil, errors.New("mfa_serial needs a code, for which Leat cannot ask: " + exportAdvice(name))
+	}
+	seconds, err := strconv.Atoi(cmp.Or(p["duration_seconds"], "3600"))
+	if err != nil {
+		return nil, errors.New("duration_seconds is not a number")
+	}
+	caller, err := e.caller(name, chain)
+	if err != nil {
+		return nil, err
+	}
+	address, region := e.stsEndpoint()
+	return func(cc *credentials.CredContext) (credentials.Value, error) {
+		keys, err := caller(cc)
+		if err != nil {
+			return keys, err
+		}
+		sts := &credentials.STSAssumeRole{STSEndpoint: address, Options: credentials.STSAssumeRoleOptions{
+			AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
+			Location: region, DurationSeconds: seconds, RoleARN: p["role_arn"], ExternalID: p["external_id"],
+			RoleSessionName: cmp.Or(p["role_session_name"], "leat"),
+		}}
+		return named(what, sts.RetrieveWithCredContext)(cc)
+	}, nil
+}
+
+// caller returns the credentials with which the role of a profile is assumed.
+func (e *environment) caller(name string, chain []string) (source keySource, err error) {
+	p := e.sections["profile "+name]
+	lack := "the profile has neither source_profile, nor credential_source, nor web_identity_token_file"
+	switch from, kind := p["source_profile"], p["credential_source"]; {
+	case from != "":
+		other := e.sections["profile "+from]
+		if from != name && other["role_arn"] != "" && other["aws_access_key_id"] == "" {
+			if slices.Contains(chain, from) {
+				return nil, fmt.Errorf("source_profile leads back to the profile %q", from)
+			}
+			return e.role(from, append(chain, name))
+		}
+		source, lack = e.ownCredentials(from), fmt.Sprintf("its source_profile %q has no credentials", from)
+	case kind == "EcsContainer":
+		source, lack = e.container(), "credential_source needs AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI"
+	case kind == "Ec2InstanceMetadata":
+		source, lack = e.instance(), "credential_source needs AWS_EC2_METADATA_SERVICE_ENDPOINT"
+	case kind != "":
+		lack = fmt.Sprintf("credential_source = %s gives no credentials; use source_profile", kind)
+	}
+	if source == nil {
+		return nil, errors.New(lack)
+	}
+	return source, nil
+}
+
+// named returns a source that tries again if it gets no answer, and whose errors say which setting they come from.
+func named(setting string, source keySource) keySource {
+	return func(cc *credentials.CredContext) (v credentials.Value, err error) {
+		retry(contextOf(cc), func() (again bool) {
+			v, err = source(cc)
+			failed, ok := errors.AsType[*url.Error](err)
+			return ok && !failed.Timeout()
+		})
+		if err != nil { // not wrapped, so that it is not taken for an error of the store
+			return v, fmt.Errorf("get credentials by %s: %v", setting, err)
+		}
+		return v, nil
+	}
+}
