@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/compress"
@@ -29,6 +30,8 @@ type Reader struct {
 	err     error // that has ended the reading
 	// nonFinite is the name of a column with NaN or an infinity, "" if there has been none.
 	nonFinite string
+	notes     []string // on the schema
+	without   []Column
 }
 
 // cursor reads the values of a leaf in a row group.
@@ -64,6 +67,12 @@ func NewReader(in io.ReaderAt, size int64) (r *Reader, err error) {
 		return nil, fmt.Errorf("the schema of the Parquet file is damaged: %w", err)
 	}
 	r.cursors = make([]cursor, tree.leaves)
+	if schema, found := file.Lookup(arrowSchemaKey); found {
+		r.notes = durationNotes(schema)
+	}
+	if columns, found := file.Lookup(withoutKey); found {
+		r.without = parseWithout(columns)
+	}
 	return r, nil
 }
 
@@ -103,9 +112,10 @@ func (r *Reader) Number() int { return r.number }
 // Notes returns a sentence for each way in which the rows so far differ from the file.
 func (r *Reader) Notes() []string {
 	if r.nonFinite == "" {
-		return nil
+		return r.notes
 	}
-	return []string{fmt.Sprintf("column %q has NaN or an infinity, which JSON lacks: they are read as null", r.nonFinite)}
+	return append(slices.Clip(r.notes),
+		fmt.Sprintf("column %q has NaN or an infinity, which JSON lacks: they are read as null", r.nonFinite))
 }
 
 // Next returns the next row, which is valid until the following call. The error is io.EOF after the last row.

@@ -237,34 +237,6 @@ func (r *Reader) decimal(v parquet.Value, scale int) {
 	}
 }
 
-// appendTime appends a time with the digits of its unit, so that the texts of a column have the order of the times.
-func appendTime(dst []byte, t *scalarType, v parquet.Value) []byte {
-	const daySeconds, julianEpoch = dayMs / 1000, 2440588
-	if t.of == Date {
-		return time.Unix(signed(v)*daySeconds, 0).UTC().AppendFormat(dst, time.DateOnly)
-	}
-	var at time.Time
-	layout := "2006-01-02T15:04:05.000000000"
-	switch {
-	case v.Kind() == parquet.Int96: // nanoseconds of the day, and the Julian day
-		n := v.Int96()
-		at = time.Unix((int64(int32(n[2]))-julianEpoch)*daySeconds, int64(n[1])<<32|int64(n[0]))
-	case t.unit == time.Millisecond:
-		at, layout = time.UnixMilli(signed(v)), layout[:len(layout)-6]
-	case t.unit == time.Microsecond:
-		at, layout = time.UnixMicro(signed(v)), layout[:len(layout)-3]
-	default:
-		at = time.Unix(0, signed(v))
-	}
-	if t.of == Time {
-		layout = layout[len("2006-01-02T"):]
-	}
-	if dst = at.UTC().AppendFormat(dst, layout); t.of == Timestamp {
-		dst = append(dst, 'Z')
-	}
-	return dst
-}
-
 func appendBytes(dst []byte, t Type, b []byte) []byte {
 	switch t {
 	case JSON:
@@ -275,9 +247,7 @@ func appendBytes(dst []byte, t Type, b []byte) []byte {
 	case UUID:
 		return fmt.Appendf(dst, `"%x-%x-%x-%x-%x"`, b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 	case interval:
-		number := binary.LittleEndian.Uint32
-		months, days, ms := number(b), number(b[4:]), number(b[8:])
-		return fmt.Appendf(dst, `"P%dM%dDT%d.%03dS"`, months, days, ms/1000, ms%1000)
+		return append(appendInterval(append(dst, '"'), b), '"')
 	case Bytes:
 		return codecs.AppendJSON(dst, codecs.BytesValue(view(b)))
 	}
