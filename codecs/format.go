@@ -26,6 +26,8 @@ type FormatSpec struct {
 	// Exact decodes each Avro record with the schema with which it was written, and loses nothing: times keep their unit,
 	// and in objects and arrays NaN and the infinities are strings. The decoders implement ExactDecoder.
 	Exact bool
+	// Keys says that the format is that of the keys of the records, not of their values.
+	Keys bool
 }
 
 // Format decodes the records of a topic. A record with framing is decoded with the schema that the frame identifies,

@@ -88,7 +88,7 @@ func (s *session) replaceFile(
 	if !objectstore.IsURL(address) {
 		return diskfile.Replace(address, write)
 	}
-	store, name, err := objectstore.Beside(address, objectstore.Options{Getenv: s.getenv})
+	store, name, err := objectstore.Beside(address, s.storeOptions(address))
 	if err != nil {
 		return 0, usage("%v", err)
 	}

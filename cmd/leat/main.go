@@ -25,9 +25,10 @@ func main() {
 
 // shell is the environment of a command: streams, variables and the terminal.
 type shell struct {
-	in       io.Reader
-	out, err io.Writer
-	getenv   func(string) string
+	in         io.Reader
+	out, err   io.Writer
+	getenv     func(string) string
+	warnedOfS3 bool // err has the warnings about the settings for S3
 }
 
 func osShell() *shell {

@@ -20,6 +20,10 @@ func TestCommandsReadAndWriteObjects(t *testing.T) {
 	for _, c := range []struct{ flags, want string }{
 		{"--input - --to s3://lake/a/rows.parquet", "2 out"},
 		{"--input in=s3://lake/a/rows.parquet", `{"n":1}` + "\n" + `{"n":2,"_rest":{"N":3}}`},
+		{"--input - --to s3://lake/b/k=x/rows.parquet", "2 out"},
+		{"--input s3://lake/b", `{"n":1,"k":"x"}`},
+		{"--input s3://lake/*/k=x/*.parquet", `{"n":1,"k":"x"}`},
+		{"--input s3://lake/b/*.csv", "there are no files with records in s3://lake/b/*.csv"},
 		{"--input s3://lake/none.parquet", "open s3://lake/none.parquet: file does not exist"},
 		{"--input - --to s3://none/rows.csv", `has no bucket "none"`},
 		{"--input - --to gs://lake/rows.csv", "gs:// is not supported"},

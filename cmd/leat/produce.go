@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,8 @@ import (
 	"leat/client"
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/rows"
-	"leat/internal/objectstore"
+	"leat/codecs/debezium"
+	"leat/codecs/recordfile"
 	"leat/internal/usertext"
 
 	"github.com/spf13/cobra"
@@ -43,8 +45,11 @@ func newProduce(s *session) *cobra.Command {
 		Short: "Append one record, or each line of a file",
 		Long: `Append VALUE as one record, or with -f each line of a file, each element of a JSON array, or each row
 of a table (.csv, .tsv) or a Parquet file, as JSON. Text is in UTF-8 or UTF-16. The file may be
-compressed with gzip. Each column of a table has numbers, booleans or text; where a file can be read
-in two ways, a warning names both and the flag that decides.
+compressed with gzip or zstd. Each column of a table has numbers, booleans or text; where a file can
+be read in two ways, a warning names both and the flag that decides.
+
+-f may also name a folder, such as that of a sink, or a pattern in quotes like 'lake/**/*.parquet'.
+Folders like city=York then add their column to the rows.
 
 A file is sent in batches of at most 1000 records and 4 MiB, each all or nothing. With
 --idempotency-key the command can be repeated after a failure, and writes only what is missing; the
@@ -106,7 +111,7 @@ an Avro container file are sent as they are or, with --format, --schema or --sub
 
 func (p *production) register(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringArrayVarP(&p.files, "file", "f", nil, "file of lines to send, - for the standard input; can be repeated")
+	flags.StringArrayVarP(&p.files, "file", "f", nil, "file, folder or pattern to send, - for the standard input; can be repeated")
 	flags.StringVar(&p.key, "key", "", "key of the records; it also chooses the partition")
 	flags.StringVar(&p.idempotencyKey, "idempotency-key", "", "make the command safe to repeat")
 	flags.StringArrayVar(&p.headers, "header", nil, "header of the records, like source=web; can be repeated")
@@ -200,20 +205,32 @@ type produced struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-func (s *session) produceFile(ctx context.Context, c *client.Client, p production) error {
-	inputs := make([]io.ReadCloser, 0, len(p.files))
-	defer func() {
-		for _, in := range inputs {
-			in.Close()
-		}
-	}()
-	size := int64(0)
-	for _, name := range p.files { // all of them before anything is sent
-		in, bytes, err := s.openInput(name)
-		if err != nil {
+// input is what one -f names.
+type input struct {
+	name, path string
+	file       io.Reader         // nil for a folder or a pattern
+	several    []recordfile.File // their files
+}
+
+func (s *session) produceFile(ctx context.Context, c *client.Client, p production) (err error) {
+	inputs, size := make([]input, len(p.files)), int64(0)
+	for i, name := range p.files { // all of them before anything is sent
+		in := &inputs[i]
+		in.name, in.path = name, s.fullPath(name)
+		if in.several, err = s.findFiles(name); err != nil {
 			return err
 		}
-		inputs, size = append(inputs, in), size+bytes
+		for _, file := range in.several {
+			size += file.Size
+		}
+		if in.several == nil {
+			file, bytes, err := s.openInput(name)
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			in.file, size = file, size+bytes
+		}
 	}
 	u := upload{production: p, client: c, total: produced{OK: true, Topic: p.topic}}
 	if s.format == output.FormatTable {
@@ -221,9 +238,8 @@ func (s *session) produceFile(ctx context.Context, c *client.Client, p productio
 	}
 	u.bar = newProgress(s.err, size, "records")
 	started := time.Now()
-	var err error
 	for i := 0; i < len(inputs) && err == nil; i++ {
-		err = u.send(ctx, p.files[i], inputs[i])
+		err = u.send(ctx, inputs[i])
 	}
 	u.bar.finish()
 	total := u.total
@@ -255,51 +271,6 @@ func wasOrWere(n int64) string {
 	return " were"
 }
 
-// openInput opens a file, which may be s3://…, or the standard input for "-". size is 0 if it is unknown.
-func (s *session) openInput(name string) (in io.ReadCloser, size int64, err error) {
-	if name == "-" {
-		return io.NopCloser(s.in), 0, nil
-	}
-	if stdin, ok := s.in.(*interruptible); ok && s.isStream(name) {
-		in, err = openStream(stdin.ctx, s.path(name))
-		return in, 0, err
-	}
-	if objectstore.IsURL(name) {
-		return s.openObject(name)
-	}
-	f, err := os.Open(s.path(name))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, 0, &failure{exit: exitNotFound, code: "no_such_file", text: err.Error()}
-	}
-	if err != nil {
-		return nil, 0, err
-	}
-	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-		size = info.Size()
-	}
-	return f, size, nil
-}
-
-// openObject is openInput for a file on an object store.
-func (s *session) openObject(address string) (in io.ReadCloser, size int64, err error) {
-	store, name, err := objectstore.Beside(address, objectstore.Options{Getenv: s.getenv})
-	if err != nil {
-		return nil, 0, usage("%v", err)
-	}
-	ctx := context.Background()
-	if stdin, ok := s.in.(*interruptible); ok {
-		ctx = stdin.ctx
-	}
-	f, err := store.Open(ctx, name)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, 0, &failure{exit: exitNotFound, code: "no_such_file", text: err.Error()}
-	}
-	if err != nil {
-		return nil, 0, err
-	}
-	return f, f.Size(), nil
-}
-
 // upload sends the records of files to a topic.
 type upload struct {
 	production
@@ -314,23 +285,54 @@ type upload struct {
 // produceLines appends every record of one input.
 func produceLines(ctx context.Context, c *client.Client, p production, in io.Reader) (produced, error) {
 	u := upload{production: p, client: c}
-	err := u.send(ctx, "", in)
+	err := u.send(ctx, input{file: in})
 	return u.total, err
 }
 
-// send appends every record of a file. If an error occurs, the previous batches have already been written.
-func (u *upload) send(ctx context.Context, name string, in io.Reader) error {
+// open returns the records of an input.
+func (u *upload) open(ctx context.Context, in input, hints recordfile.Hints) (*recordfile.Reader, error) {
+	o := u.format.FileOptions(in.name, hints)
+	if u.envelope { // the lines are not rows
+		in.path = ""
+	}
+	if o.Path = in.path; in.several == nil {
+		return recordfile.Open(&countingReader{ctx: ctx, r: in.file, n: &u.read}, o)
+	}
+	files := slices.Clone(in.several)
+	for i, file := range in.several {
+		if u.envelope {
+			files[i].Path = path.Base(file.Path)
+		}
+		files[i].Open = func() (io.ReadCloser, error) {
+			opened, err := file.Open()
+			return &countedFile{countingReader{ctx: ctx, r: opened, n: &u.read}, opened}, err
+		}
+	}
+	o.MarkDeletions = o.Fits == nil || o.Fits(debezium.DeletedMember)
+	return recordfile.OpenAll(files, o)
+}
+
+// send appends every record of an input. If an error occurs, the previous batches have already been written.
+func (u *upload) send(ctx context.Context, in input) error {
 	hints, err := u.tables.hints()
 	if err != nil {
 		return err
 	}
-	b, binary, err := rows.OpenBatches(&countingReader{ctx: ctx, r: in, n: &u.read}, name, u.format, hints)
+	file, err := u.open(ctx, in, hints)
 	if err != nil {
 		return err
 	}
+	b, binary, err := rows.NewBatches(file, u.format, hints)
+	if err != nil {
+		file.Close()
+		return err
+	}
+	name := in.name
 	u.warn(name, b.Notes())
 	next := b.Next
-	if u.idempotencyKey == "" { // else the batches have to be the same when the command is repeated
+	if in.several != nil { // they do not make a reader wait
+		defer file.Close()
+	} else if u.idempotencyKey == "" { // else the batches have to be the same when the command is repeated
 		var stop func()
 		next, stop = b.Prompt(longestWait)
 		defer stop()
@@ -348,7 +350,10 @@ func (u *upload) send(ctx context.Context, name string, in io.Reader) error {
 		}
 		if err := u.sendBatch(sending, name, lines, binary); err != nil {
 			u.unanswered = true
-			return fmt.Errorf("lines from %d on: %w", lines.Line, err)
+			if err = fmt.Errorf("lines from %d on: %w", lines.Line, err); lines.File != "" {
+				err = fmt.Errorf("%s: %w", lines.File, err)
+			}
+			return err
 		}
 		u.bar.update(u.read.Load(), u.total.Records)
 	}
@@ -399,6 +404,11 @@ type countingReader struct {
 	n   *atomic.Int64
 }
 
+type countedFile struct {
+	countingReader
+	io.Closer
+}
+
 func (c *countingReader) Read(p []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
@@ -410,14 +420,14 @@ func (c *countingReader) Read(p []byte) (int, error) {
 
 // Stat describes the input if it is a file. Only then ReadAt can be used.
 func (c *countingReader) Stat() (os.FileInfo, error) {
-	if file, ok := c.r.(*os.File); ok {
+	if file, ok := c.r.(interface{ Stat() (os.FileInfo, error) }); ok {
 		return file.Stat()
 	}
 	return nil, errors.ErrUnsupported
 }
 
 func (c *countingReader) ReadAt(p []byte, offset int64) (int, error) {
-	file, ok := c.r.(*os.File)
+	file, ok := c.r.(io.ReaderAt)
 	if !ok {
 		return 0, errors.ErrUnsupported
 	}

@@ -51,7 +51,8 @@ files may be larger than memory. SPEC.json and FILE may be - for standard input.
 
 A file has JSON objects, CSV or TSV with a header, or is a Parquet file or an Avro container file.
 Avro records are converted to the schema of the spec if that has one. Text is in UTF-8 or UTF-16. A file
-may be compressed with gzip.
+may be compressed with gzip or zstd. FILE may also be a folder, such as that of a sink, or a pattern in
+quotes like 'lake/**/*.parquet'. Folders like city=York then add their column to the rows.
 If the spec has a binary format, each line is a record, in base64 with --encoding b64.
 Each column of a table has numbers, booleans or text; where a file can be read in two ways, a warning
 names both and the flag that decides.
@@ -70,7 +71,7 @@ The counters, warnings, and the first late rows and dead letters are printed to 
 		},
 	}
 	flags := c.Flags()
-	flags.StringArrayVar(&r.inputs, "input", nil, "file to read, FILE or TOPIC=FILE; repeat it for more topics")
+	flags.StringArrayVar(&r.inputs, "input", nil, "file, folder or pattern to read, FILE or TOPIC=FILE; repeat it for more topics")
 	flags.StringArrayVar(&r.namespaces, "kv", nil, `NAMESPACE=FILE with what a lookup reads, lines like {"key": "JFK", "value": {"name": "Kennedy"}}`)
 	flags.Int32Var(&r.partitions, "partitions", 1, "partitions of each topic, which get its lines in turn")
 	flags.StringVar(&r.appendTime, "append-time", "0", "append time of all records, epoch ms or like 2024-03-05T14:07:00Z")
@@ -215,7 +216,11 @@ func (r fileRun) config(s *session) (filerun.Config, error) {
 	for _, text := range r.inputs {
 		topic, file := splitInput(text)
 		files = append(files, file)
-		c.Inputs = append(c.Inputs, filerun.Input{Topic: topic, Name: file, Base64: r.encoding != "", Open: s.opener(file)})
+		in := filerun.Input{Topic: topic, Name: file, Path: s.fullPath(file), Base64: r.encoding != "", Open: s.opener(file)}
+		if in.Files, err = s.findFiles(file); err != nil {
+			return c, err
+		}
+		c.Inputs = append(c.Inputs, in)
 	}
 	for _, text := range r.namespaces {
 		name, file := splitInput(text)
@@ -223,7 +228,11 @@ func (r fileRun) config(s *session) (filerun.Config, error) {
 			return c, usage("--kv takes NAMESPACE=FILE, not %q", text)
 		}
 		files = append(files, file)
-		c.Namespaces = append(c.Namespaces, filerun.Namespace{Name: name, File: file, Open: s.opener(file)})
+		namespace := filerun.Namespace{Name: name, File: file, Open: s.opener(file)}
+		if namespace.Files, err = s.findFiles(file); err != nil {
+			return c, err
+		}
+		c.Namespaces = append(c.Namespaces, namespace)
 	}
 	if err := checkPipes(files, s.path); err != nil {
 		return c, err

@@ -33,10 +33,10 @@ A case is a set of files with the same NAME:
   NAME.late.ndjson          the expected late rows, if any
   NAME.dead_letters.ndjson  the expected dead letters, if any
 
-An input may also be .csv, .tsv, .jsonl, .avro or .parquet, and compressed (.gz). The .json files of a directory
-are its cases, except inputs.json. That has files for all of them, relative to it: {"TOPIC": "FILE",
-"kv:NAMESPACE": "FILE", "now()": "TIME"}. --input, --kv and --now take precedence. Space in JSON makes
-no difference.
+An input may also be .csv, .tsv, .jsonl, .avro or .parquet, and compressed (.gz, .zst). The .json files of a
+directory are its cases, except inputs.json. That has files, folders or patterns for all of them,
+relative to it: {"TOPIC": "FILE", "kv:NAMESPACE": "FILE", "now()": "TIME"}. --input, --kv and --now take
+precedence. Space in JSON makes no difference.
 
 --update writes the actual rows to the files of the expected ones: check the difference before you
 commit it. The exit code is 1 if a case fails.`,
@@ -63,7 +63,7 @@ commit it. The exit code is 1 if a case fails.`,
 				return err
 			}
 			for i := range cases {
-				cases[i].Hints, cases[i].NowMs = hints, nowMs
+				cases[i].Hints, cases[i].NowMs, cases[i].Find = hints, nowMs, s.findFiles
 			}
 			return runTestCases(cmd.Context(), s, cases, update)
 		},

@@ -18,6 +18,9 @@ type rowReader struct {
 	text      []byte
 	ends      []int // ends of the cells in text
 	cells     []string
+	// exact keeps the line ends within cells as they are, instead of making them LF, and fills quotedCells.
+	exact       bool
+	quotedCells []int // the indexes of the cells of the last row that have quotes
 }
 
 // rowsOf returns a reader for the rows of a text that is in memory. line is the number of its first line.
@@ -44,7 +47,7 @@ func (r *rowReader) next() ([]string, error) {
 	if n == 0 {
 		return nil, io.EOF
 	}
-	r.text, r.ends = r.text[:0], r.ends[:0]
+	r.text, r.ends, r.quotedCells = r.text[:0], r.ends[:0], r.quotedCells[:0]
 	if bytes.IndexByte(r.in.ahead()[:n], '"') < 0 {
 		r.split(r.in.ahead()[:n])
 	} else if n, err = r.splitQuoted(n); err != nil {
@@ -94,7 +97,9 @@ func (r *rowReader) splitQuoted(n int) (int, error) {
 		line := r.in.ahead()[:n]
 		if open := n - len(bytes.TrimLeft(line[at:], " ")); open < n && line[open] == '"' {
 			var err error
-			r.padded = r.padded || open > at
+			if r.padded = r.padded || open > at; r.exact {
+				r.quotedCells = append(r.quotedCells, len(r.ends))
+			}
 			if at, n, err = r.quoted(open, n); err != nil {
 				return 0, err
 			}
@@ -121,7 +126,9 @@ func (r *rowReader) quoted(open, n int) (at, end int, err error) {
 		mark := bytes.IndexByte(rest, '"')
 		if mark < 0 {
 			r.add(rest[:contentEnd(rest)])
-			if bytes.HasSuffix(rest, []byte{'\n'}) {
+			if r.exact {
+				r.add(rest[contentEnd(rest):])
+			} else if bytes.HasSuffix(rest, []byte{'\n'}) {
 				r.text = append(r.text, '\n')
 			}
 			at = n

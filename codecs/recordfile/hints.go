@@ -86,7 +86,8 @@ func needsQuotes(r rune) bool { return r <= ' ' || strings.ContainsRune("\"'`$&*
 // Check returns an error if none of the files has one of the columns in Text.
 func (h *Hints) Check(files ...*Reader) error {
 	for _, name := range h.Text {
-		if !slices.ContainsFunc(files, func(r *Reader) bool { return r.column(name) != nil }) {
+		has := func(r *Reader) bool { return r.column(name) != nil || slices.Contains(r.folderColumns, name) }
+		if !slices.ContainsFunc(files, has) {
 			return fmt.Errorf("%s: there is no table with this column%s", h.option("text", name), meant(name, files))
 		}
 	}

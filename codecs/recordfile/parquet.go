@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 
-	"leat/codecs"
 	"leat/codecs/parquetfile"
 )
 
@@ -73,11 +72,3 @@ func (p *parquetRecords) next() ([]byte, error) {
 }
 
 func (p *parquetRecords) at() int { return p.file.Number() }
-
-// RowType returns the type of the rows of a Parquet file, which are JSON, and nil for other files.
-func (r *Reader) RowType() *codecs.Type {
-	if p, ok := r.records.(*parquetRecords); ok {
-		return p.file.Type()
-	}
-	return nil
-}

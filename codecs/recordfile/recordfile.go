@@ -1,18 +1,17 @@
 // Package recordfile reads records from files in the usual formats: one record per line, JSON arrays, JSON objects over
-// several lines, CSV, TSV, Parquet and Avro container files. They may be compressed with gzip. Text may have any
-// encoding that package usertext supports. Its memory is limited by the longest record, not by the length of the file.
+// several lines, CSV, TSV, Parquet and Avro container files. They may be compressed with gzip or zstd. Text may
+// have any encoding that package usertext supports. Its memory is limited by the longest record, not by the length of
+// the file. It also reads the files of a folder as one.
 // Records of a text that is still being written are returned once they are complete; only a table needs a sample of
 // 8 MiB first, or a pause of its writer.
 package recordfile
 
 import (
 	"bufio"
-	"compress/gzip"
 	"errors"
-	"fmt"
 	"io"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"leat/codecs/avrocodec/container"
 	"leat/codecs/parquetfile"
@@ -26,10 +25,13 @@ const readBytes = 256 << 10
 
 // Options has what is known about a file before it is read.
 type Options struct {
-	// Name is the name of the file. The extensions .csv, .tsv and .tab, also followed by .gz, determine the format.
+	// Name is the name of the file. The extensions .csv, .tsv and .tab, also followed by .gz or .zst, determine the
+	// format.
 	Name string
+	// Path is the absolute name of the file, with slashes. Its folders may add columns, see File. It may be "".
+	Path string
 	// MaxRecord is the longest record of a text in bytes, by default and at most MaxRecordBytes. White space between
-	// records counts too.
+	// records counts too. Setting it also limits the memory for decompression.
 	MaxRecord int
 	// Rows is true if the records are rows. Then tables are also recognized by their content, and the elements of every
 	// JSON array are records. Otherwise each line of text is a record, and so is a JSON array on one line, unless the
@@ -44,13 +46,32 @@ type Options struct {
 	// first.
 	Pauses func() bool
 	Hints  Hints // for tables
+	// Texts names columns of tables and folders that are text. Unlike those of Hints.Text, they need not exist.
+	Texts []string
+	// Fits reports whether rows may get a member from a folder. nil means that they may get any.
+	Fits func(member string) bool
+	// MarkDeletions adds "__deleted": "true" to the deletions among the changes that a sink has written, so that they
+	// delete rows of a table. Table says that the records are known to be read as a table.
+	MarkDeletions, Table bool
+	// Types makes OpenAll read the types of all files first, for Reader.RowType.
+	Types bool
+
+	ofSink bool // the file is a table that a sink has written
+}
+
+func (o *Options) isText(column string) bool {
+	return slices.Contains(o.Hints.Text, column) || slices.Contains(o.Texts, column)
 }
 
 // Reader reads the records of a file. Not safe for concurrent use.
 type Reader struct {
 	records records
 	schema  string
-	notes   []string // about a text that is not read as a table
+	notes   []string // about a text that is not read as a table, and about folders
+
+	completion    *completion   // nil for several files, each of which has its own
+	folderColumns []string      // that the rows get
+	unadded       []folderValue // that they do not get, until the first row has been read
 }
 
 // records reads the records of one file format.
@@ -63,21 +84,31 @@ type records interface {
 
 // Open detects the format of a file, and returns a Reader for it.
 func Open(in io.Reader, o Options) (*Reader, error) {
-	r := bufio.NewReaderSize(in, readBytes)
-	raw := r
-	if usertext.StartsWith(r, "\x1f\x8b") {
-		unpacked, err := gzip.NewReader(r)
-		if err != nil {
-			return nil, fmt.Errorf("decompress: %w", err)
-		}
-		r = bufio.NewReaderSize(wholeGzip{unpacked}, readBytes)
+	r, err := open(in, o)
+	if err != nil {
+		return nil, err
+	}
+	f, types := place(File{Path: o.Path}), folderTypes{}
+	types.learn(f)
+	r.complete(f, types, &o, true)
+	for _, name := range o.Texts {
+		r.ReadAsText(name)
+	}
+	return r, nil
+}
+
+func open(in io.Reader, o Options) (*Reader, error) {
+	raw := bufio.NewReaderSize(in, readBytes)
+	r, err := unpack(raw, &o)
+	if err != nil {
+		return nil, err
 	}
 	if usertext.StartsWith(r, container.Magic) {
 		file, err := container.NewReader(r)
 		if err != nil {
 			return nil, err
 		}
-		return &Reader{records: &containerRecords{file: file}, schema: file.Text()}, nil
+		return &Reader{records: newContainerRecords(file), schema: file.Text()}, nil
 	}
 	if o.Binary {
 		return &Reader{records: &byteLines{in: newSource(r)}}, nil
@@ -98,6 +129,10 @@ func Open(in io.Reader, o Options) (*Reader, error) {
 	if c, at, _ := text.peekText(0); c == '<' && o.Rows && text.startsWith(at, "<?xml") {
 		return nil, &usertext.BinaryError{Format: "an XML document: convert it to NDJSON or CSV"}
 	}
+	if o.ofSink {
+		table, err := openSinkTable(text)
+		return &Reader{records: table}, err
+	}
 	if wait := o.Pauses; wait != nil {
 		o.Pauses = func() bool { return raw == r && r.Buffered() == 0 && wait() }
 	}
@@ -117,21 +152,33 @@ func Open(in io.Reader, o Options) (*Reader, error) {
 	return file, nil
 }
 
-// wholeGzip returns a clear error for a truncated gzip file.
-type wholeGzip struct{ *gzip.Reader }
-
-// Read implements io.Reader.
-func (r wholeGzip) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("the gzip file is cut short")
-	}
-	return n, err
-}
-
 // Next returns the next record, which is valid until the following call. The error is io.EOF after the last record.
 // Records of text files are never empty, and are UTF-8 without line ends unless Options.Binary is set.
-func (r *Reader) Next() ([]byte, error) { return r.records.next() }
+func (r *Reader) Next() ([]byte, error) {
+	record, err := r.records.next()
+	if err != nil || r.completion == nil {
+		return record, err
+	}
+	if r.unadded != nil {
+		r.noteUnadded(record)
+	}
+	return r.completion.apply(record), nil
+}
+
+// Close closes the file that a Reader of OpenAll has open. It does nothing for a Reader of Open.
+func (r *Reader) Close() {
+	if s, ok := r.records.(*fileSet); ok {
+		s.close()
+	}
+}
+
+// File returns the name of the file that has the last record if there are several, and otherwise "".
+func (r *Reader) File() string {
+	if s, ok := r.records.(*fileSet); ok {
+		return s.file.Name
+	}
+	return ""
+}
 
 // Schema returns the text of the Avro schema of an Avro container file, and "" for other files.
 func (r *Reader) Schema() string { return r.schema }
@@ -145,9 +192,13 @@ func (r *Reader) Line() int { return r.records.at() }
 func (r *Reader) Notes() []string {
 	switch file := r.records.(type) {
 	case *table:
-		return file.notes()
+		return append(file.notes(), r.notes...)
 	case *parquetRecords:
-		return file.file.Notes()
+		return slices.Concat(file.file.Notes(), r.notes)
+	case *containerRecords:
+		return slices.Concat(file.notes, r.notes)
+	case *fileSet:
+		return file.allNotes()
 	}
 	return r.notes
 }
@@ -161,13 +212,19 @@ func (r *Reader) IsText(column string) (text, known bool) {
 
 // ReadAsText makes a column of a table text, if the table has it. It must be called before Next.
 func (r *Reader) ReadAsText(column string) {
+	if s, ok := r.records.(*fileSet); ok {
+		s.options.Texts = append(slices.Clip(s.options.Texts), column)
+	}
 	if c := r.column(column); c != nil {
 		c.text, c.reading = true, reading{kind: asText}
 	}
 }
 
-// column returns a column of a table, nil if there is none with this name.
+// column returns a column of a table, nil if there is none with this name. Of several files, the current one counts.
 func (r *Reader) column(name string) *column {
+	if s, ok := r.records.(*fileSet); ok && s.current != nil {
+		return s.current.column(name)
+	}
 	t, ok := r.records.(*table)
 	if !ok {
 		return nil
@@ -180,27 +237,10 @@ func (r *Reader) column(name string) *column {
 	return nil
 }
 
-// containerRecords reads the records of an Avro container file.
-type containerRecords struct {
-	file   *container.Reader
-	number int
-}
-
-func (c *containerRecords) next() ([]byte, error) {
-	record, err := c.file.Next()
-	if err == nil {
-		c.number++
-	}
-	return record, err
-}
-
-func (c *containerRecords) at() int { return c.number }
-
 // separatorByName returns the separator of the cells in a file with this name, or 0 if the name does not identify a
 // table.
 func separatorByName(name string) rune {
-	name = strings.TrimSuffix(strings.ToLower(name), ".gz")
-	switch filepath.Ext(name) {
+	switch filepath.Ext(unpackedName(name)) {
 	case ".csv":
 		return ','
 	case ".tsv", ".tab":

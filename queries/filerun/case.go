@@ -35,13 +35,15 @@ import (
 //	NAME.dead_letters.ndjson  the dead letters, if any are expected
 //
 // An input of the case takes precedence over a shared one. Its name may end with .csv, .tsv, .jsonl or .avro instead of
-// .ndjson, followed by .gz. The files in inputs.json are relative to its directory.
+// .ndjson, followed by .gz or .zst. The files in inputs.json are relative to its directory.
 type Case struct {
 	Name   string
 	Spec   string            // file
 	Inputs map[string]string // by topic, or "kv:" and namespace; these take precedence over all others
 	Hints  recordfile.Hints  // for the inputs that are tables
 	NowMs  *int64            // the value of now(), which takes precedence over the files; nil = none
+	// Find returns the files of an input that is a folder or a pattern, and nil for others. If it is nil, there are none.
+	Find func(name string) ([]recordfile.File, error)
 }
 
 const (
@@ -227,19 +229,22 @@ func (c *Case) inputs(topics, names []string) (inputs []Input, namespaces []Name
 		if len(topics) == 1 {
 			candidates = append(candidates, c.base()+".input.ndjson")
 		}
-		file, err := c.file(topic, "input for topic "+strconv.Quote(topic), candidates, shared)
+		file, several, err := c.file(topic, "input for topic "+strconv.Quote(topic), candidates, shared)
 		if err != nil {
 			return nil, nil, err
 		}
-		inputs = append(inputs, Input{Topic: topic, Name: file, Open: opens(file)})
+		full, _ := filepath.Abs(file) // without it, the folders add no columns
+		inputs = append(inputs, Input{
+			Topic: topic, Name: file, Open: opens(file), Path: filepath.ToSlash(full), Files: several,
+		})
 	}
 	for _, name := range names {
 		candidates := []string{c.base() + ".kv." + name + ".ndjson"}
-		file, err := c.file(KVInput(name), "content for namespace "+strconv.Quote(name), candidates, shared)
+		file, several, err := c.file(KVInput(name), "content for namespace "+strconv.Quote(name), candidates, shared)
 		if err != nil {
 			return nil, nil, err
 		}
-		namespaces = append(namespaces, Namespace{Name: name, File: file, Open: opens(file)})
+		namespaces = append(namespaces, Namespace{Name: name, File: file, Open: opens(file), Files: several})
 	}
 	return inputs, namespaces, nil
 }
@@ -248,22 +253,31 @@ func opens(file string) func() (io.ReadCloser, error) {
 	return func() (io.ReadCloser, error) { return os.Open(file) }
 }
 
-// file returns the first file that exists: the one given, one beside the spec, or the shared one.
-func (c *Case) file(name, what string, candidates []string, shared map[string]string) (string, error) {
-	if given := c.Inputs[name]; given != "" {
-		candidates = []string{given}
-	} else if file := shared[name]; file != "" {
-		if !filepath.IsAbs(file) {
-			file = filepath.Join(filepath.Dir(c.Spec), filepath.FromSlash(file))
+// file returns the first file that exists: the one given, one beside the spec, or the shared one. several is not nil if
+// that is a folder or a pattern.
+func (c *Case) file(
+	name, what string, candidates []string, shared map[string]string,
+) (file string, several []recordfile.File, err error) {
+	named := c.Inputs[name]
+	if named != "" {
+		candidates = []string{named}
+	} else if named = shared[name]; named != "" {
+		if !filepath.IsAbs(named) {
+			named = filepath.Join(filepath.Dir(c.Spec), filepath.FromSlash(named))
 		}
-		candidates = append(candidates, file)
+		candidates = append(candidates, named)
 	}
-	file := firstThatExists(candidates)
+	file = firstThatExists(candidates)
+	if c.Find != nil && named != "" && (file == "" || file == named) {
+		if several, err = c.Find(named); several != nil || err != nil {
+			return named, several, err
+		}
+	}
 	if file == "" {
-		return "", fault.New(fault.NotFound, "not_found", "there is no %s: neither %s", what,
+		return "", nil, fault.New(fault.NotFound, "not_found", "there is no %s: neither %s", what,
 			strings.Join(candidates, " nor "))
 	}
-	return file, nil
+	return file, nil, nil
 }
 
 // shared returns the inputs that the cases of a directory share.
@@ -294,7 +308,7 @@ func firstThatExists(files []string) string {
 			}
 		}
 		for _, name := range names {
-			for _, end := range []string{"", ".gz"} {
+			for _, end := range []string{"", ".gz", ".zst"} {
 				if _, err := os.Stat(name + end); err == nil {
 					return name + end
 				}

@@ -16,7 +16,7 @@ type fileFormats struct {
 
 // Source implements plan.Formats. JSON has no format.
 func (f fileFormats) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
-	if file := f.feeds[spec.Topic]; file != nil && file.in != nil {
+	if file := f.feeds[spec.Topic]; file != nil && file.in != nil && !spec.Keys { // a file has only values
 		if row := file.in.file.RowType(); row != nil && !spec.Exact { // envelopes are read as plain JSON
 			return typedRows{row}, nil
 		}

@@ -20,6 +20,8 @@ type Namespace struct {
 	Name string
 	File string // name of the file, "" if it has none
 	Open func() (io.ReadCloser, error)
+	// Files, if not nil, has the files of a folder or a pattern, which are read instead of Open.
+	Files []recordfile.File
 }
 
 // held has the values of namespaces by key.
@@ -51,6 +53,14 @@ func (c *Config) namespaces(needed []string) (held, error) {
 }
 
 func (n *Namespace) read() (map[string][]byte, error) {
+	if n.Files != nil {
+		in, err := openAllRecords(n.Files, rows, recordfile.Options{})
+		if err != nil {
+			return nil, err
+		}
+		defer in.file.Close()
+		return readValues(in)
+	}
 	file, err := n.Open()
 	if err != nil {
 		return nil, err
@@ -60,6 +70,10 @@ func (n *Namespace) read() (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return readValues(in)
+}
+
+func readValues(in *records) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	for {
 		line, err := in.next()

@@ -33,8 +33,20 @@ const (
 
 // openRecords detects the format of a file. o has its name, which may be "", and what else is known.
 func openRecords(in io.Reader, kind recordKind, o recordfile.Options) (*records, error) {
+	return kind.records(recordfile.Open(in, kind.options(o)))
+}
+
+// openAllRecords is like openRecords for several files. The caller closes the Reader of the result.
+func openAllRecords(files []recordfile.File, kind recordKind, o recordfile.Options) (*records, error) {
+	return kind.records(recordfile.OpenAll(files, kind.options(o)))
+}
+
+func (kind recordKind) options(o recordfile.Options) recordfile.Options {
 	o.Rows, o.Lines, o.Binary = true, kind == base64Lines, kind == bytesInLines
-	file, err := recordfile.Open(in, o)
+	return o
+}
+
+func (kind recordKind) records(file *recordfile.Reader, err error) (*records, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,10 @@ type Input struct {
 	Topic  string // "" for the only topic that the query reads
 	Name   string // name of the file, "" if it has none
 	Open   func() (io.ReadCloser, error)
-	Base64 bool // lines are the base64 of records
+	Base64 bool   // lines are the base64 of records
+	Path   string // see recordfile.Options
+	// Files, if not nil, has the files of a folder or a pattern, which are read instead of Open.
+	Files []recordfile.File
 }
 
 // Config has the inputs and settings of a run.
@@ -107,16 +110,11 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 		return none, err
 	}
 	for topic, input := range inputs {
-		file, err := input.Open()
-		if err == nil {
-			defer file.Close()
-			err = within(ctx, func() error {
-				return sources[topic].open(file, kindOf(q, &input), recordfile.Options{Name: input.Name, Hints: c.Hints})
-			})
-		}
+		closeInput, err := sources[topic].openInput(ctx, q, &input, c.Hints)
 		if err != nil {
 			return none, fmt.Errorf("open the input of topic %q: %w", topic, err)
 		}
+		defer closeInput()
 	}
 	if err := sources.check(&c.Hints); err != nil {
 		return none, fault.New(fault.Invalid, CodeInvalidInput, "%w", err)
@@ -159,6 +157,32 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 		warned(warnings)
 	}
 	return counts, err
+}
+
+// openInput opens the file or files of a topic, and returns the function that closes them.
+func (f *feed) openInput(ctx context.Context, q *spec.Query, input *Input, hints recordfile.Hints) (func(), error) {
+	o := recordfile.Options{Name: input.Name, Path: input.Path, Hints: hints, Types: true}
+	for _, source := range q.Topics() {
+		o.Table = o.Table || source.Topic == input.Topic && source.Table != nil
+	}
+	o.MarkDeletions = o.Table
+	if input.Files != nil {
+		err := within(ctx, func() (err error) {
+			f.in, err = openAllRecords(input.Files, kindOf(q, input), o)
+			return err
+		})
+		return func() { f.in.file.Close() }, err
+	}
+	file, err := input.Open()
+	if err != nil {
+		return nil, err
+	}
+	closeFile := func() { _ = file.Close() } // it was only read
+	if err := within(ctx, func() error { return f.open(file, kindOf(q, input), o) }); err != nil {
+		closeFile()
+		return nil, err
+	}
+	return closeFile, nil
 }
 
 // setNow sets NowMs and AppendMs for a query with now().

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/codecs/jsoncodec"
 )
 
@@ -19,11 +20,16 @@ func (typedRows) Pin() string { return "" }
 // TypeOf implements codecs.Format.
 func (f typedRows) TypeOf(path codecs.Path) (codecs.KindSet, error) {
 	t, err := f.row.At(path)
+	if err != nil && path.Equal(member(debezium.DeletedMember)) && f.row.Leads(member("_op")) {
+		return codecs.Kinds(codecs.String, codecs.Missing), nil // see recordfile.Options.MarkDeletions
+	}
 	if err != nil {
 		return 0, err
 	}
 	return t.Cells(), nil
 }
+
+func member(name string) codecs.Path { return codecs.NewPath(codecs.Step{Member: name}) }
 
 // TypeAt implements codecs.Format.
 func (f typedRows) TypeAt(path codecs.Path) (*codecs.Type, error) { return f.row.At(path) }

@@ -18,7 +18,9 @@ func (b *binder) keyFormat(ctx context.Context, n Names, i int) {
 		return
 	}
 	// Without a schema of its own, the format reads each key with the schema that its frame identifies.
-	f, err := n.Formats.Source(ctx, codecs.FormatSpec{Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: n.SchemasOf})
+	f, err := n.Formats.Source(ctx, codecs.FormatSpec{
+		Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: n.SchemasOf, Keys: true,
+	})
 	if err != nil {
 		b.noFormat(s, err)
 	}

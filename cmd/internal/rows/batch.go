@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"leat/codecs"
 	"leat/codecs/recordfile"
 )
 
@@ -20,6 +21,7 @@ const (
 type Batch struct {
 	Line  int // first line in the file, from 1, or number of the first record in an Avro container file
 	Lines int
+	File  string // of that line, if there are several
 	Bytes []byte // valid until the next call of Next
 	size  int    // of the lines, without conversion
 }
@@ -35,22 +37,23 @@ type Batches struct {
 	buf    []byte
 }
 
-// OpenBatches detects the type of a file. The rows of an Avro container file and the lines of a text file, which are
-// JSON, are encoded in the format f. If f is nil, records are sent unchanged. name is the name of the file. binary is
-// true if the batches are base64. hints say how to read a table; besides, its columns are texts where the schema of f
-// has texts.
-func OpenBatches(in io.Reader, name string, f *Format, hints recordfile.Hints) (b *Batches, binary bool, err error) {
-	file, err := recordfile.Open(in, recordfile.Options{Name: name, Rows: f != nil, Hints: hints})
-	if err == nil {
-		err = hints.Check(file)
+// FileOptions returns the options for reading a file whose rows are to be encoded in the format, which may be nil.
+// hints say how to read a table; besides, its columns are texts where the schema has texts.
+func (f *Format) FileOptions(name string, hints recordfile.Hints) recordfile.Options {
+	o := recordfile.Options{Name: name, Rows: f != nil, Hints: hints}
+	if f != nil && f.row != nil {
+		o.Texts = f.texts
+		o.Fits = func(member string) bool { return f.row.Leads(codecs.NewPath(codecs.Step{Member: member})) }
 	}
-	if err != nil {
+	return o
+}
+
+// NewBatches divides a file that has been opened with FileOptions. The rows of an Avro container file and the lines of
+// a text file, which are JSON, are encoded in the format f. If f is nil, records are sent unchanged. binary is true if
+// the batches are base64.
+func NewBatches(file *recordfile.Reader, f *Format, hints recordfile.Hints) (b *Batches, binary bool, err error) {
+	if err := hints.Check(file); err != nil {
 		return nil, false, err
-	}
-	if f != nil {
-		for _, field := range f.texts {
-			file.ReadAsText(field)
-		}
 	}
 	b = &Batches{file: file, format: f, base64: !f.IsPlain()}
 	if file.Schema() != "" {
@@ -104,12 +107,15 @@ func (b *Batches) add(out *Batch, record []byte) (full bool, err error) {
 		return true, nil
 	}
 	if out.Lines++; out.Lines == 1 {
-		out.Line = b.file.Line()
+		out.Line, out.File = b.file.Line(), b.file.File()
 	}
 	if out.Bytes, err = b.append(out.Bytes, record); err != nil {
 		what := "line"
 		if isContainer {
 			what = "record"
+		}
+		if name := b.file.File(); name != "" {
+			what = name + ": " + what
 		}
 		return false, fmt.Errorf("%s %d: %w", what, b.file.Line(), err)
 	}

@@ -108,7 +108,7 @@ func TestBatchesOfTables(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, _, err := OpenBatches(strings.NewReader("id,version,n\n7,1.10,3\n"), "x.csv", f, recordfile.Hints{})
+	b, _, err := openBatches(strings.NewReader("id,version,n\n7,1.10,3\n"), "x.csv", f, recordfile.Hints{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestBatchesOfDamagedInput(t *testing.T) {
 		"no gzip":    strings.NewReader("\x1f\x8bnot gzip at all"),
 		"read error": io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(io.ErrClosedPipe)),
 	} {
-		b, _, err := OpenBatches(in, "", nil, recordfile.Hints{})
+		b, _, err := openBatches(in, "", nil, recordfile.Hints{})
 		for ok := true; ok && err == nil; {
 			_, ok, err = b.Next()
 		}
@@ -145,4 +145,12 @@ func TestBatchesOfDamagedInput(t *testing.T) {
 			t.Errorf("%s: no error", name)
 		}
 	}
+}
+
+func openBatches(in io.Reader, name string, f *Format, hints recordfile.Hints) (*Batches, bool, error) {
+	file, err := recordfile.Open(in, f.FileOptions(name, hints))
+	if err != nil {
+		return nil, false, err
+	}
+	return NewBatches(file, f, hints)
 }

@@ -24,7 +24,7 @@ func TestPrompt(t *testing.T) {
 			_, _ = io.WriteString(feed, strings.Repeat("fast\n", 2*batchLines))
 			feed.Close()
 		}()
-		b, _, err := OpenBatches(in, "", nil, recordfile.Hints{})
+		b, _, err := openBatches(in, "", nil, recordfile.Hints{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,7 +53,7 @@ func TestPrompt(t *testing.T) {
 func TestPromptStops(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b, _, err := OpenBatches(strings.NewReader(strings.Repeat("x\n", 5*batchLines)), "", nil, recordfile.Hints{})
+		b, _, err := openBatches(strings.NewReader(strings.Repeat("x\n", 5*batchLines)), "", nil, recordfile.Hints{})
 		if err != nil {
 			t.Fatal(err)
 		}

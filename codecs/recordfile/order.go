@@ -1,0 +1,91 @@
+package recordfile
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// dataExtensions are those of the files in a folder that have records. Hive gives its files none.
+var dataExtensions = []string{
+	"", ".parquet", ".parq", ".pq", ".avro", ".csv", ".tsv", ".tab", ".json", ".jsonl", ".ndjson",
+}
+
+// IsHidden reports whether readers of a folder skip a file, such as _SUCCESS or one that is still being written. name
+// is relative to the folder.
+func IsHidden(name string) bool {
+	return slices.ContainsFunc(strings.Split(name, "/"), func(element string) bool {
+		return strings.HasPrefix(element, ".") || strings.HasPrefix(element, "_") && !strings.Contains(element, "=")
+	})
+}
+
+// IsData reports whether the extension of a file is that of a format of records.
+func IsData(name string) bool { return slices.Contains(dataExtensions, path.Ext(unpackedName(name))) }
+
+// sortFiles sorts the files of sinks in the order in which they were written, whichever folders they are in. Other
+// files come first, by name. The result has a note if there are several runs.
+func sortFiles(files []*placedFile) (notes []string) {
+	firsts := map[string]int64{} // by run; two of them may begin in the same second
+	for _, f := range files {
+		if first, known := firsts[f.run]; f.ofSink() && (!known || f.first < first) {
+			firsts[f.run] = f.first
+		}
+	}
+	slices.SortStableFunc(files, func(a, b *placedFile) int {
+		if order := cmp.Or(strings.Compare(a.began, b.began), cmp.Compare(firsts[a.run], firsts[b.run]),
+			strings.Compare(a.run, b.run), cmp.Compare(a.first, b.first)); order != 0 {
+			return order
+		}
+		return compareNames(a.Path, b.Path)
+	})
+	if len(firsts) < 2 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the files are of %d runs of queries, so rows may come twice; for the newest run alone, "+
+		"name the pattern FOLDER/**/%s-*", len(firsts), files[len(files)-1].run)}
+}
+
+// compareNames compares texts, but the numbers in them by value, so that part-2 comes before part-10.
+func compareNames(a, b string) int {
+	for a != "" && b != "" {
+		restA, restB := strings.TrimLeft(a, "0123456789"), strings.TrimLeft(b, "0123456789")
+		if len(restA) == len(a) || len(restB) == len(b) {
+			if a[0] != b[0] {
+				return cmp.Compare(a[0], b[0])
+			}
+			a, b = a[1:], b[1:]
+			continue
+		}
+		x, y := strings.TrimLeft(a[:len(a)-len(restA)], "0"), strings.TrimLeft(b[:len(b)-len(restB)], "0")
+		if order := cmp.Or(cmp.Compare(len(x), len(y)), strings.Compare(x, y)); order != 0 {
+			return order
+		}
+		a, b = restA, restB
+	}
+	return cmp.Compare(len(a), len(b))
+}
+
+// change is a row that waits until those with lower offsets have been returned.
+type change struct {
+	offset int64
+	row    []byte
+	file   *placedFile
+	line   int
+}
+
+// changes implements heap.Interface, with the least offset on top.
+type changes []change
+
+func (h changes) Len() int           { return len(h) }
+func (h changes) Less(i, j int) bool { return h[i].offset < h[j].offset }
+func (h changes) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *changes) Push(c any)        { *h = append(*h, c.(change)) }
+
+func (h *changes) Pop() any {
+	last := len(*h) - 1
+	c := (*h)[last]
+	(*h)[last], *h = change{}, (*h)[:last]
+	return c
+}

@@ -1,0 +1,75 @@
+package filerun
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"strings"
+	"testing"
+
+	"leat/codecs/parquetfile"
+	"leat/codecs/recordfile"
+)
+
+func parquetOf(t *testing.T, rows ...string) string {
+	t.Helper()
+	var schema parquetfile.Schema
+	var file bytes.Buffer
+	schema.Learn([]byte(rows[0]))
+	w := parquetfile.NewWriter(&file, &schema, parquetfile.Options{})
+	for _, row := range rows {
+		if err := w.Append([]byte(row)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	return file.String()
+}
+
+func TestEveryFormatAsTable(t *testing.T) {
+	t.Parallel()
+	rows := []string{`{"k":"a","v":5}`, `{"k":"b","v":7}`, `{"k":"a","v":9}`}
+	lines := strings.Join(rows, "\n")
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	if _, err := io.WriteString(w, lines); err != nil || w.Close() != nil {
+		t.Fatal("the file is not compressed")
+	}
+	files := map[string]string{
+		"t.ndjson": lines, "t.json": "[" + strings.Join(rows, ",") + "]", "t.csv": "k,v\na,5\nb,7\na,9\n",
+		"t.tsv": "k\tv\na\t5\nb\t7\na\t9\n", "t.avro": string(containerOf(t, rows...)), "t.parquet": parquetOf(t, rows...),
+		"t.ndjson.gz": packed.String(),
+		// A frame of Zstandard with one block that is not compressed.
+		"t.ndjson.zst": "\x28\xb5\x2f\xfd\x20" + string([]byte{byte(len(lines)), byte(len(lines)<<3 | 1), byte(len(lines) >> 5), 0}) + lines,
+	}
+	const sum = `"aggregate":{"sum":"sum(v)"}`
+	for spec, want := range map[string]string{
+		`"source":{"topic":"t","table":{"key":"k"}},` + sum:        `{"sum":16}`,
+		`"source":{"topic":"t","table":{"key":["k","v"]}},` + sum:  `{"sum":21}`,
+		`"source":{"topic":"t","table":{"key":"upper(k)"}},` + sum: `{"sum":16}`,
+		`"join":{"on":[["k","k"]],"left":{"topic":"t","table":{"key":"k"}},"right":{"topic":"t","table":{"key":"k"}}},` +
+			`"aggregate":{"sum":"sum(left.v + right.v)"}`: `{"sum":32}`,
+		`"join":{"on":[["k","k"]],"left":{"topic":"t","event_time":"v"},"right":{"topic":"t","event_time":"v",` +
+			`"table":{"ttl":"1h"}}},"filter":"left.v == 9","select":{"v":"right.v"}`: `{"v":9}`,
+	} {
+		for name, content := range files {
+			one := input("t", content)
+			one.Name = name
+			several := Input{Files: []recordfile.File{{Name: name, Size: int64(len(content)), Open: func() (io.ReadCloser, error) {
+				return seekable{strings.NewReader(content)}, nil
+			}}}}
+			for _, in := range []Input{one, several} {
+				got, err := runOver(t.Context(), `{"name":"q",`+spec+`}`, 1, in)
+				if err != nil || strings.Join(got.rows, "") != want {
+					t.Errorf("%s over %s gives %v, want %s: %v", spec, name, got.rows, want, err)
+				}
+			}
+		}
+	}
+}
+
+type seekable struct{ *strings.Reader }
+
+func (seekable) Close() error { return nil }
