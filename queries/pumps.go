@@ -12,7 +12,6 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/output"
-	"leat/queries/results"
 	"leat/queries/sink"
 	"leat/queries/supervisor"
 )
@@ -56,7 +55,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.Topics, Docs: u.Docs, Topics: u.Sinks,
 		Spaces: u.Spaces, Formats: u.Formats, Name: v.Name, Outside: u.Outside, Patience: &sink.Patience{}, Clock: u.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.Logger,
-		Base: func() (log.Offset, error) { return u.baseOf(s) }, Ended: r.ended,
+		FileQuery: fileQuery{u, s}, Ended: r.ended,
 		Healthy: func() { r.monitor.SinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
@@ -108,24 +107,6 @@ func (r rounds) Whole() (*log.Offset, error) {
 }
 
 func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
-
-// baseOf returns the offset that the first row of a version's log has among the rows of all versions.
-func (u *runner) baseOf(s catalogue.Sink) (log.Offset, error) {
-	q, err := u.catalogue.Find(s.Version.Name)
-	if err != nil {
-		return 0, fault.New(fault.Unavailable, "not_ready", "look up the query: %v", err)
-	}
-	parts, err := results.PartsOf(u.Docs, q, s.To.Log)
-	if err != nil {
-		return 0, err
-	}
-	for _, part := range parts {
-		if part.Topic == s.To.Log.Topic(s.Version.ID) {
-			return part.Base, nil
-		}
-	}
-	return 0, fault.New(fault.Unavailable, "not_ready", "the earlier versions of the query have not ended yet")
-}
 
 // endOf waits until the end of an earlier version's log is known. The log of the current version has none. ok is false
 // if the query is stopped first.

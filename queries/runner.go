@@ -26,6 +26,7 @@ type runner struct {
 	catalogue *catalogue.Catalogue
 	writers   *writers.Index
 	runs      *supervisor.Supervisor[*queryRun]
+	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error) // Manager.Preview
 }
 
 // feedBytes bounds the decoded records that are kept for queries which are behind others.

@@ -202,18 +202,27 @@ func TestFileSinkMistakes(t *testing.T) {
 		m := newLake(t).start(t, querytest.Bus(t, nil))
 		defer m.stop()
 		for sink, want := range map[string]string{
-			`"files":"pond"`:                            "--files pond=FOLDER",
-			`"files":""`:                                "",
-			`"files":"s3://bucket"`:                     "name of a place",
-			`"files":"lake","path":"../x"`:              "folder within the place",
-			`"files":"lake","path":"a/../../x"`:         "folder within the place",
-			`"files":"lake","path":"/x"`:                "folder within the place",
-			`"files":"lake","format":"avro"`:            `"parquet", "ndjson" or "csv"`,
-			`"files":"lake","every":0`:                  "duration",
-			`"files":"lake","max_bytes":1e12`:           "number of bytes",
-			`"files":"lake","key":"day"`:                `"key"`,
-			`"files":"lake","partition_by":["dya"]`:     `no member "dya"`,
-			`"files":"lake","partition_by":"date(day)"`: `in "select"`,
+			`"files":"pond"`:                                       "--files pond=FOLDER",
+			`"files":""`:                                           "",
+			`"files":"s3://bucket"`:                                "name of a place",
+			`"files":"lake","path":"../x"`:                         "folder within the place",
+			`"files":"lake","path":"a/../../x"`:                    "folder within the place",
+			`"files":"lake","path":"/x"`:                           "folder within the place",
+			`"files":"lake","format":"avro"`:                       `"parquet", "ndjson" or "csv"`,
+			`"files":"lake","every":0`:                             "duration",
+			`"files":"lake","max_bytes":1e12`:                      "number of bytes",
+			`"files":"lake","compression":"lz4"`:                   `"zstd", "gzip" or "none"`,
+			`"files":"lake","format":"csv","compression":"snappy"`: "for Parquet",
+			`"files":"lake","columns":{"dya":"int"}`:               `no member "dya"`,
+			`"files":"lake","columns":{"day":"double"}`:            `did you mean "float"`,
+			`"files":"lake","columns":{"day":["dat"]}`:             `did you mean "date"`,
+			`"files":"lake","columns":{"day":"decimal(39,2)"}`:     "from 1 to 38 digits",
+			`"files":"lake","columns":{"day":[]}`:                  "a type is a name",
+			`"files":"lake","columns":["day"]`:                     "has a type for members",
+			`"files":"lake","format":"ndjson","columns":{}`:        "goes with Parquet and CSV",
+			`"files":"lake","key":"day"`:                           `"key"`,
+			`"files":"lake","partition_by":["dya"]`:                `no member "dya"`,
+			`"files":"lake","partition_by":"date(day)"`:            `in "select"`,
 		} {
 			spec := `{"name":"q","source":{"topic":"in"},"select":{"day":"day"},"sink":{` + sink + `}}`
 			_, err := m.Validate(t.Context(), []byte(spec))
@@ -246,11 +255,12 @@ func TestFilesOfRowsThatChange(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		l.want(t, append(before, `q/q-2 {"_op":"upsert","_offset":2,"id":1,"__op":0}`)...) // as in the results
-		m.wantSinkWarning("q", "an earlier run of this query")
+		m.wantSinkWarning("q", "")
 	})
 }
 
-// An edit continues the files. It cannot change the sink, because a recorded batch has to give the same files again.
+// An edit continues the files. Of the sink it can change only when batches end, because a recorded batch has to give the
+// same files again.
 func TestFilesAfterEdit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -259,8 +269,10 @@ func TestFilesAfterEdit(t *testing.T) {
 		defer m.stop()
 		m.create(toFiles(`},"select":{"n":"n"}`, `,"every":"1s"`))
 		time.Sleep(time.Minute)
-		if _, err := m.edit(toFiles(`},"select":{"n":"n"}`, `,"every":"1s","partition_by":"n"`)); err == nil {
-			t.Error("an edit has changed the folders")
+		for _, member := range []string{`"partition_by":"n"`, `"columns":{"n":"float"}`, `"compression":"gzip"`} {
+			if _, err := m.edit(toFiles(`},"select":{"n":"n"}`, `,"every":"2s",`+member)); err == nil {
+				t.Errorf("an edit has added %s", member)
+			}
 		}
 		if _, err := m.edit(toFiles(`},"select":{"n":"n","day":"date(n)"}`, `,"every":"1s"`)); err != nil {
 			t.Fatal(err)
@@ -268,8 +280,33 @@ func TestFilesAfterEdit(t *testing.T) {
 		querytest.Append(t, b, 0, `{"n":1}`)
 		time.Sleep(time.Minute)
 		l.want(t, `q/q-0 {"n":0}`, `q/q-1 {"n":1,"day":"1970-01-01"}`)
-		m.wantSinkWarning("q", "")
+		m.wantSinkWarning("q", `columns for "day" that its first files lack`)
 	})
+}
+
+func TestEditOfBatches(t *testing.T) {
+	t.Parallel()
+	for _, members := range []string{`}`, `,"table":{"key":"id"}}`} {
+		synctest.Test(t, func(t *testing.T) {
+			l, b := newLake(t), querytest.Bus(t, nil)
+			m := l.start(t, b)
+			defer m.stop()
+			m.create(toFiles(members, `,"every":"1s"`))
+			putRows(t, b, 0, 0)
+			for i, step := range []struct {
+				sink string
+				rows int
+			}{{`,"every":"1h"`, 1}, {``, 1}, {`,"max_bytes":1`, 4}, {`,"every":"1s"`, 5}} {
+				if _, err := m.edit(toFiles(members, step.sink)); err != nil {
+					t.Fatal(err)
+				}
+				if putRows(t, b, i+1, 0); len(l.rows(t)) != step.rows {
+					t.Errorf("after %s the files have %s", step.sink, l.rows(t))
+				}
+			}
+			m.wantSinkWarning("q", "")
+		})
+	}
 }
 
 // No run replaces the files of another one, and each says that they are there.

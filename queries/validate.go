@@ -58,6 +58,9 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 		return nil, nil, nil, fault.New(fault.Unavailable, "not_ready", "release 0.3 cannot run this query, and not all "+
 			"nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
+	if err := m.config.checkBeside04(ctx, p); err != nil {
+		return nil, nil, nil, err
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)

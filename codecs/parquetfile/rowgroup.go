@@ -24,6 +24,7 @@ type rowGroup struct {
 	running sync.WaitGroup
 	err     error
 	misfits Misfits
+	rests   [][]byte // the values of the column Rest
 
 	root    *node
 	leaves  []*leaf
@@ -100,9 +101,9 @@ func (g *rowGroup) row(row []byte) error {
 		return ErrMisfit
 	case len(g.left) > 0:
 		g.misfits.Rows++
-		from := len(g.memory)
-		g.memory = append(append(append(g.memory, '{'), g.left[1:]...), '}')
-		g.rest.add(parquet.ByteArrayValue(g.memory[from:]), 0, 1)
+		rest := slices.Concat([]byte("{"), g.left[1:], []byte("}"))
+		g.rests = append(g.rests, rest)
+		g.rest.add(parquet.ByteArrayValue(rest), 0, 1)
 	case g.rest != nil:
 		g.rest.add(parquet.Value{}, 0, 0)
 	}

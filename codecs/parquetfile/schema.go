@@ -65,6 +65,8 @@ type Column struct {
 	Fields []*Column `json:"fields,omitempty"`
 	// Incomplete means that a member was refused a field, because of its name or because there are too many.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Wider is the type that would also hold the values that did not fit, if there were any. See Widen.
+	Wider *Column `json:"wider,omitempty"`
 
 	open    bool           // values may still change the type
 	inexact bool           // it has had an integer that is not a float64

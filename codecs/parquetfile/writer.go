@@ -6,6 +6,7 @@ import (
 	"runtime"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
 )
 
 const (
@@ -25,6 +26,15 @@ type Options struct {
 	// Without names columns that the file does not have, because their values are stored elsewhere. If a row has such a
 	// member nevertheless, it goes to Rest.
 	Without []string
+	// Compression is "snappy", "zstd", "gzip" or "none"; "" = "snappy".
+	Compression string
+	// Misfit, if not nil, is called by Append and Close with each value of Rest, which is valid during the call.
+	Misfit func(rest []byte)
+}
+
+var compressions = map[string]compress.Codec{
+	"": &parquet.Snappy, "snappy": &parquet.Snappy, "zstd": &parquet.Zstd, "gzip": &parquet.Gzip,
+	"none": &parquet.Uncompressed,
 }
 
 // ErrMisfit is the error for a row that needs the column Rest, in a file without it. The file cannot be continued.
@@ -36,9 +46,9 @@ type Misfits struct {
 	Member string `json:"member"` // the last one that did not fit
 }
 
-// Writer writes rows to a Parquet file, compressed with Snappy. A value that does not fit its column is null there, and
-// the whole member of the row is in the column Rest. Row groups are encoded on several processors, so an error or a
-// misfit may be reported as late as by Close. Not safe for concurrent use.
+// Writer writes rows to a Parquet file. A value that does not fit its column is null there, and the whole member of the
+// row is in the column Rest. Row groups are encoded on several processors, so an error or a misfit may be reported as
+// late as by Close. Not safe for concurrent use.
 type Writer struct {
 	Misfits Misfits // since the Writer was created
 
@@ -56,7 +66,7 @@ func NewWriter(out io.Writer, s *Schema, o Options) *Writer {
 	w.current = &rowGroup{}
 	columns, unordered := w.current.lay(s, o)
 	options := []parquet.WriterOption{
-		parquet.NewSchema("row", columns), parquet.Compression(&parquet.Snappy), parquet.DataPageVersion(1),
+		parquet.NewSchema("row", columns), parquet.Compression(compressions[o.Compression]), parquet.DataPageVersion(1),
 		parquet.DataPageStatistics(false), parquet.DictionaryMaxBytes(dictionaryBytes),
 		parquet.PageBufferSize(min(pageBytes, openPagesBytes/len(w.current.leaves))),
 	}
@@ -108,7 +118,12 @@ func (w *Writer) commit(g *rowGroup) error {
 	if g.misfits.Rows > 0 {
 		w.Misfits = Misfits{Rows: w.Misfits.Rows + g.misfits.Rows, Member: g.misfits.Member}
 	}
-	g.text, g.ends, g.misfits = g.text[:0], g.ends[:0], Misfits{}
+	if w.options.Misfit != nil {
+		for _, rest := range g.rests {
+			w.options.Misfit(rest)
+		}
+	}
+	g.text, g.ends, g.misfits, g.rests = g.text[:0], g.ends[:0], Misfits{}, nil
 	_, err := g.pages.Commit()
 	return err
 }

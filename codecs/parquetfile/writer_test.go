@@ -72,6 +72,40 @@ func member(values ...string) (rows []string) {
 	return rows
 }
 
+// Widen finds a type for all values, also in a schema that was stored in between.
+func TestWiderTypes(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		column Column
+		values []string
+		want   string
+	}{
+		{Column{Type: Int}, []string{"0.5", "3"}, `"float"`},
+		{Column{Type: Int}, []string{"0.5", "true"}, `"json"`},
+		{Column{Type: Decimal, Precision: 4, Scale: 2}, []string{"1.2345", "123456.1"}, `"decimal(38,4)"`},
+		{Column{Type: Decimal, Precision: 4, Scale: 2}, []string{`"NaN"`}, `"json"`},
+		{Column{Type: Date}, []string{`"2024-03-05T10:00:00Z"`}, `"timestamp"`},
+		{Column{Type: Timestamp}, []string{`"infinity"`}, `"text"`},
+		{Column{Type: Timestamp}, []string{`"2024-03-05T10:00:00.123456789Z"`}, `"text"`},
+		{Column{Type: Map, Fields: []*Column{{Type: Int}}}, []string{`{"a":1,"b":1.5}`}, `{"*": "float"}`},
+		{Column{Type: Struct, Fields: []*Column{{Name: "a", Type: Int}}}, []string{`{"A":1}`}, `"json"`},
+	} {
+		c.column.Name = "v"
+		s := &Schema{Column: Column{Fields: []*Column{&c.column}}}
+		for _, row := range member(c.values...) {
+			w := NewWriter(io.Discard, s, Options{Rest: true, Misfit: s.Widen})
+			err := errors.Join(w.Append([]byte(row)), w.Close())
+			stored, _ := json.Marshal(s)
+			if s = (&Schema{}); errors.Join(err, json.Unmarshal(stored, s)) != nil {
+				t.Fatalf("%s: %v", stored, err)
+			}
+		}
+		if v := s.Fields[0]; v.Declaration() != c.want || !v.TooNarrow() || v.Type != c.column.Type {
+			t.Errorf("%v with %s is declared as %s, want %s", v, c.values, v.Declaration(), c.want)
+		}
+	}
+}
+
 func TestLearntTypesHoldAllValues(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -23,9 +23,9 @@ const (
 	SweepDone SweepState = "done"
 )
 
-// KeyedSink returns the sink of the results if it has a key, and otherwise nil.
+// KeyedSink returns the sink of the results if it has the latest row of each key, and otherwise nil.
 func (q *Query) KeyedSink() *sink.Sink {
-	i := slices.IndexFunc(q.Sinks, func(s sink.Sink) bool { return s.Log == output.Results && s.Key != nil })
+	i := slices.IndexFunc(q.Sinks, func(s sink.Sink) bool { return s.Log == output.Results && s.Keyed() })
 	if i < 0 {
 		return nil
 	}

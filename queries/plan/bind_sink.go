@@ -168,6 +168,9 @@ func (b *binder) sinks(ctx context.Context, n Names) {
 		}
 		b.sinkFormat(ctx, n, s)
 		b.warnLongNames(s)
+		if s.Keyed() && s.Key == nil && !b.spec.Flawed && b.Found() == 0 {
+			s.Identity = b.rowIdentity()
+		}
 		if n.Sinks == nil {
 			continue
 		}

@@ -67,7 +67,7 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 			continue
 		}
 		sample := s.sampler(ctx, n.lastValues)
-		warnings = append(warnings, b.noticeNames(i, sample)...)
+		warnings = slices.Concat(warnings, b.noticeNames(i, sample), b.noticeNeeds(i, sample))
 		if at := s.eventTime; at >= 0 && at < len(s.paths) {
 			columns := sample(s.paths[at : at+1])
 			if columns == nil {

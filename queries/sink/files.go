@@ -27,6 +27,10 @@ var filesKind = Kind{
 		{Name: "every", Doc: "how long a row waits for its file at most; default `\"5m\"`", Value: `"${5m}"`},
 		{Name: "max_bytes", Doc: "files are written earlier when the waiting rows have this size as JSON; default 64 MiB, " +
 			"at most 512 MiB", Value: "${1:67108864}"},
+		{Name: "columns", Doc: "the [types](#declared-types) of members of the output row; the others are inferred",
+			Value: `{ "${}": "float" }`},
+		{Name: "compression", Doc: "`\"zstd\"`, `\"gzip\"`, `\"none\"`, or `\"snappy\"` for Parquet; default: Snappy for " +
+			"Parquet, otherwise none", Value: `"${zstd}"`},
 	},
 	read: readFiles,
 }
@@ -55,6 +59,8 @@ var (
 type filesDriver struct {
 	place, path string // path is "" for the name of the query
 	format      string
+	compression string // "" = the default of the format
+	columns     []codecs.TypeField
 	partitionBy []string
 	every       time.Duration
 	maxBytes    int
@@ -81,8 +87,15 @@ func readFiles(r *spec.Reader, n *spec.Node) Target {
 	d.readLimits(r, n)
 	t := Target{Kind: "files", Name: strings.TrimSuffix(d.place+"/"+d.path, "/"), Needs04: true, driver: d}
 	t.Needs = d.readPartitionBy(r, n.Member("partition_by"))
+	t.Needs = append(t.Needs, d.readColumns(r, n.Member("columns"))...)
+	t.NeedsAfter04 = n.Member("columns") != nil || n.Member("compression") != nil
 	t.Settings = map[string]any{"format": d.format, "every_ms": d.every.Milliseconds(), "max_bytes": d.maxBytes}
-	t.Manner = " in " + d.format + ", every " + spec.FormatDuration(d.every.Milliseconds())
+	t.Manner = " in " + d.format
+	if d.readCompression(r, n.Member("compression")); d.compression != "" {
+		t.Settings["compression"] = d.compression
+		t.Manner += " (compression " + d.compression + ")"
+	}
+	t.Manner += ", every " + spec.FormatDuration(d.every.Milliseconds())
 	if d.partitionBy != nil {
 		t.Settings["partition_by"] = d.partitionBy
 		t.Manner += ", in folders by " + strings.Join(d.partitionBy, "/")
@@ -107,6 +120,48 @@ func (d *filesDriver) readLimits(r *spec.Reader, n *spec.Node) {
 		}
 		d.maxBytes = int(m.Value.Int())
 	}
+}
+
+func (d *filesDriver) readCompression(r *spec.Reader, n *spec.Node) {
+	if n == nil {
+		return
+	}
+	name, ok := r.Text(n)
+	if ok && name != "zstd" && name != "gzip" && name != "none" && (name != "snappy" || d.format != formatParquet) {
+		r.Invalid(n, `"compression" is "zstd", "gzip" or "none", and for Parquet also "snappy"`)
+	}
+	d.compression = name
+}
+
+// extension returns the end of the names of the files. Parquet compresses its pages, and not the whole file.
+func (d *filesDriver) extension() string {
+	if d.format == formatParquet {
+		return ".parquet"
+	}
+	return "." + d.format + map[string]string{"zstd": ".zst", "gzip": ".gz"}[d.compression]
+}
+
+// readColumns reads the declared types, and returns a node with the name of each member as its value.
+func (d *filesDriver) readColumns(r *spec.Reader, n *spec.Node) (members []*spec.Node) {
+	switch {
+	case n == nil:
+		return nil
+	case n.Kind != codecs.Object:
+		r.Invalid(n, `"columns" has a type for members of the output row, like {"price": "float"}`)
+		return nil
+	case d.format == formatNDJSON:
+		r.Invalid(n, `"columns" goes with Parquet and CSV: NDJSON has the rows as they are`)
+		return nil
+	}
+	for _, m := range n.Children {
+		if slices.ContainsFunc(d.columns, func(c codecs.TypeField) bool { return strings.EqualFold(c.Name, m.Name) }) {
+			r.Invalid(m, `"columns" has %q twice: readers of files ignore the case of names`, m.Name)
+		}
+		name := *m
+		name.Value = codecs.StringValue(m.Name)
+		d.columns, members = append(d.columns, codecs.TypeField{Name: m.Name, Type: r.Type(m)}), append(members, &name)
+	}
+	return members
 }
 
 // readPartitionBy reads a name or a list of names, and returns their nodes.

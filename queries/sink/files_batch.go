@@ -21,6 +21,7 @@ import (
 const (
 	operationMember = "_op"
 	offsetMember    = "_offset"
+	keyMember       = "_key" // only if the members of the rows do not tell them apart
 )
 
 // Estimates of the memory of a batch, in bytes.
@@ -34,7 +35,8 @@ const (
 type fileBatch struct {
 	files    []*fileRows // in the order of their first rows
 	byFolder map[string]*fileRows
-	end      log.Offset
+	end      log.Offset // in the log
+	nulls    nullValues
 	memory   int
 	arena    []byte
 }
@@ -42,14 +44,26 @@ type fileBatch struct {
 // fileRows has the rows of one file.
 type fileRows struct {
 	folder string     // below that of the sink, with a slash at the end; "" without "partition_by"
-	first  log.Offset // of its first row
+	first  log.Offset // of its first row, as in the name
 	rows   [][]byte
 }
 
-func (b *fileBatch) add(folder, row []byte) {
+// nullValues describes the first row that went to a folder for null.
+type nullValues struct {
+	Member   string `json:"member"`
+	Missing  bool   `json:"missing,omitempty"`  // the row did not have the member at all
+	Meant    string `json:"meant,omitempty"`    // a member with a similar name that it had instead
+	Deletion bool   `json:"deletion,omitempty"` // it was a deletion, and those never have the member
+}
+
+func newFileBatch(from log.Offset) *fileBatch {
+	return &fileBatch{byFolder: map[string]*fileRows{}, end: from}
+}
+
+func (b *fileBatch) add(folder, row []byte, offset log.Offset) {
 	file := b.byFolder[string(folder)]
 	if file == nil {
-		file = &fileRows{folder: string(folder), first: b.end}
+		file = &fileRows{folder: string(folder), first: offset}
 		b.files, b.byFolder[file.folder] = append(b.files, file), file
 		b.memory += fileMemory + len(folder)
 	}
@@ -59,20 +73,21 @@ func (b *fileBatch) add(folder, row []byte) {
 	}
 	b.arena = append(b.arena, row...)
 	file.rows = append(file.rows, b.arena[len(b.arena)-len(row):])
-	b.end, b.memory = b.end+1, b.memory+rowMemory
+	b.memory += rowMemory
 }
 
 // load reads the rows from the progress to an offset. It ends earlier if they take more memory than a limit that is
 // not 0.
 func (t *filesWriter) load(to log.Offset, limit int) (*fileBatch, error) {
-	b := &fileBatch{byFolder: map[string]*fileRows{}, end: t.saved.From}
-	s := t.newSplitter()
+	b, s := newFileBatch(t.saved.From), t.newSplitter()
 	full := func() bool { return limit > 0 && b.memory >= limit }
 	for b.end < to && !full() {
 		from := b.end
 		_, err := output.Scan(t.Logs, t.log(), from, to, output.ReadBytes, &t.buf, func(_ log.Offset, values, keys [][]byte) {
 			for i := 0; i < len(values) && !full(); i++ {
-				b.add(s.split(values[i], output.IsWithdrawal(keys[i]), t.saved.Base+b.end))
+				folder, row := s.split(values[i], keys[i], output.IsWithdrawal(keys[i]), t.saved.Base+b.end)
+				b.add(folder, row, t.saved.Base+b.end)
+				b.end++
 			}
 		})
 		if err != nil {
@@ -85,31 +100,43 @@ func (t *filesWriter) load(to log.Offset, limit int) (*fileBatch, error) {
 	if len(b.files) <= t.saved.Files || b.end < to && !full() {
 		return nil, errShort(t.log(), b.end, to)
 	}
+	b.nulls = s.nulls
 	return b, nil
 }
 
 // nameInFiles returns the name of a member in a row that changes. The members that the sink adds keep theirs, so "_op"
 // becomes "__op", and that one "___op".
-func nameInFiles(name string) string {
-	if bare := strings.TrimLeft(name, "_"); bare != name &&
-		(strings.EqualFold(bare, operationMember[1:]) || strings.EqualFold(bare, offsetMember[1:])) {
+func nameInFiles(name string, addsKey bool) string {
+	if bare := strings.TrimLeft(name, "_"); bare != name && (strings.EqualFold(bare, operationMember[1:]) ||
+		strings.EqualFold(bare, offsetMember[1:]) || addsKey && strings.EqualFold(bare, keyMember[1:])) {
 		return "_" + name
 	}
 	return name
 }
 
+// memberOf returns the name that a column has in the output row.
+func memberOf(column string, changes, addsKey bool) string {
+	if changes && nameInFiles(column, addsKey) != column {
+		return column[1:]
+	}
+	return column
+}
+
 // fieldsInFiles returns the types of the members of the rows in files.
-func (t *filesWriter) fieldsInFiles(row *codecs.Type) []codecs.TypeField {
+func (t *filesWriter) fieldsInFiles(members []codecs.TypeField) []codecs.TypeField {
 	if !t.Sink.Changes {
-		return row.Fields
+		return members
 	}
 	fields := []codecs.TypeField{
 		{Name: operationMember, Type: codecs.ScalarType(codecs.Kinds(codecs.String))},
 		{Name: offsetMember, Type: codecs.ScalarType(codecs.Kinds(codecs.Int))},
 	}
-	for _, f := range row.Fields {
+	if t.saved.AddsKey {
+		fields = append(fields, codecs.TypeField{Name: keyMember, Type: codecs.ScalarType(codecs.Kinds(codecs.String))})
+	}
+	for _, f := range members {
 		if f.Name != operators.WithdrawnMember || !t.Sink.Withdraws {
-			fields = append(fields, codecs.TypeField{Name: nameInFiles(f.Name), Type: f.Type})
+			fields = append(fields, codecs.TypeField{Name: nameInFiles(f.Name, t.saved.AddsKey), Type: f.Type})
 		}
 	}
 	return fields
@@ -120,16 +147,21 @@ type splitter struct {
 	names   []string // of "partition_by"
 	types   []parquetfile.Type
 	changes bool
+	addsKey bool
+	// inDeletions is Identity.InDeletions. If only is not nil, a row keeps only these members and those of names.
+	inDeletions, only []string
+	nulls             nullValues
 	// strips says that a member is left out of the row if the folder has its value, as readers of Parquet expect.
-	strips      bool
-	values      [][]byte // of names in the current row
-	folder, row []byte
+	strips           bool
+	values           [][]byte // of names in the current row
+	folder, row, key []byte
 }
 
 func (t *filesWriter) newSplitter() *splitter {
 	s := &splitter{
 		names: t.partitionBy, types: make([]parquetfile.Type, len(t.partitionBy)), values: make([][]byte, len(t.partitionBy)),
-		changes: t.Sink.Changes, strips: t.format == formatParquet,
+		changes: t.Sink.Changes, strips: t.format == formatParquet, addsKey: t.saved.AddsKey,
+		inDeletions: t.identity.InDeletions,
 	}
 	for i, name := range s.names {
 		if at := t.saved.Columns.Position(name); at >= 0 {
@@ -140,7 +172,7 @@ func (t *filesWriter) newSplitter() *splitter {
 }
 
 // split returns a folder and a row, which are valid until the next call.
-func (s *splitter) split(result []byte, withdrawn bool, offset log.Offset) (folder, row []byte) {
+func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offset) (folder, row []byte) {
 	if len(s.names) == 0 && !s.changes {
 		return nil, result
 	}
@@ -152,6 +184,9 @@ func (s *splitter) split(result []byte, withdrawn bool, offset log.Offset) (fold
 		s.addMember(operationMember, []byte(operation))
 		var digits [20]byte
 		s.addMember(offsetMember, strconv.AppendInt(digits[:0], int64(offset), 10))
+		if s.addsKey {
+			s.addKey(logKey)
+		}
 	}
 	clear(s.values)
 	codecs.EachPart(result, func(text, value []byte) {
@@ -162,14 +197,17 @@ func (s *splitter) split(result []byte, withdrawn bool, offset log.Offset) (fold
 			if s.values[at] = value; s.strips {
 				return
 			}
-		case withdrawn && name == operators.WithdrawnMember:
+		case withdrawn && name == operators.WithdrawnMember, s.only != nil && !slices.Contains(s.only, name):
 			return
 		case s.changes:
-			name = nameInFiles(name)
+			name = nameInFiles(name, s.addsKey)
 		}
 		s.addMember(name, value)
 	})
 	for i, name := range s.names {
+		if s.nulls.Member == "" && (s.values[i] == nil || isNull(s.values[i])) {
+			s.noteNull(i, result, withdrawn)
+		}
 		var exact bool
 		s.folder = append(append(s.folder, name...), '=')
 		most := min(maxFolderBytes, maxFoldersBytes/len(s.names)) - len(name) - len("=/")
@@ -180,6 +218,40 @@ func (s *splitter) split(result []byte, withdrawn bool, offset log.Offset) (fold
 	}
 	s.row = append(s.row, '}')
 	return s.folder, s.row
+}
+
+// addKey adds the start of the window, if there is one, and the key of the row, as a text with a JSON array.
+func (s *splitter) addKey(logKey []byte) {
+	s.key = append(s.key[:0], '[')
+	start, rest, _ := output.GroupOf(logKey)
+	if !start.IsNull() {
+		s.key = codecs.AppendJSON(s.key, start)
+	}
+	for len(rest) > 0 {
+		v, after, err := codecs.DecodeKey(rest)
+		if err != nil {
+			break
+		}
+		if len(s.key) > 1 {
+			s.key = append(s.key, ',')
+		}
+		s.key, rest = codecs.AppendJSON(s.key, v), after
+	}
+	s.key = append(s.key, ']')
+	s.addMember(keyMember, nil)
+	s.row = codecs.AppendJSONText(s.row, s.key)
+}
+
+// noteNull notes that a result has no value for a member of "partition_by".
+func (s *splitter) noteNull(at int, result []byte, withdrawn bool) {
+	name := s.names[at]
+	s.nulls = nullValues{Member: name, Missing: s.values[at] == nil}
+	s.nulls.Deletion = withdrawn && s.inDeletions != nil && !slices.Contains(s.inDeletions, name)
+	codecs.EachPart(result, func(other, _ []byte) {
+		if s.nulls.Missing && strings.EqualFold(string(other), name) {
+			s.nulls.Meant = string(other)
+		}
+	})
 }
 
 func (s *splitter) addMember(name string, value []byte) {

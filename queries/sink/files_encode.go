@@ -3,10 +3,12 @@ package sink
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"io"
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/compression"
 	"leat/codecs/parquetfile"
 	"leat/codecs/recordfile"
 )
@@ -25,7 +27,9 @@ func (t *filesWriter) newEncoder() fileEncoder {
 	case formatCSV:
 		return t.encodeTable
 	}
-	w := parquetfile.NewWriter(io.Discard, &t.saved.Columns, parquetfile.Options{Rest: true, Without: t.partitionBy})
+	w := parquetfile.NewWriter(io.Discard, &t.saved.Columns, parquetfile.Options{
+		Rest: true, Without: t.partitionBy, Compression: t.compression, Misfit: t.saved.Columns.Widen,
+	})
 	return func(rows [][]byte) (func(io.Writer) error, error) {
 		var content bytes.Buffer
 		w.Reset(&content)
@@ -41,6 +45,20 @@ func (t *filesWriter) newEncoder() fileEncoder {
 			_, err := to.Write(content.Bytes())
 			return err
 		}, err
+	}
+}
+
+// compressed returns a function that writes a file of text with the compression of the sink.
+func (d *filesDriver) compressed(write func(io.Writer) error) func(io.Writer) error {
+	if d.format == formatParquet || d.compression == "" || d.compression == "none" {
+		return write
+	}
+	return func(to io.Writer) error {
+		packer, err := compression.Method(d.compression).NewWriter(to)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(write(packer), packer.Close())
 	}
 }
 

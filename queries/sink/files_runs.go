@@ -8,12 +8,11 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
-	"leat/codecs/parquetfile"
 	"leat/log"
-	"leat/log/bus"
 )
 
 // A file is named QUERY-RUN-OFFSET, where OFFSET is that of its first row. Each version of a query has its own run, and
@@ -28,7 +27,10 @@ type filesRun struct {
 	Restored bool `json:"restored,omitempty"`
 	// Before has the runs that restores have ended, with the offsets up to which the backups knew their files.
 	Before map[string]log.Offset `json:"before,omitempty"`
-	Others otherFiles            `json:"others,omitzero"`
+	// Continued has the earlier runs whose files can be read together with those of this one: they have the same columns,
+	// and this run replaces or deletes each of their rows.
+	Continued []string   `json:"continued,omitempty"`
+	Others    otherFiles `json:"others,omitzero"`
 }
 
 // otherFiles describes the files in the folder that have rows of another run.
@@ -38,12 +40,12 @@ type otherFiles struct {
 	Own     bool   `json:"own,omitempty"`
 }
 
-var sinkFile = regexp.MustCompile(`^(.+)-(\d{8}T\d{6}_[a-z2-7]{8})-(\d{12,})\.(?:parquet|ndjson|csv)$`)
+var sinkFile = regexp.MustCompile(`^(.+)-(\d{8}T\d{6}_[a-z2-7]{8})-(\d{12,16})\.(?:parquet|ndjson|csv)(?:\.gz|\.zst)?$`)
 
 func fileOffset(offset log.Offset) string { return fmt.Sprintf("%012d", offset) }
 
 func (t *filesWriter) fileName(f *fileRows) string {
-	return t.folder + f.folder + t.Name + "-" + t.saved.Run + "-" + fileOffset(t.saved.Base+f.first) + "." + t.format
+	return t.folder + f.folder + t.Name + "-" + t.saved.Run + "-" + fileOffset(f.first) + t.extension()
 }
 
 // checkRun is called between batches. It begins a run if one is needed, and brings Others up to date. look says that
@@ -58,7 +60,7 @@ func (t *filesWriter) checkRun(ctx context.Context, look bool) (err error) {
 			t.saved.Before[before.Run] = t.saved.Base + t.saved.From
 		}
 		t.saved.Run = t.Clock.Now().UTC().Format("20060102T150405_") + strings.ToLower(rand.Text()[:8])
-		t.saved.Restored, look = false, true
+		t.saved.Restored, t.saved.Sweep, look = false, nil, true
 	}
 	if !look && before.Others.Count > 0 {
 		file, err := t.store.Open(ctx, before.Others.Example)
@@ -67,8 +69,12 @@ func (t *filesWriter) checkRun(ctx context.Context, look bool) (err error) {
 		}
 	}
 	if look {
-		if t.saved.Others, err = t.findOthers(ctx); err != nil {
+		var above log.Offset
+		if t.saved.Others, above, err = t.findOthers(ctx); err != nil {
 			return errStore(err)
+		}
+		if t.Sink.Changes && t.saved.Run != before.Run {
+			t.saved.Base = max(t.saved.Base, above-t.saved.From)
 		}
 	}
 	if t.saved.Run == before.Run && t.saved.Others == before.Others {
@@ -77,55 +83,42 @@ func (t *filesWriter) checkRun(ctx context.Context, look bool) (err error) {
 	return t.record(ctx)
 }
 
-func (t *filesWriter) findOthers(ctx context.Context) (others otherFiles, err error) {
+// offsetStep is more than the distance between the first and the last offset in a file.
+const offsetStep = 1_000_000_000
+
+// findOthers lists the folder. above is greater than every offset in the files of runs whose progress is not known.
+func (t *filesWriter) findOthers(ctx context.Context) (others otherFiles, above log.Offset, err error) {
 	all, err := t.store.ListAll(ctx, t.folder)
+	if err != nil {
+		return others, 0, err
+	}
 	var least log.Offset
+	var continued []string
 	for _, file := range all {
 		parts := sinkFile.FindStringSubmatch(path.Base(file.Name))
 		if parts == nil {
 			continue
 		}
 		number, _ := strconv.ParseInt(parts[3], 10, 64)
-		offset, own := log.Offset(number), parts[1] == t.Name
-		if parts[2] == t.saved.Run || offset < t.saved.Before[parts[2]] {
+		run, offset, own := parts[2], log.Offset(number), parts[1] == t.Name
+		if run == t.saved.Run || offset < t.saved.Before[run] {
 			continue
+		}
+		if slices.Contains(t.saved.Continued, run) {
+			if !slices.Contains(continued, run) {
+				continued = append(continued, run)
+			}
+			continue
+		}
+		if !slices.Contains(t.followed, run) {
+			above = max(above, (offset/offsetStep+2)*offsetStep)
 		}
 		if others.Count++; others.Count == 1 || own && (!others.Own || offset < least) {
 			others.Example, others.Own, least = file.Name, own, offset
 		}
 	}
-	return others, err
-}
-
-// warnings returns what the status says about a sink with this progress.
-func (d *filesDriver) warnings(to *Sink, doc bus.Doc) (list []string, err error) {
-	saved, err := bus.DecodeDoc[struct {
-		filesRun
-		Misfits parquetfile.Misfits `json:"misfits"`
-	}](doc)
-	if m := saved.Misfits; m.Rows > 0 {
-		list = append(list, fmt.Sprintf(`sink %s has written %d of its rows with a value in the column "_rest", because it `+
-			`does not fit its own column or folder, the last for the member %s; to change a column, give the member a type `+
-			`in "select", as with float(x) or string(x), and rebuild the query with another "path"`, to, m.Rows, m.Member))
+	if t.saved.Continued = continued; continued == nil {
+		t.saved.Inherited = nil
 	}
-	parts := sinkFile.FindStringSubmatch(path.Base(saved.Others.Example))
-	if parts == nil {
-		return list, err
-	}
-	text := fmt.Sprintf("the folder of sink %s has files of other runs, %d in all, such as %s", to, saved.Others.Count,
-		saved.Others.Example)
-	const ends = "; this warning ends when they are gone and the sink writes again"
-	switch offset, restored := saved.Before[parts[2]]; {
-	case restored:
-		text += fmt.Sprintf(": the files %s-%s-* from the number %s on were written after the backup that was restored, so "+
-			"their rows may come again; delete or move them unless they have rows that the restore has lost", parts[1],
-			parts[2], fileOffset(offset))
-	case saved.Others.Own:
-		text += fmt.Sprintf(": an earlier run of this query wrote it, so readers may find rows twice; delete or move the "+
-			"files %s-%s-* if the present run replaces them", parts[1], parts[2])
-	default:
-		text += fmt.Sprintf(`: query %s wrote it, and readers take the rows of both queries for one table; delete or move `+
-			`its files, or rebuild this query with another "path"`, parts[1])
-	}
-	return append(list, text+ends), err
+	return others, above, nil
 }

@@ -2,19 +2,33 @@ package sink
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"leat/codecs"
-	"leat/codecs/parquetfile"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
 )
+
+// FileQuery tells a sink to files about the version of the query whose rows it writes. Errors are faults.
+type FileQuery interface {
+	// Base returns the number of rows in the logs of earlier versions.
+	Base() (log.Offset, error)
+	// Earlier returns the ID, Shard and Sink of the earlier versions with the same target, oldest first. It leaves out
+	// those whose progress has been deleted, or is in a shard without a leader.
+	Earlier() []Version
+	// Identity returns how the rows are told apart; nil if they do not change.
+	Identity(ctx context.Context) (*Identity, error)
+	// Sample returns rows that the query computes from the last records of its topics, if it can.
+	Sample(ctx context.Context) []json.RawMessage
+	// After04 reports whether all nodes have a release after 0.4.
+	After04(ctx context.Context) bool
+}
 
 // filesProgress is the document "sink/{id}/results" of a sink to files. All rows before From are in files. The rows
 // from From to End are a batch that is being written: one file for each folder, of which the first Files are done.
@@ -22,12 +36,17 @@ type filesProgress struct {
 	From  log.Offset `json:"from"`
 	End   log.Offset `json:"end"`
 	Files int        `json:"files,omitempty"`
-	// Base is the number of the results of earlier versions. It is added to the offsets in names and rows.
-	Base    log.Offset          `json:"base,omitempty"`
-	Columns parquetfile.Schema  `json:"columns"`
-	Misfits parquetfile.Misfits `json:"misfits,omitzero"`
+	// Base is added to the offsets in names and rows. It counts the results of earlier versions, and for rows that change
+	// all offsets that earlier runs and the sweep have taken. It only grows, and only between batches.
+	Base   log.Offset  `json:"base,omitempty"`
+	Sweep  *filesSweep `json:"sweep,omitempty"`
+	Sealed bool        `json:"sealed,omitempty"` // the query has been restarted
+	filesColumns
 	filesRun
 }
+
+// hasFiles reports whether a batch has been recorded.
+func (p *filesProgress) hasFiles() bool { return p.End > 0 || p.Sweep != nil }
 
 // filesWriter writes rows to files.
 //
@@ -37,11 +56,14 @@ type filesProgress struct {
 type filesWriter struct {
 	Config
 	*filesDriver
-	folder  string // within the place, with a slash at the end
-	store   *filesPlace
-	saved   filesProgress
-	version uint64 // of its document
-	buf     []byte
+	folder   string // within the place, with a slash at the end
+	store    *filesPlace
+	saved    filesProgress
+	version  uint64 // of its document
+	buf      []byte
+	written  map[string]string // the layout of the last batch; nil before the first one
+	identity Identity          // of rows that change
+	followed []string          // earlier runs whose offsets are known to be below saved.Base
 }
 
 const (
@@ -60,6 +82,14 @@ func (t *filesWriter) open(ctx context.Context) (err error) {
 	}
 	if err := t.loadProgress(); err != nil {
 		return err
+	}
+	if t.Sink.Changes {
+		if err = t.identify(ctx); err == nil && t.version == 0 {
+			err = t.follow(ctx)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	// This shows at once, and cheaply, that the store is down.
 	if _, err := t.store.List(ctx, t.folder+t.Name+"-"+t.saved.Run+"-"+fileOffset(t.saved.Base+t.saved.From)); err != nil {
@@ -84,6 +114,12 @@ func (t *filesWriter) loadProgress() error {
 	}
 	if t.saved, err = bus.DecodeDoc[filesProgress](doc); err != nil {
 		return err
+	}
+	if t.saved.Sealed {
+		return errSealed()
+	}
+	if t.saved.hasFiles() {
+		t.written = t.layout(&t.saved.Columns)
 	}
 	mark, err := t.Docs.Doc(t.Shard, bus.RestoredKey)
 	t.saved.Restored = t.saved.Restored || t.version < mark.Version
@@ -154,6 +190,7 @@ func (t *filesWriter) await(ctx context.Context) (end log.Offset, err error) {
 		}
 		select {
 		case <-grown:
+		case <-t.watchSweep(ctx):
 		case <-timer:
 			due = true
 		case <-t.Ended:
@@ -162,6 +199,18 @@ func (t *filesWriter) await(ctx context.Context) (end log.Offset, err error) {
 			return 0, context.Cause(ctx)
 		}
 	}
+}
+
+// watchSweep returns a channel for the time to ask again whether the query has caught up; nil if no sweep waits for
+// that. The answer takes several calls, so the sweep would be several batches late if only the pump asked.
+func (t *filesWriter) watchSweep(ctx context.Context) <-chan time.Time {
+	if t.Sweeper == nil || !t.Sweeper.Due() {
+		return nil
+	}
+	if _, ok := t.Sweeper.CaughtUp(ctx); ok {
+		return nil
+	}
+	return t.Clock.After(sweepEvery)
 }
 
 // begin records a batch that ends at an offset or before, and writes it.
@@ -174,34 +223,14 @@ func (t *filesWriter) begin(ctx context.Context, end log.Offset) error {
 	if err != nil {
 		return err
 	}
-	if t.format != formatNDJSON {
-		for _, file := range b.files {
-			for _, row := range file.rows {
-				t.saved.Columns.Learn(row)
-			}
-		}
+	if err := t.settle(ctx, b); err != nil {
+		return err
 	}
-	t.saved.Columns.Settle()
 	t.saved.End = b.end
 	if err := t.record(ctx); err != nil {
 		return err
 	}
 	return t.finish(ctx, b)
-}
-
-// declare adds the members whose types the query knows to the columns.
-func (t *filesWriter) declare(ctx context.Context) error {
-	row, err := t.RowType(ctx)
-	switch {
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case fault.Retryable(err):
-		return err
-	case err != nil: // the query can no longer run, for example without its topic, but its rows can be written
-		return nil
-	}
-	t.saved.Columns.Declare(&codecs.Type{Fields: t.fieldsInFiles(row)})
-	return nil
 }
 
 // resume writes the rest of the recorded batch.
@@ -210,13 +239,18 @@ func (t *filesWriter) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, file := range b.files[t.saved.Files:min(len(b.files), t.saved.Files+filesPerStep)] {
+	t.deleteUnfinished(ctx, b.files[t.saved.Files:min(len(b.files), t.saved.Files+filesPerStep)])
+	return t.finish(ctx, b)
+}
+
+// deleteUnfinished deletes what an interrupted attempt has stored of some files.
+func (t *filesWriter) deleteUnfinished(ctx context.Context, files []*fileRows) {
+	for _, file := range files {
 		// If this fails, only space is lost. The time is later than any that the store may have.
 		if err := t.store.DeleteUnfinished(ctx, t.fileName(file), t.Clock.Now().AddDate(100, 0, 0)); err != nil {
-			break
+			return
 		}
 	}
-	return t.finish(ctx, b)
 }
 
 // finish writes the files of the recorded batch that are not done.
@@ -248,7 +282,7 @@ func (t *filesWriter) put(ctx context.Context, encode fileEncoder, files []*file
 			_ = uploads.Wait()
 			return fault.New(fault.Internal, "internal", "encode %s: %w", name, err)
 		}
-		uploads.Go(func() error { return t.store.Put(ctx, name, write) })
+		uploads.Go(func() error { return t.store.Put(ctx, name, t.compressed(write)) })
 	}
 	if err := uploads.Wait(); err != nil {
 		return errStore(err)

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/dataflow"
+	"leat/queries/output"
 )
 
 // rowKeys computes the keys that rows have in a target.
@@ -62,6 +63,19 @@ func (k *keyReader) text(row, part int) (codecs.Value, error) {
 		v = codecs.StringValue(nullKey)
 	}
 	return v, err
+}
+
+// groupKeys are the keys that some rows have in the result log, without the mark of a withdrawal.
+type groupKeys [][]byte
+
+func (groupKeys) decode([][]byte) {}
+
+func (k groupKeys) key(row int) ([]byte, error) {
+	key := k[row][len(output.Route(k[row])):]
+	if output.IsWithdrawal(k[row]) {
+		key = key[1:]
+	}
+	return key, nil
 }
 
 // topicKeys are the keys of records.

@@ -69,9 +69,8 @@ type Config struct {
 	// StopOnError makes the query fail when a target refuses a row.
 	StopOnError bool
 	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.
-	RowType func(ctx context.Context) (*codecs.Type, error)
-	// Base returns the number of rows in the logs of earlier versions. It is needed for sinks to files.
-	Base func() (log.Offset, error)
+	RowType   func(ctx context.Context) (*codecs.Type, error)
+	FileQuery // needed for sinks to files
 	// Ended is closed when the query has completed or failed, so that rows need not wait for others. It may be nil.
 	Ended   <-chan struct{}
 	Healthy func() // called after each write, and when nothing is left to write

@@ -54,7 +54,7 @@ type keyedWriter interface {
 	seal(ctx context.Context, v *Version) error
 	// diverged reports whether the target needs a sweep for a reason of its own.
 	diverged() bool
-	// keysOf returns the keys that the rows of a version have in the target.
+	// keysOf returns the keys that the rows of a version have in the target; nil if these are their keys in the log.
 	keysOf(v *Version) rowKeys
 	// sweep deletes the stale keys, and returns their number.
 	sweep(ctx context.Context, s *sweep) (deleted int64, err error)

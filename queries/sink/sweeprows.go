@@ -58,6 +58,7 @@ type sweptRow struct {
 	value   []byte
 	logKey  []byte // see package output
 	written bool   // see sweptLog.written
+	number  int64  // see sweptLog.number
 }
 
 // rowSet has a bit for each record of a list of logs.
@@ -152,7 +153,8 @@ func (s *sweep) each(ctx context.Context, list []sweptLog, set rowSet, take func
 		size, reads := 0, 0
 		add := func(at log.Offset, r sweptRow) {
 			if set.has(l.number(at)) {
-				rows = append(rows, sweptRow{bytes.Clone(r.key), bytes.Clone(r.value), bytes.Clone(r.logKey), r.written})
+				r.key, r.value, r.logKey = bytes.Clone(r.key), bytes.Clone(r.value), bytes.Clone(r.logKey)
+				rows = append(rows, r)
 				size += len(r.key) + len(r.value)
 			}
 		}
@@ -185,11 +187,15 @@ func (s *sweep) read(
 	}
 	end, err = output.Scan(s.logs, l.Topic, from, min(l.To, from+batchRows), batchBytes, &s.buf,
 		func(first log.Offset, values, logKeys [][]byte) {
-			l.keys.decode(values)
+			keys := l.keys
+			if keys == nil {
+				keys = groupKeys(logKeys)
+			}
+			keys.decode(values)
 			for i, value := range values {
 				at := first + log.Offset(i)
-				if key, err := l.keys.key(i); err == nil && key != nil {
-					row(at, sweptRow{key, value, logKeys[i], at < l.written})
+				if key, err := keys.key(i); err == nil && key != nil {
+					row(at, sweptRow{key, value, logKeys[i], at < l.written, l.number(at)})
 				}
 			}
 		})

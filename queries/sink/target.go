@@ -78,6 +78,8 @@ type Target struct {
 	// Needs has the texts in the spec that have to name members of the output row.
 	Needs   []*spec.Node
 	Needs04 bool // release 0.3 does not know the kind
+	// NeedsAfter04 means that release 0.4 does not know one of its members.
+	NeedsAfter04 bool
 	// Settings are further members for the JSON of a plan, and Manner says the same in its text, like ", for 5s".
 	Settings map[string]any
 	Manner   string
@@ -127,6 +129,8 @@ type Sink struct {
 	// determines the partition of a topic; without a key it is partition 0.
 	Follow  bool
 	Members []string // members of the output row, nil if they are not known
+	// Identity is set in a compiled plan if the rows change and the target has no Key of its own.
+	Identity *Identity
 }
 
 // KeyPart is a part of the key of a row.
@@ -134,6 +138,12 @@ type KeyPart struct {
 	Expr    dataflow.Expr // evaluated over a batch with the columns Sink.Paths
 	Text    string
 	Members []string // members of the row that it reads
+}
+
+// Keyed reports whether the target has the latest row of each key. In files, readers find it among the changes.
+func (s *Sink) Keyed() bool {
+	_, files := s.driver.(*filesDriver)
+	return s.Key != nil || files && s.Changes
 }
 
 // Rows returns a name for the rows that are written, for messages.

@@ -35,9 +35,12 @@ func ChangedButForPace(a, b *Node) []string { return changedMembers(a, b, true) 
 // query does not depend on them.
 var paceMembers = []string{"idle_timeout", "idle_advance", "max_ahead"}
 
+// batchMembers only decide when a sink to files ends its next batch. A batch that it has begun does not change.
+var batchMembers = []string{"every", "max_bytes"}
+
 func changedMembers(left, right *Node, anyPace bool) (names []string) {
 	for _, m := range left.Children {
-		d := differences{anyPace: anyPace && (m.Name == "source" || m.Name == "join")}
+		d := differences{anyPace: anyPace && (m.Name == "source" || m.Name == "join" || m.Name == "sink")}
 		if d.compare(m, right.Member(m.Name)); d.pointers != nil {
 			names = append(names, m.Name)
 		}
@@ -52,11 +55,13 @@ func changedMembers(left, right *Node, anyPace bool) (names []string) {
 
 type differences struct {
 	pointers []string
-	anyPace  bool // paceMembers may differ
+	anyPace  bool // paceMembers and batchMembers may differ
 }
 
 func (d *differences) add(n *Node) {
-	if d.anyPace && slices.Contains(paceMembers, n.Name) && n.Parent.Member("topic") != nil {
+	if d.anyPace && (slices.Contains(paceMembers, n.Name) && n.Parent.Member("topic") != nil ||
+		slices.Contains(batchMembers, n.Name) && n.Parent.Name == "sink" && n.Parent.Parent.isSpec() &&
+			n.Parent.Member("files") != nil) {
 		return
 	}
 	if len(d.pointers) < maxDifferences {
