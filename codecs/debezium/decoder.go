@@ -51,6 +51,7 @@ type Decoder struct {
 	bad      []codecs.RowError
 	typed    *typed   // nil if only decimals are converted
 	decimals decimals // used without typed
+	skipped  bool     // it has skipped a plain row
 }
 
 // rows decodes the rows on one side of the changes.
@@ -103,12 +104,15 @@ func (d *Decoder) Prepare(ctx context.Context, values [][]byte) error {
 	return d.framed.Prepare(ctx, values)
 }
 
-// Misfits implements codecs.FramedDecoder.
-func (d *Decoder) Misfits() []string {
-	if d.framed == nil {
-		return nil
+// Misfits implements codecs.FramedDecoder. They also include SkipsPlainRows.
+func (d *Decoder) Misfits() (misfits []string) {
+	if d.framed != nil {
+		misfits = d.framed.Misfits()
 	}
-	return d.framed.Misfits()
+	if d.skipped {
+		return append([]string{SkipsPlainRows}, misfits[:min(len(misfits), codecs.MaxMisfits-1)]...)
+	}
+	return misfits
 }
 
 // Decode implements codecs.Decoder.
@@ -129,6 +133,7 @@ func (d *Decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: reason})
 			continue
 		}
+		d.skipped = d.skipped || d.isPlainRow(row, kind, values[row])
 		for _, column := range d.ops {
 			into.Cols[column].Set(row, kind)
 		}
