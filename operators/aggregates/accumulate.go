@@ -22,6 +22,8 @@ type Spec struct {
 	// Type is that of Arg if its values may contain decimals, else nil. Functions that keep values as canonical keys need
 	// it.
 	Type *codecs.Type
+	// Hint returns what to append to the reason why a value is not accepted as a number. It is optional.
+	Hint func(codecs.Value) string
 }
 
 // words is the state of an aggregate function that needs a fixed number of uint64 words per group. The methods get
@@ -60,6 +62,7 @@ type accumulator struct {
 	filter   dataflow.Expr
 	param    int64
 	text     string
+	hint     func(codecs.Value) string
 	typ      *codecs.Type     // Spec.Type
 	places   []int            // indexes of the words that are places
 	total    *Groups          // reused by sums
@@ -129,13 +132,21 @@ func (a *accumulator) accepts(in *operand) string {
 	n := max(len(in.v.Str), len(in.by.Str))
 	switch {
 	case a.Numbers && in.v.Kind > codecs.Null && !in.v.IsNumber():
-		return fmt.Sprintf("%s: %s is not a number", a.text, in.v.Kind)
+		return a.notANumber(in.v)
 	case a.Numbers && in.by.Kind > codecs.Null && !in.by.IsNumber():
-		return fmt.Sprintf("%s: %s is not a number", a.text, in.by.Kind)
+		return a.notANumber(in.by)
 	case n > a.longest && !a.Numbers && !a.AnyLength:
 		return fmt.Sprintf("%s: a value of %d bytes is longer than %d", a.text, n, a.longest)
 	}
 	return ""
+}
+
+func (a *accumulator) notANumber(v codecs.Value) string {
+	reason := fmt.Sprintf("%s: %s is not a number", a.text, v.Kind)
+	if a.hint != nil {
+		reason += a.hint(v)
+	}
+	return reason
 }
 
 // add adds an accepted operand to the accumulator of a slot, unless the aggregate does not take the row.

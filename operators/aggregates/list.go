@@ -55,7 +55,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		}
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
-			param: s.Param, text: s.Text, typ: s.Type, longest: MaxTextBytes, takesBack: table,
+			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, takesBack: table,
 		}
 		if table && fn.ofTables != nil {
 			a.words, a.bag = fn.ofTables, nil

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/operators/aggregates"
+	"leat/queries/expr/functions"
 )
 
 // aggregateNames are the names of all aggregate functions.
@@ -19,6 +20,12 @@ var aggregateNames = func() (names []string) {
 
 // AggregateNames are the names of all aggregate functions.
 func AggregateNames() []string { return aggregateNames }
+
+// IsFunction reports whether a name is that of a function in expressions.
+func IsFunction(name string) bool { return functions.Named(functionIgnoringCase(name)) != nil }
+
+// TextHint returns how to convert a string for an aggregate that takes numbers, see aggregates.Spec.Hint.
+func TextHint(v codecs.Value) string { return functions.TextHint(v) }
 
 // Aggregate is a call of an aggregate function whose arguments have been checked.
 type Aggregate struct {
@@ -37,6 +44,12 @@ func ParseAggregate(text string, names Scope) (a Aggregate, err error) {
 		return a, failure
 	}
 	name, args, ok := calledFunction(root)
+	fn := aggregates.Named(name)
+	if !ok || IsFunction(name) && (fn == nil || fn.Second == nil && len(args) > 1) {
+		if instead := splitFormula(text); instead != "" {
+			return a, &parseError{at: -1, message: "an aggregate is a single call, so " + instead}
+		}
+	}
 	if !ok {
 		message := `an aggregate is written like "count()" or "avg(dep_delay)"`
 		if _, computed := root.(*ast.BinaryNode); computed {
@@ -45,7 +58,6 @@ func ParseAggregate(text string, names Scope) (a Aggregate, err error) {
 		return a, &parseError{at: -1, message: message}
 	}
 	a.Fn = name
-	fn := aggregates.Named(name)
 	switch {
 	case fn == nil, len(args) == 0 && fn.CountsRows:
 		return a, nil
@@ -87,7 +99,7 @@ func (a *Aggregate) Check() error {
 		case x.kinds&^KindNull == KindBool:
 			return fmt.Errorf("%s() takes numbers, not bool; %s ? 1 : 0 is 1 where it is true", a.Fn, x)
 		default:
-			return fmt.Errorf("%s() takes numbers, not %s", a.Fn, x.kinds)
+			return fmt.Errorf("%s() takes numbers, not %s%s", a.Fn, x.kinds, x.numberHint())
 		}
 	}
 	return nil

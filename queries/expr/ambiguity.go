@@ -23,6 +23,8 @@ type Ambiguity struct {
 	Equal bool
 	// Compared are the kinds of the values that the field is compared with; 0 = none.
 	Compared Kinds
+	// Adapts means that the comparison takes a converted time as a time, and a document as its text; see Changes.
+	Adapts bool
 }
 
 // Ambiguities finds the parts of an expression that may have been meant differently. text is the source of the
@@ -110,13 +112,15 @@ func (e *Expr) uses() (found []Ambiguity) {
 			case a.op != opField || other.op != opLiteral:
 			case functions.IsTimeText(other.value):
 				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Time: other.value.Str,
-					Equal: e.op == opEq || e.op == opNe})
+					Equal: e.op == opEq || e.op == opNe, Adapts: e.changes != nil})
 			default:
-				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Compared: functions.KindOf(other.value.Kind)})
+				found = append(found, Ambiguity{Field: a.path, Text: e.String(), Compared: functions.KindOf(other.value.Kind),
+					Adapts: e.changes != nil})
 			}
 		}
 	case e.op == opIn && e.args[0].op == opField && len(e.list) > 0:
-		found = append(found, Ambiguity{Field: e.args[0].path, Text: e.String(), Compared: e.listKinds()})
+		found = append(found, Ambiguity{Field: e.args[0].path, Text: e.String(), Compared: e.listKinds(),
+			Adapts: e.changes != nil})
 	}
 	for _, a := range e.args {
 		found = append(found, a.uses()...)

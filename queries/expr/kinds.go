@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
 
 	"leat/codecs"
@@ -102,7 +103,8 @@ func checkOrder(e *Expr) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s cannot compare %s with %s", symbols[e.op].text, a.kinds, b.kinds)
+	return fmt.Errorf("%s cannot compare %s with %s%s", symbols[e.op].text, a.kinds, b.kinds,
+		cmp.Or(a.numberHint(), b.numberHint()))
 }
 
 func checkArithmetic(e *Expr) (Kinds, error) {
@@ -117,7 +119,7 @@ func checkArithmetic(e *Expr) (Kinds, error) {
 			wanted |= KindText
 		}
 		if a.kinds.Excludes(wanted) {
-			return 0, fmt.Errorf("%s needs %s, not %s", symbols[e.op].text, wanted, a.kinds)
+			return 0, fmt.Errorf("%s needs %s, not %s%s", symbols[e.op].text, wanted, a.kinds, a.numberHint())
 		}
 		null |= a.kinds & KindNull
 		text = text && a.kinds&KindText != 0
@@ -128,7 +130,7 @@ func checkArithmetic(e *Expr) (Kinds, error) {
 	if e.op == opAdd {
 		a, b := e.args[0].kinds, e.args[1].kinds
 		if a.Excludes(KindText) && b.Excludes(KindNumber) || a.Excludes(KindNumber) && b.Excludes(KindText) {
-			return 0, fmt.Errorf("+ cannot add %s and %s", a, b)
+			return 0, fmt.Errorf("+ cannot add %s and %s%s", a, b, cmp.Or(e.args[0].numberHint(), e.args[1].numberHint()))
 		}
 		if a.Excludes(KindNumber) || b.Excludes(KindNumber) {
 			result = 0
@@ -159,5 +161,29 @@ func checkCall(e *Expr) (Kinds, error) {
 	for i, a := range e.args {
 		args[i] = a.kinds
 	}
-	return e.call.ResultOf(args)
+	kinds, err := e.call.ResultOf(args)
+	for i, a := range e.args {
+		if takes := e.call.Arg(i).Kinds; err != nil && a.kinds.Excludes(takes) && takes&KindFloat != 0 {
+			return 0, fmt.Errorf("%w%s", err, a.numberHint())
+		}
+	}
+	return kinds, err
+}
+
+// numberHint returns how to make a number of an operand that is always a string; "" for other operands. What the string
+// has is known only for literals and for the functions that write times.
+func (e *Expr) numberHint() string {
+	switch {
+	case e.kinds&^KindNull != KindText:
+		return ""
+	case e.op == opLiteral:
+		return functions.TextHint(e.value)
+	case e.op == opField:
+		return fmt.Sprintf("; epoch_ms(%s) makes milliseconds of a time, and decimal(%[1]s) a number of digits", e)
+	case e.op == opCall && e.call.Name == "rfc3339":
+		return fmt.Sprintf("; epoch_ms(%s) is the time in milliseconds", e.args[0])
+	case e.op == opCall && e.call.Name == "date":
+		return fmt.Sprintf(`; date_trunc("day", %s) is the day in milliseconds`, e.args[0])
+	}
+	return ""
 }

@@ -242,7 +242,7 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 	specs := make([]aggregates.Spec, len(g.aggregates))
 	for i := range g.aggregates {
 		a := &g.aggregates[i]
-		specs[i] = aggregates.Spec{Fn: a.Fn, Param: a.Param, Text: a.String(), Type: g.valueTypes[i]}
+		specs[i] = aggregates.Spec{Fn: a.Fn, Param: a.Param, Text: a.String(), Type: g.valueTypes[i], Hint: expr.TextHint}
 		if a.Arg != nil {
 			specs[i].Arg = a.Arg.Value()
 		}

@@ -183,6 +183,9 @@ func (r *Reporter) AggregateName(n *Node, fn string) bool {
 	}
 	if instead := expr.AggregateElsewhere(fn); instead != "" {
 		r.Invalid(n, "unknown aggregate %q; write %s", fn, instead)
+	} else if expr.IsFunction(fn) {
+		r.Invalid(n, `%s() is a function and not an aggregate: call it in "select" with the name of an aggregate, or in `+
+			`the argument of an aggregate`, fn)
 	} else {
 		r.Invalid(n, "unknown aggregate %q%s", fn, suggest.OneOf(fn, expr.AggregateNames()))
 	}

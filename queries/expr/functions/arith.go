@@ -188,7 +188,7 @@ func Negative(x codecs.Value) (codecs.Value, error) {
 	case x.IsNumber():
 		return bigIntegers(Sub, codecs.IntValue(0), x)
 	}
-	return codecs.Value{}, fmt.Errorf("- of %s", x.Kind)
+	return codecs.Value{}, fmt.Errorf("- of %s%s", x.Kind, TextHint(x))
 }
 
 // finite returns f as a Value. NaN and infinity are errors.

@@ -79,7 +79,7 @@ func sum(l List) (codecs.Value, error) {
 		case v.IsNull():
 			continue
 		case !v.IsNumber():
-			return v, fmt.Errorf("sum() of %s", v.Kind)
+			return v, fmt.Errorf("sum() of %s%s", v.Kind, TextHint(v))
 		}
 		if total, err = Add.Apply(total, v); err != nil {
 			return total, err

@@ -216,7 +216,7 @@ func toInt(x codecs.Value) (codecs.Value, error) {
 	}
 	u, err := strconv.ParseUint(x.Str, 10, 64)
 	if err != nil {
-		return codecs.Value{}, fmt.Errorf("%s is not an integer%s", codecs.Excerpt(x.Str), decimalHint(x.Str))
+		return codecs.Value{}, fmt.Errorf("%s is not an integer%s", codecs.Excerpt(x.Str), TextHint(x))
 	}
 	return codecs.UintValue(u), nil
 }
@@ -227,7 +227,7 @@ func toFloat(x codecs.Value) (codecs.Value, error) {
 	}
 	f, err := strconv.ParseFloat(x.Str, 64)
 	if err != nil || strings.Trim(x.Str, "+-.0123456789eE") != "" || math.IsInf(f, 0) {
-		return codecs.Value{}, fmt.Errorf("%s is not a number%s", codecs.Excerpt(x.Str), decimalHint(x.Str))
+		return codecs.Value{}, fmt.Errorf("%s is not a number%s", codecs.Excerpt(x.Str), TextHint(x))
 	}
 	return codecs.FloatValue(f), nil
 }

@@ -1,6 +1,7 @@
 package functions
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -25,7 +26,7 @@ func toDecimal(x, mark codecs.Value) (codecs.Value, error) {
 		if n, ok := decimal.Parse(x.Str); ok {
 			return codecs.DecimalValue(n), nil
 		}
-		return codecs.Value{}, fmt.Errorf("%s is not a decimal number%s", codecs.Excerpt(x.Str), priceHint(x.Str))
+		return codecs.Value{}, fmt.Errorf("%s is not a decimal number%s", codecs.Excerpt(x.Str), TextHint(x))
 	case mark.Str != "," && mark.Str != ".":
 		return codecs.Value{}, fmt.Errorf(`the decimal mark is "," or ".", not %s`, codecs.Excerpt(mark.Str))
 	}
@@ -35,19 +36,29 @@ func toDecimal(x, mark codecs.Value) (codecs.Value, error) {
 	return codecs.Value{}, fmt.Errorf("%s is not a number with the decimal mark %q", codecs.Excerpt(x.Str), mark.Str)
 }
 
-// NumberHint returns how to convert the operand that is a string to a number. It returns "" unless the other operand is
-// a number and the string can be converted.
+// NumberHint returns how to convert an operand that is a string to a number. It returns "" unless both operands are
+// numbers or can be converted.
 func NumberHint(a, b codecs.Value) string {
-	if a.Kind != codecs.String {
-		a, b = b, a
-	}
-	if a.Kind != codecs.String || !b.IsNumber() {
+	first, second := TextHint(a), TextHint(b)
+	if first == "" && !a.IsNumber() || second == "" && !b.IsNumber() {
 		return ""
 	}
-	if IsTimeText(a) {
-		return "; epoch_ms(x) makes milliseconds of " + codecs.Excerpt(a.Str)
+	return cmp.Or(first, second)
+}
+
+// TextHint returns how to convert a string with a time or a number to a number; "" for other values.
+func TextHint(v codecs.Value) string {
+	switch {
+	case v.Kind != codecs.String:
+		return ""
+	case !IsTimeText(v):
+		return decimalHint(v.Str)
 	}
-	return decimalHint(a.Str)
+	hint := "; epoch_ms(x) makes milliseconds of " + codecs.Excerpt(v.Str)
+	if _, err := (codecs.Instants{}).Text(v.Str); lacksZone(err) {
+		hint += ` if the source has a "time_zone"`
+	}
+	return hint
 }
 
 // IsTimeText reports whether v is a time in text.
@@ -74,7 +85,7 @@ func (a *Arg) Hint(v codecs.Value) string {
 	case a.Kinds&KindText != 0 && a.Kinds&KindNumber&^KindInt == 0 && v.IsNumber():
 		return "; string(x) makes a text of it"
 	case a.Kinds&KindText == 0 && a.Kinds&KindNumber != 0 && v.Kind == codecs.String:
-		return decimalHint(v.Str)
+		return TextHint(v)
 	case a.Kinds&KindInt != 0 && v.Kind == codecs.Bool && !a.IsTime:
 		return "; x ? 1 : 0 makes a number of it"
 	}
