@@ -21,6 +21,9 @@ type parser struct {
 func newParser(body []byte, formats Decoders) (parser, *spec.Node) {
 	reader, root := spec.NewReader(body)
 	p := parser{Reader: reader, formats: formats}
+	if root != nil && p.RefuseWrappedSQL(root) {
+		return p, nil
+	}
 	if root != nil && root.Kind != codecs.Object {
 		p.Invalid(root, "the body has to be a JSON object, not %s", spec.Article(root.Kind))
 		return p, nil

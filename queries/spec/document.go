@@ -108,6 +108,9 @@ func readDocument(text []byte) (*document, *Reporter) {
 		if syntax, ok := errors.AsType[*jsoncodec.SyntaxError](err); ok {
 			problem.Line, problem.Column, problem.offset = syntax.Line, syntax.Column, syntax.Offset
 		}
+		if IsSQL(string(text)) {
+			problem.Message = NoSQL
+		}
 		report.problems = Problems{problem}
 		return doc, report
 	}

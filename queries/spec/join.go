@@ -127,9 +127,11 @@ func (p *parser) nextJoin(n *Node) *Join {
 
 // matching reads the members that determine which rows of the two sides match. right is the source on the right.
 func (p *parser) matching(n *Node, j *Join, right *Source) {
+	unknown := right.unknown || p.spec.readsUnknown()
 	switch m := n.Member("on"); {
 	case m != nil:
 		p.joinOn(m, j)
+	case unknown: // a side may have a single row
 	case right.oneRow() || j == p.spec.Join && p.spec.Sources[0].oneRow():
 		always := Field{Text: "true", Expr: "true", At: n}
 		j.Unkeyed, j.On = true, [][2]Field{{always, always}}
@@ -142,7 +144,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	j.Filter = p.Filter(n.Member("filter"))
 	table := n.Member("right").Member("table")
 	switch m := n.Member("window"); {
-	case p.refuseRollingSide(right, table):
+	case unknown, p.refuseRollingSide(right, table):
 		return
 	case p.spec.Tables():
 		p.tableJoin(n, table, right)
@@ -156,8 +158,8 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	case m != nil:
 		p.joinWindow(m, j)
 	case n.Member("left").Member("table") == nil:
-		p.Invalid(n, `member "window" is missing in "join": how near in time rows have to be, %s; or the right side `+
-			`has a "table"`, joinWindowForms)
+		p.Invalid(n, `member "window" is missing in "join": %s`, p.spec.orTable(`how near in time rows have to be, `+
+			joinWindowForms+`; or the right side has a "table"`))
 	}
 	if j.Once = p.Flag(n.Member("dedupe_once")); j.Once && j.Filters() && table == nil {
 		p.Invalid(n.Member("dedupe_once"), `"dedupe_once" has no meaning with "type": %q, which keeps each left row at `+

@@ -140,6 +140,7 @@ func (p *parser) split(filter *Node, name string, members []string) {
 	p.stages = append(p.stages, before)
 
 	reader := Source{From: []*Query{before}, Filter: p.Filter(filter), Steps: map[string]any{}, At: filter}
+	reader.unknown = before.readsUnknown()
 	key := before.Key
 	if reader.Rolling = !before.Changes; reader.Rolling {
 		key = []Field{hiddenField(RowNumber)}

@@ -24,10 +24,10 @@ var (
 
 // Parse parses a query that may have the given steps. zones are the time zone rules from its creation, nil for the
 // current ones. It returns all problems that can be found without resolving names. A query with problems must not be
-// run. The query is nil only if the text is not a JSON object. others and tables may be nil.
+// run. The query is nil only if the text is SQL or not a JSON object. others and tables may be nil.
 func Parse(text []byte, zones codecs.ZoneRules, steps []Step, others Others, tables SourceTables) (*Query, Problems) {
 	doc, report := readDocument(text)
-	if doc.root == nil {
+	if doc.root == nil || report.RefuseWrappedSQL(doc.root) {
 		return nil, report.problems
 	}
 	if doc.root.Kind != codecs.Object {
@@ -213,12 +213,12 @@ func validName(name string, most int, marks string) bool {
 // shape checks which members require or exclude each other.
 func (p *parser) shape() {
 	at := &p.at
-	const bound = `state would grow without bound: add "window", for example {"tumbling":"1h"}, or "ttl"; ` +
-		`to keep every group, add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it ` +
-		`continues on disk`
+	bound := "state would grow without bound: " + p.spec.orTable(`add "window", for example {"tumbling":"1h"}, or "ttl"; `+
+		`to keep every group, add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it `+
+		`continues on disk`)
 	ranks := p.spec.Top != nil
 	p.root.Needs04 = p.root.Needs04 || at.groupBy != nil && at.aggregate == nil
-	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.Tables() || p.readsUnknown()
+	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.Tables() || p.spec.readsUnknown()
 	switch null := at.root.written("window"); {
 	case !bounded && at.grouped() && null != nil:
 		p.Invalid(null, `"window" is null: %s`, bound)
@@ -283,7 +283,7 @@ func (p *parser) emit(n *Node) {
 	switch {
 	case at.window == nil && s.Window == nil && at.grouped():
 		// reported by shape
-	case at.window == nil && s.Window == nil && !s.Tables() && s.Top == nil:
+	case at.window == nil && s.Window == nil && !s.Tables() && s.Top == nil && !s.readsUnknown():
 		p.Invalid(n, `emit "changes" has no meaning without "window" or "aggregate": each row comes out at once`)
 	}
 }

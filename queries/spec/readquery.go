@@ -98,8 +98,8 @@ func (q *Query) Writer() *Writer {
 	return q.Sources[0].Writer
 }
 
-// readsUnknown reports whether a source names a stage or query that could not be read. Its rows may be a table, so
-// problems that only a stream would have are not reported.
-func (p *parser) readsUnknown() bool {
-	return slices.ContainsFunc(p.spec.Sources, func(s Source) bool { return s.From == nil && s.At.Member("query") != nil })
+// readsUnknown reports whether rows come, directly or through other stages, from a stage or query that could not be
+// parsed. They may be a stream or a table, so problems that only one of these would have are not reported.
+func (q *Query) readsUnknown() bool {
+	return slices.ContainsFunc(q.Sources, func(s Source) bool { return s.unknown })
 }

@@ -27,12 +27,11 @@ func (p *parser) reference(n *Node, s *Source) {
 				`times: write it in the source that reads the topic`, m.Name)
 		}
 	}
-	name, ok := p.Text(n.Member("query"))
-	if !ok {
-		return
+	var from *Query
+	if name, ok := p.Text(n.Member("query")); ok {
+		from = p.stage(n.Member("query"), name)
 	}
-	from := p.stage(n.Member("query"), name)
-	if from == nil {
+	if s.unknown = from == nil || from.readsUnknown(); from == nil {
 		return
 	}
 	if s.From = []*Query{from}; from.Changes {
@@ -52,7 +51,7 @@ func keyAt(key []Field, n *Node) []Field {
 // tableOf reads the member "table" of a source, which may be nil.
 func (p *parser) tableOf(s *Source, n *Node) {
 	switch {
-	case n == nil, s.Rolling:
+	case n == nil, s.Rolling, s.unknown && s.From != nil:
 	case s.From == nil:
 		if s.Table = p.table(n); s.Table != nil && s.Described != nil && n.Member("key") == nil {
 			s.Table.Key = s.Described.keyFields(n)
@@ -99,7 +98,8 @@ func (p *parser) union(n *Node) (s Source) {
 	for _, m := range n.Children {
 		entry := p.entry(m)
 		switch {
-		case entry == nil:
+		case entry == nil || entry.readsUnknown():
+			s.unknown = true
 		case entries != nil && entry.Changes != entries[0].Changes:
 			p.mixedUnion(m, entries[0], entry)
 		default:

@@ -18,6 +18,9 @@ func (p *parser) source(n *Node) (s Source) {
 			known = append(known, step.Name)
 		}
 	}
+	if s.unknown = p.refuseSQL(n) || p.refuseSQL(n.Member("query")); s.unknown {
+		return s
+	}
 	if !p.Object(n, `"source" has to be an object like {"topic": "flights"}`, known...) {
 		return s
 	}

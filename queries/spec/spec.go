@@ -87,6 +87,8 @@ type Source struct {
 	Table *Table // nil = a stream
 
 	At *Node // nil if this side of the join is missing
+
+	unknown bool // it reads a stage or a query that could not be parsed, see Query.readsUnknown
 }
 
 // Join is the member "join", or an element of its list. Its sides are in Query.Sources.

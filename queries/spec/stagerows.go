@@ -22,6 +22,8 @@ type StageRows struct {
 
 	nullableKey bool // all fields of Key may be null in a row, or it has none
 	paths       int  // the most ways on which a record reaches the stage through unions
+
+	changeStream *Source // the rows are still the changes in this topic, see Source.changeStream; nil if they are not
 }
 
 const (
@@ -66,6 +68,7 @@ func (q *Query) describeRows(waits bool) {
 		q.OneRow = true
 	}
 	q.describeFirstRows()
+	q.describeChanges()
 }
 
 // outside returns the field of the output rows that has the value of a field of the rows before "select". If there is

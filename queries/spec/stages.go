@@ -107,6 +107,9 @@ func (g *graph) stage(reference *Node, name string) *Query {
 		return g.unknownStage(reference, name)
 	case len(g.parsed)+len(g.reading) >= MaxStages: // reported by readWith
 		return nil
+	case g.refuseSQL(n):
+		g.parsed[name] = nil
+		return nil
 	case n.Kind != codecs.Object:
 		g.Invalid(n, `a stage is a spec without "name" and "sink", like {"source": {"topic": "orders"}}, not %s`,
 			Article(n.Kind))

@@ -171,13 +171,14 @@ func (p *parser) boundRankings() {
 	switch {
 	case t.TTLMs > 0 && t.Per == nil && t.N > 0:
 		p.Invalid(p.at.ttl, `"ttl" has no meaning without "per" in "top": the query keeps only the first %d rows`, t.N)
-	case p.limited() || t.TTLMs > 0:
+	case p.limited() || t.TTLMs > 0 || p.spec.readsUnknown():
 	case p.spec.Running():
 		p.warnings = append(p.warnings, `"top" ranks the last row of every group, also after its "ttl", so the state `+
 			`grows with the number of groups: `+limits)
 	case t.Per != nil && w == nil:
 		p.Add(t.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" without "window": state would grow `+
-			`without bound: add "window", for example {"tumbling":"1h"}, or "ttl"; to keep the rows of every key, %s`, limits)
+			`without bound: %s`, p.spec.orTable(`add "window", for example {"tumbling":"1h"}, or "ttl"; to keep the rows `+
+			`of every key, `+limits))
 	case t.Per != nil:
 		p.Add(t.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" keeps the first sessions of every key, `+
 			`so state would grow without bound: %s`, limits)

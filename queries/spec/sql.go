@@ -1,0 +1,47 @@
+package spec
+
+import (
+	"regexp"
+
+	"leat/codecs"
+)
+
+// NoSQL is the message for an SQL statement in place of a query.
+const NoSQL = `Leat takes no SQL: a query is a JSON object like {"name": "totals", "source": {"topic": "orders"}, ` +
+	`"filter": "amount > 10", "group_by": ["customer"], "window": {"tumbling": "1h"}, ` +
+	`"aggregate": {"total": "sum(amount)"}}`
+
+// sqlStart matches the beginning of a statement, after any comments.
+var sqlStart = regexp.MustCompile(`(?is)^(\s|\(|--[^\n]*\n|/\*.*?\*/)*(select[\s*(]|with\s+\S+.*\bas\s*\(|from\s|` +
+	`(create|insert|update|delete|drop|alter|explain|show|describe)\s+\w)`)
+
+// IsSQL reports whether a text seems to be an SQL statement.
+func IsSQL(text string) bool {
+	const enough = 4 << 10
+	return sqlStart.MatchString(text[:min(len(text), enough)])
+}
+
+// refuseSQL reports a problem if the value of a node, which may be nil, is an SQL statement.
+func (r *Reporter) refuseSQL(n *Node) (refused bool) {
+	if refused = n != nil && n.Kind == codecs.String && IsSQL(n.Value.Str); refused {
+		r.Invalid(n, "%s", NoSQL)
+	}
+	return refused
+}
+
+// RefuseWrappedSQL reports a problem if a body is an SQL statement in JSON, as other systems take it: a string, or an
+// object like {"sql": "select …"}.
+func (r *Reporter) RefuseWrappedSQL(root *Node) (refused bool) {
+	if root.Kind != codecs.Object {
+		return r.refuseSQL(root)
+	}
+	if root.Member("source") != nil || root.Member("join") != nil || root.Member("left") != nil {
+		return false
+	}
+	for _, m := range root.Children {
+		if r.refuseSQL(m) {
+			return true
+		}
+	}
+	return false
+}
