@@ -50,6 +50,12 @@ func (m *Manager) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	if s.Now != nil {
 		p.DueMs = s.Now.DueMs
 	}
+	if s.Rows.Out == 0 {
+		gaps := plan.Names{Topics: m.config.Topics, Records: m.config.Topics}.TableGaps(ctx, compiled)
+		if at := slices.IndexFunc(gaps, func(g plan.TableGap) bool { return g.DropsAll }); at >= 0 {
+			p.Gap = &gaps[at]
+		}
+	}
 	return new(monitor.NoRows(p))
 }
 

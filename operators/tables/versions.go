@@ -19,6 +19,7 @@ type VersionsConfig struct {
 	// Early are the fields that are used before the join: by the filter of the source, the event time or the key.
 	Early             []codecs.Path
 	HasEventTime      bool // the event time is not the append time
+	OfAppendTime      bool // it is computed from the append time alone, so that is the right time for a deletion too
 	Partitions, First int  // as in Config
 }
 
@@ -245,7 +246,7 @@ func (v *Versions) timeOf(s *versions, b *dataflow.Batch, row int, kind kind) da
 			return dataflow.Time(ms)
 		}
 	}
-	if v.Op < 0 || kind != tombstone {
+	if (v.Op < 0 || kind != tombstone) && !v.OfAppendTime {
 		s.warnings.add(fmt.Sprintf(untimedDeletion, v.Topic))
 	}
 	return b.Times[row]

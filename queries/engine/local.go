@@ -39,14 +39,14 @@ func RunLocal(ctx context.Context, c LocalConfig) (RowCounts, error) {
 		s.Start, s.UntilEnd, s.IdleTimeout = spec.Start{Kind: spec.StartEarliest}, false, 0
 	}
 	p.Changes = false // which changes are emitted depends on the clock
-	first := &firstRecords{SourceTopics: c.Topics, values: map[string][][]byte{}}
+	first := &firstRecords{SourceTopics: c.Topics, records: map[string][]log.Record{}}
 	last, err := RunScratch(ctx, Config{
 		Plan: &p, Values: c.Values, Clock: c.Clock, Options: c.Options, ReadOnce: true, NowMs: c.NowMs,
 	}, first, c.Output)
 	if err != nil {
 		err = fmt.Errorf("run query %q: %w", p.Name, err)
 	}
-	named := p.NoticeNames(ctx, func(topic string) [][]byte { return first.values[topic] })
+	named := p.NoticeNames(ctx, func(topic string) []log.Record { return first.records[topic] })
 	if warnings := append(slices.Clip(last.Warnings), named...); len(warnings) > 0 && c.Output.Warned != nil {
 		c.Output.Warned(warnings)
 	}
@@ -57,8 +57,8 @@ func RunLocal(ctx context.Context, c LocalConfig) (RowCounts, error) {
 type firstRecords struct {
 	SourceTopics
 
-	mu     sync.Mutex
-	values map[string][][]byte // by topic
+	mu      sync.Mutex
+	records map[string][]log.Record // by topic; without keys and headers
 }
 
 // Read implements SourceTopics.
@@ -66,12 +66,12 @@ func (f *firstRecords) Read(topic string, p int32, from log.Offset, maxBytes int
 	frames, err := f.SourceTopics.Read(topic, p, from, maxBytes, buf)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if seen := f.values[topic]; err == nil && len(seen) < plan.SampleRecords {
+	if seen := f.records[topic]; err == nil && len(seen) < plan.SampleRecords {
 		cursor := frames.Records(from)
 		for r, ok := cursor.Next(); ok && len(seen) < plan.SampleRecords; r, ok = cursor.Next() {
-			seen = append(seen, bytes.Clone(r.Value))
+			seen = append(seen, log.Record{Offset: r.Offset, TimeMs: r.TimeMs, Value: bytes.Clone(r.Value)})
 		}
-		f.values[topic] = seen
+		f.records[topic] = seen
 	}
 	return frames, err
 }

@@ -45,6 +45,8 @@ type Progress struct {
 
 	// FirstFailure returns the reason of the first dead letter, or "".
 	FirstFailure func() string
+	// Gap is set if no row has been written, and a table has no rows for the times of those that are joined to it.
+	Gap *plan.TableGap
 	// Writer explains why a query that this one reads has no new rows. ok is false if that is unknown.
 	Writer func(name string) (w Wait, ok bool)
 }
@@ -94,6 +96,8 @@ func NoRows(p *Progress) Wait {
 		return p.allFailed()
 	case rows.Out == 0 && rows.Late > rows.Used:
 		return p.late()
+	case p.Gap != nil:
+		return Wait{noRowsFiltered, p.Gap.Cause, p.Gap.Remedy + ", and run " + p.rebuild()}
 	case rows.Out == 0 && rows.Used == 0:
 		return p.dropped()
 	}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,9 @@ func (b *binder) noteAmbiguities(found []expr.Ambiguity, names expr.Scope) {
 	}
 	for _, d := range found {
 		side, within := b.sourceOfPath(d.Field, names)
+		if b.isAdded(d.Field, side, within) {
+			continue
+		}
 		if b.spec.Join != nil {
 			if side < 0 || len(within.Steps()) == 0 {
 				continue
@@ -28,6 +32,20 @@ func (b *binder) noteAmbiguities(found []expr.Ambiguity, names expr.Scope) {
 			b.bound.ambiguous[side] = append(b.bound.ambiguous[side], d)
 		}
 	}
+}
+
+// isAdded reports whether a field is a member that a step adds to the rows, so that records tell nothing about it. side
+// and within are the results of sourceOfPath.
+func (b *binder) isAdded(field codecs.Path, side int, within codecs.Path) bool {
+	begins := func(path codecs.Path, name string) bool {
+		return len(path.Steps()) > 0 && path.Steps()[0].Member == name
+	}
+	if side >= 0 {
+		if u, _ := b.spec.Sources[side].Steps["unnest"].(*unnestMember); u != nil && begins(within, u.as) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(b.spec.Added, func(m spec.Field) bool { return begins(field, m.Text) })
 }
 
 // maxAmbiguous limits the number of ambiguities per source that are checked in its records.
@@ -146,7 +164,8 @@ func (b *bound) noticeNames(i int, sample func(paths []codecs.Path) *codecs.Colu
 	for k := range paths {
 		switch there := has(k); {
 		case b.ambiguous[i][k].Milliseconds, b.ambiguous[i][k].Time != "", b.ambiguous[i][k].Compared != 0:
-			if columns == nil || b.sources[i].options != nil && isConverted(&columns.Cols[k]) {
+			adapts := b.ambiguous[i][k].Adapts || b.sources[i].options != nil
+			if columns == nil || adapts && isConverted(&columns.Cols[k]) {
 				break
 			}
 			check := misreadTime
@@ -176,8 +195,8 @@ func (b *bound) noticeNames(i int, sample func(paths []codecs.Path) *codecs.Colu
 	return append(warnings, missing...)
 }
 
-// isConverted reports whether a column of a source with an envelope has times or documents, which expressions compare
-// with numbers and with texts of any notation.
+// isConverted reports whether a column with converted values has times or documents, which expressions compare with
+// numbers and with texts of any notation.
 func isConverted(c *codecs.Column) bool {
 	for row, kind := range c.Kinds {
 		if _, isTime := debezium.ParseTime(c.Strs[row]); isTime || kind == codecs.Object || kind == codecs.Array {

@@ -112,7 +112,9 @@ func (b *binder) noteEqualities(e *expr.Expr, names expr.Scope) {
 		var sides [2]operand
 		for i, side := range pair {
 			sides[i] = operand{text: side.String(), kinds: comparableKinds(side.Kinds())}
-			if sides[i].kinds&expr.KindText != 0 && sides[i].kinds&expr.KindNumber != 0 {
+			// A time in the table of a source is text in the records, and can be compared with numbers too.
+			isTime := b.notationOfKey(&spec.Field{}, side, names).time != ""
+			if sides[i].kinds&expr.KindText != 0 && sides[i].kinds&expr.KindNumber != 0 && !isTime {
 				sides[i].fields = b.inSource(side.Field(), names)
 			}
 		}

@@ -79,7 +79,7 @@ func (n Names) notice(ctx context.Context, b *bound) spec.Warnings {
 			}
 		}
 	}
-	return append(warnings, n.noticeChanges(ctx, b)...)
+	return append(warnings, n.noticeChanges(ctx, b, true)...)
 }
 
 // misread returns the unit that the numbers in a column seem to have, if that is not the unit as which they are read.
@@ -147,8 +147,14 @@ func LastRecords(topics Topics, name string, records int64) (map[int32]log.Offse
 	return start, nil
 }
 
-// NoticeNames returns warnings about names and values that the query expects and the given records do not have.
-func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]byte) (warnings spec.Warnings) {
+// NoticeNames returns warnings about names, values and times that the query expects and the given records do not have.
+func (p *Plan) NoticeNames(ctx context.Context, sample func(topic string) []log.Record) (warnings spec.Warnings) {
+	records := func(topic string) (values [][]byte) {
+		for _, r := range sample(topic) {
+			values = append(values, r.Value)
+		}
+		return values
+	}
 	for topic := range p.Sources {
 		s, i := p.stageOf(topic)
 		b, source := s.bound, &s.bound.sources[i]
@@ -159,5 +165,6 @@ func (p *Plan) NoticeNames(ctx context.Context, records func(topic string) [][]b
 		}
 	}
 	values, _ := p.noticeValues(ctx, records, false)
-	return append(warnings, values...)
+	// Without Records, this only adds what the spec shows.
+	return slices.Concat(warnings, values, gapWarnings(p.tableGaps(ctx, sample, true)), Names{}.NoticeMistakes(ctx, p))
 }

@@ -23,6 +23,7 @@ type changes struct {
 	columns *codecs.Columns
 	rows    []int // the records that have a row after the change, the newest first
 	about   []debezium.Description
+	plain   bool // see debezium.SkipsPlainRows
 }
 
 // newestChanges returns some of the newest changes of a source. It looks further back if the last records are all
@@ -78,6 +79,7 @@ func decodeChanges(ctx context.Context, s *source, paths []codecs.Path, values [
 		return found
 	}
 	d.Decode(values, found.columns)
+	found.plain = slices.Contains(d.Misfits(), debezium.SkipsPlainRows)
 	for row := len(values) - 1; row >= 0; row-- {
 		if slices.Contains([]string{"c", "r", "u"}, found.columns.Cols[1+len(paths)].Strs[row]) {
 			found.rows, found.about = append(found.rows, row), append(found.about, d.Describe(row))
@@ -102,19 +104,24 @@ func (c changes) rowType() *codecs.Type {
 	return nil
 }
 
-// NoticeChanges returns warnings about the newest changes of the sources with an envelope, such as a column that has
-// been renamed.
+// NoticeChanges returns the warnings about a running query that come and go as its topics grow: its TableGaps, and
+// those about the newest changes of the sources with an envelope, such as a column that has been renamed.
 func (n Names) NoticeChanges(ctx context.Context, p *Plan) (warnings spec.Warnings) {
 	for _, s := range p.stages {
-		warnings = append(warnings, n.noticeChanges(ctx, s.bound)...)
+		warnings = append(warnings, n.noticeChanges(ctx, s.bound, false)...)
 	}
-	return warnings
+	return append(warnings, gapWarnings(n.TableGaps(ctx, p))...)
 }
 
-func (n Names) noticeChanges(ctx context.Context, b *bound) (warnings spec.Warnings) {
+// noticeChanges returns warnings about the newest changes. With isNew, they include what the decoders of a running
+// query report themselves.
+func (n Names) noticeChanges(ctx context.Context, b *bound, isNew bool) (warnings spec.Warnings) {
 	for i := range b.sources {
 		if s := &b.sources[i]; s.debezium {
-			warnings = append(warnings, b.noticeColumns(i, n.newestChanges(ctx, s, s.paths))...)
+			newest := n.newestChanges(ctx, s, s.paths)
+			if warnings = append(warnings, b.noticeColumns(i, newest)...); isNew && newest.plain {
+				warnings = append(warnings, fmt.Sprintf("topic %q: %s", s.topic.Name, debezium.SkipsPlainRows))
+			}
 		}
 	}
 	return warnings

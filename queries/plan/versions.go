@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/debezium"
+	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/joins"
 	"leat/operators/tables"
@@ -61,6 +62,14 @@ func (s *Source) pathsAt(columns []int) (paths []codecs.Path) {
 	return paths
 }
 
+// areAppendTimes reports whether there are columns, and all of them have the append time.
+func (s *Source) areAppendTimes(columns []int) bool {
+	return len(columns) > 0 && !slices.ContainsFunc(columns, func(column int) bool {
+		meta := column - len(s.Paths)
+		return meta < 0 || meta >= len(s.Meta) || s.Meta[meta].Of != dataflow.AppendTime
+	})
+}
+
 // buildVersions adds the operator that reads the records of the table in a stream's join.
 func (s *sourceStep) buildVersions(b *building, first int) {
 	from, keys := &b.stage.Sources[s.number], b.stage.bound.join.keysOf(s.number)
@@ -71,6 +80,9 @@ func (s *sourceStep) buildVersions(b *building, first int) {
 	early := append(slices.Clone(keys), from.EventTime)
 	for _, computed := range s.computed {
 		early = append(early, computed.expr.Columns()...)
+		if computed.column == from.EventTime {
+			c.OfAppendTime = from.areAppendTimes(computed.expr.Columns())
+		}
 	}
 	edits := &joins.Edits{}
 	for _, own := range s.steps {

@@ -29,18 +29,24 @@ func (b *bound) waits() bool {
 func (p *Plan) Waits() (waits bool, spanMs int64) {
 	var span dataflow.Time
 	for _, s := range p.stages {
-		waits, span = waits || s.bound.waits(), span.Plus(joinSpan(s.bound.Spec))
-		if w := s.Window; w != nil {
-			span = span.Plus(max(w.LongestMs(), w.TTLMs))
-		} else if w := s.bound.Spec.RankedWindow(); w != nil {
-			span = span.Plus(w.LongestMs())
-		}
+		waits, span = waits || s.bound.waits(), span.Plus(s.bound.span())
 	}
 	var delay int64
 	for i := range p.Sources {
 		delay = max(delay, p.Sources[i].WatermarkDelay())
 	}
 	return waits, int64(span.Plus(delay))
+}
+
+// span returns how far event time has to move on after a row until the joins and windows of a stage release it, in ms.
+func (b *bound) span() int64 {
+	span := dataflow.Time(joinSpan(b.Spec))
+	if w := b.Spec.Window; w != nil {
+		span = span.Plus(max(w.LongestMs(), w.TTLMs))
+	} else if w := b.Spec.RankedWindow(); w != nil {
+		span = span.Plus(w.LongestMs())
+	}
+	return int64(span)
 }
 
 // EmitsEarly reports whether the query writes changes of its groups before the watermark has passed them, and has no
