@@ -11,7 +11,25 @@ import (
 type BackupStatus struct {
 	Newest  time.Time // when the newest complete one was begun; zero if none is known
 	Every   time.Duration
-	Failing bool
+	Failure error // of the last attempt
+}
+
+// BackupState is BackupStatus in the answer of GET /cluster.
+type BackupState struct {
+	AgeMs   *int64 `json:"age_ms"` // of the newest backup; null if none is known
+	EveryMs int64  `json:"every_ms"`
+	Error   string `json:"error,omitempty"` // why the last attempt has failed
+}
+
+func (s BackupStatus) state() *BackupState {
+	state := &BackupState{EveryMs: s.Every.Milliseconds()}
+	if !s.Newest.IsZero() {
+		state.AgeMs = new(max(0, time.Since(s.Newest).Milliseconds()))
+	}
+	if s.Failure != nil {
+		state.Error = s.Failure.Error()
+	}
+	return state
 }
 
 func backupMetrics() []metric {
@@ -34,7 +52,7 @@ func (status backupCollector) Collect(out chan<- prometheus.Metric) {
 	if !s.Newest.IsZero() {
 		age = max(0, time.Since(s.Newest).Seconds())
 	}
-	for i, value := range []float64{age, s.Every.Seconds(), float64(oneIf(s.Failing))} {
+	for i, value := range []float64{age, s.Every.Seconds(), float64(oneIf(s.Failure != nil))} {
 		m := backupMetrics()[i]
 		out <- prometheus.MustNewConstMetric(prometheus.NewDesc(m.name, m.help, nil, nil), prometheus.GaugeValue, value)
 	}

@@ -20,7 +20,8 @@ import (
 // clusterHandler answers the requests for the state of the node and its shards.
 type clusterHandler struct {
 	node    *node.Node
-	version string // of the program, "" = not shown
+	version string              // of the program, "" = not shown
+	backups func() BackupStatus // see Config
 }
 
 // lagOf returns how many log entries a node is behind the most advanced replica of a shard, nil if the node is not
@@ -104,6 +105,7 @@ type ClusterState struct {
 	RaftLogBytes int64        `json:"raft_log_bytes"`
 	Nodes        []NodeState  `json:"nodes"`
 	Blocked      []Blocked    `json:"blocked,omitempty"`
+	Backups      *BackupState `json:"backups,omitempty"` // absent unless this node makes backups on a schedule
 }
 
 // Blocked is a background task with which a node cannot proceed, such as moving replicas.
@@ -212,6 +214,9 @@ type DiskState struct {
 func (h *clusterHandler) state(*transport.Request) (ClusterState, error) {
 	all := h.node.AllMembers()
 	a := ClusterState{NodeID: h.node.Name, Version: h.version, RaftLogBytes: h.node.RaftLogBytes()}
+	if h.backups != nil {
+		a.Backups = h.backups().state()
+	}
 	for _, shard := range h.node.Shards() {
 		a.Shards = append(a.Shards, h.shard(&shard, all))
 	}

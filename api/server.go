@@ -57,7 +57,7 @@ func New(c Config) (*transport.Server, error) {
 		pages:     newPageHandler(),
 		health:    &healthHandler{readiness: c.Readiness, server: server},
 		metrics:   &metricsHandler{registry: metrics, open: c.OpenMetrics},
-		cluster:   &clusterHandler{node: n, version: c.Version},
+		cluster:   &clusterHandler{node: n, version: c.Version, backups: c.Backups},
 		members:   &memberHandler{node: n},
 		topics:    &topicHandler{node: n, schemas: c.Schemas, limits: c.Limits},
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},

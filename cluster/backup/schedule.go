@@ -51,16 +51,19 @@ type Schedule struct {
 	Logger *slog.Logger
 
 	newest  atomic.Pointer[time.Time]
-	failing atomic.Bool
+	failure atomic.Pointer[error] // of the last round
 }
 
-// Status returns when the newest complete backup in the store was begun, or the zero time if none is known. failing
-// reports whether the last attempt to list the store or to make a backup has failed.
-func (s *Schedule) Status() (newest time.Time, failing bool) {
+// Status returns when the newest complete backup in the store was begun, or the zero time if none is known. failure
+// is the error of the last attempt to list the store or to make a backup.
+func (s *Schedule) Status() (newest time.Time, failure error) {
 	if known := s.newest.Load(); known != nil {
 		newest = *known
 	}
-	return newest, s.failing.Load()
+	if last := s.failure.Load(); last != nil {
+		failure = *last
+	}
+	return newest, failure
 }
 
 // Run makes backups until ctx ends. After an error it tries again, at the latest after a minute.
@@ -70,7 +73,7 @@ func (s *Schedule) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if wasFailing := s.failing.Swap(err != nil); err != nil && !wasFailing {
+		if before := s.failure.Swap(&err); err != nil && (before == nil || *before == nil) {
 			s.Logger.Error("the scheduled backup has failed, and is tried again", "to", s.Store.String(), "error", err)
 		}
 		if left <= 0 {

@@ -32,16 +32,17 @@ const (
 
 // visit has the answers of one node.
 type visit struct {
-	err     error           // the node does not answer
-	unready string          // reason why it is not ready, "" = ready
-	ahead   time.Duration   // how far its clock is ahead of this machine's
-	version string          // "" = not known
-	damage  api.ShardDamage // of all its shards
-	expires time.Time       // expiry of its HTTPS certificate, zero for none
+	err     error            // the node does not answer
+	unready string           // reason why it is not ready, "" = ready
+	ahead   time.Duration    // how far its clock is ahead of this machine's
+	version string           // "" = not known
+	damage  api.ShardDamage  // of all its shards
+	backups *api.BackupState // nil if it makes none
+	expires time.Time        // expiry of its HTTPS certificate, zero for none
 }
 
 // checkCluster checks the cluster as the node reports it, or, if the node does not answer, as another member named in
-// the settings does. Then it checks every member. For a lone node it returns no findings.
+// the settings does. Then it checks every member. For a lone node it checks only the records and backups.
 func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 	seen, err := d.seenBy(ctx)
 	if err != nil {
@@ -52,7 +53,8 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 			"give a token with the scope admin with --token, or name a member that runs with --server"}}
 	}
 	if len(seen.Nodes) < 2 {
-		return checkRecords([]string{"this node"}, []visit{{damage: damageOf(&seen)}})
+		names, visits := []string{"this node"}, []visit{{damage: damageOf(&seen), backups: seen.Backups}}
+		return append(checkRecords(names, visits), checkBackups(names, visits)...)
 	}
 	visits := d.visitAll(ctx, seen.Nodes)
 	var found []Finding
@@ -64,6 +66,7 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 	found = append(found, checkQuorum(seen), d.checkIdentity(seen))
 	found = append(found, checkShards(seen)...)
 	found = append(found, checkRecords(names, visits)...)
+	found = append(found, checkBackups(names, visits)...)
 	found = append(found, checkVersions(seen, visits), checkClocks(seen, visits))
 	found = append(found, checkCertificates(seen, visits, d.machine.now())...)
 	return slices.DeleteFunc(found, func(f Finding) bool { return f.Check == "" })
@@ -169,7 +172,7 @@ func (d *Doctor) visit(ctx context.Context, n *api.NodeState, v *visit) {
 		v.unready = err.Error()
 	}
 	if seen, err := d.askCluster(ctx, *n.URL); err == nil {
-		v.version, v.damage = seen.Version, damageOf(&seen)
+		v.version, v.damage, v.backups = seen.Version, damageOf(&seen), seen.Backups
 	}
 }
 

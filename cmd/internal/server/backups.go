@@ -56,8 +56,8 @@ func (e *runningNode) wireBackups(b Backups, logger *slog.Logger) func() api.Bac
 		Store: b.store, Every: b.every, Keep: b.Keep, Backup: own.Admin.Backup, Docs: own.Documents, Logger: logger,
 	}
 	return func() api.BackupStatus {
-		newest, failing := e.backups.Status()
-		return api.BackupStatus{Newest: newest, Every: b.every, Failing: failing}
+		newest, failure := e.backups.Status()
+		return api.BackupStatus{Newest: newest, Every: b.every, Failure: failure}
 	}
 }
 
