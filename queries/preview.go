@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
@@ -33,6 +34,8 @@ type Preview struct {
 	// Truncated is true if the time was up before all records had been read. Rows of windows that
 	// were open then are missing.
 	Truncated bool
+	// Gaps has a sentence for each reason why Rows are not all rows that the query would have now.
+	Gaps []string
 }
 
 // Preview runs a spec over the last records of its topics, the same number from each topic and
@@ -58,18 +61,23 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	if err := m.config.Topics.Barrier(ctx, bus.MetaShard, compiled.Topics()...); err != nil {
 		return Preview{}, fmt.Errorf("wait for the log to catch up: %w", err)
 	}
-	if topics, err = engine.AtCuts(compiled, topics, m.config.Docs); err != nil {
+	topics, copying, err := engine.AtCuts(compiled, topics, m.config.Docs)
+	if err != nil {
 		return Preview{}, err
 	}
 	bounded := untilEnd(compiled)
+	var gaps []string
 	for i := range bounded.Sources {
 		s := &bounded.Sources[i]
-		start, err := plan.LastRecords(topics, s.Topic,
-			int64(min(records, MaxPreviewRecords)/len(bounded.Sources)))
+		gap, err := startAtLast(s, topics, int64(min(records, MaxPreviewRecords)/len(bounded.Sources)))
 		if err != nil {
 			return Preview{}, err
 		}
-		s.Start = spec.Start{Kind: spec.StartOffset, Offsets: start}
+		for _, text := range []string{gap, m.sourceGap(s, copying)} {
+			if text != "" && !slices.Contains(gaps, text) {
+				gaps = append(gaps, text)
+			}
+		}
 	}
 	kept := &previewRows{limit: limit}
 	late, dead := &previewRows{limit: maxPreviewFailures}, &previewRows{limit: maxPreviewFailures}
@@ -84,7 +92,60 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	if err != nil && !truncated {
 		return Preview{}, fmt.Errorf("preview query %q: %w", compiled.Name, err)
 	}
-	return Preview{Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated}, nil
+	if truncated {
+		gaps = append(gaps, "time was up before all records were read, so some rows are missing")
+	}
+	if kept.full {
+		gaps = append(gaps, fmt.Sprintf("these are the first %s of %s rows", usertext.Thousands(int64(len(kept.rows))),
+			usertext.Thousands(last.Rows.Out)))
+	}
+	return Preview{
+		Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated, Gaps: gaps,
+	}, nil
+}
+
+// startAtLast makes a source begin at its last records. gap describes the earlier ones; it is "" if there are none.
+func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap string, err error) {
+	start, err := plan.LastRecords(topics, s.Topic, records)
+	if err != nil {
+		return "", err
+	}
+	s.Start = spec.Start{Kind: spec.StartOffset, Offsets: start}
+	var skipped int64 // offsets, of which compaction may have removed some
+	for number, offset := range start {
+		p, err := topics.Partition(s.Topic, number)
+		if err != nil {
+			return "", fmt.Errorf("look at %s/%d: %w", s.Topic, number, err)
+		}
+		skipped += max(0, int64(offset-p.First))
+	}
+	if skipped == 0 {
+		return "", nil
+	}
+	what := fmt.Sprintf("records of topic %q", s.Topic)
+	if s.Writer != nil {
+		what = fmt.Sprintf("results of query %q", s.Writer.Name)
+	}
+	return fmt.Sprintf("the preview has read only the last %s and has skipped up to %s earlier ones, so its totals, joins "+
+		"and tables may differ from those of the query; create the query to read all", what,
+		usertext.Thousands(skipped)), nil
+}
+
+// sourceGap says that a source does not have all of its rows yet; "" if it has. copying is from engine.AtCuts.
+func (m *Manager) sourceGap(s *plan.Source, copying []string) string {
+	if slices.Contains(copying, s.Topic) {
+		return fmt.Sprintf(`topic %q does not have the whole table yet; "leat source list" shows how far its source is`,
+			s.Topic)
+	}
+	if s.Writer == nil {
+		return ""
+	}
+	if q, err := m.catalogue.Find(s.Writer.Name); err == nil {
+		if saved, _, err := m.latestCheckpoint(q); err == nil && saved.CatchUp != nil {
+			return fmt.Sprintf("query %q is still catching up, so its results are not complete", q.Name)
+		}
+	}
+	return ""
 }
 
 // untilEnd returns a copy of a plan that reads what its sources have, and does not withdraw rows. It has no

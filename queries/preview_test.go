@@ -3,10 +3,12 @@ package queries
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"leat/codecs/formats"
 	"leat/codecs/formatstest"
@@ -58,6 +60,47 @@ func TestPreview(t *testing.T) {
 	if fault.KindOf(err) != fault.NotFound {
 		t.Errorf("no such topic: %v", err)
 	}
+}
+
+// TestPreviewOfAPart: a preview names each source of which it has skipped records, and says if it has left out rows.
+func TestPreviewOfAPart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, []string{`{"id":1}`, `{"id":2}`, `{"id":3}`}, []string{`{"id":4}`, `{"id":5}`, `{"id":6}`})
+		if err := errors.Join(b.CreateTopic("small", 1), b.Append("small", 0, []byte(`{"id":6}`))); err != nil {
+			t.Fatal(err)
+		}
+		m := startManager(t, b, "one")
+		defer m.stop()
+		m.create(`{"name":"w","source":{"topic":"in"}}`)
+		synctest.Wait()
+		const (
+			large, small = `{"topic":"in","table":{"key":"id"}}`, `{"topic":"small","table":{"key":"id"}}`
+			skipped      = `records of topic "in" and has skipped up to `
+		)
+		for _, c := range []struct {
+			members        string
+			records, limit int
+			gap            string
+		}{
+			{`"source":` + large, 6, 6, ""},
+			{`"source":` + large, 6, 5, "the first 5 of 6 rows"},
+			{`"source":` + large, 5, 9, skipped + "1 "},
+			{`"source":{"topic":"in"}`, 2, 9, skipped + "4 "},
+			{`"source":[{"topic":"small"},{"topic":"in"}]`, 8, 9, skipped + "2 "},
+			{`"join":{"left":` + small + `,"right":` + large + `,"on":[["id","id"]]}`, 12, 9, ""},
+			{`"join":{"left":` + small + `,"right":` + large + `,"on":[["id","id"]]}`, 8, 9, skipped + "2 "},
+			{`"join":{"left":` + large + `,"right":` + large + `,"on":[["id","id"]]}`, 8, 9, skipped + "2 "},
+			{`"with":{"s":{"source":` + large + `}},"source":{"query":"s"}`, 4, 9, skipped + "2 "},
+			{`"source":{"query":"w"}`, 6, 9, ""},
+			{`"source":{"query":"w"}`, 4, 9, `results of query "w" and has skipped up to 2 `},
+		} {
+			p, err := m.Preview(t.Context(), []byte(`{"name":"q",`+c.members+"}"), c.records, c.limit)
+			if err != nil || len(p.Gaps) != min(1, len(c.gap)) || !strings.Contains(strings.Join(p.Gaps, ""), c.gap) {
+				t.Errorf("%s over %d records: got %q, %v, want %q", c.members, c.records, p.Gaps, err, c.gap)
+			}
+		}
+	})
 }
 
 // TestPreviewLarge: over several epochs the answer is the same as of a real run.

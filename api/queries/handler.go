@@ -165,7 +165,10 @@ type Previewed struct {
 	Counts      engine.RowCounts  `json:"counts"`
 	Late        []json.RawMessage `json:"late"`
 	DeadLetters []json.RawMessage `json:"dead_letters"`
-	Truncated   bool              `json:"truncated"`
+	Truncated   bool              `json:"truncated"` // time was up
+	// Partial says that Rows are not all rows that the query would have now. Warnings has the reasons.
+	Partial  bool     `json:"partial,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Preview answers POST /queries/preview.
@@ -195,7 +198,7 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 	})
 	return Previewed{
 		Rows: transport.NotNil(p.Rows), Counts: p.Counts, Late: transport.NotNil(p.Late),
-		DeadLetters: transport.NotNil(p.DeadLetters), Truncated: p.Truncated,
+		DeadLetters: transport.NotNil(p.DeadLetters), Truncated: p.Truncated, Partial: len(p.Gaps) > 0, Warnings: p.Gaps,
 	}, err
 }
 

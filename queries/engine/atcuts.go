@@ -7,8 +7,9 @@ import (
 )
 
 // AtCuts returns topics for a run that stores nothing. The tables of sources in the plan end at their newest cuts. Such
-// a run does not wait, so a table that is being copied has all of its records so far.
-func AtCuts(p *plan.Plan, topics Topics, docs Documents) (Topics, error) {
+// a run does not wait, so a table that is being copied has all of its records so far; incomplete has the topics
+// of those tables.
+func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete []string, _ error) {
 	c := cuts{topics: topics, docs: docs}
 	for i := range p.Sources {
 		if topic, ok := topics.Topic(p.Sources[i].Topic); ok && p.Sources[i].Cuts {
@@ -20,15 +21,17 @@ func AtCuts(p *plan.Plan, topics Topics, docs Documents) (Topics, error) {
 	ended := endedTopics{topics, map[string]log.Offset{}}
 	for _, o := range c.origins {
 		if err := c.load(o); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, m := range o.members {
 			if at := o.cut.Topics[m.topicID]; at.Whole {
 				ended.ends[m.topic] = at.End
+			} else {
+				incomplete = append(incomplete, m.topic)
 			}
 		}
 	}
-	return ended, nil
+	return ended, incomplete, nil
 }
 
 // endedTopics are topics of which some seem to end earlier than they do.

@@ -324,7 +324,7 @@ func TestPreviewEndsAtTheCut(t *testing.T) {
 	withBank(t, func(r *bankRig) {
 		p := querytest.Plan(r.t, r, `{"name":"q",`+strings.ReplaceAll(bankSums, `"table"`, `"until":"end","table"`)+`}`)
 		preview := func() (rows []string) {
-			topics, err := AtCuts(p, r, r)
+			topics, _, err := AtCuts(p, r, r)
 			r.check(err)
 			_, err = RunScratch(r.t.Context(), Config{Plan: p, Clock: bubbleClock{}}, topics,
 				Output{Results: func(row []byte) error { rows = append(rows, string(row)); return nil }})
