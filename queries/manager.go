@@ -99,7 +99,7 @@ func NewManager(c ManagerConfig) *Manager {
 		c.Webhooks = &sink.Receivers{}
 	}
 	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats)}
-	m.progress = progressReader{topics: c.Topics, clock: c.Clock}
+	m.progress = progressReader{topics: c.Topics, clock: c.Clock, began: c.Clock.Now()}
 	m.logs, m.tasks = semaphore.NewWeighted(1), semaphore.NewWeighted(maxTasks)
 	m.Views = view.New(view.Config{
 		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Peers: c.Peers, Folder: c.Stores,

@@ -19,6 +19,7 @@ import (
 type progressReader struct {
 	topics Topics
 	clock  engine.Clock
+	began  time.Time // when this node started
 }
 
 // addCheckpoint adds the information from the checkpoint.
@@ -69,10 +70,12 @@ func stateSize(saved *engine.Checkpoint, running bool) StateSize {
 }
 
 // isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,
-// while it has committed nothing for a long time. It needs no report from the node that should run the query.
+// while it has committed nothing for a long time. It needs no report from the node that should run the query. The time
+// before this node started does not count, because the whole cluster may have been down.
 func (r *progressReader) isStalled(s *Status, saved *engine.Checkpoint) bool {
 	limit := monitor.StallReportedAfter.Milliseconds()
-	return r.clock.Now().UnixMilli()-max(saved.MeasuredMs, s.CreatedMs) > limit && (saved.Generation == 0 ||
+	since := max(saved.MeasuredMs, s.CreatedMs, r.began.UnixMilli())
+	return r.clock.Now().UnixMilli()-since > limit && (saved.Generation == 0 ||
 		slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.LagMs > limit }))
 }
 

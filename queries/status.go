@@ -28,6 +28,7 @@ type Status struct {
 	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
 	// that follow from it.
 	CatchingUp *engine.CatchUp `json:"catching_up,omitempty"`
+	Restoring  bool            `json:"restoring,omitempty"` // the query is reading its state, as after the start of a node
 	Sinks      []SinkStatus    `json:"sinks,omitempty"`
 	Busy       float64         `json:"busy"`              // fraction of the time in which the steps are working
 	Readers    []string        `json:"readers,omitempty"` // the queries that read its results
@@ -47,6 +48,8 @@ type Status struct {
 	Spec       json.RawMessage  `json:"spec"`
 	// Table says that the results are a table: rows replace and withdraw each other, and the view has the present ones.
 	Table bool `json:"table,omitempty"`
+	// Changes says that a result may replace or withdraw an earlier one, as in a table or with "emit": "changes".
+	Changes bool `json:"changes,omitempty"`
 	// Text is the spec as it was written. It is absent if that had neither comments nor line breaks, and in lists.
 	Text string `json:"text,omitempty"`
 	// ResultsFrom is the offset of the first result of the current spec, if a rebuild has replaced an earlier one.
@@ -199,8 +202,8 @@ func (m *Manager) List(ctx context.Context) []Status {
 func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
-		Table: q.Parsed != nil && q.Parsed.Tables(),
-		Text:  q.Text,
+		Table: q.Parsed != nil && q.Parsed.Tables(), Changes: q.Parsed != nil && q.Parsed.Changes && !q.Parsed.OnlyAdds(),
+		Text: q.Text,
 	}
 	if q.Unreadable == nil {
 		s.Touched = touched(q)
@@ -272,11 +275,13 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *en
 		if now, err = monitor.Published(m.config.Docs, q.Shard, q.ID, saved); err != nil {
 			return err
 		}
-		if now.Waits == nil && s.State == stateRunning && m.progress.isStalled(s, saved) {
+		if now.Waits == nil && !now.Restoring && s.State == stateRunning && m.progress.isStalled(s, saved) &&
+			!m.isJustClaimed(q) {
 			now.Waits = []monitor.Wait{monitor.StalledWait(q.Name)}
 		}
 	}
 	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
+	s.Restoring = now.Restoring
 	for _, w := range now.Waits {
 		s.Warnings = append(s.Warnings, w.Message+"; "+w.Advice)
 	}
@@ -290,6 +295,13 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *en
 		s.Warnings = append(s.Warnings, s.Sinks[i].warnings...)
 	}
 	return err
+}
+
+// isJustClaimed reports whether a job has recently written the checkpoint of a query, as it does before it restores the
+// state. Its report may not have been published yet.
+func (m *Manager) isJustClaimed(q *catalogue.Query) bool {
+	doc, err := m.config.Docs.Doc(q.Shard, engine.CheckpointKey(q.ID))
+	return err == nil && m.config.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
 }
 
 // addVersions adds the status of a rebuild, and the offset at which the results of the current version begin.

@@ -20,6 +20,8 @@ type Report struct {
 	Sinks map[string]string `json:"sinks,omitempty"` // by SinkKey: why the sink is being retried
 	// Warnings are about a run that works as specified, but probably not as intended.
 	Warnings []string `json:"warnings,omitempty"`
+	// Restoring is true while the job reads its state. Waits says so only if that takes long.
+	Restoring bool `json:"restoring,omitempty"`
 }
 
 // SinkKey identifies a sink among those of all versions of a query.
@@ -40,6 +42,7 @@ type Monitor struct {
 	cutSince   time.Time
 	writer     string                 // the query that has to catch up before the job starts; "" = none
 	rested     bool                   // a job has had nothing to read
+	failed     bool                   // no job has been started since err
 	ended      bool                   // the job has completed or failed
 	err        error                  // the error of the last job, until another job has made progress
 	sinks      map[string]waitingSink // by SinkKey
@@ -85,7 +88,7 @@ func (m *Monitor) JobIs(a engine.Activity) {
 	if a.Unsaved == nil { // its commit may still be in progress
 		a.Unsaved = m.activity.Unsaved
 	}
-	m.activity, m.rested = a, m.rested || a.Phase == engine.Resting
+	m.activity, m.rested, m.failed = a, m.rested || a.Phase == engine.Resting, false
 }
 
 // Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
@@ -116,7 +119,7 @@ func (m *Monitor) AwaitsWriter(name string) {
 func (m *Monitor) JobFailed(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.err = err
+	m.err, m.failed = err, true
 }
 
 // JobEnded records that no other job follows.
@@ -167,8 +170,11 @@ func (m *Monitor) Report() (r Report) {
 	hold, held := m.activity.Hold, now.Sub(m.holdSince)
 	slow, isSlow := phaseWait(m.query, m.activity.Phase, now.Sub(m.phaseSince))
 	source, lacksCut := sourceWait(m.activity.Cut, now.Sub(m.cutSince))
+	r.Restoring = m.activity.Phase == engine.Restoring && !m.ended && !m.failed
 	switch {
 	case m.ended:
+	case r.Restoring && isSlow: // the job has got past the error of an earlier one, at least so far
+		r.Waits = []Wait{slow}
 	case m.err != nil:
 		r.Error, r.Waits = errorText(m.err), []Wait{ErrorWait(m.err)}
 	case isSlow && m.writer != "":

@@ -47,7 +47,7 @@ func (p *Publisher) Publish(ctx context.Context, r Report, generation uint64) er
 	// With Frees the transaction is also accepted on a full disk, which is one of the things to report.
 	txn := bus.Txn{Shard: p.Shard, Frees: true, Deletes: []string{key}}
 	var next []byte
-	if len(r.Waits)+len(r.Warnings) > 0 {
+	if len(r.Waits)+len(r.Warnings) > 0 || r.Restoring {
 		next = bus.EncodeDoc(reportRecord{r, generation, p.Owner})
 		txn.Deletes, txn.Puts = nil, []bus.Doc{{Key: key, Value: next}}
 	}
