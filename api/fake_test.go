@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"leat/api/node"
 	"leat/internal/fault"
@@ -638,7 +639,11 @@ func (f *fakeQueries) ViewInOrder(_ context.Context, name string, order view.Ord
 	return page, nil
 }
 
-func (f *fakeQueries) OpenView(context.Context, string, view.Order) (*view.Rows, error) {
+// OpenView needs a minute for the query "large".
+func (f *fakeQueries) OpenView(ctx context.Context, name string, _ view.Order) (*view.Rows, error) {
+	if end, ends := ctx.Deadline(); name == "large" && ends && time.Until(end) < time.Minute {
+		return nil, fault.New(fault.Unavailable, "view_behind", "no time was left")
+	}
 	return nil, fault.New(fault.Unprocessable, "not_grouped", "no groups")
 }
 

@@ -55,6 +55,14 @@ func TestView(t *testing.T) {
 	}
 }
 
+// TestScrapeOutlastsACall: a scrape cannot continue in the next call, so it has more time than other calls.
+func TestScrapeOutlastsACall(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, nil)
+	s.want(201, "", "POST", "/queries", `{"name":"large","source":{"topic":"t"}}`)
+	s.wantError(422, "not_grouped", "GET", "/queries/large/view?format=prometheus", "")
+}
+
 // Who writes to namespaces otherwise keeps to the rules of the calls.
 func TestNamespaces(t *testing.T) {
 	t.Parallel()

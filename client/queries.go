@@ -73,6 +73,8 @@ type Query struct {
 	Busy       float64  `json:"busy"`        // share of the recent time that the query was working
 	StateBytes int64    `json:"state_bytes"` // memory that the state takes if none of it is on disk
 	Table      bool     `json:"table"`       // the results are a table, whose rows replace and withdraw each other
+	Changes    bool     `json:"changes"`     // a result may replace or withdraw an earlier one, see Queries.Changes
+	Restoring  bool     `json:"restoring"`   // the query is reading its state, and then continues by itself
 	// StateMemoryBytes is the memory that the state takes now, and StateDiskBytes what "max_disk_bytes" limits.
 	StateMemoryBytes int64 `json:"state_memory_bytes"`
 	StateDiskBytes   int64 `json:"state_disk_bytes"`
@@ -265,16 +267,27 @@ type Rows struct {
 // Rows returns rows from one of the query's logs, beginning at an offset: at most limit, or all existing rows if limit
 // is 0.
 func (q Queries) Rows(ctx context.Context, name, log string, offset int64, limit int) (Rows, error) {
+	return q.rows(ctx, Path("queries", name, log), url.Values{}, offset, limit)
+}
+
+// Changes is like Rows for the results. If Query.Changes is true, each row has three more members: _op is "upsert" or
+// "delete", _offset is its offset, and _key is the same text in all changes of a row. Nodes of release 0.4 refuse it.
+func (q Queries) Changes(ctx context.Context, name string, offset int64, limit int) (Rows, error) {
+	return q.rows(ctx, Path("queries", name, Results), url.Values{"mark": {"1"}}, offset, limit)
+}
+
+func (q Queries) rows(ctx context.Context, path string, query url.Values, offset int64, limit int) (Rows, error) {
 	all := Rows{Rows: []json.RawMessage{}, Next: offset}
 	for limit == 0 || len(all.Rows) < limit {
+		query.Set("offset", strconv.FormatInt(all.Next, 10))
+		query.Set("limit", pageSize(limit, len(all.Rows)))
 		page, err := get[struct {
 			Rows     []json.RawMessage
 			Next     int64 `json:"next_offset"`
 			Complete *bool
 			Skipped  int64
 			NoRows   *Wait `json:"no_rows"`
-		}](ctx, q.client, Path("queries", name, log), url.Values{
-			"offset": {strconv.FormatInt(all.Next, 10)}, "limit": {pageSize(limit, len(all.Rows))}})
+		}](ctx, q.client, path, query)
 		if err != nil {
 			return all, err
 		}

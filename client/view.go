@@ -61,6 +61,8 @@ type ViewPage struct {
 	Answer
 	Rows []json.RawMessage `json:"rows"`
 	Next string            `json:"next"` // "" if there are no more
+	// Warnings say why the filter may not select the rows that were meant.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ViewInOrder returns the latest rows of all groups, sorted.
@@ -74,20 +76,38 @@ func (q Queries) ViewInOrder(ctx context.Context, name string, order ViewOrder) 
 func (q Queries) ExportView(
 	ctx context.Context, name string, order ViewOrder, format string, to io.Writer,
 ) (offset string, err error) {
+	done, err := q.DownloadView(ctx, name, order, format, to)
+	return done.Offset, err
+}
+
+// ViewDownload describes the rows that DownloadView has written.
+type ViewDownload struct {
+	Offset   string   // see ExportView
+	Warnings []string // see ViewPage
+}
+
+// DownloadView is like ExportView, but also returns the warnings about the filter.
+func (q Queries) DownloadView(
+	ctx context.Context, name string, order ViewOrder, format string, to io.Writer,
+) (done ViewDownload, err error) {
 	query := order.values()
 	query.Set("format", format)
 	response, err := q.client.Open(ctx, Request{Method: http.MethodGet, Path: Path("queries", name, "view"), Query: query})
 	if err != nil {
-		return "", err
+		return done, err
 	}
 	defer response.Body.Close()
-	return response.Header.Get("Leat-Offset"), (&counted{to: to}).download(response)
+	done.Offset = response.Header.Get("Leat-Offset")
+	_ = json.Unmarshal([]byte(response.Header.Get("Leat-Warnings")), &done.Warnings) // the header is usually absent
+	return done, (&counted{to: to}).download(response)
 }
 
 // ViewChange is a step in following a view. Exactly one of Reset, Key and Offset is set.
 type ViewChange struct {
 	// Reset means that all rows of the view follow, so the caller has to forget those that it has.
 	Reset bool `json:"reset,omitempty"`
+	// Warnings may come with Reset; see ViewPage.
+	Warnings []string `json:"warnings,omitempty"`
 	// Key identifies a row. It is the text of a JSON array with the values of the group. Row is the new row, or nil if
 	// the key has none any more. The caller may never have got a row with that key.
 	Key string          `json:"key,omitempty"`

@@ -43,7 +43,7 @@ func (m *Manager) rows(name string, of output.Log, offset log.Offset, limit int)
 	if err != nil {
 		return rows, err
 	}
-	rows.Run = cmp.Or(q.Run, q.ID)
+	rows.Run, rows.Changes = cmp.Or(q.Run, q.ID), s.Changes && of == output.Results
 	for _, p := range s.Partitions {
 		if p.Holds {
 			rows.Watermark = p.Watermark

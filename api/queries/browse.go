@@ -29,6 +29,8 @@ type Browsed struct {
 	Records []browse.Record `json:"records"`
 	Scanned int             `json:"scanned"` // records read, including those that the filter dropped
 	Format  string          `json:"format"`  // of records without a frame
+	// Warnings say why the filter may not select the records that were meant.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Records answers GET /broker/topics/{topic}/records.
@@ -40,7 +42,9 @@ func (h *Browse) Records(req *transport.Request) (a Browsed, err error) {
 	reading, stop := context.WithTimeout(ctx, previewTime)
 	defer stop()
 	found, err := h.browser.Browse(reading, wanted)
-	return Browsed{Records: transport.NotNil(found.Records), Scanned: found.Scanned, Format: found.Format}, err
+	return Browsed{
+		Records: transport.NotNil(found.Records), Scanned: found.Scanned, Format: found.Format, Warnings: found.Warnings,
+	}, err
 }
 
 // beginBrowsing reads the parameters of a request for the records of a topic with read, and takes a slot.

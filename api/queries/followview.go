@@ -81,7 +81,12 @@ func (s *viewStream) run(ctx context.Context, query string) {
 	if !s.feed.Resumed() {
 		s.ForgetID()
 	}
-	s.Event("meta", fmt.Appendf(nil, `{"query":%q,"reset":%t}`, query, !s.feed.Resumed()))
+	meta, _ := codecs.MarshalJSON(struct {
+		Query    string   `json:"query"`
+		Reset    bool     `json:"reset"`
+		Warnings []string `json:"warnings,omitempty"` // about the filter
+	}{query, !s.feed.Resumed(), s.feed.Warnings()}) // cannot fail
+	s.Event("meta", meta)
 	for {
 		err := s.feed.Next(ctx, s.send)
 		if errors.Is(err, errEnded) || s.Stopping() {

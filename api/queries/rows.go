@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/http"
 
+	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/log"
@@ -39,12 +40,21 @@ func (h *Handler) Results(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	if follow {
+	mark, err := req.Params.Flag("mark")
+	switch {
+	case err != nil:
+		return err
+	case follow && mark:
+		return httperror.InvalidParameter("mark", "does not go with follow=1; follow the view to get changes with their keys")
+	case follow:
 		return h.follow(req)
 	}
 	a, rows, err := h.rows(req, h.queries.Results)
 	if err != nil {
 		return err
+	}
+	if mark {
+		rows.Mark() // a has the same slice
 	}
 	a.Complete = &rows.Complete
 	if len(a.Rows) == 0 {

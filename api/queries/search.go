@@ -21,6 +21,8 @@ type Searched struct {
 	Scanned int             `json:"scanned"`     // records read
 	Next    *log.Offset     `json:"next_before"` // null if the whole partition has been searched
 	Oldest  int64           `json:"oldest_ms"`   // append time of the oldest record read
+	// Warnings say why the filter may not select the records that were meant.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Search answers GET /broker/topics/{topic}/search.
@@ -33,7 +35,9 @@ func (h *Browse) Search(req *transport.Request) (a Searched, err error) {
 	defer stop()
 	wanted.Enough = enough.Done()
 	found, err := h.browser.Search(ctx, wanted)
-	a = Searched{Records: transport.NotNil(found.Records), Scanned: found.Scanned, Oldest: found.Oldest}
+	a = Searched{
+		Records: transport.NotNil(found.Records), Scanned: found.Scanned, Oldest: found.Oldest, Warnings: found.Warnings,
+	}
 	if found.Next >= 0 {
 		a.Next = &found.Next
 	}

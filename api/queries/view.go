@@ -2,16 +2,21 @@ package queries
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"math"
 	"net/http"
+	"time"
 
 	"leat/api/access"
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/queries/monitor"
 	"leat/queries/view"
 )
 
@@ -20,6 +25,13 @@ const ViewScopes = access.Query | access.View
 
 // offsetHeader is the header of a download of a view that has the offset from which its changes can be followed.
 const offsetHeader = "Leat-Offset"
+
+// warningsHeader is the header of a download or scrape that has a JSON array of warnings about the filter.
+const warningsHeader = "Leat-Warnings"
+
+// scrapeTime limits a scrape. Unlike a page, it cannot continue in the next call, and its filter may have to read the
+// whole view, so the usual deadline would fail every scrape of a large view.
+const scrapeTime = 5 * time.Minute
 
 // The media types of views, besides those of JSON.
 const (
@@ -38,6 +50,10 @@ type Viewed struct {
 type ViewedPage struct {
 	Rows []json.RawMessage `json:"rows"`
 	Next *string           `json:"next"` // null on the last page
+	// Warnings say why the filter may not select the rows that were meant.
+	Warnings []string `json:"warnings,omitempty"`
+	// NoRows says why the query has written no row yet, and what helps.
+	NoRows *monitor.Wait `json:"no_rows,omitempty"`
 }
 
 // viewRequest has the parameters of a request for a view.
@@ -71,12 +87,43 @@ func (h *Handler) View(req *transport.Request) error {
 		r.order.Limit = min(cmp.Or(r.order.Limit, node.DefaultPage), node.MaxPage)
 		var page view.Page
 		page, err = h.queries.ViewInOrder(ctx, r.query, r.order)
-		a.ViewedPage = &ViewedPage{transport.NotNil(page.Rows), transport.OrNull(page.Next)}
+		a.ViewedPage = &ViewedPage{
+			Rows: transport.NotNil(page.Rows), Next: transport.OrNull(page.Next), Warnings: page.Warnings,
+		}
+		if err == nil && len(page.Rows) == 0 {
+			a.NoRows = h.whyEmpty(ctx, req, r.query)
+		}
+	}
+	if errors.Is(err, view.ErrEmpty) {
+		if why := h.whyEmpty(ctx, req, r.query); why != nil {
+			return fault.New(fault.NotFound, "not_found", "query %q has written no row: %s; %s", r.query, why.Message,
+				why.Advice).With("no_rows", why)
+		}
 	}
 	if err != nil {
 		return err
 	}
 	return req.SendValue(http.StatusOK, transport.TypeJSON, a)
+}
+
+// whyEmpty says why a query has written no row. It returns nil if it has written one, or if the token may read only
+// the view, because the reason may quote records.
+func (h *Handler) whyEmpty(ctx context.Context, req *transport.Request, query string) *monitor.Wait {
+	if !req.Grants.Have(access.Query) || h.covers(query)(req.Grants) != nil {
+		return nil
+	}
+	if first, err := h.queries.Results(query, 0, 1); err != nil || first.Next > 0 {
+		return nil
+	}
+	return h.queries.WhyNoRows(ctx, query)
+}
+
+// setWarnings sets warningsHeader if there are warnings.
+func setWarnings(req *transport.Request, warnings []string) {
+	if len(warnings) > 0 {
+		text, _ := codecs.MarshalJSON(warnings) // cannot fail
+		req.SetHeader(warningsHeader, string(text))
+	}
 }
 
 func (h *Handler) viewRequest(req *transport.Request) (r viewRequest, err error) {
@@ -117,12 +164,13 @@ func (h *Handler) viewRequest(req *transport.Request) (r viewRequest, err error)
 
 // scrapeView answers with the rows as metrics.
 func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
-	ctx := req.Deadline()
+	ctx := req.WhileConnected(req.Timeout(scrapeTime))
 	rows, err := h.queries.OpenView(ctx, r.query, r.order)
 	if err != nil {
 		return err
 	}
 	out, err := rows.AppendPrometheus(ctx, req.Out())
+	setWarnings(req, rows.Warnings())
 	if err := cmp.Or(rows.Close(), err); err != nil {
 		req.Discard(out)
 		return err
@@ -141,6 +189,7 @@ func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 		contentType, write = typeCSV, rows.WriteCSV
 		req.SetHeader("Content-Disposition", `attachment; filename="`+r.query+`.csv"`)
 	}
+	setWarnings(req, rows.Warnings())
 	req.SetHeader(offsetHeader, rows.Resume())
 	req.SetHeader("Cache-Control", "no-store")
 	if req.Method() == http.MethodHead {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -190,12 +191,13 @@ type recordPrinter struct {
 	*session
 	client *client.Client
 	consumption
-	finish context.Context // for decoding and committing the records that have arrived, also after an interrupt
-	titled bool
-	rows   rows.Reader   // nil = print values without decoding them
-	file   *rowFile      // nil = print to the standard output
-	left   int           // number of records that could not be written to the file
-	last   map[int]int64 // by partition, the offset to be committed when the file is complete
+	finish  context.Context // for decoding and committing the records that have arrived, also after an interrupt
+	titled  bool
+	rows    rows.Reader   // nil = print values without decoding them
+	file    *rowFile      // nil = print to the standard output
+	left    int           // number of records that could not be written to the file
+	deletes bool          // one of them deletes its key
+	last    map[int]int64 // by partition, the offset to be committed when the file is complete
 }
 
 // read prints the existing records, one partition after another.
@@ -412,7 +414,7 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 	row, reason := p.rows.Row(r.Value)
 	if reason != "" && len(r.Value) == 0 { // a tombstone: it deletes its key
 		if p.file != nil {
-			p.left++
+			p.left, p.deletes = p.left+1, p.deletes || r.Key != nil
 			return nil
 		}
 		row, reason = []byte("null"), ""
@@ -493,6 +495,7 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 		return err
 	}
 	p.warn(p.file.warnings()...)
+	p.warnOfChanges()
 	for partition, last := range p.last {
 		if _, err := p.client.Commit(p.finish, p.topic, p.group, partition, last); err != nil {
 			return err
@@ -507,6 +510,20 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 	}
 	return p.show(map[string]any{"ok": true, "file": p.to, "rows": p.file.written, "left_out": p.left},
 		line("%s to %s%s", plural(p.file.written, "row"), p.to, note))
+}
+
+// warnOfChanges says that a file does not have the present rows of a table, if the topic is known to be one.
+func (p *recordPrinter) warnOfChanges() {
+	var settings struct{ Cleanup string }
+	topic, err := p.client.Topic(p.finish, p.topic)
+	if err == nil {
+		_ = json.Unmarshal(topic.JSON(), &settings) // topic has been decoded from it
+	}
+	if p.deletes || topic.Source != "" || strings.Contains(settings.Cleanup, "compact") {
+		p.warn(fmt.Sprintf(`the records of topic %q are changes of a table, so the file may have rows that were replaced `+
+			`or deleted since; for the present rows, create the query {"name": "present", "source": {"topic": %[1]q, `+
+			`"table": true}} and run "leat query view present --to FILE"`, p.topic))
+	}
 }
 
 // fileReader returns the reader of the records, and the Avro schema for a container file: that of --schema or of the

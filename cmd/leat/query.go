@@ -147,7 +147,11 @@ func noteOf(q *client.Query) string {
 		notes = append(notes, fmt.Sprintf("catching up (%d%%)", 100*(c.Records-c.Left)/max(1, c.Records)))
 	}
 	for _, w := range q.Waiting {
-		notes = append(notes, "waiting ("+w.Reason+")")
+		if q.Restoring && w.Reason == "start" {
+			notes = append(notes, "restoring its state")
+		} else {
+			notes = append(notes, "waiting ("+w.Reason+")")
+		}
 	}
 	if slices.ContainsFunc(q.Sinks, func(s client.Sink) bool { return s.Skipped > 0 }) {
 		notes = append(notes, "sink skipped rows")

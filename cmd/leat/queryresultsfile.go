@@ -4,50 +4,90 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"leat/client"
 	"leat/codecs"
+	queryoutput "leat/queries/output"
 )
 
 // pageRows is the number of rows that are asked for at once.
 const pageRows = 1000
 
-// writeTo writes the results that a query has to a file.
+// errFileKind is the error for a file of --to whose name does not say how to write it.
+func errFileKind() error {
+	return usage("the name of the file of --to ends with .parquet, .avro, .ndjson, .csv or .tsv")
+}
+
+// writeTo writes the results that a query has to a file. If they are changes, it marks them.
 func (r rowRange) writeTo(ctx context.Context, s *session, queries client.Queries, query, name string) error {
+	status, err := queries.Get(ctx, query)
+	if err != nil {
+		return err
+	}
 	row, err := resultType(ctx, queries, query)
 	if err != nil {
 		return err
 	}
-	file := &rowFile{name: name, getenv: s.getenv}
-	defer file.drop()
-	if err := file.beginAny(query, row); err != nil {
+	read := func(offset int64, limit int) (client.Rows, error) {
+		return queries.Rows(ctx, query, client.Results, offset, limit)
+	}
+	if status.Changes {
+		read = func(offset int64, limit int) (client.Rows, error) { return queries.Changes(ctx, query, offset, limit) }
+		for i := 0; row != nil && i < len(row.Fields); i++ {
+			row.Fields[i].Name = queryoutput.NameBesideMarks(row.Fields[i].Name)
+		}
+	}
+	first := r
+	file, err := s.writeRows(ctx, name, query, row, func(put func([]byte) error) error { return r.each(s, read, put) })
+	if err != nil {
 		return err
 	}
-	ended := r.each(ctx, s, queries, query, file.put)
-	if ended != nil && !file.keepsPart(ended) {
-		return ended
-	}
-	if err := file.end(ctx); err != nil {
-		return err
-	}
-	if s.warn(file.warnings()...); ended != nil {
-		return file.interrupted()
+	first.noteMisleading(s, query, &status)
+	latest := fmt.Sprintf(`"leat query view %s --to FILE" writes only the latest row of each key or group`, query)
+	switch {
+	case status.Changes:
+		s.warn("the rows of the query change, so the file has every change: of the rows with the same _key, the one " +
+			`with the greatest _offset counts, unless its _op is "delete"; ` + latest)
+	case status.Table && status.Now == nil: // a node of release 0.4, which cannot mark changes
+		s.warn("the rows of the query change, so the file also has rows that were replaced or deleted; " + latest)
 	}
 	return s.show(map[string]any{"ok": true, "file": name, "rows": file.written, "next_offset": r.offset},
 		line("%s to %s", plural(file.written, "row"), name))
 }
 
+// writeRows writes the rows that each passes to put to a file. row is their type, and may be nil.
+func (s *session) writeRows(ctx context.Context, name, query string, row *codecs.Type,
+	each func(put func(row []byte) error) error) (*rowFile, error) {
+	file := &rowFile{name: name, getenv: s.getenv}
+	defer file.drop()
+	if err := file.beginAny(query, row); err != nil {
+		return nil, err
+	}
+	ended := each(file.put)
+	if ended != nil && !file.keepsPart(ended) {
+		return nil, ended
+	}
+	if err := file.end(ctx); err != nil {
+		return nil, err
+	}
+	if s.warn(file.warnings()...); ended != nil {
+		return nil, file.interrupted()
+	}
+	return file, nil
+}
+
 // each calls put for the results in the range, and moves its offset behind them. It ends at the first page that is not
 // full, so that it does not follow a busy query for ever.
-func (r *rowRange) each(ctx context.Context, s *session, queries client.Queries, query string,
+func (r *rowRange) each(s *session, read func(offset int64, limit int) (client.Rows, error),
 	put func(row []byte) error) error {
 	for done := 0; r.limit == 0 || done < r.limit; done += pageRows {
 		most := pageRows
 		if r.limit > 0 {
 			most = min(most, r.limit-done)
 		}
-		page, err := queries.Rows(ctx, query, client.Results, r.offset, most)
+		page, err := read(r.offset, most)
 		if err != nil {
 			return err
 		}

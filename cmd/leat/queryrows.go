@@ -74,7 +74,7 @@ func (r rowRange) print(ctx context.Context, s *session, queries client.Queries,
 			s.noteNoRows(*page.NoRows)
 		}
 		if log == client.Results && len(page.Rows) > 0 {
-			defer r.noteMisleading(ctx, s, queries, query)
+			defer r.noteOnTable(ctx, s, queries, query)
 		}
 		if len(page.Rows) == r.limit && !r.given {
 			defer noteLimit(s.err, "row", r.limit)
@@ -99,11 +99,22 @@ func (s *session) noteNoRows(why client.Wait) {
 	fmt.Fprintf(s.err, "leat: no new rows: %s\n  %s\n", output.Printable(why.Message), output.Printable(why.Advice))
 }
 
-// noteMisleading says what a table of results does not show: that it begins with rows from before a rebuild, or that
-// rows were late or could not be processed. It says nothing on later pages, or if the status cannot be read.
-func (r rowRange) noteMisleading(ctx context.Context, s *session, queries client.Queries, query string) {
+// noteOnTable says what a printed table of results does not show. It says nothing if the status cannot be read.
+func (r rowRange) noteOnTable(ctx context.Context, s *session, queries client.Queries, query string) {
 	status, err := queries.Get(ctx, query)
-	if err != nil || r.offset > status.ResultsFrom {
+	if err != nil {
+		return
+	}
+	if r.noteMisleading(s, query, &status); status.Changes && r.offset <= status.ResultsFrom {
+		fmt.Fprintf(s.err, "leat: these are changes, and later rows replace earlier ones; \"leat query view %s\" "+
+			"prints the latest\n", query)
+	}
+}
+
+// noteMisleading says that results begin with rows from before a rebuild, or that rows were late or could not be
+// processed. It says nothing on later pages.
+func (r rowRange) noteMisleading(s *session, query string, status *client.Query) {
+	if r.offset > status.ResultsFrom {
 		return
 	}
 	if r.offset < status.ResultsFrom {
@@ -145,7 +156,10 @@ func newQueryResults(s *session) *cobra.Command {
 		Use:   "results NAME",
 		Short: "Print the rows a query has produced",
 		Long: `Print the rows a query has produced. If there are none, or if --follow has waited a few seconds for
-the next one, a note on standard error says what the query is waiting for and what helps.`,
+the next one, a note on standard error says what the query is waiting for and what helps.
+
+The results of a query over tables, or with "emit": "changes", are changes. --to marks each with _op,
+_offset and _key; "leat query view NAME --to FILE" writes the present rows.`,
 		Example: `  leat query results delays_by_day
   leat query results delays_by_day --offset 3 --limit 3 -o json
   leat query results delays_by_day --to delays.parquet
@@ -172,7 +186,7 @@ the next one, a note on standard error says what the query is waiting for and wh
 			case follow:
 				return usage("--to writes what there is and does not go with --follow")
 			case rows.FileKind(to) == "":
-				return usage("the name of the file of --to ends with .parquet, .avro, .ndjson, .csv or .tsv")
+				return errFileKind()
 			default:
 				return r.writeTo(cmd.Context(), s, c.Queries(), args[0], s.path(to))
 			}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,9 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
+	"leat/codecs"
+	"leat/operators"
 )
 
 // viewFlags are the flags of leat query view.
@@ -20,6 +24,7 @@ type viewFlags struct {
 	start          int64
 	order          client.ViewOrder
 	format, offset string
+	to             string
 	follow         bool
 }
 
@@ -34,6 +39,7 @@ the number or, if there is no such group, the string; "5" in quotes is the strin
   leat query view delays_by_day --key JFK
   leat query view delays_by_day --order -worst_delay --limit 10
   leat query view delays_by_day --filter 'worst_delay > 60' --format csv
+  leat query view delays_by_day --to latest.parquet
   leat query view delays_by_day --follow
   leat query view delays_by_day --key JFK --window-start 1356998400000`,
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -46,9 +52,11 @@ the number or, if there is no such group, the string; "5" in quotes is the strin
 		"start of the window, in milliseconds since 1970; the latest one by default")
 	flags.StringVar(&f.order.Filter, "filter", "", "expression that selects rows, like 'total > 100'")
 	flags.StringVar(&f.order.By, "order", "", "members to sort by, like city,-total; with - the greatest comes first")
-	flags.IntVar(&f.order.Limit, "limit", 0, "rows to print, at most 1000 (default 100); with --format, all by default")
+	flags.IntVar(&f.order.Limit, "limit", 0, "rows to print, at most 1000 (default 100); with --format or --to, all by default")
 	flags.StringVar(&f.order.After, "after", "", "continue after a page, with the value that it printed")
 	flags.StringVar(&f.format, "format", "", "write all rows of one moment as csv, ndjson or prometheus")
+	flags.StringVar(&f.to, "to", "", "file to write all rows of one moment to: .parquet, .avro, .ndjson, .csv or .tsv")
+	once(flags, "to")
 	flags.BoolVar(&f.follow, "follow", false, "print the rows, and then every change")
 	flags.StringVar(&f.offset, "offset", "", "with --follow, print only the changes since an offset that -o json printed")
 	return c
@@ -61,6 +69,10 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 	}
 	selects := f.order.Filter != "" || f.format != "" || f.follow
 	switch {
+	case f.to != "" && (f.keys != nil || f.format != "" || f.follow):
+		return usage("--to does not go with --key, --format or --follow")
+	case f.to != "" && rows.FileKind(f.to) == "":
+		return errFileKind()
 	case selects && f.keys != nil:
 		return usage("--key does not go with --filter, --format or --follow; select the row with --filter")
 	case f.format != "" && !slices.Contains([]string{"csv", "ndjson", "prometheus"}, f.format):
@@ -71,12 +83,15 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 		return usage("--offset goes with --follow; --after continues after a page")
 	case f.follow:
 		return f.printChanges(ctx, s, queries, name)
+	case f.to != "":
+		return f.writeTo(ctx, s, queries, name)
 	case f.format != "":
 		to := s.out
 		if terminal(to) {
 			to = s.text()
 		}
-		_, err := queries.ExportView(ctx, name, f.order, f.format, to)
+		done, err := queries.DownloadView(ctx, name, f.order, f.format, to)
+		s.warn(done.Warnings...)
 		return err
 	case selects || cmd.Flags().Changed("order") || f.order.Limit > 0 || f.order.After != "":
 		return f.printPage(ctx, s, queries, name)
@@ -96,26 +111,82 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 
 const defaultViewRows = 100
 
+// writeTo writes the rows of a view to the file of --to.
+func (f *viewFlags) writeTo(ctx context.Context, s *session, queries client.Queries, query string) error {
+	row, err := resultType(ctx, queries, query)
+	if err != nil {
+		return err
+	}
+	if row != nil { // a view has no withdrawals; a member of that name in the rows themselves is still found
+		row.Fields = slices.DeleteFunc(row.Fields, func(f codecs.TypeField) bool {
+			return f.Name == operators.WithdrawnMember
+		})
+	}
+	name := s.path(f.to)
+	file, err := s.writeRows(ctx, name, query, row, func(put func([]byte) error) error {
+		done, err := queries.DownloadView(ctx, query, f.order, "ndjson", &lineSplitter{put: put})
+		s.warn(done.Warnings...)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if file.written == 0 && s.format == output.FormatTable && f.selectsAll() {
+		noteEmptyView(ctx, s, queries, query)
+	}
+	return s.show(map[string]any{"ok": true, "file": name, "rows": file.written},
+		line("%s to %s", plural(file.written, "row"), name))
+}
+
+// lineSplitter passes each complete line that is written to it to put, without the line break.
+type lineSplitter struct {
+	put  func(line []byte) error
+	line []byte
+}
+
+func (l *lineSplitter) Write(text []byte) (int, error) {
+	for part := range bytes.Lines(text) {
+		part, complete := bytes.CutSuffix(part, []byte{'\n'})
+		if l.line = append(l.line, part...); complete {
+			if err := l.put(l.line); err != nil {
+				return 0, err
+			}
+			l.line = l.line[:0]
+		}
+	}
+	return len(text), nil
+}
+
 func (f *viewFlags) printPage(ctx context.Context, s *session, queries client.Queries, name string) error {
 	page, err := queries.ViewInOrder(ctx, name, f.order)
 	return s.answer(page.JSON(), err, func(w io.Writer) error {
+		s.warn(page.Warnings...)
 		return f.drawPage(ctx, s, queries, name, w, page.Rows, page.Next)
 	})
 }
 
-// drawPage prints a page of a view. If the view is empty, it says so, with the reason if the query has written no row.
+// drawPage prints a page of a view. If the view is empty, it says so.
 func (f *viewFlags) drawPage(ctx context.Context, s *session, queries client.Queries, name string, w io.Writer,
 	rows []json.RawMessage, next string) error {
-	if len(rows) > 0 || next != "" || f.order.Filter != "" || f.order.After != "" || f.order.WindowStart != nil {
+	if len(rows) > 0 || next != "" || !f.selectsAll() {
 		return drawView(w, rows, next)
 	}
+	noteEmptyView(ctx, s, queries, name)
+	return nil
+}
+
+func (f *viewFlags) selectsAll() bool {
+	return f.order.Filter == "" && f.order.After == "" && f.order.WindowStart == nil
+}
+
+// noteEmptyView says that a view is empty, with the reason if the query has written no row.
+func noteEmptyView(ctx context.Context, s *session, queries client.Queries, name string) {
 	// A token with only the scope view may not read the results.
 	if results, err := queries.Rows(ctx, name, client.Results, 0, 1); err == nil && results.NoRows != nil {
 		s.noteNoRows(*results.NoRows)
 	} else {
 		fmt.Fprintln(s.err, "leat: the view has no rows")
 	}
-	return nil
 }
 
 // drawView prints rows of a view, and how to get the next page.
@@ -143,6 +214,7 @@ func (f *viewFlags) printChanges(ctx context.Context, s *session, queries client
 	printer := &rowPrinter{w: s.out}
 	for {
 		change, err := changes.Next()
+		s.warn(change.Warnings...)
 		switch {
 		case silent.passes(ctx, err):
 			continue

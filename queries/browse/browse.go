@@ -88,6 +88,8 @@ type Result struct {
 	Records []Record
 	Format  string // format of records without a frame
 	Scanned int    // number of records read, including those that the filter dropped
+	// Warnings say why the filter may not select the records that were meant.
+	Warnings []string
 }
 
 // Browse reads and decodes records of a topic: the newest, or those from an offset or a time on. It reads at most
@@ -146,7 +148,8 @@ type scan struct {
 	request Request
 	decoder codecs.Decoder
 	filter  dataflow.Expr
-	whole   int // column of the whole record
+	failed  bool // the filter has failed for a record
+	whole   int  // column of the whole record
 	meta    []dataflow.MetaColumn
 	batch   dataflow.Batch
 	found   Result
@@ -176,7 +179,7 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 				"filter")
 		}
 		fields.NoteNullTests(e)
-		filter = e
+		filter, s.found.Warnings = e, e.Warnings()
 	}
 	var err error
 	if s.whole, _, err = fields.Field(codecs.Path{}); err != nil {
@@ -297,6 +300,9 @@ func (s *scan) take(ctx context.Context, p int32, records []log.Record) error {
 func (s *scan) holds(row int) bool {
 	s.batch.BeginRow()
 	v, err := s.filter.Eval(&s.batch, row)
+	if err != nil && !s.failed && !errors.Is(err, dataflow.ErrStopped) {
+		s.failed, s.found.Warnings = true, append(s.found.Warnings, output.FilterWarning(err))
+	}
 	return err == nil && v.Bool()
 }
 

@@ -34,10 +34,11 @@ type Search struct {
 
 // Found has the records that a search has found so far.
 type Found struct {
-	Records []Record // the newest first
-	Scanned int
-	Next    log.Offset // continue with this as Before; -1 if the whole partition has been searched
-	Oldest  int64      // append time of the oldest record that was read, in epoch ms; 0 without one
+	Records  []Record // the newest first
+	Scanned  int
+	Next     log.Offset // continue with this as Before; -1 if the whole partition has been searched
+	Oldest   int64      // append time of the oldest record that was read, in epoch ms; 0 without one
+	Warnings []string   // see Result
 }
 
 // Search finds up to Limit records. It also returns when Enough is closed, after at least one step. Errors are faults.
@@ -71,7 +72,7 @@ func (m *Browser) Search(ctx context.Context, r Search) (Found, error) {
 		if ctx.Err() != nil {
 			return found, context.Cause(ctx) // a part of the step is missing
 		}
-		found.Scanned, found.Next, found.Oldest = s.found.Scanned, from, s.oldest
+		found.Scanned, found.Next, found.Oldest, found.Warnings = s.found.Scanned, from, s.oldest, s.found.Warnings
 		for _, record := range slices.Backward(s.found.Records) {
 			if size += len(record.Value); len(found.Records) > 0 && size > maxBytes || len(found.Records) == r.Limit {
 				found.Next = found.Records[len(found.Records)-1].Offset

@@ -150,3 +150,8 @@ func Scan(
 	}
 	return end, nil
 }
+
+// FilterWarning describes the first error of a filter in a request, which leaves out the rows for which it fails.
+func FilterWarning(first error) string {
+	return "the filter fails for some rows, which are left out: " + Truncate(first.Error(), MaxReasonBytes)
+}

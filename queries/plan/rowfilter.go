@@ -12,16 +12,25 @@ import (
 	"leat/queries/spec"
 )
 
-// RowFilter compiles a condition on the output rows of a query. It is evaluated over a batch with the columns paths.
-// With the plan of the query, values mean what they do in a query that reads this one. If p is nil, they are plain
-// JSON.
-func RowFilter(q *spec.Query, p *Plan, text string) (filter dataflow.Expr, paths []codecs.Path, err error) {
+// RowCondition is a compiled condition on the output rows of a query.
+type RowCondition struct {
+	Filter   dataflow.Expr
+	Paths    []codecs.Path // the columns of the batches over which it is evaluated
+	Warnings []string      // about parts that are probably mistakes
+}
+
+// RowFilter compiles a condition on the output rows of a query. With the plan of the query, values mean what they do in
+// a query that reads this one, and a time in milliseconds may also be compared with a written time. If p is nil, they
+// are plain JSON.
+func RowFilter(q *spec.Query, p *Plan, text string) (c RowCondition, err error) {
+	var types *codecs.Type
 	row := &filterScope{outputScope: outputScope{Fields: expr.Fields{Rules: q.Zones}, members: OutputMembers(q)}}
 	if topics := q.Topics(); len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone
 	}
 	if p != nil {
 		w := p.AsWriter()
+		types = p.Row
 		if w.Zone != "" { // all sources have this zone
 			row.Zone = cmp.Or(p.Sources[0].Instants.Zone, time.UTC)
 		}
@@ -34,12 +43,14 @@ func RowFilter(q *spec.Query, p *Plan, text string) (filter dataflow.Expr, paths
 	}
 	e, err := expr.Parse(text, row)
 	if err != nil {
-		return nil, nil, err
+		return c, err
 	}
 	if e.Kinds().Excludes(expr.KindBool) {
-		return nil, nil, fmt.Errorf("a filter is a condition, and this is %s", e.Kinds())
+		return c, fmt.Errorf("a filter is a condition, and this is %s", e.Kinds())
 	}
-	return e.Filter(), row.Paths, nil
+	c.Warnings = e.AdaptToRows(types, row.Zone)
+	c.Filter, c.Paths = e.Filter(), row.Paths
+	return c, nil
 }
 
 // filterScope also finds members that are named after a path, as a group by "user.city" is.

@@ -17,8 +17,11 @@ import (
 // no gaps: row i has offset From+i. The caller owns the rows.
 type Rows struct {
 	Rows []json.RawMessage
-	From log.Offset
-	Next log.Offset // offset for the next call
+	Keys [][]byte // of the records, see output.Marked
+	// Changes is true if the rows replace or withdraw earlier ones.
+	Changes bool
+	From    log.Offset
+	Next    log.Offset // offset for the next call
 	// Skipped counts the requested rows before From that have been trimmed.
 	Skipped int64
 	// Complete is true if the query has ended and there are no rows after Next.
@@ -30,6 +33,21 @@ type Rows struct {
 	Run string
 	// Stopped is the error with which the query has failed, or nil.
 	Stopped error
+}
+
+// add copies records to the rows.
+func (r *Rows) add(_ log.Offset, values, keys [][]byte) {
+	for i, key := range keys {
+		both := slices.Concat(key, output.Readable(values[i]))
+		r.Keys, r.Rows = append(r.Keys, both[:len(key):len(key)]), append(r.Rows, both[len(key):])
+	}
+}
+
+// Mark adds the members _op, _offset and _key to the rows, if they are changes.
+func (r *Rows) Mark() {
+	for i := 0; r.Changes && i < len(r.Rows); i++ {
+		r.Rows[i] = output.Marked(r.Keys[i], r.Rows[i], r.From+log.Offset(i))
+	}
 }
 
 // The limits of one read.
@@ -49,11 +67,7 @@ func ReadLog(topics engine.SourceTopics, topic string, from log.Offset, limit in
 	to := from + log.Offset(max(0, limit))
 	var buf []byte
 	for {
-		next, err := output.Scan(topics, topic, rows.Next, to, maxRowsBytes, &buf, func(_ log.Offset, values, _ [][]byte) {
-			for _, value := range values {
-				rows.Rows = append(rows.Rows, slices.Clone(output.Readable(value)))
-			}
-		})
+		next, err := output.Scan(topics, topic, rows.Next, to, maxRowsBytes, &buf, rows.add)
 		rows.Next = next
 		f := fault.As(err)
 		switch {
@@ -97,6 +111,7 @@ func Read(topics engine.SourceTopics, parts Parts, offset log.Offset, limit int)
 			rows.Skipped = int64(rows.From - offset)
 		}
 		rows.Rows, rows.Next = append(rows.Rows, more.Rows...), p.Base+more.Next
+		rows.Keys = append(rows.Keys, more.Keys...)
 		if len(rows.Rows) >= limit || more.Next < p.rows {
 			break
 		}

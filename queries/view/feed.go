@@ -135,6 +135,14 @@ func (f *Feed) checkResumed(ctx context.Context) error {
 // Resumed reports whether the feed lacks the present rows. It may only be called before Next.
 func (f *Feed) Resumed() bool { return f.present == nil }
 
+// Warnings is like Rows.Warnings. It may only be called before Next.
+func (f *Feed) Warnings() []string {
+	if f.present != nil {
+		return f.present.Warnings()
+	}
+	return f.filter.warnings()
+}
+
 // Offset returns the text with which another feed continues after the last successful call of Next.
 func (f *Feed) Offset() string { return f.at.String() }
 

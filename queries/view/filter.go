@@ -2,6 +2,7 @@ package view
 
 import (
 	"context"
+	"slices"
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
@@ -13,7 +14,8 @@ import (
 
 // filter is a condition on rows. A nil filter holds for all. It is not safe for concurrent use.
 type filter struct {
-	condition dataflow.Expr
+	condition plan.RowCondition
+	failure   error // of the first row for which the condition has failed
 	decoder   codecs.Decoder
 	batch     dataflow.Batch
 	texts     [1][]byte
@@ -28,12 +30,12 @@ func (v *Views) newFilter(ctx context.Context, q *catalogue.Query, text string) 
 	if err != nil {
 		return nil, err
 	}
-	condition, paths, err := plan.RowFilter(q.Parsed, p, text)
+	condition, err := plan.RowFilter(q.Parsed, p, text)
 	if err != nil {
 		return nil, invalid("filter", `Parameter "filter": %v`, err)
 	}
 	if p == nil {
-		return &filter{condition: condition, decoder: jsoncodec.New(paths)}, nil
+		return &filter{condition: condition, decoder: jsoncodec.New(condition.Paths)}, nil
 	}
 	row := p.Row
 	if w := p.AsWriter(); w.Evolves && !w.OfTables { // only the envelopes tell which members are decimals
@@ -41,7 +43,7 @@ func (v *Views) newFilter(ctx context.Context, q *catalogue.Query, text string) 
 			return nil, err
 		}
 	}
-	return &filter{condition: condition, decoder: jsoncodec.NewTyped(paths, row)}, nil
+	return &filter{condition: condition, decoder: jsoncodec.NewTyped(condition.Paths, row)}, nil
 }
 
 // holds reports whether the condition is true for a row. It is not if the expression fails.
@@ -54,6 +56,20 @@ func (f *filter) holds(row []byte) bool {
 		return false
 	}
 	f.batch.BeginRow()
-	v, err := f.condition.Eval(&f.batch, 0)
+	v, err := f.condition.Filter.Eval(&f.batch, 0)
+	if f.failure == nil {
+		f.failure = err
+	}
 	return err == nil && v.Bool()
+}
+
+// warnings says why the filter may not select the rows that were meant, judging by the rows so far.
+func (f *filter) warnings() []string {
+	switch {
+	case f == nil:
+		return nil
+	case f.failure != nil:
+		return append(slices.Clip(f.condition.Warnings), output.FilterWarning(f.failure))
+	}
+	return f.condition.Warnings
 }

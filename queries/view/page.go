@@ -29,6 +29,8 @@ const MaxRows = 1000
 type Page struct {
 	Rows []json.RawMessage
 	Next string // "" if there are no more
+	// Warnings say why the filter may not select the rows that were meant.
+	Warnings []string
 }
 
 // A page ends before its limit when it has maxPageBytes. A row counts with its place and with rowOverhead.
@@ -53,6 +55,7 @@ func (v *Views) ViewInOrder(ctx context.Context, name string, order Order) (page
 			return err
 		}
 		page = rows.page(ctx, order.Limit)
+		page.Warnings = rows.filter.warnings()
 		return rows.Close()
 	})
 	switch {

@@ -54,6 +54,24 @@ func (rows *Rows) All(ctx context.Context) iter.Seq[json.RawMessage] {
 	}
 }
 
+// triedRows is the number of rows on which Warnings tries the filter.
+const triedRows = 1000
+
+// Warnings says why the filter may not select the rows that were meant. It judges by the rows that have been read and
+// by the first ones, so it can be called before a download, but not while rows are being read.
+func (rows *Rows) Warnings() []string {
+	if f := rows.filter; f != nil && f.failure == nil {
+		n := 0
+		for r := range rows.records() {
+			f.holds(r.row)
+			if n++; n == triedRows || f.failure != nil {
+				break
+			}
+		}
+	}
+	return rows.filter.warnings()
+}
+
 // Close has to be called once. It returns a fault that can be retried if rows could not be read.
 func (rows *Rows) Close() error { return cmp.Or(rows.cursor.Close(), rows.stopped) }
 

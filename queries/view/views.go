@@ -90,18 +90,24 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 	if err != nil {
 		return nil, err
 	}
-	row, err := v.find(ctx, q, groups, windowStart)
+	row, empty, err := v.find(ctx, q, groups, windowStart)
 	switch {
 	case err != nil && !hasNoLog(err):
 		return nil, fmt.Errorf("view of query %q: %w", name, err)
-	case err != nil || row == nil:
+	case err != nil || row == nil && empty:
+		return nil, fault.New(fault.NotFound, "not_found", "query %q %w", name, ErrEmpty)
+	case row == nil && len(keys) == 0:
+		return nil, fault.New(fault.NotFound, "not_found", "query %q has no row for that window", name)
+	case row == nil:
 		return nil, fault.New(fault.NotFound, "not_found", "query %q has no row for that key yet", name)
 	}
 	return output.Readable(row), nil
 }
 
-// find returns the row of the first of the groups that has one, or nil.
-func (v *Views) find(ctx context.Context, q *catalogue.Query, groups [][]byte, window *int64) (row []byte, err error) {
+// find returns the row of the first of the groups that has one, or nil. empty says that the view has no rows.
+func (v *Views) find(
+	ctx context.Context, q *catalogue.Query, groups [][]byte, window *int64,
+) (row []byte, empty bool, err error) {
 	for i := range groups {
 		groups[i] = shortGroup(groups[i])
 	}
@@ -121,10 +127,19 @@ func (v *Views) find(ctx context.Context, q *catalogue.Query, groups [][]byte, w
 		if row == nil && window != nil {
 			row, err = l.inWindow(*window, rows).find(ctx, groups)
 		}
+		if empty = row == nil; empty {
+			for range rows.records() {
+				empty = false
+				break
+			}
+		}
 		return cmp.Or(rows.Close(), err)
 	})
-	return row, err
+	return row, empty, err
 }
+
+// ErrEmpty is wrapped in the error of View if the view has no row for any key.
+var ErrEmpty = errors.New("has no rows in its view")
 
 // hasNoLog reports whether an error means that the result log is not open yet, or has just been deleted.
 func hasNoLog(err error) bool {

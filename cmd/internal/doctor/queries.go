@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"leat/client"
 	"leat/internal/usertext"
@@ -32,7 +33,25 @@ func (d *Doctor) checkQueries(ctx context.Context) (found []Finding) {
 	if found == nil {
 		found = []Finding{healthy("queries", "none has failed or stands still")}
 	}
-	return append(found, describeState(list.Queries)...)
+	return slices.Concat(found, describeRestoring(list.Queries), describeState(list.Queries))
+}
+
+// describeRestoring says which queries are restoring their state. That needs no remedy, however long it takes.
+func describeRestoring(all []client.Query) []Finding {
+	var names []string
+	for i := range all {
+		if q := &all[i]; q.Restoring || q.Rebuild != nil && q.Rebuild.Restoring {
+			names = append(names, q.Name)
+		}
+	}
+	switch len(names) {
+	case 0:
+		return nil
+	case 1:
+		return []Finding{healthy("queries", "query %q is restoring its state, and then continues by itself", names[0])}
+	}
+	return []Finding{healthy("queries", "query %q and %d more are restoring their state, and then continue by themselves",
+		names[0], len(names)-1)}
 }
 
 // describeState says where the state of the queries is, if they have any. It names the query that reads most from disk.
@@ -78,7 +97,9 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 		warn(q.StateWarning, fmt.Sprintf(`"leat query top %s" shows which step has the state`, q.Name))
 	}
 	for _, w := range q.Waiting {
-		warn(w.Message, w.Advice)
+		if !q.Restoring || w.Reason != "start" {
+			warn(w.Message, w.Advice)
+		}
 	}
 	for i := range q.Sinks {
 		if s := &q.Sinks[i]; s.Skipped > 0 {

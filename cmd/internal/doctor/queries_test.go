@@ -25,6 +25,9 @@ func TestDoctorOfQueries(t *testing.T) {
 		{`{"name":"q","state":"running","partitions":[{"lag":50,"lag_ms":5000}]}`, 1, StatusOK, "none", ""},
 		{`{"name":"q","state":"running","state_memory_bytes":2000,"state_disk_bytes":9000,"state_misses":7,"state_spilled":true}`,
 			2, StatusOK, `2 kB in memory, 9 kB on disk; query "q" has only a part in memory, and has read from disk 7 times`, ""},
+		{`{"name":"q","state":"running","restoring":true,"waiting":[{"reason":"start"}]}`, 2, StatusOK, "is restoring", ""},
+		{`{"name":"q","rebuild":{"restoring":true,"waiting":[{"reason":"start"}]}}`, 2, StatusOK, "is restoring", ""},
+		{`{"name":"q","state":"running","waiting":[{"reason":"start","message":"shards"}]}`, 1, statusWarn, "shards", ""},
 		{strings.Repeat(waits+",", 29) + waits, 11, statusWarn, "20 more", "leat query list"},
 	} {
 		web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
