@@ -3,6 +3,8 @@ package view
 import (
 	"context"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -96,12 +98,12 @@ leat_view_row{query="q",customer="6"} 1
 `},
 		{"nested and odd members", recordsSpec, "prometheus", Order{},
 			[]string{`1 {"id":1,"a":{"b":1},"a_b":2,"a_b":3,"größe":-1e300,"list":[1],"text":"4"}`},
-			`# HELP leat_view_a_b The member "a.b".
+			`# HELP leat_view_a_b_fa4a350f5906 The member "a.b".
+# TYPE leat_view_a_b_fa4a350f5906 gauge
+leat_view_a_b_fa4a350f5906{query="q",id="1"} 1
+# HELP leat_view_a_b The member "a_b".
 # TYPE leat_view_a_b gauge
-leat_view_a_b{query="q",id="1"} 1
-# HELP leat_view_a_b_2 The member "a_b".
-# TYPE leat_view_a_b_2 gauge
-leat_view_a_b_2{query="q",id="1"} 3
+leat_view_a_b{query="q",id="1"} 3
 # HELP leat_view_gr__e The member "größe".
 # TYPE leat_view_gr__e gauge
 leat_view_gr__e{query="q",id="1"} -1e+300
@@ -115,6 +117,43 @@ leat_view_gr__e{query="q",id="1"} -1e+300
 		end()
 		if _, err := r.export(ended, c.format, c.order); err == nil {
 			t.Errorf("%s: an interrupted export counts as complete", c.name)
+		}
+	}
+}
+
+// TestSeriesKeepTheirNames: the series of a row do not depend on the other rows, or on the order in which they come.
+func TestSeriesKeepTheirNames(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		row    string   // its samples are the ones above 100
+		others []string // each is tried as the row before it
+	}{
+		{`"価格":101,"数量":102`, []string{`"価格":1,"数量":2`, `"価格":null,"数量":2`, `"数量":2`, `"重量":2`}},
+		{`"цена_1":101`, []string{`"x":1`, `"сумм_1":1`}},
+		{`"a":{"b":101},"a_b":102`, []string{`"a":{"b":1},"a_b":2`, `"a":null,"a_b":2`, `"a-b":1`}},
+		{`"a b":101,"a-b":null`, []string{`"a b":1`, `"a-b":1`, `"a_b":1`}},
+		{`"größe":101,"grüße":102`, []string{`"größe":1`, `"grüße":1`}},
+		{`"row":101`, []string{`"row":1`, `"text":"t"`}},
+		{`"a_b":101`, []string{`"x":1`, `"a":{"b":1}`}},
+	} {
+		var first []string
+		for _, other := range c.others {
+			r := withRows(t, recordsSpec, `1 {"id":1,`+other+`}`, `2 {"id":2,`+c.row+`}`)
+			text, err := r.export(t.Context(), "prometheus", Order{})
+			r.check(err)
+			got := regexp.MustCompile(`(?m)^leat_view_.* 10\d$`).FindAllString(text, -1)
+			if slices.Sort(got); first == nil {
+				first = got
+			}
+			if len(got) != strings.Count(c.row, ":10") || !slices.Equal(got, first) {
+				t.Errorf("after {%s}: got %q, and %q before", other, got, first)
+			}
+		}
+	}
+	r := withRows(t, recordsSpec, `5 {"id":5,"n":1}`, `"5" {"id":"5","n":2}`)
+	for _, by := range []string{"n", "-n"} {
+		if text, _ := r.export(t.Context(), "prometheus", Order{By: by}); !strings.Contains(text, `duplicate="2"} 2`) {
+			t.Errorf("order=%s: got\n%s", by, text)
 		}
 	}
 }

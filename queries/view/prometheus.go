@@ -2,10 +2,15 @@ package view
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -18,7 +23,8 @@ import (
 const (
 	maxSeries      = 50_000
 	maxScrapeBytes = 16 << 20
-	maxGaugeDepth  = 8 // numbers that are nested deeper are left out
+	gaugeOverhead  = 160 // bytes of memory for a gauge, besides its path and samples
+	maxGaugeDepth  = 8   // numbers that are nested deeper are left out
 )
 
 const (
@@ -47,41 +53,59 @@ func (rows *Rows) AppendPrometheus(ctx context.Context, dst []byte) ([]byte, err
 				"order and limit", rows.query.Name, maxSeries, maxScrapeBytes>>20)
 		}
 	}
+	for _, warning := range rows.filter.warnings() {
+		dst = fmt.Appendf(dst, "# warning: %q\n", warning)
+	}
+	s.nameGauges()
+	s.numberDuplicates()
 	for _, g := range s.gauges {
-		if g.samples != nil {
-			dst = append(fmt.Appendf(dst, "# HELP %s %s\n# TYPE %[1]s gauge\n", g.name, g.help), g.samples...)
+		if len(g.samples) > 0 {
+			dst = fmt.Appendf(dst, "# HELP %s%s %s\n# TYPE %[1]s%[2]s gauge\n", gaugePrefix, g.name, g.help())
+		}
+		for _, sample := range g.samples {
+			dst = append(append(append(dst, gaugePrefix...), g.name...), s.rows[sample.row].labels...)
+			dst = append(appendSampleValue(append(dst, "} "...), sample.value), '\n')
 		}
 	}
 	return dst, nil
 }
 
-// scrape collects the samples of rows.
+// scrape collects the samples of rows. Names and labels do not depend on the order of the rows, so they are final only
+// when all rows have been added.
 type scrape struct {
 	query  string
 	types  *codecs.Type    // see tableType
 	labels []string        // by part of the key
 	isKey  map[string]bool // the members that repeat a part of the key, by their path with dots
 	gauges []*gauge
-	byPath map[string]*gauge // the members in the path are quoted
-	names  names             // of the gauges
-	seen   map[string]int    // number of rows by their labels
+	byPath map[string]*gauge // by pathKey
+	names  names             // of the members that the spec lists
+	rows   []scrapedRow
 
-	row           int    // counts the rows
-	rowLabels     string // in braces
-	series, bytes int
+	series, bytes int // bytes leaves out what nameGauges and numberDuplicates add
+	pathBytes     int // memory of the gauges without their samples
+	buf           []byte
+}
+
+type scrapedRow struct {
+	labels string // without the closing brace
+	group  string // see record
 }
 
 type gauge struct {
-	name, help string
-	samples    []byte
-	// A record may have a member twice. Its last value counts, so the last sample may have to be replaced.
-	lastRow, lastAt int
+	name    string   // without gaugePrefix
+	path    []string // of its member; nil for rowGauge
+	listed  bool     // the spec lists the member
+	samples []sample
+}
+
+type sample struct {
+	row   int // index in scrape.rows
+	value float64
 }
 
 func newScrape(q *spec.Query, name string) *scrape {
-	s := &scrape{
-		query: name, isKey: map[string]bool{}, byPath: map[string]*gauge{}, names: names{}, seen: map[string]int{},
-	}
+	s := &scrape{query: name, isKey: map[string]bool{}, byPath: map[string]*gauge{}, names: names{}}
 	labels := names{"query": true, duplicateLabel: true}
 	for _, field := range q.Identity() {
 		label := field.Text
@@ -98,16 +122,59 @@ func newScrape(q *spec.Query, name string) *scrape {
 		}
 		s.labels = append(s.labels, labels.add(label))
 	}
-	// The names of known members do not depend on which rows have a number. Those that are valid stay as they are.
+	// The names of listed members depend only on the spec. Those that are valid stay as they are.
 	members := plan.OutputMembers(q)
 	for _, valid := range []bool{true, false} {
 		for _, member := range members {
 			if (validName(member) == member) == valid {
-				s.gauge([]string{member})
+				g := s.gauge([]string{member})
+				g.name, g.listed = s.names.add(g.name), true
 			}
 		}
 	}
 	return s
+}
+
+// nameGauges makes the names of the gauges differ whose members only the rows tell. A member whose name is valid keeps
+// it. Others get a hash of their path if another member would have the same name, or is likely to.
+func (s *scrape) nameGauges() {
+	claims := map[string]int{}
+	for _, g := range s.gauges {
+		claims[g.name]++
+	}
+	for _, g := range s.gauges {
+		switch exact := len(g.path) == 1 && g.path[0] == g.name; {
+		case g.listed, exact && !s.names[g.name]:
+		case g.path == nil && claims[g.name] > 1:
+			for i := 2; claims[g.name] > 0; i++ {
+				g.name = rowGauge + "_" + strconv.Itoa(i)
+			}
+		case claims[g.name] > 1, slices.ContainsFunc(g.path, losesWord):
+			sum := sha256.Sum256(pathKey(nil, g.path))
+			g.name += "_" + hex.EncodeToString(sum[:6])
+		}
+	}
+}
+
+// losesWord reports whether validName leaves nothing of a word in a name, as of one in Japanese or Russian.
+func losesWord(name string) bool {
+	words := strings.FieldsFunc(name, func(c rune) bool { return c < utf8.RuneSelf && !unicode.IsLetter(c) })
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Trim(validName(word), "_") == "" })
+}
+
+// numberDuplicates adds duplicateLabel to the rows whose labels equal those of a row with a lower key.
+func (s *scrape) numberDuplicates() {
+	sorted := make([]*scrapedRow, len(s.rows))
+	for i := range s.rows {
+		sorted[i] = &s.rows[i]
+	}
+	slices.SortFunc(sorted, func(a, b *scrapedRow) int { return strings.Compare(a.group, b.group) })
+	seen := make(map[string]int64, len(sorted))
+	for _, r := range sorted {
+		if seen[r.labels]++; seen[r.labels] > 1 {
+			r.labels = string(appendLabel([]byte(r.labels), duplicateLabel, codecs.IntValue(seen[r.labels])))
+		}
+	}
 }
 
 // validName replaces the characters that the names of metrics and labels cannot have.
@@ -136,23 +203,33 @@ func (n names) add(name string) string {
 	return unused
 }
 
-// gauge returns the gauge for the member at a path, or rowGauge if the path is empty.
-func (s *scrape) gauge(path []string) *gauge {
-	var key []byte
+// pathKey appends a text that differs for different paths.
+func pathKey(dst []byte, path []string) []byte {
 	for _, member := range path {
-		key = strconv.AppendQuote(key, member)
+		dst = append(binary.AppendUvarint(dst, uint64(len(member))), member...)
 	}
-	g := s.byPath[string(key)]
+	return dst
+}
+
+// gauge returns the gauge for the member at a path, or rowGauge if the path is nil.
+func (s *scrape) gauge(path []string) *gauge {
+	s.buf = pathKey(s.buf[:0], path)
+	g := s.byPath[string(s.buf)]
 	if g == nil {
-		name, help := rowGauge, "1 for a row that has no numbers."
-		if path != nil {
-			name = validName(strings.Join(path, "_"))
-			help = strings.ReplaceAll(fmt.Sprintf("The member %.100q.", strings.Join(path, ".")), `\`, `\\`)
+		if g = (&gauge{name: rowGauge, path: slices.Clone(path)}); path != nil {
+			g.name = validName(strings.Join(path, "_"))
 		}
-		g = &gauge{name: gaugePrefix + s.names.add(name), help: help}
-		s.byPath[string(key)], s.gauges = g, append(s.gauges, g)
+		s.byPath[string(s.buf)], s.gauges = g, append(s.gauges, g)
+		s.pathBytes += len(s.buf) + gaugeOverhead
 	}
 	return g
+}
+
+func (g *gauge) help() string {
+	if g.path == nil {
+		return "1 for a row that has no numbers."
+	}
+	return strings.ReplaceAll(fmt.Sprintf("The member %.100q.", strings.Join(g.path, ".")), `\`, `\\`)
 }
 
 func (s *scrape) addRow(r *record) {
@@ -162,10 +239,7 @@ func (s *scrape) addRow(r *record) {
 			labels = appendLabel(labels, s.labels[i], v)
 		}
 	}
-	if s.seen[string(labels)]++; s.seen[string(labels)] > 1 {
-		labels = appendLabel(labels, duplicateLabel, codecs.IntValue(int64(s.seen[string(labels)])))
-	}
-	s.row, s.rowLabels = s.row+1, string(labels)+"} "
+	s.rows = append(s.rows, scrapedRow{string(labels), string(r.group)})
 	before := s.series
 	if s.addMembers(nil, asObject(output.Readable(r.row))); s.series == before {
 		s.addSample(s.gauge(nil), 1)
@@ -205,6 +279,8 @@ func (s *scrape) addMembers(path []string, object []byte) {
 			if number, ok := nonFinite(string(value[1 : len(value)-1])); ok && isNumeric(s.types, path) {
 				s.addSample(s.gauge(path), number)
 			}
+		case first == 'n' && s.pathBytes < maxScrapeBytes:
+			s.gauge(path) // a member claims its name also while it is null
 		case first == 't':
 			s.addSample(s.gauge(path), 1)
 		case first == 'f':
@@ -217,16 +293,22 @@ func (s *scrape) addMembers(path []string, object []byte) {
 	})
 }
 
+// addSample adds a sample of the current row. If the row has the member twice, the last value counts.
 func (s *scrape) addSample(g *gauge, value float64) {
-	if g.lastRow == s.row {
-		g.samples, s.series = g.samples[:g.lastAt], s.series-1
+	row := len(s.rows) - 1
+	if last := len(g.samples) - 1; last >= 0 && g.samples[last].row == row {
+		g.samples[last].value = value
+		return
 	}
-	g.lastRow, g.lastAt = s.row, len(g.samples)
-	g.samples = append(append(g.samples, g.name...), s.rowLabels...)
+	g.samples, s.buf = append(g.samples, sample{row, value}), appendSampleValue(s.buf[:0], value)
+	s.series++
+	s.bytes += len(gaugePrefix) + len(g.name) + len(s.rows[row].labels) + len("} \n") + len(s.buf)
+}
+
+func appendSampleValue(dst []byte, value float64) []byte {
 	format := byte('g')
 	if value == float64(int64(value)) {
 		format = 'f'
 	}
-	g.samples = append(strconv.AppendFloat(g.samples, value, format, -1, 64), '\n')
-	s.series, s.bytes = s.series+1, s.bytes+len(g.samples)-g.lastAt
+	return strconv.AppendFloat(dst, value, format, -1, 64)
 }
