@@ -84,6 +84,37 @@ check('the newest rows are sorted, searched and saved', async () => {
   await becomes(() => rows.count(), 1)
 })
 
+check('stored numbers have all their digits, changes are marked, and a preview of a part says so', async () => {
+  const amounts = ['18204.44', '17174.00', '123456789.125', '9007199254740993']
+  await call('POST', '/broker/topics', { name: 'amounts', partitions: 1 })
+  await call('POST', '/broker/topics/amounts/produce-ndjson', amounts.map((amount, id) => `{"id":${id},"at":${began + 5},"amount":"${amount}"}`).join('\n'))
+  const sums = { group_by: ['id'], aggregate: { total: 'sum(decimal(amount))' } }
+  await call('POST', '/queries', { name: 'totals', source: { topic: 'amounts', table: { key: 'id' } }, ...sums })
+  await call('POST', '/queries', { name: 'hours', source: { topic: 'amounts', event_time: 'at' }, window: { tumbling: '1h' }, ...sums })
+  const lacking = async (place) => {
+    const texts = await page.locator(place).allInnerTexts()
+    return amounts.filter((amount) => !texts.includes(amount))
+  }
+  await page.goto(`${node.address}/#/queries/hours`)
+  await becomes(() => lacking('.legend b'), [])
+  await page.goto(`${node.address}/#/queries/totals`)
+  for (const place of ['.bars b', '[aria-label="Newest row of each group"] td', '[aria-label="Newest rows"] td']) await becomes(() => lacking(place), [])
+  const [download] = await Promise.all([page.waitForEvent('download'), button('CSV').last().click()])
+  assert.match(readFileSync(await download.path(), 'utf8'), /^id,total,_op,_offset,_key\r\n0,18204.44,upsert,0,\[0]\r\n/)
+  await page.goto(`${node.address}/#/queries/totals/edit`)
+  await becomes(() => lacking('[aria-label="Preview"] td'), [])
+  await page.goto(`${node.address}/#/topics/amounts`)
+  await page.getByRole('cell', { name: '2024-01-01 00:00:00.005' }).first().waitFor()
+  await call('DELETE', '/queries/hours')
+  await call('POST', '/queries/totals/pause')
+  await send('amounts', Array.from({ length: 10_000 }, () => ({ id: 0, amount: '1' })))
+  await page.goto(`${node.address}/#/queries/totals/edit`)
+  await page.getByText('has skipped up to 4 earlier ones').waitFor()
+  await page.goto(`${node.address}/#/`)
+  await call('DELETE', '/queries/totals')
+  await call('DELETE', '/broker/topics/amounts')
+})
+
 const found = page.getByRole('region', { name: 'Records' }).locator('tbody tr')
 
 check('find a record by key, by a piece of text, by time: one field, Enter', async () => {

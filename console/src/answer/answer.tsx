@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { call, type QueryStatus } from '../api/client'
-import type { Json, JsonObject } from '../api/json'
+import { inlineJson, type Json, type JsonObject } from '../api/json'
 import { useLive } from '../live'
 import { route, setParams } from '../route'
 import { count, figure, plural } from '../ui/format'
@@ -11,7 +11,7 @@ import { LatestRows } from './latest'
 import { Closed } from './load'
 import type { PlotProps } from './plot'
 import type { Shape } from './shape'
-import { addRows, numberOf, plotted, valuesOf, type Line, type Plotted, type Windows } from './windows'
+import { addRows, numberOf, plotted, valuesOf, type Plotted, type Windows } from './windows'
 
 const plot = () => import('./plot').then((module) => module.Plot)
 const choices = [100, 500, 2000]
@@ -88,7 +88,7 @@ function OverTime({ query, shape }: { query: QueryStatus; shape: Shape }) {
       }
     >
       {live.error !== undefined && <Problem error={live.error} />}
-      <Drawn drawn={drawn} dots={shape.sessions} name={`${member} of ${query.name}`} before={comparing ? before?.[1] : undefined} closed={data.closed} open={data.open} end={shape.end} />
+      <Drawn drawn={drawn} dots={shape.sessions} name={`${member} of ${query.name}`} before={comparing ? before : undefined} closed={data.closed} open={data.open} end={shape.end} />
       {query.rows.out === 0 && <NoRows query={query} />}
     </Panel>
   )
@@ -109,7 +109,7 @@ function Choice(props: { label: string; options: [string, string][]; chosen: str
 }
 
 /** The plot, and under it the values of the window at the pointer or, without one, the newest. */
-function Drawn({ drawn, dots, name, before, closed, open, end }: { drawn: Plotted; dots: boolean; name: string; before: string | undefined; closed: Windows; open: Windows; end: string }) {
+function Drawn({ drawn, dots, name, before, closed, open, end }: { drawn: Plotted; dots: boolean; name: string; before: [ms: number, name: string] | undefined; closed: Windows; open: Windows; end: string }) {
   const [at, setAt] = useState<number>()
   const [chosen, setChosen] = useState<ReadonlyMap<string, boolean>>(new Map()) // whether the reader wants a line drawn
   const { starts, lines, towering } = drawn
@@ -137,23 +137,18 @@ function Drawn({ drawn, dots, name, before, closed, open, end }: { drawn: Plotte
         {lines.map((line, i) => (
           <button key={line.label} type="button" class="plain" aria-pressed={!hidden.has(line.label)} onClick={() => toggle(line.label)}>
             <i class="key" style={{ background: `var(--series-${i})` }} aria-hidden="true" />
-            <span class="group">{line.label}</span> <b>{shownAt(line, index)}</b>
-            {before !== undefined && <span class="quiet">{beforeAt(line, index)}</span>}
+            <span class="group">{line.label}</span> <b>{shown(line.closed[index] ?? line.open[index], line.stored(start))}</b>
+            {before !== undefined && <span class="quiet">{shown(line.before[index], line.stored(start - before[0]))}</span>}
           </button>
         ))}
       </div>
       {towering !== undefined && !chosen.has(towering) && <p class="quiet small">The sum of the other groups is not drawn, because it would flatten these lines. Choose it above to draw it.</p>}
-      {before !== undefined && <p class="quiet small">Dotted lines, and the second numbers: the same time {before}.</p>}
+      {before !== undefined && <p class="quiet small">Dotted lines, and the second numbers: the same time {before[1]}.</p>}
     </>
   )
 }
 
-function shownAt(line: Line, index: number): string {
-  const value = line.closed[index] ?? line.open[index]
-  return value == null ? '–' : figure(value)
-}
-
-function beforeAt(line: Line, index: number): string {
-  const value = line.before[index]
-  return value == null ? '–' : figure(value)
+/** A value of a line: with all its digits if a row has it, and rounded if it combines several groups. */
+function shown(drawn: number | null | undefined, stored: Json | undefined): string {
+  return drawn == null ? '–' : numberOf(stored) === null ? figure(drawn) : inlineJson(stored ?? null)
 }

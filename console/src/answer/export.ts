@@ -1,5 +1,5 @@
 import { Exact, inlineJson, isObject, memberOf, type Json } from '../api/json'
-import { localTime } from '../ui/format'
+import { exactTime } from '../ui/format'
 import { columnsOf, hasTimes } from '../ui/rows'
 
 export type FileKind = 'csv' | 'ndjson'
@@ -13,15 +13,12 @@ const text = (value: Json | undefined): string => (value === undefined || value 
 const quoted = (cell: string): string => (/[",\r\n]|^\s|^\\\.$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)
 const line = (cells: string[]): string => `${cells.map(quoted).join(',') || '""'}\r\n` // readers skip blank lines
 
-/** A time as the page shows it, in the reader's zone, with the milliseconds if it has any. */
-const time = (ms: number): string => localTime(ms) + (ms % 1000 === 0 ? '' : `.${String(ms % 1000).padStart(3, '0')}`)
-
 /** The rows as the text of a file. Numbers keep all their digits. CSV is for people, so its times are not numbers. */
 export function fileOf(rows: Json[], kind: FileKind): string {
   if (kind === 'ndjson') return rows.map((row) => `${inlineJson(row)}\n`).join('')
   const columns = columnsOf(rows, Infinity)
   const times = new Set(columns.filter((name) => hasTimes(name, rows)))
-  const cell = (name: string, value: Json | undefined) => (typeof value === 'number' && times.has(name) ? time(value) : text(value))
+  const cell = (name: string, value: Json | undefined) => (typeof value === 'number' && times.has(name) ? exactTime(value) : text(value))
   const lines = rows.map((row) => (isObject(row) ? columns.map((name) => cell(name, memberOf(row, name))) : [text(row)]))
   return [columns.length > 0 ? columns.map(heading) : ['value'], ...lines].map(line).join('')
 }

@@ -1,13 +1,13 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Json } from '../api/json'
 import { count, plural } from '../ui/format'
-import { tell, tellFailure } from '../ui/parts'
+import { tell, tellFailure, tellWarning } from '../ui/parts'
 import { download, fileOf, type FileKind } from './export'
 
 const mostRows = 200_000 // a browser holds them all in memory
 
-/** Saves all rows that pages() gives, however many are shown. `command` reads more than a browser can hold. */
-export function ExportButtons({ name, pages, command = `leat query results ${name}` }: { name: string; command?: string; pages: (signal: AbortSignal) => AsyncIterable<Json[]> | Json[][] }) {
+/** Saves all rows that pages() gives, however many are shown. `command` reads more than a browser can hold. `note` says what is easily mistaken about the file. */
+export function ExportButtons({ name, pages, command, note }: { name: string; command: string; note?: string | undefined; pages: (signal: AbortSignal) => AsyncIterable<Json[]> | Json[][] }) {
   const [read, setRead] = useState<number>()
   const stop = useRef<AbortController | undefined>(undefined)
   useEffect(() => () => stop.current?.abort(), [])
@@ -22,7 +22,9 @@ export function ExportButtons({ name, pages, command = `leat query results ${nam
         if (rows.length >= mostRows) break
       }
       download(name, fileOf(rows, kind), kind)
-      tell(rows.length >= mostRows ? `The first ${count(rows.length)} rows are saved. The client reads all: ${command}` : `${plural(rows.length, 'row')} saved`)
+      const saved = rows.length >= mostRows ? `The first ${count(rows.length)} rows are saved. The client reads all: ${command}` : `${plural(rows.length, 'row')} saved`
+      if (note === undefined) tell(saved)
+      else tellWarning(`${saved}. ${note}`)
     } catch (error) {
       if (!own.signal.aborted) tellFailure(error)
     }

@@ -3,7 +3,7 @@ import { address, call, curl, isPassing, type QueryStatus } from '../api/client'
 import { inlineJson, isObject, type Json, type JsonObject } from '../api/json'
 import { useLive } from '../live'
 import { route, setParams } from '../route'
-import { count, figure, plural } from '../ui/format'
+import { count, plural } from '../ui/format'
 import { CopyCurl, Panel, Problem } from '../ui/parts'
 import { RowTable } from '../ui/rows'
 import { ExportButtons } from './exportbuttons'
@@ -72,7 +72,7 @@ export function LatestRows({ query, shape }: { query: QueryStatus; shape: Shape 
       end={
         <>
           <input type="search" data-search placeholder="Search  /" aria-label={`Search ${one}s`} value={search} onInput={(e) => setParams({ find: e.currentTarget.value, rows: undefined })} />
-          <ExportButtons name={query.name} pages={(signal) => viewPages(query.name, order, signal)} />
+          <ExportButtons name={query.name} command={`leat query view ${query.name} --to FILE`} pages={(signal) => viewPages(query.name, order, signal)} />
           <CopyCurl command={() => curl('get', address(path, { query: query.name }, { order, limit: perCall }))} />
         </>
       }
@@ -86,7 +86,6 @@ export function LatestRows({ query, shape }: { query: QueryStatus; shape: Shape 
         <RowTable
           rows={rows}
           label={title}
-          rounded
           keyOf={(i) => (isObject(rows[i]) && shape.groups.length > 0 ? labelOf(rows[i], shape.groups) : i)}
           sort={{ by, descending, choose: (name) => setParams({ order: name === by && descending ? name : `-${name}`, rows: undefined }) }}
         />
@@ -114,7 +113,7 @@ function Bars({ rows, shape, by, choose }: { rows: Json[]; shape: Shape; by: str
   const objects = rows.filter(isObject)
   const values = valuesOf(objects.slice(0, 100), shape)
   const member = values.includes(by) ? by : undefined
-  const shown = member === undefined ? [] : objects.slice(0, shownBars).map((row: JsonObject) => ({ label: labelOf(row, shape.groups), value: numberOf(row[member]) ?? 0 }))
+  const shown = member === undefined ? [] : objects.slice(0, shownBars).map((row: JsonObject) => ({ label: labelOf(row, shape.groups), value: numberOf(row[member]) ?? 0, text: inlineJson(row[member] ?? null) }))
   const most = Math.max(...shown.map(({ value }) => Math.abs(value)), 1e-9)
   return (
     <figure class="bars">
@@ -126,7 +125,7 @@ function Bars({ rows, shape, by, choose }: { rows: Json[]; shape: Shape; by: str
         ))}
       </figcaption>
       <ol>
-        {shown.map(({ label, value }) => (
+        {shown.map(({ label, value, text }) => (
           <li key={label}>
             <span class="group" title={label}>
               {label}
@@ -134,7 +133,7 @@ function Bars({ rows, shape, by, choose }: { rows: Json[]; shape: Shape; by: str
             <span class="track">
               <span class={value < 0 ? 'below' : ''} style={{ width: `${(100 * Math.abs(value)) / most}%` }} />
             </span>
-            <b>{figure(value)}</b>
+            <b>{text}</b>
           </li>
         ))}
       </ol>

@@ -31,8 +31,8 @@ export function valuesOf(rows: Iterable<JsonObject>, shape: Shape): string[] {
   return [...names]
 }
 
-/** A line of the plot; its values stand beside the starts of the windows. */
-export type Line = { label: string; closed: (number | null)[]; open: (number | null)[]; before: (number | null)[] }
+/** A line of the plot; its values stand beside the starts of the windows. `stored` has them as they are in the row of a window, if there is one. */
+export type Line = { label: string; closed: (number | null)[]; open: (number | null)[]; before: (number | null)[]; stored: (start: number) => Json | undefined }
 /** `fromZero` says that heights can be compared with each other. `towering` labels a sum of other groups that would flatten the real lines. */
 export type Plotted = { starts: number[]; lines: Line[]; stepMs: number; fromZero: boolean; towering: string | undefined }
 
@@ -78,13 +78,14 @@ export function plotted(closed: Windows, open: Windows, shape: Shape, member: st
   if (rest.length > 0) groups.push([restOf[how].replace('#', String(rest.length)), (windows, start) => combine(rest.flatMap((group) => valueAt(windows, start, group) ?? []), how)])
   const opened = Math.min(...open.keys())
   const known = all[0] ?? 0 // what was before has not been read
-  const lines = groups.map(([label, at]): Line => {
+  const lines = groups.map(([label, at], i): Line => {
     const done = starts.map((start) => (start >= opened ? null : orAbsent(at(closed, start))))
     const filling = starts.map((start) => (start >= opened ? orAbsent(at(open, start)) : null))
     // The dashed part begins at the last closed window.
     const first = filling.findIndex((value) => value !== null)
     if (first > 0 && !shape.sessions) filling[first - 1] = done[first - 1] ?? null
-    return { label, closed: done, open: filling, before: agoMs === 0 ? [] : starts.map((start) => (start - agoMs >= known && start - agoMs < opened ? orAbsent(at(closed, start - agoMs)) : null)) }
+    const stored = (start: number) => (i < own.length ? (start >= opened ? open : closed).get(start)?.get(label)?.[member] : undefined)
+    return { label, stored, closed: done, open: filling, before: agoMs === 0 ? [] : starts.map((start) => (start - agoMs >= known && start - agoMs < opened ? orAbsent(at(closed, start - agoMs)) : null)) }
   })
   const peaks = lines.map((line) => Math.max(0, ...[...line.closed, ...line.open].map((value) => Math.abs(value ?? 0))))
   const towers = rest.length > 0 && how === 'sum' && peaks.at(-1)! > 1.5 * Math.max(...peaks.slice(0, -1))

@@ -46,10 +46,10 @@ export async function tailOf(log: LogName, query: QueryStatus, limit: number, si
   return { rows: (answer.rows as Json[]).slice(-limit).reverse(), first: answer.next_offset - 1, path }
 }
 
-/** All rows of the present spec, oldest first. */
+/** All rows of the present spec, oldest first. If they are changes, they are marked as such. */
 export async function* resultPages(query: QueryStatus, signal: AbortSignal): AsyncGenerator<Json[]> {
   for (let offset = query.results_from ?? 0; ; ) {
-    const { rows, next_offset } = await call('get', paths.results, { path: { query: query.name }, query: { offset, limit: mostRows }, signal })
+    const { rows, next_offset } = await call('get', paths.results, { path: { query: query.name }, query: { offset, limit: mostRows, ...(query.changes ? { mark: '1' as const } : {}) }, signal })
     if (rows.length === 0) return
     yield rows as Json[]
     offset = next_offset

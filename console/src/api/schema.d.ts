@@ -1847,6 +1847,7 @@ export interface components {
                 left: number;
                 records: number;
             };
+            changes?: boolean;
             checkpoint: {
                 epoch: number;
                 generation: number;
@@ -1865,6 +1866,7 @@ export interface components {
             partitions: components["schemas"]["QueryProgress"][];
             readers?: string[];
             rebuild?: components["schemas"]["QueryStatus"];
+            restoring?: boolean;
             results_bytes: number;
             results_from?: number;
             rows: components["schemas"]["RowCounts"];
@@ -3220,6 +3222,7 @@ export interface operations {
                             value: unknown;
                         }[];
                         scanned: number;
+                        warnings?: string[];
                     };
                 };
             };
@@ -3277,6 +3280,7 @@ export interface operations {
                             value: unknown;
                         }[];
                         scanned: number;
+                        warnings?: string[];
                     };
                 };
             };
@@ -3307,6 +3311,11 @@ export interface operations {
                 };
                 content: {
                     "application/json": {
+                        backups?: {
+                            age_ms: number | null;
+                            error?: string;
+                            every_ms: number;
+                        };
                         blocked?: {
                             node: string;
                             reason: string;
@@ -4802,8 +4811,10 @@ export interface operations {
                         late: unknown[];
                         /** @constant */
                         ok: true;
+                        partial?: boolean;
                         rows: unknown[];
                         truncated: boolean;
+                        warnings?: string[];
                     };
                 };
             };
@@ -5238,6 +5249,7 @@ export interface operations {
         parameters: {
             query?: {
                 follow?: "0" | "1" | "false" | "true";
+                mark?: "0" | "1" | "false" | "true";
                 offset?: number;
                 limit?: number;
             };
@@ -5342,10 +5354,16 @@ export interface operations {
                 content: {
                     "application/json": {
                         next?: string | null;
+                        no_rows?: {
+                            advice: string;
+                            message: string;
+                            reason: string;
+                        };
                         /** @constant */
                         ok: true;
                         row?: unknown;
                         rows?: unknown[];
+                        warnings?: string[];
                     };
                     "application/x-ndjson": string;
                     "text/csv": string;

@@ -15,10 +15,11 @@ import { loadSources } from '../sources'
 import { count, plural } from '../ui/format'
 import { ask, CopyCurl, Name, Panel, Problem, tell } from '../ui/parts'
 import { columnsOf, RowTable, Value } from '../ui/rows'
+import { Warnings } from '../ui/warnings'
 import { parseSpec, writtenSpec } from '../written'
 
 type Counts = Failures & { in: number; used: number; filtered: number; late: number; out: number }
-type Preview = { rows: Json[]; counts: Counts; truncated: boolean; dead_letters: Json[]; late: Json[] }
+type Preview = { rows: Json[]; counts: Counts; truncated: boolean; warnings?: string[]; dead_letters: Json[]; late: Json[] }
 /** What the node says of a text. A spec without problems can be started, whatever its preview says. */
 type Judgement = { text: string; valid: boolean; problems: SpecProblem[]; warnings: string[]; preview?: Preview | undefined; refused?: unknown }
 
@@ -278,7 +279,7 @@ function PreviewPanel({ judged, text }: { judged: Judgement | undefined; text: s
             <b>{count(preview.counts.dead_lettered)}</b> dead-lettered
             {(preview.counts.failed_panes ?? 0) > 0 && <>, and <b>{count(preview.counts.failed_panes ?? 0)}</b> failed {preview.counts.failed_panes === 1 ? 'row' : 'rows'} of groups or joins</>}
           </p>
-          {preview.truncated && <p class="note">Time was up before all records were read; some rows are missing.</p>}
+          <Warnings texts={preview.warnings} />
           {failed.length > 0 && (
             <ul class="stack">
               {failed.slice(0, 3).map((letter, i) => (
@@ -286,8 +287,7 @@ function PreviewPanel({ judged, text }: { judged: Judgement | undefined; text: s
               ))}
             </ul>
           )}
-          {preview.rows.length > 0 ? <RowTable rows={preview.rows} label="Preview" rounded /> : <p class="empty">{nothing(preview.counts)}</p>}
-          {preview.counts.out > preview.rows.length && <p class="quiet small">The first {count(preview.rows.length)} of {plural(preview.counts.out, 'row')}.</p>}
+          {preview.rows.length > 0 ? <RowTable rows={preview.rows} label="Preview" /> : <p class="empty">{nothing(preview.counts)}</p>}
         </div>
       )}
     </Panel>
@@ -297,8 +297,7 @@ function PreviewPanel({ judged, text }: { judged: Judgement | undefined; text: s
 function nothing(counts: Counts): string {
   if (counts.in === 0) return 'There are no records yet.'
   if (allFail(counts)) return 'Every row fails, for the reasons above.'
-  const older = counts.in >= previewed ? ' A preview has the last records only: once started, the query reads them all.' : ''
-  return (counts.filtered === counts.in ? 'The filter drops every row.' : 'No row comes out.') + older
+  return counts.filtered === counts.in ? 'The filter drops every row.' : 'No row comes out.'
 }
 
 /** A record that fails, and why. */

@@ -261,7 +261,7 @@ function Log({ log, query, tail }: { log: LogName; query: QueryStatus; tail: Tai
     <div ref={region}>
       <div class="row" style={{ justifyContent: 'space-between', marginBottom: '6px' }}>
         <span class="quiet small">
-          {log === 'results' && 'Newest first.'}
+          {log === 'results' && (query.changes ? 'Changes, newest first. A row replaces older ones with the same key.' : 'Newest first.')}
           {log === 'late' && 'Records whose windows had closed before they were read.'}
           {log === 'dead' && 'Records, and rows of groups or joins, that could not be decoded or processed.'}
         </span>
@@ -271,14 +271,14 @@ function Log({ log, query, tail }: { log: LogName; query: QueryStatus; tail: Tai
               Show {plural(fresh, 'new row')}
             </button>
           )}
-          {log === 'results' && <ExportButtons name={query.name} pages={(signal) => resultPages(query, signal)} />}
+          {log === 'results' && <ExportButtons name={query.name} command={`leat query results ${query.name} --to FILE`} note={query.changes ? 'They are changes, marked with _op, _offset and _key.' : undefined} pages={(signal) => resultPages(query, signal)} />}
           <button type="button" class="plain" onClick={() => void copy(command(), 'Command')}>
             Copy as curl
           </button>
         </span>
       </div>
       {log === 'results' ? (
-        <RowTable rows={shown.rows} label="Newest rows" rounded keyOf={(i) => shown.first - i} />
+        <RowTable rows={shown.rows} label="Newest rows" keyOf={(i) => shown.first - i} />
       ) : (
         <Records rows={shown.rows} first={shown.first} log={log} />
       )}

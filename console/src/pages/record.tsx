@@ -13,6 +13,10 @@ const placeOf = (record: BrowsedRecord): string => `${record.partition}/${record
 /** What an export has of records. As in the files of `leat consume`, deletions and records that cannot be decoded are left out. */
 export const valuesOf = (records: BrowsedRecord[]): Json[] => records.filter((record) => !record.deleted && !record.reason).map((record) => record.value as Json)
 
+/** What has to be said about an export of a topic whose records replace each other. */
+export const exportNote = (topic: Topic): string | undefined =>
+  topic.source || topic.cleanup.includes('compact') ? 'Some may have been replaced or deleted since: a query with "table" has the present rows.' : undefined
+
 /** Records as a table of their fields. The selected record opens beside it, and the arrow keys select the next one. */
 export function RecordTable({ topic, records, opened, first }: { topic: Topic; records: BrowsedRecord[]; opened?: (open: boolean) => void; first?: BrowsedRecord | undefined }) {
   const [picked, setPicked] = useState(first)

@@ -6,7 +6,8 @@ import { useLive } from '../live'
 import { route, setParams } from '../route'
 import { count, plural, short } from '../ui/format'
 import { CopyCurl, Problem } from '../ui/parts'
-import { RecordTable, valuesOf } from './record'
+import { Warnings } from '../ui/warnings'
+import { exportNote, RecordTable, valuesOf } from './record'
 import { Found } from './search'
 import { Seek } from './seek'
 
@@ -86,11 +87,12 @@ function Listed({ topic }: { topic: Topic }) {
               Next {shownRecords}
             </button>
           )}
-          {newest && filter === undefined && records.length > 0 && <ExportButtons name={topic.topic} command={`leat consume ${topic.topic} --to FILE`} pages={(signal) => valuePages(topic, query.partition, signal)} />}
+          {newest && filter === undefined && records.length > 0 && <ExportButtons name={topic.topic} command={`leat consume ${topic.topic} --to FILE`} note={exportNote(topic)} pages={(signal) => valuePages(topic, query.partition, signal)} />}
           <CopyCurl command={() => curl('get', key)} />
         </span>
       </div>
       {live.error !== undefined && <Problem error={live.error} />}
+      <Warnings texts={live.data?.warnings} />
       {live.data && records.length === 0 && <p class="empty">{filter !== undefined ? 'No record passes the filter.' : newest ? 'The topic has no records yet.' : 'There are no records from there on.'}</p>}
       {records.length > 0 && <RecordTable key={key} topic={topic} records={records} opened={setOpened} first={params.has('open') ? records[0] : undefined} />}
     </div>

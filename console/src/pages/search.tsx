@@ -4,7 +4,8 @@ import { address, call, curl, type BrowsedRecord, type Topic } from '../api/clie
 import { route, setParams } from '../route'
 import { count, localTime, plural } from '../ui/format'
 import { CopyCurl, Problem } from '../ui/parts'
-import { RecordTable, valuesOf } from './record'
+import { Warnings } from '../ui/warnings'
+import { exportNote, RecordTable, valuesOf } from './record'
 import { sizesOf } from './topics'
 
 const path = '/broker/topics/{topic}/search'
@@ -18,6 +19,7 @@ export function Found({ topic, text, filter }: { topic: Topic; text: string; fil
   const parts = topic.detail.filter((p) => partition === null || p.partition === Number(partition))
   const [progress, setProgress] = useState<Progress>({ records: [], scanned: 0, oldest: 0, state: 'searching' })
   const [turn, setTurn] = useState(0)
+  const [warnings, setWarnings] = useState<string[]>()
   // Where each partition goes on: the one that is least far back in time comes next.
   const left = useRef(new Map(parts.map((p) => [p.partition, { before: undefined as number | undefined, oldest: Infinity }])))
   const total = sizesOf(parts).records
@@ -34,6 +36,7 @@ export function Found({ topic, text, filter }: { topic: Topic; text: string; fil
         else left.current.set(number, { before: found.next_before, oldest: found.oldest_ms })
         records = [...records, ...found.records].sort((a, b) => b.time_ms - a.time_ms || a.partition - b.partition || b.offset - a.offset)
         scanned += found.scanned
+        setWarnings((first) => first ?? found.warnings)
         oldest = found.oldest_ms || oldest
         setProgress({ records, scanned, oldest, state: left.current.size === 0 ? 'done' : records.length < most ? 'searching' : 'stopped' })
       }
@@ -67,12 +70,13 @@ export function Found({ topic, text, filter }: { topic: Topic; text: string; fil
               Go on
             </button>
           )}
-          {state !== 'searching' && records.length > 0 && <ExportButtons name={topic.topic} pages={() => [valuesOf(records)]} />}
+          {state !== 'searching' && records.length > 0 && <ExportButtons name={topic.topic} command={`leat consume ${topic.topic} --to FILE`} note={exportNote(topic)} pages={() => [valuesOf(records)]} />}
           <CopyCurl command={() => curl('get', address(path, { topic: topic.topic }, { partition: parts[0]?.partition, text, filter }))} />
         </span>
       </div>
       <progress max={Math.max(1, total)} value={state === 'done' ? total : scanned} aria-label="Searched" />
       {error !== undefined && <Problem error={error} />}
+      <Warnings texts={warnings} />
       {records.length === 0 && state === 'done' && <p class="empty">Nothing found.</p>}
       {records.length > 0 && <RecordTable topic={topic} records={records} />}
     </>

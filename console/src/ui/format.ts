@@ -65,6 +65,12 @@ export function localTime(ms: number): string {
   return `${day} ${pad(d.getHours())}:${pad(d.getMinutes())}${seconds}`
 }
 
+/** Like localTime, with the milliseconds if the time has any. */
+export function exactTime(ms: number): string {
+  const rest = new Date(ms).getMilliseconds()
+  return rest > 0 ? `${localTime(ms)}.${pad(rest, 3)}` : localTime(ms)
+}
+
 export function utcTime(ms: number): string {
   const d = new Date(ms)
   return Number.isNaN(d.getTime()) ? String(ms) : d.toISOString().replace('T', ' ').replace('Z', ' UTC')
@@ -72,14 +78,9 @@ export function utcTime(ms: number): string {
 
 const figures = new Intl.NumberFormat('en', { maximumSignificantDigits: 5 })
 
-/** A measured number: as many digits as people compare. */
+/** A number that the console has computed, such as a label of an axis: as many digits as people compare. */
 export function figure(n: number): string {
   return Number.isInteger(n) ? short(n) : Math.abs(n) >= 1e6 ? compact.format(n) : figures.format(n)
-}
-
-/** A fraction in a column that has whole numbers too, which are written as they are: five digits, without separators. */
-export function fraction(n: number): string {
-  return String(Math.abs(n) >= 1e5 ? Math.round(n) : Number(n.toPrecision(5)))
 }
 
 const day = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })

@@ -1,7 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { Exact, inlineJson, isObject, memberOf, type Json } from '../api/json'
-import { fraction } from './format'
 import { Time } from './parts'
 
 const earliestTime = Date.UTC(1990)
@@ -21,11 +20,11 @@ export function hasTimes(name: string, rows: Json[]): boolean {
 
 const longestText = 400 // of a cell
 
-export function Value({ value, isTime, rounded }: { value: Json | undefined; isTime?: boolean | undefined; rounded?: boolean | undefined }) {
+export function Value({ value, isTime }: { value: Json | undefined; isTime?: boolean | undefined }) {
   if (value === undefined) return null
   if (value === null) return <span class="null">null</span>
   if (isTime && typeof value === 'number') return <Time ms={value} raw />
-  if (rounded && typeof value === 'number' && !Number.isInteger(value)) return <span title={String(value)}>{fraction(value)}</span>
+  if (isNumber(value)) return <>{inlineJson(value)}</>
   const text = typeof value === 'string' ? value : inlineJson(value)
   const shown = text.length > longestText ? `${text.slice(0, longestText)}…` : text
   return text.length > 50 ? <span title={shown}>{shown}</span> : <>{text}</>
@@ -52,8 +51,6 @@ type TableProps = {
   pick?: (index: number) => void
   picked?: number | undefined
   sort?: Sort
-  /** Fractions are shown with the digits that people compare. */
-  rounded?: boolean
 }
 
 /** Rows as a table of their members. Rows that are no objects have one column. */
@@ -104,8 +101,8 @@ export function RowTable(props: TableProps) {
               {columns.map((name) => {
                 const value = isObject(row) ? memberOf(row, name) : undefined
                 return (
-                  <td key={name} class={`cell${numeric.has(name) ? ' right' : ''}${typeof value === 'object' && value !== null && !(value instanceof Exact) ? ' text' : ''}`}>
-                    <Value value={value} isTime={times.has(name)} rounded={props.rounded} />
+                  <td key={name} class={`cell${numeric.has(name) ? ' right' : ''}${isNumber(value) ? ' digits' : ''}${typeof value === 'object' && value !== null && !(value instanceof Exact) ? ' text' : ''}`}>
+                    <Value value={value} isTime={times.has(name)} />
                   </td>
                 )
               })}
