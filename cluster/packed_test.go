@@ -39,7 +39,7 @@ func TestPackedBatches(t *testing.T) {
 	t.Parallel()
 	const partitions, deleted = 3, 2
 	var unpacks atomic.Int32
-	unpacker := log.NewUnpacker(func(dst []byte, p log.Packed) ([]byte, error) {
+	unpacker := log.NewUnpacker("", func(dst []byte, p log.Packed) ([]byte, error) {
 		unpacks.Add(1)
 		return append(dst, p.Bytes[1:]...), nil
 	})

@@ -83,8 +83,9 @@ func divide(f frame, payload []byte, indexBytes int) []part {
 }
 
 // read returns about maxBytes of the records of a divided frame, beginning with the part that has the record from. ok
-// is false if there is no such frame, if it has at most maxBytes, or if a part is not as it was.
-func (l *largeFrames) read(at *place, from Offset, maxBytes int, buf []byte) (frames Frames, ok bool) {
+// is false if there is no such frame, if it has at most maxBytes, if the parts exceed maxBytes by more than most, or if
+// a part is not as it was.
+func (l *largeFrames) read(at *place, from Offset, maxBytes, most int, buf []byte) (frames Frames, ok bool) {
 	l.mu.Lock()
 	i, found := l.find(from)
 	if !found || l.cuts != at.cuts || len(l.list[i].parts) == 0 || l.list[i].size <= maxBytes {
@@ -96,16 +97,25 @@ func (l *largeFrames) read(at *place, from Offset, maxBytes int, buf []byte) (fr
 	first, end := f.choose(from, maxBytes)
 	start := int64(f.parts[first].pos)
 	size := int64(f.parts[end].pos) - start
-	buf, err := fillAt(at.h.file, buf, f.pos+frameHeaderBytes+start, size, f.pos+int64(f.size))
-	if err != nil || int64(len(buf)) < size {
+	if int(size)-maxBytes > most {
 		return Frames{}, false
 	}
-	for i := first; i < end; i++ {
-		if checksum(0, buf[int64(f.parts[i].pos)-start:int64(f.parts[i+1].pos)-start]) != f.parts[i].crc {
-			return Frames{}, false
-		}
+	buf, err := fillAt(at.h.file, buf, f.pos+frameHeaderBytes+start, size, f.pos+int64(f.size))
+	if err != nil || int64(len(buf)) < size || !f.intact(buf, first, end) {
+		return Frames{}, false
 	}
 	return f.frames(buf, from, first, end), true
+}
+
+// intact reports whether a range of parts, whose records are in buf, have their checksums.
+func (f *dividedFrame) intact(buf []byte, first, end int) bool {
+	start := f.parts[first].pos
+	for i := first; i < end; i++ {
+		if checksum(0, buf[f.parts[i].pos-start:f.parts[i+1].pos-start]) != f.parts[i].crc {
+			return false
+		}
+	}
+	return true
 }
 
 // choose returns a range of parts with about maxBytes, the first of which has the record from.

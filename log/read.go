@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"sync"
 	"syscall"
 )
 
@@ -133,6 +134,8 @@ type reader struct {
 	hints      [hintSlots]hint // guarded by layout.mu
 	replay     replayHint
 	unpacking  unpacking
+
+	readingLarge sync.Mutex // held by readLarge, which takes layout.mu
 }
 
 // Read returns about maxBytes of frames, at least one, from a single segment. They begin with the frame that holds the
@@ -174,11 +177,17 @@ func (r *reader) inForm(frames Frames, as form, at *place, maxBytes int) (Frames
 	return r.unpacking.unpack(frames, maxBytes, at.cuts)
 }
 
-func (r *reader) read(from Offset, maxBytes int, buf []byte, as form) (Frames, error) {
-	repairs := maxRepairs
-	if as == stored {
-		repairs = 0
-	}
+// request has the arguments of a read.
+type request struct {
+	from     Offset
+	maxBytes int
+	as       form
+	most     int // size of the largest frame that is read; the error for a larger one is a frameTooLarge
+	repairs  int // how many damaged places may be repaired
+}
+
+func (r *reader) readFrames(q request, buf []byte) (Frames, error) {
+	from, maxBytes, as := q.from, q.maxBytes, q.as
 	for tries := 0; ; tries++ {
 		at, err := r.locate(from, tries)
 		if err != nil || at.h == nil {
@@ -191,12 +200,12 @@ func (r *reader) read(from Offset, maxBytes int, buf []byte, as form) (Frames, e
 			}
 		}
 		if as != stored {
-			if frames, ok := at.h.large.read(&at, from, maxBytes, buf); ok {
+			if frames, ok := at.h.large.read(&at, from, maxBytes, q.most, buf); ok {
 				r.layout.handles.release(at.h)
 				return r.inForm(frames, as, &at, maxBytes)
 			}
 		}
-		frames, next, err := at.read(from, maxBytes, r.indexBytes, buf)
+		frames, next, err := at.read(from, maxBytes, q.most, r.indexBytes, buf)
 		if err == nil {
 			r.remember(at, next)
 			at.h.large.note(frames, next.pos-int64(frames.end-frames.start), maxBytes, r.indexBytes, at.cuts)
@@ -211,14 +220,16 @@ func (r *reader) read(from Offset, maxBytes int, buf []byte, as form) (Frames, e
 			return r.inForm(frames, as, &at, maxBytes)
 		}
 		var broken *badFrame
-		switch {
+		switch _, large := errors.AsType[frameTooLarge](err); {
+		case large:
+			return Frames{}, err
 		case at.cuts != r.layout.cutCount(), r.layout.vanished(err, at.s.base):
 			tries = -1
 		case !errors.As(err, &broken):
 			name := segmentName(r.layout.handles.dir, at.s.base)
 			return Frames{buf: buf[:0], from: from, next: from}, fmt.Errorf("read %s: %w", name, err)
 		case next.pos != at.pos || at.last:
-			if err := r.layout.handles.mend(at.s.base, next.pos, broken, &repairs); err != nil {
+			if err := r.layout.handles.mend(at.s.base, next.pos, broken, &q.repairs); err != nil {
 				return Frames{buf: buf[:0], from: from, next: from}, err
 			}
 			tries = -1
@@ -274,12 +285,12 @@ func (r *reader) locateFrame(at *place, from Offset, tries int) {
 }
 
 // read collects frames. It returns a hint for the next read, or the position of an invalid frame with an error.
-func (at *place) read(from Offset, maxBytes, indexBytes int, buf []byte) (Frames, hint, error) {
+func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (Frames, hint, error) {
 	want := int64(maxBytes)
 	switch {
 	case !at.exact:
 		want += int64(indexBytes)
-	case at.size > 0: // the next frames are probably as long, and a part of one would be read again
+	case at.size > 0 && at.size <= most: // the next frames are probably as long, and a part of one would be read again
 		want = int64(max(1, maxBytes/at.size)*at.size + frameHeaderBytes)
 	}
 	pos, next := at.pos, at.offset
@@ -298,6 +309,8 @@ func (at *place) read(from Offset, maxBytes, indexBytes int, buf []byte) (Frames
 				hint{next, at.s.base, pos, max(need, f.size)}, nil
 		case wrong != nil:
 			return Frames{}, hint{pos: pos}, wrong
+		case need > most:
+			return Frames{}, hint{pos: pos}, frameTooLarge(need)
 		case need > 0:
 			buf, err = fillAt(at.h.file, buf, pos, max(int64(need), int64(maxBytes)), at.s.sizeBytes)
 			if err == nil && len(buf) < need {

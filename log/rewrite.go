@@ -121,6 +121,7 @@ func (p *Partition) runs(s segment, pace func(int) error, visit func(*run) error
 func (p *Partition) records(r *run, buf *[]byte) (c Cursor, err error) {
 	plain := r.block
 	if r.packed.Count > 0 {
+		defer p.options.Unpacker.admit(r)()
 		*buf, err = p.options.Unpacker.appendRecords((*buf)[:0], r)
 		plain.Bytes = *buf
 	}

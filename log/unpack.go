@@ -1,42 +1,61 @@
 package log
 
 import (
-	"container/list"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"leat/internal/fault"
 )
 
 const (
-	// cacheBytes limits the batches that an Unpacker keeps.
-	cacheBytes = 4 * MaxUnpackedBytes
-	// smallBatch is the unpacked size, in multiples of Options.IndexBytes, up to which a batch is never kept.
+	// unpackingBytes limits the memory of the batches that are being unpacked, and readingBytes that of the large frames
+	// that are being read. A frame above readingBytes is read alone.
+	unpackingBytes = 4 * MaxUnpackedBytes
+	readingBytes   = 2 * MaxUnpackedBytes
+
+	// smallBatch is the unpacked size, in multiples of Options.IndexBytes, up to which a batch is never cached. To unpack
+	// it again costs about as much as any other read.
 	smallBatch = 4
-	// wholeBatch is the unpacked size, in the same unit, up to which a read that begins with a batch returns all of it.
-	// Most readers that begin there use all of it, and then nothing has to be kept.
-	wholeBatch = 128
+	// wholeBatch is the unpacked size, in the same unit, up to which a read that begins with a batch may return all of
+	// it without caching it. That happens if the reader has asked for all of it, or for at least bulkRead. Such readers
+	// use all of it, and are a quarter faster without the cache.
+	wholeBatch, bulkRead = 128, 16
 )
 
-// Unpacker decodes packed batches for any number of partitions. It keeps large batches of which only a part was read,
-// so that a reader that takes a few records at a time does not cause the batch to be unpacked for each of them. It is
+// Unpacker decodes packed batches for any number of partitions and readers, within a fixed amount of memory: the sum of
+// cacheBytes, unpackingBytes and readingBytes. A reader waits if that is used up. It waits only for the processor and
+// the disk, because every reader gets a copy of its records and holds none of this memory afterwards. An Unpacker is
 // safe for concurrent use.
 type Unpacker struct {
 	unpack func(dst []byte, p Packed) ([]byte, error)
+	cache  batchCache
 
-	mu    sync.Mutex
-	used  list.List // of *keptBatch, the most recently used first
-	bytes int       // of all of them
+	// Order of waiting: reader.readingLarge, reading, a batch that another reader unpacks, unpacking.
+	reading, unpacking *allowance
 }
 
 // NewUnpacker returns an Unpacker. unpack appends the records of a batch to dst as they are encoded in a Block,
-// including the skipped ones. It has to be safe for concurrent use.
-func NewUnpacker(unpack func(dst []byte, p Packed) ([]byte, error)) *Unpacker {
-	return &Unpacker{unpack: unpack}
+// including the skipped ones. It may use Packed.UnpackedBytes of memory besides dst, and has to be safe for concurrent
+// use. dir is a directory for a temporary file with the batches that do not fit into memory. If it is "", these are
+// unpacked again.
+func NewUnpacker(dir string, unpack func(dst []byte, p Packed) ([]byte, error)) *Unpacker {
+	return &Unpacker{
+		unpack: unpack, cache: batchCache{limit: cacheBytes, file: spillFile{dir: dir}},
+		reading: newAllowance(readingBytes), unpacking: newAllowance(unpackingBytes),
+	}
 }
 
-// appendRecords appends the records of a run to dst, and unpacks them if necessary.
+// DropIdle frees the memory and the disk space of the batches that were not read since its last call.
+func (u *Unpacker) DropIdle() { u.cache.dropIdle() }
+
+// admit waits for the memory to unpack a run: for its records, and for the decompressed bytes that they are made from.
+func (u *Unpacker) admit(r *run) (release func()) {
+	if u == nil || r.packed.UnpackedBytes <= smallBatch*defaultIndexBytes {
+		return func() {}
+	}
+	return u.unpacking.reserve(2 * r.packed.UnpackedBytes)
+}
+
+// appendRecords appends the records of a run to dst, and unpacks them if necessary. The caller has called admit.
 func (u *Unpacker) appendRecords(dst []byte, r *run) ([]byte, error) {
 	if r.packed.Count == 0 {
 		return append(dst, r.block.Bytes...), nil
@@ -56,44 +75,24 @@ func (u *Unpacker) appendRecords(dst []byte, r *run) ([]byte, error) {
 	return append(out[:len(dst)], kept.Bytes...), err
 }
 
-// keptBatch has the records of an unpacked batch. It is constant once it is in a list.
-type keptBatch struct {
-	dividedFrame
-	records []byte
-	cuts    int // layout.cuts for which it is valid
-	owner   *unpacking
-	element *list.Element
-}
-
 // unpacking turns the frames that were read from a partition into frames without packed batches.
 type unpacking struct {
 	*Unpacker      // nil if there is none
 	indexBytes int // Options.IndexBytes
-
-	kept  []*keptBatch // guarded by Unpacker.mu
-	count atomic.Int32 // len(kept), so that other partitions need no lock
+	cached     cachedBatches
 }
 
-// read returns about maxBytes of the records of a kept batch, beginning with the part that has the record from.
+// read returns about maxBytes of the records of a cached batch, beginning with the part that has the record from.
 func (u *unpacking) read(from Offset, maxBytes, cuts int, buf []byte) (frames Frames, ok bool) {
-	if u.count.Load() == 0 {
+	if u.Unpacker == nil {
 		return Frames{}, false
 	}
-	u.mu.Lock()
-	i := slices.IndexFunc(u.kept, func(b *keptBatch) bool { return b.cuts == cuts && b.base <= from && from < b.end() })
-	if i < 0 {
-		u.mu.Unlock()
+	b := u.cache.acquire(&u.cached, from, cuts)
+	if b == nil {
 		return Frames{}, false
 	}
-	b := u.kept[i]
-	u.used.MoveToFront(b.element)
-	u.mu.Unlock()
-	return b.read(from, maxBytes, buf), true
-}
-
-func (b *keptBatch) read(from Offset, maxBytes int, buf []byte) Frames {
-	first, end := b.choose(from, maxBytes)
-	return b.frames(append(buf[:0], b.records[b.parts[first].pos:b.parts[end].pos]...), from, first, end)
+	defer u.cache.release(b)
+	return u.cache.read(b, from, maxBytes, buf)
 }
 
 // unpack returns about maxBytes of the records of frames, at least one. They are in the same buffer, behind the frames.
@@ -101,15 +100,15 @@ func (u *unpacking) unpack(read Frames, maxBytes, cuts int) (Frames, error) {
 	out := Frames{buf: read.buf[:read.end], start: read.end, end: read.end, from: read.from, next: read.from}
 	for r, err := range read.runs() {
 		size := r.plainBytes()
+		shared := u.shares(&r, read.from, maxBytes)
 		switch {
 		case err != nil:
 		case r.end() <= read.from:
 			continue
-		case !out.Empty() && out.end-out.start+size > maxBytes:
+		case !out.Empty() && (shared || out.end-out.start+size > maxBytes):
 			return out, nil
-		case r.packed.Count > 0 && size > smallBatch*u.indexBytes &&
-			(r.base < read.from || size > max(maxBytes, wholeBatch*u.indexBytes)):
-			return u.keep(&r, max(read.from, r.base), maxBytes, cuts, read.buf)
+		case shared:
+			return u.readShared(&r, max(read.from, r.base), maxBytes, cuts, read.buf)
 		default:
 			err = out.addRun(&r, u.Unpacker)
 		}
@@ -123,8 +122,18 @@ func (u *unpacking) unpack(read Frames, maxBytes, cuts int) (Frames, error) {
 	return out, nil
 }
 
+// shares reports whether a reader gets the records of a run from the cache.
+func (u *unpacking) shares(r *run, from Offset, maxBytes int) bool {
+	size := r.packed.UnpackedBytes
+	if u.Unpacker == nil || size <= smallBatch*u.indexBytes {
+		return false
+	}
+	return r.base < from || size > wholeBatch*u.indexBytes || size > maxBytes && maxBytes < bulkRead*u.indexBytes
+}
+
 // addRun appends a frame with the records of a run.
 func (f *Frames) addRun(r *run, u *Unpacker) error {
+	defer u.admit(r)()
 	buf, err := u.appendRecords(append(f.buf, make([]byte, frameHeaderBytes)...), r)
 	if err != nil {
 		return err
@@ -135,50 +144,43 @@ func (f *Frames) addRun(r *run, u *Unpacker) error {
 	return nil
 }
 
-// keep unpacks a batch, keeps it, and returns a part of it in buf.
-func (u *unpacking) keep(r *run, from Offset, maxBytes, cuts int, buf []byte) (Frames, error) {
-	b := &keptBatch{cuts: cuts, owner: u}
-	b.frame = frame{count: r.block.Count, base: r.base, timeMs: r.timeMs}
-	var err error
-	if b.records, err = u.appendRecords(nil, r); err == nil {
-		if b.parts = divide(b.frame, b.records, u.indexBytes); b.parts == nil {
-			err = corruptRecords("the unpacked records from %d to %d are malformed", r.base, r.end()-1)
+// readShared returns a part of a batch from the cache. It unpacks the batch unless another reader has begun to do that.
+// The bytes of the run are in buf.
+func (u *unpacking) readShared(r *run, from Offset, maxBytes, cuts int, buf []byte) (Frames, error) {
+	head := frame{count: r.block.Count, base: r.base, timeMs: r.timeMs}
+	for {
+		b, added := u.cache.acquireOrAdd(&u.cached, head, from, cuts)
+		if added {
+			defer u.cache.release(b)
+			if err := u.load(b, r); err != nil {
+				return Frames{buf: buf[:0], from: from, next: from}, err
+			}
+			frames, _ := u.cache.read(b, from, maxBytes, buf) // it is in memory
+			return frames, nil
+		}
+		frames, ok := u.cache.read(b, from, maxBytes, nil) // not into buf, because the run is needed if this fails
+		if u.cache.release(b); ok {
+			return frames, nil
 		}
 	}
-	if err != nil {
-		return Frames{buf: buf[:0], from: from, next: from}, err
-	}
-	u.mu.Lock()
-	// The reader has probably finished the batch before this one.
-	u.forgetIf(func(old *keptBatch) bool { return old.cuts != cuts || old.base == b.base || old.end() == b.base })
-	b.element, u.kept, u.bytes = u.used.PushFront(b), append(u.kept, b), u.bytes+cap(b.records)
-	u.count.Store(int32(len(u.kept)))
-	for u.bytes > cacheBytes {
-		oldest := u.used.Back().Value.(*keptBatch)
-		oldest.owner.forgetIf(func(old *keptBatch) bool { return old == oldest })
-	}
-	u.mu.Unlock()
-	return b.read(from, maxBytes, buf), nil
 }
 
-// forgetIf removes kept batches. The caller must hold mu.
-func (u *unpacking) forgetIf(match func(*keptBatch) bool) {
-	u.kept = slices.DeleteFunc(u.kept, func(b *keptBatch) bool {
-		if !match(b) {
-			return false
-		}
-		u.used.Remove(b.element)
-		u.bytes -= cap(b.records)
-		return true
-	})
-	u.count.Store(int32(len(u.kept)))
+// load unpacks a run into a batch that was added to the cache.
+func (u *unpacking) load(b *cachedBatch, r *run) (err error) {
+	defer u.admit(r)() // it also covers the batches that are being moved to the file
+	defer u.cache.loaded(b)
+	if b.records, err = u.appendRecords(u.cache.buffers.get(r.packed.UnpackedBytes), r); err != nil {
+		return err
+	}
+	if b.parts = divide(b.frame, b.records, u.indexBytes); b.parts == nil {
+		return corruptRecords("the unpacked records from %d to %d are malformed", r.base, r.end()-1)
+	}
+	return nil
 }
 
-// close removes all kept batches of the partition.
+// close removes the batches of the partition from the cache.
 func (u *unpacking) close() {
-	if u.count.Load() > 0 {
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		u.forgetIf(func(*keptBatch) bool { return true })
+	if u.Unpacker != nil {
+		u.cache.dropAll(&u.cached)
 	}
 }

@@ -42,7 +42,7 @@ type rig struct {
 // newRig starts a rig. If prepare is not nil, it can change the server before it runs.
 func newRig(t testing.TB, prepare func(*Server)) *rig {
 	t.Helper()
-	node, err := cluster.Open(t.Context(), cluster.Config{Dir: t.TempDir(), DataShards: 2, Unpacker: recordbatch.NewUnpacker()})
+	node, err := cluster.Open(t.Context(), cluster.Config{Dir: t.TempDir(), DataShards: 2, Unpacker: recordbatch.NewUnpacker(t.TempDir())})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -66,10 +66,10 @@ func Place(p *log.Packed, base log.Offset) {
 	}
 }
 
-// NewUnpacker returns an unpacker for the batches that Decode has kept.
-func NewUnpacker() *log.Unpacker {
+// NewUnpacker returns an unpacker for the batches that Decode has kept. For dir, see log.NewUnpacker.
+func NewUnpacker(dir string) *log.Unpacker {
 	buffers := sync.Pool{New: func() any { return new([]byte) }}
-	return log.NewUnpacker(func(dst []byte, p log.Packed) ([]byte, error) {
+	return log.NewUnpacker(dir, func(dst []byte, p log.Packed) ([]byte, error) {
 		buffer := buffers.Get().(*[]byte)
 		defer buffers.Put(buffer)
 		return appendUnpacked(dst, &p, buffer)

@@ -16,6 +16,8 @@ import (
 	"leat/cluster"
 	"leat/cluster/backup"
 	"leat/cluster/membership"
+	"leat/internal/tick"
+	"leat/log"
 	"leat/queries"
 	"leat/queries/localstore"
 	"leat/queries/source"
@@ -28,13 +30,16 @@ const (
 	drainTime = 2200 * time.Millisecond
 	// handOverTime bounds the transfer of leadership to other nodes at shutdown.
 	handOverTime = 1500 * time.Millisecond
-	readyPoll    = 2 * time.Millisecond
+	// batchIdle is how long an unpacked batch that nobody reads is kept, at least. It may be twice as long.
+	batchIdle = 30 * time.Second
+	readyPoll = 2 * time.Millisecond
 )
 
 // runningNode is a complete node: the replicated log, the queries and the HTTP server.
 type runningNode struct {
 	URL      string
 	node     *cluster.Node
+	unpacker *log.Unpacker
 	manager  *queries.Manager
 	sources  *source.Manager
 	crashes  *crashLog
@@ -93,7 +98,9 @@ func Open(
 	config.Restore, config.Getenv = c.Restore, c.getenv
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
 	config.Services, config.Program = c.Kafka.services(), c.Version
-	config.Unpacker = recordbatch.NewUnpacker() // also without a port for Kafka's clients: other nodes may have one
+	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
+	e.unpacker = recordbatch.NewUnpacker(c.DataDir)
+	config.Unpacker = e.unpacker
 	e.storeFiles = limitFiles(&c.Limits, &config)
 	if e.kafkaListener, err = c.listenKafka(); err != nil {
 		return nil, errors.Join(err, e.closeListeners())
@@ -173,6 +180,7 @@ func closeNode(n *cluster.Node) error {
 func (e *runningNode) Run(ctx context.Context, ready func() error, further ...stage) error {
 	stages := append([]stage{
 		{"log", e.node.Run},
+		{"batches", e.dropIdleBatches},
 		{"crashes", e.crashes.run},
 		{"copies", e.copies.Run},
 		{"queries", e.manager.Run},
@@ -202,6 +210,14 @@ func (e *runningNode) Run(ctx context.Context, ready func() error, further ...st
 	}...))
 }
 
+// dropIdleBatches frees unpacked batches that are no longer read, until ctx ends.
+func (e *runningNode) dropIdleBatches(ctx context.Context) error {
+	for range tick.Every(ctx, batchIdle) {
+		e.unpacker.DropIdle()
+	}
+	return nil
+}
+
 // serveHTTP runs the HTTP server. At the end of a shutdown, connections of clients that do not read their answers are
 // closed. This is not reported as an error.
 func (e *runningNode) serveHTTP(ctx context.Context) error {
@@ -214,13 +230,13 @@ func (e *runningNode) serveHTTP(ctx context.Context) error {
 }
 
 func (e *runningNode) awaitReady(ctx context.Context) error {
-	tick := time.NewTicker(readyPoll)
-	defer tick.Stop()
+	poll := time.NewTicker(readyPoll)
+	defer poll.Stop()
 	for e.node.Ready() != nil {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-tick.C:
+		case <-poll.C:
 		}
 	}
 	return nil
