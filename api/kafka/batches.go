@@ -9,8 +9,12 @@ import (
 	"leat/log"
 )
 
-// unpackedShare is how many times the size of the largest request a batch may take when it is unpacked.
-const unpackedShare = 4
+const (
+	// unpackedShare is how many times the size of the largest request a batch may take when it is unpacked.
+	unpackedShare = 4
+	// largeBatches is how many batches above compression.SmallBytes are unpacked at the same time.
+	largeBatches = 2
+)
 
 // unpacking lets a request unpack one batch at a time.
 type unpacking struct {
@@ -29,7 +33,8 @@ func (r *call) decodeBatch(
 ) (recordbatch.Batch, error) {
 	limits := recordbatch.Limits{
 		RecordBytes: r.server.limits.RecordBytes, BatchBytes: unpackedShare * r.server.limits.RequestBytes,
-		Memory: &r.requestMemory, AppendTime: rules.appendTime, Keep: rules.keeping(time.Now().UnixMilli()),
+		Memory: &r.requestMemory, Workspace: r.server.workspace,
+		AppendTime: rules.appendTime, Keep: rules.keeping(time.Now().UnixMilli()),
 	}
 	if !recordbatch.Compressed(records) {
 		return recordbatch.Decode(ctx, block, records, limits)

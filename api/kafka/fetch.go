@@ -164,7 +164,8 @@ func (f *fetching) read(topic string, p *bus.Partition, from log.Offset, most in
 			charged += missing
 			break
 		}
-		f.dropBuffer() // the records are read again, so that they are not held while the request waits for their memory
+		// The records are read again, so that neither the request nor the pool holds them while it waits for their memory.
+		f.buffer = nil
 		if f.charge(missing) != nil {
 			return []byte{}, from, nil
 		}

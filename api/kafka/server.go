@@ -12,6 +12,7 @@ import (
 
 	"leat/api/gate"
 	"leat/api/kafka/coordinator"
+	"leat/codecs/compression"
 )
 
 // Server serves Kafka's protocol. It is safe for concurrent use.
@@ -24,6 +25,7 @@ type Server struct {
 	groupStore *groupStore
 	chunks     sync.Pool // of *chunk
 	buffers    sync.Pool // of *[]byte, for reading records
+	workspace  *compression.Workspace
 	seed       maphash.Seed
 	failed     failedBatches
 
@@ -35,10 +37,11 @@ func New(c Config) *Server {
 	c = c.withDefaults()
 	s := &Server{
 		config: c, limits: c.Limits, chunks: sync.Pool{New: func() any { return new(chunk) }},
-		buffers: sync.Pool{New: func() any { return new([]byte) }},
-		seed:    maphash.MakeSeed(),
-		calls:   make(map[kmsg.Key]*served),
-		brokers: brokers{cluster: c.Node, address: c.Address},
+		buffers:   sync.Pool{New: func() any { return new([]byte) }},
+		workspace: compression.NewWorkspace(largeBatches),
+		seed:      maphash.MakeSeed(),
+		calls:     make(map[kmsg.Key]*served),
+		brokers:   brokers{cluster: c.Node, address: c.Address},
 	}
 	s.settings = topicSettings(c.Limits)
 	for _, c := range calls() {

@@ -22,6 +22,9 @@ const (
 	// PooledBytes is the size of the largest buffer that pools keep for later requests.
 	PooledBytes = 4 << 20
 
+	// largeBodies is how many bodies above compression.SmallBytes are decompressed at the same time.
+	largeBodies = 4
+
 	// JSONBytes bounds a JSON body: a small object or the spec of a query.
 	JSONBytes = 1 << 20
 )
@@ -127,27 +130,71 @@ func (in *incoming) unpack(method compression.Method) ([]byte, error) {
 		in.server.gate.Requests.Give(in.other)
 		in.reserved -= in.other
 	}()
-	b, err := method.Unpack((*in.body)[:0], *packed, in.limit, in.grow)
-	*in.body = b
-	switch {
-	case errors.Is(err, compression.ErrTooLong):
+	result := &compression.Result{Workspace: in.server.workspace, MaxBytes: in.limit + 1}
+	in.AtEnd(result.Release)
+	b, err := in.decompress(method, *packed, result)
+	if errors.Is(err, compression.ErrTooLong) { // the handler refuses the body, so it soon releases the result
 		return b[:in.limit], in.tooLarge()
-	case err != nil && fault.As(err) == nil:
+	}
+	if err != nil {
+		b = nil
+	} else if result.Borrowed() {
+		b = bytes.Clone(b)
+	}
+	result.Release()
+	*in.body = b
+	if err != nil && fault.As(err) == nil {
 		return nil, fault.New(fault.Invalid, "malformed_request",
 			"The body is damaged, or not compressed as Content-Encoding says: %w", err)
 	}
 	return b, err
 }
 
+// errQueued means that a body has to wait for a buffer of the workspace.
+var errQueued = errors.New("the workspace is in use")
+
+// decompress decompresses a body into a result.
+func (in *incoming) decompress(method compression.Method, packed []byte, result *compression.Result) ([]byte, error) {
+	size := 0
+	grow := func(full []byte) ([]byte, error) {
+		if size = in.nextSize(full); !result.Admit(size) {
+			return nil, errQueued
+		}
+		if err := in.reserveBuffer(size); err != nil {
+			return nil, err
+		}
+		return result.Grow(full, size), nil
+	}
+	b, err := method.Unpack((*in.body)[:0], packed, in.limit, grow)
+	if !errors.Is(err, errQueued) {
+		return b, err
+	}
+	// It waits without a decompressor and without what it has decompressed, and then begins again.
+	in.server.gate.Requests.Give(in.reserved - in.other)
+	in.reserved, *in.body = in.other, nil
+	if result.Wait(in.Timeout(in.server.limits.ReadTimeout), size) != nil {
+		return nil, httperror.Overloaded("Too many large bodies are being decompressed")
+	}
+	return method.Unpack(nil, packed, in.limit, grow)
+}
+
 // grow doubles a full buffer, within the limit and the budget of all bodies.
 func (in *incoming) grow(b []byte) ([]byte, error) {
-	size := min(max(2*cap(b), firstBody), in.limit+1)
-	if err := in.Reserve(int64(size) - (in.reserved - in.other)); err != nil {
+	size := in.nextSize(b)
+	if err := in.reserveBuffer(size); err != nil {
 		return nil, err
 	}
 	grown := make([]byte, len(b), size)
 	copy(grown, b)
 	return grown, nil
+}
+
+// nextSize returns the size of the buffer that replaces a full one.
+func (in *incoming) nextSize(full []byte) int { return min(max(2*cap(full), firstBody), in.limit+1) }
+
+// reserveBuffer raises the reservation for the current buffer to size.
+func (in *incoming) reserveBuffer(size int) error {
+	return in.Reserve(int64(size) - (in.reserved - in.other))
 }
 
 func (in *incoming) tooLarge() error {

@@ -23,6 +23,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/gate"
+	"leat/codecs/compression"
 	"leat/internal/fault"
 )
 
@@ -110,6 +111,7 @@ type Server struct {
 	running   sync.WaitGroup // streams and downloads
 	streams   atomic.Int64
 	buffers   Buffers
+	workspace *compression.Workspace
 	requests  sync.Pool
 	connected connectedClients
 	ran       atomic.Bool
@@ -128,6 +130,7 @@ func New(c Config) *Server {
 	s.gate = gate.New(c.Tokens, gate.Limits{
 		Connections: c.Limits.Connections, RequestBytes: c.Limits.InFlightBytes, ResponseBytes: c.Limits.AnswerBytes,
 	})
+	s.workspace = compression.NewWorkspace(largeBodies)
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.app = fiber.New(fiber.Config{
 		DisableStartupMessage:        true,

@@ -79,9 +79,17 @@ func (m Method) open(packed []byte) (io.ReadCloser, error) {
 	case Zstandard:
 		return openShared(source)
 	case LZ4:
-		return io.NopCloser(lz4.NewReader(source)), nil
+		return lz4Reader{lz4.NewReader(source)}, nil
 	}
 	return nil, fmt.Errorf("the method %q is unknown", m)
+}
+
+type lz4Reader struct{ *lz4.Reader }
+
+// Close returns the buffers of the reader, which have up to 8 MiB each, to their pool.
+func (r lz4Reader) Close() error {
+	r.Reset(nil)
+	return nil
 }
 
 // A decoder of Zstandard needs memory for the window that the data asks for. HTTP allows 8 MiB (RFC 9659), so maxShared

@@ -137,7 +137,7 @@ var layers = map[string][]string{
 	"cluster/kv":                 {"cluster/state", "log/bus", "internal/fault"},
 	"api/access":                 {"internal/fault"},
 	"api/gate":                   {"api/access", "internal/fault"},
-	"api/kafka":                  {"api/access", "api/groups", "api/kafka/coordinator", "api/kafka/recordbatch", "api/gate", "log/bus", "internal/fault", "internal/tick", "log"},
+	"api/kafka":                  {"api/access", "api/groups", "api/kafka/coordinator", "api/kafka/recordbatch", "api/gate", "codecs/compression", "log/bus", "internal/fault", "internal/tick", "log"},
 	"api/kafka/coordinator":      {},
 	"api/kafka/recordbatch":      {"codecs/compression", "log"},
 	"api/records":                {"api/httperror", "api/transport", "codecs", "codecs/jsoncodec", "codecs/recordfile", "log", "internal/fault", "internal/suggest", "internal/usertext"},

@@ -3,6 +3,7 @@
 package recordbatch
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/codecs/compression"
 	"leat/log"
 )
 
@@ -60,10 +62,14 @@ type Limits struct {
 	RecordBytes int // key, headers and value of a record
 	BatchBytes  int // records, unpacked
 	Memory      Memory
+	Workspace   *compression.Workspace // for batches that decompress to much
 	// AppendTime drops the timestamps of the producer, so that the records get the time of their append.
 	AppendTime bool
 	Keep       Keeping
 }
+
+// blockBytes is the limit for the records in a block, where they take more room than in a batch.
+func (l *Limits) blockBytes() int { return l.BatchBytes + l.BatchBytes/2 }
 
 // Memory bounds the memory of all batches. Every buffer is taken from it before it is allocated.
 type Memory interface {
@@ -103,6 +109,13 @@ func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (B
 	if b.Packed = limits.Keep.keep(src, &header, d); b.Packed != nil {
 		return b, nil
 	}
+	if u.result.Borrowed() { // the block may have to wait for memory
+		if err := d.check(count, limits); err != nil {
+			return b, err
+		}
+		d.rest.Src = bytes.Clone(records)
+		u.result.Release()
+	}
 	for i := range count {
 		r, err := d.record(i)
 		if err != nil {
@@ -116,10 +129,33 @@ func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (B
 		}
 		block.AddRecord(&r)
 	}
-	if len(d.rest.Src) > 0 {
-		return b, fmt.Errorf("%w: %d bytes follow the last record", ErrInvalid, len(d.rest.Src))
+	return b, d.checkEnd()
+}
+
+// check returns the error that decoding the records into a block would have, without the memory for a block.
+func (d decoder) check(count int32, limits Limits) error {
+	var one log.Block
+	size := 0
+	for i := range count {
+		r, err := d.record(i)
+		if err != nil {
+			return err
+		}
+		one.Reset()
+		one.AddRecord(&r)
+		if size += len(one.Bytes); size > limits.blockBytes() {
+			return ErrTooLarge
+		}
 	}
-	return b, nil
+	return d.checkEnd()
+}
+
+// checkEnd is called after the last record.
+func (d *decoder) checkEnd() error {
+	if len(d.rest.Src) > 0 {
+		return fmt.Errorf("%w: %d bytes follow the last record", ErrInvalid, len(d.rest.Src))
+	}
+	return nil
 }
 
 // readHeader reads and verifies the header of a batch, and its checksum.
@@ -156,7 +192,7 @@ func storedBytes(r *log.Record) int {
 
 // grow makes room in a block for the next record, and for the estimated size of the others.
 func (b *Batch) grow(ctx context.Context, block *log.Block, next, others int, limits Limits) error {
-	most := limits.BatchBytes + limits.BatchBytes/2 // records take more room in a block than in a batch
+	most := limits.blockBytes()
 	if len(block.Bytes)+next > most {
 		return ErrTooLarge
 	}

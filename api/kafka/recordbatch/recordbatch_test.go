@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"leat/api/kafka/recordbatch"
+	"leat/codecs/compression"
 	"leat/log"
 )
 
@@ -33,7 +34,8 @@ func (m memory) Wait(context.Context, int64) error {
 }
 
 func limits() recordbatch.Limits {
-	return recordbatch.Limits{RecordBytes: 1 << 20, BatchBytes: 1 << 20, Memory: memory(true)}
+	return recordbatch.Limits{RecordBytes: 1 << 20, BatchBytes: 1 << 20, Memory: memory(true),
+		Workspace: compression.NewWorkspace(1)}
 }
 
 // record makes a record as Kafka's clients send them: null, empty and long keys, values and headers.

@@ -23,9 +23,11 @@ const (
 // unpacker decompresses the records of one batch.
 type unpacker struct {
 	limits Limits
+	result compression.Result
 	first  int   // size of the first buffer
 	held   int64 // size of the current buffer, taken from the memory
-	wanted int   // size of the buffer for which there was no memory
+	wanted int   // size of the buffer that it could not get
+	queued bool  // the reason was the workspace, not the memory
 }
 
 // unpack returns the records of a batch. They are valid until release is called.
@@ -38,15 +40,15 @@ func (u *unpacker) unpack(ctx context.Context, src []byte, kind uint16) (records
 	case kind == uncompressed:
 		return src, nil
 	}
-	u.first = max(4*len(src), 1<<10)
+	u.first = min(max(4*len(src), 1<<10), compression.SmallBytes)
+	u.result = compression.Result{Workspace: u.limits.Workspace, MaxBytes: u.limits.BatchBytes + 1}
 	records, err = decompress(nil, src, kind, u.limits.BatchBytes, u.grow)
 	// A decompressor has buffers of its own and may be shared, so none is open while the batch waits for memory.
 	for errors.Is(err, ErrBusy) {
-		if u.release(); u.limits.Memory.Wait(ctx, int64(u.wanted)) != nil {
+		if records, err = u.wait(ctx); err != nil {
 			return nil, ErrBusy
 		}
-		u.held = int64(u.wanted)
-		records, err = decompress(make([]byte, 0, u.wanted), src, kind, u.limits.BatchBytes, u.grow)
+		records, err = decompress(records, src, kind, u.limits.BatchBytes, u.grow)
 	}
 	switch {
 	case errors.Is(err, compression.ErrTooLong):
@@ -77,16 +79,32 @@ func (u *unpacker) grow(full []byte) ([]byte, error) {
 	if size > u.limits.BatchBytes/2 { // the last step is not a small one, for which both buffers would be large
 		size = u.limits.BatchBytes + 1
 	}
-	if !u.limits.Memory.Take(int64(size)) {
+	if u.queued = !u.result.Admit(size); u.queued || !u.limits.Memory.Take(int64(size)) {
 		u.wanted = size
 		return nil, ErrBusy
 	}
-	u.release()
+	u.limits.Memory.Give(u.held)
 	u.held = int64(size)
-	return append(make([]byte, 0, size), full...), nil
+	return u.result.Grow(full, size), nil
+}
+
+// wait waits for what grow has lacked, and returns the buffer with which to begin again. It waits for memory without a
+// buffer of the workspace, because those that have the memory may be waiting for that buffer.
+func (u *unpacker) wait(ctx context.Context) ([]byte, error) {
+	if u.release(); !u.queued {
+		if err := u.limits.Memory.Wait(ctx, int64(u.wanted)); err != nil {
+			return nil, err
+		}
+		u.held = int64(u.wanted)
+	}
+	if err := u.result.Wait(ctx, u.wanted); err != nil {
+		return nil, err
+	}
+	return u.result.Grow(nil, int(u.held)), nil
 }
 
 func (u *unpacker) release() {
+	u.result.Release()
 	u.limits.Memory.Give(u.held)
 	u.held = 0
 }
