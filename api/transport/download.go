@@ -8,6 +8,7 @@ import (
 	"net/http/httputil"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"leat/api/access"
 	"leat/api/httperror"
@@ -45,14 +46,21 @@ func (r *Request) DownloadAs(
 	if socket, ok := r.socket(); ok {
 		limitUnsent(socket, 2*writePart)
 	}
+	receiver := r.receiver
+	r.receiver = nil // it now ends with the download
 	s.running.Add(1)
 	s.streams.Add(1)
 	request.HijackSetNoResponse(true)
 	request.Hijack(func(c net.Conn) {
 		defer s.running.Done()
 		defer s.streams.Add(-1)
-		_, err := c.Write(head)
-		body := httputil.NewChunkedWriter(&permitted{c, permit})
+		var out io.Writer = c
+		if receiver != nil {
+			defer receiver.end()
+			receiver.out, out = c, receiver
+		}
+		_, err := out.Write(head)
+		body := httputil.NewChunkedWriter(&permitted{out, permit})
 		if writeErr := write(body); err == nil {
 			err = writeErr
 		}
@@ -68,8 +76,59 @@ func (r *Request) DownloadAs(
 	})
 }
 
-// UntilShutdown returns a context for the work of a download, which continues after the handler has returned.
+// UntilShutdown returns a context that ends when the server has shut down. It outlives the handler.
 func (r *Request) UntilShutdown() context.Context { return r.server.base }
+
+// WhileReceiving returns a context for the work of a download. It ends with the download, or with the request if the
+// handler begins none. It also ends if the client leaves while there is nothing to write, for example because a filter
+// drops all rows.
+func (r *Request) WhileReceiving() context.Context {
+	ctx, cancel := context.WithCancel(r.server.base)
+	c := &receiver{cancel: cancel, end: cancel}
+	if socket, ok := r.socket(); ok {
+		client, clients := &connected{socket, c.hungUp}, &r.server.connected
+		clients.add(client)
+		c.end = func() {
+			clients.remove(client)
+			cancel()
+		}
+	}
+	r.receiver = c
+	r.AtEnd(func() {
+		if r.receiver != nil {
+			c.end()
+		}
+	})
+	return ctx
+}
+
+// silentPolls is for how many times disconnectPoll a download may write nothing to a client that has hung up.
+const silentPolls = 4
+
+// receiver is the client of a download. A client that has closed only its own direction of the connection looks like
+// one that has left, but it still reads. So the work goes on as long as writes succeed.
+type receiver struct {
+	out     io.Writer
+	cancel  context.CancelFunc
+	end     func()
+	writing atomic.Bool
+	silent  atomic.Int32 // calls of hungUp since the last write
+}
+
+// Write implements io.Writer.
+func (c *receiver) Write(b []byte) (int, error) {
+	c.writing.Store(true)
+	defer c.writing.Store(false)
+	defer c.silent.Store(0)
+	return c.out.Write(b)
+}
+
+// hungUp is called at each poll that finds the connection closed.
+func (c *receiver) hungUp() {
+	if !c.writing.Load() && c.silent.Add(1) > silentPolls {
+		c.cancel()
+	}
+}
 
 // permitted is a writer that fails once the token of the request is no longer valid.
 type permitted struct {

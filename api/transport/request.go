@@ -46,6 +46,7 @@ type Request struct {
 	uploaded    string            // name of the file in that field
 	isWholeForm bool              // see WholeForm
 	secret      bool              // see HideBody
+	receiver    *receiver         // see WhileReceiving
 	ends        []func()          // see AtEnd
 }
 
