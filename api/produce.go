@@ -29,8 +29,9 @@ type produceHandler struct {
 	metrics    *produceMetrics
 	now        func() time.Time
 	blocks     sync.Pool // of *log.Block
-	autoCreate bool      // creates topics that do not exist
-	async      bool      // default for requests without mode and acks, as is everywhere
+	files      records.Turns
+	autoCreate bool // creates topics that do not exist
+	async      bool // default for requests without mode and acks, as is everywhere
 	everywhere bool
 }
 
@@ -154,8 +155,8 @@ func (h *produceHandler) produceFile(req *transport.Request, p produceOptions, f
 	}
 	block := h.block()
 	defer h.giveBlock(block)
-	p.warnings, err = p.common.File(req.WhileConnected(context.Background()), block, file,
-		batchShare*h.limits.BodyBytes, req.Reserve)
+	p.warnings, err = p.common.File(req.WhileConnected(req.UntilShutdown()), block, file,
+		batchShare*h.limits.BodyBytes, h.files, req.Reserve)
 	if err != nil {
 		return err
 	}

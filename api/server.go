@@ -15,6 +15,7 @@ import (
 	"leat/api/keys"
 	"leat/api/node"
 	"leat/api/queries"
+	"leat/api/records"
 	"leat/api/schemas"
 	"leat/api/sources"
 	"leat/api/transport"
@@ -63,7 +64,7 @@ func New(c Config) (*transport.Server, error) {
 		groups:    &groupHandler{node: n, shared: shared, dead: dead, lags: lags},
 		retention: &retentionHandler{node: n},
 		produce: &produceHandler{
-			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock,
+			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(),
 			autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere,
 		},
 		consume: consume,

@@ -32,6 +32,21 @@ type File struct {
 	Hints recordfile.Hints
 }
 
+// compressed reports whether the file is compressed with gzip, or is Parquet, whose pages are compressed.
+func (f *File) compressed() bool {
+	return bytes.HasPrefix(f.Bytes, []byte{0x1F, 0x8B}) || bytes.HasPrefix(f.Bytes, []byte("PAR1"))
+}
+
+// Turns limits how many compressed files are read at the same time; the others wait. However small such a file is, its
+// reader may need some tens of megabytes. The channel has one element for each that is being read.
+type Turns chan struct{}
+
+// NewTurns returns the Turns for a node.
+func NewTurns() Turns {
+	const files = 4
+	return make(Turns, files)
+}
+
 // FileOf returns the file that a request has in its body, by the parameter "file" or in a form. ok is false if the body
 // is not a file.
 func FileOf(req *transport.Request, body []byte) (f File, ok bool, err error) {
@@ -83,8 +98,16 @@ func FileOf(req *transport.Request, body []byte) (f File, ok bool, err error) {
 // A file may decompress to much more than it has itself. So the records of a large one are read twice: the first time
 // they are only counted. reserve is called before memory is allocated for them.
 func (c *Common) File(
-	ctx context.Context, block *log.Block, file *File, limit int, reserve func(bytes int64) error,
+	ctx context.Context, block *log.Block, file *File, limit int, turns Turns, reserve func(bytes int64) error,
 ) (notes []string, err error) {
+	if file.compressed() {
+		select {
+		case turns <- struct{}{}:
+			defer func() { <-turns }()
+		case <-ctx.Done():
+			return nil, errEnded()
+		}
+	}
 	size := 0
 	notes, err = c.eachOfFile(ctx, file, limit, func(record *log.Block) {
 		if size += len(record.Bytes); size <= smallFile {
@@ -105,13 +128,13 @@ func (c *Common) File(
 func (c *Common) eachOfFile(
 	ctx context.Context, file *File, limit int, add func(record *log.Block),
 ) (notes []string, err error) {
-	in, err := recordfile.Open(bytes.NewReader(file.Bytes),
+	in, err := recordfile.Open(&stoppable{ctx, file.Bytes, file.compressed()},
 		recordfile.Options{Name: file.Name, Hints: file.Hints, MaxRecord: textPerRecord * c.Limit})
 	if err == nil {
 		err = file.Hints.Check(in)
 	}
 	if err != nil {
-		return nil, c.unreadable(in, err)
+		return nil, c.unreadable(ctx, in, err)
 	}
 	if in.Schema() != "" {
 		return nil, fault.New(fault.Unprocessable, "unsupported",
@@ -121,12 +144,10 @@ func (c *Common) eachOfFile(
 	for size := 0; ; {
 		record, err := in.Next()
 		switch {
-		case errors.Is(err, io.EOF):
+		case errors.Is(err, io.EOF) && ctx.Err() == nil:
 			return in.Notes(), nil
-		case err != nil:
-			return nil, c.unreadable(in, err)
-		case ctx.Err() != nil:
-			return nil, fault.New(fault.Unavailable, "shutting_down", "The request ended while its file was read")
+		case err != nil || ctx.Err() != nil:
+			return nil, c.unreadable(ctx, in, err)
 		}
 		if size += len(record) + 1 + len(c.Key) + len(c.Headers); size > limit {
 			return nil, fault.New(fault.TooLarge, "batch_too_large",
@@ -141,7 +162,39 @@ func (c *Common) eachOfFile(
 	}
 }
 
-func (c *Common) unreadable(in *recordfile.Reader, err error) error {
+// stoppable reads bytes until its context ends. The reader of a file may skip any amount of it in one call, such as
+// empty rows, so it is not enough to check the context between records.
+type stoppable struct {
+	ctx        context.Context
+	rest       []byte
+	compressed bool
+}
+
+// Read implements io.Reader. It returns compressed bytes in small pieces, which may decompress to 1 MB each.
+func (s *stoppable) Read(b []byte) (int, error) {
+	const piece = 1 << 10
+	if err := s.ctx.Err(); err != nil {
+		return 0, err
+	}
+	if len(s.rest) == 0 {
+		return 0, io.EOF
+	}
+	if s.compressed {
+		b = b[:min(len(b), piece)]
+	}
+	n := copy(b, s.rest)
+	s.rest = s.rest[n:]
+	return n, nil
+}
+
+func errEnded() error {
+	return fault.New(fault.Unavailable, "shutting_down", "The request ended while its file was read")
+}
+
+func (c *Common) unreadable(ctx context.Context, in *recordfile.Reader, err error) error {
+	if ctx.Err() != nil {
+		return errEnded()
+	}
 	if in != nil && errors.Is(err, recordfile.ErrTooLong) {
 		return c.TooLarge().With("line", in.Line())
 	}

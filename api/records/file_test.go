@@ -5,7 +5,10 @@ import (
 	"compress/gzip"
 	"context"
 	"fmt"
+	"io"
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -28,7 +31,7 @@ func TestLargeFile(t *testing.T) {
 	read := func(ctx context.Context, limit int) (log.Block, int64, error) {
 		var block log.Block
 		reserved := int64(0)
-		_, err := c.File(ctx, &block, &File{Name: "a.ndjson.gz", Bytes: file.Bytes()}, limit, func(bytes int64) error {
+		_, err := c.File(ctx, &block, &File{Name: "a.ndjson.gz", Bytes: file.Bytes()}, limit, NewTurns(), func(bytes int64) error {
 			reserved += bytes
 			return nil
 		})
@@ -51,4 +54,68 @@ func TestLargeFile(t *testing.T) {
 	if block, _, err := read(over, 64<<20); err == nil || block.Count > 0 {
 		t.Errorf("%d records were read for nobody, %v", block.Count, err)
 	}
+}
+
+// endsAfter is a context that ends after it has been checked a number of times.
+type endsAfter struct {
+	context.Context
+	checks int
+}
+
+func (c *endsAfter) Err() error {
+	if c.checks--; c.checks < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+// TestFileWithoutRecordsEndsWithItsCaller: reading also ends in the long parts of a file that have no records.
+func TestFileWithoutRecordsEndsWithItsCaller(t *testing.T) {
+	t.Parallel()
+	for name, text := range map[string]string{
+		"empty rows.csv.gz":  "a,b,c\n" + strings.Repeat(",,\n", 1<<20),
+		"empty lines.csv.gz": "a,b,c\n" + strings.Repeat("\n", 3<<20),
+		"empty lines.ndjson": "{}" + strings.Repeat("\n", 3<<20),
+	} {
+		var file bytes.Buffer
+		if strings.HasSuffix(name, ".gz") {
+			z := gzip.NewWriter(&file)
+			if _, err := io.WriteString(z, text); err != nil || z.Close() != nil {
+				t.Fatal(err)
+			}
+		} else {
+			file.WriteString(text)
+		}
+		_, err := (&Common{Limit: 1 << 20}).File(&endsAfter{t.Context(), 2}, new(log.Block),
+			&File{Name: name, Bytes: file.Bytes()}, 64<<20, NewTurns(), func(int64) error { return nil })
+		if fault.KindOf(err) != fault.Unavailable {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// TestCompressedFilesTakeTurns: while all turns are taken, a compressed file waits until its caller leaves, and a plain
+// one is read.
+func TestCompressedFilesTakeTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, leave := context.WithCancel(t.Context())
+		defer leave()
+		results := make(chan error, 3)
+		for _, start := range []string{"\x1f\x8b", "PAR1", "{}"} {
+			go func() {
+				_, err := (&Common{Limit: 100}).File(ctx, new(log.Block), &File{Bytes: []byte(start)}, 100, make(Turns), nil)
+				results <- err
+			}()
+		}
+		if synctest.Wait(); len(results) != 1 || <-results != nil {
+			t.Fatal("the plain file is not the only one that was read")
+		}
+		leave()
+		for range 2 {
+			if err := <-results; fault.KindOf(err) != fault.Unavailable {
+				t.Errorf("a file that has waited: %v", err)
+			}
+		}
+	})
 }
