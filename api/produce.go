@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -133,6 +134,7 @@ func (h *produceHandler) produceLines(req *transport.Request) error {
 	}
 	block := h.block()
 	defer h.giveBlock(block)
+	block.Bytes = slices.Grow(block.Bytes, len(body)+len(body)/16) // growing in steps leaves four times that as garbage
 	split := p.common.Lines
 	if encoding == "b64" {
 		split = p.common.Base64
