@@ -195,7 +195,7 @@ func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 	if req.Method() == http.MethodHead {
 		return cmp.Or(rows.Close(), req.Send(http.StatusOK, contentType, req.Out()))
 	}
-	ctx := req.UntilShutdown()
+	ctx := req.WhileReceiving()
 	req.DownloadAs(contentType, ViewScopes, h.coversWith(r.query, ViewScopes), func(w io.Writer) error {
 		err := write(ctx, w)
 		if err = cmp.Or(rows.Close(), err); err != nil { // the client reads the reason at the end of the incomplete file
