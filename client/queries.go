@@ -262,6 +262,7 @@ type Rows struct {
 	Complete *bool // no more rows will follow; nil for logs that have no end
 	Skipped  int64 // requested rows that have been deleted
 	NoRows   *Wait // why there are no results at the offset; nil if Rows has some
+	Changes  bool  // see Query.Changes
 }
 
 // Rows returns rows from one of the query's logs, beginning at an offset: at most limit, or all existing rows if limit
@@ -287,13 +288,14 @@ func (q Queries) rows(ctx context.Context, path string, query url.Values, offset
 			Complete *bool
 			Skipped  int64
 			NoRows   *Wait `json:"no_rows"`
+			Changes  bool
 		}](ctx, q.client, path, query)
 		if err != nil {
 			return all, err
 		}
 		all.Rows = append(all.Rows, page.Rows...)
 		all.Next, all.Complete, all.Skipped = page.Next, page.Complete, all.Skipped+page.Skipped
-		if len(all.Rows) == 0 {
+		if all.Changes = page.Changes; len(all.Rows) == 0 {
 			all.NoRows = page.NoRows
 		}
 		if len(page.Rows) == 0 {

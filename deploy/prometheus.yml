@@ -14,6 +14,7 @@ scrape_configs:
         labels: {cluster: leat} # the dashboard shows one at a time
 
   # Views of queries, for the dashboard "Leat views" and for alerts; see docs/queries/out.md.
+  # A filter over millions of rows needs a longer scrape_interval and scrape_timeout in this job.
   - job_name: leat-views
     static_configs:
       - targets: [] # names of queries, like [sales_by_city, open_orders]

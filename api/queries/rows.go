@@ -56,7 +56,7 @@ func (h *Handler) Results(req *transport.Request) error {
 	if mark {
 		rows.Mark() // a has the same slice
 	}
-	a.Complete = &rows.Complete
+	a.Complete, a.Changes = &rows.Complete, rows.Changes
 	if len(a.Rows) == 0 {
 		name, _ := queryName(req) // h.rows has checked it
 		a.NoRows = h.queries.WhyNoRows(req.Deadline(), name)
@@ -72,6 +72,7 @@ type Rows struct {
 	Next     log.Offset        `json:"next_offset"`
 	Skipped  int64             `json:"skipped,omitempty"`  // rows before the first one that have been deleted
 	Complete *bool             `json:"complete,omitempty"` // results only: a bounded run has ended
+	Changes  bool              `json:"changes,omitempty"`  // results only: rows may replace or withdraw earlier ones
 	// NoRows says why a page of results is empty, and what helps.
 	NoRows *monitor.Wait `json:"no_rows,omitempty"`
 }

@@ -128,6 +128,12 @@ func TestExportsOfChangingRows(t *testing.T) {
 		}
 	}
 
+	for _, format := range []string{"table", "json"} {
+		if got := d.do("", "query results whole -o", format); !strings.Contains(got.out+got.err, "changes") {
+			t.Errorf("the printed results do not say that they are changes: %+v", got)
+		}
+	}
+
 	file := filepath.Join(d.dir, "out.csv")
 	d.do("", "topic create stock --partitions 1 --compact")
 	d.do("", `produce stock {"n":1} --key a`)

@@ -36,7 +36,7 @@ func (r rowRange) writeTo(ctx context.Context, s *session, queries client.Querie
 	if status.Changes {
 		read = func(offset int64, limit int) (client.Rows, error) { return queries.Changes(ctx, query, offset, limit) }
 		for i := 0; row != nil && i < len(row.Fields); i++ {
-			row.Fields[i].Name = queryoutput.NameBesideMarks(row.Fields[i].Name)
+			row.Fields[i].Name = queryoutput.NameBesideMarks(row.Fields[i].Name, true)
 		}
 	}
 	first := r

@@ -68,7 +68,8 @@ func (r rowRange) print(ctx context.Context, s *session, queries client.Queries,
 		Complete *bool             `json:"complete,omitempty"`
 		Skipped  int64             `json:"skipped,omitempty"`
 		NoRows   *client.Wait      `json:"no_rows,omitempty"`
-	}{true, page.Rows, page.Next, page.Complete, page.Skipped, page.NoRows}, func(w io.Writer) error {
+		Changes  bool              `json:"changes,omitempty"`
+	}{true, page.Rows, page.Next, page.Complete, page.Skipped, page.NoRows, page.Changes}, func(w io.Writer) error {
 		s.noteSkipped(page.Skipped)
 		if page.NoRows != nil {
 			s.noteNoRows(*page.NoRows)

@@ -17,13 +17,11 @@ const (
 )
 
 // NameBesideMarks returns the name that a member of a row has beside the marks: "_op" becomes "__op", and that one
-// "___op". Case is ignored, as it is by some readers of files.
-func NameBesideMarks(name string) string {
-	bare := strings.TrimLeft(name, "_")
-	for _, mark := range [...]string{OperationMember, OffsetMember, KeyMember} {
-		if bare != name && strings.EqualFold(bare, mark[1:]) {
-			return "_" + name
-		}
+// "___op". Case is ignored, as it is by some readers of files. withKey says that KeyMember is among the marks.
+func NameBesideMarks(name string, withKey bool) string {
+	if bare := strings.TrimLeft(name, "_"); bare != name && (strings.EqualFold(bare, OperationMember[1:]) ||
+		strings.EqualFold(bare, OffsetMember[1:]) || withKey && strings.EqualFold(bare, KeyMember[1:])) {
+		return "_" + name
 	}
 	return name
 }
@@ -36,7 +34,7 @@ func Marked(key, row []byte, offset log.Offset) []byte {
 		dst = append(append(append(codecs.AppendJSONString(dst, name), ':'), value...), ',')
 	}
 	if row = bytes.TrimSpace(row); bytes.HasPrefix(row, []byte("{")) {
-		codecs.EachPart(row, func(name, value []byte) { add(NameBesideMarks(string(name)), value) })
+		codecs.EachPart(row, func(name, value []byte) { add(NameBesideMarks(string(name), true), value) })
 	} else {
 		add("value", row)
 	}
@@ -46,23 +44,29 @@ func Marked(key, row []byte, offset log.Offset) []byte {
 	}
 	add(OperationMember, []byte(operation))
 	add(OffsetMember, strconv.AppendInt(nil, int64(offset), 10))
-	add(KeyMember, codecs.AppendJSONString(nil, string(identityText(key))))
+	add(KeyMember, codecs.AppendJSONText(nil, AppendKeyText(nil, key)))
 	dst[len(dst)-1] = '}'
 	return dst
 }
 
-// identityText returns a JSON array with the start of the window in a key, if any, and the values of the group.
-func identityText(key []byte) []byte {
-	var parts [][]byte
+// AppendKeyText appends the text of KeyMember for the key of a result: a JSON array with the start of its window, if it
+// has one, and the values of its group.
+func AppendKeyText(dst, key []byte) []byte {
+	dst = append(dst, '[')
+	empty := len(dst)
 	start, rest, ok := GroupOf(key)
 	if ok && !start.IsNull() {
-		parts = append(parts, codecs.AppendJSON(nil, start))
+		dst = codecs.AppendJSON(dst, start)
 	}
 	for ok && len(rest) > 0 {
 		v, after, err := codecs.DecodeKey(rest)
-		if ok, rest = err == nil, after; ok {
-			parts = append(parts, codecs.AppendJSON(nil, v))
+		if err != nil {
+			break
 		}
+		if len(dst) > empty {
+			dst = append(dst, ',')
+		}
+		dst, rest = codecs.AppendJSON(dst, v), after
 	}
-	return append(append([]byte{'['}, bytes.Join(parts, []byte{','})...), ']')
+	return append(dst, ']')
 }

@@ -17,13 +17,6 @@ import (
 	"leat/queries/output"
 )
 
-// The members that are added to rows that change.
-const (
-	operationMember = "_op"
-	offsetMember    = "_offset"
-	keyMember       = "_key" // only if the members of the rows do not tell them apart
-)
-
 // Estimates of the memory of a batch, in bytes.
 const (
 	rowMemory, fileMemory = 32, 160 // beside the text of the row and the name of the folder
@@ -104,19 +97,9 @@ func (t *filesWriter) load(to log.Offset, limit int) (*fileBatch, error) {
 	return b, nil
 }
 
-// nameInFiles returns the name of a member in a row that changes. The members that the sink adds keep theirs, so "_op"
-// becomes "__op", and that one "___op".
-func nameInFiles(name string, addsKey bool) string {
-	if bare := strings.TrimLeft(name, "_"); bare != name && (strings.EqualFold(bare, operationMember[1:]) ||
-		strings.EqualFold(bare, offsetMember[1:]) || addsKey && strings.EqualFold(bare, keyMember[1:])) {
-		return "_" + name
-	}
-	return name
-}
-
 // memberOf returns the name that a column has in the output row.
 func memberOf(column string, changes, addsKey bool) string {
-	if changes && nameInFiles(column, addsKey) != column {
+	if changes && output.NameBesideMarks(column, addsKey) != column {
 		return column[1:]
 	}
 	return column
@@ -128,15 +111,17 @@ func (t *filesWriter) fieldsInFiles(members []codecs.TypeField) []codecs.TypeFie
 		return members
 	}
 	fields := []codecs.TypeField{
-		{Name: operationMember, Type: codecs.ScalarType(codecs.Kinds(codecs.String))},
-		{Name: offsetMember, Type: codecs.ScalarType(codecs.Kinds(codecs.Int))},
+		{Name: output.OperationMember, Type: codecs.ScalarType(codecs.Kinds(codecs.String))},
+		{Name: output.OffsetMember, Type: codecs.ScalarType(codecs.Kinds(codecs.Int))},
 	}
 	if t.saved.AddsKey {
-		fields = append(fields, codecs.TypeField{Name: keyMember, Type: codecs.ScalarType(codecs.Kinds(codecs.String))})
+		text := codecs.ScalarType(codecs.Kinds(codecs.String))
+		fields = append(fields, codecs.TypeField{Name: output.KeyMember, Type: text})
 	}
 	for _, f := range members {
 		if f.Name != operators.WithdrawnMember || !t.Sink.Withdraws {
-			fields = append(fields, codecs.TypeField{Name: nameInFiles(f.Name, t.saved.AddsKey), Type: f.Type})
+			name := output.NameBesideMarks(f.Name, t.saved.AddsKey)
+			fields = append(fields, codecs.TypeField{Name: name, Type: f.Type})
 		}
 	}
 	return fields
@@ -181,9 +166,9 @@ func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offse
 		if withdrawn {
 			operation = `"delete"`
 		}
-		s.addMember(operationMember, []byte(operation))
+		s.addMember(output.OperationMember, []byte(operation))
 		var digits [20]byte
-		s.addMember(offsetMember, strconv.AppendInt(digits[:0], int64(offset), 10))
+		s.addMember(output.OffsetMember, strconv.AppendInt(digits[:0], int64(offset), 10))
 		if s.addsKey {
 			s.addKey(logKey)
 		}
@@ -200,7 +185,7 @@ func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offse
 		case withdrawn && name == operators.WithdrawnMember, s.only != nil && !slices.Contains(s.only, name):
 			return
 		case s.changes:
-			name = nameInFiles(name, s.addsKey)
+			name = output.NameBesideMarks(name, s.addsKey)
 		}
 		s.addMember(name, value)
 	})
@@ -222,23 +207,8 @@ func (s *splitter) split(result, logKey []byte, withdrawn bool, offset log.Offse
 
 // addKey adds the start of the window, if there is one, and the key of the row, as a text with a JSON array.
 func (s *splitter) addKey(logKey []byte) {
-	s.key = append(s.key[:0], '[')
-	start, rest, _ := output.GroupOf(logKey)
-	if !start.IsNull() {
-		s.key = codecs.AppendJSON(s.key, start)
-	}
-	for len(rest) > 0 {
-		v, after, err := codecs.DecodeKey(rest)
-		if err != nil {
-			break
-		}
-		if len(s.key) > 1 {
-			s.key = append(s.key, ',')
-		}
-		s.key, rest = codecs.AppendJSON(s.key, v), after
-	}
-	s.key = append(s.key, ']')
-	s.addMember(keyMember, nil)
+	s.key = output.AppendKeyText(s.key[:0], logKey)
+	s.addMember(output.KeyMember, nil)
 	s.row = codecs.AppendJSONText(s.row, s.key)
 }
 

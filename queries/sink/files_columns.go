@@ -25,7 +25,7 @@ type filesColumns struct {
 	Late []string `json:"late,omitempty"`
 	// Inherited has the columns of the runs in filesRun.Continued, until this run has chosen its own.
 	Inherited *parquetfile.Schema `json:"inherited,omitempty"`
-	// AddsKey means that the rows have the member keyMember. Keyless means that they need it, and that the run began
+	// AddsKey means that the rows have the member _key. Keyless means that they need it, and that the run began
 	// while it could not be added.
 	AddsKey bool       `json:"adds_key,omitempty"`
 	Keyless bool       `json:"keyless,omitempty"`

@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/log/bus"
+	"leat/queries/output"
 )
 
 // writeAgain ends advice that changes the files. Those that exist stay as they are, so they need a folder of their own.
@@ -20,7 +21,7 @@ func (d *filesDriver) warnings(to *Sink, doc bus.Doc) ([]string, error) {
 	if saved.Keyless {
 		list = append(list, fmt.Sprintf(`the rows of sink %s change, but lack a member that tells them apart, so a reader `+
 			`cannot find the present ones: when all nodes are upgraded, rebuild the query with another "path", and its `+
-			`files get the column %q`, to, keyMember))
+			`files get the column %q`, to, output.KeyMember))
 	}
 	return slices.DeleteFunc(list, func(text string) bool { return text == "" }), err
 }

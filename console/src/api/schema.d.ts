@@ -1920,6 +1920,7 @@ export interface components {
             waiting?: number;
         };
         Rows: {
+            changes?: boolean;
             complete?: boolean;
             next_offset: number;
             no_rows?: {
