@@ -43,16 +43,16 @@ func (h *groupHandler) commit(req *transport.Request, o *transport.Object) (a co
 	if err := node.CheckTopic(req, name, access.Consume); err != nil {
 		return a, err
 	}
-	t, err := h.node.Lookup(req, name)
+	lookup, least, reset := h.node.Lookup, int64(0), o.True("reset")
+	if reset {
+		lookup, least = h.node.Latest, -1 // that is before the first record
+	}
+	t, err := lookup(req, name)
 	if err != nil {
 		return a, err
 	}
 	if err := h.node.CheckGroupOf(req, t, o.String("group")); err != nil {
 		return a, err
-	}
-	least, reset := int64(0), o.True("reset")
-	if reset {
-		least = -1 // before the first record
 	}
 	offset, err := o.Integer("offset", least, math.MaxInt64-1, 0) // so that offset+1 is one too
 	if err != nil {
@@ -95,7 +95,7 @@ type deletedGroup struct {
 
 // delete answers DELETE /broker/topics/{topic}/groups/{group}.
 func (h *groupHandler) delete(req *transport.Request) (a deletedGroup, err error) {
-	t, err := h.node.TopicOf(req, access.Consume)
+	t, err := h.node.LatestOf(req, access.Consume)
 	if err != nil {
 		return a, err
 	}
@@ -165,8 +165,7 @@ type partitionQueue struct {
 
 // list answers GET /broker/topics/{topic}/groups.
 func (h *groupHandler) list(req *transport.Request) (a groupsAnswer, err error) {
-	h.node.Settle(req.Deadline(), bus.MetaShard)
-	t, err := h.node.TopicOf(req, access.Consume)
+	t, err := h.node.LatestOf(req, access.Consume)
 	if err != nil {
 		return a, err
 	}

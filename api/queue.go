@@ -243,7 +243,7 @@ func (h *queueHandler) retry(req *transport.Request, o *transport.Object) (a ret
 	if err := node.CheckTopic(req, o.String("topic"), access.Produce); err != nil {
 		return a, err
 	}
-	t, err := h.node.Lookup(req, o.String("topic"))
+	t, err := h.node.Latest(req, o.String("topic"))
 	if err != nil {
 		return a, err
 	}

@@ -90,7 +90,7 @@ func grownTopic() transport.Members {
 
 // update answers PATCH /broker/topics/{topic}.
 func (h *topicHandler) update(req *transport.Request, o *transport.Object) (a grownTopicAnswer, err error) {
-	t, err := h.node.TopicOf(req, access.Admin)
+	t, err := h.node.LatestOf(req, access.Admin)
 	if err != nil {
 		return a, err
 	}
@@ -159,8 +159,7 @@ type topicSchema struct {
 
 // describe answers GET /broker/topics/{topic}.
 func (h *topicHandler) describe(req *transport.Request) (a describedTopic, err error) {
-	h.node.Settle(req.Deadline(), bus.MetaShard)
-	t, err := h.node.TopicOf(req, access.Admin|access.Produce|access.Consume)
+	t, err := h.node.LatestOf(req, access.Admin|access.Produce|access.Consume)
 	if err != nil {
 		return a, err
 	}

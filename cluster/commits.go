@@ -45,13 +45,15 @@ func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metada
 	if err != nil {
 		return err
 	}
-	have, err := reads.Do(ctx, s.contents, reads.Committed{Group: groupID(topic, g)})
-	if more := int64(len(metadata) - len(have.Note.Metadata)); err == nil && more > 0 &&
-		have.NoteBytes+more > maxMetadataBytes {
-		err = fault.New(fault.Exhausted, "quota_exceeded",
-			"The group offsets of this shard have %d MiB of metadata, which is the limit", maxMetadataBytes>>20)
-	}
-	return err
+	return c.shards.withinQuota(ctx, s.id, func() error {
+		have, err := reads.Do(ctx, s.contents, reads.Committed{Group: groupID(topic, g)})
+		if more := int64(len(metadata) - len(have.Note.Metadata)); err == nil && more > 0 &&
+			have.NoteBytes+more > maxMetadataBytes {
+			err = fault.New(fault.Exhausted, "quota_exceeded",
+				"The group offsets of this shard have %d MiB of metadata, which is the limit", maxMetadataBytes>>20)
+		}
+		return err
+	})
 }
 
 // Commits returns the commit at each place, or nil where there is no commit or no such partition. The result includes
@@ -119,7 +121,7 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 			return none, fmt.Errorf("delete the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 		}
 		if r.Code == proposal.NotOpen {
-			err = c.shards.notOpen(g.Topic, g.Partition, s)
+			err = c.shards.notOpen(ctx, topic, g.Partition, s)
 		}
 		return none, err
 	})

@@ -118,6 +118,18 @@ func (s *shards) settle(ctx context.Context, id uint64) {
 	}
 }
 
+// withinQuota returns the result of check, which compares the state of a shard with a limit. Before it refuses a write,
+// it waits for what was acknowledged before and calls check again, because another node may have just made room.
+func (s *shards) withinQuota(ctx context.Context, id uint64, check func() error) error {
+	if err := check(); fault.KindOf(err) != fault.Exhausted {
+		return err
+	}
+	if err := s.confirmUnlessDown(ctx, id); err != nil {
+		return err
+	}
+	return check()
+}
+
 // Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
 // names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
 // the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.

@@ -108,13 +108,16 @@ func (c *Consumers) trySetGroup(
 		return 0, err
 	}
 	id := groupID(topic, g)
-	have, err := reads.Do(ctx, s.contents, reads.Committed{Group: id})
+	err = c.shards.withinQuota(ctx, s.id, func() error {
+		have, err := reads.Do(ctx, s.contents, reads.Committed{Group: id})
+		if err == nil && !have.Known && have.Groups >= c.config.MaxGroups {
+			err = fault.New(fault.Exhausted, "quota_exceeded",
+				"There are %d group offsets in this shard, which is the limit", c.config.MaxGroups)
+		}
+		return err
+	})
 	if err != nil {
 		return 0, err
-	}
-	if !have.Known && have.Groups >= c.config.MaxGroups {
-		return 0, fault.New(fault.Exhausted, "quota_exceeded",
-			"There are %d group offsets in this shard, which is the limit", c.config.MaxGroups)
 	}
 	r, err := c.router.add(ctx, s, len(g.Group)+size+64, func(dst []byte) []byte { return encode(dst, id) })
 	if err != nil {
@@ -122,7 +125,7 @@ func (c *Consumers) trySetGroup(
 	}
 	switch r.Code {
 	case proposal.NotOpen:
-		return 0, c.shards.notOpen(g.Topic, g.Partition, s)
+		return 0, c.shards.notOpen(ctx, topic, g.Partition, s)
 	case proposal.Fenced:
 		return 0, fault.New(fault.Conflict, "fenced", "a document that the commit depends on has changed")
 	}

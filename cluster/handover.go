@@ -24,10 +24,10 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 	if other := l.peers.members().others[replica]; other != nil && s.leads() {
 		_ = l.peers.ask(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
 	}
-	for ; ; s = l.shards.of(shard) {
+	for begun := false; ; s = l.shards.of(shard) {
 		lead := s.leader.Load()
 		switch {
-		case lead.id == replica:
+		case lead.id == replica && (lead.id == s.self || begun):
 			if local, ok := s.local(); ok && lead.id == s.self {
 				local.pin()
 			}
@@ -40,9 +40,10 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 				return fault.New(fault.Unavailable, "not_ready", "node %q does not answer: %w", l.peers.name(replica), err)
 			}
 			l.control.Transfer(shard, replica)
-		case lead.id != 0 && !r.forwards:
+			begun = true
+		case lead.id != 0 && lead.id != replica && !r.forwards:
 			return r.notLeader(lead.id)
-		case lead.id != 0:
+		case lead.id != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
 			if err := r.forwardTransfer(ctx, lead.id, shard, replica); fault.KindOf(err) != fault.NotLeader {
 				return err
 			}

@@ -35,6 +35,7 @@ type remote struct {
 	diverged       sync.Map      // shard → raft index at which its state differed from that of the majority
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
+	missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see awaitMetadata
 	asking singleflight.Group // merges the status requests of concurrent writes, see admitAt
 }
 

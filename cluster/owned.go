@@ -26,7 +26,7 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 			"Sources need release 0.4 or later on all nodes. A node has an older one, or has not been reached since the start")
 	}
 	if t.shards.topic(name) == nil {
-		if err := t.checkPartitions(1); err != nil {
+		if err := t.checkPartitions(ctx, 1); err != nil {
 			return bus.Topic{}, err
 		}
 	}

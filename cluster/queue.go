@@ -58,7 +58,7 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 		return nil, fmt.Errorf("lease records of %s/%d: %w", g.Topic, g.Partition, err)
 	}
 	if r.Code == proposal.NotOpen {
-		return nil, c.shards.notOpen(g.Topic, g.Partition, s)
+		return nil, c.shards.notOpen(ctx, topic, g.Partition, s)
 	}
 	w := &wire.Reader{Rest: r.Body}
 	var records []bus.Leased
@@ -92,7 +92,7 @@ func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.S
 		return 0, fmt.Errorf("settle records of %s/%d: %w", g.Topic, g.Partition, err)
 	}
 	if r.Code == proposal.NotOpen {
-		return 0, c.shards.notOpen(g.Topic, g.Partition, shard)
+		return 0, c.shards.notOpen(ctx, topic, g.Partition, shard)
 	}
 	w := &wire.Reader{Rest: r.Body}
 	return int(w.Uint()), w.Err

@@ -219,6 +219,33 @@ func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string
 	return r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: s.store.Applied()})
 }
 
+// metadataTimeout is how long awaitMetadata waits for a node.
+const metadataTimeout = time.Second
+
+// awaitMetadata waits until the other nodes have applied the metadata that this one has. An append does not confirm the
+// metadata, which would cost a round trip each time. So a change on which appends depend, such as the number of
+// partitions, calls awaitMetadata before it is acknowledged.
+//
+// It skips the nodes that are not reachable, and those that have not yet applied a change for which it waited in vain.
+func (r *router) awaitMetadata(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+	meta := r.shards.meta()
+	place := Place{Shard: meta.id, Index: meta.store.Applied()}
+	var waits sync.WaitGroup
+	for _, other := range r.peers.members().others {
+		if status := other.status.Load(); status == nil || status.Applied[meta.id] < other.missed.Load() {
+			continue
+		}
+		waits.Go(func() {
+			if !r.awaitAt(ctx, other.ID, place) {
+				other.missed.Store(place.Index)
+			}
+		})
+	}
+	waits.Wait()
+}
+
 // awaitAtAll calls awaitAt for several members at once. It returns the names of those that lack the entry.
 func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
 	lacks := make(chan string, len(members))

@@ -82,8 +82,17 @@ func (s *Storage) tryChange(
 	if _, err := s.documents.Transact(ctx, txn); err != nil {
 		return fmt.Errorf("change %s: %w", key, err)
 	}
+	if !maps.Equal(changed.Named, old.Named) { // they have the rules for the batches of producers
+		s.documents.router.awaitMetadata(ctx)
+	}
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
+		// beginCompaction continues from where an earlier compaction has ended.
+		for _, in := range s.shards.ofTopic(t) {
+			if err := s.shards.confirmUnlessDown(ctx, in.id); err != nil {
+				return err
+			}
+		}
 		return s.beginCompaction(ctx, t, 0)
 	case t != nil && was && !is:
 		return s.endCompaction(ctx, t)
@@ -175,7 +184,7 @@ func (t *Topics) CreateTopicWith(
 	if t.commands.everywhere(ctx, proposal.KindCreateWithDocs) != nil {
 		return t.createInTwoSteps(ctx, name, partitions, hash, settings)
 	}
-	if err := t.checkPartitions(int(partitions)); err != nil {
+	if err := t.checkPartitions(ctx, int(partitions)); err != nil {
 		return bus.Topic{}, err
 	}
 	added, err := t.newTopic(ctx, name, partitions, hash)

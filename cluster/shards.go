@@ -144,12 +144,16 @@ func (s *shards) isFenced(topic string, partition int32) bool {
 	return err == nil && in.store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
 }
 
-// notOpen returns the error for a command whose partition was not in the shard: it has moved, or its topic was deleted.
-func (s *shards) notOpen(topic string, partition int32, in *shard) error {
-	if _, now, err := s.locate(topic, partition); err == nil && now.id != in.id {
+// notOpen returns the error for a command whose partition was not in the shard. If the partition has moved, or the
+// topic was deleted and created again, the error makes bus.RetryMoving repeat the command.
+func (s *shards) notOpen(ctx context.Context, sent *state.Topic, partition int32, in *shard) error {
+	if err := s.confirmUnlessDown(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	if t, now, err := s.locate(sent.Name, partition); err == nil && (t.ID != sent.ID || now.id != in.id) {
 		return raftfault.Moving()
 	}
-	return errUnknownTopic(topic)
+	return errUnknownTopic(sent.Name)
 }
 
 // ofTopic returns the shards that have partitions of a topic.
@@ -268,6 +272,20 @@ func (s *shards) awaitStatus(ctx context.Context, topic string, partition int32)
 		return status, err
 	}
 	return s.status(topic, partition)
+}
+
+// latestStatus is like status, but includes everything that was acknowledged before the call. Only the shard of the
+// partition needs a majority.
+func (s *shards) latestStatus(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
+	if err := s.confirmUnlessDown(ctx, bus.MetaShard); err != nil {
+		return bus.Partition{}, err
+	}
+	if _, in, err := s.locate(topic, partition); err == nil {
+		if err := s.confirm(ctx, in.id); err != nil {
+			return bus.Partition{}, err
+		}
+	}
+	return s.awaitStatus(ctx, topic, partition)
 }
 
 // explainClosed replaces the error of a read from a closed log with the reason why the log was closed: the topic was

@@ -249,7 +249,8 @@ func (s *Storage) DeleteBefore(
 func (s *Storage) deleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
-	old, err := s.shards.awaitStatus(ctx, topic, partition)
+	// The transaction deletes no record beyond the end that this node knows.
+	old, err := s.shards.latestStatus(ctx, topic, partition)
 	if err != nil {
 		return 0, 0, err
 	}

@@ -128,7 +128,7 @@ func (t *Topics) createOpen(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
 	if t.shards.topic(name) == nil {
-		if err := t.checkPartitions(int(partitions)); err != nil {
+		if err := t.checkPartitions(ctx, int(partitions)); err != nil {
 			return bus.Topic{}, err
 		}
 	}
@@ -182,7 +182,7 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	if topic.Owned && partitions > 1 {
 		return bus.Topic{}, bus.OwnedError(name, bus.OnePartition)
 	}
-	if err := t.checkPartitions(max(int(partitions)-len(topic.Shards), 0)); err != nil {
+	if err := t.checkPartitions(ctx, max(int(partitions)-len(topic.Shards), 0)); err != nil {
 		return bus.Topic{}, err
 	}
 	if err := t.commands.everywhere(ctx, proposal.KindGrowTopic); err != nil {
@@ -217,20 +217,23 @@ func (t *Topics) GrowTopic(ctx context.Context, name string, partitions int32) (
 	if err := t.storage.compactNew(ctx, topic, before); err != nil {
 		return fail(err)
 	}
+	t.router.awaitMetadata(ctx)
 	return busTopic(topic), nil
 }
 
 // checkPartitions returns an error if the additional partitions would exceed Config.MaxPartitions.
-func (t *Topics) checkPartitions(more int) error {
-	have := 0
-	for _, topic := range t.shards.meta().store.Topics() {
-		have += len(topic.Shards)
-	}
-	if have+more > t.config.MaxPartitions {
-		return fault.New(fault.Exhausted, "quota_exceeded",
-			"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
-	}
-	return nil
+func (t *Topics) checkPartitions(ctx context.Context, more int) error {
+	return t.shards.withinQuota(ctx, bus.MetaShard, func() error {
+		have := 0
+		for _, topic := range t.shards.meta().store.Topics() {
+			have += len(topic.Shards)
+		}
+		if have+more > t.config.MaxPartitions {
+			return fault.New(fault.Exhausted, "quota_exceeded",
+				"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
+		}
+		return nil
+	})
 }
 
 // CreateInternal creates an internal topic, which users cannot access, with one partition in the given shard. If it
@@ -353,6 +356,9 @@ func (t *Topics) delete(ctx context.Context, name string, check func(*state.Topi
 	if err := t.drop(ctx, id, shards); err != nil {
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}
+	if !topic.Internal {
+		t.router.awaitMetadata(ctx)
+	}
 	return nil
 }
 
@@ -414,4 +420,9 @@ func (t *Topics) Partition(topic string, partition int32) (bus.Partition, error)
 // acknowledged before the call. After that "unknown_topic" and "invalid_partition" are certain.
 func (t *Topics) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	return t.shards.awaitStatus(ctx, topic, partition)
+}
+
+// LatestPartition is like AwaitPartition, but the status includes everything that was acknowledged before the call.
+func (t *Topics) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
+	return t.shards.latestStatus(ctx, topic, partition)
 }

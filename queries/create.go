@@ -30,7 +30,7 @@ func errAnotherSpec(name string, differences []string) error {
 func (m *Manager) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	plan, text, warnings, err := m.compile(ctx, body)
+	plan, text, warnings, err := m.compileLatest(ctx, body)
 	if err != nil {
 		return m.sentAgain(ctx, resendCreate, body, err)
 	}

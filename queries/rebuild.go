@@ -33,7 +33,7 @@ import (
 func (m *Manager) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
-	next, text, warnings, err := m.compile(ctx, body)
+	next, text, warnings, err := m.compileLatest(ctx, body)
 	if err != nil {
 		return m.sentAgain(ctx, resendRebuild, body, err)
 	}

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 
 	"leat/internal/fault"
 	"leat/internal/usertext"
+	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -45,6 +47,15 @@ func (m *Manager) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 		return warnings, err
 	}
 	return warnings, nil
+}
+
+// compileLatest is like compile, with all topics, schemas and records that any node has acknowledged before the call. A
+// stored query keeps what its plan takes from them, such as the newest version of a schema.
+func (m *Manager) compileLatest(ctx context.Context, body []byte) (*plan.Plan, []byte, spec.Warnings, error) {
+	if err := m.config.Topics.Barrier(ctx, bus.MetaShard); err != nil {
+		return nil, nil, nil, fmt.Errorf("wait for the log to catch up: %w", err)
+	}
+	return m.compile(ctx, body)
 }
 
 // compile plans a spec, which may have comments. text is the spec without them and without white space.

@@ -64,6 +64,12 @@ func (g *Groups) checkClients(group string) error {
 	return err
 }
 
+// checkLatestClients is like checkClients, but includes the clients that have just joined or left at another node.
+func (g *Groups) checkLatestClients(ctx context.Context, group string) error {
+	g.node.Settle(ctx, g.node.DataShard(group))
+	return g.checkClients(group)
+}
+
 // withdraw ends a membership that has just begun, if the group has clients and no other member.
 func (g *Groups) withdraw(ctx context.Context, home uint64, m *Member) error {
 	if members, err := g.members(home, m); err != nil || len(members) > 1 {

@@ -29,6 +29,7 @@ func (f *fakeLetters) AwaitPartition(_ context.Context, topic string, p int32) (
 }
 
 func (f *fakeLetters) Confirm(context.Context, uint64) error                   { return nil }
+func (f *fakeLetters) Settle(context.Context, uint64)                          {}
 func (f *fakeLetters) DocsPage(uint64, string, string, int) ([]bus.Doc, error) { return nil, nil }
 func (f *fakeLetters) Shards() []bus.Shard                                     { return nil }
 func (f *fakeLetters) CanFence(context.Context) error                          { return nil }

@@ -42,6 +42,8 @@ type Node interface {
 	AwaitPartition(ctx context.Context, topic string, p int32) (bus.Partition, error)
 	Committed(g bus.GroupOffset) (offset log.Offset, ok bool, err error)
 	Confirm(ctx context.Context, shard uint64) error
+	// Settle is like Confirm, but returns at once while the shard has no leader.
+	Settle(ctx context.Context, shard uint64)
 	// DataShard returns the shard for a name. It is the same on every call.
 	DataShard(hint string) uint64
 	Shards() []bus.Shard
@@ -132,7 +134,7 @@ func (g *Groups) tryJoin(ctx context.Context, m *Member) (Assignment, error) {
 	if err == nil && !known {
 		var others []string
 		if others, err = g.members(home, m); err == nil && len(others) == 0 {
-			err = g.checkClients(m.Group)
+			err = g.checkLatestClients(ctx, m.Group)
 		}
 	}
 	if err == nil && (!known || m.Instance != "" && m.Instance != p.Instance) {
@@ -398,7 +400,7 @@ func (g *Groups) tryDelete(ctx context.Context, topic bus.Topic, group string) (
 	if err := g.node.Confirm(ctx, home); err != nil {
 		return false, err
 	}
-	if err := g.checkClients(group); err != nil {
+	if err := g.checkLatestClients(ctx, group); err != nil {
 		return false, err
 	}
 	m := Member{Topic: topic, Group: group}

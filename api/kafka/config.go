@@ -29,6 +29,8 @@ type Topics interface {
 	Partition(topic string, p int32) (bus.Partition, error)
 	Locate(topic string, p int32) (bus.Location, bool)
 	AwaitPartition(ctx context.Context, topic string, p int32) (bus.Partition, error)
+	// LatestPartition is like AwaitPartition, but includes everything that any node acknowledged before the call.
+	LatestPartition(ctx context.Context, topic string, p int32) (bus.Partition, error)
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	// KeepsPacked reports whether a batch for a partition may be appended as bus.Append.Packed.

@@ -93,7 +93,7 @@ func (s *groupStore) Load(ctx context.Context, group string) (r coordinator.Reco
 	if announced.Version != 0 {
 		adoptClients(&r, announced)
 	} else if len(r.Members) > 0 { // the list has expired, so members over HTTP may have taken the group
-		taken, err := groups.HasMembers(s.node, group)
+		taken, err := s.hasHTTPMembers(ctx, group)
 		if taken {
 			r.Members = nil
 		}
@@ -126,9 +126,20 @@ func adoptClients(r *coordinator.Record, announced bus.Doc) {
 	}
 }
 
+// hasHTTPMembers is like groups.HasMembers, but includes the members that have just joined or left at another node.
+func (s *groupStore) hasHTTPMembers(ctx context.Context, group string) (bool, error) {
+	for _, shard := range s.node.Shards() {
+		s.node.Settle(ctx, shard.ID)
+	}
+	if err := ctx.Err(); err != nil {
+		return false, err
+	}
+	return groups.HasMembers(s.node, group)
+}
+
 // Claim implements coordinator.Store, as groups.ClientsKey describes it.
 func (s *groupStore) Claim(ctx context.Context, group string) error {
-	taken, err := groups.HasMembers(s.node, group)
+	taken, err := s.hasHTTPMembers(ctx, group)
 	if err == nil && !taken {
 		taken, err = s.announce(ctx, group)
 	}

@@ -65,7 +65,7 @@ func (r *call) createTopics(q *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResp
 func (r *call) createTopic(
 	ctx context.Context, asked *kmsg.CreateTopicsRequestTopic, validateOnly bool,
 ) (int32, []described, error) {
-	partitions, err := r.checkNewTopic(asked)
+	partitions, err := r.checkNewTopic(ctx, asked)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -90,11 +90,14 @@ func (r *call) createTopic(
 }
 
 // checkNewTopic returns the number of partitions of a topic to be created.
-func (r *call) checkNewTopic(asked *kmsg.CreateTopicsRequestTopic) (partitions int32, err error) {
+func (r *call) checkNewTopic(ctx context.Context, asked *kmsg.CreateTopicsRequestTopic) (partitions int32, err error) {
 	if err := checkTopicName(asked.Topic); err != nil {
 		return 0, err
 	}
 	if err := r.allow(asked.Topic); err != nil {
+		return 0, err
+	}
+	if err := r.server.config.Node.Confirm(ctx, bus.MetaShard); err != nil { // another node may just have deleted it
 		return 0, err
 	}
 	if _, exists := r.server.config.Node.Topic(asked.Topic); exists {
@@ -130,14 +133,15 @@ func (r *call) deleteTopics(q *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResp
 	return answer, nil
 }
 
-// mayChange returns an error if the client cannot change a topic.
+// mayChange returns an error if the client cannot change a topic. Otherwise this node now has all changes of topics
+// that were acknowledged before the call.
 func (r *call) mayChange(ctx context.Context, topic string) error {
 	if err := r.allow(topic); err != nil {
 		return err
 	}
 	node := r.server.config.Node
-	if _, ok := node.Topic(topic); !ok {
-		node.Settle(ctx, bus.MetaShard) // another node may just have created it
+	if err := node.Confirm(ctx, bus.MetaShard); err != nil {
+		return err
 	}
 	if t, ok := node.Topic(topic); !ok || t.Internal {
 		return errNoTopic(topic)
@@ -193,10 +197,14 @@ func (r *call) deleteRecords(q *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsR
 }
 
 func (r *call) deleteBefore(ctx context.Context, topic string, partition int32, before log.Offset) (log.Offset, error) {
-	if err := r.mayChange(ctx, topic); err != nil {
+	if err := r.allow(topic); err != nil {
 		return 0, err
 	}
-	p, err := r.partition(ctx, topic, partition)
+	node := r.server.config.Node
+	p, err := node.LatestPartition(ctx, topic, partition)
+	if t, _ := node.Topic(topic); t.Internal {
+		err = errNoTopic(topic)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -206,6 +214,6 @@ func (r *call) deleteBefore(ctx context.Context, topic string, partition int32, 
 	if before < 0 || before > p.Next {
 		return 0, fault.New(fault.OutOfRange, "offset_out_of_range", "The partition ends at %d", p.Next)
 	}
-	_, _, err = r.server.config.Node.DeleteBefore(ctx, topic, partition, before)
+	_, _, err = node.DeleteBefore(ctx, topic, partition, before)
 	return max(before, p.First), err
 }

@@ -230,7 +230,7 @@ func (h *Handler) Put(req *transport.Request) (w Written, err error) {
 		return w, err
 	}
 	done, err := inShard(h, req, d.prefix, func(shard uint64) (bus.TxnResult, error) {
-		if err := h.spaces.Room(shard); err != nil {
+		if err := h.room(req, shard); err != nil {
 			return bus.TxnResult{}, err
 		}
 		return h.change(req, d, conditions, bus.Txn{Shard: shard, Puts: []bus.Doc{{Key: d.full, Value: body, TTLMs: ttlMs}}})
@@ -241,6 +241,15 @@ func (h *Handler) Put(req *transport.Request) (w Written, err error) {
 	version := done.Versions[0]
 	req.SetHeader("ETag", etag(version))
 	return Written{CAS: version, Sealed: sealed(version)}, nil
+}
+
+// room returns an error if a shard has reached its limit of documents.
+func (h *Handler) room(req *transport.Request, shard uint64) error {
+	if err := h.spaces.Room(shard); fault.KindOf(err) != fault.Exhausted {
+		return err
+	}
+	h.node.Settle(req.Deadline(), shard) // keys may just have been deleted through another node
+	return h.spaces.Room(shard)
 }
 
 // Deleted answers whether there was a key.

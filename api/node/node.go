@@ -62,6 +62,22 @@ func (n *Node) Lookup(req *transport.Request, name string) (bus.Topic, error) {
 	return t, nil
 }
 
+// Latest is like Lookup, but includes all changes of the topic that were acknowledged before the request, unless the
+// metadata shard has no leader. It is for writes that depend on the ID of the topic or on its number of partitions.
+func (n *Node) Latest(req *transport.Request, name string) (bus.Topic, error) {
+	n.Settle(req.Deadline(), bus.MetaShard)
+	return n.Lookup(req, name)
+}
+
+// LatestOf is like TopicOf, but finds the topic as Latest does.
+func (n *Node) LatestOf(req *transport.Request, scopes access.Scope) (bus.Topic, error) {
+	name, err := TopicName(req, scopes)
+	if err != nil {
+		return bus.Topic{}, err
+	}
+	return n.Latest(req, name)
+}
+
 // StillHas returns an error if a topic was deleted. Another topic may have its name.
 func (n *Node) StillHas(name string, id uint64) error {
 	if t, ok := n.Topic(name); !ok || t.ID != id {

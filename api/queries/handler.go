@@ -257,6 +257,7 @@ func (h *Handler) Restart(req *transport.Request) (Named, error) {
 func (h *Handler) change(
 	req *transport.Request, change func(ctx context.Context, name string) error,
 ) (a Named, err error) {
+	h.node.Settle(req.Deadline(), bus.MetaShard) // the token has to cover the query that has the name now
 	if a.Name, err = h.query(req); err != nil {
 		return a, err
 	}
@@ -316,13 +317,16 @@ func readSpecText(req *transport.Request) (written, plain []byte, err error) {
 }
 
 // readSpec reads a query spec. A token with limited grants has to cover every topic and namespace that the spec names.
+// When it returns, this node knows the topics, schemas and queries that were changed before through any node.
 func (h *Handler) readSpec(req *transport.Request) (written, plain []byte, err error) {
-	written, plain, err = readSpecText(req)
-	if err != nil || !req.Grants.Limited(access.Query) {
-		return written, plain, err
+	if written, plain, err = readSpecText(req); err != nil {
+		return nil, nil, err
 	}
-	if topic, foreign := foreignTo(req.Grants, queries.TouchedBy(plain)); foreign {
-		return nil, nil, access.Forbidden(access.Query, topic)
+	if req.Grants.Limited(access.Query) {
+		if topic, foreign := foreignTo(req.Grants, queries.TouchedBy(plain)); foreign {
+			return nil, nil, access.Forbidden(access.Query, topic)
+		}
 	}
+	h.node.Settle(req.Deadline(), bus.MetaShard)
 	return written, plain, nil
 }

@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"leat/cluster/state"
+	"leat/internal/testenv"
+	"leat/log/bus"
+)
+
+// laggingCase is a write at a follower that has not applied an earlier write.
+type laggingCase struct {
+	shard   uint64                                // in which the follower lags
+	before  func(context.Context, services) error // at the leader, before the follower lags; may be nil
+	earlier func(context.Context, services) error // at the leader, while the follower lags
+	write   func(context.Context, services) error // at the follower
+	done    func(leader *running) bool            // may be nil if the success of write says enough
+}
+
+func produce(ctx context.Context, n services) error {
+	_, err := n.Append(ctx, bus.Append{Topic: "t", Block: block("a", "b", "c")})
+	return err
+}
+
+func createAgain(ctx context.Context, n services) error {
+	if err := n.DeleteTopic(ctx, "t"); err != nil {
+		return err
+	}
+	if _, err := n.CreateTopic(ctx, "t", 1); err != nil {
+		return err
+	}
+	return produce(ctx, n)
+}
+
+func laggingCases() map[string]laggingCase {
+	place := bus.GroupOffset{Topic: "t", Group: "g"}
+	commit := func(ctx context.Context, n services) error {
+		_, err := n.CommitGroup(ctx, place, 1)
+		return err
+	}
+	trim := func(ctx context.Context, n services) error {
+		_, _, err := n.DeleteBefore(ctx, "t", 0, 2)
+		return err
+	}
+	trimmed := func(n *running) bool {
+		p, err := n.Partition("t", 0)
+		return err == nil && p.First == 2
+	}
+	cleanup := func(ctx context.Context, n services, c bus.Cleanup) error {
+		return n.SetRetention(ctx, "t", bus.AnyPartition, bus.Retention{Cleanup: c})
+	}
+	return map[string]laggingCase{
+		"deleting new records":            {shard: firstDataShard, earlier: produce, write: trim, done: trimmed},
+		"deleting records of a new topic": {shard: bus.MetaShard, earlier: createAgain, write: trim, done: trimmed},
+		"a commit in a new topic":         {shard: bus.MetaShard, earlier: createAgain, write: commit},
+		"a commit at the limit": {
+			shard: firstDataShard, write: commit,
+			before: func(ctx context.Context, n services) error {
+				return n.ResetGroup(ctx, bus.GroupOffset{Topic: "t", Group: "old"}, 0, nil)
+			},
+			earlier: func(ctx context.Context, n services) error {
+				_, err := n.DeleteGroup(ctx, "t", "old")
+				return err
+			},
+		},
+		"a topic at the limit": {
+			shard:   bus.MetaShard,
+			earlier: func(ctx context.Context, n services) error { return n.DeleteTopic(ctx, "t") },
+			write: func(ctx context.Context, n services) error {
+				_, err := n.CreateHashedTopic(ctx, "other", 1, bus.XXHash)
+				return err
+			},
+		},
+		"compacting again": {
+			shard: firstDataShard,
+			earlier: func(ctx context.Context, n services) error {
+				id, in := state.PartitionID{Topic: n.Topics.shards.topic("t").ID}, n.Topics.shards.of(firstDataShard)
+				return proposeCompaction(ctx, n.Topics.router, in, id, 2, 2)
+			},
+			before: produce,
+			write:  func(ctx context.Context, n services) error { return cleanup(ctx, n, bus.CleanupCompact) },
+			done: func(n *running) bool {
+				p, err := n.Partition("t", 0)
+				return err == nil && p.Deletions == 2
+			},
+		},
+	}
+}
+
+// TestWritesAtLaggingFollower: a write takes account of what was acknowledged before it, even at a node that has not
+// applied that yet.
+func TestWritesAtLaggingFollower(t *testing.T) {
+	t.Parallel()
+	g := startLed(t, func(c *Config) { c.MaxGroups, c.MaxPartitions = 1, 1 })
+	leader, follower := g.nodes[0], g.nodes[1]
+	for name, c := range laggingCases() {
+		t.Run(name, func(t *testing.T) {
+			ctx := within(t, testenv.Patience)
+			for _, topic := range leader.ListTopics() {
+				must(t, leader.Forwarding().DeleteTopic(ctx, topic.Name))
+			}
+			g.createTopic("t", 1)
+			if c.before != nil {
+				must(t, c.before(ctx, leader.Forwarding()))
+			}
+			must(t, follower.Barrier(ctx, firstDataShard))
+			release := follower.hold(t, c.shard)
+			must(t, c.earlier(ctx, leader.Forwarding()))
+			// A write that does not wait for the follower has decided long before the release. One that waits is right
+			// whenever the release comes.
+			time.AfterFunc(200*time.Millisecond, release)
+			must(t, c.write(ctx, follower.Forwarding()))
+			must(t, leader.Barrier(ctx, firstDataShard))
+			if c.done != nil && !c.done(leader) {
+				t.Error("the write has succeeded without its effect")
+			}
+		})
+	}
+}
+
+// TestChangesReachProducers: every node knows of a change on which appends depend by the time it is acknowledged.
+func TestChangesReachProducers(t *testing.T) {
+	t.Parallel()
+	g := startLed(t)
+	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
+	for name, change := range map[string]func(topic string) error{
+		"partitions": func(topic string) error {
+			_, err := leader.GrowTopic(ctx, topic, 2)
+			return err
+		},
+		"deletion": func(topic string) error { return leader.DeleteTopic(ctx, topic) },
+		"settings": func(topic string) error {
+			return leader.ChangeSettings(ctx, topic, bus.AnyPartition, func(own *bus.TopicSettings) error {
+				own.Named["max.message.bytes"] = "100"
+				return nil
+			})
+		},
+	} {
+		g.createTopic(name, 1)
+		other := leader.peers.members().others[follower.ID()]
+		testenv.Eventually(t, "the leader sees that the follower has caught up", func() bool {
+			status := other.status.Load()
+			return status != nil && status.Applied[bus.MetaShard] >= other.missed.Load()
+		})
+		time.AfterFunc(200*time.Millisecond, follower.hold(t, bus.MetaShard))
+		began := time.Now()
+		must(t, change(name))
+		lacks := follower.shards.meta().store.Applied() < leader.shards.meta().store.Applied()
+		if lacks && time.Since(began) < metadataTimeout {
+			t.Errorf("%s: the change is acknowledged before the follower has it", name)
+		}
+	}
+}
+
+// TestTransferToTheLeader: a follower does not answer a transfer from its own knowledge of who leads.
+func TestTransferToTheLeader(t *testing.T) {
+	t.Parallel()
+	g := startLed(t)
+	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
+	must(t, follower.Confirm(ctx, firstDataShard))
+	must(t, follower.Transfer(ctx, firstDataShard, leader.ID()))
+	if leader.shards.of(firstDataShard).pinned.Load() == 0 {
+		t.Error("the leader has not been told to remain it")
+	}
+}
