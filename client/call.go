@@ -27,6 +27,9 @@ const (
 	maxAnswerBytes = 64 << 20
 	// maxRedirects is the maximum number of redirects per attempt. The leader may change while the client follows them.
 	maxRedirects = 5
+	// forwardAfter is the number of redirects after which the client asks the node to forward the write. Nodes can send
+	// a request back and forth: in release 0.3, making a topic compacted needs the leaders of several shards.
+	forwardAfter = 2
 
 	firstPause, longestPause = 20 * time.Millisecond, time.Second
 )
@@ -161,6 +164,9 @@ func (c *Client) send(ctx context.Context, server *url.URL, r *Request) (*http.R
 			q.Header.Set("Authorization", "Bearer "+c.token)
 		}
 		maps.Copy(q.Header, r.Header)
+		if redirects >= forwardAfter {
+			q.Header.Set("Leat-Forward", "1")
+		}
 		if r.Accept != "" {
 			q.Header.Set("Accept", r.Accept)
 		}
@@ -185,7 +191,9 @@ func (c *Client) send(ctx context.Context, server *url.URL, r *Request) (*http.R
 		}
 		address, server = next.String(), &url.URL{Scheme: next.Scheme, Host: next.Host}
 	}
-	return nil, unanswered(server, fmt.Errorf("redirected more than %d times", maxRedirects))
+	endless := unanswered(server, fmt.Errorf("redirected more than %d times", maxRedirects))
+	endless.Suggestion = "if the nodes are behind a proxy, start them with --proxy-writes"
+	return nil, endless
 }
 
 // checkRedirect protects the token and the body: it returns an error for a redirect to another host unless the response

@@ -238,6 +238,26 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
+// TestRedirectsBackAndForth: two nodes of release 0.3 each lead one of the shards that a compacted topic needs.
+func TestRedirectsBackAndForth(t *testing.T) {
+	t.Parallel()
+	var nodes [2]string
+	for i := range nodes {
+		nodes[i] = serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Leat-Forward") == "1" {
+				fmt.Fprint(w, `{"ok":true,"topic":"t","partitions":8}`)
+				return
+			}
+			w.Header().Set("Location", nodes[1-i]+r.URL.RequestURI())
+			w.WriteHeader(http.StatusTemporaryRedirect)
+			fmt.Fprintf(w, `{"ok":false,"error":"not_leader","leader":%q}`, nodes[1-i])
+		})
+	}
+	if _, err := dial(t, nodes[0]).CreateTopicWith(t.Context(), "t", client.TopicOptions{Compact: true}); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestErrors: what is wrong can be told apart by a program.
 func TestErrors(t *testing.T) {
 	t.Parallel()
