@@ -230,7 +230,7 @@ func (n *Node) start(ctx context.Context) error {
 			(s.id == bus.MetaShard || !n.control.LacksMajority(n.peers.list(), s.id))
 	}
 	for range tick.Every(failed, leaderPoll) {
-		if !slices.ContainsFunc(own, awaited) {
+		if !slices.ContainsFunc(own, awaited) && n.Forwarding.Admin.agreeOnID(failed) {
 			n.life.ready.Store(true)
 			break
 		}

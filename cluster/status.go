@@ -37,6 +37,8 @@ type Status struct {
 	Obstacles []bus.Obstacle
 	Refusing  bool // the node takes no more entries or snapshots for lack of disk space, see intake
 	Backups   int  // see backups.inProgress
+	// ProposesID is true if the node has a membership.Identity.PublicID. Nodes of release 0.4 and earlier have none.
+	ProposesID bool
 
 	own      map[uint64]uint64 // Applied of the polling node at the same time
 	asked    time.Time         // when the status arrived, by the clock of the polling node
@@ -66,7 +68,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
 		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
-		Refusing: peers.intake.isRefusing(),
+		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "",
 	}
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)

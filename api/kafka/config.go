@@ -59,6 +59,8 @@ type Settings interface {
 // Cluster has the shards and members of a node.
 type Cluster interface {
 	ID() uint64
+	// PublicID returns the ID of the cluster. ok is false while a starting node does not know it yet.
+	PublicID() (id string, ok bool)
 	Shards() []bus.Shard
 	Members() []bus.Member // none for a lone node
 	// Lone reports whether this node runs without a cluster.

@@ -18,8 +18,10 @@ func (r *call) metadata(q *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 	ctx, cancel := context.WithTimeout(r.ctx, r.server.limits.CallTimeout)
 	defer cancel()
 	answer := kmsg.NewPtrMetadataResponse()
-	answer.ClusterID, answer.AuthorizedOperations = new("leat"), math.MinInt32
-	answer.ControllerID = r.server.brokers.self().id
+	if id, ok := r.server.config.Node.PublicID(); ok {
+		answer.ClusterID = &id
+	}
+	answer.ControllerID, answer.AuthorizedOperations = r.server.brokers.self().id, math.MinInt32
 	for _, b := range r.server.brokers.all() {
 		answer.Brokers = append(answer.Brokers, kmsg.MetadataResponseBroker{NodeID: b.id, Host: b.host, Port: b.port})
 	}
@@ -135,7 +137,11 @@ func (r *call) describeTopic(
 // describeCluster answers DescribeCluster.
 func (r *call) describeCluster(*kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
 	answer := kmsg.NewPtrDescribeClusterResponse()
-	answer.ClusterID, answer.ControllerID = "leat", r.server.brokers.self().id
+	id, ok := r.server.config.Node.PublicID()
+	if !ok {
+		answer.ErrorCode, answer.ErrorMessage = kerr.BrokerNotAvailable.Code, new("The node is starting")
+	}
+	answer.ClusterID, answer.ControllerID = id, r.server.brokers.self().id
 	for _, b := range r.server.brokers.all() {
 		answer.Brokers = append(answer.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.id, Host: b.host, Port: b.port})
 	}

@@ -72,3 +72,16 @@ func TestShardWithoutLeader(t *testing.T) {
 		}
 	}
 }
+
+// TestClusterID: both calls that tell the ID of the cluster have that of the node.
+func TestClusterID(t *testing.T) {
+	t.Parallel()
+	g := newRig(t, nil)
+	want, _ := g.config.Node.PublicID()
+	c := g.dial(t, "boss")
+	listed := c.must(&kmsg.MetadataRequest{Version: 4}).(*kmsg.MetadataResponse).ClusterID
+	described := c.must(&kmsg.DescribeClusterRequest{}).(*kmsg.DescribeClusterResponse).ClusterID
+	if orEmpty(listed) != want || described != want {
+		t.Errorf("the IDs are %q and %q, want %q", orEmpty(listed), described, want)
+	}
+}

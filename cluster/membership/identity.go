@@ -2,6 +2,7 @@ package membership
 
 import (
 	"crypto/rand"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -45,6 +46,9 @@ type Identity struct {
 	Hostname   string `json:"hostname"`           // of the last start
 	HasRaftLog bool   `json:"begun,omitempty"`    // there has been a raft log
 	Restored   string `json:"restored,omitempty"` // id of the backup that the directory was made from
+	// PublicID is random. For a node that runs alone, it is the ID that clients see. The nodes of a first start agree on
+	// one of theirs. It is empty if the node joined later, or if release 0.4 or earlier made the directory.
+	PublicID string `json:"public_id,omitempty"`
 	// Of a cluster only. Founders are the nodes of its first start; none if this node joined later.
 	Cluster  string    `json:"cluster,omitempty"`
 	Founders []Replica `json:"members,omitempty"`
@@ -230,6 +234,7 @@ func newIdentity(s *Settings) (Identity, error) {
 		return id, fault.New(fault.Invalid, "too_many_members",
 			"a cluster is started with at most %d nodes, not %d; the others join it later", MaxVoters, len(s.Nodes))
 	}
+	id.PublicID = newPublicID()
 	if s.Clustered() {
 		id.Founders, id.RaftAddress = Number(s.Nodes), s.NodeID
 		id.Cluster = clusterID(id.Founders, id.DataShards)
@@ -240,6 +245,14 @@ func newIdentity(s *Settings) (Identity, error) {
 		}
 	}
 	return id, nil
+}
+
+// newPublicID returns a random ID in the form that Kafka uses: 16 bytes in base64 for URLs.
+func newPublicID() string {
+	var random [16]byte
+	_, _ = rand.Read(random[:]) // never fails
+	random[0] &= 0x7f           // the text then begins with a letter, so no command line takes it for an option
+	return base64.RawURLEncoding.EncodeToString(random[:])
 }
 
 // clusterID is the same for all nodes whose first start had the same list, and so the same shards.

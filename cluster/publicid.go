@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"leat/log/bus"
+)
+
+// sharedID is the ID of every cluster that was first started with release 0.4 or earlier.
+const sharedID = "leat"
+
+// publicIDKey returns the key of the document with the ID of the cluster, in the metadata shard. A cluster that is
+// restored from a backup has another key than the original, so it gets an ID of its own.
+func (a *Admin) publicIDKey() string { return "cluster/id/" + a.peers.identity.Cluster }
+
+// PublicID returns the ID by which clients tell this cluster from others. It is the same on all nodes and never
+// changes. ok is false while a starting node does not know it yet.
+func (a *Admin) PublicID() (id string, ok bool) {
+	own, meta := a.peers.identity, a.shards.meta()
+	if a.peers.network == nil {
+		return cmp.Or(own.PublicID, sharedID), true
+	}
+	caughtUp := meta.caughtUp.Load() // read before the document, which may arrive in between
+	if d, found := meta.store.Doc(a.publicIDKey()); found {
+		return string(d.Value), true
+	}
+	if own.PublicID != "" || own.Joined() && !caughtUp {
+		return "", false
+	}
+	return sharedID, true
+}
+
+// agreeOnID makes one attempt to store the ID of the cluster unless it has one, and reports whether this node knows the
+// ID then. The first node that stores one decides.
+//
+// A node proposes its own random ID only if a majority of the first nodes have one. Otherwise the cluster may have
+// served clients with sharedID before this node was first started.
+func (a *Admin) agreeOnID(ctx context.Context) bool {
+	if _, ok := a.PublicID(); ok {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	id, key := a.peers.identity.PublicID, a.publicIDKey()
+	switch proposing, others := a.peers.countProposers(ctx); {
+	case others > 0:
+		id = sharedID
+	case 2*proposing <= len(a.peers.identity.Founders):
+		return false
+	}
+	// This fails if another node was first. After any other error the caller tries again.
+	_, _ = a.documents.transact(ctx, bus.Txn{
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: key}, Puts: []bus.Doc{{Key: key, Value: []byte(id)}},
+	}, false)
+	_, ok := a.PublicID()
+	return ok
+}
+
+// countProposers asks the other nodes for their status. It returns how many nodes propose an ID, including this one,
+// and how many others have answered.
+func (p *peers) countProposers(ctx context.Context) (proposing, others int) {
+	all := p.members().others
+	var asking sync.WaitGroup
+	for _, other := range all {
+		asking.Go(func() { _ = p.ask(ctx, other) }) // after an error the node has no status
+	}
+	asking.Wait()
+	proposing = 1
+	for _, other := range all {
+		if status := other.status.Load(); status != nil && status.ProposesID {
+			proposing++
+		} else if status != nil {
+			others++
+		}
+	}
+	return proposing, others
+}
