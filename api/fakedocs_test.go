@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sort"
@@ -302,6 +303,23 @@ func (f *fakeTopics) Retention(topic string) (policy bus.Retention, err error) {
 			policy = set.policy
 		}
 	}
+	return policy, nil
+}
+
+func (f *fakeTopics) PartitionRetention(topic string, p int32) (policy bus.Retention, _ error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, level := range []setRetention{{topic: "*", partition: -1}, {topic: topic, partition: -1}, {topic: topic, partition: p}} {
+		var own bus.Retention
+		for _, set := range f.retention {
+			if set.topic == level.topic && set.partition == level.partition {
+				own = set.policy
+			}
+		}
+		policy.TTLMs, policy.MaxBytes = cmp.Or(own.TTLMs, policy.TTLMs), cmp.Or(own.MaxBytes, policy.MaxBytes)
+		policy.Cleanup = cmp.Or(own.Cleanup, policy.Cleanup)
+	}
+	policy.TTLMs, policy.MaxBytes = max(0, policy.TTLMs), max(0, policy.MaxBytes)
 	return policy, nil
 }
 

@@ -67,6 +67,7 @@ type retentionAnswer struct {
 	TTLMs     int64        `json:"ttl_ms"`
 	MaxBytes  int64        `json:"max_bytes"`
 	Cleanup   bus.Cleanup  `json:"cleanup,omitempty"` // if it was given
+	Warnings  []string     `json:"warnings,omitempty"`
 }
 
 func retentionPolicy() transport.Members {
@@ -121,6 +122,9 @@ func (h *retentionHandler) set(req *transport.Request, o *transport.Object) (a r
 		a.TTLMs, a.MaxBytes = max(0, own.Retention.TTLMs), max(0, own.Retention.MaxBytes)
 		return nil
 	})
+	if err == nil && topic != "*" {
+		a.Warnings = retentionWarnings(h.node, topic, partition, o)
+	}
 	return a, err
 }
 

@@ -28,6 +28,11 @@ type topicAnswer struct {
 	Partitions int32        `json:"partitions"`
 }
 
+type createdTopic struct {
+	topicAnswer
+	Warnings []string `json:"warnings,omitempty"`
+}
+
 // needsTopic and needsGroup are members of several bodies.
 func needsTopic(name string) transport.Member {
 	return transport.Required(name, transport.Text, "missing_topic", "Topic name is required")
@@ -45,7 +50,7 @@ func newTopic() transport.Members {
 }
 
 // create answers POST /broker/topics.
-func (h *topicHandler) create(req *transport.Request, o *transport.Object) (a topicAnswer, err error) {
+func (h *topicHandler) create(req *transport.Request, o *transport.Object) (a createdTopic, err error) {
 	name := o.String("name")
 	if err := node.CheckTopic(req, name, access.Admin); err != nil {
 		return a, err
@@ -74,8 +79,10 @@ func (h *topicHandler) create(req *transport.Request, o *transport.Object) (a to
 			}
 			return nil
 		})
+		a.Warnings = retentionWarnings(h.node, name, bus.AnyPartition, o)
 	}
-	return topicAnswer{Topic: t.Name, Partitions: t.Partitions}, err
+	a.topicAnswer = topicAnswer{Topic: t.Name, Partitions: t.Partitions}
+	return a, err
 }
 
 type grownTopicAnswer struct {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"leat/api/access"
@@ -32,13 +33,19 @@ func TestRetention(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
 	const path = "/broker/retention"
-	s.want(200, `{"ok":true,"topic":"t","partition":null,"ttl_ms":60000,"max_bytes":0}`, "POST", path, `{"topic":"t","ttl_ms":60000}`)
-	s.want(200, `{"ok":true,"topic":"t","partition":2,"ttl_ms":0,"max_bytes":1024}`, "POST", path, `{"topic":"t","partition":2,"max_bytes":1024}`)
-	s.want(200, `{"ok":true,"topic":"*","partition":null,"ttl_ms":1,"max_bytes":2}`, "POST", path, `{"topic":"*","ttl_ms":1,"max_bytes":2}`)
-	s.want(200, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0}`, "POST", path, `{"topic":"t","ttl_ms":0}`)
-	s.want(200, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0}`, "POST", path, `{"topic":"t","ttl_ms":null,"max_bytes":0}`)
-	s.want(200, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0}`, "POST", path, `{"topic":"t","partition":null,"ttl_ms":null}`)
-	s.want(200, `{"ok":true,"topic":"*","partition":null,"ttl_ms":0,"max_bytes":0}`, "POST", path, `{"topic":"*","partition":null,"ttl_ms":null}`)
+	for _, c := range []struct{ body, answer string }{
+		{`{"topic":"t","ttl_ms":60000}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":60000,"max_bytes":0}`},
+		{`{"topic":"t","partition":2,"max_bytes":1024}`, `{"ok":true,"topic":"t","partition":2,"ttl_ms":0,"max_bytes":1024,"warnings":[`},
+		{`{"topic":"*","ttl_ms":1,"max_bytes":2}`, `{"ok":true,"topic":"*","partition":null,"ttl_ms":1,"max_bytes":2}`},
+		{`{"topic":"t","ttl_ms":0}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0,"warnings":[`},
+		{`{"topic":"t","ttl_ms":null,"max_bytes":0}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0,"warnings":[`},
+		{`{"topic":"t","partition":null,"ttl_ms":null}`, `{"ok":true,"topic":"t","partition":null,"ttl_ms":0,"max_bytes":0}`},
+		{`{"topic":"*","partition":null,"ttl_ms":null}`, `{"ok":true,"topic":"*","partition":null,"ttl_ms":0,"max_bytes":0}`},
+	} {
+		if a := s.do("POST", path, strings.NewReader(c.body)); !strings.HasPrefix(a.body, c.answer) {
+			t.Errorf("%s: got %s, want %s", c.body, a.body, c.answer)
+		}
+	}
 	want := fmt.Sprint([]setRetention{
 		{"t", -1, bus.Retention{TTLMs: 60000}}, {"t", 2, bus.Retention{MaxBytes: 1024}}, {"*", -1, bus.Retention{TTLMs: 1, MaxBytes: 2}}, {"t", -1, bus.Retention{TTLMs: bus.NoBound}},
 		{"t", -1, bus.Retention{MaxBytes: bus.NoBound}}, {"t", -1, bus.Retention{}}, {"*", -1, bus.Retention{}},

@@ -11,8 +11,9 @@ import (
 // Created is the response to CreateTopic.
 type Created struct {
 	Answer
-	Topic      string `json:"topic"`
-	Partitions int    `json:"partitions"`
+	Topic      string   `json:"topic"`
+	Partitions int      `json:"partitions"`
+	Warnings   []string `json:"warnings"`
 }
 
 // TopicOptions are settings of a new topic. The zero value has the defaults of the node.
@@ -111,10 +112,11 @@ type Retention struct {
 // Retained is the response to SetRetention.
 type Retained struct {
 	Answer
-	Topic     string `json:"topic"`
-	Partition *int   `json:"partition"`
-	TTLMs     int64  `json:"ttl_ms"`
-	MaxBytes  int64  `json:"max_bytes"`
+	Topic     string   `json:"topic"`
+	Partition *int     `json:"partition"`
+	TTLMs     int64    `json:"ttl_ms"`
+	MaxBytes  int64    `json:"max_bytes"`
+	Warnings  []string `json:"warnings"` // about earlier limits that still delete records
 }
 
 // SetRetention replaces the limits of a topic or partition. If only Cleanup is set, they stay as they are, and setting

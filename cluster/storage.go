@@ -48,11 +48,16 @@ func retentionKey(t *state.Topic, partition int32) string {
 
 // Retention returns the policy that a topic itself has, or otherwise that for all topics. A bound of 0 means no limit.
 func (s *Storage) Retention(topic string) (bus.Retention, error) {
+	return s.PartitionRetention(topic, bus.AnyPartition)
+}
+
+// PartitionRetention is like Retention, but includes the policy of one partition.
+func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retention, error) {
 	t := s.shards.topic(topic)
 	if t == nil {
 		return bus.Retention{}, errUnknownTopic(topic)
 	}
-	return s.policy(t, bus.AnyPartition)
+	return s.policy(t, partition)
 }
 
 // policy returns the combination of all policies for a partition. A bound of 0 means no limit.

@@ -114,6 +114,8 @@ type Trimming interface {
 	ChangeSettings(ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error) error
 	// Retention returns the policy that applies to a topic.
 	Retention(topic string) (bus.Retention, error)
+	// PartitionRetention is like Retention, but includes the policy of one partition.
+	PartitionRetention(topic string, partition int32) (bus.Retention, error)
 }
 
 // Cluster is the state of the node, its shards and the members of its cluster.

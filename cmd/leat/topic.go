@@ -34,6 +34,7 @@ func newTopicCreate(s *session) *cobra.Command {
 				options.Partitions = &partitions
 			}
 			created, err := c.CreateTopicWith(cmd.Context(), args[0], options)
+			s.warn(created.Warnings...)
 			return s.answer(created.JSON(), err, line("topic %s has %s", created.Topic, plural(created.Partitions, "partition")))
 		}),
 	}
@@ -165,6 +166,7 @@ both rules apply.`,
 				return usage("%q needs --ttl, --max-bytes, --cleanup or --inherit", cmd.CommandPath())
 			}
 			set, err := c.SetRetention(cmd.Context(), policy)
+			s.warn(set.Warnings...)
 			return s.answer(set.JSON(), err, retentionLine(&set, policy))
 		}),
 	}
