@@ -526,6 +526,13 @@ func (f *fakeQueries) Restart(_ context.Context, name string) error {
 	return f.alter(name, func(q *fakeQuery) { q.paused, q.run, q.rows = false, q.run+1, nil })
 }
 
+func (f *fakeQueries) RestartWarnings(_ context.Context, name string) spec.Warnings {
+	if name == "lossy" {
+		return spec.Warnings{"keys are lost"}
+	}
+	return nil
+}
+
 func (f *fakeQueries) alter(name string, alter func(*fakeQuery)) error {
 	if _, err := f.Get(context.Background(), name); err != nil {
 		return err

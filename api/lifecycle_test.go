@@ -68,3 +68,10 @@ func TestFollowRestart(t *testing.T) {
 		t.Errorf("the last line is %q", last)
 	}
 }
+
+func TestWarningsOfARestart(t *testing.T) {
+	t.Parallel()
+	s := withTopic(t, nil)
+	s.want(201, "", "POST", "/queries", `{"name":"lossy","source":{"topic":"t"}}`)
+	s.want(200, `{"ok":true,"name":"lossy","warnings":["keys are lost"]}`, "POST", "/queries/lossy/restart", "")
+}

@@ -210,7 +210,8 @@ func (q Queries) Resume(ctx context.Context, name string) (Answer, error) {
 	return q.act(ctx, name, "resume")
 }
 
-// Restart restarts a query from the beginning, with empty state and results.
+// Restart restarts a query from the beginning, with empty state and results. The response has the member
+// "warnings" if a sink is going to delete keys that cannot be computed again.
 func (q Queries) Restart(ctx context.Context, name string) (Answer, error) {
 	return q.act(ctx, name, "restart")
 }

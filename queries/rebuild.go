@@ -40,7 +40,9 @@ func (m *Manager) Rebuild(
 	name = next.Name
 	beside03 := m.beside03(ctx)
 	pushes := next.PushesFilters() && !beside03
+	var losses spec.Warnings
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		losses = nil
 		runs := spec.Differences(q.Spec, text) == nil
 		existing = runs && q.Rebuild == nil || q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil
 		if existing {
@@ -65,16 +67,18 @@ func (m *Manager) Rebuild(
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
 				Beside03: beside03}
-			if err := m.checkReadersFit(ctx, q.WithVersion(*e.Rebuild, catalogue.Building)); err != nil {
+			built := q.WithVersion(*e.Rebuild, catalogue.Building)
+			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
+			losses = m.losses().Warnings(q, built)
 		}
 		return false, catalogue.Put(t, e)
 	})
 	if err != nil {
 		return "", nil, false, err
 	}
-	return name, warnings, existing, nil
+	return name, append(warnings, losses...), existing, nil
 }
 
 // withoutRebuild returns the entry of a query without its rebuild, which ends when the query gets another spec.

@@ -1,9 +1,13 @@
 package queries
 
 import (
+	"context"
+
+	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/output"
 	"leat/queries/sink"
+	"leat/queries/spec"
 	"leat/queries/sweep"
 )
 
@@ -18,4 +22,21 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 			Values: valuesUntil(r.Context(), u.Values), Settled: r.monitor.Settled,
 		}
 	}
+}
+
+// RestartWarnings returns a warning for each sink that would lose keys for good if a query were restarted now. It
+// returns none if it cannot find the query; Restart reports why.
+func (m *Manager) RestartWarnings(ctx context.Context, name string) spec.Warnings {
+	if m.config.Topics.Barrier(ctx, bus.MetaShard) != nil {
+		return nil
+	}
+	q, err := m.catalogue.Find(name)
+	if err != nil {
+		return nil
+	}
+	return m.losses().Warnings(q, q)
+}
+
+func (m *Manager) losses() sweep.Losses {
+	return sweep.Losses{Catalogue: m.catalogue, Topics: m.config.Topics, Docs: m.config.Docs}
 }

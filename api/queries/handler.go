@@ -249,9 +249,19 @@ func (h *Handler) Resume(req *transport.Request) (Named, error) {
 	return h.change(req, h.queries.Resume)
 }
 
+// Restarted answers a restart of a query.
+type Restarted struct {
+	Named
+	Warnings spec.Warnings `json:"warnings,omitempty"`
+}
+
 // Restart answers POST /queries/{name}/restart.
-func (h *Handler) Restart(req *transport.Request) (Named, error) {
-	return h.change(req, h.queries.Restart)
+func (h *Handler) Restart(req *transport.Request) (a Restarted, err error) {
+	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
+		a.Warnings = h.queries.RestartWarnings(ctx, name)
+		return h.queries.Restart(ctx, name)
+	})
+	return a, err
 }
 
 func (h *Handler) change(

@@ -42,6 +42,8 @@ type Service interface {
 	Pause(ctx context.Context, name string) error
 	Resume(ctx context.Context, name string) error
 	Restart(ctx context.Context, name string) error
+	// RestartWarnings returns a warning for each sink that would lose keys for good if the query were restarted now.
+	RestartWarnings(ctx context.Context, name string) spec.Warnings
 	// History returns samples of the last hour, oldest first.
 	History(name string) ([]queries.Sample, error)
 	// Plan returns the query plan in the format json, text or mermaid, or the type of its rows for "types".

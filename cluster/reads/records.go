@@ -33,7 +33,7 @@ func (p Partition) In(r *Replica) (bus.Partition, error) {
 	have := r.Store.Moves().Partition(p.ID)
 	return bus.Partition{
 		Partition: p.ID.Partition, First: found.First(), Next: found.Next(), Bytes: found.SizeBytes(),
-		Deletions: have.Compaction.Deletions, Moved: have.ArrivedMs > 0,
+		Deletions: have.Compaction.Deletions, Compacted: have.Compaction.Began(), Moved: have.ArrivedMs > 0,
 	}, nil
 }
 

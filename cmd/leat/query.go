@@ -321,6 +321,10 @@ func newQueryActions(s *session) []*cobra.Command {
 			Example: "  leat query " + action.name + " delays_by_day",
 			RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 				done, err := action.do(c.Queries(), cmd.Context(), args[0])
+				var answer struct{ Warnings []string }
+				if json.Unmarshal(done.JSON(), &answer) == nil {
+					s.warn(answer.Warnings...)
+				}
 				return s.answer(done.JSON(), err, line("query %s %s", args[0], action.outcome))
 			}),
 		})

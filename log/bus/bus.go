@@ -45,6 +45,7 @@ type Partition struct {
 	Shard     uint64     // the raft group that replicates it
 	Sealed    bool       // no more records will come; always false in a replicated log
 	Deletions log.Offset // records before it that delete a key may have been removed by compaction
+	Compacted bool       // it is compacted or has been, so it may lack records between First and Next
 	Moved     bool       // it was created in another shard
 }
 

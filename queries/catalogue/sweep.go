@@ -52,6 +52,13 @@ func (q *Query) Unswept() []*Query {
 	})
 }
 
+// SweptBy returns the versions of a query whose keys a next version would sweep.
+func (q *Query) SweptBy(next *Query) []*Query {
+	return slices.DeleteFunc(slices.Concat(q.Discarded, q.WithEarlier()), func(v *Query) bool {
+		return v.Sweep == SweepDone || !next.inherits(v)
+	})
+}
+
 // AwaitsSweep reports whether a sweep needs the results of a version. It needs all rows of the current one, because the
 // view does not have those of every window.
 func (q *Query) AwaitsSweep(id string) bool {

@@ -9,12 +9,13 @@ import (
 
 // Compact keeps the newest record of each key in the first partition of a topic, which has to end at a cut.
 func (b *Bus) Compact(name string) error {
-	_, part, err := b.partition(name, 0)
+	t, part, err := b.partition(name, 0)
 	if err != nil {
 		return err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	t.compacted = true
 	if err := part.Seal(); err != nil {
 		return err
 	}

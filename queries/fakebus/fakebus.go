@@ -48,6 +48,7 @@ type topic struct {
 	last  []int64 // log time of the last append to each
 
 	deletions log.Offset // see RemoveDeletions
+	compacted bool
 }
 
 // DataShard is the shard of all queries.
@@ -268,11 +269,11 @@ func (b *Bus) Partition(name string, p int32) (bus.Partition, error) {
 		return bus.Partition{}, err
 	}
 	b.mu.Lock()
-	deletions := t.deletions
+	deletions, compacted := t.deletions, t.compacted
 	b.mu.Unlock()
 	return bus.Partition{
 		Partition: p, First: part.First(), Next: part.Next(), Bytes: part.SizeBytes(), Shard: t.shard,
-		Deletions: deletions,
+		Deletions: deletions, Compacted: compacted,
 	}, nil
 }
 

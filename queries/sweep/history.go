@@ -17,7 +17,7 @@ import (
 // that time. They may come from records that the current version has not read, because those records have expired or
 // lie before its start, so it could not compute the rows again.
 func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query) (from int64, err error) {
-	if !earlier.HasHistory() || !q.HasHistory() && earlier.Parsed.Window == nil {
+	if !keepsHistory(earlier, q) {
 		return math.MinInt64, nil
 	}
 	saved, _, err := engine.LoadCheckpoint(s.Docs, earlier.Shard, earlier.ID)
@@ -64,6 +64,11 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 		return math.MinInt64, nil
 	}
 	return int64(missed.Plus(1)), nil
+}
+
+// keepsHistory reports whether the sweep by q keeps the rows of an earlier version whose records have expired.
+func keepsHistory(earlier, q *catalogue.Query) bool {
+	return earlier.HasHistory() && (q.HasHistory() || earlier.Parsed.Window != nil)
 }
 
 // recomputed reports whether q reads a later version of a writer, which has computed all rows again: it uses the same

@@ -1,0 +1,116 @@
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/plan"
+	"leat/queries/spec"
+)
+
+// Losses predicts which sweeps delete keys that cannot be computed again, because their records are gone. It leaves out
+// what it cannot read: a query has to be restarted even if its shard is down.
+type Losses struct {
+	Catalogue *catalogue.Catalogue
+	Topics    engine.Topics
+	Docs      engine.Documents
+}
+
+// gaps says which records a new run cannot read. Each field is a clause for a warning, or "" if there are none.
+type gaps struct{ deleted, compacted string }
+
+func (g gaps) and(other gaps) gaps {
+	return gaps{cmp.Or(g.deleted, other.deleted), cmp.Or(g.compacted, other.compacted)}
+}
+
+// cause returns the reason why the sweep by next deletes keys of q for good, or "" if it does not.
+func (g gaps) cause(q, next *catalogue.Query) (cause string) {
+	for _, v := range q.SweptBy(next) {
+		if g.deleted != "" && !keepsHistory(v, next) {
+			return g.deleted
+		}
+		cause = g.compacted
+	}
+	return cause
+}
+
+// Warnings returns a warning for each sink that loses keys if next replaces the current version of q. These are the
+// sink of q and those of the queries that read it, which are rebuilt too.
+func (l Losses) Warnings(q, next *catalogue.Query) (warnings spec.Warnings) {
+	if next.Unreadable != nil {
+		return nil
+	}
+	rerun := map[string]gaps{}
+	rerun[q.Name] = l.gapsOf(q, next, rerun)
+	if cause := rerun[q.Name].cause(q, next); cause != "" {
+		warnings = append(warnings, fmt.Sprintf("%s, so the new run cannot compute all rows again: once it has caught "+
+			"up, the sink (%s) deletes the keys that have no records left, and the other keys lack the share of the "+
+			"missing records", cause, next.KeyedSink()))
+	}
+	readers, _ := l.Catalogue.Dependents(q.Name)
+	for _, r := range readers {
+		if r.Unreadable != nil {
+			continue
+		}
+		// The token of the caller may not cover the reader, so the warning names neither its topics nor its sink.
+		if rerun[r.Name] = l.gapsOf(r, r, rerun); rerun[r.Name].cause(r, r) != "" {
+			warnings = append(warnings, fmt.Sprintf("query %q depends on this one and is rebuilt too, but some records "+
+				"behind its rows are gone: its sink then deletes the keys that have no records left", r.Name))
+		}
+	}
+	return warnings
+}
+
+// gapsOf returns which of the records that q has read are missing for next. rerun has the gaps of the queries that also
+// run again, by name.
+func (l Losses) gapsOf(q, next *catalogue.Query, rerun map[string]gaps) (g gaps) {
+	if q.Unreadable != nil {
+		return g
+	}
+	saved, _, _ := engine.LoadCheckpoint(l.Docs, q.Shard, q.ID)
+	for _, source := range plan.SourcesOf(next.Parsed) {
+		if source.Writer != nil {
+			if inherited, ok := rerun[source.Writer.Name]; ok {
+				g = g.and(inherited)
+				continue
+			}
+		}
+		i := slices.IndexFunc(q.Parsed.Topics(), func(s *spec.Source) bool { return s.Topic == source.Topic })
+		topic, exists := l.Topics.Topic(source.Topic)
+		if i < 0 || !exists {
+			continue
+		}
+		if i < len(saved.Sources) && saved.Sources[i].TopicID != topic.ID {
+			g.deleted = fmt.Sprintf("topic %q has been deleted and created again", topic.Name)
+		}
+		for p := range topic.Partitions {
+			if at, err := l.Topics.Partition(topic.Name, p); err == nil {
+				g = g.and(l.gapsIn(&source, at))
+			}
+		}
+	}
+	return g
+}
+
+// gapsIn returns which records a source no longer finds in a partition.
+func (l Losses) gapsIn(source *plan.Source, at bus.Partition) (g gaps) {
+	if w := source.Writer; w != nil {
+		if at.First > 0 && (!w.Table || w.Windowed) { // otherwise its view has all rows
+			g.deleted = fmt.Sprintf("the first results of query %q have been trimmed", w.Name)
+		}
+		return g
+	}
+	if at.First > source.Start.Offsets[at.Partition] {
+		if start, err := engine.StartOf(l.Topics, source, at.Partition); err == nil && start == at.First {
+			g.deleted = fmt.Sprintf("the first records of topic %q have expired or been deleted", source.Topic)
+		}
+	}
+	if at.Compacted && !source.Table { // a table only needs the newest record of each key
+		g.compacted = fmt.Sprintf("compaction may have removed records of topic %q", source.Topic)
+	}
+	return g
+}
