@@ -533,6 +533,13 @@ func (f *fakeQueries) RestartWarnings(_ context.Context, name string) spec.Warni
 	return nil
 }
 
+func (f *fakeQueries) AwaitBegin(_ context.Context, name string) spec.Warnings {
+	if name == "lossy" {
+		return spec.Warnings{"not begun"}
+	}
+	return nil
+}
+
 func (f *fakeQueries) alter(name string, alter func(*fakeQuery)) error {
 	if _, err := f.Get(context.Background(), name); err != nil {
 		return err

@@ -72,6 +72,6 @@ func TestFollowRestart(t *testing.T) {
 func TestWarningsOfARestart(t *testing.T) {
 	t.Parallel()
 	s := withTopic(t, nil)
-	s.want(201, "", "POST", "/queries", `{"name":"lossy","source":{"topic":"t"}}`)
-	s.want(200, `{"ok":true,"name":"lossy","warnings":["keys are lost"]}`, "POST", "/queries/lossy/restart", "")
+	s.want(201, `{"ok":true,"name":"lossy","warnings":["not begun"]}`, "POST", "/queries", `{"name":"lossy","source":{"topic":"t"}}`)
+	s.want(200, `{"ok":true,"name":"lossy","warnings":["keys are lost","not begun"]}`, "POST", "/queries/lossy/restart", "")
 }

@@ -111,7 +111,7 @@ func (h *Handler) createSpec(req *transport.Request, written, plain []byte, crea
 		status = http.StatusOK
 	}
 	req.SetHeader("Location", "/queries/"+a.Name)
-	a.Warnings = transport.NotNil(a.Warnings)
+	a.Warnings = transport.NotNil(append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...))
 	return req.SendValue(status, transport.TypeJSON, a)
 }
 
@@ -261,6 +261,9 @@ func (h *Handler) Restart(req *transport.Request) (a Restarted, err error) {
 		a.Warnings = h.queries.RestartWarnings(ctx, name)
 		return h.queries.Restart(ctx, name)
 	})
+	if err == nil {
+		a.Warnings = append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...)
+	}
 	return a, err
 }
 

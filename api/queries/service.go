@@ -27,6 +27,8 @@ type Service interface {
 	// Rebuild replaces the spec of a query after the results of the new spec have been computed from the start;
 	// NotFound "unknown_query" if there is none.
 	Rebuild(ctx context.Context, body []byte) (name string, warnings spec.Warnings, existing bool, err error)
+	// AwaitBegin waits until a query that starts at the latest record has stored where it begins, or returns a warning.
+	AwaitBegin(ctx context.Context, name string) spec.Warnings
 	// Validate returns the errors that Create would return, but stores nothing.
 	Validate(ctx context.Context, body []byte) (spec.Warnings, error)
 	// Preview runs a spec over the last records of its source and stores nothing. When ctx ends, it returns the rows
