@@ -2689,6 +2689,7 @@ export interface operations {
                         partition: number | null;
                         topic: string;
                         ttl_ms: number;
+                        warnings?: string[];
                     };
                 };
             };
@@ -2848,6 +2849,7 @@ export interface operations {
                         ok: true;
                         partitions: number;
                         topic: string;
+                        warnings?: string[];
                     };
                 };
             };
@@ -5232,6 +5234,7 @@ export interface operations {
                         name: string;
                         /** @constant */
                         ok: true;
+                        warnings?: string[];
                     };
                 };
             };
