@@ -90,18 +90,20 @@ check: ## format, modules, vet, static analysis, a build for arm64, and the cons
 race: ## the tests under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race ./...
 
+# The tests of faults wait for much of their time, in which the oracle computes. It is the first part of their pipeline, so
+# that an interrupt ends it too.
+IN_PAUSES = nice -n 10
+
 .PHONY: faults
 faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; KILLS=200 of nodes that follow Postgres; the oracle with 4000 seeds and CASES=100000 graphs (needs root, strace and iptables)
 	@log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) LEAT_SOURCE_KILLS=$(KILLS); \
-	{ $(GO) test ./cmd/leat -run Faults -count=1 -timeout 60m -v || echo "make faults: failed"; \
-	  LEAT_ORACLE_CASES=4000 $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$' -count=1 -timeout 2h -v || \
-	    echo "make faults: failed"; \
-	  LEAT_TPCH_SCALE=10 $(GO) test ./examples/tpch -count=1 -timeout 60m -v || echo "make faults: failed"; \
-	  LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -run '^TestGraphs$$' -count=1 -timeout 2h -v || \
-	    echo "make faults: failed"; \
-	  $(GO) test ./tests/torture -count=1 -timeout 2h -parallel 3 -v || echo "make faults: failed"; } 2>&1 | tee $$log; \
-	printf '\nSummary\n'; sed -n 's/^.*summary: //p' $$log | sort; \
-	! grep '^make faults: failed' $$log; failed=$$?; rm $$log; exit $$failed
+	run() { "$$@" -count=1 -timeout 3h -v || echo "make faults: failed"; }; \
+	{ LEAT_ORACLE_CASES=4000 run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$'; \
+	  LEAT_TPCH_SCALE=10 run $(IN_PAUSES) $(GO) test ./examples/tpch; \
+	  LEAT_ORACLE_CASES=$(CASES) run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^TestGraphs$$'; } >$$log.oracle 2>&1 | \
+	{ run $(GO) test ./cmd/leat -run Faults; run $(GO) test ./tests/torture -parallel 3; } 2>&1 | tee $$log; \
+	tee -a $$log <$$log.oracle; printf '\nSummary\n'; sed -n 's/^.*summary: //p' $$log | sort; \
+	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.oracle; exit $$failed
 
 .PHONY: clients
 clients: ## run each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
