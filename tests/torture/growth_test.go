@@ -28,10 +28,11 @@ const (
 // and takes its share without a command. No call fails, no watcher misses a change, and each row is copied once. With
 // LEAT_FAULT_ROUNDS, nodes join until there are ten; then one dies, the others replace it, and it returns.
 func TestGrowth(t *testing.T) {
-	t.Parallel()
 	size, r := 4, testenv.Rand(t)
 	if variable(t, "LEAT_FAULT_ROUNDS", 0) > 0 {
-		size = 10
+		size = 10 // so many nodes leave no processor time for other tests
+	} else {
+		t.Parallel()
 	}
 	f, w := newFleet(t, 3, "--replace-after", "5s"), newWorld()
 	told, n := w.summarize(t), newCounting(t, f)
@@ -46,6 +47,12 @@ func TestGrowth(t *testing.T) {
 		i, raft := f.newcomer(t)
 		stopLoad, stop := w.loadCluster(t, f, r), make(chan struct{})
 		var clients sync.WaitGroup
+		stopClients := sync.OnceFunc(func() {
+			stopLoad()
+			close(stop)
+			clients.Wait()
+		})
+		defer stopClients() // a client that outlives a failed test would end all tests with a panic
 		clients.Go(func() { n.produce(t, stop) })
 		for space := range watchedSpaces {
 			clients.Go(func() { f.watchWhileWriting(t, fmt.Sprint("watched", space), space%i, stop) })
@@ -56,9 +63,7 @@ func TestGrowth(t *testing.T) {
 		f.await(t, i)
 		f.states(t, i, true)
 		f.shared(t)
-		stopLoad()
-		close(stop)
-		clients.Wait()
+		stopClients()
 		w.decide(t, f, false)
 		w.round++
 		told.round("R15 a node takes its share", nil...)

@@ -37,6 +37,12 @@ func TestSplitUnderLoad(t *testing.T) {
 	stopLoad, stop := w.loadCluster(t, f, r), make(chan struct{})
 	var producing sync.WaitGroup
 	producing.Go(func() { n.produce(t, stop) })
+	stopClients := sync.OnceFunc(func() {
+		stopLoad()
+		close(stop)
+		producing.Wait()
+	})
+	defer stopClients()
 	w.going(t, 200)
 	testenv.Succeeds(t, "shards are added", func() error {
 		if a := f.dial(t).call(t.Context(), "POST", "/cluster/balance", nil, ""); a.status != 200 {
@@ -52,9 +58,7 @@ func TestSplitUnderLoad(t *testing.T) {
 		f.start(t)
 	}
 	f.spread(t, "numbers", "copies0")
-	stopLoad()
-	close(stop)
-	producing.Wait()
+	stopClients()
 	w.decide(t, f, true)
 	n.check(t)
 	told.round("R24 partitions, keys and queries move to new shards, nodes are killed", nil...)
