@@ -138,10 +138,8 @@ func (in *incoming) unpack(method compression.Method) ([]byte, error) {
 	}
 	if err != nil {
 		b = nil
-	} else if result.Borrowed() {
-		b = bytes.Clone(b)
 	}
-	result.Release()
+	b = result.Keep(b)
 	*in.body = b
 	if err != nil && fault.As(err) == nil {
 		return nil, fault.New(fault.Invalid, "malformed_request",

@@ -1,6 +1,7 @@
 package compression
 
 import (
+	"bytes"
 	"context"
 	"sync"
 )
@@ -71,6 +72,21 @@ func (r *Result) Grow(full []byte, size int) []byte {
 		return append((*r.borrowed)[:0:size], full...)
 	}
 	return append(make([]byte, 0, size), full...)
+}
+
+// Keep is like Release, but returns the data from Grow in memory that stays valid. If the data fills most of the
+// borrowed buffer, the caller gets that buffer instead of a copy.
+func (r *Result) Keep(data []byte) []byte {
+	if !r.Borrowed() {
+		return data
+	}
+	if len(data) <= len(*r.borrowed)/2 {
+		defer r.Release()
+		return bytes.Clone(data)
+	}
+	r.borrowed = nil
+	<-r.Workspace.lent
+	return data
 }
 
 // Release returns the buffer of the Workspace, if there is one. Its content must not be used afterwards.

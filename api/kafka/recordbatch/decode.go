@@ -3,7 +3,6 @@
 package recordbatch
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -113,8 +112,7 @@ func Decode(ctx context.Context, block *log.Block, src []byte, limits Limits) (B
 		if err := d.check(count, limits); err != nil {
 			return b, err
 		}
-		d.rest.Src = bytes.Clone(records)
-		u.result.Release()
+		d.rest.Src = u.result.Keep(records)
 	}
 	for i := range count {
 		r, err := d.record(i)

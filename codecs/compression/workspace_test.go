@@ -1,0 +1,28 @@
+package compression
+
+import (
+	"bytes"
+	"testing"
+)
+
+// TestKeptResult: the next borrower of a buffer does not overwrite a result that was kept, copied or not.
+func TestKeptResult(t *testing.T) {
+	t.Parallel()
+	const most = 3 * SmallBytes
+	w := NewWorkspace(1)
+	for _, size := range []int{SmallBytes, SmallBytes + 1, most} {
+		first, second := Result{Workspace: w, MaxBytes: most}, Result{Workspace: w, MaxBytes: most}
+		want := bytes.Repeat([]byte{1}, size)
+		if !first.Admit(size) || first.Borrowed() && second.Admit(most) {
+			t.Fatalf("%d bytes: the buffer is not lent exactly once", size)
+		}
+		kept := first.Keep(first.Grow(want, size))
+		if !second.Admit(most) {
+			t.Fatalf("%d bytes: the buffer was not returned", size)
+		}
+		second.Grow(make([]byte, most), most)
+		if second.Release(); !bytes.Equal(kept, want) {
+			t.Errorf("%d bytes were overwritten", size)
+		}
+	}
+}
