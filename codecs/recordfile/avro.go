@@ -51,6 +51,12 @@ func (c *containerRecords) next() ([]byte, error) {
 
 func (c *containerRecords) at() int { return c.number }
 
+// hasChanges reports whether the records begin with the members that mark changes.
+func (c *containerRecords) hasChanges() bool {
+	fields := c.file.Schema().Type().Fields
+	return len(fields) >= 2 && fields[0].Name == "_op" && fields[1].Name == "_offset"
+}
+
 // noteInfinite adds notes on the times of a record that stand for infinity. Unlike the times of Parquet they are
 // numbers in a row, so they cannot say that themselves.
 func (c *containerRecords) noteInfinite(record []byte) {

@@ -39,6 +39,9 @@ type fileSet struct {
 	tables  map[string]tableColumn // by name
 	notes   []string
 	changes bool // a row has been a change
+	// manyRuns is the note on files of several runs. It does not apply if they are continued and have changes.
+	manyRuns  string
+	continued bool
 }
 
 // tableColumn says how a column was read in the first table that had values in it.
@@ -57,7 +60,11 @@ func OpenAll(files []File, o Options) (*Reader, error) {
 		s.types.learn(f)
 		s.left = append(s.left, f)
 	}
-	s.notes = sortFiles(s.left)
+	if runs := sortFiles(s.left); runs > 1 {
+		s.manyRuns = fmt.Sprintf("the files are of %d runs of queries, so rows may come twice; for the newest run alone, "+
+			"name the pattern 'FOLDER/**/%s-*'", runs, s.left[len(s.left)-1].run)
+		s.continued = continues(s.left)
+	}
 	if o.Types && !o.Binary && !o.Lines {
 		if err := s.readTypes(); err != nil {
 			return nil, err
@@ -188,6 +195,9 @@ func (s *fileSet) allNotes() []string {
 		if len(notes) < 2*maxNotes && !slices.ContainsFunc(notes, func(n string) bool { return strings.HasSuffix(n, note) }) {
 			notes = append(notes, prefix+note)
 		}
+	}
+	if s.manyRuns != "" && (!s.continued || s.line > 0 && !s.changes) {
+		add("", s.manyRuns)
 	}
 	if s.changes && !s.options.Table {
 		add("", `the files have changes of rows, and each change is a record; for the present rows, read the records with `+

@@ -92,10 +92,13 @@ func TestFilesOfFolders(t *testing.T) {
 	}{
 		"all values choose the type": {
 			files: filesOf("zip=01/n=10/ok=true/f", "{}", "zip=90/n=9.5/ok=NULL/f", "{ }"),
-			want:  `{"zip":"01","n":10,"ok":true}{"zip":"90","n":9.5,"ok":null}`},
-		"numbers in names":                  {files: filesOf("m=10/f", "{}", "m=2/f10", one, "m=2/f9", "{}"), want: `{"m":2}{"n":1,"m":2}{"m":10}`},
-		"escapes":                           {files: filesOf("a%20b=x%2Fy+/f", "{}", "a%20b=5%/f", "{}"), want: `{"a b":"5%"}{"a b":"x/y+"}`},
-		"a hint":                            {files: filesOf("m=2/f", "{}"), o: Options{Hints: Hints{Text: []string{"m"}}}, want: `{"m":"2"}`},
+			want:  `{"zip":"01","n":10,"ok":true}{"zip":"90","n":9.5,"ok":null}`, remarks: "ok=NULL is read as null.*--text ok"},
+		"numbers in names": {files: filesOf("m=10/f", "{}", "m=2/f10", one, "m=2/f9", "{}"), want: `{"m":2}{"n":1,"m":2}{"m":10}`},
+		"escapes":          {files: filesOf("a%20b=x%2Fy+/f", "{}", "a%20b=5%/f", "{}"), want: `{"a b":"5%"}{"a b":"x/y+"}`},
+		"a hint": {files: filesOf("m=2/f", "{}", "m=NULL/f", "{}"), o: Options{Hints: Hints{Text: []string{"m"}}},
+			want: `{"m":"2"}{"m":"NULL"}`},
+		"a continued run": {files: filesOf(later+"1.ndjson", change("upsert", 1), run+"0.ndjson", change("upsert", 0)),
+			o: Options{Table: true}, want: change("upsert", 0) + change("upsert", 1)},
 		"only the folders next to the file": {files: filesOf("a=1/lake/b=2/f", "{}"), want: `{"b":2}`},
 		"the row comes first":               {files: filesOf("n=2/f", one+"\n"+`{"x":"n"}`+"\ntext"), want: one + `{"x":"n","n":2}text`},
 		"no room in the schema": {files: filesOf("m=2/f", one), o: Options{Fits: func(string) bool { return false }},

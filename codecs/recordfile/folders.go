@@ -14,6 +14,7 @@ import (
 type folder struct {
 	column, text string
 	null         bool
+	doubtful     bool // the value is NULL, which some programs write for null and others for that text
 }
 
 // foldersOf returns the unbroken run of such folders that has a file, outermost first.
@@ -25,7 +26,8 @@ func foldersOf(path string, ofSink bool) (list []folder) {
 			break
 		}
 		f := folder{column: unescape(column), text: unescape(text)}
-		f.null = text == "__HIVE_DEFAULT_PARTITION__" || text == "NULL" // the sink escapes such texts
+		f.doubtful = text == "NULL" // the sink escapes this text, and the next
+		f.null = text == "__HIVE_DEFAULT_PARTITION__" || f.doubtful
 		if ofSink && text == "__empty__" {
 			f.text = ""
 		}
@@ -108,7 +110,11 @@ func (all folderTypes) valuesOf(
 		if v.value, v.Type = c.FromFolder(in.text); v.value[0] != '"' && o.isText(in.column) {
 			v.value, v.Type = codecs.AppendJSONString(nil, in.text), codecs.ScalarType(codecs.Kinds(codecs.String))
 		}
-		if in.null {
+		if in.doubtful && !o.isText(in.column) {
+			notes = append(notes, fmt.Sprintf("the folder %s=NULL is read as null; if it is that text, add %s", in.column,
+				o.Hints.option("text", in.column)))
+		}
+		if in.null && (!in.doubtful || !o.isText(in.column)) {
 			v.value, v.Type = []byte("null"), codecs.ScalarType(codecs.Kinds(codecs.Null))
 		}
 		values = append(values, v)

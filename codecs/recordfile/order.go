@@ -2,7 +2,6 @@ package recordfile
 
 import (
 	"cmp"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -25,8 +24,8 @@ func IsHidden(name string) bool {
 func IsData(name string) bool { return slices.Contains(dataExtensions, path.Ext(unpackedName(name))) }
 
 // sortFiles sorts the files of sinks in the order in which they were written, whichever folders they are in. Other
-// files come first, by name. The result has a note if there are several runs.
-func sortFiles(files []*placedFile) (notes []string) {
+// files come first, by name. It returns the number of the runs of queries that have written files.
+func sortFiles(files []*placedFile) (runs int) {
 	firsts := map[string]int64{} // by run; two of them may begin in the same second
 	for _, f := range files {
 		if first, known := firsts[f.run]; f.ofSink() && (!known || f.first < first) {
@@ -40,11 +39,18 @@ func sortFiles(files []*placedFile) (notes []string) {
 		}
 		return compareNames(a.Path, b.Path)
 	})
-	if len(firsts) < 2 {
-		return nil
+	return len(firsts)
+}
+
+// continues reports whether sorted files are all of one query, and each run has greater offsets than those before it.
+// If their rows change, each run then replaces the rows of the earlier ones.
+func continues(files []*placedFile) bool {
+	for i := 1; i < len(files); i++ {
+		if files[i].query != files[i-1].query || files[i].first <= files[i-1].first {
+			return false
+		}
 	}
-	return []string{fmt.Sprintf("the files are of %d runs of queries, so rows may come twice; for the newest run alone, "+
-		"name the pattern FOLDER/**/%s-*", len(firsts), files[len(files)-1].run)}
+	return true
 }
 
 // compareNames compares texts, but the numbers in them by value, so that part-2 comes before part-10.

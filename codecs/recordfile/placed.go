@@ -15,22 +15,23 @@ import (
 
 // sinkName matches the names of the files that a sink writes: QUERY-RUN-OFFSET and an extension. RUN begins with
 // the time.
-var sinkName = regexp.MustCompile(`^(.+-(\d{8}T\d{6})_[a-z2-7]{8})-(\d{12,18})\.(?:.*\.)?(parquet|ndjson|csv)\b`)
+var sinkName = regexp.MustCompile(`^((.+)-(\d{8}T\d{6})_[a-z2-7]{8})-(\d{12,18})\.(?:.*\.)?(parquet|ndjson|csv)\b`)
 
 // placedFile is a file with all that its path tells about its rows.
 type placedFile struct {
 	File
 	folders []folder
 	// Of a file that a sink has written; otherwise zero.
-	run, began, format string
-	first              int64 // the offset of its first row
+	query, began, format string
+	run                  string // with the query
+	first                int64  // the offset of its first row
 }
 
 func place(file File) *placedFile {
 	f := &placedFile{File: file}
 	if m := sinkName.FindStringSubmatch(path.Base(file.Path)); m != nil {
-		f.run, f.began, f.format = m[1], m[2], m[4]
-		f.first, _ = strconv.ParseInt(m[3], 10, 64) // it has at most 18 digits
+		f.run, f.query, f.began, f.format = m[1], m[2], m[3], m[5]
+		f.first, _ = strconv.ParseInt(m[4], 10, 64) // it has at most 18 digits
 	}
 	f.folders = foldersOf(file.Path, f.ofSink())
 	return f
@@ -57,6 +58,10 @@ func (r *Reader) complete(f *placedFile, types folderTypes, o *Options, alone bo
 	}
 	c := &completion{hasRest: f.ofSink() && f.format != "ndjson", marksDeletions: o.MarkDeletions && r.schema == ""}
 	c.restores, r.completion = c.hasRest && !alone, c
+	if file, ok := r.records.(*containerRecords); ok && o.Table && file.hasChanges() {
+		r.notes = append(r.notes, `the deletions that "_op" marks in an Avro file do not delete rows of a table: add `+
+			`"filter": "_op != 'delete'" to the query`)
+	}
 	if f.ofSink() && parquet == nil { // its rows have these members themselves
 		return
 	}
