@@ -479,7 +479,7 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 	if p.rows, schema, err = p.fileReader(p.finish, p.client); err != nil {
 		return err
 	}
-	p.file, p.last = &rowFile{name: p.to, getenv: p.getenv}, make(map[int]int64)
+	p.file, p.last = &rowFile{name: p.to, options: p.storeOptions}, make(map[int]int64)
 	defer p.file.drop()
 	if err := p.file.create(); err != nil {
 		return err

@@ -28,8 +28,10 @@ func TestCommandsReadAndWriteObjects(t *testing.T) {
 		{"--input - --to s3://none/rows.csv", `has no bucket "none"`},
 		{"--input - --to gs://lake/rows.csv", "gs:// is not supported"},
 	} {
-		got := leat(t.Context(), rows, store.Variables(), append([]string{"query", "run", spec}, strings.Fields(c.flags)...)...)
-		if !strings.Contains(got.out+got.err, c.want) {
+		variables := store.Variables()
+		variables["AWS_PROFILE"] = "none"
+		got := leat(t.Context(), rows, variables, append([]string{"query", "run", spec}, strings.Fields(c.flags)...)...)
+		if !strings.Contains(got.out+got.err, c.want) || strings.Count(got.err, "AWS_PROFILE is not used") != 1 {
 			t.Errorf("%s: %+v, want %s", c.flags, got, c.want)
 		}
 	}

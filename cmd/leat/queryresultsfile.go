@@ -60,7 +60,7 @@ func (r rowRange) writeTo(ctx context.Context, s *session, queries client.Querie
 // writeRows writes the rows that each passes to put to a file. row is their type, and may be nil.
 func (s *session) writeRows(ctx context.Context, name, query string, row *codecs.Type,
 	each func(put func(row []byte) error) error) (*rowFile, error) {
-	file := &rowFile{name: name, getenv: s.getenv}
+	file := &rowFile{name: name, options: s.storeOptions}
 	defer file.drop()
 	if err := file.beginAny(query, row); err != nil {
 		return nil, err

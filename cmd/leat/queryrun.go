@@ -119,7 +119,7 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 		if formatGiven && s.format == output.FormatTable {
 			return usage("--to writes a file, -o table the terminal: take one")
 		}
-		file := &rowFile{name: s.path(r.to), getenv: s.getenv}
+		file := &rowFile{name: s.path(r.to), options: s.storeOptions}
 		defer file.drop()
 		config.Planned, put, out.file = file.begin, file.put, file
 	}

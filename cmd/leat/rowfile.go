@@ -22,7 +22,7 @@ import (
 // rowFile is a file of rows. It has a temporary name until it is complete.
 type rowFile struct {
 	name    string // a path or s3://…
-	getenv  func(string) string
+	options func(address string) objectstore.Options
 	store   *objectstore.Store // nil for a path
 	object  string             // the name in store
 	file    *os.File           // under its temporary name
@@ -32,7 +32,7 @@ type rowFile struct {
 
 func (f *rowFile) create() (err error) {
 	if objectstore.IsURL(f.name) {
-		if f.store, f.object, err = objectstore.Beside(f.name, objectstore.Options{Getenv: f.getenv}); err != nil {
+		if f.store, f.object, err = objectstore.Beside(f.name, f.options(f.name)); err != nil {
 			return usage("%v", err)
 		}
 		f.file, err = os.CreateTemp("", ".leat-")
