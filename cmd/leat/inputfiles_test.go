@@ -52,14 +52,19 @@ func TestArchiveIsReadBack(t *testing.T) {
 	// Row 1 moves to another folder and back, within one batch.
 	changes := `{"id":1,"city":"Hull","year":2021,"note":"a"}` + "\n" + `{"id":1,"city":"York","year":2020,"note":"b"}` + "\n" +
 		`{"id":2,"city":"York","year":2020,"note":"c"}` + "\n" + present
-	const deletion, late = `{"id":2,"__deleted":"true"}` + "\n", `{"id":7.5,"city":"York","year":2020,"more":true}` + "\n"
+	withZip := strings.NewReplacer(`"year"`, `"zip":"7","year"`) // the folder zip=7 does not tell that this is a text
+	present, changes = withZip.Replace(present), withZip.Replace(changes)
+	const deletion, late = `{"id":2,"__deleted":"true"}` + "\n", `{"id":7.5,"city":"York","zip":8,"year":2020,"more":true}` + "\n"
 	must("", "topic", "create", "in", "--partitions", "1")
 	must(changes+deletion, "produce", "in", "-f", "-")
-	sinks := map[string]string{"parquet": `"format":"parquet"`, "ndjson": `"format":"ndjson"`, "csv": `"format":"csv"`}
+	sinks := map[string]string{
+		"parquet": `"compression":"zstd"`, "ndjson": `"format":"ndjson"`, "csv": `"format":"csv"`,
+		"ndjson.zst": `"format":"ndjson","compression":"zstd"`, "csv.gz": `"format":"csv","compression":"gzip"`,
+	}
 	for name, format := range sinks {
 		for prefix, table := range map[string]string{"stream_": "", "table_": `,"table":{"key":"id"}`} {
 			c.mustStart(t, fmt.Appendf(nil, `{"name":%q,"source":{"topic":"in"%s},"sink":{"files":"lake",%s,"every":"10ms",`+
-				`"partition_by":["city","year"]}}`, prefix+name, table, format))
+				`"partition_by":["city","year","zip"]}}`, prefix+name, table, format))
 		}
 	}
 	spec := filepath.Join(dir, "spec.json")
@@ -86,7 +91,7 @@ func TestArchiveIsReadBack(t *testing.T) {
 		table := filepath.Join(dir, "table_"+name)
 		await(asTable, filepath.Join(table, "**", "*."+name), present+late)
 		must("", "produce", "copy_"+name, "-f", table, "--partition", "0")
-		records := filepath.Join(dir, name+".ndjson")
+		records := filepath.Join(dir, "copy_"+name+".ndjson")
 		must("", "consume", "copy_"+name, "--limit", "0", "--to", records)
 		await(asTable, records, present+late)
 	}

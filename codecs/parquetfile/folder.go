@@ -19,6 +19,35 @@ const withoutKey = "leat.partition_columns"
 // Without returns the columns whose values are stored elsewhere. It is nil if the file does not say.
 func (r *Reader) Without() []Column { return r.without }
 
+// DescribeWithout returns the text for Writer.SetWithout. values has the JSON of each column, or nil if it is missing.
+// A column for which the schema has no type, or another one than that of its value, gets the type of the value.
+func (s *Schema) DescribeWithout(names []string, values [][]byte) string {
+	columns := make([]Column, len(names))
+	for i, name := range names {
+		c := &columns[i]
+		if at := s.Position(name); at >= 0 {
+			c.Type, c.Precision, c.Scale = s.Fields[at].Type, s.Fields[at].Precision, s.Fields[at].Scale
+		}
+		c.Name = name
+		isText := c.Type == Text || c.Type == Bytes || c.Type == UUID
+		isTime := c.Type == Date || c.Type == Timestamp || c.Type == LocalTimestamp || c.Type == Time
+		switch value := values[i]; {
+		case value == nil || isTime:
+		case value[0] == '"' && !isText:
+			c.Type = Text
+		case value[0] != '"' && (isText || c.Type == Unknown):
+			if c.Type = GuessType(string(value)); c.Type == Text {
+				c.Type = JSON
+			}
+		}
+	}
+	text, _ := json.Marshal(columns) // cannot fail
+	return string(text)
+}
+
+// SetWithout stores a result of DescribeWithout in the current file and in those that follow.
+func (w *Writer) SetWithout(description string) { w.file.SetKeyValueMetadata(withoutKey, description) }
+
 func parseWithout(text string) (columns []Column) {
 	if json.Unmarshal([]byte(text), &columns) != nil {
 		return nil

@@ -39,6 +39,8 @@ type fileRows struct {
 	folder string     // below that of the sink, with a slash at the end; "" without "partition_by"
 	first  log.Offset // of its first row, as in the name
 	rows   [][]byte
+	// without has the types of the members that only the folders have, for the metadata of Parquet; otherwise "".
+	without string
 }
 
 // nullValues describes the first row that went to a folder for null.
@@ -53,12 +55,16 @@ func newFileBatch(from log.Offset) *fileBatch {
 	return &fileBatch{byFolder: map[string]*fileRows{}, end: from}
 }
 
-func (b *fileBatch) add(folder, row []byte, offset log.Offset) {
+// add adds the row that s has split last.
+func (b *fileBatch) add(s *splitter, folder, row []byte, offset log.Offset) {
 	file := b.byFolder[string(folder)]
 	if file == nil {
 		file = &fileRows{folder: string(folder), first: offset}
+		if s.strips && len(s.names) > 0 {
+			file.without = s.columns.DescribeWithout(s.names, s.values)
+		}
 		b.files, b.byFolder[file.folder] = append(b.files, file), file
-		b.memory += fileMemory + len(folder)
+		b.memory += fileMemory + len(folder) + len(file.without)
 	}
 	if len(row) > cap(b.arena)-len(b.arena) {
 		b.arena = make([]byte, 0, max(arenaBytes, len(row)))
@@ -79,7 +85,7 @@ func (t *filesWriter) load(to log.Offset, limit int) (*fileBatch, error) {
 		_, err := output.Scan(t.Logs, t.log(), from, to, output.ReadBytes, &t.buf, func(_ log.Offset, values, keys [][]byte) {
 			for i := 0; i < len(values) && !full(); i++ {
 				folder, row := s.split(values[i], keys[i], output.IsWithdrawal(keys[i]), t.saved.Base+b.end)
-				b.add(folder, row, t.saved.Base+b.end)
+				b.add(s, folder, row, t.saved.Base+b.end)
 				b.end++
 			}
 		})
@@ -131,6 +137,7 @@ func (t *filesWriter) fieldsInFiles(members []codecs.TypeField) []codecs.TypeFie
 type splitter struct {
 	names   []string // of "partition_by"
 	types   []parquetfile.Type
+	columns *parquetfile.Schema
 	changes bool
 	addsKey bool
 	// inDeletions is Identity.InDeletions. If only is not nil, a row keeps only these members and those of names.
@@ -146,7 +153,7 @@ func (t *filesWriter) newSplitter() *splitter {
 	s := &splitter{
 		names: t.partitionBy, types: make([]parquetfile.Type, len(t.partitionBy)), values: make([][]byte, len(t.partitionBy)),
 		changes: t.Sink.Changes, strips: t.format == formatParquet, addsKey: t.saved.AddsKey,
-		inDeletions: t.identity.InDeletions,
+		inDeletions: t.identity.InDeletions, columns: &t.saved.Columns,
 	}
 	for i, name := range s.names {
 		if at := t.saved.Columns.Position(name); at >= 0 {

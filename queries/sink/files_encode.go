@@ -15,7 +15,7 @@ import (
 
 // fileEncoder returns a function that writes the content of a file, and adds to the misfits of the progress. The
 // functions of several files may run at the same time.
-type fileEncoder func(rows [][]byte) (write func(io.Writer) error, err error)
+type fileEncoder func(file *fileRows) (write func(io.Writer) error, err error)
 
 const textBufferBytes = 64 << 10
 
@@ -30,11 +30,13 @@ func (t *filesWriter) newEncoder() fileEncoder {
 	w := parquetfile.NewWriter(io.Discard, &t.saved.Columns, parquetfile.Options{
 		Rest: true, Without: t.partitionBy, Compression: t.compression, Misfit: t.saved.Columns.Widen,
 	})
-	return func(rows [][]byte) (func(io.Writer) error, error) {
+	return func(file *fileRows) (func(io.Writer) error, error) {
 		var content bytes.Buffer
 		w.Reset(&content)
-		w.Misfits = t.saved.Misfits
-		for _, row := range rows {
+		if w.Misfits = t.saved.Misfits; file.without != "" {
+			w.SetWithout(file.without)
+		}
+		for _, row := range file.rows {
 			if err := w.Append(row); err != nil {
 				return nil, err
 			}
@@ -62,10 +64,10 @@ func (d *filesDriver) compressed(write func(io.Writer) error) func(io.Writer) er
 	}
 }
 
-func encodeLines(rows [][]byte) (func(io.Writer) error, error) {
+func encodeLines(file *fileRows) (func(io.Writer) error, error) {
 	return func(to io.Writer) error {
 		out := bufio.NewWriterSize(to, textBufferBytes)
-		for _, row := range rows {
+		for _, row := range file.rows {
 			_, _ = out.Write(row) // Flush returns the error
 			_ = out.WriteByte('\n')
 		}
@@ -75,7 +77,7 @@ func encodeLines(rows [][]byte) (func(io.Writer) error, error) {
 
 // encodeTable writes CSV as in RFC 4180. The file is not kept in memory, because the empty cells of missing members can
 // make it far larger than its rows.
-func (t *filesWriter) encodeTable(rows [][]byte) (func(io.Writer) error, error) {
+func (t *filesWriter) encodeTable(file *fileRows) (func(io.Writer) error, error) {
 	var header [][]byte
 	columns := map[string]int{}
 	for i, c := range t.saved.Columns.Fields {
@@ -84,7 +86,7 @@ func (t *filesWriter) encodeTable(rows [][]byte) (func(io.Writer) error, error) 
 	if t.saved.Columns.Incomplete || len(header) == 0 {
 		header = append(header, codecs.AppendJSONString(nil, parquetfile.Rest))
 		cells := make([][]byte, len(header))
-		for _, row := range rows {
+		for _, row := range file.rows {
 			if misfit := fillCells(cells, columns, row); misfit != "" {
 				t.saved.Misfits = parquetfile.Misfits{Rows: t.saved.Misfits.Rows + 1, Member: misfit}
 			}
@@ -93,7 +95,7 @@ func (t *filesWriter) encodeTable(rows [][]byte) (func(io.Writer) error, error) 
 	return func(to io.Writer) error {
 		out, cells := bufio.NewWriterSize(to, textBufferBytes), make([][]byte, len(header))
 		line := appendCells(nil, header)
-		for _, row := range rows {
+		for _, row := range file.rows {
 			_, _ = out.Write(line) // Flush returns the error
 			fillCells(cells, columns, row)
 			line = appendCells(line[:0], cells)

@@ -187,7 +187,7 @@ func (t *filesWriter) writeDeletions(ctx context.Context, s *sweep, stale rowSet
 			}
 			offset := t.saved.Sweep.First + log.Offset(r.number)
 			folder, row := splitter.split(r.value, r.logKey, true, offset)
-			b.add(folder, row, offset)
+			b.add(splitter, folder, row, offset)
 			n++
 		}
 		return nil

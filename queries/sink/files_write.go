@@ -277,7 +277,7 @@ func (t *filesWriter) put(ctx context.Context, encode fileEncoder, files []*file
 	uploads.SetLimit(filesAtOnce)
 	for _, file := range files {
 		name := t.fileName(file)
-		write, err := encode(file.rows)
+		write, err := encode(file)
 		if err != nil {
 			_ = uploads.Wait()
 			return fault.New(fault.Internal, "internal", "encode %s: %w", name, err)
