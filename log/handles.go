@@ -165,6 +165,21 @@ func (t *handles) drop(base Offset) {
 	}
 }
 
+// replace puts a handle for a file that has just replaced another one in the place of the old handle. It returns the
+// new one with a reference.
+func (t *handles) replace(x *index) *handle {
+	t.loading.Lock()
+	defer t.loading.Unlock()
+	t.mu.Lock()
+	if old := t.open[x.base]; old != nil {
+		t.remove(old)
+	}
+	t.mu.Unlock()
+	h := &handle{base: x.base, file: t.file(segmentName(t.dir, x.base), false), index: x, refs: 2}
+	t.adopt(h)
+	return h
+}
+
 // discard releases a handle that is not in the table, and closes it after its last use.
 func (t *handles) discard(h *handle) {
 	t.mu.Lock()

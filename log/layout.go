@@ -21,7 +21,7 @@ type layout struct {
 	next      Offset // after the last record on disk
 	least     Offset // of the next record, see Partition.Continue
 	raftIndex RaftIndex
-	cuts      int // number of times that bytes were removed which a reader may be reading
+	cuts      int // number of times that bytes were removed or replaced which a reader may be reading
 	closed    bool
 }
 

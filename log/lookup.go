@@ -33,7 +33,7 @@ func (r *reader) OffsetAtTime(timeMs int64) (Offset, error) {
 		switch {
 		case errors.Is(err, errTrimmed):
 			continue
-		case err != nil && at.cuts != r.layout.cutCount():
+		case at.cuts != r.layout.cutCount():
 			after = noSegment
 			continue
 		case err != nil:
@@ -64,7 +64,7 @@ func (r *reader) OffsetKeeping(maxBytes int64) (Offset, error) {
 			found = f.base
 			return true
 		})
-		if errors.Is(err, errTrimmed) || err != nil && at.cuts != r.layout.cutCount() {
+		if errors.Is(err, errTrimmed) || at.cuts != r.layout.cutCount() {
 			continue
 		}
 		if err != nil {

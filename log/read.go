@@ -186,6 +186,9 @@ type request struct {
 	repairs  int // how many damaged places may be repaired
 }
 
+// errReplaced means that a read has to be repeated, because it may have used a position of one file in another.
+var errReplaced = errors.New("the segment was replaced during the read")
+
 func (r *reader) readFrames(q request, buf []byte) (Frames, error) {
 	from, maxBytes, as := q.from, q.maxBytes, q.as
 	for tries := 0; ; tries++ {
@@ -206,8 +209,10 @@ func (r *reader) readFrames(q request, buf []byte) (Frames, error) {
 			}
 		}
 		frames, next, err := at.read(from, maxBytes, q.most, r.indexBytes, buf)
+		if err == nil && !r.remember(at, next) {
+			err = errReplaced
+		}
 		if err == nil {
-			r.remember(at, next)
 			at.h.large.note(frames, next.pos-int64(frames.end-frames.start), maxBytes, r.indexBytes, at.cuts)
 		}
 		r.layout.handles.release(at.h)
@@ -258,17 +263,24 @@ func (r *reader) locate(from Offset, tries int) (place, error) {
 				return place{}, fmt.Errorf("open %s: %w", segmentName(r.layout.handles.dir, at.s.base), err)
 			}
 		}
-		r.locateFrame(&at, from, tries)
-		return at, nil
+		if r.locateFrame(&at, from, tries) {
+			return at, nil
+		}
+		r.layout.handles.release(at.h)
 	}
 }
 
-func (r *reader) locateFrame(at *place, from Offset, tries int) {
+// locateFrame sets the position of a place. It returns false if the segment may have been replaced since it was
+// located: then its size, its handle and the hints may belong to different files.
+func (r *reader) locateFrame(at *place, from Offset, tries int) bool {
 	r.layout.mu.Lock()
 	defer r.layout.mu.Unlock()
+	if r.layout.cuts != at.cuts {
+		return false
+	}
 	if h := r.hints[from%hintSlots]; tries == 0 && h.pos != 0 && h.offset == from && h.segment == at.s.base {
 		at.pos, at.offset, at.exact, at.hinted, at.size = h.pos, from, true, true, h.size
-		return
+		return true
 	}
 	at.pos, at.offset = segmentHeaderBytes, at.s.base
 	x := at.h.index
@@ -279,9 +291,10 @@ func (r *reader) locateFrame(at *place, from Offset, tries int) {
 	if i > 0 {
 		at.pos, at.offset = int64(x.entries[i].pos), x.offset(i)
 		at.exact = at.offset == from
-		return
+		return true
 	}
 	at.last = tries > 0
+	return true
 }
 
 // read collects frames. It returns a hint for the next read, or the position of an invalid frame with an error.
@@ -352,11 +365,14 @@ func fillAt(f File, buf []byte, pos, want, end int64) ([]byte, error) {
 // cannot read them.
 func isMissing(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, syscall.EIO) }
 
-// remember keeps a hint for the next read, unless bytes have been cut since at was located.
-func (r *reader) remember(at place, h hint) {
+// remember keeps a hint for the next read. It returns false instead if bytes have been cut or replaced since at was
+// located.
+func (r *reader) remember(at place, h hint) bool {
 	r.layout.mu.Lock()
 	defer r.layout.mu.Unlock()
-	if r.layout.cuts == at.cuts {
-		r.hints[h.offset%hintSlots] = h
+	if r.layout.cuts != at.cuts {
+		return false
 	}
+	r.hints[h.offset%hintSlots] = h
+	return true
 }

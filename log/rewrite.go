@@ -76,7 +76,7 @@ func (p *Partition) Rewrite(w Rewriting) (freedBytes int64, err error) {
 			i++
 			continue
 		}
-		to, err := p.replace(s)
+		to, err := p.replace(s, tempSuffix)
 		if err != nil {
 			return freedBytes, err
 		}
@@ -160,8 +160,10 @@ func (p *Partition) anyDropped(s segment, w *Rewriting) (found bool, err error) 
 type replacement struct {
 	segment
 	p     *Partition
+	name  string // of file, until swap renames it
 	file  File
 	index *index
+	held  *handle // from swap on; it keeps readers from loading the index file of the old segment
 
 	next          frame // not written yet, with these records
 	records       Block
@@ -171,15 +173,17 @@ type replacement struct {
 // replacementFrame is the size from which the records of a frame are written.
 const replacementFrame = 64 << 10
 
-// replace begins a segment in the place of s and perhaps some that follow it.
-func (p *Partition) replace(s segment) (*replacement, error) {
-	name := segmentName(p.dir, s.base) + tempSuffix
+// replace begins a segment in the place of s and perhaps some that follow it. Its file has the name of s with a
+// suffix.
+func (p *Partition) replace(s segment, suffix string) (*replacement, error) {
+	name := segmentName(p.dir, s.base) + suffix
 	file, err := p.options.FS.Create(name)
 	if err != nil {
 		return nil, diskError(err, "create", name)
 	}
 	s.sizeBytes, s.maxTimeMs, s.end, s.rewritten, s.compact = segmentHeaderBytes, noTime, s.base, true, false
-	return &replacement{segment: s, p: p, file: file, index: &index{base: s.base, every: p.options.IndexBytes}}, nil
+	x := &index{base: s.base, every: p.options.IndexBytes}
+	return &replacement{segment: s, p: p, name: name, file: file, index: x}, nil
 }
 
 func (r *replacement) copy(s segment, w *Rewriting) error {
@@ -244,7 +248,7 @@ func (r *replacement) flush() error {
 	putFrameHeader(&header, r.next, []Block{r.records})
 	r.buf = append(append(r.buf[:0], header[:]...), r.records.Bytes...)
 	if _, err := r.file.WriteAt(r.buf, r.sizeBytes); err != nil {
-		return diskError(err, "write", segmentName(r.p.dir, r.base)+tempSuffix)
+		return diskError(err, "write", r.name)
 	}
 	if r.index.wants(r.sizeBytes) {
 		r.index.add(r.next, r.sizeBytes, r.maxTimeMs, r.raftIndex)
@@ -257,8 +261,7 @@ func (r *replacement) flush() error {
 
 // abandon removes the file.
 func (r *replacement) abandon() error {
-	name := segmentName(r.p.dir, r.base) + tempSuffix
-	return errors.Join(r.file.Close(), r.p.options.FS.Remove(name))
+	return errors.Join(r.file.Close(), r.p.options.FS.Remove(r.name))
 }
 
 // commit makes the segment durable, and then puts it in the place of the sources, behind which follows begins.
@@ -275,7 +278,7 @@ func (r *replacement) commit(sources []segment, follows Offset) error {
 		err = r.file.Sync()
 	}
 	if err != nil {
-		return diskError(err, "write", name+tempSuffix)
+		return diskError(err, "write", r.name)
 	}
 	r.synced = r.sizeBytes
 	for free := false; !free; {
@@ -294,15 +297,14 @@ func (r *replacement) commit(sources []segment, follows Offset) error {
 			p.maintenance.Unlock() //lint:ignore SA2001 this only waits for the sync
 		}
 	}
-	for _, s := range sources {
-		p.handles.drop(s.base)
-	}
+	defer p.handles.release(r.held)
 	// From here on, the file is in use.
 	if err := errors.Join(r.file.Close(), p.options.FS.SyncDir(p.dir)); err != nil {
 		return p.fail(diskError(err, "sync", name))
 	}
 	for _, s := range sources[1:] {
-		if err := removeSegment(p.options.FS, p.dir, s.base); err != nil {
+		err := removeSegment(p.options.FS, p.dir, s.base)
+		if p.handles.drop(s.base); err != nil {
 			return err
 		}
 	}
@@ -313,7 +315,8 @@ func (r *replacement) commit(sources []segment, follows Offset) error {
 	return index.Close()
 }
 
-// swap gives the file its name and changes the layout, unless the sources have changed since they were read.
+// swap gives the file its name and changes the layout, unless the sources have changed since they were read. The handle
+// changes at the same moment, so that a reader that finds the new segment cannot get the old file or its index.
 func (r *replacement) swap(sources []segment) error {
 	p := r.p
 	p.layout.mu.Lock()
@@ -323,10 +326,10 @@ func (r *replacement) swap(sources []segment) error {
 		!slices.Equal(p.layout.segments[i:i+len(sources)], sources) {
 		return fault.New(fault.Conflict, "segments_changed", "the segments in %s were removed meanwhile", p.dir)
 	}
-	name := segmentName(p.dir, r.base)
-	if err := p.options.FS.Rename(name+tempSuffix, name); err != nil {
-		return diskError(err, "rename", filepath.Base(name)+tempSuffix)
+	if err := p.options.FS.Rename(r.name, segmentName(p.dir, r.base)); err != nil {
+		return diskError(err, "rename", filepath.Base(r.name))
 	}
+	r.held = p.handles.replace(r.index)
 	p.layout.segments = slices.Replace(p.layout.segments, i, i+len(sources), r.segment)
 	p.layout.cuts++
 	p.reader.hints = [hintSlots]hint{}
@@ -352,7 +355,7 @@ func (p *Partition) exchange(d *Damage, frames []byte) error {
 	}
 	source := p.layout.segments[i]
 	p.layout.mu.Unlock()
-	to, err := p.replace(source)
+	to, err := p.replace(source, ".repair"+tempSuffix) // Rewrite may be replacing the same segment
 	if err != nil {
 		return err
 	}
