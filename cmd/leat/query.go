@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -34,7 +35,7 @@ func (s *session) readSpec(name string) ([]byte, error) {
 	}
 	in, _, err := s.openInput(name)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(refuseSQL(name), err)
 	}
 	defer in.Close()
 	return specFrom(name, in)
@@ -374,7 +375,10 @@ func (s *session) sendSpec(ctx context.Context, c *client.Client, name string, s
 		change, outcome = client.Queries.Rebuild, "is rebuilt with the new spec"
 	}
 	done, err := change(c.Queries(), ctx, name, spec)
-	return s.answer(done.JSON(), err, line("query %s %s", name, outcome))
+	return s.answer(done.JSON(), err, func(w io.Writer) error {
+		s.warn(done.Warnings...)
+		return line("query %s %s", name, outcome)(w)
+	})
 }
 
 // specText returns the spec of a query as its author wrote it, or else indented.

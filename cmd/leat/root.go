@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
 	"leat/cmd/internal/output"
 	"leat/cmd/internal/server"
+	"leat/queries/spec"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -138,6 +140,9 @@ func argumentsOf(c *cobra.Command) []string {
 // error suggests similar subcommands.
 func checkArguments(c *cobra.Command, args []string) error {
 	if c.HasSubCommands() && len(args) > 0 {
+		if err := refuseSQL(args...); err != nil {
+			return err
+		}
 		message := ""
 		c.SuggestionsMinimumDistance = 2
 		if near := c.SuggestionsFor(args[0]); len(near) > 0 {
@@ -157,8 +162,19 @@ func checkArguments(c *cobra.Command, args []string) error {
 	if len(args) >= least && len(args) <= most {
 		return nil
 	}
+	if err := refuseSQL(args...); err != nil && c.HasParent() && c.Parent().Name() == "query" {
+		return err
+	}
 	_, form, _ := strings.Cut(c.Use, " ")
 	return usage("%q takes %s; see %q", c.CommandPath(), cmp.Or(form, "no arguments"), c.CommandPath()+" --help")
+}
+
+// refuseSQL returns an error if one of some arguments that a command cannot use is an SQL statement.
+func refuseSQL(args ...string) error {
+	if slices.ContainsFunc(args, spec.IsSQL) {
+		return usage("%s", spec.NoSQL)
+	}
+	return nil
 }
 
 // clientFlags adds the flags for the connection to a server.
