@@ -16,11 +16,17 @@ import (
 
 // The tests in this file make a mistake, take the remedy from the message, and check the rows that follow from it.
 
-// said returns the refusal or the warnings for a spec.
+// said returns the refusal or the warnings for a spec. It checks that a preview has the same warnings.
 func (m *managed) said(text string) string {
+	m.t.Helper()
 	warnings, err := m.Validate(m.t.Context(), []byte(text))
 	if err != nil {
 		return err.Error()
+	}
+	if len(warnings) > 0 {
+		if p, err := m.Preview(m.t.Context(), []byte(text), 10, 10); err != nil || !slices.Equal(p.Mistakes, warnings) {
+			m.t.Errorf("%s has the warnings %q, and its preview %q, %v", text, warnings, p.Mistakes, err)
+		}
 	}
 	return strings.Join(warnings, "\n")
 }

@@ -36,6 +36,8 @@ type Preview struct {
 	Truncated bool
 	// Gaps has a sentence for each reason why Rows are not all rows that the query would have now.
 	Gaps []string
+	// Mistakes are the warnings of a new query that also concern these rows. Those about waiting for records do not.
+	Mistakes spec.Warnings
 }
 
 // Preview runs a spec over the last records of its topics, the same number from each topic and
@@ -65,6 +67,8 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	if err != nil {
 		return Preview{}, err
 	}
+	names.Records = m.config.Topics
+	mistakes := slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
 	bounded := untilEnd(compiled)
 	var gaps []string
 	for i := range bounded.Sources {
@@ -101,6 +105,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 	}
 	return Preview{
 		Rows: kept.rows, Counts: last.Rows, Late: late.rows, DeadLetters: dead.rows, Truncated: truncated, Gaps: gaps,
+		Mistakes: mistakes,
 	}, nil
 }
 

@@ -166,7 +166,8 @@ type Previewed struct {
 	Late        []json.RawMessage `json:"late"`
 	DeadLetters []json.RawMessage `json:"dead_letters"`
 	Truncated   bool              `json:"truncated"` // time was up
-	// Partial says that Rows are not all rows that the query would have now. Warnings has the reasons.
+	// Partial says that Rows are not all rows that the query would have now. Warnings has the reasons, followed by
+	// what seems to be a mistake in the spec.
 	Partial  bool     `json:"partial,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -198,7 +199,8 @@ func (h *Handler) Preview(req *transport.Request) (a Previewed, err error) {
 	})
 	return Previewed{
 		Rows: transport.NotNil(p.Rows), Counts: p.Counts, Late: transport.NotNil(p.Late),
-		DeadLetters: transport.NotNil(p.DeadLetters), Truncated: p.Truncated, Partial: len(p.Gaps) > 0, Warnings: p.Gaps,
+		DeadLetters: transport.NotNil(p.DeadLetters), Truncated: p.Truncated, Partial: len(p.Gaps) > 0,
+		Warnings: append(p.Gaps, p.Mistakes...),
 	}, err
 }
 
