@@ -400,10 +400,21 @@ func TestRestartDuringRebuild(t *testing.T) {
 		m.create(spec)
 		time.Sleep(time.Minute)
 		m.must(m.Pause)
+		// The new spec may replace the old one before that has written a row. So the replacement is refused for a while.
+		b.Interfere(func(_ int, txn bus.Txn) fakebus.Outcome {
+			for _, doc := range txn.Puts {
+				if strings.Contains(string(doc.Value), `"earlier":`) {
+					return fakebus.Refused
+				}
+			}
+			return fakebus.Pass
+		})
 		if _, err := m.rebuild(strings.Replace(spec, `{"a"`, `{"b"`, 1)); err != nil {
 			t.Fatal(err)
 		}
 		m.must(m.Restart)
+		time.Sleep(10 * time.Second)
+		b.Interfere(nil)
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		old, next := `[{"a":1},{"a":2}]`, `[{"b":1},{"b":2}]`
