@@ -155,6 +155,9 @@ func (f *flow) refused(index, end uint64) {
 	if number > f.number {
 		return
 	}
+	if end >= index {
+		end = 0 // the log has entries of an earlier leader, so its length does not show which messages have arrived
+	}
 	missing := func(s transit) bool { return s.number == number || s.number < number && s.last > end }
 	if i := slices.IndexFunc(f.sent, missing); i >= 0 {
 		f.abandon(i)

@@ -93,6 +93,23 @@ func TestFlowRepairsLosses(t *testing.T) {
 	probe()
 }
 
+// TestFlowRepairsLossesInLongerLog: a replica that has entries of an earlier leader refuses the probe although its log
+// is long enough. Raft ignores that refusal, because it has not sent the probe, and repeats its own message.
+func TestFlowRepairsLossesInLongerLog(t *testing.T) {
+	var f flow
+	wantSent(t, &f, entries(11, 12, 10), true, 11, 12) // the message or its answer is lost
+	for range repeatLimit {
+		wantSent(t, &f, entries(11, 12, 10), false)
+	}
+	wantSent(t, &f, entries(11, 12, 10), true)
+	f.answered(refuses(12, 20))
+	wantSent(t, &f, entries(11, 12, 10), true, 11, 12)
+
+	wantSent(t, &f, entries(11, 14, 10), true, 13, 14) // new entries can take the place of the probe
+	f.answered(refuses(12, 20))
+	wantSent(t, &f, entries(11, 14, 10), true, 11, 12, 13, 14)
+}
+
 // TestFlowLeavesNoGap: entries that follow withheld ones are not sent, also when nothing is in flight.
 func TestFlowLeavesNoGap(t *testing.T) {
 	var f flow
