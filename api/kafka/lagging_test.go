@@ -3,11 +3,14 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -93,5 +96,24 @@ func TestWritesAtLaggingNode(t *testing.T) {
 	}})
 	if err := g.groupStore.Claim(ctx, "g"); err != nil {
 		t.Errorf("a client cannot join a group that its member over HTTP has left: %v", err)
+	}
+}
+
+// minorityNode cannot reach a majority of any shard.
+type minorityNode struct{ Node }
+
+func (minorityNode) Settle(context.Context, uint64) {}
+
+func (minorityNode) Confirm(context.Context, uint64) error {
+	return fault.New(fault.Unavailable, "no_quorum", "the shard has no leader")
+}
+
+// TestTopicExistsWithoutMajority: an application that creates its topics at each start learns that they exist.
+func TestTopicExistsWithoutMajority(t *testing.T) {
+	t.Parallel()
+	g := newRig(t, func(s *Server) { s.config.Node = minorityNode{s.config.Node} })
+	codes := errorCodes(g.dial(t, "boss").must(example(kmsg.CreateTopics, 6, "payroll", "")))
+	if !slices.Equal(codes, []int16{kerr.TopicAlreadyExists.Code}) {
+		t.Errorf("the error codes are %v", codes)
 	}
 }

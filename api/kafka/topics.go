@@ -97,9 +97,9 @@ func (r *call) checkNewTopic(ctx context.Context, asked *kmsg.CreateTopicsReques
 	if err := r.allow(asked.Topic); err != nil {
 		return 0, err
 	}
-	if err := r.server.config.Node.Confirm(ctx, bus.MetaShard); err != nil { // another node may just have deleted it
-		return 0, err
-	}
+	// Another node may just have deleted the topic. Applications create their topics at each start, so the answer that
+	// one exists does not need a majority.
+	r.server.config.Node.Settle(ctx, bus.MetaShard)
 	if _, exists := r.server.config.Node.Topic(asked.Topic); exists {
 		return 0, fault.New(fault.Conflict, "topic_exists", "Topic %q exists", asked.Topic)
 	}
