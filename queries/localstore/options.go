@@ -69,6 +69,7 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	}
 	o.Levels[0] = pebble.LevelOptions{
 		FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey),
+		BlockSize:    s.blockBytes,
 		Compression:  func() *sstable.CompressionProfile { return sstable.NoCompression },
 	}
 	if options.FewAbsent {

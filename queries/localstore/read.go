@@ -17,9 +17,17 @@ func get(r pebble.Reader, dst, key []byte) (value []byte, found bool, err error)
 	return append(dst, value...), true, closer.Close()
 }
 
-func (s *Store) get(r pebble.Reader, dst, key []byte) (value []byte, found bool, err error) {
+// reader returns a snapshot, or the database for nil. The store has to be held.
+func (s *Store) reader(of *pebble.Snapshot) pebble.Reader {
+	if of != nil {
+		return of
+	}
+	return s.db
+}
+
+func (s *Store) get(of *pebble.Snapshot, dst, key []byte) (value []byte, found bool, err error) {
 	err = s.use(func() (err error) {
-		value, found, err = get(r, dst, key)
+		value, found, err = get(s.reader(of), dst, key)
 		return err
 	})
 	return value, found && err == nil, err
@@ -27,12 +35,12 @@ func (s *Store) get(r pebble.Reader, dst, key []byte) (value []byte, found bool,
 
 // Get appends the value of a key to dst. For many keys, or keys that may not exist, Cursor.SeekPrefixGE is faster.
 func (s *Store) Get(dst, key []byte) (value []byte, found bool, err error) {
-	return s.get(s.db, dst, key)
+	return s.get(nil, dst, key)
 }
 
 // NewCursor returns a cursor that sees the batches so far, and no later ones. It sees the keys that are not less than
 // from, and less than to. Each may be nil, and must not change while the cursor is open.
-func (s *Store) NewCursor(from, to []byte) (*Cursor, error) { return s.newCursor(s.db, from, to) }
+func (s *Store) NewCursor(from, to []byte) (*Cursor, error) { return s.newCursor(nil, from, to) }
 
 // Snapshot is the contents of a store at one time. It is safe for concurrent use. Until it is closed, the store keeps
 // the values that have been replaced since.
@@ -91,7 +99,7 @@ type Cursor struct {
 	value []byte
 }
 
-func (s *Store) newCursor(r pebble.Reader, from, to []byte) (*Cursor, error) {
+func (s *Store) newCursor(of *pebble.Snapshot, from, to []byte) (*Cursor, error) {
 	if err := s.hold(); err != nil {
 		return nil, err
 	}
@@ -100,7 +108,7 @@ func (s *Store) newCursor(r pebble.Reader, from, to []byte) (*Cursor, error) {
 	}
 	c := &Cursor{store: s}
 	err := s.use(func() (err error) {
-		c.iter, err = r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to, UseL6Filters: true})
+		c.iter, err = s.reader(of).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to, UseL6Filters: true})
 		return err
 	})
 	if err != nil {

@@ -26,12 +26,16 @@ var (
 
 // Store is an open store. It is safe for concurrent use.
 type Store struct {
-	folder   *Folder
-	name     string
-	files    *files
-	memtable int64 // size of a memtable in bytes
-	options  *pebble.Options
-	db       *pebble.DB
+	folder    *Folder
+	name      string
+	files     *files
+	memtable  int64 // size of a memtable in bytes
+	described Options
+	// These two are replaced by reopen, which holds writing and mu, and is the only user at that time.
+	options *pebble.Options
+	db      *pebble.DB
+	// blockBytes is the size of the blocks in new tables, see blocks.go. It is guarded by writing.
+	blockBytes int
 
 	err      atomic.Pointer[fault.Error] // set when it fails or is closed
 	ended    chan struct{}               // closed then
@@ -50,7 +54,7 @@ type Store struct {
 
 func newStore(f *Folder, name string) *Store {
 	s := &Store{
-		folder: f, name: name, users: 1,
+		folder: f, name: name, users: 1, blockBytes: minBlockBytes,
 		ended: make(chan struct{}), progress: make(chan struct{}, 1), released: make(chan struct{}),
 		closing: make(chan struct{}),
 	}
@@ -60,7 +64,7 @@ func newStore(f *Folder, name string) *Store {
 
 func (s *Store) open(options Options) error {
 	return s.use(func() (err error) {
-		s.options = s.pebbleOptions(options)
+		s.described, s.options = options, s.pebbleOptions(options)
 		if s.db, err = pebble.Open(s.folder.path(s.name), s.options); err != nil {
 			return err
 		}

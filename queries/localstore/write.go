@@ -1,7 +1,9 @@
 package localstore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -139,25 +141,34 @@ func (s *Store) Flush(ctx context.Context) error {
 // a Batch. Its methods copy their arguments.
 type Table struct {
 	writer *sstable.Writer
+	index  indexEstimate
 	err    error
 }
 
 // Put sets the value of a key.
 func (t *Table) Put(key, value []byte) {
-	if t.err == nil {
+	if t.admits(key, value) {
 		t.err = t.writer.Set(key, value)
 	}
 }
 
 // Delete removes a key.
 func (t *Table) Delete(key []byte) {
-	if t.err == nil {
+	if t.admits(key, nil) {
 		t.err = t.writer.Delete(key)
 	}
 }
 
+// admits reports whether the table is still being written.
+func (t *Table) admits(key, value []byte) bool {
+	if t.err == nil {
+		t.err = t.index.add(key, value)
+	}
+	return t.err == nil
+}
+
 // Ingest is like Batch.Commit and Flush, for the changes that fill writes. They go straight to a file, which takes less
-// time and memory if they are many.
+// time and memory if they are many. fill may be called more than once, and has to write the same each time.
 func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -169,17 +180,12 @@ func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) 
 	}
 	return s.write(ctx, position, func() error {
 		path := s.files.PathJoin(s.folder.path(s.name), "new.sst")
-		file, err := s.files.Create(path, vfs.WriteCategoryUnspecified)
-		if err != nil {
-			return err
+		err := s.writeTable(path, position, fill)
+		for errors.Is(err, errSmallBlocks) {
+			err = s.writeTable(path, position, fill)
 		}
-		options := s.options.MakeWriterOptions(0, s.db.TableFormat())
-		options.DisableValueBlocks = true // see pebbleOptions
-		t := Table{writer: sstable.NewWriter(objstorageprovider.NewFileWritable(file), options)}
-		fill(&t)
-		t.Put([]byte(KeyLimit), position)
-		if err = t.writer.Close(); t.err != nil {
-			err = t.err
+		if err == nil {
+			err = s.reopen()
 		}
 		if err == nil {
 			err = s.db.Ingest(context.WithoutCancel(ctx), []string{path})
@@ -189,4 +195,23 @@ func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) 
 		}
 		return err
 	})
+}
+
+// writeTable writes the file for Ingest. After errSmallBlocks, it has raised s.blockBytes.
+func (s *Store) writeTable(path string, position []byte, fill func(*Table)) error {
+	file, err := s.files.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	options := s.options.MakeWriterOptions(0, s.db.TableFormat())
+	options.DisableValueBlocks = true // see pebbleOptions
+	options.BlockSize, options.IndexBlockSize = s.blockBytes, s.blockBytes
+	t := Table{
+		writer: sstable.NewWriter(objstorageprovider.NewFileWritable(file), options),
+		index:  indexEstimate{blockBytes: s.blockBytes},
+	}
+	fill(&t)
+	t.Put([]byte(KeyLimit), position)
+	s.blockBytes = t.index.blockBytes
+	return cmp.Or(t.err, t.writer.Close())
 }

@@ -1,0 +1,72 @@
+package localstore
+
+import (
+	"errors"
+	"math/bits"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// The index of a table has an entry for each block: as much of a key as is needed to tell it from the next one. If keys
+// are as long as a block and differ only at their ends, each level of the index is as large as the table. Its top level
+// is read as a whole for each seek and does not fit in the cache, so a few cursors would take hundreds of megabytes.
+//
+// So a store makes its blocks larger when Ingest meets such keys. It begins with small blocks whenever it is opened,
+// because they are faster for all other keys.
+
+const (
+	minBlockBytes = 4 << 10
+	maxBlockBytes = 1 << 20
+	// keysPerBlock is how many entries of the index should fit in a block.
+	keysPerBlock = 16
+	// An index is too large if it has more than smallIndexBytes, and more than 1/indexShare of the size of the table.
+	smallIndexBytes = 256 << 10
+	indexShare      = 8
+)
+
+var errSmallBlocks = errors.New("the blocks are too small for the keys")
+
+// indexEstimate estimates the size of the index of a table while that is written.
+type indexEstimate struct {
+	blockBytes   int
+	table, index int    // bytes
+	last         []byte // the last long key
+}
+
+// add counts an entry. If the index has become too large, it raises blockBytes and returns errSmallBlocks.
+func (e *indexEstimate) add(key, value []byte) error {
+	size := len(key) + len(value)
+	if e.table += size; len(key)*keysPerBlock <= e.blockBytes || e.blockBytes == maxBlockBytes {
+		return nil
+	}
+	shared := 0
+	for shared < min(len(key), len(e.last)) && key[shared] == e.last[shared] {
+		shared++
+	}
+	e.last = append(e.last[:0], key...)
+	e.index += shared * min(size, e.blockBytes) / e.blockBytes
+	if e.index <= max(smallIndexBytes, e.table/indexShare) || shared*keysPerBlock <= e.blockBytes {
+		return nil
+	}
+	e.blockBytes = min(1<<bits.Len(uint(shared*keysPerBlock-1)), maxBlockBytes)
+	return errSmallBlocks
+}
+
+// reopen makes compactions use s.blockBytes, which Pebble accepts only when it is opened. If a cursor or a snapshot is
+// open, that is left to a later call. The caller is in Store.use and holds writing, and all batches have been flushed.
+func (s *Store) reopen() (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.options.Levels[0].BlockSize == s.blockBytes || s.closed || s.users > 2 { // the caller, and 1 until Close
+		return nil
+	}
+	db := s.db
+	s.db, s.options = nil, s.pebbleOptions(s.described)
+	if err = db.Close(); err == nil {
+		s.db, err = pebble.Open(s.folder.path(s.name), s.options)
+	}
+	if err != nil {
+		s.Fail(err) // also if the disk is full, because there is no database to continue with
+	}
+	return err
+}
