@@ -129,7 +129,7 @@ func (p *Part) fill(n int) {
 		if _, cached := p.find(hash, name); !cached {
 			p.add(hash, name, value, 0)
 		}
-		n -= 1 + len(value)>>10
+		n -= Weight(name, value)
 		return n > 0
 	})
 	if p.filled != nil {

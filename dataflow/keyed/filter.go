@@ -79,7 +79,7 @@ func (p *Part) noteAbsentKey() {
 	n := filterKeys
 	f.after = p.readDisk(f.after, func(name, value []byte) bool {
 		p.addToFilter(name)
-		n -= 1 + len(value)>>8
+		n -= 1 + (len(name)+len(value))>>8
 		return n > 0
 	})
 	f.ready = f.after == nil

@@ -78,3 +78,30 @@ func TestMemoryShrinksWithTheEntries(t *testing.T) {
 		runtime.KeepAlive(&disk)
 	}
 }
+
+// A step over entries on disk reads few of them if they are large, whether the bytes are in the member or in the value.
+func TestStepsOverLargeEntries(t *testing.T) {
+	t.Parallel()
+	const entries, step, size = 200, 100, 20 << 10
+	for _, inMember := range []bool{false, true} {
+		var store keyed.Store
+		var disk keyedtest.Disk
+		m := keyed.NewMultimap()
+		store.Add(0, &m.Space)
+		for i := range entries {
+			member, value := fmt.Append(nil, i), make([]byte, size)
+			if inMember {
+				member, value = append(member, value...), nil
+			}
+			m.Insert(nil, member, value)
+		}
+		store.Snapshot(&disk, false)
+		store.Evict(&disk, 0)
+		visited := 0
+		m.Walk(&keyed.Walk{}, step, func(keyed.Entry) { visited++ })
+		err := store.Fill(1<<30, step)
+		if filled := store.Usage().Memory / size; err != nil || visited != 5 || filled != 5 {
+			t.Errorf("in the member %v: %d entries are visited and %d read into memory, %v", inMember, visited, filled, err)
+		}
+	}
+}

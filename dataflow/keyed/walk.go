@@ -80,6 +80,10 @@ func (p *Part) walk(w *position, n *int, visit func(name, value []byte)) (done b
 	return true
 }
 
+// Weight returns how many entries an entry counts for in work that is limited by their number, so that few large ones
+// are read into memory at once. The name may be as long as the value.
+func Weight(name, value []byte) int { return 1 + (len(name)+len(value))>>10 }
+
 func (p *Part) walkDisk(w *position, n *int, visit func(name, value []byte)) (done bool) {
 	if *n <= 0 {
 		return false
@@ -87,7 +91,7 @@ func (p *Part) walkDisk(w *position, n *int, visit func(name, value []byte)) (do
 	var read [][2][]byte
 	w.after = p.readDisk(w.after, func(name, value []byte) bool {
 		read = append(read, [2][]byte{p.keep(name), p.keep(value)})
-		*n -= 1 + len(value)>>10 // so that few large values are in memory at once
+		*n -= Weight(name, value)
 		return *n > 0
 	})
 	for _, e := range read {

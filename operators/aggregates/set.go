@@ -154,8 +154,8 @@ func (s *sets) discard(b *bag) {
 	}
 }
 
-// Sweep deletes about n values of the owner's discarded sets. all says that all sets have been discarded, and that some
-// owner still has values.
+// Sweep deletes about n values of the owner's discarded sets, or fewer long ones, see keyed.Weight. all says that all
+// sets have been discarded, and that some owner still has values.
 func (s *Stored) Sweep(n int, all bool) {
 	if in := s.sets; all { // unlike a scan, a walk does not have to sort the members
 		in.members.Part(in.owner).Walk(&in.inMembers, n, func(e keyed.Entry) { in.members.Delete(e.Key, e.Member) })
@@ -185,15 +185,15 @@ func (s *sets) sweep(n int) {
 			continue
 		}
 		var members [][]byte
-		for member := range s.members.Scan(s.sweeping, s.swept) {
-			if members = append(members, member); len(members) == n {
+		for member, value := range s.members.Scan(s.sweeping, s.swept) {
+			if members, n = append(members, member), n-keyed.Weight(member, value); n <= 0 {
 				break
 			}
 		}
 		for _, s.swept = range members {
 			s.members.Delete(s.sweeping, s.swept)
 		}
-		if n -= len(members); n > 0 {
+		if n > 0 {
 			s.unused.Delete(s.sweeping)
 			s.sweeping, s.swept = nil, nil
 		}
