@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -66,8 +67,11 @@ func describeCrashes(s *Status, q *catalogue.Query) {
 		s.Warnings = append(s.Warnings, what+"; the query starts when no other one is catching up")
 		return
 	}
-	s.Error = fmt.Sprintf(`paused because %s; change the query or give the node more memory, then "leat query resume %s"`,
-		what, q.Name)
+	remedy := "report the crash and change the query"
+	if strings.Contains(c.Cause, "memory") { // the catalogue has only the text, which may be from an older release
+		remedy = "change the query, give the node more memory, or start it with a lower --max-state-bytes"
+	}
+	s.Error = fmt.Sprintf(`paused because %s; %s, then "leat query resume %s"`, what, remedy, q.Name)
 }
 
 // crashGuard decides when the runs of a node start. It is safe for concurrent use.

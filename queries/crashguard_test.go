@@ -146,7 +146,8 @@ func TestCrashLoopPausesTheQuery(t *testing.T) {
 				}
 				for i, s := range m.List(t.Context()) {
 					if strings.HasPrefix(c.namespaces[i], "fatal") {
-						if s.State != statePaused || !strings.Contains(s.Error, "ran out of memory") {
+						if s.State != statePaused || !strings.Contains(s.Error, "ran out of memory") ||
+							!strings.Contains(s.Error, "lower --max-state-bytes") {
 							t.Errorf("%s is %s: %q", c.namespaces[i], s.State, s.Error)
 						}
 					} else if s.State != stateRunning || s.Rows.Out != 1 || s.Error != "" || len(s.Warnings) > 0 {
