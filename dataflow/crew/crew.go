@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/internal/headroom"
 )
 
 // Config configures a Crew.
@@ -154,8 +155,9 @@ func (c *Crew) join(f *fork, member int) {
 func (c *Crew) run(f *fork, number int) {
 	r := &f.results[number]
 	defer func() {
-		r.panic = recover()
-		fault.LogPanic(c.config.Logger, "a task of a query", r.panic)
+		if r.panic = recover(); !headroom.IsShortage(r.panic) {
+			fault.LogPanic(c.config.Logger, "a task of a query", r.panic)
+		}
 		if f.left.Add(^uint64(0)) == 0 {
 			close(f.done)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/internal/headroom"
 	"leat/operators/internal/entry"
 )
 
@@ -36,12 +37,16 @@ type collected struct {
 }
 
 func (items) add(_ *accumulator, _ *Groups, b *bag, in *operand) {
+	const head = 48 // bytes of an item besides its text, at most
+	if len(b.list) > maxWholeBytes {
+		b.list = headroom.Grow(b.list, head+len(in.v.Str))
+	}
 	b.list = entry.AppendValue(binary.LittleEndian.AppendUint64(b.list, uint64(in.t)), in.v)
 	b.items++
 }
 
 func (items) join(_ *accumulator, b, from *bag) {
-	b.list, b.items = append(b.list, from.list...), b.items+from.items
+	b.list, b.items = append(headroom.Grow(b.list, len(from.list)), from.list...), b.items+from.items
 }
 
 func (items) result(a *accumulator, parts []Partial) codecs.Value {
@@ -55,7 +60,8 @@ func (items) result(a *accumulator, parts []Partial) codecs.Value {
 		t     dataflow.Time
 		value int // in values
 	}
-	values, order := make([]codecs.Value, 0, n), make([]ranked, 0, n)
+	values, order := headroom.Make[codecs.Value](n), headroom.Make[ranked](n)
+	var read headroom.Meter
 	decode := func(list []byte) {
 		for r := readerOf(list); len(r.Src) > 0 && !r.Bad; {
 			item := r.item()
@@ -66,6 +72,7 @@ func (items) result(a *accumulator, parts []Partial) codecs.Value {
 		b := part.bag(a)
 		if b.set != nil {
 			for _, list := range a.sets.members.Scan(a.sets.key(b.set, 0), nil) {
+				read.Add(len(list))
 				decode(list)
 			}
 		}
@@ -86,8 +93,16 @@ func arrayValue(n int, element func(i int) codecs.Value) codecs.Value {
 	for i := range n { // the array may be as large as the whole state, so it is not grown and copied step by step
 		size += len(element(i).Str) + len(`"",`)
 	}
-	text := append(make([]byte, 0, size), '[')
+	// Numbers and escapes make the text longer than size. A large one must not be grown by append.
+	const large, longestElement = 1 << 20, len(`\u0000`)*MaxTextBytes + 64
+	if size > large {
+		size += longestElement
+	}
+	text := append(headroom.Make[byte](size), '[')
 	for i := range n {
+		if len(text) > large {
+			text = headroom.Grow(text, longestElement)
+		}
 		if i > 0 {
 			text = append(text, ',')
 		}
@@ -150,7 +165,7 @@ func (items) restoreValue(_ *accumulator, key, value []byte, b *bag) (ok bool) {
 	// The state log may repeat an earlier item. If it begins with a rewrite, it may also have later ones too early, and
 	// has them again when the rewrite gets there.
 	if binary.BigEndian.Uint64(key) == uint64(b.items) {
-		b.list = append(b.list, value...)
+		b.list = append(headroom.Grow(b.list, len(value)), value...)
 		b.items++
 		b.saved = place{b.items, len(b.list)}
 	}
@@ -182,7 +197,7 @@ func eachItem(member, value []byte, visit func(number uint64, item []byte)) {
 
 func (items) load(a *accumulator, s *set, b *bag) {
 	for _, list := range a.sets.members.Scan(a.sets.key(s, 0), nil) {
-		b.list = append(b.list, list...)
+		b.list = append(headroom.Grow(b.list, len(list)), list...)
 	}
 	b.items += int(s.members)
 }

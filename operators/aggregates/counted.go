@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"leat/codecs"
+	"leat/internal/headroom"
 )
 
 // The results of functions over tables, from the values of a group and their numbers. Values are in the form of group
@@ -60,13 +61,15 @@ func countedRanks(greatest bool, lists listing) *tallies {
 	return &tallies{arranged: arrangedFor(greatest), lists: lists, of: func(a *accumulator, r *reading) codecs.Value {
 		slots := r.sorted().slots()
 		var values []codecs.Value
+		var decoded headroom.Meter
 		for i := range slots {
 			slot := slots[i]
 			if greatest {
 				slot = slots[len(slots)-1-i]
 			}
 			for n := r.total.words[slot]; n > 0 && (a.param == 0 || int64(len(values)) < a.param); n-- {
-				values = append(values, a.keyValue(r.total.Key(slot)))
+				decoded.Add(len(r.total.Key(slot)))
+				values = append(headroom.Grow(values, 1), a.keyValue(r.total.Key(slot)))
 			}
 		}
 		return arrayValue(len(values), func(i int) codecs.Value { return values[i] })

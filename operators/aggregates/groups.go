@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"leat/dataflow"
+	"leat/internal/headroom"
 )
 
 // Groups has the partial aggregates of groups: a hash table that maps group keys to slots, and for each slot its key
@@ -60,7 +61,10 @@ func (p *Groups) Recycle() {
 func (p *Groups) OmitBags() { p.bags, p.bagless = make([]bag, p.bagWidth), true }
 
 // ownBags undoes OmitBags.
-func (p *Groups) ownBags() { p.bags, p.bagless = make([]bag, p.Len()*p.bagWidth), false }
+func (p *Groups) ownBags() {
+	n := p.Len() * p.bagWidth
+	p.bags, p.bagless = headroom.Make[bag](n)[:n], false
+}
 
 // home returns the bits of a hash that choose its place in a table. The lowest byte is the key group, and the keys of
 // an owner have only some of these.
@@ -103,14 +107,14 @@ func (p *Groups) insert(at, hash uint64, key []byte) uint32 {
 
 // setKey sets the key of the slot that was added last.
 func (p *Groups) setKey(key []byte) {
-	p.keys = append(p.keys, key...)
-	p.ends = append(p.ends, len(p.keys))
+	p.keys = append(headroom.Grow(p.keys, len(key)), key...)
+	p.ends = append(headroom.Grow(p.ends, 1), len(p.keys))
 }
 
 // AddSlot adds a slot without a key.
 func (p *Groups) AddSlot(hash uint64) uint32 {
 	slot := uint32(len(p.hashes))
-	p.hashes = append(p.hashes, hash)
+	p.hashes = append(headroom.Grow(p.hashes, 1), hash)
 	p.words = append(withRoom(p.words, p.width), make([]uint64, p.width)...)
 	if p.bagWidth > 0 && !p.bagless {
 		p.bags = append(withRoom(p.bags, p.bagWidth), make([]bag, p.bagWidth)...)
@@ -118,14 +122,17 @@ func (p *Groups) AddSlot(hash uint64) uint32 {
 	return slot
 }
 
-// withRoom adds half to the capacity of a list of medium size that has no room for n more elements. With append alone,
-// which adds a quarter, each element would be copied twice as often.
+// withRoom returns a list with room for n more elements. It adds half to the capacity of a list of medium size. With
+// append alone, which adds a quarter, each element would be copied twice as often.
 func withRoom[T any](list []T, n int) []T {
 	const least, most = 64 << 10, 16 << 20 // bytes
-	if size := len(list) * int(unsafe.Sizeof(*new(T))); len(list)+n <= cap(list) || size < least || size > most {
+	if len(list)+n <= cap(list) {
 		return list
 	}
-	return append(make([]T, 0, len(list)+max(len(list)/2, n)), list...)
+	if size := len(list) * int(unsafe.Sizeof(*new(T))); size < least || size > most {
+		return headroom.Grow(list, n)
+	}
+	return append(headroom.Make[T](len(list)+max(len(list)/2, n)), list...)
 }
 
 // Reserve makes room for n more slots.
@@ -148,7 +155,7 @@ const fewGroups = 1 << 16
 
 // rehash makes a new hash table. places is a power of two.
 func (p *Groups) rehash(places int) {
-	p.table = make([]uint32, places)
+	p.table = headroom.Make[uint32](places)[:places]
 	mask := uint64(len(p.table) - 1)
 	for slot, hash := range p.hashes {
 		i := home(hash) & mask
@@ -223,8 +230,8 @@ func (p *Groups) Capacity() int64 {
 // Trim frees the spare capacity. The slots must have keys, and they keep their numbers. No values may be deferred.
 func (p *Groups) Trim() {
 	p.deferred = nil
-	p.hashes, p.ends, p.keys = slices.Clone(p.hashes), slices.Clone(p.ends), slices.Clone(p.keys)
-	p.words, p.text, p.bags = slices.Clone(p.words), slices.Clone(p.text), slices.Clone(p.bags)
+	p.hashes, p.ends, p.keys = headroom.Clone(p.hashes), headroom.Clone(p.ends), headroom.Clone(p.keys)
+	p.words, p.text, p.bags = headroom.Clone(p.words), headroom.Clone(p.text), headroom.Clone(p.bags)
 	p.Changed.trim()
 	p.Dirty.trim()
 	places := minPlaces
@@ -262,7 +269,7 @@ func (p *Groups) store(place uint64, s string) uint64 {
 	}
 	p.unused += int(n)
 	at = uint64(len(p.text))
-	p.text = append(p.text, s...)
+	p.text = append(headroom.Grow(p.text, len(s)), s...)
 	return at<<textLengthBits | uint64(len(s))
 }
 
@@ -272,7 +279,8 @@ func (l *List) Compact(p *Groups) {
 	if p.unused < 1<<10+p.Len() || 2*p.unused < len(p.text) {
 		return
 	}
-	text := make([]byte, 0, 2*(len(p.text)-p.unused))
+	used := len(p.text) - p.unused
+	text := headroom.Make[byte](used + min(used, headroom.Step))
 	for slot := range p.Len() {
 		for i := range l.all {
 			for _, at := range l.all[i].placesIn(p) {
@@ -320,8 +328,8 @@ func (p *Groups) Retain(live func(slot uint32) bool) (moved []uint32) {
 		copy(p.bags[int(to)*p.bagWidth:], p.bags[from*p.bagWidth:(from+1)*p.bagWidth])
 		to++
 	}
-	p.hashes = slices.Clone(p.hashes[:to])
-	p.words, p.bags = slices.Clone(p.words[:int(to)*p.width]), slices.Clone(p.bags[:int(to)*p.bagWidth])
+	p.hashes = headroom.Clone(p.hashes[:to])
+	p.words, p.bags = headroom.Clone(p.words[:int(to)*p.width]), headroom.Clone(p.bags[:int(to)*p.bagWidth])
 	p.Changed.renumber(live, moved)
 	p.Dirty.renumber(live, moved)
 	return moved

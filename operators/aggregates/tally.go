@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/headroom"
 )
 
 // tallies counts the occurrences of each distinct value of a group. Equal values such as 1 and 1.0 are the same value,
@@ -191,8 +192,8 @@ func sumOf(all []*tally) *tally {
 // copyCounts returns a new tally with the same values and counts.
 func (t *tally) copyCounts() *tally {
 	return &tally{gone: t.gone, unkeyed: t.unkeyed, Groups: Groups{
-		width: 1, table: slices.Clone(t.table), hashes: slices.Clone(t.hashes), ends: slices.Clone(t.ends),
-		keys: slices.Clone(t.keys), words: slices.Clone(t.words),
+		width: 1, table: headroom.Clone(t.table), hashes: headroom.Clone(t.hashes), ends: headroom.Clone(t.ends),
+		keys: headroom.Clone(t.keys), words: headroom.Clone(t.words),
 	}}
 }
 

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
-	"slices"
 	"unsafe"
 
 	"leat/codecs"
+	"leat/internal/headroom"
 )
 
 // uniques has the different values of a group in the order of their arrival, and a hash table to find them. Values are
@@ -230,7 +230,7 @@ func (u *uniques) add(x unique) (bytes int) {
 // grow makes room for so many more bytes in the list.
 func (u *uniques) grow(size int) {
 	const doubledBytes = 1 << 20
-	u.list = slices.Grow(u.list, max(2*wordBytes, min(len(u.list), doubledBytes))+size)
+	u.list = headroom.Grow(u.list, max(2*wordBytes, min(len(u.list), doubledBytes))+size)
 }
 
 func isCrowded(values uint32, places int) bool { return 4*int(values) > 3*places }
@@ -244,10 +244,10 @@ func (u *uniques) index() {
 	}
 	if needed := uint8(bits.Len(uint(len(u.list)))); needed <= 32 && u.wide == nil {
 		u.offsetBits = min(needed+spareBits, 32)
-		u.table = fillIndex(u, make([]uint32, places))
+		u.table = fillIndex(u, headroom.Make[uint32](places)[:places])
 	} else {
 		u.offsetBits = needed + spareBits
-		u.table, u.wide = nil, fillIndex(u, make([]uint64, places))
+		u.table, u.wide = nil, fillIndex(u, headroom.Make[uint64](places)[:places])
 	}
 }
 
@@ -289,8 +289,8 @@ func (u *uniques) addAll(from *uniques, at int) {
 // clone returns new uniques with the same values.
 func (u *uniques) clone() *uniques {
 	return &uniques{
-		list:  append(make([]byte, 0, len(u.list)+wordBytes), u.list...),
-		table: slices.Clone(u.table), wide: slices.Clone(u.wide), n: u.n, offsetBits: u.offsetBits,
+		list:  append(headroom.Make[byte](len(u.list)+wordBytes), u.list...),
+		table: headroom.Clone(u.table), wide: headroom.Clone(u.wide), n: u.n, offsetBits: u.offsetBits,
 	}
 }
 

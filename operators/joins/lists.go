@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/dataflow/rows"
+	"leat/internal/headroom"
 )
 
 // sideRows has the rows of one side that the watermark has passed.
@@ -183,7 +184,7 @@ func doubled[T any](s []T, n int) []T {
 	if n <= cap(s)-len(s) {
 		return s
 	}
-	return slices.Grow(s, max(n, len(s)))
+	return headroom.Grow(s, max(n, len(s)))
 }
 
 // link adds a row at the end of the list of its key.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
+	"leat/internal/headroom"
 	"leat/operators/aggregates"
 	"leat/operators/internal/grouping"
 )
@@ -73,7 +74,7 @@ func (o *owner) collectGroup(w dataflow.Time) {
 		for _, p := range o.partials[c.from:c.to] {
 			o.stores[p.Order].slots[p.Slot].leaving = true
 		}
-		o.closing = append(o.closing, c)
+		o.closing = append(headroom.Grow(o.closing, 1), c)
 	}
 }
 
@@ -98,7 +99,7 @@ func (o *owner) nextSession() (c closedSession, found bool) {
 	for c.end = c.start + 1; oldest >= 0 && o.cursors[oldest].first() < c.end; oldest = o.oldest() {
 		at := &o.cursors[oldest]
 		c.end = max(c.end, at.end(at.at))
-		o.partials = append(o.partials, at.cells.Partial(at.at, int32(at.source)))
+		o.partials = append(headroom.Grow(o.partials, 1), at.cells.Partial(at.at, int32(at.source)))
 		o.skip(oldest)
 	}
 	c.to, c.prefix = int32(len(o.partials)), grouping.KeyPrefix(c.key)

@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/dataflow/rows"
+	"leat/internal/headroom"
 	"leat/operators/aggregates"
 )
 
@@ -210,11 +211,11 @@ func (s *store) add(hash uint64, key []byte, t dataflow.Time) uint32 {
 		s.cells.Reuse(slot, hash)
 	} else {
 		slot = s.cells.AddSlot(hash)
-		s.slots = append(s.slots, session{})
+		s.slots = append(headroom.Grow(s.slots, 1), session{})
 	}
 	s.slots[slot] = session{key: uint64(len(s.keys))<<keyLengthBits | uint64(len(key)), first: t, last: t, born: t,
 		live: true}
-	s.keys = append(s.keys, key...)
+	s.keys = append(headroom.Grow(s.keys, len(key)), key...)
 	s.starts.lower(slot, t)
 	s.arm(slot)
 	return slot
@@ -283,7 +284,8 @@ func (s *store) settle() {
 	if s.unusedKeys < 64<<10 || 2*s.unusedKeys < len(s.keys) {
 		return
 	}
-	keys := make([]byte, 0, 2*(len(s.keys)-s.unusedKeys))
+	used := len(s.keys) - s.unusedKeys
+	keys := headroom.Make[byte](used + min(used, headroom.Step))
 	for slot := range s.slots {
 		if x := &s.slots[slot]; x.live {
 			key := s.groupKey(uint32(slot))
@@ -304,7 +306,7 @@ func (s *store) shrink() {
 	}
 	s.rewrite.renumber(s.slots)
 	moved := s.cells.Retain(func(slot uint32) bool { return s.slots[slot].live })
-	s.slots, s.unused = slices.Clone(slices.DeleteFunc(s.slots, func(x session) bool { return !x.live })), nil
+	s.slots, s.unused = headroom.Clone(slices.DeleteFunc(s.slots, func(x session) bool { return !x.live })), nil
 	for slot := range s.slots {
 		x := &s.slots[slot]
 		x.newer, x.older = moved[x.newer], moved[x.older]

@@ -1,6 +1,9 @@
 package sessions
 
-import "leat/dataflow"
+import (
+	"leat/dataflow"
+	"leat/internal/headroom"
+)
 
 // timer fires for a slot when the watermark reaches at.
 type timer struct {
@@ -29,7 +32,7 @@ func (h timers) dueAt(w dataflow.Time) (n int) {
 }
 
 func (h *timers) push(t timer) {
-	list := append(*h, t)
+	list := append(headroom.Grow(*h, 1), t)
 	at := len(list) - 1
 	for at > 0 {
 		above := (at - 1) / 2

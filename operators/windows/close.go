@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
+	"leat/internal/headroom"
 	"leat/operators"
 	"leat/operators/internal/grouping"
 )
@@ -89,7 +90,7 @@ func (a *Aggregate) begin(end dataflow.Time) {
 	a.list(&a.closing, end, func(o *owner, s *grouping.Scratch) *listing {
 		l := o.closing.cover(a.spanOf(end), s.List)
 		for i, p := range l.parts {
-			l.entries = slices.Grow(l.entries, p.Len())
+			l.entries = headroom.Grow(l.entries, p.Len())
 			for slot := range uint32(p.Len()) {
 				if key := p.Key(slot); a.progress.holds(key) {
 					l.add(key, i, slot)

@@ -7,7 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"leat/codecs"
+	"leat/internal/headroom"
 	"leat/operators/aggregates"
 )
 
@@ -58,7 +58,7 @@ func compareKeys(l *listing, x *ranked, other *listing, y *ranked) int {
 
 // arrange sorts the entries and finds the groups.
 func (l *listing) arrange() {
-	l.spare = codecs.Resize(l.spare, len(l.entries))
+	l.spare = headroom.Grow(l.spare[:0], len(l.entries))[:len(l.entries)]
 	l.sort(l.entries)
 	for i := range l.entries {
 		if i == 0 || compareKeys(l, &l.entries[i-1], l, &l.entries[i]) != 0 {

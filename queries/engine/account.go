@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/internal/headroom"
 )
 
 // The state of a job is measured after each step. Within a step, few records can add gigabytes to it, so the operators
@@ -25,34 +26,47 @@ type stateAccount struct {
 	spills bool // charges may be for keyed state that goes to disk after the step
 	// What helps if the state exceeds the limit or the budget.
 	limitAdvice, budgetAdvice string
+	memoryAdvice              string // or if the process runs out of memory
 
 	measured int64        // state at the last call of settle
 	grown    atomic.Int64 // since then
+	watch    growthWatch
 }
 
 // Charge implements dataflow.Account.
 func (a *stateAccount) Charge(bytes int64) error {
-	switch grown := a.grown.Add(bytes); {
-	case grown <= uncheckedGrowth:
+	grown := a.grown.Add(bytes)
+	if grown <= uncheckedGrowth {
 		return nil
-	case a.spills:
-		return a.reserve(a.measured + grown)
-	default:
-		return a.check(a.measured + grown)
 	}
+	if grown/headroom.Step != (grown-bytes)/headroom.Step {
+		if err := headroom.Check(headroom.Step); err != nil {
+			return a.explainShortage(err)
+		}
+	}
+	if a.spills {
+		return a.reserve(a.measured + grown)
+	}
+	return a.check(a.measured + grown)
 }
 
 // correct replaces the charges since the last call of settle by the real growth of the state.
 func (a *stateAccount) correct(held int64) error {
 	a.grown.Store(held - a.measured)
-	return a.Charge(0)
+	if err := a.Charge(0); err != nil {
+		return err
+	}
+	return a.checkHeadroom(held)
 }
 
 // settle checks the memory that the state takes at the end of a step.
 func (a *stateAccount) settle(held int64) error {
 	a.measured = held
 	a.grown.Store(0)
-	return a.check(held)
+	if err := a.check(held); err != nil {
+		return err
+	}
+	return a.checkHeadroom(held)
 }
 
 func (a *stateAccount) check(held int64) error {

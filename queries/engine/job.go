@@ -184,7 +184,8 @@ func (j *Job) Run(ctx context.Context) error {
 	return j.explainLoss(err)
 }
 
-func (j *Job) run(ctx context.Context) error {
+func (j *Job) run(ctx context.Context) (err error) {
+	defer j.account.recoverShortage(&err)
 	if err := j.open(ctx); err != nil {
 		return err
 	}

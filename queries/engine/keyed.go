@@ -45,8 +45,9 @@ type keyedState struct {
 	logged bool         // the keyed log has it; otherwise the state log does
 	misses int64        // of earlier jobs and stores
 
-	allowance int64 // memory that it may take, see Job.fitState
-	cramped   bool  // it needs the disk, and therefore the keyed log
+	allowance int64   // memory that it may take, see Job.fitState
+	ceiling   ceiling // lowers the allowance while the process is short of memory
+	cramped   bool    // it needs the disk, and therefore the keyed log
 
 	rewriting    bool
 	rewriteFrom  log.Offset // where the log will begin

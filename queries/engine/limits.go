@@ -11,7 +11,7 @@ import (
 )
 
 // A query has two limits. That of its memory makes keyed state continue on disk, see spill.go, and fails the query only
-// if the rest of the state exceeds it. That of its disk always fails it.
+// if the rest of the state exceeds it. That of its disk always fails it. For the limit of the process see shortage.go.
 
 const (
 	codeStateLimit = "state_limit"
@@ -43,6 +43,8 @@ func (j *Job) setLimits() {
 	a.limit, a.spills = j.options.stateLimit(j.plan), j.spills()
 	switch {
 	case !j.transient:
+		a.memoryAdvice = "give the node more memory, pause other queries, or rebuild the query with shorter windows, " +
+			"fewer groups, or fewer values in aggregates such as collect"
 		a.limitAdvice = fmt.Sprintf(`%s; raise "max_state_bytes" with "leat query edit %s", or %s`,
 			resident, j.plan.Name, smaller)
 		a.budgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
@@ -56,6 +58,7 @@ func (j *Job) setLimits() {
 	if j.keyed.store != nil {
 		a.limitAdvice += ", or " + onNode
 	}
+	a.memoryAdvice = "this run keeps all state in memory; give it fewer records, or more memory"
 	a.budgetAdvice = "this run keeps all state in memory; start the node with a higher --max-state-bytes"
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
+	"leat/internal/headroom"
 	"leat/log"
 	"leat/queries/output"
 )
@@ -20,8 +21,14 @@ func (j *Job) replay(ctx context.Context) error {
 		return err
 	}
 	j.stateLog = stateLog{restored: true, uncommitted: rest}
+	// The limits of the query do not apply yet, because the log has entries that later ones remove.
+	var restored headroom.Meter
+	restore := func(r *log.Record) error {
+		restored.Add(len(r.Key) + len(r.Value))
+		return j.restoreRecord(r)
+	}
 	for _, part := range committed {
-		if err := j.readState(ctx, part, j.restoreRecord); err != nil {
+		if err := j.readState(ctx, part, restore); err != nil {
 			return err
 		}
 	}

@@ -81,7 +81,8 @@ func (j *Job) restoreEntry() func(key, value []byte, deleted bool) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state: %w", err)
 		}
 		if unchecked += len(key) + len(value); unchecked >= checkBytes && k.copy != nil {
-			if unchecked = 0; k.store.Usage().Memory > k.allowance {
+			held := k.store.Usage().Memory
+			if unchecked = 0; held > min(k.allowance, k.ceiling.adjust(held)) {
 				return errNoRoom
 			}
 		}

@@ -48,6 +48,7 @@ func (j *Job) allow(wanted, held int64) {
 	if j.options.KeyedMemory > 0 {
 		own = min(own, j.options.KeyedMemory)
 	}
+	own = min(own, j.keyed.ceiling.adjust(held))
 	j.keyed.allowance = min(own, j.account.budget.share(min(own, wanted), held))
 }
 

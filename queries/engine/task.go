@@ -120,6 +120,7 @@ func Compute(ctx context.Context, c Config, task []byte) (result []byte, err err
 // computePortions processes the ranges of a task for about taskTime, or up to an error. This replica may end before the
 // ranges do.
 func (j *Job) computePortions(ctx context.Context) (all []remotePortion, err error) {
+	defer j.account.recoverShortage(&err)
 	until, size, late := j.clock.Now().Add(taskTime), 0, false
 	for {
 		sources, err := j.pick()

@@ -11,6 +11,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators"
 	"leat/queries/plan"
@@ -96,8 +97,9 @@ func failureOf(workers []*worker) (err error) {
 
 func (w *worker) run(ctx context.Context) {
 	defer func() {
-		w.panic = recover()
-		fault.LogPanic(w.job.options.Logger, "processing a partition", w.panic)
+		if w.panic = recover(); !headroom.IsShortage(w.panic) {
+			fault.LogPanic(w.job.options.Logger, "processing a partition", w.panic)
+		}
 	}()
 	w.err = w.process(ctx)
 }

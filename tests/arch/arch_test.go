@@ -28,6 +28,7 @@ const (
 // added here and, if it is one of the main ones, to ARCHITECTURE.md.
 var layers = map[string][]string{
 	"internal/fault":             {},
+	"internal/headroom":          {},
 	"internal/suggest":           {},
 	"internal/tick":              {},
 	"tests/arch":                 {},
@@ -65,11 +66,11 @@ var layers = map[string][]string{
 	"queries/localstore":         {"internal/fault"},
 	"queries/keyedlog":           {"dataflow/keyed", "queries/output", "log", "internal/fault"},
 	"operators/internal/entry":   {"dataflow", "codecs", "codecs/decimal"},
-	"dataflow/crew":              {"internal/fault"},
+	"dataflow/crew":              {"internal/headroom", "internal/fault"},
 	"dataflow/rows":              {},
-	"operators/aggregates":       {"dataflow/keyed", "operators/internal/entry", "dataflow", "codecs", "codecs/decimal"},
+	"operators/aggregates":       {"internal/headroom", "dataflow/keyed", "operators/internal/entry", "dataflow", "codecs", "codecs/decimal"},
 	"operators":                  {"operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "log"},
-	"operators/joins":            {"operators", "operators/windows", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "log", "operators/tables", "codecs/debezium"},
+	"operators/joins":            {"internal/headroom", "operators", "operators/windows", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "log", "operators/tables", "codecs/debezium"},
 	"operators/internal/journal": {},
 	"operators/internal/sorted":  {"dataflow"},
 	"operators/held":             {"operators/internal/journal", "operators", "operators/internal/entry", "dataflow", "codecs", "log"},
@@ -90,7 +91,7 @@ var layers = map[string][]string{
 	"queries/output":             {"operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/plan":               {"queries/expr", "queries/spec", "queries/output", "queries/sink", "operators", "operators/windows", "operators/sessions", "operators/running", "operators/held", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/netting", "operators/stages", "operators/tablejoin", "operators/tables", "operators/timed", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},
 	"queries/feeds":              {"queries/plan", "dataflow", "codecs", "log", "internal/fault"},
-	"queries/engine":             {"queries/source/store", "queries/keyedlog", "dataflow/crew", "dataflow/keyed", "queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
+	"queries/engine":             {"internal/headroom", "queries/source/store", "queries/keyedlog", "dataflow/crew", "dataflow/keyed", "queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/sink":               {"codecs/compression", "codecs/recordfile", "codecs/parquetfile", "internal/objectstore", "operators", "queries/spec", "queries/output", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext"},
 	"queries/querytest":          {"queries/plan", "queries/output", "queries/fakebus", "codecs", "codecs/avrocodec", "log", "log/bus"},
 	"queries/oneshot":            {"queries/expr", "queries/spec", "operators/aggregates", "operators/distinct", "dataflow", "dataflow/keyed", "codecs", "codecs/jsoncodec", "log", "internal/fault"},
@@ -150,7 +151,7 @@ var layers = map[string][]string{
 	"examples/tpch":              {},
 	"examples/tpch/generate":     {"examples/tpch"},
 	"tests/oracle":               {"codecs", "dataflow", "queries", "queries/fakebus", "log", "log/bus", "internal/fault"},
-	"cmd/internal/server": {
+	"cmd/internal/server": {"internal/headroom",
 		"api", "api/access", "api/kafka", "api/kafka/recordbatch", "api/node", "api/queries", "api/schemas", "api/transport", "cluster", "cluster/backup", "cluster/kv", "cluster/membership", "cluster/peer", "codecs", "codecs/formats",
 		"codecs/inline", "codecs/registry", "log/bus", "internal/fault", "internal/objectstore", "internal/suggest", "internal/tick", "internal/usertext", "log", "queries", "queries/retention", "queries/supervisor",
 		"queries/source", "queries/source/postgres", "queries/browse", "queries/engine", "queries/localstore", "queries/statecopy", "queries/oneshot", "queries/plan", "queries/sink", "queries/spec",
@@ -177,8 +178,8 @@ var layers = map[string][]string{
 
 	"queries/source/postgres/pgtext": {"queries/source/store", "codecs", "codecs/decimal"},
 
-	"operators/windows":               {"operators/internal/journal", "operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow", "codecs"},
-	"operators/sessions":              {"operators", "operators/internal/sorted", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow/rows", "dataflow", "codecs"},
+	"operators/windows":               {"internal/headroom", "operators/internal/journal", "operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow", "codecs"},
+	"operators/sessions":              {"internal/headroom", "operators", "operators/internal/sorted", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow/rows", "dataflow", "codecs"},
 	"operators/running":               {"operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow/keyed", "dataflow", "codecs"},
 	"operators/internal/grouping":     {"operators", "operators/aggregates", "operators/internal/entry", "dataflow", "codecs"},
 	"operators/internal/operatortest": {"dataflow", "dataflow/crew", "codecs"},

@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+
+	"leat/internal/headroom"
 )
 
 // ballastBytes is added to the heap of a node as the garbage collector sees it.
@@ -29,7 +31,7 @@ func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 	}
 	before := debug.SetGCPercent(100)
 	limit := int64(-1) // leaves the limit as it is
-	if memory := availableMemory(os.DirFS("/")); memory > 0 {
+	if memory := headroom.Available(os.DirFS("/")); memory > 0 {
 		limit = debug.SetMemoryLimit(memory/10*9 + ballastBytes)
 	}
 	stop := afterCollections(func() { debug.SetGCPercent(garbagePercent(liveBytes(), uint64(stateBytes))) })

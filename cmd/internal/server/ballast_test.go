@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"leat/internal/headroom"
 )
 
 func TestBallast(t *testing.T) {
@@ -23,7 +25,7 @@ func TestBallast(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			drop := carryBallast(func(name string) string { return c.env[name] }, 1<<30)
 			runtime.ReadMemStats(&after)
-			memory := availableMemory(os.DirFS("/"))
+			memory := headroom.Available(os.DirFS("/"))
 			if limited := debug.SetMemoryLimit(-1) < memory+ballastBytes; memory > 0 && limited != c.carry {
 				t.Errorf("the memory limit is %d of %d bytes", debug.SetMemoryLimit(-1), memory)
 			}

@@ -10,11 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
 
+	"leat/internal/headroom"
 	"leat/internal/tick"
 	"leat/queries/localstore"
 )
@@ -66,7 +68,7 @@ func openCrashLog(dir string, machine fs.FS, logger *slog.Logger) *crashLog {
 	}
 	switch l.cause = causeIn(filepath.Join(dir, crashOutputFile)); {
 	case l.cause != "":
-	case l.oomKills() > before.OOMKills:
+	case headroom.Kills(l.machine) > before.OOMKills:
 		l.cause = "was killed when the machine or its control group ran out of memory"
 	case before.Short:
 		l.cause = "was killed while it was short of memory"
@@ -93,6 +95,12 @@ func headOf(file string) string {
 	return strings.TrimSpace(string(head))
 }
 
+// failedAllocation matches the stack of a fatal error in a function with which the runtime gets memory: for the heap,
+// for stacks, or for its own tables. The message of the error is printed only to the standard error.
+var failedAllocation = regexp.MustCompile(`runtime\.throw\(.*\n(\t.*\n)?runtime\.(sysMap|sysUsed|persistentalloc|` +
+	`stack(pool)?alloc|getempty|recordspan|newArenaMayUnlock|\(\*mcache\)\.(alloc|refill)|\(\*mheap\)\.sysAlloc|` +
+	`\(\*pageAlloc\)\.grow)`)
+
 // causeIn describes the crash whose output is in a file. It returns "" if there is none.
 func causeIn(file string) string {
 	text := headOf(file)
@@ -102,13 +110,11 @@ func causeIn(file string) string {
 		return ""
 	case strings.HasPrefix(text, "SIGQUIT"), strings.HasPrefix(text, "SIGABRT"):
 		return "" // these signals are how operators ask for the stacks
-	case has("out of memory"), has("runtime.sysMap"), has("runtime.(*mcache).alloc"), has("runtime.(*mcache).refill"):
+	case has("out of memory"), failedAllocation.MatchString(text):
 		return "ran out of memory"
 	}
 	return "ended with a panic or a fatal error, which is in its log"
 }
-
-func (l *crashLog) oomKills() int64 { return numberAfter(l.machine, "proc/vmstat", "oom_kill ") }
 
 // Crash implements queries.CrashLog.
 func (l *crashLog) Crash() (cause string, ids []string) { return l.cause, l.ids }
@@ -126,7 +132,7 @@ func (l *crashLog) write() {
 	name := filepath.Join(l.dir, catchingUpFile)
 	var err error
 	if len(l.now.IDs) > 0 {
-		l.now.OOMKills = l.oomKills()
+		l.now.OOMKills = headroom.Kills(l.machine)
 		text, _ := json.Marshal(l.now) // cannot fail
 		if err = os.WriteFile(name+".part", text, 0o600); err == nil {
 			err = os.Rename(name+".part", name)
@@ -149,7 +155,7 @@ func (l *crashLog) run(ctx context.Context) error {
 		l.logger.Warn("crashes of the node cannot be recorded", "error", err)
 	}
 	defer func() { _ = debug.SetCrashOutput(nil, debug.CrashOptions{}) }() // cannot fail without a file
-	available := availableMemory(l.machine)
+	available := headroom.Available(l.machine)
 	for range tick.Every(ctx, memoryPoll) {
 		l.checkMemory(available)
 	}
@@ -174,8 +180,7 @@ func (l *crashLog) captureOutput() error {
 func (l *crashLog) checkMemory(available int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	short := len(l.now.IDs) > 0 && available > 0 &&
-		numberAfter(l.machine, "proc/self/status", "RssAnon:")<<10 > available/100*shortPercent
+	short := len(l.now.IDs) > 0 && available > 0 && headroom.Resident(l.machine) > available/100*shortPercent
 	if short != l.now.Short {
 		l.now.Short = short
 		l.write()

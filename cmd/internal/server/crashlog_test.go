@@ -15,6 +15,9 @@ import (
 func TestCrashLog(t *testing.T) {
 	t.Parallel()
 	const stack = "\n\ngoroutine 7 [running]:\nmain.f()\n"
+	thrownIn := func(function string) string {
+		return "\nruntime stack:\nruntime.throw({0x1, 0x2})\n\truntime/panic.go:1\nruntime." + function + "()" + stack
+	}
 	for _, c := range []struct {
 		name       string
 		output     string
@@ -30,6 +33,11 @@ func TestCrashLog(t *testing.T) {
 		{name: "reboot", kills: -2},
 		{name: "panic", output: "panic: boom" + stack, want: "panic"},
 		{name: "failed allocation", output: "\nruntime stack:\nruntime.throw()\nruntime.sysMapOS()" + stack, want: "ran out"},
+		{name: "no memory for a large slice", output: thrownIn("(*mcache).allocLarge"), want: "ran out"},
+		{name: "no memory for a stack", output: thrownIn("stackpoolalloc"), want: "ran out"},
+		{name: "no memory for the tables of the heap", output: thrownIn("(*mheap).sysAlloc"), want: "ran out"},
+		{name: "no memory for the collector", output: thrownIn("newArenaMayUnlock"), want: "ran out"},
+		{name: "another fatal error", output: thrownIn("badPointer"), want: "fatal error"},
 		{name: "OOM killer", kills: 1, want: "control group"},
 		{name: "another killer", usedKiB: []int{500, 900}, want: "short of memory"},
 	} {

@@ -1,10 +1,13 @@
 package server
 
 import (
+	"cmp"
 	"log/slog"
+	"os"
 	"path/filepath"
 
 	"leat/internal/fault"
+	"leat/internal/headroom"
 	"leat/queries/localstore"
 	"leat/queries/statecopy"
 	"leat/queries/supervisor"
@@ -17,9 +20,10 @@ const localDir = "local"
 const maxSortBytes = 256 << 20
 
 // wireLocalStores creates the folder of the local stores, and the copies of state in it. Together they get a quarter of
-// the memory for state. The manager has to be created before the copies run.
+// the memory for state, but no more than by default, because their caches do not shrink when memory is short. The
+// manager has to be created before the copies run.
 func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
-	own, memory := e.node.Forwarding, c.StateBytes/4
+	own, memory := e.node.Forwarding, min(c.StateBytes, cmp.Or(headroom.Available(os.DirFS("/"))/2, c.StateBytes))/4
 	sorting := min(memory/2, maxSortBytes)
 	e.stores = localstore.NewFolder(localstore.Config{
 		Dir: filepath.Join(c.DataDir, localDir), MemoryBytes: memory - sorting, OpenFiles: e.storeFiles,

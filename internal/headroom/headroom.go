@@ -1,0 +1,136 @@
+// Package headroom knows how much memory the system lets the process have, and refuses allocations that would end it.
+//
+// In Go an allocation cannot fail: the runtime ends the process, or the kernel kills it. Budgets do not prevent that by
+// themselves, because they count neither spare capacity nor copies. For example, a slice needs more than twice its size
+// while append moves it. So code whose slices grow with its input uses Grow, Make and Clone, and code that makes many
+// small allocations uses Check or a Meter.
+//
+// Nothing is refused before the garbage has been collected, or on a system without /proc.
+package headroom
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+)
+
+// Step is the size from which an allocation is checked, in bytes. A check reads some small files, which takes much less
+// time than filling so much memory.
+const Step = 8 << 20
+
+const (
+	// Garbage is collected if an allocation would take the process above collectPercent of its memory. The allocation is
+	// then refused above refusePercent. The difference keeps a process near its limit from collecting at each check.
+	collectPercent = 95
+	refusePercent  = 90
+
+	// arenaBytes is the unit in which the runtime reserves address space.
+	arenaBytes = 64 << 20
+	// tableBytes is the address space that is left for the runtime's own tables, and spareBytes that for the small
+	// allocations and the garbage of all goroutines.
+	tableBytes = 16 << 20
+	spareBytes = 64 << 20
+	// The runtime does not say how its free pages are distributed. A range is assumed to be among them if they have
+	// scatterFactor times its size.
+	scatterFactor = 4
+)
+
+// Shortage is the error of Check, and the value with which the other functions panic. The owner of the work recovers
+// it, and drops the data that was being changed.
+type Shortage struct {
+	Needed, Used, Limit int64  // bytes
+	Of                  string // what is limited
+}
+
+func (s *Shortage) Error() string {
+	return fmt.Sprintf("%d more bytes are needed, and the process uses %d of the %d bytes of %s that it may have",
+		s.Needed, s.Used, s.Limit, s.Of)
+}
+
+// IsShortage reports whether a result of recover is a *Shortage. That is no defect, so its stack need not be logged.
+func IsShortage(cause any) bool {
+	_, is := cause.(*Shortage)
+	return is
+}
+
+// allocating has the large allocations in progress. It is global because the memory of the process is. They hold the
+// lock for reading while there is room for all of them, and otherwise take turns.
+var allocating struct {
+	sync.RWMutex
+	bytes atomic.Int64
+}
+
+// Check returns a *Shortage if the process has no room for so many more bytes.
+func Check(bytes int64) error { return admit(bytes, func() {}) }
+
+// IsTight reports whether the live heap is above the soft limit of the runtime, see debug.SetMemoryLimit. The collector
+// then runs all the time, and may not keep up. Under a limit on the address space, that begins long before Check fails.
+func IsTight() bool {
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
+	metrics.Read(heap)
+	return heap[0].Value.Uint64() > heap[1].Value.Uint64()
+}
+
+// admit calls allocate if there is room for so many bytes.
+func admit(bytes int64, allocate func()) error {
+	root := os.DirFS("/")
+	l := readLimits(root)
+	if admitShared(root, l, bytes, allocate) {
+		return nil
+	}
+	allocating.Lock()
+	defer allocating.Unlock()
+	var short error
+	for range 2 { // the first collection may begin before the previous caller has dropped its old slice
+		debug.FreeOSMemory()
+		if short = l.check(readUsage(root), bytes, refusePercent); short == nil {
+			allocate()
+			break
+		}
+	}
+	return short
+}
+
+func admitShared(root fs.FS, l limits, bytes int64, allocate func()) bool {
+	allocating.RLock()
+	defer allocating.RUnlock()
+	all := allocating.bytes.Add(bytes)
+	defer allocating.bytes.Add(-bytes)
+	if l.check(readUsage(root), all, collectPercent) != nil {
+		return false
+	}
+	allocate()
+	return true
+}
+
+// usage is what the process has now, in bytes.
+type usage struct {
+	memory int64 // including what is swapped out
+	space  int64
+	idle   int64 // the part of space that the heap has used, and can use again
+}
+
+func readUsage(root fs.FS) usage {
+	idle := []metrics.Sample{{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(idle)
+	return usage{
+		memory: Resident(root) + statusBytes(root, "VmSwap:"), space: statusBytes(root, "VmSize:"),
+		idle: int64(idle[0].Value.Uint64() + idle[1].Value.Uint64()),
+	}
+}
+
+// check returns a *Shortage unless so many bytes fit in one piece, within a percentage of the memory.
+func (l limits) check(u usage, bytes, percent int64) error {
+	if u.memory+bytes > l.withSwap/100*percent {
+		return &Shortage{Needed: bytes, Used: u.memory, Limit: l.withSwap, Of: "memory"}
+	}
+	unreserved := max(0, l.space-u.space-tableBytes) / arenaBytes * arenaBytes
+	if bytes > max(unreserved, u.idle/scatterFactor) || bytes+spareBytes > unreserved+u.idle {
+		return &Shortage{Needed: bytes, Used: u.space, Limit: l.space, Of: "address space (ulimit -v)"}
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package engine
+
+import (
+	"leat/internal/fault"
+	"leat/internal/headroom"
+)
+
+// The limits of a query and the budget count what the state contains. The process needs more than that, and the budget
+// may have been set too high for the machine. So a job whose state grows also asks what the process really has left.
+// If that is too little, keyed state continues on disk, and other state fails the query. Large copies within a step are
+// checked where operators make them, see package headroom.
+
+const (
+	// minWatchedBytes is the size below which a state is not to blame for a shortage.
+	minWatchedBytes = 16 << 20
+	// checksPerState is how often a state is checked while it grows by its own size. A check may collect garbage.
+	checksPerState = 32
+)
+
+// growthWatch decides when a state has grown so much that the memory of the process is checked again.
+type growthWatch struct{ held, grown int64 }
+
+// due takes the present size of the state. It returns 0 if no check is due, else the growth until the next one.
+func (w *growthWatch) due(held int64) (next int64) {
+	w.held, w.grown = held, w.grown+max(0, held-w.held)
+	if next = max(headroom.Step, held/checksPerState); held < minWatchedBytes || w.grown < next {
+		return 0
+	}
+	w.grown = 0
+	return next
+}
+
+// checkHeadroom fails if state that has to stay in memory grows, and the process has no room for more of it.
+func (a *stateAccount) checkHeadroom(held int64) error {
+	if next := a.watch.due(held); next > 0 {
+		if err := headroom.Check(next); err != nil {
+			return a.explainShortage(err)
+		}
+	}
+	return nil
+}
+
+// recoverShortage is deferred. It turns the panic of a refused allocation into an error. Other panics continue.
+func (a *stateAccount) recoverShortage(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case *headroom.Shortage:
+		*err = a.explainShortage(p)
+	default:
+		panic(p)
+	}
+}
+
+func (a *stateAccount) explainShortage(cause error) error {
+	return fault.New(fault.Unprocessable, codeStateLimit, "query %q has run out of memory: %v: %s",
+		a.query, cause, a.memoryAdvice)
+}
+
+// ceiling limits the memory of keyed state after the process has been short of memory. The zero value is no limit.
+type ceiling struct {
+	bytes int64
+	watch growthWatch
+}
+
+// adjust takes the memory that the keyed state holds now, and returns the most that it may hold. That falls by a third
+// at each shortage, and rises slowly otherwise.
+func (c *ceiling) adjust(held int64) int64 {
+	switch next := c.watch.due(held); {
+	case next == 0:
+	case headroom.IsTight() || headroom.Check(next+held/3) != nil: // the local copy needs buffers and caches too
+		c.bytes = max(held/3*2, minWatchedBytes)
+	case c.bytes > 0:
+		c.bytes += next / 2
+	}
+	if c.bytes == 0 {
+		return noLimit
+	}
+	return c.bytes
+}
