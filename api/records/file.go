@@ -1,7 +1,6 @@
 package records
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -30,11 +29,6 @@ type File struct {
 	Name  string
 	Bytes []byte
 	Hints recordfile.Hints
-}
-
-// compressed reports whether the file is compressed with gzip, or is Parquet, whose pages are compressed.
-func (f *File) compressed() bool {
-	return bytes.HasPrefix(f.Bytes, []byte{0x1F, 0x8B}) || bytes.HasPrefix(f.Bytes, []byte("PAR1"))
 }
 
 // Turns limits how many compressed files are read at the same time; the others wait. However small such a file is, its
@@ -100,7 +94,7 @@ func FileOf(req *transport.Request, body []byte) (f File, ok bool, err error) {
 func (c *Common) File(
 	ctx context.Context, block *log.Block, file *File, limit int, turns Turns, reserve func(bytes int64) error,
 ) (notes []string, err error) {
-	if file.compressed() {
+	if recordfile.IsCompressed(file.Bytes) {
 		select {
 		case turns <- struct{}{}:
 			defer func() { <-turns }()
@@ -128,7 +122,7 @@ func (c *Common) File(
 func (c *Common) eachOfFile(
 	ctx context.Context, file *File, limit int, add func(record *log.Block),
 ) (notes []string, err error) {
-	in, err := recordfile.Open(&stoppable{ctx, file.Bytes, file.compressed()},
+	in, err := recordfile.Open(&stoppable{ctx, file.Bytes, recordfile.IsCompressed(file.Bytes)},
 		recordfile.Options{Name: file.Name, Hints: file.Hints, MaxRecord: textPerRecord * c.Limit})
 	if err == nil {
 		err = file.Hints.Check(in)
@@ -170,7 +164,7 @@ type stoppable struct {
 	compressed bool
 }
 
-// Read implements io.Reader. It returns compressed bytes in small pieces, which may decompress to 1 MB each.
+// Read implements io.Reader. It returns compressed bytes in small pieces, because each may decompress to megabytes.
 func (s *stoppable) Read(b []byte) (int, error) {
 	const piece = 1 << 10
 	if err := s.ctx.Err(); err != nil {

@@ -101,8 +101,8 @@ func TestCompressedFilesTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		defer leave()
-		results := make(chan error, 3)
-		for _, start := range []string{"\x1f\x8b", "PAR1", "{}"} {
+		results := make(chan error, 4)
+		for _, start := range []string{"\x1f\x8b", "\x28\xb5\x2f\xfd", "PAR1", "{}"} {
 			go func() {
 				_, err := (&Common{Limit: 100}).File(ctx, new(log.Block), &File{Bytes: []byte(start)}, 100, make(Turns), nil)
 				results <- err
@@ -112,7 +112,7 @@ func TestCompressedFilesTakeTurns(t *testing.T) {
 			t.Fatal("the plain file is not the only one that was read")
 		}
 		leave()
-		for range 2 {
+		for range 3 {
 			if err := <-results; fault.KindOf(err) != fault.Unavailable {
 				t.Errorf("a file that has waited: %v", err)
 			}

@@ -2,13 +2,16 @@ package recordfile
 
 import (
 	"bufio"
+	"bytes"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"leat/codecs/compression"
+	"leat/codecs/parquetfile"
 	"leat/internal/usertext"
 )
 
@@ -16,15 +19,25 @@ import (
 // zstd --long or --ultra.
 const smallWindow, largeWindow = 8 << 20, 128 << 20
 
+// The first bytes of compressed files.
+const gzipMagic, zstdMagic = "\x1f\x8b", "\x28\xb5\x2f\xfd"
+
+// IsCompressed reports whether a file is compressed, or is Parquet, whose pages are.
+func IsCompressed(file []byte) bool {
+	return slices.ContainsFunc([]string{gzipMagic, zstdMagic, parquetfile.Magic}, func(magic string) bool {
+		return bytes.HasPrefix(file, []byte(magic))
+	})
+}
+
 // unpack returns the decompressed content of a file, or the file itself if it is not compressed.
 func unpack(r *bufio.Reader, o *Options) (*bufio.Reader, error) {
 	var whole wholeStream
 	var err error
 	switch {
-	case usertext.StartsWith(r, "\x1f\x8b"):
+	case usertext.StartsWith(r, gzipMagic):
 		whole.method = compression.Gzip
 		whole.in, err = gzip.NewReader(r)
-	case usertext.StartsWith(r, "\x28\xb5\x2f\xfd"):
+	case usertext.StartsWith(r, zstdMagic):
 		window := uint64(largeWindow)
 		if o.MaxRecord > 0 {
 			window = smallWindow
