@@ -51,10 +51,10 @@ func (c *containerRecords) next() ([]byte, error) {
 
 func (c *containerRecords) at() int { return c.number }
 
-// hasChanges reports whether the records begin with the members that mark changes.
+// hasChanges reports whether the records have the members that mark changes.
 func (c *containerRecords) hasChanges() bool {
 	fields := c.file.Schema().Type().Fields
-	return len(fields) >= 2 && fields[0].Name == "_op" && fields[1].Name == "_offset"
+	return position(fields, "_op") >= 0 && position(fields, "_offset") >= 0
 }
 
 // noteInfinite adds notes on the times of a record that stand for infinity. Unlike the times of Parquet they are

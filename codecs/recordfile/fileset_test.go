@@ -114,6 +114,12 @@ func TestFilesOfFolders(t *testing.T) {
 				"h=__HIVE_DEFAULT_PARTITION__/k=%4EULL"+run+"0.parquet", parquetOf(t, one)),
 			want: `{"n":1,"h":null,"k":"NULL"}{"n":1,"h":"2013-01-01T05:00:00.000000Z","k":""}` +
 				`{"n":1.5,"h":"2013-01-01T05:00:00.000000Z","k":""}`},
+		"an export of changes": {
+			files: filesOf("a.csv", "id,_op,_offset\n1,upsert,0\n1,delete,1\n",
+				"b.ndjson", `{"id":1,"_op":"delete","_offset":2}`+"\n"+`{"in":{"_op":"delete","_offset":3}}`),
+			o: Options{MarkDeletions: true},
+			want: `{"id":1,"_op":"upsert","_offset":0}{"id":1,"_op":"delete","_offset":1,"__deleted":"true"}` +
+				`{"id":1,"_op":"delete","_offset":2,"__deleted":"true"}{"in":{"_op":"delete","_offset":3}}`},
 		"changes": {
 			files: filesOf("k=a"+later+"0.ndjson", change("upsert", 0), "k=a"+run+"1.ndjson", change("upsert", 1)+"\n"+change("upsert", 3),
 				"k=b"+run+"0.ndjson", change("upsert", 0)+"\n"+change("delete", 2)+"\n"+change("upsert", 4)),

@@ -94,7 +94,7 @@ func (r *Reader) noteUnadded(row []byte) {
 
 // apply returns the complete row, which is valid until the next call.
 func (c *completion) apply(row []byte) []byte {
-	deleted := c.marksDeletions && bytes.HasPrefix(row, []byte(deletionStart))
+	deleted := c.marksDeletions && isDeletion(row)
 	rest := (c.restores || c.hasRest && len(c.values) > 0) && bytes.Contains(row, []byte(`"`+parquetfile.Rest+`":`))
 	if !deleted && !rest && len(c.values) == 0 {
 		return row
@@ -170,6 +170,17 @@ const (
 	upsertStart   = `{"_op":"upsert","_offset":`
 	deletionStart = `{"_op":"delete","_offset":`
 )
+
+// isDeletion reports whether a row is marked as a deletion. An export of results has the marks after its own members.
+func isDeletion(row []byte) (is bool) {
+	if at := bytes.Index(row, []byte(deletionStart[1:])); at <= 1 || parquetfile.CheckRow(row) != nil {
+		return at == 1
+	}
+	codecs.EachPart(row, func(name, value []byte) { // the marks may be those of a nested object
+		is = is || string(name) == "_op" && string(value) == `"delete"`
+	})
+	return is
+}
 
 // offsetOfChange returns the offset that a sink has given to a change. ok is false for other rows.
 func offsetOfChange(row []byte) (offset int64, ok bool) {

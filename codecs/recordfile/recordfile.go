@@ -50,7 +50,7 @@ type Options struct {
 	Texts []string
 	// Fits reports whether rows may get a member from a folder. nil means that they may get any.
 	Fits func(member string) bool
-	// MarkDeletions adds "__deleted": "true" to the deletions among the changes that a sink has written, so that they
+	// MarkDeletions adds "__deleted": "true" to the deletions among the changes of a sink or an export, so that they
 	// delete rows of a table. Table says that the records are known to be read as a table.
 	MarkDeletions, Table bool
 	// Types makes OpenAll read the types of all files first, for Reader.RowType.

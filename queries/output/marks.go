@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/log"
+	"leat/operators"
 )
 
 // The members that mark a change in an export of rows that change.
@@ -26,15 +27,22 @@ func NameBesideMarks(name string, withKey bool) string {
 	return name
 }
 
-// Marked returns a record of the result log as a row with the marks at its end. A row that is not an object becomes the
-// member "value".
+// Marked returns a record of the result log as a row with the marks after its members. Only operators.WithdrawnMember
+// follows them, because readers expect it at the end. A row that is not an object becomes the member "value".
 func Marked(key, row []byte, offset log.Offset) []byte {
 	dst := append(make([]byte, 0, len(row)+64), '{')
 	add := func(name string, value []byte) {
 		dst = append(append(append(codecs.AppendJSONString(dst, name), ':'), value...), ',')
 	}
+	var withdrawn []byte
 	if row = bytes.TrimSpace(row); bytes.HasPrefix(row, []byte("{")) {
-		codecs.EachPart(row, func(name, value []byte) { add(NameBesideMarks(string(name), true), value) })
+		codecs.EachPart(row, func(name, value []byte) {
+			if IsWithdrawal(key) && string(name) == operators.WithdrawnMember {
+				withdrawn = value
+			} else {
+				add(NameBesideMarks(string(name), true), value)
+			}
+		})
 	} else {
 		add("value", row)
 	}
@@ -45,6 +53,9 @@ func Marked(key, row []byte, offset log.Offset) []byte {
 	add(OperationMember, []byte(operation))
 	add(OffsetMember, strconv.AppendInt(nil, int64(offset), 10))
 	add(KeyMember, codecs.AppendJSONText(nil, AppendKeyText(nil, key)))
+	if withdrawn != nil {
+		add(operators.WithdrawnMember, withdrawn)
+	}
 	dst[len(dst)-1] = '}'
 	return dst
 }
