@@ -279,7 +279,7 @@ function PreviewPanel({ judged, text }: { judged: Judgement | undefined; text: s
             <b>{count(preview.counts.dead_lettered)}</b> dead-lettered
             {(preview.counts.failed_panes ?? 0) > 0 && <>, and <b>{count(preview.counts.failed_panes ?? 0)}</b> failed {preview.counts.failed_panes === 1 ? 'row' : 'rows'} of groups or joins</>}
           </p>
-          <Warnings texts={preview.warnings} />
+          <Warnings texts={preview.warnings?.filter((warning) => !judged?.warnings.includes(warning))} />
           {failed.length > 0 && (
             <ul class="stack">
               {failed.slice(0, 3).map((letter, i) => (
