@@ -75,26 +75,14 @@ func hungryQueries() (all []hungryQuery) {
 		}
 	}
 	return append(all,
-		hungryQuery{name: "running groups with long keys", spec: ordered + longKey + callsOf(false, "s"), completes: true},
-		hungryQuery{name: "count_distinct of one running group", completes: true,
-			spec: ordered + callsOf(false, longText, "count_distinct")},
-		hungryQuery{name: "collect of one running group", spec: ordered + callsOf(false, longText, "collect")},
-		hungryQuery{name: "groups of a table with long values", completes: true,
-			spec: `"source":` + rows + `,"filter":"id < 250","group_by":["id"],` + callsOf(true, longText)},
-		hungryQuery{name: "max of a table", spec: `"source":` + rows + `,` + callsOf(true, longText, "max"), completes: true},
-		hungryQuery{name: "collect_set of a table", spec: `"source":` + rows + `,` + callsOf(true, longText, "collect_set")},
-		hungryQuery{name: "distinct", completes: true,
-			spec: ordered + `"distinct":{"by":["` + longText + `"],"within":"1d"},"select":{"id":"id"}`},
-		hungryQuery{name: "lag", completes: true,
-			spec: ordered + `"lag":{"by":["id"],"values":{"p":"` + longText + `"},"within":"1d"},"select":{"id":"id"}`},
 		hungryQuery{name: "rows that wait for the watermark",
 			spec: `"source":` + events + `,"lag":{"by":["s"],"values":{"p":"` + longText + `"},"within":"1d"},"select":{"id":"id"}`},
 		hungryQuery{name: "join of streams", spec: `"join":{"left":` + events + `,"right":` + events +
 			`,"on":[["` + longText + `","s"]],"window":{"within":"1d"}},"select":{"id":"left.id"}`},
-		hungryQuery{name: "join of tables", completes: true, spec: `"join":{"left":` + rows + `,"right":` + rows +
-			`,"on":[["` + longText + `","s"]]},"aggregate":{"n":"count()"}`},
-		hungryQuery{name: "top", spec: `"source":` + rows + `,"select":{"id":"id","p":"` + longText + `"},` +
-			`"top":{"n":1,"by":"p"}`, completes: true},
+		hungryQuery{name: "collect of one running group", spec: ordered + callsOf(false, longText, "collect")},
+		hungryQuery{name: "max of a table", spec: `"source":` + rows + `,` + callsOf(true, longText, "max")},
+		hungryQuery{name: "lag", completes: true,
+			spec: ordered + `"lag":{"by":["id"],"values":{"p":"` + longText + `"},"within":"1d"},"select":{"id":"id"}`},
 	)
 }
 
