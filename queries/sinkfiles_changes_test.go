@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -246,4 +248,34 @@ func TestSweepOfFilesExactlyOnce(t *testing.T) {
 			t.Errorf("three rows were deleted %d times, after %d lost ends of the sweep", deletions, ends)
 		}
 	})
+}
+
+// The files of an earlier run stay in the folder, so their warnings stay until they are deleted.
+func TestWarningsAboutFilesOutlastRestarts(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ sink, first, want string }{
+		{``, `{"id":1,"g":"a"}`, `has columns for "w" that its first files lack`},
+		{`,"partition_by":"g"`, `{"id":1,"g":null,"w":1}`, "which pandas cannot read"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, b := newLake(t), querytest.Bus(t, []string{c.first})
+			m := l.start(t, b)
+			defer m.stop()
+			m.create(toFiles(`,"table":{"key":"id"}}`, `,"every":"1s"`+c.sink))
+			putRows(t, b)
+			querytest.Append(t, b, 0, `{"id":1,"g":"a","w":1}`)
+			putRows(t, b)
+			for range 2 {
+				m.must(m.Restart)
+				putRows(t, b)
+				m.wantSinkWarning("q", c.want)
+			}
+			if err := os.RemoveAll(filepath.Join(string(l), "q")); err != nil {
+				t.Fatal(err)
+			}
+			m.must(m.Restart)
+			putRows(t, b)
+			m.wantSinkWarning("q", "")
+		})
+	}
 }

@@ -30,6 +30,28 @@ type filesColumns struct {
 	AddsKey bool       `json:"adds_key,omitempty"`
 	Keyless bool       `json:"keyless,omitempty"`
 	Null    nullValues `json:"null,omitzero"`
+	// Flawed has Late and Null of earlier runs, by run. An entry counts while its run is in filesRun.Continued.
+	Flawed map[string]fileFlaws `json:"flawed,omitempty"`
+}
+
+// fileFlaws says why readers miss values in the files of a run. A later run in the same folder does not correct that.
+type fileFlaws struct {
+	Late []string   `json:"late,omitempty"`
+	Null nullValues `json:"null,omitzero"`
+}
+
+// flawsByRun returns the flaws of this run and of the runs that it continues. It leaves out runs without any.
+func (p *filesProgress) flawsByRun() map[string]fileFlaws {
+	all := map[string]fileFlaws{}
+	for _, run := range p.Continued {
+		if flaws, ok := p.Flawed[run]; ok {
+			all[run] = flaws
+		}
+	}
+	if p.Late != nil || p.Null.Member != "" {
+		all[p.Run] = fileFlaws{p.Late, p.Null}
+	}
+	return all
 }
 
 // sampleBytes is the amount of the results after the first batch that helps to choose the columns.

@@ -76,7 +76,7 @@ func (t *filesWriter) follow(ctx context.Context) error {
 		before := v.Sink.driver.(*filesDriver)
 		if t.Sweeper != nil && v.Sink.Changes && before.extension() == t.extension() &&
 			slices.Equal(before.partitionBy, t.partitionBy) && old.AddsKey == t.saved.AddsKey {
-			t.saved.Continued, t.saved.Inherited = runs, &old.Columns
+			t.saved.Continued, t.saved.Inherited, t.saved.Flawed = runs, &old.Columns, old.flawsByRun()
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package sink
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -17,6 +18,10 @@ const writeAgain = `, and rebuild the query with another "path"`
 // warnings returns what the status says about a sink with this progress.
 func (d *filesDriver) warnings(to *Sink, doc bus.Doc) ([]string, error) {
 	saved, err := bus.DecodeDoc[filesProgress](doc)
+	for _, run := range saved.Continued {
+		flaws := saved.Flawed[run]
+		saved.Late, saved.Null = append(saved.Late, flaws.Late...), cmp.Or(saved.Null, flaws.Null)
+	}
 	list := []string{d.columnsWarning(to, &saved), d.nullWarning(to, saved.Null), othersWarning(to, &saved.filesRun)}
 	if saved.Keyless {
 		list = append(list, fmt.Sprintf(`the rows of sink %s change, but lack a member that tells them apart, so a reader `+
