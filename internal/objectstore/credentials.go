@@ -54,7 +54,11 @@ func (e *environment) findCredentials() (keySource, error) {
 	}
 	if id != "" {
 		if hasRole {
-			e.unused(role, "AWS_ACCESS_KEY_ID comes first, as for the AWS command line; unset it to assume the role")
+			remedy := "unset it to assume the role"
+			if e.profile["credential_source"] == "Environment" {
+				remedy = "to assume the role, move the keys to a profile, and replace credential_source by source_profile"
+			}
+			e.unused(role, "AWS_ACCESS_KEY_ID comes first, as for the AWS command line; %s", remedy)
 		}
 		return fixedKeys(id, secret, cmp.Or(e.getenv("AWS_SESSION_TOKEN"), e.getenv("AWS_SECURITY_TOKEN")), false), nil
 	}

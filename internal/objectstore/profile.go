@@ -1,9 +1,13 @@
 package objectstore
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -55,10 +59,17 @@ func readEnvironment(getenv func(string) string) (*environment, error) {
 
 // readFile adds the sections of a file, which may be missing.
 func (e *environment) readFile(file string) error {
+	text, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", file, err)
+	}
 	all, err := ini.LoadSources(ini.LoadOptions{
-		Loose: true, AllowNestedValues: true, SpaceBeforeInlineComment: true, InsensitiveKeys: true,
+		AllowNestedValues: true, SpaceBeforeInlineComment: true, InsensitiveKeys: true,
 		PreserveSurroundedQuote: true, IgnoreContinuation: true,
-	}, file)
+	}, unindent(text))
 	if ini.IsErrDelimiterNotFound(err) || ini.IsErrEmptyKeyName(err) { // the message has the line, which may be secret
 		return fmt.Errorf("%s has a line that is neither [profile] nor name = value", file)
 	}
@@ -83,6 +94,24 @@ func (e *environment) readFile(file string) error {
 		}
 	}
 	return nil
+}
+
+// unindent removes the indentation of the lines that are not nested. For the AWS tools, a line is nested if it is
+// indented further than the setting above it. Package ini takes any indented line after an empty value for nested.
+func unindent(text []byte) (out []byte) {
+	level := -1 // the indentation of the last setting of the section that is not nested
+	for line := range bytes.Lines(text) {
+		rest := bytes.TrimLeft(line, " \t")
+		switch indent := len(line) - len(rest); {
+		case len(bytes.TrimSpace(rest)) == 0 || rest[0] == '#' || rest[0] == ';':
+		case bytes.HasPrefix(bytes.TrimPrefix(rest, []byte("\ufeff")), []byte("[")):
+			line, level = rest, -1
+		case level < 0 || indent <= level:
+			line, level = rest, indent
+		}
+		out = append(out, line...)
+	}
+	return out
 }
 
 func settingsOf(s *ini.Section) section {

@@ -115,6 +115,16 @@ mfa_serial = 1
 role_arn = r
 aws_access_key_id = own
 aws_secret_access_key = s
+[profile indented]
+  cli_pager =
+  endpoint_url = http://127.0.0.1:5
+  s3 =
+    endpoint_url = http://127.0.0.1:6
+# a comment
+  region = in
+[profile variables]
+role_arn = v
+credential_source = Environment
 [profile ping]
 role_arn = r
 source_profile = pong
@@ -177,6 +187,8 @@ func TestSettings(t *testing.T) {
 		{"refused", "", "^get credentials by role_arn .*not you"},
 		{"mfa", "", "role_arn .* mfa_serial .* export-credentials --profile mfa"},
 		{"sourceless", "", " own role_arn .* is not used: .* neither source_profile"},
+		{"indented", keys, "^http://127.0.0.1:5 in set endpoint_url below "},
+		{"variables", keys, " set role_arn .* is not used: .* replace credential_source by source_profile"},
 		{"ping", "", "leads back"},
 	} {
 		variables := map[string]string{"HOME": home, "AWS_PROFILE": c.profile, "AWS_ENDPOINT_URL_STS": mock}
