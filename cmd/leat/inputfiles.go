@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"leat/codecs/recordfile"
@@ -100,11 +101,15 @@ func (s *session) findFiles(name string) (files []recordfile.File, err error) {
 		}
 		return nil, err
 	}
-	var skipped []string
+	s.warnOfTableFormats(name, all)
+	var skipped, links []string
 	anyExtension := pattern && !strings.HasSuffix(address, "*") && !strings.HasSuffix(address, "/")
 	for _, e := range all {
 		switch file := store.Address(e.Name); {
-		case e.Size == 0 || recordfile.IsHidden(e.Name):
+		case recordfile.IsHidden(e.Name):
+		case e.Unfollowed:
+			links = append(links, file)
+		case e.Size == 0:
 		case !anyExtension && !recordfile.IsData(e.Name):
 			skipped = append(skipped, file)
 		default:
@@ -117,10 +122,25 @@ func (s *session) findFiles(name string) (files []recordfile.File, err error) {
 			plural(len(skipped), "file"), name, skipped[0], strings.TrimSpace(wasOrWere(int64(len(skipped)))),
 			store.Address("**/*"+filepath.Ext(skipped[0]))))
 	}
+	if len(links) > 0 {
+		s.warn(fmt.Sprintf("%s in %s, such as %s, %s skipped, because links are followed only to files that exist; "+
+			"to read a linked folder, name the link itself", plural(len(links), "symbolic link"), name, links[0],
+			strings.TrimSpace(wasOrWere(int64(len(links))))))
+	}
 	if len(files) == 0 && (pattern || len(all) > 0 || !objectstore.IsURL(address) || strings.HasSuffix(address, "/")) {
 		return nil, &failure{exit: exitNotFound, code: "no_such_file", text: "there are no files with records in " + name}
 	}
 	return files, nil
+}
+
+// warnOfTableFormats warns if files belong to a table with a log, which alone tells the present files from former ones.
+func (s *session) warnOfTableFormats(name string, all []objectstore.Entry) {
+	for _, format := range []struct{ log, name string }{{"/_delta_log/", "Delta Lake"}, {"/.hoodie/", "Hudi"}} {
+		if slices.ContainsFunc(all, func(e objectstore.Entry) bool { return strings.Contains("/"+e.Name, format.log) }) {
+			s.warn(fmt.Sprintf("%s has a table of %s, whose log Leat does not read, so rows that were changed or deleted may "+
+				"be among the records; for the present rows, export the table to Parquet first", name, format.name))
+		}
+	}
 }
 
 // namesSeveral reports whether an address may be a folder or a pattern, and which of them. A file or folder that exists

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -94,5 +95,44 @@ func TestArchiveIsReadBack(t *testing.T) {
 		records := filepath.Join(dir, "copy_"+name+".ndjson")
 		must("", "consume", "copy_"+name, "--limit", "0", "--to", records)
 		await(asTable, records, present+late)
+	}
+}
+
+func TestFoldersThatAreNotAllTheirFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, name := range []string{"spec.json", "plain/a.json", "linked/a.json", "broken/a.json", "delta/a.json",
+		"delta/_delta_log/0.json", "hudi/a.json", "hudi/.hoodie/hoodie.properties"} {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700),
+			os.WriteFile(file, []byte(`{"name":"r","source":{"topic":"t"}}`), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for link, to := range map[string]string{"linked/more": "../plain", "broken/b.json": "gone", "plain/b.json": "a.json"} {
+		if err := os.Symlink(to, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		input   string
+		rows    int
+		warning string
+	}{
+		{"plain", 2, ""},
+		{"linked", 1, "linked/more"},
+		{"linked/**/*.json", 1, "linked/more"},
+		{"linked/*.json", 1, ""},
+		{"linked/more", 2, ""},
+		{"broken", 1, "broken/b.json"},
+		{"broken/*.json", 1, "broken/b.json"},
+		{"delta", 1, "Delta Lake"},
+		{"hudi", 1, "Hudi"},
+	} {
+		got := leat(t.Context(), "", nil, "query", "run", filepath.Join(dir, "spec.json"), "--input", filepath.Join(dir, c.input))
+		if strings.Count(got.out, "\n") != c.rows || strings.Contains(got.err, "warning:") != (c.warning != "") ||
+			!strings.Contains(got.err, c.warning) {
+			t.Errorf("%s gives %+v, want %d rows and the warning %q", c.input, got, c.rows, c.warning)
+		}
 	}
 }

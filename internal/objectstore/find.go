@@ -14,6 +14,9 @@ func IsPattern(address string) bool { return strings.ContainsAny(address, "*?[")
 //
 // If pattern is true, the address may have the wildcards of path.Match, and ** for any number of folders. It selects
 // files, and folders with all that is below them. The store is the folder before the first wildcard.
+//
+// Symbolic links to folders are not followed, because they may repeat files. They are returned if a match could be
+// behind them, and so are broken links.
 func Find(ctx context.Context, address string, pattern bool, o Options) (*Store, []Entry, error) {
 	place, rest := address, "**"
 	wildcard := strings.IndexAny(address, "*?[")
@@ -27,6 +30,9 @@ func Find(ctx context.Context, address string, pattern bool, o Options) (*Store,
 	if err != nil {
 		return nil, nil, err
 	}
+	if f, ok := s.backend.(*folder); ok {
+		f.links = true
+	}
 	elements, prefix := strings.Split(rest, "/"), rest[:strings.IndexAny(rest, `*?[\`)]
 	if !validPrefix(prefix) {
 		prefix = ""
@@ -36,7 +42,9 @@ func Find(ctx context.Context, address string, pattern bool, o Options) (*Store,
 			continue
 		}
 		all, err := s.list(ctx, prefix, deep)
-		all = slices.DeleteFunc(all, func(e Entry) bool { return !matches(elements, strings.Split(e.Name, "/")) })
+		all = slices.DeleteFunc(all, func(e Entry) bool {
+			return !matches(elements, strings.Split(e.Name, "/"), e.Unfollowed)
+		})
 		if err != nil || len(all) > 0 {
 			return s, all, err
 		}
@@ -44,16 +52,17 @@ func Find(ctx context.Context, address string, pattern bool, o Options) (*Store,
 	return s, nil, nil
 }
 
-// matches reports whether the elements of a pattern match those of a name, or of one of its folders.
-func matches(pattern, name []string) bool {
+// matches reports whether the elements of a pattern match those of a name, or of one of its folders. If open is true,
+// the name may go on with any elements.
+func matches(pattern, name []string, open bool) bool {
 	switch {
 	case len(pattern) == 0:
 		return true
 	case len(name) == 0:
-		return false
+		return open
 	case pattern[0] == "**":
-		return matches(pattern[1:], name) || matches(pattern, name[1:])
+		return matches(pattern[1:], name, open) || matches(pattern, name[1:], open)
 	}
 	ok, _ := path.Match(pattern[0], name[0]) // a malformed pattern matches nothing
-	return ok && matches(pattern[1:], name[1:])
+	return ok && matches(pattern[1:], name[1:], open)
 }

@@ -18,6 +18,7 @@ import (
 type folder struct {
 	dir     string
 	private bool
+	links   bool // list the symbolic links that are not followed too
 }
 
 func (f *folder) path(name string) string { return filepath.Join(f.dir, filepath.FromSlash(name)) }
@@ -90,6 +91,8 @@ func (f *folder) walk(prefix string, deep bool, visit func(e Entry, unfinished b
 			err = f.walk(name+"/", deep, visit)
 		} else if info, gone := os.Stat(f.path(name)); gone == nil && info.Mode().IsRegular() {
 			err = visit(Entry{Name: name, Size: info.Size(), Modified: info.ModTime()}, unfinished)
+		} else if f.links && entry.Type() == fs.ModeSymlink && (gone != nil || deep && info.IsDir()) {
+			err = visit(Entry{Name: name, Unfollowed: true}, unfinished)
 		}
 		if err != nil {
 			return err

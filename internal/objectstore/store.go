@@ -52,6 +52,8 @@ type Entry struct {
 	Name     string
 	Size     int64
 	Modified time.Time
+	// Unfollowed marks a symbolic link that leads to a folder or to nothing. Only Find returns these.
+	Unfollowed bool
 }
 
 const s3Scheme = "s3://"
