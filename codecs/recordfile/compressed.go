@@ -19,12 +19,12 @@ import (
 // zstd --long or --ultra.
 const smallWindow, largeWindow = 8 << 20, 128 << 20
 
-// The first bytes of compressed files.
-const gzipMagic, zstdMagic = "\x1f\x8b", "\x28\xb5\x2f\xfd"
+// The first bytes of compressed files. pzstd begins with a frame of Zstandard that decoders skip.
+const gzipMagic, zstdMagic, pzstdMagic = "\x1f\x8b", "\x28\xb5\x2f\xfd", "\x50\x2a\x4d\x18"
 
 // IsCompressed reports whether a file is compressed, or is Parquet, whose pages are.
 func IsCompressed(file []byte) bool {
-	return slices.ContainsFunc([]string{gzipMagic, zstdMagic, parquetfile.Magic}, func(magic string) bool {
+	return slices.ContainsFunc([]string{gzipMagic, zstdMagic, pzstdMagic, parquetfile.Magic}, func(magic string) bool {
 		return bytes.HasPrefix(file, []byte(magic))
 	})
 }
@@ -37,7 +37,7 @@ func unpack(r *bufio.Reader, o *Options) (*bufio.Reader, error) {
 	case usertext.StartsWith(r, gzipMagic):
 		whole.method = compression.Gzip
 		whole.in, err = gzip.NewReader(r)
-	case usertext.StartsWith(r, zstdMagic):
+	case usertext.StartsWith(r, zstdMagic), usertext.StartsWith(r, pzstdMagic):
 		window := uint64(largeWindow)
 		if o.MaxRecord > 0 {
 			window = smallWindow

@@ -106,6 +106,8 @@ func TestFilesOfFolders(t *testing.T) {
 		"formats": {files: filesOf("m=1/a.csv", "n,t\n1,x\n", "m=2/b", parquetOf(t, one)), want: `{"n":1,"t":"x","m":1}{"n":1,"m":2}`},
 		"tables that differ": {files: filesOf("a.csv", "zip,n\n10,1\n", "b.csv", "zip,n\n01,1\n"),
 			want: `{"zip":10,"n":1}{"zip":"01","n":1}`, remarks: "add --text zip"},
+		"zstd that begins with a skippable frame": {
+			files: filesOf("a.zst", "\x50\x2a\x4d\x18\x04\x00\x00\x00size"+"\x28\xb5\x2f\xfd\x20\x07\x39\x00\x00"+one), want: one},
 		"a damaged file": {files: filesOf("a", one, "b", "PAR1"), want: one, remarks: "^b: .*cut short"},
 		"schemas that differ": {files: filesOf("a", avroOf(t, "int", "", 1), "b", avroOf(t, "long", "", 1)),
 			want: "\x02\x02", remarks: "^b: .*same schema"},
