@@ -174,12 +174,14 @@ func (items) restoreValue(_ *accumulator, key, value []byte, b *bag) (ok bool) {
 
 func (items) store(a *accumulator, s *set, b *bag) {
 	in := a.sets
+	var stored headroom.Meter
 	for r := readerOf(b.list); len(r.Src) > 0; {
 		in.member = binary.BigEndian.AppendUint64(in.member[:0], s.members)
 		before := r.Src
 		for ; len(r.Src) > 0 && len(before)-len(r.Src) < memberItemBytes; s.members++ {
 			r.item()
 		}
+		stored.Add(len(before) - len(r.Src))
 		in.members.Insert(in.key(s, 0), in.member, before[:len(before)-len(r.Src)])
 	}
 	s.bytes += uint64(len(b.list))

@@ -3,6 +3,7 @@ package aggregates
 import (
 	"leat/codecs"
 	"leat/dataflow/keyed"
+	"leat/internal/headroom"
 )
 
 // The set of uniques has a member for each value on side 0: its canonical key, with a count that has no meaning.
@@ -58,9 +59,11 @@ func (s *sets) addWaiting() {
 
 func (distincts) store(a *accumulator, s *set, b *bag) {
 	in, u, fresh := a.sets, b.uniques, s.members == 0
+	var stored headroom.Meter
 	for at := 0; at < len(u.list); {
 		var x unique
 		x, at = u.at(at)
+		stored.Add(storedCopies * len(x.key))
 		if key, member := in.key(s, 0), x.canonical(&in.member); fresh {
 			in.members.Insert(key, member, in.number(1))
 		} else if !in.members.Add(key, member, in.number(1)) {

@@ -75,6 +75,10 @@ func (a *accumulator) checkListed(bytes uint64) error {
 	return nil
 }
 
+// storedCopies is how often a new value is allocated in a set that is partly on disk: the lookup leaves a note that it
+// is absent, which the member then replaces.
+const storedCopies = 2
+
 // setBytes is the memory of a set without its summary.
 const setBytes = 64
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/headroom"
 )
 
 // arrangement says how the values of a tally are stored in a set, so that a change and the next result read only a few
@@ -74,11 +75,13 @@ func (t tallies) keyOfMember(side uint64, member []byte) []byte {
 
 func (t tallies) store(a *accumulator, s *set, b *bag) {
 	in, fresh, lostFirst := a.sets, s.members == 0, false
+	var stored headroom.Meter
 	for slot := range uint32(b.tally.Len()) {
 		key, more := b.tally.Key(slot), b.tally.words[slot] // more may be negative
 		if more == 0 {
 			continue
 		}
+		stored.Add(storedCopies * len(key))
 		side, member := t.memberOf(in, s, key)
 		var before uint64
 		if !fresh {
