@@ -145,6 +145,22 @@ func TestColumnsComeFromASample(t *testing.T) {
 	}
 }
 
+// A record that the query never reads does not take its type from a column.
+func TestSampleKeepsTheKindOfAColumn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, b := newLake(t), querytest.Bus(t, []string{`{"n":"junk","o":{"m":[1]}}`})
+		m := l.start(t, b)
+		defer m.stop()
+		m.create(toFiles(`,"start":"latest"}`, `,"max_bytes":1`))
+		for _, row := range []string{`{"n":1,"o":{"m":2}}`, `{"n":"x","o":{"m":"y"}}`} {
+			querytest.Append(t, b, 0, row)
+			time.Sleep(time.Second)
+		}
+		m.wantSinkWarning("q", `{"n": "json", "o": {"m": "json"}}`) // the second row did not fit the integers
+	})
+}
+
 func TestFoldersWithoutAValue(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ members, sink, created, running string }{

@@ -1,6 +1,9 @@
 package parquetfile
 
 import (
+	"maps"
+	"slices"
+
 	"leat/codecs/internal/jsontext"
 )
 
@@ -119,5 +122,36 @@ func (c *Column) learnNumber(n *number) {
 	}
 	if !fits {
 		c.become(JSON, false)
+	}
+}
+
+// LearnHints is like Learn for rows that may never be written. They add columns and widen numbers, but a value of
+// another kind does not turn a column that has a type into JSON.
+func (s *Schema) LearnHints(rows [][]byte) {
+	before := s.clone()
+	for _, row := range rows {
+		s.Learn(row)
+	}
+	s.keepKinds(before)
+	s.count = 0
+}
+
+func (c *Column) clone() *Column {
+	twin := *c
+	twin.Fields, twin.byName, twin.opening = slices.Clone(c.Fields), maps.Clone(c.byName), slices.Clone(c.opening)
+	for i, f := range twin.Fields {
+		twin.Fields[i] = f.clone()
+	}
+	return &twin
+}
+
+// keepKinds restores the columns that have become JSON since before was cloned, unless they had no type.
+func (c *Column) keepKinds(before *Column) {
+	if c.Type == JSON && before.Type != Unknown {
+		*c = *before
+		return
+	}
+	for i, f := range before.Fields {
+		c.Fields[i].keepKinds(f)
 	}
 }

@@ -129,12 +129,10 @@ func (t *filesWriter) declare(ctx context.Context) error {
 // learnSample learns the columns of the results that wait after an offset, and of a sample of the query's topics.
 func (t *filesWriter) learnSample(ctx context.Context, from log.Offset) error {
 	s := t.newSplitter()
-	learn := func(result, logKey []byte) {
-		_, row := s.split(result, logKey, output.IsWithdrawal(logKey), 0)
-		t.saved.Columns.Learn(row)
-	}
+	var hints [][]byte // the query may start after their records
 	for _, result := range t.Sample(ctx) {
-		learn(result, nil)
+		_, row := s.split(result, nil, false, 0)
+		hints = append(hints, slices.Clone(row))
 	}
 	if ctx.Err() != nil { // the sample may be incomplete
 		return context.Cause(ctx)
@@ -146,8 +144,10 @@ func (t *filesWriter) learnSample(ctx context.Context, from log.Offset) error {
 	_, err = output.Scan(t.Logs, t.log(), from, min(own.Next, t.End), sampleBytes, &t.buf,
 		func(_ log.Offset, values, keys [][]byte) {
 			for i := range values {
-				learn(values[i], keys[i])
+				_, row := s.split(values[i], keys[i], output.IsWithdrawal(keys[i]), 0)
+				t.saved.Columns.Learn(row)
 			}
 		})
+	t.saved.Columns.LearnHints(hints)
 	return err
 }
