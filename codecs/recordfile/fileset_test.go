@@ -93,6 +93,7 @@ func TestFilesOfFolders(t *testing.T) {
 		"all values choose the type": {
 			files: filesOf("zip=01/n=10/ok=true/f", "{}", "zip=90/n=9.5/ok=NULL/f", "{ }"),
 			want:  `{"zip":"01","n":10,"ok":true}{"zip":"90","n":9.5,"ok":null}`, remarks: "ok=NULL is read as null.*--text ok"},
+		"versions":         {files: filesOf("v=1.1/w=2.0/f", "{}", "v=1.10/w=2.5/f", "{}"), want: `{"v":"1.1","w":2.0}{"v":"1.10","w":2.5}`},
 		"numbers in names": {files: filesOf("m=10/f", "{}", "m=2/f10", one, "m=2/f9", "{}"), want: `{"m":2}{"n":1,"m":2}{"m":10}`},
 		"escapes":          {files: filesOf("a%20b=x%2Fy+/f", "{}", "a%20b=5%/f", "{}"), want: `{"a b":"5%"}{"a b":"x/y+"}`},
 		"a hint": {files: filesOf("m=2/f", "{}", "m=NULL/f", "{}"), o: Options{Hints: Hints{Text: []string{"m"}}},

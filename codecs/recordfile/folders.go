@@ -56,6 +56,9 @@ func (all folderTypes) learn(f *placedFile) {
 		if t == parquetfile.Timestamp && !f.ofSink() { // only those of the sink are known to be in UTC
 			t = parquetfile.Text
 		}
+		if t == parquetfile.Double && hasSpareZero(in.text) { // as a number, the version 1.10 would equal 1.1
+			t = parquetfile.Text
+		}
 		switch {
 		case in.null:
 			t = before
@@ -67,6 +70,13 @@ func (all folderTypes) learn(f *placedFile) {
 		}
 		all[in.column] = t
 	}
+}
+
+// hasSpareZero reports whether a number has a zero at the end of its fraction. That of "2.0" does not count, because
+// many programs write whole floats in this way.
+func hasSpareZero(number string) bool {
+	_, fraction, _ := strings.Cut(number, ".")
+	return len(fraction) > 1 && strings.HasSuffix(fraction, "0") && !strings.ContainsAny(fraction, "eE")
 }
 
 func isNumberType(t parquetfile.Type) bool { return t == parquetfile.Int || t == parquetfile.Double }
