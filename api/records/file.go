@@ -123,7 +123,10 @@ func (c *Common) eachOfFile(
 	ctx context.Context, file *File, limit int, add func(record *log.Block),
 ) (notes []string, err error) {
 	in, err := recordfile.Open(&stoppable{ctx, file.Bytes, recordfile.IsCompressed(file.Bytes)},
-		recordfile.Options{Name: file.Name, Hints: file.Hints, MaxRecord: textPerRecord * c.Limit})
+		recordfile.Options{
+			Name: file.Name, Hints: file.Hints, MaxRecord: textPerRecord * c.Limit,
+			MaxCopy: max(textPerRecord*int64(limit), int64(len(file.Bytes))),
+		})
 	if err == nil {
 		err = file.Hints.Check(in)
 	}

@@ -119,3 +119,18 @@ func TestCompressedFilesTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+// TestCompressedParquetIsLimited: a small upload cannot fill the disk with the copy that a Parquet file needs.
+func TestCompressedParquetIsLimited(t *testing.T) {
+	t.Parallel()
+	var file bytes.Buffer
+	z := gzip.NewWriter(&file)
+	fmt.Fprintf(z, "PAR1%s", make([]byte, 1<<20))
+	if err := z.Close(); err != nil {
+		t.Fatal(err)
+	}
+	_, err := (&Common{Limit: 100}).File(t.Context(), new(log.Block), &File{Bytes: file.Bytes()}, 10_000, NewTurns(), nil)
+	if err == nil || !strings.Contains(err.Error(), "decompresses to more than 40000 bytes") {
+		t.Errorf("got %v", err)
+	}
+}

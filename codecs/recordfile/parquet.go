@@ -25,7 +25,7 @@ type parquetRecords struct {
 
 // openParquet opens the file that content has. Parquet is read from its end, so a pipe is copied to a temporary file.
 // in is the same file if it is not compressed, and otherwise nil.
-func openParquet(in, content io.Reader) (_ *Reader, err error) {
+func openParquet(in, content io.Reader, maxCopy int64) (_ *Reader, err error) {
 	p := &parquetRecords{}
 	var at io.ReaderAt
 	var size int64
@@ -38,7 +38,10 @@ func openParquet(in, content io.Reader) (_ *Reader, err error) {
 		if p.copy, err = os.CreateTemp("", "leat-*.parquet"); err == nil {
 			at = p.copy
 			_ = os.Remove(p.copy.Name()) // so that it disappears even if the process is killed
-			size, err = io.Copy(p.copy, content)
+			size, err = io.Copy(p.copy, io.LimitReader(content, maxCopy+1))
+		}
+		if size > maxCopy {
+			return nil, errors.Join(fmt.Errorf("it decompresses to more than %d bytes", maxCopy), p.close())
 		}
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("copy the Parquet file to a temporary one: %w", err), p.close())

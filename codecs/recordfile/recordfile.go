@@ -8,8 +8,10 @@ package recordfile
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -33,6 +35,9 @@ type Options struct {
 	// MaxRecord is the longest record of a text in bytes, by default and at most MaxRecordBytes. White space between
 	// records counts too. Setting it also limits the memory for decompression.
 	MaxRecord int
+	// MaxCopy limits the temporary copy of a Parquet file that is compressed as a whole or comes through a pipe, in
+	// bytes. 0 is no limit.
+	MaxCopy int64
 	// Rows is true if the records are rows. Then tables are also recognized by their content, and the elements of every
 	// JSON array are records. Otherwise each line of text is a record, and so is a JSON array on one line, unless the
 	// file contains nothing else.
@@ -117,7 +122,7 @@ func open(in io.Reader, o Options) (*Reader, error) {
 		if r != raw {
 			in = nil
 		}
-		return openParquet(in, r)
+		return openParquet(in, r, cmp.Or(o.MaxCopy, math.MaxInt64-1))
 	}
 	if format := usertext.IdentifyReader(r); format != "" {
 		return nil, &usertext.BinaryError{Format: format}
