@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"leat/dataflow"
+	"leat/internal/headroom"
 )
 
 // TestCauseOfFailedStep: the partition for which the disk has failed may come after those that it has interrupted.
@@ -29,4 +30,15 @@ func TestCauseOfFailedStep(t *testing.T) {
 			t.Errorf("%v: got %v, want %v", c.errs, got, c.want)
 		}
 	}
+}
+
+// TestShortageIsTheCause: a worker that fails after another one was refused memory does not hide that reason.
+func TestShortageIsTheCause(t *testing.T) {
+	t.Parallel()
+	defer func() {
+		if cause := recover(); !headroom.IsShortage(cause) {
+			t.Errorf("the cause is %v", cause)
+		}
+	}()
+	_ = failureOf([]*worker{{panic: "index out of range"}, {panic: &headroom.Shortage{}}})
 }

@@ -84,6 +84,11 @@ func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 // be retried, so an error that only follows from that of another worker must not hide it.
 func failureOf(workers []*worker) (err error) {
 	for _, w := range workers {
+		if headroom.IsShortage(w.panic) { // it leaves an operator half changed, in which other workers may then fail
+			panic(w.panic)
+		}
+	}
+	for _, w := range workers {
 		if w.panic != nil {
 			panic(w.panic) // where the owner of the job can recover it
 		}

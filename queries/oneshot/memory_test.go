@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"leat/internal/fault"
+	"leat/internal/headroom"
+	"leat/log"
 	"leat/queries/querytest"
 )
 
@@ -39,5 +42,25 @@ func TestSmallRecordsTakeLittleMemory(t *testing.T) {
 		if c.name == "group keys" && len(got.Aggregates) != got.Consumed {
 			t.Errorf("%d groups of %d records", len(got.Aggregates), got.Consumed)
 		}
+	}
+}
+
+// shortOfMemory is a Reader in which an allocation is refused.
+type shortOfMemory struct{}
+
+func (shortOfMemory) Read(string, int32, log.Offset, int, []byte) (log.Frames, error) {
+	panic(&headroom.Shortage{Needed: 1, Of: "memory"})
+}
+
+// TestShortageIsAnError: a refused allocation fails the query with a reason, and is not an internal error.
+func TestShortageIsAnError(t *testing.T) {
+	q, problems := ParseQuery(t.Context(), []byte(`{"source":{"topic":"t","partition":0}}`), nil)
+	if len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	logs := testLogs{"t": testLog(t, []testRecord{{1, `{}`}})}
+	_, err := q.Run(t.Context(), shortOfMemory{}, logs.all("t"), Limits{Records: 1, Bytes: 100, Answer: 100})
+	if fault.KindOf(err) != fault.Unavailable {
+		t.Errorf("got %v", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators/aggregates"
 	"leat/operators/distinct"
@@ -216,9 +217,19 @@ type group struct {
 	slot   uint32
 }
 
+// recoverShortage is deferred. It turns the panic with which an aggregate is refused memory into an error.
+func recoverShortage(err *error) {
+	if cause := recover(); headroom.IsShortage(cause) {
+		*err = fault.New(fault.Unavailable, "overloaded", "The node has too little memory for this query: %v", cause)
+	} else if cause != nil {
+		panic(cause)
+	}
+}
+
 // Run reads the range and returns the result. It does not wait for records. If the deadline of
 // ctx passes, the range ends there.
-func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) (QueryRows, error) {
+func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) (_ QueryRows, err error) {
+	defer recoverShortage(&err)
 	a := &answer{
 		query: q, limits: limits,
 		groups: make(map[string]*group), cells: q.list.NewGroups(), in: q.list.NewOperands(),
@@ -232,7 +243,6 @@ func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) 
 	if q.distinct != nil {
 		rows = newDistinctRows(*q.distinct, q.Source.eventTime < 0, rows)
 	}
-	var err error
 	a.out.Next, a.out.Consumed, err = scan.run(ctx, reader, r, limits.Records, func() (bool, error) {
 		return a.take(scan, rows)
 	})

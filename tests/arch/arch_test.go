@@ -94,7 +94,7 @@ var layers = map[string][]string{
 	"queries/engine":             {"internal/headroom", "queries/source/store", "queries/keyedlog", "dataflow/crew", "dataflow/keyed", "queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/sink":               {"codecs/compression", "codecs/recordfile", "codecs/parquetfile", "internal/objectstore", "operators", "queries/spec", "queries/output", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext"},
 	"queries/querytest":          {"queries/plan", "queries/output", "queries/fakebus", "codecs", "codecs/avrocodec", "log", "log/bus"},
-	"queries/oneshot":            {"queries/expr", "queries/spec", "operators/aggregates", "operators/distinct", "dataflow", "dataflow/keyed", "codecs", "codecs/jsoncodec", "log", "internal/fault"},
+	"queries/oneshot":            {"internal/headroom", "queries/expr", "queries/spec", "operators/aggregates", "operators/distinct", "dataflow", "dataflow/keyed", "codecs", "codecs/jsoncodec", "log", "internal/fault"},
 	"queries/supervisor":         {"internal/fault"},
 	"queries/catalogue":          {"queries/source/store", "queries/engine", "queries/output", "queries/plan", "queries/sink", "queries/spec", "codecs", "internal/fault", "log", "log/bus"},
 	"queries/results":            {"queries/catalogue", "queries/engine", "queries/output", "queries/sink", "queries/spec", "internal/fault", "log"},
