@@ -250,7 +250,8 @@ var sweepCases = map[string]func(s *swept) int{
 		s.put(7, 70)
 		s.wantView(7, foreignRow)
 		s.stop()
-		s.must(NewManager(ManagerConfig{Topics: restored, Docs: restored, Spaces: &fakebus.Spaces{}}).Restart(s.t.Context(), "q"))
+		idle := NewManager(ManagerConfig{Topics: restored, Docs: restored, Spaces: &fakebus.Spaces{}, Clock: bubbleClock{}})
+		s.must(idle.Restart(s.t.Context(), "q"))
 		s.start(restored)
 		return 6
 	},

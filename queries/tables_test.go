@@ -93,6 +93,7 @@ func TestTableAsItIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		change(t, b, "2", "")
+		time.Sleep(10 * time.Second) // the edited job may have emitted its changes just before this one
 		m.wantResults(`{"id":"1","city":"Rome"}`, `{"id":"2","city":"Oslo"}`, `{"id":"1","city":null,"withdrawn":true}`,
 			`{"id":"2","city":null,"withdrawn":true}`)
 		m.stop()
