@@ -27,7 +27,7 @@ func TestConfluentClient(t *testing.T) {
 		t.Skipf("SKIPPED, Confluent's client has not been run: %v", err)
 	}
 	server := start(t, filepath.Join(dir, "data"))
-	node := exec.CommandContext(t.Context(), "node", "client.js", server.url)
+	node := exec.CommandContext(t.Context(), "node", "--no-deprecation", "client.js", server.url)
 	node.Dir = dir
 	if got, err := node.CombinedOutput(); err != nil || string(got) != "avro\njson\nprotobuf\n" {
 		t.Errorf("the client says %s, %v", got, err)
