@@ -57,8 +57,10 @@ func (e *entry) source(restored uint64) Source {
 	s := Source{
 		Name: e.Spec.Name, Token: e.Token, Restored: restored, Connection: e.Spec.Connection, Options: e.Spec.Options,
 	}
-	for _, t := range e.Tables {
-		s.Tables = append(s.Tables, Table(t))
+	for i, t := range e.Tables {
+		table := e.Spec.Tables[i].table(t.Name)
+		table.Topic, table.Request = t.Topic, t.Request
+		s.Tables = append(s.Tables, table)
 	}
 	return s
 }

@@ -142,6 +142,9 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 		return nil, fault.New(fault.Unavailable, "not_ready",
 			"Sources need release 0.4 or later on all nodes. A node has an older one, or has not been reached since the start")
 	}
+	if err := m.checkBeside04(ctx, &s, old); err != nil {
+		return nil, err
+	}
 	next, err := m.nextEntry(s, old)
 	if err != nil {
 		return nil, err
@@ -160,7 +163,7 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 	var places []int // of asked.Tables in s.Tables
 	for i, t := range next.Tables {
 		if all || option != "" || t.Topic == "" || !m.described(t.Topic) {
-			places, asked.Tables = append(places, i), append(asked.Tables, Table{Name: cmp.Or(t.Name, s.Tables[i].Table)})
+			places, asked.Tables = append(places, i), append(asked.Tables, s.Tables[i].table(cmp.Or(t.Name, s.Tables[i].Table)))
 		}
 	}
 	if places != nil {
@@ -200,7 +203,7 @@ func (m *Manager) nextEntry(s Spec, old *entry) (*entry, error) {
 			s.Kind, s.Name, old.Spec.Kind)}})
 	}
 	for i, t := range s.Tables {
-		if at := slices.Index(old.Spec.Tables, t); at >= 0 {
+		if at := slices.IndexFunc(old.Spec.Tables, t.same); at >= 0 {
 			tables[i] = old.Tables[at]
 		}
 	}
@@ -239,7 +242,7 @@ func (m *Manager) ask(ctx context.Context, c *checked, asked Source, places []in
 		}
 		t := &c.next.Tables[i]
 		if t.Topic == "" {
-			*t = c.next.newTable(found.Name, cmp.Or(s.Tables[i].As, topicPart(found.Short)), old)
+			*t = c.next.newTable(s.Tables[i], found, old)
 		}
 		c.found[t.Topic] = found.Table
 	}
@@ -247,13 +250,13 @@ func (m *Manager) ask(ctx context.Context, c *checked, asked Source, places []in
 }
 
 // newTable returns the entry for a table that the spec did not list in this spelling before.
-func (e *entry) newTable(name, topicPart string, old *entry) tableEntry {
-	t := tableEntry{Name: name, Topic: bus.SourceTopic(e.Spec.Name, topicPart)}
+func (e *entry) newTable(s TableSpec, found Found, old *entry) tableEntry {
+	t := tableEntry{Name: found.Name, Topic: bus.SourceTopic(e.Spec.Name, cmp.Or(s.As, topicPart(found.Short)))}
 	if old == nil {
 		return t
 	}
-	for _, have := range old.Tables {
-		if have.Name == t.Name && have.Topic == t.Topic {
+	for i, have := range old.Tables {
+		if have.Name == t.Name && have.Topic == t.Topic && s.sameRows(old.Spec.Tables[i]) {
 			return have
 		}
 	}
@@ -274,7 +277,7 @@ func (m *Manager) checkTopics(c *checked, old *entry) {
 		if t.Topic == "" {
 			continue
 		}
-		rename := "choose another name with " + string(bus.EncodeDoc(TableSpec{c.next.Spec.Tables[i].Table, "NAME"}))
+		rename := "choose another name with " + string(bus.EncodeDoc(TableSpec{Table: c.next.Spec.Tables[i].Table, As: "NAME"}))
 		otherTable := func(other tableEntry) bool { return other.Topic == t.Topic && other.Name != t.Name }
 		earlier := c.next.Tables[:i]
 		switch topic, exists := m.config.Topics.Topic(t.Topic); {

@@ -33,7 +33,13 @@ type Table struct {
 	Name  string
 	Topic string // "" for Check
 	// Request grows whenever the user asks for another copy. See store.Table.Request.
+	// It also grows when one of the members below changes.
 	Request uint64
+	// Columns are the only columns to follow, and Exclude are those to leave out, as the user wrote them. At most one
+	// of the two is not nil. Both are shared and must not be changed.
+	Columns, Exclude []string
+	// InsertOnly means that the user has declared that rows are never updated or deleted.
+	InsertOnly bool
 }
 
 // Kind reads the databases of one kind. Its methods are safe for concurrent use. No error, problem or log entry of

@@ -16,9 +16,10 @@ import (
 
 // The limits of a spec.
 const (
-	MaxName   = 64  // bytes of the name of a source
-	MaxTables = 500 // of a source
-	maxText   = 255 // bytes of any other string
+	MaxName    = 64   // bytes of the name of a source
+	MaxTables  = 500  // of a source
+	maxColumns = 1600 // in a list of columns
+	maxText    = 255  // bytes of any other string
 )
 
 // Spec is the parsed spec of a source.
@@ -34,6 +35,28 @@ type Spec struct {
 type TableSpec struct {
 	Table string `json:"table"`
 	As    string `json:"as,omitempty"` // the part of the topic's name after the name of the source and a dot
+	// See Table for these.
+	Columns    []string `json:"columns,omitempty"`
+	Exclude    []string `json:"exclude,omitempty"`
+	InsertOnly bool     `json:"insert_only,omitempty"`
+}
+
+// table returns the table as its Kind sees it, under a name and without a topic.
+func (t TableSpec) table(name string) Table {
+	return Table{Name: name, Columns: t.Columns, Exclude: t.Exclude, InsertOnly: t.InsertOnly}
+}
+
+func (t TableSpec) same(other TableSpec) bool {
+	return t.Table == other.Table && t.As == other.As && t.sameRows(other)
+}
+
+// sameRows reports whether two elements would give the same records for the same table.
+func (t TableSpec) sameRows(other TableSpec) bool {
+	return sameSet(t.Columns, other.Columns) && sameSet(t.Exclude, other.Exclude) && t.InsertOnly == other.InsertOnly
+}
+
+func sameSet(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
 // ValidName reports whether a source can have this name: [A-Za-z0-9_][A-Za-z0-9_-]*, of at most MaxName bytes.
@@ -49,7 +72,7 @@ func (s *Spec) written() json.RawMessage {
 	}
 	tables := make([]any, len(s.Tables))
 	for i, t := range s.Tables {
-		if tables[i] = t; t.As == "" {
+		if tables[i] = t; t.same(TableSpec{Table: t.Table}) {
 			tables[i] = t.Table
 		}
 	}
@@ -78,7 +101,7 @@ func (s *Spec) changedOption(other *Spec) string {
 // sameTables reports whether two specs list the same tables, in any order.
 func (s *Spec) sameTables(other *Spec) bool {
 	return len(s.Tables) == len(other.Tables) &&
-		!slices.ContainsFunc(s.Tables, func(t TableSpec) bool { return !slices.Contains(other.Tables, t) })
+		!slices.ContainsFunc(s.Tables, func(t TableSpec) bool { return !slices.ContainsFunc(other.Tables, t.same) })
 }
 
 // Parse reads a spec. If name is not "", the spec has to have that name or none. The error is Invalid "invalid_source",
@@ -270,14 +293,45 @@ func (p *specParser) table(element json.RawMessage, pointer string) (t TableSpec
 			if t.As = p.text(m, at); t.As != topicPart(t.As) {
 				p.problem(at, `"as" becomes part of the name of a topic, so it can have only letters, digits, ., _ and -`)
 			}
+		case "columns":
+			t.Columns = p.names(m, at, maxColumns)
+		case "exclude":
+			t.Exclude = p.names(m, at, maxColumns)
+		case "insert_only":
+			if json.Unmarshal(m.value, &t.InsertOnly) != nil {
+				p.problem(at, `"insert_only" has to be true or false`)
+			}
 		default:
-			p.unknown(m.name, at, []string{"table", "as"})
+			p.unknown(m.name, at, []string{"table", "as", "columns", "exclude", "insert_only"})
 		}
+	}
+	if t.Columns != nil && t.Exclude != nil {
+		p.problem(pointer, `a table can have "columns" or "exclude", but not both`)
 	}
 	if !slices.ContainsFunc(members, func(m member) bool { return m.name == "table" }) {
 		p.problem(pointer, forms)
 	}
 	return t
+}
+
+// names returns the value of a member that has to be an array of up to limit different names.
+func (p *specParser) names(m member, pointer string, limit int) (names []string) {
+	var elements []json.RawMessage
+	if json.Unmarshal(m.value, &elements) != nil || len(elements) == 0 || len(elements) > limit {
+		p.problem(pointer, "%q has to be an array of 1 to %d names", m.name, limit)
+		return nil
+	}
+	for i, element := range elements {
+		at := pointer + "/" + strconv.Itoa(i)
+		if element[0] != '"' {
+			p.problem(at, "an element of %q has to be a name", m.name)
+		} else if name := p.text(member{m.name, element}, at); slices.Contains(names, name) {
+			p.problem(at, "%q is listed twice", name)
+		} else if name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // topicPart replaces each character that the name of a topic cannot have by an underscore.
