@@ -78,4 +78,8 @@ type TopicCut struct {
 	// Whole is false while the table is being copied or has stopped. End is then that of an earlier cut, so it does not
 	// belong together with the offsets of the other topics.
 	Whole bool `json:"whole,omitempty"`
+	// Unfinished names the columns that have been added, dropped or renamed, while some rows before End do not show that
+	// yet. The table is not whole for a reader of one of them, or of whole rows. It is empty while the cluster has a node
+	// of release 0.4.
+	Unfinished []string `json:"unfinished,omitempty"`
 }

@@ -14,8 +14,9 @@ func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete [
 	for i := range p.Sources {
 		if topic, ok := topics.Topic(p.Sources[i].Topic); ok && p.Sources[i].Cuts {
 			o := c.originOf(&p.Sources[i])
-			o.members = append(o.members, cutMember{partitionReader: &partitionReader{topic: topic.Name, stop: -1},
-				topicID: topic.ID})
+			o.members = append(o.members, cutMember{
+				partitionReader: &partitionReader{source: &p.Sources[i], topic: topic.Name, stop: -1}, topicID: topic.ID,
+			})
 		}
 	}
 	ended := endedTopics{topics, map[string]log.Offset{}}

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"leat/log"
@@ -60,6 +61,8 @@ type CutWait struct {
 	State  tablestore.State
 	Reason string
 	End    log.Offset
+	// Unfinished lists the columns that the query waits for although State is store.Following, see bus.TopicCut.
+	Unfinished string
 }
 
 // followsCuts reports whether the job has to. A run that stores nothing reads what it is given, and waits for nothing.
@@ -153,6 +156,7 @@ func (c *cuts) load(o *cutOrigin) error {
 	if err != nil || o.writer != nil {
 		return err
 	}
+	o.leaveOutUnfinished()
 	return c.findWait(o)
 }
 
@@ -178,11 +182,13 @@ func (c *cuts) findWait(o *cutOrigin) error {
 		if err != nil {
 			return fmt.Errorf("read the state of the table of %s: %w", m, err)
 		}
-		if table.State != tablestore.Stopped { // also if it is just joining the cut
+		unfinished := strings.Join(o.cut.Topics[m.topicID].Unfinished, ", ")
+		if table.State != tablestore.Stopped && unfinished == "" { // also if it is just joining the cut
 			table.State = tablestore.Copying
 		}
 		if o.wait.Source == "" || table.State == tablestore.Stopped && o.wait.State != tablestore.Stopped {
 			o.wait = CutWait{Source: o.source, Topic: m.topic, Table: table.Name, State: table.State, Reason: table.Reason}
+			o.wait.Unfinished = unfinished
 		}
 	}
 	return nil

@@ -174,7 +174,8 @@ func (s *Sweeper) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok b
 		return 0, false
 	}
 	cut, err := bus.DecodeDoc[bus.Cut](doc)
-	return cut.Topics[topic.ID].End, !s.failed(err) && cut.Topics[topic.ID].Whole
+	at := cut.Topics[topic.ID]
+	return at.End, !s.failed(err) && at.Whole && len(at.Unfinished) == 0
 }
 
 // writerPatience is the time within which a job gets the idle markers of a topic that another query writes.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -129,22 +130,24 @@ func (t *TableWriter) indexKey(key []byte) []byte {
 
 // updateIndex adds the records up to the last mark to the index.
 func (t *TableWriter) updateIndex() error {
-	w, x, topic := t.w, &t.w.index, t.table.Topic
+	_, err := t.extendIndex(math.MaxInt)
+	return err
+}
+
+// extendIndex is like updateIndex, but stops after some reads of the topic. It reports whether it has reached the mark.
+func (t *TableWriter) extendIndex(reads int) (complete bool, err error) {
+	w, x := t.w, &t.w.index
 	if err := w.openIndex(); err != nil {
-		return err
+		return false, err
 	}
 	if err := w.Flush(); err != nil {
-		return err
+		return false, err
 	}
-	changes := x.store.NewBatch()
-	for end := t.next - log.Offset(t.unmarked.Count); t.indexed < end; {
-		frames, err := w.config.Topics.Read(topic, 0, t.indexed, readBytes, x.buf)
+	changes, end := x.store.NewBatch(), t.next-log.Offset(t.unmarked.Count)
+	for ; t.indexed < end && reads > 0; reads-- {
+		frames, err := t.readFrames(t.indexed, readBytes)
 		if err != nil {
-			return fmt.Errorf("read %s from offset %d: %w", topic, t.indexed, err)
-		}
-		if frames.Next() <= t.indexed {
-			return fault.New(fault.Unavailable, "not_ready", "this node lacks the records of %s from offset %d on",
-				topic, t.indexed)
+			return false, err
 		}
 		records := frames.Records(t.indexed)
 		for r, ok := records.Next(); ok; r, ok = records.Next() {
@@ -156,14 +159,28 @@ func (t *TableWriter) updateIndex() error {
 			}
 		}
 		if err := records.Err(); err != nil {
-			return fmt.Errorf("read %s from offset %d: %w", topic, t.indexed, err)
+			return false, fmt.Errorf("read %s from offset %d: %w", t.table.Topic, t.indexed, err)
 		}
 		if err := changes.Commit(w.ctx, []byte{0}); err != nil {
-			return err
+			return false, err
 		}
-		x.buf, t.indexed = frames.Bytes(), frames.Next()
+		t.indexed = frames.Next()
 	}
-	return nil
+	return t.indexed >= end, nil
+}
+
+// readFrames reads from an offset that has been stored. The result is valid until the next read of any table.
+func (t *TableWriter) readFrames(from log.Offset, maxBytes int) (log.Frames, error) {
+	x, topic := &t.w.index, t.table.Topic
+	frames, err := t.w.config.Topics.Read(topic, 0, from, maxBytes, x.buf)
+	if err != nil {
+		return frames, fmt.Errorf("read %s from offset %d: %w", topic, from, err)
+	}
+	if x.buf = frames.Bytes(); frames.Next() <= from {
+		return frames, fault.New(fault.Unavailable, "not_ready", "this node lacks the records of %s from offset %d on",
+			topic, from)
+	}
+	return frames, nil
 }
 
 // openIndex creates an empty store, unless the Writer has one.

@@ -58,7 +58,8 @@ func (s scene) wantCut(w *store.Writer, want string) {
 	s.check(err)
 	a, _ := s.bus.Topic("shop.a")
 	b, _ := s.bus.Topic("shop.b")
-	if got := fmt.Sprint(cut.Topics[a.ID], cut.Topics[b.ID], cut.ClockMs); got != want {
+	got := strings.ReplaceAll(fmt.Sprint(cut.Topics[a.ID], cut.Topics[b.ID], cut.ClockMs), " []", "")
+	if got != want {
 		s.Fatalf("the cut is %s, want %s", got, want)
 	}
 }

@@ -39,6 +39,8 @@ type Table struct {
 	// its beginning, 0 if it did not know.
 	Copied    int64 `json:"copied,omitempty"`
 	Estimated int64 `json:"estimated,omitempty"`
+	// Unfinished is bus.TopicCut.Unfinished. A name joins the cut with the next mark, and leaves it with the next Commit.
+	Unfinished []string `json:"unfinished,omitempty"`
 	// Request is the number of the user's last request for a copy that has been begun.
 	Request uint64 `json:"request,omitempty"`
 	// Detail belongs to the kind of the source.

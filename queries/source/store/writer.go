@@ -185,13 +185,15 @@ func (w *Writer) mark(position any, whole bool, clockMs int64) error {
 		w.marked.take(t)
 		if t.table.State != Following {
 			w.cut.Topics[t.id] = bus.TopicCut{End: w.cut.Topics[t.id].End}
+		} else if len(t.table.Unfinished) > 0 {
+			w.cut.Topics[t.id] = t.withUnfinished(w.cut.Topics[t.id])
 		}
 	}
 	w.touched, w.unmarked = w.touched[:0], 0
 	if whole {
 		for _, t := range w.uncommitted {
 			if t.uncommitted = false; t.table.State == Following {
-				w.cut.Topics[t.id] = bus.TopicCut{End: t.next, Whole: true}
+				w.cut.Topics[t.id] = bus.TopicCut{End: t.next, Whole: true, Unfinished: t.table.Unfinished}
 			}
 		}
 		w.uncommitted, w.cut.ClockMs = w.uncommitted[:0], max(w.cut.ClockMs, clockMs)
