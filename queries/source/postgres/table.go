@@ -52,21 +52,23 @@ type shape struct {
 	Key      []int              `json:"key"`
 	Identity pgcatalog.Identity `json:"identity"`
 	Labels   []string           `json:"labels,omitempty"` // see observed
+	// Versions is nil if release 0.4 has stored the shape. Only review replaces it, together with Identity and Labels,
+	// once it has explained every difference. Code that gives a followed table other columns keeps all three.
+	Versions *pgcatalog.Versions `json:"versions,omitempty"`
 }
 
 func shapeOf(o observed) shape {
-	return shape{OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.labels}
+	return shape{
+		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.labels,
+		Versions: new(o.Versions),
+	}
 }
 
 // difference says why the rows of a table with the other shape may be different although the stream has no changes for
-// them, or returns "". It does not compare the files.
+// them, or returns "". It compares only the definitions, and review compares the versions.
 func (s shape) difference(other shape) string {
 	same := func(a, b pgcatalog.Column) bool {
 		return a.Name == b.Name && a.Number == b.Number && a.TypeOID == b.TypeOID && a.Modifier == b.Modifier
-	}
-	gone := func(label string) bool {
-		_, found := slices.BinarySearch(other.Labels, label)
-		return !found
 	}
 	switch {
 	case s.OID != other.OID:
@@ -75,14 +77,8 @@ func (s shape) difference(other shape) string {
 		return columnsChanged
 	case !slices.Equal(s.Key, other.Key):
 		return "the key of the table has changed"
-	case slices.ContainsFunc(s.Labels, gone):
-		return "a value of an enum has been renamed, or a composite type has been altered"
-	case s.Identity.Table == other.Identity.Table || other.Identity.Extends(s.Identity):
-		return ""
-	case s.Parted && s.Identity.Root == other.Identity.Root:
-		return partitionsChanged
 	}
-	return "the publication has been altered, or has not had the table for some time"
+	return s.identityDifference(other)
 }
 
 // Some reasons for a copy.
@@ -91,6 +87,8 @@ const (
 	replaced          = "the table has been replaced by another one with the same name"
 	columnsChanged    = "the columns of the table have changed"
 	partitionsChanged = "a partition has been attached, detached or dropped"
+	typesChanged      = "a value of an enum has been renamed, or a composite type has been altered"
+	membershipChanged = "the publication has been altered, or has not had the table for some time"
 )
 
 func loadTable(spec source.Table, w *store.TableWriter) (*table, error) {

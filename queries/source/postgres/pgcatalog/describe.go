@@ -40,6 +40,8 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 		OID: c.OID, Name: c.Name, Short: c.Table, Rows: c.Rows, Parted: c.Kind == partitioned,
 		Published: s.isPublished(c), Identity: s.identity(c), Problems: s.tableProblems(c),
 	}
+	r.Versions, r.Storage = s.versions(c)
+	r.Enums = map[int16]*Enums{}
 	if !visible {
 		r.Short = c.Schema + "." + c.Table
 	}
@@ -54,6 +56,9 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 	for _, a := range c.Columns {
 		if s.isStreamed(a) {
 			r.Columns = append(r.Columns, s.columnOf(a))
+			if e := s.enumsOf(a.Type); e != nil {
+				r.Enums[a.Number] = e
+			}
 		}
 	}
 	if key := c.key(); key != nil {

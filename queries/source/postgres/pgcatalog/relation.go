@@ -20,9 +20,12 @@ type Relation struct {
 	Key     []int // the primary key, or the index of the replica identity: positions in Columns
 	// Published means that the publication has all changes of the table, under its own OID.
 	Published bool
-	// Identity changes whenever the table may have other rows than its changes say, except by changes of Columns. It
-	// covers the OID, the partitions, the membership in the publication, and rewrites of the table's files.
-	Identity Identity
+	// Versions changes whenever the table may have other rows than its changes say. Storage has the keys of its Files.
+	Versions Versions
+	Storage  map[uint32]Storage
+	Identity Identity // what release 0.4 compares instead
+	// Enums has an entry for each of the Columns that has enums, by its Number.
+	Enums map[int16]*Enums
 	// Problems are the reasons why it cannot be followed, and warnings. Not being Published is not among them.
 	Problems []source.Problem
 }
@@ -34,4 +37,7 @@ type Column struct {
 	TypeOID  uint32
 	Modifier int32
 	Text     pgtext.Type
+	// Version is the transaction that has last written the column's row in pg_attribute, or 0 if release 0.4 has stored
+	// the column. Besides ALTER TYPE, harmless statements write that row too, such as SET DEFAULT.
+	Version uint32 `json:",omitempty"`
 }

@@ -47,10 +47,13 @@ type class struct {
 	Schema, Table, Owner        string
 	Name, QuotedSchema          string // quoted; Name includes the schema
 	Kind, Persistence, Identity string // relkind, relpersistence and relreplident
-	File                        uint32
+	File, Toast                 uint32
+	Version, Creator            uint32 // the transactions that have last written the row, and have created the table
+	NameVersion                 string // see Versions.Name
+	SchemaVersion               string // the transaction that has put the table into its schema
 	Rows                        int64
 	Owned, Usable, Secured      bool // the user has the owner's rights, may use the schema, is subject to row security
-	IsPartition                 bool
+	IsPartition, IsDefault      bool
 	Parents                     []uint32
 	Attached                    string   // the transaction that made it a partition
 	Created                     bool     // by CREATE TABLE … PARTITION OF
@@ -78,7 +81,7 @@ const (
 type attribute struct {
 	Name, Quoted, Declared string
 	Number                 int16
-	Type                   uint32
+	Type, Version          uint32
 	Modifier               int32
 	NotNull, Readable      bool
 	Generated              string // "s" for stored, "v" for virtual, or ""
@@ -87,6 +90,7 @@ type attribute struct {
 // index is a valid unique index on columns of all rows.
 type index struct {
 	Name                         string // quoted
+	OID, Constraint              uint32 // Constraint is 0 if the index belongs to none
 	Primary, Identity, Immediate bool
 	Columns                      []string
 }

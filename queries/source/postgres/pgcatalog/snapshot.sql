@@ -21,7 +21,10 @@ WITH RECURSIVE path AS (
   SELECT oid FROM wanted UNION SELECT inhparent FROM above JOIN pg_inherits ON inhrelid = above.oid
 ), types AS (
   SELECT atttypid AS oid FROM pg_attribute WHERE attrelid = ANY (ARRAY(SELECT oid FROM wanted)) AND attnum > 0
-  UNION SELECT CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.typelem END FROM types JOIN pg_type t USING (oid)
+  UNION SELECT unnest(ARRAY[t.typbasetype, t.typelem]
+    || ARRAY(SELECT rngsubtype FROM pg_range WHERE t.typtype IN ('r', 'm') AND t.oid IN (rngtypid, rngmultitypid))
+    || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = t.typrelid AND attnum > 0))
+  FROM types JOIN pg_type t USING (oid)
 ), publication AS (
   SELECT p.*, p.xmin AS version FROM pg_publication p WHERE pubname = $3::name
 )
@@ -36,7 +39,14 @@ SELECT json_build_object(
   ) FROM publication p),
   'types', (SELECT json_agg(json_build_object(
     'oid', t.oid::bigint, 'base', t.typbasetype::bigint, 'modifier', t.typtypmod, 'delimiter', ascii(t.typdelim::text),
-    'element', CASE WHEN t.typtype <> 'd' AND t.typoutput = 'array_out'::regproc THEN t.typelem::bigint END
+    'element', CASE WHEN t.typtype <> 'd' AND t.typoutput = 'array_out'::regproc THEN t.typelem::bigint END,
+    'kind', t.typtype, 'attributes', (SELECT relnatts FROM pg_class WHERE oid = t.typrelid),
+    'labels', (SELECT json_agg(json_build_object('oid', e.oid::bigint, 'version', e.xmin::text::bigint, 'text', enumlabel))
+      FROM pg_enum e WHERE enumtypid = t.oid),
+    'parts', CASE WHEN t.typtype = 'c' THEN (SELECT json_agg(atttypid::bigint ORDER BY attnum)
+        FROM pg_attribute WHERE attrelid = t.typrelid AND attnum > 0 AND NOT attisdropped)
+      WHEN t.typtype IN ('r', 'm') THEN (SELECT json_agg(rngsubtype::bigint)
+        FROM pg_range WHERE t.oid IN (rngtypid, rngmultitypid)) END
   )) FROM pg_type t WHERE t.oid = ANY (ARRAY(SELECT oid FROM types))),
   'classes', (SELECT json_agg(json_build_object(
     'oid', c.oid::bigint, 'schema', s.nspname, 'table', c.relname, 'quotedSchema', quote_ident(s.nspname),
@@ -44,7 +54,15 @@ SELECT json_build_object(
     'identity', c.relreplident, 'file', c.relfilenode::bigint, 'rows', greatest(c.reltuples, 0)::bigint,
     'owner', pg_get_userbyid(c.relowner), 'owned', pg_has_role(c.relowner, 'USAGE'),
     'usable', has_schema_privilege(s.oid, 'USAGE'), 'secured', c.relrowsecurity AND row_security_active(c.oid),
+    'version', c.xmin::text::bigint, 'toast', c.reltoastrelid::bigint,
+    -- RENAME and SET SCHEMA write the row of the table's type, whereas GRANT writes only that in pg_class.
+    'nameVersion', (SELECT xmin::text FROM pg_type WHERE oid = c.reltype) || ' ' || s.xmin::text,
+    'schemaVersion', (SELECT min(xmin::text) FROM pg_depend
+      WHERE classid = 'pg_class'::regclass AND objid = c.oid AND refclassid = 'pg_namespace'::regclass),
+    'creator', (SELECT xmin::text::bigint FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1),
     'isPartition', c.relispartition,
+    'isDefault', EXISTS (SELECT FROM pg_inherits JOIN pg_partitioned_table ON partrelid = inhparent
+      WHERE inhrelid = c.oid AND partdefid = c.oid),
     'parents', (SELECT json_agg(inhparent::bigint) FROM pg_inherits WHERE inhrelid = c.oid),
     'attached', (SELECT min(xmin::text) FROM pg_inherits WHERE inhrelid = c.oid),
     -- ATTACH PARTITION updates the row of every column, but not those of the system columns.
@@ -63,12 +81,14 @@ SELECT json_build_object(
     'columns', CASE WHEN c.oid IN (SELECT oid FROM wanted) THEN (SELECT json_agg(json_build_object(
       'name', attname, 'quoted', quote_ident(attname), 'number', attnum, 'type', atttypid::bigint,
       'modifier', atttypmod, 'declared', format_type(atttypid, atttypmod), 'notNull', attnotnull,
-      'generated', attgenerated,
+      'generated', attgenerated, 'version', xmin::text::bigint,
       -- The function is newer than the statement's snapshot, and returns NULL for a column that has just been dropped.
       'readable', has_column_privilege(c.oid, attnum, 'SELECT') IS NOT FALSE
     ) ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) END,
     'indexes', (SELECT json_agg(json_build_object(
       'name', (SELECT quote_ident(relname) FROM pg_class WHERE oid = i.indexrelid), 'primary', i.indisprimary,
+      'oid', i.indexrelid::bigint, 'constraint', (SELECT oid::bigint FROM pg_constraint
+        WHERE conrelid = c.oid AND conindid = i.indexrelid AND contype IN ('p', 'u')),
       'identity', i.indisreplident, 'immediate', i.indimmediate,
       'columns', (SELECT json_agg(a.attname ORDER BY k.n) FROM unnest(i.indkey::int2[]) WITH ORDINALITY k(number, n)
         JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = k.number WHERE k.n <= i.indnkeyatts)

@@ -9,11 +9,15 @@ import (
 
 // dataType is a row of pg_type.
 type dataType struct {
-	OID       uint32
-	Base      uint32 // of a domain
-	Modifier  int32  // that a domain gives to its base type
-	Element   uint32 // of an array
-	Delimiter byte   // between values of this type in an array
+	OID        uint32
+	Base       uint32   // of a domain
+	Modifier   int32    // that a domain gives to its base type
+	Element    uint32   // of an array
+	Delimiter  byte     // between values of this type in an array
+	Kind       string   // typtype
+	Labels     []Label  // of an enum
+	Parts      []uint32 // the types of the attributes of a composite type, or that of the bounds of a range
+	Attributes uint32   // of a composite type, including those that have been dropped
 }
 
 // modifierOffset is what Postgres adds to the declared size of a numeric or a char(n).
@@ -27,7 +31,7 @@ func (s *snapshot) columnOf(a attribute) Column {
 		text.Delimiter = s.types[t.Element].Delimiter
 		t, modifier = s.baseType(t.Element, modifier)
 	}
-	c := Column{Number: a.Number, TypeOID: a.Type, Modifier: a.Modifier}
+	c := Column{Number: a.Number, TypeOID: a.Type, Modifier: a.Modifier, Version: a.Version}
 	text.Type, c.Meaning = formOf(t.OID)
 	c.Name, c.Declared, c.NotNull, c.Type, c.Array, c.Text = a.Name, a.Declared, a.NotNull, text.Type, text.Array, text
 	if c.Type == store.Decimal {
