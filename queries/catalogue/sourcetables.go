@@ -35,7 +35,7 @@ func (s SourceTables) SourceTable(name string) (*spec.SourceTable, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look up the columns of topic %q: %w", name, err)
 	}
-	if len(t.Key) == 0 { // the source has yet to describe it
+	if len(t.Columns) == 0 { // the source has yet to describe it
 		return nil, nil
 	}
 	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}

@@ -11,7 +11,7 @@ import (
 type SourceTable struct {
 	Topic string            `json:"topic"`
 	Name  string            `json:"name"` // as the database writes it
-	Key   []string          `json:"key"`  // the names of its columns
+	Key   []string          `json:"key"`  // the names of its columns; empty if it has no key
 	Row   codecs.StoredType `json:"row"`
 	// Padded has the widths of the columns whose texts are filled with spaces, by their names.
 	Padded map[string]int `json:"padded,omitempty"`
@@ -62,8 +62,12 @@ func (g *graph) describeTopic(s *Source) {
 	s.Envelope = ""
 }
 
-// keyFields returns the key of the table for the member "table" of a source.
+// keyFields returns the key of the table for the member "table" of a source. The rows of a table without a key are told
+// apart by the keys that the source gives their records.
 func (t *SourceTable) keyFields(at *Node) (key []Field) {
+	if len(t.Key) == 0 {
+		return []Field{{Text: "key()", Expr: "key()", At: at}}
+	}
 	for _, name := range t.Key {
 		key = append(key, memberField(name))
 	}

@@ -32,6 +32,7 @@ type scratch struct {
 	before, after     tuple
 	keyTexts, members [][]byte
 	key, oldKey, row  []byte
+	oldRow            []byte
 
 	headers   log.Headers
 	operation string // that headers has; "" if they are not those of the current transaction
@@ -196,6 +197,7 @@ func (r *run) truncate(oid uint32) error {
 	}
 	if t.state == store.Copying {
 		r.dropChunk()
+		r.rewindKeyless()
 	}
 	return t.writer.Sweep(t.writer.Next(), r.headers(store.OpTruncate), r.position)
 }
@@ -214,6 +216,9 @@ func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
 	}
 	if hasBefore && hasAfter {
 		s.after.fillFrom(&s.before)
+	}
+	if len(t.layout.key) == 0 {
+		return r.changeKeyless(t, kind)
 	}
 	if hasBefore && !s.setKey(&s.oldKey, t.layout, &s.before) || hasAfter && !s.setKey(&s.key, t.layout, &s.after) {
 		r.miss(t, "the stream had a change without the key of its row")

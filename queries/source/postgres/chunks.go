@@ -32,6 +32,10 @@ type piece struct {
 	last     bool     // of the table
 	problem  string   // why the table cannot be read, and what helps; the other fields are empty then
 
+	// These are for a table without a key. A piece that has one of them has nothing else.
+	skipped chan<- []uint32 // the reader is about to take its snapshot, and waits for keylessCopy.skipped
+	rewind  bool            // see errRewind
+
 	spare chan<- *piece
 }
 
@@ -154,6 +158,9 @@ func (c *chunkReader) readChunks() error {
 	for i, column := range c.shape.Columns {
 		columns[i] = quoteName(column.Name)
 	}
+	if c.shape.isKeyless() {
+		return c.readBlocks(conn, strings.Join(columns, ", "))
+	}
 	// The first chunk is meant for rows of 4 KiB, and each further one for rows like those before.
 	for limit := max(1, r.config.ChunkBytes>>12); ; limit = max(1, min(8*limit, r.config.ChunkBytes/(c.bytes/c.rows))) {
 		if err := c.readChunk(conn, c.order.selectAfter(strings.Join(columns, ", "), c.from, c.after, limit)); err != nil {
@@ -200,7 +207,7 @@ func (c *chunkReader) Write(line []byte) (int, error) {
 	keyEnd := len(p.bytes)
 	p.bytes = c.layout.appendRow(p.bytes, c.texts, nil)
 	size := len(p.bytes) - from
-	if size > c.run.MaxRecordBytes {
+	if size > c.run.MaxRecordBytes && len(c.keyTexts) > 0 { // see addRow for a row without a key
 		return 0, rowError(tooLarge(p.bytes[from:keyEnd], size, c.run.MaxRecordBytes))
 	}
 	p.ends = append(p.ends, recordEnd{keyEnd, len(p.bytes)})

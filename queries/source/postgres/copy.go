@@ -37,6 +37,8 @@ type tableCopy struct {
 	from  string // the table in a FROM clause
 	order keyOrder
 
+	keyless keylessCopy // unused if the table has a key
+
 	pieces chan *piece        // from the goroutine that reads; nil if there is none
 	cancel context.CancelFunc // ends that goroutine
 
@@ -119,6 +121,7 @@ func (r *run) newCopy(t *table) error {
 	if r.copy = c; t.state == store.Following { // the stream has all of its changes already
 		r.beginCopy(requested)
 	}
+	r.rewindKeyless()
 	return nil
 }
 
@@ -146,6 +149,7 @@ func (r *run) dropChunk() {
 }
 
 func (r *run) startReader() {
+	r.rewindKeyless()
 	c := r.copy
 	ctx, cancel := context.WithCancel(r.ctx)
 	c.pieces, c.cancel, c.changed = make(chan *piece, 1), cancel, map[string]uint32{}
@@ -210,6 +214,8 @@ func (r *run) storePiece(p *piece) error {
 	case t.state == store.Waiting: // the reader has only waited for the writers of the table
 		r.dropChunk()
 		return r.emitForCopy()
+	case c.shape.isKeyless():
+		return r.storeKeyless(p)
 	case p.first:
 		c.snapshot, c.changedBytes, c.urgent = p.snapshot, 0, false
 		maps.DeleteFunc(c.changed, func(_ string, xid uint32) bool { return c.snapshot.sees(xid) })
@@ -265,6 +271,9 @@ func (r *run) messageArrived() error {
 	}
 	if err := t.writer.Sweep(t.detail.Start, copyHeaders(), r.position); err != nil {
 		return fmt.Errorf("delete the rows that %s does not have any more: %w", t.Name, err)
+	}
+	if ok, err := r.finishKeyless(); !ok {
+		return err
 	}
 	r.endCopy()
 	t.state, t.detail = store.Following, detail{Shape: t.detail.Shape, Truncated: t.detail.Truncated}

@@ -31,6 +31,8 @@ type index struct {
 	store       *localstore.Store // nil until it is needed
 	recentBytes int               // of TableWriter.recent in all tables
 	key, buf    []byte
+
+	multisetBytes int // of TableWriter.multiset in all tables
 }
 
 // Previous is the newest record of a key.
@@ -61,7 +63,12 @@ func (t *TableWriter) Previous(key []byte) (Previous, error) {
 	if err != nil || !found {
 		return Previous{}, err
 	}
-	offset := log.Offset(binary.BigEndian.Uint64(value))
+	return t.recordAt(log.Offset(binary.BigEndian.Uint64(value)))
+}
+
+// recordAt returns the record at an offset that the index has, or the zero value if its key has been deleted since.
+func (t *TableWriter) recordAt(offset log.Offset) (Previous, error) {
+	x := &t.w.index
 	frames, err := t.w.config.Topics.Read(t.table.Topic, 0, offset, 1, x.buf)
 	if err != nil {
 		return Previous{}, fmt.Errorf("read %s at offset %d: %w", t.table.Topic, offset, err)

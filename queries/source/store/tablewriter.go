@@ -14,6 +14,7 @@ type TableWriter struct {
 	described   bool       // table has changed since the last mark
 	touched     bool       // it is in Writer.touched
 	uncommitted bool       // it is in Writer.uncommitted
+	multiset    *multiset  // nil unless Remove has needed it
 
 	indexed log.Offset          // the index has the records before this offset
 	recent  map[string]Previous // the records from indexed on; nil if they are not being collected

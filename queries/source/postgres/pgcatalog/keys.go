@@ -8,6 +8,14 @@ import (
 
 // key returns the index that identifies the rows in the stream, or nil if there is none.
 func (c *class) key() *index {
+	if c.isKeyless() {
+		return nil
+	}
+	return c.candidateKey()
+}
+
+// candidateKey returns the index of the replica identity, or else the primary key, or nil. It may be unusable.
+func (c *class) candidateKey() *index {
 	if i := c.index(func(i index) bool { return i.Identity }); i != nil && c.Identity == byIndex {
 		return i
 	}
@@ -25,7 +33,7 @@ func (c *class) index(is func(index) bool) *index {
 
 // logs reports whether the WAL has some columns of the old row when a row is deleted or these columns change.
 func (c *class) logs(columns []string) bool {
-	key := c.key()
+	key := c.candidateKey()
 	return c.Identity == byWholeRow || key != nil && key.Immediate && key.has(columns) &&
 		(c.Identity == byPrimaryKey || c.Identity == byIndex && key.Identity)
 }
@@ -42,9 +50,12 @@ func identitySQL(c *class, identity string) string {
 // update the rows of a published table without a replica identity.
 func (s *snapshot) checkKey(p *problems, c *class) {
 	key, primary := c.key(), c.primaryKey()
+	if c.isKeyless() {
+		checkKeyless(p, c)
+		return
+	}
 	if key == nil {
-		p.add(s.newKeySQL(c), "%s has no primary key, so its changes do not say which row they are about: its owner "+
-			"has to add one, or make a unique index its replica identity", c.Name)
+		s.refuseKeyless(p, c)
 		return
 	}
 	if i := slices.IndexFunc(key.Columns, func(name string) bool { return !s.isStreamed(c.column(name)) }); i >= 0 {

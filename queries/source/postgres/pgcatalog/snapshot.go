@@ -66,6 +66,8 @@ type class struct {
 	wanted   bool
 	parent   *class // nil unless it is a partition
 	children []*class
+
+	declaredInsertOnly bool // by the spec
 }
 
 // The values of class.Kind and class.Identity that the package refers to.

@@ -1,0 +1,116 @@
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// A table without a key is read by ranges of its blocks, all in one transaction. Each chunk ends with a rollback to a
+// savepoint, which releases the lock on the table and keeps the snapshot. So a migration waits only for one chunk.
+
+// blockBytes is the usual size of a block of Postgres.
+const blockBytes = 8192
+
+// errRewind means that the snapshot of a reader is of no use, so that another reader has to begin with the first row.
+var errRewind = errors.New("the copy has to begin again")
+
+// readBlocks is readChunks for a table without a key. columns is the list for SELECT.
+func (c *chunkReader) readBlocks(conn *pgconn.PgConn, columns string) error {
+	err := c.takeSnapshot(conn)
+	if err == nil {
+		err = c.readRanges(conn, columns)
+	}
+	if errors.Is(err, errRewind) {
+		send(c.ctx, c.pieces, &piece{rewind: true})
+		return nil
+	}
+	return err
+}
+
+// takeSnapshot begins the transaction, and sends a piece with its snapshot. That has to see the transactions that the
+// stream has skipped, and Postgres streams a commit before it makes it visible.
+func (c *chunkReader) takeSnapshot(conn *pgconn.PgConn) error {
+	answer := make(chan []uint32, 1)
+	send(c.ctx, c.pieces, &piece{skipped: answer})
+	var skipped []uint32
+	select {
+	case skipped = <-answer:
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	}
+	for attempt := range patientAttempts {
+		results, err := conn.Exec(c.ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_current_snapshot(); "+
+			"SET LOCAL enable_seqscan = off; SAVEPOINT chunk").ReadAll()
+		if err != nil {
+			return err
+		}
+		s := parseSnapshot(string(results[1].Rows[0][0]))
+		if !slices.ContainsFunc(skipped, func(xid uint32) bool { return !s.sees(xid) }) {
+			c.piece = &piece{first: true, snapshot: s}
+			return c.sendPiece()
+		}
+		if err := conn.Exec(c.ctx, "ROLLBACK").Close(); err != nil {
+			return err
+		}
+		if err := pause(c.ctx, attempt); err != nil {
+			return err
+		}
+	}
+	return errRewind // the next reader waits for these transactions while the stream goes on
+}
+
+// filesSQL compares the table %[1]d as the snapshot has it in the catalogs with what the functions say about the present.
+// It returns whether the table has the same files and partitions, the number of blocks in the largest file, and whether
+// the user may read ctid. %[2]s is the name of the table.
+const filesSQL = `
+WITH RECURSIVE tree AS (
+	SELECT %[1]d::oid AS oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid AND NOT inhdetachpending
+), files AS (SELECT oid, relfilenode FROM pg_class WHERE oid = ANY (ARRAY(TABLE tree)) AND relkind = 'r')
+SELECT %[2]s::regclass::oid, coalesce(bool_and(pg_relation_filenode(oid) IS NOT DISTINCT FROM relfilenode), true)
+	AND NOT EXISTS (SELECT oid FROM files WHERE oid <> %[1]d EXCEPT SELECT relid::oid FROM pg_partition_tree(%[1]d)),
+	max(pg_relation_size(oid)) / current_setting('block_size')::int, has_column_privilege(%[1]d::oid, 'ctid', 'SELECT')
+FROM files`
+
+// readRanges sends all rows that the snapshot sees.
+func (c *chunkReader) readRanges(conn *pgconn.PgConn, columns string) error {
+	lock := "SELECT FROM " + c.from + " LIMIT 0; " +
+		fmt.Sprintf(filesSQL, c.shape.OID, quoteText(strings.TrimPrefix(c.from, "ONLY ")))
+	chunkBytes := int64(c.run.config.ChunkBytes)
+	// The first chunk is small, because the rows may have long values, or the range may be in many partitions.
+	for from, blocks := int64(0), max(1, chunkBytes/blockBytes>>8); ; {
+		results, err := conn.Exec(c.ctx, lock).ReadAll()
+		if err != nil {
+			return err
+		}
+		row := results[1].Rows[0]
+		if uint32(number(string(row[0]))) != c.shape.OID {
+			return rowError(replaced + " during its copy")
+		}
+		if string(row[1]) != "t" { // the rows have moved, and may be invisible to the snapshot
+			return errRewind
+		}
+		condition, last := "true", true
+		if string(row[3]) == "t" { // a role that may read only some columns gets all rows in one chunk
+			condition = fmt.Sprintf("ctid >= '(%d,0)'", from)
+			if last = from+blocks >= number(string(row[2])); !last {
+				condition += fmt.Sprintf(" AND ctid < '(%d,0)'", from+blocks)
+			}
+		}
+		c.newPiece()
+		c.rows, c.bytes = 0, 0
+		sql := fmt.Sprintf("COPY (SELECT %s FROM %s WHERE %s) TO STDOUT; ROLLBACK TO chunk", columns, c.from, condition)
+		if _, err := conn.CopyTo(c.ctx, c, sql); err != nil {
+			return err
+		}
+		c.piece.last = last
+		if err := c.sendPiece(); err != nil || last {
+			return err
+		}
+		from += blocks
+		blocks = max(1, min(8*blocks, blocks*chunkBytes/max(int64(c.bytes), blocks*blockBytes)))
+	}
+}

@@ -1,0 +1,189 @@
+package postgres
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pglogrepl"
+
+	"leat/log"
+	"leat/queries/source/store"
+)
+
+// A table without a key is a multiset of rows, see store.TableWriter.Add. An update removes the old row and adds the
+// new one. Unlike a change by key, that must not be applied twice, so the second step of its copy is different:
+//
+//   - All chunks are read with one snapshot, and the transactions that it sees are skipped in the stream.
+//   - The rows that other transactions add are stored at once. Those that they remove may not have been read yet, so
+//     they are removed when the copy ends.
+//   - Each reader begins with the first row, because it cannot get the snapshot of an earlier one.
+
+// isKeyless reports whether the shape is that of a table without a key.
+func (s shape) isKeyless() bool { return s.OID != 0 && len(s.Key) == 0 }
+
+// keylessCopy is the part of a tableCopy for a table without a key.
+type keylessCopy struct {
+	// snapshot is that of all chunks. Until it is valid, all changes are skipped, and skipped has their transactions.
+	snapshot snapshot
+	skipped  []uint32
+	removed  *store.DigestList
+}
+
+// skippedPerCheck is how many transactions are added to keylessCopy.skipped before the visible ones are dropped.
+const skippedPerCheck = 1 << 16
+
+// Some reasons for a copy of a table without a key.
+const (
+	oldRowIncomplete = "the stream had an update or a deletion without the whole old row"
+	oldRowUnknown    = "the stream had an update or a deletion of a row that the topic did not have"
+)
+
+// changeKeyless applies the change in r.scratch to a table without a key.
+func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
+	if t.state == store.Waiting {
+		return nil
+	}
+	if t.state == store.Copying {
+		if skip, err := r.skipForCopy(&r.copy.keyless); skip || err != nil {
+			return err
+		}
+	}
+	s := &r.scratch
+	removes, adds := kind != pglogrepl.MessageTypeInsert, kind != pglogrepl.MessageTypeDelete
+	if removes && len(s.before.texts) == 0 || len(s.before.unchanged)+len(s.after.unchanged) > 0 {
+		r.miss(t, oldRowIncomplete)
+		return nil
+	}
+	if s.row = s.row[:0]; adds {
+		s.row = t.layout.appendRow(s.row, s.after.texts, nil)
+	}
+	if removes {
+		if s.oldRow = t.layout.appendRow(s.oldRow[:0], s.before.texts, nil); bytes.Equal(s.oldRow, s.row) {
+			return nil
+		}
+		if ok, err := r.removeRow(t, store.DigestOf(s.oldRow)); !ok || err != nil {
+			return err
+		}
+	}
+	if adds {
+		r.addRow(t, r.headers(store.OpInsert), s.row)
+	}
+	return nil
+}
+
+// skipForCopy reports whether the rows of a copy include the current transaction.
+func (r *run) skipForCopy(k *keylessCopy) (skip bool, err error) {
+	xid := r.transaction.xid
+	if k.snapshot.valid {
+		return k.snapshot.sees(xid), nil
+	}
+	if n := len(k.skipped); n > 0 && k.skipped[n-1] == xid {
+		return true, nil
+	}
+	if k.skipped = append(k.skipped, xid); len(k.skipped)%skippedPerCheck == 0 {
+		rows, err := r.control.query(r.ctx, "SELECT pg_current_snapshot()")
+		if err != nil {
+			return true, fmt.Errorf("read the current snapshot: %w", err)
+		}
+		k.skipped = slices.DeleteFunc(k.skipped, parseSnapshot(rows[0][0]).sees)
+	}
+	return true, nil
+}
+
+// removeRow reports whether the table can go on.
+func (r *run) removeRow(t *table, d store.Digest) (ok bool, err error) {
+	if t.state == store.Copying {
+		return true, r.copy.keyless.removed.Append(d)
+	}
+	if ok, err = t.writer.Remove(r.headers(store.OpDelete), d, r.position); !ok && err == nil {
+		r.miss(t, oldRowUnknown)
+	}
+	return ok, err
+}
+
+// addRow adds a row, or else stops the table and returns false.
+func (r *run) addRow(t *table, headers log.Headers, row []byte) bool {
+	if size := store.MaxGeneratedKey + len(row); size > r.MaxRecordBytes {
+		r.stop(t, rowTooLarge(row, size, r.MaxRecordBytes))
+		return false
+	}
+	t.writer.Add(headers, row)
+	return true
+}
+
+// rowTooLarge is like tooLarge for a row without a key.
+func rowTooLarge(row []byte, size, most int) string {
+	return fmt.Sprintf("the row that begins with %.100s has %d bytes, and --max-record-bytes is %d: make the row "+
+		"smaller or delete it, or raise the limit on all nodes", row, size, most)
+}
+
+// rewindKeyless makes the current copy begin again with its first row, if its table has no key. The rows that it has
+// stored so far are deleted at its end, like those from before the copy.
+func (r *run) rewindKeyless() {
+	c, t := r.copy, r.copy.table
+	if t.state != store.Copying || !c.shape.isKeyless() {
+		return
+	}
+	r.dropChunk()
+	c.keyless, c.awaited = keylessCopy{}, ""
+	t.detail.Start, t.detail.Read = t.writer.Next(), false
+	t.describe(func(d *store.Table) { d.Copied = 0 })
+}
+
+// storeKeyless is storePiece for a table without a key.
+func (r *run) storeKeyless(p *piece) error {
+	c, t, k := r.copy, r.copy.table, &r.copy.keyless
+	switch {
+	case p.skipped != nil:
+		// The stream stands still until the reader has its snapshot, so that no further transactions are skipped.
+		p.skipped <- k.skipped
+		select {
+		case p = <-c.pieces:
+			return r.storePiece(p)
+		case <-r.ctx.Done():
+			return nil
+		}
+	case p.rewind:
+		r.dropChunk()
+		return nil
+	case p.first:
+		*k = keylessCopy{snapshot: p.snapshot, removed: r.Writer.NewDigestList()}
+	}
+	headers := copyHeaders()
+	for _, end := range p.ends {
+		if !r.addRow(t, headers, p.bytes[end.key:end.row]) {
+			return r.save()
+		}
+	}
+	t.detail.Read = p.last
+	t.describe(func(d *store.Table) { d.Copied += int64(len(p.ends)) })
+	if p.release(); t.detail.Read {
+		r.dropChunk()
+	}
+	return r.save()
+}
+
+// finishKeyless removes the rows that the stream has removed during the current copy, after the rows from before the
+// copy have been deleted. It reports whether the copy can end.
+func (r *run) finishKeyless() (ok bool, err error) {
+	t, removed := r.copy.table, r.copy.keyless.removed
+	if removed == nil {
+		return true, nil
+	}
+	headers := copyHeaders()
+	ok, err = removed.Each(func(d store.Digest) (bool, error) {
+		found, err := t.writer.Remove(headers, d, r.position)
+		if err == nil && r.Writer.Unmarked() >= markBytes {
+			err = r.Writer.Mark(r.position)
+		}
+		return found, err
+	})
+	if err != nil {
+		return false, fmt.Errorf("delete the rows that %s has lost during its copy: %w", t.Name, err)
+	}
+	if !ok {
+		r.copyAgain(t, oldRowUnknown)
+	}
+	return ok, nil
+}
