@@ -8,7 +8,10 @@ import (
 )
 
 // Compact keeps the newest record of each key in the first partition of a topic, which has to end at a cut.
-func (b *Bus) Compact(name string) error {
+func (b *Bus) Compact(name string) error { return b.CompactDeletions(name, 0) }
+
+// CompactDeletions is like Compact, and also removes the deletions before an offset.
+func (b *Bus) CompactDeletions(name string, before log.Offset) error {
 	t, part, err := b.partition(name, 0)
 	if err != nil {
 		return err
@@ -20,7 +23,7 @@ func (b *Bus) Compact(name string) error {
 		return err
 	}
 	_, err = compaction.Run(part, compaction.Options{
-		Until: log.Offset(math.MaxInt64), RaftIndex: b.mark, Pace: func(int) error { return nil },
+		Until: log.Offset(math.MaxInt64), RaftIndex: b.mark, Deletions: before, Pace: func(int) error { return nil },
 	})
 	return err
 }
