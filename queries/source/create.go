@@ -28,6 +28,7 @@ type checked struct {
 	next     *entry
 	found    map[string]store.Table // the descriptions of the tables that were checked, by topic
 	problems []Problem
+	cautions []Problem // see Findings
 }
 
 func (c *checked) accepted(existed bool) Accepted {
@@ -45,6 +46,7 @@ func (m *Manager) Validate(ctx context.Context, s Spec) (Accepted, error) {
 	if err != nil {
 		return Accepted{}, err
 	}
+	c.problems = append(c.problems, c.cautions...)
 	return c.accepted(old != nil), nil
 }
 
@@ -223,7 +225,7 @@ func (m *Manager) ask(ctx context.Context, c *checked, asked Source, places []in
 	if err != nil {
 		return databaseError(s.Connection, err)
 	}
-	c.problems = slices.Clone(findings.Problems)
+	c.problems, c.cautions = slices.Clone(findings.Problems), findings.Cautions
 	for n, i := range places {
 		var found Found
 		if n < len(findings.Tables) {

@@ -108,7 +108,7 @@ func (m *Manager) addReport(s *Status, e *entry, r report) {
 		s.State, s.Waiting = Starting, r.Waiting
 	}
 	s.Warnings = append(s.Warnings, r.Warnings...)
-	if r.MeasureError != "" && !strings.HasSuffix(s.Error, r.MeasureError) {
+	if r.MeasureError != "" && !strings.Contains(s.Error, r.MeasureError) {
 		s.warn("the database cannot be asked for lag and retained log: %s", r.MeasureError)
 	}
 	if s.Database = r.Database; s.Database != nil {

@@ -95,6 +95,9 @@ type Offer struct {
 // Findings are the result of Kind.Check.
 type Findings struct {
 	Problems []Problem
+	// Cautions are warnings that need no action now, such as what a later migration has to observe. Only
+	// Manager.Validate reports them.
+	Cautions []Problem
 	// Tables has an element for each of Source.Tables. It is the zero value if the table was not found.
 	Tables []Found
 }

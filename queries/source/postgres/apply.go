@@ -209,7 +209,10 @@ func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
 	if t == nil {
 		return err
 	}
-	d.rows(&s.before, &s.after)
+	if d.rows(&s.before, &s.after); t.omission.hidden != nil {
+		s.before.hide(t.omission.hidden)
+		s.after.hide(t.omission.hidden)
+	}
 	hasBefore, hasAfter := len(s.before.texts) == len(t.layout.types), len(s.after.texts) == len(t.layout.types)
 	if d.failed || kind == pglogrepl.MessageTypeDelete && !hasBefore || kind != pglogrepl.MessageTypeDelete && !hasAfter {
 		return errMalformed

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -65,20 +64,19 @@ func (c *chunkReader) takeSnapshot(conn *pgconn.PgConn) error {
 
 // filesSQL compares the table %[1]d as the snapshot has it in the catalogs with what the functions say about the present.
 // It returns whether the table has the same files and partitions, the number of blocks in the largest file, and whether
-// the user may read ctid. %[2]s is the name of the table.
+// the user may read ctid.
 const filesSQL = `
 WITH RECURSIVE tree AS (
 	SELECT %[1]d::oid AS oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid AND NOT inhdetachpending
 ), files AS (SELECT oid, relfilenode FROM pg_class WHERE oid = ANY (ARRAY(TABLE tree)) AND relkind = 'r')
-SELECT %[2]s::regclass::oid, coalesce(bool_and(pg_relation_filenode(oid) IS NOT DISTINCT FROM relfilenode), true)
+SELECT coalesce(bool_and(pg_relation_filenode(oid) IS NOT DISTINCT FROM relfilenode), true)
 	AND NOT EXISTS (SELECT oid FROM files WHERE oid <> %[1]d EXCEPT SELECT relid::oid FROM pg_partition_tree(%[1]d)),
 	max(pg_relation_size(oid)) / current_setting('block_size')::int, has_column_privilege(%[1]d::oid, 'ctid', 'SELECT')
 FROM files`
 
 // readRanges sends all rows that the snapshot sees.
 func (c *chunkReader) readRanges(conn *pgconn.PgConn, columns string) error {
-	lock := "SELECT FROM " + c.from + " LIMIT 0; " +
-		fmt.Sprintf(filesSQL, c.shape.OID, quoteText(strings.TrimPrefix(c.from, "ONLY ")))
+	lock := "SELECT FROM " + c.from + " LIMIT 0; " + fmt.Sprintf(filesSQL, c.shape.OID) + "; " + c.definitionSQL()
 	chunkBytes := int64(c.run.config.ChunkBytes)
 	// The first chunk is small, because the rows may have long values, or the range may be in many partitions.
 	for from, blocks := int64(0), max(1, chunkBytes/blockBytes>>8); ; {
@@ -86,17 +84,17 @@ func (c *chunkReader) readRanges(conn *pgconn.PgConn, columns string) error {
 		if err != nil {
 			return err
 		}
-		row := results[1].Rows[0]
-		if uint32(number(string(row[0]))) != c.shape.OID {
-			return rowError(replaced + " during its copy")
+		condition, err := c.checkDefinition(results[2].Rows[0])
+		if err != nil {
+			return err
 		}
-		if string(row[1]) != "t" { // the rows have moved, and may be invisible to the snapshot
+		row, last := results[1].Rows[0], true
+		if string(row[0]) != "t" { // the rows have moved, and may be invisible to the snapshot
 			return errRewind
 		}
-		condition, last := "true", true
-		if string(row[3]) == "t" { // a role that may read only some columns gets all rows in one chunk
-			condition = fmt.Sprintf("ctid >= '(%d,0)'", from)
-			if last = from+blocks >= number(string(row[2])); !last {
+		if string(row[2]) == "t" { // a role that may read only some columns gets all rows in one chunk
+			condition += fmt.Sprintf(" AND ctid >= '(%d,0)'", from)
+			if last = from+blocks >= number(string(row[1])); !last {
 				condition += fmt.Sprintf(" AND ctid < '(%d,0)'", from+blocks)
 			}
 		}

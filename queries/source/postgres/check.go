@@ -22,13 +22,14 @@ func (k *Kind) Browse(ctx context.Context, connection string) ([]source.Offer, e
 func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, error) {
 	r := pgcatalog.Request{
 		Source: s.Name, Connection: s.Connection, Connections: k.config.Names,
-		Slot: slotName(s), Publication: publicationName(s), Named: publicationName(s) != slotName(s),
+		Slot: slotName(s), Publication: publicationName(s), Named: s.Options[publicationOption] != "",
 	}
 	if config, ok := k.config.Connect(s.Connection); ok {
 		r.Config = &config.Config
 	}
 	for _, t := range s.Tables {
 		r.Tables = append(r.Tables, t.Name)
+		r.Selections = append(r.Selections, pgcatalog.Selection{Columns: t.Columns, Exclude: t.Exclude})
 	}
 	return pgcatalog.Check(ctx, r)
 }

@@ -58,12 +58,13 @@ type chunkReader struct {
 	shape  shape
 	from   string
 	order  keyOrder
+	filter uint32  // see pgcatalog.Relation
 	layout *layout // nil if the reader only has to wait for the writers of the table
 	pieces chan<- *piece
 
 	ctx         context.Context
 	after       [][]byte // the texts of the key of the last row; nil before the first
-	piece       *piece   // being filled
+	piece       *piece   // being filled; nil between chunks
 	spare       chan *piece
 	rows, bytes int // of the current chunk
 
@@ -83,7 +84,9 @@ func (c *chunkReader) read(ctx context.Context) error {
 	for i := range c.after {
 		c.after[i] = bytes.Clone(c.after[i])
 	}
-	err := c.awaitWriters()
+	// The transactions that are writing now may have written before the table was published. Or their changes may be
+	// stored already, because Postgres streams a commit before it makes it visible.
+	err := c.awaitLocks(writerModes)
 	if err == nil && c.layout == nil {
 		send(ctx, c.pieces, &piece{last: true})
 	} else if err == nil {
@@ -101,20 +104,25 @@ func (c *chunkReader) read(ctx context.Context) error {
 	return nil
 }
 
-// writersSQL finds the transactions that have written to the table $1 or its partitions, or have altered them.
-const writersSQL = `
+// The modes of the locks of transactions that have written to a table or altered it, and of those that keep out readers.
+const (
+	writerModes    = "{RowExclusiveLock,AccessExclusiveLock}"
+	exclusiveModes = "{AccessExclusiveLock}"
+)
+
+// holdersSQL finds the transactions that have locked the table $1 or its partitions in one of the modes $2.
+const holdersSQL = `
 WITH RECURSIVE tree AS (SELECT $1::oid AS oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid)
 SELECT DISTINCT virtualtransaction, coalesce(pid, 0) FROM pg_locks
 WHERE relation IN (SELECT oid FROM tree) AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
-AND granted AND mode IN ('RowExclusiveLock', 'AccessExclusiveLock')`
+AND granted AND mode = ANY ($2::text[])`
 
-// awaitWriters waits for the transactions that are writing to the table now. They may have written before the table was
-// published. Or their changes may be stored already, because Postgres streams a commit before it makes it visible.
-func (c *chunkReader) awaitWriters() error {
+// awaitLocks waits for the transactions that have the table locked now, without joining the queue for the lock.
+func (c *chunkReader) awaitLocks(modes string) error {
 	r := c.run
 	var awaited [][]string
 	for attempt := 0; ; attempt++ {
-		writers, err := r.control.query(r.ctx, writersSQL, fmt.Sprint(c.shape.OID))
+		writers, err := r.control.query(r.ctx, holdersSQL, fmt.Sprint(c.shape.OID), modes)
 		if err != nil {
 			return err
 		}
@@ -141,7 +149,36 @@ func (c *chunkReader) awaitWriters() error {
 	}
 }
 
+// readChunks reads the rest of the table. It gives way to a migration that has locked the table or waits for it, and
+// then continues with the next row.
 func (c *chunkReader) readChunks() error {
+	for attempt := 0; ; attempt++ {
+		gaveWay, err := c.readOnConnection()
+		if err == nil || !gaveWay && sqlState(err) != lockNotAvailable {
+			return err
+		}
+		if c.shape.isKeyless() { // its snapshot has ended with the connection
+			send(c.ctx, c.pieces, &piece{rewind: true})
+			return nil
+		}
+		if c.piece != nil { // c.after includes its rows
+			if err := c.sendPiece(); err != nil {
+				return err
+			}
+			attempt = 0
+		}
+		if err := pause(c.ctx, patientAttempts/2+attempt); err != nil {
+			return err
+		}
+		if err := c.awaitLocks(exclusiveModes); err != nil {
+			return err
+		}
+	}
+}
+
+// readOnConnection reads chunks until the table ends or there is an error. gaveWay means that the source has ended the
+// connection for the sake of another transaction.
+func (c *chunkReader) readOnConnection() (gaveWay bool, err error) {
 	r := c.run
 	conn, err := r.kind.connect(c.ctx, r.Connection, func(config *pgconn.Config) {
 		// The rows have to come from the index, in one process.
@@ -151,45 +188,91 @@ func (c *chunkReader) readChunks() error {
 		}
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer disconnect(conn)
-	columns := make([]string, len(c.shape.Columns))
-	for i, column := range c.shape.Columns {
-		columns[i] = quoteName(column.Name)
+	session, err := query(c.ctx, conn, limitLockWaitsSQL(briefLockWait))
+	if err != nil {
+		return false, err
 	}
+	stop := r.giveWay(session[0][0])
+	defer func() { gaveWay = stop() }()
 	if c.shape.isKeyless() {
-		return c.readBlocks(conn, strings.Join(columns, ", "))
+		return false, c.readBlocks(conn, c.columnList())
 	}
 	// The first chunk is meant for rows of 4 KiB, and each further one for rows like those before.
 	for limit := max(1, r.config.ChunkBytes>>12); ; limit = max(1, min(8*limit, r.config.ChunkBytes/(c.bytes/c.rows))) {
-		if err := c.readChunk(conn, c.order.selectAfter(strings.Join(columns, ", "), c.from, c.after, limit)); err != nil {
-			return err
+		if err := c.readChunk(conn, limit); err != nil {
+			return false, err
 		}
 		c.piece.last = c.rows < limit
 		if err := c.sendPiece(); err != nil || c.rows < limit {
-			return err
+			return false, err
 		}
 	}
 }
 
 // readChunk sends all pieces of a chunk but the last.
-func (c *chunkReader) readChunk(conn *pgconn.PgConn, sql string) error {
+func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 	// The lock comes first, because a table that has been rewritten looks empty to an older snapshot. Unlike LOCK TABLE,
 	// a query needs no more than the right to read some columns.
-	results, err := conn.Exec(c.ctx, "BEGIN; SELECT FROM "+c.from+" LIMIT 0; SELECT pg_current_snapshot(), "+
-		quoteText(strings.TrimPrefix(c.from, "ONLY "))+"::regclass::oid").ReadAll()
+	results, err := conn.Exec(c.ctx, "BEGIN; SELECT FROM "+c.from+" LIMIT 0; SELECT pg_current_snapshot(); "+
+		c.definitionSQL()).ReadAll()
 	if err != nil {
 		return err
 	}
-	row := results[len(results)-1].Rows[0]
-	if uint32(number(string(row[1]))) != c.shape.OID {
-		return rowError(replaced + " during its copy")
+	filter, err := c.checkDefinition(results[3].Rows[0])
+	if err != nil {
+		return err
+	}
+	columns, from := c.columnList(), c.from
+	if c.filter != 0 {
+		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) filtered", columns, from, filter)
 	}
 	c.newPiece()
-	c.piece.first, c.piece.snapshot, c.rows, c.bytes = true, parseSnapshot(string(row[0])), 0, 0
-	_, err = conn.CopyTo(c.ctx, c, "COPY ("+sql+") TO STDOUT; COMMIT")
+	c.piece.first, c.piece.snapshot, c.rows, c.bytes = true, parseSnapshot(string(results[2].Rows[0][0])), 0, 0
+	_, err = conn.CopyTo(c.ctx, c, "COPY ("+c.order.selectAfter(columns, from, c.after, limit)+") TO STDOUT; COMMIT")
 	return err
+}
+
+func (c *chunkReader) columnList() string {
+	names := make([]string, len(c.shape.Columns))
+	for i, column := range c.shape.Columns {
+		names[i] = quoteName(column.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// definitionSQL returns a query for what may have changed since the copy began: the OID of the table with its name,
+// whether the columns still have their names, and the row filter. The table has to be locked. Its functions read the
+// present catalogs, even in a transaction with an older snapshot.
+func (c *chunkReader) definitionSQL() string {
+	var numbers, names []string
+	for _, column := range c.shape.Columns {
+		numbers, names = append(numbers, fmt.Sprint(column.Number)), append(names, quoteText(column.Name))
+	}
+	filter := "'true'"
+	if c.filter != 0 {
+		filter = fmt.Sprintf("(SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d)", c.filter)
+	}
+	return fmt.Sprintf(`SELECT %s::regclass::oid, bool_and(name IS NOT DISTINCT FROM
+			(pg_identify_object_as_address('pg_class'::regclass, %d, number)).object_names[3]), %s
+		FROM unnest(ARRAY[%s], ARRAY[%s]) c(number, name)`, quoteText(strings.TrimPrefix(c.from, "ONLY ")), c.shape.OID,
+		filter, strings.Join(numbers, ", "), strings.Join(names, ", "))
+}
+
+// checkDefinition takes the row of definitionSQL, and returns the condition for the rows that are published.
+func (c *chunkReader) checkDefinition(row [][]byte) (filter string, err error) {
+	const during = " during its copy: let the migration finish"
+	switch {
+	case uint32(number(string(row[0]))) != c.shape.OID:
+		return "", rowError(replaced + during)
+	case string(row[1]) != "t": // a name may now be that of a column that is left out
+		return "", rowError(columnsChanged + during)
+	case row[2] == nil:
+		return "", rowError("the row filter of the table has changed" + during)
+	}
+	return "(" + string(row[2]) + ")", nil
 }
 
 // Write converts a row in the text format of COPY. Postgres sends each row in a message of its own.
@@ -279,6 +362,7 @@ func (c *chunkReader) newPiece() {
 // sendPiece gives c.piece away.
 func (c *chunkReader) sendPiece() error {
 	p := c.piece
+	c.piece = nil
 	// A crash of Postgres must not undo a transaction that the chunk has seen, because the stream would not say so.
 	if p.first {
 		if err := c.run.flushWAL(); err != nil {

@@ -22,15 +22,12 @@ const (
 	generatedVersion = 18 // publications can have generated columns
 )
 
-// lockTimeout limits how long a statement waits for a table while the stream may be waiting for that statement.
-const lockTimeout = "2s"
-
 // settings returns the configuration for a connection, with the settings of the session that a source depends on. They
 // override the defaults of the server, the database and the role.
 func (k *Kind) settings(connection string) (*pgconn.Config, error) {
 	given, ok := k.config.Connect(connection)
 	if !ok {
-		return nil, fmt.Errorf("this node has no connection %q to Postgres: name it in --postgres", connection)
+		return nil, advised{fmt.Errorf("this node has no connection %q to Postgres: name it in --postgres", connection)}
 	}
 	config, session := &given.Config, pgtext.Settings()
 	maps.Copy(session, map[string]string{
@@ -103,11 +100,16 @@ type control struct {
 }
 
 func (k *Kind) openControl(ctx context.Context, connection string) (*control, error) {
-	conn, err := k.connect(ctx, connection, func(c *pgconn.Config) { c.RuntimeParams["lock_timeout"] = lockTimeout })
+	conn, err := k.connect(ctx, connection, nil)
 	if err != nil {
 		return nil, err
 	}
-	return &control{timeout: k.config.Timeout, version: pgcatalog.MajorVersion(conn), conn: conn}, nil
+	c := &control{timeout: k.config.Timeout, version: pgcatalog.MajorVersion(conn), conn: conn}
+	if err := c.exec(ctx, limitLockWaitsSQL(controlLockWait)); err != nil {
+		c.close()
+		return nil, fmt.Errorf("set lock_timeout: %w", err)
+	}
+	return c, nil
 }
 
 func (c *control) close() { disconnect(c.conn) }

@@ -155,7 +155,7 @@ func (r *run) startReader() {
 	c.pieces, c.cancel, c.changed = make(chan *piece, 1), cancel, map[string]uint32{}
 	reader := &chunkReader{
 		run: r, name: c.table.Name, shape: c.shape, from: c.from, order: c.order, pieces: c.pieces,
-		after: c.table.detail.After,
+		after: c.table.detail.After, filter: c.table.seen.Filter,
 	}
 	if c.table.state == store.Copying {
 		reader.layout = c.table.layout

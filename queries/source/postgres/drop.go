@@ -13,23 +13,22 @@ func (k *Kind) Drop(ctx context.Context, s source.Source) error {
 		return err
 	}
 	defer c.close()
-	if err := c.dropSlot(ctx, slotName(s)); err != nil || s.Options[publicationOption] == slotName(s) {
+	if err := c.dropSlot(ctx, slotName(s)); err != nil {
 		return err
 	}
-	return c.dropPublication(ctx, slotName(s))
+	return c.dropPublications(ctx, familySQL(slotName(s), s.Options[publicationOption]))
 }
 
 // DropSQL implements source.Kind.
 func (*Kind) DropSQL(s source.Source) string {
-	if s.Options[publicationOption] == slotName(s) {
-		return dropSlotSQL(slotName(s))
-	}
-	return dropSQL(slotName(s))
+	return dropSQL(slotName(s), s.Options[publicationOption])
 }
 
-// dropSQL returns statements that drop the slot and the publication with a name, if they exist.
-func dropSQL(name string) string {
-	return dropSlotSQL(name) + " DROP PUBLICATION IF EXISTS " + name + ";"
+// dropSQL returns statements that drop a slot and the publications of its source, if they exist. named is the
+// publication that the spec names, or "".
+func dropSQL(slot, named string) string {
+	return dropSlotSQL(slot) + " DO " + quoteText("DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication "+
+		"WHERE "+familySQL(slot, named)+" LOOP EXECUTE 'DROP PUBLICATION ' || quote_ident(p); END LOOP; END") + ";"
 }
 
 func dropSlotSQL(name string) string {

@@ -52,7 +52,7 @@ func (k *Kind) Measure(ctx context.Context, s source.Source, stored json.RawMess
 		case name != "" && !active:
 			h.Warnings = append(h.Warnings, fmt.Sprintf("the unused slot %s retains %s of WAL. It belongs to this source "+
 				"in another cluster, from before or after a restore. If that cluster is gone, run: %s",
-				name, usertext.Size(retained), dropSQL(name)))
+				name, usertext.Size(retained), dropSQL(name, s.Options[publicationOption])))
 		}
 	}
 	if h.Slot == "" && p.Origin != nil && p.Origin.Slot == slotName(s) {

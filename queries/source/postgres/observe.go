@@ -19,18 +19,27 @@ import (
 // catalog reads the definitions of the tables of a run, and keeps the source's own publication in step with them. It is
 // safe for concurrent use.
 type catalog struct {
-	control     *control
-	logger      *slog.Logger
-	tables      int // of the source
+	control *control
+	logger  *slog.Logger
+	tables  int    // of the source
+	named   bool   // the spec names the publication
+	family  string // see familySQL
+	// publication is the name of the one that is read, and own is its OID unless it is named. Neither changes after
+	// preparePublication.
 	publication string
-	own         string // the name of the publication that the source creates if the user has not named one
+	own         uint32
 
-	mu     sync.Mutex // held during an observation
-	serial uint64
+	mu      sync.Mutex // held during an observation
+	serial  uint64
+	schemas []string // the OIDs of those in which the source has last published tables
 }
 
 func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {
-	return &catalog{control: c, logger: logger, tables: len(s.Tables), publication: publicationName(s), own: slotName(s)}
+	named := s.Options[publicationOption]
+	return &catalog{
+		control: c, logger: logger, tables: len(s.Tables), named: named != "", family: familySQL(slotName(s), named),
+		publication: publicationName(s),
+	}
 }
 
 func publicationName(s source.Source) string {
@@ -68,14 +77,12 @@ func (c *catalog) observe(ctx context.Context, tables []*table) (seen observatio
 		return seen, err
 	}
 	refusals := map[uint32]error{}
-	if c.publication == c.own && seen.publication != 0 {
-		changed, err := c.repairPublication(ctx, seen, refusals)
-		if err == nil && changed {
-			seen, err = c.read(ctx, tables)
-		}
-		if err != nil {
-			return seen, err
-		}
+	changed, err := c.repairPublication(ctx, seen, refusals)
+	if err == nil && changed {
+		seen, err = c.read(ctx, tables)
+	}
+	if err != nil {
+		return seen, err
 	}
 	for i := range seen.tables {
 		if o := &seen.tables[i]; o.problem == "" && !o.Published {
@@ -109,17 +116,19 @@ FROM unnest($2::oid[]) WITH ORDINALITY t(oid, n) LEFT JOIN pg_publication p ON p
 func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, err error) {
 	var (
 		names, oids []string
+		selections  []pgcatalog.Selection
 		relations   []pgcatalog.Relation
 		rows        [][]string
 	)
 	for _, t := range tables {
 		names = append(names, t.Name)
+		selections = append(selections, t.omission.selection)
 	}
 	err = c.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ").Close(); err != nil {
 			return err
 		}
-		if relations, err = pgcatalog.Describe(ctx, conn, names, c.publication); err != nil {
+		if relations, err = pgcatalog.Describe(ctx, conn, names, c.publication, selections...); err != nil {
 			return err
 		}
 		for _, r := range relations {
@@ -139,6 +148,9 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 	visible, flushed := parseSnapshot(rows[0][0]), parseLSN(rows[0][1])
 	seen.publication, seen.altered = uint32(number(rows[0][2])), rows[0][3] == "t"
 	for i, r := range relations {
+		if s := &tables[i].omission.selection; r.OID != 0 {
+			s.Table, s.Omitted = r.OID, r.Omitted
+		}
 		seen.tables = append(seen.tables, observed{
 			Relation: r, table: tables[i], serial: c.serial, snapshot: visible, flushed: flushed,
 			writer: uint32(number(rows[i][4])), labels: slices.Sorted(strings.FieldsSeq(rows[i][5])),

@@ -31,6 +31,16 @@ type position struct {
 	// those of tables that the source ignores, so the number does not depend on the spec or on the states of the tables.
 	Partial bool   `json:"partial,omitempty"`
 	Changes uint64 `json:"changes,omitempty"`
+	// Publication is the OID of the publication that the source has used or created last, until a new slot has an Origin.
+	Publication uint32 `json:"publication,omitempty"`
+}
+
+// publication returns the OID of the publication that the source with a slot has used or created last, or 0.
+func (p position) publication(slot string) uint32 {
+	if p.Publication == 0 && p.Origin != nil && p.Origin.Slot == slot {
+		return p.Origin.Publication
+	}
+	return p.Publication
 }
 
 // origin identifies the stream that a position belongs to.
@@ -52,7 +62,7 @@ func decodePosition(stored json.RawMessage) (p position, err error) {
 		return p, nil
 	}
 	if err := json.Unmarshal(stored, &p); err != nil {
-		return p, fmt.Errorf("read the stored position: %w", err)
+		return p, advised{fmt.Errorf("read the stored position: %w; delete the source, and create it again", err)}
 	}
 	return p, nil
 }

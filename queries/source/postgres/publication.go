@@ -8,34 +8,6 @@ import (
 // publicationOption is the member of a spec that names an existing publication. The source never changes that one.
 const publicationOption = "publication"
 
-// preparePublication creates the source's own publication, without tables, or makes sure that the user's exists.
-func (c *catalog) preparePublication(ctx context.Context) error {
-	rows, err := c.control.query(ctx, `SELECT pubname = $1 FROM pg_publication WHERE pubname IN ($1, $2)`,
-		c.publication, c.own)
-	if err != nil {
-		return fmt.Errorf("look for the publication: %w", err)
-	}
-	exists := false
-	for _, row := range rows {
-		if row[0] == "t" {
-			exists = true
-		} else if err := c.control.dropPublication(ctx, c.own); err != nil { // the spec has been changed
-			return err
-		}
-	}
-	switch {
-	case exists:
-		return nil
-	case c.publication != c.own:
-		return fmt.Errorf(`publication %s does not exist: create it, or remove "publication" from the spec`,
-			quoteName(c.publication))
-	}
-	if err := c.control.exec(ctx, "CREATE PUBLICATION "+quoteName(c.own)+" WITH "+c.options()); err != nil {
-		return fmt.Errorf("create the publication %s: %w", c.own, err)
-	}
-	return nil
-}
-
 func (c *catalog) options() string {
 	options := "publish = 'insert, update, delete, truncate', publish_via_partition_root = true"
 	if c.control.version >= generatedVersion {
@@ -44,63 +16,128 @@ func (c *catalog) options() string {
 	return "(" + options + ")"
 }
 
-func (c *control) dropPublication(ctx context.Context, name string) error {
-	if err := c.exec(ctx, "DROP PUBLICATION IF EXISTS "+quoteName(name)); err != nil {
-		return fmt.Errorf("drop the publication %s: %w", name, err)
+// member is a table in one of the publications of familySQL.
+type member struct {
+	publication string
+	oid         uint32
+	name        string // quoted
+	schema      string // its OID
+}
+
+func (c *catalog) members(ctx context.Context) (members []member, err error) {
+	rows, err := c.control.query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace
+		FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
+		WHERE `+c.family)
+	if err != nil {
+		return nil, fmt.Errorf("read the publication %s: %w", c.publication, err)
 	}
-	return nil
+	for _, row := range rows {
+		members = append(members, member{row[0], uint32(number(row[1])), row[2], row[3]})
+	}
+	return members, nil
 }
 
 // repairPublication makes the source's own publication have those of the observed tables that can be followed. The
 // others must not stay in it, because Postgres refuses to update a published table that has lost its key. If all tables
 // of the source were observed, any further ones are removed too. refusals gets the errors for tables, by their OIDs.
+//
+// The publication never has a column list, because Postgres refuses to drop a listed column or to change its type.
 func (c *catalog) repairPublication(
 	ctx context.Context, seen observation, refusals map[uint32]error,
 ) (changed bool, err error) {
-	alter := func(oid uint32, action string) {
-		if err != nil {
-			return
-		}
-		switch failure := c.control.exec(ctx, "ALTER PUBLICATION "+quoteName(c.own)+" "+action); {
-		case failure == nil:
-			changed = true
-		case isRefusal(failure):
-			refusals[oid] = failure
-			c.logger.Debug("the publication cannot be altered", "action", action, "error", failure)
-		default:
-			err = fmt.Errorf("alter the publication %s: %w", c.own, failure)
-		}
+	if c.named || seen.publication != c.own { // otherwise a restore may be about to add the tables
+		return false, nil
 	}
-	members, err := c.control.query(ctx, `SELECT prrelid, prrelid::regclass FROM pg_publication_rel WHERE prpubid = $1`,
-		fmt.Sprint(seen.publication))
+	members, err := c.members(ctx)
 	if err != nil {
-		return false, fmt.Errorf("read the publication %s: %w", c.own, err)
+		return false, err
 	}
+	if dropped, err := c.yieldToRestore(ctx, members); dropped || err != nil {
+		return dropped, err
+	}
+	a := alterations{catalog: c, refusals: refusals}
 	if seen.altered {
-		alter(0, "SET "+c.options())
+		a.alter(ctx, c.publication, 0, "SET "+c.options())
 	}
 	stays := map[uint32]bool{}
 	for _, o := range seen.tables {
-		stays[o.OID] = o.problem == "" && o.Published
+		stays[o.OID] = o.problem == "" && o.Published && !o.Restricted
 	}
-	for _, member := range members {
-		oid := uint32(number(member[0]))
-		if stay, known := stays[oid]; !stay && (known || len(seen.tables) == c.tables) {
-			alter(oid, "DROP TABLE ONLY "+member[1])
+	for _, m := range members {
+		stay, known := stays[m.oid]
+		if m.publication != c.publication || !stay && (known || len(seen.tables) == c.tables) {
+			a.alter(ctx, m.publication, m.oid, "DROP TABLE ONLY "+m.name)
 		}
 	}
 	for _, o := range seen.tables {
-		if o.problem == "" && !o.Published {
-			alter(o.OID, "ADD TABLE ONLY "+o.Name)
+		if o.problem == "" && !stays[o.OID] {
+			a.alter(ctx, c.publication, o.OID, "ADD TABLE ONLY "+o.Name)
 		}
 	}
-	return changed, err
+	return a.changed, a.err
+}
+
+// alterations are the statements of one repair. Each is a transaction of its own, so that the source never holds the
+// lock of one table while it waits for another.
+type alterations struct {
+	*catalog
+	refusals map[uint32]error // of the source's current publication, by the OIDs of the tables
+	changed  bool
+	waited   bool  // a lock was not granted; a migration may have locked all tables, so the others are only tried
+	err      error // the first one that is not a refusal
+}
+
+// vacuumedSQL reports whether autovacuum has locked the table $1. Its processes have no user.
+const vacuumedSQL = `
+SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_stat_activity a USING (pid)
+	WHERE l.relation = $1 AND l.database = a.datid AND a.datname = current_database() AND a.usesysid IS NULL
+	AND l.granted AND l.mode = 'ShareUpdateExclusiveLock')`
+
+// alter runs ALTER PUBLICATION. oid is the table that the action names, or 0.
+func (a *alterations) alter(ctx context.Context, publication string, oid uint32, action string) {
+	if a.err != nil {
+		return
+	}
+	try := func(timeout string) error {
+		_, err := a.control.script(ctx, fmt.Sprintf("SELECT set_config('lock_timeout', %s, true); ALTER PUBLICATION %s %s",
+			timeout, quoteName(publication), action))
+		return err
+	}
+	timeout := lockTimeoutSQL(briefLockWait)
+	if a.waited {
+		timeout = "'1ms'"
+	}
+	err := try(timeout)
+	if sqlState(err) == lockNotAvailable {
+		a.waited = true
+		// Autovacuum gives way only to a statement that has waited for deadlock_timeout.
+		if rows, failure := a.control.query(ctx, vacuumedSQL, fmt.Sprint(oid)); failure != nil {
+			err = failure
+		} else if rows[0][0] == "t" {
+			err = try("'2s'")
+		}
+	}
+	switch {
+	case err == nil:
+		a.changed = true
+	case isRefusal(err):
+		if publication == a.publication {
+			a.refusals[oid] = err
+		}
+		a.logger.Debug("the publication cannot be altered", "action", action, "error", err)
+	default:
+		a.err = fmt.Errorf("alter the publication %s: %w", publication, err)
+	}
 }
 
 // unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
 func (c *catalog) unpublished(table string, refusal error) string {
 	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", quoteName(c.publication), table)
-	if refusal != nil {
+	switch {
+	case sqlState(refusal) == lockNotAvailable:
+		return fmt.Sprintf("%s cannot be added to the publication while another transaction has locked it: let that "+
+			"transaction finish, and the source adds the table by itself", table)
+	case refusal != nil:
 		return fmt.Sprintf("%s cannot be added to the publication (%v): the source keeps trying, or a superuser can "+
 			"run: %s", table, refusal, add)
 	}

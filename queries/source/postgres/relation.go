@@ -18,6 +18,8 @@ type relation struct {
 	partition uint32
 	epoch     uint64 // of the run in which table was determined; 0 before the first change
 	table     *table // that stores its changes; nil if they are ignored
+
+	sent []*pglogrepl.RelationMessageColumn // Columns with those that the table leaves out; nil before the first change
 }
 
 func (r *run) describeRelation(m *pglogrepl.RelationMessage) {
@@ -52,6 +54,9 @@ func (r *run) match(rel *relation) (*table, error) {
 		if err := r.inspect(t); err != nil || t.state == store.Stopped {
 			return nil, err
 		}
+	}
+	if !r.hideOmitted(rel, t) {
+		return nil, nil
 	}
 	if s := t.detail.Shape; t.state != store.Waiting {
 		switch {

@@ -35,6 +35,7 @@ func (r *run) review(seen observation) error {
 		if t := o.table; o.serial > t.seen.serial {
 			t.seen = o
 			r.reviewTable(t)
+			t.reviewOmitted()
 		}
 	}
 	return nil

@@ -63,6 +63,7 @@ func (k *Kind) Run(ctx context.Context, given source.Run) (err error) {
 	}
 	r.ctx, r.fail = context.WithCancelCause(ctx)
 	defer r.fail(nil)
+	defer func() { err = advise(err) }()
 	defer context.AfterFunc(r.Writer.Context(), func() { r.fail(context.Cause(r.Writer.Context())) })()
 	if r.stream, err = k.openReplication(r.ctx, r.Connection); err != nil {
 		return err
@@ -88,9 +89,9 @@ func (r *run) explain(cause error) error {
 	switch e, ok := errors.AsType[streamError](cause); {
 	case ok && e.isPermanent():
 		return r.startOver(fmt.Sprintf("Postgres cannot send one of the changes (%s)", e.cause.Message))
-	case ok && (isRefusal(e) || e.cause.Code == undefinedFile):
-		return fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
-			"again: %s", cause, dropSlotSQL(r.slot))
+	case ok && (isRefusal(e) || e.cause.Code == undefinedFile) || errors.Is(cause, errMalformed):
+		return advised{fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
+			"again: %s", cause, dropSlotSQL(r.slot))}
 	}
 	return cause
 }
@@ -118,7 +119,7 @@ func (r *run) prepare() (err error) {
 		return err
 	}
 	r.catalog = newCatalog(r.control, r.Source, r.Logger)
-	if err := r.catalog.preparePublication(r.ctx); err != nil {
+	if err := r.preparePublication(); err != nil {
 		return err
 	}
 	seen, err := r.catalog.observe(r.ctx, r.tables)

@@ -27,7 +27,7 @@ func baseName(s source.Source) string {
 	return "leat_" + name[:min(len(name), most)] + "_" + s.Token
 }
 
-// slotName returns the name of the slot of a source, and of the publication that it creates. A restored cluster has
+// slotName returns the name of the slot of a source, and of its first publication. A restored cluster has
 // other names than the original one, which may still be running or only be paused.
 func slotName(s source.Source) string {
 	if s.Restored == 0 {
@@ -42,18 +42,20 @@ type slot struct {
 	holder    string // the ID of the process that uses it; "" if there is none
 	confirmed lsn
 	invalid   string // why Postgres has given it up; "" if it has not
+	foreign   bool   // it belongs to another database of the server
 }
 
 // invalidSQL is an expression for slot.invalid of the slot s. Before version 17, the only reason is a lack of room.
 const invalidSQL = `coalesce(to_jsonb(s)->>'invalidation_reason', CASE s.wal_status WHEN 'lost' THEN 'wal_removed' END)`
 
 func (c *control) slot(ctx context.Context, name string) (slot, error) {
-	rows, err := c.query(ctx, `SELECT active_pid, confirmed_flush_lsn, `+invalidSQL+`
+	rows, err := c.query(ctx, `SELECT active_pid, confirmed_flush_lsn, `+invalidSQL+`, database <> current_database()
 		FROM pg_replication_slots s WHERE slot_name = $1`, name)
 	if err != nil || len(rows) == 0 {
 		return slot{}, err
 	}
-	return slot{exists: true, holder: rows[0][0], confirmed: parseLSN(rows[0][1]), invalid: rows[0][2]}, nil
+	row := rows[0]
+	return slot{exists: true, holder: row[0], confirmed: parseLSN(row[1]), invalid: row[2], foreign: row[3] == "t"}, nil
 }
 
 // releaseSlot ends the connection that uses a slot, if there is one, and returns the slot afterwards.
@@ -68,8 +70,8 @@ func (c *control) releaseSlot(ctx context.Context, name string) (slot, error) {
 			err = errors.New("it does not end")
 		}
 		if err != nil {
-			return s, fmt.Errorf("process %s of Postgres uses the slot %s: %w; a superuser can end it with "+
-				"SELECT pg_terminate_backend(%[1]s)", s.holder, name, err)
+			return s, advised{fmt.Errorf("process %s of Postgres uses the slot %s: %w; a superuser can end it with "+
+				"SELECT pg_terminate_backend(%[1]s)", s.holder, name, err)}
 		}
 		if err := pause(ctx, attempt); err != nil {
 			return s, err
@@ -158,6 +160,8 @@ func (r *run) findGap(ctx context.Context, now *origin, end lsn, s slot) (reason
 		return "the database has failed over, and the new primary does not have the slot", nil
 	case !s.exists:
 		return "the slot has been dropped", nil
+	case s.foreign:
+		return "the connection leads to another database than before, as after replacing it by its clone", nil
 	case s.invalid != "":
 		return "Postgres has invalidated the slot (" + s.invalid + ")", nil
 	case s.confirmed > r.position.LSN:
@@ -189,7 +193,7 @@ func (r *run) abandonSlot(reason string) error {
 			r.copyAgain(t, reason)
 		}
 	}
-	r.position = position{}
+	r.position = position{Publication: r.position.publication(r.slot)}
 	if err := r.Writer.Mark(r.position); err != nil {
 		return err
 	}
@@ -201,7 +205,7 @@ func (r *run) startOver(reason string) error {
 	if err := r.abandonSlot(reason); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s: the source starts again and copies its tables", reason)
+	return advised{fmt.Errorf("%s: the source starts again and copies its tables", reason)}
 }
 
 // createSlot replaces the slot by a new one, and moves r.position to its beginning.

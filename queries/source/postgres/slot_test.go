@@ -17,7 +17,7 @@ import (
 )
 
 func slotTests() []sharedTest {
-	return []sharedTest{
+	return append(publicationTests(), []sharedTest{
 		{name: "the slot and the clock advance while the tables are idle", run: testIdle},
 		{name: "only stored positions are confirmed", run: testConfirmation},
 		{name: "a slot that is ahead or gone causes a copy", run: testSlotGaps},
@@ -28,7 +28,7 @@ func slotTests() []sharedTest {
 		{name: "the transaction that blocks a new slot is named", alone: true, run: testBlockedSlot},
 		{name: "the standby that holds back the stream is named", alone: true, run: testMissingStandby},
 		{name: "crashes, restores and failovers of the database", run: testOtherHistories},
-	}
+	}...)
 }
 
 func (s *scene) measure() source.Health {

@@ -26,6 +26,7 @@ type table struct {
 
 	seen      observed   // the last observation in this run
 	suspicion *suspicion // nil if there is none
+	omission  omission
 }
 
 // detail is store.Table.Detail.
@@ -52,6 +53,9 @@ type shape struct {
 	Key      []int              `json:"key"`
 	Identity pgcatalog.Identity `json:"identity"`
 	Labels   []string           `json:"labels,omitempty"` // see observed
+
+	Omitted []pgcatalog.Omitted `json:"omitted,omitempty"`
+
 	// Versions is nil if release 0.4 has stored the shape. Only review replaces it, together with Identity and Labels,
 	// once it has explained every difference. Code that gives a followed table other columns keeps all three.
 	Versions *pgcatalog.Versions `json:"versions,omitempty"`
@@ -60,7 +64,7 @@ type shape struct {
 func shapeOf(o observed) shape {
 	return shape{
 		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.labels,
-		Versions: new(o.Versions),
+		Versions: new(o.Versions), Omitted: o.Omitted,
 	}
 }
 
@@ -96,14 +100,19 @@ func loadTable(spec source.Table, w *store.TableWriter) (*table, error) {
 	t := &table{Table: spec, writer: w, state: stored.State}
 	if stored.Detail != nil {
 		if err := json.Unmarshal(stored.Detail, &t.detail); err != nil {
-			return nil, fmt.Errorf("read the stored state of table %s: %w", spec.Name, err)
+			return nil, advised{fmt.Errorf("read the stored state of table %s: %w; remove the table from the source, and "+
+				"add it again", spec.Name, err)}
 		}
 	}
 	if t.detail.Shape.OID != 0 {
 		t.layout = newLayout(t.detail.Shape)
 	}
+	t.loadOmission()
 	return t, nil
 }
+
+// storesAll reports whether the table is in one of the states in which every change is stored.
+func (t *table) storesAll() bool { return t.state == store.Copying || t.state == store.Following }
 
 func (t *table) isRequested() bool { return t.Request > t.writer.Table().Request }
 

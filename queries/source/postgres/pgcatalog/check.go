@@ -23,8 +23,9 @@ type Request struct {
 	Connections []string
 	Config      *pgconn.Config // of Connection, without pgtext.Settings; nil if the node does not have it
 	Tables      []string
-	Slot        string // need not exist
-	Publication string // need not exist
+	Selections  []Selection // for each of Tables, or nil
+	Slot        string      // need not exist
+	Publication string      // need not exist
 	// Named means that the spec names the publication, so that the source does not create or change it.
 	Named bool
 }
@@ -35,15 +36,16 @@ const connectTimeout = 10 * time.Second
 // Check implements source.Kind.Check. It lists the problems in the order in which their SQL has to be run: those of the
 // server, those of each table, and those of the publication.
 func Check(ctx context.Context, r Request) (source.Findings, error) {
-	p, found := &problems{}, make([]source.Found, len(r.Tables))
+	p, f := &problems{}, source.Findings{Tables: make([]source.Found, len(r.Tables))}
 	if r.Config == nil {
 		p.add("", "%s", UnknownConnection(r.Connection, r.Connections))
 	} else if err := inspect(ctx, r.Config, func(conn *pgconn.PgConn) error {
-		return check(ctx, conn, r, p, found)
+		return check(ctx, conn, r, p, &f)
 	}); err != nil {
 		p.add("", "connection %q does not work: %s", r.Connection, explain(err, r.Config))
 	}
-	return source.Findings{Problems: p.all, Tables: found}, ctx.Err()
+	f.Problems = p.all
+	return f, ctx.Err()
 }
 
 // UnknownConnection returns the message for the name of a connection that a node does not have.
@@ -56,7 +58,7 @@ func UnknownConnection(name string, known []string) string {
 		"%s=postgres://USER@HOST/DATABASE", name, hint, name)
 }
 
-func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, found []source.Found) error {
+func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, f *source.Findings) error {
 	if err := checkServer(ctx, conn, r, p); err != nil || MajorVersion(conn) < oldestVersion {
 		return err
 	}
@@ -64,6 +66,7 @@ func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, fou
 	if err != nil {
 		return err
 	}
+	s.choose(r.Selections)
 	var known []listed // all tables of the database, once a name has not been found
 	var followed []*class
 	seen := map[uint32]bool{}
@@ -80,12 +83,17 @@ func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, fou
 			relation.Problems = []source.Problem{
 				{Table: c.Name, Message: fmt.Sprintf(`"tables" has %s twice: remove one of them`, c.Name)},
 			}
-			found[i] = foundOf(relation)
+			f.Tables[i] = foundOf(relation)
 		default:
-			seen[c.OID], found[i] = true, foundOf(relation)
+			seen[c.OID], f.Tables[i] = true, foundOf(relation)
 			if root := c.wantedAbove(); root != nil {
 				relation.Problems = []source.Problem{{Table: c.Name, Message: fmt.Sprintf("%s is a partition of %s, and "+
 					`Postgres publishes its changes under only one name: remove one of them from "tables"`, c.Name, root.Name)}}
+			}
+			if r.Selections != nil {
+				own := &problems{table: c.Name, all: relation.Problems}
+				s.checkChosen(own, c, r.Selections[i].Columns)
+				relation.Problems = own.all
 			}
 			if areSolvable(relation.Problems) {
 				followed = append(followed, c)
@@ -93,6 +101,7 @@ func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, fou
 		}
 		p.addAll(relation.Problems)
 	}
+	f.Cautions = s.cautions(followed)
 	return s.checkPublication(ctx, conn, r, followed, p)
 }
 

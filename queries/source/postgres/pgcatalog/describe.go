@@ -13,12 +13,16 @@ import (
 // Describe returns a Relation for each name. A name without a schema is looked up in the user's default search path.
 // The publication need not exist. Describe takes two round trips for any number of tables, and locks none of them.
 //
-// conn has pgtext.Settings, and is not a replication connection. It may be in a transaction.
-func Describe(ctx context.Context, conn *pgconn.PgConn, names []string, publication string) ([]Relation, error) {
+// conn has pgtext.Settings, and is not a replication connection. It may be in a transaction. There is a
+// Selection for each name, or none at all.
+func Describe(
+	ctx context.Context, conn *pgconn.PgConn, names []string, publication string, selections ...Selection,
+) ([]Relation, error) {
 	s, err := load(ctx, conn, names, publication)
 	if err != nil {
 		return nil, err
 	}
+	s.choose(selections)
 	return s.relations(names), nil
 }
 
@@ -42,6 +46,9 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 	}
 	r.Versions, r.Storage = s.versions(c)
 	r.Enums = map[int16]*Enums{}
+	if r.Omitted, r.Restricted = c.omitted, c.isRestricted(); c.filter() != nil {
+		r.Filter = c.filter().OID
+	}
 	if !visible {
 		r.Short = c.Schema + "." + c.Table
 	}
@@ -54,7 +61,7 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 		}
 	}
 	for _, a := range c.Columns {
-		if s.isStreamed(a) {
+		if s.isStored(a) {
 			r.Columns = append(r.Columns, s.columnOf(a))
 			if e := s.enumsOf(a.Type); e != nil {
 				r.Enums[a.Number] = e
@@ -66,7 +73,7 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 			r.Key = append(r.Key, slices.IndexFunc(r.Columns, func(c Column) bool { return c.Name == name }))
 		}
 	}
-	if slices.Contains(r.Key, -1) { // a generated column, which is among the problems
+	if slices.Contains(r.Key, -1) { // a generated or omitted column, which is among the problems
 		r.Key = nil
 	}
 	return r

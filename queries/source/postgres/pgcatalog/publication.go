@@ -13,16 +13,16 @@ type publication struct {
 
 // entry is a row of pg_publication_rel.
 type entry struct {
-	OID              uint32
-	Filtered, Listed bool // it has a row filter, a column list
+	OID      uint32
+	Filtered bool // it has a row filter
+	// FilterReads has the numbers of the columns in the row filter, and List those in the column list or nil.
+	FilterReads, List []int16
 }
 
 // membership says how a table is in the publication.
 type membership struct {
-	entries  []uint32 // the OIDs of the rows that make it a member; 0 stands for FOR ALL TABLES
-	as       *class   // the table under whose name its changes are published; nil if it is not a member
-	filtered bool
-	listed   bool
+	entries []uint32 // the OIDs of the rows that make it a member; 0 stands for FOR ALL TABLES
+	as      *class   // the table under whose name its changes are published; nil if it is not a member
 }
 
 func (s *snapshot) membership(c *class) (m membership) {
@@ -45,16 +45,13 @@ func (s *snapshot) membership(c *class) (m membership) {
 			m.as = above
 		}
 	}
-	if c.Entry != nil {
-		m.filtered, m.listed = c.Entry.Filtered && c.SchemaEntry == 0, c.Entry.Listed
-	}
 	return m
 }
 
 // isPublished implements Relation.Published.
 func (s *snapshot) isPublished(c *class) bool {
 	p, m := s.Publication, s.membership(c)
-	return m.as == c && !m.filtered && !m.listed && p.hasAllOperations() && (p.ViaRoot || c.Kind != partitioned)
+	return m.as == c && p.hasAllOperations() && (p.ViaRoot || c.Kind != partitioned)
 }
 
 func (p *publication) hasAllOperations() bool { return p.Insert && p.Update && p.Delete && p.Truncate }
@@ -62,6 +59,6 @@ func (p *publication) hasAllOperations() bool { return p.Insert && p.Update && p
 // isStreamed reports whether the stream has a column. A publication that does not exist yet will have the stored
 // generated columns if the version allows that.
 func (s *snapshot) isStreamed(a attribute) bool {
-	return a.Generated == "" ||
-		a.Generated == "s" && s.version >= generatedVersion && (s.Publication == nil || s.Publication.Generated)
+	return !a.unlisted && (a.Generated == "" || a.Generated == "s" && s.version >= generatedVersion &&
+		(s.Publication == nil || s.Publication.Generated || a.listed))
 }

@@ -112,10 +112,8 @@ func (s *snapshot) checkMembers(tables []*class, all *problems) {
 		case m.as != c:
 			p.add("", "publication %s has the changes of %s under the name of %s: list that table in its place, or name "+
 				"another publication", name, c.Name, m.as.Name)
-		case m.filtered || m.listed:
-			p.add(fmt.Sprintf("ALTER PUBLICATION %[1]s DROP TABLE %[2]s;\nALTER PUBLICATION %[1]s ADD TABLE %[2]s;", name,
-				c.Name), "publication %s has a row filter or a column list for %s, so it omits what the copy has: its "+
-				"owner (%s) has to remove that"+others, name, c.Name, s.Publication.Owner)
+		default:
+			s.checkRestrictions(p, c)
 		}
 		all.addAll(p.all)
 	}

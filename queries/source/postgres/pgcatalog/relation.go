@@ -15,11 +15,17 @@ type Relation struct {
 	Short  string // see source.Found
 	Rows   int64  // an estimate, 0 if there is none
 	Parted bool   // it is a partitioned table
-	// Columns are those that the stream has, in its order. Before version 18 it has no generated columns.
+	// Columns are those that the stream has and the spec selects, in the order of the stream. Before version 18 it has no
+	// generated columns. Omitted are those that the spec leaves out.
 	Columns []Column
+	Omitted []Omitted
 	Key     []int // the primary key, or the index of the replica identity: positions in Columns
 	// Published means that the publication has all changes of the table, under its own OID.
 	Published bool
+	// Restricted means that the publication has a row filter or a column list for the table. Filter is the OID of the
+	// row of pg_publication_rel with the row filter, or 0 if there is none.
+	Restricted bool
+	Filter     uint32
 	// Versions changes whenever the table may have other rows than its changes say. Storage has the keys of its Files.
 	Versions Versions
 	Storage  map[uint32]Storage

@@ -68,6 +68,9 @@ type class struct {
 	children []*class
 
 	declaredInsertOnly bool // by the spec
+
+	omitted []Omitted
+	unknown []string // the elements of Selection.Exclude that stand for no known column
 }
 
 // The values of class.Kind and class.Identity that the package refers to.
@@ -87,6 +90,9 @@ type attribute struct {
 	Modifier               int32
 	NotNull, Readable      bool
 	Generated              string // "s" for stored, "v" for virtual, or ""
+
+	omitted          bool // by the spec
+	listed, unlisted bool // by the column list of the publication; both are false if there is none
 }
 
 // index is a valid unique index on columns of all rows.
@@ -151,6 +157,7 @@ func load(ctx context.Context, conn *pgconn.PgConn, names []string, publication 
 	for _, w := range s.Wanted {
 		if c := s.classes[w.OID]; c != nil {
 			c.wanted = true
+			c.applyList()
 		}
 	}
 	for _, c := range s.Classes {
@@ -163,6 +170,15 @@ func load(ctx context.Context, conn *pgconn.PgConn, names []string, publication 
 		}
 	}
 	return s, nil
+}
+
+// choose applies a Selection to each of the wanted tables. selections may be nil.
+func (s *snapshot) choose(selections []Selection) {
+	for i, selection := range selections {
+		if c := s.classes[s.Wanted[i].OID]; c != nil {
+			c.choose(selection, s.isStreamed)
+		}
+	}
 }
 
 // queryJSON runs a statement whose result is one JSON value, and decodes that.

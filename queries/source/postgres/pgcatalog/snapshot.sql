@@ -74,7 +74,9 @@ SELECT json_build_object(
       FROM pg_partitioned_table p CROSS JOIN unnest(p.partattrs::int2[]) k(number)
       LEFT JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = k.number WHERE p.partrelid = c.oid),
     'entry', (SELECT json_build_object(
-      'oid', r.oid::bigint, 'filtered', to_json(r)->>'prqual' IS NOT NULL, 'listed', to_json(r)->>'prattrs' IS NOT NULL
+      'oid', r.oid::bigint, 'filtered', to_json(r)->>'prqual' IS NOT NULL,
+      'list', (SELECT json_agg(m[1]::int) FROM regexp_matches(to_json(r)->>'prattrs', '([0-9]+)', 'g') m),
+      'filterReads', (SELECT json_agg(m[1]::int) FROM regexp_matches(to_json(r)->>'prqual', ':varattno ([0-9]+)', 'g') m)
     ) FROM pg_publication_rel r WHERE r.prrelid = c.oid AND r.prpubid = (SELECT oid FROM publication)),
     'schemaEntry', (SELECT n.oid::bigint FROM pg_publication_namespace n
       WHERE n.pnnspid = s.oid AND n.pnpubid = (SELECT oid FROM publication)),

@@ -2,7 +2,6 @@ package pgcatalog
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"leat/queries/source"
@@ -32,7 +31,9 @@ func (s *snapshot) tableProblems(c *class) []source.Problem {
 	if checkKind(p, c) {
 		checkStorage(p, c)
 		s.checkRights(p, c)
-		s.checkKey(p, c)
+		if s.checkSelection(p, c) {
+			s.checkKey(p, c)
+		}
 		s.checkGenerated(p, c)
 	}
 	return p.all
@@ -82,9 +83,15 @@ func (s *snapshot) checkRights(p *problems, c *class) {
 		p.add(fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s;", c.QuotedSchema, s.User),
 			"user %s may not use the schema of %s: the owner of the schema has to grant that", s.User, c.Name)
 	}
-	if slices.ContainsFunc(c.Columns, func(a attribute) bool { return !a.Readable && s.isStreamed(a) }) {
+	isRead := func(a attribute) bool { return s.isStored(a) || c.filterReads(a) }
+	switch missing := c.columnNames(func(a attribute) bool { return !a.Readable && isRead(a) }); {
+	case missing == nil:
+	case c.omitted == nil && !c.isRestricted():
 		p.add(fmt.Sprintf("GRANT SELECT ON %s TO %s;", c.Name, s.User),
 			"user %s may not read all columns of %s: its owner has to grant that", s.User, c.Name)
+	default: // the user must not get the right to read the others
+		p.add(fmt.Sprintf("GRANT SELECT (%s) ON %s TO %s;", c.columnList(missing), c.Name, s.User),
+			"user %s may not read the columns (%s) of %s: its owner has to grant that", s.User, c.columnList(missing), c.Name)
 	}
 	if c.Secured {
 		p.add(fmt.Sprintf("ALTER ROLE %s BYPASSRLS;", s.User),
@@ -98,7 +105,7 @@ func (s *snapshot) checkGenerated(p *problems, c *class) {
 	var omitted []string
 	virtual := false
 	for _, a := range c.Columns {
-		if !s.isStreamed(a) {
+		if !s.isStreamed(a) && !a.unlisted {
 			omitted, virtual = append(omitted, a.Name), virtual || a.Generated != "s"
 		}
 	}

@@ -1,0 +1,54 @@
+//go:build linux
+
+package postgres
+
+import (
+	"fmt"
+	"testing"
+
+	"leat/internal/testenv"
+	"leat/queries/source/store"
+)
+
+// The log takes no records, so the reader stands still in a chunk that is larger than all buffers.
+func testCopyGivesWay(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, `CREATE TABLE big (id int PRIMARY KEY, body text);
+		INSERT INTO big SELECT i, repeat('x', 500000) FROM generate_series(1, 80) i`, "big")
+	wait, release := s.holdRecords()
+	s.start()
+	wait()
+	s.awaitTrue("the copy is stuck", func() bool {
+		return s.sql("SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'COPY%big%' AND wait_event = 'ClientWrite'") == "1"
+	})
+	s.sql(fmt.Sprintf("SET LOCAL lock_timeout = %d; LOCK big", testenv.Patience.Milliseconds()))
+	release()
+	if s.awaitState("big", store.Following, ""); s.table("big").Copied != 80 {
+		t.Fatalf("the copy has %d rows", s.table("big").Copied)
+	}
+}
+
+// The migration takes its locks in the opposite order of the source. It looks for a deadlock long before the source
+// does, so it would be the victim.
+func testNoDeadlock(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, parts+orders, "parts").follow()
+	migration := s.session()
+	s.stop()
+	s.in(migration, "BEGIN; LOCK orders; SET LOCAL deadlock_timeout = '500ms'")
+	s.add("orders")
+	s.start()
+	s.awaitState("orders", store.Stopped, "another transaction has locked it")
+	s.in(migration, "COMMIT")
+	s.awaitEqual()
+
+	// A writer delays the copy until the migration has begun, which the copy then does not wait for in advance.
+	writer := s.session()
+	s.in(writer, "BEGIN; INSERT INTO low VALUES (2, 2)")
+	s.source.Tables[0].Request++
+	s.start()
+	s.awaitReport(fmt.Sprint("process ", writer.PID()))
+	s.in(migration, "BEGIN; LOCK high; SET LOCAL deadlock_timeout = '500ms'")
+	s.in(writer, "COMMIT")
+	s.awaitReport(fmt.Sprint("process ", migration.PID()))
+	s.in(migration, "LOCK parts; COMMIT")
+	s.awaitEqual()
+}

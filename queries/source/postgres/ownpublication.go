@@ -1,0 +1,133 @@
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A dump of the database contains the source's own publication. Restoring it drops that publication, creates it again
+// much later, and then adds its tables one by one. Each of these statements fails if the source has done the same
+// before. So a source observes these rules:
+//
+//   - It adds tables only to a publication that it has created itself, which it recognizes by the OID.
+//   - It uses each name once. Its first publication is named like its slot, and a later one gets a random name.
+//   - It removes the tables from a publication that a restore has created, but leaves the publication itself, because
+//     the next restore of the same dump expects to drop it.
+
+// successorPrefix begins the names of the later publications of the source that has a slot.
+func successorPrefix(slot string) string {
+	const start, most = len("leat_"), 44 // the end of a slot's name is unique, and a name has at most 63 bytes
+	return slot[:start] + slot[max(start, len(slot)-most):] + "__"
+}
+
+// familySQL returns a condition for the rows of pg_publication that the source with a slot has created, or that a
+// restore has created from them. It omits the publication named, which the user has chosen in the spec.
+func familySQL(slot, named string) string {
+	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", quoteText(slot),
+		quoteText(successorPrefix(slot)))
+	if named != "" {
+		condition += " AND pubname <> " + quoteText(named)
+	}
+	return condition
+}
+
+// preparePublication makes sure that the user's publication exists, or finds or creates the source's own.
+func (r *run) preparePublication() error {
+	c := r.catalog
+	if c.named {
+		return c.prepareNamed(r.ctx)
+	}
+	known := r.position.publication(r.slot)
+	rows, err := c.control.query(r.ctx, "SELECT oid, pubname FROM pg_publication WHERE "+c.family)
+	if err != nil {
+		return fmt.Errorf("look for the publication: %w", err)
+	}
+	// Without a stored OID, an earlier run may have ended directly after it had created the first publication.
+	if i := slices.IndexFunc(rows, func(row []string) bool {
+		return uint32(number(row[0])) == known || known == 0 && row[1] == r.slot
+	}); i >= 0 {
+		c.own, c.publication = uint32(number(rows[i][0])), rows[i][1]
+	} else {
+		if known != 0 {
+			c.publication = successorPrefix(r.slot) + strings.ToLower(rand.Text()[:8])
+		}
+		if err := c.createPublication(r.ctx); err != nil {
+			return err
+		}
+	}
+	if c.own == known {
+		return nil
+	}
+	r.position.Publication = c.own
+	if err := r.Writer.Mark(r.position); err != nil {
+		return err
+	}
+	return r.Writer.Flush()
+}
+
+// prepareNamed looks for the user's publication, and drops those from the time when the spec did not name one.
+func (c *catalog) prepareNamed(ctx context.Context) error {
+	if err := c.control.dropPublications(ctx, c.family); err != nil {
+		return err
+	}
+	rows, err := c.control.query(ctx, `SELECT FROM pg_publication WHERE pubname = $1`, c.publication)
+	if err != nil {
+		return fmt.Errorf("look for the publication: %w", err)
+	}
+	if len(rows) == 0 {
+		return advised{fmt.Errorf(`publication %s does not exist: create it, or remove "publication" from the spec`,
+			quoteName(c.publication))}
+	}
+	return nil
+}
+
+// createPublication creates c.publication without tables, and sets c.own.
+func (c *catalog) createPublication(ctx context.Context) error {
+	rows, err := c.control.script(ctx, fmt.Sprintf(
+		"CREATE PUBLICATION %s WITH %s; SELECT oid FROM pg_publication WHERE pubname = %s",
+		quoteName(c.publication), c.options(), quoteText(c.publication)))
+	if err != nil {
+		return fmt.Errorf("create the publication %s: %w", c.publication, err)
+	}
+	c.own = uint32(number(string(rows[0][0])))
+	return nil
+}
+
+// dropPublications drops the publications that meet a condition of familySQL.
+func (c *control) dropPublications(ctx context.Context, condition string) error {
+	rows, err := c.query(ctx, "SELECT pubname FROM pg_publication WHERE "+condition)
+	if err != nil {
+		return fmt.Errorf("look for the publications of the source: %w", err)
+	}
+	for _, row := range rows {
+		if err := c.exec(ctx, "DROP PUBLICATION IF EXISTS "+quoteName(row[0])); err != nil {
+			return fmt.Errorf("drop the publication %s: %w", row[0], err)
+		}
+	}
+	return nil
+}
+
+// yieldToRestore drops the source's publications if all of their tables have been dropped together with their schemas.
+// That is how a database is emptied for a dump that has no DROP statements, and that dump creates the publications
+// again. members are the tables that the publications have now.
+func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
+	former := c.schemas
+	c.schemas = nil
+	for _, m := range members {
+		if !slices.Contains(c.schemas, m.schema) {
+			c.schemas = append(c.schemas, m.schema)
+		}
+	}
+	if len(members) > 0 || len(former) == 0 {
+		return false, nil
+	}
+	left, err := c.control.query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`,
+		"{"+strings.Join(former, ",")+"}")
+	if err != nil || len(left) > 0 {
+		return false, err
+	}
+	return true, c.control.dropPublications(ctx, c.family)
+}

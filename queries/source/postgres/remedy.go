@@ -1,0 +1,54 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"leat/internal/fault"
+)
+
+// advised is an error whose text says what helps.
+type advised struct{ error }
+
+func (e advised) Unwrap() error { return e.error }
+
+// advise adds a remedy to an error of the database or of the connection to it, unless the error has one. A fault is an
+// error of Leat's own log, and is explained where it arises.
+func advise(err error) error {
+	if _, has := errors.AsType[advised](err); has || err == nil || fault.As(err) != nil ||
+		errors.Is(err, context.Canceled) {
+		return err
+	}
+	return advised{fmt.Errorf("%w; %s", err, remedy(err))}
+}
+
+// remedy chooses by the code of an error, because its text is in the language of the server. Only the names of settings
+// are the same in all languages.
+func remedy(err error) string {
+	const again = "the source tries again by itself; if this lasts, "
+	switch code, text := sqlState(err), err.Error(); {
+	case code == "" || strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57"): // connection, operator
+		return again + "check that the server is running, and that the nodes reach it at the address in --postgres"
+	case strings.Contains(text, "pg_hba.conf"):
+		return "allow the user to connect from each node in pg_hba.conf, and reload the server"
+	case strings.HasPrefix(code, "28") || code == "3D000": // a wrong user, password or database
+		return "correct the address in --postgres, or create the user or the database that it names"
+	case strings.Contains(text, "wal_level"):
+		return "as a superuser, run ALTER SYSTEM SET wal_level = logical, and restart the server"
+	case strings.Contains(text, "max_wal_senders"):
+		return "stop another replica, or raise max_wal_senders and restart the server"
+	case code == "53300":
+		return "end idle connections, or raise max_connections or the CONNECTION LIMIT of the user or the database"
+	case code == "53400":
+		return "drop a slot that is no longer used, or raise max_replication_slots and restart the server"
+	case strings.HasPrefix(code, "53"): // disk, memory
+		return "give the server more disk space or memory; the source then continues by itself"
+	case code == "42501":
+		return "grant the missing right: `leat source validate` with the spec of the source prints the statement"
+	case code == lockNotAvailable || strings.HasPrefix(code, "40"): // also a deadlock
+		return again + "end the transaction that holds the lock, which pg_locks shows"
+	}
+	return again + "run `leat source validate` with the spec of the source, and look for the cause in the server's log"
+}
