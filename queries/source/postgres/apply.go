@@ -117,7 +117,14 @@ func (r *run) commit(end lsn) error {
 	}
 	r.position.Partial, r.position.Changes = false, 0
 	r.clockMs = max(r.clockMs, x.TimeUs/1000)
-	return r.save()
+	r.noteCommit()
+	if err := r.advance(); err != nil {
+		return err
+	}
+	if r.verifier.noted && r.Writer.Unmarked() < markBytes {
+		return nil // the records are stored after the check, in one write with their cut
+	}
+	return r.Writer.Mark(r.position)
 }
 
 // change applies one of the messages that position.Changes counts, unless an earlier run has stored it.
@@ -158,7 +165,7 @@ func (r *run) firstChange() error {
 	case r.expectsLast || x.LSN < p.LSN:
 		return r.startOver(otherHistory)
 	default:
-		*p = position{Origin: p.Origin, LSN: x.LSN, Last: x.commit, Partial: true}
+		*p = position{Origin: p.Origin, LSN: x.LSN, Last: x.commit, Partial: true, Unverified: p.Unverified}
 	}
 	return nil
 }

@@ -31,6 +31,9 @@ type position struct {
 	// those of tables that the source ignores, so the number does not depend on the spec or on the states of the tables.
 	Partial bool   `json:"partial,omitempty"`
 	Changes uint64 `json:"changes,omitempty"`
+	// Unverified has the IDs of the whole transactions that no check of the catalogs has seen yet, so the cut is before
+	// them. The stream does not repeat them after a restart. Copies of a position share the elements, which never change.
+	Unverified []uint32 `json:"unverified,omitempty"`
 	// Publication is the OID of the publication that the source has used or created last, until a new slot has an Origin.
 	Publication uint32 `json:"publication,omitempty"`
 }

@@ -21,7 +21,7 @@ type Config struct {
 
 	// Tick is how often the clock of the cut and the slot advance while the tables do not change.
 	Tick time.Duration
-	// Poll is how often the catalogs are read for changes that Postgres does not announce.
+	// Poll is how often the source looks for changes of the user's roles, and for remedies for tables that have stopped.
 	Poll time.Duration
 	// Timeout is how long the server may be silent. It is also the server's limit for the silence of a source.
 	Timeout time.Duration

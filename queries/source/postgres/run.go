@@ -37,8 +37,9 @@ type run struct {
 	resuming, expectsLast bool
 	transaction           transaction
 
-	clockMs int64   // for the next cut
-	sample  *sample // the oldest that the stream has not passed; nil if there is none
+	verifier verifier
+	clockMs  int64   // for the next cut
+	sample   *sample // the oldest that is verified and that the stream has not passed; nil if there is none
 
 	tables    []*table
 	relations map[uint32]*relation // by OID
@@ -73,6 +74,10 @@ func (k *Kind) Run(ctx context.Context, given source.Run) (err error) {
 		return err
 	}
 	defer r.control.close()
+	if r.verifier.watch, err = k.openRowWatch(r.ctx, r.Connection); err != nil {
+		return err
+	}
+	defer r.verifier.watch.control.close()
 	defer r.running.Wait()
 	defer r.fail(nil) // in case of a panic
 
@@ -122,7 +127,7 @@ func (r *run) prepare() (err error) {
 	if err := r.preparePublication(); err != nil {
 		return err
 	}
-	seen, err := r.catalog.observe(r.ctx, r.tables)
+	seen, state, err := r.observeAll()
 	if err != nil {
 		return err
 	}
@@ -132,6 +137,7 @@ func (r *run) prepare() (err error) {
 	if err := r.review(seen); err != nil {
 		return err
 	}
+	r.trustObservation(state)
 	if err := r.Writer.Mark(r.position); err != nil {
 		return err
 	}
@@ -164,6 +170,7 @@ func (r *run) startStream() error {
 // follow applies what the other goroutines have read, until there is an error.
 func (r *run) follow() (err error) {
 	samples, observations := make(chan sample), make(chan observation)
+	r.verifier.results = make(chan checkResult, 1)
 	r.background(func() error { return r.sampleClock(samples) })
 	r.background(func() error { return r.poll(observations) })
 	for err == nil {
@@ -178,7 +185,14 @@ func (r *run) follow() (err error) {
 				received, overdue = nil, time.After(time.Until(c.lastPiece.Add(urgentWait)))
 			}
 		}
+		rested := r.scheduleCheck()
+		if r.verifier.isBehind(r.position) {
+			received = nil
+		}
 		select {
+		case <-rested:
+		case result := <-r.verifier.results:
+			err = r.finishCheck(result)
 		case <-overdue:
 			r.copy.urgent = false
 		case batch := <-received:
@@ -187,10 +201,7 @@ func (r *run) follow() (err error) {
 		case p := <-pieces:
 			err = r.storePiece(p)
 		case s := <-samples:
-			if r.sample == nil {
-				r.sample = &s
-			}
-			err = r.save()
+			err = r.noteSample(s)
 		case seen := <-observations:
 			if err = r.review(seen); err == nil {
 				err = r.save()
@@ -220,24 +231,28 @@ func (r *run) reach(at lsn) error {
 // save lets the Writer store the changes so far. It moves the cut if the tables are known to have a state that the
 // database had.
 func (r *run) save() error {
+	if err := r.advance(); err != nil {
+		return err
+	}
+	return r.Writer.Mark(r.position)
+}
+
+// advance moves the position and the next cut to where the stream is, unless that is inside of a transaction.
+func (r *run) advance() error {
 	if r.transaction.open || r.resuming {
-		return r.Writer.Mark(r.position)
+		return nil
 	}
 	r.position.LSN = max(r.position.LSN, r.reached)
-	if r.hasPassedSample() {
-		r.clockMs, r.sample = max(r.clockMs, r.sample.timeMs), nil
-	}
-	if len(r.suspects) > 0 {
-		for _, t := range slices.Clone(r.suspects) {
-			if r.reached >= t.suspicion.until {
-				r.copyAgain(t, "the table has been rewritten, or one of its partitions has been truncated")
-			}
+	return r.offerCut()
+}
+
+// resolveSuspicions decides about the suspects for which the stream would have brought an explanation by now.
+func (r *run) resolveSuspicions() {
+	for _, t := range slices.Clone(r.suspects) {
+		if r.reached >= t.suspicion.until {
+			r.copyAgain(t, "the table has been rewritten, or one of its partitions has been truncated")
 		}
 	}
-	if len(r.suspects) > 0 {
-		return r.Writer.Mark(r.position)
-	}
-	return r.Writer.Commit(r.position, r.clockMs)
 }
 
 func (r *run) hasPassedSample() bool { return r.sample != nil && r.reached >= r.sample.flushed }
@@ -263,17 +278,6 @@ func (r *run) sampleClock(samples chan<- sample) error {
 		last = s
 		send(r.ctx, samples, s)
 		return nil
-	})
-}
-
-// poll looks for changes of the tables that Postgres does not announce.
-func (r *run) poll(observations chan<- observation) error {
-	return r.every(r.config.Poll, func() error {
-		seen, err := r.catalog.observe(r.ctx, r.tables)
-		if err == nil {
-			send(r.ctx, observations, seen)
-		}
-		return err
 	})
 }
 

@@ -455,7 +455,7 @@ type sharedTest struct {
 }
 
 func sharedTests() []sharedTest {
-	return slices.Concat(keylessTests(), changeTests(), copyTests(), schemaTests(), slotTests())
+	return slices.Concat(keylessTests(), changeTests(), copyTests(), schemaTests(), slotTests(), verifyTests())
 }
 
 func sameJSON(a, b string) bool {

@@ -61,9 +61,12 @@ type Writer struct {
 
 	tables      []*TableWriter
 	touched     []*TableWriter // those with changes since the last mark
-	uncommitted []*TableWriter // those with changes since the last Commit
+	uncommitted []*TableWriter // those with changes since the last NoteCut
 	unmarked    int            // bytes of the records since the last mark
 	index       index
+
+	noted, proposed, approved draft
+	withheld                  []bool // by the number of a table
 
 	mu       sync.Mutex
 	changed  *sync.Cond // signals changes of the fields below, and the end of ctx
@@ -86,7 +89,9 @@ func Open(ctx context.Context, c Config) (*Writer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the topics of source %q: %w", c.Source, err)
 	}
-	w.marked = newBatch(len(w.tables))
+	n := len(w.tables)
+	w.marked, w.withheld = newBatch(n), make([]bool, n)
+	w.noted, w.proposed, w.approved = newDraft(n), newDraft(n), newDraft(n)
 	w.ctx, w.fail = context.WithCancelCause(ctx)
 	context.AfterFunc(w.ctx, func() {
 		w.mu.Lock()
@@ -163,16 +168,19 @@ func (w *Writer) Tables() []*TableWriter { return w.tables }
 // Unmarked returns the size of the records that were added since the last mark. The caller limits it by calling Mark.
 func (w *Writer) Unmarked() int { return w.unmarked }
 
-// Mark lets the changes so far be stored with a position. It does not move the cut, so it may be called inside of a
-// transaction of the database. position is later encoded as JSON, and must not be changed any more. Mark waits if the
-// log is slower than its caller.
-func (w *Writer) Mark(position any) error { return w.mark(position, false, 0) }
-
 // Commit is like Mark, at a point where the tables in state Following have a state that the database had. It moves the
 // cut there. clockMs is bus.Cut.ClockMs, or 0 to keep that.
-func (w *Writer) Commit(position any, clockMs int64) error { return w.mark(position, true, clockMs) }
+func (w *Writer) Commit(position any, clockMs int64) error {
+	w.NoteCut(clockMs)
+	w.ProposeCut()
+	w.ApproveCut()
+	return w.Mark(position)
+}
 
-func (w *Writer) mark(position any, whole bool, clockMs int64) error {
+// Mark lets the changes so far be stored with a position. It moves the cut only to one that has been approved, so it
+// may be called inside of a transaction of the database. position is later encoded as JSON, and must not be changed any
+// more. Mark waits if the log is slower than its caller.
+func (w *Writer) Mark(position any) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for w.marked.bytes >= batchBytes && w.ctx.Err() == nil {
@@ -183,21 +191,9 @@ func (w *Writer) mark(position any, whole bool, clockMs int64) error {
 	}
 	for _, t := range w.touched {
 		w.marked.take(t)
-		if t.table.State != Following {
-			w.cut.Topics[t.id] = bus.TopicCut{End: w.cut.Topics[t.id].End}
-		} else if len(t.table.Unfinished) > 0 {
-			w.cut.Topics[t.id] = t.withUnfinished(w.cut.Topics[t.id])
-		}
 	}
+	w.moveCut()
 	w.touched, w.unmarked = w.touched[:0], 0
-	if whole {
-		for _, t := range w.uncommitted {
-			if t.uncommitted = false; t.table.State == Following {
-				w.cut.Topics[t.id] = bus.TopicCut{End: t.next, Whole: true, Unfinished: t.table.Unfinished}
-			}
-		}
-		w.uncommitted, w.cut.ClockMs = w.uncommitted[:0], max(w.cut.ClockMs, clockMs)
-	}
 	w.marked.position = position
 	w.marks++
 	w.changed.Broadcast()

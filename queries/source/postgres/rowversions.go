@@ -1,0 +1,203 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/queries/source/postgres/pgcatalog"
+)
+
+// rowWatch tells quickly whether the rows of the catalogs that define some tables are still the same. Every change of
+// a definition deletes a row, inserts one, or replaces one by a version with another xmin. Its statements lock none of
+// the tables, and it has a connection of its own, because others wait for such locks. It has one user at a time.
+type rowWatch struct {
+	control *control
+	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
+	digest  string   // of the rows when the watch began
+	// dependents has the positions in tables of those that depend on a type, a publication or a member of it, by its OID.
+	dependents map[uint32][]int
+}
+
+// rowState is the state of the watched rows in a snapshot.
+type rowState struct {
+	snapshot snapshot
+	changed  bool
+	// altering has the positions of the tables whose types or publication a transaction is altering that the snapshot
+	// does not see. Writers do not wait for it, and it may have committed already, in which case Postgres has decoded
+	// their changes with the new definitions.
+	altering []int
+}
+
+func (k *Kind) openRowWatch(ctx context.Context, connection string) (*rowWatch, error) {
+	conn, err := k.connect(ctx, connection, func(c *pgconn.Config) {
+		c.RuntimeParams["enable_seqscan"], c.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
+		c.RuntimeParams["enable_tidscan"], c.RuntimeParams["enable_indexscan"] = "on", "on"
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &rowWatch{control: &control{timeout: k.config.Timeout, version: pgcatalog.MajorVersion(conn), conn: conn}}, nil
+}
+
+// locateSQL finds the rows for the tables $1 and the publication $2. Its last column has pairs for rowWatch.dependents,
+// and the others are the arguments of digestSQL. The OIDs of users' types begin at 16384.
+const locateSQL = `
+WITH RECURSIVE below AS (
+	SELECT unnest($1::oid[]) AS oid UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid
+), above AS (
+	SELECT oid AS root, oid FROM unnest($1::oid[]) t(oid)
+	UNION SELECT root, inhparent FROM above JOIN pg_inherits ON inhrelid = above.oid
+), types AS (
+	SELECT attrelid AS root, atttypid AS oid FROM pg_attribute
+	WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 AND atttypid >= 16384
+	UNION SELECT root, part FROM types JOIN pg_type y USING (oid), unnest(ARRAY[y.typbasetype, y.typelem]
+		|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.typtype IN ('r', 'm') AND y.oid IN (rngtypid, rngmultitypid))
+		|| ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) part
+	WHERE part >= 16384
+), composites AS (
+	SELECT root, typrelid AS oid FROM types JOIN pg_type USING (oid) WHERE typrelid <> 0
+), classes AS (
+	SELECT ctid AS place, oid, relnamespace, relkind, relhassubclass FROM pg_class
+	WHERE oid = ANY (ARRAY(TABLE below UNION SELECT oid FROM above))
+), keys AS (
+	SELECT ctid AS place, indrelid, indisprimary FROM pg_index
+	WHERE indrelid = ANY (ARRAY(TABLE below)) AND (indisprimary OR indisreplident)
+), publication AS (
+	SELECT coalesce((SELECT oid FROM pg_publication WHERE pubname = $2::name), 0) AS oid
+)
+SELECT ARRAY(SELECT place FROM classes),
+	ARRAY(SELECT ctid FROM pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 ORDER BY ctid),
+	ARRAY(SELECT place FROM keys),
+	ARRAY(TABLE below EXCEPT SELECT indrelid FROM keys WHERE indisprimary),
+	ARRAY(SELECT oid FROM classes WHERE relkind = 'p' OR relhassubclass INTERSECT TABLE below),
+	ARRAY(SELECT DISTINCT relnamespace FROM classes),
+	ARRAY(SELECT DISTINCT oid FROM types),
+	ARRAY(SELECT DISTINCT oid FROM composites),
+	(TABLE publication),
+	(SELECT string_agg(root || ':' || oid, ' ') FROM (TABLE types UNION TABLE composites UNION TABLE above
+		UNION SELECT root, relnamespace FROM above JOIN pg_class USING (oid)
+		UNION SELECT root, publication.oid FROM above, publication) pairs)`
+
+// digestSQL returns the snapshot, a digest of the versions of the rows, and the objects for rowState.altering. Most
+// rows are fetched by their places, which is faster than an index; VACUUM FULL of a catalog moves them, and gives it
+// another file. Rows that may be added without a change of another one are searched for.
+//
+// The deletion of an entry of the publication does not count as altering if the table is being dropped, which locks it.
+const digestSQL = `
+SELECT pg_current_snapshot(), concat_ws(' ', locked.digest, unlocked.digest, pg_relation_filenode('pg_class'),
+	pg_relation_filenode('pg_attribute'), pg_relation_filenode('pg_index')), unlocked.altering
+FROM (
+	SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (
+		SELECT xmin FROM pg_class WHERE ctid = ANY (%[1]s::tid[])
+		UNION ALL SELECT xmin FROM pg_attribute WHERE ctid = ANY (%[2]s::tid[])
+		UNION ALL SELECT xmin FROM pg_index WHERE ctid = ANY (%[3]s::tid[])
+		UNION ALL SELECT xmin FROM pg_index WHERE indrelid = ANY (%[4]s::oid[]) AND indisunique
+		UNION ALL SELECT xmin FROM pg_inherits WHERE inhparent = ANY (%[5]s::oid[])
+		UNION ALL SELECT xmin FROM pg_namespace WHERE oid = ANY (%[6]s::oid[])) r
+) locked, (
+	SELECT hash_array_extended(array_agg(xmin), 0) AS digest, string_agg(object::text, ' ') FILTER (WHERE CASE
+		WHEN xmax <> '0' AND age(xmax) BETWEEN 1 AND age(pg_snapshot_xmin(pg_current_snapshot())::xid)
+		THEN pg_xact_status((pg_snapshot_xmin(pg_current_snapshot())::text::bigint
+				+ age(pg_snapshot_xmin(pg_current_snapshot())::xid) - age(xmax))::text::xid8) <> 'aborted'
+			AND NOT (is_entry AND EXISTS (SELECT FROM pg_class c WHERE c.oid = object AND c.xmax = r.xmax OFFSET 0))
+		END) AS altering
+	FROM (
+		SELECT xmin, xmax, enumtypid AS object, false AS is_entry FROM pg_enum WHERE enumtypid = ANY (%[7]s::oid[])
+		UNION ALL SELECT xmin, xmax, oid, false FROM pg_class WHERE oid = ANY (%[8]s::oid[])
+		UNION ALL SELECT xmin, xmax, attrelid, false FROM pg_attribute WHERE attrelid = ANY (%[8]s::oid[]) AND attnum > 0
+		UNION ALL SELECT xmin, xmax, oid, false FROM pg_publication WHERE oid = %[9]s
+		UNION ALL SELECT xmin, xmax, prrelid, true FROM pg_publication_rel WHERE prpubid = %[9]s %[10]s) r
+) unlocked`
+
+// schemaEntriesSQL is the part of digestSQL for the schemas that a publication can have from schemasVersion on.
+const (
+	schemaEntriesSQL = `UNION ALL SELECT xmin, xmax, pnnspid, false FROM pg_publication_namespace WHERE pnpubid = `
+	schemasVersion   = 15
+)
+
+const digestStatement = "row_versions" // the name under which digestSQL is prepared
+
+// begin watches the rows that some tables have now.
+func (w *rowWatch) begin(ctx context.Context, tables []uint32, publication string) (state rowState, err error) {
+	oids := make([]string, len(tables))
+	for i, oid := range tables {
+		oids[i] = strconv.FormatUint(uint64(oid), 10)
+	}
+	err = w.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL").Close(); err != nil {
+			return err
+		}
+		rows, err := query(ctx, conn, locateSQL, "{"+strings.Join(oids, ",")+"}", publication)
+		if err != nil {
+			return err
+		}
+		places, pairs := rows[0][:len(rows[0])-1], rows[0][len(rows[0])-1]
+		if _, err := conn.Prepare(ctx, digestStatement, w.statement(places), nil); err != nil {
+			return err
+		}
+		w.tables, w.dependents = tables, parseDependents(pairs, tables)
+		if state, w.digest, err = w.read(ctx, conn); err != nil {
+			return err
+		}
+		return conn.Exec(ctx, "COMMIT").Close()
+	})
+	if err != nil {
+		return state, fmt.Errorf("find the definitions of the tables: %w", err)
+	}
+	return state, nil
+}
+
+// statement returns digestSQL with its arguments as constants, so that Postgres parses and plans them only once.
+func (w *rowWatch) statement(places []string) string {
+	var arguments []any
+	for _, text := range places {
+		arguments = append(arguments, quoteText(text))
+	}
+	schemas := ""
+	if w.control.version >= schemasVersion {
+		schemas = schemaEntriesSQL + quoteText(places[len(places)-1])
+	}
+	return fmt.Sprintf(digestSQL, append(arguments, schemas)...)
+}
+
+func parseDependents(pairs string, tables []uint32) map[uint32][]int {
+	dependents := map[uint32][]int{}
+	for pair := range strings.FieldsSeq(pairs) {
+		table, object, _ := strings.Cut(pair, ":")
+		oid := uint32(number(object))
+		dependents[oid] = append(dependents[oid], slices.Index(tables, uint32(number(table))))
+	}
+	return dependents
+}
+
+// check takes one round trip.
+func (w *rowWatch) check(ctx context.Context) (state rowState, err error) {
+	var digest string
+	err = w.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		state, digest, err = w.read(ctx, conn)
+		return err
+	})
+	if err != nil {
+		return state, fmt.Errorf("check the definitions of the tables: %w", err)
+	}
+	state.changed = digest != w.digest
+	return state, nil
+}
+
+func (w *rowWatch) read(ctx context.Context, conn *pgconn.PgConn) (state rowState, digest string, err error) {
+	result := conn.ExecPrepared(ctx, digestStatement, nil, nil, nil).Read()
+	if result.Err != nil {
+		return state, "", result.Err
+	}
+	row := result.Rows[0]
+	state.snapshot = parseSnapshot(string(row[0]))
+	for _, object := range slices.Compact(strings.Fields(string(row[2]))) {
+		state.altering = append(state.altering, w.dependents[uint32(number(object))]...)
+	}
+	return state, string(row[1]), nil
+}

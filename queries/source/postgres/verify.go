@@ -1,0 +1,252 @@
+package postgres
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// The stream does not show changes of the catalogs. So a cut is published only if the catalogs have been reviewed as
+// they are in a snapshot that sees all transactions of the cut. A change that this snapshot does not see has become
+// visible after all of them, so the database had the state of the cut without it. rowState.altering is the exception.
+//
+// Usually a check shows that the rows of the catalogs are those of the last observation. It runs beside the stream, one
+// at a time, and its snapshot also covers the transactions that the stream has yet to bring, so a source that is behind
+// hardly needs any. If the rows differ, all tables are observed between two transactions.
+
+const (
+	// checkRest is the time between two checks, so that a constant load does not keep a process of Postgres busy.
+	checkRest = time.Millisecond
+	// While a transaction stays invisible, its records are stored without a cut after storeDelay, and the source says
+	// what it waits for after reportDelay. The pause between two checks grows to longestCheckRest.
+	storeDelay       = 10 * time.Millisecond
+	reportDelay      = time.Second
+	longestCheckRest = 250 * time.Millisecond
+	// mostUnverified is the length of position.Unverified from which the stream waits for the running check.
+	mostUnverified = 10_000
+	// pollsPerObservation says how often the tables are observed without a sign of a change, in units of Config.Poll.
+	pollsPerObservation = 12
+)
+
+// verifier decides when the cut moves.
+type verifier struct {
+	watch *rowWatch // the running check owns it
+	// reviewed is the newest snapshot in which the catalogs are known to be as they have been reviewed.
+	reviewed snapshot
+	outdated bool    // the rows have changed since, so there are no checks until the tables have been observed
+	sample   *sample // the newest one that is not older than reviewed; nil if there is none
+
+	checking bool
+	results  chan checkResult
+	next     time.Time // before which no check begins
+
+	noted, proposed bool      // the Writer has such a cut, and it may be published once it is verified
+	awaited         []uint32  // the part of position.Unverified that the proposal has
+	since           time.Time // when that was first checked
+	reported        bool      // the source has said that it waits for it
+
+	hasProblems atomic.Bool // some table cannot be followed; for the goroutine that polls
+}
+
+type checkResult struct {
+	rowState
+	sample *sample // that is older than the snapshot, or nil
+}
+
+// observeAll observes all tables, and watches their rows from before that moment on. So a change in between makes the
+// next check fail. The caller reviews the observation, and then calls trustObservation.
+func (r *run) observeAll() (seen observation, state rowState, err error) {
+	oids := make([]uint32, len(r.tables))
+	for i, t := range r.tables {
+		if oids[i] = t.seen.OID; t.seen.serial == 0 {
+			oids[i] = t.detail.Shape.OID
+		}
+	}
+	if state, err = r.verifier.watch.begin(r.ctx, oids, r.catalog.publication); err != nil {
+		return seen, state, err
+	}
+	if seen, err = r.catalog.observe(r.ctx, r.tables); err == nil && len(seen.tables) > 0 {
+		state.snapshot = seen.tables[0].snapshot
+	}
+	return seen, state, err
+}
+
+// trustObservation gives up the cuts that were waiting, because the review may have raised a suspicion about them.
+func (r *run) trustObservation(state rowState) {
+	v := &r.verifier
+	v.outdated, v.noted, v.proposed = false, false, false
+	r.trust(checkResult{state, v.sample})
+}
+
+// trust takes note of a snapshot in which the catalogs are as they have been reviewed.
+func (r *run) trust(result checkResult) {
+	v := &r.verifier
+	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.snapshot.sees) }
+	v.reviewed, v.awaited, r.position.Unverified = result.snapshot, unseen(v.awaited), unseen(r.position.Unverified)
+	for i, t := range r.tables {
+		t.writer.Withhold(slices.Contains(result.altering, i))
+	}
+	if r.sample == nil {
+		r.sample = result.sample
+	}
+	if v.sample == result.sample {
+		v.sample = nil
+	}
+	if v.reported && len(v.awaited) == 0 {
+		v.reported = false
+		r.Report("")
+	}
+}
+
+// noteCommit keeps the current transaction out of the cut until it is verified.
+func (r *run) noteCommit() {
+	if xid := r.transaction.xid; !r.verifier.reviewed.sees(xid) {
+		r.position.Unverified = append(r.position.Unverified, xid)
+	}
+}
+
+// noteSample lets the next check verify a sample, because the clock of the cut claims that nothing before it is missing.
+func (r *run) noteSample(s sample) error {
+	v := &r.verifier
+	v.sample = &s
+	v.hasProblems.Store(slices.ContainsFunc(r.tables, func(t *table) bool { return t.seen.problem != "" }))
+	if v.outdated {
+		return r.save()
+	}
+	return nil
+}
+
+// offerCut is called between two transactions. The cut moves there with the next mark, or after a check.
+//
+// The tables are not observed while there is a suspicion, because a review then ignores further changes of the files.
+// And the cut moves first, so that it does so even if each observation raises a new suspicion.
+func (r *run) offerCut() error {
+	v := &r.verifier
+	if r.noteCut(); !v.outdated || len(r.suspects) > 0 {
+		return nil
+	}
+	seen, state, err := r.observeAll()
+	if err == nil {
+		err = r.review(seen)
+	}
+	if err != nil {
+		return err
+	}
+	r.trustObservation(state)
+	r.noteCut()
+	return nil
+}
+
+func (r *run) noteCut() {
+	if r.hasPassedSample() {
+		r.clockMs, r.sample = max(r.clockMs, r.sample.timeMs), nil
+	}
+	if r.resolveSuspicions(); len(r.suspects) == 0 {
+		r.Writer.NoteCut(r.clockMs)
+		r.verifier.noted = true
+		r.approveCut()
+	}
+}
+
+// approveCut approves the newest cut that is verified, and reports whether there was one.
+func (r *run) approveCut() bool {
+	v := &r.verifier
+	if v.noted && len(r.position.Unverified) == 0 {
+		r.proposeCut()
+	}
+	if !v.proposed || len(v.awaited) > 0 {
+		return false
+	}
+	r.Writer.ApproveCut()
+	v.proposed = false
+	return true
+}
+
+func (r *run) proposeCut() {
+	r.Writer.ProposeCut()
+	r.verifier.noted, r.verifier.proposed = false, true
+}
+
+// scheduleCheck begins a check if one is needed. If it is too early for that, the result says when to call it again.
+func (r *run) scheduleCheck() <-chan time.Time {
+	v := &r.verifier
+	if v.checking || v.outdated || len(r.position.Unverified) == 0 && v.sample == nil {
+		return nil
+	}
+	if wait := time.Until(v.next); wait > 0 {
+		return time.After(wait)
+	}
+	// A proposal stays until it is verified. Under a constant load, the newest transactions are never visible yet.
+	if len(v.awaited) == 0 {
+		if v.awaited, v.since = r.position.Unverified, time.Now(); v.noted {
+			r.proposeCut()
+		}
+	}
+	v.checking = true
+	watch, results, sample := v.watch, v.results, v.sample
+	r.background(func() error {
+		state, err := watch.check(r.ctx)
+		if err == nil {
+			results <- checkResult{state, sample} // it has room for one
+		}
+		return err
+	})
+	return nil
+}
+
+// isBehind reports whether the stream has to wait for the result of a check.
+func (v *verifier) isBehind(p position) bool { return v.checking && len(p.Unverified) > mostUnverified }
+
+func (r *run) finishCheck(result checkResult) error {
+	v := &r.verifier
+	v.checking = false
+	isWatched := func(oid uint32, t *table) bool { return oid == t.seen.OID }
+	if v.outdated = result.changed || !slices.EqualFunc(v.watch.tables, r.tables, isWatched); v.outdated {
+		return r.save()
+	}
+	r.trust(result)
+	rest, due := checkRest, r.approveCut() || result.sample != nil
+	if len(v.awaited) > 0 {
+		waited := time.Since(v.since)
+		rest, due = min(waited/4, longestCheckRest), due || waited > storeDelay && r.Writer.Unmarked() > 0
+		if waited > reportDelay && !v.reported {
+			v.reported = true
+			r.reportInvisible(v.awaited[0])
+		}
+	}
+	if v.next = time.Now().Add(rest); !due {
+		return nil
+	}
+	return r.save()
+}
+
+func (r *run) reportInvisible(xid uint32) {
+	r.Report(fmt.Sprintf("the source waits for transaction %d, which is committed but not visible yet: "+
+		"Postgres is probably waiting for a synchronous standby", xid))
+}
+
+// rolesSQL lists the roles whose rights the user has.
+const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORDER BY oid)
+	FROM pg_roles WHERE pg_has_role(oid, 'USAGE')`
+
+// poll looks for what the checks do not cover: the user's roles, and the remedy for a table that cannot be followed.
+// Now and then it observes the tables in any case, which repeats the repairs of the publication that have been refused.
+func (r *run) poll(observations chan<- observation) error {
+	roles, polls := "", 0
+	return r.every(r.config.Poll, func() error {
+		rows, err := r.control.query(r.ctx, rolesSQL)
+		if err != nil {
+			return fmt.Errorf("read the roles of the user: %w", err)
+		}
+		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !r.verifier.hasProblems.Load() {
+			return nil
+		}
+		roles, polls = rows[0][0], 0
+		seen, err := r.catalog.observe(r.ctx, r.tables)
+		if err == nil {
+			send(r.ctx, observations, seen)
+		}
+		return err
+	})
+}
