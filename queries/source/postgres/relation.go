@@ -51,6 +51,9 @@ func (r *run) match(rel *relation) (*table, error) {
 	}
 	// The description does not show everything that can have happened, such as a rewrite with the same columns.
 	if rel.epoch == 0 && !t.seen.snapshot.sees(r.transaction.xid) {
+		if err := r.awaitAlteration(t, rel); err != nil {
+			return nil, err
+		}
 		if err := r.inspect(t); err != nil || t.state == store.Stopped {
 			return nil, err
 		}
@@ -62,7 +65,7 @@ func (r *run) match(rel *relation) (*table, error) {
 		switch {
 		case rel.RelationID != s.OID:
 			r.copyAgain(t, replaced)
-		case !rel.fits(s):
+		case rel.epoch == 0 && !r.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
 			r.copyAgain(t, columnsChanged)
 		case rel.epoch == 0 && s.Parted && rel.partition != 0 && t.seen.snapshot.sees(r.transaction.xid) &&
 			!t.seen.Identity.HasPartition(rel.partition):

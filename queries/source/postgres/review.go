@@ -34,6 +34,9 @@ func (r *run) review(seen observation) error {
 	for _, o := range seen.tables {
 		if t := o.table; o.serial > t.seen.serial {
 			t.seen = o
+			if err := r.trackColumns(t); err != nil {
+				return err
+			}
 			r.reviewTable(t)
 			t.reviewOmitted()
 		}
@@ -42,7 +45,7 @@ func (r *run) review(seen observation) error {
 }
 
 func (r *run) reviewTable(t *table) {
-	now := shapeOf(t.seen)
+	now := t.observedShape()
 	switch problem := t.seen.problem; {
 	case t.detail.NeedsRequest:
 	case problem != "":

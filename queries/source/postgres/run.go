@@ -49,6 +49,7 @@ type run struct {
 	copy     *tableCopy // nil if no table is being copied
 	idle     uint64     // the epoch in which no table was found that needs a copy
 	scratch  scratch
+	refills
 }
 
 // sample is a time of the database, and a position before which all transactions had been committed by then.
@@ -200,6 +201,8 @@ func (r *run) follow() (err error) {
 			r.stream.free <- batch
 		case p := <-pieces:
 			err = r.storePiece(p)
+		case <-r.refillDue():
+			err = r.refillNext()
 		case s := <-samples:
 			err = r.noteSample(s)
 		case seen := <-observations:

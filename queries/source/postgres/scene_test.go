@@ -52,6 +52,8 @@ type scene struct {
 	source  source.Source
 	most    int // Run.MaxRecordBytes
 
+	beside04 atomic.Bool // the cluster has a node of release 0.4
+
 	cancel func()
 	ended  chan error // nil unless a run has been started
 
@@ -144,7 +146,7 @@ func (s *scene) start() {
 		defer s.mu.Unlock()
 		s.waiting = waiting
 	}}
-	r.Tables = slices.Clone(r.Tables)
+	r.Tables, r.Upgraded = slices.Clone(r.Tables), func(context.Context) bool { return !s.beside04.Load() }
 	kind, ended := New(s.config), make(chan error, 1)
 	s.ended = ended
 	go func() {
@@ -303,7 +305,7 @@ func (s *scene) awaitRows(name, query string) {
 	s.await(func() string {
 		cut, t := s.cutOf(name), s.table(name)
 		if i := slices.IndexFunc(s.source.Tables, func(t source.Table) bool { return t.Topic == "shop."+name }); !cut.Whole ||
-			t.State != store.Following || t.Request != s.source.Tables[i].Request {
+			len(cut.Unfinished) > 0 || t.State != store.Following || t.Request != s.source.Tables[i].Request {
 			return fmt.Sprintf("%s is %s (%s)", name, t.State, t.Reason)
 		}
 		if got := sortedRows(applyRecords(map[string]string{}, s.records(name)[:cut.End])); got != want {

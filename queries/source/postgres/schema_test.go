@@ -21,6 +21,9 @@ func schemaTests() []sharedTest {
 		{name: "partitions are followed through their root", run: testPartitions},
 		{name: "a table with a problem stops alone and recovers", run: testStoppedTables},
 		{name: "the user's publication is never changed", run: testNamedPublication},
+		{name: "columns change without a copy", run: testFollowedMigrations},
+		{name: "columns change during a pause", run: testMigrationsInAPause},
+		{name: "a refill continues after a kill, beside changes and further migrations", run: testInterruptedRefill},
 	}
 }
 
@@ -53,8 +56,9 @@ func (s *scene) take(table string, steps []step) {
 }
 
 func testSilentChanges(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
-	s.take("orders", []step{
+	s := newScene(t, server, orders, "orders")
+	s.beside04.Store(true) // so every change of a column causes a copy
+	s.follow().take("orders", []step{
 		{"ALTER TABLE orders ADD note text DEFAULT 'none'", "columns"},
 		{"ALTER TABLE orders ALTER total SET NOT NULL; CREATE INDEX ON orders (total); UPDATE orders SET total = id", ""},
 		{"ALTER TABLE orders ALTER total TYPE numeric(6,2)", "columns"},
@@ -93,6 +97,7 @@ func testAlteredTypes(t *testing.T, server *testenv.Postgres) {
 func testAnnouncedChanges(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders")
 	s.config.Poll = time.Hour
+	s.beside04.Store(true) // so every change of a column causes a copy
 	s.follow()
 	cuts := s.watchCuts()
 	const update = "; UPDATE orders SET id = id WHERE id = 1"

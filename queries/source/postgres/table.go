@@ -27,6 +27,7 @@ type table struct {
 	seen      observed   // the last observation in this run
 	suspicion *suspicion // nil if there is none
 	omission  omission
+	migration *migration // nil if there is none
 }
 
 // detail is store.Table.Detail.
@@ -40,6 +41,12 @@ type detail struct {
 	Start log.Offset `json:"start,omitempty"`
 	After [][]byte   `json:"after,omitempty"`
 	Read  bool       `json:"read,omitempty"`
+
+	// Refill is nil unless the table is followed, and some of its columns are unfinished.
+	Refill *refill `json:"refill,omitempty"`
+	// Unseen is a transaction that may have altered the table, and whose changes are stored although no observation has
+	// seen it yet. It is 0 if there is none.
+	Unseen uint32 `json:"unseen,omitempty"`
 
 	// NeedsRequest means that the table has stopped for a reason that the catalogs do not show.
 	NeedsRequest bool `json:"needs_request,omitempty"`
@@ -56,6 +63,8 @@ type shape struct {
 
 	Omitted []pgcatalog.Omitted `json:"omitted,omitempty"`
 
+	// Numbers is the highest number that a column has had so far, or 0 if release 0.4 has stored the shape.
+	Numbers int16 `json:"numbers,omitempty"`
 	// Versions is nil if release 0.4 has stored the shape. Only review replaces it, together with Identity and Labels,
 	// once it has explained every difference. Code that gives a followed table other columns keeps all three.
 	Versions *pgcatalog.Versions `json:"versions,omitempty"`
@@ -64,20 +73,17 @@ type shape struct {
 func shapeOf(o observed) shape {
 	return shape{
 		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.labels,
-		Versions: new(o.Versions), Omitted: o.Omitted,
+		Versions: new(o.Versions), Omitted: o.Omitted, Numbers: o.Numbers,
 	}
 }
 
 // difference says why the rows of a table with the other shape may be different although the stream has no changes for
 // them, or returns "". It compares only the definitions, and review compares the versions.
 func (s shape) difference(other shape) string {
-	same := func(a, b pgcatalog.Column) bool {
-		return a.Name == b.Name && a.Number == b.Number && a.TypeOID == b.TypeOID && a.Modifier == b.Modifier
-	}
 	switch {
 	case s.OID != other.OID:
 		return replaced
-	case !slices.EqualFunc(s.Columns, other.Columns, same):
+	case !slices.EqualFunc(s.Columns, other.Columns, sameColumn):
 		return columnsChanged
 	case !slices.Equal(s.Key, other.Key):
 		return "the key of the table has changed"
@@ -129,14 +135,19 @@ func (t *table) describe(change func(*store.Table)) {
 			d.Key = append(d.Key, s.Columns[i].Name)
 		}
 	}
+	if d.Unfinished = nil; t.detail.Refill != nil {
+		d.Unfinished = t.detail.Refill.Unfinished
+	}
 	if change != nil {
 		change(&d)
 	}
 	t.writer.Describe(d)
 }
 
-// reshape makes the further records of a table have another shape. The caller describes the table.
+// reshape makes the further records of a table have another shape, and leaves the earlier ones to a copy. The caller
+// describes the table.
 func (r *run) reshape(t *table, s shape) {
+	t.migration, t.detail.Refill = nil, nil
 	t.detail.Shape, t.layout = s, newLayout(s)
 	r.epoch++
 }
@@ -159,7 +170,7 @@ func (r *run) leave(t *table, state store.State, reason string, needsRequest boo
 		r.endCopy()
 	}
 	r.clearSuspicion(t)
-	t.state = state
+	t.state, t.migration = state, nil
 	t.detail = detail{Shape: t.detail.Shape, Truncated: t.detail.Truncated, NeedsRequest: needsRequest}
 	t.describe(func(d *store.Table) { d.Reason, d.Request = reason, t.Request })
 	r.epoch++

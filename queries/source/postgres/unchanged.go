@@ -52,7 +52,7 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 		ok, err = r.readUnchanged(t)
 		return nil, ok, err
 	}
-	if s.members, ok = t.layout.splitRow(s.members[:0], previous.Row); !ok {
+	if s.members, ok = t.splitRecord(s.members[:0], previous.Offset, previous.Row); !ok {
 		r.miss(t, "the stream had an update of a row that the topic did not have")
 		return nil, false, nil
 	}

@@ -41,7 +41,7 @@ func (s *snapshot) relations(names []string) []Relation {
 
 func (s *snapshot) relation(c *class, visible bool) Relation {
 	r := Relation{
-		OID: c.OID, Name: c.Name, Short: c.Table, Rows: c.Rows, Parted: c.Kind == partitioned,
+		OID: c.OID, Name: c.Name, Short: c.Table, Rows: c.Rows, Parted: c.Kind == partitioned, Numbers: c.Numbers,
 		Published: s.isPublished(c), Identity: s.identity(c), Problems: s.tableProblems(c),
 	}
 	r.Versions, r.Storage = s.versions(c)

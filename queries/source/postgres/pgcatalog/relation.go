@@ -20,6 +20,8 @@ type Relation struct {
 	Columns []Column
 	Omitted []Omitted
 	Key     []int // the primary key, or the index of the replica identity: positions in Columns
+	// Numbers is the highest number that a column has had, including those that are dropped or not in the stream.
+	Numbers int16
 	// Published means that the publication has all changes of the table, under its own OID.
 	Published bool
 	// Restricted means that the publication has a row filter or a column list for the table. Filter is the OID of the

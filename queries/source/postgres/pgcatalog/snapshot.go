@@ -61,6 +61,7 @@ type class struct {
 	Entry                       *entry   // nil unless the publication names the table
 	SchemaEntry                 uint32   // the OID of the row by which the publication has its schema
 	Columns                     []attribute
+	Numbers                     int16 // relnatts
 	Indexes                     []index
 
 	wanted   bool

@@ -60,7 +60,7 @@ SELECT json_build_object(
     'schemaVersion', (SELECT min(xmin::text) FROM pg_depend
       WHERE classid = 'pg_class'::regclass AND objid = c.oid AND refclassid = 'pg_namespace'::regclass),
     'creator', (SELECT xmin::text::bigint FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1),
-    'isPartition', c.relispartition,
+    'isPartition', c.relispartition, 'numbers', c.relnatts,
     'isDefault', EXISTS (SELECT FROM pg_inherits JOIN pg_partitioned_table ON partrelid = inhparent
       WHERE inhrelid = c.oid AND partdefid = c.oid),
     'parents', (SELECT json_agg(inhparent::bigint) FROM pg_inherits WHERE inhrelid = c.oid),
