@@ -139,5 +139,9 @@ func (m *Manager) tableStatus(docs sortedDocs, t tableEntry, readable bool) Tabl
 		return s
 	}
 	s.State, s.Reason, s.Copied = stored.State, stored.Reason, stored.Copied
+	if stored.State == store.Following && len(stored.Unfinished) > 0 {
+		s.Reason = "its rows are being written again, because these columns have changed: " +
+			strings.Join(stored.Unfinished, ", ")
+	}
 	return s
 }
