@@ -11,17 +11,21 @@ import (
 // Spec describes the spec of a source in the OpenAPI document.
 type Spec struct{}
 
-// JSONSchema returns the schema of a spec. Its further members depend on the kind of the source.
+// JSONSchema returns the schema of a spec. It needs "tables" or "schemas", and its further members depend on the kind
+// of the source.
 func (Spec) JSONSchema() map[string]any {
 	text := map[string]any{"type": "string"}
-	renamed := map[string]any{
-		"type": "object", "required": []any{"table"}, "properties": map[string]any{"table": text, "as": text},
+	names := map[string]any{"type": "array", "items": text}
+	table := map[string]any{
+		"type": "object", "required": []any{"table"}, "properties": map[string]any{
+			"table": text, "as": text, "columns": names, "exclude": names, "insert_only": map[string]any{"type": "boolean"},
+		},
 	}
 	return map[string]any{
-		"type": "object", "required": []any{"tables"}, "additionalProperties": true,
+		"type": "object", "additionalProperties": true,
 		"properties": map[string]any{
-			"name": text, "postgres": text, "publication": text,
-			"tables": map[string]any{"type": "array", "items": map[string]any{"anyOf": []any{text, renamed}}},
+			"name": text, "postgres": text, "publication": text, "schemas": names, "except": names,
+			"tables": map[string]any{"type": "array", "items": map[string]any{"anyOf": []any{text, table}}},
 		},
 	}
 }

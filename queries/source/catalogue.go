@@ -14,12 +14,14 @@ import (
 //
 //	source/{name}           an entry
 //	source-deleted/{token}  the last entry of a deleted source, for a few minutes; see Manager.dropAgain
+//	source-survey/{token}   a surveyReport, if the spec has or had schemas
 //
 // An entry is written before the topics and documents of its source, and is deleted after them. So whatever has no
 // entry is left over and can be deleted.
 const (
 	entryPrefix   = "source/"
 	deletedPrefix = "source-deleted/"
+	surveyPrefix  = "source-survey/"
 )
 
 // entry is a source in the catalogue. One that was read from there is shared and immutable.
@@ -29,7 +31,7 @@ type entry struct {
 	CreatedMs int64  `json:"created_ms"`
 	// Shard is that of the source while it has no topics.
 	Shard  uint64       `json:"shard"`
-	Tables []tableEntry `json:"tables"` // in the order of Spec.Tables
+	Tables []tableEntry `json:"tables"` // those of Spec.Tables in their order, then the discovered ones
 	// Requests is the highest number that a Table.Request has had. An added table gets a new number too, so that it is
 	// copied even if its topic is left over from an earlier time.
 	Requests uint64    `json:"requests,omitempty"`
@@ -44,6 +46,8 @@ type tableEntry struct {
 	Name    string `json:"name"`
 	Topic   string `json:"topic"`
 	Request uint64 `json:"request,omitempty"`
+	// FoundMs is when the surveyor has discovered the table; 0 if it was there when a spec was stored.
+	FoundMs int64 `json:"found_ms,omitempty"`
 }
 
 // deletion describes a deletion in progress.
@@ -56,9 +60,10 @@ type deletion struct {
 func (e *entry) source(restored uint64) Source {
 	s := Source{
 		Name: e.Spec.Name, Token: e.Token, Restored: restored, Connection: e.Spec.Connection, Options: e.Spec.Options,
+		Schemas: e.Spec.Schemas, Except: e.Spec.Except,
 	}
 	for i, t := range e.Tables {
-		table := e.Spec.Tables[i].table(t.Name)
+		table := e.specOf(i).table(t.Name)
 		table.Topic, table.Request = t.Topic, t.Request
 		s.Tables = append(s.Tables, table)
 	}
@@ -195,6 +200,10 @@ func (c *catalogue) alter(ctx context.Context, name string, edit func(*entry) (b
 		}
 		return &next, nil
 	})
+}
+
+func errChanged(name string) error {
+	return fault.New(fault.Conflict, "fenced", "source %q has been changed", name)
 }
 
 func errDeleting(name string) error {

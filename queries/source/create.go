@@ -26,13 +26,20 @@ type Accepted struct {
 // checked is the result of checking a spec against the database.
 type checked struct {
 	next     *entry
-	found    map[string]store.Table // the descriptions of the tables that were checked, by topic
+	found    descriptions     // of the tables that were checked
+	places   map[string]Place // of the tables of the old entry, by topic; nil if the database has not been asked
 	problems []Problem
 	cautions []Problem // see Findings
 }
 
+// descriptions has the columns and keys of tables, by their topics.
+type descriptions map[string]store.Table
+
 func (c *checked) accepted(existed bool) Accepted {
-	return Accepted{Name: c.next.Spec.Name, Topics: c.next.topics(), Warnings: warningsOf(c.problems), Existed: existed}
+	return Accepted{
+		Name: c.next.Spec.Name, Topics: append([]string{}, c.next.topics()...), Warnings: warningsOf(c.problems),
+		Existed: existed,
+	}
 }
 
 // Validate checks all tables of a spec and changes nothing. If the source exists, the spec is checked as a change of
@@ -117,7 +124,7 @@ func (m *Manager) put(ctx context.Context, s Spec, before, after func(old, next 
 // undo takes back a change whose topics could not be created. If the cause passes by itself, the change stays, and the
 // run of the source completes it. previous is nil if the source was new.
 func (m *Manager) undo(ctx context.Context, e, previous *entry, cause error) {
-	if kind := fault.KindOf(cause); kind != fault.Conflict && kind != fault.Exhausted && kind != fault.Invalid {
+	if !isLasting(cause) {
 		return
 	}
 	_, err := m.catalogue.alter(ctx, e.Spec.Name, func(now *entry) (bool, error) {
@@ -136,6 +143,12 @@ func (m *Manager) undo(ctx context.Context, e, previous *entry, cause error) {
 	}
 }
 
+// isLasting reports whether an error of provide, which may be nil, would come again.
+func isLasting(err error) bool {
+	kind := fault.KindOf(err)
+	return err != nil && (kind == fault.Conflict || kind == fault.Exhausted || kind == fault.Invalid)
+}
+
 // check returns the entry for a spec. old is the current one, or nil. Unless all is set or an option changes, the
 // database is not asked about tables that the source follows already, so that a table can be removed whatever has
 // happened to the others.
@@ -151,30 +164,29 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 	if err != nil {
 		return nil, err
 	}
-	asked, err := m.catalogue.source(ctx, next)
-	if err != nil {
-		return nil, err
-	}
-	c := &checked{next: next, found: map[string]store.Table{}}
+	c := &checked{next: next, found: descriptions{}}
 	var option string // one that changes
-	if asked.Tables = nil; old == nil {
-		asked.Token = ""
-	} else {
+	if old != nil {
 		option = old.Spec.changedOption(&s)
 	}
-	var places []int // of asked.Tables in s.Tables
+	whole := all || old == nil || option != ""
+	var indexes []int // of the tables that the database is asked about
 	for i, t := range next.Tables {
-		if all || option != "" || t.Topic == "" || !m.described(t.Topic) {
-			places, asked.Tables = append(places, i), append(asked.Tables, s.Tables[i].table(cmp.Or(t.Name, s.Tables[i].Table)))
+		if whole || t.Topic == "" || t.Request > old.Requests || !m.described(t.Topic) {
+			indexes = append(indexes, i)
 		}
 	}
-	if places != nil {
-		if err := m.ask(ctx, c, asked, places, old); err != nil {
+	surveys := s.Schemas != nil && (whole || !old.Spec.same(&s))
+	if old != nil && (indexes != nil || surveys) {
+		c.places = m.locate(ctx, old)
+	}
+	if indexes != nil || whole {
+		if err := m.ask(ctx, c, indexes, old); err != nil {
 			return nil, err
 		}
 	}
 	// A remedy may have to name all tables, as the SQL for a new publication does.
-	if len(places) < len(next.Tables) && refusal(fault.Unprocessable, c.problems) != nil {
+	if len(indexes) < len(next.Tables) && refusal(fault.Unprocessable, c.problems) != nil {
 		return m.check(ctx, s, old, true)
 	}
 	if option != "" {
@@ -182,11 +194,19 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 			Pointer: "/" + option, Message: fmt.Sprintf("%q changes, so all tables are copied again", option), Warning: true,
 		})
 	}
-	m.checkTopics(c, old)
+	if m.checkTopics(c, old); old != nil && old.Spec.Schemas != nil {
+		m.keepDiscovered(c, old)
+	}
+	if surveys {
+		if err := m.discover(ctx, c, old); err != nil {
+			return nil, err
+		}
+	}
 	return c, refusal(fault.Unprocessable, c.problems)
 }
 
-// nextEntry returns the entry for a spec. Only the tables that old has too are filled in.
+// nextEntry returns the entry for a spec. It lacks discovered tables, and only the tables that old lists too are
+// filled in.
 func (m *Manager) nextEntry(s Spec, old *entry) (*entry, error) {
 	tables := make([]tableEntry, len(s.Tables))
 	if old == nil {
@@ -204,29 +224,50 @@ func (m *Manager) nextEntry(s Spec, old *entry) (*entry, error) {
 				"address of the database has changed, change it in --%s and restart the nodes",
 			s.Kind, s.Name, old.Spec.Kind)}})
 	}
+	next := *old
 	for i, t := range s.Tables {
-		if at := slices.IndexFunc(old.Spec.Tables, t.same); at >= 0 {
-			tables[i] = old.Tables[at]
+		at := slices.IndexFunc(old.Spec.Tables, func(was TableSpec) bool { return was.Table == t.Table && was.As == t.As })
+		if at < 0 {
+			continue
+		}
+		if tables[i] = old.Tables[at]; !t.sameRows(old.Spec.Tables[at]) {
+			next.Requests++
+			tables[i].Request = next.Requests
 		}
 	}
-	next := *old
 	next.Spec, next.Tables, next.Shard = s, tables, m.catalogue.shardOf(old)
 	return &next, nil
 }
 
 // ask checks tables against the database, and fills in those of c.next that are new.
-func (m *Manager) ask(ctx context.Context, c *checked, asked Source, places []int, old *entry) error {
+func (m *Manager) ask(ctx context.Context, c *checked, indexes []int, old *entry) error {
 	s := &c.next.Spec
 	kind, err := m.connected(s)
 	if err != nil {
 		return refusal(fault.Unprocessable, []Problem{{Pointer: "/" + s.Kind, Message: err.Error()}})
+	}
+	asked, err := m.catalogue.source(ctx, c.next)
+	if err != nil {
+		return err
+	}
+	if asked.Tables = nil; old == nil {
+		asked.Token = ""
+	}
+	var renames []Problem
+	for _, i := range indexes {
+		t := c.next.Tables[i]
+		name := c.currentName(t)
+		if asked.Tables = append(asked.Tables, s.Tables[i].table(cmp.Or(name, s.Tables[i].Table))); name != t.Name {
+			renames = append(renames,
+				Problem{Table: t.Name, Pointer: tablePointer(i), Message: c.next.renamedWarning(i, name), Warning: true})
+		}
 	}
 	findings, err := kind.Check(ctx, asked)
 	if err != nil {
 		return databaseError(s.Connection, err)
 	}
 	c.problems, c.cautions = slices.Clone(findings.Problems), findings.Cautions
-	for n, i := range places {
+	for n, i := range indexes {
 		var found Found
 		if n < len(findings.Tables) {
 			found = findings.Tables[n]
@@ -248,18 +289,21 @@ func (m *Manager) ask(ctx context.Context, c *checked, asked Source, places []in
 		}
 		c.found[t.Topic] = found.Table
 	}
+	c.problems = append(c.problems, renames...)
 	return nil
 }
 
-// newTable returns the entry for a table that the spec did not list in this spelling before.
+// newTable returns the entry for a table that the spec did not list in this spelling before. If it gets the topic
+// of a table with another name, the run finds out whether that is the same table, and copies it otherwise.
 func (e *entry) newTable(s TableSpec, found Found, old *entry) tableEntry {
 	t := tableEntry{Name: found.Name, Topic: bus.SourceTopic(e.Spec.Name, cmp.Or(s.As, topicPart(found.Short)))}
 	if old == nil {
 		return t
 	}
 	for i, have := range old.Tables {
-		if have.Name == t.Name && have.Topic == t.Topic && s.sameRows(old.Spec.Tables[i]) {
-			return have
+		if have.Topic == t.Topic && s.sameRows(old.specOf(i)) {
+			t.Request = have.Request
+			return t
 		}
 	}
 	e.Requests++
@@ -281,15 +325,16 @@ func (m *Manager) checkTopics(c *checked, old *entry) {
 		}
 		rename := "choose another name with " + string(bus.EncodeDoc(TableSpec{Table: c.next.Spec.Tables[i].Table, As: "NAME"}))
 		otherTable := func(other tableEntry) bool { return other.Topic == t.Topic && other.Name != t.Name }
+		protected := func(other tableEntry) bool { return otherTable(other) && !c.mayTakeOver(t, other) }
 		earlier := c.next.Tables[:i]
 		switch topic, exists := m.config.Topics.Topic(t.Topic); {
 		case slices.ContainsFunc(earlier, func(other tableEntry) bool { return other.Name == t.Name }):
 			c.problem(i, "table %s is listed twice", t.Name)
 		case slices.ContainsFunc(earlier, otherTable):
 			c.problem(i, "table %s would get the topic %q like another table: %s", t.Name, t.Topic, rename)
-		case old != nil && slices.ContainsFunc(old.Tables, otherTable):
-			c.problem(i, "topic %q has the rows of another table: first remove that table from the source, or %s",
-				t.Topic, rename)
+		case old != nil && slices.ContainsFunc(old.Tables, protected):
+			c.problem(i, "topic %q has the rows of another table: first remove that table from the source, give it "+
+				"another topic in the same edit, or %s", t.Topic, rename)
 		case len(t.Topic) > bus.MaxTopicName:
 			c.problem(i, "the name of the topic for table %s would have more than %d bytes: %s", t.Name, bus.MaxTopicName,
 				rename)
@@ -310,9 +355,9 @@ func (m *Manager) described(name string) bool {
 	return err == nil && doc.Version != 0
 }
 
-// provide creates the topics of a source and the descriptions of their tables, where they are missing. found has the
-// columns of tables, by topic. The run of the source adds those that it lacks.
-func (m *Manager) provide(ctx context.Context, e *entry, found map[string]store.Table) error {
+// provide creates the topics of a source and the descriptions of their tables, where they are missing. The run of the
+// source adds the columns that found lacks.
+func (m *Manager) provide(ctx context.Context, e *entry, found descriptions) error {
 	for _, t := range e.Tables {
 		if m.described(t.Topic) {
 			continue

@@ -63,8 +63,11 @@ func (m *Manager) status(e *entry) Status {
 		s.warn("the status in shard %d cannot be read: %v", s.Shard, unreadable)
 	}
 	s.State = Following
-	for _, t := range e.Tables {
+	for i, t := range e.Tables {
 		table := m.tableStatus(docs, t, unreadable == nil)
+		if table.Discovered = e.discovered(i); table.Renamed != "" && table.State != store.Stopped {
+			s.warn("%s", e.renamedWarning(i, table.Renamed))
+		}
 		switch s.Tables = append(s.Tables, table); table.State {
 		case store.Stopped:
 			s.warn("table %s has stopped: %s", table.Name, table.Reason)
@@ -76,7 +79,12 @@ func (m *Manager) status(e *entry) Status {
 	if err != nil {
 		s.warn("%v", err)
 	}
-	m.addReport(&s, e, r)
+	if len(e.Tables) > 0 { // otherwise nothing runs
+		m.addReport(&s, e, r)
+	}
+	if e.Spec.Schemas != nil {
+		m.addSurvey(&s, e)
+	}
 	if e.Paused {
 		s.State = Paused
 		s.warn("%s", pausedWarning(s.Name))
@@ -134,6 +142,7 @@ func (m *Manager) tableStatus(docs sortedDocs, t tableEntry, readable bool) Tabl
 		return s
 	}
 	s.Key, s.Columns = append(s.Key, stored.Key...), append(s.Columns, stored.Columns...)
+	s.Renamed = TraceOf(t.Name, stored).Renamed
 	if s.Estimated = stored.Estimated; stored.Request < t.Request {
 		s.Reason = "a copy was requested"
 		return s

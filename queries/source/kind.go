@@ -24,7 +24,9 @@ type Source struct {
 	Connection string // its name in the settings of the nodes
 	// Options are the members of the spec that Kind.Options lists.
 	Options map[string]string
-	Tables  []Table
+	// Schemas and Except are the members of the spec. Tables includes the tables that have been discovered in them.
+	Schemas, Except []string
+	Tables          []Table
 }
 
 // Table is a table of a source.
@@ -57,6 +59,11 @@ type Kind interface {
 	// Check finds everything that stands in the way of following the tables. It leaves the database unchanged. A
 	// database that cannot be reached is a Problem, not an error.
 	Check(ctx context.Context, s Source) (Findings, error)
+	// Survey finds the tables of the source, which have a trace each, and the further tables of its schemas. It leaves
+	// the database unchanged.
+	Survey(ctx context.Context, s Source, traces []Trace) (Survey, error)
+	// Covers reports whether Source.Schemas and Source.Except include a table, named as Check resolves it.
+	Covers(s Source, table string) bool
 	// Run copies and follows the tables until ctx ends or an error occurs. It first prepares the database if necessary.
 	// The caller opens a new store.Writer and calls it again after an error.
 	Run(ctx context.Context, r Run) error

@@ -27,7 +27,7 @@ func (m *Manager) Pause(ctx context.Context, name string) (warning string, err e
 	// The task of the paused source begins after the run has ended, and then writes a report.
 	for shard := m.catalogue.shardOf(e); ; {
 		changed := m.config.Docs.DocsChanged(shard)
-		if r, err := loadReport(m.config.Docs, shard, e); err != nil || r.Revision >= e.revision {
+		if r, err := loadReport(m.config.Docs, shard, e); err != nil || r.Revision >= e.revision || len(e.Tables) == 0 {
 			return pausedWarning(name), nil
 		}
 		select {

@@ -55,7 +55,7 @@ type Config struct {
 	// After04 is the same for release 0.4.
 	After04        func(context.Context) bool
 	MaxRecordBytes int
-	// MeasureEvery is the interval between measurements; 0 means 3 seconds.
+	// MeasureEvery is the interval between measurements, and between searches for new tables; 0 means 3 seconds.
 	MeasureEvery time.Duration
 }
 
@@ -133,7 +133,13 @@ func (m *Manager) listTasks() (tasks []supervisor.Task[bool], err error) {
 	for _, e := range entries {
 		if e.live() {
 			shard := m.catalogue.shardOf(e)
-			add(e.Spec.Name, shard, e.revision, func(ctx context.Context) { m.newRunner(e, shard).run(ctx) })
+			run := func(ctx context.Context) { m.newRunner(e, shard).run(ctx) }
+			if len(e.Tables) == 0 {
+				run = func(ctx context.Context) { m.runWithoutTables(ctx, e) }
+			}
+			if add(e.Spec.Name, shard, e.revision, run); e.Spec.Schemas != nil && !e.Paused {
+				add(surveyPrefix+e.Token, shard, 0, (&surveyor{Manager: m, name: e.Spec.Name, token: e.Token}).run)
+			}
 			continue
 		}
 		var revision uint64 // the task writes its errors to the entry, which must not restart it

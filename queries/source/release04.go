@@ -9,7 +9,7 @@ import (
 
 // needsAfter04 reports whether a spec has a member that release 0.4 would ignore.
 func (s *Spec) needsAfter04() bool {
-	return slices.ContainsFunc(s.Tables, func(t TableSpec) bool { return !t.sameRows(TableSpec{}) })
+	return s.Schemas != nil || slices.ContainsFunc(s.Tables, func(t TableSpec) bool { return !t.sameRows(TableSpec{}) })
 }
 
 // checkBeside04 returns an error if a node of release 0.4 may have to run a spec, and would misread it. old is the

@@ -19,7 +19,9 @@ const (
 	MaxName    = 64   // bytes of the name of a source
 	MaxTables  = 500  // of a source
 	maxColumns = 1600 // in a list of columns
-	maxText    = 255  // bytes of any other string
+	maxSchemas = 500
+	maxExcept  = 2000
+	maxText    = 255 // bytes of any other string
 )
 
 // Spec is the parsed spec of a source.
@@ -29,6 +31,9 @@ type Spec struct {
 	Connection string            `json:"connection"`
 	Options    map[string]string `json:"options,omitempty"`
 	Tables     []TableSpec       `json:"tables"`
+	// Schemas are followed with all of their tables, but for those that match an element of Except.
+	Schemas []string `json:"schemas,omitempty"`
+	Except  []string `json:"except,omitempty"`
 }
 
 // TableSpec is an element of the member "tables".
@@ -70,6 +75,12 @@ func (s *Spec) written() json.RawMessage {
 	for _, name := range slices.Sorted(maps.Keys(s.Options)) {
 		out = fmt.Appendf(out, ",%s:%s", bus.EncodeDoc(name), bus.EncodeDoc(s.Options[name]))
 	}
+	if s.Schemas != nil {
+		out = fmt.Appendf(out, `,"schemas":%s`, bus.EncodeDoc(s.Schemas))
+	}
+	if s.Except != nil {
+		out = fmt.Appendf(out, `,"except":%s`, bus.EncodeDoc(s.Except))
+	}
 	tables := make([]any, len(s.Tables))
 	for i, t := range s.Tables {
 		if tables[i] = t; t.same(TableSpec{Table: t.Table}) {
@@ -85,7 +96,8 @@ func (s *Spec) sameDatabase(other *Spec) bool {
 
 // same reports whether two specs of a source differ at most in the order of their tables.
 func (s *Spec) same(other *Spec) bool {
-	return s.sameDatabase(other) && s.changedOption(other) == "" && s.sameTables(other)
+	return s.sameDatabase(other) && s.changedOption(other) == "" && s.sameTables(other) &&
+		sameSet(s.Schemas, other.Schemas) && sameSet(s.Except, other.Except)
 }
 
 // changedOption returns an option in which two specs differ, or "" if there is none.
@@ -196,7 +208,13 @@ func (p *specParser) parse(members []member, kinds []Kind) {
 		case m.name == "name":
 			p.name(p.text(m, pointer))
 		case m.name == "tables":
-			p.tables(m.value)
+			p.tables(m.value, has("schemas"))
+		case m.name == "schemas":
+			p.spec.Schemas = p.names(m, pointer, 1, maxSchemas)
+		case m.name == "except":
+			if p.spec.Except = p.names(m, pointer, 0, maxExcept); !has("schemas") {
+				p.problem(pointer, `"except" leaves out tables of "schemas", which the spec does not have`)
+			}
 		case m.name == p.spec.Kind && m.name != "":
 			if p.spec.Connection = p.text(m, pointer); p.spec.Connection != topicPart(p.spec.Connection) {
 				p.problem(pointer, noAddress, m.name)
@@ -209,7 +227,8 @@ func (p *specParser) parse(members []member, kinds []Kind) {
 		case slices.Contains(kindNames, m.name):
 			p.problem(pointer, "a source reads one database: remove %q or %q", m.name, p.spec.Kind)
 		default:
-			p.unknown(m.name, pointer, slices.Concat([]string{"name"}, kindNames, []string{"tables"}, options))
+			p.unknown(m.name, pointer,
+				slices.Concat([]string{"name"}, kindNames, []string{"tables"}, options, []string{"schemas", "except"}))
 		}
 	}
 	if p.spec.Name == "" && !has("name") {
@@ -218,8 +237,9 @@ func (p *specParser) parse(members []member, kinds []Kind) {
 	if p.spec.Kind == "" {
 		p.problem("", `the spec needs "%s", with the name of a connection`, strings.Join(kindNames, `" or "`))
 	}
-	if !has("tables") {
-		p.problem("/tables", `the spec needs "tables", such as ["orders","sales.customers"]`)
+	if !has("tables") && !has("schemas") {
+		p.problem("/tables", `the spec needs "tables", such as ["orders","sales.customers"], or "schemas", such as `+
+			`["public"]`)
 	}
 }
 
@@ -253,9 +273,9 @@ func CheckName(name string) error {
 	return refusal(fault.Invalid, []Problem{invalidName(name)})
 }
 
-func (p *specParser) tables(value json.RawMessage) {
+func (p *specParser) tables(value json.RawMessage, mayBeEmpty bool) {
 	var elements []json.RawMessage
-	if json.Unmarshal(value, &elements) != nil || len(elements) == 0 {
+	if json.Unmarshal(value, &elements) != nil || len(elements) == 0 && !mayBeEmpty {
 		p.problem("/tables", `"tables" has to be an array with at least one table, such as ["orders"]`)
 		return
 	}
@@ -294,9 +314,9 @@ func (p *specParser) table(element json.RawMessage, pointer string) (t TableSpec
 				p.problem(at, `"as" becomes part of the name of a topic, so it can have only letters, digits, ., _ and -`)
 			}
 		case "columns":
-			t.Columns = p.names(m, at, maxColumns)
+			t.Columns = p.names(m, at, 1, maxColumns)
 		case "exclude":
-			t.Exclude = p.names(m, at, maxColumns)
+			t.Exclude = p.names(m, at, 0, maxColumns)
 		case "insert_only":
 			if json.Unmarshal(m.value, &t.InsertOnly) != nil {
 				p.problem(at, `"insert_only" has to be true or false`)
@@ -314,11 +334,11 @@ func (p *specParser) table(element json.RawMessage, pointer string) (t TableSpec
 	return t
 }
 
-// names returns the value of a member that has to be an array of up to limit different names.
-func (p *specParser) names(m member, pointer string, limit int) (names []string) {
+// names returns the value of a member that has to be an array of different names. It is nil if there are none.
+func (p *specParser) names(m member, pointer string, least, most int) (names []string) {
 	var elements []json.RawMessage
-	if json.Unmarshal(m.value, &elements) != nil || len(elements) == 0 || len(elements) > limit {
-		p.problem(pointer, "%q has to be an array of 1 to %d names", m.name, limit)
+	if json.Unmarshal(m.value, &elements) != nil || len(elements) < least || len(elements) > most {
+		p.problem(pointer, "%q has to be an array of %d to %d names", m.name, least, most)
 		return nil
 	}
 	for i, element := range elements {

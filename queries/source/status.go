@@ -60,4 +60,7 @@ type TableStatus struct {
 	Records   int64          `json:"records"` // that were ever written to the topic
 	Key       []string       `json:"key"`
 	Columns   []store.Column `json:"columns"`
+	Renamed   string         `json:"renamed_to,omitempty"`
+	// Discovered means that the spec does not list the table, but has its schema.
+	Discovered bool `json:"discovered,omitempty"`
 }

@@ -20,6 +20,18 @@ func (k *Kind) Browse(ctx context.Context, connection string) ([]source.Offer, e
 
 // Check implements source.Kind.
 func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, error) {
+	return pgcatalog.Check(ctx, k.request(s))
+}
+
+// Survey implements source.Kind.
+func (k *Kind) Survey(ctx context.Context, s source.Source, traces []source.Trace) (source.Survey, error) {
+	return pgcatalog.Survey(ctx, k.request(s), s, traces)
+}
+
+// Covers implements source.Kind.
+func (*Kind) Covers(s source.Source, table string) bool { return pgcatalog.Covers(s, table) }
+
+func (k *Kind) request(s source.Source) pgcatalog.Request {
 	r := pgcatalog.Request{
 		Source: s.Name, Connection: s.Connection, Connections: k.config.Names,
 		Slot: slotName(s), Publication: publicationName(s), Named: s.Options[publicationOption] != "",
@@ -31,5 +43,5 @@ func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, err
 		r.Tables = append(r.Tables, t.Name)
 		r.Selections = append(r.Selections, pgcatalog.Selection{Columns: t.Columns, Exclude: t.Exclude})
 	}
-	return pgcatalog.Check(ctx, r)
+	return r
 }

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"leat/queries/source"
@@ -15,21 +14,18 @@ import (
 
 // Kind has the name "postgres" and the connections "shop" and "crm". Their database has the tables orders, customers,
 // sales.orders and "order lines", and the table keyless, which cannot be followed. Each copy of a table stores one row.
-// A Kind is safe for concurrent use, and its zero value is ready.
+// Rename changes the tables. A Kind is safe for concurrent use, and its zero value is ready.
 type Kind struct {
 	mu     sync.Mutex
-	slots  map[string]bool // by token
+	slots  map[string]bool   // by token
+	ids    map[string]string // of the tables, by their short names; nil until it is needed
 	before func(ctx context.Context, method string, s source.Source) error
 }
 
 var _ source.Kind = (*Kind)(nil)
 
-func tables() []string {
-	return []string{"customers", "keyless", "order lines", "orders", "sales.orders"}
-}
-
-// Intercept sets a function that is called at the beginning of Browse, Check, Run, Measure and Drop. If it returns an
-// error, so does the method. It may be nil.
+// Intercept sets a function that is called at the beginning of Browse, Check, Survey, Run, Measure and Drop. If it
+// returns an error, so does the method. It may be nil.
 func (k *Kind) Intercept(before func(ctx context.Context, method string, s source.Source) error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -64,7 +60,7 @@ func (*Kind) Connections() []string { return []string{"crm", "shop"} }
 
 // Browse implements source.Kind.
 func (k *Kind) Browse(ctx context.Context, connection string) (offers []source.Offer, err error) {
-	for _, name := range tables() {
+	for _, name := range slices.Sorted(maps.Keys(k.tables())) {
 		offers = append(offers, source.Offer{Name: name, Rows: 1})
 	}
 	return offers, k.begin(ctx, "Browse", source.Source{Connection: connection})
@@ -74,12 +70,8 @@ func (k *Kind) Browse(ctx context.Context, connection string) (offers []source.O
 func (k *Kind) Check(ctx context.Context, s source.Source) (f source.Findings, err error) {
 	f.Problems = []source.Problem{{Message: "the slot has no limit", SQL: "set a limit;", Warning: true}}
 	for _, t := range s.Tables {
-		found := source.Found{Short: strings.TrimPrefix(t.Name, "public.")}
-		found.Name, found.Key, found.Columns = found.Short, []string{"id"}, []store.Column{{Name: "id", Type: store.Int}}
-		if !strings.Contains(found.Name, ".") {
-			found.Name = "public." + found.Name
-		}
-		if !slices.Contains(tables(), found.Short) {
+		found := describe(t.Name)
+		if k.tables()[found.Short] == "" {
 			found, f.Problems = source.Found{}, append(f.Problems, source.Problem{Table: t.Name, Message: "no such table"})
 		} else if found.Short == "keyless" {
 			f.Problems = append(f.Problems, source.Problem{Table: found.Name, Message: "no key", SQL: "add a key;"})

@@ -1,0 +1,95 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/log/bus"
+	"leat/queries/source/store"
+)
+
+// A renamed table keeps its name in the entry, and the run of the source follows it, see Place. So the entry still
+// has the name if an online migration later gives it to another table. An edit can give the topic to the new name.
+
+// traces returns the traces of tables, from what their runs have stored.
+func (m *Manager) traces(tables []tableEntry) ([]Trace, error) {
+	traces := make([]Trace, len(tables))
+	for i, t := range tables {
+		var stored store.Table
+		topic, exists := m.config.Topics.Topic(t.Topic)
+		if at, located := m.config.Topics.Locate(t.Topic, 0); exists && located && topic.Owned {
+			var err error
+			if stored, _, err = store.LoadTable(m.config.Docs, at.Shard, topic); err != nil {
+				return nil, err
+			}
+		}
+		traces[i] = TraceOf(t.Name, stored)
+	}
+	return traces, nil
+}
+
+// survey calls Kind.Survey for some of the tables of a source, which have to be the first ones.
+func (m *Manager) survey(ctx context.Context, e *entry, tables int) (Survey, error) {
+	kind, err := m.connected(&e.Spec)
+	if err != nil {
+		return Survey{}, err
+	}
+	s, err := m.catalogue.source(ctx, e)
+	if err != nil {
+		return Survey{}, err
+	}
+	traces, err := m.traces(e.Tables[:tables])
+	if err != nil {
+		return Survey{}, err
+	}
+	s.Tables = s.Tables[:tables]
+	found, err := kind.Survey(ctx, s, traces)
+	return found, databaseError(e.Spec.Connection, err)
+}
+
+// locate returns the places of the tables of a source, by their topics. If the database cannot be asked, it returns
+// nil and leaves it to Kind.Check to explain why.
+func (m *Manager) locate(ctx context.Context, e *entry) map[string]Place {
+	listed := *e
+	listed.Spec.Schemas = nil
+	found, err := m.survey(ctx, &listed, len(e.Tables))
+	if err != nil {
+		return nil
+	}
+	places := make(map[string]Place, len(e.Tables))
+	for i, t := range e.Tables {
+		places[t.Topic] = found.Places[i]
+	}
+	return places
+}
+
+// currentName returns the name that a table of the old entry has in the database now. It is t.Name if the table is
+// gone.
+func (c *checked) currentName(t tableEntry) string {
+	if name := c.places[t.Topic].Name; name != "" {
+		return name
+	}
+	return t.Name
+}
+
+// mayTakeOver reports whether a table may get the topic of a table of the old entry that has another name. The refusal
+// protects a table that still exists under its name from being replaced by mistake.
+func (c *checked) mayTakeOver(t, former tableEntry) bool {
+	place, located := c.places[former.Topic]
+	return located && (place.Name != former.Name || place.Moved == t.Name) ||
+		slices.ContainsFunc(c.next.Tables, func(other tableEntry) bool { return other.Name == former.Name })
+}
+
+// renamedWarning returns the warning for the table with an index, which has another name now.
+func (e *entry) renamedWarning(i int, name string) string {
+	t, element, edit := e.Tables[i], e.specOf(i), `replace its element of "tables" by`
+	if e.discovered(i) {
+		edit = `add to "tables"`
+	}
+	element.Table, element.As = name, strings.TrimPrefix(t.Topic, bus.SourceTopic(e.Spec.Name, ""))
+	return fmt.Sprintf("table %s has been renamed to %s. Topic %q follows it, but will switch to any table that takes "+
+		"the old name. To make the new name permanent, run leat source edit %s and %s %s", t.Name, name, t.Topic,
+		e.Spec.Name, edit, bus.EncodeDoc(element))
+}

@@ -1,0 +1,258 @@
+package source
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/supervisor"
+)
+
+const (
+	// settleTime is how long a new table has to exist before it gets a topic.
+	settleTime = time.Second
+	// maxAdded limits the tables that are added at once, because the run stands still while their topics are created.
+	maxAdded = 100
+	// refusedTime is how long no table is added after the log has refused a topic.
+	refusedTime = 5 * time.Minute
+	// The topic of a dropped table stays for as long as the table had been followed, so that a restore finds it and the
+	// topics of scratch tables do not pile up. maxGrace limits that. mergedGrace does so for a table that has taken the
+	// name of another table of the source, whose topic has its rows now.
+	maxGrace    = 24 * time.Hour
+	mergedGrace = time.Minute
+	// maxWarnings limits the warnings about schemas in a status.
+	maxWarnings = 20
+)
+
+// surveyReport is the document in which the surveyor of a source tells the other nodes what it has found. It is in the
+// metadata shard, because a source without topics has no documents in any other.
+type surveyReport struct {
+	Error    string   `json:"error,omitempty"` // of the last survey
+	Warnings []string `json:"warnings,omitempty"`
+	// DeleteMs has the topics of the discovered tables that are gone, each with the time from which it may be deleted.
+	DeleteMs map[string]int64 `json:"delete_ms,omitempty"`
+}
+
+func (m *Manager) loadSurveyReport(token string) (surveyReport, error) {
+	doc, err := m.config.Docs.Doc(bus.MetaShard, surveyPrefix+token)
+	if err != nil || doc.Version == 0 {
+		return surveyReport{}, err
+	}
+	return bus.DecodeDoc[surveyReport](doc)
+}
+
+// surveyor adds the new tables of the schemas to a source, and removes those that have been dropped. It runs on the
+// leader of the source's shard. It is a task of its own, because each of its changes restarts the runner.
+type surveyor struct {
+	*Manager
+	name, token string
+
+	waiting   map[string]bool   // the names of the tables that the last survey would have added
+	ids       map[string]string // Place.ID in the last survey, by topic
+	refusal   error             // why a topic could not be created
+	refusedAt time.Time
+}
+
+// run returns when ctx has ended.
+func (s *surveyor) run(ctx context.Context) {
+	for failing := false; ctx.Err() == nil; {
+		soon, err := s.round(ctx)
+		if bus.IsFenced(err) { // the source has been changed during the round
+			soon, err = true, nil
+		}
+		if err != nil && !failing && ctx.Err() == nil {
+			s.node.Logger.Warn("sources: the search for new tables has failed", "source", s.name, "err", err)
+		}
+		if failing = err != nil; soon {
+			s.node.Sleep(ctx, min(settleTime, s.config.MeasureEvery))
+		} else {
+			s.node.Sleep(ctx, s.config.MeasureEvery)
+		}
+	}
+}
+
+// round surveys the database once and acts on the result. soon means that new tables wait for the next round.
+func (s *surveyor) round(ctx context.Context) (soon bool, err error) {
+	defer s.node.Recover(fmt.Sprintf("survey of source %q", s.name), &err)
+	ctx, cancel := context.WithTimeout(ctx, 3*stepTime)
+	defer cancel()
+	e, err := s.catalogue.latest(ctx, s.name)
+	if err != nil || !e.live() || e.Token != s.token || e.Spec.Schemas == nil {
+		return false, err
+	}
+	last, _ := s.loadSurveyReport(s.token) // this round replaces one that cannot be read
+	asking, stop := context.WithTimeout(ctx, stepTime)
+	found, err := s.survey(asking, e, len(e.Tables))
+	if stop(); err != nil {
+		now := last
+		now.Error = oneLine(err)
+		_ = s.publish(ctx, e, last, now) // the next round tries again
+		return false, err
+	}
+	now, next := surveyReport{DeleteMs: map[string]int64{}}, *e
+	next.Shard = s.catalogue.shardOf(e)
+	if next.Tables, err = s.remaining(e, found.Places, last, &now); err != nil {
+		return false, err
+	}
+	added, soon := s.addNew(&next, e, found, &now)
+	if err := s.publish(ctx, e, last, now); err != nil {
+		return false, err
+	}
+	if !slices.Equal(next.Tables, e.Tables) {
+		e, err = s.catalogue.alter(ctx, s.name, func(latest *entry) (bool, error) {
+			if latest.revision != next.revision {
+				return false, errChanged(s.name)
+			}
+			*latest = next
+			return true, nil
+		})
+		if err != nil {
+			return false, err
+		}
+		s.node.Logger.Info("sources: the tables of the schemas have changed", "source", s.name, "tables", len(e.Tables))
+	}
+	return soon, s.complete(ctx, e, added)
+}
+
+// remaining returns the tables of an entry without those whose topics are to be deleted, and reports the other ones
+// that are gone.
+func (s *surveyor) remaining(e *entry, places []Place, last surveyReport, now *surveyReport) ([]tableEntry, error) {
+	var tables []tableEntry
+	ids, clock := map[string]string{}, s.node.Clock.Now()
+	for i, t := range e.Tables {
+		if ids[t.Topic] = places[i].ID; !e.discovered(i) || places[i].Name != "" && !places[i].Partition {
+			tables = append(tables, t)
+			continue
+		}
+		due, known := last.DeleteMs[t.Topic]
+		if !known {
+			grace := min(maxGrace, clock.Sub(time.UnixMilli(t.FoundMs)))
+			if id := s.ids[t.Topic]; id != "" && slices.ContainsFunc(places, func(p Place) bool { return p.ID == id }) {
+				grace = min(grace, mergedGrace)
+			}
+			due = clock.Add(grace).UnixMilli()
+		}
+		if known && clock.UnixMilli() >= due {
+			err := s.checkUnread([]string{t.Topic})
+			if err == nil {
+				continue
+			}
+			if fault.KindOf(err) != fault.Conflict {
+				return nil, err
+			}
+		}
+		tables, now.DeleteMs[t.Topic] = append(tables, t), due
+		now.Warnings = append(now.Warnings, fmt.Sprintf("table %s is gone from its schema. Unless it comes back, topic %q "+
+			"is deleted after %s, once no query reads it", t.Name, t.Topic,
+			time.UnixMilli(due).UTC().Format(time.RFC3339)))
+	}
+	s.ids = ids
+	return tables, nil
+}
+
+// addNew appends the tables that the last survey has found too, and reports those that cannot be followed. It returns
+// the descriptions of the added tables.
+func (s *surveyor) addNew(next, old *entry, found Survey, now *surveyReport) (added descriptions, soon bool) {
+	admitted, problems := s.admit(next, old, found)
+	var warnings []string
+	for _, schema := range found.Absent {
+		warnings = append(warnings, absentSchema(schema))
+	}
+	if len(admitted) > 0 && s.refusal != nil && s.node.Clock.Now().Sub(s.refusedAt) < refusedTime {
+		warnings = append(warnings, fmt.Sprintf("table %s and %d more are not followed, because a topic could not be "+
+			"created; the source tries again every %v: %v", admitted[0].Name, len(admitted)-1, refusedTime, s.refusal))
+		admitted = nil
+	}
+	for _, p := range problems {
+		if warnings = append(warnings, strings.TrimSuffix(p.Message+": "+p.SQL, ": ")); !p.Warning {
+			admitted = nil
+		}
+	}
+	now.Warnings = append(warnings, now.Warnings...)
+	if more := len(now.Warnings) - maxWarnings; more > 0 {
+		now.Warnings = append(now.Warnings[:maxWarnings], fmt.Sprintf("there are %d more warnings about the tables of "+
+			"the schemas: leat source validate lists all tables that cannot be followed", more))
+	}
+	added, waiting := descriptions{}, map[string]bool{}
+	for _, f := range admitted {
+		if waiting[f.Name] = true; s.waiting[f.Name] && len(added) < maxAdded {
+			t := next.newTable(TableSpec{}, f, old)
+			t.FoundMs = s.node.Clock.Now().UnixMilli()
+			next.Tables, added[t.Topic] = append(next.Tables, t), f.Table
+		}
+	}
+	s.waiting = waiting
+	return added, len(added) == 0 && len(admitted) > 0
+}
+
+// publish stores a report if it differs from the last one. The fence keeps it from outliving the entry.
+func (s *surveyor) publish(ctx context.Context, e *entry, last, now surveyReport) error {
+	text := bus.EncodeDoc(now)
+	if bytes.Equal(text, bus.EncodeDoc(last)) {
+		return nil
+	}
+	_, err := s.config.Docs.Transact(ctx, bus.Txn{
+		Shard: bus.MetaShard, Fence: &bus.Fence{Key: entryPrefix + s.name, Version: e.revision},
+		Puts: []bus.Doc{{Key: surveyPrefix + s.token, Value: text}}, Frees: true,
+	})
+	return err
+}
+
+// complete creates the topics that the discovered tables lack. If the log refuses that, it removes these tables again,
+// because the run would wait for them.
+func (s *surveyor) complete(ctx context.Context, e *entry, added descriptions) error {
+	lacks := func(t tableEntry) bool { return !s.described(t.Topic) }
+	if !slices.ContainsFunc(e.Tables[len(e.Spec.Tables):], lacks) {
+		return nil
+	}
+	if len(added) == 0 { // the call that has stored the entry may still be at work, and only it knows the columns
+		if err := s.awaitTopics(ctx, e); !isLasting(err) || bus.IsFenced(err) {
+			return err
+		}
+	}
+	cause := s.provide(ctx, e, added)
+	if !isLasting(cause) {
+		return cause
+	}
+	s.refusal, s.refusedAt = cause, s.node.Clock.Now()
+	_, err := s.catalogue.alter(ctx, s.name, func(now *entry) (bool, error) {
+		listed := len(now.Spec.Tables)
+		now.Tables = now.Tables[:listed+len(slices.DeleteFunc(now.Tables[listed:], lacks))]
+		return now.revision == e.revision, nil
+	})
+	return err
+}
+
+// addSurvey adds what the surveyor has reported to the status of a source with schemas.
+func (m *Manager) addSurvey(s *Status, e *entry) {
+	r, err := m.loadSurveyReport(e.Token)
+	switch {
+	case err != nil:
+		s.warn("%v", err)
+	case r.Error != "" && len(e.Tables) == 0:
+		s.State, s.Error = Retrying, r.Error
+	case r.Error != "" && s.Error == "":
+		s.warn("the database cannot be asked for new tables: %s", r.Error)
+	}
+	s.Warnings = append(s.Warnings, r.Warnings...)
+}
+
+// runWithoutTables is the task of a source whose schemas have no table that it can follow. It releases the slot, which
+// nothing reads. The first table gets a new one.
+func (m *Manager) runWithoutTables(ctx context.Context, e *entry) {
+	_ = m.node.Retry(ctx, supervisor.Attempts{ // it fails only when ctx ends
+		Name: fmt.Sprintf("source %q", e.Spec.Name),
+		Try: func() (bool, error) {
+			if err := m.checkCurrent(ctx, e); err != nil {
+				return false, err
+			}
+			return false, m.drop(ctx, e)
+		},
+		Failed: func(_ error, backoff time.Duration) time.Duration { return backoff }, // the surveyor reports it
+	})
+}
