@@ -45,7 +45,7 @@ func (k *Kind) openRowWatch(ctx context.Context, connection string) (*rowWatch, 
 }
 
 // locateSQL finds the rows for the tables $1 and the publication $2. Its last column has pairs for rowWatch.dependents,
-// and the others are the arguments of digestSQL. The OIDs of users' types begin at 16384.
+// and the others are the arguments of rowSets. The OIDs of users' types begin at 16384.
 const locateSQL = `
 WITH RECURSIVE below AS (
 	SELECT unnest($1::oid[]) AS oid UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid
@@ -78,47 +78,62 @@ SELECT ARRAY(SELECT place FROM classes),
 	ARRAY(SELECT DISTINCT relnamespace FROM classes),
 	ARRAY(SELECT DISTINCT oid FROM types),
 	ARRAY(SELECT DISTINCT oid FROM composites),
-	(TABLE publication),
+	ARRAY(TABLE publication),
 	(SELECT string_agg(root || ':' || oid, ' ') FROM (TABLE types UNION TABLE composites UNION TABLE above
 		UNION SELECT root, relnamespace FROM above JOIN pg_class USING (oid)
 		UNION SELECT root, publication.oid FROM above, publication) pairs)`
 
-// digestSQL returns the snapshot, a digest of the versions of the rows, and the objects for rowState.altering. Most
-// rows are fetched by their places, which is faster than an index; VACUUM FULL of a catalog moves them, and gives it
-// another file. Rows that may be added without a change of another one are searched for.
+// rowSet selects some of the watched rows.
+type rowSet struct {
+	sql      string // %s stands for an array
+	argument int    // the column of locateSQL with that array
+	// locked means that Postgres keeps the writers of a table waiting while one of its rows is changed, or that the change
+	// does not affect the stream. The other sets select what rowState.altering needs too.
+	locked bool
+}
+
+// rowSets fetches most rows by their places, which is faster than an index. It searches for those that can be added
+// without a change of another row.
+func rowSets(version int) []rowSet {
+	const schemasVersion = 15 // publications can have schemas
+	sets := []rowSet{
+		{"SELECT xmin FROM pg_class WHERE ctid = ANY (%s)", 0, true},
+		{"SELECT xmin FROM pg_attribute WHERE ctid = ANY (%s)", 1, true},
+		{"SELECT xmin FROM pg_index WHERE ctid = ANY (%s)", 2, true},
+		{"SELECT xmin FROM pg_index WHERE indrelid = ANY (%s) AND indisunique", 3, true},
+		{"SELECT xmin FROM pg_inherits WHERE inhparent = ANY (%s)", 4, true},
+		{"SELECT xmin FROM pg_namespace WHERE oid = ANY (%s)", 5, true},
+		{"SELECT xmin, xmax, enumtypid, false FROM pg_enum WHERE enumtypid = ANY (%s)", 6, false},
+		{"SELECT xmin, xmax, oid, false FROM pg_class WHERE oid = ANY (%s)", 7, false},
+		{"SELECT xmin, xmax, attrelid, false FROM pg_attribute WHERE attrelid = ANY (%s) AND attnum > 0", 7, false},
+		{"SELECT xmin, xmax, oid, false FROM pg_publication WHERE oid = ANY (%s)", 8, false},
+		{"SELECT xmin, xmax, prrelid, true FROM pg_publication_rel WHERE prpubid = ANY (%s)", 8, false},
+	}
+	if version >= schemasVersion {
+		sets = append(sets,
+			rowSet{"SELECT xmin, xmax, pnnspid, false FROM pg_publication_namespace WHERE pnpubid = ANY (%s)", 8, false})
+	}
+	return sets
+}
+
+// digestSQL returns the snapshot, a digest of the versions of the rows, and the objects for rowState.altering. Its
+// arguments are the unions of the locked sets and of the others. The digest includes the files of the catalogs whose
+// rows are fetched by their places, because VACUUM FULL moves those.
 //
-// The deletion of an entry of the publication does not count as altering if the table is being dropped, which locks it.
+// A snapshot does not list subtransactions, so the status of xmax is looked up. The deletion of an entry of the
+// publication does not count if the table is being dropped, which locks it.
 const digestSQL = `
 SELECT pg_current_snapshot(), concat_ws(' ', locked.digest, unlocked.digest, pg_relation_filenode('pg_class'),
 	pg_relation_filenode('pg_attribute'), pg_relation_filenode('pg_index')), unlocked.altering
-FROM (
-	SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (
-		SELECT xmin FROM pg_class WHERE ctid = ANY (%[1]s::tid[])
-		UNION ALL SELECT xmin FROM pg_attribute WHERE ctid = ANY (%[2]s::tid[])
-		UNION ALL SELECT xmin FROM pg_index WHERE ctid = ANY (%[3]s::tid[])
-		UNION ALL SELECT xmin FROM pg_index WHERE indrelid = ANY (%[4]s::oid[]) AND indisunique
-		UNION ALL SELECT xmin FROM pg_inherits WHERE inhparent = ANY (%[5]s::oid[])
-		UNION ALL SELECT xmin FROM pg_namespace WHERE oid = ANY (%[6]s::oid[])) r
-) locked, (
+FROM (SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (%s) r) locked, (
 	SELECT hash_array_extended(array_agg(xmin), 0) AS digest, string_agg(object::text, ' ') FILTER (WHERE CASE
 		WHEN xmax <> '0' AND age(xmax) BETWEEN 1 AND age(pg_snapshot_xmin(pg_current_snapshot())::xid)
 		THEN pg_xact_status((pg_snapshot_xmin(pg_current_snapshot())::text::bigint
 				+ age(pg_snapshot_xmin(pg_current_snapshot())::xid) - age(xmax))::text::xid8) <> 'aborted'
 			AND NOT (is_entry AND EXISTS (SELECT FROM pg_class c WHERE c.oid = object AND c.xmax = r.xmax OFFSET 0))
 		END) AS altering
-	FROM (
-		SELECT xmin, xmax, enumtypid AS object, false AS is_entry FROM pg_enum WHERE enumtypid = ANY (%[7]s::oid[])
-		UNION ALL SELECT xmin, xmax, oid, false FROM pg_class WHERE oid = ANY (%[8]s::oid[])
-		UNION ALL SELECT xmin, xmax, attrelid, false FROM pg_attribute WHERE attrelid = ANY (%[8]s::oid[]) AND attnum > 0
-		UNION ALL SELECT xmin, xmax, oid, false FROM pg_publication WHERE oid = %[9]s
-		UNION ALL SELECT xmin, xmax, prrelid, true FROM pg_publication_rel WHERE prpubid = %[9]s %[10]s) r
+	FROM (%s) r(xmin, xmax, object, is_entry)
 ) unlocked`
-
-// schemaEntriesSQL is the part of digestSQL for the schemas that a publication can have from schemasVersion on.
-const (
-	schemaEntriesSQL = `UNION ALL SELECT xmin, xmax, pnnspid, false FROM pg_publication_namespace WHERE pnpubid = `
-	schemasVersion   = 15
-)
 
 const digestStatement = "row_versions" // the name under which digestSQL is prepared
 
@@ -136,8 +151,8 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, publication strin
 		if err != nil {
 			return err
 		}
-		places, pairs := rows[0][:len(rows[0])-1], rows[0][len(rows[0])-1]
-		if _, err := conn.Prepare(ctx, digestStatement, w.statement(places), nil); err != nil {
+		arrays, pairs := rows[0][:len(rows[0])-1], rows[0][len(rows[0])-1]
+		if _, err := conn.Prepare(ctx, digestStatement, w.statement(arrays), nil); err != nil {
 			return err
 		}
 		w.tables, w.dependents = tables, parseDependents(pairs, tables)
@@ -152,17 +167,20 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, publication strin
 	return state, nil
 }
 
-// statement returns digestSQL with its arguments as constants, so that Postgres parses and plans them only once.
-func (w *rowWatch) statement(places []string) string {
-	var arguments []any
-	for _, text := range places {
-		arguments = append(arguments, quoteText(text))
+// statement returns digestSQL with constant arrays, so that Postgres parses and plans them only once. It leaves out the
+// sets whose arrays are empty, because each scan takes time to start.
+func (w *rowWatch) statement(arrays []string) string {
+	var locked, unlocked []string
+	for i, set := range rowSets(w.control.version) {
+		switch sql := fmt.Sprintf(set.sql, quoteText(arrays[set.argument])); {
+		case arrays[set.argument] == "{}" && i > 0: // a union needs a member, and the publication's array always has one
+		case set.locked:
+			locked = append(locked, sql)
+		default:
+			unlocked = append(unlocked, sql)
+		}
 	}
-	schemas := ""
-	if w.control.version >= schemasVersion {
-		schemas = schemaEntriesSQL + quoteText(places[len(places)-1])
-	}
-	return fmt.Sprintf(digestSQL, append(arguments, schemas)...)
+	return fmt.Sprintf(digestSQL, strings.Join(locked, " UNION ALL "), strings.Join(unlocked, " UNION ALL "))
 }
 
 func parseDependents(pairs string, tables []uint32) map[uint32][]int {

@@ -139,6 +139,7 @@ func (r *run) prepare() (err error) {
 		return err
 	}
 	r.trustObservation(state)
+	r.expectBacklog(state.snapshot)
 	if err := r.Writer.Mark(r.position); err != nil {
 		return err
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"leat/queries/source/store"
 )
 
 // The stream does not show changes of the catalogs. So a cut is published only if the catalogs have been reviewed as
@@ -46,7 +48,19 @@ type verifier struct {
 	since           time.Time // when that was first checked
 	reported        bool      // the source has said that it waits for it
 
+	altering []int // see rowState
+	backlog  backlog
+
 	hasProblems atomic.Bool // some table cannot be followed; for the goroutine that polls
+}
+
+// backlog has the transactions from before the first observation of a run. A partition that has been attached and
+// detached among them has left no trace, so the cuts among them must not have the partitioned tables.
+type backlog struct {
+	snapshot snapshot // that sees them; the zero value once the stream has passed them, or if no table is partitioned
+	// entered is true once the stream has brought a new one. Until then no cut is noted, because the stored position may
+	// be among them, and the tables should not leave the cut if it is not.
+	entered bool
 }
 
 type checkResult struct {
@@ -84,9 +98,8 @@ func (r *run) trust(result checkResult) {
 	v := &r.verifier
 	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.snapshot.sees) }
 	v.reviewed, v.awaited, r.position.Unverified = result.snapshot, unseen(v.awaited), unseen(r.position.Unverified)
-	for i, t := range r.tables {
-		t.writer.Withhold(slices.Contains(result.altering, i))
-	}
+	v.altering = result.altering
+	r.withholdTables()
 	if r.sample == nil {
 		r.sample = result.sample
 	}
@@ -99,14 +112,44 @@ func (r *run) trust(result checkResult) {
 	}
 }
 
-// noteCommit keeps the current transaction out of the cut until it is verified.
-func (r *run) noteCommit() {
-	if xid := r.transaction.xid; !r.verifier.reviewed.sees(xid) {
-		r.position.Unverified = append(r.position.Unverified, xid)
+func (r *run) withholdTables() {
+	v := &r.verifier
+	for i, t := range r.tables {
+		t.writer.Withhold(slices.Contains(v.altering, i) || v.backlog.entered && t.detail.Shape.Parted)
 	}
 }
 
-// noteSample lets the next check verify a sample, because the clock of the cut claims that nothing before it is missing.
+// expectBacklog is called with the snapshot of the first observation.
+func (r *run) expectBacklog(first snapshot) {
+	if slices.ContainsFunc(r.tables, func(t *table) bool { return t.state == store.Following && t.detail.Shape.Parted }) {
+		r.verifier.backlog.snapshot = first
+	}
+}
+
+func (r *run) endBacklog() {
+	if b := &r.verifier.backlog; b.snapshot.valid {
+		*b = backlog{}
+		r.withholdTables()
+	}
+}
+
+// noteCommit keeps the current transaction out of the cut until it is verified.
+func (r *run) noteCommit() {
+	v, x := &r.verifier, &r.transaction
+	if !v.reviewed.sees(x.xid) {
+		r.position.Unverified = append(r.position.Unverified, x.xid)
+	}
+	switch b := &v.backlog; {
+	case x.stored >= x.changes: // an earlier run has stored it
+	case !b.snapshot.sees(x.xid):
+		r.endBacklog()
+	case !b.entered:
+		b.entered = true
+		r.withholdTables()
+	}
+}
+
+// noteSample lets the next check verify a sample, because the cut's clock claims that nothing before it is missing.
 func (r *run) noteSample(s sample) error {
 	v := &r.verifier
 	v.sample = &s
@@ -141,8 +184,10 @@ func (r *run) offerCut() error {
 func (r *run) noteCut() {
 	if r.hasPassedSample() {
 		r.clockMs, r.sample = max(r.clockMs, r.sample.timeMs), nil
+		r.endBacklog()
 	}
-	if r.resolveSuspicions(); len(r.suspects) == 0 {
+	r.resolveSuspicions()
+	if b := &r.verifier.backlog; len(r.suspects) == 0 && (!b.snapshot.valid || b.entered) {
 		r.Writer.NoteCut(r.clockMs)
 		r.verifier.noted = true
 		r.approveCut()

@@ -17,6 +17,7 @@ import (
 func verifyTests() []sharedTest {
 	return []sharedTest{
 		{name: "no cut passes an unnoticed migration", run: testCutsAfterMigrations},
+		{name: "no cut lacks a partition that came and went during a pause", run: testPartitionDuringPause},
 		{name: "the clock does not pass an unnoticed migration", run: testClockAfterMigration},
 		{name: "a commit is stored with its cut", run: testOneWrite},
 		{name: "a lost role stops its table", run: testLostRole},
@@ -128,6 +129,27 @@ func testCutsAfterMigrations(t *testing.T, server *testenv.Postgres) {
 			h.verify()
 		})
 	}
+}
+
+// The source is killed early, so the next run begins where the table had the partition.
+func testPartitionDuringPause(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, steps+parts+customers, "steps", "parts", "customers")
+	s.sql("ALTER TABLE parts DETACH PARTITION high")
+	h := s.follow().newHistory("parts", "TABLE parts")
+	s.stop()
+	for _, migration := range []string{
+		"ALTER TABLE parts ATTACH PARTITION high FOR VALUES FROM (10) TO (20)",
+		"INSERT INTO customers SELECT i || repeat('x', 1000) FROM generate_series(1, 1500) i", // it fills a write
+		"ALTER TABLE parts DETACH PARTITION high",
+	} {
+		s.sql(h.step(migration))
+		h.noteState()
+	}
+	s.killAt(hasRecords)
+	s.start()
+	s.failure()
+	s.follow()
+	h.verify()
 }
 
 func testClockAfterMigration(t *testing.T, server *testenv.Postgres) {
