@@ -54,6 +54,7 @@ func (b *bench) groups() []group {
 		{"postgres-changes", b.withPostgres((*sourceBench).changes)},
 		{"postgres-copy", b.withPostgres((*sourceBench).firstCopy)},
 		{"postgres-view", b.withPostgres((*sourceBench).toView)},
+		{"postgres-view-tables", b.withPostgres((*sourceBench).toViewWithManyTables)},
 		{"postgres-memory", b.withPostgres((*sourceBench).largeTransaction)},
 		{"release-nodes", b.besideRelease},
 		{"release-source", e.releaseBenchmarks},

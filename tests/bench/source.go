@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"leat/client"
@@ -21,6 +22,8 @@ type sourceBench struct {
 	db   *postgres
 	node *server
 	last int // the highest id that has been inserted into any table
+
+	others []string // the tables that a source follows besides orders
 }
 
 // withPostgres returns a function that measures with a new database and a new node. Without Postgres there are no rows.
@@ -63,15 +66,16 @@ func (s *sourceBench) call(method, path, body string) ([]byte, error) {
 	return s.node.client.Call(s.ctx, client.Request{Method: method, Path: path, Body: []byte(body)})
 }
 
-// follow creates a source for the table orders, and waits until it has been copied.
+// follow creates a source for the table orders and the others, and waits until they have been copied.
 func (s *sourceBench) follow(name string) error {
-	spec := `{"name":"` + name + `","postgres":"db","tables":["orders"]}`
+	spec := `{"name":"` + name + `","postgres":"db","tables":["` +
+		strings.Join(append([]string{"orders"}, s.others...), `","`) + `"]}`
 	if _, err := s.call(http.MethodPost, "/sources", spec); err != nil {
 		return err
 	}
 	return until(s.ctx, 10*time.Millisecond, func() (bool, error) {
 		status, err := s.call(http.MethodGet, "/sources/"+name, "")
-		return bytes.Count(status, []byte(`"state":"following"`)) == 2, err // of the source and of the table
+		return bytes.Count(status, []byte(`"state":"following"`)) == 2+len(s.others), err // the source has a state too
 	})
 }
 
@@ -186,6 +190,21 @@ func (s *sourceBench) receiveLogical() error {
 
 // toView measures the time from the answer to a commit until a client that follows the view has the changed row.
 func (s *sourceBench) toView() error {
+	return s.measureView("Postgres: from a commit to the changed row in the view")
+}
+
+// toViewWithManyTables has as many tables as a source may have, whose definitions it checks before each cut.
+func (s *sourceBench) toViewWithManyTables() error {
+	for i := 1; i < s.scaled(500); i++ {
+		s.others = append(s.others, "other"+strconv.Itoa(i))
+		if err := s.db.exec("create table " + s.others[i-1] + " (like orders including all)"); err != nil {
+			return err
+		}
+	}
+	return s.measureView("Postgres: from a commit to the view, with 500 tables")
+}
+
+func (s *sourceBench) measureView(what string) error {
 	if err := errors.Join(s.insert(1000, 1000), s.follow("shop")); err != nil {
 		return err
 	}
@@ -226,8 +245,7 @@ func (s *sourceBench) toView() error {
 	all, err := alternate(s.rounds, s.syncing(s.data, recordBytes), commits)
 	if err == nil {
 		s.report.add(row{
-			what: "Postgres: from a commit to the changed row in the view", p50: all[1].quantile(0.5),
-			p99:     all[1].quantile(0.99),
+			what: what, p50: all[1].quantile(0.5), p99: all[1].quantile(0.99),
 			against: fmt.Sprintf("P50 is 2 syncs and %s", latency(all[1].quantile(0.5)-2*all[0].quantile(0.5))),
 		})
 	}
