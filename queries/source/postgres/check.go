@@ -41,7 +41,8 @@ func (k *Kind) request(s source.Source) pgcatalog.Request {
 	}
 	for _, t := range s.Tables {
 		r.Tables = append(r.Tables, t.Name)
-		r.Selections = append(r.Selections, pgcatalog.Selection{Columns: t.Columns, Exclude: t.Exclude})
+		r.Selections = append(r.Selections,
+			pgcatalog.Selection{Columns: t.Columns, Exclude: t.Exclude, InsertOnly: t.InsertOnly})
 	}
 	return r
 }

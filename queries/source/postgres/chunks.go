@@ -62,6 +62,8 @@ type chunkReader struct {
 	layout *layout // nil if the reader only has to wait for the writers of the table
 	pieces chan<- *piece
 
+	awaitsAll bool // it also has to wait for the writers of all other tables
+
 	ctx         context.Context
 	after       [][]byte // the texts of the key of the last row; nil before the first
 	piece       *piece   // being filled; nil between chunks
@@ -87,6 +89,9 @@ func (c *chunkReader) read(ctx context.Context) error {
 	// The transactions that are writing now may have written before the table was published. Or their changes may be
 	// stored already, because Postgres streams a commit before it makes it visible.
 	err := c.awaitLocks(writerModes)
+	if err == nil && c.awaitsAll {
+		err = c.awaitAll()
+	}
 	if err == nil && c.layout == nil {
 		send(ctx, c.pieces, &piece{last: true})
 	} else if err == nil {

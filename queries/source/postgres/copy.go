@@ -157,6 +157,7 @@ func (r *run) startReader() {
 		run: r, name: c.table.Name, shape: c.shape, from: c.from, order: c.order, pieces: c.pieces,
 		after: c.table.detail.After, filter: c.table.seen.Filter,
 	}
+	reader.awaitsAll = r.lacksInserts(c.table)
 	if c.table.state == store.Copying {
 		reader.layout = c.table.layout
 	}
@@ -261,6 +262,9 @@ func (r *run) emitForCopy() error {
 func (r *run) messageArrived() error {
 	c, t := r.copy, r.copy.table
 	c.awaited, c.arrived = "", c.emitted
+	if t.state == store.Waiting && r.lacksInserts(t) {
+		return r.addInserts()
+	}
 	if t.state == store.Waiting {
 		r.beginCopy(t.writer.Table().Reason)
 		return nil

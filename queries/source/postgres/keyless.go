@@ -39,6 +39,20 @@ const (
 	oldRowUnknown    = "the stream had an update or a deletion of a row that the topic did not have"
 )
 
+// reviewKeyless looks at what is particular to a table without a key in its last observation.
+func (r *run) reviewKeyless(t *table) {
+	switch o, s := &t.seen, &t.detail.Shape; {
+	case o.problem != "" || len(o.Key) > 0:
+	case !s.isKeyless() && !t.InsertOnly && !r.After04(r.ctx):
+		o.problem = o.Name + " has no key, and not all nodes are known to have a release after 0.4: finish the upgrade " +
+			"of the cluster, or add a primary key"
+	case s.isKeyless() && s.InsertOnly != o.InsertOnly && (t.state == store.Following || t.state == store.Copying):
+		r.copyAgain(t, "the replica identity of the table or its declaration as insert-only has changed")
+	case o.InsertOnly && s.InsertOnly && t.state == store.Following:
+		r.reviewModifications(t)
+	}
+}
+
 // changeKeyless applies the change in r.scratch to a table without a key.
 func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	if t.state == store.Waiting {
@@ -51,6 +65,10 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	}
 	s := &r.scratch
 	removes, adds := kind != pglogrepl.MessageTypeInsert, kind != pglogrepl.MessageTypeDelete
+	if removes && t.detail.Shape.InsertOnly { // its keys may be those of rows with earlier columns
+		r.miss(t, t.modified())
+		return nil
+	}
 	if removes && len(s.before.texts) == 0 || len(s.before.unchanged)+len(s.after.unchanged) > 0 {
 		r.miss(t, oldRowIncomplete)
 		return nil

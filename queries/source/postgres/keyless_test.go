@@ -21,6 +21,8 @@ func keylessTests() []sharedTest {
 		{name: "a table loses its key and gets one", run: testKeyComesAndGoes},
 		{name: "a copy without a key counts concurrent changes once", run: testKeylessCopy},
 		{name: "a copy without a key lets a rewrite pass between its chunks", run: testKeylessCopyAndRewrite},
+		{name: "an insert-only table is followed, and may be changed nevertheless", run: testInsertOnly},
+		{name: "an insert-only table joins a running source", alone: true, run: testInsertOnlyAdded},
 		{name: "random changes of a table without a key", run: testRandomKeyless},
 		{name: "a copy without a key waits for a commit that it has skipped", alone: true, run: testKeylessInvisible},
 	}
@@ -78,8 +80,7 @@ func testKeylessPartitions(t *testing.T, server *testenv.Postgres) {
 	})
 	s.sql("CREATE TABLE top PARTITION OF parts FOR VALUES FROM (20) TO (30); INSERT INTO top VALUES (21, 0), (21, 0)")
 	reason := s.awaitState("parts", store.Stopped, "FULL")
-	s.sql("UPDATE top SET n = 1; ALTER TABLE top REPLICA IDENTITY FULL")
-	t.Log(reason)
+	s.sql("UPDATE top SET n = 1; " + reason[strings.Index(reason, "ALTER TABLE"):])
 	s.awaitEqual()
 }
 

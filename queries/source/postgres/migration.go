@@ -119,10 +119,11 @@ func (s *shape) keyIn(columns []pgcatalog.Column) (key []int) {
 	return key
 }
 
-// keepsKeys reports whether the records would have the same keys with other columns. In a table without a key, they
-// depend on the whole row.
+// keepsKeys reports whether the records would have the same keys with other columns. In a table without a key, the
+// key of a row that is removed is found by the whole row.
 func (s *shape) keepsKeys(columns []pgcatalog.Column) bool {
-	return !slices.Contains(s.keyIn(columns), -1) && (len(s.Key) > 0 || changedNames(s.Columns, columns) == nil)
+	return !slices.Contains(s.keyIn(columns), -1) &&
+		(len(s.Key) > 0 || s.InsertOnly || changedNames(s.Columns, columns) == nil)
 }
 
 // addedColumns returns the observed columns that the stream has yet to reach.

@@ -28,6 +28,7 @@ type catalog struct {
 	// preparePublication.
 	publication string
 	own         uint32
+	inserts     insertsPublication // it does not change after prepareInserts
 
 	mu      sync.Mutex // held during an observation
 	serial  uint64
@@ -51,6 +52,7 @@ type observation struct {
 	tables      []observed
 	publication uint32 // its OID, 0 if it does not exist
 	altered     bool   // it does not have the options that a source gives its own
+	inserts     insertsState
 }
 
 // observed is the part of an observation for one table.
@@ -86,7 +88,7 @@ func (c *catalog) observe(ctx context.Context, tables []*table) (seen observatio
 	}
 	for i := range seen.tables {
 		if o := &seen.tables[i]; o.problem == "" && !o.Published {
-			o.problem = c.unpublished(o.Name, refusals[o.OID])
+			o.problem = c.unpublished(c.publicationOf(o.Relation), o.Name, refusals[o.OID])
 		}
 	}
 	return seen, nil
@@ -129,6 +131,9 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 			return err
 		}
 		if relations, err = pgcatalog.Describe(ctx, conn, names, c.publication, selections...); err != nil {
+			return err
+		}
+		if seen.inserts, err = c.readInserts(ctx, conn, relations, selections); err != nil {
 			return err
 		}
 		for _, r := range relations {

@@ -88,7 +88,7 @@ func (c *catalog) prepareNamed(ctx context.Context) error {
 func (c *catalog) createPublication(ctx context.Context) error {
 	rows, err := c.control.script(ctx, fmt.Sprintf(
 		"CREATE PUBLICATION %s WITH %s; SELECT oid FROM pg_publication WHERE pubname = %s",
-		quoteName(c.publication), c.options(), quoteText(c.publication)))
+		quoteName(c.publication), c.options(allOperations), quoteText(c.publication)))
 	if err != nil {
 		return fmt.Errorf("create the publication %s: %w", c.publication, err)
 	}

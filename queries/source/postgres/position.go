@@ -52,6 +52,8 @@ type origin struct {
 	Timeline    int32  `json:"timeline"`
 	Slot        string `json:"slot"`
 	Publication uint32 `json:"publication"` // its OID
+	// Inserts is the OID of the second publication, or 0 if the stream does not name one.
+	Inserts uint32 `json:"inserts,omitempty"`
 }
 
 // commit identifies a transaction.

@@ -8,8 +8,14 @@ import (
 // publicationOption is the member of a spec that names an existing publication. The source never changes that one.
 const publicationOption = "publication"
 
-func (c *catalog) options() string {
-	options := "publish = 'insert, update, delete, truncate', publish_via_partition_root = true"
+// The operations of the source's first and second publication.
+const (
+	allOperations = "insert, update, delete, truncate"
+	insertsOnly   = "insert, truncate"
+)
+
+func (c *catalog) options(operations string) string {
+	options := "publish = '" + operations + "', publish_via_partition_root = true"
 	if c.control.version >= generatedVersion {
 		options += ", publish_generated_columns = stored"
 	}
@@ -45,7 +51,7 @@ func (c *catalog) members(ctx context.Context) (members []member, err error) {
 func (c *catalog) repairPublication(
 	ctx context.Context, seen observation, refusals map[uint32]error,
 ) (changed bool, err error) {
-	if c.named || seen.publication != c.own { // otherwise a restore may be about to add the tables
+	if c.named || seen.publication != c.own || seen.inserts.dropped { // otherwise a restore may be about to add the tables
 		return false, nil
 	}
 	members, err := c.members(ctx)
@@ -57,21 +63,27 @@ func (c *catalog) repairPublication(
 	}
 	a := alterations{catalog: c, refusals: refusals}
 	if seen.altered {
-		a.alter(ctx, c.publication, 0, "SET "+c.options())
+		a.alter(ctx, c.publication, 0, "SET "+c.options(allOperations))
 	}
-	stays := map[uint32]bool{}
+	if seen.inserts.altered {
+		a.alter(ctx, c.inserts.name, 0, "SET "+c.options(insertsOnly))
+	}
+	stays := map[uint32]string{} // the publication in which a table stays, or ""
 	for _, o := range seen.tables {
-		stays[o.OID] = o.problem == "" && o.Published && !o.Restricted
+		if stays[o.OID] = ""; o.problem == "" && o.Published && !o.Restricted {
+			stays[o.OID] = c.publicationOf(o.Relation)
+		}
 	}
 	for _, m := range members {
 		stay, known := stays[m.oid]
-		if m.publication != c.publication || !stay && (known || len(seen.tables) == c.tables) {
+		current := m.publication == c.publication || m.publication == c.inserts.name
+		if !current || stay != m.publication && (known || len(seen.tables) == c.tables) {
 			a.alter(ctx, m.publication, m.oid, "DROP TABLE ONLY "+m.name)
 		}
 	}
 	for _, o := range seen.tables {
-		if o.problem == "" && !stays[o.OID] {
-			a.alter(ctx, c.publication, o.OID, "ADD TABLE ONLY "+o.Name)
+		if o.problem == "" && stays[o.OID] == "" {
+			a.alter(ctx, c.publicationOf(o.Relation), o.OID, "ADD TABLE ONLY "+o.Name)
 		}
 	}
 	return a.changed, a.err
@@ -121,7 +133,7 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 	case err == nil:
 		a.changed = true
 	case isRefusal(err):
-		if publication == a.publication {
+		if publication == a.publication || publication == a.inserts.name {
 			a.refusals[oid] = err
 		}
 		a.logger.Debug("the publication cannot be altered", "action", action, "error", err)
@@ -131,8 +143,8 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 }
 
 // unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
-func (c *catalog) unpublished(table string, refusal error) string {
-	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", quoteName(c.publication), table)
+func (c *catalog) unpublished(publication, table string, refusal error) string {
+	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", quoteName(publication), table)
 	switch {
 	case sqlState(refusal) == lockNotAvailable:
 		return fmt.Sprintf("%s cannot be added to the publication while another transaction has locked it: let that "+
@@ -142,5 +154,5 @@ func (c *catalog) unpublished(table string, refusal error) string {
 			"run: %s", table, refusal, add)
 	}
 	return fmt.Sprintf("publication %s does not have all changes of %s: validating the source shows what its owner has "+
-		"to do, which for a missing table is: %s", quoteName(c.publication), table, add)
+		"to do, which for a missing table is: %s", quoteName(publication), table, add)
 }

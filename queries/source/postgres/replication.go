@@ -86,9 +86,13 @@ func (k *Kind) openReplication(ctx context.Context, connection string) (_ *repli
 
 // start asks for the transactions whose commit records begin at from or later. Postgres silently starts at the slot's
 // confirmed position if that is later.
-func (s *replication) start(ctx context.Context, slot, publication string, from lsn) error {
+func (s *replication) start(ctx context.Context, slot string, publications []string, from lsn) error {
+	names := make([]string, len(publications))
+	for i, name := range publications {
+		names[i] = quoteName(name)
+	}
 	err := pglogrepl.StartReplication(ctx, s.conn, slot, from, pglogrepl.StartReplicationOptions{PluginArgs: []string{
-		"proto_version '1'", "messages 'true'", "publication_names " + quoteText(quoteName(publication)),
+		"proto_version '1'", "messages 'true'", "publication_names " + quoteText(strings.Join(names, ",")),
 	}})
 	if err != nil {
 		return fmt.Errorf("start to read the slot %s: %w", slot, err)

@@ -28,12 +28,13 @@ func (r *run) inspect(t *table) error {
 // review changes the states of tables according to an observation. An observation is ahead of the stream, so a table
 // leaves the cut before the cut reaches the change that was observed, unless it has passed that already.
 func (r *run) review(seen observation) error {
-	if seen.publication != r.position.Origin.Publication {
+	if seen.publication != r.position.Origin.Publication || seen.inserts.dropped {
 		return r.startOver("the publication has been dropped")
 	}
 	for _, o := range seen.tables {
 		if t := o.table; o.serial > t.seen.serial {
 			t.seen = o
+			r.reviewKeyless(t)
 			if err := r.trackColumns(t); err != nil {
 				return err
 			}

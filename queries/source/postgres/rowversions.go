@@ -44,8 +44,8 @@ func (k *Kind) openRowWatch(ctx context.Context, connection string) (*rowWatch, 
 	return &rowWatch{control: &control{timeout: k.config.Timeout, version: pgcatalog.MajorVersion(conn), conn: conn}}, nil
 }
 
-// locateSQL finds the rows for the tables $1 and the publication $2. Its last column has pairs for rowWatch.dependents,
-// and the others are the arguments of rowSets. The OIDs of users' types begin at 16384.
+// locateSQL finds the rows for the tables $1 and the publications $2 and $3. Its last column has pairs for
+// rowWatch.dependents, and the others are the arguments of rowSets. The OIDs of users' types begin at 16384.
 const locateSQL = `
 WITH RECURSIVE below AS (
 	SELECT unnest($1::oid[]) AS oid UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid
@@ -68,7 +68,7 @@ WITH RECURSIVE below AS (
 	SELECT ctid AS place, indrelid, indisprimary FROM pg_index
 	WHERE indrelid = ANY (ARRAY(TABLE below)) AND (indisprimary OR indisreplident)
 ), publication AS (
-	SELECT coalesce((SELECT oid FROM pg_publication WHERE pubname = $2::name), 0) AS oid
+	SELECT oid FROM pg_publication WHERE pubname IN ($2::name, $3::name)
 )
 SELECT ARRAY(SELECT place FROM classes),
 	ARRAY(SELECT ctid FROM pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 ORDER BY ctid),
@@ -78,7 +78,7 @@ SELECT ARRAY(SELECT place FROM classes),
 	ARRAY(SELECT DISTINCT relnamespace FROM classes),
 	ARRAY(SELECT DISTINCT oid FROM types),
 	ARRAY(SELECT DISTINCT oid FROM composites),
-	ARRAY(TABLE publication),
+	ARRAY(TABLE publication) || 0::oid,
 	(SELECT string_agg(root || ':' || oid, ' ') FROM (TABLE types UNION TABLE composites UNION TABLE above
 		UNION SELECT root, relnamespace FROM above JOIN pg_class USING (oid)
 		UNION SELECT root, publication.oid FROM above, publication) pairs)`
@@ -138,7 +138,7 @@ FROM (SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (%s) r) lock
 const digestStatement = "row_versions" // the name under which digestSQL is prepared
 
 // begin watches the rows that some tables have now.
-func (w *rowWatch) begin(ctx context.Context, tables []uint32, publication string) (state rowState, err error) {
+func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (state rowState, err error) {
 	oids := make([]string, len(tables))
 	for i, oid := range tables {
 		oids[i] = strconv.FormatUint(uint64(oid), 10)
@@ -147,7 +147,7 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, publication strin
 		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL").Close(); err != nil {
 			return err
 		}
-		rows, err := query(ctx, conn, locateSQL, "{"+strings.Join(oids, ",")+"}", publication)
+		rows, err := query(ctx, conn, locateSQL, "{"+strings.Join(oids, ",")+"}", c.publication, c.inserts.name)
 		if err != nil {
 			return err
 		}

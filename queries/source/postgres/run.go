@@ -58,8 +58,8 @@ type sample struct {
 	flushed lsn
 }
 
-// Run implements source.Kind.
-func (k *Kind) Run(ctx context.Context, given source.Run) (err error) {
+// run is Run on one pair of connections.
+func (k *Kind) run(ctx context.Context, given source.Run) (err error) {
 	r := &run{
 		Run: given, kind: k, config: k.config, slot: slotName(given.Source), relations: map[uint32]*relation{}, epoch: 1,
 	}
@@ -121,11 +121,17 @@ func (r *run) prepare() (err error) {
 	if r.position, err = decodePosition(r.Writer.Restored()); err != nil {
 		return err
 	}
+	if p, ok := r.Writer.Stored().(position); ok { // see errReconnect
+		r.position = p
+	}
 	if err := r.loadTables(); err != nil {
 		return err
 	}
 	r.catalog = newCatalog(r.control, r.Source, r.Logger)
 	if err := r.preparePublication(); err != nil {
+		return err
+	}
+	if err := r.prepareInserts(); err != nil {
 		return err
 	}
 	seen, state, err := r.observeAll()
@@ -152,7 +158,7 @@ func (r *run) startStream() error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()
 	last := r.position.Last.LSN
-	if err := r.stream.start(ctx, r.slot, r.catalog.publication, last); err != nil {
+	if err := r.stream.start(ctx, r.slot, r.streamed(), last); err != nil {
 		return err
 	}
 	s, err := r.control.slot(r.ctx, r.slot) // nobody else can move it now

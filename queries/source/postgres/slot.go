@@ -106,6 +106,7 @@ func (r *run) prepareSlot(publication uint32) error {
 		return fmt.Errorf("identify the server: %w", err)
 	}
 	now := &origin{System: system.SystemID, Timeline: system.Timeline, Slot: r.slot, Publication: publication}
+	now.Inserts = r.catalog.inserts.oid
 	s, err := r.control.releaseSlot(r.ctx, r.slot)
 	if err != nil {
 		return err
@@ -129,6 +130,7 @@ func (r *run) prepareSlot(publication uint32) error {
 			r.copyAgain(t, "the database has failed over during the copy")
 		}
 	}
+	now.Inserts = r.position.Origin.Inserts
 	r.position.Origin = now
 	return nil
 }
@@ -166,7 +168,8 @@ func (r *run) findGap(ctx context.Context, now *origin, end lsn, s slot) (reason
 		return "Postgres has invalidated the slot (" + s.invalid + ")", nil
 	case s.confirmed > r.position.LSN:
 		return slotAhead, nil
-	case was.Publication != now.Publication: // a slot cannot read changes from before its publication existed
+	// A slot cannot read changes from before its publication existed.
+	case was.Publication != now.Publication || was.Inserts != 0 && was.Inserts != now.Inserts:
 		return "the publication has been replaced", nil
 	}
 	return "", nil

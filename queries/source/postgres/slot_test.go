@@ -134,7 +134,7 @@ func testOldConnection(t *testing.T, server *testenv.Postgres) {
 	old, err := New(s.config).openReplication(t.Context(), "db")
 	s.check(err)
 	defer disconnect(old.conn)
-	s.check(old.start(t.Context(), slotName(s.source), slotName(s.source), 0))
+	s.check(old.start(t.Context(), slotName(s.source), []string{slotName(s.source)}, 0))
 	s.sql("DELETE FROM orders WHERE id = 1")
 	s.follow().wantOperations("orders", "copy 1, copy 2, delete 1")
 }

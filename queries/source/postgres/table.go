@@ -63,6 +63,10 @@ type shape struct {
 
 	Omitted []pgcatalog.Omitted `json:"omitted,omitempty"`
 
+	// These two are those of pgcatalog.Relation when the copy began.
+	InsertOnly    bool  `json:"insert_only,omitempty"`
+	Modifications int64 `json:"modifications,omitempty"`
+
 	// Numbers is the highest number that a column has had so far, or 0 if release 0.4 has stored the shape.
 	Numbers int16 `json:"numbers,omitempty"`
 	// Versions is nil if release 0.4 has stored the shape. Only review replaces it, together with Identity and Labels,
@@ -73,6 +77,7 @@ type shape struct {
 func shapeOf(o observed) shape {
 	return shape{
 		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.labels,
+		InsertOnly: o.InsertOnly, Modifications: o.Modifications,
 		Versions: new(o.Versions), Omitted: o.Omitted, Numbers: o.Numbers,
 	}
 }

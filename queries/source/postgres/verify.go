@@ -51,7 +51,7 @@ type verifier struct {
 	altering []int // see rowState
 	backlog  backlog
 
-	hasProblems atomic.Bool // some table cannot be followed; for the goroutine that polls
+	needsPolls atomic.Bool // some table cannot be followed or is insert-only; for the goroutine that polls
 }
 
 // backlog has the transactions from before the first observation of a run. A partition that has been attached and
@@ -77,7 +77,7 @@ func (r *run) observeAll() (seen observation, state rowState, err error) {
 			oids[i] = t.detail.Shape.OID
 		}
 	}
-	if state, err = r.verifier.watch.begin(r.ctx, oids, r.catalog.publication); err != nil {
+	if state, err = r.verifier.watch.begin(r.ctx, oids, r.catalog); err != nil {
 		return seen, state, err
 	}
 	if seen, err = r.catalog.observe(r.ctx, r.tables); err == nil && len(seen.tables) > 0 {
@@ -153,7 +153,8 @@ func (r *run) noteCommit() {
 func (r *run) noteSample(s sample) error {
 	v := &r.verifier
 	v.sample = &s
-	v.hasProblems.Store(slices.ContainsFunc(r.tables, func(t *table) bool { return t.seen.problem != "" }))
+	needsPolls := func(t *table) bool { return t.seen.problem != "" || t.seen.InsertOnly }
+	v.needsPolls.Store(slices.ContainsFunc(r.tables, needsPolls))
 	if v.outdated {
 		return r.save()
 	}
@@ -275,7 +276,8 @@ func (r *run) reportInvisible(xid uint32) {
 const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORDER BY oid)
 	FROM pg_roles WHERE pg_has_role(oid, 'USAGE')`
 
-// poll looks for what the checks do not cover: the user's roles, and the remedy for a table that cannot be followed.
+// poll looks for what the checks do not cover: the user's roles, the remedy for a table that cannot be followed, and
+// the statistics of an insert-only table.
 // Now and then it observes the tables in any case, which repeats the repairs of the publication that have been refused.
 func (r *run) poll(observations chan<- observation) error {
 	roles, polls := "", 0
@@ -284,7 +286,7 @@ func (r *run) poll(observations chan<- observation) error {
 		if err != nil {
 			return fmt.Errorf("read the roles of the user: %w", err)
 		}
-		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !r.verifier.hasProblems.Load() {
+		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !r.verifier.needsPolls.Load() {
 			return nil
 		}
 		roles, polls = rows[0][0], 0

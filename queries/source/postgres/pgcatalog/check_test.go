@@ -59,7 +59,9 @@ type hazard struct {
 	app, admin  string // statements
 	tables      string // separated by commas; t if empty
 	named       bool
-	from, until int // versions
+	keyless     bool // it is followed without a key in the end
+	insertOnly  bool // the same, and the spec declares that
+	from, until int  // versions
 	want, left  []string
 }
 
@@ -68,10 +70,10 @@ var tableHazards = []hazard{
 	{name: "none with partitions", app: parted},
 	{name: "a partition by itself", app: parted, tables: "t1,t2"},
 	{name: "no key", app: "CREATE TABLE t (id int, v int, row_id int)", want: []string{"no primary key"}},
-	{name: "whole rows", app: "CREATE TABLE t (id int, v int); ALTER TABLE t REPLICA IDENTITY FULL"},
-	{name: "whole rows of only the root", want: []string{"has no key, and its partition public.t11"},
+	{name: "whole rows", keyless: true, app: "CREATE TABLE t (id int, v int); ALTER TABLE t REPLICA IDENTITY FULL"},
+	{name: "whole rows of only the root", keyless: true, want: []string{"has no key, and its partition public.t11"},
 		app: strings.Replace(parted, "PRIMARY KEY", "", 1) + "ALTER TABLE t REPLICA IDENTITY FULL"},
-	{name: "whole rows and a deferrable key",
+	{name: "whole rows and a deferrable key", keyless: true,
 		app: "CREATE TABLE t (id int PRIMARY KEY DEFERRABLE, v int); ALTER TABLE t REPLICA IDENTITY FULL"},
 	{name: "only a unique index", app: "CREATE TABLE t (id int NOT NULL UNIQUE, v int UNIQUE)",
 		want: []string{"no primary key"}},
@@ -116,6 +118,10 @@ var publicationHazards = []hazard{
 		want: []string{"row filter"}},
 	{name: "column list", app: plain + "CREATE PUBLICATION pub FOR TABLE t (id)", named: true, from: 15,
 		want: []string{"column list"}},
+	{name: "insert-only and missing", app: "CREATE TABLE t (id int, v int)", named: true, insertOnly: true,
+		want: []string{"pub does not exist"}},
+	{name: "insert-only among others", app: "CREATE TABLE t (id int, v int); CREATE PUBLICATION pub FOR TABLE t",
+		named: true, insertOnly: true, want: []string{"!refuses to update"}},
 	// This is the last, because reset does not undo it.
 	{name: "right to emit marks", app: plain, want: []string{"the mark"}, until: 16,
 		admin: "REVOKE ALL ON FUNCTION pg_logical_emit_message(bool, text, text) FROM PUBLIC"},
@@ -136,6 +142,9 @@ func testAdvice(t *testing.T, shared *database) {
 			d.run(h.admin)
 			r := d.request(strings.Split(cmp.Or(h.tables, "t"), ",")...)
 			r.Named = h.named
+			if h.insertOnly {
+				r.Selections = []Selection{{InsertOnly: true}}
+			}
 			if d.solve(d.expect(r, h.want...)); h.want != nil {
 				d.expect(r, h.left...)
 			}
@@ -144,14 +153,23 @@ func testAdvice(t *testing.T, shared *database) {
 				d.runAsApp("DROP PUBLICATION IF EXISTS pub;" +
 					s.createSQL("pub", []*class{{Name: strings.Join(r.Tables, ",")}}))
 			}
-			for _, relation := range d.describe(d.session("app"), r.Tables...) {
-				if !relation.Published || relation.Key == nil {
+			for _, relation := range d.describeRequest(r) {
+				if !relation.Published || (relation.Key == nil) != (h.keyless || h.insertOnly) {
 					t.Errorf("cannot be followed: %+v", relation)
 				}
 			}
 			d.run("UPDATE t SET v = v + 10; DELETE FROM t")
 		})
 	}
+}
+
+func (d *database) describeRequest(r Request) []Relation {
+	d.Helper()
+	relations, err := Describe(d.Context(), d.session("app"), r.Tables, r.Publication, r.Selections...)
+	if err != nil {
+		d.Fatal(err)
+	}
+	return relations
 }
 
 // testRefusals has what no statement can solve.

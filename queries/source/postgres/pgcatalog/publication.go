@@ -51,10 +51,13 @@ func (s *snapshot) membership(c *class) (m membership) {
 // isPublished implements Relation.Published.
 func (s *snapshot) isPublished(c *class) bool {
 	p, m := s.Publication, s.membership(c)
-	return m.as == c && p.hasAllOperations() && (p.ViaRoot || c.Kind != partitioned)
+	return m.as == c && p.hasOperationsFor(c) && (p.ViaRoot || c.Kind != partitioned)
 }
 
-func (p *publication) hasAllOperations() bool { return p.Insert && p.Update && p.Delete && p.Truncate }
+// hasOperationsFor reports whether the publication has all operations that some tables need.
+func (p *publication) hasOperationsFor(tables ...*class) bool {
+	return p.Insert && p.Truncate && (p.Update && p.Delete || areInsertOnly(tables))
+}
 
 // isStreamed reports whether the stream has a column. A publication that does not exist yet will have the stored
 // generated columns if the version allows that.

@@ -17,6 +17,9 @@ const lastly = ". Solve the problems of the tables first, because Postgres refus
 func (s *snapshot) checkPublication(
 	ctx context.Context, conn *pgconn.PgConn, r Request, tables []*class, p *problems,
 ) error {
+	if r.Named {
+		s.checkInsertOnly(tables, p)
+	}
 	switch {
 	case len(tables) == 0:
 	case r.Named && s.Publication == nil:
@@ -70,6 +73,9 @@ func (s *snapshot) checkOwnPublication(
 
 func (s *snapshot) createSQL(name string, tables []*class) string {
 	options := "publish_via_partition_root = true"
+	if areInsertOnly(tables) {
+		options += ", publish = 'insert, truncate'"
+	}
 	if s.version >= generatedVersion {
 		options += ", publish_generated_columns = stored"
 	}
@@ -89,7 +95,7 @@ const others = "; if others subscribe to it, name a new publication instead"
 
 func (s *snapshot) checkOptions(tables []*class, p *problems) {
 	pub, name := s.Publication, s.PublicationName
-	if !pub.hasAllOperations() {
+	if !pub.hasOperationsFor(tables...) {
 		p.add(fmt.Sprintf("ALTER PUBLICATION %s SET (publish = 'insert, update, delete, truncate');", name),
 			"publication %s lacks some of insert, update, delete and truncate: its owner (%s) has to add them"+others,
 			name, pub.Owner)

@@ -20,6 +20,10 @@ type Relation struct {
 	Columns []Column
 	Omitted []Omitted
 	Key     []int // the primary key, or the index of the replica identity: positions in Columns
+	// InsertOnly means that the table has no Key, and that only its inserts and truncations are followed. Modifications is
+	// for the caller to set: the number of rows that have been updated or deleted according to the statistics.
+	InsertOnly    bool
+	Modifications int64
 	// Numbers is the highest number that a column has had, including those that are dropped or not in the stream.
 	Numbers int16
 	// Published means that the publication has all changes of the table, under its own OID.

@@ -73,6 +73,7 @@ func (s *snapshot) checkRestrictions(p *problems, c *class) {
 		}
 	}
 	switch listed := c.Entry != nil && c.Entry.List != nil; {
+	case c.isInsertOnly(): // see checkInsertOnly
 	case listed && toDefault != nil:
 		if c.primaryKey() == nil {
 			toDefault = nil

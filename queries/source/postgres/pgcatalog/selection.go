@@ -10,6 +10,7 @@ import (
 // Selection says which columns of a table a source stores. The zero value selects all.
 type Selection struct {
 	Columns, Exclude []string // the members of the spec; at most one of them has elements
+	InsertOnly       bool     // that member of the spec
 	// Table is the OID of the table when it was last described, and Omitted is the Relation.Omitted of that time.
 	Table   uint32
 	Omitted []Omitted

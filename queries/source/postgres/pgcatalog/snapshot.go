@@ -177,6 +177,7 @@ func load(ctx context.Context, conn *pgconn.PgConn, names []string, publication 
 func (s *snapshot) choose(selections []Selection) {
 	for i, selection := range selections {
 		if c := s.classes[s.Wanted[i].OID]; c != nil {
+			c.declaredInsertOnly = selection.InsertOnly
 			c.choose(selection, s.isStreamed)
 		}
 	}
