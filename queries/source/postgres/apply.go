@@ -24,7 +24,8 @@ type transaction struct {
 	changes uint64 // that the stream has had of it
 	stored  uint64 // the number of its first changes that an earlier run has stored
 
-	described [2]*relation // the last two since the last change; nil if there were fewer
+	described    [2]*relation   // the last two since the last change; nil if there were fewer
+	descriptions map[uint32]int // how often it has described each relation since a TRUNCATE of its table
 }
 
 // scratch has the memory that is reused for each change.
@@ -226,6 +227,11 @@ func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
 	}
 	if hasBefore && hasAfter {
 		s.after.fillFrom(&s.before)
+	}
+	if len(t.seen.Enums) > 0 && hasAfter {
+		if err := r.checkLabels(t); err != nil || t.state == store.Stopped {
+			return err
+		}
 	}
 	if len(t.layout.key) == 0 {
 		return r.changeKeyless(t, kind)

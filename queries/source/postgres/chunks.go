@@ -57,6 +57,7 @@ type chunkReader struct {
 	name   string
 	shape  shape
 	from   string
+	within string // the condition for the rows of a partial copy, or ""
 	order  keyOrder
 	filter uint32  // see pgcatalog.Relation
 	layout *layout // nil if the reader only has to wait for the writers of the table
@@ -233,6 +234,9 @@ func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 	columns, from := c.columnList(), c.from
 	if c.filter != 0 {
 		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) filtered", columns, from, filter)
+	}
+	if c.within != "" {
+		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) partial", columns, from, c.within)
 	}
 	c.newPiece()
 	c.piece.first, c.piece.snapshot, c.rows, c.bytes = true, parseSnapshot(string(results[2].Rows[0][0])), 0, 0

@@ -93,6 +93,7 @@ func (r *run) nextToCopy() *table {
 	for _, is := range []func(*table) bool{
 		func(t *table) bool { return t.state == store.Copying },
 		func(t *table) bool { return t.state == store.Waiting },
+		func(t *table) bool { return t.hasQueuedCopy() && !t.isChangingColumns() },
 		(*table).isRequested,
 	} {
 		if i := slices.IndexFunc(r.tables, is); i >= 0 {
@@ -119,7 +120,7 @@ func (r *run) newCopy(t *table) error {
 		return err
 	}
 	if r.copy = c; t.state == store.Following { // the stream has all of its changes already
-		r.beginCopy(requested)
+		r.beginQueuedCopy()
 	}
 	r.rewindKeyless()
 	return nil
@@ -159,7 +160,7 @@ func (r *run) startReader() {
 	}
 	reader.awaitsAll = r.lacksInserts(c.table)
 	if c.table.state == store.Copying {
-		reader.layout = c.table.layout
+		reader.layout, reader.within = c.table.layout, anyOf(c.table.detail.Parts.Copying)
 	}
 	r.background(func() error { return reader.read(ctx) })
 }
@@ -208,7 +209,9 @@ func (r *run) storePiece(p *piece) error {
 		if err := r.inspect(t); err != nil {
 			return err
 		}
-		if r.copy == c { // the catalogs do not explain it
+		if r.copy == c && t.isPartlyCopied() {
+			r.copyAgain(t, partitionsChanged)
+		} else if r.copy == c { // the catalogs do not explain it
 			r.stop(t, p.problem)
 		}
 		return r.save()
@@ -267,20 +270,27 @@ func (r *run) messageArrived() error {
 	}
 	if t.state == store.Waiting {
 		r.beginCopy(t.writer.Table().Reason)
-		return nil
+		r.reviewVersions(t)
+		return r.loadBounds(t, t.seen)
 	}
 	if c.needed > c.arrived { // rows have been read since the message was written, so another one follows
 		maps.DeleteFunc(c.ahead, func(_ string, needed int) bool { return needed <= c.arrived })
 		return nil
 	}
-	if err := t.writer.Sweep(t.detail.Start, copyHeaders(), r.position); err != nil {
+	if ok, err := r.deleteOldKeys(t); err != nil {
 		return fmt.Errorf("delete the rows that %s does not have any more: %w", t.Name, err)
+	} else if !ok {
+		return nil
 	}
 	if ok, err := r.finishKeyless(); !ok {
 		return err
 	}
 	r.endCopy()
-	t.state, t.detail = store.Following, detail{Shape: t.detail.Shape, Truncated: t.detail.Truncated}
+	d := t.detail
+	t.state, t.detail = store.Following, detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Parts: d.Parts}
+	if t.detail.Parts.Copying = nil; t.suspicion == nil {
+		t.keepIdentity(t.seen)
+	}
 	t.describe(nil)
 	r.Logger.Info("a table has been copied", "table", t.Name, "rows", t.writer.Table().Copied)
 	return nil

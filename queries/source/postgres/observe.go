@@ -61,12 +61,9 @@ type observed struct {
 	table    *table
 	serial   uint64 // greater in a later observation
 	snapshot snapshot
-	flushed  lsn // after the commits of the visible transactions that have replaced files
-	// writer is the ID of the transaction that has last written the rows of pg_class for all files of the table, or 0 if
-	// it was not one transaction.
-	writer uint32
-	// labels has a word for each value of the enums in its columns, and for each composite type, sorted. If a word is
-	// gone, Postgres writes another text for the same rows.
+	horizon  uint64 // all transactions with a lower ID had ended
+	// labels has a word for each value of the enums in its columns, and for each composite type, sorted. Release 0.4
+	// compares them.
 	labels  []string
 	problem string // why it cannot be followed, and what helps; "" if it can
 }
@@ -96,12 +93,9 @@ func (c *catalog) observe(ctx context.Context, tables []*table) (seen observatio
 
 // observationSQL returns a row for each table in $2, in the same order. The OIDs of users' types begin at 16384.
 const observationSQL = `
-SELECT pg_current_snapshot(), pg_current_wal_flush_lsn(), p.oid,
+SELECT pg_current_snapshot(), pg_snapshot_xmin(pg_current_snapshot()), p.oid,
 	NOT (pubinsert AND pubupdate AND pubdelete AND pubtruncate AND pubviaroot
 		AND coalesce(to_jsonb(p)->>'pubgencols', 's') = 's'),
-	(WITH RECURSIVE tree AS (SELECT t.oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid)
-	SELECT min(c.xmin::text) FROM pg_class c WHERE c.oid = ANY (ARRAY(SELECT oid FROM tree)) AND c.relkind = 'r'
-	HAVING count(DISTINCT c.xmin::text) = 1),
 	(WITH RECURSIVE types AS (
 		SELECT atttypid AS oid FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0 AND atttypid >= 16384
 		UNION SELECT part FROM types JOIN pg_type y USING (oid), unnest(ARRAY[y.typbasetype, y.typelem]
@@ -150,16 +144,15 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 		return seen, fmt.Errorf("describe the tables: %w", err)
 	}
 	c.serial++
-	visible, flushed := parseSnapshot(rows[0][0]), parseLSN(rows[0][1])
+	visible, horizon := parseSnapshot(rows[0][0]), uint64(number(rows[0][1]))
 	seen.publication, seen.altered = uint32(number(rows[0][2])), rows[0][3] == "t"
 	for i, r := range relations {
 		if s := &tables[i].omission.selection; r.OID != 0 {
 			s.Table, s.Omitted = r.OID, r.Omitted
 		}
 		seen.tables = append(seen.tables, observed{
-			Relation: r, table: tables[i], serial: c.serial, snapshot: visible, flushed: flushed,
-			writer: uint32(number(rows[i][4])), labels: slices.Sorted(strings.FieldsSeq(rows[i][5])),
-			problem: problemOf(r),
+			Relation: r, table: tables[i], serial: c.serial, snapshot: visible, horizon: horizon,
+			labels: slices.Sorted(strings.FieldsSeq(rows[i][4])), problem: problemOf(r),
 		})
 	}
 	return seen, nil

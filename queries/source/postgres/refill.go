@@ -146,6 +146,8 @@ func (r *run) refillNext() error {
 	}
 	if t.detail.Refill != nil {
 		r.changing = append(r.changing, t)
+	} else if t.hasQueuedCopy() {
+		r.epoch++ // it can begin now
 	}
 	r.refillAfter = time.Now().Add(time.Since(began))
 	return r.save()

@@ -25,6 +25,10 @@ type relation struct {
 func (r *run) describeRelation(m *pglogrepl.RelationMessage) {
 	rel, described := &relation{RelationMessage: m}, &r.transaction.described
 	r.relations[m.RelationID], described[0], described[1] = rel, described[1], rel
+	if r.transaction.descriptions == nil {
+		r.transaction.descriptions = map[uint32]int{}
+	}
+	r.transaction.descriptions[m.RelationID]++
 }
 
 // tableFor returns the table that stores a change of a relation, or nil if the change is ignored.
@@ -45,6 +49,9 @@ func (r *run) tableFor(oid uint32) (*table, error) {
 
 // match finds the table for a relation, and takes it out of the cut if the relation is not what it expects.
 func (r *run) match(rel *relation) (*table, error) {
+	if rel.epoch == 0 && rel.partition != 0 {
+		r.noteDiverted(rel)
+	}
 	t := r.findTable(rel)
 	if t == nil || t.state == store.Stopped || t.state == store.Waiting && t.writer.Next() == 0 {
 		return nil, nil
@@ -67,9 +74,10 @@ func (r *run) match(rel *relation) (*table, error) {
 			r.copyAgain(t, replaced)
 		case rel.epoch == 0 && !r.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
 			r.copyAgain(t, columnsChanged)
-		case rel.epoch == 0 && s.Parted && rel.partition != 0 && t.seen.snapshot.sees(r.transaction.xid) &&
-			!t.seen.Identity.HasPartition(rel.partition):
-			r.copyAgain(t, partitionsChanged) // it has come and gone between two observations
+		case rel.epoch == 0 && !r.hadKey(rel, s):
+			r.copyAgain(t, keyReplaced)
+		case rel.epoch == 0 && s.Parted && rel.partition != 0:
+			r.meet(t, rel.partition)
 		}
 	}
 	if rel.fits(t.detail.Shape) {
@@ -81,6 +89,32 @@ func (r *run) match(rel *relation) (*table, error) {
 		return t, nil
 	}
 	return nil, nil
+}
+
+// noteDiverted has a table copied whose change the stream has sent as one of another table. It has been a partition of
+// that table then, and may have been detached since.
+func (r *run) noteDiverted(root *relation) {
+	for _, t := range r.tables {
+		if t.detail.Shape.OID == root.partition && t.storesAll() {
+			r.copyAgain(t, membershipChanged)
+		}
+	}
+}
+
+// hadKey reports whether the key of a shape has identified the rows at the time of a description, as far as fits and
+// the version of the key do not show that.
+func (r *run) hadKey(rel *relation, s shape) bool {
+	part := r.relations[rel.partition]
+	if !s.Parted || part == nil { // with FULL, an index without a constraint may have been missing
+		return rel.ReplicaIdentity != 'f' || s.isKeyless() || s.Versions.Key != 0
+	}
+	inIdentity := func(c *pglogrepl.RelationMessageColumn) bool { return c.Flags&1 != 0 }
+	if !slices.ContainsFunc(part.Columns, inIdentity) { // Postgres has allowed only inserts
+		return true
+	}
+	return !slices.ContainsFunc(part.Columns, func(c *pglogrepl.RelationMessageColumn) bool {
+		return !inIdentity(c) && slices.ContainsFunc(s.Key, func(i int) bool { return s.Columns[i].Name == c.Name })
+	})
 }
 
 // findTable returns the table that has or had the OID of a relation, or else its name. It returns nil if there is none.

@@ -7,15 +7,6 @@ import (
 	"leat/queries/source/store"
 )
 
-// suspicion means that a table has other files than its shape says. That is in order if the stream brings a TRUNCATE
-// of the transaction that has replaced them. Otherwise the rows may have changed without a trace in the stream. The cut
-// stays where it is until that is known.
-type suspicion struct {
-	writer   uint32 // see observed
-	identity pgcatalog.Identity
-	until    lsn // the TRUNCATE would come before it
-}
-
 // inspect observes one table now, and acts on the result.
 func (r *run) inspect(t *table) error {
 	seen, err := r.catalog.observe(r.ctx, []*table{t})
@@ -40,6 +31,11 @@ func (r *run) review(seen observation) error {
 			}
 			r.reviewTable(t)
 			t.reviewOmitted()
+			if t.suspicion == nil && t.storesAll() {
+				if err := r.loadBounds(t, o); err != nil {
+					return err
+				}
+			}
 		}
 	}
 	return nil
@@ -57,53 +53,77 @@ func (r *run) reviewTable(t *table) {
 	case t.state == store.Stopped:
 		r.copyAgain(t, "the table had stopped, and can be followed again")
 	case t.state == store.Waiting: // its copy will begin with the shape that was seen last
-		if c := r.copy; c != nil && c.table == t && (c.shape.difference(now) != "" || c.shape.Identity != now.Identity) {
+		c := r.copy
+		if c != nil && c.table == t && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
 			r.endCopy()
 		}
 	default:
-		if reason := t.detail.Shape.difference(now); reason != "" {
+		reason := t.detail.Shape.difference(now)
+		if reason == "" && t.detail.Shape.Versions == nil {
+			reason = t.upgradeShape()
+		}
+		if reason == "" {
+			reason = versionsDifference(*t.detail.Shape.Versions, t.seen.Versions)
+		}
+		if reason != "" {
 			r.copyAgain(t, reason)
 			break
 		}
-		r.reviewFiles(t)
-		// Changes such as NOT NULL or a new value of an enum leave the rows alone.
-		if s := &t.detail.Shape; !slices.Equal(s.Columns, now.Columns) || !slices.Equal(s.Labels, now.Labels) {
-			s.Columns, s.Labels = now.Columns, now.Labels
+		// Changes such as NOT NULL leave the rows alone.
+		if s := &t.detail.Shape; !slices.Equal(s.Columns, now.Columns) {
+			s.Columns = now.Columns
 			t.describe(nil)
 		}
+		r.reviewVersions(t)
 	}
-	if t.detail.Truncated != 0 && t.seen.snapshot.sees(t.detail.Truncated) {
+	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.snapshot.sees(t.detail.Truncated) {
 		t.detail.Truncated = 0
 		t.describe(nil)
 	}
 }
 
-// reviewFiles compares the files of a table whose shape is the same otherwise.
-func (r *run) reviewFiles(t *table) {
-	was, now, truncated := &t.detail.Shape.Identity, t.seen.Identity, t.detail.Truncated
+// versionsDifference returns the reason for a copy if the versions alone show that one is needed, and otherwise "".
+func versionsDifference(was, now pgcatalog.Versions) string {
 	switch {
-	case now == *was || t.suspicion != nil:
-	case truncated != 0 && !t.seen.snapshot.sees(truncated): // the observation is older than the stream
-	case now.Extends(*was) || truncated != 0 && truncated == t.seen.writer:
-		*was = now
+	case was.Membership != now.Membership:
+		return membershipChanged
+	case was.Key != now.Key: // rows may have had the same key in between
+		return keyReplaced
+	}
+	for oid, version := range was.Types {
+		if other, used := now.Types[oid]; used && other != version {
+			return typesChanged
+		}
+	}
+	return ""
+}
+
+// reviewVersions raises a suspicion if a table has changed in a way that may be harmless.
+func (r *run) reviewVersions(t *table) {
+	if t.suspicion != nil {
+		return
+	}
+	d := &t.detail
+	changed := !d.Shape.Versions.Equal(t.seen.Versions)
+	for _, m := range d.Parts.Met {
+		changed = changed || t.seen.snapshot.sees(m.Xid)
+	}
+	if changed {
+		r.suspect(t)
+		return
+	}
+	// An older horizon is valid too, so it is only stored whenever the topic has doubled.
+	if d.Horizon = t.seen.horizon; t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
+		t.horizonEnd = t.writer.Next()
 		t.describe(nil)
-	default:
-		t.suspicion = &suspicion{writer: t.seen.writer, identity: now, until: t.seen.flushed}
-		r.suspects = append(r.suspects, t)
 	}
 }
 
 // noteTruncate remembers that the current transaction has given new files to a table.
 func (r *run) noteTruncate(t *table) {
 	t.detail.Truncated = r.transaction.xid
-	if s := t.suspicion; s != nil && s.writer == r.transaction.xid {
-		t.detail.Shape.Identity = s.identity
-		r.clearSuspicion(t)
+	for oid := range t.seen.Versions.Files {
+		delete(r.transaction.descriptions, oid)
 	}
 	t.describe(nil)
-}
-
-func (r *run) clearSuspicion(t *table) {
-	t.suspicion = nil
-	r.suspects = slices.DeleteFunc(r.suspects, func(other *table) bool { return other == t })
 }

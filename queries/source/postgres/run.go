@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -254,15 +253,6 @@ func (r *run) advance() error {
 	}
 	r.position.LSN = max(r.position.LSN, r.reached)
 	return r.offerCut()
-}
-
-// resolveSuspicions decides about the suspects for which the stream would have brought an explanation by now.
-func (r *run) resolveSuspicions() {
-	for _, t := range slices.Clone(r.suspects) {
-		if r.reached >= t.suspicion.until {
-			r.copyAgain(t, "the table has been rewritten, or one of its partitions has been truncated")
-		}
-	}
 }
 
 func (r *run) hasPassedSample() bool { return r.sample != nil && r.reached >= r.sample.flushed }

@@ -28,6 +28,8 @@ type table struct {
 	suspicion *suspicion // nil if there is none
 	omission  omission
 	migration *migration // nil if there is none
+
+	horizonEnd log.Offset // of the topic when this run has last stored detail.Horizon
 }
 
 // detail is store.Table.Detail.
@@ -35,6 +37,9 @@ type detail struct {
 	Shape shape `json:"shape"`
 	// Truncated is the ID of the last transaction that has truncated the table, until Shape has the new files.
 	Truncated uint32 `json:"truncated,omitempty"`
+	// Horizon is that of an observation with the files of Shape, or 0. So any later rewrite has at least this ID.
+	Horizon uint64     `json:"horizon,omitempty"`
+	Parts   partitions `json:"parts,omitzero"`
 
 	// Start is the offset at which the copy has begun. After has the texts of the key of its last row, and Read means
 	// that there are no further rows.
@@ -93,7 +98,7 @@ func (s shape) difference(other shape) string {
 	case !slices.Equal(s.Key, other.Key):
 		return "the key of the table has changed"
 	}
-	return s.identityDifference(other)
+	return ""
 }
 
 // Some reasons for a copy.
@@ -102,6 +107,7 @@ const (
 	replaced          = "the table has been replaced by another one with the same name"
 	columnsChanged    = "the columns of the table have changed"
 	partitionsChanged = "a partition has been attached, detached or dropped"
+	keyReplaced       = "the key of the table has been replaced"
 	typesChanged      = "a value of an enum has been renamed, or a composite type has been altered"
 	membershipChanged = "the publication has been altered, or has not had the table for some time"
 )
@@ -114,6 +120,9 @@ func loadTable(spec source.Table, w *store.TableWriter) (*table, error) {
 			return nil, advised{fmt.Errorf("read the stored state of table %s: %w; remove the table from the source, and "+
 				"add it again", spec.Name, err)}
 		}
+	}
+	if t.detail.Parts.Idle {
+		t.state = store.Following
 	}
 	if t.detail.Shape.OID != 0 {
 		t.layout = newLayout(t.detail.Shape)
@@ -130,7 +139,10 @@ func (t *table) isRequested() bool { return t.Request > t.writer.Table().Request
 // describe gives the state and the detail to the Writer. change may set further fields, or be nil.
 func (t *table) describe(change func(*store.Table)) {
 	d := t.writer.Table()
-	d.Name, d.State, d.Detail = t.Name, t.state, bus.EncodeDoc(t.detail)
+	t.detail.Parts.Idle = t.state == store.Following && t.hasQueuedCopy()
+	if d.Name, d.State, d.Detail = t.Name, t.state, bus.EncodeDoc(t.detail); t.detail.Parts.Idle {
+		d.State = store.Copying
+	}
 	if s := t.detail.Shape; s.OID != 0 {
 		d.Columns, d.Key = nil, nil
 		for _, c := range s.Columns {

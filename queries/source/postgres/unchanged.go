@@ -46,7 +46,7 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 	}
 	if t.state == store.Copying && (len(previous.Row) == 0 || previous.Offset < t.detail.Start) {
 		// The copy has not stored the row yet, and the chunk that has it includes this change.
-		if !moved && !t.detail.Read && r.copy.snapshot.sees(r.transaction.xid) {
+		if !moved && !t.detail.Read && !t.isPartlyCopied() && r.copy.snapshot.sees(r.transaction.xid) {
 			return nil, false, nil
 		}
 		ok, err = r.readUnchanged(t)

@@ -121,7 +121,7 @@ func (s *snapshot) typeVersions(c *class) map[uint32]uint32 {
 		}
 	}
 	for _, a := range c.Columns {
-		if s.isStreamed(a) {
+		if s.isStored(a) {
 			visit(a.Type)
 		}
 	}

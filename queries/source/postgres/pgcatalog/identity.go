@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Identity has the identifiers that are compared to notice changes that Postgres does not announce.
+// Identity has the identifiers that release 0.4 compares in place of Versions. Their texts must not change.
 type Identity struct {
 	// Table covers the OID of the table, those of its partitions, and the membership in the publication. It also changes
 	// with every ALTER PUBLICATION that sets options or the owner.
@@ -43,9 +43,16 @@ func (i Identity) Extends(earlier Identity) bool {
 	return len(missing) == 0
 }
 
-// HasPartition reports whether the table has a partition with an OID, at any level.
-func (i Identity) HasPartition(oid uint32) bool {
-	return strings.Contains(" "+i.Partitions, fmt.Sprint(" ", oid, ":"))
+// Nodes returns File.Node for each partition, by its OID.
+func (i Identity) Nodes() map[uint32]uint32 {
+	nodes := map[uint32]uint32{}
+	for word := range strings.FieldsSeq(i.Partitions) {
+		var oid, attached, node uint32
+		if _, err := fmt.Sscanf(word, "%d:%d:%d", &oid, &attached, &node); err == nil {
+			nodes[oid] = node
+		}
+	}
+	return nodes
 }
 
 func (s *snapshot) identity(c *class) Identity {
