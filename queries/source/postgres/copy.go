@@ -122,7 +122,9 @@ func (r *run) newCopy(t *table) error {
 	if r.copy = c; t.state == store.Following { // the stream has all of its changes already
 		r.beginQueuedCopy()
 	}
-	r.rewindKeyless()
+	if r.copy != nil {
+		r.rewindKeyless()
+	}
 	return nil
 }
 

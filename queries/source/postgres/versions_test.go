@@ -123,7 +123,7 @@ func partitionAlterations() []alteration {
 		{setup: ranged + create, sql: "TRUNCATE @;" + load + reload, copied: "22 -21"},
 		{setup: ranged, sql: separate + "INSERT INTO @_2 VALUES (21, 1);" + attach, copied: "21"},
 		{setup: ranged, sql: create + load + "\nDROP TABLE @_2", copied: "1 11 12 -21 -22"},
-		{setup: ranged, sql: "ALTER TABLE @ ADD m int; TRUNCATE @_1", copied: "1 11 12 -11 -12"},
+		{setup: ranged, sql: "ALTER TABLE @ ADD m int; DROP TABLE @_1", copied: "1 11 12 -11 -12"},
 		{setup: ranged, sql: "ALTER TABLE @ DETACH PARTITION @_1 CONCURRENTLY", copied: "-11 -12"},
 		{
 			setup: ranged, copied: "1",
