@@ -240,6 +240,10 @@ func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
 		r.miss(t, "the stream had a change without the key of its row")
 		return nil
 	}
+	if kind == pglogrepl.MessageTypeInsert && len(s.after.unchanged) > 0 { // Postgres has made it of an update
+		r.miss(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
+		return nil
+	}
 	moved := hasBefore && (!hasAfter || !bytes.Equal(s.oldKey, s.key))
 	if hasAfter {
 		if hasAfter, err = r.buildRow(t, moved); err != nil || t.state == store.Stopped {

@@ -103,7 +103,7 @@ func (c *chunkReader) read(ctx context.Context) error {
 	case isRow:
 		send(ctx, c.pieces, &piece{problem: string(row)})
 	case isRefusal(err):
-		send(ctx, c.pieces, &piece{problem: fmt.Sprintf("Postgres refuses to read the table (%v): remove the cause", err)})
+		send(ctx, c.pieces, &piece{problem: unreadable(err)})
 	default:
 		return fmt.Errorf("copy %s: %w", c.name, err)
 	}

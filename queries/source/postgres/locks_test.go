@@ -17,9 +17,8 @@ func testCopyGivesWay(t *testing.T, server *testenv.Postgres) {
 	wait, release := s.holdRecords()
 	s.start()
 	wait()
-	s.awaitTrue("the copy is stuck", func() bool {
-		return s.sql("SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'COPY%big%' AND wait_event = 'ClientWrite'") == "1"
-	})
+	const stuck = "SELECT count(*) FROM pg_stat_activity WHERE query LIKE 'COPY%big%' AND wait_event = 'ClientWrite'"
+	s.awaitTrue("the copy is stuck", func() bool { return s.sql(stuck) == "1" })
 	s.sql(fmt.Sprintf("SET LOCAL lock_timeout = %d; LOCK big", testenv.Patience.Milliseconds()))
 	release()
 	if s.awaitState("big", store.Following, ""); s.table("big").Copied != 80 {
@@ -27,13 +26,13 @@ func testCopyGivesWay(t *testing.T, server *testenv.Postgres) {
 	}
 }
 
-// The migration takes its locks in the opposite order of the source. It looks for a deadlock long before the source
-// does, so it would be the victim.
+// The source reports a lock that a migration holds, and does not stay in the queue for it. The migration can then take
+// its locks in the opposite order of the copy.
 func testNoDeadlock(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, parts+orders, "parts").follow()
 	migration := s.session()
 	s.stop()
-	s.in(migration, "BEGIN; LOCK orders; SET LOCAL deadlock_timeout = '500ms'")
+	s.in(migration, "BEGIN; LOCK orders")
 	s.add("orders")
 	s.start()
 	s.awaitState("orders", store.Stopped, "another transaction has locked it")

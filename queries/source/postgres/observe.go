@@ -30,9 +30,9 @@ type catalog struct {
 	own         uint32
 	inserts     insertsPublication // it does not change after prepareInserts
 
-	mu      sync.Mutex // held during an observation
-	serial  uint64
-	schemas []string // the OIDs of those in which the source has last published tables
+	mu     sync.Mutex // held during an observation
+	serial uint64
+	former []member // as repairPublication has last read them
 }
 
 func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {

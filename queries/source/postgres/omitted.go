@@ -99,11 +99,20 @@ func (r *run) hideOmitted(rel *relation, t *table) bool {
 }
 
 // orderOf returns the order that explains most of the columns of a description, or nil if all contradict it. Either may
-// have further columns at its end, which is where Postgres adds them.
+// have further columns at its end, which is where Postgres adds them. The result is also nil if a name has been that of
+// an omitted column and of a stored one in the same place.
 func (o *omission) orderOf(sent []*pglogrepl.RelationMessageColumn) (best []sentColumn) {
 	same := func(a sentColumn, b *pglogrepl.RelationMessageColumn) bool { return a.name == b.Name }
+	agree := func(a, b sentColumn) bool { return a.omitted == b.omitted }
 	for _, order := range o.orders {
-		if n := min(len(order), len(sent)); n >= len(best) && slices.EqualFunc(order[:n], sent[:n], same) {
+		n := min(len(order), len(sent))
+		if !slices.EqualFunc(order[:n], sent[:n], same) {
+			continue
+		}
+		if both := min(n, len(best)); !slices.EqualFunc(order[:both], best[:both], agree) {
+			return nil
+		}
+		if n > len(best) {
 			best = order[:n]
 		}
 	}

@@ -72,7 +72,18 @@ func testOmittedColumns(t *testing.T, server *testenv.Postgres) {
 			t.Fatalf("the table has been copied again: %s", s.table("users").Reason)
 		}
 	}
+	// A stored column takes the name and the place of the secret, while the stream still has changes with the secret.
+	s.sql("ALTER TABLE users RENAME password TO pin" + write)
+	s.catchUp()
+	s.stop()
+	s.sql(write + "ALTER TABLE users DROP pin, ADD pin text")
+	s.start()
+	s.awaitRows("users", "SELECT id, bio, n, pin FROM users")
+	s.wantNoSecret(0)
+
 	// Nothing tells which column of a new table has the secret.
+	s.sql("ALTER TABLE users ADD password text" + write)
+	s.catchUp()
 	s.sql(`DROP TABLE users; CREATE TABLE users AS SELECT 1 id, 'swordfish' pin; ALTER TABLE users ADD PRIMARY KEY (id)`)
 	s.awaitState("users", store.Stopped, `has no column "password"`)
 	s.source.Tables[0].Exclude = []string{"id"}
@@ -126,6 +137,7 @@ func testRestrictedPublication(t *testing.T, server *testenv.Postgres) {
 		s.awaitRows("parts", "SELECT * FROM parts WHERE id < 5 OR id > 11")
 		s.awaitRows("log", "SELECT * FROM log WHERE n = 1 OR n = 5")
 	}
+	s.wantReason("users", "entered the row filter")
 	drop := regexp.MustCompile(`ALTER PUBLICATION \S+ DROP TABLE [\w.]+`).FindString(s.caution("refuses to drop a column"))
 	for _, step := range []struct{ sql, columns, filter string }{
 		{"", "id, bio, n", "id > 30"},

@@ -114,20 +114,19 @@ func (c *control) dropPublications(ctx context.Context, condition string) error 
 // That is how a database is emptied for a dump that has no DROP statements, and that dump creates the publications
 // again. members are the tables that the publications have now.
 func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
-	former := c.schemas
-	c.schemas = nil
-	for _, m := range members {
-		if !slices.Contains(c.schemas, m.schema) {
-			c.schemas = append(c.schemas, m.schema)
-		}
-	}
-	if len(members) > 0 || len(former) == 0 {
+	former := c.former
+	if c.former = members; len(members) > 0 || len(former) == 0 {
 		return false, nil
 	}
+	schemas := make([]string, len(former))
+	for i, m := range former {
+		schemas[i] = m.schema
+	}
 	left, err := c.control.query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`,
-		"{"+strings.Join(former, ",")+"}")
+		"{"+strings.Join(schemas, ",")+"}")
 	if err != nil || len(left) > 0 {
 		return false, err
 	}
-	return true, c.control.dropPublications(ctx, c.family)
+	// A publication that is newer may be one that the restore has just created.
+	return true, c.control.dropPublications(ctx, c.family+" AND oid = ANY ("+quoteText(former[0].family)+")")
 }

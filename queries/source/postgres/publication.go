@@ -28,17 +28,19 @@ type member struct {
 	oid         uint32
 	name        string // quoted
 	schema      string // its OID
+	family      string // an array of the OIDs of all those publications, including the empty ones
 }
 
 func (c *catalog) members(ctx context.Context) (members []member, err error) {
-	rows, err := c.control.query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace
+	rows, err := c.control.query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace,
+			ARRAY(SELECT oid FROM pg_publication WHERE `+c.family+`)
 		FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
 		WHERE `+c.family)
 	if err != nil {
 		return nil, fmt.Errorf("read the publication %s: %w", c.publication, err)
 	}
 	for _, row := range rows {
-		members = append(members, member{row[0], uint32(number(row[1])), row[2], row[3]})
+		members = append(members, member{row[0], uint32(number(row[1])), row[2], row[3], row[4]})
 	}
 	return members, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"leat/internal/fault"
@@ -28,7 +29,10 @@ func advise(err error) error {
 // are the same in all languages.
 func remedy(err error) string {
 	const again = "the source tries again by itself; if this lasts, "
+	_, isLocal := errors.AsType[*fs.PathError](err)
 	switch code, text := sqlState(err), err.Error(); {
+	case isLocal:
+		return again + "check the disk of the node that runs it"
 	case code == "" || strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57"): // connection, operator
 		return again + "check that the server is running, and that the nodes reach it at the address in --postgres"
 	case strings.Contains(text, "pg_hba.conf"):
@@ -51,4 +55,18 @@ func remedy(err error) string {
 		return again + "end the transaction that holds the lock, which pg_locks shows"
 	}
 	return again + "run `leat source validate` with the spec of the source, and look for the cause in the server's log"
+}
+
+// unreadable returns the reason for a table that Postgres refuses to read.
+func unreadable(refusal error) string {
+	help := "remove the cause, which the log of the server has with the statement"
+	switch code := sqlState(refusal); {
+	case strings.HasPrefix(code, "22") || strings.HasPrefix(code, "54"): // bad data, too large
+		help = `correct or delete the row that has this value, or leave its column out with "exclude"`
+	case code == "42501":
+		help = remedy(refusal)
+	case strings.HasPrefix(code, "XX"): // corrupted data
+		help = "repair the table, for example with REINDEX or from a backup"
+	}
+	return fmt.Sprintf("Postgres refuses to read the table (%v): %s", refusal, help)
 }
