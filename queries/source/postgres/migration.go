@@ -32,7 +32,7 @@ type migration struct {
 	numbers int16 // see shape
 	// known has all descriptions of the columns that the table has had in an observation, the newest first.
 	known []pgcatalog.Column
-	drops []drop // sorted by their transactions
+	drops []drop // the oldest first, as far as the IDs of their transactions show
 	until lsn    // the changes after it have the observed columns
 }
 
@@ -239,7 +239,7 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 // readDrops returns the dropped columns of a table, up to a number.
 func (r *run) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
 	rows, err := r.control.query(r.ctx, `SELECT attnum, xmin FROM pg_attribute
-		WHERE attrelid = $1 AND attisdropped AND attnum <= $2 ORDER BY age(xmin) DESC, attnum`,
+		WHERE attrelid = $1 AND attisdropped AND attnum <= $2 ORDER BY age(xmin) DESC, cmin::text::bigint`,
 		fmt.Sprint(oid), fmt.Sprint(numbers))
 	if err != nil {
 		return nil, fmt.Errorf("read the dropped columns: %w", err)
