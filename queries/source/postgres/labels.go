@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"maps"
 	"unicode/utf8"
 
 	"leat/queries/source/postgres/pgcatalog"
@@ -35,10 +34,7 @@ func (r *run) knowsLabels(t *table) bool {
 		if int32(l.Version-r.transaction.xid) >= 0 {
 			return false
 		}
-		v := *s.Versions
-		v.Types = map[uint32]uint32{l.OID: l.Version}
-		maps.Copy(v.Types, s.Versions.Types)
-		s.Versions = &v
+		s.watchLabel(l)
 		t.describe(nil)
 		return true
 	}

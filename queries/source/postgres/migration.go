@@ -224,9 +224,14 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 		if err != nil || len(result.Rows) != 1 {
 			return nil, false, nil
 		}
-		if missing[c.Number] = "null"; result.Rows[0][0] != nil {
-			missing[c.Number] = string(pgtext.AppendValue(nil, c.Text, result.Rows[0][0]))
+		text := result.Rows[0][0]
+		if missing[c.Number] = "null"; text == nil {
+			continue
 		}
+		if e := t.seen.Enums[c.Number]; e != nil && !e.All(text, s.watchLabel) {
+			return nil, false, nil
+		}
+		missing[c.Number] = string(pgtext.AppendValue(nil, c.Text, text))
 	}
 	// The values are newer than the observation, so a rewrite may have cleared them in between.
 	again, err := r.catalog.observe(r.ctx, []*table{t})
@@ -234,6 +239,15 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 		return nil, false, err
 	}
 	return missing, again.tables[0].OID == s.OID && sameFiles(s.Versions.Files, again.tables[0].Versions.Files), nil
+}
+
+// watchLabel makes a label of an enum part of the shape, so that review notices if it is renamed. It returns true.
+func (s *shape) watchLabel(l pgcatalog.Label) bool {
+	v := *s.Versions
+	v.Types = map[uint32]uint32{l.OID: l.Version}
+	maps.Copy(v.Types, s.Versions.Types)
+	s.Versions = &v
+	return true
 }
 
 // readDrops returns the dropped columns of a table, up to a number.

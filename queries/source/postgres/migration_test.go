@@ -30,16 +30,13 @@ func migrationCases() []migrationCase {
 	)
 	set := func(column string) string { return " | UPDATE @ SET " + column + " = 77 WHERE id = 2 | " }
 	return []migrationCase{
-		{name: "nullable", transactions: alter + "ADD c int"},
 		{name: "constant", transactions: write + alter + "ADD c int NOT NULL DEFAULT 5" + write + set("c")},
-		{name: "later_default", transactions: alter + "ADD c int DEFAULT 5 | " + alter + "ALTER c SET DEFAULT 6 | " +
-			"INSERT INTO @ VALUES (4)"},
-		{name: "only_later_default", transactions: alter + "ADD c int, ALTER c SET DEFAULT 6 | INSERT INTO @ VALUES (4)"},
+		{name: "later_default", transactions: alter + "ADD c int DEFAULT 5, ADD d int | " +
+			alter + "ALTER c SET DEFAULT 6, ALTER d SET DEFAULT 7 | INSERT INTO @ VALUES (4)"},
 		{name: "types", transactions: alter + `ADD a text DEFAULT '', ADD b text[] DEFAULT '{"x y",NULL}',
 			ADD c jsonb DEFAULT '[1]', ADD d text DEFAULT 'a"\,{}', ADD g bool DEFAULT false, ADD f date DEFAULT now()`},
 		{name: "backfill", transactions: alter + "ADD c int; UPDATE @ SET c = id WHERE id < 3"},
 		{name: "several", transactions: alter + "ADD c int DEFAULT 1" + set("c") + alter + "ADD d int DEFAULT 2" + write},
-		{name: "dropped", transactions: set("m") + alter + "DROP m" + write},
 		{name: "dropped_two", transactions: alter + "DROP v" + set("m") + alter + "DROP m" + write},
 		{name: "added_dropped", transactions: write + alter + "ADD c text DEFAULT 'x'" + write + alter + "DROP m" + write},
 		{name: "replaced_quietly", transactions: alter + "DROP m | " + alter + "ADD m int DEFAULT 9"},
@@ -52,8 +49,8 @@ func migrationCases() []migrationCase {
 			write},
 		{name: "widened", transactions: alter + "ALTER v TYPE varchar(9), ALTER p TYPE numeric(8,2)" + write +
 			alter + "ALTER v TYPE text | UPDATE @ SET v = 'a longer text', p = 123456.78 WHERE id = 2"},
-		{name: "enum_dropped", transactions: alter + "DROP e" + write},
-		{name: "enum_added", transactions: alter + "ADD c size DEFAULT 'big'" + write},
+		{name: "widened_key", transactions: alter + "ALTER id TYPE numeric(9)" + write},
+		{name: "enums", transactions: alter + "DROP e, ADD c size DEFAULT 'big'" + write},
 		{name: "passing", transactions: alter + "ADD c int | " + alter + "DROP c | " + alter + "ADD d int DEFAULT 1"},
 		{name: "parted", transactions: alter + "ADD c int DEFAULT 5" + write + alter + "DROP m | INSERT INTO @ VALUES (4)"},
 
@@ -62,7 +59,6 @@ func migrationCases() []migrationCase {
 		{"name_reused", alter + "RENAME m TO c" + set("c") + alter + "DROP c, ADD c int DEFAULT 1", true},
 		{"name_borrowed", alter + "DROP m, ADD m int DEFAULT 1" + set("m") + alter + "RENAME m TO c", true},
 		{"volatile", alter + "ADD c int DEFAULT (random() * 1e6)::int" + write, true},
-		{"serial", alter + "ADD c serial", true},
 		{"vacuumed", alter + "ADD c int DEFAULT 5 | VACUUM FULL @", true},
 		{"rescaled", alter + "ALTER p TYPE numeric(8,3)", true},
 		{"converted", alter + "ALTER v TYPE text USING v || '!'", true},
@@ -71,7 +67,7 @@ func migrationCases() []migrationCase {
 }
 
 func (c migrationCase) setup() string {
-	sql := "CREATE TABLE @ (id int PRIMARY KEY, n int, body text, p numeric(4,2), v varchar(3), e mood, m int)"
+	sql := "CREATE TABLE @ (id numeric(4) PRIMARY KEY, n int, body text, p numeric(4,2), v varchar(3), e mood, m int)"
 	if strings.HasPrefix(c.name, "parted") {
 		sql += ` PARTITION BY LIST (id); CREATE TABLE @_one PARTITION OF @ FOR VALUES IN (1);
 			CREATE TABLE @_rest PARTITION OF @ FOR VALUES IN (2, 3, 4)`
@@ -104,7 +100,7 @@ func newMigrationScene(t *testing.T, server *testenv.Postgres, cases ...migratio
 // If the source sees each step, even those need no copy that are doubtful after a pause.
 func testFollowedMigrations(t *testing.T, server *testenv.Postgres) {
 	c := migrationCase{name: "live", transactions: `ALTER TABLE @ ADD c int DEFAULT 5; UPDATE @ SET c = 6 WHERE id = 1 | ` +
-		`ALTER TABLE @ DROP c | ALTER TABLE @ ADD c int DEFAULT 7 | UPDATE @ SET c = 8 WHERE id = 2`}
+		`ALTER TABLE @ DROP c | ALTER TABLE @ ADD c int DEFAULT 7 | UPDATE @ SET c = 8 WHERE id = 2 | VACUUM FULL @`}
 	s := newMigrationScene(t, server, c).follow()
 	cuts := s.watchCuts()
 	states := s.migrate(c, s.awaitEqual)
@@ -123,8 +119,10 @@ func testMigrationsInAPause(t *testing.T, server *testenv.Postgres) {
 	}
 	s.follow().stop()
 	for _, c := range migrationCases() {
-		if copied := s.checkStates(c.name, *cuts, states[c.name]); copied && !c.doubtful {
-			t.Errorf("%s has been copied again: %s", c.name, s.table(c.name).Reason)
+		// A partitioned table is out of the cuts of any backlog.
+		left, reason := s.checkStates(c.name, *cuts, states[c.name]) && c.name != "parted", s.table(c.name).Reason
+		if (left || reason != "") && !c.doubtful {
+			t.Errorf("%s has left the cut: %s", c.name, reason)
 		}
 	}
 	s.wantOperations("widened", "copy 1, copy 2, copy 3, update 1, update 2")

@@ -74,7 +74,7 @@ func (r *run) match(rel *relation) (*table, error) {
 			r.copyAgain(t, replaced)
 		case rel.epoch == 0 && !r.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
 			r.copyAgain(t, columnsChanged)
-		case rel.epoch == 0 && !r.hadKey(rel, s):
+		case rel.epoch == 0 && !r.hadKey(rel, t.detail.Shape):
 			r.copyAgain(t, keyReplaced)
 		case rel.epoch == 0 && s.Parted && rel.partition != 0:
 			r.meet(t, rel.partition)

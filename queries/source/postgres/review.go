@@ -87,8 +87,8 @@ func versionsDifference(was, now pgcatalog.Versions) string {
 	switch {
 	case was.Membership != now.Membership:
 		return membershipChanged
-	case was.Key != now.Key: // rows may have had the same key in between
-		return keyReplaced
+	case was.Key != now.Key && (was.KeyNode == 0 || was.KeyNode != now.KeyNode):
+		return keyReplaced // rows may have had the same key in between
 	}
 	for oid, version := range was.Types {
 		if other, used := now.Types[oid]; used && other != version {

@@ -100,6 +100,7 @@ type attribute struct {
 type index struct {
 	Name                         string // quoted
 	OID, Constraint              uint32 // Constraint is 0 if the index belongs to none
+	Node                         uint32 // relfilenode
 	Primary, Identity, Immediate bool
 	Columns                      []string
 }

@@ -91,6 +91,7 @@ SELECT json_build_object(
       'name', (SELECT quote_ident(relname) FROM pg_class WHERE oid = i.indexrelid), 'primary', i.indisprimary,
       'oid', i.indexrelid::bigint, 'constraint', (SELECT oid::bigint FROM pg_constraint
         WHERE conrelid = c.oid AND conindid = i.indexrelid AND contype IN ('p', 'u')),
+      'node', (SELECT relfilenode::bigint FROM pg_class WHERE oid = i.indexrelid),
       'identity', i.indisreplident, 'immediate', i.indimmediate,
       'columns', (SELECT json_agg(a.attname ORDER BY k.n) FROM unnest(i.indkey::int2[]) WITH ORDINALITY k(number, n)
         JOIN pg_attribute a ON a.attrelid = c.oid AND a.attnum = k.number WHERE k.n <= i.indnkeyatts)

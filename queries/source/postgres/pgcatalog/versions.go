@@ -13,6 +13,9 @@ type Versions struct {
 	// Key is the OID of the key's constraint, which REINDEX CONCURRENTLY keeps. For an index without a constraint it is
 	// 0, unless the table is partitioned. The stream shows whether a change was made without such an index.
 	Key uint32 `json:"key,omitempty"`
+	// KeyNode is relfilenode of the key's index, or 0 if the table is partitioned. ALTER COLUMN TYPE replaces the
+	// constraint, but keeps this file if it keeps the values.
+	KeyNode uint32 `json:"key_node,omitempty"`
 	// Name covers the rows that are written when the table or its schema gets another name, or another owner.
 	Name string `json:"name"`
 	// Columns covers Column.Version of all columns, including those that the stream does not have.
@@ -36,8 +39,9 @@ type File struct {
 
 // Equal reports whether nothing has changed.
 func (v Versions) Equal(other Versions) bool {
-	return v.Membership == other.Membership && v.Key == other.Key && v.Name == other.Name &&
-		v.Columns == other.Columns && maps.Equal(v.Types, other.Types) && maps.Equal(v.Files, other.Files)
+	return v.Membership == other.Membership && v.Key == other.Key && v.KeyNode == other.KeyNode &&
+		v.Name == other.Name && v.Columns == other.Columns &&
+		maps.Equal(v.Types, other.Types) && maps.Equal(v.Files, other.Files)
 }
 
 // Storage has what helps to explain why a File is new. Unlike Versions, it changes in everyday use.
@@ -63,7 +67,7 @@ func (s *snapshot) versions(c *class) (Versions, map[uint32]Storage) {
 		Files: map[uint32]File{},
 	}
 	if key := c.key(); key != nil {
-		if v.Key = key.Constraint; v.Key == 0 && c.Kind == partitioned {
+		if v.Key, v.KeyNode = key.Constraint, key.Node; v.Key == 0 && c.Kind == partitioned {
 			v.Key = key.OID
 		}
 	}
