@@ -57,7 +57,7 @@ type sample struct {
 	flushed lsn
 }
 
-// run is Run on one pair of connections.
+// run is Run on one set of connections.
 func (k *Kind) run(ctx context.Context, given source.Run) (err error) {
 	r := &run{
 		Run: given, kind: k, config: k.config, slot: slotName(given.Source), relations: map[uint32]*relation{}, epoch: 1,

@@ -15,9 +15,9 @@ import (
 
 func schemaTests() []sharedTest {
 	return []sharedTest{
-		{name: "silent changes of a table are found by polling", run: testSilentChanges},
+		{name: "silent changes of a table are found", run: testSilentChanges},
 		{name: "a table leaves the cut before a change in another shape", run: testAnnouncedChanges},
-		{name: "altered types are found by polling", run: testAlteredTypes},
+		{name: "altered types are found", run: testAlteredTypes},
 		{name: "partitions are followed through their root", run: testPartitions},
 		{name: "changes during a pause are noticed, and cost what they must", run: testVersions},
 		{name: "changes that only some publications allow are noticed", run: testVersionsInSchema},

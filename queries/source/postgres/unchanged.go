@@ -99,8 +99,7 @@ func (r *run) readUnchanged(t *table) (found bool, err error) {
 			return row[1] != nil, nil
 		}
 		if attempt == patientAttempts {
-			r.Report(fmt.Sprintf("the source waits for transaction %d, which is committed but not visible yet: "+
-				"Postgres is probably waiting for a synchronous standby", r.transaction.xid))
+			r.reportInvisible(r.transaction.xid)
 		}
 		if err := pause(r.ctx, attempt); err != nil {
 			return false, err

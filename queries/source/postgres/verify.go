@@ -163,8 +163,7 @@ func (r *run) noteSample(s sample) error {
 
 // offerCut is called between two transactions. The cut moves there with the next mark, or after a check.
 //
-// The tables are not observed while there is a suspicion, because a review then ignores further changes of the files.
-// And the cut moves first, so that it does so even if each observation raises a new suspicion.
+// The tables are not observed while there is a suspicion, because each further change would prolong it.
 func (r *run) offerCut() error {
 	v := &r.verifier
 	if r.noteCut(); !v.outdated || len(r.suspects) > 0 {
@@ -277,8 +276,8 @@ const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORD
 	FROM pg_roles WHERE pg_has_role(oid, 'USAGE')`
 
 // poll looks for what the checks do not cover: the user's roles, the remedy for a table that cannot be followed, and
-// the statistics of an insert-only table.
-// Now and then it observes the tables in any case, which repeats the repairs of the publication that have been refused.
+// the statistics of an insert-only table. Now and then it observes the tables in any case, which repeats the repairs of
+// the publication that have been refused.
 func (r *run) poll(observations chan<- observation) error {
 	roles, polls := "", 0
 	return r.every(r.config.Poll, func() error {

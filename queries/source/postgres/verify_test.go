@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -213,9 +214,18 @@ func (s *scene) awaitTicks() {
 	}
 }
 
+// showCommitsAtEnd keeps a failed test from leaving an invisible commit, for which all later slots would wait.
+func (s *scene) showCommitsAtEnd() {
+	s.Cleanup(func() {
+		s.check(s.conn.Exec(context.Background(),
+			"SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'").Close())
+	})
+}
+
 func testInvisibleMigration(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, steps+orders+customers, "steps", "orders", "customers").follow()
 	h := s.newHistory("orders", "TABLE orders")
+	s.showCommitsAtEnd()
 	_, show := s.commitInvisibly(h.step("ALTER TABLE orders ALTER total TYPE int USING total + 1"))
 	s.sql("INSERT INTO customers VALUES ('bob')") // so a new run does not get the migration again
 	s.awaitTicks()
@@ -237,6 +247,7 @@ func testInvisibleMigration(t *testing.T, server *testenv.Postgres) {
 
 func testEarlierCut(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, steps, "steps").follow()
+	s.showCommitsAtEnd()
 	_, showFirst := s.commitInvisibly("INSERT INTO steps VALUES (1)")
 	s.awaitTicks()
 	_, showSecond := s.commitInvisibly("INSERT INTO steps VALUES (2)")
