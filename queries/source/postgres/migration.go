@@ -20,7 +20,7 @@ import (
 // A table needs no copy if columns are added, dropped, renamed or widened without a rewrite, because its new rows
 // follow from the old ones:
 //
-//  1. An observation shows the other columns. The cut calls them unfinished from then on, and the table has a migration.
+//  1. An observation shows the other columns. The table gets a migration, and the cut calls them unfinished.
 //  2. The stream is behind the observation, so its changes may have the old columns, the new ones, or some in between.
 //     The table takes on the columns of each description in the stream, see align, and at last the observed ones.
 //  3. The rows of the topic that have earlier columns are written again, see refill. Then the columns are finished.
