@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"leat/internal/testenv"
 	"leat/queries/source/store"
@@ -28,6 +29,7 @@ func (s *scene) inSession(sql string) {
 func testInsertOnly(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, historyTable+orders+strings.Replace(parts, "PRIMARY KEY", "", 1), "history", "orders", "parts")
 	s.source.Tables[1].InsertOnly, s.source.Tables[2].InsertOnly = true, true
+	s.config.Poll = 500 * time.Millisecond // each poll observes all tables
 	s.start()
 	reason := s.awaitState("history", store.Stopped, "no primary key")
 	for _, remedy := range []string{`"insert_only":true`, "REPLICA IDENTITY FULL", "ADD PRIMARY KEY"} {
@@ -40,6 +42,9 @@ func testInsertOnly(t *testing.T, server *testenv.Postgres) {
 		{"INSERT INTO history TABLE history; INSERT INTO parts TABLE parts; UPDATE orders SET total = 0", ""},
 		{"TRUNCATE history; INSERT INTO history VALUES (2), (2), (3)", ""},
 	})
+	s.sql("ALTER TABLE history ADD note text DEFAULT 'new'; INSERT INTO history VALUES (2, 'newer')")
+	s.awaitEqual()
+	s.wantReason("history", "can be followed again") // that of the first copy
 	s.wantOperations("orders", "copy 1, copy 2, update 1, update 2") // it has a key, so the declaration has no effect
 
 	s.inSession("UPDATE history SET n = 4 WHERE n = 3; DELETE FROM high")

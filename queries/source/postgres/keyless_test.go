@@ -74,7 +74,7 @@ func testKeylessPartitions(t *testing.T, server *testenv.Postgres) {
 	s.config.ChunkBytes = 1 // a block in each chunk
 	s.follow().take("parts", []step{
 		{"UPDATE parts SET id = 11, n = 11 WHERE id = 1; DELETE FROM high WHERE ctid = '(0,1)'", ""},
-		{"TRUNCATE low", "truncated"},
+		{"TRUNCATE low", "partition"},
 		{"INSERT INTO parts VALUES (2, 2); ALTER TABLE parts DETACH PARTITION high", "partition"},
 		{"ALTER TABLE parts ATTACH PARTITION high FOR VALUES FROM (10) TO (20)", "partition"},
 	})
