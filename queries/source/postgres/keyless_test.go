@@ -86,8 +86,12 @@ func testKeylessPartitions(t *testing.T, server *testenv.Postgres) {
 
 func testKeyComesAndGoes(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders+"ALTER TABLE orders REPLICA IDENTITY FULL", "orders").follow()
+	s.beside04.Store(true)
+	s.sql("ALTER TABLE orders DROP CONSTRAINT orders_pkey")
+	s.awaitState("orders", store.Stopped, "finish the upgrade")
+	s.beside04.Store(false)
 	for _, step := range []struct{ sql, key string }{
-		{"ALTER TABLE orders DROP CONSTRAINT orders_pkey; INSERT INTO orders TABLE orders", ""},
+		{"INSERT INTO orders TABLE orders", ""},
 		{"DELETE FROM orders WHERE ctid = '(0,1)'; UPDATE orders SET id = 3 WHERE ctid = '(0,2)'", ""},
 		{"ALTER TABLE orders ADD PRIMARY KEY (id)", "id"},
 		{"ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id) DEFERRABLE", ""},
