@@ -44,7 +44,7 @@ func testInsertOnly(t *testing.T, server *testenv.Postgres) {
 	})
 	s.sql("ALTER TABLE history ADD note text DEFAULT 'new'; INSERT INTO history VALUES (2, 'newer')")
 	s.awaitEqual()
-	s.wantReason("history", "can be followed again") // that of the first copy
+	s.wantReason("history", "can be followed again")                 // that of the first copy
 	s.wantOperations("orders", "copy 1, copy 2, update 1, update 2") // it has a key, so the declaration has no effect
 
 	s.inSession("UPDATE history SET n = 4 WHERE n = 3; DELETE FROM high")
