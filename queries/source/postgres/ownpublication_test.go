@@ -58,11 +58,11 @@ func testRestoredDump(t *testing.T, server *testenv.Postgres) {
 	programs, dump := s.sql("SELECT setting FROM pg_config WHERE name = 'BINDIR'"), filepath.Join(t.TempDir(), "dump")
 	run := func(script string) { s.shell(`PATH="$1:$PATH"; `+script, programs, s.address, dump) }
 	run(`pg_dump -Fc --inserts -f "$3" "$2"`)
-	// The source sees the state after each statement. The dump is restored twice, and never says IF EXISTS.
+	// The source acts after each statement about its publication. The dump is restored twice, without IF EXISTS.
 	for range 2 {
 		s.sql("DELETE FROM orders")
 		for _, statement := range s.statementsOf(programs, dump) {
-			if s.sql(statement); strings.Contains(statement, "PUBLICATION") || strings.Contains(statement, "PRIMARY") {
+			if s.sql(statement); strings.Contains(statement, "PUBLICATION") && !strings.Contains(statement, "OWNER") {
 				s.restart()
 			}
 		}
