@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/queries/source/store"
 )
 
 func publicationTests() []sharedTest {
@@ -112,6 +113,10 @@ func testClonedDatabase(t *testing.T, server *testenv.Postgres) {
 	s.conn = s.session()
 	s.sql("DELETE FROM orders WHERE id = 1")
 	s.follow().wantReason("orders", "another database than before")
+
+	s.pause() // as the caution advises
+	disconnect(s.conn)
+	admin.sql("DROP DATABASE " + name)
 }
 
 // caution returns the caution of Check that has a text.
@@ -137,6 +142,11 @@ func testCautions(t *testing.T, server *testenv.Postgres) {
 	}
 	advice := regexp.MustCompile(`ALTER TABLE \S+ REPLICA IDENTITY \w+`).FindAllString(s.caution("has no key"), -1)
 	s.sql(advice[0] + migration + advice[1])
+	s.awaitEqual()
+
+	s.sql("ALTER PUBLICATION " + slotName(s.source) + " DROP TABLE orders; ALTER TABLE orders SET UNLOGGED")
+	s.awaitState("orders", store.Stopped, "unlogged")
+	s.sql("DELETE FROM orders WHERE id = 11; ALTER TABLE orders SET LOGGED")
 	s.awaitEqual()
 }
 
