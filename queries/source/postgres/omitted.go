@@ -9,8 +9,8 @@ import (
 	"leat/queries/source/postgres/pgcatalog"
 )
 
-// The stream has the columns that the spec leaves out, unless the user's publication has a column list. They are removed
-// from each description and each change before anything else looks at it.
+// The stream has the columns that the spec leaves out, unless the user's publication has a column list. They are
+// removed from each description and each change before anything else looks at it.
 //
 // A description has only the names of the columns, and a migration can give the name of a stored column to one that is
 // left out. So a description counts only if it has the names in an order that the catalogs have shown.
