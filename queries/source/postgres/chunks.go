@@ -27,10 +27,11 @@ type piece struct {
 	ends  []recordEnd
 	after [][]byte // the texts of the key of the last row so far
 
-	first    bool     // of its chunk
-	snapshot snapshot // not newer than that of its chunk
-	last     bool     // of the table
-	problem  string   // why the table cannot be read, and what helps; the other fields are empty then
+	first      bool     // of its chunk
+	snapshot   snapshot // not newer than that of its chunk
+	partitions []uint32 // the OIDs of those that its chunk reads, if it is the first piece
+	last       bool     // of the table
+	problem    string   // why the table cannot be read, and what helps; the other fields are empty then
 
 	// These are for a table without a key. A piece that has one of them has nothing else.
 	skipped chan<- []uint32 // the reader is about to take its snapshot, and waits for keylessCopy.skipped
@@ -218,12 +219,15 @@ func (c *chunkReader) readOnConnection() (gaveWay bool, err error) {
 	}
 }
 
+// leavesSQL follows another statement, and lists the partitions of a table that have rows of their own.
+const leavesSQL = `; SELECT relid::oid FROM pg_partition_tree(%d) WHERE isleaf AND level > 0`
+
 // readChunk sends all pieces of a chunk but the last.
 func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 	// The lock comes first, because a table that has been rewritten looks empty to an older snapshot. Unlike LOCK TABLE,
 	// a query needs no more than the right to read some columns.
 	results, err := conn.Exec(c.ctx, "BEGIN; SELECT FROM "+c.from+" LIMIT 0; SELECT pg_current_snapshot(); "+
-		c.definitionSQL()).ReadAll()
+		c.definitionSQL()+fmt.Sprintf(leavesSQL, c.shape.OID)).ReadAll()
 	if err != nil {
 		return err
 	}
@@ -240,6 +244,9 @@ func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 	}
 	c.newPiece()
 	c.piece.first, c.piece.snapshot, c.rows, c.bytes = true, parseSnapshot(string(results[2].Rows[0][0])), 0, 0
+	for _, row := range results[4].Rows {
+		c.piece.partitions = append(c.piece.partitions, uint32(number(string(row[0]))))
+	}
 	_, err = conn.CopyTo(c.ctx, c, "COPY ("+c.order.selectAfter(columns, from, c.after, limit)+") TO STDOUT; COMMIT")
 	return err
 }

@@ -223,6 +223,11 @@ func (r *run) storePiece(p *piece) error {
 	case c.shape.isKeyless():
 		return r.storeKeyless(p)
 	case p.first:
+		if err := r.meetInCopy(t, p.partitions); err != nil {
+			return err
+		} else if r.copy != c {
+			return r.save()
+		}
 		c.snapshot, c.changedBytes, c.urgent = p.snapshot, 0, false
 		maps.DeleteFunc(c.changed, func(_ string, xid uint32) bool { return c.snapshot.sees(xid) })
 		for key := range c.changed {

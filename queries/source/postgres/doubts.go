@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/log"
 	"leat/queries/source/postgres/pgcatalog"
+	"leat/queries/source/store"
 )
 
 // A table or a partition gets a new file for one of these reasons:
@@ -40,13 +42,41 @@ func (r *run) meet(t *table, oid uint32) {
 	default:
 		return
 	}
-	if parts.Met == nil {
-		parts.Met = map[uint32]meeting{}
-	}
 	m.Again = x.descriptions[oid] > 1
-	parts.Met[oid] = m
+	parts.note(oid, m)
 	t.describe(nil)
 	r.reviewVersions(t)
+}
+
+// meetInCopy notes the partitions whose rows a copy is about to store. One that has only just been attached may be
+// detached again before the next observation.
+func (r *run) meetInCopy(t *table, oids []uint32) error {
+	isNew := func(oid uint32) bool {
+		_, met := t.detail.Parts.Met[oid]
+		return !met && t.detail.Shape.Versions.Files[oid].Node == 0
+	}
+	if !slices.ContainsFunc(oids, isNew) {
+		return nil
+	}
+	if err := r.inspect(t); err != nil || t.state != store.Copying {
+		return err
+	}
+	for _, oid := range oids {
+		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
+			// The ID is that of a transaction that the observation has seen.
+			t.detail.Parts.note(oid, meeting{Xid: uint32(t.seen.horizon - 1), Offset: t.writer.Next()})
+		}
+	}
+	t.describe(nil)
+	r.reviewVersions(t)
+	return nil
+}
+
+func (p *partitions) note(oid uint32, m meeting) {
+	if p.Met == nil {
+		p.Met = map[uint32]meeting{}
+	}
+	p.Met[oid] = m
 }
 
 // findDoubts returns the partitions whose rows may differ from the topic, or else the reason for a whole copy. The

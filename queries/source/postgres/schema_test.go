@@ -20,7 +20,7 @@ func schemaTests() []sharedTest {
 		{name: "altered types are found", run: testAlteredTypes},
 		{name: "partitions are followed through their root", run: testPartitions},
 		{name: "changes during a pause are noticed, and cost what they must", run: testVersions},
-		{name: "changes that only some publications allow are noticed", run: testVersionsInSchema},
+		{name: "changes that only some publications allow are noticed", run: testVersionsInSchema, alone: true},
 		{name: "a partial copy continues after a failure", run: testPartialCopy},
 		{name: "no cut is from a time when another table had the name", run: testBorrowedName},
 		{name: "tables that release 0.4 has stored continue", run: testShapesOf04},

@@ -99,6 +99,10 @@ func typeAlterations() []alteration {
 		{setup: nested, rows: asText, sql: add + list + rename, copied: "1"},
 		{setup: nested, rows: asText, sql: add + span + rename, copied: "1"},
 		{
+			setup: "CREATE DOMAIN @_d AS int; CREATE TABLE @ (id int PRIMARY KEY, n @_d); INSERT INTO @ VALUES (1, 1)",
+			sql:   "ALTER DOMAIN @_d SET NOT NULL; ALTER DOMAIN @_d ADD CHECK (VALUE > 0); ALTER DOMAIN @_d RENAME TO @_e",
+		},
+		{
 			setup: "CREATE TYPE @_c AS (a int); CREATE TABLE @ (id int PRIMARY KEY, n @_c); INSERT INTO @ VALUES (1, '(1)')",
 			sql:   "ALTER TYPE @_c ADD ATTRIBUTE b int; UPDATE @ SET n.b = 1\nALTER TYPE @_c DROP ATTRIBUTE b",
 			rows:  asText, copied: "1",
@@ -179,10 +183,12 @@ func testVersionsInSchema(t *testing.T, server *testenv.Postgres) {
 				"_2.@ SET n = 3\nALTER TABLE " + s.schema + "_2.@ SET SCHEMA " + s.schema,
 		},
 	}
-	if pgcatalog.MajorVersion(s.conn) < 15 { // FOR ALL TABLES would concern the tables of the other tests
-		return
+	members := "TABLES IN SCHEMA " + s.schema
+	if pgcatalog.MajorVersion(s.conn) < 15 {
+		members = "ALL TABLES"
 	}
-	s.sql("CREATE PUBLICATION " + s.schema + " FOR TABLES IN SCHEMA " + s.schema)
+	s.sql("CREATE PUBLICATION " + s.schema + " FOR " + members)
+	defer s.sql("DROP PUBLICATION " + s.schema)
 	s.alter(cases, nil)
 }
 

@@ -5,6 +5,19 @@ import (
 	"maps"
 )
 
+// This is how each form of ALTER TABLE, ALTER TYPE and ALTER DOMAIN is noticed:
+//
+//   - ADD, DROP and RENAME COLUMN, SET DATA TYPE, SET and DROP EXPRESSION: by Columns, and by Files if they rewrite.
+//   - SET LOGGED, UNLOGGED, TABLESPACE and ACCESS METHOD, ATTACH and DETACH PARTITION: by Files.
+//   - ADD and DROP CONSTRAINT of the key: by Key. REPLICA IDENTITY: by the stream, which describes it for each change.
+//   - RENAME and SET SCHEMA: by Name, and by Membership if the publication has the schema.
+//   - ADD and RENAME VALUE, ADD and DROP ATTRIBUTE: by Types. ALTER ATTRIBUTE is refused while a column uses the type.
+//   - INHERIT and row security are problems while they last. The rows of the table itself stay in the stream.
+//
+// The other forms leave the text of each row as it is: defaults, NOT NULL, identity columns, statistics, storage,
+// compression, options, other constraints, triggers, rules, CLUSTER ON, OF and OWNER TO; the names, schemas, owners and
+// properties of types, and the names of their attributes; and all of ALTER DOMAIN, which cannot change the base type.
+
 // Versions has the OIDs and row versions (xmin) by which a change of a table is noticed even if it has been undone.
 // Freezing leaves a row's xmin as it is, and VACUUM and ANALYZE update pg_class in place, so they change nothing here.
 type Versions struct {
