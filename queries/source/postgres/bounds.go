@@ -94,7 +94,7 @@ func (r *run) loadBounds(t *table, o observed) error {
 }
 
 // boundsSQL returns the bounds of some partitions, and then their versions. The function locks the partition, so the
-// second statement shows whether it has been attached anew in the meantime. The text of a constraint lacks the collation
+// second statement shows whether it has been attached anew in the meantime. A constraint's text lacks the collation
 // of the partition key, so it is of no use if that is not the column's own.
 const boundsSQL = `
 SET LOCAL lock_timeout = '100ms';
@@ -105,7 +105,7 @@ SELECT p.oid, CASE WHEN NOT EXISTS (
 ) THEN pg_get_partition_constraintdef(p.oid) END, NULL FROM unnest('{%[1]s}'::oid[]) p(oid);
 SELECT inhrelid, NULL, xmin FROM pg_inherits WHERE inhrelid = ANY ('{%[1]s}')`
 
-// readBounds returns the bounds that some partitions had in an observation, with "" for one that is of no use. It leaves
+// readBounds returns the bounds that some partitions had in an observation, with "" for a useless one. It leaves
 // out those that cannot be read at present.
 func (r *run) readBounds(o observed, oids []uint32) (map[uint32]string, error) {
 	bounds := map[uint32]string{}
@@ -135,7 +135,7 @@ const withinSQL = `
 SELECT e.n, c.value FROM json_array_elements(%s) WITH ORDINALITY e(key, n),
 	LATERAL (SELECT %[3]s AS value FROM (SELECT %[2]s) k) c WHERE c.value IS NOT FALSE`
 
-// keysWithin calls visit for those keys of a table that are within some bounds, and whose newest record is in a range of
+// keysWithin calls visit for the keys of a table that are within some bounds, and whose newest record is in a range of
 // offsets, until it returns false. Postgres evaluates the bounds, without reading the table. ok is false if it cannot.
 func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, visit func(key []byte) bool) (
 	ok bool, err error,

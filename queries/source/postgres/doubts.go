@@ -167,7 +167,7 @@ func (r *run) keptRows(t *table, o observed, oid uint32) (bool, error) {
 	sameColumns := d.Shape.Versions.Columns == o.Versions.Columns
 	// ALTER TABLE has not changed values, and SET UNLOGGED has not hidden changes.
 	unaltered := was.Toast != 0 && was.Toast == now.Toast || storage.Logged && sameColumns
-	if d.Truncated == storage.Writer && (unaltered || was.Toast == now.Toast && sameColumns && !storage.Counted) {
+	if d.Truncated == storage.Writer && (unaltered || was.Toast == now.Toast && sameColumns && storage.Truncated) {
 		return r.wasLoadedOnce(t, oid, d.Truncated)
 	}
 	if unaltered && !d.Shape.Parted && was.Node != 0 {

@@ -8,7 +8,7 @@ import (
 )
 
 // A value of an enum that is added and renamed between two observations looks like one that has only been added. The
-// difference is in the changes: they have its first label. So the labels of each row are checked. One that is new has to
+// difference is in the changes: they have its first label. So the labels of each row are checked. A new one has to
 // be older than the row's transaction, and becomes part of the shape, so that review notices if it is renamed later.
 
 // checkLabels has a table copied if r.scratch.after has a label that its enum does not have any more.

@@ -13,7 +13,7 @@ import (
 // If the rows of some partitions are in doubt, and there are few of them, they are first compared with the topic. That
 // finds them equal if a partition was empty when it was attached or removed, and the table never leaves the cut.
 //
-// Otherwise the table gets a partial copy. That is a copy of the rows within the bounds of these partitions, and it ends
+// Otherwise the table gets a partial copy. That copies the rows within the bounds of these partitions, and it ends
 // by deleting only keys within these bounds. Postgres skips the other partitions, unless they are partitioned by hash.
 
 // comparedRows is the greatest number of rows that are compared with the topic.

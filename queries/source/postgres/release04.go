@@ -8,7 +8,7 @@ import (
 	"leat/queries/source/postgres/pgcatalog"
 )
 
-// Release 0.4 compares shape.Identity and shape.Labels. It ignores shape.Versions, and drops them when it stores a table.
+// Release 0.4 compares shape.Identity and shape.Labels. It ignores shape.Versions, and does not store them again.
 
 // upgradeShape gives versions to a shape that release 0.4 has stored. They are the observed ones, except where that
 // release has stored something else. The result is the reason for a copy, or "".

@@ -14,7 +14,6 @@ import (
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/fakebus"
-	"leat/queries/source"
 	"leat/queries/source/postgres/pgcatalog"
 	"leat/queries/source/store"
 )
@@ -221,11 +220,18 @@ func (s *scene) alter(cases []alteration, paused func()) {
 	s.start()
 	now := number(s.sql("SELECT ceil(extract(epoch FROM now()) * 1000)"))
 	s.awaitTrue("the cut has passed the changes", func() bool { return s.cut().ClockMs > now })
-	s.awaitTrue("all tables are in the cut", func() bool {
-		return !slices.ContainsFunc(s.source.Tables, func(t source.Table) bool {
-			return !s.cutOf(strings.TrimPrefix(t.Topic, "shop.")).Whole
+	for whole := 0; whole < len(cases); { // each wait is for one more copy
+		s.awaitTrue("another table is in the cut", func() bool {
+			was, now := whole, 0
+			each(func(name string, _ alteration, _ func(string) string) {
+				if s.cutOf(name).Whole {
+					now++
+				}
+			})
+			whole = max(was, now)
+			return whole > was
 		})
-	})
+	}
 	each(func(name string, c alteration, named func(string) string) {
 		records := s.records(name)
 		want := s.sql(`SELECT row_to_json(r)::text COLLATE "C" FROM (` + named(cmp.Or(c.rows, "TABLE @")) + ") r ORDER BY 1")

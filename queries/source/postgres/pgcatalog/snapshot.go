@@ -53,6 +53,7 @@ type class struct {
 	SchemaVersion               string // the transaction that has put the table into its schema
 	Rows                        int64
 	Owned, Usable, Secured      bool // the user has the owner's rights, may use the schema, is subject to row security
+	Truncated                   bool // see Storage
 	IsPartition, IsDefault      bool
 	Parents                     []uint32
 	Attached                    string   // the transaction that made it a partition

@@ -59,6 +59,10 @@ SELECT json_build_object(
     'nameVersion', (SELECT xmin::text FROM pg_type WHERE oid = c.reltype) || ' ' || s.xmin::text,
     'schemaVersion', (SELECT min(xmin::text) FROM pg_depend
       WHERE classid = 'pg_class'::regclass AND objid = c.oid AND refclassid = 'pg_namespace'::regclass),
+    -- TRUNCATE numbers the file of an index directly after that of the table. A rewrite takes two OIDs for types in
+    -- between. Without an index, only an estimate of the rows can show a rewrite.
+    'truncated', coalesce((SELECT min(x.relfilenode::bigint) - c.relfilenode::bigint IN (1, 2)
+      FROM pg_index JOIN pg_class x ON x.oid = indexrelid WHERE indrelid = c.oid), c.reltuples <= 0),
     'creator', (SELECT xmin::text::bigint FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1),
     'isPartition', c.relispartition, 'numbers', c.relnatts,
     'isDefault', EXISTS (SELECT FROM pg_inherits JOIN pg_partitioned_table ON partrelid = inhparent

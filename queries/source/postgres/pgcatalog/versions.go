@@ -65,7 +65,8 @@ type Storage struct {
 	Creator uint32
 	// Default means that it is a default partition or below one, so its constraint depends on other partitions.
 	Default bool
-	Counted bool // a rewrite, VACUUM or ANALYZE has found rows since the last TRUNCATE
+	// Truncated means that the file of a table without a TOAST table looks like one from TRUNCATE, not from a rewrite.
+	Truncated bool
 	// Logged means that Postgres refuses SET UNLOGGED, because the publication names this very table.
 	Logged bool
 }
@@ -86,13 +87,15 @@ func (s *snapshot) versions(c *class) (Versions, map[uint32]Storage) {
 	}
 	if c.Kind != partitioned {
 		v.Files[c.OID] = File{Node: c.File, Toast: c.Toast}
-		return v, map[uint32]Storage{c.OID: {Writer: c.Version, Counted: c.Rows > 0, Logged: c.Entry != nil}}
+		return v, map[uint32]Storage{c.OID: {Writer: c.Version, Truncated: c.Truncated, Logged: c.Entry != nil}}
 	}
 	storage := map[uint32]Storage{}
 	for _, p := range c.partitions() { // each comes after its parent
 		above := p.parent.OID
 		v.Files[p.OID] = File{Node: p.File, Toast: p.Toast, Attached: v.Files[above].Attached + "/" + p.Attached}
-		st := Storage{Parent: above, Writer: p.Version, Default: p.IsDefault || storage[above].Default, Counted: p.Rows > 0}
+		st := Storage{
+			Parent: above, Writer: p.Version, Default: p.IsDefault || storage[above].Default, Truncated: p.Truncated,
+		}
 		if p.Created {
 			st.Creator = p.Creator
 		}
