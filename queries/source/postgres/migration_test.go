@@ -192,3 +192,13 @@ func testInterruptedRefill(t *testing.T, server *testenv.Postgres) {
 	s.sql("ALTER TABLE notes ADD wide text DEFAULT repeat('x', 2000)")
 	s.awaitState("notes", store.Stopped, "--max-record-bytes")
 }
+
+// The stream describes the new column exactly like the old one, and the catalogs do not show it yet.
+func testInvisibleReplacement(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, orders, "orders").follow()
+	_, show := s.commitInvisibly("ALTER TABLE orders DROP total, ADD total int DEFAULT 5; " +
+		"UPDATE orders SET total = 6 WHERE id = 1")
+	s.awaitTrue("the update is stored", func() bool { return len(s.records("orders")) > 2 })
+	show()
+	s.awaitEqual()
+}

@@ -28,6 +28,7 @@ func schemaTests() []sharedTest {
 		{name: "the user's publication is never changed", run: testNamedPublication},
 		{name: "columns change without a copy", run: testFollowedMigrations},
 		{name: "columns change during a pause", run: testMigrationsInAPause},
+		{name: "a column is replaced by an invisible transaction", alone: true, run: testInvisibleReplacement},
 		{name: "a refill continues after a kill, beside changes and further migrations", run: testInterruptedRefill},
 	}
 }
