@@ -97,6 +97,8 @@ type SourceTable struct {
 		Type     string `json:"type"`     // the form of its values in JSON
 		Array    bool   `json:"array"`
 	} `json:"columns"`
+	RenamedTo  string `json:"renamed_to"` // the name that the table has now, if that is not Name
+	Discovered bool   `json:"discovered"` // the spec does not list it, but has its schema
 }
 
 // SourceDatabase is what the database has last said about a source.

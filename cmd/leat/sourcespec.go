@@ -3,10 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,6 +18,8 @@ func (s *session) sourceSpecCommand(c *cobra.Command,
 	send func(sources client.Sources, ctx context.Context, spec []byte) (client.AcceptedSource, error),
 	outcome func(name string) string) *cobra.Command {
 	var file, connection, publication string
+	var tables sourceFlags
+	tables.declare(c)
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the spec, - for the standard input")
 	c.Flags().StringVar(&connection, "connection", "", "name of the database in --postgres of the nodes (default: NAME)")
 	c.Flags().StringVar(&publication, "publication", "", "an existing publication to use")
@@ -27,18 +27,17 @@ func (s *session) sourceSpecCommand(c *cobra.Command,
 	c.RunE = s.asking(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 		var spec []byte
 		switch {
-		case file != "" && len(args) == 0 && connection == "" && publication == "":
+		case file != "" && len(args) == 0 && connection == "" && publication == "" && !tables.given():
 			spec, err = s.readSpec(file)
-		case file == "" && len(args) > 1:
-			spec, err = json.Marshal(struct {
-				Name        string   `json:"name"`
-				Postgres    string   `json:"postgres"`
-				Publication string   `json:"publication,omitempty"`
-				Tables      []string `json:"tables"`
-			}{args[0], cmp.Or(connection, args[0]), publication, args[1:]})
+		case file == "" && (len(args) > 1 || len(args) == 1 && len(tables.schemas) > 0):
+			plain := client.SourceSpec{Name: args[0], Postgres: cmp.Or(connection, args[0]), Publication: publication}
+			for _, name := range args[1:] {
+				plain.Tables = append(plain.Tables, client.SourceTableSpec{Table: name})
+			}
+			spec, err = tables.apply(plain, nil)
 		default:
-			err = usage("%q takes either a name and tables, or only -f SPEC.json; see %q", cmd.CommandPath(),
-				cmd.CommandPath()+" --help")
+			err = usage("%q takes either a name and tables or --schema, or only -f SPEC.json; see %q",
+				cmd.CommandPath(), cmd.CommandPath()+" --help")
 		}
 		if err != nil {
 			return err
@@ -55,7 +54,7 @@ func (s *session) acceptedSource(done client.AcceptedSource, err error, outcome 
 		for _, p := range done.Warnings {
 			fmt.Fprintf(s.err, "warning: %s\n%s", p.Message, indented(p.SQL))
 		}
-		return line("%s %s", outcome, strings.Join(done.Topics, ", "))(w)
+		return line("%s %s", outcome, cmp.Or(strings.Join(done.Topics, ", "), "none yet"))(w)
 	})
 }
 
@@ -79,13 +78,14 @@ func newSourceValidate(s *session) *cobra.Command {
 
 func newSourceEdit(s *session) *cobra.Command {
 	var file string
-	var add, remove []string
+	var tables sourceFlags
 	var force bool
 	c := &cobra.Command{
 		Use:   "edit NAME [-f SPEC.json]",
 		Short: "Add tables to a source, or remove tables and their topics",
 		Long: `Add tables to a source, or remove tables and their topics. The other tables are not copied again.
-Without -f, --add and --remove, the spec opens in the editor that VISUAL or EDITOR names.`,
+The flags for schemas and columns add to what the spec has. Without any of these flags or -f, the spec
+opens in the editor that VISUAL or EDITOR names.`,
 		Example: "  leat source edit shop --add products --remove customers\n  leat source edit shop -f shop.json",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			send := func(spec []byte, err error) error {
@@ -95,8 +95,8 @@ Without -f, --add and --remove, the spec opens in the editor that VISUAL or EDIT
 				done, err := c.Sources().Put(cmd.Context(), args[0], spec, force)
 				return s.acceptedSource(done, err, "source "+args[0]+" writes to")
 			}
-			if file != "" && len(add)+len(remove) > 0 {
-				return usage("-f has the whole spec: give it without --add and --remove")
+			if file != "" && tables.given() {
+				return usage("-f has the whole spec: give it without --add and --remove, or other flags for tables")
 			}
 			if file != "" {
 				return send(s.readSpec(file))
@@ -105,8 +105,8 @@ Without -f, --add and --remove, the spec opens in the editor that VISUAL or EDIT
 			if err != nil {
 				return err
 			}
-			if len(add)+len(remove) > 0 {
-				return send(withTables(&source, add, remove))
+			if tables.given() {
+				return send(tables.edited(&source))
 			}
 			text, err := readableSpec(source.Spec)
 			if err != nil {
@@ -117,46 +117,9 @@ Without -f, --add and --remove, the spec opens in the editor that VISUAL or EDIT
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the spec, - for the standard input")
 	once(c.Flags(), "file")
-	c.Flags().StringArrayVar(&add, "add", nil, "table to add; once for each")
-	c.Flags().StringArrayVar(&remove, "remove", nil, "table to remove; once for each")
+	c.Flags().StringArrayVar(&tables.add, "add", nil, "table to add; once for each")
+	c.Flags().StringArrayVar(&tables.remove, "remove", nil, "table to remove; once for each")
+	tables.declare(c)
 	c.Flags().BoolVar(&force, "force", false, "delete the topics of removed tables even if queries read them")
 	return c
-}
-
-// withTables returns the spec of a source with more and fewer tables. A table is named as in the spec or the status.
-func withTables(source *client.Source, add, remove []string) ([]byte, error) {
-	var spec map[string]any
-	if err := json.Unmarshal(source.Spec, &spec); err != nil {
-		return nil, fmt.Errorf("read the spec: %w", err)
-	}
-	tables, _ := spec["tables"].([]any)
-	find := func(name string) int {
-		written := slices.IndexFunc(tables, func(table any) bool {
-			renamed, _ := table.(map[string]any)
-			return renamed["table"] == name || table == name
-		})
-		if written >= 0 {
-			return written
-		}
-		return slices.IndexFunc(source.Tables, func(t client.SourceTable) bool { return t.Name == name || t.Topic == name })
-	}
-	removed, next := map[int]bool{}, []any{}
-	for _, name := range remove {
-		if removed[find(name)] = true; removed[-1] {
-			return nil, &failure{exit: exitNotFound, code: "unknown_table", text: fmt.Sprintf(
-				"source %s has no table %q; %q lists its tables", source.Name, name, "leat source show "+source.Name)}
-		}
-	}
-	for i, table := range tables {
-		if !removed[i] {
-			next = append(next, table)
-		}
-	}
-	for i, name := range add {
-		if at := find(name); (at < 0 || removed[at]) && !slices.Contains(add[:i], name) {
-			next = append(next, name)
-		}
-	}
-	spec["tables"] = next
-	return json.Marshal(spec)
 }

@@ -293,8 +293,8 @@ func (m *Manager) ask(ctx context.Context, c *checked, indexes []int, old *entry
 	return nil
 }
 
-// newTable returns the entry for a table that the spec did not list in this spelling before. If it gets the topic
-// of a table with another name, the run finds out whether that is the same table, and copies it otherwise.
+// newTable returns the entry for a table that the spec did not list in this spelling before. If it gets the
+// topic of a table with another name, the run finds out whether that is the same table, and copies it otherwise.
 func (e *entry) newTable(s TableSpec, found Found, old *entry) tableEntry {
 	t := tableEntry{Name: found.Name, Topic: bus.SourceTopic(e.Spec.Name, cmp.Or(s.As, topicPart(found.Short)))}
 	if old == nil {

@@ -102,7 +102,8 @@ func absentSchema(name string) string {
 // current entry, or nil.
 func (m *Manager) admit(e, old *entry, found Survey) (admitted []Found, problems []Problem) {
 	for _, p := range found.Problems {
-		if p.Warning && p.Table != "" && !slices.ContainsFunc(e.Tables, func(t tableEntry) bool { return t.Name == p.Table }) {
+		followed := slices.ContainsFunc(e.Tables, func(t tableEntry) bool { return t.Name == p.Table })
+		if p.Warning && p.Table != "" && !followed {
 			p.Message = fmt.Sprintf(`table %s is not followed (add it to "except" if that is intended): %s`, p.Table,
 				p.Message)
 		}
