@@ -62,8 +62,8 @@ func (c *chunkReader) takeSnapshot(conn *pgconn.PgConn) error {
 	return errRewind // the next reader waits for these transactions while the stream goes on
 }
 
-// filesSQL compares the table %[1]d as the snapshot has it in the catalogs with what the functions say about the present.
-// It returns whether the table has the same files and partitions, the number of blocks in the largest file, and whether
+// filesSQL compares the table %[1]d in the catalogs of the snapshot with what functions say about the present. It
+// returns whether the table has the same files and partitions, the number of blocks in the largest file, and whether
 // the user may read ctid.
 const filesSQL = `
 WITH RECURSIVE tree AS (

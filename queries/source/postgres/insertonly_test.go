@@ -51,9 +51,14 @@ func testInsertOnly(t *testing.T, server *testenv.Postgres) {
 	s.awaitEqual()
 	s.wantReason("parts", "updated or deleted")
 	reason = s.table("history").Reason
+	s.take("history", []step{{reason[strings.Index(reason, "ALTER TABLE"):], "identity"}})
+	s.inSession("DELETE FROM history WHERE n = 4")
+	s.awaitTrue("the deletion is counted", func() bool { // otherwise it would cause a copy later
+		return s.sql("SELECT pg_stat_get_tuples_deleted('history'::regclass)") == "1"
+	})
+	s.awaitEqual()
+	s.wantReason("history", "identity of the table")
 	s.take("history", []step{
-		{reason[strings.Index(reason, "ALTER TABLE"):], "identity"},
-		{"DELETE FROM history WHERE n = 4", ""},
 		{"ALTER TABLE history REPLICA IDENTITY DEFAULT", "identity"},
 		{"ALTER PUBLICATION " + s.insertsName() + " DROP TABLE history; INSERT INTO history VALUES (5)", "publication"},
 		{"ALTER PUBLICATION " + s.insertsName() + " SET (publish = 'truncate'); INSERT INTO history VALUES (6)",

@@ -78,7 +78,8 @@ func testKeylessPartitions(t *testing.T, server *testenv.Postgres) {
 		{"INSERT INTO parts VALUES (2, 2); ALTER TABLE parts DETACH PARTITION high", "partition"},
 		{"ALTER TABLE parts ATTACH PARTITION high FOR VALUES FROM (10) TO (20)", "partition"},
 	})
-	s.sql("CREATE TABLE top PARTITION OF parts FOR VALUES FROM (20) TO (30); INSERT INTO top VALUES (21, 0), (21, 0)")
+	s.sql(`ALTER TABLE parts REPLICA IDENTITY FULL; CREATE TABLE top PARTITION OF parts FOR VALUES FROM (20) TO (30);
+		INSERT INTO top VALUES (21, 0), (21, 0)`)
 	reason := s.awaitState("parts", store.Stopped, "FULL")
 	s.sql("UPDATE top SET n = 1; " + reason[strings.Index(reason, "ALTER TABLE"):])
 	s.awaitEqual()
