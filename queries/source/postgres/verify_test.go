@@ -75,7 +75,6 @@ func (h *history) verify() {
 		}
 		if got := sortedRows(rows[at.End]); got != h.states[step] && got != h.states[min(step+1, len(h.states)-1)] {
 			h.Errorf("a cut after %s has\n%s\nwant\n%s", h.migrations[step], got, h.states[step])
-			h.states[step] = got // one message is enough
 		}
 	}
 }
