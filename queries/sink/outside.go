@@ -35,6 +35,11 @@ type outsideProgress struct {
 	// Members are the members that have been written to a table, if the query does not determine them. A row that lacks
 	// one of them clears its column.
 	Members []string `json:"members,omitempty"`
+	// Types has the declared types of the members that a table was last written with, for the Config.Tables in Tables.
+	Types  map[string]string `json:"types,omitempty"`
+	Tables string            `json:"tables,omitempty"`
+	// Unwritten is the offset from which the rows before From have been left out, see Config.Superseded.
+	Unwritten *log.Offset `json:"unwritten,omitempty"`
 	// Retired is the last Config.DeadLetters whose log has got its end, see Retire. IDs grow.
 	Retired string `json:"retired,omitempty"`
 	// Diverged means that the data was restored from a backup or that the table was emptied, and that the target has

@@ -82,6 +82,8 @@ type tableWriter struct {
 	// those of a source are. Their values are no reason to look at the table again.
 	inUTC map[string]bool
 	noted *tableKeys // nil if the sink does not note its keys in leat_keys
+	// migration is nil unless the tables of the query have changed since the last round.
+	migration *migration
 }
 
 // retryable makes an error one after which the rows are written again, unless it is a fault already.

@@ -68,7 +68,10 @@ func (t *tableWriter) open(ctx context.Context) error {
 	if err := t.buryPages(ctx); err != nil {
 		return err
 	}
-	return t.bury(ctx, t.refused, t.at)
+	if err := t.bury(ctx, t.refused, t.at); err != nil {
+		return err
+	}
+	return t.openMigration(ctx)
 }
 
 // loadPosition reads the position, or adds it. first is the oldest offset of the log, which may be after the position

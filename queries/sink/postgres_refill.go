@@ -34,7 +34,7 @@ func (t *tableWriter) requestRefill(ctx context.Context) error {
 
 // prepareRefill gives a table that the sink has created the columns and types that the live rows need.
 func (t *tableWriter) prepareRefill(ctx context.Context, logs *sweep, live rowSet) error {
-	if !t.saved.Diverged {
+	if !t.saved.Diverged || t.migration != nil { // a migration changes the columns in the transaction of the sweep
 		return nil
 	}
 	var shape *tableShape

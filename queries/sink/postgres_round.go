@@ -17,8 +17,11 @@ type tableRound struct {
 	limit  int         // the most rows of the next batch
 	// adapted means that the table has been changed for all rows of the round, as far as that is possible.
 	adapted bool
-	held    []refusedRow
-	reports reports
+	// migrates means that the transaction locks the table and makes all changes itself, see migration.
+	migrates bool
+	cleared  bool // see tableWriter.migrate
+	held     []refusedRow
+	reports  reports
 }
 
 // errUnadapted ends the transaction of a round in which a later batch needs a change of the table. Changing it in that
@@ -27,6 +30,10 @@ var errUnadapted = errors.New("the table has to be changed")
 
 func (t *tableWriter) writeRound(ctx context.Context, to log.Offset, logs *sweep) (deleted int64, err error) {
 	diverged := t.saved.Diverged
+	migrates, err := t.needsMigration(ctx, logs != nil)
+	if err != nil {
+		return 0, t.retryable(err)
+	}
 	var planned *tableSweep
 	if logs != nil {
 		if planned, err = t.planSweep(ctx, logs); err != nil {
@@ -35,7 +42,7 @@ func (t *tableWriter) writeRound(ctx context.Context, to log.Offset, logs *sweep
 	}
 	t.limit = min(batchRows, t.limit+t.limit/8+1)
 	for repeats, adapted := 0, false; ; {
-		r := &tableRound{table: t, at: t.at, to: to, limit: t.limit, adapted: adapted, held: t.refused}
+		r := &tableRound{table: t, at: t.at, to: to, limit: t.limit, adapted: adapted, migrates: migrates, held: t.refused}
 		if planned != nil {
 			r.sweep = new(*planned)
 		}
@@ -46,6 +53,9 @@ func (t *tableWriter) writeRound(ctx context.Context, to log.Offset, logs *sweep
 		}
 		if err == nil {
 			err = inTransaction(ctx, t.pool, func(tx *transaction) error { return r.write(ctx, tx, first) })
+		}
+		if err != nil && migrates { // the changes of the table have been rolled back
+			t.shape = nil
 		}
 		switch {
 		case err == nil:
@@ -66,6 +76,9 @@ func (t *tableWriter) writeRound(ctx context.Context, to log.Offset, logs *sweep
 // there are no rows.
 func (r *tableRound) prepare(ctx context.Context) (first *tableBatch, err error) {
 	t := r.table
+	if r.migrates {
+		return r.read()
+	}
 	for at := r.at; r.adapted && at < r.to; {
 		rows, err := t.readRows(at, r.to, batchRows)
 		if err != nil {
@@ -101,26 +114,22 @@ func (r *tableRound) write(ctx context.Context, tx *transaction, b *tableBatch) 
 	if err := t.lockPosition(ctx, tx); err != nil {
 		return err
 	}
-	if r.sweep != nil { // first, because stale rows may have unique values that the new ones need
-		if err := r.sweep.begin(ctx, tx); err != nil {
-			return err
-		}
+	if err := r.begin(ctx, tx, b); err != nil {
+		return err
 	}
 	for b != nil {
 		if err := r.writeBatch(ctx, tx, b); err != nil {
 			return err
 		}
 		if b, err = r.read(); b != nil {
-			err = r.layOut(ctx, b)
+			err = r.layOut(ctx, tx, b)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if r.sweep != nil {
-		if err := r.sweep.end(ctx); err != nil {
-			return err
-		}
+	if err := r.endSweep(ctx, tx); err != nil {
+		return err
 	}
 	if r.at == t.at {
 		return nil
@@ -131,8 +140,40 @@ func (r *tableRound) write(ctx context.Context, tx *transaction, b *tableBatch) 
 	return t.movePosition(ctx, tx, r.at, r.reports.with(r.held))
 }
 
-// layOut converts the rows of a batch for the table as it is.
-func (r *tableRound) layOut(ctx context.Context, b *tableBatch) (err error) {
+// begin does what precedes the first batch, which may be nil.
+func (r *tableRound) begin(ctx context.Context, tx *transaction, first *tableBatch) (err error) {
+	t := r.table
+	if r.migrates {
+		err = lockTable(ctx, tx, t.table.Sanitize(), true)
+	}
+	if err == nil && r.sweep != nil { // first, because stale rows may have unique values that the new ones need
+		err = r.sweep.begin(ctx, tx)
+	}
+	if err != nil || !r.migrates {
+		return err
+	}
+	if r.cleared, err = t.migrate(ctx, tx, r.sweep != nil); err != nil || first == nil {
+		return err
+	}
+	return r.layOut(ctx, tx, first)
+}
+
+// endSweep completes the sweep, if there is one.
+func (r *tableRound) endSweep(ctx context.Context, tx *transaction) error {
+	if r.sweep == nil {
+		return nil
+	}
+	if r.migrates {
+		r.sweep.shape = r.table.shape
+	}
+	if err := r.sweep.end(ctx); err != nil || !r.cleared {
+		return err
+	}
+	return r.table.checkCleared(ctx, tx, r.sweep.live)
+}
+
+// layOut converts the rows of a batch for the table as it is. In a migration it first changes the table for them.
+func (r *tableRound) layOut(ctx context.Context, tx *transaction, b *tableBatch) (err error) {
 	t := r.table
 	b.tableLayout = t.layOut(b.rows)
 	if b.bind(t.shape); !b.needsChange(b.rows) {
@@ -140,6 +181,18 @@ func (r *tableRound) layOut(ctx context.Context, b *tableBatch) (err error) {
 	}
 	if t.rowType, err = t.RowType(ctx); err != nil {
 		return err
+	}
+	if r.migrates {
+		err = t.alter(ctx, tx, b.tableLayout, b.rows, func(tx *transaction) (err error) {
+			if t.shape, err = describe(ctx, tx, t.table); err == nil {
+				b.bind(t.shape)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return t.convert(ctx, b.tableLayout, b.rows)
 	}
 	changes, err := t.changes(b.tableLayout, b.rows)
 	if !r.adapted && (err != nil || len(changes) > 0) {
@@ -191,6 +244,9 @@ func (r *tableRound) finish(ctx context.Context) (deleted int64, err error) {
 	if err == nil {
 		err = t.settle(ctx)
 	}
+	if err == nil && r.migrates {
+		err = t.endMigration(ctx)
+	}
 	if err != nil || r.sweep == nil {
 		return 0, err
 	}
@@ -200,6 +256,13 @@ func (r *tableRound) finish(ctx context.Context) (deleted int64, err error) {
 func (t *tableWriter) skip(ctx context.Context, to log.Offset) error {
 	if t.at >= to {
 		return nil
+	}
+	if t.Superseded && t.saved.Unwritten == nil {
+		next := t.saved
+		next.Unwritten = new(t.at)
+		if err := t.store(ctx, next, log.Block{}); err != nil {
+			return err
+		}
 	}
 	err := inTransaction(ctx, t.pool, func(tx *transaction) error {
 		if err := t.lockPosition(ctx, tx); err != nil {

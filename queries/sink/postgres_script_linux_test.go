@@ -35,6 +35,7 @@ func TestPostgresTables(t *testing.T) {
 		tests[s.name] = s.run
 	}
 	maps.Copy(tests, roundTests)
+	maps.Copy(tests, migrationTests)
 	number := 0
 	for name, test := range tests {
 		number++

@@ -167,15 +167,8 @@ func (t *tableWriter) adapt(ctx context.Context, l *tableLayout, rows []*tableRo
 func (t *tableWriter) alter(
 	ctx context.Context, tx *transaction, l *tableLayout, rows []*tableRow, look func(*transaction) error,
 ) error {
-	// While the sink waits for the lock, all readers of the table wait behind it.
-	err := tx.exec(ctx, "set local lock_timeout = '2s'; set local statement_timeout = 0")
-	if err == nil && l.shape.Name == "" {
-		err = lockName(ctx, tx, l.table)
-	} else if err == nil {
-		err = tx.exec(ctx, "lock table "+l.table)
-	}
-	if err != nil {
-		return fmt.Errorf("lock the table to change its columns: %w", err)
+	if err := lockTable(ctx, tx, l.table, l.shape.Name != ""); err != nil {
+		return err
 	}
 	if err := look(tx); err != nil {
 		return err
@@ -184,7 +177,6 @@ func (t *tableWriter) alter(
 	if err != nil {
 		return err
 	}
-	tx.timeout = alterTimeout
 	for _, c := range changes {
 		err := c.apply(ctx, tx, rows)
 		if sqlState(err) == invalidSchemaName && len(t.table) == 2 {
@@ -195,6 +187,22 @@ func (t *tableWriter) alter(
 		}
 	}
 	return look(tx)
+}
+
+// lockTable locks a table, or its name if it does not exist, and gives the transaction the time to change it.
+func lockTable(ctx context.Context, tx *transaction, table string, exists bool) error {
+	// While the sink waits for the lock, all readers of the table wait behind it.
+	err := tx.exec(ctx, "set local lock_timeout = '2s'; set local statement_timeout = 0")
+	if err == nil && !exists {
+		err = lockName(ctx, tx, table)
+	} else if err == nil {
+		err = tx.exec(ctx, "lock table "+table)
+	}
+	if err != nil {
+		return fmt.Errorf("lock the table to change its columns: %w", err)
+	}
+	tx.timeout = alterTimeout
+	return nil
 }
 
 // lockName makes sinks that create the same table wait for each other.

@@ -22,6 +22,8 @@ type Progress struct {
 	// Partitions is the number of the partitions of a topic that are written to; 0 for other targets.
 	Partitions int32
 	Warnings   []string // about the target, for the status
+
+	unwritten *log.Offset // see outsideProgress
 }
 
 // ProgressShard returns the shard of the document with the progress of a sink.
@@ -43,13 +45,15 @@ func LoadProgress(docs interface {
 	}
 	// The documents of all kinds have these members: one of the first two, and the others if a row was skipped.
 	d, err := bus.DecodeDoc[struct {
-		Next       log.Offset `json:"next"`
-		From       log.Offset `json:"from"`
-		Skipped    int64      `json:"skipped"`
-		LastSkip   *Skip      `json:"last_skip"`
-		Partitions int32      `json:"partitions"`
+		Next       log.Offset  `json:"next"`
+		From       log.Offset  `json:"from"`
+		Skipped    int64       `json:"skipped"`
+		LastSkip   *Skip       `json:"last_skip"`
+		Partitions int32       `json:"partitions"`
+		Unwritten  *log.Offset `json:"unwritten"`
 	}](doc)
 	p = Progress{Done: max(d.Next, d.From), Skipped: d.Skipped, LastSkip: d.LastSkip, Partitions: d.Partitions}
+	p.unwritten = d.Unwritten
 	if files, ok := s.driver.(*filesDriver); ok && err == nil {
 		p.Warnings, err = files.warnings(&s, doc)
 	}

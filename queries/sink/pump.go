@@ -79,6 +79,12 @@ type Config struct {
 	Rounds  Rounds // nil unless the log has the results
 	// Owner names the query across its versions, if a target outside has to note the keys that it writes; otherwise "".
 	Owner string
+	// Tables identifies the keys and columns of the tables of sources that the results follow from; "" if there are none.
+	// If it is set, so is FileQuery.
+	Tables string
+	// Superseded means that a later version will write all of its rows to the target and sweep it. A target that takes
+	// whole rounds skips those that are left, because they may be the reason for that version.
+	Superseded bool
 }
 
 // Pump copies one log of a query to its sink.

@@ -85,6 +85,9 @@ func (p *Pump) copyRounds(ctx context.Context, w roundWriter) error {
 // writeRounds writes the rounds before an offset in one transaction, and reports whether there was anything to do.
 // While a sweep is due, nothing is written without it, because the target would then have rows of two runs.
 func (p *Pump) writeRounds(ctx context.Context, w roundWriter, whole log.Offset) (wrote bool, err error) {
+	if p.config.Superseded {
+		return false, nil
+	}
 	if p.sweeps = p.sweeps || p.config.Sweeper != nil && w.diverged(); !p.sweeps {
 		if whole <= w.next() {
 			return false, nil

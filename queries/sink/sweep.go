@@ -156,6 +156,9 @@ func (p *Pump) planSweep(ctx context.Context, w keyedWriter) (*sweep, error) {
 		if takesRounds && v.Whole != nil { // the rows after it have not been written, whatever the progress says
 			v.Results.To = max(v.Results.From, *v.Whole)
 		}
+		if progress.unwritten != nil {
+			progress.Done = *progress.unwritten
+		}
 		s.earlier = appendLogs(s.earlier, v, w.keysOf(v), progress.Done)
 	}
 	return s, nil

@@ -66,6 +66,13 @@ type rowSet []uint64
 
 func (s rowSet) has(n int64) bool { return s[n/64]>>(n%64)&1 != 0 }
 
+func (s rowSet) count() (n int64) {
+	for _, word := range s {
+		n += int64(bits.OnesCount64(word))
+	}
+	return n
+}
+
 // next returns the first member from n on, or a number beyond all records.
 func (s rowSet) next(n int64) int64 {
 	for ; n/64 < int64(len(s)); n += 64 - n%64 {

@@ -146,6 +146,15 @@ func (s *Sink) Keyed() bool {
 	return s.Key != nil || files && s.Changes
 }
 
+// HasTypes reports whether the target stores each member with a type.
+func (s *Sink) HasTypes() bool { return s.Columns || s.IsParquet() || s.Format.Name != "" }
+
+// IsParquet reports whether the target is a folder of Parquet files, whose readers expect one type for each column.
+func (s *Sink) IsParquet() bool {
+	files, ok := s.driver.(*filesDriver)
+	return ok && files.format == formatParquet
+}
+
 // Rows returns a name for the rows that are written, for messages.
 func (s *Sink) Rows() string {
 	switch s.Log {
