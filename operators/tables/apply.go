@@ -101,7 +101,9 @@ func (t *Table) upsert(r *record) (reason string) {
 	}
 	t.cells = t.appendCells(t.cells[:0], t.values)
 	v := version{place: r.place, position: r.position, cells: t.cells, pass: t.passOf(r.place.partition)}
-	v.alias = t.aliasFor(r)
+	if v.alias = t.aliasFor(r); t.KeyKinds != nil {
+		t.dropFormerRows(r, v.alias)
+	}
 	if t.Op >= 0 && !t.ByRecord && len(v.alias) > 0 {
 		v.commit = debezium.CommitOf(t.envelopeOf(r), 0)
 	}

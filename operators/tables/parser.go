@@ -85,6 +85,10 @@ func (p *parser) read(b *dataflow.Batch, row int) *record {
 	for c := range p.Width - len(p.Computed) {
 		p.values[c] = b.Columns.Cols[c].Value(row)
 	}
+	if r.kind == update && p.hasFormerKey() { // it only replaces the row that had the key of the record
+		r.kind = tombstone
+		clear(p.values)
+	}
 	p.before = appendKey(p.before[:0], p.Before, p.values)
 	return r
 }

@@ -15,8 +15,10 @@ import (
 // Config configures a Table.
 type Config struct {
 	Records
-	Keys     []int                // columns that form the key of a row
-	KeyPaths []codecs.Path        // of Keys; nil if one of them is an expression
+	Keys     []int         // columns that form the key of a row
+	KeyPaths []codecs.Path // of Keys; nil if one of them is an expression
+	// KeyKinds has the kinds of Keys if these are the key of a source's table, and is nil otherwise. See formerkeys.go.
+	KeyKinds []codecs.KindSet
 	Computed []operators.Computed // those of Keys that are computed here, the last columns
 	Width    int                  // number of columns, those of Keys included
 	Names    []string             // of the columns, for dead letters
