@@ -60,7 +60,9 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
 	if u.addSweep(&config, r, v); to.Log == output.Results {
-		config.Rounds = rounds{u.Docs, v}
+		config.Rounds, config.Tables = rounds{u.Docs, v}, tablesOf(v)
+		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v) &&
+			!u.beside04(r.Context())
 	}
 	for _, s := range v.Parsed.Topics() {
 		config.Sources = append(config.Sources, s.Topic)

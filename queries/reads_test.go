@@ -220,7 +220,11 @@ func TestReaderGetsTheTypes(t *testing.T) {
 // typeOf describes the type of the results of a query.
 func (m *managed) typeOf(name string) string {
 	m.t.Helper()
-	row, err := m.catalogue.PresentRow(m.t.Context(), name)
+	q, err := m.catalogue.Find(name)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	row, err := m.catalogue.RowType(m.t.Context(), q)
 	if err != nil {
 		m.t.Fatal(err)
 	}

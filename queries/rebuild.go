@@ -26,7 +26,7 @@ import (
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. Calling Rebuild with the spec of the current version cancels a
-// rebuild. existing is true if there is nothing to do.
+// rebuild, unless the tables of a source have changed since. existing is true if there is nothing to do.
 //
 // Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "query_has_readers" if the spec would
 // break a query that reads this one.
@@ -43,9 +43,9 @@ func (m *Manager) Rebuild(
 	var losses spec.Warnings
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
-		runs := spec.Differences(q.Spec, text) == nil
-		existing = runs && q.Rebuild == nil || q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil
-		if existing {
+		runs := spec.Differences(q.Spec, text) == nil && !m.isOutdated(ctx, q)
+		builds := q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil && !m.isOutdated(ctx, q.Rebuild)
+		if existing = runs && q.Rebuild == nil || builds; existing {
 			return putText(t, q, body)
 		}
 		e, err := m.withoutRebuild(t, q)
@@ -119,6 +119,7 @@ func (m *Manager) runRebuilds(ctx context.Context) {
 		case <-ctx.Done():
 		case <-changed:
 		case <-moved:
+		case <-m.runner.tablesChanged:
 		case <-again:
 		}
 	}
@@ -139,6 +140,9 @@ func (m *Manager) advanceRebuild(ctx context.Context, q *catalogue.Query) (done 
 		}
 	}
 	if started, err := m.followWriters(ctx, q); started || err != nil {
+		return false, err
+	}
+	if changed, err := m.followTables(ctx, q); changed || err != nil {
 		return false, err
 	}
 	if q.Rebuild == nil || q.Paused {

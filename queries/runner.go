@@ -27,6 +27,8 @@ type runner struct {
 	writers   *writers.Index
 	runs      *supervisor.Supervisor[*queryRun]
 	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error) // Manager.Preview
+	// tablesChanged signals that a job has found a change of its tables, see followTables.
+	tablesChanged chan struct{}
 }
 
 // feedBytes bounds the decoded records that are kept for queries which are behind others.
@@ -36,7 +38,7 @@ func newRunner(c ManagerConfig, budget *engine.Budget, queries *catalogue.Catalo
 	return &runner{
 		ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
 		catalogue: queries, writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
-		runs: supervisor.New[*queryRun](c.node()),
+		runs: supervisor.New[*queryRun](c.node()), tablesChanged: make(chan struct{}, 1),
 	}
 }
 
@@ -161,7 +163,7 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		StateNumbers: r.query.StateNumbers,
 		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:         p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
-		Options: u.Options, Peers: u.peersOf(r.query), Report: r.monitor.JobIs,
+		Options: u.Options, Peers: u.peersOf(r.query), Report: u.reporter(r),
 		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded,
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.Context())

@@ -138,6 +138,8 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 		text := ""
 		switch {
 		case s.State == stateCompleted:
+		case w.ID != q.Reads[i].ID && s.Rebuild != nil && s.Rebuild.State == stateFailed:
+			s.Warnings = append(slices.Clip(s.Warnings), m.misfitWarning(q.Name, w, s.Rebuild.Error))
 		case w.ID != q.Reads[i].ID:
 			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +
 				"caught up, its results stay as they are"

@@ -215,44 +215,32 @@ func TestKeysOfASource(t *testing.T) {
 	})
 }
 
-// TestTableOfASourceChanges: a stored query keeps its plan and its state, and says what to do.
-func TestTableOfASourceChanges(t *testing.T) {
+// TestStreamOverAChangedTable: a query that reads the records as a stream has no cuts to wait at, so it gets a warning.
+func TestStreamOverAChangedTable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newSourceScene(t, idKey, idColumn, store.Column{Name: "v", Type: store.Int},
-			store.Column{Name: "old", Type: store.Text})
-		s.commit(`1={"id":1,"v":1,"old":"a"}`, `2={"id":2,"v":2,"old":"b"}`)
+		s := newSourceScene(t, idKey, idColumn, store.Column{Name: "old", Type: store.Text})
+		s.commit(`1={"id":1,"old":"a"}`)
 		const stream = `"source":{"topic":"shop.t"}`
-		s.create(named("all", followed))
-		s.create(named("sum", followed+`,"aggregate":{"s":"sum(v)"}`))
-		s.create(named("old", followed+`,"select":{"old":"old"}`))
+		s.create(named("all", stream))
+		s.create(named("old", stream+`,"select":{"old":"old"}`))
 		s.create(named("log", stream+`,"select":{"id":"id"}`))
-		s.wantTable("sum", `{"s":3}`)
 
-		s.describe([]string{"id", "n"}, idColumn, store.Column{Name: "v", Type: store.Decimal},
-			store.Column{Name: "n", Type: store.Int})
+		s.describe([]string{"id", "n"}, idColumn, store.Column{Name: "n", Type: store.Int})
 		s.stop()
 		s.managed = startManager(t, s.bus, "two")
 		s.check(s.send(s.Edit, named("log", stream+`,"select":{"n":"n"}`)))
-		s.commit(`[1,7]={"id":1,"v":0.1,"n":7}`, `[2,7]={"id":2,"v":0.2,"n":7}`, `1=`, `2=`)
-		s.wantTable("all", `{"id":1,"v":0.1,"n":7}`, `{"id":2,"v":0.2,"n":7}`)
-		s.wantTable("old", `{"old":null}`, `{"old":null}`)
-		s.wantWarnings("all", "is now (id, n)")
-		s.wantWarnings("old", "is now (id, n)", "no longer has the column old")
-		s.wantWarnings("sum", "is now (id, n)", "column v of table public.t has changed from int to decimal")
+		s.commit(`[1,7]={"id":1,"n":7}`, `1=`)
+		s.wantWarnings("all")
 		s.wantWarnings("log")
-		if got := strings.Join(s.rowsOf("log"), ""); got != `{"id":1}{"id":2}{"n":7}{"n":7}` {
+		s.wantWarnings("old", "no longer has the column old")
+		if got := strings.Join(s.rowsOf("log"), ""); got != `{"id":1}{"n":7}` {
 			t.Errorf("the stream has %s", got)
 		}
 		if got := s.typeOf("all"); !strings.Contains(got, `"name":"n"`) {
 			t.Errorf("a sink gets the type %s", got)
 		}
-
-		s.check(s.Restart(t.Context(), "sum"))
-		s.wantTable("sum", `{"s":0.3}`)
-		s.wantWarnings("sum")
-		s.check(s.send(s.Rebuild, named("old", followed+`,"select":{"n":"n"}`)))
-		s.wantTable("old", `{"n":7}`, `{"n":7}`)
+		s.check(s.send(s.Rebuild, named("old", stream+`,"select":{"n":"n"}`)))
 		s.wantWarnings("old")
 	})
 }

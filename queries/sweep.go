@@ -24,6 +24,12 @@ func (u *runner) addSweep(config *sink.Config, r *queryRun, v *catalogue.Query) 
 	}
 }
 
+// awaitsSweep reports whether the sink of the current version will delete the keys that only an earlier one has.
+func (u *runner) awaitsSweep(earlier *catalogue.Query) bool {
+	q, err := u.catalogue.Find(earlier.Name)
+	return err == nil && q.AwaitsSweep(earlier.ID)
+}
+
 // RestartWarnings returns a warning for each sink that would lose keys for good if a query were restarted now. It
 // returns none if it cannot find the query; Restart reports why.
 func (m *Manager) RestartWarnings(ctx context.Context, name string) spec.Warnings {

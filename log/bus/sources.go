@@ -82,4 +82,7 @@ type TopicCut struct {
 	// yet. The table is not whole for a reader of one of them, or of whole rows. It is empty while the cluster has a node
 	// of release 0.4.
 	Unfinished []string `json:"unfinished,omitempty"`
+	// Shape counts the changes of the columns and the key before End. The description of the table has the same number,
+	// unless it is from another time. It is 0 before the first change, and if release 0.4 has written the cut.
+	Shape uint64 `json:"shape,omitempty"`
 }

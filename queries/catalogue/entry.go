@@ -61,7 +61,7 @@ type Version struct {
 	// last edited.
 	Reads spec.Pinned `json:"reads,omitempty"`
 	// Tables describes the topics of sources that the spec reads, as they were when the version was created. An edit adds
-	// the columns that are new.
+	// the columns that are new, and the columns of whole rows follow the tables.
 	Tables spec.PinnedTables `json:"tables,omitempty"`
 	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
 	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/plan"
 	"leat/queries/sink"
@@ -137,10 +138,13 @@ func (c *Catalogue) RowType(ctx context.Context, q *Query) (*codecs.Type, error)
 }
 
 // PresentRow implements plan.PresentRows.
-func (c *Catalogue) PresentRow(ctx context.Context, name string) (*codecs.Type, error) {
-	q, err := c.Find(name)
+func (c *Catalogue) PresentRow(ctx context.Context, w *spec.Writer) (*codecs.Type, error) {
+	q, err := c.Find(w.Name)
 	if err != nil {
 		return nil, err
+	}
+	if q.ID != w.ID {
+		return nil, fault.New(fault.NotFound, "unknown_query", "query %q has been rebuilt or restarted", w.Name)
 	}
 	return c.RowType(ctx, q)
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
@@ -24,8 +25,12 @@ func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete [
 		if err := c.load(o); err != nil {
 			return nil, nil, err
 		}
+		if o.wait.Change != "" {
+			return nil, nil, fault.New(fault.Unavailable, "not_ready", "a table has just changed, so try again: %s",
+				o.wait.Change)
+		}
 		for _, m := range o.members {
-			if at := o.cut.Topics[m.topicID]; at.Whole {
+			if at := o.cut.Topics[m.topicID]; at.Whole && !m.table.held {
 				ended.ends[m.topic] = at.End
 			} else {
 				incomplete = append(incomplete, m.topic)

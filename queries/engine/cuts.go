@@ -42,6 +42,7 @@ type cutOrigin struct {
 	shard, version uint64 // of the document with the cut; version is 0 if there is none
 	cut            bus.Cut
 	wait           CutWait // why the cut is not whole; zero if it is
+	unsure         bool    // the description of a table was not that of the cut, so both have to be read again
 }
 
 // cutMember is a reader that follows cuts. A topic may have several.
@@ -49,6 +50,7 @@ type cutMember struct {
 	*partitionReader
 	number  int // in sources.readers
 	topicID uint64
+	table   describedTable
 }
 
 // CutWait says why a query gets no newer state of a source.
@@ -63,6 +65,8 @@ type CutWait struct {
 	End    log.Offset
 	// Unfinished lists the columns that the query waits for although State is store.Following, see bus.TopicCut.
 	Unfinished string
+	// Change says how the tables differ from those of the plan, see plan.TableChange. If it is set, State is not.
+	Change string
 }
 
 // followsCuts reports whether the job has to. A run that stores nothing reads what it is given, and waits for nothing.
@@ -79,7 +83,8 @@ func (j *Job) newCuts() *cuts {
 	for i, s := range j.store.saved.Sources {
 		if from := &j.plan.Sources[i]; from.Cuts {
 			r, o := j.sources.readers[number], c.originOf(from)
-			r.limit, o.members = r.next, append(o.members, cutMember{r, number, s.TopicID})
+			r.limit = r.next
+			o.members = append(o.members, cutMember{partitionReader: r, number: number, topicID: s.TopicID})
 		}
 		number += len(s.Partitions)
 	}
@@ -115,6 +120,9 @@ func (c *cuts) take(ends []log.Offset) error {
 			if m.limit, m.gap = at.End, false; !at.Whole && o.version > 0 {
 				m.limit = m.end // the partition had these records before the cut was loaded
 			}
+			if m.table.held {
+				m.limit = m.next
+			}
 			if ends[m.number] = m.limit; m.finished() {
 				ends[m.number] = m.next
 			}
@@ -142,8 +150,11 @@ func (c *cuts) document(o *cutOrigin) (doc bus.Doc, shard uint64, err error) {
 // load reads the newest cut of an origin.
 func (c *cuts) load(o *cutOrigin) error {
 	doc, shard, err := c.document(o)
-	if err != nil || doc.Version == o.version && shard == o.shard && doc.Version > 0 {
+	if err != nil || doc.Version == o.version && shard == o.shard && doc.Version > 0 && !o.unsure {
 		return err
+	}
+	if shard != o.shard {
+		o.forgetTables()
 	}
 	o.shard, o.version, o.cut, o.wait = shard, doc.Version, bus.Cut{}, CutWait{}
 	switch {
@@ -157,7 +168,10 @@ func (c *cuts) load(o *cutOrigin) error {
 		return err
 	}
 	o.leaveOutUnfinished()
-	return c.findWait(o)
+	if err := c.findWait(o); err != nil {
+		return err
+	}
+	return c.checkTables(o)
 }
 
 // cutOfWriter returns the cut in the checkpoint of a query. results is the ID of the topic with its results.
@@ -209,7 +223,7 @@ func (c *cuts) areReached() bool {
 
 func (o *cutOrigin) hasReached(m cutMember) bool {
 	at := o.cut.Topics[m.topicID]
-	return m.finished() || at.Whole && m.next == at.End && !m.gap && m.again == 0
+	return m.finished() || at.Whole && !m.table.held && m.next == at.End && !m.gap && m.again == 0
 }
 
 // endBounded is called when the cuts have been reached. The sources with "until": "end" end there.
@@ -230,7 +244,7 @@ func (c *cuts) endBounded() {
 // waitsForCut reports whether only a change of the document can let a reader go on, because the records after its
 // limit are there already.
 func (o *cutOrigin) waitsForCut(m cutMember) bool {
-	return m.next >= m.limit && m.end > m.next && (o.version == 0 || o.cut.Topics[m.topicID].Whole)
+	return m.next >= m.limit && m.end > m.next && (o.version == 0 || m.table.held || o.cut.Topics[m.topicID].Whole)
 }
 
 // holdsBack reports whether a reader waits for a cut.

@@ -46,6 +46,8 @@ type Monitor struct {
 	ended      bool                   // the job has completed or failed
 	err        error                  // the error of the last job, until another job has made progress
 	sinks      map[string]waitingSink // by SinkKey
+
+	changeAdvice string // see AdviseOnChange
 }
 
 // waitingSink is a sink that has not written since it was started, or since an error.
@@ -73,6 +75,9 @@ func (m *Monitor) JobIs(a engine.Activity) {
 	}
 	if a.Cut != m.activity.Cut {
 		m.cutSince = now
+	}
+	if a.Cut.Change != m.activity.Cut.Change {
+		m.changeAdvice = ""
 	}
 	if a.Lull.Watermark != m.activity.Lull.Watermark && a.Phase == engine.Resting {
 		m.lullSince = now
@@ -181,6 +186,8 @@ func (m *Monitor) Report() (r Report) {
 		r.Waits = []Wait{writerWait(m.writer)}
 	case isSlow:
 		r.Waits = []Wait{slow}
+	case m.activity.Cut.Change != "":
+		r.Waits = []Wait{m.changeWait()}
 	case lacksCut:
 		r.Waits = []Wait{source}
 	case hold.Topic != "" && (held >= holdReportedAfter || hold.Stops && held >= stopReportedAfter):

@@ -30,7 +30,7 @@ type recordWatch struct {
 // WatchRecords makes the report warn of source records that do not fit the plan of the job.
 func (m *Monitor) WatchRecords(topics engine.SourceTopics, tables spec.SourceTables, p *plan.Plan) {
 	var w *recordWatch // stays nil if no record can lead to a warning
-	if p.ExpectsKinds() || p.SourceTables() != nil ||
+	if p.ExpectsKinds() || p.SourceTables() != nil || p.MarkerWarning() != "" ||
 		slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return s.Debezium }) {
 		w = &recordWatch{names: plan.Names{Topics: topics, Records: topics, Tables: tables}, plan: p}
 		w.warnings.Store(new(spec.Warnings))

@@ -119,6 +119,9 @@ func (n Names) CompileSpec(ctx context.Context, q *spec.Query) (*Plan, spec.Warn
 		return nil, nil, problems
 	}
 	warnings := slices.Clone(p.Notices)
+	if text := p.MarkerWarning(); text != "" {
+		warnings = append(warnings, text)
+	}
 	for _, b := range all {
 		warnings = append(warnings, b.Warnings...)
 	}

@@ -16,8 +16,8 @@ import (
 
 // PresentRows knows the types in the envelopes that other queries read.
 type PresentRows interface {
-	// PresentRow returns Plan.Row of a query with Names.PresentTypes.
-	PresentRow(ctx context.Context, query string) (*codecs.Type, error)
+	// PresentRow returns Plan.Row of a query with Names.PresentTypes. It fails if the query has another version now.
+	PresentRow(ctx context.Context, w *spec.Writer) (*codecs.Type, error)
 }
 
 // resultFormat is the codecs.Format of the results of another query: JSON whose values get their types back.
@@ -46,7 +46,7 @@ func (f *resultFormat) lookUp(ctx context.Context) error {
 	if f.rows == nil || f.present.Load() != nil {
 		return nil
 	}
-	row, err := f.rows.PresentRow(ctx, f.writer.Name)
+	row, err := f.rows.PresentRow(ctx, f.writer)
 	switch {
 	case fault.Retryable(err) || ctx.Err() != nil:
 		return err

@@ -49,6 +49,7 @@ type Source struct {
 
 	described    *spec.SourceTable // nil unless a source owns the topic
 	byPrimaryKey bool              // it is read as a table whose key is that of described
+	namesKey     bool              // its "table" has a "key"
 	isStage      bool              // it reads stages instead of a topic
 	isTable      bool              // of either kind: keys and headers of records say which rows they replace or delete
 	gained       map[int]string    // by column: the text of what its steps have added
@@ -78,6 +79,7 @@ func sourceOf(s *spec.Source) Source {
 		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness,
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
 		described: s.Described, byPrimaryKey: s.HasPrimaryKey(),
+		namesKey: s.Table != nil && s.Table.At.Member("key") != nil,
 	}
 }
 

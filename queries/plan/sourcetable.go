@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"leat/codecs"
@@ -15,7 +14,7 @@ import (
 )
 
 // The topic of a source has the rows of a table, see spec.SourceTable. A query decodes them with the types that the
-// table had when the query was created or restarted. A value of another type stays as the record has it.
+// table had when its plan was made, see TableChange. A value of another type stays as the record has it.
 
 // SourceTables returns the descriptions of the topics of sources that the query reads; nil if there are none.
 func (p *Plan) SourceTables() spec.PinnedTables { return p.last().bound.Spec.SourceTables }
@@ -24,7 +23,7 @@ func (p *Plan) SourceTables() spec.PinnedTables { return p.last().bound.Spec.Sou
 func (b *binder) readTable(n Names, i int) {
 	s, fields, table := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Described
 	f := &tableFormat{name: table.Name, row: table.Row.Type()}
-	if n.PresentTypes && n.Tables != nil {
+	if n.PresentTypes && n.Tables != nil && b.spec.Sources[i].Table == nil { // a table only has rows that fit the plan
 		if now, err := n.Tables.SourceTable(table.Topic); err != nil {
 			b.addFault(b.spec.Sources[i].At, err)
 		} else if now != nil {
@@ -155,67 +154,4 @@ func (e EditedTables) SourceTable(topic string) (*spec.SourceTable, error) {
 	}
 	both.Row = row.Stored()
 	return &both, nil
-}
-
-// NoticeTables returns warnings about the changes of tables since the query was created or restarted, if they concern
-// what it reads.
-func (p *Plan) NoticeTables(present spec.SourceTables) (warnings spec.Warnings) {
-	for i := range p.Sources {
-		s := &p.Sources[i]
-		if s.described == nil {
-			continue
-		}
-		now, _ := present.SourceTable(s.Topic) // after an error there is nothing to compare with
-		if now == nil {
-			continue
-		}
-		for _, w := range s.noticeTable(p.Name, now) {
-			if !slices.Contains(warnings, w) {
-				warnings = append(warnings, w)
-			}
-		}
-	}
-	return warnings
-}
-
-func (s *Source) noticeTable(query string, now *spec.SourceTable) (warnings spec.Warnings) {
-	restart := fmt.Sprintf(`"leat query restart %s" computes the results again`, query)
-	was, is := s.described.Row.Type(), now.Row.Type()
-	if s.byPrimaryKey && !slices.Equal(s.described.Key, now.Key) {
-		warnings = append(warnings, fmt.Sprintf("the key of table %s is now (%s), but the query tells its rows apart by "+
-			"(%s): %s with the new key", now.Name, strings.Join(now.Key, ", "), strings.Join(s.described.Key, ", "), restart))
-	}
-	for _, path := range s.Paths {
-		if len(path.Steps()) == 0 { // the whole row is passed on as it is
-			continue
-		}
-		name := path.Steps()[0].Member
-		before, after := columnOf(was, name), columnOf(is, name)
-		column := expr.FieldText(codecs.NewPath(path.Steps()[0]))
-		switch {
-		case before == nil, after == nil && s.byPrimaryKey && slices.Contains(s.described.Key, name):
-		case after == nil:
-			warnings = append(warnings, fmt.Sprintf(`table %s no longer has the column %s, so the query reads null for `+
-				`it: change the spec, and run it with "leat query edit --rebuild"`, now.Name, column))
-		case typeName(before) != typeName(after):
-			warnings = append(warnings, fmt.Sprintf("column %s of table %s has changed from %s to %s, but the query still "+
-				"takes it for %[3]s: %[5]s with the new type", column, now.Name, typeName(before), typeName(after), restart))
-		}
-	}
-	return warnings
-}
-
-// typeName names the type of a column. Types with the same name are alike for queries.
-func typeName(t *codecs.Type) string {
-	switch {
-	case t.Items != nil:
-		return "array of " + typeName(t.Items)
-	case t.Logical == codecs.LogicalJSON:
-		return "JSON"
-	case t.Logical == codecs.LogicalDate:
-		return "date"
-	case t.Logical == codecs.LogicalTimestamp, t.Logical == codecs.LogicalLocalTimestamp:
-		return "timestamp"
-	}
-	return t.Kinds.Values().String()
 }

@@ -15,6 +15,8 @@ type SourceTable struct {
 	Row   codecs.StoredType `json:"row"`
 	// Padded has the widths of the columns whose texts are filled with spaces, by their names.
 	Padded map[string]int `json:"padded,omitempty"`
+	// NewNames has the present names of renamed columns by their former ones, for messages. It is not stored.
+	NewNames map[string]string `json:"-"`
 }
 
 // SourceTables describes the topics of sources.

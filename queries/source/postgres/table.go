@@ -139,6 +139,7 @@ func (t *table) isRequested() bool { return t.Request > t.writer.Table().Request
 // describe gives the state and the detail to the Writer. change may set further fields, or be nil.
 func (t *table) describe(change func(*store.Table)) {
 	d := t.writer.Table()
+	d.NewNames = newNames(d, t.detail.Shape)
 	t.detail.Parts.Idle = t.state == store.Following && t.hasQueuedCopy()
 	if d.Name, d.State, d.Detail = t.Name, t.state, bus.EncodeDoc(t.detail); t.detail.Parts.Idle {
 		d.State = store.Copying

@@ -41,7 +41,9 @@ func (d *draft) drain(to func(*TableWriter, bus.TopicCut)) {
 func (w *Writer) NoteCut(clockMs int64) {
 	for _, t := range w.uncommitted {
 		t.uncommitted = false
-		w.noted.set(t, bus.TopicCut{End: t.next, Whole: t.belongsToCut(), Unfinished: t.table.Unfinished})
+		w.noted.set(t, bus.TopicCut{
+			End: t.next, Whole: t.belongsToCut(), Unfinished: t.table.Unfinished, Shape: t.table.Shape,
+		})
 	}
 	w.uncommitted, w.noted.clockMs = w.uncommitted[:0], max(w.noted.clockMs, clockMs)
 }

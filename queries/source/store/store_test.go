@@ -58,7 +58,7 @@ func (s scene) wantCut(w *store.Writer, want string) {
 	s.check(err)
 	a, _ := s.bus.Topic("shop.a")
 	b, _ := s.bus.Topic("shop.b")
-	got := strings.ReplaceAll(fmt.Sprint(cut.Topics[a.ID], cut.Topics[b.ID], cut.ClockMs), " []", "")
+	got := strings.ReplaceAll(fmt.Sprint(cut.Topics[a.ID], cut.Topics[b.ID], cut.ClockMs), " [] 0", "")
 	if got != want {
 		s.Fatalf("the cut is %s, want %s", got, want)
 	}

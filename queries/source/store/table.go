@@ -31,6 +31,10 @@ type Table struct {
 	Name    string   `json:"name"`    // as the database writes it, for example public.orders
 	Columns []Column `json:"columns"` // in the order of the members of a row
 	Key     []string `json:"key"`     // the names of the columns, in the order of the key
+	// Shape is bus.TopicCut.Shape. TableWriter.Describe sets it.
+	Shape uint64 `json:"shape,omitempty"`
+	// NewNames has the present names of renamed columns by their former ones.
+	NewNames map[string]string `json:"new_names,omitempty"`
 
 	State State `json:"state"`
 	// Reason says why the table has stopped and what helps, or why it is copied again.

@@ -1,6 +1,10 @@
 package store
 
-import "leat/log"
+import (
+	"slices"
+
+	"leat/log"
+)
 
 // TableWriter adds the changes of one table to a Writer, and is used by the same goroutine.
 type TableWriter struct {
@@ -27,6 +31,10 @@ func (t *TableWriter) Table() Table { return t.table }
 // mark. In state Following, it joins the cut with the next Commit.
 func (t *TableWriter) Describe(table Table) {
 	table.Topic = t.table.Topic
+	table.Shape = t.table.Shape
+	if t.table.Columns != nil && !(slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)) {
+		table.Shape++
+	}
 	t.table, t.described = table, true
 	t.touch()
 }

@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"leat/codecs"
+	tablestore "leat/queries/source/store"
+	"leat/queries/spec"
+)
+
+// DescribeTable returns the key and the types that a table of a source has in queries; nil if they are not known yet.
+func DescribeTable(topic string, t *tablestore.Table) *spec.SourceTable {
+	if len(t.Columns) == 0 { // the source has yet to describe it
+		return nil
+	}
+	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
+	padded := map[string]int{}
+	for _, c := range t.Columns {
+		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Name, Type: columnType(c)})
+		if c.Width > 0 {
+			padded[c.Name] = c.Width
+		}
+	}
+	return &spec.SourceTable{
+		Topic: topic, Name: t.Name, Key: t.Key, Row: row.Stored(), Padded: padded, NewNames: t.NewNames,
+	}
+}
+
+// columnType returns the type that a column has in queries. Any column may be null, because constraints can be dropped.
+// The type omits the strings that stand for NaN and the like, as that of a column in Debezium's envelope does.
+func columnType(c tablestore.Column) *codecs.Type {
+	null := codecs.Kinds(codecs.Null)
+	t := &codecs.Type{Kinds: codecs.Kinds(codecs.String), Logical: map[tablestore.Meaning]codecs.Logical{
+		tablestore.LocalTimestamp: codecs.LogicalLocalTimestamp, tablestore.Time: codecs.LogicalTime,
+		tablestore.ZonedTime: codecs.LogicalZonedTime, tablestore.Interval: codecs.LogicalInterval,
+		tablestore.UUID: codecs.LogicalUUID,
+	}[c.Meaning]}
+	switch c.Type {
+	case tablestore.Bool:
+		t.Kinds = codecs.Kinds(codecs.Bool)
+	case tablestore.Int:
+		t.Kinds = codecs.Kinds(codecs.Int)
+	case tablestore.Float:
+		t.Kinds = codecs.Kinds(codecs.Float)
+	case tablestore.Decimal:
+		t.Kinds, t.Precision, t.Scale = codecs.Kinds(codecs.Decimal), c.Precision, c.Scale
+	case tablestore.Bytes:
+		t.Kinds = codecs.Kinds(codecs.Bytes)
+	case tablestore.Date:
+		t.Logical = codecs.LogicalDate
+	case tablestore.Timestamp:
+		if c.Meaning != tablestore.LocalTimestamp {
+			t.Logical = codecs.LogicalTimestamp
+		}
+	case tablestore.JSON:
+		t.Kinds, t.Logical = codecs.AnyKind, codecs.LogicalJSON
+	}
+	if t.Kinds |= null; c.Array {
+		return &codecs.Type{Kinds: codecs.Kinds(codecs.Array) | null, Items: t}
+	}
+	return t
+}

@@ -1,0 +1,73 @@
+package engine
+
+import (
+	"fmt"
+
+	"leat/log/bus"
+	"leat/queries/plan"
+	tablestore "leat/queries/source/store"
+	"leat/queries/spec"
+)
+
+// A plan is made for the key and the columns that its tables had at some time. A cut counts only if the tables still
+// fit the plan there. Otherwise the job reads no further in them and emits nothing, until a later cut fits again or the
+// query gets another plan.
+
+// describedTable is what a job knows about the table of a cutMember.
+type describedTable struct {
+	version uint64 // of the document
+	shape   uint64 // see bus.TopicCut.Shape
+	stopped bool
+	present *spec.SourceTable
+	// held means that the table does not fit the plan at the job's cut, or that this is not known.
+	held bool
+}
+
+// checkTables compares the plan with the tables of a source as of the job's cut, and sets o.wait if they differ.
+func (c *cuts) checkTables(o *cutOrigin) error {
+	var change plan.TableChange
+	o.unsure = false
+	for i := range o.members {
+		m := &o.members[i]
+		if m.table.held = false; m.finished() {
+			continue
+		}
+		if err := c.describe(o, m); err != nil {
+			return fmt.Errorf("read the columns of the table of %s: %w", m, err)
+		}
+		var own plan.TableChange
+		own.Compare(m.source, m.table.present)
+		// The description may be newer than the cut, or older if another replica has answered.
+		at := o.cut.Topics[m.topicID]
+		unsure := at.Whole && at.Shape != 0 && at.Shape != m.table.shape
+		m.table.held, o.unsure = unsure || own.Effect != plan.Unaffected, unsure || o.unsure
+		if own.Effect != plan.Unaffected && !m.table.stopped {
+			change.Compare(m.source, m.table.present)
+			o.wait = CutWait{Source: o.source, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
+		}
+	}
+	return nil
+}
+
+// describe updates m.table if its document has changed.
+func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
+	doc, err := c.docs.Doc(o.shard, tablestore.TableKey(o.source, m.topicID))
+	if err != nil || doc.Version == 0 || doc.Version == m.table.version {
+		return err
+	}
+	t, err := bus.DecodeDoc[tablestore.Table](doc)
+	if err != nil {
+		return err
+	}
+	m.table = describedTable{
+		version: doc.Version, shape: t.Shape, stopped: t.State == tablestore.Stopped, present: DescribeTable(m.topic, &t),
+	}
+	return nil
+}
+
+// forgetTables is called when the documents of an origin are in another shard, which has other versions.
+func (o *cutOrigin) forgetTables() {
+	for i := range o.members {
+		o.members[i].table = describedTable{}
+	}
+}

@@ -1,0 +1,44 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/operators"
+)
+
+// maxAdvisedMembers limits the members that a warning lists for "select".
+const maxAdvisedMembers = 40
+
+// MarkerWarning returns a warning if the rows have a column with the name of the member that marks withdrawals, and
+// otherwise "". Only whole rows can have one, because that name is refused for the members that a spec defines.
+func (p *Plan) MarkerWarning() string {
+	last := p.last().bound
+	if !last.Spec.Withdraws() || columnOf(p.Row, operators.WithdrawnMember) == nil {
+		return ""
+	}
+	names := columnNames(p.Row)
+	other := "is_" + operators.WithdrawnMember
+	for slices.Contains(names, other) {
+		other += "_"
+	}
+	var members []string
+	for i, name := range names {
+		as := name
+		if name == operators.WithdrawnMember {
+			as = other
+		} else if i >= maxAdvisedMembers {
+			continue
+		}
+		members = append(members,
+			fmt.Sprintf("%s: %s", codecs.AppendJSONString(nil, as), codecs.AppendJSONString(nil, columnText(name))))
+	}
+	if len(members) < len(names) {
+		members = append(members, "…")
+	}
+	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+
+		`results may take a row for deleted; rename the column with "select": {%s}, and run "leat query edit %s --rebuild"`,
+		operators.WithdrawnMember, strings.Join(members, ", "), p.Name)
+}

@@ -1,0 +1,241 @@
+package queries
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strings"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/sink"
+)
+
+// A job stops before a cut at which a table no longer fits its plan, so the query keeps its last result. The node that
+// runs the job then does the first of these that is possible:
+//
+//   - If the query only passes the changed columns on, it gets their present description and continues with its state.
+//   - If the spec still has its meaning and nothing is lost by computing the results again, the query is rebuilt.
+//   - The status says what the user has to edit.
+
+// reporter returns engine.Config.Report for a job of a run.
+func (u *runner) reporter(r *queryRun) func(engine.Activity) {
+	change := ""
+	return func(a engine.Activity) {
+		if r.monitor.JobIs(a); a.Cut.Change == change {
+			return
+		}
+		change = a.Cut.Change
+		select {
+		case u.tablesChanged <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// heldBy returns the monitor of a version whose job waits on this node because of a change of its tables, or nil.
+func (m *Manager) heldBy(v *catalogue.Query) *monitor.Monitor {
+	if r := m.runner.runs.Find(v.ID); r != nil && r.monitor.TablesHaveChanged() {
+		return r.monitor
+	}
+	return nil
+}
+
+// followTables acts on a change of the tables of a query. changed is true if the catalogue may have another entry now.
+func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
+	advice := "it is being rebuilt, and then continues by itself"
+	if v := newest(q); m.heldBy(v) != nil {
+		obstacle, err := m.followChange(ctx, q, v)
+		if obstacle == "" {
+			return true, err
+		}
+		advice = fmt.Sprintf(`undo that change, or adapt the spec with "leat query edit %s --rebuild"; the query does not `+
+			`follow by itself, because %s`, q.Name, obstacle)
+	} else if q.Rebuild != nil && m.config.hasFailed(q.Rebuild) {
+		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the spec with `+
+			`"leat query edit %[1]s --rebuild"`, q.Name)
+	}
+	for _, v := range q.Jobs() {
+		if held := m.heldBy(v); held != nil {
+			held.AdviseOnChange(advice)
+		}
+	}
+	return false, nil
+}
+
+// followChange makes version v of a query follow its tables, or returns the reason why it cannot.
+func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obstacle string, err error) {
+	present := m.config.names(ctx, nil, nil).Tables
+	old, err := m.catalogue.Compile(ctx, v)
+	if err != nil {
+		return "", err
+	}
+	change, err := old.ChangeOfTables(present)
+	if err != nil || change.Effect == plan.Unaffected { // it has been undone
+		return "", err
+	}
+	dependents, err := m.catalogue.Dependents(q.Name)
+	if err != nil {
+		return "", err
+	}
+	needsTypes := dependents != nil || slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.HasTypes() })
+	if change.Effect == plan.Reshaped || change.Effect == plan.Retyped && !needsTypes {
+		if err = m.adoptColumns(ctx, q, old, change.Effect); !isRefusal(err) { // refused if a reader needs a missing column
+			return "", err
+		}
+	}
+	if obstacle, err = m.checkSpec(ctx, v, old); obstacle != "" || err != nil {
+		return obstacle, err
+	}
+	if change.Converts && dependents != nil {
+		return fmt.Sprintf("query %q reads its results, and may need the former type", dependents[0].Name), nil
+	}
+	for _, one := range append([]*catalogue.Query{v}, dependents...) {
+		if loss := lossByRebuild(one, change); loss != "" {
+			return fmt.Sprintf("query %q would have to be rebuilt, and %s", one.Name, loss), nil
+		}
+	}
+	if err = m.rebuildAgain(ctx, q); isRefusal(err) { // such as a schema that the topic of the sink does not accept
+		return err.Error(), nil
+	}
+	if err == nil {
+		m.config.Logger.Info("queries: a query is rebuilt", "query", q.Name, "reason", change.String())
+	}
+	return "", err
+}
+
+// isRefusal reports whether an error says that a spec cannot be used, so that another attempt would not help.
+func isRefusal(err error) bool {
+	f := fault.As(err)
+	return f != nil && (f.Kind == fault.Invalid || f.Kind == fault.Unprocessable || f.Code == codeHasReaders)
+}
+
+// adoptColumns gives the newest version of a query the present columns of its whole rows. p is its plan. It does
+// nothing if the tables have changed once more, with a greater effect than the one that the caller has found.
+func (m *Manager) adoptColumns(ctx context.Context, q *catalogue.Query, p *plan.Plan, found plan.Effect) error {
+	tables, err := p.WithPresentColumns(m.config.names(ctx, nil, nil).Tables)
+	if err != nil {
+		return err
+	}
+	if change, _ := p.ChangeOfTables(tables); change.Effect > found { // pinned tables give no error
+		return nil
+	}
+	v := newest(q)
+	next := v.Version
+	next.Tables = tables
+	adopted := q.WithVersion(next, v.Role)
+	if _, err := m.catalogue.Compile(ctx, adopted); err != nil {
+		return err
+	}
+	return m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
+		now, err := m.catalogue.Find(q.Name)
+		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
+			return true, nil
+		}
+		e := now.Entry
+		if e.Resumes++; v.Role == catalogue.Building {
+			e.Rebuild = &next
+		} else {
+			e.Version = next
+		}
+		if err := m.editReaders(ctx, t, adopted); err != nil {
+			return true, err
+		}
+		return false, catalogue.Put(t, e)
+	})
+}
+
+// checkSpec returns the reason why the spec of a version does not fit the present tables, or "". It fits if it would be
+// accepted for a new query, without a warning that it did not have before. old is the plan of the version.
+func (m *Manager) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
+	names := m.config.names(ctx, nil, v.SchemasOf)
+	names.Dialect, names.Others = v.Dialect(), v.Reads
+	next, warnings, problems := names.Compile(ctx, v.Spec)
+	if len(problems) > 0 {
+		if refusal := problems.Fault(); fault.Retryable(refusal) {
+			return "", refusal
+		}
+		return fmt.Sprintf("its spec has a problem at %q: %s", problems[0].Pointer, problems[0].Message), nil
+	}
+	if text := next.LostKey(old); text != "" {
+		return text, nil
+	}
+	names.Tables = v.Tables
+	_, before, _ := names.Compile(ctx, v.Spec)
+	for _, w := range warnings {
+		if !slices.Contains(before, w) && w != next.MarkerWarning() {
+			return "its spec would get a warning: " + w, nil
+		}
+	}
+	return "", nil
+}
+
+// lossByRebuild returns the reason why a rebuild may not lead to the results that a version would have had, or "".
+func lossByRebuild(v *catalogue.Query, change plan.TableChange) string {
+	if v.Parsed == nil {
+		return "" // it does not run
+	}
+	for _, s := range v.Parsed.Topics() {
+		if s.Table == nil || s.Described == nil && (s.Writer == nil || s.Writer.Sources == nil) {
+			return "it reads records that may be gone by now"
+		}
+	}
+	if v.Parsed.Sink != nil && !v.Sweeps() {
+		return "its sink would get all rows a second time"
+	}
+	if change.Retypes && slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.IsParquet() }) {
+		return `the files of its sink have the former type, so the sink needs another "path"`
+	}
+	return ""
+}
+
+// isOutdated reports whether a rebuild would give a version other keys or types, although its spec stays the same.
+func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query) bool {
+	if v.Tables == nil {
+		return false
+	}
+	p, err := m.catalogue.Compile(ctx, v)
+	return err == nil && p.IsOutdated(m.config.names(ctx, nil, nil).Tables)
+}
+
+// misfitWarning returns the warning for a reader that cannot be rebuilt for the new version of its writer.
+func (m *Manager) misfitWarning(reader string, writer *catalogue.Query, problem string) string {
+	var renames []string
+	for i := range writer.Tables {
+		now, _ := catalogue.SourceTables{Topics: m.config.Topics, Docs: m.config.Docs}.SourceTable(writer.Tables[i].Topic)
+		if now == nil { // the warning does without
+			continue
+		}
+		for _, former := range slices.Sorted(maps.Keys(now.NewNames)) {
+			if strings.Contains(problem, former) {
+				renames = append(renames, "; "+plan.RenamedText(now, former))
+			}
+		}
+	}
+	return fmt.Sprintf(`the query keeps its last result, because it could not be rebuilt for the new rows of query %q: `+
+		`%s%s; adapt the spec with "leat query edit %s --rebuild"`, writer.Name, problem, strings.Join(renames, ""), reader)
+}
+
+// tablesOf returns sink.Config.Tables for a version.
+func tablesOf(v *catalogue.Query) string {
+	var shapes []any
+	for _, s := range v.Parsed.Topics() {
+		if s.Table != nil && s.Described != nil {
+			shapes = append(shapes, s.Described.Key, s.Described.Row)
+		} else if s.Table != nil && s.Writer != nil && s.Writer.Sources != nil {
+			shapes = append(shapes, s.Writer.Key, s.Writer.Row)
+		}
+	}
+	if shapes == nil {
+		return ""
+	}
+	hash := fnv.New64a()
+	hash.Write(bus.EncodeDoc(shapes))
+	return fmt.Sprintf("%016x", hash.Sum64())
+}

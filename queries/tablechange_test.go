@@ -1,0 +1,282 @@
+package queries
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"leat/internal/testenv"
+	"leat/queries/source/store"
+)
+
+// tableState is the table shop.t at some time.
+type tableState struct {
+	key      string // the names of its columns, separated by spaces
+	columns  string // like "id:int v:text"
+	newNames map[string]string
+	rows     []string // as for sourceScene.commit
+}
+
+func (t tableState) described(state store.State) store.Table {
+	d := store.Table{Name: "public.t", State: state, Key: strings.Fields(t.key), NewNames: t.newNames}
+	for _, c := range strings.Fields(t.columns) {
+		name, of, _ := strings.Cut(c, ":")
+		d.Columns = append(d.Columns, store.Column{Name: name, Type: store.Type(of)})
+	}
+	return d
+}
+
+// copyTable stores what a source does after a migration: all rows, and then the deletions of the other keys.
+func (s *sourceScene) copyTable(before, after tableState) {
+	w := s.writer.Tables()[0]
+	w.Describe(after.described(store.Copying))
+	s.commit(after.rows...)
+	synctest.Wait()
+	var gone []string
+	for _, row := range before.rows {
+		key, _, _ := strings.Cut(row, "=")
+		if !slices.ContainsFunc(after.rows, func(r string) bool { return strings.HasPrefix(r, key+"=") }) {
+			gone = append(gone, key+"=")
+		}
+	}
+	w.Describe(after.described(store.Following))
+	s.commit(gone...)
+}
+
+func sceneOf(t *testing.T, first tableState) *sourceScene {
+	d := first.described(store.Following)
+	s := newSourceScene(t, d.Key, d.Columns...)
+	s.commit(first.rows...)
+	return s
+}
+
+// These are states of a table of orders. In each one after the first, the order 1 has another amount.
+var (
+	ordersAtFirst = tableState{"id", "id:int shop:int v:int status:text", nil, []string{
+		`1={"id":1,"shop":1,"v":10,"status":"paid"}`, `2={"id":2,"shop":1,"v":20,"status":"open"}`}}
+	ordersRestored = tableState{"id", ordersAtFirst.columns, nil, []string{`1={"id":1,"shop":1,"v":12,"status":"paid"}`}}
+	ordersRenamed  = tableState{"id", "id:int shop:int v:int state:text", map[string]string{"status": "state"}, []string{
+		`1={"id":1,"shop":1,"v":11,"state":"paid"}`, `2={"id":2,"shop":1,"v":20,"state":"open"}`}}
+	ordersDropped = tableState{"id", "id:int shop:int v:int", nil, []string{`1={"id":1,"shop":1,"v":11}`}}
+	ordersByShop  = tableState{"shop id", ordersAtFirst.columns, nil, []string{
+		`[1,1]={"id":1,"shop":1,"v":11,"status":"paid"}`, `[2,1]={"id":1,"shop":2,"v":100,"status":"paid"}`}}
+	ordersInDecimals = tableState{"id", "id:int shop:int v:decimal status:text", nil, []string{
+		`1={"id":1,"shop":1,"v":0.1,"status":"paid"}`, `2={"id":2,"shop":1,"v":0.2,"status":"paid"}`}}
+	ordersInTexts = tableState{"id", "id:int shop:int v:text status:text", nil, []string{
+		`1={"id":1,"shop":1,"v":"11","status":"paid"}`}}
+)
+
+const (
+	paidSum  = `"filter":"status == 'paid'","aggregate":{"s":"sum(v)"}`
+	editIt   = `"leat query edit q --rebuild"`
+	renaming = "column status of table public.t has been renamed to state"
+)
+
+// TestQueriesFollowOrHold: in every way of reading a table, a query gets the new result or keeps the last one and says
+// why, and it has the right result when the change is undone.
+func TestQueriesFollowOrHold(t *testing.T) {
+	t.Parallel()
+	const side = `{"topic":"shop.t","table":true}`
+	ways := map[string]string{
+		"directly": followed + "," + paidSum, "paused": followed + "," + paidSum, "reader": fromW + "," + paidSum,
+		"stage": `"with":{"w":{` + followed + `}},` + fromW + "," + paidSum, "stop": followed + "," + paidSum + `,"on_error":"stop"`,
+		"join": `"join":{"on":[["id","id"],["shop","shop"]],"left":` + side + `,"right":` + side + `},` +
+			`"filter":"right.status == 'paid'","aggregate":{"s":"sum(left.v)"}`,
+	}
+	for name, c := range map[string]struct {
+		after        tableState
+		want, reason string
+	}{
+		"renamed": {ordersRenamed, `{"s":10}`, renaming}, "dropped": {ordersDropped, `{"s":10}`, "status"},
+		"key": {ordersByShop, `{"s":111}`, ""}, "wider": {ordersInDecimals, `{"s":0.3}`, ""},
+		"text": {ordersInTexts, `{"s":10}`, "column v of table public.t has changed from int to"},
+	} {
+		for way, members := range ways {
+			t.Run(name+"/"+way, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := sceneOf(t, ordersAtFirst)
+					if way == "reader" {
+						s.create(named("w", followed))
+					}
+					s.create(named("q", members))
+					if s.wantTable("q", `{"s":10}`); way == "paused" {
+						s.must(s.Pause)
+					}
+					s.copyTable(ordersAtFirst, c.after)
+					s.must(s.Resume)
+					s.wantTable("q", c.want)
+					said := strings.Join(s.status("q").Warnings, "\n")
+					if !strings.Contains(said, c.reason) || strings.Contains(said, "--rebuild") != (c.reason != "") {
+						t.Errorf("the status says %q, want %q", said, c.reason)
+					}
+					s.copyTable(c.after, ordersRestored)
+					s.wantTable("q", `{"s":12}`)
+					s.wantWarnings("q")
+					for _, row := range s.rowsOf("q") {
+						if !slices.Contains([]string{`{"s":10}`, c.want, `{"s":12}`}, row) {
+							t.Errorf("the results have %s", row)
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+// TestAdviceAfterAChange: the query does not follow a change if that may do harm, and the advised rebuild works.
+func TestAdviceAfterAChange(t *testing.T) {
+	t.Parallel()
+	const byID, total = `"source":{"topic":"shop.t","table":{"key":"id"}},`, `"aggregate":{"s":"sum(v)"}`
+	for _, c := range []struct {
+		after                         tableState
+		members, reason, edited, want string
+	}{
+		{ordersRenamed, followed + "," + paidSum, renaming, followed + "," + strings.Replace(paidSum, "status", "state", 1), `{"s":11}`},
+		{ordersByShop, byID + total, `may now have the same "key" (id)`, followed + "," + total, `{"s":111}`},
+		{ordersInTexts, followed + `,"filter":"v == 10",` + total, "its spec has a problem", followed + `,"aggregate":{"s":"sum(int(v))"}`, `{"s":11}`},
+		{ordersByShop, followed + "," + total + `,"sink":{"topic":"out"}`, "all rows a second time", "", `{"s":111}`},
+		{ordersByShop, followed + `,"select":{"id":"id"},"sink":{"topic":"out","key":"id"}`, "the key has to have shop too",
+			followed + `,"filter":"v > 50","select":{"id":"id","shop":"shop"},"sink":{"topic":"out","key":"[shop, id]"}`, `{"id":1,"shop":2}`},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := sceneOf(t, ordersAtFirst)
+			s.stop()
+			s.managed = startManager(t, s.bus, "two", func(c *ManagerConfig) { c.Sinks = s.bus.Sinks() })
+			s.create(named("q", c.members))
+			before := s.tableOf("q")
+			s.copyTable(ordersAtFirst, c.after)
+			s.wantTable("q", before...)
+			if w := s.status("q").Waiting; len(w) != 1 || !strings.Contains(w[0].Advice, editIt) ||
+				!strings.Contains(w[0].Message+w[0].Advice, c.reason) {
+				t.Errorf("%s waits for %q, want %q", c.members, w, c.reason)
+			}
+			if c.edited == "" {
+				c.edited = c.members
+			}
+			_, _, _, err := s.Rebuild(t.Context(), []byte(named("q", c.edited)))
+			s.check(err)
+			s.wantTable("q", c.want)
+			s.wantWarnings("q")
+		})
+	}
+}
+
+// TestWholeRowsFollow: a query that only passes a column on follows every change of it, without a rebuild unless the key
+// changes. So does its reader.
+func TestWholeRowsFollow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := sceneOf(t, ordersAtFirst)
+		s.create(named("w", followed))
+		s.create(named("q", fromW))
+		now := ordersAtFirst
+		for _, next := range []tableState{ordersRenamed, ordersDropped, ordersRestored, ordersInDecimals, ordersByShop} {
+			s.copyTable(now, next)
+			now = next
+			var rows []string
+			for _, row := range now.rows {
+				rows = append(rows, row[strings.IndexByte(row, '=')+1:])
+			}
+			for _, name := range []string{"w", "q"} {
+				s.wantTable(name, rows...)
+				s.wantWarnings(name)
+				if rebuilt := s.status(name).ResultsFrom > 0; rebuilt && len(now.rows) == 1 {
+					t.Errorf("%s has been rebuilt for the columns %s", name, now.columns)
+				}
+				if has := strings.Contains(s.typeOf(name), `"state"`); has != (now.newNames != nil) {
+					t.Errorf("the sink of %s gets the type %s for the columns %s", name, s.typeOf(name), now.columns)
+				}
+			}
+		}
+	})
+}
+
+// TestHistoriesOfKeys: a topic has records of every key that its table has had. Whether a query has read along, has been
+// paused or is new, it has the present rows, and no dead letters.
+func TestHistoriesOfKeys(t *testing.T) {
+	t.Parallel()
+	r := testenv.Rand(t)
+	randomState := func() (state tableState, rows []string) {
+		quote, of := "", "int"
+		if r.IntN(3) == 0 {
+			quote, of = `"`, "text"
+		}
+		state = tableState{key: []string{"a", "b", "a b", "c"}[r.IntN(4)], columns: "a:" + of + " b:int"}
+		byKey := map[string]string{}
+		for range 4 {
+			a, b := r.IntN(4), r.IntN(4)
+			row := fmt.Sprintf(`{"a":%s%d%[1]s,"b":%[3]d}`, quote, a, b)
+			key := map[string]string{"a": fmt.Sprint(a), "a b": fmt.Sprintf("[%s%d%[1]s,%[3]d]", quote, a, b)}[state.key]
+			if key == "" {
+				key = fmt.Sprint(b)
+			}
+			if byKey[key] = row; state.key == "c" {
+				byKey[key] = strings.Replace(row, `"b"`, `"c"`, 1)
+			}
+		}
+		if state.key == "c" {
+			state.columns = "a:" + of + " c:int"
+		}
+		for _, key := range slices.Sorted(maps.Keys(byKey)) {
+			state.rows = append(state.rows, key+"="+byKey[key])
+		}
+		return state, slices.Sorted(maps.Values(byKey))
+	}
+	synctest.Test(t, func(t *testing.T) {
+		now, _ := randomState()
+		s := sceneOf(t, now)
+		s.create(named("q", followed+`,"on_error":"stop"`))
+		for range 40 {
+			if r.IntN(2) == 0 {
+				s.must(s.Pause)
+			}
+			var rows []string
+			for range 1 + r.IntN(3) {
+				before := now
+				now, rows = randomState()
+				s.copyTable(before, now)
+			}
+			s.must(s.Resume)
+			if s.wantTable("q", rows...); t.Failed() {
+				t.Fatalf("with %+v, and the status %+v", now, s.status("q"))
+			}
+		}
+	})
+}
+
+// TestColumnCalledWithdrawn: each query whose rows have the column gets a warning, and its advice works.
+func TestColumnCalledWithdrawn(t *testing.T) {
+	t.Parallel()
+	const side = `{"topic":"shop.t","table":true}`
+	const pairs = `"on":[["id","id"]],"left":` + side + `,"right":` + side + `}`
+	first := tableState{"id", "id:int", nil, []string{`1={"id":1}`}}
+	added := tableState{"id", "id:int withdrawn:bool", nil, []string{`1={"id":1,"withdrawn":true}`}}
+	for _, members := range []string{followed, fromW, `"with":{"w":{` + followed + `}},` + fromW, `"join":{"type":"semi",` + pairs} {
+		synctest.Test(t, func(t *testing.T) {
+			s := sceneOf(t, first)
+			s.create(named("w", followed))
+			s.create(named("q", members))
+			s.create(named("pairs", `"join":{`+pairs))
+			s.wantWarnings("q")
+			s.copyTable(first, added)
+			s.wantWarnings("pairs") // the column is inside of "left" and "right"
+			s.wantWarnings("q", "also marks deleted rows")
+			warnings, err := s.Validate(t.Context(), []byte(named("new", members)))
+			if s.check(err); len(warnings) != 1 {
+				t.Fatalf("%s gets the warnings %q", members, warnings)
+			}
+			advice := regexp.MustCompile(`"select": (\{.*\})`).FindStringSubmatch(warnings[0])
+			s.check(s.send(s.Rebuild, named("q", members+`,"select":`+advice[1])))
+			s.wantTable("q", `{"id":1,"is_withdrawn":true}`)
+			s.wantWarnings("q")
+			s.commit(`1=`)
+			if rows := s.rowsOf("q"); rows[len(rows)-1] != `{"id":1,"is_withdrawn":null,"withdrawn":true}` {
+				t.Errorf("%s has the results %s", members, rows)
+			}
+		})
+	}
+}
