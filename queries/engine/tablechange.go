@@ -18,6 +18,7 @@ type describedTable struct {
 	version uint64 // of the document
 	shape   uint64 // see bus.TopicCut.Shape
 	stopped bool
+	changed bool // present does not fit the plan
 	present *spec.SourceTable
 	// held means that the table does not fit the plan at the job's cut, or that this is not known.
 	held bool
@@ -35,13 +36,11 @@ func (c *cuts) checkTables(o *cutOrigin) error {
 		if err := c.describe(o, m); err != nil {
 			return fmt.Errorf("read the columns of the table of %s: %w", m, err)
 		}
-		var own plan.TableChange
-		own.Compare(m.source, m.table.present)
 		// The description may be newer than the cut, or older if another replica has answered.
 		at := o.cut.Topics[m.topicID]
 		unsure := at.Whole && at.Shape != 0 && at.Shape != m.table.shape
-		m.table.held, o.unsure = unsure || own.Effect != plan.Unaffected, unsure || o.unsure
-		if own.Effect != plan.Unaffected && !m.table.stopped {
+		m.table.held, o.unsure = unsure || m.table.changed, unsure || o.unsure
+		if m.table.changed && !m.table.stopped {
 			change.Compare(m.source, m.table.present)
 			o.wait = CutWait{Source: o.source, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
 		}
@@ -62,6 +61,9 @@ func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
 	m.table = describedTable{
 		version: doc.Version, shape: t.Shape, stopped: t.State == tablestore.Stopped, present: DescribeTable(m.topic, &t),
 	}
+	var change plan.TableChange
+	change.Compare(m.source, m.table.present)
+	m.table.changed = change.Effect != plan.Unaffected
 	return nil
 }
 

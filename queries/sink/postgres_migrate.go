@@ -201,8 +201,8 @@ func (t *tableWriter) migrate(ctx context.Context, tx *transaction, sweeps bool)
 	return cleared, err
 }
 
-// checkCleared returns an error if the table has more than the live rows. The others belong to another writer, and would
-// keep the null that the migration has given them.
+// checkCleared returns an error if the table has more than the live rows. The others belong to another writer, and
+// would keep the null that the migration has given them.
 func (t *tableWriter) checkCleared(ctx context.Context, tx *transaction, live rowSet) error {
 	var rows int64
 	if err := tx.scan(ctx, []any{&rows}, "select count(*) from "+t.table.Sanitize()); err != nil || rows <= live.count() {
