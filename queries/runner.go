@@ -160,9 +160,9 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	}
 	return engine.NewJob(engine.Config{
 		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
-		StateNumbers: r.query.StateNumbers,
-		SkipDeleted:  failure.Deleted && failure.Resumes < r.query.Resumes,
-		Plan:         p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
+		StateNumbers: r.query.StateNumbers, Tables: tablesOf(r.query),
+		SkipDeleted: failure.Deleted && failure.Resumes < r.query.Resumes,
+		Plan:        p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
 		Options: u.Options, Peers: u.peersOf(r.query), Report: u.reporter(r),
 		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded,
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },

@@ -38,6 +38,9 @@ func (u *runner) awaitCaughtUp(ctx context.Context, r *queryRun, v *catalogue.Qu
 		var backlog writers.Backlog
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *engine.Checkpoint) (ready bool, err error) {
+			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesOf(q) {
+				return false, nil // it has adopted other columns, which its results do not have yet
+			}
 			if saved.Completed || q.Parsed == nil || q.Paused || u.hasFailed(q) {
 				return saved.CatchUp == nil, nil
 			}

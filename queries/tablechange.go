@@ -222,7 +222,8 @@ func (m *Manager) misfitWarning(reader string, writer *catalogue.Query, problem 
 		`%s%s; adapt the spec with "leat query edit %s --rebuild"`, writer.Name, problem, strings.Join(renames, ""), reader)
 }
 
-// tablesOf returns sink.Config.Tables for a version.
+// tablesOf returns a text that identifies the keys and columns of the tables that a version reads at cuts, directly or
+// through other queries. It is empty if there are none.
 func tablesOf(v *catalogue.Query) string {
 	var shapes []any
 	for _, s := range v.Parsed.Topics() {

@@ -40,6 +40,8 @@ type Checkpoint struct {
 	// WholeMs is the time of the database at that round, see bus.Cut.ClockMs. It is absent if the query also reads topics
 	// that have no cuts.
 	WholeMs int64 `json:"whole_ms,omitempty"`
+	// WholeTables is Config.Tables of the job that has ended that round. Release 0.4 does not write it.
+	WholeTables string `json:"whole_tables,omitempty"`
 	// Advanced is the watermark up to which all windows have been emitted; absent before the first. While closing
 	// windows takes several epochs, the watermark of the sources is ahead of it.
 	Advanced *int64 `json:"advanced,omitempty"`

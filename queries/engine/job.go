@@ -37,6 +37,8 @@ type Config struct {
 	// dataflow.Graph.NumberState; nil = the numbers of Plan.
 	StateNumbers []int
 	Clock        Clock
+	// Tables identifies the keys and columns of the tables that Plan was made for, see Checkpoint.WholeTables.
+	Tables string
 	// SkipDeleted continues after source records that were deleted before they were read. Otherwise they are an error.
 	SkipDeleted bool
 	// Options may be zero.
@@ -113,6 +115,7 @@ type Job struct {
 	changes changes
 	catchUp catchUp
 	rounds  rounds
+	tables  string // Config.Tables
 	time    timeKeeper
 	quiet   quietEpochs
 	growth  growth
@@ -140,6 +143,7 @@ func NewJob(c Config) *Job {
 			logger: c.Options.Logger,
 		},
 		reports: c.Report, writers: c.Writers, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
+		tables: c.Tables,
 	}
 	if c.Plan.Needs04() { // it was created after the last node had been upgraded
 		j.upgraded = nil

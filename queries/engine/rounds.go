@@ -18,6 +18,7 @@ type rounds struct {
 	results log.Offset // of the first result of the current epoch
 	whole   log.Offset // Checkpoint.Whole; it may be within the current epoch
 	clockMs int64      // Checkpoint.WholeMs
+	tables  string     // Checkpoint.WholeTables
 }
 
 // beginRounds is called when the transactions of earlier jobs have all been applied or refused.
@@ -29,7 +30,8 @@ func (j *Job) beginRounds() error {
 	if err != nil {
 		return fmt.Errorf("look at the results: %w", err)
 	}
-	j.rounds = rounds{results: p.Next, whole: *j.store.saved.Whole, clockMs: j.store.saved.WholeMs}
+	saved := &j.store.saved
+	j.rounds = rounds{results: p.Next, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables}
 	if j.plan.StopOnError { // a row that only a part of a transaction has must not stop the query
 		j.gathers = 0
 	}
@@ -80,6 +82,7 @@ func (j *Job) endRound() {
 		return
 	}
 	j.noteWhole(false)
+	j.rounds.tables = j.tables
 	clock := dataflow.MaxTime
 	if j.graph.Timed() {
 		clock = j.time.Time
@@ -108,7 +111,7 @@ func (j *Job) owesWhole() bool {
 	if j.store.pending != nil {
 		last = &j.store.pending.next
 	}
-	return j.rounds.whole > *last.Whole
+	return j.rounds.whole > *last.Whole || j.rounds.tables != last.WholeTables
 }
 
 // commitWhole sets Whole in the checkpoint of an epoch that is about to be committed.
@@ -117,6 +120,6 @@ func (j *Job) commitWhole(next *Checkpoint) {
 		return
 	}
 	j.noteWhole(next.Completed)
-	next.Whole, next.WholeMs = new(j.rounds.whole), j.rounds.clockMs
+	next.Whole, next.WholeMs, next.WholeTables = new(j.rounds.whole), j.rounds.clockMs, j.rounds.tables
 	j.rounds.results += log.Offset(j.epoch.results.Count)
 }
