@@ -10,6 +10,12 @@ type Trace struct {
 
 // TraceOf returns the trace of a table. It ignores a stored description that is of another table, as after an edit.
 func TraceOf(name string, stored store.Table) Trace {
+	switch name {
+	case stored.Name:
+		return Trace{Name: name, ID: stored.ID, Renamed: stored.Renamed}
+	case stored.Renamed:
+		return Trace{Name: name, ID: stored.ID}
+	}
 	return Trace{Name: name}
 }
 

@@ -208,8 +208,12 @@ func (r *run) storePiece(p *piece) error {
 	c, t := r.copy, r.copy.table
 	switch {
 	case p.problem != "":
+		from := c.from
 		if err := r.inspect(t); err != nil {
 			return err
+		}
+		if c.from != from { // the table has been renamed, and the next reader uses the new name
+			return r.save()
 		}
 		if r.copy == c && t.isPartlyCopied() {
 			r.copyAgain(t, partitionsChanged)

@@ -30,9 +30,10 @@ type catalog struct {
 	own         uint32
 	inserts     insertsPublication // it does not change after prepareInserts
 
-	mu     sync.Mutex // held during an observation
-	serial uint64
-	former []member // as repairPublication has last read them
+	mu      sync.Mutex // held during an observation
+	serial  uint64
+	locator locator
+	former  []member // as repairPublication has last read them
 }
 
 func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {
@@ -59,7 +60,8 @@ type observation struct {
 type observed struct {
 	pgcatalog.Relation
 	table    *table
-	serial   uint64 // greater in a later observation
+	trace    source.Trace // as of this observation
+	serial   uint64       // greater in a later observation
 	snapshot snapshot
 	horizon  uint64 // all transactions with a lower ID had ended
 	// labels has a word for each value of the enums in its columns, and for each composite type, sorted. Release 0.4
@@ -68,12 +70,16 @@ type observed struct {
 	problem string // why it cannot be followed, and what helps; "" if it can
 }
 
-// observe describes tables. It first adds them to the source's own publication or removes them, if necessary.
+// observe describes tables, or all tables of the run if one of them has another name.
+// It first adds them to the source's own publication or removes them, if necessary.
 func (c *catalog) observe(ctx context.Context, tables []*table) (seen observation, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if seen, err = c.read(ctx, tables); err != nil {
 		return seen, err
+	}
+	if len(seen.tables) > len(tables) {
+		tables = c.locator.tables
 	}
 	refusals := map[uint32]error{}
 	changed, err := c.repairPublication(ctx, seen, refusals)
@@ -116,13 +122,15 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 		relations   []pgcatalog.Relation
 		rows        [][]string
 	)
-	for _, t := range tables {
-		names = append(names, t.Name)
-		selections = append(selections, t.omission.selection)
-	}
 	err = c.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ").Close(); err != nil {
 			return err
+		}
+		if tables, names, err = c.locator.locate(ctx, conn, tables); err != nil {
+			return err
+		}
+		for _, t := range tables {
+			selections = append(selections, t.omission.selection)
 		}
 		if relations, err = pgcatalog.Describe(ctx, conn, names, c.publication, selections...); err != nil {
 			return err
@@ -152,7 +160,7 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 		}
 		seen.tables = append(seen.tables, observed{
 			Relation: r, table: tables[i], serial: c.serial, snapshot: visible, horizon: horizon,
-			labels: slices.Sorted(strings.FieldsSeq(rows[i][4])), problem: problemOf(r),
+			labels: slices.Sorted(strings.FieldsSeq(rows[i][4])), problem: problemOf(r), trace: c.locator.traces[tables[i]],
 		})
 	}
 	return seen, nil
@@ -161,7 +169,8 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 // problemOf returns the first problem of a table that is not a warning, or "".
 func problemOf(r pgcatalog.Relation) string {
 	if r.OID == 0 {
-		return fmt.Sprintf(`table %s has been dropped or renamed: create it again, or remove it from "tables"`, r.Name)
+		return fmt.Sprintf("table %s has been dropped, or has taken the name of another table of the source: create it "+
+			"again, or remove it from the source with leat source edit --remove", r.Name)
 	}
 	for _, p := range r.Problems {
 		if p.Warning {

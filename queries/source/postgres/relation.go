@@ -122,6 +122,8 @@ func (r *run) findTable(rel *relation) *table {
 	unquoted := func(name string) string { return strings.ReplaceAll(name, `"`, "") }
 	name := unquoted(rel.Namespace + "." + rel.RelationName)
 	for _, is := range []func(*table) bool{
+		// After tables have swapped their names, one that waits for its copy has the former OID of another.
+		func(t *table) bool { return t.detail.Shape.OID == rel.RelationID && t.storesAll() },
 		func(t *table) bool { return t.detail.Shape.OID == rel.RelationID && t.state != store.Stopped },
 		func(t *table) bool { return t.seen.OID == rel.RelationID },
 		func(t *table) bool { return unquoted(t.seen.Name) == name },

@@ -18,6 +18,7 @@ import (
 type rowWatch struct {
 	control *control
 	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
+	vacated string   // see run.vacatedNames
 	digest  string   // of the rows when the watch began
 	// dependents has the positions in tables of those that depend on a type, a publication or a member of it, by its OID.
 	dependents map[uint32][]int
@@ -44,8 +45,9 @@ func (k *Kind) openRowWatch(ctx context.Context, connection string) (*rowWatch, 
 	return &rowWatch{control: &control{timeout: k.config.Timeout, version: pgcatalog.MajorVersion(conn), conn: conn}}, nil
 }
 
-// locateSQL finds the rows for the tables $1 and the publications $2 and $3. Its last column has pairs for
-// rowWatch.dependents, and the others are the arguments of rowSets. The OIDs of users' types begin at 16384.
+// locateSQL finds the rows for the tables $1, the publications $2 and $3, and the vacated names $4. Its last column
+// has pairs for rowWatch.dependents, and the others are the arguments of rowSets.
+// The OIDs of users' types begin at 16384.
 const locateSQL = `
 WITH RECURSIVE below AS (
 	SELECT unnest($1::oid[]) AS oid UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid
@@ -79,6 +81,7 @@ SELECT ARRAY(SELECT place FROM classes),
 	ARRAY(SELECT DISTINCT oid FROM types),
 	ARRAY(SELECT DISTINCT oid FROM composites),
 	ARRAY(TABLE publication) || 0::oid,
+	ARRAY(SELECT (parse_ident(name))[2] FROM json_array_elements_text($4::json) name),
 	(SELECT string_agg(root || ':' || oid, ' ') FROM (TABLE types UNION TABLE composites UNION TABLE above
 		UNION SELECT root, relnamespace FROM above JOIN pg_class USING (oid)
 		UNION SELECT root, publication.oid FROM above, publication) pairs)`
@@ -103,6 +106,8 @@ func rowSets(version int) []rowSet {
 		{"SELECT xmin FROM pg_index WHERE indrelid = ANY (%s) AND indisunique", 3, true},
 		{"SELECT xmin FROM pg_inherits WHERE inhparent = ANY (%s)", 4, true},
 		{"SELECT xmin FROM pg_namespace WHERE oid = ANY (%s)", 5, true},
+		{"SELECT unnest(ARRAY[c.xmin, s.xmin]) FROM pg_class c JOIN pg_namespace s ON s.oid = relnamespace " +
+			"WHERE relname = ANY (%s) AND relpersistence <> 't'", 9, true},
 		{"SELECT xmin, xmax, enumtypid, false FROM pg_enum WHERE enumtypid = ANY (%s)", 6, false},
 		{"SELECT xmin, xmax, oid, false FROM pg_class WHERE oid = ANY (%s)", 7, false},
 		{"SELECT xmin, xmax, attrelid, false FROM pg_attribute WHERE attrelid = ANY (%s) AND attnum > 0", 7, false},
@@ -137,7 +142,7 @@ FROM (SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (%s) r) lock
 
 const digestStatement = "row_versions" // the name under which digestSQL is prepared
 
-// begin watches the rows that some tables have now.
+// begin watches the rows that some tables have now, and those of any table with one of the names in w.vacated.
 func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (state rowState, err error) {
 	oids := make([]string, len(tables))
 	for i, oid := range tables {
@@ -147,7 +152,7 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL").Close(); err != nil {
 			return err
 		}
-		rows, err := query(ctx, conn, locateSQL, "{"+strings.Join(oids, ",")+"}", c.publication, c.inserts.name)
+		rows, err := query(ctx, conn, locateSQL, "{"+strings.Join(oids, ",")+"}", c.publication, c.inserts.name, w.vacated)
 		if err != nil {
 			return err
 		}

@@ -127,6 +127,7 @@ func (r *run) prepare() (err error) {
 		return err
 	}
 	r.catalog = newCatalog(r.control, r.Source, r.Logger)
+	r.catalog.locator = newLocator(r.tables)
 	if err := r.preparePublication(); err != nil {
 		return err
 	}

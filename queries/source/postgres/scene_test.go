@@ -457,7 +457,7 @@ type sharedTest struct {
 }
 
 func sharedTests() []sharedTest {
-	return slices.Concat(keylessTests(), changeTests(), copyTests(), schemaTests(), slotTests(), verifyTests())
+	return slices.Concat(tableTests(), keylessTests(), changeTests(), copyTests(), schemaTests(), slotTests(), verifyTests())
 }
 
 func sameJSON(a, b string) bool {

@@ -77,6 +77,7 @@ func (r *run) observeAll() (seen observation, state rowState, err error) {
 			oids[i] = t.detail.Shape.OID
 		}
 	}
+	r.verifier.watch.vacated = r.vacatedNames()
 	if state, err = r.verifier.watch.begin(r.ctx, oids, r.catalog); err != nil {
 		return seen, state, err
 	}
@@ -247,7 +248,9 @@ func (r *run) finishCheck(result checkResult) error {
 	v := &r.verifier
 	v.checking = false
 	isWatched := func(oid uint32, t *table) bool { return oid == t.seen.OID }
-	if v.outdated = result.changed || !slices.EqualFunc(v.watch.tables, r.tables, isWatched); v.outdated {
+	v.outdated = result.changed || !slices.EqualFunc(v.watch.tables, r.tables, isWatched) ||
+		v.watch.vacated != r.vacatedNames()
+	if v.outdated {
 		return r.save()
 	}
 	r.trust(result)

@@ -93,6 +93,7 @@ func (k *Kind) Run(ctx context.Context, r source.Run) error {
 	k.slots[r.Token] = true
 	k.mu.Unlock()
 	for i, w := range r.Writer.Tables() {
+		k.noteName(r.Tables[i].Name, w)
 		if t := w.Table(); t.State != store.Following || t.Request < r.Tables[i].Request {
 			t.State, t.Request, t.Copied = store.Following, r.Tables[i].Request, 1
 			w.Put(nil, []byte("1"), []byte(`{"id":1}`))

@@ -55,6 +55,16 @@ func (k *Kind) place(t source.Trace) (p source.Place) {
 	return p
 }
 
+// noteName stores where a table is at the beginning of a run.
+func (k *Kind) noteName(name string, w *store.TableWriter) {
+	t := w.Table()
+	p := k.place(source.TraceOf(name, t))
+	if t.Name, t.ID, t.Renamed = name, p.ID, p.Name; p.Name == name {
+		t.Renamed = ""
+	}
+	w.Describe(t)
+}
+
 // Survey implements source.Kind.
 func (k *Kind) Survey(ctx context.Context, s source.Source, traces []source.Trace) (found source.Survey, err error) {
 	named := map[string]bool{}

@@ -49,6 +49,11 @@ type Table struct {
 	Request uint64 `json:"request,omitempty"`
 	// Detail belongs to the kind of the source.
 	Detail json.RawMessage `json:"detail,omitempty"`
+
+	// ID identifies the table in its database, also after a rename; "" if it is unknown or the table is gone. Renamed is
+	// the name that the table had when it was last seen, if that is not Name.
+	ID      string `json:"id,omitempty"`
+	Renamed string `json:"renamed,omitempty"`
 }
 
 // Column describes a member of the rows.

@@ -1,0 +1,132 @@
+//go:build linux
+
+package postgres
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"leat/internal/testenv"
+	"leat/queries/source"
+	"leat/queries/source/store"
+)
+
+func tableTests() []sharedTest {
+	return []sharedTest{
+		{name: "a renamed table is followed until another takes its name", run: testRenamedTable},
+		{name: "an edit gives the topic to the new name without a copy", run: testEditAfterRename},
+		{name: "tables that swap their names swap their topics", run: testSwappedNames},
+		{name: "a copy continues under the new name", run: testRenameDuringCopy},
+		{name: "a survey finds the tables of a schema", run: testSurvey},
+	}
+}
+
+func testRenamedTable(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, orders, "orders")
+	s.config.Poll = time.Hour
+	s.follow()
+	s.sql("CREATE SCHEMA a" + s.schema)
+	want := "copy 1, copy 2"
+	for i, step := range []struct{ sql, name string }{
+		{"ALTER TABLE orders RENAME TO sold", "@.sold"},
+		{"CREATE VIEW orders AS SELECT id FROM sold", "@.sold"},
+		{`ALTER TABLE sold RENAME TO "Sold"; ALTER TABLE "Sold" SET SCHEMA a@`, `a@."Sold"`},
+		{"ALTER SCHEMA a@ RENAME TO b@", `b@."Sold"`},
+	} {
+		name := strings.ReplaceAll(step.name, "@", s.schema)
+		if i == 2 {
+			s.stop()
+		}
+		s.sql(strings.ReplaceAll(step.sql, "@", s.schema) + "; UPDATE " + name + " SET total = total + 1 WHERE id = 1")
+		if want += ", update 1"; i == 2 {
+			s.start()
+		}
+		s.awaitRows("orders", "TABLE "+name)
+		s.wantOperations("orders", want)
+		s.awaitTrue("the new name is stored", func() bool { return s.table("orders").Renamed == name })
+	}
+	s.sql("DROP VIEW orders")
+	s.catchUp()
+	s.sql("CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (7)")
+	s.awaitEqual()
+	if s.wantReason("orders", "replaced"); s.table("orders").Renamed != "" {
+		t.Fatalf("%+v", s.table("orders"))
+	}
+}
+
+func testEditAfterRename(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, orders+parts, "orders", "parts").follow()
+	s.stop()
+	s.sql(`ALTER TABLE orders RENAME TO sold; INSERT INTO sold VALUES (3, 30); CREATE TABLE orders (n int PRIMARY KEY);
+		ALTER TABLE parts RENAME TO pieces; DELETE FROM pieces WHERE id = 1`)
+	s.source.Tables[0].Name, s.source.Tables[1].Name = s.schema+".sold", s.schema+".pieces"
+	s.follow()
+	s.wantOperations("orders", "copy 1, copy 2, insert 3")
+	s.wantOperations("parts", "copy 1, copy 11, delete 1")
+}
+
+func testSwappedNames(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, `CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (LIKE a INCLUDING ALL);
+		INSERT INTO a VALUES (1); INSERT INTO b VALUES (2)`, "b", "a").follow()
+	s.sql("ALTER TABLE a RENAME TO x; ALTER TABLE b RENAME TO a; ALTER TABLE x RENAME TO b; INSERT INTO a VALUES (3)")
+	s.awaitEqual()
+	s.sql("ALTER TABLE a RENAME TO x; INSERT INTO x VALUES (4)")
+	s.awaitRows("a", "TABLE x")
+	s.sql("ALTER TABLE b RENAME TO a; INSERT INTO a VALUES (5)")
+	s.awaitState("b", store.Stopped, "create it again")
+	s.awaitRows("a", "TABLE a")
+	s.sql("ALTER TABLE x RENAME TO b; INSERT INTO a VALUES (6); INSERT INTO b VALUES (7)")
+	s.awaitEqual()
+}
+
+func testRenameDuringCopy(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, notes+"INSERT INTO notes SELECT i, i, repeat('x', 1500) FROM generate_series(1, 3000) i",
+		"notes")
+	s.config.ChunkBytes = 256 << 10
+	wait, release := s.holdRecords()
+	s.start()
+	wait()
+	s.sql("ALTER TABLE notes RENAME TO memos")
+	release()
+	s.awaitRows("notes", "TABLE memos")
+	if n := len(s.records("notes")); n != 3000 {
+		t.Fatalf("the topic has %d records", n)
+	}
+}
+
+func testSurvey(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, "CREATE TABLE theirs (id int PRIMARY KEY)")
+	s.sql(strings.ReplaceAll(`CREATE ROLE @ LOGIN REPLICATION; GRANT ALL ON SCHEMA @ TO @; GRANT SELECT ON theirs TO @;
+		GRANT CREATE ON DATABASE `+s.sql("SELECT current_database()")+` TO @; SET ROLE @;`+orders+parts+`
+		CREATE TABLE keyless (n int); CREATE VIEW seen AS SELECT 1; CREATE TABLE tmp_1 (LIKE orders INCLUDING ALL);
+		CREATE TABLE "Mixed" (LIKE orders INCLUDING ALL); CREATE TABLE leat_sinks (sink text PRIMARY KEY);
+		CREATE TABLE totals (id int PRIMARY KEY); COMMENT ON TABLE totals IS 'Created by Leat, which adds';
+		CREATE TABLE users (id int PRIMARY KEY, pin text); CREATE TABLE users_new (LIKE users INCLUDING ALL);
+		CREATE PUBLICATION @ FOR TABLE orders, users; RESET ROLE`, "@", s.schema))
+	s.address += "&user=" + s.schema
+	s.source.Schemas, s.source.Except = []string{strings.ToUpper(s.schema), "absent"}, []string{s.schema + ".t*_*", "Mixed"}
+	s.source.Tables = []source.Table{{Name: s.schema + ".users", Exclude: []string{"pin"}}, {Name: s.schema + ".gone"}}
+	// After a restore, the OID of a table may be that of another one.
+	traces := []source.Trace{{Name: s.schema + ".users"}, {Name: s.schema + ".gone", ID: s.sql("SELECT 'orders'::regclass::oid") + ":3"}}
+	survey := func(tables string, problems ...string) {
+		t.Helper()
+		found, err := New(s.config).Survey(t.Context(), s.source, traces)
+		s.check(err)
+		var names []string
+		for _, table := range found.Tables {
+			names = append(names, strings.TrimPrefix(table.Name, s.schema+"."))
+		}
+		fits := fmt.Sprint(names, found.Absent) == tables+" [absent]" && len(found.Problems) == len(problems)
+		for i := 0; fits && i < len(problems); i++ {
+			fits = found.Problems[i].Warning && strings.Contains(fmt.Sprint(found.Problems[i]), problems[i])
+		}
+		if !fits || found.Places[0].ID == "" || found.Places[1] != (source.Place{}) {
+			t.Fatalf("%v\n%+v\n%+v", names, found.Problems, found.Places)
+		}
+	}
+	survey("[orders parts]", "no primary key", "only its owner", "looks like a copy")
+	s.source.Options = map[string]string{publicationOption: s.schema}
+	survey("[orders]", "no primary key", "publish_via_partition_root", "ADD TABLE "+s.schema+".theirs", "looks like a copy")
+}
