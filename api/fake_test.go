@@ -333,6 +333,7 @@ type fakeQueries struct {
 type fakeQuery struct {
 	alter     func(*queries.Status) // if set, changes what the status says
 	noRows    *monitor.Wait
+	stale     *monitor.Stale
 	spec      []byte
 	touched   queries.Touched
 	rows      []json.RawMessage

@@ -36,6 +36,7 @@ func joined(q *fakeQuery) {
 			StateBytes: 7, StateMemoryBytes: 3, StateDiskBytes: 5, StateMisses: 9, StateWarning: "nearly full",
 		}
 		status.LateBytes, status.Now = 11, &queries.NowStatus{TimeMs: 1000, DueMs: new(int64(2500))}
+		status.Stale = &monitor.Stale{AgeMs: 1500, Wait: monitor.Wait{Reason: "source_paused"}}
 		status.Waiting = []monitor.Wait{{Reason: "sink"}}
 		status.Sinks = []queries.SinkStatus{
 			{Log: "results", Kind: "kv", Name: "n", SinkProgress: queries.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
@@ -115,7 +116,7 @@ func TestMetricsCount(t *testing.T) {
 		"leat_http_requests_total", "leat_partition_next_offset", "leat_shard_queued_bytes", "leat_ready", "leat_query_rows_total",
 		"leat_query_running", "leat_query_failed", "leat_query_state_bytes", "leat_query_log_bytes", "leat_query_lag_records", "leat_query_lag_seconds",
 		"leat_query_state_memory_bytes", "leat_query_state_disk_bytes", "leat_query_state_misses_total", "leat_query_state_near_limit",
-		"leat_query_now_due_seconds", "leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting", "leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
+		"leat_query_stale_seconds", "leat_query_now_due_seconds", "leat_query_holds", "leat_query_watermark_seconds", "leat_query_waiting", "leat_query_sink_written_total", "leat_query_sink_lag_rows", "leat_query_sink_skipped_total",
 	} {
 		for _, m := range families[name].GetMetric() {
 			got[seriesOf(name, m)] = m.GetGauge().GetValue() + m.GetCounter().GetValue()
@@ -132,6 +133,7 @@ func TestMetricsCount(t *testing.T) {
 		"leat_ready":                                                              1,
 		"leat_query_rows_total q in":                                              2,
 		"leat_query_rows_total q filtered":                                        1,
+		"leat_query_stale_seconds q source_paused":                                1.5,
 		"leat_query_waiting q sink":                                               1,
 		"leat_query_waiting q partition":                                          0,
 		"leat_query_sink_written_total results q":                                 4,

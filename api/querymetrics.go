@@ -30,6 +30,8 @@ func queryMetrics() []metric {
 		{"leat_query_sink_lag_rows", "gauge", sink, "Rows that the sink has yet to write."},
 		{"leat_query_sink_skipped_total", "counter", sink, "Rows that the sink could not write, and has passed over."},
 		{"leat_query_sink_written_total", "counter", sink, "Rows that the sink has written."},
+		{"leat_query_stale_seconds", "gauge", []string{"query", "reason"},
+			"Age of a result that does not follow its database; absent while the result is fresh."},
 		{"leat_query_state_bytes", "gauge", query, "Size of the query's state: its memory if none of it is on disk."},
 		{"leat_query_state_copy_bytes", "gauge", query, "Files of this node's local copy of the state."},
 		{"leat_query_state_copy_lag_records", "gauge", query, "Records of the state's log that this copy lacks."},
@@ -71,6 +73,9 @@ func (c *collector) collectQueries(out chan<- prometheus.Metric) {
 		gauge("leat_query_log_bytes", float64(q.DeadBytes), q.Name, "dead")
 		if q.Now != nil && q.Now.DueMs != nil {
 			gauge("leat_query_now_due_seconds", float64(*q.Now.DueMs)/1000, q.Name)
+		}
+		if q.Stale != nil {
+			gauge("leat_query_stale_seconds", float64(q.Stale.AgeMs)/1000, q.Name, q.Stale.Reason)
 		}
 		waiting := q.Rows.Waiting // these rows may still be filtered out, and a counter must never decrease
 		for what, n := range map[string]int64{

@@ -8,6 +8,7 @@ import (
 
 	"leat/api/httperror"
 	"leat/cluster/kv"
+	"leat/queries/monitor"
 )
 
 func TestView(t *testing.T) {
@@ -99,5 +100,35 @@ func TestNamespaces(t *testing.T) {
 	}
 	if err := n.Room(shard); err != nil {
 		t.Error(err)
+	}
+}
+
+func (f *fakeQueries) Stale(name string) *monitor.Stale {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if q, err := f.get(name); err == nil {
+		return q.stale
+	}
+	return nil
+}
+
+// TestStaleView: an answer says that the view is stale, but only a token that may read the status learns the details.
+func TestStaleView(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(c *Config) { c.Tokens = tokens(t, "root:viewer@view") })
+	const root, viewer = "Authorization: Bearer root", "Authorization: Bearer viewer"
+	s.want(201, "", "POST", "/queries", `{"name":"q","source":{"topic":"t"}}`, root)
+	s.queries.change("q", func(q *fakeQuery) {
+		q.rows = append(q.rows, []byte(`{"flight":"a"}`))
+		q.stale = &monitor.Stale{AsOfMs: 7, AgeMs: 5, Wait: monitor.Wait{Reason: "table_stopped", Message: "secret"}}
+	})
+	for _, query := range []string{"key=a", "key=missing", "limit=1"} {
+		for _, token := range []string{root, viewer} {
+			a := s.do("GET", "/queries/q/view?"+query, http.NoBody, token)
+			if !strings.Contains(a.body, `"stale":{"as_of_ms":7,"age_ms":5,"reason":"table_stopped","message":"`) ||
+				strings.Contains(a.body, "secret") != (token == root) {
+				t.Errorf("%s with %s: %s", query, token, a.body)
+			}
+		}
 	}
 }

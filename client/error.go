@@ -32,6 +32,8 @@ type Error struct {
 
 	// SourceProblems are those of the spec of a source, with the warnings at the end.
 	SourceProblems []SourceProblem
+	// Stale is set if a row was not found in a view that is stale.
+	Stale *Stale
 
 	undone bool // the request was certainly not executed, and a retry may succeed
 }
@@ -112,6 +114,7 @@ func refusal(server *url.URL, status int, body []byte) *Error {
 		Written   int       `json:"written"` // records of a call that was done in part
 		Line      int       `json:"line"`
 		Problems  []Problem `json:"problems"`
+		Stale     *Stale    `json:"stale"`
 	}
 	readable := json.Unmarshal(body, &content) == nil
 	if content.Error == "" && content.Number != 0 {
@@ -122,7 +125,7 @@ func refusal(server *url.URL, status int, body []byte) *Error {
 			Message: fmt.Sprintf("the server answered %d %s and no explanation", status, http.StatusText(status))}
 	}
 	e := &Error{Status: status, Code: content.Error, Message: content.Message, Problems: content.Problems,
-		Line: content.Line, JSON: body,
+		Line: content.Line, JSON: body, Stale: content.Stale,
 		undone: content.Retryable && content.Error != "unknown_outcome" && content.Written == 0}
 	if e.Code == "invalid_source" {
 		var of struct{ Problems []SourceProblem }

@@ -100,6 +100,7 @@ type Query struct {
 
 	Error    any             `json:"error"`
 	Waiting  []Wait          `json:"waiting"`
+	Stale    *Stale          `json:"stale"` // nil if the result is fresh
 	Warnings []string        `json:"warnings"`
 	Spec     json.RawMessage `json:"spec"`
 	// Text is the spec as it was written, if that had comments or line breaks. Only Get returns it.

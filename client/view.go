@@ -17,6 +17,8 @@ type View struct {
 	// If the query has keys and none were given, Row is nil, and these are as in the first ViewPage.
 	Rows []json.RawMessage `json:"rows,omitempty"`
 	Next string            `json:"next,omitempty"`
+	// Stale is nil if the view is fresh.
+	Stale *Stale `json:"stale,omitempty"`
 }
 
 // View returns the latest row of a group. keys has a value for each group_by field, as text or JSON. windowStart
@@ -63,6 +65,8 @@ type ViewPage struct {
 	Next string            `json:"next"` // "" if there are no more
 	// Warnings say why the filter may not select the rows that were meant.
 	Warnings []string `json:"warnings,omitempty"`
+	// Stale is nil if the view is fresh.
+	Stale *Stale `json:"stale,omitempty"`
 }
 
 // ViewInOrder returns the latest rows of all groups, sorted.
@@ -84,9 +88,10 @@ func (q Queries) ExportView(
 type ViewDownload struct {
 	Offset   string   // see ExportView
 	Warnings []string // see ViewPage
+	Stale    *Stale   // nil if the view was fresh
 }
 
-// DownloadView is like ExportView, but also returns the warnings about the filter.
+// DownloadView is like ExportView, but also returns the warnings about the filter, and the age of a stale view.
 func (q Queries) DownloadView(
 	ctx context.Context, name string, order ViewOrder, format string, to io.Writer,
 ) (done ViewDownload, err error) {
@@ -99,6 +104,7 @@ func (q Queries) DownloadView(
 	defer response.Body.Close()
 	done.Offset = response.Header.Get("Leat-Offset")
 	_ = json.Unmarshal([]byte(response.Header.Get("Leat-Warnings")), &done.Warnings) // the header is usually absent
+	_ = json.Unmarshal([]byte(response.Header.Get("Leat-Stale")), &done.Stale)       // likewise
 	return done, (&counted{to: to}).download(response)
 }
 
@@ -114,6 +120,9 @@ type ViewChange struct {
 	Row json.RawMessage `json:"row,omitempty"`
 	// Offset means that the rows so far are those of the view at one moment. FollowView can continue from there.
 	Offset string `json:"offset,omitempty"`
+	// Stale comes with Offset while the view is stale. A step with an Offset also follows when the view becomes stale or
+	// fresh, or gets another reason, although no row has changed.
+	Stale *Stale `json:"stale,omitempty"`
 }
 
 // ViewFollower receives the rows of a view and their changes. It is not safe for concurrent use, except for Close.
@@ -121,6 +130,7 @@ type ViewFollower struct {
 	*resumable
 	order  ViewOrder
 	offset string
+	stale  string // the reason that the last step with an Offset had; "" if the view was fresh
 }
 
 // FollowView follows the rows of a view that order selects; its Limit and After have to be zero. Without an offset, the
@@ -159,10 +169,12 @@ func (f *ViewFollower) Next() (ViewChange, error) {
 		case line.Meta.Reset:
 			return line.Meta, nil
 		case line.Consistent.Offset != "":
-			f.offset = line.Consistent.Offset
+			f.reach(line.Consistent)
 			return line.Consistent, nil
 		case line.Heartbeat.Offset != "":
-			f.offset = line.Heartbeat.Offset
+			if f.reach(line.Heartbeat) {
+				return line.Heartbeat, nil
+			}
 		case line.Key != "":
 			if string(line.Row) == "null" {
 				line.Row = nil
@@ -170,4 +182,13 @@ func (f *ViewFollower) Next() (ViewChange, error) {
 			return line.ViewChange, nil
 		}
 	}
+}
+
+// reach notes a step with an Offset. It reports whether the view has become stale or fresh, or has another reason.
+func (f *ViewFollower) reach(c ViewChange) (changed bool) {
+	before := f.stale
+	if f.offset, f.stale = c.Offset, ""; c.Stale != nil {
+		f.stale = c.Stale.Reason
+	}
+	return f.stale != before
 }

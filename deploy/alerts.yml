@@ -20,6 +20,15 @@ groups:
           summary: Source {{ $labels.source }} has stopped following {{ $value }} of its tables.
           description: '"leat source show {{ $labels.source }}" has the reason and the remedy for each table.'
 
+      - alert: LeatResultIsStale
+        # Set the limit to the age that the readers of the views can accept.
+        expr: max by (cluster, query, reason) (leat_query_stale_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The result of query {{ $labels.query }} is {{ $value | humanizeDuration }} old ({{ $labels.reason }}).
+          description: '"leat query show {{ $labels.query }}" has the cause and the remedy.'
+
       - alert: LeatSourceRetainsWAL
         # Set the limit to a fraction of the free space on the disk of the database.
         expr: max by (cluster, source) (leat_source_wal_retained_bytes) > 1024 * 1024 * 1024

@@ -16,6 +16,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/retention"
 	"leat/queries/sink"
+	"leat/queries/source"
 	"leat/queries/supervisor"
 	"leat/queries/view"
 )
@@ -56,6 +57,8 @@ type ManagerConfig struct {
 	Upgraded func(context.Context) bool
 	// After04 reports whether all nodes have a release after 0.4; nil = they have.
 	After04 func(context.Context) bool
+	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
+	SourceProgress func(name string) (source.Progress, error)
 	// Options apply to all jobs. They may be zero.
 	Options engine.Options
 	// StateBytes limits the memory for the state of all queries on this node together. A query
@@ -87,6 +90,7 @@ type Manager struct {
 	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
 	progress  progressReader
 	tasks     *semaphore.Weighted // limits the tasks that this node computes for others
+	viewAges  viewAges
 }
 
 // NewManager makes a manager. Nothing runs before Run is called.
@@ -154,6 +158,7 @@ func (m *Manager) Jobs() (map[string]uint64, error) {
 // cannot be read does not affect other queries.
 func (m *Manager) reconcile(ctx context.Context) error {
 	list, failed := m.catalogue.All()
+	m.viewAges.keep(list)
 	wanted := map[string]bool{}
 	var tasks []supervisor.Task[*queryRun]
 	for _, q := range list {

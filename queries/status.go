@@ -43,6 +43,7 @@ type Status struct {
 	Checkpoint CheckpointStatus `json:"checkpoint"`
 	Error      string           `json:"error,omitempty"`
 	Waiting    []monitor.Wait   `json:"waiting,omitempty"` // also in Warnings, as text
+	Stale      *monitor.Stale   `json:"stale,omitempty"`   // absent if the result is fresh
 	Warnings   spec.Warnings    `json:"warnings,omitempty"`
 	CreatedMs  int64            `json:"created_ms"`
 	Spec       json.RawMessage  `json:"spec"`
@@ -197,8 +198,8 @@ func (m *Manager) List(ctx context.Context) []Status {
 	return list
 }
 
-// status returns the status of a query. LagMs is only set if ages is true, because it requires
-// reading records.
+// status returns the status of a query. LagMs and Stale are only set if ages is true, because they require reading
+// records.
 func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
@@ -249,7 +250,9 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if err := m.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
 	}
-	err = m.addReads(&s, q)
+	if err = m.addReads(&s, q); ages && q.Role == catalogue.Current {
+		m.addStale(&s, q)
+	}
 	return s, err
 }
 

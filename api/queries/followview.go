@@ -10,6 +10,7 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/monitor"
 	"leat/queries/view"
 )
 
@@ -22,6 +23,8 @@ import (
 //	{"heartbeat":{"offset":"7-2-176…"}}      likewise, after a time without changes
 //	{"ok":false,"error":…}                   last, of an error
 //
+// While the view is stale, "consistent" and "heartbeat" also have the member "stale".
+//
 // A key is a string, because JavaScript would round large numbers in an array, and so merge different keys.
 //
 // As server-sent events, a change is the data of an unnamed event, and the others are the data of events with their
@@ -32,6 +35,7 @@ type viewStream struct {
 	*transport.Stream
 	feed    *view.Feed
 	pending bool // the last event does not end a round
+	stale   func() *monitor.Stale
 }
 
 // errEnded means that the client is gone, or that the stream has got its last event.
@@ -69,10 +73,17 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 	if req.Method() == http.MethodHead {
 		feed.Close()
 	}
-	base := req.UntilShutdown()
+	base, explains := req.UntilShutdown(), h.mayExplain(req, r.query)
+	stale := func() *monitor.Stale {
+		s := h.queries.Stale(r.query)
+		if s != nil && !explains {
+			return s.WithoutDetails()
+		}
+		return s
+	}
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {
 		defer feed.Close()
-		(&viewStream{Stream: s, feed: feed, pending: true}).run(base, r.query)
+		(&viewStream{Stream: s, feed: feed, pending: true, stale: stale}).run(base, r.query)
 	})
 }
 
@@ -120,11 +131,16 @@ func (s *viewStream) send(c view.Change) error {
 	return nil
 }
 
-// mark adds an event with the offset.
+// mark adds an event with the offset, and with the age of a stale view.
 func (s *viewStream) mark(event string) {
 	offset := s.feed.Offset()
 	s.TextID(offset)
-	s.Event(event, fmt.Appendf(nil, `{"offset":%q}`, offset))
+	data := fmt.Appendf(nil, `{"offset":%q`, offset)
+	if stale := s.stale(); stale != nil {
+		text, _ := codecs.MarshalJSON(stale) // cannot fail
+		data = append(append(data, `,"stale":`...), text...)
+	}
+	s.Event(event, append(data, '}'))
 	s.pending = false
 }
 

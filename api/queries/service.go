@@ -62,6 +62,8 @@ type Service interface {
 	// NotFound "not_found" if there is no such row, Unprocessable "not_grouped" if the query has no groups, Invalid
 	// "invalid_parameter" if the number of keys is wrong; if there are none, it wraps view.ErrNoKey.
 	View(ctx context.Context, name string, keys []string, windowStart *int64) (json.RawMessage, error)
+	// Stale says how old the result is, and why; nil if it is fresh. It is cheap enough for every read of a view.
+	Stale(name string) *monitor.Stale
 	// ViewInOrder returns the latest rows of all groups, sorted. Errors are those of View.
 	ViewInOrder(ctx context.Context, name string, order view.Order) (view.Page, error)
 	// OpenView is like ViewInOrder, but returns a snapshot of all rows.

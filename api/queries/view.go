@@ -44,6 +44,8 @@ type Viewed struct {
 	OK  transport.OK    `json:"ok"`
 	Row json.RawMessage `json:"row,omitempty"`
 	*ViewedPage
+	// Stale is present if the rows do not follow the database of their source at present.
+	Stale *monitor.Stale `json:"stale,omitempty"`
 }
 
 // ViewedPage is a page of rows in order.
@@ -78,7 +80,7 @@ func (h *Handler) View(req *transport.Request) error {
 	case r.format != "json":
 		return h.downloadView(req, r)
 	}
-	var a Viewed
+	a := Viewed{Stale: h.stale(req, r.query)}
 	ctx := req.Deadline()
 	if r.lists == "" {
 		a.Row, err = h.queries.View(ctx, r.query, req.Params.List, r.order.WindowStart)
@@ -96,9 +98,12 @@ func (h *Handler) View(req *transport.Request) error {
 	}
 	if errors.Is(err, view.ErrEmpty) {
 		if why := h.whyEmpty(ctx, req, r.query); why != nil {
-			return fault.New(fault.NotFound, "not_found", "query %q has written no row: %s; %s", r.query, why.Message,
+			err = fault.New(fault.NotFound, "not_found", "query %q has written no row: %s; %s", r.query, why.Message,
 				why.Advice).With("no_rows", why)
 		}
+	}
+	if a.Stale != nil && fault.KindOf(err) == fault.NotFound { // the database may have the row by now
+		return fault.As(err).With("stale", a.Stale)
 	}
 	if err != nil {
 		return err
@@ -109,7 +114,7 @@ func (h *Handler) View(req *transport.Request) error {
 // whyEmpty says why a query has written no row. It returns nil if it has written one, or if the token may read only
 // the view, because the reason may quote records.
 func (h *Handler) whyEmpty(ctx context.Context, req *transport.Request, query string) *monitor.Wait {
-	if !req.Grants.Have(access.Query) || h.covers(query)(req.Grants) != nil {
+	if !h.mayExplain(req, query) {
 		return nil
 	}
 	if first, err := h.queries.Results(query, 0, 1); err != nil || first.Next > 0 {
@@ -165,12 +170,14 @@ func (h *Handler) viewRequest(req *transport.Request) (r viewRequest, err error)
 // scrapeView answers with the rows as metrics.
 func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
 	ctx := req.WhileConnected(req.Timeout(scrapeTime))
+	stale := h.stale(req, r.query)
 	rows, err := h.queries.OpenView(ctx, r.query, r.order)
 	if err != nil {
 		return err
 	}
 	out, err := rows.AppendPrometheus(ctx, req.Out())
 	setWarnings(req, rows.Warnings())
+	setStale(req, stale)
 	if err := cmp.Or(rows.Close(), err); err != nil {
 		req.Discard(out)
 		return err
@@ -180,6 +187,7 @@ func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
 
 // downloadView answers with all rows as CSV or NDJSON.
 func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
+	stale := h.stale(req, r.query)
 	rows, err := h.queries.OpenView(req.Deadline(), r.query, r.order)
 	if err != nil {
 		return err
@@ -190,6 +198,7 @@ func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 		req.SetHeader("Content-Disposition", `attachment; filename="`+r.query+`.csv"`)
 	}
 	setWarnings(req, rows.Warnings())
+	setStale(req, stale)
 	req.SetHeader(offsetHeader, rows.Resume())
 	req.SetHeader("Cache-Control", "no-store")
 	if req.Method() == http.MethodHead {

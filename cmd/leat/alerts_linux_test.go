@@ -36,7 +36,7 @@ func TestAlertRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	use := regexp.MustCompile(`((?:max|min) by \(cluster, source\) \()?(leat_\w+)`)
+	use := regexp.MustCompile(`((?:max|min) by \(cluster, (?:source|query, reason)\) \()?(leat_\w+)`)
 	for _, rule := range alerts.Groups[0].Rules {
 		for _, m := range use.FindAllStringSubmatch(rule.Expr, -1) {
 			if m[1] == "" || !strings.Contains(string(metrics), "\n"+m[2]+"{") {

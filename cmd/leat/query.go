@@ -147,6 +147,9 @@ func noteOf(q *client.Query) string {
 	if c := q.CatchingUp; c != nil && q.State == "running" {
 		notes = append(notes, fmt.Sprintf("catching up (%d%%)", 100*(c.Records-c.Left)/max(1, c.Records)))
 	}
+	if q.Stale != nil {
+		notes = append(notes, fmt.Sprintf("stale (%v old)", q.Stale.Age()))
+	}
 	for _, w := range q.Waiting {
 		if q.Restoring && w.Reason == "start" {
 			notes = append(notes, "restoring its state")
@@ -189,6 +192,9 @@ func drawQuery(w io.Writer, q *client.Query) error {
 	fmt.Fprintf(w, "%s is %s\n", q.Name, q.State)
 	if q.Error != nil {
 		fmt.Fprintf(w, "  because of: %v\n", q.Error)
+	}
+	if q.Stale != nil {
+		fmt.Fprintln(w, q.Stale)
 	}
 	if c := q.CatchingUp; c != nil && c.Left > 0 {
 		fmt.Fprintf(w, "catching up: %s of %s records read; it writes no rows until it has read all\n",

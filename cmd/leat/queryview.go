@@ -92,6 +92,7 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 		}
 		done, err := queries.DownloadView(ctx, name, f.order, f.format, to)
 		s.warn(done.Warnings...)
+		s.warnIfStale(done.Stale)
 		return err
 	case selects || cmd.Flags().Changed("order") || f.order.Limit > 0 || f.order.After != "":
 		return f.printPage(ctx, s, queries, name)
@@ -101,6 +102,10 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 		f.order.Limit = defaultViewRows // the node lists the rows of a query with windows only if it is asked to
 		return f.printPage(ctx, s, queries, name)
 	}
+	if refused, ok := errors.AsType[*client.Error](err); ok {
+		found.Stale = refused.Stale
+	}
+	s.warnIfStale(found.Stale)
 	return s.answer(found.JSON(), err, func(w io.Writer) error {
 		if found.Row == nil {
 			return f.drawPage(ctx, s, queries, name, w, found.Rows, found.Next)
@@ -110,6 +115,13 @@ func (f *viewFlags) run(cmd *cobra.Command, s *session, queries client.Queries, 
 }
 
 const defaultViewRows = 100
+
+// warnIfStale says on standard error how old the rows are, and why. stale may be nil.
+func (s *session) warnIfStale(stale *client.Stale) {
+	if stale != nil {
+		s.warn(output.Printable(stale.String()))
+	}
+}
 
 // writeTo writes the rows of a view to the file of --to.
 func (f *viewFlags) writeTo(ctx context.Context, s *session, queries client.Queries, query string) error {
@@ -126,6 +138,7 @@ func (f *viewFlags) writeTo(ctx context.Context, s *session, queries client.Quer
 	file, err := s.writeRows(ctx, name, query, row, func(put func([]byte) error) error {
 		done, err := queries.DownloadView(ctx, query, f.order, "ndjson", &lineSplitter{put: put})
 		s.warn(done.Warnings...)
+		s.warnIfStale(done.Stale)
 		return err
 	})
 	if err != nil {
@@ -159,6 +172,7 @@ func (l *lineSplitter) Write(text []byte) (int, error) {
 
 func (f *viewFlags) printPage(ctx context.Context, s *session, queries client.Queries, name string) error {
 	page, err := queries.ViewInOrder(ctx, name, f.order)
+	s.warnIfStale(page.Stale)
 	return s.answer(page.JSON(), err, func(w io.Writer) error {
 		s.warn(page.Warnings...)
 		return f.drawPage(ctx, s, queries, name, w, page.Rows, page.Next)
@@ -211,10 +225,18 @@ func (f *viewFlags) printChanges(ctx context.Context, s *session, queries client
 	}
 	defer changes.Close()
 	var silent outage
+	var stale *client.Stale // of the last change with an offset
 	printer := &rowPrinter{w: s.out}
 	for {
 		change, err := changes.Next()
-		s.warn(change.Warnings...)
+		if s.warn(change.Warnings...); change.Offset != "" {
+			if stale != nil && change.Stale == nil {
+				fmt.Fprintln(s.err, "leat: the result is fresh again")
+			} else if stale == nil || stale.Reason != change.Stale.Reason {
+				s.warnIfStale(change.Stale)
+			}
+			stale = change.Stale
+		}
 		switch {
 		case silent.passes(ctx, err):
 			continue

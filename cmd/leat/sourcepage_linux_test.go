@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/client"
 	"leat/internal/testenv"
 )
 
@@ -51,6 +52,7 @@ func TestSourcePage(t *testing.T) {
 	prints("leat topic list", `shop.orders .* shop\n`)
 	prints("leat topic describe shop.orders", "belongs to source shop")
 	prints("leat query show totals", `shop.orders \(source shop\)`)
+	checkStaleView(t, node, prints)
 	prints("leat source delete shop", `(?s)"totals".*source_has_readers.*exit 4`)
 	database.Query(t, "create table notes (note text)")
 	prints("leat source create notes notes --connection shop", `(?is)has 1 problem.*\n +alter table .*exit 1`)
@@ -104,4 +106,31 @@ func (w *workplace) runSection(t *testing.T, page, heading string, database *tes
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	w.follow(t, section, func(b block) { database.Query(t, b.text) })
+}
+
+// checkStaleView pauses the source of the query "totals", and looks at everything that has to say so.
+func checkStaleView(t *testing.T, n *child, prints func(command, pattern string)) {
+	t.Helper()
+	queries := dial(t, n.url).Queries()
+	changes, err := queries.FollowView(t.Context(), "totals", client.ViewOrder{}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer changes.Close()
+	prints("leat source pause shop", "is paused")
+	const says = `stale, \w+ old: source "shop" is paused(?s:.*)leat source resume shop`
+	for _, flags := range []string{"", "--key 1", "--key 77", "--limit 1", "-o json", "--format csv", "--format ndjson",
+		"--format prometheus", "--to totals.csv"} {
+		prints("leat query view totals "+flags, "warning: the result is "+says)
+	}
+	prints("leat query show totals", says)
+	prints("leat query list", `stale \(\w+ old\), waiting \(source\)`)
+	prints("leat doctor", `query "totals": its result is stale`)
+	for c := (client.ViewChange{}); c.Stale == nil || c.Stale.Reason != "source_paused"; {
+		if c, err = changes.Next(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	prints("leat source resume shop", "is resumed")
+	prints("leat query view totals --format csv", `^customer,total\s+1,21.75\s+2,31.00\s+$`)
 }

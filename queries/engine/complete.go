@@ -211,7 +211,8 @@ func (p *PartitionProgress) noteEmitted(held bool) {
 	}
 }
 
-// owesEmitted reports whether readers have to learn from a checkpoint that the job holds no changes any more.
+// owesEmitted reports whether a checkpoint has to say that the job holds no changes any more. Readers need that, and
+// so does the age of a result that follows cuts.
 func (j *Job) owesEmitted() bool {
-	return j.readers.exist && !j.changes.held() && j.store.saved.holdsChanges()
+	return (j.readers.exist || j.catchUp.cuts != nil) && !j.changes.held() && j.store.saved.holdsChanges()
 }

@@ -22,6 +22,8 @@ type Report struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Restoring is true while the job reads its state. Waits says so only if that takes long.
 	Restoring bool `json:"restoring,omitempty"`
+	// Held means that the query keeps its last result because columns have changed. The first of Waits says how.
+	Held bool `json:"held,omitempty"`
 }
 
 // SinkKey identifies a sink among those of all versions of a query.
@@ -192,6 +194,9 @@ func (m *Monitor) Report() (r Report) {
 		r.Waits = []Wait{source}
 	case hold.Topic != "" && (held >= holdReportedAfter || hold.Stops && held >= stopReportedAfter):
 		r.Waits = []Wait{holdWait(m.query, hold)}
+	}
+	if cut := m.activity.Cut; len(r.Waits) > 0 && r.Waits[0].Reason == waitSource {
+		r.Held = cut.Unfinished != "" || cut.State == "" // the state of the table does not explain the wait
 	}
 	if text, ok := lullWarning(m.query, m.activity.Lull, now, now.Sub(m.lullSince)); ok && !m.ended && r.Waits == nil {
 		r.Warnings = append(r.Warnings, text)

@@ -3,7 +3,6 @@ package monitor
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"leat/dataflow"
@@ -26,7 +25,7 @@ type Wait struct {
 // The reasons of a Wait.
 const (
 	waitPartition = "partition" // a source partition without new records holds back the watermark
-	waitSource    = "source"    // a table of a source is being copied or has stopped, or a transaction is incomplete
+	waitSource    = "source"    // a source or one of its tables delivers no changes, or a transaction is incomplete
 	waitSink      = "sink"      // a sink cannot write
 	waitError     = "error"     // the job fails with a temporary error, and is started again
 	waitLeader    = "leader"    // the shard of the query has no leader, so no node runs it
@@ -115,9 +114,7 @@ func sourceWait(c engine.CutWait, lasted time.Duration) (w Wait, ok bool) {
 	default:
 		w.Message = "the query writes nothing while " + table + " is being copied"
 	}
-	if c.Reason != "" {
-		w.Message += ": " + output.Truncate(strings.TrimSuffix(c.Reason, ";"), maxWaitErrorBytes) // it may end in SQL
-	}
+	w.Message += detail(c.Reason)
 	return w, true
 }
 

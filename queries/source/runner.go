@@ -27,6 +27,9 @@ type report struct {
 	Database     *Measurement `json:"database,omitempty"`
 	Warnings     []string     `json:"warnings,omitempty"` // of Database
 	MeasureError string       `json:"measure_error,omitempty"`
+	// ClockOffsetMs is how far the node's clock was ahead of the database's at the last measurement. Release 0.4 does
+	// not write it.
+	ClockOffsetMs *int64 `json:"clock_offset_ms,omitempty"`
 }
 
 func reportKey(source string) string { return bus.SourcePrefix(source) + "report" }
@@ -87,6 +90,7 @@ func (r *runner) run(ctx context.Context) {
 	last, _ := loadReport(r.config.Docs, r.shard, r.entry) // the next measurement replaces one that cannot be read
 	r.update(func(now *report) {
 		*now = report{Token: r.entry.Token, Revision: r.entry.revision, Database: last.Database, Warnings: last.Warnings}
+		now.ClockOffsetMs = last.ClockOffsetMs
 	})
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -239,6 +243,7 @@ func (r *runner) measureRepeatedly(ctx context.Context) {
 				return
 			}
 			now.Database, now.Warnings, now.MeasureError = &measured, measured.Warnings, ""
+			now.ClockOffsetMs = new(measured.MeasuredMs - measured.ClockMs)
 		})
 		select {
 		case <-ctx.Done():

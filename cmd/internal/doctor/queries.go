@@ -12,8 +12,8 @@ import (
 // maxQueryFindings limits the lines about queries, because one cause, such as a full disk, may stop all of them.
 const maxQueryFindings = 10
 
-// checkQueries warns of queries that have failed, stand still or are close to a limit, and of sinks that wait or have
-// skipped rows.
+// checkQueries warns of queries that have failed, stand still, are stale or are close to a limit, and of sinks that
+// wait or have skipped rows.
 func (d *Doctor) checkQueries(ctx context.Context) (found []Finding) {
 	list, err := d.Client.Queries().List(ctx)
 	if err != nil || len(list.Queries) == 0 {
@@ -96,8 +96,12 @@ func troublesOf(q *client.Query, subject string) (found []Finding) {
 	if q.StateWarning != "" {
 		warn(q.StateWarning, fmt.Sprintf(`"leat query top %s" shows which step has the state`, q.Name))
 	}
+	if s := q.Stale; s != nil {
+		warn(fmt.Sprintf("its result is stale, %v old: %s", s.Age(), s.Message), s.Advice)
+	}
 	for _, w := range q.Waiting {
-		if !q.Restoring || w.Reason != "start" {
+		repeats := q.Stale != nil && (w.Reason == "source" || w.Message == q.Stale.Message)
+		if !repeats && (!q.Restoring || w.Reason != "start") {
 			warn(w.Message, w.Advice)
 		}
 	}

@@ -17,6 +17,8 @@ func TestDoctorOfQueries(t *testing.T) {
 		status, message, fix string // of the last one
 	}{
 		{`{"name":"q","state":"running"},{"name":"p","state":"paused"}`, 1, StatusOK, "none", ""},
+		{`{"name":"q","state":"running","waiting":[{"reason":"source"}],"stale":{"age_ms":61200,"message":"no login","advice":"allow it"}}`,
+			1, statusWarn, `query "q": its result is stale, 1m1s old: no login`, "allow it"},
 		{waits, 1, statusWarn, `query "q": it is down`, "start it"},
 		{`{"name":"q","state":"failed","error":"too much state"}`, 1, statusWarn, "too much state", "leat query resume q"},
 		{`{"name":"q","sinks":[{"log":"results","kv":"n","skipped":1200}]}`, 1, statusWarn, "kv n has skipped 1,200", "query show q"},

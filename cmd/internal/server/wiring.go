@@ -23,6 +23,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/retention"
 	"leat/queries/sink"
+	"leat/queries/source"
 	"leat/queries/supervisor"
 )
 
@@ -71,6 +72,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs, HoldCopy: e.copies.Hold,
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
 		Stores:       e.stores, After04: own.Topics.After04,
+		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Workers.Serve(e.manager.Compute)
 	e.node.Filler.MoveQueries(e.manager.Mover())

@@ -65,6 +65,7 @@ func (w *Writer) ApproveCut() {
 func (t *TableWriter) Withhold(withheld bool) {
 	if t.w.withheld[t.number] != withheld {
 		t.w.withheld[t.number] = withheld
+		t.noteLeaving()
 		t.touch()
 	}
 }

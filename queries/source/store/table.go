@@ -47,6 +47,9 @@ type Table struct {
 	Unfinished []string `json:"unfinished,omitempty"`
 	// Request is the number of the user's last request for a copy that has been begun.
 	Request uint64 `json:"request,omitempty"`
+	// LeftMs is the bus.Cut.ClockMs of the last cut that had the table before it left the cut. It is 0 if the table has
+	// never left it, or if release 0.4 has written the document. The TableWriter sets it.
+	LeftMs int64 `json:"left_ms,omitempty"`
 	// Detail belongs to the kind of the source.
 	Detail json.RawMessage `json:"detail,omitempty"`
 

@@ -30,13 +30,22 @@ func (t *TableWriter) Table() Table { return t.table }
 // Describe replaces the description of the table. In any state but Following, the table leaves the cut with the next
 // mark. In state Following, it joins the cut with the next Commit.
 func (t *TableWriter) Describe(table Table) {
-	table.Topic = t.table.Topic
-	table.Shape = t.table.Shape
+	table.Topic, table.Shape, table.LeftMs = t.table.Topic, t.table.Shape, t.table.LeftMs
 	if t.table.Columns != nil && !(slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)) {
 		table.Shape++
 	}
 	t.table, t.described = table, true
+	t.noteLeaving()
 	t.touch()
+}
+
+// noteLeaving sets Table.LeftMs if the table leaves the cut with the next mark.
+func (t *TableWriter) noteLeaving() {
+	t.w.mu.Lock()
+	defer t.w.mu.Unlock()
+	if !t.belongsToCut() && t.w.cut.Topics[t.id].Whole {
+		t.table.LeftMs, t.described = t.w.cut.ClockMs, true
+	}
 }
 
 // Next returns the offset that the next record gets.

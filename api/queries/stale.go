@@ -1,0 +1,34 @@
+package queries
+
+import (
+	"leat/api/access"
+	"leat/api/transport"
+	"leat/codecs"
+	"leat/queries/monitor"
+)
+
+// staleHeader is the header of a download or scrape of a stale view. It has a monitor.Stale as JSON.
+const staleHeader = "Leat-Stale"
+
+// mayExplain reports whether a token may read the status of a query, whose messages may quote records.
+func (h *Handler) mayExplain(req *transport.Request, query string) bool {
+	return req.Grants.Have(access.Query) && h.covers(query)(req.Grants) == nil
+}
+
+// stale says how old a view is, or returns nil if it is fresh. It has to be called before the rows are read, so that
+// old rows are never called fresh.
+func (h *Handler) stale(req *transport.Request, query string) *monitor.Stale {
+	s := h.queries.Stale(query)
+	if s != nil && !h.mayExplain(req, query) {
+		return s.WithoutDetails()
+	}
+	return s
+}
+
+// setStale sets staleHeader unless s is nil.
+func setStale(req *transport.Request, s *monitor.Stale) {
+	if s != nil {
+		text, _ := codecs.MarshalJSON(s) // cannot fail
+		req.SetHeader(staleHeader, string(text))
+	}
+}

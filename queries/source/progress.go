@@ -1,0 +1,64 @@
+package source
+
+import "leat/log/bus"
+
+// Progress says up to which time the topics of a source have the changes of its database. It follows from replicated
+// documents, so it is the same on every node. Its times are by the clocks of the nodes, unless they say otherwise.
+type Progress struct {
+	// State, Error and Waiting are those of Status, except that State is Following during a copy too.
+	State          State
+	Error, Waiting string
+
+	Shard uint64
+	Cut   bus.Cut
+	// StoredMs is when the source last stored its cut. It does that every second for as long as the database answers.
+	StoredMs int64
+	// OffsetMs is how far the clocks of the nodes are ahead of that of the database.
+	OffsetMs int64
+}
+
+// LocalMs converts a time by the clock of the database, which the source has read before it stored the cut.
+func (p *Progress) LocalMs(databaseMs int64) int64 {
+	if p.StoredMs == 0 {
+		return databaseMs + p.OffsetMs
+	}
+	return min(databaseMs+p.OffsetMs, p.StoredMs) // the clock of the database may have been set back since
+}
+
+// Progress returns the progress of a source. Unlike Get, it does not read the documents of the tables. The error is
+// NotFound "unknown_source" if there is no such source.
+func (m *Manager) Progress(name string) (p Progress, err error) {
+	e, err := m.catalogue.find(name)
+	switch {
+	case err != nil:
+		return p, err
+	case e == nil:
+		return p, errUnknown(name)
+	case e.Deletion != nil:
+		return Progress{State: Deleting}, nil
+	}
+	s := Status{State: Following, Shard: m.catalogue.shardOf(e)}
+	r, err := loadReport(m.config.Docs, s.Shard, e)
+	if err != nil {
+		return p, err
+	}
+	if m.addReport(&s, e, r); e.Paused {
+		s.State = Paused
+	}
+	p = Progress{State: s.State, Error: s.Error, Waiting: s.Waiting, Shard: s.Shard}
+	doc, err := m.config.Docs.Doc(s.Shard, bus.CutKey(name))
+	if err != nil || doc.Version == 0 {
+		return p, err
+	}
+	p.StoredMs = doc.UpdatedMs
+	p.Cut, err = bus.DecodeDoc[bus.Cut](doc)
+	switch {
+	case r.ClockOffsetMs != nil:
+		p.OffsetMs = *r.ClockOffsetMs
+	case r.Database != nil && r.Database.LagMs > 0: // release 0.4 reports only how far the cut was behind
+		p.OffsetMs = r.Database.MeasuredMs - r.Database.LagMs - p.Cut.ClockMs
+	default:
+		p.OffsetMs = p.StoredMs - p.Cut.ClockMs
+	}
+	return p, err
+}
