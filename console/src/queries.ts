@@ -81,7 +81,15 @@ export function troublesOf(q: QueryStatus): Trouble[] {
   if (q.state === 'failed') {
     found.push({ level: 'red', text: q.error ?? 'The query failed.', brief: 'failed', remedy: 'Its results stay. Retry goes on from the last checkpoint.', fix: 'retry' })
   }
+  const { stale } = q
+  if (stale) {
+    const age = duration(stale.age_ms)
+    const told = stale.reason === 'query_failed' && q.state === 'failed' // the first trouble has the error
+    const text = told ? `The result is stale, ${age} old.` : `The result is stale, ${age} old: ${stale.message}.`
+    found.push({ level: 'amber', text, brief: `stale, ${age} old`, ...(told ? {} : { remedy: `${capital(stale.advice)}.` }) })
+  }
   for (const { reason, message, advice } of q.waiting ?? []) {
+    if (stale && (reason === 'source' || message === stale.message)) continue
     const fix = reason === 'partition' && advice.includes('add "idle_timeout"') ? { fix: 'idle_timeout' as const } : {}
     found.push({ level: 'amber', text: capital(message), brief: reason === 'sink' ? 'its sink waits' : message, remedy: `${capital(advice)}.`, ...fix })
   }

@@ -69,9 +69,17 @@ export function doingOf(s: Source): string {
 
 const specOf = (s: Source) => s.spec as JsonObject
 
-/** The elements of "tables" in the spec. They are in the order of the tables in the status. */
+/** The elements of "tables" in the spec. The status has their tables first and in the same order, and then those of "schemas". */
 export const entriesOf = (s: Source) => specOf(s)['tables'] as Json[]
 export const withTables = (s: Source, tables: Json[]): JsonObject => ({ ...specOf(s), tables })
+
+/** The spec without a table. If the source follows schemas, the table is left out of these too, or it would come back with all of its columns. */
+export function withoutTable(s: Source, table: SourceTable): JsonObject {
+  const spec = withTables(s, entriesOf(s).filter((_entry, i) => s.tables[i]?.topic !== table.topic))
+  if (!('schemas' in spec)) return spec
+  const except = Array.isArray(spec['except']) ? spec['except'] : []
+  return { ...spec, except: [...new Set([...except, table.name, table.renamed_to ?? table.name])] }
+}
 
 /** Whether the token has the scope admin for a source, that is for all topics that it can have. */
 export const mayManage = (source: string): boolean => may('admin', `${source}.`)

@@ -125,7 +125,7 @@ function Choose({ title, connection, name, source, specOf, children }: ChoosePro
   useEffect(() => setError(undefined), [spec, turn])
   const checked = useLive(async (signal) => (chosen.length === 0 ? undefined : problemsOf(spec, signal)), `${turn} ${spec}`, 0)
   // A table that is followed already is no obstacle to adding others.
-  const isOld = ({ pointer = '' }: SourceProblem) => Number(/^\/tables\/(\d+)/.exec(pointer)?.[1] ?? Infinity) < (source?.tables.length ?? 0)
+  const isOld = ({ pointer = '' }: SourceProblem) => Number(/^\/tables\/(\d+)/.exec(pointer)?.[1] ?? Infinity) < (source ? entriesOf(source).length : 0)
   const ready = checked.data?.every((problem) => problem.warning || isOld(problem)) === true
   const send = async () => {
     setSending(true)

@@ -71,8 +71,8 @@ export function Query({ name }: { name: string }) {
         <Actions query={query} reload={live.reload} />
       </div>
       {live.error !== undefined && <Problem error={live.error} />}
-      {troublesOf(query).map((trouble) => (
-        <TroubleNote key={trouble.text} trouble={trouble} name={name} reload={live.reload} />
+      {troublesOf(query).map((trouble, i) => (
+        <TroubleNote key={i} trouble={trouble} name={name} reload={live.reload} />
       ))}
       <Rebuild query={query} />
       {query.catching_up && query.catching_up.left > 0 && (

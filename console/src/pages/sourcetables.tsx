@@ -1,7 +1,7 @@
 import { call } from '../api/client'
 import { link, listParams } from '../route'
 import { may } from '../session'
-import { despiteReaders, entriesOf, mayManage, shareOf, withTables, type Source, type SourceTable } from '../sources'
+import { despiteReaders, mayManage, shareOf, withoutTable, type Source, type SourceTable } from '../sources'
 import { count, plural, sentence, short } from '../ui/format'
 import { ask, attempt, Panel, State, tell, tellFailure } from '../ui/parts'
 
@@ -19,7 +19,7 @@ export function SourceTables({ source, reload }: { source: Source; reload: () =>
       aside={count(source.tables.length)}
       end={searchable && <input type="search" data-search placeholder="Search  /" aria-label="Search tables" value={search} onInput={(e) => find(e.currentTarget.value)} />}
     >
-      {found.length === 0 && <p class="empty">No table has “{search}” in its name.</p>}
+      {found.length === 0 && <p class="empty">{search === '' ? 'Its schemas have no table that can be followed.' : `No table has “${search}” in its name.`}</p>}
       <ul class="followed" aria-label="Tables">
         {found.map((table) => (
           <li key={table.topic}>
@@ -27,6 +27,7 @@ export function SourceTables({ source, reload }: { source: Source; reload: () =>
               <h3>{table.name}</h3>
               <span class="small quiet">
                 {may('consume', table.topic) ? <a href={link(['topics', table.topic])}>{table.topic}</a> : table.topic}, {plural(table.records, 'record')} written
+                {table.renamed_to && `; renamed to ${table.renamed_to}`}
               </span>
             </div>
             <Progress table={table} moving={source.state === 'copying' || source.state === 'following'} />
@@ -69,7 +70,7 @@ function TableActions({ source, table, reload }: { source: Source; table: Source
     if (!(await ask(`Stop following ${table.name}?`, `The topic ${table.topic} is deleted. The table in the database stays as it is.`, 'Remove'))) return
     const change = async (force: '0' | '1') => {
       const now = await call('get', '/sources/{source}', { path }) // somebody may have changed it meanwhile
-      return call('put', '/sources/{source}', { path, query: { force }, body: withTables(now, entriesOf(now).filter((_entry, i) => now.tables[i]?.topic !== table.topic)) })
+      return call('put', '/sources/{source}', { path, query: { force }, body: withoutTable(now, table) })
     }
     await despiteReaders(change).then((done) => done && tell(`${table.name} removed`), tellFailure)
     reload()
@@ -99,7 +100,7 @@ function Columns({ table: { columns, key } }: { table: SourceTable }) {
   return (
     <details class="small">
       <summary class="quiet">
-        {plural(columns.length, 'column')}, key {key.join(', ')}
+        {plural(columns.length, 'column')}, {key.length > 0 ? `key ${key.join(', ')}` : 'no key'}
       </summary>
       <dl class="pairs">
         {columns.flatMap(({ name, declared, not_null: notNull }) => [
