@@ -95,7 +95,9 @@ func (p *Postgres) Start(t testing.TB) {
 	for _, s := range p.settings {
 		args = append(args, "-c", s)
 	}
-	p.process = Start(t, p.command("postgres", args...))
+	server := p.command("postgres", args...)
+	server.Env = append(os.Environ(), "LOCPATH="+p.locales())
+	p.process = Start(t, server)
 	Succeeds(t, "Postgres accepts connections", func() error {
 		if text, err := p.TryQuery("select 1"); err != nil {
 			return fmt.Errorf("%w: %s\n%s", err, text, p.process.Logs)

@@ -15,6 +15,7 @@ var debianPackages = map[string]string{
 	"iptables":   "iptables",
 	"java":       "default-jdk-headless",
 	"kcat":       "kcat",
+	"localedef":  "libc-bin",
 	"mkfs.ext4":  "e2fsprogs",
 	"mount":      "mount",
 	"mvn":        "maven",

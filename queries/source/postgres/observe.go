@@ -19,11 +19,12 @@ import (
 // catalog reads the definitions of the tables of a run, and keeps the source's own publication in step with them. It is
 // safe for concurrent use.
 type catalog struct {
-	control *control
-	logger  *slog.Logger
-	tables  int    // of the source
-	named   bool   // the spec names the publication
-	family  string // see familySQL
+	control  *control
+	currency *currency
+	logger   *slog.Logger
+	tables   int    // of the source
+	named    bool   // the spec names the publication
+	family   string // see familySQL
 	// publication is the name of the one that is read, and own is its OID unless it is named. Neither changes after
 	// preparePublication.
 	publication string
@@ -150,6 +151,9 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 	})
 	if err != nil {
 		return seen, fmt.Errorf("describe the tables: %w", err)
+	}
+	if err := c.currency.describe(ctx, relations); err != nil {
+		return seen, err
 	}
 	c.serial++
 	visible, horizon := parseSnapshot(rows[0][0]), uint64(number(rows[0][1]))

@@ -26,6 +26,7 @@ func (r *run) review(seen observation) error {
 		if t := o.table; o.serial > t.seen.serial {
 			t.seen = o
 			r.reviewName(t)
+			r.reviewMoney(t)
 			r.reviewKeyless(t)
 			if err := r.trackColumns(t); err != nil {
 				return err

@@ -128,6 +128,7 @@ func (r *run) prepare() (err error) {
 	}
 	r.catalog = newCatalog(r.control, r.Source, r.Logger)
 	r.catalog.locator = newLocator(r.tables)
+	r.catalog.currency = r.newCurrency()
 	if err := r.preparePublication(); err != nil {
 		return err
 	}
@@ -181,6 +182,7 @@ func (r *run) follow() (err error) {
 	r.verifier.results = make(chan checkResult, 1)
 	r.background(func() error { return r.sampleClock(samples) })
 	r.background(func() error { return r.poll(observations) })
+	r.background(func() error { return r.watchCurrency(observations) })
 	for err == nil {
 		if err := r.scheduleCopy(); err != nil {
 			return err

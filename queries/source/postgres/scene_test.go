@@ -457,7 +457,8 @@ type sharedTest struct {
 }
 
 func sharedTests() []sharedTest {
-	return slices.Concat(tableTests(), keylessTests(), changeTests(), copyTests(), schemaTests(), slotTests(), verifyTests())
+	return slices.Concat(tableTests(), moneyTests(), keylessTests(), changeTests(), copyTests(), schemaTests(),
+		slotTests(), verifyTests())
 }
 
 func sameJSON(a, b string) bool {

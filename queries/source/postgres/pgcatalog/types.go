@@ -23,6 +23,9 @@ type dataType struct {
 // modifierOffset is what Postgres adds to the declared size of a numeric or a char(n).
 const modifierOffset = 4
 
+// moneyOID is the OID of the type money, for which package pgtype has no constant.
+const moneyOID = 790
+
 // columnOf describes a column. Domains are replaced by their base types, also as the elements of arrays.
 func (s *snapshot) columnOf(a attribute) Column {
 	t, modifier := s.baseType(a.Type, a.Modifier)
@@ -33,6 +36,7 @@ func (s *snapshot) columnOf(a attribute) Column {
 	}
 	c := Column{Number: a.Number, TypeOID: a.Type, Modifier: a.Modifier, Version: a.Version}
 	text.Type, c.Meaning = formOf(t.OID)
+	text.Money = t.OID == moneyOID
 	c.Name, c.Declared, c.NotNull, c.Type, c.Array, c.Text = a.Name, a.Declared, a.NotNull, text.Type, text.Array, text
 	if c.Type == store.Decimal {
 		c.Precision, c.Scale = digitsOf(modifier)

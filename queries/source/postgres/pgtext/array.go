@@ -29,7 +29,7 @@ func appendArray(dst []byte, t Type, text []byte) (result []byte, ok bool) {
 			if string(text[from:i]) == "NULL" {
 				dst = append(dst, "null"...)
 			} else {
-				dst = appendScalar(dst, t.Type, text[from:i], depth+1)
+				dst = appendElement(dst, t, text[from:i], depth+1)
 			}
 		}
 	}
@@ -47,6 +47,6 @@ func appendQuoted(dst []byte, t Type, text []byte, i, depth int) (result []byte,
 		dst = append(dst, text[i])
 	}
 	converted := len(dst)
-	dst = appendScalar(dst, t.Type, dst[from:], depth)
+	dst = appendElement(dst, t, dst[from:], depth)
 	return append(dst[:from], dst[converted:]...), i + 1
 }

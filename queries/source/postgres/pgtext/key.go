@@ -35,7 +35,7 @@ func appendSingleKey(dst []byte, t Type, text []byte) []byte {
 	switch inner := dst[from+1 : len(dst)-1]; {
 	case len(text) == 0 || len(inner) == 0 || hasStructure(text) || t.Type == store.Decimal && isFinite(text):
 		return dst
-	case t.Type == store.Bytes || t.Type == store.Timestamp: // converted, and without escapes
+	case t.Type == store.Bytes || t.Type == store.Timestamp || t.MoneyShift != 0: // converted, and without escapes
 		return append(dst[:from], inner...)
 	case validPrefix(text) < len(text):
 		return dst
@@ -65,5 +65,5 @@ func appendKeyPart(dst []byte, t Type, text []byte) []byte {
 			return appendText(dst, text)
 		}
 	}
-	return appendScalar(dst, t.Type, text, 1)
+	return appendElement(dst, t, text, 1)
 }

@@ -19,6 +19,9 @@ type Type struct {
 	store.Type
 	Array     bool
 	Delimiter byte // between the elements of an array
+	// Money means that the type is money. MoneyShift is the number of its decimal places, minus MoneyPlaces.
+	Money      bool `json:",omitempty"`
+	MoneyShift int8 `json:",omitempty"`
 }
 
 // EncodingSQL returns a statement that a session has to run before it reads rows, or "" if it needs none. encoding is

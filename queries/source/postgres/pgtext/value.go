@@ -17,7 +17,7 @@ import (
 // AppendValue allocates only to grow dst, and text must not be in the unused capacity of dst.
 func AppendValue(dst []byte, t Type, text []byte) []byte {
 	if !t.Array {
-		return appendScalar(dst, t.Type, text, 1)
+		return appendElement(dst, t, text, 1)
 	}
 	if result, ok := appendArray(dst, t, text); ok {
 		return result
