@@ -1887,6 +1887,14 @@ export interface components {
                 written: number;
             }[];
             spec: unknown;
+            stale?: {
+                advice: string;
+                age_ms: number;
+                as_of_ms: number;
+                message: string;
+                query?: string;
+                reason: string;
+            };
             state: string;
             state_bytes: number;
             state_copy?: {
@@ -1969,11 +1977,16 @@ export interface components {
             warning?: boolean;
         };
         SourceSpec: {
+            except?: string[];
             name?: string;
             postgres?: string;
             publication?: string;
-            tables: (string | {
+            schemas?: string[];
+            tables?: (string | {
                 as?: string;
+                columns?: string[];
+                exclude?: string[];
+                insert_only?: boolean;
                 table: string;
             })[];
         } & {
@@ -2014,10 +2027,12 @@ export interface components {
                 type: string;
                 width?: number;
             }[];
+            discovered?: boolean;
             key: string[];
             name: string;
             reason?: string;
             records: number;
+            renamed_to?: string;
             rows_copied: number;
             rows_estimated?: number;
             state: string;
@@ -5367,6 +5382,14 @@ export interface operations {
                         ok: true;
                         row?: unknown;
                         rows?: unknown[];
+                        stale?: {
+                            advice: string;
+                            age_ms: number;
+                            as_of_ms: number;
+                            message: string;
+                            query?: string;
+                            reason: string;
+                        };
                         warnings?: string[];
                     };
                     "application/x-ndjson": string;
