@@ -323,7 +323,8 @@ func (m *Manager) checkTopics(c *checked, old *entry) {
 		if t.Topic == "" {
 			continue
 		}
-		rename := "choose another name with " + string(bus.EncodeDoc(TableSpec{Table: c.next.Spec.Tables[i].Table, As: "NAME"}))
+		example := TableSpec{Table: c.next.Spec.Tables[i].Table, As: "NAME"}
+		rename := "choose another name with " + string(bus.EncodeDoc(example))
 		otherTable := func(other tableEntry) bool { return other.Topic == t.Topic && other.Name != t.Name }
 		protected := func(other tableEntry) bool { return otherTable(other) && !c.mayTakeOver(t, other) }
 		earlier := c.next.Tables[:i]

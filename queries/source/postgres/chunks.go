@@ -111,7 +111,8 @@ func (c *chunkReader) read(ctx context.Context) error {
 	return nil
 }
 
-// The modes of the locks of transactions that have written to a table or altered it, and of those that keep out readers.
+// The modes of the locks of transactions that have written to a table or altered it, and of those that keep
+// out readers.
 const (
 	writerModes    = "{RowExclusiveLock,AccessExclusiveLock}"
 	exclusiveModes = "{AccessExclusiveLock}"

@@ -57,17 +57,19 @@ func checkKeyless(p *problems, c *class) {
 
 // refuseKeyless reports a table that has no key and cannot be followed without one.
 func (s *snapshot) refuseKeyless(p *problems, c *class) {
-	full := strings.TrimSuffix(identitySQL(c, "FULL"), ";")
+	remedy := "set REPLICA IDENTITY FULL on it"
 	if c.Kind == partitioned {
-		full += " and the same for each partition"
+		remedy += " and on each partition"
 	}
-	sql, last := s.newKeySQL(c), "add a primary key or make a unique index its replica identity"
+	sql := s.newKeySQL(c) // the statement is for the remedy that the message names last
 	if sql == "" {
-		sql, last = c.fullIdentitySQL(), "do the former, as the table cannot get a key by one statement"
+		sql = c.fullIdentitySQL()
+	} else {
+		remedy += ", or add a primary key or make a unique index its replica identity"
 	}
 	p.add(sql, `%s has no primary key, so its changes do not say which row they are about. If its rows are never `+
-		`updated or deleted, list it as {"table":%s,"insert_only":true}. Otherwise its owner has to set the replica `+
-		`identity FULL (%s), or %s`, c.Name, jsonText(c.Name), full, last)
+		`updated or deleted, list it as {"table":%s,"insert_only":true}. Otherwise its owner has to %s`,
+		c.Name, jsonText(c.Name), remedy)
 }
 
 // areInsertOnly reports whether a publication of some tables needs neither updates nor deletions.
