@@ -78,11 +78,11 @@ type TopicCut struct {
 	// Whole is false while the table is being copied or has stopped. End is then that of an earlier cut, so it does not
 	// belong together with the offsets of the other topics.
 	Whole bool `json:"whole,omitempty"`
-	// Unfinished names the columns that have been added, dropped or renamed, while some rows before End do not show that
-	// yet. The table is not whole for a reader of one of them, or of whole rows. It is empty while the cluster has a node
-	// of release 0.4.
-	Unfinished []string `json:"unfinished,omitempty"`
-	// Shape counts the changes of the columns and the key before End. The description of the table has the same number,
-	// unless it is from another time. It is 0 before the first change, and if release 0.4 has written the cut.
-	Shape uint64 `json:"shape,omitempty"`
+	// PendingColumns names the columns that have been added, dropped or renamed, while some rows before End do not show
+	// that yet. The table is not whole for a reader of one of them, or of whole rows. It is empty while the cluster has a
+	// node of release 0.4.
+	PendingColumns []string `json:"pending_columns,omitempty"`
+	// SchemaVersion counts the changes of the columns and the key before End. The description of the table has the same
+	// number, unless it is from another time. It is 0 before the first change, and if release 0.4 has written the cut.
+	SchemaVersion uint64 `json:"schema_version,omitempty"`
 }

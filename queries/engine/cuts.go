@@ -63,8 +63,8 @@ type CutWait struct {
 	State  tablestore.State
 	Reason string
 	End    log.Offset
-	// Unfinished lists the columns that the query waits for although State is store.Following, see bus.TopicCut.
-	Unfinished string
+	// PendingColumns lists the columns that the query waits for although State is store.Following, see bus.TopicCut.
+	PendingColumns string
 	// Change says how the tables differ from those of the plan, see plan.TableChange. If it is set, State is not.
 	Change string
 }
@@ -167,7 +167,7 @@ func (c *cuts) load(o *cutOrigin) error {
 	if err != nil || o.writer != nil {
 		return err
 	}
-	o.leaveOutUnfinished()
+	o.leaveOutPendingColumns()
 	if err := c.findWait(o); err != nil {
 		return err
 	}
@@ -196,13 +196,13 @@ func (c *cuts) findWait(o *cutOrigin) error {
 		if err != nil {
 			return fmt.Errorf("read the state of the table of %s: %w", m, err)
 		}
-		unfinished := strings.Join(o.cut.Topics[m.topicID].Unfinished, ", ")
-		if table.State != tablestore.Stopped && unfinished == "" { // also if it is just joining the cut
+		pending := strings.Join(o.cut.Topics[m.topicID].PendingColumns, ", ")
+		if table.State != tablestore.Stopped && pending == "" { // also if it is just joining the cut
 			table.State = tablestore.Copying
 		}
 		if o.wait.Source == "" || table.State == tablestore.Stopped && o.wait.State != tablestore.Stopped {
 			o.wait = CutWait{Source: o.source, Topic: m.topic, Table: table.Name, State: table.State, Reason: table.Reason}
-			o.wait.Unfinished = unfinished
+			o.wait.PendingColumns = pending
 		}
 	}
 	return nil

@@ -15,11 +15,11 @@ import (
 
 // describedTable is what a job knows about the table of a cutMember.
 type describedTable struct {
-	version uint64 // of the document
-	shape   uint64 // see bus.TopicCut.Shape
-	stopped bool
-	changed bool // present does not fit the plan
-	present *spec.SourceTable
+	version       uint64 // of the document
+	schemaVersion uint64 // see bus.TopicCut.SchemaVersion
+	stopped       bool
+	changed       bool // present does not fit the plan
+	present       *spec.SourceTable
 	// held means that the table does not fit the plan at the job's cut, or that this is not known.
 	held bool
 }
@@ -38,7 +38,7 @@ func (c *cuts) checkTables(o *cutOrigin) error {
 		}
 		// The description may be newer than the cut, or older if another replica has answered.
 		at := o.cut.Topics[m.topicID]
-		unsure := at.Whole && at.Shape != 0 && at.Shape != m.table.shape
+		unsure := at.Whole && at.SchemaVersion != 0 && at.SchemaVersion != m.table.schemaVersion
 		m.table.held, o.unsure = unsure || m.table.changed, unsure || o.unsure
 		if m.table.changed && !m.table.stopped {
 			change.Compare(m.source, m.table.present)
@@ -59,7 +59,8 @@ func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
 		return err
 	}
 	m.table = describedTable{
-		version: doc.Version, shape: t.Shape, stopped: t.State == tablestore.Stopped, present: DescribeTable(m.topic, &t),
+		version: doc.Version, schemaVersion: t.SchemaVersion, stopped: t.State == tablestore.Stopped,
+		present: DescribeTable(m.topic, &t),
 	}
 	var change plan.TableChange
 	change.Compare(m.source, m.table.present)

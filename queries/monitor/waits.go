@@ -100,9 +100,9 @@ func sourceWait(c engine.CutWait, lasted time.Duration) (w Wait, ok bool) {
 	w = Wait{Reason: waitSource, Advice: "the query continues by itself; " + show + " says how far the source is"}
 	switch c.State {
 	case store.Following:
-		if c.Unfinished != "" {
+		if c.PendingColumns != "" {
 			w.Message = fmt.Sprintf("the query writes nothing until all rows of %s show the change of these columns: %s",
-				table, output.Truncate(c.Unfinished, maxWaitErrorBytes))
+				table, output.Truncate(c.PendingColumns, maxWaitErrorBytes))
 			return w, true
 		}
 		w.Message = fmt.Sprintf("the query is waiting for the rest of a transaction, of which source %q has stored a "+

@@ -14,14 +14,14 @@ import (
 //
 //	source/{name}           an entry
 //	source-deleted/{token}  the last entry of a deleted source, for a few minutes; see Manager.dropAgain
-//	source-survey/{token}   a surveyReport, if the spec has or had schemas
+//	source-discovery/{token}   a discoveryReport, if the spec has or had schemas
 //
 // An entry is written before the topics and documents of its source, and is deleted after them. So whatever has no
 // entry is left over and can be deleted.
 const (
-	entryPrefix   = "source/"
-	deletedPrefix = "source-deleted/"
-	surveyPrefix  = "source-survey/"
+	entryPrefix     = "source/"
+	deletedPrefix   = "source-deleted/"
+	discoveryPrefix = "source-discovery/"
 )
 
 // entry is a source in the catalogue. One that was read from there is shared and immutable.
@@ -46,7 +46,7 @@ type tableEntry struct {
 	Name    string `json:"name"`
 	Topic   string `json:"topic"`
 	Request uint64 `json:"request,omitempty"`
-	// FoundMs is when the surveyor has discovered the table; 0 if it was there when a spec was stored.
+	// FoundMs is when discovery has found the table; 0 if it was there when a spec was stored.
 	FoundMs int64 `json:"found_ms,omitempty"`
 }
 

@@ -176,8 +176,8 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 			indexes = append(indexes, i)
 		}
 	}
-	surveys := s.Schemas != nil && (whole || !old.Spec.same(&s))
-	if old != nil && (indexes != nil || surveys) {
+	discovers := s.Schemas != nil && (whole || !old.Spec.same(&s))
+	if old != nil && (indexes != nil || discovers) {
 		c.places = m.locate(ctx, old)
 	}
 	if indexes != nil || whole {
@@ -197,7 +197,7 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 	if m.checkTopics(c, old); old != nil && old.Spec.Schemas != nil {
 		m.keepDiscovered(c, old)
 	}
-	if surveys {
+	if discovers {
 		if err := m.discover(ctx, c, old); err != nil {
 			return nil, err
 		}

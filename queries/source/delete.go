@@ -167,7 +167,7 @@ func (m *Manager) tryDeletion(ctx context.Context, e *entry) error {
 	}
 	_, err = m.config.Docs.Transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: entryPrefix + name, Version: now.revision}, Frees: true,
-		Deletes: []string{entryPrefix + name, surveyPrefix + e.Token},
+		Deletes: []string{entryPrefix + name, discoveryPrefix + e.Token},
 		Puts:    []bus.Doc{{Key: deletedPrefix + e.Token, Value: bus.EncodeDoc(e), TTLMs: deletedTTL.Milliseconds()}},
 	})
 	return err

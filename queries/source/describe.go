@@ -83,7 +83,7 @@ func (m *Manager) status(e *entry) Status {
 		m.addReport(&s, e, r)
 	}
 	if e.Spec.Schemas != nil {
-		m.addSurvey(&s, e)
+		m.addDiscoveryReport(&s, e)
 	}
 	if e.Paused {
 		s.State = Paused
@@ -148,9 +148,9 @@ func (m *Manager) tableStatus(docs sortedDocs, t tableEntry, readable bool) Tabl
 		return s
 	}
 	s.State, s.Reason, s.Copied = stored.State, stored.Reason, stored.Copied
-	if stored.State == store.Following && len(stored.Unfinished) > 0 {
+	if stored.State == store.Following && len(stored.PendingColumns) > 0 {
 		s.Reason = "its rows are being written again, because these columns have changed: " +
-			strings.Join(stored.Unfinished, ", ")
+			strings.Join(stored.PendingColumns, ", ")
 	}
 	return s
 }

@@ -59,9 +59,9 @@ type Kind interface {
 	// Check finds everything that stands in the way of following the tables. It leaves the database unchanged. A
 	// database that cannot be reached is a Problem, not an error.
 	Check(ctx context.Context, s Source) (Findings, error)
-	// Survey finds the tables of the source, which have a trace each, and the further tables of its schemas. It leaves
+	// Discover finds the tables of the source, which have a trace each, and the further tables of its schemas. It leaves
 	// the database unchanged.
-	Survey(ctx context.Context, s Source, traces []Trace) (Survey, error)
+	Discover(ctx context.Context, s Source, traces []Trace) (Discovery, error)
 	// Covers reports whether Source.Schemas and Source.Except include a table, named as Check resolves it.
 	Covers(s Source, table string) bool
 	// Run copies and follows the tables until ctx ends or an error occurs. It first prepares the database if necessary.

@@ -138,7 +138,7 @@ func (m *Manager) listTasks() (tasks []supervisor.Task[bool], err error) {
 				run = func(ctx context.Context) { m.runWithoutTables(ctx, e) }
 			}
 			if add(e.Spec.Name, shard, e.revision, run); e.Spec.Schemas != nil && !e.Paused {
-				add(surveyPrefix+e.Token, shard, 0, (&surveyor{Manager: m, name: e.Spec.Name, token: e.Token}).run)
+				add(discoveryPrefix+e.Token, shard, 0, (&discoverer{Manager: m, name: e.Spec.Name, token: e.Token}).run)
 			}
 			continue
 		}

@@ -30,22 +30,22 @@ func (m *Manager) traces(tables []tableEntry) ([]Trace, error) {
 	return traces, nil
 }
 
-// survey calls Kind.Survey for some of the tables of a source, which have to be the first ones.
-func (m *Manager) survey(ctx context.Context, e *entry, tables int) (Survey, error) {
+// askDatabase calls Kind.Discover for some of the tables of a source, which have to be the first ones.
+func (m *Manager) askDatabase(ctx context.Context, e *entry, tables int) (Discovery, error) {
 	kind, err := m.connected(&e.Spec)
 	if err != nil {
-		return Survey{}, err
+		return Discovery{}, err
 	}
 	s, err := m.catalogue.source(ctx, e)
 	if err != nil {
-		return Survey{}, err
+		return Discovery{}, err
 	}
 	traces, err := m.traces(e.Tables[:tables])
 	if err != nil {
-		return Survey{}, err
+		return Discovery{}, err
 	}
 	s.Tables = s.Tables[:tables]
-	found, err := kind.Survey(ctx, s, traces)
+	found, err := kind.Discover(ctx, s, traces)
 	return found, databaseError(e.Spec.Connection, err)
 }
 
@@ -54,7 +54,7 @@ func (m *Manager) survey(ctx context.Context, e *entry, tables int) (Survey, err
 func (m *Manager) locate(ctx context.Context, e *entry) map[string]Place {
 	listed := *e
 	listed.Spec.Schemas = nil
-	found, err := m.survey(ctx, &listed, len(e.Tables))
+	found, err := m.askDatabase(ctx, &listed, len(e.Tables))
 	if err != nil {
 		return nil
 	}

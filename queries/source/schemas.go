@@ -10,7 +10,7 @@ import (
 )
 
 // A source with "schemas" has the tables that its spec lists, and after them those that it has discovered in these
-// schemas. Its Kind follows both alike. This file finds the tables when a spec is stored, and surveyor.go afterwards.
+// schemas. Its Kind follows both alike. This file finds the tables when a spec is stored, and discovery.go afterwards.
 
 // discovered reports whether the table with an index is one that the spec does not list.
 func (e *entry) discovered(i int) bool { return i >= len(e.Spec.Tables) }
@@ -57,7 +57,7 @@ func (m *Manager) keepDiscovered(c *checked, old *entry) {
 func (m *Manager) discover(ctx context.Context, c *checked, old *entry) error {
 	next, listed := c.next, len(c.next.Spec.Tables)
 	// The tables that have been discovered before are examined again, because the publication may be another one.
-	found, err := m.survey(ctx, next, listed)
+	found, err := m.askDatabase(ctx, next, listed)
 	if err != nil {
 		if refusal(fault.Unprocessable, c.problems) != nil { // these explain it better
 			return nil
@@ -98,9 +98,9 @@ func absentSchema(name string) string {
 	return fmt.Sprintf(`the database has no schema %s: create it, or correct its name in "schemas"`, name)
 }
 
-// admit returns the tables of a survey that can be added to an entry, and the problems of all others. old is the
+// admit returns the discovered tables that can be added to an entry, and the problems of all others. old is the
 // current entry, or nil.
-func (m *Manager) admit(e, old *entry, found Survey) (admitted []Found, problems []Problem) {
+func (m *Manager) admit(e, old *entry, found Discovery) (admitted []Found, problems []Problem) {
 	for _, p := range found.Problems {
 		followed := slices.ContainsFunc(e.Tables, func(t tableEntry) bool { return t.Name == p.Table })
 		if p.Warning && p.Table != "" && !followed {

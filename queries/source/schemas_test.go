@@ -14,8 +14,8 @@ import (
 	"leat/queries/source"
 )
 
-// surveyed is long enough for a new table to get its topic.
-const surveyed = 5 * time.Second
+// discoveryTime is long enough for a new table to get its topic.
+const discoveryTime = 5 * time.Second
 
 // put stores the spec of the source shop with these further members.
 func (n *node) put(members string) (source.Accepted, error) {
@@ -60,7 +60,7 @@ func TestSchemaIsFollowedWithItsLaterTables(t *testing.T) {
 		for _, name := range []string{"new", "taken", "sold", "order_lines", "sales.new"} {
 			r.kind.Rename("", name)
 		}
-		s := other.becomes(source.Following, surveyed)
+		s := other.becomes(source.Following, discoveryTime)
 		r.hasTopics("shop.new", "shop.order_lines", "shop.sold", "shop.taken")
 		for _, part := range []string{"no key: add a key;", `topic "shop.taken" exists already`,
 			`another table has the topic "shop.sold"`, `{"table":"public.order_lines","as":"NAME"}`} {
@@ -75,7 +75,7 @@ func TestSchemaIsFollowedWithItsLaterTables(t *testing.T) {
 		n.follows(strings.Replace(spec, `"tables":[`, `"tables":["new",`, 1))
 		r.wantOneCopy(n.follows(spec))
 		n.follows(strings.Replace(spec, `"customers"`, `"customers","new"`, 1))
-		n.becomes(source.Following, surveyed)
+		n.becomes(source.Following, discoveryTime)
 		r.hasTopics("shop.order_lines", "shop.sold", "shop.taken")
 		n.follows(`"tables":[{"table":"orders","as":"sold"}]`)
 		r.hasTopics("shop.sold", "shop.taken")
@@ -154,7 +154,7 @@ func TestTopicOfADroppedTableStaysForAWhile(t *testing.T) {
 		r.hasTopics("shop.customers", "shop.orders", "shop.read", "shop.restored")
 		n.stop()
 		pass(24 * time.Hour)
-		r.start(readBy("totals", "shop.read")).becomes(source.Following, surveyed)
+		r.start(readBy("totals", "shop.read")).becomes(source.Following, discoveryTime)
 		r.hasTopics("shop.orders", "shop.read", "shop.restored")
 	})
 }
@@ -164,21 +164,21 @@ func TestSourceWithoutTablesHasNoSlot(t *testing.T) {
 		n := r.start()
 		const spec = `"schemas":["sales"],"except":["orders"]`
 		n.follows(spec)
-		r.fail(errDown, "Survey")
-		n.becomes(source.Retrying, surveyed)
+		r.fail(errDown, "Discover")
+		n.becomes(source.Retrying, discoveryTime)
 		r.fail(nil)
 		r.kind.Rename("", "sales.new")
-		if n.becomes(source.Following, surveyed); len(r.kind.Slots()) != 1 {
+		if n.becomes(source.Following, discoveryTime); len(r.kind.Slots()) != 1 {
 			r.Fatal("the source has no slot")
 		}
 		r.kind.Rename("sales.new", "")
-		if n.becomes(source.Following, 3*surveyed); len(r.kind.Slots()) != 0 {
+		if n.becomes(source.Following, 3*discoveryTime); len(r.kind.Slots()) != 0 {
 			r.Fatal("the slot is left")
 		}
 		_, err := n.Delete(r.Context(), "shop", source.DeleteOptions{})
 		r.must(err)
-		if r.isEmpty(); len(r.bus.Stored(bus.MetaShard, "source-survey/")) > 0 {
-			r.Fatal("the report of the survey is left")
+		if r.isEmpty(); len(r.bus.Stored(bus.MetaShard, "source-discovery/")) > 0 {
+			r.Fatal("the report of discovery is left")
 		}
 	})
 }
@@ -198,7 +198,7 @@ func TestTablesBeyondALimitDoNotStopTheOthers(t *testing.T) {
 		n := r.start(func(c *source.Config) { c.Topics = full{r.bus} })
 		n.follows(`"schemas":["public"]`)
 		r.kind.Rename("", "new")
-		r.wantWarning(n.becomes(source.Following, 2*surveyed), "no room")
+		r.wantWarning(n.becomes(source.Following, 2*discoveryTime), "no room")
 		r.hasTopics("shop.customers", "shop.order_lines", "shop.orders")
 
 		r.kind.Rename("new", "")

@@ -175,7 +175,7 @@ func (s *Sweeper) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok b
 	}
 	cut, err := bus.DecodeDoc[bus.Cut](doc)
 	at := cut.Topics[topic.ID]
-	return at.End, !s.failed(err) && at.Whole && len(at.Unfinished) == 0
+	return at.End, !s.failed(err) && at.Whole && len(at.PendingColumns) == 0
 }
 
 // writerPatience is the time within which a job gets the idle markers of a topic that another query writes.

@@ -23,9 +23,9 @@ func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, err
 	return pgcatalog.Check(ctx, k.request(s))
 }
 
-// Survey implements source.Kind.
-func (k *Kind) Survey(ctx context.Context, s source.Source, traces []source.Trace) (source.Survey, error) {
-	return pgcatalog.Survey(ctx, k.request(s), s, traces)
+// Discover implements source.Kind.
+func (k *Kind) Discover(ctx context.Context, s source.Source, traces []source.Trace) (source.Discovery, error) {
+	return pgcatalog.Discover(ctx, k.request(s), s, traces)
 }
 
 // Covers implements source.Kind.

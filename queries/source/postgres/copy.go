@@ -227,7 +227,7 @@ func (r *run) storePiece(p *piece) error {
 	case c.shape.isKeyless():
 		return r.storeKeyless(p)
 	case p.first:
-		if err := r.meetInCopy(t, p.partitions); err != nil {
+		if err := r.noteCopiedPartitions(t, p.partitions); err != nil {
 			return err
 		} else if r.copy != c {
 			return r.save()

@@ -16,7 +16,7 @@ func (k *Kind) Drop(ctx context.Context, s source.Source) error {
 	if err := c.dropSlot(ctx, slotName(s)); err != nil {
 		return err
 	}
-	return c.dropPublications(ctx, familySQL(slotName(s), s.Options[publicationOption]))
+	return c.dropPublications(ctx, ownPublicationsSQL(slotName(s), s.Options[publicationOption]))
 }
 
 // DropSQL implements source.Kind.
@@ -28,7 +28,7 @@ func (*Kind) DropSQL(s source.Source) string {
 // publication that the spec names, or "".
 func dropSQL(slot, named string) string {
 	return dropSlotSQL(slot) + " DO " + quoteText("DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication "+
-		"WHERE "+familySQL(slot, named)+" LOOP EXECUTE 'DROP PUBLICATION ' || quote_ident(p); END LOOP; END") + ";"
+		"WHERE "+ownPublicationsSQL(slot, named)+" LOOP EXECUTE 'DROP PUBLICATION ' || quote_ident(p); END LOOP; END") + ";"
 }
 
 func dropSlotSQL(name string) string {

@@ -40,8 +40,9 @@ func (k *Kind) Run(ctx context.Context, given source.Run) error {
 	}
 }
 
-// prepareInserts finds the second publication, or creates it if a table may need it. Its name is one of familySQL, and
-// has the OID of the first publication. So it is replaced together with that, and a name is never used twice.
+// prepareInserts finds the second publication, or creates it if a table may need it. Its name is one of
+// ownPublicationsSQL, and has the OID of the first publication. So it is replaced together with that, and a name is
+// never used twice.
 func (r *run) prepareInserts() error {
 	c := r.catalog
 	if c.named {

@@ -16,7 +16,7 @@ const historyTable = "CREATE TABLE history (n int); INSERT INTO history VALUES (
 
 // ownPublications returns the number of publications that the source has created.
 func (s *scene) ownPublications() string {
-	return s.sql("SELECT count(*) FROM pg_publication WHERE " + familySQL(slotName(s.source), ""))
+	return s.sql("SELECT count(*) FROM pg_publication WHERE " + ownPublicationsSQL(slotName(s.source), ""))
 }
 
 // inSession runs statements in a session that ends afterwards, so that Postgres counts them in its statistics at once.

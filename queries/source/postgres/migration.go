@@ -20,10 +20,10 @@ import (
 // A table needs no copy if columns are added, dropped, renamed or widened without a rewrite, because its new rows
 // follow from the old ones:
 //
-//  1. An observation shows the other columns. The table gets a migration, and the cut calls them unfinished.
+//  1. An observation shows the other columns. The table gets a migration, and the cut calls them pending.
 //  2. The stream is behind the observation, so its changes may have the old columns, the new ones, or some in between.
 //     The table takes on the columns of each description in the stream, see align, and at last the observed ones.
-//  3. The rows of the topic that have earlier columns are written again, see refill. Then the columns are finished.
+//  3. The rows of the topic that have earlier columns are written again, see backfill. Then no column is pending.
 
 // migration leads from the shape of a table to the columns that were observed last. It is not stored, because the
 // next run finds it again.
@@ -56,7 +56,7 @@ func (r *run) trackColumns(t *table) error {
 	case err != nil:
 	case !ok:
 		r.copyAgain(t, columnsChanged)
-	case (t.migration != nil || t.detail.Refill != nil) && !slices.Contains(r.changing, t):
+	case (t.migration != nil || t.detail.Backfill != nil) && !slices.Contains(r.changing, t):
 		r.changing = append(r.changing, t)
 	}
 	return err
@@ -171,8 +171,8 @@ func (r *run) planMigration(t *table) (ok bool, err error) {
 	} else if m.until, err = r.markStream(); err != nil {
 		return false, err
 	}
-	if t.migration = m; t.unfinish(m.columns) {
-		maps.Copy(t.detail.Refill.Missing, missing)
+	if t.migration = m; t.markPending(m.columns) {
+		maps.Copy(t.detail.Backfill.Missing, missing)
 		t.describe(nil)
 	}
 	return true, nil
@@ -198,7 +198,7 @@ SELECT DISTINCT CASE WHEN p.atthasmissing THEN array_to_string(p.attmissingval, 
 FROM pg_attribute a JOIN pg_attribute p ON p.attname = a.attname AND p.attrelid = ANY ($3::oid[])
 WHERE a.attrelid = $1 AND a.attnum = $2`
 
-// readMissing returns refill.Missing for the added columns. ok is false if the old rows have no common value.
+// readMissing returns backfill.Missing for the added columns. ok is false if the old rows have no common value.
 func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err error) {
 	s, added := &t.detail.Shape, t.addedColumns()
 	if len(added) == 0 {
@@ -328,8 +328,8 @@ func (r *run) takeColumns(t *table, columns []pgcatalog.Column, numbers int16) {
 	if numbers == s.Numbers && slices.Equal(s.Columns, columns) {
 		return
 	}
-	if t.unfinish(columns) {
-		t.detail.Refill.endGeneration(s.Columns, t.writer.Next())
+	if t.markPending(columns) {
+		t.detail.Backfill.endRange(s.Columns, t.writer.Next())
 	}
 	s.Key, s.Columns, s.Numbers = s.keyIn(columns), columns, numbers
 	t.detail.Shape, t.layout = s, newLayout(s)

@@ -19,8 +19,8 @@ import (
 // migrationCase has transactions for a table of its own, which is called @. They are separated by |.
 type migrationCase struct {
 	name, transactions string
-	// doubtful means that a copy is in order, because the catalogs or the stream may not say enough.
-	doubtful bool
+	// mayCopy means that a copy is in order, because the catalogs or the stream may not say enough.
+	mayCopy bool
 }
 
 func migrationCases() []migrationCase {
@@ -97,7 +97,7 @@ func newMigrationScene(t *testing.T, server *testenv.Postgres, cases ...migratio
 	return s
 }
 
-// If the source sees each step, even those need no copy that are doubtful after a pause.
+// If the source sees each step, even those need no copy that are mayCopy after a pause.
 func testFollowedMigrations(t *testing.T, server *testenv.Postgres) {
 	c := migrationCase{name: "live", transactions: `ALTER TABLE @ ADD c int DEFAULT 5; UPDATE @ SET c = 6 WHERE id = 1 | ` +
 		`ALTER TABLE @ DROP c | ALTER TABLE @ ADD c int DEFAULT 7 | UPDATE @ SET c = 8 WHERE id = 2 | VACUUM FULL @`}
@@ -121,7 +121,7 @@ func testMigrationsInAPause(t *testing.T, server *testenv.Postgres) {
 	for _, c := range migrationCases() {
 		// A partitioned table is out of the cuts of any backlog.
 		left, reason := s.checkStates(c.name, *cuts, states[c.name]) && c.name != "parted", s.table(c.name).Reason
-		if (left || reason != "") && !c.doubtful {
+		if (left || reason != "") && !c.mayCopy {
 			t.Errorf("%s has left the cut: %s", c.name, reason)
 		}
 	}
@@ -129,7 +129,7 @@ func testMigrationsInAPause(t *testing.T, server *testenv.Postgres) {
 	s.wantOperations("constant", "copy 1, copy 2, copy 3, update 1, update 1, update 2, copy 3")
 }
 
-// checkStates checks that a table has one of the states in each cut, apart from the unfinished columns. It reports
+// checkStates checks that a table has one of the states in each cut, apart from the pending columns. It reports
 // whether the table has left the cut.
 func (s *scene) checkStates(name string, cuts []bus.Cut, states [][]string) (left bool) {
 	s.Helper()
@@ -141,8 +141,8 @@ func (s *scene) checkStates(name string, cuts []bus.Cut, states [][]string) (lef
 			continue
 		}
 		checked[fmt.Sprint(c)] = true
-		got := s.without(c.Unfinished, slices.Collect(maps.Values(applyRecords(map[string]string{}, records[:c.End]))))
-		if !slices.ContainsFunc(states, func(rows []string) bool { return s.without(c.Unfinished, rows) == got }) {
+		got := s.without(c.PendingColumns, slices.Collect(maps.Values(applyRecords(map[string]string{}, records[:c.End]))))
+		if !slices.ContainsFunc(states, func(rows []string) bool { return s.without(c.PendingColumns, rows) == got }) {
 			s.Errorf("%s has never had the rows of the cut %+v:\n%.1000s", name, c, got)
 		}
 	}
@@ -162,7 +162,7 @@ func (s *scene) without(columns, rows []string) string {
 	return strings.Join(texts, "\n")
 }
 
-func testInterruptedRefill(t *testing.T, server *testenv.Postgres) {
+func testInterruptedBackfill(t *testing.T, server *testenv.Postgres) {
 	const rows = 600
 	s := newScene(t, server, notes+fmt.Sprintf("INSERT INTO notes SELECT i, i, %s FROM generate_series(1, %d) i",
 		long("i"), rows), "notes").follow()
@@ -172,8 +172,9 @@ func testInterruptedRefill(t *testing.T, server *testenv.Postgres) {
 	s.killAt(hasRecords)
 	s.sql("ALTER TABLE notes ADD c int DEFAULT 5")
 	s.failure()
-	if cut, n := s.cutOf("notes"), len(s.records("notes")); !slices.Equal(cut.Unfinished, []string{"c"}) || n >= 2*rows {
-		t.Fatalf("the refill has been killed with the cut %+v and %d records", cut, n)
+	cut, n := s.cutOf("notes"), len(s.records("notes"))
+	if !slices.Equal(cut.PendingColumns, []string{"c"}) || n >= 2*rows {
+		t.Fatalf("the backfill has been killed with the cut %+v and %d records", cut, n)
 	}
 
 	// The first row has been written again, and the last ones have not.

@@ -24,7 +24,7 @@ type catalog struct {
 	logger   *slog.Logger
 	tables   int    // of the source
 	named    bool   // the spec names the publication
-	family   string // see familySQL
+	isOwn    string // see ownPublicationsSQL
 	// publication is the name of the one that is read, and own is its OID unless it is named. Neither changes after
 	// preparePublication.
 	publication string
@@ -40,7 +40,7 @@ type catalog struct {
 func newCatalog(c *control, s source.Source, logger *slog.Logger) *catalog {
 	named := s.Options[publicationOption]
 	return &catalog{
-		control: c, logger: logger, tables: len(s.Tables), named: named != "", family: familySQL(slotName(s), named),
+		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slotName(s), named),
 		publication: publicationName(s),
 	}
 }

@@ -23,9 +23,9 @@ func successorPrefix(slot string) string {
 	return slot[:start] + slot[max(start, len(slot)-most):] + "__"
 }
 
-// familySQL returns a condition for the rows of pg_publication that the source with a slot has created, or that a
-// restore has created from them. It omits the publication named, which the user has chosen in the spec.
-func familySQL(slot, named string) string {
+// ownPublicationsSQL returns a condition for the rows of pg_publication that the source with a slot has created, or
+// that a restore has created from them. It omits the publication named, which the user has chosen in the spec.
+func ownPublicationsSQL(slot, named string) string {
 	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", quoteText(slot),
 		quoteText(successorPrefix(slot)))
 	if named != "" {
@@ -41,7 +41,7 @@ func (r *run) preparePublication() error {
 		return c.prepareNamed(r.ctx)
 	}
 	known := r.position.publication(r.slot)
-	rows, err := c.control.query(r.ctx, "SELECT oid, pubname FROM pg_publication WHERE "+c.family)
+	rows, err := c.control.query(r.ctx, "SELECT oid, pubname FROM pg_publication WHERE "+c.isOwn)
 	if err != nil {
 		return fmt.Errorf("look for the publication: %w", err)
 	}
@@ -70,7 +70,7 @@ func (r *run) preparePublication() error {
 
 // prepareNamed looks for the user's publication, and drops those from the time when the spec did not name one.
 func (c *catalog) prepareNamed(ctx context.Context) error {
-	if err := c.control.dropPublications(ctx, c.family); err != nil {
+	if err := c.control.dropPublications(ctx, c.isOwn); err != nil {
 		return err
 	}
 	rows, err := c.control.query(ctx, `SELECT FROM pg_publication WHERE pubname = $1`, c.publication)
@@ -96,7 +96,7 @@ func (c *catalog) createPublication(ctx context.Context) error {
 	return nil
 }
 
-// dropPublications drops the publications that meet a condition of familySQL.
+// dropPublications drops the publications that meet a condition of ownPublicationsSQL.
 func (c *control) dropPublications(ctx context.Context, condition string) error {
 	rows, err := c.query(ctx, "SELECT pubname FROM pg_publication WHERE "+condition)
 	if err != nil {
@@ -128,5 +128,5 @@ func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped
 		return false, err
 	}
 	// A publication that is newer may be one that the restore has just created.
-	return true, c.control.dropPublications(ctx, c.family+" AND oid = ANY ("+quoteText(former[0].family)+")")
+	return true, c.control.dropPublications(ctx, c.isOwn+" AND oid = ANY ("+quoteText(former[0].allOwn)+")")
 }

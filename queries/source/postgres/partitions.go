@@ -10,7 +10,7 @@ import (
 	"leat/queries/source/store"
 )
 
-// If the rows of some partitions are in doubt, and there are few of them, they are first compared with the topic. That
+// If the rows of some partitions are suspect, and there are few of them, they are first compared with the topic. That
 // finds them equal if a partition was empty when it was attached or removed, and the table never leaves the cut.
 //
 // Otherwise the table gets a partial copy. That copies the rows within the bounds of these partitions, and it ends
@@ -27,8 +27,8 @@ type partitions struct {
 	// names of the key's columns in all bounds.
 	Bounds map[uint32]string `json:"bounds,omitempty"`
 	Names  []string          `json:"names,omitempty"`
-	// Met has the partitions whose files are newer than Shape.Versions and have had changes, by their OIDs.
-	Met map[uint32]meeting `json:"met,omitempty"`
+	// FirstChanges has the partitions whose files are newer than Shape.Versions and have had changes, by their OIDs.
+	FirstChanges map[uint32]firstChange `json:"first_changes,omitempty"`
 
 	// Copying has the bounds of the partial copy that is in progress, and Queued those of the next one.
 	Copying []string `json:"copying,omitempty"`
@@ -107,7 +107,7 @@ func (r *run) queueCopy(t *table, bounds []string) {
 func (t *table) hasQueuedCopy() bool { return len(t.detail.Parts.Queued) > 0 }
 
 // isChangingColumns reports whether a partial copy has to wait, because it would leave other rows with old columns.
-func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Refill != nil }
+func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Backfill != nil }
 
 // isPartlyCopied reports whether the copy that is in progress has only some partitions.
 func (t *table) isPartlyCopied() bool { return len(t.detail.Parts.Copying) > 0 }

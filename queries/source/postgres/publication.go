@@ -22,20 +22,20 @@ func (c *catalog) options(operations string) string {
 	return "(" + options + ")"
 }
 
-// member is a table in one of the publications of familySQL.
+// member is a table in one of the publications of ownPublicationsSQL.
 type member struct {
 	publication string
 	oid         uint32
 	name        string // quoted
 	schema      string // its OID
-	family      string // an array of the OIDs of all those publications, including the empty ones
+	allOwn      string // an array of the OIDs of all those publications, including the empty ones
 }
 
 func (c *catalog) members(ctx context.Context) (members []member, err error) {
 	rows, err := c.control.query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace,
-			ARRAY(SELECT oid FROM pg_publication WHERE `+c.family+`)
+			ARRAY(SELECT oid FROM pg_publication WHERE `+c.isOwn+`)
 		FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
-		WHERE `+c.family)
+		WHERE `+c.isOwn)
 	if err != nil {
 		return nil, fmt.Errorf("read the publication %s: %w", c.publication, err)
 	}

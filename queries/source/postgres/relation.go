@@ -77,7 +77,7 @@ func (r *run) match(rel *relation) (*table, error) {
 		case rel.epoch == 0 && !r.hadKey(rel, t.detail.Shape):
 			r.copyAgain(t, keyReplaced)
 		case rel.epoch == 0 && s.Parted && rel.partition != 0:
-			r.meet(t, rel.partition)
+			r.noteFirstChange(t, rel.partition)
 		}
 	}
 	if rel.fits(t.detail.Shape) {

@@ -19,7 +19,7 @@ func tableTests() []sharedTest {
 		{name: "an edit gives the topic to the new name without a copy", run: testEditAfterRename},
 		{name: "tables that swap their names swap their topics", run: testSwappedNames},
 		{name: "a copy continues under the new name", run: testRenameDuringCopy},
-		{name: "a survey finds the tables of a schema", run: testSurvey},
+		{name: "discovery finds the tables of a schema", run: testDiscover},
 	}
 }
 
@@ -96,7 +96,7 @@ func testRenameDuringCopy(t *testing.T, server *testenv.Postgres) {
 	}
 }
 
-func testSurvey(t *testing.T, server *testenv.Postgres) {
+func testDiscover(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, "CREATE TABLE theirs (id int PRIMARY KEY)")
 	s.sql(strings.ReplaceAll(`CREATE ROLE @ LOGIN REPLICATION; GRANT ALL ON SCHEMA @ TO @; GRANT SELECT ON theirs TO @;
 		GRANT CREATE ON DATABASE `+s.sql("SELECT current_database()")+` TO @; SET ROLE @;`+orders+parts+`
@@ -109,10 +109,12 @@ func testSurvey(t *testing.T, server *testenv.Postgres) {
 	s.source.Schemas, s.source.Except = []string{strings.ToUpper(s.schema), "absent"}, []string{s.schema + ".t*_*", "Mixed"}
 	s.source.Tables = []source.Table{{Name: s.schema + ".users", Exclude: []string{"pin"}}, {Name: s.schema + ".gone"}}
 	// After a restore, the OID of a table may be that of another one.
-	traces := []source.Trace{{Name: s.schema + ".users"}, {Name: s.schema + ".gone", ID: s.sql("SELECT 'orders'::regclass::oid") + ":3"}}
-	survey := func(tables string, problems ...string) {
+	traces := []source.Trace{
+		{Name: s.schema + ".users"}, {Name: s.schema + ".gone", ID: s.sql("SELECT 'orders'::regclass::oid") + ":3"},
+	}
+	discover := func(tables string, problems ...string) {
 		t.Helper()
-		found, err := New(s.config).Survey(t.Context(), s.source, traces)
+		found, err := New(s.config).Discover(t.Context(), s.source, traces)
 		s.check(err)
 		var names []string
 		for _, table := range found.Tables {
@@ -126,7 +128,8 @@ func testSurvey(t *testing.T, server *testenv.Postgres) {
 			t.Fatalf("%v\n%+v\n%+v", names, found.Problems, found.Places)
 		}
 	}
-	survey("[orders parts]", "no primary key", "only its owner", "looks like a copy")
+	discover("[orders parts]", "no primary key", "only its owner", "looks like a copy")
 	s.source.Options = map[string]string{publicationOption: s.schema}
-	survey("[orders]", "no primary key", "publish_via_partition_root", "ADD TABLE "+s.schema+".theirs", "looks like a copy")
+	discover("[orders]", "no primary key", "publish_via_partition_root", "ADD TABLE "+s.schema+".theirs",
+		"looks like a copy")
 }

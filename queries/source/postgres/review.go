@@ -107,7 +107,7 @@ func (r *run) reviewVersions(t *table) {
 	}
 	d := &t.detail
 	changed := !d.Shape.Versions.Equal(t.seen.Versions)
-	for _, m := range d.Parts.Met {
+	for _, m := range d.Parts.FirstChanges {
 		changed = changed || t.seen.snapshot.sees(m.Xid)
 	}
 	if changed {

@@ -48,7 +48,7 @@ type run struct {
 	copy     *tableCopy // nil if no table is being copied
 	idle     uint64     // the epoch in which no table was found that needs a copy
 	scratch  scratch
-	refills
+	backfills
 }
 
 // sample is a time of the database, and a position before which all transactions had been committed by then.
@@ -210,8 +210,8 @@ func (r *run) follow() (err error) {
 			r.stream.free <- batch
 		case p := <-pieces:
 			err = r.storePiece(p)
-		case <-r.refillDue():
-			err = r.refillNext()
+		case <-r.backfillDue():
+			err = r.backfillNext()
 		case s := <-samples:
 			err = r.noteSample(s)
 		case seen := <-observations:

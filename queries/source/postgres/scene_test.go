@@ -305,7 +305,7 @@ func (s *scene) awaitRows(name, query string) {
 	s.await(func() string {
 		cut, t := s.cutOf(name), s.table(name)
 		if i := slices.IndexFunc(s.source.Tables, func(t source.Table) bool { return t.Topic == "shop."+name }); !cut.Whole ||
-			len(cut.Unfinished) > 0 || t.State != store.Following || t.Request != s.source.Tables[i].Request {
+			len(cut.PendingColumns) > 0 || t.State != store.Following || t.Request != s.source.Tables[i].Request {
 			return fmt.Sprintf("%s is %s (%s)", name, t.State, t.Reason)
 		}
 		if got := sortedRows(applyRecords(map[string]string{}, s.records(name)[:cut.End])); got != want {

@@ -29,7 +29,7 @@ func schemaTests() []sharedTest {
 		{name: "columns change without a copy", run: testFollowedMigrations},
 		{name: "columns change during a pause", run: testMigrationsInAPause},
 		{name: "a column is replaced by an invisible transaction", alone: true, run: testInvisibleReplacement},
-		{name: "a refill continues after a kill, beside changes and further migrations", run: testInterruptedRefill},
+		{name: "a backfill continues after a kill, beside changes and further migrations", run: testInterruptedBackfill},
 	}
 }
 

@@ -62,7 +62,7 @@ func (r *run) settle(t *table) (err error) {
 	var wrong region
 	if s.comparison == nil {
 		var reason string
-		if wrong, reason, err = r.findDoubts(t, s.seen); err != nil {
+		if wrong, reason, err = r.findSuspectPartitions(t, s.seen); err != nil {
 			return err
 		}
 		if reason != "" {
@@ -102,7 +102,7 @@ func (t *table) adopt(o observed) {
 		}
 	}
 	d.Parts.forgetBounds(*was, o)
-	maps.DeleteFunc(d.Parts.Met, func(_ uint32, m meeting) bool { return o.snapshot.sees(m.Xid) })
+	maps.DeleteFunc(d.Parts.FirstChanges, func(_ uint32, m firstChange) bool { return o.snapshot.sees(m.Xid) })
 	if o.snapshot.sees(d.Truncated) {
 		d.Truncated = 0
 	}

@@ -47,8 +47,8 @@ type detail struct {
 	After [][]byte   `json:"after,omitempty"`
 	Read  bool       `json:"read,omitempty"`
 
-	// Refill is nil unless the table is followed, and some of its columns are unfinished.
-	Refill *refill `json:"refill,omitempty"`
+	// Backfill is nil unless the table is followed, and some of its columns are pending.
+	Backfill *backfill `json:"backfill,omitempty"`
 	// Unseen is a transaction that may have altered the table, and whose changes are stored although no observation has
 	// seen it yet. It is 0 if there is none.
 	Unseen uint32 `json:"unseen,omitempty"`
@@ -153,8 +153,8 @@ func (t *table) describe(change func(*store.Table)) {
 			d.Key = append(d.Key, s.Columns[i].Name)
 		}
 	}
-	if d.Unfinished = nil; t.detail.Refill != nil {
-		d.Unfinished = t.detail.Refill.Unfinished
+	if d.PendingColumns = nil; t.detail.Backfill != nil {
+		d.PendingColumns = t.detail.Backfill.PendingColumns
 	}
 	if change != nil {
 		change(&d)
@@ -165,7 +165,7 @@ func (t *table) describe(change func(*store.Table)) {
 // reshape makes the further records of a table have another shape, and leaves the earlier ones to a copy. The caller
 // describes the table.
 func (r *run) reshape(t *table, s shape) {
-	t.migration, t.detail.Refill = nil, nil
+	t.migration, t.detail.Backfill = nil, nil
 	t.detail.Shape, t.layout = s, newLayout(s)
 	r.epoch++
 }

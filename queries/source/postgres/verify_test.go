@@ -70,7 +70,7 @@ func (h *history) verify() {
 	rows, steps := h.wholeStates(h.name, *h.cuts), h.wholeStates("steps", *h.cuts)
 	for _, cut := range *h.cuts {
 		at, step := cut.Topics[topic.ID], len(steps[cut.Topics[stepsTopic.ID].End])
-		if !at.Whole || len(at.Unfinished) > 0 || !cut.Topics[stepsTopic.ID].Whole {
+		if !at.Whole || len(at.PendingColumns) > 0 || !cut.Topics[stepsTopic.ID].Whole {
 			continue
 		}
 		if got := sortedRows(rows[at.End]); got != h.states[step] && got != h.states[min(step+1, len(h.states)-1)] {

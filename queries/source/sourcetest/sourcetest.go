@@ -24,7 +24,7 @@ type Kind struct {
 
 var _ source.Kind = (*Kind)(nil)
 
-// Intercept sets a function that is called at the beginning of Browse, Check, Survey, Run, Measure and Drop. If it
+// Intercept sets a function that is called at the beginning of Browse, Check, Discover, Run, Measure and Drop. If it
 // returns an error, so does the method. It may be nil.
 func (k *Kind) Intercept(before func(ctx context.Context, method string, s source.Source) error) {
 	k.mu.Lock()

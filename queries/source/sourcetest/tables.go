@@ -65,8 +65,10 @@ func (k *Kind) noteName(name string, w *store.TableWriter) {
 	w.Describe(t)
 }
 
-// Survey implements source.Kind.
-func (k *Kind) Survey(ctx context.Context, s source.Source, traces []source.Trace) (found source.Survey, err error) {
+// Discover implements source.Kind.
+func (k *Kind) Discover(
+	ctx context.Context, s source.Source, traces []source.Trace,
+) (found source.Discovery, err error) {
 	named := map[string]bool{}
 	for _, t := range traces {
 		named[t.Name] = true
@@ -91,7 +93,7 @@ func (k *Kind) Survey(ctx context.Context, s source.Source, traces []source.Trac
 			found.Tables = append(found.Tables, t)
 		}
 	}
-	return found, k.begin(ctx, "Survey", s)
+	return found, k.begin(ctx, "Discover", s)
 }
 
 // Covers implements source.Kind. The elements of Except are whole names.

@@ -42,7 +42,7 @@ func (w *Writer) NoteCut(clockMs int64) {
 	for _, t := range w.uncommitted {
 		t.uncommitted = false
 		w.noted.set(t, bus.TopicCut{
-			End: t.next, Whole: t.belongsToCut(), Unfinished: t.table.Unfinished, Shape: t.table.Shape,
+			End: t.next, Whole: t.belongsToCut(), PendingColumns: t.table.PendingColumns, SchemaVersion: t.table.SchemaVersion,
 		})
 	}
 	w.uncommitted, w.noted.clockMs = w.uncommitted[:0], max(w.noted.clockMs, clockMs)
@@ -90,8 +90,8 @@ func (w *Writer) setCut(t *TableWriter, at bus.TopicCut) {
 	switch {
 	case !at.Whole || !t.belongsToCut():
 		at = bus.TopicCut{End: w.cut.Topics[t.id].End}
-	case len(t.table.Unfinished) > 0:
-		at = t.withUnfinished(at)
+	case len(t.table.PendingColumns) > 0:
+		at = t.withPendingColumns(at)
 	}
 	w.cut.Topics[t.id] = at
 }

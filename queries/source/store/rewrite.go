@@ -9,15 +9,15 @@ import (
 	"leat/log/bus"
 )
 
-// rewriteBytes is about how much of a topic one call of Survivors passes on.
+// rewriteBytes is about how much of a topic one call of LiveRecords passes on.
 const rewriteBytes = 128 << 10
 
-// Survivors calls visit for the next few records from an offset on, and before end, that are the newest of their key
+// LiveRecords calls visit for the next few records from an offset on, and before end, that are the newest of their key
 // and not deletions. It returns the offset at which to continue. The caller has marked all of its changes, and visit
 // may call Put.
 //
 // A call takes a short time whatever the size of the topic. So the first calls only extend the index, and return from.
-func (t *TableWriter) Survivors(from, end log.Offset, visit func(log.Record)) (next log.Offset, err error) {
+func (t *TableWriter) LiveRecords(from, end log.Offset, visit func(log.Record)) (next log.Offset, err error) {
 	if complete, err := t.extendIndex(2); err != nil || !complete {
 		return from, err
 	}
@@ -46,11 +46,12 @@ func (t *TableWriter) Survivors(from, end log.Offset, visit func(log.Record)) (n
 	return min(frames.Next(), end), nil
 }
 
-// withUnfinished adds the unfinished columns of the table to a cut that was made before its last description. The rows
+// withPendingColumns adds the pending columns of the table to a cut that was made before its last description. The rows
 // of that cut may not fit the description, which new queries use.
-func (t *TableWriter) withUnfinished(cut bus.TopicCut) bus.TopicCut {
+func (t *TableWriter) withPendingColumns(cut bus.TopicCut) bus.TopicCut {
 	if cut.Whole {
-		cut.Unfinished = slices.Compact(slices.Sorted(slices.Values(slices.Concat(cut.Unfinished, t.table.Unfinished))))
+		names := slices.Concat(cut.PendingColumns, t.table.PendingColumns)
+		cut.PendingColumns = slices.Compact(slices.Sorted(slices.Values(names)))
 	}
 	return cut
 }

@@ -31,8 +31,8 @@ type Table struct {
 	Name    string   `json:"name"`    // as the database writes it, for example public.orders
 	Columns []Column `json:"columns"` // in the order of the members of a row
 	Key     []string `json:"key"`     // the names of the columns, in the order of the key
-	// Shape is bus.TopicCut.Shape. TableWriter.Describe sets it.
-	Shape uint64 `json:"shape,omitempty"`
+	// SchemaVersion is bus.TopicCut.SchemaVersion. TableWriter.Describe sets it.
+	SchemaVersion uint64 `json:"schema_version,omitempty"`
 	// NewNames has the present names of renamed columns by their former ones.
 	NewNames map[string]string `json:"new_names,omitempty"`
 
@@ -43,8 +43,9 @@ type Table struct {
 	// its beginning, 0 if it did not know.
 	Copied    int64 `json:"copied,omitempty"`
 	Estimated int64 `json:"estimated,omitempty"`
-	// Unfinished is bus.TopicCut.Unfinished. A name joins the cut with the next mark, and leaves it with the next Commit.
-	Unfinished []string `json:"unfinished,omitempty"`
+	// PendingColumns is bus.TopicCut.PendingColumns. A name joins the cut with the next mark, and leaves it with the next
+	// Commit.
+	PendingColumns []string `json:"pending_columns,omitempty"`
 	// Request is the number of the user's last request for a copy that has been begun.
 	Request uint64 `json:"request,omitempty"`
 	// LeftMs is the bus.Cut.ClockMs of the last cut that had the table before it left the cut. It is 0 if the table has

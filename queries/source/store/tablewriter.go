@@ -30,9 +30,9 @@ func (t *TableWriter) Table() Table { return t.table }
 // Describe replaces the description of the table. In any state but Following, the table leaves the cut with the next
 // mark. In state Following, it joins the cut with the next Commit.
 func (t *TableWriter) Describe(table Table) {
-	table.Topic, table.Shape, table.LeftMs = t.table.Topic, t.table.Shape, t.table.LeftMs
+	table.Topic, table.SchemaVersion, table.LeftMs = t.table.Topic, t.table.SchemaVersion, t.table.LeftMs
 	if t.table.Columns != nil && !(slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)) {
-		table.Shape++
+		table.SchemaVersion++
 	}
 	t.table, t.described = table, true
 	t.noteLeaving()

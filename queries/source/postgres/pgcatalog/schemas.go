@@ -64,8 +64,10 @@ SELECT json_build_object(
       AND objsubid = 0 AND strpos(description, 'Created by Leat') > 0)
     AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = t.oid AND classid = 'pg_class'::regclass AND deptype = 'e')))`
 
-// Survey implements source.Kind.Survey. It ignores r.Tables.
-func Survey(ctx context.Context, r Request, s source.Source, traces []source.Trace) (found source.Survey, err error) {
+// Discover implements source.Kind.Discover. It ignores r.Tables.
+func Discover(
+	ctx context.Context, r Request, s source.Source, traces []source.Trace,
+) (found source.Discovery, err error) {
 	if r.Config == nil {
 		return found, errors.New(UnknownConnection(r.Connection, r.Connections))
 	}
@@ -123,7 +125,7 @@ func listSchemas(ctx context.Context, conn *pgconn.PgConn, schemas []string) ([]
 
 // examine adds each of some tables to found.Tables, or else its problem to found.Problems.
 func examine(
-	ctx context.Context, conn *pgconn.PgConn, r Request, of source.Source, names []string, found *source.Survey,
+	ctx context.Context, conn *pgconn.PgConn, r Request, of source.Source, names []string, found *source.Discovery,
 ) error {
 	all := slices.Clone(names)
 	var partial []Selection // of the source's tables that leave out columns; in all, these come after names

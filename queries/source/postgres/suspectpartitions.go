@@ -23,22 +23,22 @@ import (
 // witnessRows is the number of rows among which hasRow searches.
 const witnessRows = 10_000
 
-// meeting is the first transaction in which the stream has had a change of a new or truncated partition.
-type meeting struct {
+// firstChange is the first transaction in which the stream has had a change of a new or truncated partition.
+type firstChange struct {
 	Xid    uint32     `json:"xid"`
 	Offset log.Offset `json:"offset"` // of the topic, before that change
 	// Again means that the stream has described the partition twice in it, as it does after a TRUNCATE.
 	Again bool `json:"again,omitempty"`
 }
 
-// meet notes that the stream has described a partition of a table for a change.
-func (r *run) meet(t *table, oid uint32) {
+// noteFirstChange notes that the stream has described a partition of a table for a change.
+func (r *run) noteFirstChange(t *table, oid uint32) {
 	x, parts := &r.transaction, &t.detail.Parts
-	m, met := parts.Met[oid]
+	m, changed := parts.FirstChanges[oid]
 	switch _, known := t.detail.Shape.Versions.Files[oid]; {
-	case met && m.Xid == x.xid:
-	case t.detail.Truncated == x.xid || !met && !known:
-		m = meeting{Xid: x.xid, Offset: t.writer.Next()}
+	case changed && m.Xid == x.xid:
+	case t.detail.Truncated == x.xid || !changed && !known:
+		m = firstChange{Xid: x.xid, Offset: t.writer.Next()}
 	default:
 		return
 	}
@@ -48,12 +48,12 @@ func (r *run) meet(t *table, oid uint32) {
 	r.reviewVersions(t)
 }
 
-// meetInCopy notes the partitions whose rows a copy is about to store. One that has only just been attached may be
-// detached again before the next observation.
-func (r *run) meetInCopy(t *table, oids []uint32) error {
+// noteCopiedPartitions notes the partitions whose rows a copy is about to store. One that has only just been attached
+// may be detached again before the next observation.
+func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
 	isNew := func(oid uint32) bool {
-		_, met := t.detail.Parts.Met[oid]
-		return !met && t.detail.Shape.Versions.Files[oid].Node == 0
+		_, changed := t.detail.Parts.FirstChanges[oid]
+		return !changed && t.detail.Shape.Versions.Files[oid].Node == 0
 	}
 	if !slices.ContainsFunc(oids, isNew) {
 		return nil
@@ -64,7 +64,7 @@ func (r *run) meetInCopy(t *table, oids []uint32) error {
 	for _, oid := range oids {
 		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
 			// The ID is that of a transaction that the observation has seen.
-			t.detail.Parts.note(oid, meeting{Xid: uint32(t.seen.horizon - 1), Offset: t.writer.Next()})
+			t.detail.Parts.note(oid, firstChange{Xid: uint32(t.seen.horizon - 1), Offset: t.writer.Next()})
 		}
 	}
 	t.describe(nil)
@@ -72,76 +72,76 @@ func (r *run) meetInCopy(t *table, oids []uint32) error {
 	return nil
 }
 
-func (p *partitions) note(oid uint32, m meeting) {
-	if p.Met == nil {
-		p.Met = map[uint32]meeting{}
+func (p *partitions) note(oid uint32, m firstChange) {
+	if p.FirstChanges == nil {
+		p.FirstChanges = map[uint32]firstChange{}
 	}
-	p.Met[oid] = m
+	p.FirstChanges[oid] = m
 }
 
-// findDoubts returns the partitions whose rows may differ from the topic, or else the reason for a whole copy. The
-// stream has passed the observation.
-func (r *run) findDoubts(t *table, o observed) (doubts region, reason string, err error) {
+// findSuspectPartitions returns the partitions whose rows may differ from the topic, or else the reason for a whole
+// copy. The stream has passed the observation.
+func (r *run) findSuspectPartitions(t *table, o observed) (suspect region, reason string, err error) {
 	d := &t.detail
 	switch {
 	case d.Truncated != 0 && !o.snapshot.sees(d.Truncated): // all rows of that time have been deleted since
-		return doubts, "", nil
+		return suspect, "", nil
 	case !d.Shape.Parted:
 		if kept, err := r.keptRows(t, o, o.OID); !kept {
-			return doubts, "the table has been rewritten", err
+			return suspect, "the table has been rewritten", err
 		}
-		return doubts, "", nil
+		return suspect, "", nil
 	}
 	was, now := d.Shape.Versions.Files, o.Versions.Files
-	for oid, m := range d.Parts.Met {
+	for oid, m := range d.Parts.FirstChanges {
 		if o.snapshot.sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
-			return doubts, partitionsChanged, nil // it has come and gone, so its constraint is not known
+			return suspect, partitionsChanged, nil // it has come and gone, so its constraint is not known
 		}
 	}
-	if doubts, err = r.findRegion(t, o); !doubts.isUsable() || len(doubts.bounds) > 0 && d.Shape.isKeyless() {
+	if suspect, err = r.findRegion(t, o); !suspect.isUsable() || len(suspect.bounds) > 0 && d.Shape.isKeyless() {
 		reason = partitionsChanged
 	}
-	return doubts, reason, err
+	return suspect, reason, err
 }
 
-// findRegion returns the part of a partitioned table that is in doubt. It has "" for a bound that is not known.
-func (r *run) findRegion(t *table, o observed) (doubts region, err error) {
+// findRegion returns the part of a partitioned table that is suspect. It has "" for a bound that is not known.
+func (r *run) findRegion(t *table, o observed) (suspect region, err error) {
 	parts, was, now := &t.detail.Parts, t.detail.Shape.Versions.Files, o.Versions.Files
 	parts.checkNames(t.detail.Shape)
-	doubts.since = t.writer.Next()
-	var unknown []uint32 // the partitions in doubt whose present bounds have to be read
+	suspect.since = t.writer.Next()
+	var unknown []uint32 // the suspect partitions whose present bounds have to be read
 	for oid, f := range was {
 		if f.Node == 0 {
 			continue
 		}
 		if isSame(f, now[oid]) {
 			if kept, err := r.keptRows(t, o, oid); err != nil {
-				return doubts, err
+				return suspect, err
 			} else if kept {
 				continue
 			}
 			// A default partition may have had other bounds than it has now, so both count.
-			if unknown, doubts.since = append(unknown, oid), 0; !o.Storage[oid].Default {
+			if unknown, suspect.since = append(unknown, oid), 0; !o.Storage[oid].Default {
 				continue
 			}
 		}
-		doubts.add(parts.Bounds[oid])
-		doubts.since = 0
+		suspect.add(parts.Bounds[oid])
+		suspect.since = 0
 	}
 	for oid, f := range now {
 		if f.Node == 0 || isSame(was[oid], f) {
 			continue
 		}
 		if streamed, err := r.wasStreamed(t, o, oid); err != nil {
-			return doubts, err
+			return suspect, err
 		} else if streamed {
 			continue
 		}
 		unknown = append(unknown, oid)
-		if m, met := parts.Met[oid]; met {
-			doubts.since = min(doubts.since, m.Offset)
+		if m, changed := parts.FirstChanges[oid]; changed {
+			suspect.since = min(suspect.since, m.Offset)
 		} else if f.Node != oid { // release 0.4 may have stored changes of it
-			doubts.since = 0
+			suspect.since = 0
 		}
 	}
 	bounds, err := r.readBounds(o, unknown)
@@ -149,9 +149,9 @@ func (r *run) findRegion(t *table, o observed) (doubts region, err error) {
 		if _, read := bounds[oid]; !read && isSame(was[oid], now[oid]) && !o.Storage[oid].Default {
 			bounds[oid] = parts.Bounds[oid]
 		}
-		doubts.add(bounds[oid])
+		suspect.add(bounds[oid])
 	}
-	return doubts, err
+	return suspect, err
 }
 
 // isSame reports whether a partition has belonged to its table all the time between two observations.
@@ -198,9 +198,9 @@ func (r *run) wasStreamed(t *table, o observed, oid uint32) (bool, error) {
 // wasLoadedOnce reports whether the transaction that has made the file of a partition has left its own rows in it. Such
 // a transaction can truncate the file in place, without a trace in the catalogs. xid may be that of a subtransaction.
 func (r *run) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
-	m, met := t.detail.Parts.Met[oid]
+	m, changed := t.detail.Parts.FirstChanges[oid]
 	switch {
-	case !met || int32(xid-m.Xid) < 0:
+	case !changed || int32(xid-m.Xid) < 0:
 		return true, nil
 	case m.Again:
 		return false, nil

@@ -6,7 +6,7 @@ import (
 	tablestore "leat/queries/source/store"
 )
 
-func TestOnlyReadersOfAnUnfinishedColumnWait(t *testing.T) {
+func TestOnlyReadersOfAPendingColumnWait(t *testing.T) {
 	t.Parallel()
 	withBank(t, func(r *bankRig) {
 		r.copied(1)
@@ -14,7 +14,7 @@ func TestOnlyReadersOfAnUnfinishedColumnWait(t *testing.T) {
 		column := r.query("column", `"source":`+tableA+`,"aggregate":{"v":"sum(v)"}`)
 		row := r.query("row", `"source":`+tableA)
 
-		r.a.Describe(tablestore.Table{Name: "public.a", State: tablestore.Following, Unfinished: []string{"v"}})
+		r.a.Describe(tablestore.Table{Name: "public.a", State: tablestore.Following, PendingColumns: []string{"v"}})
 		r.mark() // the rows of the last cut do not fit the new description
 		later := r.query("later", `"source":`+tableA+`,"aggregate":{"v":"sum(v)"}`)
 		r.put(r.a, 1, 7)
@@ -26,12 +26,12 @@ func TestOnlyReadersOfAnUnfinishedColumnWait(t *testing.T) {
 		later.want()
 		for _, q := range []*bankQuery{column, row, later} {
 			q.wantWait(CutWait{
-				Source: "bank", Topic: "bank.a", Table: "public.a", State: tablestore.Following, Unfinished: "v",
+				Source: "bank", Topic: "bank.a", Table: "public.a", State: tablestore.Following, PendingColumns: "v",
 			})
 		}
 
 		r.describe(tablestore.Following, r.a)
-		r.mark() // the last cut is still unfinished
+		r.mark() // the last cut still has the pending column
 		column.want(`{"v":100}`)
 		r.put(r.a, 0, 7)
 		r.commit()

@@ -28,8 +28,8 @@ type Place struct {
 	Moved string
 }
 
-// Survey is the result of Kind.Survey.
-type Survey struct {
+// Discovery is the result of Kind.Discover.
+type Discovery struct {
 	Places []Place // one for each trace
 	// Tables are the further tables of the schemas that can be followed, sorted by name.
 	Tables []Found

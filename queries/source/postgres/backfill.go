@@ -9,19 +9,20 @@ import (
 	"leat/queries/source/store"
 )
 
-// refill writes the rows of a topic again that have other columns than the table has now. It reads the topic from its
+// backfill writes the rows of a topic again that have other columns than the table has now. It reads the topic from its
 // beginning, in small steps between the changes, and skips the records that have been replaced. It is stored together
 // with its records, so it continues after a failure.
-type refill struct {
-	Unfinished []string     `json:"unfinished"`        // see bus.TopicCut
-	At         log.Offset   `json:"at,omitempty"`      // the records before it are done
-	Earlier    []generation `json:"earlier,omitempty"` // of the records from At on; those after the last are up to date
+type backfill struct {
+	PendingColumns []string   `json:"pending_columns"` // see bus.TopicCut
+	At             log.Offset `json:"at,omitempty"`    // the records before it are done
+	// Earlier has the columns of the records from At on. The records after the last range are up to date.
+	Earlier []recordRange `json:"earlier,omitempty"`
 	// Missing has the JSON of the value that an added column has in the older rows, by its number.
 	Missing map[int16]string `json:"missing"`
 }
 
-// generation is a range of records with the same columns. It begins where the one before it ends.
-type generation struct {
+// recordRange is a range of records with the same columns. It begins where the one before it ends.
+type recordRange struct {
 	End     log.Offset `json:"end"`
 	Names   []string   `json:"names"`
 	Numbers []int16    `json:"numbers"`
@@ -46,27 +47,27 @@ func changedNames(a, b []pgcatalog.Column) (names []string) {
 	return names
 }
 
-// unfinish notes the names that change if the table gets other columns, and reports whether there are any. The caller
-// describes the table.
-func (t *table) unfinish(columns []pgcatalog.Column) bool {
+// markPending notes the names that change if the table gets other columns, and reports whether there are any. The
+// caller describes the table.
+func (t *table) markPending(columns []pgcatalog.Column) bool {
 	names := changedNames(t.detail.Shape.Columns, columns)
 	if names == nil {
 		return false
 	}
-	if t.detail.Refill == nil {
-		t.detail.Refill = &refill{Missing: map[int16]string{}}
+	if t.detail.Backfill == nil {
+		t.detail.Backfill = &backfill{Missing: map[int16]string{}}
 	}
-	f := t.detail.Refill
-	f.Unfinished = slices.Compact(slices.Sorted(slices.Values(append(names, f.Unfinished...))))
+	f := t.detail.Backfill
+	f.PendingColumns = slices.Compact(slices.Sorted(slices.Values(append(names, f.PendingColumns...))))
 	return true
 }
 
-// endGeneration notes that the records which have been up to date so far have some columns, and end at an offset.
-func (f *refill) endGeneration(columns []pgcatalog.Column, end log.Offset) {
+// endRange notes that the records which have been up to date so far have some columns, and end at an offset.
+func (f *backfill) endRange(columns []pgcatalog.Column, end log.Offset) {
 	if n := len(f.Earlier); end == f.At || n > 0 && end == f.Earlier[n-1].End {
 		return
 	}
-	g := generation{End: end}
+	g := recordRange{End: end}
 	for _, c := range columns {
 		g.Names, g.Numbers = append(g.Names, c.Name), append(g.Numbers, c.Number)
 	}
@@ -76,7 +77,7 @@ func (f *refill) endGeneration(columns []pgcatalog.Column, end log.Offset) {
 // splitRecord is layout.splitRow for the newest record of a key. The values are those of the table's present columns,
 // even if the record is older than they are.
 func (t *table) splitRecord(dst [][]byte, offset log.Offset, row []byte) (_ [][]byte, ok bool) {
-	f := t.detail.Refill
+	f := t.detail.Backfill
 	if f == nil || len(f.Earlier) == 0 || offset >= f.Earlier[len(f.Earlier)-1].End {
 		return t.layout.splitRow(dst, row)
 	}
@@ -100,7 +101,7 @@ func (t *table) splitRecord(dst [][]byte, offset log.Offset, row []byte) (_ [][]
 	return dst, true
 }
 
-func (g *generation) prepare(t *table) {
+func (g *recordRange) prepare(t *table) {
 	var own shape
 	for _, name := range g.Names {
 		own.Columns = append(own.Columns, pgcatalog.Column{Column: store.Column{Name: name}})
@@ -108,21 +109,21 @@ func (g *generation) prepare(t *table) {
 	g.current, g.own, g.from, g.missing = t.layout, newLayout(own), nil, nil
 	for _, c := range t.detail.Shape.Columns {
 		g.from = append(g.from, slices.Index(g.Numbers, c.Number))
-		g.missing = append(g.missing, []byte(t.detail.Refill.Missing[c.Number]))
+		g.missing = append(g.missing, []byte(t.detail.Backfill.Missing[c.Number]))
 	}
 }
 
-// refills has the tables of a run that have a migration or a refill.
-type refills struct {
+// backfills has the tables of a run that have a migration or a backfill.
+type backfills struct {
 	changing []*table // in the order of their turns; it may also have tables that are done
-	// refillAfter is the time until which the stream has priority. So it gets at least half of the time.
-	refillAfter time.Time
+	// backfillAfter is the time until which the stream has priority. So it gets at least half of the time.
+	backfillAfter time.Time
 }
 
-// refillDue returns a channel that is ready if it is time for refillNext, and otherwise nil.
-func (r *run) refillDue() <-chan struct{} {
-	if len(r.changing) == 0 || !slices.ContainsFunc(r.changing, r.canRefill) ||
-		len(r.stream.received) > 0 && time.Now().Before(r.refillAfter) {
+// backfillDue returns a channel that is ready if it is time for backfillNext, and otherwise nil.
+func (r *run) backfillDue() <-chan struct{} {
+	if len(r.changing) == 0 || !slices.ContainsFunc(r.changing, r.canBackfill) ||
+		len(r.stream.received) > 0 && time.Now().Before(r.backfillAfter) {
 		return nil
 	}
 	ready := make(chan struct{})
@@ -130,38 +131,38 @@ func (r *run) refillDue() <-chan struct{} {
 	return ready
 }
 
-func (r *run) canRefill(t *table) bool { return t.migration == nil || r.reached >= t.migration.until }
+func (r *run) canBackfill(t *table) bool { return t.migration == nil || r.reached >= t.migration.until }
 
-// refillNext takes one step for the table whose turn it is.
-func (r *run) refillNext() error {
-	began, i := time.Now(), slices.IndexFunc(r.changing, r.canRefill)
+// backfillNext takes one step for the table whose turn it is.
+func (r *run) backfillNext() error {
+	began, i := time.Now(), slices.IndexFunc(r.changing, r.canBackfill)
 	t := r.changing[i]
 	if r.changing = slices.Delete(r.changing, i, i+1); t.state != store.Following {
 		return nil
 	}
-	if r.endMigration(t); t.detail.Refill != nil {
-		if err := r.refillSome(t); err != nil {
+	if r.endMigration(t); t.detail.Backfill != nil {
+		if err := r.backfillSome(t); err != nil {
 			return err
 		}
 	}
-	if t.detail.Refill != nil {
+	if t.detail.Backfill != nil {
 		r.changing = append(r.changing, t)
 	} else if t.hasQueuedCopy() {
 		r.epoch++ // it can begin now
 	}
-	r.refillAfter = time.Now().Add(time.Since(began))
+	r.backfillAfter = time.Now().Add(time.Since(began))
 	return r.save()
 }
 
-// refillSome writes the next rows again, and ends the refill after the last.
-func (r *run) refillSome(t *table) (err error) {
-	f, s, headers := t.detail.Refill, &r.scratch, copyHeaders()
+// backfillSome writes the next rows again, and ends the backfill after the last.
+func (r *run) backfillSome(t *table) (err error) {
+	f, s, headers := t.detail.Backfill, &r.scratch, copyHeaders()
 	if len(f.Earlier) > 0 {
 		if err := r.Writer.Mark(r.position); err != nil {
 			return err
 		}
 		nothing := make([][]byte, len(t.detail.Shape.Columns))
-		f.At, err = t.writer.Survivors(f.At, f.Earlier[len(f.Earlier)-1].End, func(record log.Record) {
+		f.At, err = t.writer.LiveRecords(f.At, f.Earlier[len(f.Earlier)-1].End, func(record log.Record) {
 			var ok bool
 			if t.state != store.Following {
 				return
@@ -178,8 +179,8 @@ func (r *run) refillSome(t *table) (err error) {
 			t.writer.Put(headers, record.Key, s.row)
 		})
 	}
-	if f.Earlier = slices.DeleteFunc(f.Earlier, func(g generation) bool { return g.End <= f.At }); len(f.Earlier) == 0 {
-		t.detail.Refill = nil
+	if f.Earlier = slices.DeleteFunc(f.Earlier, func(g recordRange) bool { return g.End <= f.At }); len(f.Earlier) == 0 {
+		t.detail.Backfill = nil
 	}
 	t.describe(nil)
 	return err

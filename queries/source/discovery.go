@@ -29,37 +29,37 @@ const (
 	maxWarnings = 20
 )
 
-// surveyReport is the document in which the surveyor of a source tells the other nodes what it has found. It is in the
-// metadata shard, because a source without topics has no documents in any other.
-type surveyReport struct {
-	Error    string   `json:"error,omitempty"` // of the last survey
+// discoveryReport is the document in which the discoverer of a source tells the other nodes what it has found. It is in
+// the metadata shard, because a source without topics has no documents in any other.
+type discoveryReport struct {
+	Error    string   `json:"error,omitempty"` // of the last round
 	Warnings []string `json:"warnings,omitempty"`
 	// DeleteMs has the topics of the discovered tables that are gone, each with the time from which it may be deleted.
 	DeleteMs map[string]int64 `json:"delete_ms,omitempty"`
 }
 
-func (m *Manager) loadSurveyReport(token string) (surveyReport, error) {
-	doc, err := m.config.Docs.Doc(bus.MetaShard, surveyPrefix+token)
+func (m *Manager) loadDiscoveryReport(token string) (discoveryReport, error) {
+	doc, err := m.config.Docs.Doc(bus.MetaShard, discoveryPrefix+token)
 	if err != nil || doc.Version == 0 {
-		return surveyReport{}, err
+		return discoveryReport{}, err
 	}
-	return bus.DecodeDoc[surveyReport](doc)
+	return bus.DecodeDoc[discoveryReport](doc)
 }
 
-// surveyor adds the new tables of the schemas to a source, and removes those that have been dropped. It runs on the
+// discoverer adds the new tables of the schemas to a source, and removes those that have been dropped. It runs on the
 // leader of the source's shard. It is a task of its own, because each of its changes restarts the runner.
-type surveyor struct {
+type discoverer struct {
 	*Manager
 	name, token string
 
-	waiting   map[string]bool   // the names of the tables that the last survey would have added
-	ids       map[string]string // Place.ID in the last survey, by topic
+	waiting   map[string]bool   // the names of the tables that the last round would have added
+	ids       map[string]string // Place.ID in the last round, by topic
 	refusal   error             // why a topic could not be created
 	refusedAt time.Time
 }
 
 // run returns when ctx has ended.
-func (s *surveyor) run(ctx context.Context) {
+func (s *discoverer) run(ctx context.Context) {
 	for failing := false; ctx.Err() == nil; {
 		soon, err := s.round(ctx)
 		if bus.IsFenced(err) { // the source has been changed during the round
@@ -76,25 +76,25 @@ func (s *surveyor) run(ctx context.Context) {
 	}
 }
 
-// round surveys the database once and acts on the result. soon means that new tables wait for the next round.
-func (s *surveyor) round(ctx context.Context) (soon bool, err error) {
-	defer s.node.Recover(fmt.Sprintf("survey of source %q", s.name), &err)
+// round looks for tables once and acts on the result. soon means that new tables wait for the next round.
+func (s *discoverer) round(ctx context.Context) (soon bool, err error) {
+	defer s.node.Recover(fmt.Sprintf("discovery of source %q", s.name), &err)
 	ctx, cancel := context.WithTimeout(ctx, 3*stepTime)
 	defer cancel()
 	e, err := s.catalogue.latest(ctx, s.name)
 	if err != nil || !e.live() || e.Token != s.token || e.Spec.Schemas == nil {
 		return false, err
 	}
-	last, _ := s.loadSurveyReport(s.token) // this round replaces one that cannot be read
+	last, _ := s.loadDiscoveryReport(s.token) // this round replaces one that cannot be read
 	asking, stop := context.WithTimeout(ctx, stepTime)
-	found, err := s.survey(asking, e, len(e.Tables))
+	found, err := s.askDatabase(asking, e, len(e.Tables))
 	if stop(); err != nil {
 		now := last
 		now.Error = oneLine(err)
 		_ = s.publish(ctx, e, last, now) // the next round tries again
 		return false, err
 	}
-	now, next := surveyReport{DeleteMs: map[string]int64{}}, *e
+	now, next := discoveryReport{DeleteMs: map[string]int64{}}, *e
 	next.Shard = s.catalogue.shardOf(e)
 	if next.Tables, err = s.remaining(e, found.Places, last, &now); err != nil {
 		return false, err
@@ -121,7 +121,9 @@ func (s *surveyor) round(ctx context.Context) (soon bool, err error) {
 
 // remaining returns the tables of an entry without those whose topics are to be deleted, and reports the other ones
 // that are gone.
-func (s *surveyor) remaining(e *entry, places []Place, last surveyReport, now *surveyReport) ([]tableEntry, error) {
+func (s *discoverer) remaining(
+	e *entry, places []Place, last discoveryReport, now *discoveryReport,
+) ([]tableEntry, error) {
 	var tables []tableEntry
 	ids, clock := map[string]string{}, s.node.Clock.Now()
 	for i, t := range e.Tables {
@@ -155,9 +157,9 @@ func (s *surveyor) remaining(e *entry, places []Place, last surveyReport, now *s
 	return tables, nil
 }
 
-// addNew appends the tables that the last survey has found too, and reports those that cannot be followed. It returns
+// addNew appends the tables that the last round has found too, and reports those that cannot be followed. It returns
 // the descriptions of the added tables.
-func (s *surveyor) addNew(next, old *entry, found Survey, now *surveyReport) (added descriptions, soon bool) {
+func (s *discoverer) addNew(next, old *entry, found Discovery, now *discoveryReport) (added descriptions, soon bool) {
 	admitted, problems := s.admit(next, old, found)
 	var warnings []string
 	for _, schema := range found.Absent {
@@ -191,21 +193,21 @@ func (s *surveyor) addNew(next, old *entry, found Survey, now *surveyReport) (ad
 }
 
 // publish stores a report if it differs from the last one. The fence keeps it from outliving the entry.
-func (s *surveyor) publish(ctx context.Context, e *entry, last, now surveyReport) error {
+func (s *discoverer) publish(ctx context.Context, e *entry, last, now discoveryReport) error {
 	text := bus.EncodeDoc(now)
 	if bytes.Equal(text, bus.EncodeDoc(last)) {
 		return nil
 	}
 	_, err := s.config.Docs.Transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: entryPrefix + s.name, Version: e.revision},
-		Puts: []bus.Doc{{Key: surveyPrefix + s.token, Value: text}}, Frees: true,
+		Puts: []bus.Doc{{Key: discoveryPrefix + s.token, Value: text}}, Frees: true,
 	})
 	return err
 }
 
 // complete creates the topics that the discovered tables lack. If the log refuses that, it removes these tables again,
 // because the run would wait for them.
-func (s *surveyor) complete(ctx context.Context, e *entry, added descriptions) error {
+func (s *discoverer) complete(ctx context.Context, e *entry, added descriptions) error {
 	lacks := func(t tableEntry) bool { return !s.described(t.Topic) }
 	if !slices.ContainsFunc(e.Tables[len(e.Spec.Tables):], lacks) {
 		return nil
@@ -228,9 +230,9 @@ func (s *surveyor) complete(ctx context.Context, e *entry, added descriptions) e
 	return err
 }
 
-// addSurvey adds what the surveyor has reported to the status of a source with schemas.
-func (m *Manager) addSurvey(s *Status, e *entry) {
-	r, err := m.loadSurveyReport(e.Token)
+// addDiscoveryReport adds what discovery has reported to the status of a source with schemas.
+func (m *Manager) addDiscoveryReport(s *Status, e *entry) {
+	r, err := m.loadDiscoveryReport(e.Token)
 	switch {
 	case err != nil:
 		s.warn("%v", err)
@@ -253,6 +255,6 @@ func (m *Manager) runWithoutTables(ctx context.Context, e *entry) {
 			}
 			return false, m.drop(ctx, e)
 		},
-		Failed: func(_ error, backoff time.Duration) time.Duration { return backoff }, // the surveyor reports it
+		Failed: func(_ error, backoff time.Duration) time.Duration { return backoff }, // discovery reports it
 	})
 }
