@@ -74,13 +74,7 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 		feed.Close()
 	}
 	base, explains := req.UntilShutdown(), h.mayExplain(req, r.query)
-	stale := func() *monitor.Stale {
-		s := h.queries.Stale(r.query)
-		if s != nil && !explains {
-			return s.WithoutDetails()
-		}
-		return s
-	}
+	stale := func() *monitor.Stale { return h.staleFor(r.query, func() bool { return explains }) }
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {
 		defer feed.Close()
 		(&viewStream{Stream: s, feed: feed, pending: true, stale: stale}).run(base, r.query)
