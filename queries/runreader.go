@@ -142,7 +142,8 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 		switch {
 		case s.State == stateCompleted:
 		case w.ID != q.Reads[i].ID && s.Rebuild != nil && s.Rebuild.State == stateFailed:
-			s.Warnings = append(slices.Clip(s.Warnings), m.misfitWarning(q.Name, w, s.Rebuild.Error))
+			cause := m.config.misfitCause(q.Name, w, s.Rebuild.Error)
+			s.Warnings = append(slices.Clip(s.Warnings), cause.Message+"; "+cause.Advice)
 		case w.ID != q.Reads[i].ID:
 			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +
 				"caught up, its results stay as they are"
@@ -185,11 +186,19 @@ func (m *Manager) addSourceWait(s *Status, writer *catalogue.Query) {
 }
 
 // hasFailed reports whether a query is known to have failed.
-func (c *ManagerConfig) hasFailed(q *catalogue.Query) bool {
+func (c *ManagerConfig) hasFailed(q *catalogue.Query) bool { return c.whyFailed(q) != "" }
+
+// whyFailed returns the error of a query that is known to have failed, and otherwise "". q may be nil.
+func (c *ManagerConfig) whyFailed(q *catalogue.Query) string {
+	if q == nil {
+		return ""
+	}
 	saved, _, err := engine.LoadCheckpoint(c.Docs, q.Shard, q.ID)
 	if err != nil {
-		return false
+		return ""
 	}
-	failure, _ := c.failureOf(q, saved.Generation)
-	return failure.Error != "" && failure.Resumes == q.Resumes
+	if failure, _ := c.failureOf(q, saved.Generation); failure.Resumes == q.Resumes {
+		return failure.Error
+	}
+	return ""
 }

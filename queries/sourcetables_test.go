@@ -6,9 +6,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"leat/queries/fakebus"
 	"leat/queries/localstore"
+	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
@@ -27,7 +29,15 @@ func (s *sourceScene) check(err error) {
 
 func newSourceScene(t *testing.T, key []string, columns ...store.Column) *sourceScene {
 	b := fakebus.New()
-	s := &sourceScene{managed: startManager(t, b, "one")}
+	s := &sourceScene{managed: startManager(t, b, "one", func(c *ManagerConfig) {
+		c.SourceProgress = func(name string) (source.Progress, error) { // the source is up to date
+			cut, err := store.LoadCut(b, fakebus.DataShard, name)
+			now := time.Now().UnixMilli()
+			return source.Progress{
+				State: source.Following, Shard: fakebus.DataShard, Cut: cut, StoredMs: now, OffsetMs: now - cut.ClockMs,
+			}, err
+		}
+	})}
 	t.Cleanup(func() { s.stop() })
 	_, err := b.CreateOwned(t.Context(), "shop.t", fakebus.DataShard)
 	s.check(err)

@@ -272,7 +272,9 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 			return 0, err
 		}
 		a.follows, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
-		if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
+		if problem := g.config.whyFailed(in.query.Rebuild); problem != "" {
+			a.addCause(g.config.misfitCause(in.query.Name, writer, problem), "")
+		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
 			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
 		}
 		return 0, nil

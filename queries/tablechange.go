@@ -57,7 +57,7 @@ func (m *Manager) followTables(ctx context.Context, q *catalogue.Query) (changed
 		}
 		advice = fmt.Sprintf(`undo that change, or adapt the spec with "leat query edit %s --rebuild"; the query does not `+
 			`follow by itself, because %s`, q.Name, obstacle)
-	} else if q.Rebuild != nil && m.config.hasFailed(q.Rebuild) {
+	} else if m.config.hasFailed(q.Rebuild) {
 		advice = fmt.Sprintf(`its rebuild has failed, and "leat query show %s" says why: correct the spec with `+
 			`"leat query edit %[1]s --rebuild"`, q.Name)
 	}
@@ -204,22 +204,21 @@ func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query) bool {
 	return err == nil && p.IsOutdated(m.config.names(ctx, nil, nil).Tables)
 }
 
-// misfitWarning returns the warning for a reader that cannot be rebuilt for the new version of its writer.
-func (m *Manager) misfitWarning(reader string, writer *catalogue.Query, problem string) string {
+// misfitCause describes a reader that cannot be rebuilt for the new version of its writer.
+func (c *ManagerConfig) misfitCause(reader string, writer *catalogue.Query, problem string) monitor.Wait {
 	var renames []string
 	for i := range writer.Tables {
-		now, _ := catalogue.SourceTables{Topics: m.config.Topics, Docs: m.config.Docs}.SourceTable(writer.Tables[i].Topic)
-		if now == nil { // the warning does without
+		now, _ := catalogue.SourceTables{Topics: c.Topics, Docs: c.Docs}.SourceTable(writer.Tables[i].Topic)
+		if now == nil { // the message does without
 			continue
 		}
 		for _, former := range slices.Sorted(maps.Keys(now.NewNames)) {
 			if strings.Contains(problem, former) {
-				renames = append(renames, "; "+plan.RenamedText(now, former))
+				renames = append(renames, plan.RenamedText(now, former))
 			}
 		}
 	}
-	return fmt.Sprintf(`the query keeps its last result, because it could not be rebuilt for the new rows of query %q: `+
-		`%s%s; adapt the spec with "leat query edit %s --rebuild"`, writer.Name, problem, strings.Join(renames, ""), reader)
+	return monitor.MisfitCause(reader, writer.Name, problem, renames)
 }
 
 // tablesOf returns a text that identifies the keys and columns of the tables that a version reads at cuts, directly or

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"leat/codecs/formats"
+	"leat/codecs/formatstest"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -16,7 +18,7 @@ import (
 // tableState is the table shop.t at some time.
 type tableState struct {
 	key      string // the names of its columns, separated by spaces
-	columns  string // like "id:int v:text"
+	columns  string // like "id:int v:decimal(6,2)"
 	newNames map[string]string
 	rows     []string // as for sourceScene.commit
 }
@@ -25,7 +27,10 @@ func (t tableState) described(state store.State) store.Table {
 	d := store.Table{Name: "public.t", State: state, Key: strings.Fields(t.key), NewNames: t.newNames}
 	for _, c := range strings.Fields(t.columns) {
 		name, of, _ := strings.Cut(c, ":")
-		d.Columns = append(d.Columns, store.Column{Name: name, Type: store.Type(of)})
+		of, digits, _ := strings.Cut(of, "(")
+		column := store.Column{Name: name, Type: store.Type(of)}
+		_, _ = fmt.Sscanf(digits, "%d,%d", &column.Precision, &column.Scale) // most types have none
+		d.Columns = append(d.Columns, column)
 	}
 	return d
 }
@@ -66,6 +71,8 @@ var (
 		`[1,1]={"id":1,"shop":1,"v":11,"status":"paid"}`, `[2,1]={"id":1,"shop":2,"v":100,"status":"paid"}`}}
 	ordersInDecimals = tableState{"id", "id:int shop:int v:decimal status:text", nil, []string{
 		`1={"id":1,"shop":1,"v":0.1,"status":"paid"}`, `2={"id":2,"shop":1,"v":0.2,"status":"paid"}`}}
+	ordersWithoutKey = tableState{"", ordersAtFirst.columns, nil, []string{
+		`a-0={"id":1,"shop":1,"v":11,"status":"paid"}`, `a-1={"id":1,"shop":1,"v":11,"status":"paid"}`}}
 	ordersInTexts = tableState{"id", "id:int shop:int v:text status:text", nil, []string{
 		`1={"id":1,"shop":1,"v":"11","status":"paid"}`}}
 )
@@ -93,9 +100,14 @@ func TestQueriesFollowOrHold(t *testing.T) {
 	}{
 		"renamed": {ordersRenamed, `{"s":10}`, renaming}, "dropped": {ordersDropped, `{"s":10}`, "status"},
 		"key": {ordersByShop, `{"s":111}`, ""}, "wider": {ordersInDecimals, `{"s":0.3}`, ""},
-		"text": {ordersInTexts, `{"s":10}`, "column v of table public.t has changed from int to"},
+		"text":   {ordersInTexts, `{"s":10}`, "column v of table public.t has changed from int to"},
+		"no key": {ordersWithoutKey, `{"s":22}`, ""},
 	} {
 		for way, members := range ways {
+			c := c
+			if name == "no key" && way == "join" {
+				c.want = `{"s":44}` // each of the two equal rows has two partners
+			}
 			t.Run(name+"/"+way, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := sceneOf(t, ordersAtFirst)
@@ -112,6 +124,11 @@ func TestQueriesFollowOrHold(t *testing.T) {
 					said := strings.Join(s.status("q").Warnings, "\n")
 					if !strings.Contains(said, c.reason) || strings.Contains(said, "--rebuild") != (c.reason != "") {
 						t.Errorf("the status says %q, want %q", said, c.reason)
+					}
+					if stale := s.status("q").Stale; (stale != nil) != (c.reason != "") || stale != nil &&
+						(stale.Reason != "table_changed" || !strings.Contains(stale.Message+stale.Advice, c.reason) ||
+							!strings.Contains(stale.Advice, "--rebuild")) {
+						t.Errorf("the result has the age %+v, want the cause %q", stale, c.reason)
 					}
 					s.copyTable(c.after, ordersRestored)
 					s.wantTable("q", `{"s":12}`)
@@ -137,6 +154,9 @@ func TestAdviceAfterAChange(t *testing.T) {
 	}{
 		{ordersRenamed, followed + "," + paidSum, renaming, followed + "," + strings.Replace(paidSum, "status", "state", 1), `{"s":11}`},
 		{ordersByShop, byID + total, `may now have the same "key" (id)`, followed + "," + total, `{"s":111}`},
+		{ordersWithoutKey, byID + total, `may now have the same "key" (id)`, followed + "," + total, `{"s":22}`},
+		{ordersWithoutKey, followed + `,"select":{"id":"id"},"sink":{"topic":"out","key":"id"}`, "key()",
+			followed + `,"filter":"key() == 'a-1'","select":{"k":"key()"},"sink":{"topic":"out","key":"k"}`, `{"k":"a-1"}`},
 		{ordersInTexts, followed + `,"filter":"v == 10",` + total, "its spec has a problem", followed + `,"aggregate":{"s":"sum(int(v))"}`, `{"s":11}`},
 		{ordersByShop, followed + "," + total + `,"sink":{"topic":"out"}`, "all rows a second time", "", `{"s":111}`},
 		{ordersByShop, followed + `,"select":{"id":"id"},"sink":{"topic":"out","key":"id"}`, "the key has to have shop too",
@@ -174,7 +194,8 @@ func TestWholeRowsFollow(t *testing.T) {
 		s.create(named("w", followed))
 		s.create(named("q", fromW))
 		now := ordersAtFirst
-		for _, next := range []tableState{ordersRenamed, ordersDropped, ordersRestored, ordersInDecimals, ordersByShop} {
+		for _, next := range []tableState{ordersRenamed, ordersDropped, ordersRestored, ordersInDecimals, ordersByShop,
+			ordersWithoutKey, ordersAtFirst} {
 			s.copyTable(now, next)
 			now = next
 			var rows []string
@@ -193,6 +214,55 @@ func TestWholeRowsFollow(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestMoreDigits: a numeric with more digits concerns only a query whose sink stores too few of them.
+func TestMoreDigits(t *testing.T) {
+	t.Parallel()
+	const (
+		pick    = `,"select":{"id":"id","v":"v"}`
+		total   = `,"aggregate":{"s":"sum(v)"}`
+		parquet = `,"sink":{"files":"lake"}`
+		avro    = `,"sink":{"topic":"out","format":"avro"}`
+	)
+	for _, c := range []struct {
+		members, digits string
+		holds           bool
+	}{
+		{followed + pick + `,"sink":{"topic":"out"}`, "(8,2)", false},
+		{followed + pick + `,"sink":{"topic":"out"}`, "", false},
+		{followed + `,"sink":{"files":"lake","format":"csv"}`, "(8,2)", false},
+		{`"source":{"topic":"shop.t"}` + pick, "(8,2)", false},
+		{fromW + pick, "(8,2)", false},
+		{followed + total + parquet, "(8,2)", false},
+		{followed + `,"filter":"v > 0","select":{"id":"id"}` + avro, "(9,3)", false},
+		{followed + total + parquet, "(9,3)", true},
+		{followed + parquet, "(8,2)", true},
+		{followed + pick + parquet, "", true},
+		{followed + pick + avro, "(8,2)", true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := sceneOf(t, tableState{"id", "id:int v:decimal(6,2)", nil, []string{`1={"id":1,"v":1.50}`}})
+			s.stop()
+			s.managed = newLake(t).start(t, s.bus, func(c *ManagerConfig) {
+				c.Sinks, c.Formats = s.bus.Sinks(), formats.New(formatstest.New())
+			})
+			s.create(named("w", followed))
+			s.create(named("q", c.members))
+			before := len(s.rowsOf("q"))
+			s.describe(idKey, tableState{columns: "id:int v:decimal" + c.digits}.described(store.Following).Columns...)
+			s.commit(`2={"id":2,"v":123456.78}`)
+			held, status := len(s.rowsOf("q")) == before, s.status("q")
+			said := strings.Join(status.Warnings, "\n")
+			if held != c.holds || strings.Contains(said, "from decimal(6,2) to decimal"+c.digits) != c.holds ||
+				strings.Contains(said, "--rebuild") != c.holds || status.ResultsFrom > 0 {
+				t.Errorf("%s has the results %s after decimal%s, and the status %+v", c.members, s.rowsOf("q"), c.digits, status)
+			}
+			if strings.Contains(s.typeOf("q"), `"precision":6`) {
+				t.Errorf("%s: a new sink would get the type %s", c.members, s.typeOf("q"))
+			}
+		})
+	}
 }
 
 // TestHistoriesOfKeys: a topic has records of every key that its table has had. Whether a query has read along, has been

@@ -141,6 +141,14 @@ func RebuiltCause(query, writer string) Wait {
 		fmt.Sprintf(`it continues by itself; "leat query show %s" says how far the rebuild is`, query)}
 }
 
+// MisfitCause describes a reader whose rebuild after its writer has failed. notes add to the error of that rebuild.
+func MisfitCause(query, writer, problem string, notes []string) Wait {
+	text := fmt.Sprintf("the query keeps its last result, because it could not be rebuilt for the new rows of query %q%s",
+		writer, detail(problem))
+	return Wait{staleChanged, strings.Join(append([]string{text}, notes...), "; "),
+		fmt.Sprintf(`adapt the spec with "leat query edit %s --rebuild"`, query)}
+}
+
 // BehindCause says why a running query has not applied changes that were stored long ago.
 func (r Report) BehindCause(query string) Wait {
 	for _, w := range r.Waits {

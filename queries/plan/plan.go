@@ -82,10 +82,15 @@ func newPlan(all []*bound) *Plan {
 		p.stages = append(p.stages, newStage(b))
 	}
 	waits, _ := p.Waits()
+	sinkDigits := 0
+	if slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.IsParquet() || s.Format.Name == codecs.FormatAvro }) {
+		sinkDigits = leastDigits(p.Row, map[*codecs.Type]bool{})
+	}
 	for _, s := range p.stages {
 		p.Lookups, p.Unnests = append(p.Lookups, s.Lookups...), p.Unnests || s.Unnests
 		p.Notices = append(p.Notices, s.bound.notices...)
 		for i, from := range s.bound.sources {
+			s.Sources[i].sinkDigits = sinkDigits
 			if s.Sources[i].Apart = waits && !from.awaited; from.stages == nil {
 				p.Sources = append(p.Sources, s.Sources[i])
 			}

@@ -50,6 +50,7 @@ type Source struct {
 	described    *spec.SourceTable // nil unless a source owns the topic
 	byPrimaryKey bool              // it is read as a table whose key is that of described
 	namesKey     bool              // its "table" has a "key"
+	sinkDigits   int               // the least precision with which a sink stores a decimal; 0 if none has a limit
 	isStage      bool              // it reads stages instead of a topic
 	isTable      bool              // of either kind: keys and headers of records say which rows they replace or delete
 	gained       map[int]string    // by column: the text of what its steps have added

@@ -23,9 +23,11 @@ func (p *Plan) SourceTables() spec.PinnedTables { return p.last().bound.Spec.Sou
 func (b *binder) readTable(n Names, i int) {
 	s, fields, table := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Described
 	f := &tableFormat{name: table.Name, row: table.Row.Type()}
-	if n.PresentTypes && n.Tables != nil && b.spec.Sources[i].Table == nil { // a table only has rows that fit the plan
+	if n.PresentTypes && n.Tables != nil {
 		if now, err := n.Tables.SourceTable(table.Topic); err != nil {
 			b.addFault(b.spec.Sources[i].At, err)
+		} else if now != nil && b.spec.Sources[i].Table != nil { // a table only has rows that fit the plan
+			f.present = withDigitsOf(table, now)
 		} else if now != nil {
 			f.present = now.Row.Type()
 		}

@@ -61,19 +61,21 @@ func (c *TableChange) Compare(s *Source, now *spec.SourceTable) {
 	was, is := columnTypes(s.described), columnTypes(now)
 	for _, path := range s.Paths {
 		if steps := path.Steps(); len(steps) > 0 {
-			c.compareColumn(now, steps[0].Member, was, is, true)
+			c.compareColumn(s, now, steps[0].Member, was, is, true)
 		}
 	}
 	if !s.passesRows() {
 		return
 	}
 	for _, name := range slices.Concat(columnNames(s.described.Row.Type()), columnNames(now.Row.Type())) {
-		c.compareColumn(now, name, was, is, false)
+		c.compareColumn(s, now, name, was, is, false)
 	}
 }
 
 // compareColumn adds the change of one column. named means that the query does more than pass it on in whole rows.
-func (c *TableChange) compareColumn(now *spec.SourceTable, name string, was, is map[string]*codecs.Type, named bool) {
+func (c *TableChange) compareColumn(
+	s *Source, now *spec.SourceTable, name string, was, is map[string]*codecs.Type, named bool,
+) {
 	missing, retyped := Reshaped, Retyped
 	if named {
 		missing, retyped = Outdated, Outdated
@@ -86,7 +88,7 @@ func (c *TableChange) compareColumn(now *spec.SourceTable, name string, was, is 
 		c.add(missing, "%s", RenamedText(now, name))
 	case after == nil:
 		c.add(missing, "table %s no longer has the column %s", now.Name, columnText(name))
-	case typeName(before) != typeName(after):
+	case !alike(before, after) || outgrows(before, after, s.sinkDigits):
 		c.Retypes, c.Converts = true, c.Converts || !widens(before, after)
 		c.add(retyped, "column %s of table %s has changed from %s to %s", columnText(name), now.Name, typeName(before),
 			typeName(after))
@@ -121,7 +123,56 @@ func (s *Source) passesRows() bool {
 	return slices.ContainsFunc(s.Paths, func(p codecs.Path) bool { return len(p.Steps()) == 0 })
 }
 
-// typeName names the type of a column. Types with the same name are alike for queries and their sinks.
+// alike reports whether a query computes the same with two types of a column. The digits of a decimal do not matter.
+func alike(a, b *codecs.Type) bool {
+	if a.Items != nil && b.Items != nil {
+		return alike(a.Items, b.Items)
+	}
+	decimal := codecs.Kinds(codecs.Decimal)
+	return a.Kinds.Values() == decimal && b.Kinds.Values() == decimal || typeName(a) == typeName(b)
+}
+
+// outgrows reports whether a decimal column has got more digits than a sink may be able to store. The types are alike,
+// and sinkDigits is Source.sinkDigits.
+func outgrows(from, to *codecs.Type, sinkDigits int) bool {
+	if from.Items != nil {
+		return outgrows(from.Items, to.Items, sinkDigits)
+	}
+	return sinkDigits > 0 && from.Precision > 0 && (to.Precision == 0 || to.Scale > from.Scale ||
+		to.Precision-to.Scale > max(from.Precision, sinkDigits)-from.Scale)
+}
+
+// leastDigits returns the least precision of the decimals in a type, or 0 if none has one. seen has the types that have
+// been visited, because they may form cycles.
+func leastDigits(t *codecs.Type, seen map[*codecs.Type]bool) int {
+	if t == nil || seen[t] {
+		return 0
+	}
+	seen[t] = true
+	least, parts := t.Precision, append([]*codecs.Type{t.Items, t.Values, t.Second}, t.Branches...)
+	for _, f := range t.Fields {
+		parts = append(parts, f.Type)
+	}
+	for _, part := range parts {
+		if n := leastDigits(part, seen); least == 0 || n > 0 && n < least {
+			least = n
+		}
+	}
+	return least
+}
+
+// withDigitsOf returns the row of a table in which the decimals have the digits that they have now.
+func withDigitsOf(pinned, now *spec.SourceTable) *codecs.Type {
+	row, present := pinned.Row.Type(), columnTypes(now)
+	for i, f := range row.Fields {
+		if t := present[f.Name]; t != nil && alike(f.Type, t) {
+			row.Fields[i].Type = t
+		}
+	}
+	return row
+}
+
+// typeName names the type of a column.
 func typeName(t *codecs.Type) string {
 	switch {
 	case t.Items != nil:
