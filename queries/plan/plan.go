@@ -83,7 +83,8 @@ func newPlan(all []*bound) *Plan {
 	}
 	waits, _ := p.Waits()
 	sinkDigits := 0
-	if slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.IsParquet() || s.Format.Name == codecs.FormatAvro }) {
+	storesDigits := func(s sink.Sink) bool { return s.IsParquet() || s.Format.Name == codecs.FormatAvro }
+	if slices.ContainsFunc(p.Sinks, storesDigits) {
 		sinkDigits = leastDigits(p.Row, map[*codecs.Type]bool{})
 	}
 	for _, s := range p.stages {
