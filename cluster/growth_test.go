@@ -3,7 +3,9 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/internal/tick"
 	"leat/log/bus"
 )
 
@@ -130,6 +133,40 @@ func TestAddedShards(t *testing.T) {
 	restored.stop(1)
 	restored.restart(1)
 	old.check(t, restored)
+}
+
+// TestRestoreContinuesFilling: a cluster is restored from a backup that was made before the added shards had their
+// share. They get it then, also the namespaces that were just being copied.
+func TestRestoreContinuesFilling(t *testing.T) {
+	t.Parallel()
+	alone := start(t, Config{Dir: t.TempDir()})
+	ctx := within(t, testenv.Patience)
+	_, err := alone.CreateTopic(ctx, "old", 3)
+	must(t, err)
+	file := alone.backUp(t)
+	must(t, alone.stop())
+	g := startGroup(t, 3, func(c *Config) { c.Restore = file })
+	var backups []string
+	var making sync.WaitGroup
+	making.Go(func() {
+		for r := g.nodes[0]; ctx.Err() == nil && len(r.peers.usableShards()) < 3; {
+			if moving := r.control.Filling() != 0; moving {
+				backups = append(backups, r.beginBackup(t, filepath.Dir(file), "")())
+			}
+			_ = tick.Sleep(ctx, time.Millisecond)
+		}
+	})
+	g.addShards(3)
+	making.Wait()
+	if len(backups) == 0 {
+		t.Fatal("no backup was made while the shards were filled")
+	}
+	for _, name := range []string{backups[0], backups[max(0, len(backups)-2)]} {
+		r := startGroup(t, 3, func(c *Config) { c.Restore = name }).nodes[0]
+		testenv.Eventually(t, "each shard has a partition and is filled", func() bool {
+			return different(r.shardsOf(t, "old")) == 3 && len(r.peers.usableShards()) == 3
+		})
+	}
 }
 
 // TestShardThatIsNotOpen: another node may create a topic in a shard that this one still has to open. Until then, calls

@@ -118,8 +118,11 @@ func (t *Target) restore(r *reader, older []string) error {
 	if err != nil {
 		return err
 	}
-	indexes, err := t.restoreShards(r, older)
+	indexes, members, err := t.restoreShards(r, older)
 	if err != nil {
+		return err
+	}
+	if err := id.ContinueFilling(members); err != nil {
 		return err
 	}
 	if err := t.beginRaft(&id, indexes); err != nil {
@@ -132,8 +135,8 @@ func (t *Target) restore(r *reader, older []string) error {
 }
 
 // restoreShards restores the state of each shard from the newest backup, and the records from all backups. It returns
-// the raft indexes of the shards, that of the metadata shard first.
-func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64, err error) {
+// the raft indexes of the shards, that of the metadata shard first, and the old cluster's document with its members.
+func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64, members []byte, err error) {
 	var machines []*fsm.Machine
 	var shards []*fsm.Restoration
 	defer func() {
@@ -150,7 +153,7 @@ func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64
 	for i := range newest.head.DataShards + 1 {
 		m := t.Shard(uint64(i + 1))
 		if _, err := m.Open(nil); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		machines = append(machines, m)
 		s, err := m.Restore(newest, func(s *state.State) {
@@ -158,34 +161,36 @@ func (t *Target) restoreShards(newest *reader, older []string) (indexes []uint64
 				split.EndMoves(s, uint64(i+1), topics, table)
 				return
 			}
+			members = s.Doc(membership.DocumentKey).Value
 			forgetCluster(s)
 			topics, table = s.Topics(), split.NewTable(t.Settings.DataShards, s.Doc(split.TableKey).Value, 0)
 		})
 		if err != nil {
-			return nil, newest.explain(err)
+			return nil, nil, newest.explain(err)
 		}
 		shards = append(shards, s)
 	}
 	for _, topic := range topics {
 		if last := slices.Max(topic.Shards); last > uint64(len(shards)) {
-			return nil, newest.damaged(fmt.Sprintf("it lacks shard %d, which has partitions of topic %q", last, topic.Name))
+			lack := fmt.Sprintf("it lacks shard %d, which has partitions of topic %q", last, topic.Name)
+			return nil, nil, newest.damaged(lack)
 		}
 	}
 	for _, name := range older {
 		if err := newest.restoreOlder(shards, name); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if err := newest.records(shards, true); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for i, s := range shards {
 		if err := s.Finish(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		indexes = append(indexes, machines[i].Store().Applied())
 	}
-	return indexes, nil
+	return indexes, members, nil
 }
 
 // restoreOlder restores the records of a backup that the newest one continues.

@@ -126,6 +126,22 @@ func Restored(s *Settings, backup string, added int) (Identity, error) {
 	return id, err
 }
 
+// ContinueFilling lets a restored cluster fill the added shards that lacked their share when the backup was made.
+// document has the List of the old cluster, and may be empty. A node that runs alone moves nothing.
+func (id *Identity) ContinueFilling(document []byte) error {
+	if len(document) == 0 || id.Cluster == "" {
+		return nil
+	}
+	old, err := DecodeList(document)
+	if err != nil {
+		return err
+	}
+	for i := range min(len(old.Shards), len(id.AddedShards())) {
+		id.Last.Shards[i].Filling = old.Shards[i].Filling
+	}
+	return nil
+}
+
 // Load reads the identity of a data directory, or makes one for a new directory, which the caller has to Save. Errors
 // are faults: Conflict "other_node" and "other_members" for a directory that was made for another node or cluster.
 func Load(s *Settings) (id Identity, isNew bool, err error) {

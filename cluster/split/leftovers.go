@@ -102,8 +102,13 @@ func EndMoves(s *state.State, shard uint64, topics []*state.Topic, table Table) 
 	endSourceMoves(s, shard, topics)
 	scan := state.SlotScan{Count: table.count(), Bytes: pieceBytes}
 	for number, slot := range s.Slots.All() {
-		if slot.MoveState = state.Settled; table.ShardOfSlot(number) != shard {
+		switch at := table.ShardOfSlot(number); {
+		case at == shard:
+			slot.MoveState = state.Settled
+		case at > shard:
 			slot.MoveState, scan.Numbers = state.Removed, append(scan.Numbers, number)
+		default: // it was arriving, and the restored cluster copies it again
+			slot, scan.Numbers = state.Slot{MoveState: state.Importing}, append(scan.Numbers, number)
 		}
 		state.SetSlots{Count: table.count(), Numbers: []int{number}, To: slot}.Apply(s)
 	}
