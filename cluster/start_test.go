@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"maps"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,30 +18,45 @@ import (
 // killed then.
 type metered struct {
 	log.FS
-	read atomic.Int64
 	dead atomic.Bool
+
+	mu   sync.Mutex
+	read map[string]int64 // bytes, by the name of the file
+}
+
+// takeRead returns what has been read since the last call.
+func (m *metered) takeRead() (total int64, byFile map[string]int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	byFile, m.read = m.read, map[string]int64{}
+	for _, n := range byFile {
+		total += n
+	}
+	return total, byFile
 }
 
 type meteredFile struct {
 	log.File
-	fs *metered
+	fs   *metered
+	name string
 }
 
-func (m *metered) wrap(f log.File, err error) (log.File, error) {
+func (m *metered) wrap(name string, open func(string) (log.File, error)) (log.File, error) {
+	f, err := open(name)
 	if err != nil {
 		return nil, err
 	}
-	return meteredFile{f, m}, nil
+	return meteredFile{f, m, name}, nil
 }
 
 func (m *metered) Create(name string) (log.File, error) {
 	if m.dead.Load() {
 		name += ".lost"
 	}
-	return m.wrap(m.FS.Create(name))
+	return m.wrap(name, m.FS.Create)
 }
 
-func (m *metered) Open(name string) (log.File, error) { return m.wrap(m.FS.Open(name)) }
+func (m *metered) Open(name string) (log.File, error) { return m.wrap(name, m.FS.Open) }
 
 func (m *metered) Rename(from, to string) error {
 	if m.dead.Load() {
@@ -57,7 +74,9 @@ func (m *metered) Remove(name string) error {
 
 func (f meteredFile) ReadAt(p []byte, at int64) (int, error) {
 	n, err := f.File.ReadAt(p, at)
-	f.fs.read.Add(int64(n))
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	f.fs.read[f.name] += int64(n)
 	return n, err
 }
 
@@ -81,7 +100,7 @@ func (f meteredFile) Sync() error { return nil }
 // readToStart writes records, kills the node, and returns how many bytes the next start reads.
 func readToStart(t *testing.T, records int) int64 {
 	t.Helper()
-	disk := &metered{FS: log.OS()}
+	disk := &metered{FS: log.OS(), read: map[string]int64{}}
 	c := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: 20 * time.Millisecond, RaftLogBytes: 4 << 20}
 	r := start(t, c)
 	ctx := within(t, 300*time.Second)
@@ -109,10 +128,12 @@ func readToStart(t *testing.T, records int) int64 {
 		t.Fatal(err)
 	}
 	disk.dead.Store(false)
-	disk.read.Store(0)
+	disk.takeRead()
 	c.CheckpointEvery = time.Hour // the log is verified with each checkpoint, which is not a part of the start
 	again := start(t, c)
-	read := disk.read.Load()
+	read, byFile := disk.takeRead()
+	maps.DeleteFunc(byFile, func(_ string, n int64) bool { return n < 1<<20 })
+	t.Logf("after %d records, a start reads more than 1 MiB of these files: %v", records, byFile)
 	for i := range int32(4) {
 		if p, err := again.Partition("orders", i); err != nil || p.Next != log.Offset(records/4) {
 			t.Fatalf("partition %d after the start: %+v, %v", i, p, err)
@@ -131,7 +152,7 @@ func TestStartReadsTheTail(t *testing.T) {
 	few, many := readToStart(t, 200_000), readToStart(t, 2_000_000)
 	t.Logf("read until ready: %d bytes after 200 k records, %d after 2 M", few, many)
 	// Up to 4 MiB of entries follow the last snapshot, depending on when it was taken. The raft log verifies them once,
-	// and dragonboat reads them about six times while it starts.
+	// and dragonboat reads them about three times while it starts.
 	if limit := int64(48 << 20); few > limit || many > limit {
 		t.Errorf("a start reads %d bytes after 200 k records, %d after 2 M", few, many)
 	}

@@ -12,6 +12,8 @@ import (
 // It stops after the entry whose upper size limit takes the sum above maxSize, or above Options.ReadBytes; 0 means no
 // limit. The sum that it returns is above maxSize in both cases: that tells the caller that there are more entries.
 // Damage is a fault Corrupt, raft_log_corrupt.
+//
+// Dragonboat asks for one entry with the limit 0 only to look up its term. That entry has only its index and its term.
 func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, high, maxSize uint64) (
 	[]pb.Entry, uint64, error,
 ) {
@@ -27,7 +29,11 @@ func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, 
 	if maxSize == 0 {
 		r.maxSize = math.MaxUint64
 	}
-	if err := db.readEntries(&r); err != nil {
+	read := db.readEntries
+	if maxSize == 0 && high == low+1 {
+		read = db.readTerm
+	}
+	if err := read(&r); err != nil {
 		return nil, 0, fmt.Errorf("read entries %d to %d of shard %d replica %d: %w",
 			low, high-1, shardID, replicaID, err)
 	}
@@ -43,6 +49,11 @@ func (db *DB) readEntries(r *entryReader) error {
 	if err != nil {
 		return err
 	}
+	return db.readSpans(r, spans)
+}
+
+// readSpans reads from acquired spans, and releases them.
+func (db *DB) readSpans(r *entryReader, spans []span) (err error) {
 	for i := 0; i < len(spans) && err == nil && r.size <= r.maxSize; i++ {
 		buf := db.buffers.read(spans[i].size)
 		err = r.read(&spans[i], buf)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/log"
 )
 
 // TestReadBytes: a read gives no more than the log is opened for, and a sum above what was
@@ -32,5 +34,49 @@ func TestReadBytes(t *testing.T) {
 	}
 	if got := iterate(t, db, 1, 1, 1, 41, 0); len(got) != 40 {
 		t.Errorf("%d entries without a limit", len(got))
+	}
+}
+
+// readCounter is a file system that counts the reads of its files.
+type readCounter struct {
+	log.FS
+	reads *int
+}
+
+type countedReads struct {
+	log.File
+	reads *int
+}
+
+func (c readCounter) Create(name string) (log.File, error) {
+	f, err := c.FS.Create(name)
+	return countedReads{f, c.reads}, err
+}
+
+func (f countedReads) ReadAt(p []byte, at int64) (int, error) {
+	*f.reads++
+	return f.File.ReadAt(p, at)
+}
+
+// TestTermIsReadOnce: looking up the term of an entry again does not read it again, unless it has been replaced.
+func TestTermIsReadOnce(t *testing.T) {
+	reads := 0
+	db := open(t, t.TempDir(), Options{FS: readCounter{log.OS(), &reads}})
+	defer shut(t, db)
+	save(t, db, update(1, 1, pb.State{Term: 1}, entries(1, 1, 2, 100)))
+	for term := uint64(1); term <= 3; term++ {
+		save(t, db, update(1, 1, pb.State{Term: term}, entries(term, 3, 3, 100)))
+		reads = 0
+		for range 10 {
+			if got := iterate(t, db, 1, 1, 3, 4, 0); len(got) != 1 || got[0].Index != 3 || got[0].Term != term {
+				t.Fatalf("got %v, want entry 3 of term %d", got, term)
+			}
+		}
+		if reads != 1 {
+			t.Errorf("%d reads for the entry of term %d, want 1", reads, term)
+		}
+	}
+	if got := iterate(t, db, 1, 1, 4, 5, 0); len(got) != 0 {
+		t.Errorf("got %v after the end of the log", got)
 	}
 }

@@ -74,6 +74,7 @@ type DB struct {
 	index     *index
 	indexFile *indexFile
 	buffers   buffers
+	terms     knownTerms
 
 	readBytes  uint64
 	unverified []part // only VerifyNext uses it
