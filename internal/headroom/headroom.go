@@ -23,10 +23,14 @@ import (
 const Step = 8 << 20
 
 const (
-	// Garbage is collected if an allocation would take the process above collectPercent of its memory. The allocation is
-	// then refused above refusePercent. The difference keeps a process near its limit from collecting at each check.
-	collectPercent = 95
-	refusePercent  = 90
+	// Garbage is collected if an allocation would leave less than the reserve of memory, see limits.reserve. The
+	// allocation is then refused unless another slackPercent is left. The difference keeps a process near its limit from
+	// collecting at each check.
+	reservePercent = 5
+	slackPercent   = 5
+	// minReserveBytes is for what no check precedes, which is as much in a small process as in a large one: the growth
+	// between two checks, requests, and the work of closing a query that has been refused.
+	minReserveBytes = 4 * Step
 
 	// arenaBytes is the unit in which the runtime reserves address space.
 	arenaBytes = 64 << 20
@@ -87,7 +91,7 @@ func admit(bytes int64, allocate func()) error {
 	var short error
 	for range 2 { // the first collection may begin before the previous caller has dropped its old slice
 		debug.FreeOSMemory()
-		if short = l.check(readUsage(root), bytes, refusePercent); short == nil {
+		if short = l.check(readUsage(root), bytes, slackPercent); short == nil {
 			allocate()
 			break
 		}
@@ -100,7 +104,7 @@ func admitShared(root fs.FS, l limits, bytes int64, allocate func()) bool {
 	defer allocating.RUnlock()
 	all := allocating.bytes.Add(bytes)
 	defer allocating.bytes.Add(-bytes)
-	if l.check(readUsage(root), all, collectPercent) != nil {
+	if l.check(readUsage(root), all, 0) != nil {
 		return false
 	}
 	allocate()
@@ -123,9 +127,14 @@ func readUsage(root fs.FS) usage {
 	}
 }
 
-// check returns a *Shortage unless so many bytes fit in one piece, within a percentage of the memory.
+// reserve returns the memory that checked allocations leave to all others, in bytes. It is at most an eighth.
+func (l limits) reserve() int64 {
+	return max(l.withSwap/100*reservePercent, min(minReserveBytes, l.withSwap/8))
+}
+
+// check returns a *Shortage unless so many bytes fit in one piece, and leave the reserve and a percentage of the memory.
 func (l limits) check(u usage, bytes, percent int64) error {
-	if u.memory+bytes > l.withSwap/100*percent {
+	if u.memory+bytes+l.reserve()+l.withSwap/100*percent > l.withSwap {
 		return &Shortage{Needed: bytes, Used: u.memory, Limit: l.withSwap, Of: "memory"}
 	}
 	unreserved := max(0, l.space-u.space-tableBytes) / arenaBytes * arenaBytes

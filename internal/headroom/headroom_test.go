@@ -29,14 +29,16 @@ func TestRoom(t *testing.T) {
 	}{
 		{"the machine", nil, usage{memory: 400}, 500, "memory"},
 		{"with swap", map[string]string{meminfo: swap}, usage{memory: 400}, 1400, "memory"},
-		{"version 1", map[string]string{v1 + "memory.limit_in_bytes": bytes(500)}, usage{memory: 400}, 50, "memory"},
+		{"version 1", map[string]string{v1 + "memory.limit_in_bytes": bytes(500)}, usage{memory: 400}, 43, "memory"},
 		{"version 1 with swap", map[string]string{meminfo: swap, v1 + "memory.limit_in_bytes": bytes(500),
-			v1 + "memory.memsw.limit_in_bytes": bytes(600)}, usage{memory: 400}, 140, "memory"},
-		{"version 2", map[string]string{v2 + "memory.max": bytes(500)}, usage{memory: 400}, 50, "memory"},
+			v1 + "memory.memsw.limit_in_bytes": bytes(600)}, usage{memory: 400}, 138, "memory"},
+		{"version 2", map[string]string{v2 + "memory.max": bytes(500)}, usage{memory: 400}, 43, "memory"},
 		{"version 2 with swap", map[string]string{meminfo: swap, v2 + "memory.max": bytes(500),
 			v2 + "memory.swap.max": "max\n"}, usage{memory: 400}, 950, "memory"},
 		{"version 2 without swap", map[string]string{meminfo: swap, v2 + "memory.max": bytes(500),
-			v2 + "memory.swap.max": "0\n"}, usage{memory: 400}, 50, "memory"},
+			v2 + "memory.swap.max": "0\n"}, usage{memory: 400}, 43, "memory"},
+		{"a small group", map[string]string{v2 + "memory.max": bytes(300)}, usage{memory: 200}, 53, "memory"},
+		{"a very small group", map[string]string{v2 + "memory.max": bytes(200)}, usage{memory: 100}, 65, "memory"},
 		{"whole arenas of address space", space, usage{space: 1800, idle: 80}, 128, "address space"},
 		{"room for other goroutines", space, usage{space: 1800}, 64, "address space"},
 		{"scattered free pages", space, usage{space: 1990, idle: 400}, 100, "address space"},
@@ -47,14 +49,14 @@ func TestRoom(t *testing.T) {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
 		l, used := readLimits(root), usage{c.used.memory * mib, c.used.space * mib, c.used.idle * mib}
-		if err := l.check(used, c.most*mib, refusePercent); err != nil {
+		if err := l.check(used, c.most*mib, slackPercent); err != nil {
 			t.Errorf("%s: %v", c.name, err)
 		}
-		if err := l.check(used, (c.most+1)*mib, refusePercent); err == nil || !strings.Contains(err.Error(), c.of) {
+		if err := l.check(used, (c.most+1)*mib, slackPercent); err == nil || !strings.Contains(err.Error(), c.of) {
 			t.Errorf("%s: more than %d MiB give %v", c.name, c.most, err)
 		}
 	}
-	if err := readLimits(fstest.MapFS{}).check(usage{}, 1<<50, refusePercent); err != nil {
+	if err := readLimits(fstest.MapFS{}).check(usage{}, 1<<50, slackPercent); err != nil {
 		t.Errorf("without known limits: %v", err)
 	}
 }

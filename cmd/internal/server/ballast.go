@@ -15,9 +15,9 @@ const ballastBytes = 64 << 20
 
 // carryBallast makes the garbage collector run as seldom as with a heap of at least ballastBytes, until drop is
 // called. A node has a small heap and allocates much, so the collector would run many times a second to free little.
-// The pages of the ballast are never touched and use no memory. The collector also runs more often when only a tenth of
-// the memory is left, so that the process is not killed for garbage. If GOGC or GOMEMLIMIT configure the collector,
-// nothing is done. stateBytes is the limit for the state of all queries.
+// The pages of the ballast are never touched and use no memory. The collector also runs more often when little memory
+// is left, so that the process is not killed for garbage. If GOGC or GOMEMLIMIT configure the collector, nothing is
+// done. stateBytes is the limit for the state of all queries.
 func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 	if getenv("GOGC") != "" || getenv("GOMEMLIMIT") != "" {
 		return func() {}
@@ -32,7 +32,7 @@ func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 	before := debug.SetGCPercent(100)
 	limit := int64(-1) // leaves the limit as it is
 	if memory := headroom.Available(os.DirFS("/")); memory > 0 {
-		limit = debug.SetMemoryLimit(memory/10*9 + ballastBytes)
+		limit = debug.SetMemoryLimit(softLimit(memory) + ballastBytes)
 	}
 	stop := afterCollections(func() { debug.SetGCPercent(garbagePercent(liveBytes(), uint64(stateBytes))) })
 	return func() {
@@ -41,6 +41,13 @@ func carryBallast(getenv func(string) string, stateBytes int64) (drop func()) {
 		debug.SetMemoryLimit(limit)
 		runtime.KeepAlive(ballast)
 	}
+}
+
+// softLimit returns how much of the memory the heap may fill with data and garbage. The rest is for what is allocated
+// while a collection runs. A library may double a large buffer in that time, so a small process leaves a fifth.
+func softLimit(memory int64) int64 {
+	const burstBytes = 64 << 20
+	return memory - max(memory/10, min(burstBytes, memory/5))
 }
 
 // garbagePercent returns the GOGC that allows as much garbage as there is live data, and at least ballastBytes. live
