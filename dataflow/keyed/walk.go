@@ -33,7 +33,8 @@ type position struct {
 }
 
 // Walk continues a pass over the entries, in no particular order. It calls visit with the current values of at most n
-// entries, and reports whether the pass has ended. w is then at the beginning again.
+// entries, fewer if they are large (see Weight), and reports whether the pass has ended. w is then at the beginning
+// again.
 //
 // Each entry that exists during the whole pass is visited at least once. It may be visited again if part of the space
 // is on disk, or if most entries have been deleted. Entries that are added during the pass may or may not be visited.
@@ -67,11 +68,12 @@ func (p *Part) walk(w *position, n *int, visit func(name, value []byte)) (done b
 		if !p.rows.Has(w.row) || p.marks[w.row]&deleted != 0 {
 			continue
 		}
-		if *n--; *n < 0 {
+		if *n <= 0 {
 			return false
 		}
-		p.last = w.row
-		visit(p.entry(w.row))
+		name, value := p.entry(w.row)
+		p.last, *n = w.row, *n-Weight(name, value)
+		visit(name, value)
 	}
 	if w.onDisk = true; p.partial && !p.walkDisk(w, n, visit) {
 		return false

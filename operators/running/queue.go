@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"leat/dataflow"
+	"leat/internal/headroom"
 	"leat/operators/internal/entry"
 	"leat/operators/internal/grouping"
 )
@@ -74,7 +75,8 @@ func (n *newTimers) add(t dataflow.Time, key []byte) {
 		n.first = t
 	}
 	n.list = append(n.list, newTimer{t, grouping.KeyPrefix(key), uint32(len(n.keys)), uint32(len(n.keys) + len(key))})
-	if n.keys, n.bytes = append(n.keys, key...), n.bytes+len(key)+timerBytes; len(n.keys) > maxRunBytes {
+	n.keys, n.bytes = append(headroom.Grow(n.keys, len(key)), key...), n.bytes+len(key)+timerBytes
+	if len(n.keys) > maxRunBytes {
 		n.seal()
 	}
 }
@@ -96,7 +98,7 @@ func (n *newTimers) seal() {
 		}
 		return bytes.Compare(n.keys[x.from:x.to], n.keys[y.from:y.to])
 	})
-	r := run{timer: timer{t: n.list[0].t}, rest: make([]byte, 0, len(n.keys)+3*len(n.list))}
+	r := run{timer: timer{t: n.list[0].t}, rest: headroom.Make[byte](len(n.keys) + 4*len(n.list))}
 	last := r.t
 	for _, x := range n.list {
 		r.rest, last = appendTimer(r.rest, x.t-last, n.keys[x.from:x.to]), x.t
