@@ -1,13 +1,19 @@
 // Package rows keeps many small texts in memory that has no pointers, so that the garbage collector passes over it.
 package rows
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"leat/internal/headroom"
+)
 
 // None is no number of a row.
 const None = ^uint32(0)
 
 // Rows has texts by number. A text never moves or changes as long as somebody refers to it, so views of it stay valid
 // also after its row was replaced or removed. The zero value is empty.
+//
+// A method that needs more memory than the process has left panics with a *headroom.Shortage.
 type Rows struct {
 	places []place
 	unused []uint32 // numbers
@@ -15,6 +21,7 @@ type Rows struct {
 	last   uint32   // block that grows
 	spare  []uint32 // blocks without memory
 	seen   byte     // keeps the compiler from removing the reads of Prefetch
+	meter  headroom.Meter
 }
 
 type place struct{ block, offset uint32 }
@@ -29,6 +36,8 @@ const (
 	headBytes     = 8
 	minBlockBytes = 1 << 10
 	maxBlockBytes = 256 << 10 // but for larger texts
+
+	minMeteredBlocks = 16
 )
 
 // Overhead is the approximate memory of a text besides its bytes.
@@ -147,6 +156,11 @@ func (r *Rows) begin(size int) {
 	full, capacity := r.last, minBlockBytes
 	if len(r.blocks) > 0 {
 		capacity = min(2*cap(r.blocks[full].data), maxBlockBytes)
+	}
+	// Operators do not charge all that they store, such as the entries of a cache that is flushed. A few blocks are not
+	// to blame for a shortage, however often they are replaced.
+	if len(r.blocks)-len(r.spare) >= minMeteredBlocks {
+		r.meter.Add(max(size, capacity))
 	}
 	fresh := block{data: make([]byte, 0, max(size, capacity))}
 	if last := len(r.spare) - 1; last >= 0 {

@@ -67,7 +67,7 @@ var layers = map[string][]string{
 	"queries/keyedlog":           {"dataflow/keyed", "queries/output", "log", "internal/fault"},
 	"operators/internal/entry":   {"dataflow", "codecs", "codecs/decimal"},
 	"dataflow/crew":              {"internal/headroom", "internal/fault"},
-	"dataflow/rows":              {},
+	"dataflow/rows":              {"internal/headroom"},
 	"operators/aggregates":       {"internal/headroom", "dataflow/keyed", "operators/internal/entry", "dataflow", "codecs", "codecs/decimal"},
 	"operators":                  {"operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "log"},
 	"operators/joins":            {"internal/headroom", "operators", "operators/windows", "operators/internal/entry", "dataflow/rows", "dataflow", "codecs", "log", "operators/tables", "codecs/debezium"},
@@ -180,7 +180,7 @@ var layers = map[string][]string{
 
 	"operators/windows":               {"internal/headroom", "operators/internal/journal", "operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow", "codecs"},
 	"operators/sessions":              {"internal/headroom", "operators", "operators/internal/sorted", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow/rows", "dataflow", "codecs"},
-	"operators/running":               {"operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow/keyed", "dataflow", "codecs"},
+	"operators/running":               {"internal/headroom", "operators", "operators/aggregates", "operators/internal/entry", "operators/internal/grouping", "dataflow/keyed", "dataflow", "codecs"},
 	"operators/internal/grouping":     {"operators", "operators/aggregates", "operators/internal/entry", "dataflow", "codecs"},
 	"operators/internal/operatortest": {"dataflow", "dataflow/crew", "codecs"},
 	"operators/internal/recent":       {"operators/internal/entry", "dataflow", "dataflow/keyed", "dataflow/rows", "codecs"},

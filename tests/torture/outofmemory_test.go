@@ -61,6 +61,8 @@ func hungryQueries() (all []hungryQuery) {
 		rows    = `{"topic":"padded","until":"end","table":{"key":"id"}}`
 		ordered = `"source":{"topic":"padded","event_time":"id","until":"end"},`
 		longKey = `"group_by":[{"k":"` + longText + `"}],`
+		// The stage is a table whose rows have the long text in t.
+		texts = `"with":{"texts":{"source":` + rows + `,"select":{"id":"id","s":"s","t":"` + longText + `"}}},`
 	)
 	for _, in := range []struct{ name, spec string }{
 		{"windows", `"source":` + events + `,"window":{"tumbling":"1d"},`},
@@ -81,6 +83,17 @@ func hungryQueries() (all []hungryQuery) {
 			`,"on":[["` + longText + `","s"]],"window":{"within":"1d"}},"select":{"id":"left.id"}`},
 		hungryQuery{name: "collect of one running group", spec: ordered + callsOf(false, longText, "collect")},
 		hungryQuery{name: "max of a table", spec: `"source":` + rows + `,` + callsOf(true, longText, "max")},
+		hungryQuery{name: "collect_set of a table", spec: `"source":` + rows + `,` + callsOf(true, longText, "collect_set")},
+		hungryQuery{name: "groups of a table with long keys", spec: `"source":` + rows + `,` + longKey + callsOf(true, "s")},
+		hungryQuery{name: "running groups with long keys", spec: ordered + longKey + callsOf(false, "s", "count_distinct")},
+		hungryQuery{name: "distinct", spec: ordered + `"distinct":{"by":["` + longText + `"],"within":"1d"},"select":{"id":"id"}`},
+		hungryQuery{name: "join of tables", spec: texts + `"join":{"left":{"query":"texts"},"right":` + rows +
+			`,"on":[["id","id"]]},"aggregate":{"n":"sum(len(left.t))"}`},
+		hungryQuery{name: "join of tables with one hot key", spec: texts + `"join":{"type":"semi","left":{"query":"texts"},` +
+			`"right":` + rows + `,"on":[["s","s"]]},"aggregate":{"n":"sum(len(t))"}`},
+		hungryQuery{name: "top of a table", spec: texts + `"source":{"query":"texts"},"top":{"by":"id","n":1}`},
+		hungryQuery{name: "top of a stream with many keys", spec: ordered +
+			`"select":{"id":"id","t":"` + longText + `"},"top":{"by":"id","n":1,"per":["id"]}`},
 		hungryQuery{name: "lag", completes: true,
 			spec: ordered + `"lag":{"by":["id"],"values":{"p":"` + longText + `"},"within":"1d"},"select":{"id":"id"}`},
 	)
@@ -125,40 +138,43 @@ func outgrow(t *testing.T, everything bool, within []string, args ...string) {
 		fill("padded", 6000) // nothing moves to disk within a batch, so the state of one batch has to fit
 	}
 	for _, q := range hungryQueries() {
-		if !everything && !q.quick {
-			continue
+		if (everything || q.quick) && !n.hasExited() {
+			t.Run(q.name, func(t *testing.T) { q.try(t, n, c, dir) })
 		}
-		spec := `{"name":"q","max_disk_bytes":"20GiB",` + q.spec + `}`
-		if a := c.call(t.Context(), http.MethodPost, "/queries", nil, spec); a.status != http.StatusCreated {
-			t.Errorf("%s: status %d, %v: %.300s", q.name, a.status, a.err, a.body)
-			continue
-		}
-		var status struct{ State, Error string }
-		began := time.Now()
-		for ; status.State != "completed" && status.State != "failed"; <-time.After(20 * time.Millisecond) {
-			if n.hasExited() {
-				crash, _ := os.ReadFile(filepath.Join(dir, "crash.txt"))
-				t.Fatalf("%s: the node has ended with %v\n%.3000s", q.name, n.Cmd.ProcessState, crash)
-			}
-			if time.Since(began) > 10*testenv.Patience {
-				t.Fatalf("%s: the query is still %s", q.name, status.State)
-			}
-			if a := c.call(t.Context(), http.MethodGet, "/queries/q", nil, ""); a.status == http.StatusOK {
-				if err := a.read(&status); err != nil {
-					t.Fatal(err)
-				}
-			}
-		}
-		t.Logf("%s: %s after %s %.100s", q.name, status.State, time.Since(began).Round(time.Millisecond), status.Error)
-		explained := strings.Contains(status.Error, "more memory") || strings.Contains(status.Error, "--max-state-bytes")
-		if status.State == "failed" && (q.completes || !explained) {
-			t.Errorf("%s has failed: %s", q.name, status.Error)
-		}
-		c.must(t, http.MethodDelete, "/queries/q", nil, "")
 	}
 	if log := n.Logs.String(); strings.Contains(log, "panic") {
 		t.Errorf("the log:\n%s", log)
 	}
+}
+
+// try runs the query to its end on a node with a data directory, and deletes it.
+func (q hungryQuery) try(t *testing.T, n *node, c *client, dir string) {
+	spec := `{"name":"q","max_disk_bytes":"20GiB",` + q.spec + `}`
+	if a := c.call(t.Context(), http.MethodPost, "/queries", nil, spec); a.status != http.StatusCreated {
+		t.Fatalf("status %d, %v: %.300s", a.status, a.err, a.body)
+	}
+	var status struct{ State, Error string }
+	began := time.Now()
+	for ; status.State != "completed" && status.State != "failed"; <-time.After(20 * time.Millisecond) {
+		if n.hasExited() {
+			crash, _ := os.ReadFile(filepath.Join(dir, "crash.txt"))
+			t.Fatalf("the node has ended with %v\n%.3000s", n.Cmd.ProcessState, crash)
+		}
+		if time.Since(began) > 10*testenv.Patience {
+			t.Fatalf("the query is still %s", status.State)
+		}
+		if a := c.call(t.Context(), http.MethodGet, "/queries/q", nil, ""); a.status == http.StatusOK {
+			if err := a.read(&status); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	t.Logf("%s %.120s", status.State, status.Error)
+	explained := strings.Contains(status.Error, "more memory") || strings.Contains(status.Error, "--max-state-bytes")
+	if status.State == "failed" && (q.completes || !explained) {
+		t.Errorf("the query has failed: %s", status.Error)
+	}
+	c.must(t, http.MethodDelete, "/queries/q", nil, "")
 }
 
 // withinAddressSpace returns a command that runs a node with memoryRoom more address space than it takes at its start.
