@@ -169,14 +169,13 @@ func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, vis
 
 // keyColumnsSQL returns a list for SELECT that has the columns of the key, taken from the JSON array e.key.
 func (r *run) keyColumnsSQL(s shape) (list string, ok bool, err error) {
-	const moneyOID = 790 // its text depends on settings
 	var (
 		sql     strings.Builder
 		columns []string
 	)
 	for _, i := range s.Key {
 		c := s.Columns[i]
-		if c.TypeOID == moneyOID {
+		if c.Text.Money { // a key in the topic may have other decimal places than Postgres reads
 			return "", false, nil
 		}
 		fmt.Fprintf(&sql, keyTypesSQL, s.OID, c.Number, c.TypeOID, c.Modifier)

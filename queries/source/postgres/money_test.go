@@ -81,4 +81,15 @@ func testMoney(t *testing.T, server *testenv.Postgres) {
 	s.start()
 	want(3)
 	s.wantOperations("orders", "copy 1, copy 2")
+
+	// With three places, the key of the high partition reads like an amount of the low one.
+	s = newScene(t, server, `SET lc_monetary = 'C'; CREATE DOMAIN price AS money;
+		CREATE TABLE fees (id price PRIMARY KEY) PARTITION BY RANGE (id);
+		CREATE TABLE low PARTITION OF fees FOR VALUES FROM (0) TO (5);
+		CREATE TABLE high PARTITION OF fees FOR VALUES FROM (5) TO (50); INSERT INTO fees VALUES (1), (10)`, "fees")
+	s.address += "&lc_monetary=dinar"
+	s.start()
+	s.awaitRows("fees", "SELECT unnest('{$0.100,$1.000}'::text[]) AS id")
+	s.sql("DROP TABLE low")
+	s.awaitRows("fees", "SELECT '$1.000' AS id")
 }
