@@ -74,6 +74,7 @@ func TestSourceRoutes(t *testing.T) {
 		{"GET /connections/shop/tables", "", 200, `{"name":"orders","rows":1}`},
 		{"GET /connections/other/tables", "", 404, "unknown_connection"},
 		{"POST /sources/validate", spec, 200, `"sql":"set a limit;"`},
+		{"POST /sources/validate", spec, 200, `"notes":[{`},
 		{"POST /sources/validate", `{"name":"shop","postgres":"shop","tables":["keyless"]}`, 422, `"message":"no key","sql":"add a key;"`},
 		{"POST /sources", `{"name":"shop"`, 400, "invalid_source"},
 		{"GET /sources/shop", "", 404, "unknown_source"},

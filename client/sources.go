@@ -28,6 +28,8 @@ type AcceptedSource struct {
 	Name     string          `json:"name"`
 	Topics   []string        `json:"topics"` // in the order of the tables
 	Warnings []SourceProblem `json:"warnings"`
+	// Notes is advice that needs no action now, for example for later migrations. Only Validate returns any.
+	Notes []SourceProblem `json:"notes"`
 }
 
 // Create creates a source from a JSON spec. Creating the same source again is not an error. The Error for an invalid

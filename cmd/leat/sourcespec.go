@@ -54,6 +54,9 @@ func (s *session) acceptedSource(done client.AcceptedSource, err error, outcome 
 		for _, p := range done.Warnings {
 			fmt.Fprintf(s.err, "warning: %s\n%s", p.Message, indented(p.SQL))
 		}
+		for _, p := range done.Notes {
+			fmt.Fprintf(s.err, "note: %s\n", p.Message)
+		}
 		return line("%s %s", outcome, cmp.Or(strings.Join(done.Topics, ", "), "none yet"))(w)
 	})
 }

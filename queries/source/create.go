@@ -19,6 +19,9 @@ type Accepted struct {
 	Name     string    `json:"name"`
 	Topics   []string  `json:"topics"` // in the order of the tables
 	Warnings []Problem `json:"warnings"`
+	// Notes is advice that needs no action now, such as what a later migration has to observe. Nearly every spec gets
+	// some, so they are not warnings. Only Validate has any.
+	Notes []Problem `json:"notes,omitempty"`
 	// Existed means that there was a source of this name before the call.
 	Existed bool `json:"-"`
 }
@@ -29,7 +32,7 @@ type checked struct {
 	found    descriptions     // of the tables that were checked
 	places   map[string]Place // of the tables of the old entry, by topic; nil if the database has not been asked
 	problems []Problem
-	cautions []Problem // see Findings
+	notes    []Problem // see Findings
 }
 
 // descriptions has the columns and keys of tables, by their topics.
@@ -53,8 +56,9 @@ func (m *Manager) Validate(ctx context.Context, s Spec) (Accepted, error) {
 	if err != nil {
 		return Accepted{}, err
 	}
-	c.problems = append(c.problems, c.cautions...)
-	return c.accepted(old != nil), nil
+	a := c.accepted(old != nil)
+	a.Notes = c.notes
+	return a, nil
 }
 
 // Create creates a source. When it returns, the topics exist and their tables are described. If the source exists with
@@ -266,7 +270,7 @@ func (m *Manager) ask(ctx context.Context, c *checked, indexes []int, old *entry
 	if err != nil {
 		return databaseError(s.Connection, err)
 	}
-	c.problems, c.cautions = slices.Clone(findings.Problems), findings.Cautions
+	c.problems, c.notes = slices.Clone(findings.Problems), findings.Notes
 	for n, i := range indexes {
 		var found Found
 		if n < len(findings.Tables) {

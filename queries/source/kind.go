@@ -59,9 +59,9 @@ type Kind interface {
 	// Check finds everything that stands in the way of following the tables. It leaves the database unchanged. A
 	// database that cannot be reached is a Problem, not an error.
 	Check(ctx context.Context, s Source) (Findings, error)
-	// Discover finds the tables of the source, which have a trace each, and the further tables of its schemas. It leaves
-	// the database unchanged.
-	Discover(ctx context.Context, s Source, traces []Trace) (Discovery, error)
+	// Discover finds the tables of the source, which have a stored description each (it may be empty), and the further
+	// tables of its schemas. It leaves the database unchanged.
+	Discover(ctx context.Context, s Source, stored []store.Table) (Discovery, error)
 	// Covers reports whether Source.Schemas and Source.Except include a table, named as Check resolves it.
 	Covers(s Source, table string) bool
 	// Run copies and follows the tables until ctx ends or an error occurs. It first prepares the database if necessary.
@@ -102,9 +102,9 @@ type Offer struct {
 // Findings are the result of Kind.Check.
 type Findings struct {
 	Problems []Problem
-	// Cautions are warnings that need no action now, such as what a later migration has to observe. Only
+	// Notes are advice that needs no action now, such as what a later migration has to observe. Only
 	// Manager.Validate reports them.
-	Cautions []Problem
+	Notes []Problem
 	// Tables has an element for each of Source.Tables. It is the zero value if the table was not found.
 	Tables []Found
 }

@@ -26,11 +26,13 @@ func TestCreate(t *testing.T) {
 	simulate(t, func(r *rig) {
 		const tables = `"orders","sales.orders","order lines",{"table":"customers","as":"people"}`
 		n := r.start(leads())
-		_, err := n.Validate(r.Context(), n.spec(tables))
-		r.must(err)
+		a, err := n.Validate(r.Context(), n.spec(tables))
+		if r.must(err); len(a.Warnings) != 1 || len(a.Notes) != 1 {
+			r.Errorf("the answer is %+v", a)
+		}
 		r.isEmpty()
 
-		a, err := n.Create(r.Context(), n.spec(tables))
+		a, err = n.Create(r.Context(), n.spec(tables))
 		r.must(err)
 		want := []string{"shop.orders", "shop.sales.orders", "shop.order_lines", "shop.people"}
 		if a.Existed || !slices.Equal(a.Topics, want) || len(a.Warnings) != 1 {

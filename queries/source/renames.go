@@ -13,21 +13,19 @@ import (
 // A renamed table keeps its name in the entry, and the run of the source follows it, see Place. So the entry still
 // has the name if an online migration later gives it to another table. An edit can give the topic to the new name.
 
-// traces returns the traces of tables, from what their runs have stored.
-func (m *Manager) traces(tables []tableEntry) ([]Trace, error) {
-	traces := make([]Trace, len(tables))
+// storedTables returns what the runs of a source have stored about its tables, or the zero value for a new table.
+func (m *Manager) storedTables(tables []tableEntry) ([]store.Table, error) {
+	stored := make([]store.Table, len(tables))
 	for i, t := range tables {
-		var stored store.Table
 		topic, exists := m.config.Topics.Topic(t.Topic)
 		if at, located := m.config.Topics.Locate(t.Topic, 0); exists && located && topic.Owned {
 			var err error
-			if stored, _, err = store.LoadTable(m.config.Docs, at.Shard, topic); err != nil {
+			if stored[i], _, err = store.LoadTable(m.config.Docs, at.Shard, topic); err != nil {
 				return nil, err
 			}
 		}
-		traces[i] = TraceOf(t.Name, stored)
 	}
-	return traces, nil
+	return stored, nil
 }
 
 // askDatabase calls Kind.Discover for some of the tables of a source, which have to be the first ones.
@@ -40,12 +38,12 @@ func (m *Manager) askDatabase(ctx context.Context, e *entry, tables int) (Discov
 	if err != nil {
 		return Discovery{}, err
 	}
-	traces, err := m.traces(e.Tables[:tables])
+	stored, err := m.storedTables(e.Tables[:tables])
 	if err != nil {
 		return Discovery{}, err
 	}
 	s.Tables = s.Tables[:tables]
-	found, err := kind.Discover(ctx, s, traces)
+	found, err := kind.Discover(ctx, s, stored)
 	return found, databaseError(e.Spec.Connection, err)
 }
 

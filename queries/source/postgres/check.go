@@ -2,10 +2,13 @@ package postgres
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 
 	"leat/internal/fault"
 	"leat/queries/source"
 	"leat/queries/source/postgres/pgcatalog"
+	"leat/queries/source/store"
 )
 
 // Browse implements source.Kind.
@@ -24,8 +27,18 @@ func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, err
 }
 
 // Discover implements source.Kind.
-func (k *Kind) Discover(ctx context.Context, s source.Source, traces []source.Trace) (source.Discovery, error) {
-	return pgcatalog.Discover(ctx, k.request(s), s, traces)
+func (k *Kind) Discover(ctx context.Context, s source.Source, stored []store.Table) (source.Discovery, error) {
+	r := k.request(s)
+	for i, t := range stored {
+		if selection := &r.Selections[i]; !selection.IsAll() && t.Detail != nil {
+			var d detail
+			if err := json.Unmarshal(t.Detail, &d); err != nil {
+				return source.Discovery{}, fmt.Errorf("read the stored state of %s: %w", t.Name, err)
+			}
+			selection.Table, selection.Omitted = d.Shape.OID, d.Shape.Omitted
+		}
+	}
+	return pgcatalog.Discover(ctx, r, s, stored)
 }
 
 // Covers implements source.Kind.

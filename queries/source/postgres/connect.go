@@ -56,8 +56,29 @@ func isPrimary(_ context.Context, conn *pgconn.PgConn) error {
 	return nil
 }
 
-// connect opens a connection. adjust may change its configuration, or be nil.
+// connect opens a connection. adjust may change its configuration, or be nil. If the database takes no more
+// connections, connect frees those that the sources can do without, and tries again for a moment: a closed connection
+// counts until its process has ended.
 func (k *Kind) connect(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
+	const retries = 9 // half a second
+	for attempt := 0; ; attempt++ {
+		conn, err := k.dial(ctx, connection, adjust)
+		if sqlState(err) != tooManyConnections || attempt == retries {
+			return conn, err
+		}
+		for watch, name := range k.watches.Range {
+			if name == connection {
+				k.closeRowWatch(watch.(*rowWatch))
+			}
+		}
+		if pause(ctx, attempt) != nil {
+			return nil, err
+		}
+	}
+}
+
+// dial is one attempt of connect.
+func (k *Kind) dial(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
 	config, err := k.settings(connection)
 	if err != nil {
 		return nil, err
@@ -154,9 +175,10 @@ func query(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string)
 
 // The error codes of Postgres that are handled.
 const (
-	undefinedObject = "42704"
-	objectInUse     = "55006"
-	undefinedFile   = "58P01"
+	undefinedObject    = "42704"
+	tooManyConnections = "53300"
+	objectInUse        = "55006"
+	undefinedFile      = "58P01"
 )
 
 func sqlState(err error) string {
@@ -184,6 +206,11 @@ func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, 
 
 // quoteText returns a literal for a session with standard_conforming_strings.
 func quoteText(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// oidArray returns the text of an array of OIDs.
+func oidArray(oids []uint32) string {
+	return "{" + strings.ReplaceAll(strings.Trim(fmt.Sprint(oids), "[]"), " ", ",") + "}"
+}
 
 // number returns the integer that Postgres has written, or 0 for NULL.
 func number(text string) int64 {

@@ -32,7 +32,7 @@ func (s *scene) wantNoSecret(from int) {
 func testOmittedColumns(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, users, "users")
 	s.source.Tables[0].Exclude = []string{"password"}
-	s.caution("(password)")
+	s.note("(password)")
 	s.start()
 	const write = "; UPDATE users SET n = n + 1;"
 	for _, step := range []struct {
@@ -138,7 +138,7 @@ func testRestrictedPublication(t *testing.T, server *testenv.Postgres) {
 		s.awaitRows("log", "SELECT * FROM log WHERE n = 1 OR n = 5")
 	}
 	s.wantReason("users", "entered the row filter")
-	drop := regexp.MustCompile(`ALTER PUBLICATION \S+ DROP TABLE [\w.]+`).FindString(s.caution("refuses to drop a column"))
+	drop := regexp.MustCompile(`ALTER PUBLICATION \S+ DROP TABLE [\w.]+`).FindString(s.note("refuses to drop a column"))
 	for _, step := range []struct{ sql, columns, filter string }{
 		{"", "id, bio, n", "id > 30"},
 		{"", "id, n", "id > 30"},

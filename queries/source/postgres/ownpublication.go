@@ -16,6 +16,9 @@ import (
 //   - It uses each name once. Its first publication is named like its slot, and a later one gets a random name.
 //   - It removes the tables from a publication that a restore has created, but leaves the publication itself, because
 //     the next restore of the same dump expects to drop it.
+//
+// Release 0.4 knows only the first name. While the cluster has such a node, the source keeps that name, and takes over
+// a publication that a restore has given it.
 
 // successorPrefix begins the names of the later publications of the source that has a slot.
 func successorPrefix(slot string) string {
@@ -45,18 +48,17 @@ func (r *run) preparePublication() error {
 	if err != nil {
 		return fmt.Errorf("look for the publication: %w", err)
 	}
-	// Without a stored OID, an earlier run may have ended directly after it had created the first publication.
-	if i := slices.IndexFunc(rows, func(row []string) bool {
-		return uint32(number(row[0])) == known || known == 0 && row[1] == r.slot
-	}); i >= 0 {
+	i := slices.IndexFunc(rows, func(row []string) bool { return uint32(number(row[0])) == known })
+	if i < 0 && known != 0 && r.After04(r.ctx) {
+		c.publication = successorPrefix(r.slot) + strings.ToLower(rand.Text()[:8])
+	} else if i < 0 {
+		// Without a stored OID, an earlier run may have ended directly after it had created the first publication.
+		i = slices.IndexFunc(rows, func(row []string) bool { return row[1] == r.slot })
+	}
+	if i >= 0 {
 		c.own, c.publication = uint32(number(rows[i][0])), rows[i][1]
-	} else {
-		if known != 0 {
-			c.publication = successorPrefix(r.slot) + strings.ToLower(rand.Text()[:8])
-		}
-		if err := c.createPublication(r.ctx); err != nil {
-			return err
-		}
+	} else if err := c.createPublication(r.ctx); err != nil {
+		return err
 	}
 	if c.own == known {
 		return nil

@@ -17,8 +17,10 @@ import (
 func publicationTests() []sharedTest {
 	return []sharedTest{
 		{name: "restoring a dump does not fail", run: testRestoredDump},
+		{name: "the publication keeps its name beside release 0.4", run: testPublicationBeside04},
+		{name: "the connections that release 0.4 needs are enough", run: testConnectionLimit},
 		{name: "a database that is replaced by its clone is copied again", run: testClonedDatabase},
-		{name: "the advice for migrations works", run: testCautions},
+		{name: "the advice for migrations works", run: testNotes},
 		{name: "a failed run names a remedy", run: testRemedies},
 		{name: "omitted columns are never stored", run: testOmittedColumns},
 		{name: "a changed choice of columns replaces all records", run: testChangedSelection},
@@ -93,6 +95,21 @@ func testRestoredDump(t *testing.T, server *testenv.Postgres) {
 	}
 }
 
+func testPublicationBeside04(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, orders, "orders")
+	s.beside04.Store(true)
+	s.follow()
+	slot := slotName(s.source)
+	for _, restore := range []string{"", "CREATE PUBLICATION " + slot} {
+		s.pause()
+		s.sql("DROP PUBLICATION " + slot + "; UPDATE orders SET total = total + 1;" + restore)
+		s.follow()
+		if got := s.sql("SELECT pubname FROM pg_publication WHERE " + ownPublicationsSQL(slot, "")); got != slot {
+			t.Fatalf("after %q, the publications are %q, want %s", restore, got, slot)
+		}
+	}
+}
+
 // statementsOf returns the statements that restore a dump with --clean, without those that change settings.
 func (s *scene) statementsOf(programs, dump string) (all []string) {
 	text, err := exec.Command(filepath.Join(programs, "pg_restore"), "--clean", "-f", "-", dump).Output()
@@ -114,33 +131,33 @@ func testClonedDatabase(t *testing.T, server *testenv.Postgres) {
 	s.sql("DELETE FROM orders WHERE id = 1")
 	s.follow().wantReason("orders", "another database than before")
 
-	s.pause() // as the caution advises
+	s.pause() // as the note advises
 	disconnect(s.conn)
 	admin.sql("DROP DATABASE " + name)
 }
 
-// caution returns the caution of Check that has a text.
-func (s *scene) caution(text string) string {
+// note returns the note of Check that has a text.
+func (s *scene) note(text string) string {
 	s.Helper()
 	found, err := New(s.config).Check(s.Context(), s.source)
 	s.check(err)
-	for _, c := range found.Cautions {
+	for _, c := range found.Notes {
 		if strings.Contains(c.Message, text) {
 			return c.Message
 		}
 	}
-	s.Fatalf("no caution has %q: %+v", text, found)
+	s.Fatalf("no note has %q: %+v", text, found)
 	return ""
 }
 
-func testCautions(t *testing.T, server *testenv.Postgres) {
+func testNotes(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders").follow()
 	const migration = `; ALTER TABLE orders DROP CONSTRAINT orders_pkey; UPDATE orders SET id = id + 10;
 		ALTER TABLE orders ADD PRIMARY KEY (id);`
 	if err := s.conn.Exec(t.Context(), migration).Close(); sqlState(err) != "55000" {
-		t.Fatalf("the caution is needless: %v", err)
+		t.Fatalf("the note is needless: %v", err)
 	}
-	advice := regexp.MustCompile(`ALTER TABLE \S+ REPLICA IDENTITY \w+`).FindAllString(s.caution("has no key"), -1)
+	advice := regexp.MustCompile(`ALTER TABLE \S+ REPLICA IDENTITY \w+`).FindAllString(s.note("has no key"), -1)
 	s.sql(advice[0] + migration + advice[1])
 	s.awaitEqual()
 

@@ -3,6 +3,7 @@ package postgres
 
 import (
 	"cmp"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -32,7 +33,10 @@ type Config struct {
 }
 
 // Kind follows databases of Postgres. It is safe for concurrent use.
-type Kind struct{ config Config }
+type Kind struct {
+	config  Config
+	watches sync.Map // the name of the connection for each *rowWatch that has a connection of its own
+}
 
 var _ source.Kind = (*Kind)(nil)
 
@@ -41,7 +45,7 @@ func New(c Config) *Kind {
 	c.Tick, c.Poll = cmp.Or(c.Tick, time.Second), cmp.Or(c.Poll, 5*time.Second)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.ChunkBytes, c.MuchWALBytes = cmp.Or(c.ChunkBytes, 16<<20), cmp.Or(c.MuchWALBytes, 1<<30)
-	return &Kind{c}
+	return &Kind{config: c}
 }
 
 // Name implements source.Kind.

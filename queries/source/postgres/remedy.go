@@ -43,7 +43,7 @@ func remedy(err error) string {
 		return "as a superuser, run ALTER SYSTEM SET wal_level = logical, and restart the server"
 	case strings.Contains(text, "max_wal_senders"):
 		return "stop another replica, or raise max_wal_senders and restart the server"
-	case code == "53300":
+	case code == tooManyConnections:
 		return "end idle connections, or raise max_connections or the CONNECTION LIMIT of the user or the database"
 	case code == "53400":
 		return "drop a slot that is no longer used, or raise max_replication_slots and restart the server"

@@ -20,6 +20,7 @@ func tableTests() []sharedTest {
 		{name: "tables that swap their names swap their topics", run: testSwappedNames},
 		{name: "a copy continues under the new name", run: testRenameDuringCopy},
 		{name: "discovery finds the tables of a schema", run: testDiscover},
+		{name: "a copy of a table with an omitted column is not discovered", run: testLookalikes},
 	}
 }
 
@@ -109,12 +110,10 @@ func testDiscover(t *testing.T, server *testenv.Postgres) {
 	s.source.Schemas, s.source.Except = []string{strings.ToUpper(s.schema), "absent"}, []string{s.schema + ".t*_*", "Mixed"}
 	s.source.Tables = []source.Table{{Name: s.schema + ".users", Exclude: []string{"pin"}}, {Name: s.schema + ".gone"}}
 	// After a restore, the OID of a table may be that of another one.
-	traces := []source.Trace{
-		{Name: s.schema + ".users"}, {Name: s.schema + ".gone", ID: s.sql("SELECT 'orders'::regclass::oid") + ":3"},
-	}
+	stored := []store.Table{{}, {Name: s.schema + ".gone", ID: s.sql("SELECT 'orders'::regclass::oid") + ":3"}}
 	discover := func(tables string, problems ...string) {
 		t.Helper()
-		found, err := New(s.config).Discover(t.Context(), s.source, traces)
+		found, err := New(s.config).Discover(t.Context(), s.source, stored)
 		s.check(err)
 		var names []string
 		for _, table := range found.Tables {
@@ -132,4 +131,47 @@ func testDiscover(t *testing.T, server *testenv.Postgres) {
 	s.source.Options = map[string]string{publicationOption: s.schema}
 	discover("[orders]", "no primary key", "publish_via_partition_root", "ADD TABLE "+s.schema+".theirs",
 		"looks like a copy")
+}
+
+// testLookalikes makes a backup of a table whose column is left out, while the source is paused.
+func testLookalikes(t *testing.T, server *testenv.Postgres) {
+	const (
+		users  = "CREATE TABLE users (id int PRIMARY KEY, name text, password text);"
+		rename = "ALTER TABLE users RENAME password TO hash;"
+		backup = "CREATE TABLE backup (LIKE users INCLUDING ALL);"
+		other  = "CREATE TABLE other (id int PRIMARY KEY, name text, city text);"
+	)
+	excluded, chosen := source.Table{Exclude: []string{"password"}}, source.Table{Columns: []string{"id", "name"}}
+	for name, c := range map[string]struct {
+		table         source.Table
+		followed, sql string // followed is run before the pause
+	}{
+		"renamed":             {table: excluded, sql: rename + backup},
+		"renamed later":       {table: excluded, sql: backup + rename},
+		"column dropped":      {table: excluded, sql: backup + "ALTER TABLE users DROP password"},
+		"dropped":             {table: excluded, sql: backup + "DROP TABLE users"},
+		"chosen and dropped":  {table: chosen, sql: backup + "DROP TABLE users"},
+		"renamed and dropped": {table: excluded, followed: rename, sql: backup + "DROP TABLE users"},
+		"replaced": {
+			table: excluded, sql: "ALTER TABLE users RENAME TO backup; CREATE TABLE users (id int PRIMARY KEY, name text)",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(t, server, users+other, "users")
+			s.source.Schemas = []string{s.schema}
+			s.source.Tables[0].Columns, s.source.Tables[0].Exclude = c.table.Columns, c.table.Exclude
+			s.start()
+			s.awaitState("users", store.Following, "")
+			s.sql(c.followed + "INSERT INTO users VALUES (1)")
+			s.awaitRows("users", "SELECT id, name FROM users")
+			s.stop()
+			s.sql(c.sql)
+			found, err := New(s.config).Discover(t.Context(), s.source, []store.Table{s.table("users")})
+			s.check(err)
+			if len(found.Tables) != 1 || found.Tables[0].Name != s.schema+".other" ||
+				!strings.Contains(fmt.Sprint(found.Problems), "backup looks like a copy") {
+				t.Fatalf("%d tables are found, with the problems %+v", len(found.Tables), found.Problems)
+			}
+		})
+	}
 }

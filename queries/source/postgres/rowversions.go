@@ -3,20 +3,25 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"leat/queries/source/postgres/pgcatalog"
 )
 
 // rowWatch tells quickly whether the rows of the catalogs that define some tables are still the same. Every change of
 // a definition deletes a row, inserts one, or replaces one by a version with another xmin. Its statements lock none of
-// the tables, and it has a connection of its own, because others wait for such locks. It has one user at a time.
+// the tables, and it has a connection of its own, because others wait for such locks. If the database has none to
+// spare, it shares the control connection of its run, and a check may have to wait. It has one user at a time.
 type rowWatch struct {
-	control *control
+	shared *control // of the run
+
+	mu       sync.Mutex // held while control is used, because any goroutine may call closeRowWatch
+	control  *control
+	prepared bool // control has digestStatement
+
 	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
 	vacated string   // see run.vacatedNames
 	digest  string   // of the rows when the watch began
@@ -34,15 +39,34 @@ type rowState struct {
 	altering []int
 }
 
-func (k *Kind) openRowWatch(ctx context.Context, connection string) (*rowWatch, error) {
-	conn, err := k.connect(ctx, connection, func(c *pgconn.Config) {
-		c.RuntimeParams["enable_seqscan"], c.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
-		c.RuntimeParams["enable_tidscan"], c.RuntimeParams["enable_indexscan"] = "on", "on"
-	})
-	if err != nil {
+// watchSettings are those under which Postgres plans the statements of a rowWatch.
+func watchSettings() map[string]string {
+	return map[string]string{
+		"enable_seqscan": "off", "enable_tidscan": "on", "enable_indexscan": "on", "max_parallel_workers_per_gather": "0",
+	}
+}
+
+func (k *Kind) openRowWatch(ctx context.Context, connection string, shared *control) (*rowWatch, error) {
+	w := &rowWatch{shared: shared, control: shared}
+	conn, err := k.dial(ctx, connection, func(c *pgconn.Config) { maps.Copy(c.RuntimeParams, watchSettings()) })
+	if sqlState(err) == tooManyConnections {
+		return w, nil
+	} else if err != nil {
 		return nil, err
 	}
-	return &rowWatch{control: &control{timeout: k.config.Timeout, version: pgcatalog.MajorVersion(conn), conn: conn}}, nil
+	w.control = &control{timeout: shared.timeout, version: shared.version, conn: conn}
+	k.watches.Store(w, connection)
+	return w, nil
+}
+
+// closeRowWatch closes the connection of a watch, if it has its own. The watch can go on with the shared one.
+func (k *Kind) closeRowWatch(w *rowWatch) {
+	if _, own := k.watches.LoadAndDelete(w); own {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.control.close()
+		w.control, w.prepared = w.shared, false
+	}
 }
 
 // locateSQL finds the rows for the tables $1, the publications $2 and $3, and the vacated names $4. Its last column
@@ -144,15 +168,17 @@ const digestStatement = "row_versions" // the name under which digestSQL is prep
 
 // begin watches the rows that some tables have now, and those of any table with one of the names in w.vacated.
 func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (state rowState, err error) {
-	oids := make([]string, len(tables))
-	for i, oid := range tables {
-		oids[i] = strconv.FormatUint(uint64(oid), 10)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	start := "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL"
+	for name, value := range watchSettings() { // a shared connection lacks them; the plan outlasts the transaction
+		start += "; SET LOCAL " + name + " = " + value
 	}
 	err = w.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
-		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL").Close(); err != nil {
+		if err := conn.Exec(ctx, start).Close(); err != nil {
 			return err
 		}
-		rows, err := query(ctx, conn, locateSQL, "{"+strings.Join(oids, ",")+"}", c.publication, c.inserts.name, w.vacated)
+		rows, err := query(ctx, conn, locateSQL, oidArray(tables), c.publication, c.inserts.name, w.vacated)
 		if err != nil {
 			return err
 		}
@@ -160,7 +186,7 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 		if _, err := conn.Prepare(ctx, digestStatement, w.statement(arrays), nil); err != nil {
 			return err
 		}
-		w.tables, w.dependents = tables, parseDependents(pairs, tables)
+		w.prepared, w.tables, w.dependents = true, tables, parseDependents(pairs, tables)
 		if state, w.digest, err = w.read(ctx, conn); err != nil {
 			return err
 		}
@@ -200,6 +226,11 @@ func parseDependents(pairs string, tables []uint32) map[uint32][]int {
 
 // check takes one round trip.
 func (w *rowWatch) check(ctx context.Context) (state rowState, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.prepared { // the caller begins the watch again
+		return rowState{changed: true}, nil
+	}
 	var digest string
 	err = w.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		state, digest, err = w.read(ctx, conn)

@@ -74,10 +74,10 @@ func (k *Kind) run(ctx context.Context, given source.Run) (err error) {
 		return err
 	}
 	defer r.control.close()
-	if r.verifier.watch, err = k.openRowWatch(r.ctx, r.Connection); err != nil {
+	if r.verifier.watch, err = k.openRowWatch(r.ctx, r.Connection, r.control); err != nil {
 		return err
 	}
-	defer r.verifier.watch.control.close()
+	defer k.closeRowWatch(r.verifier.watch)
 	defer r.running.Wait()
 	defer r.fail(nil) // in case of a panic
 

@@ -49,6 +49,7 @@ type scene struct {
 	bus     *fakebus.Bus
 	gate    gate
 	config  Config
+	kind    *Kind // of the last run
 	source  source.Source
 	most    int // Run.MaxRecordBytes
 
@@ -148,7 +149,7 @@ func (s *scene) start() {
 	}}
 	r.Tables, r.Upgraded = slices.Clone(r.Tables), func(context.Context) bool { return !s.beside04.Load() }
 	kind, ended := New(s.config), make(chan error, 1)
-	s.ended = ended
+	s.kind, s.ended = kind, ended
 	go func() {
 		err := kind.Run(ctx, r)
 		w.Close()

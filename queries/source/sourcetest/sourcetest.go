@@ -69,6 +69,7 @@ func (k *Kind) Browse(ctx context.Context, connection string) (offers []source.O
 // Check implements source.Kind.
 func (k *Kind) Check(ctx context.Context, s source.Source) (f source.Findings, err error) {
 	f.Problems = []source.Problem{{Message: "the slot has no limit", SQL: "set a limit;", Warning: true}}
+	f.Notes = []source.Problem{{Message: "pause before dropdb", Warning: true}}
 	for _, t := range s.Tables {
 		found := describe(t.Name)
 		if k.tables()[found.Short] == "" {

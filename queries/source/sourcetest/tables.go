@@ -67,13 +67,14 @@ func (k *Kind) noteName(name string, w *store.TableWriter) {
 
 // Discover implements source.Kind.
 func (k *Kind) Discover(
-	ctx context.Context, s source.Source, traces []source.Trace,
+	ctx context.Context, s source.Source, stored []store.Table,
 ) (found source.Discovery, err error) {
 	named := map[string]bool{}
-	for _, t := range traces {
+	for _, t := range s.Tables {
 		named[t.Name] = true
 	}
-	for _, t := range traces {
+	for i := range stored {
+		t := source.TraceOf(s.Tables[i].Name, stored[i])
 		p := k.place(t)
 		if p.Name != t.Name && named[p.Name] {
 			p.Name, p.ID = "", ""

@@ -101,7 +101,7 @@ func check(ctx context.Context, conn *pgconn.PgConn, r Request, p *problems, f *
 		}
 		p.addAll(relation.Problems)
 	}
-	f.Cautions = s.cautions(followed)
+	f.Notes = s.notes(followed)
 	return s.checkPublication(ctx, conn, r, followed, p)
 }
 

@@ -89,8 +89,8 @@ func (s *snapshot) checkRestrictions(p *problems, c *class) {
 	}
 }
 
-// cautions returns what Postgres will refuse, or send, once tables are followed. Nothing has to be done about it now.
-func (s *snapshot) cautions(tables []*class) []source.Problem {
+// notes returns what Postgres will refuse, or send, once tables are followed. Nothing has to be done about it now.
+func (s *snapshot) notes(tables []*class) []source.Problem {
 	p := &problems{}
 	if i := slices.IndexFunc(tables, func(c *class) bool { return c.key() != nil && c.Identity != byWholeRow }); i >= 0 {
 		p.warn("", "Postgres refuses to update or delete the rows of a published table while it has no key: a migration "+

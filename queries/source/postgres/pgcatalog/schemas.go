@@ -11,6 +11,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/source"
+	"leat/queries/source/store"
 )
 
 // Covers implements source.Kind.Covers.
@@ -64,10 +65,14 @@ SELECT json_build_object(
       AND objsubid = 0 AND strpos(description, 'Created by Leat') > 0)
     AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = t.oid AND classid = 'pg_class'::regclass AND deptype = 'e')))`
 
-// Discover implements source.Kind.Discover. It ignores r.Tables.
+// Discover implements source.Kind.Discover. r.Selections has an element for each table of the source.
 func Discover(
-	ctx context.Context, r Request, s source.Source, traces []source.Trace,
+	ctx context.Context, r Request, s source.Source, stored []store.Table,
 ) (found source.Discovery, err error) {
+	traces := make([]source.Trace, len(stored))
+	for i, t := range stored {
+		traces[i] = source.TraceOf(s.Tables[i].Name, t)
+	}
 	if r.Config == nil {
 		return found, errors.New(UnknownConnection(r.Connection, r.Connections))
 	}
@@ -92,7 +97,7 @@ func Discover(
 		}
 		for len(found.Unexamined) > 0 && max(len(traces), len(found.Tables)) < source.MaxTables {
 			n := min(len(found.Unexamined), source.MaxTables)
-			if err := examine(ctx, conn, r, s, found.Unexamined[:n], &found); err != nil {
+			if err := examine(ctx, conn, r, stored, found.Unexamined[:n], &found); err != nil {
 				return err
 			}
 			found.Unexamined = found.Unexamined[n:]
@@ -125,18 +130,34 @@ func listSchemas(ctx context.Context, conn *pgconn.PgConn, schemas []string) ([]
 
 // examine adds each of some tables to found.Tables, or else its problem to found.Problems.
 func examine(
-	ctx context.Context, conn *pgconn.PgConn, r Request, of source.Source, names []string, found *source.Discovery,
+	ctx context.Context, conn *pgconn.PgConn, r Request, stored []store.Table, names []string, found *source.Discovery,
 ) error {
 	all := slices.Clone(names)
-	var partial []Selection // of the source's tables that leave out columns; in all, these come after names
-	for i, t := range of.Tables {
-		if name := found.Places[i].Name; name != "" && (t.Columns != nil || t.Exclude != nil) {
-			all, partial = append(all, name), append(partial, Selection{Columns: t.Columns, Exclude: t.Exclude})
+	var partial []int // the source's tables that leave out columns
+	for i, selection := range r.Selections {
+		if selection.IsAll() {
+			continue
+		}
+		if partial = append(partial, i); found.Places[i].Name != "" {
+			all = append(all, found.Places[i].Name)
 		}
 	}
 	s, err := load(ctx, conn, all, r.Publication)
 	if err != nil {
 		return err
+	}
+	var originals []original
+	present := s.Wanted[len(names):]
+	for _, i := range partial {
+		selection := r.Selections[i]
+		originals = append(originals, storedOriginal(stored[i], selection))
+		if found.Places[i].Name == "" {
+			continue
+		}
+		if c := s.classes[present[0].OID]; c != nil {
+			originals = append(originals, s.presentOriginal(c, selection))
+		}
+		present = present[1:]
 	}
 	var tables []*class
 	for _, relation := range s.relations(all)[:len(names)] {
@@ -145,8 +166,8 @@ func examine(
 			continue
 		}
 		p := &problems{table: c.Name}
-		for i, selection := range partial {
-			checkLookalike(p, c, s.classes[s.Wanted[len(names)+i].OID], selection)
+		for _, o := range originals {
+			checkLookalike(p, c, o)
 		}
 		checkFollowedPartitions(p, c, found.Places)
 		p.addAll(relation.Problems)
@@ -185,26 +206,5 @@ func checkFollowedPartitions(p *problems, c *class, followed []source.Place) {
 				"the partition from the source", partition.Name)
 			return
 		}
-	}
-}
-
-// checkLookalike adds a problem if a table has most columns of another one, including a column that the spec leaves
-// out there. Online migrations and backups make such tables, and they have the same secrets. original may be nil.
-func checkLookalike(p *problems, c, original *class, selection Selection) {
-	if original == nil {
-		return
-	}
-	shared, secret := 0, ""
-	for _, a := range original.Columns {
-		if c.column(a.Name).Name == "" {
-			continue
-		}
-		if shared++; selection.Omits(a.Name) {
-			secret = a.Quoted
-		}
-	}
-	if secret != "" && 2*shared > len(original.Columns) {
-		p.add("", "%s looks like a copy of %s, and has the column %s, which the spec leaves out there: list it in "+
-			`"tables" with the columns that it should have`, c.Name, original.Name, secret)
 	}
 }

@@ -26,6 +26,9 @@ type Omitted struct {
 	Sent    bool   `json:"sent,omitempty"`    // the stream has it
 }
 
+// IsAll reports whether the spec leaves out no columns.
+func (s Selection) IsAll() bool { return len(s.Columns)+len(s.Exclude) == 0 }
+
 // Omits reports whether the spec leaves out a column because of its present name.
 func (s Selection) Omits(name string) bool {
 	return slices.Contains(s.Exclude, name) || len(s.Columns) > 0 && !slices.Contains(s.Columns, name)

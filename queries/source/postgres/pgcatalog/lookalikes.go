@@ -1,0 +1,71 @@
+package pgcatalog
+
+import (
+	"slices"
+
+	"leat/queries/source/store"
+)
+
+// Online migrations and backups make copies of a table, and these have the same secrets. So discovery passes over a
+// table that looks like one of which the spec leaves out columns. It compares with that table as it is now, and also as
+// the source has stored it, because the table may have been dropped or replaced since the copy was made.
+
+// original has the columns of a table of which the spec leaves some out.
+type original struct {
+	name    string
+	kept    []string
+	omitted []Omitted
+}
+
+// presentOriginal describes a table as it is in the snapshot.
+func (s *snapshot) presentOriginal(c *class, selection Selection) original {
+	c.choose(selection, s.isStreamed)
+	return original{name: c.Name, kept: c.columnNames(func(a attribute) bool { return !a.omitted }), omitted: c.omitted}
+}
+
+// storedOriginal describes a table as the source has stored it. The spec may have been edited since then.
+func storedOriginal(t store.Table, selection Selection) original {
+	o := original{name: t.Name}
+	for _, c := range t.Columns {
+		if selection.Omits(c.Name) {
+			o.omitted = append(o.omitted, Omitted{Name: c.Name})
+		} else {
+			o.kept = append(o.kept, c.Name)
+		}
+	}
+	for _, c := range selection.Omitted {
+		if selection.Omits(c.Name) || slices.Contains(selection.Exclude, c.As) {
+			o.omitted = append(o.omitted, c)
+		}
+	}
+	for _, name := range selection.Exclude { // Omitted is empty until the first copy has begun
+		isFor := func(c Omitted) bool { return c.Name == name || c.As == name }
+		if t.Columns != nil && !slices.ContainsFunc(o.omitted, isFor) {
+			o.omitted = append(o.omitted, Omitted{Name: name})
+		}
+	}
+	return o
+}
+
+// checkLookalike adds a problem if a table has most columns of an original, including an omitted one. That may have its
+// last name, or the name in the spec.
+func checkLookalike(p *problems, c *class, o original) {
+	shared := len(c.columnNames(func(a attribute) bool { return slices.Contains(o.kept, a.Name) }))
+	total, secret := len(o.kept), ""
+	for _, omitted := range o.omitted {
+		a := c.column(omitted.Name)
+		if a.Name == "" {
+			a = c.column(omitted.As)
+		}
+		if a.Name != "" {
+			shared, secret = shared+1, a.Quoted
+		}
+		if a.Name != "" || !omitted.Dropped {
+			total++
+		}
+	}
+	if secret != "" && 2*shared > total {
+		p.add("", "%s looks like a copy of %s, and has the column %s, which the spec leaves out there: list it in "+
+			`"tables" with the columns that it should have`, c.Name, o.name, secret)
+	}
+}
