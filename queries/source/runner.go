@@ -186,7 +186,7 @@ func (m *Manager) checkCurrent(ctx context.Context, e *entry) error {
 	defer cancel()
 	now, err := m.catalogue.latest(ctx, e.Spec.Name)
 	if err == nil && (now == nil || now.revision != e.revision) {
-		return fault.New(fault.Conflict, "fenced", "source %q has been changed", e.Spec.Name)
+		return errChanged(e.Spec.Name)
 	}
 	return err
 }

@@ -102,16 +102,16 @@ SELECT p.oid, CASE WHEN NOT EXISTS (
 	SELECT FROM pg_partition_ancestors(p.oid) above JOIN pg_partitioned_table ON partrelid = above.relid,
 		unnest(partattrs::int2[], partcollation::oid[]) k(number, rules), pg_attribute
 	WHERE attrelid = partrelid AND attnum = k.number AND attcollation <> k.rules
-) THEN pg_get_partition_constraintdef(p.oid) END, NULL FROM unnest('{%[1]s}'::oid[]) p(oid);
-SELECT inhrelid, NULL, xmin FROM pg_inherits WHERE inhrelid = ANY ('{%[1]s}')`
+) THEN pg_get_partition_constraintdef(p.oid) END, NULL FROM unnest('%[1]s'::oid[]) p(oid);
+SELECT inhrelid, NULL, xmin FROM pg_inherits WHERE inhrelid = ANY ('%[1]s')`
 
 // readBounds returns the bounds that some partitions had in an observation, with "" for a useless one. It leaves
 // out those that cannot be read at present.
 func (r *run) readBounds(o observed, oids []uint32) (map[uint32]string, error) {
 	bounds := map[uint32]string{}
 	for some := range slices.Chunk(oids, boundsPerQuery) {
-		list, read := strings.ReplaceAll(strings.Trim(fmt.Sprint(some), "[]"), " ", ","), map[uint32]string{}
-		ok, err := r.probe(fmt.Sprintf(boundsSQL, list), func(row [][]byte) {
+		read := map[uint32]string{}
+		ok, err := r.probe(fmt.Sprintf(boundsSQL, oidArray(some)), func(row [][]byte) {
 			if oid := uint32(number(string(row[0]))); row[2] == nil {
 				read[oid] = string(row[1])
 			} else if strings.HasSuffix(o.Versions.Files[oid].Attached, "/"+string(row[2])) {

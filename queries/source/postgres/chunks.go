@@ -206,7 +206,7 @@ func (c *chunkReader) readOnConnection() (gaveWay bool, err error) {
 	stop := r.giveWay(session[0][0])
 	defer func() { gaveWay = stop() }()
 	if c.shape.isKeyless() {
-		return false, c.readBlocks(conn, c.columnList())
+		return false, c.readBlocks(conn, c.shape.columnList())
 	}
 	// The first chunk is meant for rows of 4 KiB, and each further one for rows like those before.
 	for limit := max(1, r.config.ChunkBytes>>12); ; limit = max(1, min(8*limit, r.config.ChunkBytes/(c.bytes/c.rows))) {
@@ -236,7 +236,7 @@ func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 	if err != nil {
 		return err
 	}
-	columns, from := c.columnList(), c.from
+	columns, from := c.shape.columnList(), c.from
 	if c.filter != 0 {
 		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) filtered", columns, from, filter)
 	}
@@ -252,9 +252,10 @@ func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 	return err
 }
 
-func (c *chunkReader) columnList() string {
-	names := make([]string, len(c.shape.Columns))
-	for i, column := range c.shape.Columns {
+// columnList returns the stored columns as a list for SELECT.
+func (s shape) columnList() string {
+	names := make([]string, len(s.Columns))
+	for i, column := range s.Columns {
 		names[i] = quoteName(column.Name)
 	}
 	return strings.Join(names, ", ")

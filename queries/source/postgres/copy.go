@@ -265,7 +265,7 @@ func (r *run) emitForCopy() error {
 	if r.copy == c {
 		c.emitted++
 		c.awaited = rand.Text()
-		if err := r.emit(c.awaited); err != nil {
+		if _, err := r.emit(c.awaited); err != nil {
 			return err
 		}
 	}

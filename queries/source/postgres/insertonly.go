@@ -153,14 +153,15 @@ func (c *catalog) readInserts(
 		state = insertsState{dropped: len(rows) == 0, altered: len(rows) > 0 && rows[0][0] != "t"}
 	}
 	var (
-		places      []int
-		names, oids []string
-		chosen      []pgcatalog.Selection
+		places []int
+		names  []string
+		oids   []uint32
+		chosen []pgcatalog.Selection
 	)
 	for i, r := range relations {
 		if r.InsertOnly {
 			places, chosen = append(places, i), append(chosen, selections[i])
-			names, oids = append(names, r.Name), append(oids, fmt.Sprint(r.OID))
+			names, oids = append(names, r.Name), append(oids, r.OID)
 		}
 	}
 	if places == nil {
@@ -175,7 +176,7 @@ func (c *catalog) readInserts(
 			relations[i] = again[k]
 		}
 	}
-	rows, err := query(ctx, conn, modificationsSQL, "{"+strings.Join(oids, ",")+"}")
+	rows, err := query(ctx, conn, modificationsSQL, oidArray(oids))
 	for k, row := range rows {
 		relations[places[k]].Modifications = number(row[0])
 	}

@@ -100,11 +100,11 @@ func (r *run) skipForCopy(k *keylessCopy) (skip bool, err error) {
 		return true, nil
 	}
 	if k.skipped = append(k.skipped, xid); len(k.skipped)%skippedPerCheck == 0 {
-		rows, err := r.control.query(r.ctx, "SELECT pg_current_snapshot()")
+		now, err := r.currentSnapshot()
 		if err != nil {
-			return true, fmt.Errorf("read the current snapshot: %w", err)
+			return true, err
 		}
-		k.skipped = slices.DeleteFunc(k.skipped, parseSnapshot(rows[0][0]).sees)
+		k.skipped = slices.DeleteFunc(k.skipped, now.sees)
 	}
 	return true, nil
 }

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -168,7 +167,7 @@ func (r *run) planMigration(t *table) (ok bool, err error) {
 	}
 	if slices.ContainsFunc(m.columns, func(c pgcatalog.Column) bool { return m.isDropped(c.Number) }) {
 		m.until = math.MaxUint64 // the observation is outdated, and the next one renews the migration
-	} else if m.until, err = r.markStream(); err != nil {
+	} else if m.until, err = r.emit(""); err != nil {
 		return false, err
 	}
 	if t.migration = m; t.markPending(m.columns) {
@@ -204,16 +203,16 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 	if len(added) == 0 {
 		return nil, true, nil
 	}
-	var leaves []string // those that are known to be older than the columns
+	var leaves []uint32 // those that are known to be older than the columns
 	for oid, f := range s.Versions.Files {
 		if now := t.seen.Versions.Files[oid]; now.Node != 0 && now.Attached == f.Attached {
-			leaves = append(leaves, fmt.Sprint(oid))
+			leaves = append(leaves, oid)
 		}
 	}
 	missing = map[int16]string{}
 	for _, c := range added {
 		var result *pgconn.Result
-		args := [][]byte{fmt.Append(nil, s.OID), fmt.Append(nil, c.Number), []byte("{" + strings.Join(leaves, ",") + "}")}
+		args := [][]byte{fmt.Append(nil, s.OID), fmt.Append(nil, c.Number), []byte(oidArray(leaves))}
 		err := r.control.use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 			result = conn.ExecParams(ctx, missingSQL, args, nil, nil, nil).Read()
 			return result.Err
@@ -264,15 +263,6 @@ func (r *run) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
 	return drops, nil
 }
 
-// markStream returns a position after all transactions that are visible now, and makes sure that the stream passes it.
-func (r *run) markStream() (lsn, error) {
-	rows, err := r.control.query(r.ctx, `SELECT pg_logical_emit_message(true, $1, '')`, r.slot)
-	if err != nil {
-		return 0, fmt.Errorf("write a logical message: %w", err)
-	}
-	return parseLSN(rows[0][0]), nil
-}
-
 // awaitAlteration gives the current transaction a moment to become visible, if it may have altered the columns of a
 // table. Postgres streams a commit before that, and the table needs a copy if the catalogs do not explain its changes.
 func (r *run) awaitAlteration(t *table, rel *relation) error {
@@ -280,12 +270,8 @@ func (r *run) awaitAlteration(t *table, rel *relation) error {
 		return nil
 	}
 	for attempt := range patientAttempts {
-		rows, err := r.control.query(r.ctx, "SELECT pg_current_snapshot()")
-		if err != nil {
-			return fmt.Errorf("read the current snapshot: %w", err)
-		}
-		if parseSnapshot(rows[0][0]).sees(r.transaction.xid) {
-			break
+		if now, err := r.currentSnapshot(); err != nil || now.sees(r.transaction.xid) {
+			return err
 		}
 		if err := pause(r.ctx, attempt); err != nil {
 			return err

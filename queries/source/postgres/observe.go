@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -98,6 +97,11 @@ func (c *catalog) observe(ctx context.Context, tables []*table) (seen observatio
 	return seen, nil
 }
 
+// typePartsSQL is an item for FROM that has the types of which the type y consists, as the column part.
+const typePartsSQL = `unnest(ARRAY[y.typbasetype, y.typelem]
+	|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.typtype IN ('r', 'm') AND y.oid IN (rngtypid, rngmultitypid))
+	|| ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) part`
+
 // observationSQL returns a row for each table in $2, in the same order. The OIDs of users' types begin at 16384.
 const observationSQL = `
 SELECT pg_current_snapshot(), pg_snapshot_xmin(pg_current_snapshot()), p.oid,
@@ -105,9 +109,7 @@ SELECT pg_current_snapshot(), pg_snapshot_xmin(pg_current_snapshot()), p.oid,
 		AND coalesce(to_jsonb(p)->>'pubgencols', 's') = 's'),
 	(WITH RECURSIVE types AS (
 		SELECT atttypid AS oid FROM pg_attribute WHERE attrelid = t.oid AND attnum > 0 AND atttypid >= 16384
-		UNION SELECT part FROM types JOIN pg_type y USING (oid), unnest(ARRAY[y.typbasetype, y.typelem]
-			|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.oid IN (rngtypid, rngmultitypid))
-			|| ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) part
+		UNION SELECT part FROM types JOIN pg_type y USING (oid), ` + typePartsSQL + `
 		WHERE part >= 16384)
 	SELECT string_agg(word, ' ') FROM (
 		SELECT e.oid || ':' || hashtext(enumlabel::text) FROM pg_enum e WHERE enumtypid = ANY (ARRAY(TABLE types))
@@ -118,10 +120,11 @@ FROM unnest($2::oid[]) WITH ORDINALITY t(oid, n) LEFT JOIN pg_publication p ON p
 
 func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, err error) {
 	var (
-		names, oids []string
-		selections  []pgcatalog.Selection
-		relations   []pgcatalog.Relation
-		rows        [][]string
+		names      []string
+		oids       []uint32
+		selections []pgcatalog.Selection
+		relations  []pgcatalog.Relation
+		rows       [][]string
 	)
 	err = c.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ").Close(); err != nil {
@@ -140,10 +143,10 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 			return err
 		}
 		for _, r := range relations {
-			oids = append(oids, strconv.FormatUint(uint64(r.OID), 10))
+			oids = append(oids, r.OID)
 		}
 		// The additional element gives a row to a source without tables.
-		rows, err = query(ctx, conn, observationSQL, c.publication, "{"+strings.Join(append(oids, "0"), ",")+"}")
+		rows, err = query(ctx, conn, observationSQL, c.publication, oidArray(append(oids, 0)))
 		if err != nil {
 			return err
 		}

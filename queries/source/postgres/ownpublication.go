@@ -120,12 +120,11 @@ func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped
 	if c.former = members; len(members) > 0 || len(former) == 0 {
 		return false, nil
 	}
-	schemas := make([]string, len(former))
+	schemas := make([]uint32, len(former))
 	for i, m := range former {
 		schemas[i] = m.schema
 	}
-	left, err := c.control.query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`,
-		"{"+strings.Join(schemas, ",")+"}")
+	left, err := c.control.query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`, oidArray(schemas))
 	if err != nil || len(left) > 0 {
 		return false, err
 	}

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
-	"strings"
 
 	"leat/queries/source/postgres/pgcatalog"
 	"leat/queries/source/store"
@@ -47,12 +46,8 @@ type comparison struct {
 // beginComparison returns nil if the region has too many rows, or cannot be read now.
 func (r *run) beginComparison(t *table, g region) (*comparison, error) {
 	c, l := &comparison{region: g, rows: map[string][sha256.Size]byte{}}, t.layout
-	var names []string
-	for _, column := range t.detail.Shape.Columns {
-		names = append(names, quoteName(column.Name))
-	}
 	var row []byte
-	ok, err := r.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", strings.Join(names, ", "), t.seen.Name,
+	ok, err := r.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", t.detail.Shape.columnList(), t.seen.Name,
 		anyOf(g.bounds), comparedRows+1), func(texts [][]byte) {
 		keyTexts, _ := l.keyTexts(nil, texts)
 		if len(keyTexts) < len(l.key) {

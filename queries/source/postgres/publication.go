@@ -27,7 +27,7 @@ type member struct {
 	publication string
 	oid         uint32
 	name        string // quoted
-	schema      string // its OID
+	schema      uint32 // its OID
 	allOwn      string // an array of the OIDs of all those publications, including the empty ones
 }
 
@@ -40,7 +40,7 @@ func (c *catalog) members(ctx context.Context) (members []member, err error) {
 		return nil, fmt.Errorf("read the publication %s: %w", c.publication, err)
 	}
 	for _, row := range rows {
-		members = append(members, member{row[0], uint32(number(row[1])), row[2], row[3], row[4]})
+		members = append(members, member{row[0], uint32(number(row[1])), row[2], uint32(number(row[3])), row[4]})
 	}
 	return members, nil
 }

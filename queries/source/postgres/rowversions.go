@@ -81,9 +81,7 @@ WITH RECURSIVE below AS (
 ), types AS (
 	SELECT attrelid AS root, atttypid AS oid FROM pg_attribute
 	WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 AND atttypid >= 16384
-	UNION SELECT root, part FROM types JOIN pg_type y USING (oid), unnest(ARRAY[y.typbasetype, y.typelem]
-		|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.typtype IN ('r', 'm') AND y.oid IN (rngtypid, rngmultitypid))
-		|| ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) part
+	UNION SELECT root, part FROM types JOIN pg_type y USING (oid), ` + typePartsSQL + `
 	WHERE part >= 16384
 ), composites AS (
 	SELECT root, typrelid AS oid FROM types JOIN pg_type USING (oid) WHERE typrelid <> 0

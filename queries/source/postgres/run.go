@@ -309,12 +309,22 @@ func send[T any](ctx context.Context, to chan<- T, value T) bool {
 	}
 }
 
-// emit writes a logical message to the WAL. It arrives after all transactions that are visible now.
-func (r *run) emit(content string) error {
-	if err := r.control.exec(r.ctx, `SELECT pg_logical_emit_message(true, $1, $2::text)`, r.slot, content); err != nil {
-		return fmt.Errorf("write a logical message: %w", err)
+// emit writes a logical message to the WAL, and returns its position. The stream has it after all transactions that are
+// visible now.
+func (r *run) emit(content string) (lsn, error) {
+	rows, err := r.control.query(r.ctx, `SELECT pg_logical_emit_message(true, $1, $2::text)`, r.slot, content)
+	if err != nil {
+		return 0, fmt.Errorf("write a logical message: %w", err)
 	}
-	return nil
+	return parseLSN(rows[0][0]), nil
+}
+
+func (r *run) currentSnapshot() (snapshot, error) {
+	rows, err := r.control.query(r.ctx, "SELECT pg_current_snapshot()")
+	if err != nil {
+		return snapshot{}, fmt.Errorf("read the current snapshot: %w", err)
+	}
+	return parseSnapshot(rows[0][0]), nil
 }
 
 // flushWAL makes the transactions that are visible now durable, including those with synchronous_commit off.

@@ -46,7 +46,7 @@ func (r *run) resolveSuspicions() {
 	for _, t := range r.suspects {
 		if s := t.suspicion; err == nil && s.until == 0 {
 			if until == 0 {
-				until, err = r.markStream()
+				until, err = r.emit("")
 			}
 			s.until = until
 		}

@@ -44,7 +44,7 @@ type Table struct {
 	Copied    int64 `json:"copied,omitempty"`
 	Estimated int64 `json:"estimated,omitempty"`
 	// PendingColumns is bus.TopicCut.PendingColumns. A name joins the cut with the next mark, and leaves it with the next
-	// Commit.
+	// cut that is noted.
 	PendingColumns []string `json:"pending_columns,omitempty"`
 	// Request is the number of the user's last request for a copy that has been begun.
 	Request uint64 `json:"request,omitempty"`

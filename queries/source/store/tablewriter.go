@@ -28,7 +28,7 @@ type TableWriter struct {
 func (t *TableWriter) Table() Table { return t.table }
 
 // Describe replaces the description of the table. In any state but Following, the table leaves the cut with the next
-// mark. In state Following, it joins the cut with the next Commit.
+// mark. In state Following, it joins the next cut that is noted.
 func (t *TableWriter) Describe(table Table) {
 	table.Topic, table.SchemaVersion, table.LeftMs = t.table.Topic, t.table.SchemaVersion, t.table.LeftMs
 	if t.table.Columns != nil && !(slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)) {

@@ -47,7 +47,7 @@ const batchBytes = 1 << 20
 
 // Writer stores the changes of the tables of a source.
 //
-// Its caller adds records and changes the descriptions of tables, and then calls Mark or Commit with the position in
+// Its caller adds records and changes the descriptions of tables, and then calls Mark with the position in
 // the database that these changes lead to. Changes up to a mark are stored in the background, together with its
 // position, all or none. So after any failure the topics have exactly the changes before the stored position.
 //
@@ -72,7 +72,7 @@ type Writer struct {
 	changed  *sync.Cond // signals changes of the fields below, and the end of ctx
 	marked   *batch     // what is stored next
 	cut      bus.Cut    // as of the last mark
-	marks    uint64     // number of calls of Mark and Commit
+	marks    uint64     // number of calls of Mark
 	durable  uint64     // number of those that are stored
 	position any        // of the last stored mark
 }
@@ -168,8 +168,8 @@ func (w *Writer) Tables() []*TableWriter { return w.tables }
 // Unmarked returns the size of the records that were added since the last mark. The caller limits it by calling Mark.
 func (w *Writer) Unmarked() int { return w.unmarked }
 
-// Commit is like Mark, at a point where the tables in state Following have a state that the database had. It moves the
-// cut there. clockMs is bus.Cut.ClockMs, or 0 to keep that.
+// Commit notes, proposes and approves a cut at once, and marks it. It is for a caller that needs no check to know that
+// the tables have a state that the database had.
 func (w *Writer) Commit(position any, clockMs int64) error {
 	w.NoteCut(clockMs)
 	w.ProposeCut()
