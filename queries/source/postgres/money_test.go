@@ -10,7 +10,10 @@ import (
 )
 
 func moneyTests() []sharedTest {
-	return []sharedTest{{name: "money has the decimal places of lc_monetary", alone: true, run: testMoney}}
+	return []sharedTest{
+		{name: "money has the decimal places of lc_monetary", alone: true, run: testMoney},
+		{name: "money is the key of partitions", alone: true, run: testMoneyAsPartitionKey},
+	}
 }
 
 // testMoney changes lc_monetary in each place where it can be set. The integers in the table stay the same.
@@ -81,13 +84,16 @@ func testMoney(t *testing.T, server *testenv.Postgres) {
 	s.start()
 	want(3)
 	s.wantOperations("orders", "copy 1, copy 2")
+}
 
-	// With three places, the key of the high partition reads like an amount of the low one.
-	s = newScene(t, server, `SET lc_monetary = 'C'; CREATE DOMAIN price AS money;
+// With three decimal places, the key of the high partition reads like an amount of the low one.
+func testMoneyAsPartitionKey(t *testing.T, server *testenv.Postgres) {
+	server.AddCurrency(t, "rial", 3)
+	s := newScene(t, server, `SET lc_monetary = 'C'; CREATE DOMAIN price AS money;
 		CREATE TABLE fees (id price PRIMARY KEY) PARTITION BY RANGE (id);
 		CREATE TABLE low PARTITION OF fees FOR VALUES FROM (0) TO (5);
 		CREATE TABLE high PARTITION OF fees FOR VALUES FROM (5) TO (50); INSERT INTO fees VALUES (1), (10)`, "fees")
-	s.address += "&lc_monetary=dinar"
+	s.address += "&lc_monetary=rial"
 	s.start()
 	s.awaitRows("fees", "SELECT unnest('{$0.100,$1.000}'::text[]) AS id")
 	s.sql("DROP TABLE low")
