@@ -6,6 +6,7 @@ ROUNDS  ?= 50
 KILLS   ?= 200
 N       ?= 3
 SECONDS ?= 300
+MIGRATIONS ?= 1000
 CASES   ?= 100000
 FUZZ    ?= 30s
 
@@ -95,15 +96,26 @@ race: ## the tests under the race detector (needs a C compiler)
 IN_PAUSES = nice -n 10
 
 .PHONY: faults
-faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; KILLS=200 of nodes that follow Postgres; the oracle with 4000 seeds and CASES=100000 graphs (needs root, strace and iptables)
+faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; KILLS=200 of nodes that follow Postgres; make migrations; the oracle with 4000 seeds and CASES=100000 graphs (needs root, strace and iptables)
 	@log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) LEAT_SOURCE_KILLS=$(KILLS); \
 	run() { "$$@" -count=1 -timeout 3h -v || echo "make faults: failed"; }; \
 	{ LEAT_ORACLE_CASES=4000 run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$'; \
 	  LEAT_TPCH_SCALE=10 run $(IN_PAUSES) $(GO) test ./examples/tpch; \
 	  LEAT_ORACLE_CASES=$(CASES) run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^TestGraphs$$'; } >$$log.oracle 2>&1 | \
-	{ run $(GO) test ./cmd/leat -run Faults; run $(GO) test ./tests/torture -parallel 3; } 2>&1 | tee $$log; \
+	{ run $(GO) test ./cmd/leat -run Faults; run $(GO) test ./tests/torture -parallel 3; \
+	  $(MAKE) --no-print-directory migrations || echo "make faults: failed"; } 2>&1 | tee $$log; \
 	tee -a $$log <$$log.oracle; printf '\nSummary\n'; sed -n 's/^.*summary: //p' $$log | sort; \
 	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.oracle; exit $$failed
+
+# The oldest and the newest version of Postgres that sources support.
+POSTGRES_VERSIONS ?= 14 18
+
+.PHONY: migrations
+migrations: ## MIGRATIONS=1000 random migrations under a source, on Postgres 14 and 18 (needs Debian's packages of them, or micromamba)
+	@for version in $(POSTGRES_VERSIONS); do \
+	  LEAT_MIGRATIONS=$(MIGRATIONS) tests/torture/with-postgres $$version \
+	    $(GO) test ./tests/torture -run '^TestMigrations$$' -count=1 -timeout 1h -v || exit 1; \
+	done
 
 .PHONY: clients
 clients: ## run each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
