@@ -132,7 +132,7 @@ func (l limits) reserve() int64 {
 	return max(l.withSwap/100*reservePercent, min(minReserveBytes, l.withSwap/8))
 }
 
-// check returns a *Shortage unless so many bytes fit in one piece, and leave the reserve and a percentage of the memory.
+// check returns a *Shortage unless so many bytes fit in one piece, and leave the reserve and a percentage of memory.
 func (l limits) check(u usage, bytes, percent int64) error {
 	if u.memory+bytes+l.reserve()+l.withSwap/100*percent > l.withSwap {
 		return &Shortage{Needed: bytes, Used: u.memory, Limit: l.withSwap, Of: "memory"}
