@@ -5712,6 +5712,7 @@ export interface operations {
                 content: {
                     "application/json": {
                         name: string;
+                        notes?: components["schemas"]["SourceProblem"][];
                         /** @constant */
                         ok: true;
                         topics: string[];
@@ -5727,6 +5728,7 @@ export interface operations {
                 content: {
                     "application/json": {
                         name: string;
+                        notes?: components["schemas"]["SourceProblem"][];
                         /** @constant */
                         ok: true;
                         topics: string[];
@@ -5766,6 +5768,7 @@ export interface operations {
                 content: {
                     "application/json": {
                         name: string;
+                        notes?: components["schemas"]["SourceProblem"][];
                         /** @constant */
                         ok: true;
                         topics: string[];
@@ -5840,6 +5843,7 @@ export interface operations {
                 content: {
                     "application/json": {
                         name: string;
+                        notes?: components["schemas"]["SourceProblem"][];
                         /** @constant */
                         ok: true;
                         topics: string[];
@@ -5855,6 +5859,7 @@ export interface operations {
                 content: {
                     "application/json": {
                         name: string;
+                        notes?: components["schemas"]["SourceProblem"][];
                         /** @constant */
                         ok: true;
                         topics: string[];

@@ -91,11 +91,12 @@ function NoConnection() {
   )
 }
 
-/** The problems of a spec, and its warnings. */
+/** The problems of a spec, or its warnings and notes. */
 async function problemsOf(spec: string, signal: AbortSignal): Promise<SourceProblem[]> {
   await new Promise((done) => setTimeout(done, 350)) // the reader may be typing, and each check connects to the database
   try {
-    return (await call('post', '/sources/validate', { body: spec, signal })).warnings
+    const checked = await call('post', '/sources/validate', { body: spec, signal })
+    return [...checked.warnings, ...(checked.notes ?? [])]
   } catch (error) {
     const listed = error instanceof Refusal ? error.detail['problems'] : undefined
     if (!Array.isArray(listed)) throw error
