@@ -65,7 +65,7 @@ type tableCopy struct {
 
 // scheduleCopy starts the next copy or the next step of the current one, if it is time for that.
 func (r *run) scheduleCopy() error {
-	for r.copy == nil && r.idle != r.epoch {
+	for r.copy == nil && r.idle != r.epoch && !r.partitionCache.stale {
 		t := r.nextToCopy()
 		if t == nil {
 			r.idle = r.epoch
@@ -103,9 +103,9 @@ func (r *run) nextToCopy() *table {
 	return nil
 }
 
-// newCopy sets r.copy, unless the table turns out to have a problem.
+// newCopy sets r.copy, unless the table turns out to have a problem or to need a new stream.
 func (r *run) newCopy(t *table) error {
-	if err := r.inspect(t); err != nil || t.state == store.Stopped {
+	if err := r.inspect(t); err != nil || t.state == store.Stopped || r.partitionCache.stale {
 		return err
 	}
 	c := &tableCopy{table: t, shape: t.detail.Shape, from: t.seen.Name, ahead: map[string]int{}, allAhead: 1, needed: 1}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"leat/queries/source"
 	"leat/queries/source/postgres/pgcatalog"
 )
 
@@ -26,18 +24,6 @@ import (
 type insertsPublication struct {
 	name string
 	oid  uint32
-}
-
-// errReconnect ends a run that has stored a position from which the stream has to name other publications.
-var errReconnect = errors.New("the stream has to be started again")
-
-// Run implements source.Kind.
-func (k *Kind) Run(ctx context.Context, given source.Run) error {
-	for {
-		if err := k.run(ctx, given); !errors.Is(err, errReconnect) {
-			return err
-		}
-	}
 }
 
 // prepareInserts finds the second publication, or creates it if a table may need it. Its name is one of
@@ -94,13 +80,7 @@ func (r *run) addInserts() error {
 	both := *r.position.Origin
 	both.Inserts = r.catalog.inserts.oid
 	r.position.Origin, r.position.Changes = &both, r.transaction.changes
-	if err := r.Writer.Mark(r.position); err != nil {
-		return err
-	}
-	if err := r.Writer.Flush(); err != nil {
-		return err
-	}
-	return errReconnect
+	return r.reconnect()
 }
 
 // awaitAll waits for all transactions on the server that have written something so far.

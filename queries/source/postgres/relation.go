@@ -16,6 +16,7 @@ type relation struct {
 	*pglogrepl.RelationMessage
 	// partition is the OID of the partition whose change has caused the description, 0 if there was none.
 	partition uint32
+	again     bool   // the stream has described the table before
 	epoch     uint64 // of the run in which table was determined; 0 before the first change
 	table     *table // that stores its changes; nil if they are ignored
 
@@ -23,7 +24,7 @@ type relation struct {
 }
 
 func (r *run) describeRelation(m *pglogrepl.RelationMessage) {
-	rel, described := &relation{RelationMessage: m}, &r.transaction.described
+	rel, described := &relation{RelationMessage: m, again: r.relations[m.RelationID] != nil}, &r.transaction.described
 	r.relations[m.RelationID], described[0], described[1] = rel, described[1], rel
 	if r.transaction.descriptions == nil {
 		r.transaction.descriptions = map[uint32]int{}
@@ -53,7 +54,11 @@ func (r *run) match(rel *relation) (*table, error) {
 		r.noteDiverted(rel)
 	}
 	t := r.findTable(rel)
-	if t == nil || t.state == store.Stopped || t.state == store.Waiting && t.writer.Next() == 0 {
+	if t == nil {
+		return nil, nil
+	}
+	if t.state == store.Stopped || t.state == store.Waiting && t.writer.Next() == 0 {
+		r.reviewPartitionOf(t, rel)
 		return nil, nil
 	}
 	// The description does not show everything that can have happened, such as a rewrite with the same columns.
@@ -65,7 +70,7 @@ func (r *run) match(rel *relation) (*table, error) {
 			return nil, err
 		}
 	}
-	if !r.hideOmitted(rel, t) {
+	if r.reviewPartitionOf(t, rel); !r.hideOmitted(rel, t) {
 		return nil, nil
 	}
 	if s := t.detail.Shape; t.state != store.Waiting {

@@ -25,6 +25,7 @@ func (r *run) review(seen observation) error {
 	for _, o := range seen.tables {
 		if t := o.table; o.serial > t.seen.serial {
 			t.seen = o
+			r.reviewAttachments(t)
 			r.reviewName(t)
 			r.reviewMoney(t)
 			r.reviewKeyless(t)

@@ -35,6 +35,7 @@ type run struct {
 	// that it has yet to repeat position.Last.
 	resuming, expectsLast bool
 	transaction           transaction
+	partitionCache        partitionCache
 
 	verifier verifier
 	clockMs  int64   // for the next cut
@@ -57,10 +58,35 @@ type sample struct {
 	flushed lsn
 }
 
+// errReconnect ends a run that has stored a position from which it needs a new stream.
+var errReconnect = errors.New("the stream has to be started again")
+
+// Run implements source.Kind.
+func (k *Kind) Run(ctx context.Context, given source.Run) error {
+	partitions := partitionSets{}
+	for {
+		if err := k.run(ctx, given, partitions); !errors.Is(err, errReconnect) {
+			return err
+		}
+	}
+}
+
+// reconnect stores the position, and returns errReconnect.
+func (r *run) reconnect() error {
+	if err := r.Writer.Mark(r.position); err != nil {
+		return err
+	}
+	if err := r.Writer.Flush(); err != nil {
+		return err
+	}
+	return errReconnect
+}
+
 // run is Run on one set of connections.
-func (k *Kind) run(ctx context.Context, given source.Run) (err error) {
+func (k *Kind) run(ctx context.Context, given source.Run, partitions partitionSets) (err error) {
 	r := &run{
 		Run: given, kind: k, config: k.config, slot: slotName(given.Source), relations: map[uint32]*relation{}, epoch: 1,
+		partitionCache: partitionCache{right: partitions},
 	}
 	r.ctx, r.fail = context.WithCancelCause(ctx)
 	defer r.fail(nil)
@@ -255,7 +281,10 @@ func (r *run) advance() error {
 		return nil
 	}
 	r.position.LSN = max(r.position.LSN, r.reached)
-	return r.offerCut()
+	if err := r.offerCut(); err != nil {
+		return err
+	}
+	return r.renewStream()
 }
 
 func (r *run) hasPassedSample() bool { return r.sample != nil && r.reached >= r.sample.flushed }

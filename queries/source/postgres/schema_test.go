@@ -22,6 +22,7 @@ func schemaTests() []sharedTest {
 		{name: "changes during a pause are noticed, and cost what they must", run: testVersions},
 		{name: "changes that only some publications allow are noticed", run: testVersionsInSchema, alone: true},
 		{name: "a partial copy continues after a failure", run: testPartialCopy},
+		{name: "changes go to the table that a partition belongs to now", alone: true, run: testCachedPartitions},
 		{name: "no cut is from a time when another table had the name", run: testBorrowedName},
 		{name: "tables that release 0.4 has stored continue", run: testShapesOf04},
 		{name: "a table with a problem stops alone and recovers", run: testStoppedTables},

@@ -31,7 +31,7 @@ func (r *run) clearSuspicion(t *table) {
 // resolveSuspicions settles those that the stream has passed. It is called between two transactions. An error ends the
 // run and leaves the suspicion in place.
 func (r *run) resolveSuspicions() {
-	if len(r.suspects) == 0 {
+	if len(r.suspects) == 0 || r.partitionCache.stale {
 		return
 	}
 	var (

@@ -1,0 +1,32 @@
+//go:build linux
+
+package postgres
+
+import (
+	"strings"
+	"testing"
+
+	"leat/internal/testenv"
+)
+
+// Each table has had a change before it is attached or detached, so Postgres 14 has cached where its changes go.
+// A change of any publication would empty that cache, so the test runs alone.
+func testCachedPartitions(t *testing.T, server *testenv.Postgres) {
+	named := strings.NewReplacer("@", "sales").Replace
+	s := newScene(t, server, named(ranged+"CREATE TABLE @_2 (LIKE @); CREATE TABLE @_3 (LIKE @)"), "sales").follow()
+	for _, step := range []struct{ migration, later string }{
+		{"INSERT INTO @_2 VALUES (21, 1);" + attach, "INSERT INTO @ VALUES (22, 1)"},
+		{"ALTER TABLE @ DETACH PARTITION @_2", "UPDATE @_2 SET n = 2"},
+		{"UPDATE @_0 SET n = 3; ALTER TABLE @ DETACH PARTITION @_0; INSERT INTO @_0 VALUES (50, 1)", "UPDATE @_0 SET n = 4"},
+		{
+			"ALTER TABLE @ ATTACH PARTITION @_3 DEFAULT; INSERT INTO @ VALUES (60, 1); ALTER TABLE @ DETACH PARTITION @_3",
+			"UPDATE @_3 SET n = 5",
+		},
+	} {
+		for _, sql := range []string{step.migration, step.later} {
+			s.sql(named(sql))
+			s.catchUp()
+			s.awaitEqual()
+		}
+	}
+}
