@@ -73,11 +73,14 @@ func (p *peers) replicas() int {
 }
 
 // use replaces the member list of this node if the given one is newer.
+//
+// The list from the invitation or the identity file has no version. While the node replays the metadata shard, it finds
+// lists that lack some of those members. With one of them it could refuse the leader, and so never get the next list.
 func (p *peers) use(list membership.List, version uint64) {
 	p.using.Lock()
 	defer p.using.Unlock()
 	old := p.members()
-	if old != nil && version <= old.version {
+	if old != nil && (version <= old.version || old.version == 0 && list.Predates(&old.List)) {
 		return
 	}
 	next := &members{List: list.Clone(), version: version, others: make(map[uint64]*remote)}

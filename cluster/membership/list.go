@@ -268,6 +268,11 @@ func (l *List) Clone() List {
 	return out
 }
 
+// Predates reports whether the list is from before one of the members of another list was added.
+func (l *List) Predates(other *List) bool {
+	return slices.ContainsFunc(other.Members, func(m Member) bool { return m.ReplicaID >= l.NextReplicaID })
+}
+
 // ever reports whether a node is or was a member.
 func (l *List) ever(id string) bool {
 	return l.Node(id) != nil || slices.ContainsFunc(l.Removed, func(r Replica) bool { return r.ID == id })
