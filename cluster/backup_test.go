@@ -130,7 +130,8 @@ func TestRestoredCluster(t *testing.T) {
 	_, err := old.CreateTopic(ctx, "orders", 3)
 	must(t, err)
 	// The members of the old cluster mean nothing to the new one.
-	_, err = old.Transact(ctx, bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{{Key: membership.DocumentKey, Value: []byte("{}")}}})
+	members := bus.Doc{Key: membership.DocumentKey, Value: []byte(`{"format":1}`)}
+	_, err = old.Transact(ctx, bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{members}})
 	must(t, err)
 	var want []string
 	write := func(text string) {

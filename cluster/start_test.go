@@ -21,7 +21,7 @@ type metered struct {
 	dead atomic.Bool
 
 	mu   sync.Mutex
-	read map[string]int64 // bytes, by the name of the file
+	read map[string]int64 // bytes, by the name of the file; nil until the first takeRead
 }
 
 // takeRead returns what has been read since the last call.
@@ -76,7 +76,9 @@ func (f meteredFile) ReadAt(p []byte, at int64) (int, error) {
 	n, err := f.File.ReadAt(p, at)
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	f.fs.read[f.name] += int64(n)
+	if f.fs.read != nil {
+		f.fs.read[f.name] += int64(n)
+	}
 	return n, err
 }
 
@@ -100,7 +102,7 @@ func (f meteredFile) Sync() error { return nil }
 // readToStart writes records, kills the node, and returns how many bytes the next start reads.
 func readToStart(t *testing.T, records int) int64 {
 	t.Helper()
-	disk := &metered{FS: log.OS(), read: map[string]int64{}}
+	disk := &metered{FS: log.OS()}
 	c := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: 20 * time.Millisecond, RaftLogBytes: 4 << 20}
 	r := start(t, c)
 	ctx := within(t, 300*time.Second)

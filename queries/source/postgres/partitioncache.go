@@ -7,8 +7,8 @@ import (
 )
 
 // At the first change of a table on a connection, Postgres 14 decides whether its changes are sent, and as those of
-// which partitioned table. ATTACH and DETACH PARTITION do not make it decide again. So the stream lacks the changes of a
-// table that was loaded and then attached, and it goes on sending those of a detached one.
+// which partitioned table. ATTACH and DETACH PARTITION do not make it decide again. So the stream lacks the changes of
+// a table that was loaded and then attached, and it goes on sending those of a detached one.
 //
 // Therefore the run ends once the stream has passed such a migration, and the next one has a new connection. Until then
 // no suspicion is settled and no copy begins, so it is the next run that compares the partitions or copies them.
