@@ -133,8 +133,12 @@ func (n *Node) removeLeftovers() error {
 	}
 	names, err := n.files.List(filepath.Join(n.config.Dir, "shards"))
 	for _, name := range names {
-		if !kept[name] && err == nil {
-			err = fsm.New(fsm.Config{Dir: filepath.Join(n.config.Dir, "shards", name), FS: n.files}).Remove()
+		if kept[name] {
+			continue
+		}
+		dir := filepath.Join(n.config.Dir, "shards", name)
+		if err := fsm.New(fsm.Config{Dir: dir, FS: n.files}).Remove(); err != nil { // no replica opens it again
+			n.config.Logger.Warn("what is left of a shard cannot be removed: delete it by hand", "dir", dir, "error", err)
 		}
 	}
 	return err

@@ -158,12 +158,7 @@ func (d *directory) remove() error {
 	if err := errors.Join(d.clear(), d.removeRetired()); err != nil {
 		return err
 	}
-	for _, name := range []string{d.partitions(), d.path} {
-		if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return d.fs.SyncDir(filepath.Dir(d.path))
+	return log.Remove(d.fs, d.path) // a crash may have left the mark of a restore, or temporary files
 }
 
 // clear removes all files except the mark of a restore and the retired ones.

@@ -92,7 +92,7 @@ func New(c Config) *Machine {
 // Remove removes all files of a closed Machine, also those that a Snapshot reads: see AfterSnapshots.
 func (m *Machine) Remove() error {
 	if err := m.dir.remove(); err != nil {
-		return fmt.Errorf("remove the files of shard %d: %w", m.dir.shard, err)
+		return fmt.Errorf("remove the files of a shard in %s: %w", m.dir.path, err)
 	}
 	return nil
 }

@@ -160,3 +160,17 @@ func TestBackupsDuringOneImport(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+// TestRemoveAfterCrash: a replica that was killed while it wrote a file, or while it received a snapshot, is removed
+// without being opened first.
+func TestRemoveAfterCrash(t *testing.T) {
+	t.Parallel()
+	m := machineWith(t, "x")
+	must(t, m.Close())
+	must(t, m.dir.beginRestore())
+	must(t, os.WriteFile(m.dir.checkpoint()+".tmp", nil, 0o600))
+	must(t, New(Config{Dir: m.dir.path, FS: log.OS()}).Remove())
+	if _, err := os.Stat(m.dir.path); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the directory is left: %v", err)
+	}
+}
