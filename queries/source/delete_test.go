@@ -113,6 +113,7 @@ func TestLateRunLeavesNoSlot(t *testing.T) {
 			}
 			if crashes {
 				late.stop()
+				late = r.start(leads(fakebus.DataShard)) // its successor deletes a report that was written after the deletion
 				pass(time.Minute)
 			}
 			pass(5 * time.Second)
