@@ -65,10 +65,13 @@ type tableCopy struct {
 
 // scheduleCopy starts the next copy or the next step of the current one, if it is time for that.
 func (r *run) scheduleCopy() error {
-	for r.copy == nil && r.idle != r.epoch && !r.partitionCache.stale {
+	for r.copy == nil && r.idle != r.epoch {
 		t := r.nextToCopy()
 		if t == nil {
 			r.idle = r.epoch
+			break
+		}
+		if r.awaitsRenewal(t) {
 			break
 		}
 		if err := r.newCopy(t); err != nil {
@@ -105,7 +108,7 @@ func (r *run) nextToCopy() *table {
 
 // newCopy sets r.copy, unless the table turns out to have a problem or to need a new stream.
 func (r *run) newCopy(t *table) error {
-	if err := r.inspect(t); err != nil || t.state == store.Stopped || r.partitionCache.stale {
+	if err := r.inspect(t); err != nil || t.state == store.Stopped || r.awaitsRenewal(t) {
 		return err
 	}
 	c := &tableCopy{table: t, shape: t.detail.Shape, from: t.seen.Name, ahead: map[string]int{}, allAhead: 1, needed: 1}

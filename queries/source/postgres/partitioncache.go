@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"leat/queries/source/postgres/pgcatalog"
+	"leat/queries/source/store"
 )
 
 // At the first change of a table on a connection, Postgres 14 decides whether its changes are sent, and as those of
@@ -63,6 +64,10 @@ func (r *run) reviewPartitionOf(t *table, root *relation) {
 		r.copyAgain(t, partitionsChanged)
 	}
 }
+
+// awaitsRenewal reports whether the copy of a table has to wait for the next connection. A copy that an earlier run has
+// begun does not, because the changes of a table in the state Copying can only be applied together with r.copy.
+func (r *run) awaitsRenewal(t *table) bool { return r.partitionCache.stale && t.state != store.Copying }
 
 // renewStream returns errReconnect if the stream has passed the migrations that need a new connection. It is called
 // between two transactions.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"leat/internal/testenv"
+	"leat/queries/source/store"
 )
 
 // Each table has had a change before it is attached or detached, so Postgres 14 has cached where its changes go.
@@ -29,4 +30,22 @@ func testCachedPartitions(t *testing.T, server *testenv.Postgres) {
 			s.awaitEqual()
 		}
 	}
+}
+
+// The run ends in the middle of a copy. The next one finds a new partition of another table, and changes of the first.
+func testCopyBeforeRenewal(t *testing.T, server *testenv.Postgres) {
+	named := strings.NewReplacer("@", "sales").Replace
+	s := newScene(t, server, named(ranged+`CREATE TABLE @_2 (LIKE @);
+		CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1), (2), (3)`), "sales").follow()
+	s.stop()
+	s.add("notes")
+	s.config.ChunkBytes = 1
+	s.killAt(hasRecords)
+	s.start()
+	s.failure()
+	s.awaitState("notes", store.Copying, "")
+	s.sql(named("INSERT INTO notes VALUES (4);" + attach))
+	s.start()
+	s.catchUp()
+	s.awaitEqual()
 }

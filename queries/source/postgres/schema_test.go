@@ -20,6 +20,8 @@ func schemaTests() []sharedTest {
 		{name: "altered types are found", run: testAlteredTypes},
 		{name: "partitions are followed through their root", run: testPartitions},
 		{name: "changes during a pause are noticed, and cost what they must", run: testVersions},
+		{name: "a partition that is created and loaded is not copied", alone: true, run: testLoadedPartition},
+		{name: "a copy continues on a connection that has to be renewed", alone: true, run: testCopyBeforeRenewal},
 		{name: "changes that only some publications allow are noticed", run: testVersionsInSchema, alone: true},
 		{name: "a partial copy continues after a failure", run: testPartialCopy},
 		{name: "changes go to the table that a partition belongs to now", alone: true, run: testCachedPartitions},

@@ -115,10 +115,8 @@ func partitionAlterations() []alteration {
 		reload   = "TRUNCATE @_2; INSERT INTO @ VALUES (22, 2);"
 		separate = "CREATE TABLE @_2 (LIKE @);"
 	)
-	many := fmt.Sprintf("INSERT INTO @ SELECT generate_series(100, %d), 1", 100+comparedRows)
 	return []alteration{
 		{setup: ranged, sql: everyday},
-		{setup: ranged, sql: "CREATE TABLE @_2 PARTITION OF @ DEFAULT;" + many + "\nVACUUM FULL @_0"},
 		{setup: ranged + create, sql: "DROP TABLE @_2\n" + separate + attach + "\n" + load},
 		{setup: ranged, sql: create + "\n" + load + "\n" + reload, copied: "22 -21"},
 		{setup: ranged, sql: create + load + reload, copied: "22 -21"},
@@ -162,6 +160,14 @@ func partitionAlterations() []alteration {
 func testVersions(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, "")
 	s.alter(slices.Concat(tableAlterations(), typeAlterations(), partitionAlterations()), nil)
+}
+
+// The new partition has too many rows for a comparison, so any doubt about it would cost a copy. The test runs alone:
+// a change of any publication during the load makes Postgres describe the partition again, as a TRUNCATE does.
+func testLoadedPartition(t *testing.T, server *testenv.Postgres) {
+	load := fmt.Sprintf("INSERT INTO @ SELECT generate_series(100, %d), 1", 100+comparedRows)
+	sql := "CREATE TABLE @_2 PARTITION OF @ DEFAULT;" + load + "\nVACUUM FULL @_0"
+	newScene(t, server, "").alter([]alteration{{setup: ranged, sql: sql}}, nil)
 }
 
 // Postgres lets a table become unlogged or leave its schema if the publication does not name it.
