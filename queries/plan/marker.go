@@ -19,7 +19,14 @@ func (p *Plan) MarkerWarning() string {
 	if !last.Spec.Withdraws() || columnOf(p.Row, operators.WithdrawnMember) == nil {
 		return ""
 	}
-	names := columnNames(p.Row)
+	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+
+		`results may take a row for deleted; rename the column with %s, and run "leat query edit %s --rebuild"`,
+		operators.WithdrawnMember, selectText(columnNames(p.Row), nil), p.Name)
+}
+
+// selectText returns advice for a "select" that keeps the members of whole rows, and has some more. names is nil if the
+// members are not known. One that has the name of the marker is renamed.
+func selectText(names, more []string) string {
 	other := "is_" + operators.WithdrawnMember
 	for slices.Contains(names, other) {
 		other += "_"
@@ -35,10 +42,9 @@ func (p *Plan) MarkerWarning() string {
 		members = append(members,
 			fmt.Sprintf("%s: %s", codecs.AppendJSONString(nil, as), codecs.AppendJSONString(nil, columnText(name))))
 	}
-	if len(members) < len(names) {
-		members = append(members, "…")
+	text := `"select": {` + strings.Join(append(members, more...), ", ")
+	if names == nil || len(members) < len(names) {
+		return text + `, …}, where … lists all other members that the rows should keep`
 	}
-	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+
-		`results may take a row for deleted; rename the column with "select": {%s}, and run "leat query edit %s --rebuild"`,
-		operators.WithdrawnMember, strings.Join(members, ", "), p.Name)
+	return text + "}"
 }

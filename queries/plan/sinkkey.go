@@ -131,7 +131,7 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	case identity[part].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
 	case b.spec.Window == nil && b.spec.EitherKey():
-		return fmt.Sprintf(`, or be that of either side, as "select": {"id": "%s ?? %s"}`,
+		return fmt.Sprintf(`, or be that of either side, as with the member "id": "%s ?? %s" in "select"`,
 			identity[0].Text, identity[1].Text)
 	}
 	needed = slices.DeleteFunc(slices.Clone(needed), func(part int) bool { return identity[part].Hidden })
@@ -140,7 +140,7 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	switch {
 	case selects == nil:
 	case b.spec.Select == nil:
-		text += `, with "select": {` + strings.Join(selects, ", ") + `}`
+		text += `, with ` + selectText(b.wholeMembers(), selects)
 	default:
 		text += `, and add ` + strings.Join(selects, ", ") + ` to "select"`
 	}
@@ -181,14 +181,20 @@ func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, se
 	}
 	lacks := func(f spec.Field) bool { return f.Text == "" }
 	replaces := b.spec.Select == nil && slices.ContainsFunc(fields, lacks) // a new "select" has to have all parts
+	if replaces {
+		members = b.wholeMembers()
+	}
 	for i, part := range parts {
-		if !replaces && !lacks(fields[i]) {
+		if !lacks(fields[i]) && (!replaces || slices.Contains(members, fields[i].Text)) {
 			continue
 		}
 		name := strings.Trim(notInNames.ReplaceAllString(identity[part].Text, "_"), "_")
-		for name == "" || name == "key" || !replaces && slices.Contains(members, name) ||
+		if name == "" || name == "key" {
+			name = "row_key"
+		}
+		for slices.Contains(members, name) ||
 			slices.ContainsFunc(fields[:i], func(f spec.Field) bool { return f.Text == name }) {
-			name = strings.TrimPrefix(name+"_id", "key_")
+			name += "_id"
 		}
 		value := identity[part].Text
 		if b.spec.Window == nil && identity[part].Expr == "" {
@@ -197,6 +203,14 @@ func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, se
 		fields[i], selects = memberField(name), append(selects, fmt.Sprintf("%q: %q", name, value))
 	}
 	return fields, selects
+}
+
+// wholeMembers returns the members of the rows of a query without "select", nil if they are not known.
+func (b *binder) wholeMembers() []string {
+	if members := OutputMembers(b.spec); members != nil {
+		return members
+	}
+	return columnNames(b.rowType())
 }
 
 func memberField(name string) spec.Field { return spec.Field{Text: name, Path: memberPath(name)} }

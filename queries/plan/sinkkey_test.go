@@ -89,7 +89,8 @@ func TestAdviceAboutKeys(t *testing.T) {
 		pairs  = `"join":{"type":"left","on":[["id","customer"]],"left":CUSTOMERS,"right":ORDERS}`
 		groups = `"source":ORDERS,"group_by":["id","a.b",{"odd name":"x + 1"}],"aggregate":{"n":"count()"}`
 	)
-	advice := regexp.MustCompile(`write "key": (.*?)(?:, with "select": \{(.*)\}|, and add (.*) to "select")?(?:; or.*)?$`)
+	advice := regexp.MustCompile(`write "key": (.*?)(?:, with "select": \{(.*?)(?:\}|, …\}, where.*)|` +
+		`, and add (.*) to "select")?(?:; or.*)?$`)
 	for _, c := range []struct{ rows, selects, key string }{
 		{pairs, `"id":"left.id"`, "id"},
 		{pairs, `"id":"left.id","order":"right.id"`, "id"},
@@ -117,6 +118,9 @@ func TestAdviceAboutKeys(t *testing.T) {
 				t.Errorf("%s: no advice in %q", query(c.selects, c.key), first)
 			} else if next := query(c.selects+","+found[2]+found[3], found[1]); problemsOfKey(t, next) != "" {
 				t.Errorf("%s\nleads to %s\nwith the problems %s", first, next, problemsOfKey(t, next))
+			} else if strings.Contains(c.rows, pairs) && found[2] != "" &&
+				!strings.HasPrefix(found[2], `"left": "left", "right": "right"`) {
+				t.Errorf("%s drops members", first)
 			}
 		}
 	}
