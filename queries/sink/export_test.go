@@ -2,6 +2,7 @@ package sink
 
 import (
 	"context"
+	"time"
 
 	"leat/log"
 	"leat/log/bus"
@@ -25,6 +26,9 @@ func (p *Pump) WriteRound(ctx context.Context, to log.Offset) error {
 	return err
 }
 
+// Verify does what an idle pump does from time to time.
+func (p *Pump) Verify(ctx context.Context) error { return p.writer.(verifier).verify(ctx) }
+
 // Next returns the offset of the next row to write.
 func (p *Pump) Next() log.Offset { return p.writer.next() }
 
@@ -38,6 +42,9 @@ func (p *Pump) Accept(ctx context.Context) (err error) {
 	w.version = doc.Version
 	return w.rest(ctx)
 }
+
+// VerifyEvery sets the interval at which idle sinks verify their positions.
+func (d *Databases) VerifyEvery(interval time.Duration) { d.verifyEvery = interval }
 
 // Close closes all connections.
 func (d *Databases) Close() {

@@ -30,7 +30,7 @@ type outsideProgress struct {
 	Skipped  int64      `json:"skipped,omitempty"` // rows before From that the target has refused
 	LastSkip *Skip      `json:"last_skip,omitempty"`
 	// Run is a random part of the name by which the target knows the sink, "" if release 0.2 has sent the first
-	// batch to a webhook. It changes between two batches after the data was restored from a backup.
+	// batch to a webhook. It changes between two batches after the data, or the target, was restored from a backup.
 	Run string `json:"run,omitempty"`
 	// Members are the members that have been written to a table, if the query does not determine them. A row that lacks
 	// one of them clears its column.
@@ -42,8 +42,8 @@ type outsideProgress struct {
 	Unwritten *log.Offset `json:"unwritten,omitempty"`
 	// Retired is the last Config.DeadLetters whose log has got its end, see Retire. IDs grow.
 	Retired string `json:"retired,omitempty"`
-	// Diverged means that the data was restored from a backup or that the table was emptied, and that the target has
-	// not been swept since.
+	// Diverged means that the data or the table was restored from a backup or that the table was emptied, and that the
+	// target has not been swept since.
 	Diverged bool `json:"diverged,omitempty"`
 }
 
@@ -109,11 +109,14 @@ func (t *outsideWriter) save(ctx context.Context, next outsideProgress, letters 
 		return err
 	}
 	if next.From == t.saved.End && (next.From == 0 || restored) {
-		next.Run = "-" + rand.Text()[:10]
+		next.Run = newRun()
 	}
 	next.Diverged = next.Diverged || restored && t.version != 0 && t.Owner != ""
 	return t.store(ctx, next, letters)
 }
+
+// newRun returns a value for outsideProgress.Run.
+func newRun() string { return "-" + rand.Text()[:10] }
 
 // store is like save, but never begins another run.
 func (t *outsideWriter) store(ctx context.Context, next outsideProgress, letters log.Block) error {

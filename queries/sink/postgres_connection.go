@@ -21,11 +21,17 @@ type Databases struct {
 	mu      sync.Mutex
 	configs map[string]*pgxpool.Config
 	pools   map[string]*pgxpool.Pool // those that have been used
+	// verifyEvery is the interval at which idle sinks verify their positions.
+	verifyEvery time.Duration
 }
 
 const (
 	databaseConnections = 8                // of a node to a database, unless its address has pool_max_conns
 	databaseTimeout     = 30 * time.Second // for each answer
+	// DROP DATABASE waits 5 seconds for other sessions to end. An unused connection is closed sooner: the pool looks at
+	// it every half of idleTimeout. It is also closed between two verifications.
+	idleTimeout = 2 * time.Second
+	verifyEvery = 5 * time.Second
 )
 
 // databaseAddress finds the elements of a list. An address may contain commas.
@@ -33,7 +39,7 @@ var databaseAddress = regexp.MustCompile(`(?:^|,)\s*([A-Za-z0-9_.-]+)=(postgres(
 
 // ParseDatabases reads a list of NAME=postgres://…, separated by commas.
 func ParseDatabases(list string) (*Databases, error) {
-	d := &Databases{configs: map[string]*pgxpool.Config{}, pools: map[string]*pgxpool.Pool{}}
+	d := &Databases{configs: map[string]*pgxpool.Config{}, pools: map[string]*pgxpool.Pool{}, verifyEvery: verifyEvery}
 	found := databaseAddress.FindAllStringSubmatchIndex(list, -1)
 	if list = strings.TrimSpace(list); list != "" && (found == nil || found[0][0] != 0) {
 		return nil, errors.New("it has to be like warehouse=postgres://user@host/database")
@@ -50,6 +56,15 @@ func ParseDatabases(list string) (*Databases, error) {
 		}
 		if !strings.Contains(address, "pool_max_conns=") {
 			config.MaxConns = databaseConnections
+		}
+		if !strings.Contains(address, "pool_max_conn_idle_time=") {
+			config.MaxConnIdleTime = idleTimeout
+		}
+		if !strings.Contains(address, "pool_health_check_period=") {
+			config.HealthCheckPeriod = idleTimeout / 2
+		}
+		if config.ConnConfig.RuntimeParams["application_name"] == "" {
+			config.ConnConfig.RuntimeParams["application_name"] = "leat"
 		}
 		if config.ConnConfig.ConnectTimeout == 0 {
 			config.ConnConfig.ConnectTimeout = connectTimeout

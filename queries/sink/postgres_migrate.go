@@ -55,7 +55,7 @@ func (t *tableWriter) openMigration(ctx context.Context) error {
 		next.Types, next.Tables = m.types, t.Tables
 	} else {
 		t.migration = m
-		next.Diverged = next.Diverged || m.retyped != nil && t.at > 0 && t.Sweeper != nil && t.Owner != ""
+		next.Diverged = next.Diverged || m.retyped != nil && t.at > 0 && t.refills()
 	}
 	return t.store(ctx, next, log.Block{})
 }

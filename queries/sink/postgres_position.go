@@ -58,7 +58,9 @@ func (t *tableWriter) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = inTransaction(ctx, t.pool, func(tx *transaction) error { return t.loadPosition(ctx, tx, own.First) })
+	if err = t.refillIfLost(ctx, own.First); err == nil {
+		err = inTransaction(ctx, t.pool, func(tx *transaction) error { return t.loadPosition(ctx, tx, own.First) })
+	}
 	if err == nil {
 		err = t.openKeys(ctx)
 	}

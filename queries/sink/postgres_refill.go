@@ -9,9 +9,12 @@ import (
 // A table that has been dropped or truncated lacks the rows of the view that do not change again. If its query has a
 // sweep, that writes them again. Windows are left out, because emptying their table is a way to delete history.
 
+// refills reports whether the sink can write all rows of its table again.
+func (t *tableWriter) refills() bool { return t.Sweeper != nil && t.Owner != "" }
+
 // wasEmptied reports whether the table is missing or empty although the sink has written rows, and can be refilled.
 func (t *tableWriter) wasEmptied(ctx context.Context, tx *transaction, shape *tableShape) (bool, error) {
-	if t.Sweeper == nil || t.Owner == "" || t.at == 0 || t.saved.Diverged {
+	if !t.refills() || t.at == 0 || t.saved.Diverged {
 		return false, nil
 	}
 	if shape.Name == "" {

@@ -36,6 +36,7 @@ func TestPostgresTables(t *testing.T) {
 	}
 	maps.Copy(tests, roundTests)
 	maps.Copy(tests, migrationTests)
+	maps.Copy(tests, restoreTests)
 	number := 0
 	for name, test := range tests {
 		number++

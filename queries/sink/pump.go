@@ -108,6 +108,14 @@ type writer interface {
 	rest(ctx context.Context) error
 }
 
+// verifier is a writer whose target may lose rows while there is nothing to write.
+type verifier interface {
+	// nextVerification returns a channel that is ready when verify is due.
+	nextVerification() <-chan time.Time
+	// verify returns a retryable error if the target has lost rows. The next pump writes them again.
+	verify(ctx context.Context) error
+}
+
 // Limits of one write. They are doubled for a topic with positions. A single row may exceed them.
 const (
 	batchRows  = 4096
@@ -202,16 +210,29 @@ func (p *Pump) wait(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("wait for %s: %w", p.config.log(), err)
 	}
-	var again <-chan time.Time
+	return p.await(ctx, grown)
+}
+
+// await waits for the events, one after the other. It returns sooner if a sweep or a verification may be due.
+func (p *Pump) await(ctx context.Context, events ...<-chan struct{}) error {
+	var again, verify <-chan time.Time
 	if p.sweeps {
 		again = p.config.Clock.After(sweepEvery)
 	}
-	select {
-	case <-grown:
-		return nil
-	case <-again:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	w, verifies := p.writer.(verifier)
+	if verifies {
+		verify = w.nextVerification()
 	}
+	for _, event := range events {
+		select {
+		case <-event:
+		case <-again:
+			return nil
+		case <-verify:
+			return w.verify(ctx)
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -117,18 +116,5 @@ func (p *Pump) waitForRound(ctx context.Context, changed <-chan struct{}) error 
 	if err != nil {
 		return fmt.Errorf("wait for %s: %w", p.config.log(), err)
 	}
-	var again <-chan time.Time
-	if p.sweeps {
-		again = p.config.Clock.After(sweepEvery)
-	}
-	for _, event := range []<-chan struct{}{grown, changed} {
-		select {
-		case <-event:
-		case <-again:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-	return nil
+	return p.await(ctx, grown, changed)
 }
