@@ -38,9 +38,10 @@ const (
 	// allocations and the garbage of all goroutines.
 	tableBytes = 16 << 20
 	spareBytes = 64 << 20
-	// The runtime does not say how its free pages are distributed. A range is assumed to be among them if they have
-	// scatterFactor times its size.
-	scatterFactor = 4
+
+	// attempts is how often the garbage is collected before an allocation is refused. The first collection may begin
+	// before the previous caller has dropped its old slice, and another goroutine may disturb a probe.
+	attempts = 3
 )
 
 // Shortage is the error of Check, and the value with which the other functions panic. The owner of the work recovers
@@ -68,18 +69,14 @@ var allocating struct {
 	bytes atomic.Int64
 }
 
-// Check returns a *Shortage if the process has no room for so many more bytes.
-func Check(bytes int64) error { return admit(bytes, func() {}) }
+// Check returns a *Shortage if the process has no room for so many more bytes of small allocations.
+func Check(bytes int64) error { return admit(bytes, nil) }
 
 // IsTight reports whether the live heap is above the soft limit of the runtime, see debug.SetMemoryLimit. The collector
 // then runs all the time, and may not keep up. Under a limit on the address space, that begins long before Check fails.
-func IsTight() bool {
-	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
-	metrics.Read(heap)
-	return heap[0].Value.Uint64() > heap[1].Value.Uint64()
-}
+func IsTight() bool { return metric("/gc/heap/live:bytes") > metric("/gc/gomemlimit:bytes") }
 
-// admit calls allocate if there is room for so many bytes.
+// admit calls allocate if there is room for so many bytes in one piece. If allocate is nil, they may be scattered.
 func admit(bytes int64, allocate func()) error {
 	root := os.DirFS("/")
 	l := readLimits(root)
@@ -89,12 +86,20 @@ func admit(bytes int64, allocate func()) error {
 	allocating.Lock()
 	defer allocating.Unlock()
 	var short error
-	for range 2 { // the first collection may begin before the previous caller has dropped its old slice
+	for range attempts {
 		debug.FreeOSMemory()
-		if short = l.check(readUsage(root), bytes, slackPercent); short == nil {
-			allocate()
-			break
+		u := readUsage(root)
+		if short = l.check(u, bytes, slackPercent); short != nil {
+			continue
 		}
+		if allocate == nil {
+			return nil
+		}
+		if bytes <= l.unreserved(u) || freeRange(bytes, u.idle) {
+			allocate()
+			return nil
+		}
+		short = l.shortOfSpace(u, bytes)
 	}
 	return short
 }
@@ -104,10 +109,13 @@ func admitShared(root fs.FS, l limits, bytes int64, allocate func()) bool {
 	defer allocating.RUnlock()
 	all := allocating.bytes.Add(bytes)
 	defer allocating.bytes.Add(-bytes)
-	if l.check(readUsage(root), all, 0) != nil {
+	u := readUsage(root)
+	if l.check(u, all, 0) != nil || allocate != nil && all > l.unreserved(u) {
 		return false
 	}
-	allocate()
+	if allocate != nil {
+		allocate()
+	}
 	return true
 }
 
@@ -119,12 +127,16 @@ type usage struct {
 }
 
 func readUsage(root fs.FS) usage {
-	idle := []metrics.Sample{{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(idle)
 	return usage{
 		memory: Resident(root) + statusBytes(root, "VmSwap:"), space: statusBytes(root, "VmSize:"),
-		idle: int64(idle[0].Value.Uint64() + idle[1].Value.Uint64()),
+		idle: idleBytes(),
 	}
+}
+
+func idleBytes() int64 {
+	idle := []metrics.Sample{{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(idle) // at once, because pages move from one class to the other
+	return int64(idle[0].Value.Uint64() + idle[1].Value.Uint64())
 }
 
 // reserve returns the memory that checked allocations leave to all others, in bytes. It is at most an eighth.
@@ -132,14 +144,22 @@ func (l limits) reserve() int64 {
 	return max(l.withSwap/100*reservePercent, min(minReserveBytes, l.withSwap/8))
 }
 
-// check returns a *Shortage unless so many bytes fit in one piece, and leave the reserve and a percentage of memory.
+// check returns a *Shortage unless so many bytes fit, and leave the reserve and a percentage of memory.
 func (l limits) check(u usage, bytes, percent int64) error {
 	if u.memory+bytes+l.reserve()+l.withSwap/100*percent > l.withSwap {
 		return &Shortage{Needed: bytes, Used: u.memory, Limit: l.withSwap, Of: "memory"}
 	}
-	unreserved := max(0, l.space-u.space-tableBytes) / arenaBytes * arenaBytes
-	if bytes > max(unreserved, u.idle/scatterFactor) || bytes+spareBytes > unreserved+u.idle {
-		return &Shortage{Needed: bytes, Used: u.space, Limit: l.space, Of: "address space (ulimit -v)"}
+	if bytes+spareBytes > l.unreserved(u)+u.idle {
+		return l.shortOfSpace(u, bytes)
 	}
 	return nil
+}
+
+// unreserved returns the address space that the heap can still add, in bytes. It can add all of it in one piece.
+func (l limits) unreserved(u usage) int64 {
+	return max(0, l.space-u.space-tableBytes) / arenaBytes * arenaBytes
+}
+
+func (l limits) shortOfSpace(u usage, bytes int64) error {
+	return &Shortage{Needed: bytes, Used: u.space, Limit: l.space, Of: "address space (ulimit -v)"}
 }

@@ -39,9 +39,9 @@ func TestRoom(t *testing.T) {
 			v2 + "memory.swap.max": "0\n"}, usage{memory: 400}, 43, "memory"},
 		{"a small group", map[string]string{v2 + "memory.max": bytes(300)}, usage{memory: 200}, 53, "memory"},
 		{"a very small group", map[string]string{v2 + "memory.max": bytes(200)}, usage{memory: 100}, 65, "memory"},
-		{"whole arenas of address space", space, usage{space: 1800, idle: 80}, 128, "address space"},
+		{"whole arenas of address space", space, usage{space: 1800, idle: 80}, 144, "address space"},
 		{"room for other goroutines", space, usage{space: 1800}, 64, "address space"},
-		{"scattered free pages", space, usage{space: 1990, idle: 400}, 100, "address space"},
+		{"free pages", space, usage{space: 1990, idle: 400}, 336, "address space"},
 	} {
 		root := fstest.MapFS{meminfo: {Data: []byte("MemTotal: 1024000 kB\n")},
 			"proc/self/cgroup": {Data: []byte("4:memory:/leat\n0::/leat\n")}}
