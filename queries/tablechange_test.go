@@ -240,6 +240,9 @@ func TestMoreDigits(t *testing.T) {
 		{followed + parquet, "(8,2)", true},
 		{followed + pick + parquet, "", true},
 		{followed + pick + avro, "(8,2)", true},
+		{fromW + total + parquet, "(8,2)", false},
+		{fromW + total + parquet, "(9,3)", true},
+		{fromW + pick + avro, "(9,3)", true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := sceneOf(t, tableState{"id", "id:int v:decimal(6,2)", nil, []string{`1={"id":1,"v":1.50}`}})
@@ -253,13 +256,40 @@ func TestMoreDigits(t *testing.T) {
 			s.describe(idKey, tableState{columns: "id:int v:decimal" + c.digits}.described(store.Following).Columns...)
 			s.commit(`2={"id":2,"v":123456.78}`)
 			held, status := len(s.rowsOf("q")) == before, s.status("q")
-			said := strings.Join(status.Warnings, "\n")
+			said := strings.Join(append(status.Warnings, s.status("w").Warnings...), "\n")
 			if held != c.holds || strings.Contains(said, "from decimal(6,2) to decimal"+c.digits) != c.holds ||
 				strings.Contains(said, "--rebuild") != c.holds || status.ResultsFrom > 0 {
 				t.Errorf("%s has the results %s after decimal%s, and the status %+v", c.members, s.rowsOf("q"), c.digits, status)
 			}
 			if strings.Contains(s.typeOf("q"), `"precision":6`) {
 				t.Errorf("%s: a new sink would get the type %s", c.members, s.typeOf("q"))
+			}
+			if err := s.Delete(t.Context(), "q"); err != nil {
+				t.Fatal(err)
+			}
+			s.commit(`1=`)
+			s.wantTable("w", `{"id":2,"v":123456.78}`)
+		})
+	}
+}
+
+// TestMoreDigitsInAStream: a query without cuts cannot wait, so it warns that its sink stores too few digits.
+func TestMoreDigitsInAStream(t *testing.T) {
+	t.Parallel()
+	for _, members := range []string{"", `,"select":{"v":"v"}`} {
+		synctest.Test(t, func(t *testing.T) {
+			s := sceneOf(t, tableState{"id", "id:int v:decimal(6,2)", nil, []string{`1={"id":1,"v":1.50}`}})
+			s.stop()
+			s.managed = newLake(t).start(t, s.bus, func(c *ManagerConfig) {
+				c.Sinks, c.Formats = s.bus.Sinks(), formats.New(formatstest.New())
+			})
+			s.create(named("q", `"source":{"topic":"shop.t"},"sink":{"topic":"out","format":"avro"}`+members))
+			s.describe(idKey, tableState{columns: "id:int v:decimal(9,3)"}.described(store.Following).Columns...)
+			s.commit(`2={"id":2,"v":1.234}`)
+			s.rowsOf("q")
+			said := strings.Join(s.status("q").Warnings, "\n")
+			if !strings.Contains(said, "may round") || !strings.Contains(said, editIt) {
+				t.Errorf("with %q, the status says %q", members, said)
 			}
 		})
 	}

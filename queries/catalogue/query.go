@@ -160,5 +160,6 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	if len(problems) > 0 {
 		return nil, problems.Fault()
 	}
+	p.ConsiderReaders(func() int { return c.readerDigits(context.WithoutCancel(ctx), q.Name) })
 	return p, nil
 }

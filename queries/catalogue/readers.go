@@ -1,10 +1,13 @@
 package catalogue
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/sink"
 )
 
 // readerIndex has the readers of each query, by its name. It is immutable.
@@ -64,6 +67,29 @@ func (c *Catalogue) Dependents(name string) (list []*Query, err error) {
 	err = visit(name)
 	slices.Reverse(list)
 	return list, err
+}
+
+// readerDigits returns the least plan.Plan.SinkDigits of the queries that depend on a query, or 0 if none has a limit.
+// If it cannot tell at the moment, it returns 1, so that no value is rounded.
+func (c *Catalogue) readerDigits(ctx context.Context, name string) (least int) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second) // for a schema that this node does not have yet
+	defer cancel()
+	dependents, err := c.Dependents(name)
+	if err != nil {
+		return 1
+	}
+	for _, q := range dependents {
+		if !slices.ContainsFunc(q.Sinks, func(s sink.Sink) bool { return s.StoresDigits() }) {
+			continue
+		}
+		switch p, err := c.Compile(ctx, q); {
+		case fault.Retryable(err) || ctx.Err() != nil:
+			return 1
+		case err == nil && p.SinkDigits() > 0 && (least == 0 || p.SinkDigits() < least):
+			least = p.SinkDigits()
+		}
+	}
+	return least
 }
 
 // Chain returns the names of queries, each of which reads the next, from one to another; nil if there is no such chain.

@@ -48,10 +48,11 @@ func (c *cuts) checkTables(o *cutOrigin) error {
 	return nil
 }
 
-// describe updates m.table if its document has changed.
+// describe updates m.table if its document has changed. A table that does not fit is compared each time, because
+// the reason may be the sink of a reader, which can be deleted.
 func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
 	doc, err := c.docs.Doc(o.shard, tablestore.TableKey(o.source, m.topicID))
-	if err != nil || doc.Version == 0 || doc.Version == m.table.version {
+	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {
 		return err
 	}
 	t, err := bus.DecodeDoc[tablestore.Table](doc)

@@ -82,11 +82,7 @@ func newPlan(all []*bound) *Plan {
 		p.stages = append(p.stages, newStage(b))
 	}
 	waits, _ := p.Waits()
-	sinkDigits := 0
-	storesDigits := func(s sink.Sink) bool { return s.IsParquet() || s.Format.Name == codecs.FormatAvro }
-	if slices.ContainsFunc(p.Sinks, storesDigits) {
-		sinkDigits = leastDigits(p.Row, map[*codecs.Type]bool{})
-	}
+	sinkDigits := p.SinkDigits()
 	for _, s := range p.stages {
 		p.Lookups, p.Unnests = append(p.Lookups, s.Lookups...), p.Unnests || s.Unnests
 		p.Notices = append(p.Notices, s.bound.notices...)

@@ -51,6 +51,7 @@ type Source struct {
 	byPrimaryKey bool              // it is read as a table whose key is that of described
 	namesKey     bool              // its "table" has a "key"
 	sinkDigits   int               // the least precision with which a sink stores a decimal; 0 if none has a limit
+	readerDigits func() int        // the same for the sinks of the queries that read the results; may be nil
 	isStage      bool              // it reads stages instead of a topic
 	isTable      bool              // of either kind: keys and headers of records say which rows they replace or delete
 	gained       map[int]string    // by column: the text of what its steps have added

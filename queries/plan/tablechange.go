@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/expr"
+	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
@@ -27,6 +28,7 @@ type TableChange struct {
 	Effect Effect
 	// Retypes means that a column has another type, and Converts that this is not just a wider one.
 	Retypes, Converts bool
+	outgrown          bool     // a decimal has more digits than a sink stores
 	details           []string // of the changes with the greatest effect
 }
 
@@ -88,7 +90,8 @@ func (c *TableChange) compareColumn(
 		c.add(missing, "%s", RenamedText(now, name))
 	case after == nil:
 		c.add(missing, "table %s no longer has the column %s", now.Name, columnText(name))
-	case !alike(before, after) || outgrows(before, after, s.sinkDigits):
+	case !alike(before, after) || s.outgrowsSink(before, after):
+		c.outgrown = c.outgrown || alike(before, after)
 		c.Retypes, c.Converts = true, c.Converts || !widens(before, after)
 		c.add(retyped, "column %s of table %s has changed from %s to %s", columnText(name), now.Name, typeName(before),
 			typeName(after))
@@ -130,6 +133,28 @@ func alike(a, b *codecs.Type) bool {
 	}
 	decimal := codecs.Kinds(codecs.Decimal)
 	return a.Kinds.Values() == decimal && b.Kinds.Values() == decimal || typeName(a) == typeName(b)
+}
+
+// SinkDigits returns the least precision with which a sink of the query stores a decimal; 0 if none has a limit.
+func (p *Plan) SinkDigits() int {
+	if !slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.StoresDigits() }) {
+		return 0
+	}
+	return leastDigits(p.Row, map[*codecs.Type]bool{})
+}
+
+// ConsiderReaders makes the sinks of other queries count when a decimal gets more digits. digits returns the least
+// SinkDigits of the queries that depend on the results, or 0. It is only called after such a change.
+func (p *Plan) ConsiderReaders(digits func() int) {
+	for i := range p.Sources {
+		p.Sources[i].readerDigits = digits
+	}
+}
+
+// outgrowsSink is outgrows for the sinks of the query and of its readers.
+func (s *Source) outgrowsSink(from, to *codecs.Type) bool {
+	return outgrows(from, to, s.sinkDigits) ||
+		s.readerDigits != nil && outgrows(from, to, 1) && outgrows(from, to, s.readerDigits())
 }
 
 // outgrows reports whether a decimal column has got more digits than a sink may be able to store. The types are alike,
@@ -263,10 +288,13 @@ func (p *Plan) NoticeTables(present spec.SourceTables) (warnings spec.Warnings) 
 			c.Compare(s, now)
 		}
 	}
-	if c.Effect == Outdated {
-		warnings = append(warnings, fmt.Sprintf(`%s, but the query still expects the table as it was, and reads null for a `+
-			`missing column: "leat query edit %s --rebuild" computes the results again, with or without a change of the spec`,
-			c, p.Name))
+	if c.Effect == Outdated || c.outgrown {
+		harm := "reads null for a missing column"
+		if c.outgrown {
+			harm = "a sink may round or refuse values with more digits"
+		}
+		warnings = append(warnings, fmt.Sprintf(`%s, but the query still expects the table as it was, and %s: `+
+			`"leat query edit %s --rebuild" computes the results again, with or without a change of the spec`, c, harm, p.Name))
 	}
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)

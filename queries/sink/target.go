@@ -155,6 +155,9 @@ func (s *Sink) IsParquet() bool {
 	return ok && files.format == formatParquet
 }
 
+// StoresDigits reports whether the target stores a decimal with a fixed number of digits.
+func (s *Sink) StoresDigits() bool { return s.IsParquet() || s.Format.Name == codecs.FormatAvro }
+
 // Rows returns a name for the rows that are written, for messages.
 func (s *Sink) Rows() string {
 	switch s.Log {
