@@ -2,7 +2,6 @@ package sink
 
 import (
 	"context"
-	"time"
 
 	"leat/log"
 	"leat/log/bus"
@@ -42,9 +41,6 @@ func (p *Pump) Accept(ctx context.Context) (err error) {
 	w.version = doc.Version
 	return w.rest(ctx)
 }
-
-// VerifyEvery sets the interval at which idle sinks verify their positions.
-func (d *Databases) VerifyEvery(interval time.Duration) { d.verifyEvery = interval }
 
 // Close closes all connections.
 func (d *Databases) Close() {

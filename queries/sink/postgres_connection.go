@@ -21,17 +21,15 @@ type Databases struct {
 	mu      sync.Mutex
 	configs map[string]*pgxpool.Config
 	pools   map[string]*pgxpool.Pool // those that have been used
-	// verifyEvery is the interval at which idle sinks verify their positions.
-	verifyEvery time.Duration
 }
 
 const (
 	databaseConnections = 8                // of a node to a database, unless its address has pool_max_conns
 	databaseTimeout     = 30 * time.Second // for each answer
-	// DROP DATABASE waits 5 seconds for other sessions to end. An unused connection is closed sooner: the pool looks at
-	// it every half of idleTimeout. It is also closed between two verifications.
-	idleTimeout = 2 * time.Second
-	verifyEvery = 5 * time.Second
+	// DROP DATABASE waits 5 seconds for other sessions to end. An unused connection is closed within less than half of
+	// that time, because a verification may use it once more just before.
+	idleTimeout = 1500 * time.Millisecond
+	idleCheck   = 250 * time.Millisecond // the interval at which the pool looks for such connections
 )
 
 // databaseAddress finds the elements of a list. An address may contain commas.
@@ -39,7 +37,7 @@ var databaseAddress = regexp.MustCompile(`(?:^|,)\s*([A-Za-z0-9_.-]+)=(postgres(
 
 // ParseDatabases reads a list of NAME=postgres://…, separated by commas.
 func ParseDatabases(list string) (*Databases, error) {
-	d := &Databases{configs: map[string]*pgxpool.Config{}, pools: map[string]*pgxpool.Pool{}, verifyEvery: verifyEvery}
+	d := &Databases{configs: map[string]*pgxpool.Config{}, pools: map[string]*pgxpool.Pool{}}
 	found := databaseAddress.FindAllStringSubmatchIndex(list, -1)
 	if list = strings.TrimSpace(list); list != "" && (found == nil || found[0][0] != 0) {
 		return nil, errors.New("it has to be like warehouse=postgres://user@host/database")
@@ -61,7 +59,7 @@ func ParseDatabases(list string) (*Databases, error) {
 			config.MaxConnIdleTime = idleTimeout
 		}
 		if !strings.Contains(address, "pool_health_check_period=") {
-			config.HealthCheckPeriod = idleTimeout / 2
+			config.HealthCheckPeriod = idleCheck
 		}
 		if config.ConnConfig.RuntimeParams["application_name"] == "" {
 			config.ConnConfig.RuntimeParams["application_name"] = "leat"

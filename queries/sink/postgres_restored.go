@@ -15,10 +15,13 @@ import (
 // writes the rows after it again. If the log no longer has them, or the dump is older than the run, the table is
 // refilled.
 
+// verifyEvery is the interval at which an idle sink verifies its position.
+const verifyEvery = 5 * time.Second
+
 // nextVerification gives all sinks the same times, so that they leave the connections unused in between.
 func (t *tableWriter) nextVerification() <-chan time.Time {
-	every := t.Postgres.verifyEvery
-	return time.After(time.Until(time.Now().Truncate(every).Add(every)))
+	now := t.Clock.Now()
+	return t.Clock.After(now.Truncate(verifyEvery).Add(verifyEvery).Sub(now))
 }
 
 // verify ignores a database that is unreachable or has no positions. A restore may be under way then, and would fail if

@@ -21,6 +21,13 @@ var restoreTests = map[string]func(*testing.T, *schema){
 	"a restore is under way": testRestoreUnderWay, "drop the database": testDropDatabase,
 }
 
+// fasterClock is a clock whose timers are shorter by a factor.
+type fasterClock time.Duration
+
+func (fasterClock) Now() time.Time { return time.Now() }
+
+func (c fasterClock) After(d time.Duration) <-chan time.Time { return time.After(d / time.Duration(c)) }
+
 // trimmedSweep is the Sweeper of a query whose results begin at an offset, and have all live rows after it.
 type trimmedSweep struct {
 	*oneSweep
@@ -35,11 +42,10 @@ func (s trimmedSweep) Versions(ctx context.Context) (Version, []Version, error) 
 
 // testRestore: a sink that has nothing to write corrects its table after a dump has been restored.
 func testRestore(t *testing.T, s *schema, variant string) {
-	s.connections.VerifyEvery(50 * time.Millisecond)
 	r := newRoundRig(t, s, keyed("id", "v"))
 	c := r.config()
 	c.Sweeper, c.Owner = trimmedSweep{&oneSweep{roundRig: r, done: make(chan int64, 8)}, 4}, "q"
-	if variant == "no rounds" {
+	if c.Clock = fasterClock(100); variant == "no rounds" {
 		c.Rounds = nil
 	}
 	r.run(c)

@@ -107,7 +107,7 @@ func (r *roundRig) Read(topic string, p int32, from log.Offset, most int, buf []
 func (r *roundRig) config() Config {
 	return Config{
 		ID: "q1", Name: "q", Shard: fakebus.DataShard, Sources: []string{"in"}, Sink: r.plan.Sinks[0], Logs: r, Docs: r,
-		Rounds: r, Outside: Outside{Postgres: r.connections}, Clock: querytest.Clock{}, Healthy: func() {},
+		Rounds: r, Outside: Outside{Postgres: r.connections}, Clock: fasterClock(1), Healthy: func() {},
 		RowType: func(context.Context) (*codecs.Type, error) { return r.row, nil },
 	}
 }
