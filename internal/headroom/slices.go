@@ -28,15 +28,22 @@ func grow[T any](s []T, n int) []T {
 }
 
 // Make returns an empty slice with a capacity. It panics with a *Shortage if the process has no room for it.
-func Make[T any](capacity int) (s []T) {
+func Make[T any](capacity int) []T {
 	if bytesOf[T](capacity) < Step {
 		return make([]T, 0, capacity)
 	}
-	must(admit(bytesOf[T](capacity), func() {
+	s, err := TryMake[T](capacity)
+	must(err)
+	return s
+}
+
+// TryMake is like Make, but returns the *Shortage. It checks slices of any size.
+func TryMake[T any](capacity int) (s []T, err error) {
+	err = admit(bytesOf[T](capacity), func() {
 		s = make([]T, 0, capacity)
 		clear(s[:capacity]) // the next check sees only pages that have been written
-	}))
-	return s
+	})
+	return s, err
 }
 
 // Clone is like slices.Clone, but panics with a *Shortage if the process has no room for the copy.

@@ -15,6 +15,10 @@ const (
 	minWatchedBytes = 16 << 20
 	// checksPerState is how often a state is checked while it grows by its own size. A check may collect garbage.
 	checksPerState = 32
+	// copyBytes is the memory that keyed state leaves to its local copy, besides a third of its own size. The copy takes
+	// it in bursts that no check precedes, however little state is in memory: compactions read blocks of many tables, and
+	// Pebble encodes the first and last keys of all tables in one buffer.
+	copyBytes = 64 << 20
 )
 
 // growthWatch decides when a state has grown so much that the memory of the process is checked again.
@@ -67,7 +71,7 @@ type ceiling struct {
 func (c *ceiling) adjust(held int64) int64 {
 	switch next := c.watch.due(held); {
 	case next == 0:
-	case headroom.IsTight() || headroom.Check(next+held/3) != nil: // the local copy needs buffers and caches too
+	case headroom.IsTight() || headroom.Check(next+held/3+copyBytes) != nil:
 		c.bytes = max(held/3*2, minWatchedBytes)
 	case c.bytes > 0:
 		c.bytes += next / 2

@@ -195,6 +195,12 @@ func (c *stateCopy) step(ctx context.Context, p bus.Partition, to log.Offset) (a
 	// written with the old position. They are then applied again after a crash, which does no harm.
 	reader := keyedlog.Reader{Topics: cs.config.Topics, ID: c.id}
 	last, err := reader.Replay(ctx, c.position.next, to, int64(cs.runBytes/2), func(key, value []byte, gone bool) error {
+		if !r.reserve(len(key)+len(value), cs.runBytes) {
+			if err := r.write(ctx, c.store, c.position); err != nil {
+				return err
+			}
+			r.reset()
+		}
 		if r.add(key, value, gone); r.bytes() < cs.runBytes {
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"leat/dataflow/keyed"
+	"leat/internal/headroom"
 	"leat/queries/localstore"
 )
 
@@ -33,6 +34,26 @@ const (
 )
 
 func (r *run) bytes() int { return len(r.text) + r.changes*changeBytes }
+
+// reserve makes room for a change whose key and value have so many bytes, in a run that ends at a limit. It returns
+// false if the process has no memory for a larger buffer. The run has to be written first then.
+func (r *run) reserve(bytes, limit int) bool {
+	bytes += 2 * binary.MaxVarintLen64
+	if bytes <= cap(r.text)-len(r.text) {
+		return true
+	}
+	// The buffer is lost at each collection. If append grew it, that would leave four times its size as garbage.
+	size := max(min(4*cap(r.text), limit), len(r.text)) + bytes
+	if size < headroom.Step || r.changes == 0 {
+		r.text = append(make([]byte, 0, size), r.text...)
+		return true
+	}
+	text, err := headroom.TryMake[byte](size)
+	if err == nil {
+		r.text = append(text, r.text...)
+	}
+	return err == nil
+}
 
 func (r *run) add(key, value []byte, deleted bool) {
 	var head [17]byte

@@ -62,7 +62,7 @@ var layers = map[string][]string{
 	"dataflow":                   {"dataflow/keyed", "codecs", "log"},
 	"dataflow/keyed":             {"dataflow/rows", "codecs"},
 	"dataflow/keyed/keyedtest":   {"dataflow/keyed"},
-	"queries/statecopy":          {"queries/engine", "queries/keyedlog", "queries/localstore", "queries/output", "queries/supervisor", "dataflow/keyed", "log", "log/bus", "internal/fault"},
+	"queries/statecopy":          {"internal/headroom", "queries/engine", "queries/keyedlog", "queries/localstore", "queries/output", "queries/supervisor", "dataflow/keyed", "log", "log/bus", "internal/fault"},
 	"queries/localstore":         {"internal/fault"},
 	"queries/keyedlog":           {"dataflow/keyed", "queries/output", "log", "internal/fault"},
 	"operators/internal/entry":   {"dataflow", "codecs", "codecs/decimal"},
