@@ -25,8 +25,8 @@ const (
 	marginBytes = Step / 2
 )
 
-// freeRange reports whether the heap has a free range of so many bytes, which the caller has to allocate at once. It may
-// miss a range in which another goroutine allocates meanwhile. The garbage has just been collected.
+// freeRange reports whether the heap has a free range of so many bytes, which the caller has to allocate at once. It
+// may miss a range in which another goroutine allocates meanwhile. The garbage has just been collected.
 func freeRange(bytes, idle int64) bool {
 	piece, most := planProbe(idle, metric("/memory/classes/metadata/mspan/inuse:bytes")/spanBytes)
 	if most*piece < bytes+marginBytes {
