@@ -18,7 +18,7 @@ import (
 const (
 	pageBytes     = 8 << 10 // of the runtime's heap; a piece is a power of two of pages, and has a span of its own
 	maxPieceBytes = 1 << 20
-	// The runtime describes each span with at least spanBytes outside the heap. For maxPieces, that is within tableBytes.
+	// The runtime describes each span with at least spanBytes outside the heap. maxPieces of them fit in tableBytes.
 	spanBytes = 128
 	maxPieces = 32 << 10
 	// marginBytes is for the rounding of the slice's size, and for what others allocate just before it.
@@ -39,8 +39,8 @@ func freeRange(bytes, idle int64) bool {
 		runtime.GC() // others need the space of the pieces
 		return false
 	}
-	// The runtime gives out the lowest address that fits. So the beginning of the run is freed first, and takes what other
-	// goroutines allocate while the rest is freed piece by piece.
+	// The runtime gives out the lowest address that fits. So the beginning of the run is freed first, and takes what
+	// other goroutines allocate while the rest is freed piece by piece.
 	before := metric("/gc/heap/allocs:bytes")
 	clear(run[:int64(len(run))-needed])
 	runtime.GC()
