@@ -257,11 +257,17 @@ func (m *Manager) ask(ctx context.Context, c *checked, indexes []int, old *entry
 	if asked.Tables = nil; old == nil {
 		asked.Token = ""
 	}
+	stored, err := m.storedTables(c.next.Tables)
+	if err != nil {
+		return err
+	}
 	var renames []Problem
 	for _, i := range indexes {
 		t := c.next.Tables[i]
 		name := c.currentName(t)
-		if asked.Tables = append(asked.Tables, s.Tables[i].table(cmp.Or(name, s.Tables[i].Table))); name != t.Name {
+		table := s.Tables[i].table(cmp.Or(name, s.Tables[i].Table))
+		table.Detail = stored[i].Detail
+		if asked.Tables = append(asked.Tables, table); name != t.Name {
 			renames = append(renames,
 				Problem{Table: t.Name, Pointer: tablePointer(i), Message: c.next.renamedWarning(i, name), Warning: true})
 		}

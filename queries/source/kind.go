@@ -42,6 +42,8 @@ type Table struct {
 	Columns, Exclude []string
 	// InsertOnly means that the user has declared that rows are never updated or deleted.
 	InsertOnly bool
+	// Detail is store.Table.Detail for Check, if the source follows the table already. It is nil for the other methods.
+	Detail json.RawMessage
 }
 
 // Kind reads the databases of one kind. Its methods are safe for concurrent use. No error, problem or log entry of

@@ -23,22 +23,37 @@ func (k *Kind) Browse(ctx context.Context, connection string) ([]source.Offer, e
 
 // Check implements source.Kind.
 func (k *Kind) Check(ctx context.Context, s source.Source) (source.Findings, error) {
-	return pgcatalog.Check(ctx, k.request(s))
+	r := k.request(s)
+	for i, t := range s.Tables {
+		// Removing a table and adding it again has to work even if its stored state cannot be read.
+		was, _ := storedShape(t.Detail)
+		r.Selections[i].Restriction = was.Restriction
+	}
+	return pgcatalog.Check(ctx, r)
 }
 
 // Discover implements source.Kind.
 func (k *Kind) Discover(ctx context.Context, s source.Source, stored []store.Table) (source.Discovery, error) {
 	r := k.request(s)
 	for i, t := range stored {
-		if selection := &r.Selections[i]; !selection.IsAll() && t.Detail != nil {
-			var d detail
-			if err := json.Unmarshal(t.Detail, &d); err != nil {
+		if selection := &r.Selections[i]; !selection.IsAll() || r.Named {
+			was, err := storedShape(t.Detail)
+			if err != nil {
 				return source.Discovery{}, fmt.Errorf("read the stored state of %s: %w", t.Name, err)
 			}
-			selection.Table, selection.Omitted = d.Shape.OID, d.Shape.Omitted
+			selection.Table, selection.Omitted, selection.Restriction = was.OID, was.Omitted, was.Restriction
 		}
 	}
 	return pgcatalog.Discover(ctx, r, s, stored)
+}
+
+// storedShape returns the shape in a store.Table.Detail, which may be nil.
+func storedShape(text json.RawMessage) (_ shape, err error) {
+	var d detail
+	if text != nil {
+		err = json.Unmarshal(text, &d)
+	}
+	return d.Shape, err
 }
 
 // Covers implements source.Kind.

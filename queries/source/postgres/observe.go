@@ -91,7 +91,7 @@ func (c *catalog) observe(ctx context.Context, tables []*table) (seen observatio
 	}
 	for i := range seen.tables {
 		if o := &seen.tables[i]; o.problem == "" && !o.Published {
-			o.problem = c.unpublished(c.publicationOf(o.Relation), o.Name, refusals[o.OID])
+			o.problem = c.unpublished(o.Relation, refusals[o.OID])
 		}
 	}
 	return seen, nil
@@ -158,12 +158,15 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 	if err := c.currency.describe(ctx, relations); err != nil {
 		return seen, err
 	}
+	if err := c.readFilters(ctx, relations); err != nil {
+		return seen, err
+	}
 	c.serial++
 	visible, horizon := parseSnapshot(rows[0][0]), uint64(number(rows[0][1]))
 	seen.publication, seen.altered = uint32(number(rows[0][2])), rows[0][3] == "t"
 	for i, r := range relations {
 		if s := &tables[i].omission.selection; r.OID != 0 {
-			s.Table, s.Omitted = r.OID, r.Omitted
+			s.Table, s.Omitted, s.Restriction = r.OID, r.Omitted, r.Restriction
 		}
 		seen.tables = append(seen.tables, observed{
 			Relation: r, table: tables[i], serial: c.serial, snapshot: visible, horizon: horizon,

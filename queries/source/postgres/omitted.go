@@ -39,7 +39,7 @@ func (t *table) selectsColumns() bool { return len(t.Columns)+len(t.Exclude) > 0
 func (t *table) loadOmission() {
 	s := t.detail.Shape
 	t.omission.selection = pgcatalog.Selection{Columns: t.Columns, Exclude: t.Exclude, Table: s.OID, Omitted: s.Omitted}
-	t.omission.selection.InsertOnly = t.InsertOnly
+	t.omission.selection.InsertOnly, t.omission.selection.Restriction = t.InsertOnly, s.Restriction
 	t.omission.remember(s)
 }
 

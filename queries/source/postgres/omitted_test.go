@@ -139,6 +139,7 @@ func testRestrictedPublication(t *testing.T, server *testenv.Postgres) {
 	}
 	s.wantReason("users", "entered the row filter")
 	drop := regexp.MustCompile(`ALTER PUBLICATION \S+ DROP TABLE [\w.]+`).FindString(s.note("refuses to drop a column"))
+	s.followRemedies()
 	for _, step := range []struct{ sql, columns, filter string }{
 		{"", "id, bio, n", "id > 30"},
 		{"", "id, n", "id > 30"},
@@ -149,4 +150,44 @@ func testRestrictedPublication(t *testing.T, server *testenv.Postgres) {
 		s.awaitRows("users", "SELECT "+step.columns+" FROM users WHERE "+step.filter)
 	}
 	s.wantNoSecret(0)
+}
+
+// followRemedies takes users out of the publication of testRestrictedPublication in several ways. The SQL that the
+// source advises has to bring back its column list and its row filter.
+func (s *scene) followRemedies() {
+	const swap = `CREATE TABLE new (LIKE users INCLUDING ALL); INSERT INTO new TABLE users; DROP TABLE users;
+		ALTER TABLE new RENAME TO users`
+	published := func() string {
+		return s.sql("SELECT attnames, rowfilter FROM pg_publication_tables WHERE tablename = 'users' AND pubname = " +
+			quoteText(s.schema))
+	}
+	want := published()
+	s.sql(swap)
+	reason := s.awaitState("users", store.Stopped, "ADD TABLE")
+	if s.sql(reason[strings.Index(reason, "ALTER PUBLICATION"):]); published() != want {
+		s.Fatalf("%s\npublishes %s", reason, published())
+	}
+	s.awaitState("users", store.Following, "")
+	s.stop()
+	asked := s.source
+	asked.Schemas, asked.Tables = []string{s.schema}, slices.Clone(asked.Tables[:1])
+	asked.Tables[0].Detail = s.table("users").Detail
+	for _, sql := range []string{swap, "DROP PUBLICATION " + s.schema} {
+		s.sql("CREATE TABLE IF NOT EXISTS backup (LIKE users INCLUDING ALL);" + sql)
+		discovered, err := New(s.config).Discover(s.Context(), asked, []store.Table{s.table("users")})
+		if s.check(err); !strings.Contains(fmt.Sprint(discovered.Problems), "backup looks like a copy") {
+			s.Fatalf("the problems are %+v", discovered.Problems)
+		}
+		found, err := New(s.config).Check(s.Context(), asked)
+		s.check(err)
+		for _, p := range found.Problems {
+			if !p.Warning {
+				s.sql(p.SQL)
+			}
+		}
+		if published() != want {
+			s.Fatalf("%+v\npublishes %s", found.Problems, published())
+		}
+	}
+	s.start()
 }

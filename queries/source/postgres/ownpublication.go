@@ -80,8 +80,8 @@ func (c *catalog) prepareNamed(ctx context.Context) error {
 		return fmt.Errorf("look for the publication: %w", err)
 	}
 	if len(rows) == 0 {
-		return advised{fmt.Errorf(`publication %s does not exist: create it, or remove "publication" from the spec`,
-			quoteName(c.publication))}
+		return advised{fmt.Errorf(`publication %s does not exist: create it with the SQL that validating the source `+
+			`shows, or remove "publication" from the spec to follow all columns and rows`, quoteName(c.publication))}
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package postgres
 import (
 	"context"
 	"fmt"
+
+	"leat/queries/source/postgres/pgcatalog"
 )
 
 // publicationOption is the member of a spec that names an existing publication. The source never changes that one.
@@ -145,8 +147,9 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 }
 
 // unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
-func (c *catalog) unpublished(publication, table string, refusal error) string {
-	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", quoteName(publication), table)
+func (c *catalog) unpublished(r pgcatalog.Relation, refusal error) string {
+	publication, table := c.publicationOf(r), r.Name
+	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", quoteName(publication), r.MemberSQL)
 	switch {
 	case sqlState(refusal) == lockNotAvailable:
 		return fmt.Sprintf("%s cannot be added to the publication while another transaction has locked it: let that "+
@@ -157,4 +160,32 @@ func (c *catalog) unpublished(publication, table string, refusal error) string {
 	}
 	return fmt.Sprintf("publication %s does not have all changes of %s: validating the source shows what its owner has "+
 		"to do, which for a missing table is: %s", quoteName(publication), table, add)
+}
+
+// readFilters reads the conditions of the row filters that are not known yet. It does not wait for a table that a
+// migration has locked, but leaves them to a later observation.
+func (c *catalog) readFilters(ctx context.Context, relations []pgcatalog.Relation) error {
+	for i := range relations {
+		r := &relations[i]
+		if r.Filter == 0 || r.Restriction.Filter != pgcatalog.UnreadFilter {
+			continue
+		}
+		rows, err := c.control.script(ctx, fmt.Sprintf(`SELECT set_config('lock_timeout', '1ms', true);
+			SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d`, r.Filter))
+		if err != nil && !isRefusal(err) {
+			return fmt.Errorf("read the row filter of %s: %w", r.Name, err)
+		}
+		if len(rows) > 0 && rows[0][0] != nil {
+			r.Restriction.Filter = string(rows[0][0])
+		}
+	}
+	return nil
+}
+
+// reviewRestriction stores the column list and the row filter that the publication has last had for a table.
+func (t *table) reviewRestriction() {
+	if s := &t.detail.Shape; t.seen.OID != 0 && !s.Restriction.Equal(t.seen.Restriction) {
+		s.Restriction = t.seen.Restriction
+		t.describe(nil)
+	}
 }

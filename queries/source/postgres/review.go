@@ -34,6 +34,7 @@ func (r *run) review(seen observation) error {
 			}
 			r.reviewTable(t)
 			t.reviewOmitted()
+			t.reviewRestriction()
 			if t.suspicion == nil && t.storesAll() {
 				if err := r.loadBounds(t, o); err != nil {
 					return err

@@ -66,7 +66,8 @@ type shape struct {
 	Identity pgcatalog.Identity `json:"identity"`
 	Labels   []string           `json:"labels,omitempty"` // see observed
 
-	Omitted []pgcatalog.Omitted `json:"omitted,omitempty"`
+	Omitted     []pgcatalog.Omitted   `json:"omitted,omitempty"`
+	Restriction pgcatalog.Restriction `json:"restriction,omitzero"`
 
 	// These two are those of pgcatalog.Relation when the copy began.
 	InsertOnly    bool  `json:"insert_only,omitempty"`
@@ -83,7 +84,7 @@ func shapeOf(o observed) shape {
 	return shape{
 		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.labels,
 		InsertOnly: o.InsertOnly, Modifications: o.Modifications,
-		Versions: new(o.Versions), Omitted: o.Omitted, Numbers: o.Numbers,
+		Versions: new(o.Versions), Omitted: o.Omitted, Restriction: o.Restriction, Numbers: o.Numbers,
 	}
 }
 

@@ -49,7 +49,7 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 	if r.Omitted, r.Restricted = c.omitted, c.isRestricted(); c.filter() != nil {
 		r.Filter = c.filter().OID
 	}
-	r.InsertOnly = c.isInsertOnly()
+	r.InsertOnly, r.Restriction, r.MemberSQL = c.isInsertOnly(), s.restriction(c), c.memberSQL()
 	if !visible {
 		r.Short = c.Schema + "." + c.Table
 	}

@@ -7,10 +7,10 @@ import (
 )
 
 // Online migrations and backups make copies of a table, and these have the same secrets. So discovery passes over a
-// table that looks like one of which the spec leaves out columns. It compares with that table as it is now, and also as
-// the source has stored it, because the table may have been dropped or replaced since the copy was made.
+// table that looks like one of which the spec or a column list leaves out columns. It compares with that table as it
+// is now, and also as the source has stored it, because it may have been dropped or replaced since the copy was made.
 
-// original has the columns of a table of which the spec leaves some out.
+// original has the columns of a table of which some are left out.
 type original struct {
 	name    string
 	kept    []string
@@ -20,7 +20,10 @@ type original struct {
 // presentOriginal describes a table as it is in the snapshot.
 func (s *snapshot) presentOriginal(c *class, selection Selection) original {
 	c.choose(selection, s.isStreamed)
-	return original{name: c.Name, kept: c.columnNames(func(a attribute) bool { return !a.omitted }), omitted: c.omitted}
+	o := original{name: c.Name, omitted: slices.Clone(c.omitted)}
+	o.kept = c.columnNames(func(a attribute) bool { return !a.omitted && !a.unlisted })
+	o.omit(c.columnNames(func(a attribute) bool { return a.unlisted }))
+	return o
 }
 
 // storedOriginal describes a table as the source has stored it. The spec may have been edited since then.
@@ -38,13 +41,20 @@ func storedOriginal(t store.Table, selection Selection) original {
 			o.omitted = append(o.omitted, c)
 		}
 	}
-	for _, name := range selection.Exclude { // Omitted is empty until the first copy has begun
-		isFor := func(c Omitted) bool { return c.Name == name || c.As == name }
-		if t.Columns != nil && !slices.ContainsFunc(o.omitted, isFor) {
+	if t.Columns != nil {
+		o.omit(selection.Exclude) // Omitted is empty until the first copy has begun
+		o.omit(selection.Restriction.Unlisted)
+	}
+	return o
+}
+
+// omit adds those of some columns to o.omitted that it lacks.
+func (o *original) omit(names []string) {
+	for _, name := range names {
+		if !slices.ContainsFunc(o.omitted, func(c Omitted) bool { return c.Name == name || c.As == name }) {
 			o.omitted = append(o.omitted, Omitted{Name: name})
 		}
 	}
-	return o
 }
 
 // checkLookalike adds a problem if a table has most columns of an original, including an omitted one. That may have its
@@ -58,14 +68,16 @@ func checkLookalike(p *problems, c *class, o original) {
 			a = c.column(omitted.As)
 		}
 		if a.Name != "" {
-			shared, secret = shared+1, a.Quoted
+			if shared++; !a.unlisted {
+				secret = a.Quoted
+			}
 		}
 		if a.Name != "" || !omitted.Dropped {
 			total++
 		}
 	}
 	if secret != "" && 2*shared > total {
-		p.add("", "%s looks like a copy of %s, and has the column %s, which the spec leaves out there: list it in "+
+		p.add("", "%s looks like a copy of %s, and has the column %s, which is left out there: list it in "+
 			`"tables" with the columns that it should have`, c.Name, o.name, secret)
 	}
 }

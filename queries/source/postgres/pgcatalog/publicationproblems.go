@@ -24,7 +24,8 @@ func (s *snapshot) checkPublication(
 	case len(tables) == 0:
 	case r.Named && s.Publication == nil:
 		p.add(s.createSQL(s.PublicationName, tables), "publication %s does not exist: the owner of the tables has to "+
-			`create it; without "publication", the source creates its own`+lastly, s.PublicationName)
+			`create it; without "publication", the source creates its own, which has all columns and rows`+lastly,
+			s.PublicationName)
 	case r.Named:
 		s.checkOptions(tables, p)
 		s.checkMembers(tables, p)
@@ -79,7 +80,7 @@ func (s *snapshot) createSQL(name string, tables []*class) string {
 	if s.version >= generatedVersion {
 		options += ", publish_generated_columns = stored"
 	}
-	return fmt.Sprintf("CREATE PUBLICATION %s FOR TABLE %s WITH (%s);", name, tableList(tables), options)
+	return fmt.Sprintf("CREATE PUBLICATION %s FOR TABLE %s WITH (%s);", name, memberList(tables), options)
 }
 
 func tableList(tables []*class) string {
@@ -88,6 +89,15 @@ func tableList(tables []*class) string {
 		names[i] = c.Name
 	}
 	return strings.Join(names, ", ")
+}
+
+// memberList is like tableList, for a statement that publishes the tables.
+func memberList(tables []*class) string {
+	members := make([]string, len(tables))
+	for i, c := range tables {
+		members[i] = c.memberSQL()
+	}
+	return strings.Join(members, ", ")
 }
 
 // others ends the messages whose SQL changes what a publication sends.
@@ -124,7 +134,7 @@ func (s *snapshot) checkMembers(tables []*class, all *problems) {
 		all.addAll(p.all)
 	}
 	if missing != nil {
-		all.add(fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", name, tableList(missing)),
+		all.add(fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", name, memberList(missing)),
 			"publication %s lacks %s: a role that owns both the publication and the tables has to add them"+lastly,
 			name, tableList(missing))
 	}

@@ -32,6 +32,10 @@ type Relation struct {
 	// row of pg_publication_rel with the row filter, or 0 if there is none.
 	Restricted bool
 	Filter     uint32
+	// Restriction is that of the Selection while the publication lacks the table. MemberSQL has the name of the table
+	// with the Restriction of the Selection, for ADD TABLE.
+	Restriction Restriction
+	MemberSQL   string
 	// Versions changes whenever the table may have other rows than its changes say. Storage has the keys of its Files.
 	Versions Versions
 	Storage  map[uint32]Storage

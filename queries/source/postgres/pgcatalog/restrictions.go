@@ -8,6 +8,58 @@ import (
 	"leat/queries/source"
 )
 
+// Restriction is the column list and the row filter that a publication has for a table. Postgres forgets both when the
+// table is dropped. The source remembers them, so that the SQL of a remedy does not publish more than before.
+type Restriction struct {
+	// Listed has the names of the columns in the list, and Unlisted the others. Both are nil if there is no list.
+	Listed   []string `json:"listed,omitempty"`
+	Unlisted []string `json:"unlisted,omitempty"`
+	// Filter is the condition of the row filter, UnreadFilter, or "" if there is none. Version changes with its text.
+	Filter  string `json:"filter,omitempty"`
+	Version string `json:"version,omitempty"`
+}
+
+// UnreadFilter stands for a condition until the caller of Describe has read it, which needs a lock on the table.
+// Postgres refuses a statement that has this text.
+const UnreadFilter = "<its former row filter>"
+
+// Equal reports whether nothing has changed.
+func (r Restriction) Equal(other Restriction) bool {
+	return slices.Equal(r.Listed, other.Listed) && slices.Equal(r.Unlisted, other.Unlisted) &&
+		r.Filter == other.Filter && r.Version == other.Version
+}
+
+// restriction implements Relation.Restriction.
+func (s *snapshot) restriction(c *class) (r Restriction) {
+	if s.membership(c).as == nil {
+		return c.formerRestriction
+	}
+	r.Listed = c.columnNames(func(a attribute) bool { return a.listed })
+	r.Unlisted = c.columnNames(func(a attribute) bool { return a.unlisted })
+	if e := c.filter(); e != nil {
+		r.Filter, r.Version = UnreadFilter, digest(append(c.columnNames(c.filterReads), fmt.Sprint(e.OID))...)
+		if r.Version == c.formerRestriction.Version {
+			r.Filter = c.formerRestriction.Filter
+		}
+	}
+	return r
+}
+
+// memberSQL returns a table as CREATE PUBLICATION and ADD TABLE have to name it. A column list gets the key too,
+// because Postgres would refuse to update the table otherwise.
+func (c *class) memberSQL() string {
+	sql, r, key := c.Name, c.formerRestriction, c.key()
+	if r.Listed != nil {
+		sql += " (" + c.columnList(c.columnNames(func(a attribute) bool {
+			return slices.Contains(r.Listed, a.Name) || key != nil && slices.Contains(key.Columns, a.Name)
+		})) + ")"
+	}
+	if r.Filter != "" {
+		sql += " WHERE (" + r.Filter + ")"
+	}
+	return sql
+}
+
 // applyList marks the columns of a table according to the column list that the publication has for it.
 func (c *class) applyList() {
 	if c.Entry == nil || c.Entry.List == nil {

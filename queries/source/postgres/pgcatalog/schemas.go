@@ -135,7 +135,7 @@ func examine(
 	all := slices.Clone(names)
 	var partial []int // the source's tables that leave out columns
 	for i, selection := range r.Selections {
-		if selection.IsAll() {
+		if selection.IsAll() && selection.Restriction.Unlisted == nil {
 			continue
 		}
 		if partial = append(partial, i); found.Places[i].Name != "" {

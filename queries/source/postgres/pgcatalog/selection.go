@@ -14,6 +14,8 @@ type Selection struct {
 	// Table is the OID of the table when it was last described, and Omitted is the Relation.Omitted of that time.
 	Table   uint32
 	Omitted []Omitted
+	// Restriction is the Relation.Restriction of that time.
+	Restriction Restriction
 }
 
 // Omitted is a column that the spec leaves out.

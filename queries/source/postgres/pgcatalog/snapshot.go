@@ -69,7 +69,8 @@ type class struct {
 	parent   *class // nil unless it is a partition
 	children []*class
 
-	declaredInsertOnly bool // by the spec
+	declaredInsertOnly bool        // by the spec
+	formerRestriction  Restriction // see Selection
 
 	omitted []Omitted
 	unknown []string // the elements of Selection.Exclude that stand for no known column
@@ -179,7 +180,7 @@ func load(ctx context.Context, conn *pgconn.PgConn, names []string, publication 
 func (s *snapshot) choose(selections []Selection) {
 	for i, selection := range selections {
 		if c := s.classes[s.Wanted[i].OID]; c != nil {
-			c.declaredInsertOnly = selection.InsertOnly
+			c.declaredInsertOnly, c.formerRestriction = selection.InsertOnly, selection.Restriction
 			c.choose(selection, s.isStreamed)
 		}
 	}
