@@ -49,6 +49,16 @@ type tableDraft struct {
 	listed bool               // it belongs into "tables"
 }
 
+// findRenamed is like findDraft, but also finds a renamed table by its new name.
+func findRenamed(tables []tableDraft, source, name string) int {
+	if i := findDraft(tables, source, name); i >= 0 || name == "" {
+		return i
+	}
+	return slices.IndexFunc(tables, func(t tableDraft) bool {
+		return t.status.RenamedTo == name || t.status.RenamedTo == "public."+name
+	})
+}
+
 // findDraft returns the index of a table that is named as in the spec or the status, or -1.
 func findDraft(tables []tableDraft, source, name string) int {
 	for _, is := range []func(tableDraft) bool{
@@ -75,7 +85,7 @@ func (f *sourceFlags) apply(spec client.SourceSpec, status []client.SourceTable)
 	}
 	spec.Schemas, spec.Except = appendNew(spec.Schemas, f.schemas...), appendNew(spec.Except, f.except...)
 	for _, name := range appendNew(nil, f.remove...) {
-		i := findDraft(tables, spec.Name, name)
+		i := findRenamed(tables, spec.Name, name)
 		if i < 0 {
 			return nil, errNoTable(spec.Name, name)
 		}
@@ -120,7 +130,7 @@ func (f *sourceFlags) setOptions(spec *client.SourceSpec, tables []tableDraft) (
 					return nil, usage("--%s takes a table and its columns, as in --%[1]s users=id,name", option.flag)
 				}
 			}
-			i := findDraft(tables, spec.Name, name)
+			i := findRenamed(tables, spec.Name, name)
 			if i < 0 && len(spec.Schemas) == 0 {
 				return nil, errNoTable(spec.Name, name)
 			}

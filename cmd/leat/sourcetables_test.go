@@ -24,6 +24,8 @@ func TestFlagsChangeTheTablesOfASource(t *testing.T) {
 		{&listed, sourceFlags{exclude: []string{"users=a,b"}, insertOnly: []string{"public.orders"}},
 			`["pin","a","b"]},{"table":"orders","insert_only":true}]}`},
 		{&listed, sourceFlags{exclude: []string{"user=a"}}, `source s has no table "user"`},
+		{&listed, sourceFlags{remove: []string{"sold"}}, `"tables":[` + users + `]}`},
+		{&listed, sourceFlags{exclude: []string{"public.sold=a"}}, `{"table":"orders","exclude":["a"]}]}`},
 		{&listed, sourceFlags{columns: []string{"users"}}, "--columns takes a table and its columns"},
 		{&schema, sourceFlags{remove: []string{"users", "orders"}},
 			`"schemas":["public"],"except":["public.users","public.orders","public.sold"]}`},

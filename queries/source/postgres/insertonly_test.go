@@ -32,7 +32,7 @@ func testInsertOnly(t *testing.T, server *testenv.Postgres) {
 	s.config.Poll = 500 * time.Millisecond // each poll observes all tables
 	s.start()
 	reason := s.awaitState("history", store.Stopped, "no primary key")
-	for _, remedy := range []string{`"insert_only":true`, "REPLICA IDENTITY FULL", "ADD PRIMARY KEY"} {
+	for _, remedy := range []string{`"insert_only":true`, "REPLICA IDENTITY FULL;", "add a primary key"} {
 		if !strings.Contains(reason, remedy) {
 			t.Fatalf("the reason lacks %s: %s", remedy, reason)
 		}

@@ -60,6 +60,10 @@ func testEqualRows(t *testing.T, server *testenv.Postgres) {
 	}
 	s.sql("ALTER TABLE visits ADD note text DEFAULT 'new', DROP body")
 	s.take("visits", []step{{"INSERT INTO visits TABLE visits", "columns"}, {"UPDATE visits SET n = 5", ""}})
+	s.sql("ALTER TABLE visits DROP page, DROP n, DROP note; INSERT INTO visits DEFAULT VALUES")
+	s.awaitState("visits", store.Stopped, "has no columns")
+	s.sql("ALTER TABLE visits ADD page text DEFAULT 'a'")
+	s.awaitEqual()
 	s.source.Tables[0].Request++
 	s.most = 200
 	s.follow()

@@ -183,12 +183,12 @@ func testStoppedTables(t *testing.T, server *testenv.Postgres) {
 	s.sql("ALTER TABLE orders DROP CONSTRAINT orders_pkey")
 	reason := s.awaitState("orders", store.Stopped, "no primary key")
 	s.sql("UPDATE orders SET total = 1") // Postgres would refuse that if the table were still published
-	s.sql(reason[strings.Index(reason, "ALTER TABLE"):])
+	s.sql("ALTER TABLE orders ADD PRIMARY KEY (id)")
 	s.awaitEqual()
 
 	s.sql("ALTER TABLE orders DROP CONSTRAINT orders_pkey")
 	s.awaitState("orders", store.Stopped, "set REPLICA IDENTITY FULL on it")
-	s.sql("ALTER TABLE orders REPLICA IDENTITY FULL; UPDATE orders SET total = 2")
+	s.sql(reason[strings.Index(reason, "ALTER TABLE"):] + "UPDATE orders SET total = 2")
 	s.awaitEqual()
 }
 

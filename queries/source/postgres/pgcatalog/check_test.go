@@ -35,6 +35,11 @@ func (d *database) expect(r Request, want ...string) source.Findings {
 	return found
 }
 
+// refuses reports whether a problem is more than a warning.
+func refuses(found source.Findings) bool {
+	return slices.ContainsFunc(found.Problems, func(p source.Problem) bool { return !p.Warning })
+}
+
 // solve runs the SQL of all problems.
 func (d *database) solve(found source.Findings) {
 	d.Helper()
@@ -69,7 +74,9 @@ var tableHazards = []hazard{
 	{name: "none", app: plain},
 	{name: "none with partitions", app: parted},
 	{name: "a partition by itself", app: parted, tables: "t1,t2"},
-	{name: "no key", app: "CREATE TABLE t (id int, v int, row_id int)", want: []string{"no primary key"}},
+	{name: "no key", keyless: true, app: "CREATE TABLE t (id int, v int)", want: []string{"no primary key"}},
+	{name: "no key and a virtual column", from: 18, want: []string{"rewrites", "!virtual"}, left: []string{"!virtual"},
+		app: "CREATE TABLE t (id int, v int, g int GENERATED ALWAYS AS (v) VIRTUAL)"},
 	{name: "whole rows", keyless: true, app: "CREATE TABLE t (id int, v int); ALTER TABLE t REPLICA IDENTITY FULL"},
 	{name: "whole rows of only the root", keyless: true, want: []string{"has no key, and its partition public.t11"},
 		app: strings.Replace(parted, "PRIMARY KEY", "", 1) + "ALTER TABLE t REPLICA IDENTITY FULL"},
@@ -77,7 +84,8 @@ var tableHazards = []hazard{
 		app: "CREATE TABLE t (id int PRIMARY KEY DEFERRABLE, v int); ALTER TABLE t REPLICA IDENTITY FULL"},
 	{name: "only a unique index", app: "CREATE TABLE t (id int NOT NULL UNIQUE, v int UNIQUE)",
 		want: []string{"no primary key"}},
-	{name: "no key with partitions", app: strings.Replace(parted, "PRIMARY KEY", "", 1), want: []string{"no primary key"}},
+	{name: "no key with partitions", app: strings.Replace(parted, "PRIMARY KEY", "", 1), keyless: true,
+		want: []string{"no primary key"}},
 	{name: "a unique index with partitions", app: strings.Replace(parted, "PRIMARY KEY", "NOT NULL UNIQUE", 1),
 		want: []string{"no primary key"}},
 	{name: "deferrable", app: "CREATE TABLE t (id int PRIMARY KEY DEFERRABLE, v int)", want: []string{"deferrable"}},
@@ -91,7 +99,7 @@ var tableHazards = []hazard{
 	{name: "only the root is full", want: []string{"its partition public.t11"},
 		app: parted + "ALTER TABLE t REPLICA IDENTITY FULL; ALTER TABLE t2 REPLICA IDENTITY FULL"},
 	{name: "unlogged partition", app: parted + "ALTER TABLE t2 SET UNLOGGED", want: []string{"public.t2 is unlogged"}},
-	{name: "all at once", app: "CREATE UNLOGGED TABLE t (id int, v int)",
+	{name: "all at once", keyless: true, app: "CREATE UNLOGGED TABLE t (id int, v int)",
 		admin: `REVOKE ALL ON SCHEMA public FROM app; REVOKE SELECT ON t FROM app; GRANT SELECT (id) ON t TO app;
 			ALTER TABLE t ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; REVOKE CREATE ON DATABASE postgres FROM app`,
 		want: []string{"unlogged", "schema", "all columns", "row security", "no primary key", "may not create"}},
@@ -120,6 +128,8 @@ var publicationHazards = []hazard{
 	{name: "column list", app: plain + "CREATE PUBLICATION pub FOR TABLE t (id)", named: true, from: 15},
 	{name: "column list without the key", app: plain + "CREATE PUBLICATION pub FOR TABLE t (v)", named: true, from: 15,
 		want: []string{"lacks column id"}},
+	{name: "column list and no key", named: true, from: 15, want: []string{"rewrites"}, left: []string{"lacks column"},
+		app: "CREATE TABLE t (id int, v int, row_id int); CREATE PUBLICATION pub FOR TABLE t (id)"},
 	{name: "column list and whole rows", named: true, from: 15, want: []string{"!identity FULL"},
 		app: plain + "ALTER TABLE t REPLICA IDENTITY FULL; CREATE PUBLICATION pub FOR TABLE t (id)"},
 	{name: "column list and rights", app: plain + "CREATE PUBLICATION pub FOR TABLE t (id)", named: true, from: 15,
@@ -152,7 +162,9 @@ func testAdvice(t *testing.T, shared *database) {
 				r.Selections = []Selection{{InsertOnly: true}}
 			}
 			if d.solve(d.expect(r, h.want...)); h.want != nil {
-				d.expect(r, h.left...)
+				if left := d.expect(r, h.left...); refuses(left) {
+					d.solve(left)
+				}
 			}
 			if !h.named {
 				s := snapshot{version: d.version}

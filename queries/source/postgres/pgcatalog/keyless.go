@@ -55,21 +55,29 @@ func checkKeyless(p *problems, c *class) {
 	}
 }
 
-// refuseKeyless reports a table that has no key and cannot be followed without one.
+// refuseKeyless reports a table that has no key and cannot be followed without one. Its SQL changes the table as little
+// as possible, and is for the remedy that the message names last.
 func (s *snapshot) refuseKeyless(p *problems, c *class) {
-	remedy := "set REPLICA IDENTITY FULL on it"
+	sql, remedy := c.fullIdentitySQL(), "add a primary key, or set REPLICA IDENTITY FULL on it"
 	if c.Kind == partitioned {
-		remedy += " and on each partition"
+		remedy += " and on each partition, including later ones"
 	}
-	sql := s.newKeySQL(c) // the statement is for the remedy that the message names last
-	if sql == "" {
-		sql = c.fullIdentitySQL()
-	} else {
-		remedy += ", or add a primary key or make a unique index its replica identity"
+	switch keySQL := s.newKeySQL(c); {
+	case s.spareIndex(c) != nil:
+		sql, remedy = keySQL, "set REPLICA IDENTITY FULL on it, or make its unique index the key"
+	case keySQL != "" && !s.allowsFullIdentity(c):
+		sql, remedy = keySQL, "add a primary key; a new column for that rewrites the table, and locks it meanwhile"
 	}
 	p.add(sql, `%s has no primary key, so its changes do not say which row they are about. If its rows are never `+
 		`updated or deleted, list it as {"table":%s,"insert_only":true}. Otherwise its owner has to %s`,
 		c.Name, jsonText(c.Name), remedy)
+}
+
+// allowsFullIdentity reports whether Postgres would update a published table with the replica identity FULL. See
+// checkRestrictions and checkGenerated.
+func (s *snapshot) allowsFullIdentity(c *class) bool {
+	return s.restriction(c).Listed == nil &&
+		(s.version < generatedVersion || !slices.ContainsFunc(c.Columns, func(a attribute) bool { return !s.isStreamed(a) }))
 }
 
 // areInsertOnly reports whether a publication of some tables needs neither updates nor deletions.

@@ -116,16 +116,20 @@ func checkPartitionKeys(p *problems, root *class, key *index) {
 	}
 }
 
-// newKeySQL returns statements that give a table a key which the stream has. They use a unique index if there is a
-// suitable one, and otherwise add a column. The result is "" for a table that is partitioned by an expression, which
-// cannot have a unique index.
-func (s *snapshot) newKeySQL(c *class) string {
-	spare := c.index(func(i index) bool {
+// spareIndex returns a unique index that could be the key of a table, or nil.
+func (s *snapshot) spareIndex(c *class) *index {
+	return c.index(func(i index) bool {
 		return i.Immediate && !slices.ContainsFunc(i.Columns, func(name string) bool {
 			return !c.column(name).NotNull || !s.isStreamed(c.column(name))
 		})
 	})
-	switch {
+}
+
+// newKeySQL returns statements that give a table a key which the stream has. They use a unique index if there is a
+// suitable one, and otherwise add a column. The result is "" for a table that is partitioned by an expression, which
+// cannot have a unique index.
+func (s *snapshot) newKeySQL(c *class) string {
+	switch spare := s.spareIndex(c); {
 	case spare != nil && c.Kind == partitioned && c.primaryKey() == nil:
 		return fmt.Sprintf("ALTER TABLE %s ADD PRIMARY KEY (%s);", c.Name, c.columnList(spare.Columns))
 	case spare != nil:

@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"leat/queries/source"
@@ -35,6 +36,9 @@ func (s *snapshot) tableProblems(c *class) []source.Problem {
 			s.checkKey(p, c)
 		}
 		s.checkGenerated(p, c)
+		if c.key() == nil && !slices.ContainsFunc(c.Columns, s.isStored) { // a key that is left out has its own problem
+			p.add("", "%s has no columns, or all of them are left out: add a column, or leave out fewer", c.Name)
+		}
 	}
 	return p.all
 }
