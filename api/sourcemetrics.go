@@ -25,7 +25,7 @@ func sourceMetrics() []metric {
 		{"leat_source_rows_estimated", "gauge", table, "Rows that the database expected for that copy, if it knew."},
 		{"leat_source_state", "gauge", state,
 			"1 for the state of the source: starting, copying, following, retrying, paused or deleting."},
-		{"leat_source_tables", "gauge", state, "Tables by state: waiting, copying, following or stopped."},
+		{"leat_source_tables", "gauge", state, "Tables by state: waiting, copying, following, stopped or gone."},
 		{"leat_source_wal_left_bytes", "gauge", name,
 			"WAL that the database may still write before it gives up the slot; absent without a limit."},
 		{"leat_source_wal_retained_bytes", "gauge", name, "WAL that the slot retains on the disk of the database."},
@@ -53,7 +53,7 @@ func (c *collector) collectSource(out chan<- prometheus.Metric, s *source.Status
 		gauge("leat_source_state", float64(oneIf(s.State == state)), string(state))
 	}
 	gauge("leat_source_warnings", float64(len(s.Warnings)))
-	tables := map[store.State]int{store.Waiting: 0, store.Copying: 0, store.Following: 0, store.Stopped: 0}
+	tables := map[store.State]int{store.Waiting: 0, store.Copying: 0, store.Following: 0, store.Stopped: 0, source.Gone: 0}
 	for i := range s.Tables {
 		// The label is the end of the topic's name. Unlike the name in the database, it is unique and always UTF-8.
 		t := &s.Tables[i]

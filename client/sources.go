@@ -87,7 +87,7 @@ type Source struct {
 type SourceTable struct {
 	Name      string   `json:"name"`
 	Topic     string   `json:"topic"`
-	State     string   `json:"state"`  // waiting, copying, following or stopped
+	State     string   `json:"state"`  // waiting, copying, following, stopped or gone
 	Reason    string   `json:"reason"` // why it has stopped, or is copied again
 	Copied    int64    `json:"rows_copied"`
 	Estimated int64    `json:"rows_estimated"` // 0 if the database has no estimate

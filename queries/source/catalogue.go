@@ -32,6 +32,9 @@ type entry struct {
 	// Shard is that of the source while it has no topics.
 	Shard  uint64       `json:"shard"`
 	Tables []tableEntry `json:"tables"` // those of Spec.Tables in their order, then the discovered ones
+	// Withheld is Discovery.Withheld of the time when the spec was stored. Later ones are in the discoveryReport, because
+	// a change of the entry restarts the run.
+	Withheld []Withheld `json:"withheld,omitempty"`
 	// Requests is the highest number that a Table.Request has had. An added table gets a new number too, so that it is
 	// copied even if its topic is left over from an earlier time.
 	Requests uint64    `json:"requests,omitempty"`
@@ -60,7 +63,7 @@ type deletion struct {
 func (e *entry) source(restored uint64) Source {
 	s := Source{
 		Name: e.Spec.Name, Token: e.Token, Restored: restored, Connection: e.Spec.Connection, Options: e.Spec.Options,
-		Schemas: e.Spec.Schemas, Except: e.Spec.Except,
+		Schemas: e.Spec.Schemas, Except: e.Spec.Except, Withheld: e.Withheld,
 	}
 	for i, t := range e.Tables {
 		table := e.specOf(i).table(t.Name)

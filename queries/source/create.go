@@ -138,7 +138,7 @@ func (m *Manager) undo(ctx context.Context, e, previous *entry, cause error) {
 		if previous == nil {
 			now.Deletion = &deletion{}
 		} else {
-			now.Spec, now.Tables = previous.Spec, previous.Tables
+			now.Spec, now.Tables, now.Withheld = previous.Spec, previous.Tables, previous.Withheld
 		}
 		return true, nil
 	})
@@ -182,7 +182,9 @@ func (m *Manager) check(ctx context.Context, s Spec, old *entry, all bool) (*che
 	}
 	discovers := s.Schemas != nil && (whole || !old.Spec.same(&s))
 	if old != nil && (indexes != nil || discovers) {
-		c.places = m.locate(ctx, old)
+		if err := m.locate(ctx, c, old); err != nil {
+			return nil, err
+		}
 	}
 	if indexes != nil || whole {
 		if err := m.ask(ctx, c, indexes, old); err != nil {

@@ -62,12 +62,20 @@ func (m *Manager) status(e *entry) Status {
 	if unreadable != nil {
 		s.warn("the status in shard %d cannot be read: %v", s.Shard, unreadable)
 	}
+	var discovery discoveryReport
+	if e.Spec.Schemas != nil {
+		var err error
+		if discovery, err = m.loadDiscoveryReport(e.Token); err != nil {
+			s.warn("%v", err)
+		}
+	}
 	s.State = Following
 	for i, t := range e.Tables {
 		table := m.tableStatus(docs, t, unreadable == nil)
 		if table.Discovered = e.discovered(i); table.Renamed != "" && table.State != store.Stopped {
 			s.warn("%s", e.renamedWarning(i, table.Renamed))
 		}
+		discovery.describeGone(&table)
 		switch s.Tables = append(s.Tables, table); table.State {
 		case store.Stopped:
 			s.warn("table %s has stopped: %s", table.Name, table.Reason)
@@ -82,9 +90,7 @@ func (m *Manager) status(e *entry) Status {
 	if len(e.Tables) > 0 { // otherwise nothing runs
 		m.addReport(&s, e, r)
 	}
-	if e.Spec.Schemas != nil {
-		m.addDiscoveryReport(&s, e)
-	}
+	discovery.addTo(&s, e)
 	if e.Paused {
 		s.State = Paused
 		s.warn("%s", pausedWarning(s.Name))

@@ -10,6 +10,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/log/bus"
+	"leat/queries/source/store"
 	"leat/queries/supervisor"
 )
 
@@ -36,6 +37,8 @@ type discoveryReport struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// DeleteMs has the topics of the discovered tables that are gone, each with the time from which it may be deleted.
 	DeleteMs map[string]int64 `json:"delete_ms,omitempty"`
+	Read     []string         `json:"read,omitempty"` // those of these topics that queries read
+	Withheld []Withheld       `json:"withheld,omitempty"`
 }
 
 func (m *Manager) loadDiscoveryReport(token string) (discoveryReport, error) {
@@ -44,6 +47,18 @@ func (m *Manager) loadDiscoveryReport(token string) (discoveryReport, error) {
 		return discoveryReport{}, err
 	}
 	return bus.DecodeDoc[discoveryReport](doc)
+}
+
+// withLastDiscovery returns a copy of an entry that also withholds the tables in the last report, and that report. A
+// report that cannot be decoded counts as empty, so that the next round replaces it.
+func (m *Manager) withLastDiscovery(e *entry) (*entry, discoveryReport, error) {
+	last, err := m.loadDiscoveryReport(e.Token)
+	if err != nil && fault.KindOf(err) != fault.Corrupt {
+		return nil, last, err
+	}
+	known := *e
+	known.Withheld = slices.Concat(last.Withheld, e.Withheld)
+	return &known, last, nil
 }
 
 // discoverer adds the new tables of the schemas to a source, and removes those that have been dropped. It runs on the
@@ -85,16 +100,19 @@ func (s *discoverer) round(ctx context.Context) (soon bool, err error) {
 	if err != nil || !e.live() || e.Token != s.token || e.Spec.Schemas == nil {
 		return false, err
 	}
-	last, _ := s.loadDiscoveryReport(s.token) // this round replaces one that cannot be read
+	known, last, err := s.withLastDiscovery(e)
+	if err != nil {
+		return false, err
+	}
 	asking, stop := context.WithTimeout(ctx, stepTime)
-	found, err := s.askDatabase(asking, e, len(e.Tables))
+	found, err := s.askDatabase(asking, known, len(e.Tables))
 	if stop(); err != nil {
 		now := last
 		now.Error = oneLine(err)
 		_ = s.publish(ctx, e, last, now) // the next round tries again
 		return false, err
 	}
-	now, next := discoveryReport{DeleteMs: map[string]int64{}}, *e
+	now, next := discoveryReport{DeleteMs: map[string]int64{}, Withheld: found.Withheld}, *e
 	next.Shard = s.catalogue.shardOf(e)
 	if next.Tables, err = s.remaining(e, found.Places, last, &now); err != nil {
 		return false, err
@@ -139,19 +157,18 @@ func (s *discoverer) remaining(
 			}
 			due = clock.Add(grace).UnixMilli()
 		}
-		if known && clock.UnixMilli() >= due {
-			err := s.checkUnread([]string{t.Topic})
-			if err == nil {
-				continue
-			}
-			if fault.KindOf(err) != fault.Conflict {
-				return nil, err
-			}
+		switch err := s.checkUnread([]string{t.Topic}); {
+		case err == nil && known && clock.UnixMilli() >= due:
+			continue
+		case err == nil:
+			now.Warnings = append(now.Warnings, fmt.Sprintf("table %s is gone from its schema. Unless it comes back, topic "+
+				"%q is deleted after %s", t.Name, t.Topic, time.UnixMilli(due).UTC().Format(time.RFC3339)))
+		case fault.KindOf(err) == fault.Conflict:
+			now.Read = append(now.Read, t.Topic)
+		default:
+			return nil, err
 		}
 		tables, now.DeleteMs[t.Topic] = append(tables, t), due
-		now.Warnings = append(now.Warnings, fmt.Sprintf("table %s is gone from its schema. Unless it comes back, topic %q "+
-			"is deleted after %s, once no query reads it", t.Name, t.Topic,
-			time.UnixMilli(due).UTC().Format(time.RFC3339)))
 	}
 	s.ids = ids
 	return tables, nil
@@ -230,12 +247,21 @@ func (s *discoverer) complete(ctx context.Context, e *entry, added descriptions)
 	return err
 }
 
-// addDiscoveryReport adds what discovery has reported to the status of a source with schemas.
-func (m *Manager) addDiscoveryReport(s *Status, e *entry) {
-	r, err := m.loadDiscoveryReport(e.Token)
+// describeGone changes the status of a discovered table that has stopped because it is gone. Dropping such a table is
+// an ordinary migration, and needs attention only if queries read it.
+func (r *discoveryReport) describeGone(t *TableStatus) {
+	switch _, gone := r.DeleteMs[t.Topic]; {
+	case !gone || !t.Discovered || t.State != store.Stopped:
+	case slices.Contains(r.Read, t.Topic):
+		t.Reason = "it is gone from its schema, but queries read its topic: create it again, or edit or delete these queries"
+	default:
+		t.State, t.Reason = Gone, ""
+	}
+}
+
+// addTo adds the error and the warnings of a report to the status of its source.
+func (r *discoveryReport) addTo(s *Status, e *entry) {
 	switch {
-	case err != nil:
-		s.warn("%v", err)
 	case r.Error != "" && len(e.Tables) == 0:
 		s.State, s.Error = Retrying, r.Error
 	case r.Error != "" && s.Error == "":

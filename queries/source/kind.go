@@ -27,6 +27,8 @@ type Source struct {
 	// Schemas and Except are the members of the spec. Tables includes the tables that have been discovered in them.
 	Schemas, Except []string
 	Tables          []Table
+	// Withheld has the results of earlier calls of Discover, the latest first. Only Discover uses it.
+	Withheld []Withheld
 }
 
 // Table is a table of a source.

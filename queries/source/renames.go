@@ -47,20 +47,21 @@ func (m *Manager) askDatabase(ctx context.Context, e *entry, tables int) (Discov
 	return found, databaseError(e.Spec.Connection, err)
 }
 
-// locate returns the places of the tables of a source, by their topics. If the database cannot be asked, it returns
-// nil and leaves it to Kind.Check to explain why.
-func (m *Manager) locate(ctx context.Context, e *entry) map[string]Place {
-	listed := *e
-	listed.Spec.Schemas = nil
-	found, err := m.askDatabase(ctx, &listed, len(e.Tables))
+// locate sets c.places, and gives c.next the tables that the old spec withholds, so that the edit does not release
+// them. If the database cannot be asked, it leaves it to Kind.Check to explain why.
+func (m *Manager) locate(ctx context.Context, c *checked, old *entry) error {
+	known, _, err := m.withLastDiscovery(old)
 	if err != nil {
-		return nil
+		return err
 	}
-	places := make(map[string]Place, len(e.Tables))
-	for i, t := range e.Tables {
-		places[t.Topic] = found.Places[i]
+	c.next.Withheld = known.Withheld
+	if found, err := m.askDatabase(ctx, known, len(old.Tables)); err == nil {
+		c.places, c.next.Withheld = make(map[string]Place, len(old.Tables)), found.Withheld
+		for i, t := range old.Tables {
+			c.places[t.Topic] = found.Places[i]
+		}
 	}
-	return places
+	return nil
 }
 
 // currentName returns the name that a table of the old entry has in the database now. It is t.Name if the table is

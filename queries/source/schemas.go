@@ -68,6 +68,12 @@ func (m *Manager) discover(ctx context.Context, c *checked, old *entry) error {
 	for _, t := range next.Tables[listed:] {
 		kept[c.currentName(t)] = true
 	}
+	for _, w := range found.Withheld {
+		if kept[w.Name] && w.Except != "" { // it stays followed, although it looks like a copy of a table in "except"
+			found.Problems = slices.DeleteFunc(found.Problems, func(p Problem) bool { return p.Table == w.Name })
+		}
+	}
+	next.Withheld = slices.DeleteFunc(found.Withheld, func(w Withheld) bool { return kept[w.Name] })
 	found.Tables = slices.DeleteFunc(found.Tables, func(f Found) bool { return kept[f.Name] })
 	found.Unexamined = slices.DeleteFunc(found.Unexamined, func(name string) bool { return kept[name] })
 	for _, schema := range found.Absent {

@@ -214,3 +214,67 @@ func TestTablesBeyondALimitDoNotStopTheOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestWithheldTablesAreRemembered(t *testing.T) {
+	const (
+		before = `"schemas":["public"],"except":["secret"],"tables":[{"table":"orders","exclude":["pin"]}]`
+		after  = `"schemas":["public"],"except":["secret"],"tables":["orders"]`
+	)
+	// Each case leaves only one moment at which the table can be noticed.
+	for name, steps := range map[string]string{
+		"by discovery":    "create secret, wait, pause, rename, resume",
+		"before an edit":  "pause, create backup, edit, resume",
+		"after an edit":   "pause, create secret, edit, rename, resume",
+		"without schemas": "create secret, wait, list, rename, edit",
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(r *rig) {
+				n := r.start()
+				n.follows(before)
+				for step := range strings.SplitSeq(steps, ", ") {
+					var err error
+					switch verb, table, _ := strings.Cut(step, " "); verb {
+					case "create":
+						r.kind.Rename("", table)
+					case "rename":
+						r.kind.Rename("secret", "old")
+					case "wait":
+						pass(discoveryTime)
+					case "edit":
+						_, err = n.put(after)
+					case "list":
+						_, err = n.put(`"tables":["orders"]`)
+					case "pause":
+						_, err = n.Pause(r.Context(), "shop")
+					case "resume":
+						err = n.Resume(r.Context(), "shop")
+					}
+					r.must(err)
+					pass(10 * time.Millisecond)
+				}
+				n.becomes(source.Following, 2*discoveryTime)
+				r.hasTopics("shop.customers", "shop.order_lines", "shop.orders")
+			})
+		})
+	}
+}
+
+func TestDroppedTableNeedsAttentionOnlyIfListedOrRead(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.kind.StopsDropped = true
+		n := r.start(readBy("totals", "shop.customers"))
+		n.follows(`"schemas":["public"],"except":["keyless"],"tables":["orders"]`)
+		for _, name := range []string{"orders", "customers", "order lines"} {
+			r.kind.Rename(name, "")
+		}
+		n.stop()
+		s := r.start(readBy("totals", "shop.customers")).becomes(source.Following, discoveryTime)
+		got := fmt.Sprintf("%s %s %s", s.Tables[0].State, s.Tables[1].State, s.Tables[2].State)
+		if got != "stopped stopped gone" || len(s.Warnings) != 3 {
+			r.Fatalf("the tables are %s, with the warnings %q", got, s.Warnings)
+		}
+		for _, part := range []string{"orders has stopped", "but queries read", `"shop.order_lines" is deleted after`} {
+			r.wantWarning(s, part)
+		}
+	})
+}

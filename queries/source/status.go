@@ -49,6 +49,10 @@ type Measurement struct {
 	Stale bool `json:"stale,omitempty"`
 }
 
+// Gone is the state in the status of a discovered table that has been dropped, and that no query reads. Its stored
+// state is store.Stopped.
+const Gone store.State = "gone"
+
 // TableStatus describes a table of a source. Its fields are those of store.Table.
 type TableStatus struct {
 	Name      string         `json:"name"`

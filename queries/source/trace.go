@@ -28,6 +28,19 @@ type Place struct {
 	Moved string
 }
 
+// Withheld is a table of the schemas that has data which the user has left out. It is remembered, because neither the
+// catalogs nor the spec show that after a rename or an edit. Either Except is set, or Original and Column.
+type Withheld struct {
+	ID   string `json:"id"`   // see Place
+	Name string `json:"name"` // when it was last seen
+	// Except is the name of a table that Source.Except matches: of this one at some time, of the table that it has been
+	// a partition of, or of the one that it is a copy of. The table is released once Source.Except no longer matches it.
+	Except string `json:"except,omitempty"`
+	// Original is the table of the source that it looked like, and Column is one that was left out there.
+	Original string `json:"original,omitempty"`
+	Column   string `json:"column,omitempty"`
+}
+
 // Discovery is the result of Kind.Discover.
 type Discovery struct {
 	Places []Place // one for each trace
@@ -39,4 +52,6 @@ type Discovery struct {
 	// all of Tables.
 	Problems []Problem
 	Absent   []string // the elements of Source.Schemas that the database does not have
+	// Withheld replaces Source.Withheld. It has no table that the source follows.
+	Withheld []Withheld
 }

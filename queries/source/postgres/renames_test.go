@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ func tableTests() []sharedTest {
 		{name: "a copy continues under the new name", run: testRenameDuringCopy},
 		{name: "discovery finds the tables of a schema", run: testDiscover},
 		{name: "a copy of a table with an omitted column is not discovered", run: testLookalikes},
+		{name: "discovery keeps withholding a table after migrations and edits", run: testWithheld},
 	}
 }
 
@@ -173,5 +175,49 @@ func testLookalikes(t *testing.T, server *testenv.Postgres) {
 				t.Fatalf("%d tables are found, with the problems %+v", len(found.Tables), found.Problems)
 			}
 		})
+	}
+}
+
+func testWithheld(t *testing.T, server *testenv.Postgres) {
+	s := newScene(t, server, `CREATE TABLE users (id int PRIMARY KEY, name text, pin text);
+		CREATE TABLE backup (LIKE users INCLUDING ALL); CREATE TABLE keys (id int PRIMARY KEY, secret text);
+		CREATE TABLE keys_used (id int PRIMARY KEY, at date); CREATE TABLE sales (LIKE keys INCLUDING ALL);
+		CREATE TABLE sales_archive (LIKE keys INCLUDING ALL);
+		CREATE TABLE audit (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE p1 PARTITION OF audit DEFAULT`, "users")
+	s.source.Schemas, s.source.Except = []string{s.schema}, []string{"keys", "aud*", "sales_archive"}
+	s.source.Tables[0].Exclude = []string{"pin"}
+	for _, step := range []struct {
+		sql  string
+		edit func()
+		want string // the tables that are found, and those with a warning
+	}{
+		{want: "[keys_used sales] [backup]"},
+		{edit: func() { s.source.Tables[0].Exclude = nil }, want: "[keys_used sales] [backup]"},
+		{sql: `DROP TABLE keys_used, sales; ALTER TABLE backup RENAME TO b; ALTER TABLE keys RENAME TO k;
+			ALTER TABLE audit RENAME TO a`, want: "[] [a b k]"},
+		{sql: "ALTER TABLE a DETACH PARTITION p1; CREATE TABLE _keys_new (LIKE k INCLUDING ALL)",
+			want: "[] [_keys_new a b k p1]"},
+		{sql: "DROP TABLE a, b, k", want: "[] [_keys_new p1]"}, // and a restore
+		{sql: "CREATE TABLE b (id int PRIMARY KEY); CREATE TABLE k (id int PRIMARY KEY)", want: "[] [_keys_new b k p1]"},
+		{edit: func() { s.source.Except = []string{"aud*", "sales_archive", "b"} }, want: "[_keys_new k] [p1]"},
+		{edit: func() { s.source.Except = []string{"aud*", "sales_archive"}; s.add("p1") }, want: "[_keys_new k] [b]"},
+	} {
+		if s.sql("SELECT;" + step.sql); step.edit != nil {
+			step.edit()
+		}
+		found, err := New(s.config).Discover(t.Context(), s.source, make([]store.Table, len(s.source.Tables)))
+		s.check(err)
+		var names, warned []string
+		for _, table := range found.Tables {
+			names = append(names, table.Name)
+		}
+		for _, p := range found.Problems {
+			warned = append(warned, p.Table)
+		}
+		slices.Sort(warned)
+		if got := strings.ReplaceAll(fmt.Sprint(names, warned), s.schema+".", ""); got != step.want {
+			t.Fatalf("after %q: got %s, want %s\n%+v", step.sql, got, step.want, found.Problems)
+		}
+		s.source.Withheld = found.Withheld
 	}
 }

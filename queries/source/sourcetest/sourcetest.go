@@ -16,6 +16,9 @@ import (
 // sales.orders and "order lines", and the table keyless, which cannot be followed. Each copy of a table stores one row.
 // Rename changes the tables. A Kind is safe for concurrent use, and its zero value is ready.
 type Kind struct {
+	// StopsDropped makes a run begin by stopping the tables that do not exist. It has to be set before the first call.
+	StopsDropped bool
+
 	mu     sync.Mutex
 	slots  map[string]bool   // by token
 	ids    map[string]string // of the tables, by their short names; nil until it is needed
@@ -95,7 +98,10 @@ func (k *Kind) Run(ctx context.Context, r source.Run) error {
 	k.mu.Unlock()
 	for i, w := range r.Writer.Tables() {
 		k.noteName(r.Tables[i].Name, w)
-		if t := w.Table(); t.State != store.Following || t.Request < r.Tables[i].Request {
+		if t := w.Table(); t.ID == "" && k.StopsDropped {
+			t.State, t.Reason = store.Stopped, "it has been dropped"
+			w.Describe(t)
+		} else if t.State != store.Following || t.Request < r.Tables[i].Request {
 			t.State, t.Request, t.Copied = store.Following, r.Tables[i].Request, 1
 			w.Put(nil, []byte("1"), []byte(`{"id":1}`))
 			w.Describe(t)

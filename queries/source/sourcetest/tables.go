@@ -65,7 +65,8 @@ func (k *Kind) noteName(name string, w *store.TableWriter) {
 	w.Describe(t)
 }
 
-// Discover implements source.Kind.
+// Discover implements source.Kind. It begins to withhold the table secret if Except has it, and the table backup if the
+// first table excludes a column.
 func (k *Kind) Discover(
 	ctx context.Context, s source.Source, stored []store.Table,
 ) (found source.Discovery, err error) {
@@ -85,8 +86,12 @@ func (k *Kind) Discover(
 	for _, name := range slices.Sorted(maps.Keys(k.tables())) {
 		t := describe(name)
 		found.Absent = slices.DeleteFunc(found.Absent, func(s string) bool { return strings.HasPrefix(t.Name, s+".") })
-		switch {
-		case !k.Covers(s, t.Name) || slices.ContainsFunc(found.Places, func(p source.Place) bool { return p.Name == t.Name }):
+		switch id := k.tables()[name]; {
+		case slices.ContainsFunc(found.Places, func(p source.Place) bool { return p.Name == t.Name }):
+		case slices.ContainsFunc(s.Withheld, func(w source.Withheld) bool { return w.ID == id }),
+			name == "secret" && slices.Contains(s.Except, name), name == "backup" && len(s.Tables[0].Exclude) > 0:
+			found.Withheld = append(found.Withheld, source.Withheld{ID: id, Name: t.Name})
+		case !k.Covers(s, t.Name):
 		case name == "keyless":
 			found.Problems = append(found.Problems,
 				source.Problem{Table: t.Name, Message: "no key", SQL: "add a key;", Warning: true})

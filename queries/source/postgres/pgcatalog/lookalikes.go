@@ -57,9 +57,9 @@ func (o *original) omit(names []string) {
 	}
 }
 
-// checkLookalike adds a problem if a table has most columns of an original, including an omitted one. That may have its
-// last name, or the name in the spec.
-func checkLookalike(p *problems, c *class, o original) {
+// copiedSecret returns the quoted name of an omitted column if a table has that one and most other columns of an
+// original, and otherwise "". The column may have its last name, or the name in the spec.
+func (c *class) copiedSecret(o original) string {
 	shared := len(c.columnNames(func(a attribute) bool { return slices.Contains(o.kept, a.Name) }))
 	total, secret := len(o.kept), ""
 	for _, omitted := range o.omitted {
@@ -76,8 +76,8 @@ func checkLookalike(p *problems, c *class, o original) {
 			total++
 		}
 	}
-	if secret != "" && 2*shared > total {
-		p.add("", "%s looks like a copy of %s, and has the column %s, which is left out there: list it in "+
-			`"tables" with the columns that it should have`, c.Name, o.name, secret)
+	if 2*shared <= total {
+		return ""
 	}
+	return secret
 }

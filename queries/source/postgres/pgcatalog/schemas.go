@@ -52,15 +52,18 @@ func matchStars(pattern, name string) bool {
 	return ok && strings.HasSuffix(rest, parts[len(parts)-1])
 }
 
-// schemasSQL returns those of the schemas in $1 that exist, and their tables. It omits partitions, the tables of
-// extensions, and the tables that Postgres sinks create, whose changes would come back to the queries that make them.
+// schemasSQL returns those of the schemas in $1 that exist, and their tables, including partitions if $2 is true. It
+// omits the tables of extensions, and the tables that Postgres sinks create, whose changes would come back to the
+// queries that make them.
 const schemasSQL = `WITH ` + tablesSQL + `, schemas AS (
   SELECT nspname FROM pg_namespace WHERE nspname IN (SELECT json_array_elements_text($1::json)::name)
   AND nspname !~ '^pg_' AND nspname <> 'information_schema')
 SELECT json_build_object(
   'schemas', (SELECT json_agg(nspname) FROM schemas),
-  'tables', (SELECT json_agg(json_build_object('name', name, 'id', id) ORDER BY nspname, relname) FROM tables t
-    WHERE nspname IN (TABLE schemas) AND NOT relispartition AND relname NOT IN ('leat_sinks', 'leat_keys')
+  'tables', (SELECT json_agg(json_build_object('name', name, 'id', id, 'partition', relispartition,
+      'root', CASE WHEN relispartition THEN (` + placeSQL + `oid = pg_partition_root(t.oid)::oid) END
+    ) ORDER BY nspname, relname) FROM tables t
+    WHERE nspname IN (TABLE schemas) AND (NOT relispartition OR $2::bool) AND relname NOT IN ('leat_sinks', 'leat_keys')
     AND NOT EXISTS (SELECT FROM pg_description WHERE objoid = t.oid AND classoid = 'pg_class'::regclass
       AND objsubid = 0 AND strpos(description, 'Created by Leat') > 0)
     AND NOT EXISTS (SELECT FROM pg_depend WHERE objid = t.oid AND classid = 'pg_class'::regclass AND deptype = 'e')))`
@@ -77,9 +80,9 @@ func Discover(
 		return found, errors.New(UnknownConnection(r.Connection, r.Connections))
 	}
 	err = inspect(ctx, r.Config, func(conn *pgconn.PgConn) error {
-		var tables []source.Place
+		var tables []schemaTable
 		if s.Schemas != nil {
-			if tables, found.Absent, err = listSchemas(ctx, conn, s.Schemas); err != nil {
+			if tables, found.Absent, err = listSchemas(ctx, conn, s); err != nil {
 				return err
 			}
 		}
@@ -90,18 +93,24 @@ func Discover(
 		for _, p := range found.Places {
 			followed[p.ID], followed[p.Name] = true, true
 		}
+		w := newWithholding(s, tables, followed)
 		for _, t := range tables {
-			if !followed[t.ID] && !followed[t.Name] && Covers(s, t.Name) {
+			switch held, isHeld := w.decide(t); {
+			case t.Partition || followed[t.ID] || followed[t.Name] || !Covers(s, t.Name):
+			case isHeld:
+				found.Problems = append(found.Problems, withheldWarning(held))
+			default:
 				found.Unexamined = append(found.Unexamined, t.Name)
 			}
 		}
 		for len(found.Unexamined) > 0 && max(len(traces), len(found.Tables)) < source.MaxTables {
 			n := min(len(found.Unexamined), source.MaxTables)
-			if err := examine(ctx, conn, r, stored, found.Unexamined[:n], &found); err != nil {
+			if err := examine(ctx, conn, r, stored, w, found.Unexamined[:n], &found); err != nil {
 				return err
 			}
 			found.Unexamined = found.Unexamined[n:]
 		}
+		found.Withheld = append(w.present, w.absent...)
 		return nil
 	})
 	if err != nil {
@@ -111,26 +120,28 @@ func Discover(
 	return found, nil
 }
 
-// listSchemas returns the tables of schemas, and the schemas that do not exist.
-func listSchemas(ctx context.Context, conn *pgconn.PgConn, schemas []string) ([]source.Place, []string, error) {
-	names := make([]string, len(schemas))
-	for i, schema := range schemas {
+// listSchemas returns the tables in the schemas of a source, and the schemas that do not exist. It omits partitions
+// if none can be withheld.
+func listSchemas(ctx context.Context, conn *pgconn.PgConn, s source.Source) ([]schemaTable, []string, error) {
+	names, partitions := make([]string, len(s.Schemas)), len(s.Except)+len(s.Withheld) > 0
+	for i, schema := range s.Schemas {
 		names[i] = schemaName(schema)
 	}
 	var listed struct {
 		Schemas []string
-		Tables  []source.Place
+		Tables  []schemaTable
 	}
-	if err := queryJSON(ctx, conn, &listed, schemasSQL, jsonText(names)); err != nil {
+	if err := queryJSON(ctx, conn, &listed, schemasSQL, jsonText(names), jsonText(partitions)); err != nil {
 		return nil, nil, fmt.Errorf("list the tables of the schemas: %w", err)
 	}
 	exists := func(schema string) bool { return slices.Contains(listed.Schemas, schemaName(schema)) }
-	return listed.Tables, slices.DeleteFunc(slices.Clone(schemas), exists), nil
+	return listed.Tables, slices.DeleteFunc(slices.Clone(s.Schemas), exists), nil
 }
 
 // examine adds each of some tables to found.Tables, or else its problem to found.Problems.
 func examine(
-	ctx context.Context, conn *pgconn.PgConn, r Request, stored []store.Table, names []string, found *source.Discovery,
+	ctx context.Context, conn *pgconn.PgConn, r Request, stored []store.Table, w *withholding, names []string,
+	found *source.Discovery,
 ) error {
 	all := slices.Clone(names)
 	var partial []int // the source's tables that leave out columns
@@ -140,6 +151,15 @@ func examine(
 		}
 		if partial = append(partial, i); found.Places[i].Name != "" {
 			all = append(all, found.Places[i].Name)
+		}
+	}
+	namesakes, wanted := map[string][]string{}, map[string]int{} // wanted has positions in all
+	for _, name := range names {
+		namesakes[name] = w.namesakes(name)
+		for _, except := range namesakes[name] {
+			if wanted[except] == 0 {
+				wanted[except], all = len(all), append(all, w.excepted[except])
+			}
 		}
 	}
 	s, err := load(ctx, conn, all, r.Publication)
@@ -159,16 +179,30 @@ func examine(
 		}
 		present = present[1:]
 	}
+	isCopy := func(c *class) (source.Withheld, bool) {
+		for _, o := range originals {
+			if column := c.copiedSecret(o); column != "" {
+				return source.Withheld{Original: o.name, Column: column}, true
+			}
+		}
+		for _, except := range namesakes[c.Name] {
+			if c.hasMostColumns(s.classes[s.Wanted[wanted[except]].OID]) {
+				return source.Withheld{Except: except}, true
+			}
+		}
+		return source.Withheld{}, false
+	}
 	var tables []*class
 	for _, relation := range s.relations(all)[:len(names)] {
 		c := s.classes[relation.OID]
-		if c == nil { // it has just been dropped
+		if c == nil || !w.isUnchanged(c) { // the next call decides about it
+			continue
+		}
+		if reason, ok := isCopy(c); ok {
+			found.Problems = append(found.Problems, withheldWarning(w.add(c.Name, reason)))
 			continue
 		}
 		p := &problems{table: c.Name}
-		for _, o := range originals {
-			checkLookalike(p, c, o)
-		}
 		checkFollowedPartitions(p, c, found.Places)
 		p.addAll(relation.Problems)
 		s.checkPublishable(p, c, r.Named)
