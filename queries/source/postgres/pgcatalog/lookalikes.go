@@ -3,6 +3,7 @@ package pgcatalog
 import (
 	"slices"
 
+	"leat/queries/source"
 	"leat/queries/source/store"
 )
 
@@ -15,6 +16,24 @@ type original struct {
 	name    string
 	kept    []string
 	omitted []Omitted
+}
+
+// originals describes the tables of a source that have the indexes in partial. Those that exist are in s.Wanted, in the
+// same order and beginning at first.
+func (s *snapshot) originals(
+	selections []Selection, stored []store.Table, places []source.Place, partial []int, first int,
+) (all []original) {
+	present := s.Wanted[first:]
+	for _, i := range partial {
+		if all = append(all, storedOriginal(stored[i], selections[i])); places[i].Name == "" {
+			continue
+		}
+		if c := s.classes[present[0].OID]; c != nil {
+			all = append(all, s.presentOriginal(c, selections[i]))
+		}
+		present = present[1:]
+	}
+	return all
 }
 
 // presentOriginal describes a table as it is in the snapshot.

@@ -166,19 +166,7 @@ func examine(
 	if err != nil {
 		return err
 	}
-	var originals []original
-	present := s.Wanted[len(names):]
-	for _, i := range partial {
-		selection := r.Selections[i]
-		originals = append(originals, storedOriginal(stored[i], selection))
-		if found.Places[i].Name == "" {
-			continue
-		}
-		if c := s.classes[present[0].OID]; c != nil {
-			originals = append(originals, s.presentOriginal(c, selection))
-		}
-		present = present[1:]
-	}
+	originals := s.originals(r.Selections, stored, found.Places, partial, len(names))
 	isCopy := func(c *class) (source.Withheld, bool) {
 		for _, o := range originals {
 			if column := c.copiedSecret(o); column != "" {
