@@ -55,7 +55,7 @@ check('tables are chosen, and what stands in their way is shown with its SQL', a
   await press(page, page.getByRole('link', { name: 'Choose tables' }))
   await page.getByRole('listitem').filter({ hasText: 'visits' }).getByText(/primary key/).waitFor()
   for (const name of [markup, 'orders', 'visits']) await tick(name)
-  await page.locator('.note.red pre', { hasText: /PRIMARY KEY/ }).waitFor()
+  await page.locator('.note.red pre', { hasText: /ALTER TABLE public.visits REPLICA IDENTITY FULL/ }).waitFor()
   assert.ok(await button('Follow 3 tables').isDisabled())
   await fits()
   await tick('visits')

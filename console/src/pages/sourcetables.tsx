@@ -6,7 +6,7 @@ import { count, plural, sentence, short } from '../ui/format'
 import { ask, attempt, Panel, State, tell, tellFailure } from '../ui/parts'
 
 const fewTables = 8 // are found without a search
-const looks: Record<string, string> = { waiting: 'paused', stopped: 'failed' }
+const looks: Record<string, string> = { waiting: 'paused', stopped: 'failed', gone: 'paused' }
 
 /** The tables of a source, each with its state, its topic and its columns. */
 export function SourceTables({ source, reload }: { source: Source; reload: () => void }) {
