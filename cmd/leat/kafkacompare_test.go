@@ -42,7 +42,9 @@ func TestKafkaClientComparison(t *testing.T) {
 		running.Go(func() {
 			t.Run(s.name, func(t *testing.T) {
 				prefix := fmt.Sprintf("%s-%d-", run, i)
-				theirs := &conversation{address: kafka, versions: versions, prefix: prefix, answerLog: new(answerLog)}
+				theirs := &conversation{
+					address: kafka, apache: true, versions: versions, prefix: prefix, answerLog: new(answerLog),
+				}
 				ours := &conversation{address: c.address(), versions: versions, prefix: prefix, answerLog: new(answerLog)}
 				var both sync.WaitGroup
 				both.Go(func() { t.Run("Kafka", func(t *testing.T) { theirs.t = t; s.run(theirs) }) })

@@ -53,6 +53,10 @@ func compareGroupLife(c *conversation, group, topic string) {
 	m := c.member(group, "", topic)
 	c.note("join without an ID", m.join())
 	c.note("join", m.join())
+	if c.apache {
+		// Kafka answers the first join before it has committed the new group, and describes only committed groups.
+		c.awaitGroup(group, "CompletingRebalance", 1)
+	}
 	show("before the assignment")
 	c.note("heartbeat before the assignment", m.heartbeat())
 	c.note("commit before the assignment", m.commit(topic, 0, 1, ""))

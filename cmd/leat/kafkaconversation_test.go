@@ -23,6 +23,7 @@ type conversation struct {
 	*answerLog
 	t        *testing.T
 	address  string
+	apache   bool            // the broker is Apache Kafka, not Leat
 	versions map[int16]int16 // by key, the version in which send makes a call
 	prefix   string          // of the names of topics and groups
 	conn     net.Conn        // nil until the first call, and after an error
