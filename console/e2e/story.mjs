@@ -203,6 +203,22 @@ check('an unfinished edit outlasts other pages, and stays out of new queries', a
   await page.goto(`${node.address}/#/queries/by_schedule`)
 })
 
+check('a change of the draft is kept even if the page is left before the next frame', async () => {
+  const edit = `${node.address}/#/queries/by_schedule/edit`
+  await page.goto(edit)
+  await editor.getByText('LAX').waitFor()
+  await write(JSON.stringify({ ...spec, filter: 'dest == "SFO"' }))
+  await becomes(() => page.evaluate(() => sessionStorage.getItem('leat-draft/edit/by_schedule')?.includes('SFO')), true)
+  await button('Discard changes').evaluate((discard) => {
+    discard.click()
+    location.hash = '#/new'
+  })
+  await page.getByRole('heading', { name: 'Begin with a topic' }).waitFor()
+  await page.goto(edit)
+  await editor.getByText('LAX').waitFor()
+  await page.goto(`${node.address}/#/queries/by_schedule`)
+})
+
 check('the newest rows are those of the present spec', async () => {
   const name = 'very_late'
   const rows = { name, source: { topic: 'flights' }, filter: 'dep_delay < 100', select: { delay: 'dep_delay' } }

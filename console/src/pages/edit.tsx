@@ -1,4 +1,4 @@
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { call, curl, isPassing, Refusal } from '../api/client'
 import { inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { payloadOf, textMember, type Failures } from '../api/logs'
@@ -138,7 +138,8 @@ export function Edit({ name }: { name?: string }) {
     setOriginal(stored)
     write(params.get('fix') === 'idle_timeout' ? withIdleTimeout(stored) : (storedDraft(draftKey, stored) ?? stored))
   }, [loaded.data])
-  useEffect(() => {
+  // A plain effect waits for the next frame, and does not run if the reader leaves the page before that.
+  useLayoutEffect(() => {
     if (name !== undefined && loaded.data === undefined) return
     if (text === original) sessionStorage.removeItem(draftKey)
     else sessionStorage.setItem(draftKey, JSON.stringify({ of: original, text } satisfies Draft))
