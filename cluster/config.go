@@ -47,9 +47,6 @@ type Config struct {
 	URL string
 	// Services are the addresses of further services of this node, HOST:PORT by name, which the other nodes learn.
 	Services map[string]string
-	// Program identifies the version of the program. Nodes only compute query tasks for each other if it is the same and
-	// not empty.
-	Program string
 	// RaftListener accepts the connections of the other nodes. Open takes ownership of it.
 	RaftListener net.Listener
 	// Credentials secure the connections between the nodes; nil = the connections are not secured.

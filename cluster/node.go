@@ -30,7 +30,6 @@ type Node struct {
 	// Forwarding are the same services, but they forward writes to the leader of the shard.
 	Forwarding Services
 	Leaders    *Leaders
-	Workers    *Workers
 	Filler     *Filler
 
 	config   *Config
@@ -108,7 +107,6 @@ func newNode(config *Config, lock *os.File) *Node {
 		View: view{n}, Raft: raftGroups{n}, Obstacles: n.peers.obstacles, Logger: config.Logger,
 	}
 	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
-	n.Workers = &Workers{peers: n.peers, control: n.control}
 	moved := make(chan struct{})
 	n.Leaders.moved.Store(&moved)
 	direct := &router{shards: n.shards, peers: n.peers, disk: n.disk}

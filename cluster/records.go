@@ -282,6 +282,12 @@ func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
 	}, true
 }
 
+// HasReplica reports whether this node has a replica of a partition, even if that is behind.
+func (t *Topics) HasReplica(topic string, partition int32) bool {
+	_, s, err := t.shards.locate(topic, partition)
+	return err == nil && s.isHere()
+}
+
 // Read returns complete frames, beginning with the one that contains the offset from: about maxBytes, but at least one
 // frame. It reuses buf if that is large enough. If from is below the first offset, the error is OutOfRange.
 func (t *Topics) Read(topic string, partition int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {

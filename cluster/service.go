@@ -17,6 +17,9 @@ import (
 // service has the methods that other nodes call through package peer. The names of the methods and of the fields of
 // their arguments must not change, because nodes of different versions call each other.
 //
+// Releases up to 0.4 also have a method Compute, and a field Status.Program. They call it only on nodes that report
+// their own Program, so neither name may be used again.
+//
 // The methods must not access the shards before life.serving is true.
 type service struct {
 	router     *router
@@ -24,7 +27,6 @@ type service struct {
 	comparison *comparison
 	life       *lifecycle
 	config     *Config
-	workers    *Workers
 	filler     *Filler
 	backups    *backups
 }
@@ -211,24 +213,6 @@ func (s *service) ReadCut(r *backup.Request, p *CutPiece) error {
 		p.Refusal = refusalOf(err)
 	}
 	return nil
-}
-
-// Task is work of a query on another node.
-type Task struct {
-	Program   string // of that node
-	Body      []byte
-	TimeoutMs int64
-}
-
-// Compute computes a task, see Workers.
-func (s *service) Compute(t *Task, result *[]byte) (err error) {
-	if !s.life.isReady() || s.workers.compute == nil || t.Program != s.config.Program {
-		return errNotServing
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(t.TimeoutMs)*time.Millisecond)
-	defer cancel()
-	*result, err = s.workers.compute(ctx, t.Body)
-	return err
 }
 
 // Keep announces that an operator is making this node the leader of a shard. The node then remains the leader

@@ -26,7 +26,6 @@ type Status struct {
 	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
 	// replicas of the shard match. Nodes of release 0.2 do not report them.
 	Leads, Settled map[uint64]uint64
-	Program        string            // Config.Program
 	Replicas       int               // Config.Replicas
 	Numbers        map[uint64]uint64 // the numbers of the node's replicas in raft, by shard
 	Sizes          map[uint64]int64  // in bytes, of the shards whose leader the node is
@@ -65,7 +64,7 @@ func (s *service) Stand(_ int, status *Status) error {
 		Applied: shards.applied(), Digests: make(map[uint64][]fsm.Digest),
 		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
-		Commands: uint8(proposal.LastKind), Services: s.config.Services, Program: s.config.Program,
+		Commands: uint8(proposal.LastKind), Services: s.config.Services,
 		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
 		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
 		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "",

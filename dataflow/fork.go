@@ -16,11 +16,6 @@ type Undoer interface {
 	Savepoint() (undo func())
 }
 
-// Forks reports whether the output of a node goes to several others.
-func (g *Graph) Forks() bool {
-	return slices.ContainsFunc(g.nodes, func(n *node) bool { return len(n.outputs) > 1 })
-}
-
 // branch passes some rows of a batch to one of several branches. If they are too many for an operator there, it passes
 // them in smaller parts. A row that is too large on its own becomes a dead letter of that branch.
 func (p *port) branch(to edge, b *Batch, rows []int32) error {

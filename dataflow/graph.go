@@ -433,45 +433,6 @@ func (g *Graph) Warnings() (lasting, pending []string) {
 	return lasting, pending
 }
 
-// Divides reports whether copies of the graph can each process some of the batches of a source: if the first
-// operator with state allows it, and the graph has no branches. The operators before it keep nothing that matters, and
-// those behind it get no rows from Process.
-func (g *Graph) Divides() bool {
-	for _, n := range g.nodes {
-		if n.hasState() {
-			op, ok := n.op.(Divisible)
-			return ok && op.Divides() && !g.Forks()
-		}
-	}
-	return false
-}
-
-// Export moves what the operators have kept to an encoding for each node.
-func (g *Graph) Export() [][]byte {
-	all := make([][]byte, len(g.nodes))
-	for i, n := range g.nodes {
-		if op, ok := n.op.(Divisible); ok && op.Divides() {
-			all[i] = op.Export()
-		}
-	}
-	return all
-}
-
-// Import adds what a copy of the graph has exported. After an error the state is undefined.
-func (g *Graph) Import(exported [][]byte) error {
-	if len(exported) != len(g.nodes) {
-		return fmt.Errorf("the exported graph has %d nodes, not %d", len(exported), len(g.nodes))
-	}
-	for i, n := range g.nodes {
-		if op, ok := n.op.(Divisible); ok && op.Divides() {
-			if err := op.Import(exported[i]); err != nil {
-				return fmt.Errorf("import the state of %s: %w", n.name, err)
-			}
-		}
-	}
-	return nil
-}
-
 // port is the Emitter of a node for the output that one source causes.
 type port struct {
 	graph  *Graph

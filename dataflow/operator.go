@@ -142,17 +142,6 @@ type Sharer interface {
 	Shares() bool
 }
 
-// Divisible is an Operator of which copies on other nodes can each process some of the batches of a source.
-type Divisible interface {
-	// Divides reports whether no result depends on which copy gets a batch.
-	Divides() bool
-	// Export encodes what a copy has kept of its batches, for the same version of the program on another node, and leaves
-	// the copy without state.
-	Export() []byte
-	// Import adds the result of Export to the state. After an error the state is undefined.
-	Import(exported []byte) error
-}
-
 // Sink takes the output of a graph. It is called by one goroutine at a time.
 type Sink interface {
 	// Rows takes the output rows: b.Values of b.Selected. After ErrFull it has taken none.

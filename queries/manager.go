@@ -33,11 +33,10 @@ type ManagerConfig struct {
 	Formats plan.Formats
 	// Leaders decides which queries run on this node; nil if all do.
 	Leaders supervisor.Leaders
-	// Peers compute portions of the queries of this node. Their Compute has to call Manager.Compute on the other
-	// node. Peers may be nil.
-	Peers  engine.Peers
-	Clock  engine.Clock
-	Logger *slog.Logger // nil discards the log
+	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
+	HasReplica func(topic string, partition int32) bool
+	Clock      engine.Clock
+	Logger     *slog.Logger // nil discards the log
 	// Owner must be unique among all managers ever created, also across restarts.
 	Owner string
 	// Storage enforces the retention of the logs of queries; nil keeps everything.
@@ -89,7 +88,6 @@ type Manager struct {
 	history   *history
 	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
 	progress  progressReader
-	tasks     *semaphore.Weighted // limits the tasks that this node computes for others
 	viewAges  viewAges
 }
 
@@ -104,10 +102,10 @@ func NewManager(c ManagerConfig) *Manager {
 	}
 	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats)}
 	m.progress = progressReader{topics: c.Topics, clock: c.Clock, began: c.Clock.Now()}
-	m.logs, m.tasks = semaphore.NewWeighted(1), semaphore.NewWeighted(maxTasks)
+	m.logs = semaphore.NewWeighted(1)
 	m.Views = view.New(view.Config{
-		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, Peers: c.Peers, Folder: c.Stores,
-		StateBytes: c.StateBytes,
+		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
+		Folder: c.Stores, StateBytes: c.StateBytes,
 	})
 	if c.StateBytes > 0 {
 		m.budget = engine.NewBudget(c.StateBytes)

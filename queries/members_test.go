@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -74,7 +73,6 @@ type stations struct {
 	founder []membership.Node
 	all     map[string]*station // that run
 	written int
-	tasks   atomic.Int64 // that nodes have computed for others
 }
 
 const patience = testenv.Patience
@@ -117,7 +115,7 @@ func (c *stations) listen() net.Listener {
 
 // open starts a node and its queries; nil where that fails.
 func (c *stations) open(config cluster.Config) *station {
-	config.Dir, config.URL, config.Program = c.t.TempDir(), "http://"+config.NodeID, "test"
+	config.Dir, config.URL = c.t.TempDir(), "http://"+config.NodeID
 	node, err := cluster.Open(context.Background(), config)
 	if err != nil {
 		c.t.Error(err)
@@ -128,14 +126,7 @@ func (c *stations) open(config cluster.Config) *station {
 	s.held = gate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), came: make(chan error, 1)}
 	s.manager = NewManager(ManagerConfig{
 		Topics: own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: bubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: roomy{own.Storage},
-		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, Peers: node.Workers,
-	})
-	node.Workers.Serve(func(ctx context.Context, task []byte) ([]byte, error) {
-		result, err := s.manager.Compute(ctx, task)
-		if err == nil {
-			c.tasks.Add(1)
-		}
-		return result, err
+		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, HasReplica: own.Topics.HasReplica,
 	})
 	running, end := context.WithCancel(context.Background())
 	querying, rest := context.WithCancel(context.Background())

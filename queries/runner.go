@@ -163,7 +163,7 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		StateNumbers: r.query.StateNumbers, Tables: tablesOf(r.query),
 		SkipDeleted: failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:        p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
-		Options: u.Options, Peers: u.peersOf(r.query), Report: u.reporter(r),
+		Options: u.Options, Report: u.reporter(r),
 		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded,
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}).Run(r.Context())

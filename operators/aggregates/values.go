@@ -109,3 +109,8 @@ func (l *List) apartAt(number uint64, p *Groups, slot uint32) *accumulator {
 	}
 	return nil
 }
+
+// appendSized appends a text after its length, which is a uvarint.
+func appendSized(dst, text []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
+}

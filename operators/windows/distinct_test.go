@@ -73,14 +73,7 @@ func TestDeferredValuesAreCounted(t *testing.T) {
 		j.start(1)
 		deferred := false
 		for now := dataflow.Time(10); now < 18; now++ {
-			to := j
-			if j.op.Divides() && now%4 == 1 {
-				to = &job{t: t, config: c}
-				to.start(1)
-			}
-			if j.check(to.graph.Process(model.feed(r, &c, now), &j.sink)); to != j {
-				j.check(j.op.Import(to.op.Export()))
-			}
+			j.check(j.graph.Process(model.feed(r, &c, now), &j.sink))
 			deferred = deferred || len(j.op.owners[0].deferring) > 0
 			switch now {
 			case 12, 13, 14:

@@ -43,11 +43,10 @@ type ahead struct {
 	reader  partitionReader // is after the last front; belongs to the worker that has set reading
 	current *readBuffer     // of reader
 	reading bool
-	ended   bool       // no front follows
-	queue   []*front   // in the order of the log
-	rule    timeRule   // for the next front
-	next    log.Offset // after the last front
-	last    *handover  // has the event time there
+	ended   bool      // no front follows
+	queue   []*front  // in the order of the log
+	rule    timeRule  // for the next front
+	last    *handover // has the event time after the last front
 }
 
 // readBuffer is the buffer of one read. It can be reused when refs is 0.
@@ -85,7 +84,7 @@ func (s *aheads) start() {
 			least = max(1, least/8)
 		}
 		// A reader with a shared chunk still has records of it, which would be read again.
-		if r.ahead == nil && r.backlog() >= least && r.next >= r.aloneUntil && r.fitting == 0 && r.loans == 0 &&
+		if r.ahead == nil && r.backlog() >= least && r.next >= r.aloneUntil && r.fitting == 0 &&
 			r.chunk == nil && !r.isShared() && (r.fanOut > 0 || !j.plan.Unnests) && s.admit() {
 			s.add(source, r)
 		}
@@ -111,7 +110,7 @@ func (s *aheads) add(source int, r *partitionReader) {
 	j, times := s.job, s.job.sources.times[source]
 	a := &ahead{
 		of: s, source: source, input: r.input, rows: min(j.options.BatchRows, max(1, j.rowsOfWideState()/2)),
-		next: r.next, rule: j.sources.timeRule(source), last: handoverOf(times.Progress(source)),
+		rule: j.sources.timeRule(source), last: handoverOf(times.Progress(source)),
 		current: &readBuffer{buf: r.buf, refs: 1},
 		reader: partitionReader{source: r.source, topic: r.topic, partition: r.partition, next: r.next,
 			stop: min(r.end, r.bound()), limit: -1, cursor: r.cursor, buf: r.buf, headers: r.headers, keys: r.keys,
@@ -254,7 +253,7 @@ func (s *aheads) enqueue(a *ahead, f *front) {
 	f.memory, f.source, f.rule, f.prepared = a.current, a.source, a.rule, make(chan struct{})
 	f.taken, f.timed, f.usable, f.misfits = 0, false, false, f.misfits[:0]
 	f.before, f.after = a.last, newHandover()
-	a.queue, a.next, a.last, a.ended = append(a.queue, f), a.reader.next, f.after, a.ended || a.reader.finished()
+	a.queue, a.last, a.ended = append(a.queue, f), f.after, a.ended || a.reader.finished()
 }
 
 // head returns the first front of a partition once it is prepared, or nil if the partition is no longer read ahead.
@@ -329,14 +328,13 @@ func (r *partitionReader) pass(records int) {
 	}
 }
 
-// end lets no front follow those that have been read. It returns the offset and the event time after them.
-func (a *ahead) end() (next log.Offset, after *handover) {
+// end lets no front follow those that have been read.
+func (a *ahead) end() {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()
 	for a.ended = true; a.reading; {
 		a.of.changed.Wait()
 	}
-	return a.next, a.last
 }
 
 // remove returns a partition whose fronts have all been processed to its reader.

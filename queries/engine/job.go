@@ -28,7 +28,6 @@ type Config struct {
 	Topics Topics
 	Docs   Documents
 	Values Values // namespaces for lookups; nil for a plan without lookups
-	Peers  Peers  // nil = the job computes everything on this node
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
 	Writers Writers
 	// Read is closed once another query reads the results; nil = none will.
@@ -70,7 +69,6 @@ type Job struct {
 	store   store
 	topics  Topics
 	values  Values
-	peers   Peers
 	writers Writers
 	clock   Clock
 	feeds   *feeds.Cache
@@ -103,10 +101,8 @@ type Job struct {
 	sessions  plan.Sessions // see plan.Pipeline
 	workers   []*worker     // as many as the largest step so far had sources
 
-	crew    *crew.Crew
-	aheads  *aheads
-	loans   *loans
-	exports bool // the job computes a task of another node
+	crew   *crew.Crew
+	aheads *aheads
 
 	settled  *uint64 // Activity.Settled
 	settling uint64  // an epoch that is settled once it is durable; 0 = none
@@ -136,7 +132,7 @@ type Job struct {
 func NewJob(c Config) *Job {
 	j := &Job{
 		owner: c.Owner, plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, values: c.Values, clock: c.Clock,
-		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted, peers: c.Peers,
+		feeds: c.Feeds, options: c.Options, once: c.ReadOnce, skips: c.SkipDeleted,
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
@@ -244,7 +240,6 @@ func (j *Job) run(ctx context.Context) (err error) {
 func (j *Job) stopWorkers() {
 	if j.aheads != nil {
 		j.aheads.stop()
-		j.loans.stop()
 	}
 }
 
@@ -272,7 +267,7 @@ func (j *Job) explainLoss(err error) error {
 // state is far enough from its limits.
 func (j *Job) pick() ([]int, error) {
 	large, most := j.large(), j.parallel
-	if len(j.aheads.active) > 0 || j.loans.exist() {
+	if len(j.aheads.active) > 0 {
 		most = 1
 	}
 	sources, err := j.schedule.pick(most, large)
@@ -304,14 +299,6 @@ func releasableBytes(g *dataflow.Graph, endless []int) int64 {
 
 // step processes some batches of each source, and then the watermark that all sources have reached.
 func (j *Job) step(ctx context.Context, sources []int) error {
-	if j.loans.update(ctx); j.loans.exist() {
-		source, read, err := j.loans.follow(ctx, sources[0])
-		if sources = append(sources[:0], source); err != nil {
-			return err
-		} else if !read {
-			sources = nil
-		}
-	}
 	if err := j.process(ctx, sources); err != nil {
 		return err
 	}
@@ -335,9 +322,6 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 
 // process passes some batches of each source to the operators, and adds their output to the epoch.
 func (j *Job) process(ctx context.Context, sources []int) error {
-	if len(sources) == 0 {
-		return nil
-	}
 	if j.aheads.start(); len(j.aheads.active) > 0 {
 		sources = sources[:1]
 	}

@@ -49,7 +49,7 @@ type Options struct {
 	// GrowthCheck is how often a job that has nothing to read looks for new partitions of its topics; 0 for never.
 	GrowthCheck time.Duration
 
-	// Logger receives recovered panics and failed tasks of other nodes. Default: slog.Default.
+	// Logger receives recovered panics. Default: slog.Default.
 	Logger *slog.Logger
 
 	// ReadSeed, if not 0, makes the job read partitions in a random order.

@@ -60,15 +60,6 @@ type Values interface {
 	plan.KeyValues
 }
 
-// Peers are the other nodes, which compute portions of a backlog.
-type Peers interface {
-	// Keepers returns the other nodes that have a replica of a partition and accept tasks, and whether this node has one.
-	Keepers(topic string, p int32) (others []string, here bool)
-	// Compute returns the result of the function Compute on another node, for the same plan. It waits for some seconds
-	// at most.
-	Compute(ctx context.Context, node string, task []byte) (result []byte, err error)
-}
-
 // Copy is the local copy of a query's keyed log, see package keyedlog. It has the entries that result from the epochs
 // up to some offset. It may follow the log by itself, also while a job holds it. If it is lost or damaged meanwhile,
 // NewCursor fails until the next call of Advance has succeeded. Errors, also those of cursors, are faults that can be

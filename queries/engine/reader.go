@@ -33,7 +33,6 @@ type partitionReader struct {
 
 	ahead      *ahead     // nil unless the partition is being read ahead; cursor and buf are then empty
 	aloneUntil log.Offset // it is not read ahead before this offset
-	lending
 
 	fitting int // records of a batch after dataflow.ErrLargeBatch; 0 = there is no such limit
 	fanOut  int // rows that unnest has recently made of a record, see noteFanOut; 0 = not known

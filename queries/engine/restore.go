@@ -186,13 +186,11 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.aheads, j.loans = newAheads(ctx, j), &loans{job: j}
+	j.aheads = newAheads(ctx, j)
 	j.crew = crew.New(crew.Config{
 		Size: j.options.Workers, MinRows: j.options.SharedRows, Background: j.aheads.work, Logger: j.options.Logger,
 	})
-	if !j.exports {
-		built.Graph.Divide(j.crew, dataflow.NewLocalExchange(j.crew))
-	}
+	built.Graph.Divide(j.crew, dataflow.NewLocalExchange(j.crew))
 	built.Graph.StopAt(ctx.Done())
 	built.Graph.ChargeTo(&j.account)
 	j.graph, j.decoders, j.endless = built.Graph, built.Decoders, built.Endless

@@ -101,9 +101,3 @@ func (s *scheduler) before(a, b int) bool {
 	}
 	return s.times[a].Watermark(a) < s.times[b].Watermark(b)
 }
-
-// took records that a source has had so many batches at once, in a portion. It may then wait as long as if it had had
-// a turn for each of them.
-func (s *scheduler) took(source, batches int) {
-	s.readers[source].skipped = -maxSkipped * batches
-}

@@ -239,7 +239,7 @@ func (u *upstream) noteEnds(l *link) error {
 }
 
 // addMarkers takes step 3: it adds markers to those of idleDetector.newMarkers. A partition that has more records gets
-// none unless it is guided, because another node may already have judged these records by the marker before.
+// none unless it is guided, because a worker may already have judged these records by the marker before.
 func (u *upstream) addMarkers(markers []*IdleMarker) ([]*IdleMarker, error) {
 	for i, r := range u.readers {
 		if r.promise == nil || r.next < r.promise.from || r.promise.watermark <= u.times[i].Watermark(i) {

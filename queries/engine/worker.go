@@ -117,7 +117,7 @@ func (w *worker) process(ctx context.Context) error {
 	r.alone = false
 	defer w.output.Enter(w.output.Enter(j.graph.EntryStep(w.source)))
 	most, read := min(w.share.batch.rows, w.share.wide), 0
-	for r.next < r.bound() && !r.isAway() && int(w.output.rows.In) < w.share.rows && read < w.share.bytes {
+	for r.next < r.bound() && int(w.output.rows.In) < w.share.rows && read < w.share.bytes {
 		if f := w.usableFront(r); f != nil {
 			if w.output.bytes() > 0 { // the epoch has room for the output of one batch
 				return nil

@@ -37,8 +37,9 @@ type Config struct {
 	Catalogue *catalogue.Catalogue
 	Topics    engine.Topics
 	Docs      catalogue.Documents
-	Peers     engine.Peers       // nil if this node has a replica of every log
 	Folder    *localstore.Folder // nil if all views have to fit in memory
+	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
+	HasReplica func(topic string, partition int32) bool
 	// StateBytes is the limit for the state of all queries on the node; 0 if there is none.
 	StateBytes int64
 }

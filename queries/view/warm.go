@@ -67,11 +67,7 @@ func (v *Views) warm(ctx context.Context) error {
 }
 
 func (v *Views) hasReplica(q *catalogue.Query) bool {
-	if v.config.Peers == nil {
-		return true
-	}
-	_, here := v.config.Peers.Keepers(output.Results.Topic(q.ID), 0)
-	return here
+	return v.config.HasReplica == nil || v.config.HasReplica(output.Results.Topic(q.ID), 0)
 }
 
 // warmOne brings the table of a large view up to date. If that is much work, it leaves the processors to its query, and

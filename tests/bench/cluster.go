@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 )
 
 // clusterTopic has one partition per leading node.
@@ -113,40 +112,6 @@ func (c *clusterBench) clusterLines(t *trio) error {
 	}
 	c.report.add(rowOf(fmt.Sprintf("3 nodes: produce %d records a call, %d connections", batch, connections),
 		"records/s", batch, all[0], ""))
-	return nil
-}
-
-// portions measures a query in a cluster in which two nodes compute, beside one in which a single node does. Only nodes
-// of the highest priority compute. Each process runs Go code on one processor.
-func (c *clusterBench) portions() error {
-	const topic, partitions, events = "events", 12, 2 * eventsToRead
-	e := &engineBench{settings: c.settings}
-	var clusters []*trio
-	for i, priorities := range [][3]int{{2, 1, 1}, {2, 2, 1}} {
-		t, err := c.startTrio(fmt.Sprint("portions-", i), priorities, func(t *trio) { t.procs = 1 })
-		if err != nil {
-			return err
-		}
-		defer t.kill()
-		if err := e.fillEvents(t.nodes[0], topic, partitions, events); err != nil {
-			return fmt.Errorf("%w: %s", err, t.lastWords())
-		}
-		clusters = append(clusters, t)
-	}
-	syscall.Sync() // otherwise the first round would share the disk with these records
-	for _, window := range []string{"10m", "10s"} {
-		on := func(name string, t *trio) contestant {
-			return contestant{name, func() (outcome, error) {
-				return e.runQuery(t.nodes[0], fmt.Sprintf(windowQuery, topic, window), "")
-			}}
-		}
-		all, err := alternate(c.rounds, on("a query on one node", clusters[0]), on("a query on two nodes", clusters[1]))
-		if err != nil {
-			return err
-		}
-		c.report.add(eventRow("3 nodes: query on two of them, 12 partitions, windows of "+window, all[1],
-			fmt.Sprintf("%.2f of one node", all[1].ratio(all[0]))))
-	}
 	return nil
 }
 

@@ -48,7 +48,6 @@ func (b *bench) groups() []group {
 		{"gaps", c.gaps},
 		{"growth", c.growth},
 		{"moves", c.moves},
-		{"portions", c.portions},
 		{"nexmark-flink", e.nexmark},
 		{"kafka", b.kafka},
 		{"postgres-changes", b.withPostgres((*sourceBench).changes)},

@@ -88,7 +88,7 @@ func allCoreTrials() []trial {
 
 func clusterTrials() (all []trial) {
 	for _, window := range []string{"10m", "10s"} {
-		all = append(all, queryTrial("query on two of 3 nodes, windows of "+window,
+		all = append(all, queryTrial("query in a cluster of 3 nodes, windows of "+window,
 			fmt.Sprintf(windowQuery, "events", window), "", input{"events", 12, 2 * eventsToRead, false}))
 	}
 	return all
@@ -108,7 +108,7 @@ func (b *bench) besideRelease() error {
 	}{
 		{oneCoreTrials(), (*engineBench).startBound},
 		{allCoreTrials(), (*engineBench).startAlone},
-		{clusterTrials(), (*engineBench).startTwoOfThree},
+		{clusterTrials(), (*engineBench).startCluster},
 	} {
 		if err := b.compare(sides, part.trials, part.start); err != nil {
 			return err
@@ -159,8 +159,8 @@ func (e *engineBench) startAlone() (stop func(), err error) {
 	return e.leat.kill, err
 }
 
-// startTwoOfThree starts a cluster as for clusterBench.portions.
-func (e *engineBench) startTwoOfThree() (stop func(), err error) {
+// startCluster starts three nodes, of which two lead shards. Each process runs Go code on one processor.
+func (e *engineBench) startCluster() (stop func(), err error) {
 	c := &clusterBench{settings: e.settings}
 	t, err := c.startTrio("trio", [3]int{2, 2, 1}, func(t *trio) { t.procs = 1 })
 	if err != nil {

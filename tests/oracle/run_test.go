@@ -19,7 +19,6 @@ import (
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
-	"leat/queries/querytest"
 )
 
 // observed is what a query has left behind.
@@ -29,7 +28,6 @@ type observed struct {
 	counts           Counts
 	stateBytes       int64
 	marks            []Mark
-	tasks            int64 // that other nodes have computed
 	keyed            keyedEvents
 }
 
@@ -43,7 +41,6 @@ type schedule struct {
 	before   float64 // of a live query: part of the log that is there when it starts
 	stepwise bool    // of a live query: it gets the next records when it has read the others
 	rival    bool    // of a bounded query: two jobs fight for it
-	peers    int     // other nodes that compute portions
 	keyed    keyedSchedule
 	*rand.Rand
 }
@@ -90,7 +87,6 @@ type caseRun struct {
 	plan *plan.Plan
 	held *fakebus.Values
 
-	tasks   atomic.Int64 // that other nodes have computed
 	started atomic.Int64 // jobs
 	keyed   keyedRun
 
@@ -332,17 +328,6 @@ func (e *caseRun) job(n int) *engine.Job {
 		Topics: e, Docs: e, Values: e.held, Clock: &hurry{random: rand.New(rand.NewPCG(e.c.Seed, uint64(n)))}, Options: options,
 	}
 	e.configureKeyed(&c, n)
-	there := engine.Config{Plan: e.plan, Topics: e.Bus, Clock: c.Clock, Options: options}
-	c.Peers = &querytest.Peers{
-		Nodes: e.s.peers, Seed: e.c.Seed + uint64(n), Trouble: e.s.trouble,
-		Work: func(ctx context.Context, task []byte) ([]byte, error) {
-			result, err := engine.Compute(ctx, there, task)
-			if err == nil {
-				e.tasks.Add(1)
-			}
-			return result, err
-		},
-	}
 	return engine.NewJob(c)
 }
 
@@ -432,7 +417,7 @@ func (e *caseRun) observe() (*observed, error) {
 	if o.keyed, err = e.keyedEvents(); err != nil {
 		return nil, err
 	}
-	if o.tasks = e.tasks.Load(); e.marks != nil {
+	if e.marks != nil {
 		o.marks, err = e.marks.marks, e.marks.err
 	}
 	return o, err

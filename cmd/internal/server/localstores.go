@@ -35,11 +35,8 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 	e.copies = statecopy.New(statecopy.Config{
 		Node:   supervisor.Node{Leaders: e.node.Leaders, Clock: WallClock{}, Logger: logger},
 		Topics: own.Topics, Docs: own.Documents, Stores: e.stores, Spare: own.Storage.Spare, BufferBytes: sorting,
-		Jobs: func() (map[string]uint64, error) { return e.manager.Jobs() },
-		Keeps: func(topic string) bool {
-			_, here := e.node.Workers.Keepers(topic, 0)
-			return here
-		},
+		Jobs:  func() (map[string]uint64, error) { return e.manager.Jobs() },
+		Keeps: func(topic string) bool { return own.Topics.HasReplica(topic, 0) },
 	})
 }
 

@@ -97,7 +97,7 @@ func Open(
 	}
 	config.Restore, config.Getenv = c.Restore, c.getenv
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
-	config.Services, config.Program = c.Kafka.services(), c.Version
+	config.Services = c.Kafka.services()
 	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
 	e.unpacker = recordbatch.NewUnpacker(c.DataDir)
 	config.Unpacker = e.unpacker

@@ -46,7 +46,6 @@ var (
 	_ plan.Formats       = (*schemaFormats)(nil)
 	_ supervisor.Leaders = (*cluster.Leaders)(nil)
 	_ retention.Storage  = (*cluster.Storage)(nil)
-	_ engine.Peers       = (*cluster.Workers)(nil)
 	_ engine.Clock       = WallClock{}
 
 	_ oneshot.Decoders = inline.Formats{}
@@ -69,12 +68,11 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Logger:     logger.With("component", "queries"),
 		Options:    engine.Options{GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
-		Peers: e.node.Workers, Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs, HoldCopy: e.copies.Hold,
+		Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs, HoldCopy: e.copies.Hold,
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
-		Stores:       e.stores, After04: own.Topics.After04,
+		Stores:       e.stores, After04: own.Topics.After04, HasReplica: own.Topics.HasReplica,
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
-	e.node.Workers.Serve(e.manager.Compute)
 	e.node.Filler.MoveQueries(e.manager.Mover())
 	e.wireSources(c, logger.With("component", "sources"))
 	limits := c.Limits
