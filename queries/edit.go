@@ -88,7 +88,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	names := m.config.names(ctx, q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
 	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, others{m, ctx}}
-	names.KeepsFilters, names.Beside03 = !q.PushesFilters, q.Beside03
+	names.KeepsFilters, names.Beside03, names.Keys = !q.PushesFilters, q.Beside03, q.KeyRule()
 	names.Tables = plan.EditedTables{Pinned: q.Tables, Present: names.Tables}
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {

@@ -7,7 +7,6 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/plan"
 )
 
 // Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query
@@ -101,9 +100,9 @@ func (m *Manager) pinAgain(ctx context.Context, q *catalogue.Query, next *catalo
 		return err
 	}
 	names := m.config.names(ctx, nil, q.SchemasOf)
-	names.Existing, names.Dialect, names.Others = true, q.Dialect(), next.Reads
+	names.Existing, names.Dialect, names.Keys, names.Others = true, q.Dialect(), q.KeyRule(), next.Reads
 	next.Formats, next.Zones = nil, nil
-	if parsed, _ := plan.ParseReader(q.Spec, nil, next.Reads, names.Tables); parsed != nil {
+	if parsed, _ := names.Parse(q.Spec); parsed != nil {
 		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
 	}
 	plan, _, problems := names.Compile(ctx, q.Spec)

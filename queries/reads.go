@@ -147,7 +147,7 @@ func (m *Manager) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
 		}
 		v := newest(now)
 		next := catalogue.Version{ID: ids.Next(), Spec: v.Spec, Text: v.Text, Shard: now.Shard, Sessions: v.Sessions,
-			Release: v.Release, SchemasOf: v.SchemasOf, PushesFilters: v.PushesFilters}
+			Release: v.Release, SchemasOf: v.SchemasOf, PushesFilters: v.PushesFilters, ExactKeys: v.ExactKeys}
 		if err := m.pinAgain(ctx, v, &next); err != nil {
 			return true, err
 		}

@@ -43,8 +43,11 @@ func (m *Manager) Rebuild(
 	var losses spec.Warnings
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
-		runs := spec.Differences(q.Spec, text) == nil && !m.isOutdated(ctx, q)
-		builds := q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) == nil && !m.isOutdated(ctx, q.Rebuild)
+		isNext := func(v *catalogue.Query) bool {
+			correctsKeys := next.ExactKeys && v.KeyWarnings() != nil
+			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v) && !correctsKeys
+		}
+		runs, builds := isNext(q), q.Rebuild != nil && isNext(q.Rebuild)
 		if existing = runs && q.Rebuild == nil || builds; existing {
 			return putText(t, q, body)
 		}
@@ -66,7 +69,7 @@ func (m *Manager) Rebuild(
 			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
-				Beside03: beside03}
+				Beside03: beside03, ExactKeys: next.ExactKeys}
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
 			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err

@@ -250,6 +250,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if err := m.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
 	}
+	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
 	if err = m.addReads(&s, q); ages && q.Role == catalogue.Current {
 		m.addStale(&s, q)
 	}

@@ -155,7 +155,7 @@ func (m *Manager) adoptColumns(ctx context.Context, q *catalogue.Query, p *plan.
 // accepted for a new query, without a warning that it did not have before. old is the plan of the version.
 func (m *Manager) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
 	names := m.config.names(ctx, nil, v.SchemasOf)
-	names.Dialect, names.Others = v.Dialect(), v.Reads
+	names.Dialect, names.Keys, names.Others = v.Dialect(), v.KeyRule(), v.Reads
 	next, warnings, problems := names.Compile(ctx, v.Spec)
 	if len(problems) > 0 {
 		if refusal := problems.Fault(); fault.Retryable(refusal) {

@@ -20,7 +20,7 @@ type Touched struct {
 // TouchedBy returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects that
 // are known only after schemas have been resolved.
 func TouchedBy(body []byte) Touched {
-	q, _ := plan.ParseReader(body, nil, anyQuery{}, nil)
+	q, _ := plan.Names{Others: anyQuery{}}.Parse(body)
 	t := touchedBy(q)
 	t.Queries = q != nil && q.Reads != nil
 	return t

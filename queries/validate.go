@@ -20,6 +20,9 @@ func (m *Manager) newNames(ctx context.Context) plan.Names {
 	names := m.config.names(ctx, nil, schemasOf(ctx))
 	names.Records, names.Sinks, names.Writers = m.config.Topics, sinkCheck{m}, m.runner.writers
 	names.Others, names.PresentRows = others{m, ctx}, m.catalogue
+	if m.config.beside04(ctx) {
+		names.Keys = plan.Keys04
+	}
 	return names
 }
 

@@ -75,6 +75,9 @@ type Version struct {
 	// Beside03 means that the version was created while a node of release 0.3 could run it. Its rows then have the
 	// columns that this release expects in the state.
 	Beside03 bool `json:"beside_03,omitempty"`
+	// ExactKeys is plan.Plan.ExactKeys. Release 0.4 and older ones do not write it, and it is not set while one of their
+	// nodes could run the version.
+	ExactKeys bool `json:"exact_keys,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.
 	SchemasOf []string `json:"schemas_of,omitempty"`

@@ -77,7 +77,7 @@ func (q *Query) WithVersion(v Version, r Role) *Query {
 // Parse returns the Query for the current version of an entry. If the spec is invalid, it sets Query.Unreadable.
 func Parse(e Entry) *Query {
 	q := &Query{Entry: e}
-	parsed, problems := plan.ParseReader(e.Spec, e.Zones, e.Reads, e.Tables)
+	parsed, problems := plan.Names{Zones: e.Zones, Others: e.Reads, Tables: e.Tables, Keys: e.KeyRule()}.Parse(e.Spec)
 	var sinks []sink.Sink
 	if len(problems) == 0 {
 		sinks, problems = plan.SinksOf(parsed, e.Dialect())
@@ -155,7 +155,7 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	}
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
 	names.Columns, names.Existing, names.StrictSessions, names.Dialect = q.Columns, true, q.Sessions == 0, q.Dialect()
-	names.PresentRows, names.KeepsFilters, names.Beside03 = c, !q.PushesFilters, q.Beside03
+	names.PresentRows, names.KeepsFilters, names.Beside03, names.Keys = c, !q.PushesFilters, q.Beside03, q.KeyRule()
 	p, _, problems := names.CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {
 		return nil, problems.Fault()

@@ -34,3 +34,19 @@ func (v *Version) Dialect() plan.Dialect {
 	}
 	return plan.CurrentDialect
 }
+
+// KeyRule returns the rule for the keys of the spec. Like the dialect, it changes only with a rebuild.
+func (v *Version) KeyRule() plan.KeyRule {
+	if v.ExactKeys {
+		return plan.ExactKeys
+	}
+	return plan.Keys04
+}
+
+// KeyWarnings returns a warning for each false key that the version runs with, see plan.KeyRule.
+func (q *Query) KeyWarnings() []string {
+	if q.ExactKeys || q.Parsed == nil {
+		return nil
+	}
+	return plan.KeyWarnings(q.Parsed)
+}

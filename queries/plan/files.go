@@ -28,7 +28,7 @@ func (b *binder) rowIdentity() *sink.Identity {
 		switch field := b.spec.Identity()[part]; {
 		case !whole:
 			find(func(name string) bool { return b.bound.names(memberField(name), part) })
-		case field.Expr != "" || field.Hidden || expr.IsMeta(field.Path):
+		case field.Expr != "" || field.Hidden || expr.IsMeta(field.Path) || b.bound.replaces(field):
 			id.Partial = true
 		default:
 			id.Paths = append(id.Paths, field.Path)

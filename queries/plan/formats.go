@@ -52,6 +52,8 @@ type Names struct {
 	Tables spec.SourceTables
 	// Dialect is that of the stored query.
 	Dialect Dialect
+	// Keys is the rule by which the stored query finds its keys.
+	Keys KeyRule
 	// KeepsFilters is set for a stored query whose joins have all rows of their tables; see Plan.PushesFilters.
 	KeepsFilters bool
 	// Beside03 is set for a stored query whose state a node of release 0.3 may have to continue, or has written.

@@ -34,6 +34,8 @@ type Plan struct {
 	MaxStateBytes, MaxDiskBytes int64
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
+	// ExactKeys is false if the plan was made with Keys04.
+	ExactKeys bool
 
 	stages  []*stage           // each after those that it reads
 	follows []string           // the sources whose cuts it follows, also through other queries
@@ -99,7 +101,22 @@ func newPlan(all []*bound) *Plan {
 
 // Compile compiles the text of a query to a plan, or returns all of its problems.
 func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, spec.Problems) {
-	q, problems := ParseReader(body, n.Zones, n.Others, n.Tables)
+	q, problems := n.Parse(body)
+	p, warnings, problems := n.compileParsed(ctx, q, problems)
+	if p != nil || q == nil || n.Keys != BestKeys || !HasFalseKeys(q) {
+		return p, warnings, problems
+	}
+	n.Keys = Keys04
+	if p, warnings, _ = n.Compile(ctx, body); p == nil {
+		return nil, nil, problems
+	}
+	return p, warnings, nil
+}
+
+// compileParsed compiles the results of Names.Parse.
+func (n Names) compileParsed(
+	ctx context.Context, q *spec.Query, problems spec.Problems,
+) (*Plan, spec.Warnings, spec.Problems) {
 	switch {
 	case q == nil:
 		return nil, nil, problems
@@ -121,6 +138,9 @@ func (n Names) CompileSpec(ctx context.Context, q *spec.Query) (*Plan, spec.Warn
 		return nil, nil, problems
 	}
 	warnings := slices.Clone(p.Notices)
+	if p.ExactKeys = n.Keys != Keys04; !p.ExactKeys {
+		warnings = append(warnings, KeyWarnings(q)...)
+	}
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
 	}

@@ -34,6 +34,7 @@ func (b *binder) uniqueKey() {
 	for _, part := range needed {
 		switch {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.bound.names(key, part) }):
+		case b.acceptedBy04(keys, identity[part]):
 		case identity[part].Text == spec.UnionEntry:
 			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
@@ -92,7 +93,7 @@ func (b *bound) isOutsideIdentity(field spec.Field) bool {
 func (b *bound) names(field spec.Field, part int) bool {
 	if b.Spec.Window == nil && (b.selects == nil || b.wholePairs()) {
 		of := b.Spec.Identity()[part]
-		return field.Expr == "" && of.Expr == "" && of.Path.Equal(field.Path)
+		return field.Expr == "" && of.Expr == "" && of.Path.Equal(field.Path) && !b.replaces(of)
 	}
 	name := field.Text
 	if !slices.Contains(OutputMembers(b.Spec), name) { // see bindKey
@@ -118,6 +119,13 @@ func (b *bound) names(field spec.Field, part int) bool {
 		column, is := element.IsField()
 		return is && column == wanted
 	})
+}
+
+// replaces reports whether a step adds a member in place of a field.
+func (b *bound) replaces(field spec.Field) bool {
+	steps := field.Path.Steps()
+	hides := func(added spec.Field) bool { return added.Text == steps[0].Member }
+	return len(steps) > 0 && slices.ContainsFunc(b.Spec.Added, hides)
 }
 
 // keyAdvice returns the end of the message about a part of the identity that the key of a sink lacks. needed are all

@@ -29,14 +29,13 @@ type kind struct {
 
 // Parse parses the text of a query. zones are the time zone rules from its creation, nil for the current ones.
 func Parse(text []byte, zones codecs.ZoneRules) (*spec.Query, spec.Problems) {
-	return ParseReader(text, zones, nil, nil)
+	return Names{Zones: zones}.Parse(text)
 }
 
-// ParseReader is like Parse, for a query that may read others, and the topics of sources.
-func ParseReader(
-	text []byte, zones codecs.ZoneRules, others spec.Others, tables spec.SourceTables,
-) (*spec.Query, spec.Problems) {
-	return spec.Parse(text, zones, readHere(), others, tables)
+// Parse parses the text of a query that may read others, and the topics of sources. It uses only Zones, Others, Tables
+// and Keys.
+func (n Names) Parse(text []byte) (*spec.Query, spec.Problems) {
+	return spec.Parse(text, n.Zones, readHere(), n.Others, n.Tables, n.Keys == Keys04)
 }
 
 // Members returns the members of queries that steps and sinks describe, in the order in which rows pass the steps. It

@@ -19,8 +19,9 @@ const maxBytes = 1 << 20
 
 // document is a JSON text as a tree of nodes with their positions.
 type document struct {
-	text []byte
-	root *Node
+	keys04 bool // see Parse
+	text   []byte
+	root   *Node
 }
 
 // Node is one value of a document. Names of an object's members need not be

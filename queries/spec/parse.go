@@ -24,8 +24,11 @@ var (
 
 // Parse parses a query that may have the given steps. zones are the time zone rules from its creation, nil for the
 // current ones. It returns all problems that can be found without resolving names. A query with problems must not be
-// run. The query is nil only if the text is SQL or not a JSON object. others and tables may be nil.
-func Parse(text []byte, zones codecs.ZoneRules, steps []Step, others Others, tables SourceTables) (*Query, Problems) {
+// run. The query is nil only if the text is SQL or not a JSON object. others and tables may be nil. keys04 keeps the
+// mistakes that release 0.4 makes about keys, see Query.FalseKeys.
+func Parse(
+	text []byte, zones codecs.ZoneRules, steps []Step, others Others, tables SourceTables, keys04 bool,
+) (*Query, Problems) {
 	doc, report := readDocument(text)
 	if doc.root == nil || report.RefuseWrappedSQL(doc.root) {
 		return nil, report.problems
@@ -34,6 +37,7 @@ func Parse(text []byte, zones codecs.ZoneRules, steps []Step, others Others, tab
 		report.Invalid(doc.root, "a query spec is a JSON object, not %s", Article(doc.root.Kind))
 		return nil, report.problems
 	}
+	doc.keys04 = keys04
 	rules := codecs.ZoneRules{}
 	maps.Copy(rules, zones)
 	q := &Query{doc: doc, At: doc.root, Zones: rules}

@@ -15,7 +15,7 @@ import (
 func parse(text string) (*Query, Problems) {
 	return Parse([]byte(text), nil, []Step{{
 		Member: Member{Name: "filter"}, Read: func(r *Reader, _ *Query, n *Node) any { return r.Filter(n) },
-	}}, nil, nil)
+	}}, nil, nil, false)
 }
 
 func filterOf(q *Query) *Filter {

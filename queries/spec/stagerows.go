@@ -19,6 +19,8 @@ type StageRows struct {
 	// Key tells apart the rows of a table, or the final rows of groups. Its fields have the names that a reader uses, and
 	// are in the order of Query.Identity. Rows of windows have window_start after these.
 	Key []Field
+	// FalseKeys are the members that release 0.4 takes for parts of Key, although they have other values.
+	FalseKeys []string
 
 	nullableKey bool // all fields of Key may be null in a row, or it has none
 	paths       int  // the most ways on which a record reaches the stage through unions
@@ -78,7 +80,9 @@ func (q *Query) outside(f Field) Field {
 		steps := f.Path.Steps()
 		replaced := len(steps) > 0 && q.Window == nil &&
 			slices.ContainsFunc(q.Added, func(a Field) bool { return a.Text == steps[0].Member })
-		if !replaced && (f.Expr == "" || f.Expr == "key()" || q.Join != nil || q.Sources[0].From != nil) {
+		taken := slices.ContainsFunc(q.Key, func(other Field) bool { return other.Hidden && other.Path.Equal(f.Path) })
+		if !replaced && (f.Expr == "" || f.Expr == "key()" || q.Join != nil || q.Sources[0].From != nil) &&
+			(!taken || q.mistakes(f.Text)) {
 			return f
 		}
 	}
@@ -89,7 +93,7 @@ func (q *Query) outside(f Field) Field {
 	for _, s := range q.Select {
 		path, err := expr.ParsePath(s.Expr)
 		is := func(f Field) bool { return s.Expr == f.Text || f.Expr == "" && err == nil && path.Equal(f.Path) }
-		if slices.ContainsFunc(spellings, is) {
+		if slices.ContainsFunc(spellings, is) && (q.copies(s.Expr, f) || q.mistakes(s.Name)) {
 			return memberField(s.Name)
 		}
 	}
@@ -102,6 +106,36 @@ func (q *Query) outside(f Field) Field {
 		name = "(" + name + ")"
 	}
 	return hiddenField(name)
+}
+
+// mistakes notes a false key, and reports whether it is used.
+func (q *Query) mistakes(member string) bool {
+	q.FalseKeys = append(q.FalseKeys, member)
+	return q.doc.keys04
+}
+
+// copies reports whether an expression of "select" that is spelled like a field of the key has its values.
+func (q *Query) copies(text string, f Field) bool {
+	var fields expr.Fields
+	e, err := expr.Parse(text, &fields)
+	if err != nil || q.Window != nil {
+		return true
+	}
+	for _, path := range fields.Paths {
+		steps := path.Steps()
+		if len(steps) > 0 && slices.ContainsFunc(q.Added, func(a Field) bool { return a.Text == steps[0].Member }) {
+			return false
+		}
+	}
+	if f.Expr != "" {
+		return true
+	}
+	path := e.Field()
+	if steps := path.Steps(); q.FiltersLeft() && len(steps) > 0 && steps[0].Member == "left" {
+		path = codecs.NewPath(steps[1:]...)
+	}
+	_, is := e.IsField()
+	return is && path.Equal(f.Path)
 }
 
 func memberField(name string) Field {

@@ -1,0 +1,43 @@
+package queries
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"leat/queries/catalogue"
+	"leat/queries/querytest"
+)
+
+// TestRebuildCorrectsFalseKey: a stored query keeps the key of release 0.4 until it is rebuilt with the same spec.
+func TestRebuildCorrectsFalseKey(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const text = `{"name":"q","source":{"query":"s"},"select":{"x":"(id)"},` +
+			`"with":{"s":{"source":{"topic":"in","table":{"key":"id"}},"select":{"id":"group"}}}}`
+		m := startManager(t, querytest.Bus(t, nil), "one")
+		defer m.stop()
+		m.storeSpec(catalogue.CurrentRelease, text)
+		check := func(key string, warned bool) {
+			t.Helper()
+			q, err := m.catalogue.Find("q")
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, err := m.Manager.status(newest(q), false)
+			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), "edit q --rebuild") != warned {
+				t.Errorf("warnings %q, error %v", s.Warnings, err)
+			}
+			if w, _, err := m.describe(t.Context(), newest(q)); err != nil || w.Key[0].Name != key {
+				t.Errorf("results %+v, want the key %s, error %v", w, key, err)
+			}
+		}
+		check("x", true)
+		for _, want := range []bool{false, true} {
+			if _, _, existing, err := m.Rebuild(t.Context(), []byte(text)); err != nil || existing != want {
+				t.Fatalf("existing %t, error %v", existing, err)
+			}
+		}
+		check("(id)", false)
+	})
+}
