@@ -21,6 +21,8 @@ type GraphOutcome struct {
 	In      int64 // records of all sources
 	Extra   int64 // rows that "unnest" has added
 	Largest int   // number of rows of the largest stage or join
+
+	stages map[*Stage]flow // the rows of each stage
 }
 
 // Letter is a dead letter.
@@ -103,6 +105,7 @@ func (g *Graph) Evaluate(appendMs int64) *GraphOutcome {
 		e.stages[s] = last
 		e.out.Largest = max(e.out.Largest, len(last.rows))
 	}
+	e.out.stages = e.stages
 	e.out.Rows = make([][]string, last.lanes)
 	for _, r := range last.rows {
 		e.out.Rows[r.lane] = append(e.out.Rows[r.lane], string(r.record.in.raw))

@@ -366,6 +366,9 @@ func (g *graphGenerator) tableSteps(s *Stage, columns []column) []column {
 		g.addUnnest(in)
 		columns = in.columns()
 	}
+	if s.Filter == nil && s.Join == nil && g.chance(0.3) {
+		columns = g.lookUp(s, columns)
+	}
 	switch {
 	case s.Filter != nil:
 	case g.chance(0.1):
@@ -380,7 +383,35 @@ func (g *graphGenerator) tableSteps(s *Stage, columns []column) []column {
 	if g.chance(0.15) {
 		return g.rank(s, columns)
 	}
+	if s.Lookups != nil && !grouped {
+		return g.selection(s, columns, true)
+	}
 	return g.output(s, columns, true)
+}
+
+// graphValues are the contents of the namespace that graphs look up. Several keys have the same value.
+var graphValues = map[string]string{"r0": `"r0"`, "r1": `"r0"`, "r2": `"r2"`, "r3": `"r0"`, "r4": `"r2"`, "k0": `"r0"`,
+	"k1": `"r0"`}
+
+const graphNamespace = "names"
+
+// lookUp gives a stage a lookup, and returns the columns after it. The value usually replaces the member by which it is
+// looked up, which is often a part of the key. The caller has to add "select" or groups.
+func (g *graphGenerator) lookUp(s *Stage, columns []column) []column {
+	keys := slices.DeleteFunc(ofClass(columns, idClass, textClass), func(c column) bool {
+		return strings.Contains(c.Text, ".")
+	})
+	if len(keys) == 0 {
+		return columns
+	}
+	key := pick(g, keys...)
+	if i := slices.IndexFunc(keys, func(c column) bool { return c.Text == "id" }); i >= 0 && g.chance(0.6) {
+		key = keys[i]
+	}
+	as := pick(g, key.Text, key.Text, key.Text, g.newName("found"))
+	s.Lookups = []*Lookup{{KV: graphNamespace, As: as, Key: key.Expr, Left: g.chance(0.5)}}
+	columns = slices.DeleteFunc(slices.Clone(columns), func(c column) bool { return c.Text == as })
+	return append(columns, column{Expr: field(as), class: idClass})
 }
 
 // fill writes the logs of the topics that a graph reads.

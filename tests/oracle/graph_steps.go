@@ -26,6 +26,9 @@ func (e *graphEvaluation) stage(s *Stage) flow {
 	case s.Join != nil:
 		f = at.joins(inputs)
 	}
+	if s.Lookups != nil {
+		f.rows = at.lookUp(f.rows)
+	}
 	if s.Lag != nil {
 		f.rows = at.lag(f)
 	}
@@ -113,6 +116,19 @@ func (at steps) computable(all []flowRow, exprs []*Expr, operator string) (rows 
 			rows = append(rows, r)
 		} else {
 			at.dead(r, operator)
+		}
+	}
+	return rows
+}
+
+func (at steps) lookUp(all []flowRow) (rows []flowRow) {
+	values := &evaluation{q: &at.s.Query, c: &Case{Held: graphValues}}
+	for _, r := range all {
+		record, keep, err := values.lookedUp(r.record)
+		if r.record = record; err != nil {
+			at.dead(r, "lookup")
+		} else if keep {
+			rows = append(rows, r)
 		}
 	}
 	return rows

@@ -121,6 +121,9 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 		return fmt.Errorf("%w: %w", errRefused, err)
 	}
 	e.plan = compiled
+	for key, value := range graphValues {
+		e.held.Put(graphNamespace, key, value)
+	}
 	e.Interfere(e.judge())
 	feed := e.newFeed()
 	written := 0
@@ -139,8 +142,12 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 		if written = len(got.keys); err != nil {
 			return fmt.Errorf("after round %d: %w", n, err)
 		}
+		if err := areUniqueKeys(g, want); err != nil {
+			return fmt.Errorf("after round %d: %w", n, err)
+		}
 		if n == len(g.Rounds)-1 {
 			tally.add(e, want, got)
+			return e.checkReader(ctx, g, want, got)
 		}
 	}
 	return nil
