@@ -1,0 +1,127 @@
+package plan
+
+import (
+	"bufio"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"strings"
+	"testing"
+
+	"leat/log/bus"
+	"leat/queries/spec"
+)
+
+// pinnedQuery is a line of testdata/pinned.ndjson.gz: an example, a query that a release has stored, or a graph of the
+// oracle. Its members are named as in the catalogue.
+type pinnedQuery struct {
+	Spec          json.RawMessage   `json:"spec"`
+	Release       string            `json:"release"` // "" for a new query
+	Reads         spec.Pinned       `json:"reads"`
+	Tables        spec.PinnedTables `json:"tables"`
+	Columns       []string          `json:"columns"`
+	PushesFilters bool              `json:"pushes_filters"`
+	Beside03      bool              `json:"beside_03"`
+}
+
+// TestPinnedPlans fails if the planner gives a query other operators, state numbers, stored columns, keys or messages.
+// Stored queries depend on all but the messages. testdata/pinned.txt has a checksum for each query. To see what has
+// changed, run the test with -v at both commits and compare the output. LEAT_UPDATE=1 writes the checksums.
+func TestPinnedPlans(t *testing.T) {
+	t.Parallel()
+	const sums = "testdata/pinned.txt"
+	text, err := os.ReadFile(sums)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, queries := strings.Fields(string(text)), readPinned(t)
+	var got []string
+	for i, q := range queries {
+		description := q.describe(t.Context())
+		if testing.Verbose() {
+			t.Logf("%s\n%s", q.Spec, description)
+		}
+		got = append(got, fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(description))))
+		if os.Getenv("LEAT_UPDATE") == "" && (len(want) != len(queries) || got[i] != want[i]) {
+			t.Fatalf("query %d has another plan: %s\n%s", i+1, q.Spec, description)
+		}
+	}
+	if os.Getenv("LEAT_UPDATE") != "" {
+		if err := os.WriteFile(sums, []byte(strings.Join(got, "\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func readPinned(t *testing.T) (queries []pinnedQuery) {
+	t.Helper()
+	file, err := os.Open("testdata/pinned.ndjson.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	lines, err := gzip.NewReader(bufio.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for d := json.NewDecoder(lines); d.More(); {
+		var q pinnedQuery
+		if err := d.Decode(&q); err != nil {
+			t.Fatal(err)
+		}
+		queries = append(queries, q)
+	}
+	return queries
+}
+
+// describe returns all that is pinned of a query.
+func (q *pinnedQuery) describe(ctx context.Context) string {
+	n := Names{Topics: everyTopic{}, Others: q.Reads, Tables: q.Tables, Columns: q.Columns, Beside03: q.Beside03}
+	if q.Release != "" {
+		n.Existing, n.Keys, n.KeepsFilters, n.StrictSessions = true, Keys04, !q.PushesFilters, q.Release == "0.2"
+		n.Dialect = map[string]Dialect{"0.2": Dialect02, "0.3": Dialect03}[q.Release]
+	}
+	p, warnings, problems := n.Compile(ctx, q.Spec)
+	if p == nil {
+		return "refused: " + problems.String()
+	}
+	partitions := make([]Partitions, len(p.Sources))
+	for i := range partitions {
+		partitions[i] = Partitions{Count: 1, Began: 1}
+	}
+	built, err := p.Build(partitions, nil)
+	if err != nil {
+		return err.Error()
+	}
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s\n%s\nstate numbers %v\nwarnings %q\n", p, built.Graph, built.Graph.StateNumbers(), warnings)
+	for _, s := range p.stages {
+		fmt.Fprintf(&b, "stage %s: stores %q, identity %v, retractions have %v\n", s.bound.Spec.Name, s.bound.stored(),
+			s.bound.identity, s.Fixed)
+	}
+	last, w := p.last().bound.Spec, p.AsWriter()
+	fmt.Fprintf(&b, "results: key %v, members %q, table %t, partitioned %t, one row %t\nview %t", w.Key, w.Members, w.Table,
+		w.Partitioned, w.OneRow, last.HasView())
+	for _, f := range last.Identity() {
+		fmt.Fprintf(&b, " %q", f.Text)
+	}
+	for i := range p.Sinks {
+		s := &p.Sinks[i]
+		fmt.Fprintf(&b, "\nsink: all keys %t, unique %t, changes %t, retracts %t, follows %t", s.AllKeys, s.Unique, s.Changes,
+			s.Withdraws, s.Follow)
+		if id := s.Identity; id != nil {
+			fmt.Fprintf(&b, ", identity %v %t %q", id.Paths, id.Partial, id.InDeletions)
+		}
+	}
+	return b.String()
+}
+
+// everyTopic has a topic of each name.
+type everyTopic struct{ specTopics }
+
+func (everyTopic) Topic(name string) (bus.Topic, bool) {
+	return bus.Topic{Name: name, Partitions: 4}, true
+}
