@@ -35,7 +35,7 @@ func (m Mover) Logs() (all [][]string) {
 func movedLogs(q *catalogue.Query) (topics []string) {
 	for _, v := range q.Versions() {
 		topics = append(append(topics, output.Topics(v.ID)...), output.Keyed.Topic(v.ID))
-		if v.Parsed == nil || v.Parsed.HasView() {
+		if v.Parsed == nil || v.Parsed.Rows.HasView() {
 			topics = append(topics, output.View.Topic(v.ID))
 		}
 	}

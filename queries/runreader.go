@@ -130,7 +130,7 @@ func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 			return err
 		}
 	}
-	if q.Reads != nil && q.Parsed.Tables() && s.Checkpoint.Generation == 0 && s.State == stateRunning {
+	if q.Reads != nil && q.Parsed.Rows.OverTables() && s.Checkpoint.Generation == 0 && s.State == stateRunning {
 		s.CatchingUp = &engine.CatchUp{} // see openSources
 	}
 	for i := range q.Reads {

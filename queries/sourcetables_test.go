@@ -219,7 +219,7 @@ func TestKeysOfASource(t *testing.T) {
 		// A Postgres sink takes its primary key from the identity of the rows.
 		q, err := s.catalogue.Find("q")
 		s.check(err)
-		if key := q.Parsed.Identity(); len(key) != 1 || key[0].Text != "id" {
+		if key := q.Parsed.Identity(); len(key) != 1 || key[0].Name != "id" {
 			t.Errorf("the rows are told apart by %+v", key)
 		}
 	})

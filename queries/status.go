@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/results"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -203,8 +204,9 @@ func (m *Manager) List(ctx context.Context) []Status {
 func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: stateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
-		Table: q.Parsed != nil && q.Parsed.Tables(), Changes: q.Parsed != nil && q.Parsed.Changes && !q.Parsed.OnlyAdds(),
-		Text: q.Text,
+		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
+		Changes: q.Parsed != nil && q.Parsed.Rows.Changes != relation.AppendOnly,
+		Text:    q.Text,
 	}
 	if q.Unreadable == nil {
 		s.Touched = touched(q)

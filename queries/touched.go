@@ -32,7 +32,7 @@ type anyQuery struct{}
 func (anyQuery) Writer(name, _ string) (*spec.Writer, error) { return &spec.Writer{Name: name}, nil }
 func (anyQuery) Names() []string                             { return nil }
 
-func touchedBy(q *spec.Query) (t Touched) {
+func touchedBy(q *plan.Query) (t Touched) {
 	if q == nil {
 		return t
 	}

@@ -17,7 +17,7 @@ import (
 type Query struct {
 	Entry
 	Revision uint64 // the version of the document, which changes with every write
-	Parsed   *spec.Query
+	Parsed   *plan.Query
 	Sinks    []sink.Sink
 	// Unreadable is the error of a stored spec that can no longer be parsed. Parsed and Sinks are nil then.
 	Unreadable error

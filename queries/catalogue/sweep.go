@@ -6,6 +6,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -35,7 +36,7 @@ func (q *Query) KeyedSink() *sink.Sink {
 // Sweeps reports whether the view of a version defines the keys of its sink. It does not if the version begins at the
 // end of a source, because it then continues the earlier results and does not replace them.
 func (q *Query) Sweeps() bool {
-	return q.KeyedSink() != nil && q.Parsed.HasView() &&
+	return q.KeyedSink() != nil && q.Parsed.Rows.HasView() &&
 		!slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest })
 }
 
@@ -69,7 +70,8 @@ func (q *Query) AwaitsSweep(id string) bool {
 // HasHistory reports whether results stay valid when their records are gone, as those of windows do. Otherwise the
 // results describe the present state, as those of a table do.
 func (q *Query) HasHistory() bool {
-	return q.Parsed.OnlyAdds() || !q.Parsed.Tables() && !(q.Parsed.Running() && q.Parsed.Changes)
+	rows := q.Parsed.Rows
+	return rows.Changes == relation.AppendOnly || rows.Windowed
 }
 
 // KeyOwner returns sink.Config.Owner. It differs from that of a deleted query with the same name.

@@ -21,6 +21,12 @@ var aggregateNames = func() (names []string) {
 // AggregateNames are the names of all aggregate functions.
 func AggregateNames() []string { return aggregateNames }
 
+// AggregateFunction returns the aggregate function with a name, nil if there is none.
+func AggregateFunction(name string) *aggregates.Function { return aggregates.Named(name) }
+
+// SecondArgumentNames returns the names that the second arguments of aggregate functions have.
+func SecondArgumentNames() []string { return aggregates.SecondNames() }
+
 // IsFunction reports whether a name is that of a function in expressions.
 func IsFunction(name string) bool { return functions.Named(functionIgnoringCase(name)) != nil }
 

@@ -65,7 +65,7 @@ const MaxPartitions = 256
 // parse parses a spec as far as possible. Its problems are reported when it is compiled.
 func parse(text []byte) *spec.Query {
 	if q, _ := plan.Parse(text, nil); q != nil {
-		return q
+		return q.Query
 	}
 	return &spec.Query{}
 }

@@ -21,7 +21,7 @@ type Topics interface {
 
 // bound is a stage of a spec with its names resolved and its expressions checked. It is immutable.
 type bound struct {
-	Spec     *spec.Query
+	Spec     *Query
 	Warnings spec.Warnings
 	notices  spec.Warnings // see Plan.Notices
 
@@ -41,12 +41,12 @@ type bound struct {
 	dialect    Dialect
 	selects    []Output
 	ranked     *rankedRows // nil without "top"
-	output     *relation   // nil for the last stage
+	output     *stageRows  // nil for the last stage
 	with       []Output    // members that whole records gain
 	sinks      []sink.Sink
 	sinkRows   codecs.RowFormat   // writes the rows for the sink of the results; nil = they are JSON
 	row        *codecs.Type       // type of the output rows
-	identity   []int              // columns that tell rows over tables apart, nil with groups; see spec.Query.Identity
+	identity   []int              // columns that tell rows over tables apart, nil with groups; see Query.Identity
 	whole      int                // column of the whole record, -1 if it is not needed
 	keyKinds   []expr.Kinds       // of keys
 	order      []string           // see Plan.Order
@@ -64,10 +64,10 @@ const (
 // bind resolves the names in a spec and checks its expressions. It returns the stages in the order of
 // spec.Query.AllStages. It also finds further problems in a spec that has some already. The result is nil if there are
 // problems or no source.
-func bind(ctx context.Context, q *spec.Query, names Names) (all []*bound, _ spec.Problems) {
+func bind(ctx context.Context, q *Query, names Names) (all []*bound, _ spec.Problems) {
 	var binders []*binder
-	report, zones, outputs, topics := q.Reporter(), maps.Clone(q.Zones), map[*spec.Query]*relation{}, 0
-	for _, stage := range q.AllStages() {
+	report, zones, outputs, topics := q.Reporter(), maps.Clone(q.Zones), map[*Query]*stageRows{}, 0
+	for _, stage := range q.stages {
 		b := newBinder(q, stage, report, names)
 		b.bound.zones = zones
 		for i := range stage.Sources {
@@ -118,7 +118,7 @@ func bind(ctx context.Context, q *spec.Query, names Names) (all []*bound, _ spec
 }
 
 // newBinder returns the binder for a stage of a query.
-func newBinder(query, q *spec.Query, report *spec.Reporter, names Names) *binder {
+func newBinder(query, q *Query, report *spec.Reporter, names Names) *binder {
 	b := &binder{
 		Reporter: report, query: query, spec: q, exists: names.Existing,
 		bound: &bound{
@@ -162,8 +162,8 @@ func (b *binder) readTopic(ctx context.Context, names Names, i int) {
 // binder resolves the names in one stage.
 type binder struct {
 	*spec.Reporter
-	query   *spec.Query // the whole
-	spec    *spec.Query
+	query   *Query // the whole
+	spec    *Query
 	bound   *bound
 	exists  bool // see Names.Existing
 	sources []expr.Fields
@@ -241,9 +241,9 @@ func (b *binder) warn(ctx context.Context, n Names) {
 		b.bound.Warnings = append(b.bound.Warnings, `"idle_advance" has no effect unless `+all+` have it`)
 	}
 	b.warnWatermarks(ctx, n)
-	if w := b.spec.Window; b.spec == b.query && b.spec.Running() && !b.spec.Changes && !b.spec.Topics()[0].UntilEnd {
+	if q := b.spec; q == b.query && q.Running() && !q.Rows.IsTable() && !q.Topics()[0].UntilEnd {
 		text := `without "ttl" no group ends, so no row is written; ` + changesToSee
-		if w.TTLMs > 0 {
+		if w := q.Window; w.TTLMs > 0 {
 			text = fmt.Sprintf("a group is written only when it has had no record for %s; %s",
 				spec.FormatDuration(w.TTLMs), changesToSee)
 		}

@@ -13,17 +13,18 @@ import (
 	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
 // SinksOf returns the sinks of a query, and the problems with them.
-func SinksOf(q *spec.Query, d Dialect) ([]sink.Sink, spec.Problems) {
+func SinksOf(q *Query, d Dialect) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
 	return sinksOf(q, d, r), r.Problems()
 }
 
-func sinksOf(q *spec.Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
+func sinksOf(q *Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 	taken := map[string]bool{}
 	for _, s := range q.Topics() {
 		taken[s.Topic] = true
@@ -36,11 +37,12 @@ func sinksOf(q *spec.Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 			r.Invalid(at.Member("topic"), "topic %q is read or written by this query already", to.Topic)
 		}
 		taken[to.Topic] = true
-		s := sink.Sink{Log: of, Target: to, Members: OutputMembers(q)}
-		s.Follow = to.Topic != "" && (of != output.Results || q.Window == nil && q.Join == nil && !q.Tables() &&
-			q.Stages == nil && q.Top == nil)
-		s.AllKeys, s.Unique = of == output.Results && q.HasView(), of == output.Results && q.Tables() && !q.OnlyAdds()
-		s.Changes, s.Withdraws = of == output.Results && q.Changes && !q.OnlyAdds(), of == output.Results && q.Withdraws()
+		s := sink.Sink{Log: of, Target: to, Members: q.Rows.Members}
+		s.Follow = to.Topic != "" && (of != output.Results || q.followsPartitions())
+		if rows := q.Rows; of == output.Results {
+			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
+			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
+		}
 		bindKey(q, d, &s, r)
 		checkNeeds(&s, r)
 		sinks = append(sinks, s)
@@ -69,7 +71,7 @@ func checkNeeds(s *sink.Sink, r *spec.Reader) {
 }
 
 // bindKey resolves the key of the rows.
-func bindKey(q *spec.Query, d Dialect, s *sink.Sink, r *spec.Reader) {
+func bindKey(q *Query, d Dialect, s *sink.Sink, r *spec.Reader) {
 	row := &outputScope{Fields: expr.Fields{Release: d.release()}, members: s.Members}
 	topics := q.Topics()
 	if len(topics) == 1 {
@@ -132,29 +134,9 @@ func (s *outputScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err er
 	return s.Fields.Field(path)
 }
 
-// OutputMembers returns the members of the output rows, nil if the output consists of whole records.
-func OutputMembers(q *spec.Query) []string {
-	var members []string
-	switch {
-	case q.Writer() != nil:
-		members = slices.Clone(q.Writer().Members)
-	case q.Select != nil:
-		for _, s := range q.Select {
-			members = append(members, s.Name)
-		}
-	case q.Window != nil:
-		members = groupedNames(q)
-	case q.Join != nil && !q.FiltersLeft():
-		members = joinedMembers(q)
-	case len(q.Sources) > 0:
-		members = membersOfStages(&q.Sources[0])
-		for _, m := range q.Added {
-			if members != nil && !slices.Contains(members, m.Text) {
-				members = append(members, m.Text)
-			}
-		}
-	}
-	return members
+// followsPartitions reports whether each result row comes from one partition of the only source.
+func (q *Query) followsPartitions() bool {
+	return !q.Rows.HasView() && !q.Rows.OverTables() && q.Join == nil && q.Stages == nil && q.Top == nil
 }
 
 // sinks checks the sinks of the query. Missing topics are created later.

@@ -10,6 +10,7 @@ import (
 	"leat/operators"
 	"leat/operators/joins"
 	"leat/operators/tables"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -127,7 +128,7 @@ func (b *building) begin(s *stage) {
 			}
 			b.Graph.Shift(from.index, b.behind-first)
 			first += own.Count
-		case s.bound.Spec.Sources[i].Partitioned():
+		case s.bound.Spec.inputs[i].rows.Order == relation.Partitioned:
 			own, _ = unite(b.entries(from))
 		}
 		b.lanes, b.behind = append(b.lanes, own), b.behind+own.Count

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"leat/operators/distinct"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -20,6 +21,7 @@ var distinctKind = kind{
 		Waits:      true,
 		Unchanging: `a table has one row of each key, which "table": {"key": …} may name`,
 	},
+	lower: func(q *Query, _ any) { q.apply(relation.Distinct{}) },
 	bind: func(b *binder, read any) {
 		q, _ := read.(*spec.Distinct)
 		if q == nil {

@@ -72,16 +72,16 @@ func sameColumns(old, next *stage) bool { return slices.Equal(old.bound.stored()
 // may store other ones, because it passes on only what later stages use.
 func storeAlike(old, next *stage) bool {
 	for i := range old.Sources {
-		q := &old.bound.Spec.Sources[i]
+		in := &old.bound.Spec.inputs[i]
 		if i >= len(next.Sources) || !convertAlike(old.Sources[i], next.Sources[i]) {
 			return false
 		}
-		stores := q.Table != nil || q.Merges()
+		stores := in.rows.OverTables() || in.read.Merges()
 		if stores && !slices.EqualFunc(old.Sources[i].Paths, next.Sources[i].Paths, codecs.Path.Equal) {
 			return false
 		}
 		// Which part of a filter is tested before a join depends on the types that earlier stages give their members.
-		if q.Table != nil && q.From != nil && !slices.Equal(old.steps[i].text(old), next.steps[i].text(next)) {
+		if in.rows.OverTables() && in.from != nil && !slices.Equal(old.steps[i].text(old), next.steps[i].text(next)) {
 			return false
 		}
 	}

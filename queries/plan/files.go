@@ -12,7 +12,7 @@ import (
 
 // rowIdentity returns how a reader of the output rows can tell them apart. The rows change.
 func (b *binder) rowIdentity() *sink.Identity {
-	id, members := &sink.Identity{}, OutputMembers(b.spec)
+	id, members := &sink.Identity{}, b.spec.Rows.Members
 	whole := members == nil || b.bound.wholePairs()
 	find := func(is func(name string) bool) {
 		if at := slices.IndexFunc(members, is); at >= 0 {
@@ -21,17 +21,17 @@ func (b *binder) rowIdentity() *sink.Identity {
 			id.Partial = true
 		}
 	}
-	if b.spec.Window != nil && !b.spec.Running() {
+	if b.spec.Rows.Windowed {
 		find(b.bound.isWindowBound)
 	}
 	for _, part := range b.neededParts() {
-		switch field := b.spec.Identity()[part]; {
+		switch c := b.spec.Identity()[part]; {
 		case !whole:
 			find(func(name string) bool { return b.bound.names(memberField(name), part) })
-		case field.Expr != "" || field.Hidden || expr.IsMeta(field.Path) || b.bound.replaces(field):
+		case c.Hidden || expr.IsMeta(c.Path) || !b.spec.passesOn(c):
 			id.Partial = true
 		default:
-			id.Paths = append(id.Paths, field.Path)
+			id.Paths = append(id.Paths, c.Path)
 		}
 	}
 	if !whole {

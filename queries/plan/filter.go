@@ -16,6 +16,10 @@ var filterKind = kind{
 		},
 		Read: func(r *spec.Reader, _ *spec.Query, n *spec.Node) any { return r.Filter(n) },
 	},
+	lower: func(q *Query, read any) {
+		f, _ := read.(*spec.Filter)
+		q.apply(filterOp(f, q.Rows.OverTables(), len(q.Sources) > 0 && q.Sources[0].Rolling))
+	},
 	bind: func(b *binder, read any) {
 		if f, _ := read.(*spec.Filter); f != nil {
 			if s := b.filterStep(f, ofStage); s != nil {

@@ -11,6 +11,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -178,7 +179,7 @@ func (b *binder) formatFor(
 			types = []*codecs.Type{unknown, row}
 		}
 		for i := range types {
-			if b.spec.Withdraws() && s.Key == nil {
+			if b.spec.Rows.Changes == relation.Retract && s.Key == nil {
 				types[i] = withdrawable(types[i])
 			}
 		}

@@ -149,7 +149,7 @@ func (b *binder) aggregate(a *spec.Aggregate) {
 	if err := bound.Check(); err != nil {
 		b.Invalid(a.At, "%v", err)
 	}
-	if b.spec.Tables() {
+	if b.spec.Rows.OverTables() {
 		b.followsTables(a.At, bound.Fn)
 	}
 	if notice := bound.Notice(); notice != "" {

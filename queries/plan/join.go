@@ -85,18 +85,6 @@ func sideText(side, text string, isExpr bool) string {
 	return side + "." + text
 }
 
-// joinedMembers returns the members of a whole joined row.
-func joinedMembers(q *spec.Query) []string {
-	members := slices.DeleteFunc(q.VisibleSides(), func(name string) bool { return name == "" })
-	if q.TumblingJoin() {
-		members = append(members, windowStart, windowEnd)
-	}
-	for _, m := range q.Added {
-		members = append(members, m.Text)
-	}
-	return members
-}
-
 func (j *joinStep) settle(place func(int) int) {
 	j.filter = j.filter.WithColumns(place)
 	placeAll(j.computed, place)

@@ -39,7 +39,7 @@ func (b *binder) joinedRows(sources int) *joinedScope {
 			s.hidden[side] = ""
 		}
 	}
-	if s.plain && !slices.Contains(membersOfStages(&q.Sources[0]), windowStart) {
+	if s.plain && !slices.Contains(q.inputs[0].rows.Members, windowStart) {
 		for j := q.Join; j != nil; j = j.Next {
 			s.windows = s.windows || j.TumblingMs > 0
 		}
@@ -67,7 +67,7 @@ func (s *joinedScope) beLeftRows() { s.bare = true }
 // That holds if the stage is the part of a spec before its filter with now(). A member "left" of the rows comes first.
 func (b *binder) continuesJoin() bool {
 	isLeft := func(member string) bool { return member == "left" || strings.HasPrefix(member, "left.") }
-	return b.spec.Implicit && b.spec.Top == nil && !slices.ContainsFunc(membersOfStages(&b.spec.Sources[0]), isLeft)
+	return b.spec.Implicit && b.spec.Top == nil && !slices.ContainsFunc(b.spec.inputs[0].rows.Members, isLeft)
 }
 
 // records returns the Scope in which the empty path is the whole record, for a query that passes records on.

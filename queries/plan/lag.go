@@ -1,12 +1,14 @@
 package plan
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"leat/codecs"
 	"leat/operators/lag"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -28,6 +30,13 @@ var lagKind = kind{
 		Read:       func(r *spec.Reader, q *spec.Query, n *spec.Node) any { return readLag(r, q, n) },
 		Waits:      true,
 		Unchanging: `it keeps no row that was replaced; without "table" the source is a stream of all of them`,
+	},
+	lower: func(q *Query, read any) {
+		var op relation.Lag
+		for _, v := range cmp.Or(read.(*lagMember), &lagMember{}).values {
+			op.Values = append(op.Values, relation.NewColumn(v.Name))
+		}
+		q.apply(op)
 	},
 	bind: func(b *binder, read any) {
 		if m, _ := read.(*lagMember); m != nil {

@@ -13,6 +13,7 @@ import (
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -81,6 +82,11 @@ var lookupKind = kind{
 			},
 		},
 		Read: func(r *spec.Reader, q *spec.Query, n *spec.Node) any { return readLookups(r, q, n) },
+	},
+	lower: func(q *Query, read any) {
+		for _, l := range read.([]lookup) {
+			q.apply(relation.Lookup{As: relation.NewColumn(l.as)})
+		}
 	},
 	bind: func(b *binder, read any) {
 		list, _ := read.([]lookup)
@@ -166,7 +172,7 @@ func readLookup(r *spec.Reader, n *spec.Node) (l lookup, ok bool) {
 func (b *binder) lookup(l *lookup, number int) {
 	bound := &Lookup{KV: l.kv, As: l.as, Left: l.left, number: number}
 	b.bound.steps = append(b.bound.steps, bound)
-	if b.spec.Tables() {
+	if b.spec.Rows.OverTables() {
 		bound.identity = b.identity()
 	}
 	if l.key != "" {

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/operators"
+	"leat/queries/relation"
 )
 
 // maxAdvisedMembers limits the members that a warning lists for "select".
@@ -16,7 +17,7 @@ const maxAdvisedMembers = 40
 // otherwise "". Only whole rows can have one, because that name is refused for the members that a spec defines.
 func (p *Plan) MarkerWarning() string {
 	last := p.last().bound
-	if !last.Spec.Withdraws() || columnOf(p.Row, operators.WithdrawnMember) == nil {
+	if last.Spec.Rows.Changes != relation.Retract || columnOf(p.Row, operators.WithdrawnMember) == nil {
 		return ""
 	}
 	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+

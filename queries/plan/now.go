@@ -6,6 +6,7 @@ import (
 	"leat/codecs"
 	"leat/operators/timed"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -17,9 +18,9 @@ const ofStage = -1
 
 // filterStep returns the step of a filter of the stage or of a source; nil for an empty list and after a problem.
 func (b *binder) filterStep(f *spec.Filter, source int) step {
-	names, changes := b.rows, b.spec.Tables()
+	names, changes := b.rows, b.spec.Rows.OverTables()
 	if source != ofStage {
-		names, changes = &b.sources[source], b.spec.Sources[source].Table != nil
+		names, changes = &b.sources[source], b.spec.inputs[source].rows.OverTables()
 	}
 	if !f.Timing().Timed() {
 		if e := b.condition(f, names, "a filter"); e != nil {
@@ -41,23 +42,23 @@ func (b *binder) filterStep(f *spec.Filter, source int) step {
 	return nil
 }
 
-// rowNumber returns the columns of the entries for spec.RowNumber, if the source numbers their rows, and otherwise nil.
-// The filter of the source sets the values.
+// rowNumber returns the columns of the entries for relation.RowNumber, if the source numbers their rows, and otherwise
+// nil. The filter of the source sets the values.
 func (s *stageScope) rowNumber(path codecs.Path) (columns []int) {
-	if !s.numbered || !path.Equal(memberPath(spec.RowNumber)) {
+	if !s.numbered || !path.Equal(memberPath(relation.RowNumber)) {
 		return nil
 	}
 	for _, r := range s.entries {
-		columns = append(columns, r.pass(r.compute("row number", derived{name: spec.RowNumber})))
+		columns = append(columns, r.pass(r.compute("row number", derived{name: relation.RowNumber})))
 	}
 	return columns
 }
 
-// numbered reports whether the output rows are those of a stream that are told apart by spec.RowNumber alone. They
+// numbered reports whether the output rows are those of a stream that are told apart by relation.RowNumber alone. They
 // never change, so a withdrawal has all of their members.
 func (b *bound) numbered() bool {
 	identity := b.Spec.Identity()
-	return b.Spec.Window == nil && len(identity) == 1 && identity[0].Hidden && identity[0].Text == spec.RowNumber
+	return len(identity) == 1 && identity[0].Hidden && identity[0].Name == relation.RowNumber
 }
 
 // timedFilter is the step of a filter with now().

@@ -3,6 +3,8 @@ package plan
 import (
 	"strings"
 	"testing"
+
+	"leat/queries/relation"
 )
 
 // TestRefusedNow: each misuse of now() has one problem, which says what works.
@@ -54,8 +56,9 @@ func TestRowsAfterNow(t *testing.T) {
 		if len(problems) > 0 {
 			t.Fatalf("%s: %s", c.members, problems)
 		}
-		if q := p.last().bound.Spec; q.HasView() != c.view || q.Withdraws() != c.view || p.Needs04() != c.is04 {
-			t.Errorf("%s: view %v, withdraws %v, needs 0.4 %v", c.members, q.HasView(), q.Withdraws(), p.Needs04())
+		if rows := p.last().bound.Spec.Rows; rows.HasView() != c.view || (rows.Changes == relation.Retract) != c.view ||
+			p.Needs04() != c.is04 {
+			t.Errorf("%s: view %v, changes %v, needs 0.4 %v", c.members, rows.HasView(), rows.Changes, p.Needs04())
 		}
 	}
 }

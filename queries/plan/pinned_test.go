@@ -104,9 +104,9 @@ func (q *pinnedQuery) describe(ctx context.Context) string {
 	}
 	last, w := p.last().bound.Spec, p.AsWriter()
 	fmt.Fprintf(&b, "results: key %v, members %q, table %t, partitioned %t, one row %t\nview %t", w.Key, w.Members, w.Table,
-		w.Partitioned, w.OneRow, last.HasView())
+		w.Partitioned, w.OneRow, last.Rows.HasView())
 	for _, f := range last.Identity() {
-		fmt.Fprintf(&b, " %q", f.Text)
+		fmt.Fprintf(&b, " %q", f.Name)
 	}
 	for i := range p.Sinks {
 		s := &p.Sinks[i]

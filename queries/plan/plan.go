@@ -1,5 +1,6 @@
-// Package plan compiles a spec to a plan that a job can run. Names.Compile resolves topics, fields, formats and types,
-// reports all problems, and compiles expressions. Plan.Build creates the operators.
+// Package plan compiles a spec to a plan that a job can run. Names.Parse parses it and lowers it to a relational tree.
+// Names.Compile also resolves topics, fields, formats and types, reports all problems, and compiles expressions.
+// Plan.Build creates the operators.
 package plan
 
 import (
@@ -78,7 +79,8 @@ func newPlan(all []*bound) *Plan {
 	p := &Plan{
 		Name: q.Name, Window: q.Window, Row: last.row, Sinks: last.sinks, StopOnError: q.StopOnError,
 		MaxStateBytes: q.MaxStateBytes, MaxDiskBytes: q.MaxDiskBytes,
-		Changes: q.Changes, ChangesEveryMs: q.ChangesEveryMs, Tables: q.Tables(), Notices: slices.Clone(q.Warnings),
+		Changes: q.Rows.IsTable(), ChangesEveryMs: q.ChangesEveryMs, Tables: q.Rows.OverTables(),
+		Notices: slices.Clone(q.Warnings),
 	}
 	for _, b := range all {
 		p.stages = append(p.stages, newStage(b))
@@ -103,7 +105,7 @@ func newPlan(all []*bound) *Plan {
 func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, spec.Problems) {
 	q, problems := n.Parse(body)
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
-	if p != nil || q == nil || n.Keys != BestKeys || !HasFalseKeys(q) {
+	if p != nil || q == nil || n.Keys != BestKeys || KeyWarnings(q) == nil {
 		return p, warnings, problems
 	}
 	n.Keys = Keys04
@@ -115,7 +117,7 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 
 // compileParsed compiles the results of Names.Parse.
 func (n Names) compileParsed(
-	ctx context.Context, q *spec.Query, problems spec.Problems,
+	ctx context.Context, q *Query, problems spec.Problems,
 ) (*Plan, spec.Warnings, spec.Problems) {
 	switch {
 	case q == nil:
@@ -128,7 +130,7 @@ func (n Names) compileParsed(
 }
 
 // CompileSpec is like Compile, for a query that was parsed without problems.
-func (n Names) CompileSpec(ctx context.Context, q *spec.Query) (*Plan, spec.Warnings, spec.Problems) {
+func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings, spec.Problems) {
 	all, problems := bind(ctx, q, n)
 	if all == nil {
 		return nil, nil, problems

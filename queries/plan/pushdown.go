@@ -33,7 +33,7 @@ func (p *Plan) PushesFilters() bool {
 
 // pushFilter adds a pushedFilter to each source that can have one. It is called before the columns are settled.
 func (b *bound) pushFilter() {
-	if b.join == nil || !b.Spec.Tables() || b.dialect != CurrentDialect {
+	if b.join == nil || !b.Spec.Rows.OverTables() || b.dialect != CurrentDialect {
 		return
 	}
 	// A step between the joins and the filter, such as a lookup, could fail for a row that is dropped.

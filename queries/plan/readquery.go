@@ -73,13 +73,13 @@ func (s *Source) resultKeys() operators.ResultKeysConfig {
 		switch name := onlyMember(path); {
 		case name == wholeIdentity && w.Table:
 			c.Whole = column
-		case index(name) >= 0 && name != spec.RecordKey:
+		case index(name) >= 0 && name != recordKey:
 			c.Parts = append(c.Parts, operators.KeyPart{Column: column, Index: index(name)})
 		}
 	}
 	for i, m := range s.Meta {
 		if m.ReadsKeys() {
-			c.Parts = append(c.Parts, operators.KeyPart{Column: len(s.Paths) + i, Index: index(spec.RecordKey)})
+			c.Parts = append(c.Parts, operators.KeyPart{Column: len(s.Paths) + i, Index: index(recordKey)})
 		}
 	}
 	return c

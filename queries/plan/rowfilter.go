@@ -9,7 +9,6 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/expr"
-	"leat/queries/spec"
 )
 
 // RowCondition is a compiled condition on the output rows of a query.
@@ -22,9 +21,9 @@ type RowCondition struct {
 // RowFilter compiles a condition on the output rows of a query. With the plan of the query, values mean what they do in
 // a query that reads this one, and a time in milliseconds may also be compared with a written time. If p is nil, they
 // are plain JSON.
-func RowFilter(q *spec.Query, p *Plan, text string) (c RowCondition, err error) {
+func RowFilter(q *Query, p *Plan, text string) (c RowCondition, err error) {
 	var types *codecs.Type
-	row := &filterScope{outputScope: outputScope{Fields: expr.Fields{Rules: q.Zones}, members: OutputMembers(q)}}
+	row := &filterScope{outputScope: outputScope{Fields: expr.Fields{Rules: q.Zones}, members: q.Rows.Members}}
 	if topics := q.Topics(); len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone
 	}

@@ -22,7 +22,7 @@ func (b *binder) rowType() *codecs.Type {
 			add(s.Name, s.Expr.Type(b.columnTypes(b.spec.Window != nil)))
 		}
 	case b.spec.Window != nil:
-		for i, name := range OutputMembers(b.spec) {
+		for i, name := range b.spec.Rows.Members {
 			add(name, b.groupedType(i))
 		}
 	default:

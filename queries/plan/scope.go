@@ -9,7 +9,6 @@ import (
 	"leat/codecs"
 	"leat/internal/suggest"
 	"leat/queries/expr"
-	"leat/queries/spec"
 )
 
 // groupedScope is the Scope of grouped rows.
@@ -48,7 +47,7 @@ func (s *groupedScope) Around(path codecs.Path) (whole, below codecs.Path, ok bo
 }
 
 // groupedNames returns the columns of the grouped row.
-func groupedNames(q *spec.Query) (names []string) {
+func groupedNames(q *Query) (names []string) {
 	for _, field := range q.GroupBy {
 		names = append(names, field.Text)
 	}

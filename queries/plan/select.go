@@ -31,7 +31,7 @@ var selectKind = kind{
 		case b.spec.Window != nil:
 			scope = &groupedScope{bound: b.bound, rows: b.rows}
 		case b.spec != b.query: // the readers of a stage say what they need
-		case b.spec.Select == nil && OutputMembers(b.spec) != nil:
+		case b.spec.Select == nil && b.spec.Rows.Members != nil:
 			b.wholeRows()
 		case b.spec.Select == nil && len(b.sources) > 0:
 			b.wholeRecords()
@@ -45,12 +45,12 @@ var selectKind = kind{
 				b.bound.selects = append(b.bound.selects, Output{s.Name, t})
 			}
 		}
-		if b.spec.Tables() && b.spec.Window == nil {
+		if b.spec.Rows.OverTables() && b.spec.Window == nil {
 			b.bound.identity = b.identity()
 		}
 		var last step = &outputRows{b.bound}
 		if b.spec != b.query {
-			b.bound.output = newRelation(b, scope)
+			b.bound.output = newStageRows(b, scope)
 			last = &stageOutput{b.bound, b.bound.output}
 		}
 		b.bound.steps = append(b.bound.steps, last)
@@ -60,7 +60,7 @@ var selectKind = kind{
 
 // wholeRows makes a query return all members of its joined rows, or of the rows of the stages that it reads.
 func (b *binder) wholeRows() {
-	for _, name := range OutputMembers(b.spec) {
+	for _, name := range b.spec.Rows.Members {
 		t, err := expr.Field(b.rows, codecs.NewPath(codecs.Step{Member: name}))
 		if err != nil {
 			b.Invalid(cmp.Or(b.spec.At.Member("join"), b.spec.Sources[0].At), "%v", err)
@@ -73,7 +73,7 @@ func (b *binder) wholeRows() {
 // wholeRecords makes a query return whole records, with the values that steps have added as further members.
 func (b *binder) wholeRecords() {
 	plain := b.sources[0].Format == nil && b.sources[0].From == nil && !b.bound.sources[0].debezium
-	if plain && b.spec.Added == nil && !b.spec.Tables() && b.records() == expr.Scope(&b.sources[0]) {
+	if plain && b.spec.Added == nil && !b.spec.Rows.OverTables() && b.records() == expr.Scope(&b.sources[0]) {
 		return // the output is the stored record
 	}
 	b.bound.whole, _, _ = b.records().Field(codecs.Path{})

@@ -9,6 +9,7 @@ import (
 
 	"leat/queries/expr"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -35,12 +36,12 @@ func (b *binder) uniqueKey() {
 		switch {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.bound.names(key, part) }):
 		case b.acceptedBy04(keys, identity[part]):
-		case identity[part].Text == spec.UnionEntry:
+		case identity[part].Name == relation.UnionEntry:
 			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
 		default:
 			b.Invalid(first.At, "several rows of this query may have the same %q, so the key has to have %s too%s",
-				first.Text, identity[part].Text, b.keyAdvice(to, needed, part))
+				first.Text, identity[part].Name, b.keyAdvice(to, needed, part))
 		}
 	}
 }
@@ -53,7 +54,7 @@ func (b *binder) neededParts() (parts []int) {
 		null = b.nullColumns(nil)
 	}
 	for part, field := range b.spec.Identity() {
-		if field.Hidden && strings.Contains(field.Text, spec.Present) {
+		if field.IsPresent() {
 			continue
 		}
 		if null == nil || !slices.Contains(null, b.bound.identity[part]) {
@@ -65,7 +66,7 @@ func (b *binder) neededParts() (parts []int) {
 
 // elementsOf returns the elements of a part of a sink's key that is an array, such as [id, line], or else that part.
 func (b *bound) elementsOf(key spec.Field) (fields []spec.Field) {
-	if key.Expr == "" || slices.Contains(OutputMembers(b.Spec), key.Text) {
+	if key.Expr == "" || slices.Contains(b.Spec.Rows.Members, key.Text) {
 		return []spec.Field{key}
 	}
 	e, err := expr.Parse(key.Expr, &expr.Fields{})
@@ -84,8 +85,8 @@ func (b *bound) elementsOf(key spec.Field) (fields []spec.Field) {
 
 // isOutsideIdentity reports whether a field of whole joined rows is none of those that tell them apart.
 func (b *bound) isOutsideIdentity(field spec.Field) bool {
-	return !slices.ContainsFunc(b.Spec.Identity(), func(of spec.Field) bool {
-		return of.Expr == "" && field.Expr == "" && of.Path.Equal(field.Path)
+	return !slices.ContainsFunc(b.Spec.Identity(), func(of relation.Column) bool {
+		return of.IsField() && field.Expr == "" && of.Path.Equal(field.Path)
 	})
 }
 
@@ -93,10 +94,10 @@ func (b *bound) isOutsideIdentity(field spec.Field) bool {
 func (b *bound) names(field spec.Field, part int) bool {
 	if b.Spec.Window == nil && (b.selects == nil || b.wholePairs()) {
 		of := b.Spec.Identity()[part]
-		return field.Expr == "" && of.Expr == "" && of.Path.Equal(field.Path) && !b.replaces(of)
+		return field.Expr == "" && of.Path.Equal(field.Path) && b.Spec.passesOn(of)
 	}
 	name := field.Text
-	if !slices.Contains(OutputMembers(b.Spec), name) { // see bindKey
+	if !slices.Contains(b.Spec.Rows.Members, name) { // see bindKey
 		steps := field.Path.Steps()
 		if field.Expr != "" || len(steps) != 1 {
 			return false
@@ -107,7 +108,7 @@ func (b *bound) names(field spec.Field, part int) bool {
 	if e == nil {
 		return false
 	}
-	if first, second, is := e.IsEither(); is && b.Spec.Window == nil && b.Spec.EitherKey() {
+	if first, second, is := e.IsEither(); is && b.Spec.selected().EitherKey {
 		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
 		return first != second && slices.Contains(b.identity, first) && slices.Contains(b.identity, second)
 	}
@@ -121,26 +122,22 @@ func (b *bound) names(field spec.Field, part int) bool {
 	})
 }
 
-// replaces reports whether a step adds a member in place of a field.
-func (b *bound) replaces(field spec.Field) bool {
-	steps := field.Path.Steps()
-	hides := func(added spec.Field) bool { return added.Text == steps[0].Member }
-	return len(steps) > 0 && slices.ContainsFunc(b.Spec.Added, hides)
-}
+// passesOn reports whether whole rows have a column of the identity at its path. A step may have replaced it.
+func (q *Query) passesOn(c relation.Column) bool { return c.IsField() && q.selected().Reaches(c) }
 
 // keyAdvice returns the end of the message about a part of the identity that the key of a sink lacks. needed are all
 // parts that it has to have.
 func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	identity := b.spec.Identity()
 	switch {
-	case identity[part].Text == spec.StreamRow:
+	case identity[part].Name == relation.Position:
 		return fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
 	case identity[part].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
-	case b.spec.Window == nil && b.spec.EitherKey():
+	case b.spec.selected().EitherKey:
 		return fmt.Sprintf(`, or be that of either side, as with the member "id": "%s ?? %s" in "select"`,
-			identity[0].Text, identity[1].Text)
+			identity[0].Name, identity[1].Name)
 	}
 	needed = slices.DeleteFunc(slices.Clone(needed), func(part int) bool { return identity[part].Hidden })
 	fields, selects := b.keyMembers(to, needed)
@@ -176,9 +173,9 @@ var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 // keyMembers returns fields of the output rows that have some parts of the identity, and the members that "select"
 // needs for them.
 func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
-	identity, members := b.spec.Identity(), OutputMembers(b.spec)
+	identity, members := b.spec.Identity(), b.spec.Rows.Members
 	for _, part := range parts {
-		field := identity[part]
+		field := fieldsOf(identity, nil)[part]
 		at := slices.IndexFunc(members, func(name string) bool { return b.bound.names(memberField(name), part) })
 		if at >= 0 {
 			field = memberField(members[at])
@@ -196,7 +193,7 @@ func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, se
 		if !lacks(fields[i]) && (!replaces || slices.Contains(members, fields[i].Text)) {
 			continue
 		}
-		name := strings.Trim(notInNames.ReplaceAllString(identity[part].Text, "_"), "_")
+		name := strings.Trim(notInNames.ReplaceAllString(identity[part].Name, "_"), "_")
 		if name == "" || name == "key" {
 			name = "row_key"
 		}
@@ -204,8 +201,8 @@ func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, se
 			slices.ContainsFunc(fields[:i], func(f spec.Field) bool { return f.Text == name }) {
 			name += "_id"
 		}
-		value := identity[part].Text
-		if b.spec.Window == nil && identity[part].Expr == "" {
+		value := identity[part].Name
+		if b.spec.Window == nil && identity[part].IsField() {
 			value = expr.FieldText(identity[part].Path)
 		}
 		fields[i], selects = memberField(name), append(selects, fmt.Sprintf("%q: %q", name, value))
@@ -215,7 +212,7 @@ func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, se
 
 // wholeMembers returns the members of the rows of a query without "select", nil if they are not known.
 func (b *binder) wholeMembers() []string {
-	if members := OutputMembers(b.spec); members != nil {
+	if members := b.spec.Rows.Members; members != nil {
 		return members
 	}
 	return columnNames(b.rowType())

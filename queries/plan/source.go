@@ -68,7 +68,7 @@ func (s *Source) ReadsKeys() bool {
 }
 
 // SourcesOf returns the topics that a query reads, without the fields that Source.bind sets.
-func SourcesOf(q *spec.Query) (list []Source) {
+func SourcesOf(q *Query) (list []Source) {
 	for _, s := range q.Topics() {
 		list = append(list, sourceOf(s))
 	}
@@ -80,7 +80,7 @@ func sourceOf(s *spec.Source) Source {
 		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil, isStage: s.From != nil,
 		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness,
 		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
-		described: s.Described, byPrimaryKey: s.HasPrimaryKey(),
+		described: s.Described, byPrimaryKey: hasPrimaryKey(s),
 		namesKey: s.Table != nil && s.Table.At.Member("key") != nil,
 	}
 }
@@ -108,7 +108,7 @@ var sourceKind = kind{bind: func(b *binder, _ any) {
 	for i := range b.spec.Sources {
 		s := &b.bound.sources[i]
 		switch {
-		case b.spec.Sources[i].Table == nil:
+		case !b.spec.inputs[i].rows.OverTables():
 		case s.stages != nil:
 			b.stageKey(i)
 		default:
@@ -340,7 +340,7 @@ func (s *sourceStep) text(p *stage) []string {
 	}
 	lines := []string{"read topic " + from.Topic + " from " + from.Start.String() + from.untilText()}
 	if s.stages != nil {
-		lines[0] = "read " + stageNames(&p.bound.Spec.Sources[s.number])
+		lines[0] = "read " + p.bound.Spec.stageNames(s.number)
 	}
 	if from.Format != nil {
 		lines = append(lines, "format: "+from.Format.String())

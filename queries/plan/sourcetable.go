@@ -19,6 +19,12 @@ import (
 // SourceTables returns the descriptions of the topics of sources that the query reads; nil if there are none.
 func (p *Plan) SourceTables() spec.PinnedTables { return p.last().bound.Spec.SourceTables }
 
+// hasPrimaryKey reports whether a source reads the topic of a source as a table with the key of its records.
+func hasPrimaryKey(s *spec.Source) bool {
+	return s.Described != nil && s.Table != nil && len(s.Described.Key) > 0 && slices.EqualFunc(declaredKey(s),
+		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && f.Path.Equal(memberPath(name)) })
+}
+
 // readTable resolves the format of source i, which reads the topic of a source.
 func (b *binder) readTable(n Names, i int) {
 	s, fields, table := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Described

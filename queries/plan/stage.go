@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -34,8 +35,8 @@ type stage struct {
 func newStage(b *bound) *stage {
 	q := b.Spec
 	s := &stage{
-		bound: b, steps: b.steps, Window: q.Window, Withdraws: q.Withdraws(), Changes: q.Changes,
-		ChangesEveryMs: q.ChangesEveryMs, Tables: q.Tables(),
+		bound: b, steps: b.steps, Window: q.Window, Withdraws: q.Rows.Changes == relation.Retract, Changes: q.Rows.IsTable(),
+		ChangesEveryMs: q.ChangesEveryMs, Tables: q.Rows.OverTables(),
 	}
 	for i := range q.Sources {
 		s.Sources = append(s.Sources, sourceOf(&q.Sources[i]))
@@ -67,7 +68,7 @@ func (p *Plan) stageOf(topic int) (*stage, int) {
 }
 
 // stepID returns the ID in the plan for a step of a stage that other stages read.
-func stepID(of *spec.Query, step string) string { return of.Name + "." + step }
+func stepID(of *Query, step string) string { return of.Name + "." + step }
 
 // id returns the ID in the plan for a step of the stage.
 func (s *stage) id(step string) string {
@@ -102,13 +103,13 @@ func markAwaited(all []*bound) {
 		for i := range b.sources {
 			s := &b.sources[i]
 			// Of the sides of a join of tables, only a stream that is made a table waits.
-			waits := b.waits() && (!b.Spec.Tables() || b.Spec.Sources[i].Merges())
+			waits := b.waits() && (!b.Spec.Rows.OverTables() || b.Spec.inputs[i].read.Merges())
 			if s.awaited = awaited[b] || waits; s.stages == nil {
 				continue
 			}
 			for _, r := range s.stages.entries {
 				from := r.stage.bound
-				awaited[from] = awaited[from] || s.awaited && !from.Spec.Changes
+				awaited[from] = awaited[from] || s.awaited && !from.Spec.Rows.IsTable()
 			}
 		}
 	}
@@ -116,11 +117,11 @@ func markAwaited(all []*bound) {
 
 // Branches reports whether the rows of a partition go to several stages before any step has combined them.
 func (p *Plan) Branches() bool {
-	read := map[*spec.Query]bool{}
+	read := map[*Query]bool{}
 	for _, s := range p.stages {
-		for _, source := range s.bound.Spec.Sources {
-			for _, from := range source.From {
-				if from.Partitioned && read[from] {
+		for _, source := range s.bound.Spec.inputs {
+			for _, from := range source.from {
+				if from.Rows.Order == relation.Partitioned && read[from] {
 					return true
 				}
 				read[from] = true

@@ -9,13 +9,13 @@ import (
 	"leat/codecs"
 	"leat/operators/stages"
 	"leat/queries/expr"
-	"leat/queries/spec"
+	"leat/queries/relation"
 )
 
 // stageScope is the Scope of the rows of a stage, or of a union of several, in a source that reads them.
 type stageScope struct {
-	entries  []*relation
-	columns  [][]int // by column of the source, then by entry: the column of the relation
+	entries  []*stageRows
+	columns  [][]int // by column of the source, then by entry: the output column
 	rules    codecs.ZoneRules
 	earlier  bool
 	numbered bool // see rowNumber
@@ -55,22 +55,22 @@ func (s *stageScope) column(columns []int, kinds expr.Kinds) (int, expr.Kinds, e
 
 // unionKey returns the columns of the entries for a hidden member of a union of tables, nil for other paths.
 func (s *stageScope) unionKey(path codecs.Path) (columns []int) {
-	if len(s.entries) == 1 || !s.entries[0].stage.spec.Changes {
+	if len(s.entries) == 1 || !s.entries[0].stage.spec.Rows.IsTable() {
 		return nil
 	}
 	index := -1
 	for _, r := range s.entries {
-		for i := range r.stage.spec.Key {
-			if path.Equal(memberPath(spec.UnionKeyField(i))) {
+		for i := range r.stage.spec.Rows.Key {
+			if path.Equal(memberPath(relation.UnionKey(i))) {
 				index = i
 			}
 		}
 	}
 	for k, r := range s.entries {
 		switch {
-		case path.Equal(memberPath(spec.UnionEntry)):
+		case path.Equal(memberPath(relation.UnionEntry)):
 			columns = append(columns, r.constant(k+1))
-		case index >= len(r.stage.spec.Key):
+		case index >= len(r.stage.spec.Rows.Key):
 			columns = append(columns, r.missing())
 		case index >= 0:
 			columns = append(columns, r.key(index))
@@ -82,7 +82,7 @@ func (s *stageScope) unionKey(path codecs.Path) (columns []int) {
 // TimeZone implements expr.Scope. It is nil if the entries have different zones. An entry without a zone does not count
 // if it has no text in the field.
 func (s *stageScope) TimeZone(of codecs.Path) (zone *time.Location) {
-	var without []*relation
+	var without []*stageRows
 	for _, r := range s.entries {
 		switch own := r.timeZone(of); {
 		case own == nil:
@@ -93,14 +93,14 @@ func (s *stageScope) TimeZone(of codecs.Path) (zone *time.Location) {
 			zone = own
 		}
 	}
-	if zone == nil || slices.ContainsFunc(without, func(r *relation) bool { return r.mayHaveText(of) }) {
+	if zone == nil || slices.ContainsFunc(without, func(r *stageRows) bool { return r.mayHaveText(of) }) {
 		return nil
 	}
 	return zone
 }
 
 // mayHaveText reports whether an output row may have a text at a path, or inside the value there.
-func (r *relation) mayHaveText(path codecs.Path) bool {
+func (r *stageRows) mayHaveText(path codecs.Path) bool {
 	if r.lacks(path) {
 		return false
 	}
@@ -140,7 +140,7 @@ func (s *stageScope) typeOf(path codecs.Path) (t *codecs.Type) {
 }
 
 // lacks reports whether it is known that no output row has a value at a path.
-func (r *relation) lacks(path codecs.Path) bool {
+func (r *stageRows) lacks(path codecs.Path) bool {
 	steps := path.Steps()
 	if len(steps) == 0 || expr.IsMeta(path) || r.hidden(path) >= 0 || slices.Contains(r.members, path.String()) {
 		return false
@@ -148,34 +148,15 @@ func (r *relation) lacks(path codecs.Path) bool {
 	return !r.rowType().Leads(codecs.NewPath(steps[0]))
 }
 
-// membersOfStages returns the members of the rows of a source that reads stages; nil if they are not known.
-func membersOfStages(s *spec.Source) (members []string) {
-	for _, from := range s.From {
-		own := OutputMembers(from)
-		if own == nil {
-			return nil
-		}
-		for _, name := range own {
-			if !slices.Contains(members, name) {
-				members = append(members, name)
-			}
-		}
-	}
-	if u, _ := s.Steps["unnest"].(*unnestMember); u != nil && members != nil && !slices.Contains(members, u.as) {
-		members = append(members, u.as)
-	}
-	return members
-}
-
 // readStages makes source i read the output of earlier stages.
-func (b *binder) readStages(i int, outputs map[*spec.Query]*relation) {
+func (b *binder) readStages(i int, outputs map[*Query]*stageRows) {
 	scope := &stageScope{rules: b.bound.zones, earlier: b.sources[i].Earlier(), numbered: b.spec.Sources[i].Rolling}
 	s := &b.bound.sources[i]
-	for _, from := range b.spec.Sources[i].From {
+	for _, from := range b.spec.inputs[i].from {
 		r := outputs[from]
 		scope.entries = append(scope.entries, r)
 		for _, before := range r.stage.bound.sources {
-			if from.Partitioned {
+			if from.Rows.Order == relation.Partitioned {
 				s.unnested = max(s.unnested, before.unnested)
 			}
 		}
@@ -186,8 +167,8 @@ func (b *binder) readStages(i int, outputs map[*spec.Query]*relation) {
 // stageKey resolves the key of a source whose rows are those of a stage that is read as a table.
 func (b *binder) stageKey(i int) {
 	s := &b.bound.sources[i]
-	for _, field := range b.spec.Sources[i].Table.Key {
-		column, _, _, _ := b.field(&field, &b.sources[i], &s.added, &s.computed) // always a field: see spec
+	for _, field := range b.spec.inputs[i].key {
+		column, _, _, _ := b.field(&field, &b.sources[i], &s.added, &s.computed) // always a field
 		s.key = append(s.key, column)
 	}
 }
@@ -246,7 +227,7 @@ func (s *sourceStep) buildInput(b *building) {
 		inputs = append(inputs, b.Graph.Add("source", "stage "+q.From[k].Name, stages.NewInput(c), e.node))
 	}
 	switch b.last = inputs[0]; {
-	case q.Merges():
+	case b.stage.bound.Spec.inputs[s.number].read.Merges():
 		b.last = b.Graph.Add("union", "in the order of event times", stages.NewMerge(names), inputs...)
 	case len(inputs) > 1:
 		b.last = b.Graph.Add("union", "", stages.Union{}, inputs...)
@@ -261,30 +242,30 @@ func (s *sourceStep) buildInput(b *building) {
 }
 
 // stageNames returns what a source reads, for plans.
-func stageNames(s *spec.Source) string {
+func (q *Query) stageNames(source int) string {
 	var names []string
-	for _, from := range s.From {
+	for _, from := range q.inputs[source].from {
 		names = append(names, from.Name)
 	}
 	text := "stage " + names[0]
 	if len(names) > 1 {
 		text = "the union of " + strings.Join(names, ", ")
 	}
-	if s.Newest {
-		text += ", " + (&table{key: s.Table.Key}).title()
+	if q.Sources[source].Newest {
+		text += ", " + (&table{key: q.inputs[source].key}).title()
 	}
 	return text
 }
 
 // inputNode returns the step of a source that reads stages.
 func (s *stage) inputNode(source int) planNode {
-	q := &s.bound.Spec.Sources[source]
-	n := planNode{ID: s.sourceID(source), Kind: "input", Text: stageNames(q), Inputs: []string{},
+	q := s.bound.Spec
+	n := planNode{ID: s.sourceID(source), Kind: "input", Text: q.stageNames(source), Inputs: []string{},
 		Detail: map[string]any{"fields": s.Sources[source].pathTexts()}}
-	if len(q.From) > 1 {
+	if len(q.inputs[source].from) > 1 {
 		n.Kind = "union"
 	}
-	for _, from := range q.From {
+	for _, from := range q.inputs[source].from {
 		n.stages = append(n.stages, stepID(from, stepRows))
 	}
 	return n

@@ -5,6 +5,7 @@ import (
 
 	"leat/operators"
 	"leat/operators/stages"
+	"leat/queries/relation"
 )
 
 // stepRows is the ID of the last step of a stage that others read.
@@ -13,13 +14,13 @@ const stepRows = "rows"
 // stageOutput is the step that passes the rows of a stage to its readers.
 type stageOutput struct {
 	*bound
-	*relation
+	*stageRows
 }
 
 // produced is the output of a stage in a graph.
 type produced struct {
 	node    int
-	columns []int // of its batches, by column of the relation
+	columns []int // of its batches, by output column
 	lanes   lanes
 }
 
@@ -30,8 +31,8 @@ func (o *stageOutput) settle(place func(int) int) {
 	for i := range o.columns {
 		o.columns[i] = place(o.columns[i])
 	}
-	for i := range o.relation.computed {
-		d := &o.relation.computed[i]
+	for i := range o.stageRows.computed {
+		d := &o.stageRows.computed[i]
 		d.column, d.value = place(d.column), d.value.WithColumns(place)
 		for k := range d.members {
 			d.members[k].Expr = d.members[k].Expr.WithColumns(place)
@@ -49,11 +50,11 @@ func (o *stageOutput) compile(s *stage) { s.Select = o.selects }
 
 func (o *stageOutput) build(b *building) error {
 	var computed []operators.Computed
-	for i := range o.relation.computed {
-		computed = append(computed, o.relation.computed[i].operator())
+	for i := range o.stageRows.computed {
+		computed = append(computed, o.stageRows.computed[i].operator())
 	}
 	q, out := o.Spec, produced{columns: o.columns}
-	if q.Changes && (o.grouped || q.Top != nil) { // the rows have acts
+	if q.Rows.IsTable() && (o.grouped || q.Top != nil) { // the rows have acts
 		keys := b.stage.identityColumns()
 		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: o.columns, Computed: computed})
 		out.node = b.last
@@ -62,13 +63,13 @@ func (o *stageOutput) build(b *building) error {
 	}
 	b.add("select", b.stage.selectText(), operators.NewCompute(computed))
 	switch {
-	case q.Partitioned:
+	case q.Rows.Order == relation.Partitioned:
 		out.lanes = b.lanes[0]
 	case o.grouped && !q.Running():
 		b.add("select", "with the times of their windows", stages.NewOrdered(len(groupedNames(q))-1))
 	case q.RankedWindow() != nil:
 		b.add("select", "with the times of their windows", stages.NewOrdered(o.ranked.added[1]))
-	case !q.Changes:
+	case !q.Rows.IsTable():
 		b.add("select", "in order", stages.NewOrdered(stages.OwnTimes))
 	}
 	out.node = b.last
@@ -88,7 +89,7 @@ func (b *building) latest(name string, c stages.LatestConfig) (places []int) {
 
 func (o *stageOutput) nodes(s *stage) []planNode {
 	rows := planNode{ID: stepRows, Kind: "stage", Text: "stage " + o.Spec.Name + ": " + o.title(),
-		Detail: map[string]any{"stage": o.Spec.Name, "table": o.Spec.Changes}}
+		Detail: map[string]any{"stage": o.Spec.Name, "table": o.Spec.Rows.IsTable()}}
 	return append(s.selectNodes(), rows)
 }
 
@@ -100,13 +101,13 @@ func (o *stageOutput) text(s *stage) []string {
 func (o *stageOutput) title() string {
 	q := o.Spec
 	var key []string
-	for _, f := range q.Key {
-		key = append(key, f.Text)
+	for _, f := range q.Rows.Key {
+		key = append(key, f.Name)
 	}
 	text := "a stream"
-	if q.Changes && key == nil {
+	if q.Rows.IsTable() && key == nil {
 		text = "a table of one row"
-	} else if q.Changes {
+	} else if q.Rows.IsTable() {
 		text = "a table by " + strings.Join(key, ", ")
 	}
 	return text

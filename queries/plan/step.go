@@ -20,6 +20,8 @@ type kind struct {
 	// Step describes the member of the query, and reads it. If other packages also need what the member has, Read is nil,
 	// and package spec reads it into a field of spec.Query. If there are several members, Step is empty.
 	spec.Step
+	// lower adds the nodes of a member that Read has read to the tree of a stage; nil for other kinds.
+	lower func(q *Query, read any)
 	// bind resolves the names that a query uses in steps of this kind, and adds these to bound.steps. It does nothing for
 	// a query without any. read is what Step.Read has returned.
 	bind func(b *binder, read any)
@@ -28,14 +30,24 @@ type kind struct {
 }
 
 // Parse parses the text of a query. zones are the time zone rules from its creation, nil for the current ones.
-func Parse(text []byte, zones codecs.ZoneRules) (*spec.Query, spec.Problems) {
+func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
 	return Names{Zones: zones}.Parse(text)
 }
 
 // Parse parses the text of a query that may read others, and the topics of sources. It uses only Zones, Others, Tables
-// and Keys.
-func (n Names) Parse(text []byte) (*spec.Query, spec.Problems) {
-	return spec.Parse(text, n.Zones, readHere(), n.Others, n.Tables, n.Keys == Keys04)
+// and Keys. The query is nil only if the text is SQL or not a JSON object.
+func (n Names) Parse(text []byte) (*Query, spec.Problems) {
+	if n.Others != nil && n.Keys != Keys04 {
+		n.Others = exactWriters{n.Others}
+	}
+	parsed, problems := spec.Parse(text, spec.Environment{
+		Steps: readHere(), Zones: n.Zones, Others: n.Others, Tables: n.Tables, Rows: newLowering(n.Keys),
+	})
+	if parsed == nil {
+		return nil, problems
+	}
+	q, more := lower(parsed, n.Keys)
+	return q, problems.And(more)
 }
 
 // Members returns the members of queries that steps and sinks describe, in the order in which rows pass the steps. It

@@ -9,6 +9,7 @@ import (
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/tables"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -26,7 +27,7 @@ type table struct {
 // table resolves the key of a source that is a table.
 func (b *binder) table(number int) {
 	s := &b.bound.sources[number]
-	t := &table{number: number, key: b.spec.Sources[number].Table.Key}
+	t := &table{number: number, key: b.spec.inputs[number].key}
 	for i := range t.key {
 		if col, _, _, ok := b.field(&t.key[i], &b.sources[number], &s.added, &t.computed); ok {
 			t.keys = append(t.keys, col)
@@ -63,9 +64,15 @@ func (b *binder) identity() (columns []int) {
 		}
 		return slices.Clone(b.bound.sources[0].table.keys)
 	}
-	rows := b.joinedRows(len(b.sources))
-	for _, field := range b.spec.JoinedKey() {
-		col, _, _, _ := b.field(&field, rows, b.added, nil) // always a field: see spec
+	rows, key := b.joinedRows(len(b.sources)), b.spec.joined.Key
+	if b.spec.FiltersLeft() { // the name of the side keeps a field apart from one that is called "left"
+		key = relation.New(relation.Alias{Name: "left"}, b.spec.joined).Key
+	}
+	for _, field := range fieldsOf(key, b.spec.At.Member("join")) {
+		col := 0
+		if b.Found() == 0 && !b.spec.Flawed { // otherwise its source may have reported it
+			col, _, _, _ = b.field(&field, rows, b.added, nil) // always a field
+		}
 		columns = append(columns, col)
 	}
 	return columns

@@ -71,9 +71,9 @@ var topColumnsKind = kind{bind: func(b *binder, _ any) {
 			bounds.members = append(bounds.members, lagged{name, add(name), expr.KindInt, instantType()})
 		}
 		b.rows = bounds
-	case b.spec.RanksStream():
-		for _, f := range b.spec.Key {
-			b.bound.identity = append(b.bound.identity, add("key "+f.Text))
+	case b.spec.Rows.RanksStream():
+		for _, f := range b.spec.Rows.Key {
+			b.bound.identity = append(b.bound.identity, add("key "+f.Name))
 		}
 	}
 }}
@@ -86,7 +86,7 @@ func (p *stage) dropsRows() bool { return p.bound.Spec.RankedWindow() != nil }
 func (b *binder) rankedMember(f *spec.Field) *expr.Expr {
 	if b.spec.Select != nil || b.spec.Window != nil {
 		e := b.bound.member(f.Text)
-		if members := OutputMembers(b.spec); e == nil && !b.spec.Flawed && !slices.Contains(members, f.Text) {
+		if members := b.spec.Rows.Members; e == nil && !b.spec.Flawed && !slices.Contains(members, f.Text) {
 			b.Invalid(f.At, "%q is not a member of the output rows, which have %s%s", f.Text, strings.Join(members, ", "),
 				suggest.DidYouMean(f.Text, members))
 		}
@@ -155,12 +155,12 @@ func (r *rankedRows) build(b *building) error {
 	switch {
 	case q.Top.Window != nil:
 		op, endless = r.buildWindows(b), false
-	case q.RanksStream():
+	case q.Rows.RanksStream():
 		if q.Top.TTLMs > 0 && b.behind > 0 {
 			b.add("top", "in the order of event times", stages.NewMerge(r.columnNames()[:r.added[0]]))
 		}
 		op = top.NewStream(top.StreamConfig{Config: t.Config, Identity: r.added, TTLMs: q.Top.TTLMs, Names: r.columnNames()})
-	case q.Changes:
+	case q.Rows.IsTable():
 		rows := top.Rows{Identity: b.stage.identityColumns()}
 		if w := q.Window; w == nil {
 			rows.Names = r.columnNames()

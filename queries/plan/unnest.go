@@ -7,6 +7,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -60,7 +61,7 @@ func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 // bind resolves the names in "unnest" of a source. Later expressions read the unnested rows.
 func (m *unnestMember) bind(b *binder, source int) {
 	s := &b.bound.sources[source]
-	if b.spec.Tables() && b.spec.Window == nil {
+	if b.spec.Rows.OverTables() && b.spec.Window == nil {
 		b.Invalid(m.at, `the rows that "unnest" makes of a row of a table have no key to tell them apart: group them, as `+
 			`"group_by": [%q], "aggregate": {"n": "count()"}`, m.as)
 	}
@@ -184,7 +185,7 @@ func (u *unnest) build(b *building) error {
 		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.Tables && b.stage.Sources[u.source].isStage,
 	}
 	sources := b.lanes[u.source].sources
-	if !b.stage.bound.Spec.Sources[u.source].Partitioned() {
+	if b.stage.bound.Spec.inputs[u.source].rows.Order != relation.Partitioned {
 		sources = []int{-1}
 	}
 	for _, source := range sources {

@@ -21,8 +21,8 @@ type WriterCheck interface {
 func (b *bound) waits() bool {
 	q := b.Spec
 	endless := q.Running() && q.Window.TTLMs == 0
-	return q.Window != nil && !endless || q.Join != nil && !q.Tables() || b.storesRows ||
-		slices.ContainsFunc(q.Sources, func(s spec.Source) bool { return s.Merges() })
+	return q.Window != nil && !endless || q.Join != nil && !q.Rows.OverTables() || b.storesRows ||
+		slices.ContainsFunc(q.inputs, func(in input) bool { return in.read.Merges() })
 }
 
 // Waits reports whether rows wait for the watermark, and by how much at most it has to move on after a row, in ms.
@@ -55,7 +55,7 @@ func (p *Plan) EmitsEarly() bool { return p.Changes && len(p.Sources) == 1 && !p
 
 // joinSpan returns how far apart the event times of the rows that form a joined row can be, in ms. The rows of a table
 // on the right do not count, because they have no part in the event time of the joined row.
-func joinSpan(q *spec.Query) int64 {
+func joinSpan(q *Query) int64 {
 	var span dataflow.Time
 	for j := q.Join; j != nil; j = j.Next {
 		if !j.Table {

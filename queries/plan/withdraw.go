@@ -7,6 +7,7 @@ import (
 	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -42,7 +43,8 @@ func (b *bound) fixed(e *expr.Expr) bool {
 
 // wholePairs reports whether the output rows are whole joined rows of tables. A withdrawal has the last ones.
 func (b *bound) wholePairs() bool {
-	return b.join != nil && !b.Spec.FiltersLeft() && b.Spec.Tables() && b.Spec.Select == nil && b.Spec.Window == nil
+	q := b.Spec
+	return b.join != nil && !q.FiltersLeft() && q.Rows.OverTables() && q.Select == nil && !q.Rows.Grouped
 }
 
 // fixedMembers returns, by member of the output row, whether a withdrawal has its value.
@@ -51,7 +53,7 @@ func (b *bound) fixedMembers() (fixed []bool) {
 		fixed = append(fixed, b.wholePairs() || b.numbered() || b.fixed(s.Expr))
 	}
 	if b.selects == nil {
-		for i := range OutputMembers(b.Spec) {
+		for i := range b.Spec.Rows.Members {
 			fixed = append(fixed, fixedColumn(i, len(b.keys), len(b.aggregates), b.Spec.Window))
 		}
 	}
@@ -60,13 +62,13 @@ func (b *bound) fixedMembers() (fixed []bool) {
 
 // withdrawals checks that rows can be withdrawn.
 func (b *binder) withdrawals() {
-	if !b.spec.Withdraws() || b.spec.Flawed || b.Found() > 0 {
+	if b.spec.Rows.Changes != relation.Retract || b.spec.Flawed || b.Found() > 0 {
 		return
 	}
-	if b.spec.Tables() {
+	if b.spec.Rows.OverTables() {
 		b.uniqueKey()
 	}
-	members, fixed := OutputMembers(b.spec), b.bound.fixedMembers()
+	members, fixed := b.spec.Rows.Members, b.bound.fixedMembers()
 	known := map[string]bool{}
 	for i, name := range members {
 		known[name] = fixed[i]

@@ -5,34 +5,27 @@ import (
 	"slices"
 
 	"leat/operators"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
 // Reads returns the other queries that the query reads; nil if there are none.
 func (p *Plan) Reads() spec.Pinned { return p.last().bound.Spec.Reads }
 
-// Partitioned reports whether the results are a stream whose rows belong to partitions, see spec.StageRows.
-func (p *Plan) Partitioned() bool { return p.last().bound.Spec.Partitioned }
+// Partitioned reports whether the results are a stream whose rows belong to partitions.
+func (p *Plan) Partitioned() bool { return p.last().bound.Spec.Rows.Order == relation.Partitioned }
 
 // AsWriter describes the results for a query that reads them, except for what only the catalogue knows.
 func (p *Plan) AsWriter() spec.Writer {
-	last := p.last().bound
-	q := last.Spec
+	q := p.last().bound.Spec
+	rows, endless := q.Rows, slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.UntilEnd })
 	w := spec.Writer{
-		Name: q.Name, Table: !hasFinalRows(q), Partitioned: q.Partitioned, OneRow: q.OneRow, Grouped: q.Window != nil,
-		Windowed: q.Window != nil && !q.Running(), WindowMs: fixedLength(q), Members: OutputMembers(q), Row: p.Row.Stored(),
-		Silent:  !q.Changes && !hasFinalRows(q) && slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.UntilEnd }),
-		Sources: p.follows,
+		Name: q.Name, Table: !hasFinalRows(q), Partitioned: p.Partitioned(), OneRow: rows.OneRow, Grouped: rows.Grouped,
+		Windowed: rows.Windowed, WindowMs: fixedLength(q), Members: rows.Members, Row: p.Row.Stored(),
+		Silent: !rows.IsTable() && !hasFinalRows(q) && endless, Sources: p.follows,
 	}
-	for i := 0; i < len(q.Key) && (w.Table || w.Grouped); i++ {
-		switch f := &q.Key[i]; {
-		case f.Hidden || f.Expr == spec.RecordKey:
-			w.Key = append(w.Key, spec.KeyMember{Name: f.Text})
-		case f.Expr != "":
-			w.Key = append(w.Key, spec.KeyMember{Name: "(" + f.Text + ")"})
-		default:
-			w.Key = append(w.Key, spec.KeyMember{Name: f.Text, Path: f.Path.String()})
-		}
+	if w.Table || w.Grouped {
+		w.Key, w.ExactKey, w.NullableKey = keyMembersOf(rows.Key), keyMembersOf(q.exactKey), w.Table && rows.NullableKey
 	}
 	var zones []string
 	for i := range p.Sources {
@@ -54,12 +47,27 @@ func (p *Plan) AsWriter() spec.Writer {
 	return w
 }
 
+// keyMembersOf returns a key as readers store it.
+func keyMembersOf(key []relation.Column) (members []spec.KeyMember) {
+	for _, c := range key {
+		switch {
+		case c.Hidden || !c.IsField() && c.Name == recordKey:
+			members = append(members, spec.KeyMember{Name: c.Name})
+		case !c.IsField():
+			members = append(members, spec.KeyMember{Name: "(" + c.Name + ")"})
+		default:
+			members = append(members, spec.KeyMember{Name: c.Name, Path: c.Path.String()})
+		}
+	}
+	return members
+}
+
 // hasFinalRows reports whether the results of a query are a stream. Groups without an end have no final rows.
-func hasFinalRows(q *spec.Query) bool { return !q.Changes && (!q.Running() || q.Window.TTLMs > 0) }
+func hasFinalRows(q *Query) bool { return !q.Rows.IsTable() && (!q.Running() || q.Window.TTLMs > 0) }
 
 // fixedLength returns spec.Writer.WindowMs.
-func fixedLength(q *spec.Query) int64 {
-	if w := q.Window; w != nil && w.Calendar == nil && !q.Changes {
+func fixedLength(q *Query) int64 {
+	if w := q.Window; w != nil && w.Calendar == nil && !q.Rows.IsTable() {
 		return cmp.Or(w.TumblingMs, w.HoppingMs)
 	}
 	return 0
@@ -71,7 +79,7 @@ func (b *bound) stampResults(project *operators.Project) {
 	if !hasFinalRows(q) || fixedLength(q) > 0 {
 		return
 	}
-	s := operators.Stamping{End: -1, Partitioned: q.Partitioned}
+	s := operators.Stamping{End: -1, Partitioned: q.Rows.Order == relation.Partitioned}
 	if q.Window != nil && !q.Running() {
 		s.End = len(groupedNames(q)) - 1
 	} else if q.RankedWindow() != nil {

@@ -214,7 +214,7 @@ func (t *Trimmer) trim(ctx context.Context, q *catalogue.Query, of output.Log, b
 	if of == output.Results && now.AwaitsSweep(q.ID) {
 		return nil
 	}
-	if of == output.Results && q.Parsed.HasView() && q.Role != catalogue.Replaced { // other logs have no view
+	if of == output.Results && q.Parsed.Rows.HasView() && q.Role != catalogue.Replaced { // other logs have no view
 		options := view.TrimOptions{MustFree: mustFree, Overdue: !mustFree && t.overdue(q, p.First), Fence: txn.Fence}
 		if err := t.Views.Trim(ctx, q, p, before, options); !errors.Is(err, view.ErrManyRows) {
 			return unlessFenced(err)

@@ -36,13 +36,6 @@ func (q *Query) combinesRows() bool {
 	return q.Window != nil || q.Top != nil
 }
 
-// describeChanges sets StageRows.changeStream.
-func (q *Query) describeChanges() {
-	if !q.combinesRows() && q.Steps["distinct"] == nil {
-		q.changeStream = q.Sources[0].changeStream()
-	}
-}
-
 // tableAdvice returns how to read the topics of a stage as tables, "" if none of them is a stream of changes.
 func (q *Query) tableAdvice() string {
 	at := slices.IndexFunc(q.Sources, func(s Source) bool { return s.changeStream() != nil })

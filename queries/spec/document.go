@@ -19,9 +19,8 @@ const maxBytes = 1 << 20
 
 // document is a JSON text as a tree of nodes with their positions.
 type document struct {
-	keys04 bool // see Parse
-	text   []byte
-	root   *Node
+	text []byte
+	root *Node
 }
 
 // Node is one value of a document. Names of an object's members need not be

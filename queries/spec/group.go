@@ -6,10 +6,8 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/dataflow"
 	"leat/internal/suggest"
-	"leat/operators/aggregates"
-	"leat/operators/sessions"
-	"leat/operators/windows"
 	"leat/queries/expr"
 )
 
@@ -80,22 +78,20 @@ func (p *parser) aggregates(n *Node) {
 // listedAggregate reads one {"fn", "field", "as", "filter"}, with the second argument if the function takes one. Where
 // it takes a field path, an expression is possible too.
 func (p *Reader) listedAggregate(n *Node) (a Aggregate, ok bool) {
-	before, seconds := p.found, aggregates.SecondNames()
+	before, seconds := p.found, expr.SecondArgumentNames()
 	a, _ = p.aggregateOf(n, append(seconds, "filter"))
 	a.Filter = p.Filter(n.Member("filter"))
-	var second *aggregates.Second
-	fn := aggregates.Named(a.Fn)
-	if fn != nil {
-		second = fn.Second
-	}
+	fn := expr.AggregateFunction(a.Fn)
+	takesSecond := fn != nil && fn.Second != nil
 	for _, m := range n.given() {
-		if a.Fn != "" && (second == nil || m.Name != second.Name) && slices.Contains(seconds, m.Name) {
+		if a.Fn != "" && (!takesSecond || m.Name != fn.Second.Name) && slices.Contains(seconds, m.Name) {
 			p.Invalid(m, "%s takes no %q", a.Fn, m.Name)
 		}
 	}
-	if second == nil || n.Kind != codecs.Object {
+	if !takesSecond || n.Kind != codecs.Object {
 		return a, p.found == before
 	}
+	second := fn.Second
 	switch m := n.Member(second.Name); {
 	case m == nil:
 		p.Invalid(n, `member %q is missing: %s`, second.Name, fn.SecondMeaning())
@@ -154,14 +150,14 @@ func (p *Reader) aggregateOf(n *Node, extra []string) (a Aggregate, ok bool) {
 	default:
 		var isText bool
 		if a.Fn, isText = p.Text(fn); isText {
-			if small := strings.ToLower(a.Fn); aggregates.Named(small) != nil {
+			if small := strings.ToLower(a.Fn); expr.AggregateFunction(small) != nil {
 				a.Fn = small
 			}
 			p.AggregateName(fn, a.Fn)
 		}
 	}
 	a.Name = a.Fn
-	function := aggregates.Named(a.Fn)
+	function := expr.AggregateFunction(a.Fn)
 	countsRows := function != nil && function.CountsRows
 	if m := n.Member("field"); m != nil && (!countsRows || m.Value.Str != "*") {
 		if a.Arg = p.operand(m); a.Arg != nil {
@@ -178,7 +174,7 @@ func (p *Reader) aggregateOf(n *Node, extra []string) (a Aggregate, ok bool) {
 
 // AggregateName checks the name of an aggregate function at node n.
 func (r *Reporter) AggregateName(n *Node, fn string) bool {
-	if aggregates.Named(fn) != nil {
+	if expr.AggregateFunction(fn) != nil {
 		return true
 	}
 	if instead := expr.AggregateElsewhere(fn); instead != "" {
@@ -242,8 +238,8 @@ func (p *parser) window(n *Node) {
 func (p *parser) session(n *Node) {
 	w := &Window{SessionMs: p.length(n)}
 	p.spec.Window = w
-	if w.SessionMs > sessions.MaxGapMs {
-		p.Invalid(n, "a session gap is at most %s", FormatDuration(sessions.MaxGapMs))
+	if w.SessionMs > dataflow.MaxEventTime {
+		p.Invalid(n, "a session gap is at most %s", FormatDuration(dataflow.MaxEventTime))
 	}
 }
 
@@ -268,8 +264,8 @@ func (p *parser) hopping(hopping, every *Node, calendar *Calendar) {
 	case w.EveryMs > w.HoppingMs:
 		p.Invalid(every, `windows of %s every %s leave gaps: "every" is at most "hopping"`, lengthText(hopping),
 			lengthText(every))
-	case w.HoppingMs > windows.MaxHoppingMs:
-		p.Invalid(hopping, "a hopping window is at most %s long", FormatDuration(windows.MaxHoppingMs))
+	case w.HoppingMs > dataflow.MaxEventTime:
+		p.Invalid(hopping, "a hopping window is at most %s long", FormatDuration(dataflow.MaxEventTime))
 	case (w.HoppingMs-1)/w.EveryMs >= maxOverlap:
 		p.Invalid(every, "each row would lie in more than %d windows", maxOverlap)
 	}

@@ -132,7 +132,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	case m != nil:
 		p.joinOn(m, j)
 	case unknown: // a side may have a single row
-	case right.oneRow() || j == p.spec.Join && p.spec.Sources[0].oneRow():
+	case p.oneRow(right) || j == p.spec.Join && p.oneRow(&p.spec.Sources[0]):
 		always := Field{Text: "true", Expr: "true", At: n}
 		j.Unkeyed, j.On = true, [][2]Field{{always, always}}
 	case right.From != nil:
@@ -146,7 +146,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 	switch m := n.Member("window"); {
 	case unknown, p.refuseRollingSide(right, table):
 		return
-	case p.spec.Tables():
+	case p.spec.overTables():
 		p.tableJoin(n, table, right)
 		return
 	case right.Table != nil:
@@ -166,6 +166,8 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 			`most once`, j.Type)
 	}
 }
+
+func (p *parser) oneRow(s *Source) bool { return s.From != nil && p.env.Rows.OneRow(s) }
 
 // joinLateness reads "allowed_lateness", which may be in the join, in its window or at the top.
 func (p *parser) joinLateness(n *Node) {

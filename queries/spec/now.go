@@ -12,9 +12,6 @@ import (
 // other chain of steps is split at the filter: the steps before it become an implicit stage, and the filter becomes
 // that of the source which reads this stage. The rest is then a query over a table.
 
-// RowNumber is the hidden member that tells the rows of a stream apart after a filter with now().
-const RowNumber = "(number)"
-
 // The members of a stage whose steps come before "filter", and those that come before "having" in addition.
 var (
 	beforeFilter = []string{"source", "join", "unnest", "lookup", "lag", "allowed_lateness"}
@@ -35,29 +32,13 @@ func isTimed(n *Node) bool {
 	return n != nil && expr.Calls(expressionOf(n), "now")
 }
 
-// filter returns the member "filter" of a stage, nil if there is none.
-func (q *Query) filter() *Filter {
-	f, _ := q.Steps["filter"].(*Filter)
-	return f
-}
-
-// Timed reports whether a filter of the query or of one of its stages uses now().
-func (q *Query) Timed() bool { return slices.ContainsFunc(q.AllStages(), (*Query).FiltersByTime) }
-
-// FiltersByTime reports whether the filter of a stage or of one of its sources uses now().
-func (q *Query) FiltersByTime() bool {
-	return q.filter().Timing().Timed() ||
-		slices.ContainsFunc(q.Sources, func(s Source) bool { return s.Filter.Timing().Timed() })
-}
-
-// OnlyAdds reports whether the rows are those of a stream that filters with now() have delayed, and none of them ever
-// leaves. Nothing has to remember such rows once they have been written.
-func (q *Query) OnlyAdds() bool {
-	if !q.Tables() || q.Window != nil || q.Join != nil || q.Top != nil || q.filter().Timing().Leaves {
-		return false
-	}
-	s := &q.Sources[0]
-	return !s.Filter.Timing().Leaves && (s.Rolling || len(s.From) == 1 && !s.Newest && s.From[0].OnlyAdds())
+// Timed reports whether a filter of the query, of one of its stages or of a source uses now().
+func (q *Query) Timed() bool {
+	return slices.ContainsFunc(q.AllStages(), func(stage *Query) bool {
+		f, _ := stage.Steps["filter"].(*Filter)
+		return f.Timing().Timed() ||
+			slices.ContainsFunc(stage.Sources, func(s Source) bool { return s.Filter.Timing().Timed() })
+	})
 }
 
 // rolls reports whether the rows are those of a stream, and a table only because of a filter with now().
@@ -73,7 +54,7 @@ func (q *Query) rolls() bool {
 // the member "table" of the right side.
 func (p *parser) refuseRollingSide(right *Source, table *Node) (refused bool) {
 	rightIsTable := right.Table != nil || table != nil && table.Member("ttl") == nil
-	if p.spec.Sources[0].rolls() && !rightIsTable && right.At != nil || !p.spec.Tables() && right.rolls() {
+	if p.spec.Sources[0].rolls() && !rightIsTable && right.At != nil || !p.spec.overTables() && right.rolls() {
 		p.Invalid(right.At, `a filter with now() makes a table of one side, whose rows enter and leave as time passes, `+
 			`and the other side is a stream: move the condition with now() to the "filter" after the join`)
 		return true
@@ -96,7 +77,7 @@ func (p *parser) rolling(s Source) Source {
 		p.stages = append(p.stages, q)
 		s = Source{From: []*Query{q}, Filter: s.Filter, Steps: s.Steps, At: s.At}
 	}
-	s.Rolling, s.Table = true, &Table{Key: keyAt([]Field{hiddenField(RowNumber)}, s.At), At: s.At}
+	s.Rolling, s.Table = true, &Table{At: s.At}
 	return s
 }
 
@@ -108,7 +89,7 @@ func (p *parser) splitAtNow() {
 	case len(p.spec.Sources) == 0:
 	case isTimed(p.at.having) && p.at.grouped():
 		p.split(p.at.having, "groups", slices.Concat(beforeFilter, beforeHaving))
-	case isTimed(filter) && !p.spec.Tables():
+	case isTimed(filter) && !p.spec.overTables():
 		p.split(filter, cmp.Or(p.spec.Sources[0].Topic, "stream"), beforeFilter)
 	}
 	if len(p.spec.Sources) == 0 || !p.spec.Sources[0].Rolling {
@@ -141,11 +122,7 @@ func (p *parser) split(filter *Node, name string, members []string) {
 
 	reader := Source{From: []*Query{before}, Filter: p.Filter(filter), Steps: map[string]any{}, At: filter}
 	reader.unknown = before.readsUnknown()
-	key := before.Key
-	if reader.Rolling = !before.Changes; reader.Rolling {
-		key = []Field{hiddenField(RowNumber)}
-	}
-	reader.Table = &Table{Key: keyAt(key, filter), At: filter}
+	reader.Rolling, reader.Table = !before.Changes, &Table{At: filter}
 	s.Sources, s.Join, s.AllowedLateness = []Source{reader}, nil, 0
 	p.at = nodesOf(root.with(func(m *Node) bool { return !moves(m) && m != filter }), nil)
 }

@@ -22,13 +22,29 @@ var (
 		"idle_timeout", "idle_advance", "format", "schema", "envelope"}
 )
 
-// Parse parses a query that may have the given steps. zones are the time zone rules from its creation, nil for the
-// current ones. It returns all problems that can be found without resolving names. A query with problems must not be
-// run. The query is nil only if the text is SQL or not a JSON object. others and tables may be nil. keys04 keeps the
-// mistakes that release 0.4 makes about keys, see Query.FalseKeys.
-func Parse(
-	text []byte, zones codecs.ZoneRules, steps []Step, others Others, tables SourceTables, keys04 bool,
-) (*Query, Problems) {
+// Environment has what the parser needs besides the text of a query.
+type Environment struct {
+	Steps  []Step           // that a query may have
+	Zones  codecs.ZoneRules // the time zone rules from the creation of the query; nil for the current ones
+	Others Others           // nil if no other query can be read
+	Tables SourceTables     // nil if there are none
+	Rows   Describer        // needed only for queries with stages
+}
+
+// Describer tells the parser about the rows of the stages that it has parsed, where these decide which members a
+// reader may have. The answers come from the relational tree.
+type Describer interface {
+	// OneRow reports whether a source has at most one row, or in a stream one for each window.
+	OneRow(*Source) bool
+	// Merges reports whether the rows of a source wait for the watermark, so that they can be put in order.
+	Merges(*Source) bool
+	// Partitioned reports whether the rows of a stage still belong to the partitions of their records.
+	Partitioned(*Query) bool
+}
+
+// Parse parses a query. It returns all problems that can be found without resolving names. A query with problems must
+// not be run. The query is nil only if the text is SQL or not a JSON object.
+func Parse(text []byte, env Environment) (*Query, Problems) {
 	doc, report := readDocument(text)
 	if doc.root == nil || report.RefuseWrappedSQL(doc.root) {
 		return nil, report.problems
@@ -37,11 +53,10 @@ func Parse(
 		report.Invalid(doc.root, "a query spec is a JSON object, not %s", Article(doc.root.Kind))
 		return nil, report.problems
 	}
-	doc.keys04 = keys04
 	rules := codecs.ZoneRules{}
-	maps.Copy(rules, zones)
+	maps.Copy(rules, env.Zones)
 	q := &Query{doc: doc, At: doc.root, Zones: rules}
-	g := &graph{Reader: &Reader{Reporter: report, zones: rules}, known: steps, root: q, others: others, tables: tables}
+	g := &graph{Reader: &Reader{Reporter: report, zones: rules}, env: env, root: q}
 	g.parseQuery()
 	for _, stage := range q.AllStages() {
 		stage.Flawed = g.found > 0
@@ -80,7 +95,7 @@ func nodesOf(root, join *Node) specNodes {
 
 func (p *parser) parse() {
 	root, known := p.spec.At, slices.Clone(specMembers)
-	for _, s := range p.known {
+	for _, s := range p.env.Steps {
 		known = append(known, s.Name)
 	}
 	p.members(root, known, nil)
@@ -131,10 +146,7 @@ func (p *parser) parseSteps() {
 	p.ofTables()
 	p.rankedRows()
 	p.shape()
-	if s.describeRows(p.at.waits); len(s.Key) > maxKeyFields && s != p.root {
-		p.Invalid(root, "it takes more than %d fields to tell the rows of this stage apart: group them", maxKeyFields)
-		s.Key = nil
-	}
+	s.noteSources()
 }
 
 // members reports unknown members of object n, with a similar known name, and members of later versions as unsupported.
@@ -222,7 +234,7 @@ func (p *parser) shape() {
 		`continues on disk`)
 	ranks := p.spec.Top != nil
 	p.root.Needs04 = p.root.Needs04 || at.groupBy != nil && at.aggregate == nil
-	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.Tables() || p.spec.readsUnknown()
+	bounded := at.window != nil || at.ttl != nil || p.limited() || p.spec.overTables() || p.spec.readsUnknown()
 	switch null := at.root.written("window"); {
 	case !bounded && at.grouped() && null != nil:
 		p.Invalid(null, `"window" is null: %s`, bound)
@@ -239,13 +251,13 @@ func (p *parser) shape() {
 		p.Invalid(at.ttl, `"ttl" has no meaning with "window": groups end with their window`)
 	}
 	var waiting []string
-	for _, s := range p.known {
+	for _, s := range p.env.Steps {
 		if s.Waits {
 			waiting = append(waiting, s.Name)
 		}
 	}
 	if s := p.spec; at.limit != nil && s.Window == nil && at.window == nil && at.join == nil && !at.waits &&
-		!ranks && !s.Tables() && p.found == 0 && len(p.stages) == 0 {
+		!ranks && !s.overTables() && p.found == 0 && len(p.stages) == 0 {
 		p.Invalid(at.limit, `%s has no meaning without %s: the query keeps no state`, describe(at.limit),
 			QuotedList(append([]string{"window", "aggregate", "join"}, waiting...)))
 	}
@@ -258,12 +270,17 @@ func (p *parser) shape() {
 	}
 }
 
+func (p *parser) merges() bool {
+	s := p.spec.Sources
+	return len(s) > 0 && s[0].From != nil && p.env.Rows.Merges(&s[0])
+}
+
 // running reads "ttl". A query that groups rows without a window has running groups, if it also says
 // how long or how much to keep.
 func (p *parser) running(n *Node) {
 	at := &p.at
 	at.ttl, at.ttlMs = n, p.positive(n, `"ttl" is at least 1ms`)
-	if at.window == nil && at.grouped() && (n != nil || p.limited() || p.spec.Tables()) {
+	if at.window == nil && at.grouped() && (n != nil || p.limited() || p.spec.overTables()) {
 		p.spec.Window = &Window{Running: true, TTLMs: at.ttlMs}
 	}
 }
@@ -287,7 +304,7 @@ func (p *parser) emit(n *Node) {
 	switch {
 	case at.window == nil && s.Window == nil && at.grouped():
 		// reported by shape
-	case at.window == nil && s.Window == nil && !s.Tables() && s.Top == nil && !s.readsUnknown():
+	case at.window == nil && s.Window == nil && !s.overTables() && s.Top == nil && !s.readsUnknown():
 		p.Invalid(n, `emit "changes" has no meaning without "window" or "aggregate": each row comes out at once`)
 	}
 }

@@ -5,13 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"leat/codecs"
 	"leat/internal/fault"
 	"leat/internal/suggest"
 )
-
-// RecordKey is the expression for the key of a record.
-const RecordKey = "key()"
 
 // otherQuery returns the implicit stage that reads the results of another query; nil after a problem.
 func (g *graph) otherQuery(reference *Node, name string) *Query {
@@ -20,19 +16,19 @@ func (g *graph) otherQuery(reference *Node, name string) *Query {
 			`in "with", and read that`)
 		return nil
 	}
-	if g.others == nil {
+	if g.env.Others == nil {
 		g.Invalid(reference, `there is no stage %q%s, and other queries can only be read on a server: put the spec of `+
 			`%[1]q in "with", without its "name" and "sink", or read a topic with {"topic": %[1]q}`, name,
 			suggest.DidYouMean(name, slices.Sorted(maps.Keys(g.names))))
 		return nil
 	}
-	w, err := g.others.Writer(name, g.root.Name)
+	w, err := g.env.Others.Writer(name, g.root.Name)
 	switch {
 	case err != nil:
 		g.addError(reference, err)
 		return nil
 	case w == nil:
-		known := slices.DeleteFunc(g.others.Names(), func(other string) bool { return other == g.root.Name })
+		known := slices.DeleteFunc(g.env.Others.Names(), func(other string) bool { return other == g.root.Name })
 		g.Invalid(reference, `there is no stage or query %q%s: define it in "with", create that query first, or read a `+
 			`topic with {"topic": %[1]q}`, name, similar(name, append(slices.Sorted(maps.Keys(g.names)), known...)))
 		return nil
@@ -72,22 +68,10 @@ func (g *graph) stageOf(w *Writer, reference *Node) *Query {
 	if w.Zone != "" {
 		source.Instants.Zone, _ = g.zones.Zone(w.Zone) // the writer has been created with it
 	}
-	var key []Field
-	for _, k := range w.Key {
-		f := hiddenField(k.Name)
-		if path, err := codecs.ParsePath(k.Path); k.Path != "" && err == nil {
-			f = Field{Text: k.Name, Path: path}
-		} else if k.Name == RecordKey {
-			f = Field{Text: RecordKey, Expr: RecordKey}
-		}
-		key = append(key, f)
+	if w.Table {
+		source.Table = &Table{At: reference}
 	}
-	if key = keyAt(key, reference); w.Table {
-		source.Table = &Table{Key: key, At: reference}
-	}
-	q := g.implicitStage(w.Name, source)
-	q.Key, q.OneRow = key, w.OneRow
-	return q
+	return g.implicitStage(w.Name, source)
 }
 
 // Writer returns the other query that a stage stands for, nil for other stages.

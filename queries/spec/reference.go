@@ -1,7 +1,6 @@
 package spec
 
 import (
-	"fmt"
 	"slices"
 
 	"leat/codecs"
@@ -11,8 +10,16 @@ import (
 // maxUnion is the maximum number of entries of a union.
 const maxUnion = 64
 
-// UnionEntry is the hidden member with the number of the entry that a row of a union of tables comes from, from 1.
-const UnionEntry = "(source)"
+// maxPaths bounds Query.paths, which doubles with each union of a stage with itself.
+const maxPaths = 256
+
+// paths returns the number of ways on which a record reaches a source, up to maxPaths+1.
+func (s *Source) paths() (sum int) {
+	for _, from := range s.From {
+		sum = min(sum+from.paths, maxPaths+1)
+	}
+	return max(1, sum)
+}
 
 // reference reads a source that names a stage.
 func (p *parser) reference(n *Node, s *Source) {
@@ -35,17 +42,8 @@ func (p *parser) reference(n *Node, s *Source) {
 		return
 	}
 	if s.From = []*Query{from}; from.Changes {
-		s.Table = &Table{Key: keyAt(from.Key, n), At: n}
+		s.Table = &Table{At: n}
 	}
-}
-
-// keyAt returns the key of a stage for a reader at a node, to which problems with it point.
-func keyAt(key []Field, n *Node) []Field {
-	key = slices.Clone(key)
-	for i := range key {
-		key[i].At = n
-	}
-	return key
 }
 
 // tableOf reads the member "table" of a source, which may be nil.
@@ -53,9 +51,7 @@ func (p *parser) tableOf(s *Source, n *Node) {
 	switch {
 	case n == nil, s.Rolling, s.unknown && s.From != nil:
 	case s.From == nil:
-		if s.Table = p.table(n); s.Table != nil && s.Described != nil && n.Member("key") == nil {
-			s.Table.Key = s.Described.keyFields(n)
-		}
+		s.Table = p.table(n)
 	case s.Table != nil && (n.Kind != codecs.Bool || !n.Value.Bool()):
 		p.Invalid(n, `the rows of %q change, so they are a table already, with a key of their own: leave "table" out`,
 			s.From[0].Name)
@@ -74,13 +70,11 @@ func (p *parser) newestOf(s *Source, n *Node) {
 	switch {
 	case n.Member("envelope") != nil:
 		p.Invalid(n.Member("envelope"), `"envelope" has no meaning with "query": write it in the source that reads the topic`)
-	case n.Member("key") == nil && (from.Window != nil || from.Writer() != nil && from.Writer().Grouped):
-		s.Table.Key = keyAt(from.Key, n)
-	case n.Member("key") == nil:
+	case n.Member("key") == nil && from.Window == nil && (from.Writer() == nil || !from.Writer().Grouped):
 		p.Invalid(n, `the rows of %q have no key: say which fields tell them apart, as "table": {"key": "id"}`, from.Name)
 	}
 	for _, f := range s.Table.Key {
-		if f.Expr != "" && n.Member("key") != nil {
+		if f.Expr != "" {
 			p.Invalid(f.At, `with "query" a key is a path: give the expression a name in the "select" of %q`, from.Name)
 		}
 	}
@@ -114,7 +108,7 @@ func (p *parser) union(n *Node) (s Source) {
 		s.From = entries[:1]
 	}
 	if entries[0].Changes {
-		s.Table = &Table{Key: keyAt(unionKey(s.From), n), At: n}
+		s.Table = &Table{At: n}
 	}
 	return s
 }
@@ -157,29 +151,3 @@ func (p *parser) mixedUnion(n *Node, first, entry *Query) {
 	p.Invalid(n, `a union has streams or tables, but %s: make a table of the stream with "table": {"key": "id"}, or read `+
 		`the topic of the table without "table" for a stream of all its records`, kinds)
 }
-
-// unionKey returns the key of a union of tables: the number of the entry, and the key of the row in that entry. If the
-// entries have different keys, these are the hidden members of UnionKeyField.
-func unionKey(entries []*Query) []Field {
-	first, width, same := entries[0].Key, 0, true
-	if len(entries) == 1 {
-		return first
-	}
-	for _, q := range entries {
-		width = max(width, len(q.Key))
-		same = same && slices.EqualFunc(q.Key, first, func(a, b Field) bool {
-			return !a.Hidden && !b.Hidden && a.Expr == b.Expr && a.Path.Equal(b.Path)
-		})
-	}
-	key := []Field{hiddenField(UnionEntry)}
-	if same {
-		return append(key, first...)
-	}
-	for i := range width {
-		key = append(key, hiddenField(UnionKeyField(i)))
-	}
-	return key
-}
-
-// UnionKeyField returns the hidden member of a union of tables that has a field of the key of each entry.
-func UnionKeyField(index int) string { return fmt.Sprintf("(key %d)", index+1) }

@@ -13,7 +13,7 @@ func (p *parser) source(n *Node) (s Source) {
 	}
 	s.At, s.Steps = n, map[string]any{}
 	known := slices.Concat(sourceMembers, []string{"table", "query"})
-	for _, step := range p.known {
+	for _, step := range p.env.Steps {
 		if step.OfSource {
 			known = append(known, step.Name)
 		}
@@ -25,7 +25,7 @@ func (p *parser) source(n *Node) (s Source) {
 		return s
 	}
 	s.Filter = p.Filter(n.Member("filter"))
-	for _, step := range p.known {
+	for _, step := range p.env.Steps {
 		if m := n.Member(step.Name); m != nil && step.OfSource {
 			s.Steps[step.Name] = step.Read(p.Reader, p.spec, m)
 		}

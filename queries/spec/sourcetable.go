@@ -38,12 +38,12 @@ func (p PinnedTables) SourceTable(topic string) (*SourceTable, error) {
 
 // describeTopic sets Source.Described. All sources of a query that read a topic get the same description.
 func (g *graph) describeTopic(s *Source) {
-	if g.tables == nil || s.Topic == "" {
+	if g.env.Tables == nil || s.Topic == "" {
 		return
 	}
 	if s.Described, _ = g.root.SourceTables.SourceTable(s.Topic); s.Described == nil {
 		var err error
-		if s.Described, err = g.tables.SourceTable(s.Topic); err != nil {
+		if s.Described, err = g.env.Tables.SourceTable(s.Topic); err != nil {
 			g.addError(s.At.Member("topic"), err)
 		}
 		if s.Described == nil {
@@ -62,22 +62,4 @@ func (g *graph) describeTopic(s *Source) {
 		}
 	}
 	s.Envelope = ""
-}
-
-// keyFields returns the key of the table for the member "table" of a source. The rows of a table without a key are told
-// apart by the keys that the source gives their records.
-func (t *SourceTable) keyFields(at *Node) (key []Field) {
-	if len(t.Key) == 0 {
-		return []Field{{Text: "key()", Expr: "key()", At: at}}
-	}
-	for _, name := range t.Key {
-		key = append(key, memberField(name))
-	}
-	return keyAt(key, at)
-}
-
-// HasPrimaryKey reports whether a source reads the topic of a source as a table with the key of its records.
-func (s *Source) HasPrimaryKey() bool {
-	return s.Described != nil && s.Table != nil && slices.EqualFunc(s.Table.Key, s.Described.keyFields(nil),
-		func(a, b Field) bool { return a.Expr == "" && a.Path.Equal(b.Path) })
 }

@@ -1,5 +1,5 @@
 // Package spec parses the JSON of queries. Parse finds every problem at once, each with its JSON
-// pointer, line and column. Topics, fields and types are checked by package plan.
+// pointer, line and column. Package plan lowers the result to a relational tree, and checks topics, fields and types.
 package spec
 
 import (
@@ -31,7 +31,7 @@ type Query struct {
 	Late            *Copy            // nil = only its late log
 	OnError         *Copy            // nil = only its dead-letter log
 	StopOnError     bool             // the first dead letter ends the query
-	Changes         bool             // emit "changes"
+	Changes         bool             // emit "changes", as written or by default
 	ChangesEveryMs  int64            // minimum time between changes
 	MaxStateBytes   int64            // limit on the memory of the state; 0 = none of its own
 	MaxDiskBytes    int64            // limit on the keys and values of the state that can be on disk; 0 = none
@@ -41,9 +41,8 @@ type Query struct {
 	Reads Pinned // the other queries that the spec names
 	// SourceTables describes the topics of sources that the stages read. Only the whole query has them.
 	SourceTables PinnedTables
-	StageRows
-	Implicit bool // the stage is not in "with": it reads an entry of a union, or a topic for several stages
-	Needs04  bool // release 0.3 cannot parse the spec
+	Implicit     bool // the stage is not in "with": it reads an entry of a union, or a topic for several stages
+	Needs04      bool // release 0.3 cannot parse the spec
 	// PartOf is the member of "with" whose spec has the steps of this stage. It is "" for the query itself and its
 	// implicit stages, and for a topic that stages share.
 	PartOf string
@@ -52,7 +51,9 @@ type Query struct {
 	Flawed   bool     // Parse found problems
 	Warnings Warnings // about numbers that seem to be in another unit
 
-	doc *document
+	doc          *document
+	paths        int     // the most ways on which a record reaches the stage through unions
+	changeStream *Source // the rows are still the changes in this topic, see Source.changeStream; nil if they are not
 }
 
 // Reporter collects further problems with the query.
@@ -68,7 +69,7 @@ type Source struct {
 	// and Newest say more about the rows.
 	From              []*Query
 	Newest            bool  // the stage has a stream, and Table keeps the newest row of each key
-	Rolling           bool  // the stage has a stream, and Filter makes a table of it with now(), see RowNumber
+	Rolling           bool  // the stage has a stream, and Filter makes a table of it with now()
 	LatenessMs        int64 // the largest "allowed_lateness" of the stages that judge its rows
 	Start             Start
 	UntilEnd          bool
@@ -119,10 +120,9 @@ type Distinct struct {
 
 // Field is a field path as written, or an expression in its place.
 type Field struct {
-	Text   string      // text as written; for a member of "group_by" its name
-	Path   codecs.Path // where Expr is ""
-	Expr   string      // "" if there is a path
-	Hidden bool        // it is a part of the key of a stage that is not a member of its rows, see StageRows.Key
+	Text string      // text as written; for a member of "group_by" its name
+	Path codecs.Path // where Expr is ""
+	Expr string      // "" if there is a path
 
 	At *Node
 }
@@ -204,12 +204,6 @@ func (w *Window) LongestMs() int64 {
 
 // Running reports whether the query has groups without windows.
 func (q *Query) Running() bool { return q.Window != nil && q.Window.Running }
-
-// Withdraws reports whether emitted rows may be withdrawn.
-func (q *Query) Withdraws() bool {
-	return q.Changes && !q.OnlyAdds() &&
-		(q.Tables() || q.Top != nil || q.Window != nil && (q.Window.SessionMs > 0 || q.Having != nil))
-}
 
 // Select is one member of "select".
 type Select struct {

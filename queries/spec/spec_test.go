@@ -13,9 +13,9 @@ import (
 
 // parse parses a query that may have a filter, as package plan describes it.
 func parse(text string) (*Query, Problems) {
-	return Parse([]byte(text), nil, []Step{{
+	return Parse([]byte(text), Environment{Steps: []Step{{
 		Member: Member{Name: "filter"}, Read: func(r *Reader, _ *Query, n *Node) any { return r.Filter(n) },
-	}}, nil, nil, false)
+	}}})
 }
 
 func filterOf(q *Query) *Filter {

@@ -19,11 +19,9 @@ var queryMembers = []string{"name", "with", "sink", "late", "on_error", "results
 // knows what kind of rows it gets.
 type graph struct {
 	*Reader
-	known  []Step // that a stage may have
-	root   *Query
-	others Others       // nil if no other query can be read
-	tables SourceTables // nil if there are none
-	with   *Node        // nil if there is none, or if it has a problem
+	env  Environment
+	root *Query
+	with *Node // nil if there is none, or if it has a problem
 
 	parsed  map[string]*Query // by name; nil for a stage that has a problem with its form
 	read    map[string]*Query // the stages that stand for other queries, by the names of these
@@ -151,12 +149,22 @@ func (g *graph) checkUnused() {
 // implicitStage returns a stage that passes on the rows of a source. name is what it reads.
 func (g *graph) implicitStage(name string, source Source) *Query {
 	q := &Query{Implicit: true, Sources: []Source{source}, At: source.At, Zones: g.zones, doc: g.doc}
-	q.Name, q.Changes = g.unusedName(name), q.Tables()
+	q.Name, q.Changes = g.unusedName(name), q.overTables()
 	if len(g.reading) > 0 {
 		q.PartOf = g.reading[len(g.reading)-1]
 	}
-	q.describeRows(false)
+	q.noteSources()
 	return q
+}
+
+// noteSources passes on what the readers of a stage need to know about the way its rows have come.
+func (q *Query) noteSources() {
+	for i := range q.Sources {
+		q.paths = max(q.paths, q.Sources[i].paths())
+	}
+	if len(q.Sources) > 0 && !q.combinesRows() && q.Steps["distinct"] == nil {
+		q.changeStream = q.Sources[0].changeStream()
+	}
 }
 
 // unusedName reserves a name for an implicit stage, which begins with the given one.
@@ -180,7 +188,7 @@ func (g *graph) passLatenessBack() {
 				s.LatenessMs = max(q.AllowedLateness, wanted[q])
 			}
 			for _, from := range s.From {
-				if from.Partitioned {
+				if s.LatenessMs > 0 && g.env.Rows.Partitioned(from) {
 					wanted[from] = max(wanted[from], s.LatenessMs)
 				}
 			}

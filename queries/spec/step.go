@@ -31,7 +31,7 @@ type Member struct {
 // steps reads the members that package plan describes.
 func (p *parser) steps() {
 	p.spec.Steps = map[string]any{}
-	for _, s := range p.known {
+	for _, s := range p.env.Steps {
 		n := p.at.root.Member(s.Name)
 		switch {
 		case n == nil:

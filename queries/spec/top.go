@@ -31,14 +31,6 @@ type Ranked struct {
 // maxTop bounds Top.N.
 const maxTop = 10_000
 
-// StreamRow is the hidden member that tells the first rows of a stream apart.
-const StreamRow = "(position)"
-
-// RanksStream reports whether the query keeps the first rows so far of a stream, without groups or windows.
-func (q *Query) RanksStream() bool {
-	return q.Top != nil && q.Top.Window == nil && q.Window == nil && !q.Tables()
-}
-
 // RankedWindow returns the windows of which the query keeps the first rows without grouping them; nil if it does not.
 func (q *Query) RankedWindow() *Window {
 	if q.Top == nil {
@@ -113,8 +105,8 @@ func (p *parser) topPer(n *Node) {
 
 // outputField returns the field of the output rows with a name. Package plan reports unknown ones.
 func (p *parser) outputField(name string, n *Node) Field {
-	f := memberField(name)
-	if f.At = n; !slices.ContainsFunc(p.spec.Select, func(s Select) bool { return s.Name == name }) {
+	f := Field{Text: name, Path: codecs.NewPath(codecs.Step{Member: name}), At: n}
+	if !slices.ContainsFunc(p.spec.Select, func(s Select) bool { return s.Name == name }) {
 		f.Path, _ = expr.ParsePath(name)
 	}
 	return f
@@ -129,10 +121,10 @@ func (p *parser) rankedRows() {
 	}
 	w := s.Window
 	ofWindows := w != nil && !w.Running && w.SessionMs == 0
-	p.root.Needs04 = p.root.Needs04 || w == nil || !s.Tables() && (s.Changes || !ofWindows)
+	p.root.Needs04 = p.root.Needs04 || w == nil || !s.overTables() && (s.Changes || !ofWindows)
 	emit := at.root.Member("emit")
 	switch {
-	case s.Tables(), ofWindows, at.grouped() && w == nil: // the last has been reported
+	case s.overTables(), ofWindows, at.grouped() && w == nil: // the last has been reported
 	case at.window != nil && w == nil:
 		p.rankedWindows(emit)
 	case emit != nil && emit.Value.Str == "final":
@@ -185,27 +177,6 @@ func (p *parser) boundRankings() {
 	}
 }
 
-// describeFirstRows corrects StageRows for "top".
-func (q *Query) describeFirstRows() {
-	t := q.Top
-	if t == nil {
-		return
-	}
-	ofEachWindow := q.Changes && q.Window != nil && !q.Running() && q.Window.SessionMs == 0
-	q.Partitioned, q.OneRow = false, q.OneRow && t.Window == nil || t.N == 1 && t.Per == nil && !ofEachWindow
-	switch {
-	case !q.RanksStream():
-	case t.N == 1:
-		q.Key, q.OneRow, q.nullableKey = t.Per, t.Per == nil, true
-	default:
-		name := StreamRow
-		for slices.ContainsFunc(q.Select, func(s Select) bool { return s.Name == name }) {
-			name = "(" + name + ")"
-		}
-		q.Key, q.OneRow = []Field{hiddenField(name)}, false
-	}
-}
-
 // splitAtTop makes an implicit stage of a query whose first rows change and are not identified by a group and its
 // window, as the results of other queries with changes are. The query itself then passes on the table of that stage.
 func (g *graph) splitAtTop() {
@@ -220,9 +191,7 @@ func (g *graph) splitAtTop() {
 	g.stages = append(g.stages, &ranked)
 
 	at := q.Top.At
-	q.Sources = []Source{{From: []*Query{&ranked}, Table: &Table{Key: keyAt(ranked.Key, at), At: at}, At: at}}
+	q.Sources = []Source{{From: []*Query{&ranked}, Table: &Table{At: at}, At: at}}
 	q.Join, q.Steps, q.Namespaces, q.Added, q.AllowedLateness = nil, nil, nil, nil, 0
 	q.GroupBy, q.Aggregate, q.Window, q.Having, q.Select, q.Top = nil, nil, nil, nil, nil, nil
-	q.StageRows = StageRows{}
-	q.describeRows(false)
 }

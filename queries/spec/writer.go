@@ -7,15 +7,19 @@ import "leat/codecs"
 type Writer struct {
 	Name string `json:"name"`
 	ID   string `json:"id"` // of the version whose results are read
-	// Table means that the rows change. The other two are as in StageRows.
+	// Table means that the rows change. The next three are as in relation.Properties.
 	Table       bool `json:"table,omitempty"`
 	Partitioned bool `json:"partitioned,omitempty"`
 	OneRow      bool `json:"one_row,omitempty"`
+	NullableKey bool `json:"nullable_key,omitempty"` // release 0.4 does not write it
 	// Grouped means that the rows are those of groups, and Windowed that these have windows. Then the last element of Key
 	// is the start of the window.
 	Grouped  bool        `json:"grouped,omitempty"`
 	Windowed bool        `json:"windowed,omitempty"`
-	Key      []KeyMember `json:"key,omitempty"` // see StageRows.Key
+	Key      []KeyMember `json:"key,omitempty"`
+	// ExactKey is set if the writer runs with the keys of release 0.4, and one of the members in Key has other values than
+	// the key of the records. It has the same parts as Key, with the right names.
+	ExactKey []KeyMember `json:"exact_key,omitempty"`
 	// WindowMs is the length of the windows, if the rows are final and all windows have the same length.
 	WindowMs int64             `json:"window_ms,omitempty"`
 	Members  []string          `json:"members,omitempty"` // of the rows; nil if they are whole records

@@ -184,7 +184,8 @@ const writerPatience = 10 * time.Second
 // awaitsMarkers reports whether the job may be about to close windows that an earlier version has closed, because a
 // partition has not got its idle marker yet. Their rows would be deleted and then written again.
 func (s *Sweeper) awaitsMarkers(q *catalogue.Query, saved *engine.Checkpoint) bool {
-	if p := q.Parsed; p.Stages == nil && (p.Tables() || p.Changes && p.Join == nil && saved.Rows.Waiting == 0) {
+	p := q.Parsed
+	if p.Stages == nil && (p.Rows.OverTables() || p.Rows.IsTable() && p.Join == nil && saved.Rows.Waiting == 0) {
 		return false // no row waits for them
 	}
 	if s.readAt.IsZero() {

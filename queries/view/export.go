@@ -10,7 +10,6 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/recordfile"
-	"leat/queries/plan"
 )
 
 // exportBytes is the size of the pieces in which rows are written.
@@ -66,7 +65,7 @@ func (rows *Rows) WriteCSV(ctx context.Context, to io.Writer) error {
 // columns returns the members that the query gives its rows, followed by those that only the rows tell: the members of
 // whole records, and those from before an edit.
 func (rows *Rows) columns(ctx context.Context) ([]string, error) {
-	names, known := plan.OutputMembers(rows.query.Parsed), map[string]bool{}
+	names, known := rows.query.Parsed.Rows.Members, map[string]bool{}
 	for _, name := range names {
 		known[name] = true
 	}

@@ -60,6 +60,7 @@ func (r *rig) export(ctx context.Context, format string, order Order) (string, e
 func TestFormats(t *testing.T) {
 	t.Parallel()
 	const grouped = `{"name":"q","source":{"topic":"in","table":{"key":"id"}},"aggregate":{"n":"count()"},"group_by":`
+	const replacesKey = `{"name":"q","source":{"topic":"in","table":{"key":"id"}},"lookup":{"kv":"x","key":"id","as":"id"}`
 	for _, c := range []struct {
 		name, query, format string
 		order               Order
@@ -96,6 +97,11 @@ leat_view_many{query="q",customer="5",duplicate="2"} 0
 # TYPE leat_view_row gauge
 leat_view_row{query="q",customer="6"} 1
 `},
+		{"a member in place of the key", replacesKey + `}`, "prometheus", Order{}, []string{`1 {"id":7}`},
+			"# HELP leat_view_id The member \"id\".\n# TYPE leat_view_id gauge\nleat_view_id{query=\"q\",id=\"1\"} 7\n"},
+		{"a member that is spelled like the key", replacesKey + `,"select":{"x":"id"}}`, "prometheus", Order{},
+			[]string{`1 {"x":7}`},
+			"# HELP leat_view_x The member \"x\".\n# TYPE leat_view_x gauge\nleat_view_x{query=\"q\",id=\"1\"} 7\n"},
 		{"nested and odd members", recordsSpec, "prometheus", Order{},
 			[]string{`1 {"id":1,"a":{"b":1},"a_b":2,"a_b":3,"größe":-1e300,"list":[1],"text":"4"}`},
 			`# HELP leat_view_a_b_fa4a350f5906 The member "a.b".

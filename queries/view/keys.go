@@ -1,8 +1,11 @@
 package view
 
 import (
+	"slices"
+
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -47,4 +50,28 @@ func keyValues(text string) []codecs.Value {
 	default:
 		return []codecs.Value{v, written}
 	}
+}
+
+// withPresent returns the keys that a request may mean. It may leave out the parts that only tell apart the rows of a
+// full join whose keys are null, see relation.Join.Present. Each of these is 1 or null.
+func withPresent(identity []relation.Column, texts []string) [][]string {
+	const mostOmitted = 3 // each one doubles the lookups
+	var omitted []int
+	for i := range identity {
+		if identity[i].IsPresent() {
+			omitted = append(omitted, i)
+		}
+	}
+	keys := [][]string{texts}
+	if len(texts) == 0 || len(texts)+len(omitted) != len(identity) || len(omitted) > mostOmitted {
+		return keys
+	}
+	for _, at := range omitted {
+		var longer [][]string
+		for _, key := range keys {
+			longer = append(longer, slices.Insert(slices.Clone(key), at, "1"), slices.Insert(slices.Clone(key), at, "null"))
+		}
+		keys = longer
+	}
+	return keys
 }

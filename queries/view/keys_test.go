@@ -46,3 +46,19 @@ func TestTooManyAmbiguousKeys(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// TestKeysOfFullJoin: a request may leave out the part of the key that only tells apart two rows with null keys.
+func TestKeysOfFullJoin(t *testing.T) {
+	t.Parallel()
+	r := withRows(t, `{"name":"q","with":{"s":{"source":{"topic":"in","table":true},"group_by":["a"]}},`+
+		`"join":{"type":"full","on":[["a","a"]],"left":{"query":"s"},"right":{"query":"s"}}}`,
+		`5;5;1 "pair"`, `6;null;null "left"`, `null;null;null "null left"`, `null;null;1 "null right"`)
+	for keys, want := range map[string]string{
+		"5 5": `"pair"`, "5 5 1": `"pair"`, "6 null": `"left"`, "null null null": `"null left"`, "null null 1": `"null right"`,
+		"5 5 null": "", "5": "",
+	} {
+		if row, err := r.View(t.Context(), "q", strings.Fields(keys), nil); string(row) != want || (err == nil) != (want != "") {
+			t.Errorf("keys %s: row %s, want %s, error %v", keys, row, want, err)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -78,7 +79,7 @@ func (v *Views) logsOf(q *catalogue.Query) *logs {
 
 // fallsBack reports whether a withdrawal may make the row of another window the latest one of its group.
 func fallsBack(q *catalogue.Query) bool {
-	return q.Parsed.Withdraws() && !q.Parsed.Tables() && !q.Parsed.Running()
+	return q.Parsed.Rows.Changes == relation.Retract && q.Parsed.Rows.Windowed
 }
 
 // load finds out what the logs have now.

@@ -23,6 +23,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/localstore"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/supervisor"
 )
 
@@ -131,7 +132,7 @@ func (r *rig) write(rows, groups int) {
 	for range rows {
 		row := modelRow{group: r.random.IntN(groups), value: r.random.IntN(30) - 10}
 		key, start := []byte{0}, codecs.NullValue()
-		if row.withdrawn = r.query.Parsed.Withdraws() && r.random.IntN(3) == 0; row.withdrawn {
+		if row.withdrawn = r.query.Parsed.Rows.Changes == relation.Retract && r.random.IntN(3) == 0; row.withdrawn {
 			key = append(key, operators.WithdrawnKey)
 		}
 		if !r.query.Parsed.Running() {

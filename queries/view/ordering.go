@@ -8,7 +8,6 @@ import (
 
 	"leat/codecs"
 	"leat/queries/plan"
-	"leat/queries/spec"
 )
 
 // sortKey is a member by which rows are sorted.
@@ -33,11 +32,11 @@ const (
 )
 
 // parseOrdering reads Order.By. row is the type of the rows as from tableType.
-func parseOrdering(q *spec.Query, row *codecs.Type, text string) (by ordering, err error) {
+func parseOrdering(q *plan.Query, row *codecs.Type, text string) (by ordering, err error) {
 	if text == "" || text == "-" {
 		return by, nil
 	}
-	members := plan.OutputMembers(q)
+	members := q.Rows.Members
 	names := splitOrder(text, members)
 	keys := make([]sortKey, len(names))
 	for i, name := range names {

@@ -16,7 +16,6 @@ import (
 	"leat/internal/fault"
 	"leat/queries/output"
 	"leat/queries/plan"
-	"leat/queries/spec"
 )
 
 // Limits of one scrape. The samples of a metric have to be written together, so all of them are collected in memory.
@@ -104,16 +103,17 @@ type sample struct {
 	value float64
 }
 
-func newScrape(q *spec.Query, name string) *scrape {
+func newScrape(q *plan.Query, name string) *scrape {
 	s := &scrape{query: name, isKey: map[string]bool{}, byPath: map[string]*gauge{}, names: names{}}
 	labels := names{"query": true, duplicateLabel: true}
-	for _, field := range q.Identity() {
-		label := field.Text
-		if q.Select == nil {
+	for i, part := range q.Identity() {
+		label := part.Name
+		if q.Select == nil && !q.Rows.Key[i].Hidden {
 			s.isKey[label] = true
 		}
-		for _, member := range slices.Backward(q.Select) {
-			if member.Expr == field.Text {
+		// A member that spells the key in another way remains a gauge, so that existing series keep their names.
+		for k, member := range slices.Backward(q.Select) {
+			if q.Selects(k, part) && member.Expr == part.Name {
 				label, s.isKey[member.Name] = member.Name, true
 			}
 		}
@@ -123,7 +123,7 @@ func newScrape(q *spec.Query, name string) *scrape {
 		s.labels = append(s.labels, labels.add(label))
 	}
 	// The names of listed members depend only on the spec. Those that are valid stay as they are.
-	members := plan.OutputMembers(q)
+	members := q.Rows.Members
 	for _, valid := range []bool{true, false} {
 		for _, member := range members {
 			if (validName(member) == member) == valid {

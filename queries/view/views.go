@@ -21,6 +21,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/localstore"
 	"leat/queries/output"
+	"leat/queries/plan"
 	"leat/queries/spec"
 	"leat/queries/supervisor"
 )
@@ -84,12 +85,16 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 	if err != nil {
 		return nil, err
 	}
-	if err := viewable(q.Parsed, len(keys), windowStart != nil); err != nil {
-		return nil, err
-	}
-	groups, err := groupKeys(keys)
-	if err != nil {
-		return nil, err
+	var groups [][]byte
+	for _, whole := range withPresent(q.Parsed.Identity(), keys) {
+		if err := viewable(q.Parsed, len(whole), windowStart != nil); err != nil {
+			return nil, err
+		}
+		more, err := groupKeys(whole)
+		if err != nil {
+			return nil, err
+		}
+		groups = append(groups, more...)
 	}
 	row, empty, err := v.find(ctx, q, groups, windowStart)
 	switch {
@@ -160,19 +165,19 @@ func errBehind(rows log.Offset) error {
 var ErrNoKey = errors.New("no key is given")
 
 // viewable checks whether the query has a view with this number of keys, and with windows if window is true.
-func viewable(q *spec.Query, keys int, window bool) error {
-	if !q.HasView() {
+func viewable(q *plan.Query, keys int, window bool) error {
+	if !q.Rows.HasView() {
 		return fault.New(fault.Unprocessable, "not_grouped",
 			"query %q has no groups, and so no view; read its results", q.Name)
 	}
 	fields := len(q.Identity())
 	names := make([]string, fields)
 	for i, field := range q.Identity() {
-		names[i] = field.Text
+		names[i] = field.Name
 	}
 	if keys == 0 && fields > 0 {
 		cause := ErrNoKey
-		if q.Window != nil && !q.Running() && !window { // programs for release 0.3 get group_by from this refusal
+		if q.Rows.Windowed && !window { // programs for release 0.3 get group_by from this refusal
 			cause = errors.New("has windows: give key for one group, or limit, order or window_start for a list")
 		}
 		return fault.New(fault.Invalid, "invalid_parameter", "query %q groups by %s, and %w", q.Name,
@@ -187,7 +192,7 @@ func viewable(q *spec.Query, keys int, window bool) error {
 		}
 		return f.With("parameter", "key").With("group_by", names)
 	}
-	if window && (q.Window == nil || q.Running()) {
+	if window && !q.Rows.Windowed {
 		return fault.New(fault.Invalid, "invalid_parameter", "query %q has no windows", q.Name).
 			With("parameter", "window_start")
 	}

@@ -114,7 +114,7 @@ type zoneWriter struct {
 
 // newZoneWriter continues the zones of a table at e.Next.
 func (t *table) newZoneWriter(e *edit, l *logs) *zoneWriter {
-	if q := l.query.Parsed; l.window != nil || q.Window == nil || q.Running() {
+	if q := l.query.Parsed; l.window != nil || !q.Rows.Windowed {
 		return nil
 	}
 	w := &zoneWriter{table: t, edit: e, trimmed: int64(l.copy.Results-1) >> zoneBits}

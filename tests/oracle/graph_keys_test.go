@@ -11,6 +11,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/fakebus"
 	"leat/queries/plan"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -25,18 +26,22 @@ func areUniqueKeys(g *Graph, want *GraphOutcome) error {
 	for _, s := range g.stages() {
 		declared := q
 		if s != g.Root {
-			declared = q.Stages[slices.IndexFunc(q.Stages, func(of *spec.Query) bool { return of.Name == s.Name })]
+			declared = q.Stage(s.Name)
 		}
-		if !declared.Changes || slices.ContainsFunc(declared.Key, func(f spec.Field) bool { return f.Hidden || f.Expr != "" }) {
+		if rows := want.stages[s].rows; declared.Rows.IsTable() && declared.Rows.OneRow && len(rows) > 1 {
+			return fmt.Errorf("stage %s is declared to have one row, and has %d", s.Name, len(rows))
+		}
+		key := declared.Rows.Key
+		if !declared.Rows.IsTable() || slices.ContainsFunc(key, func(c relation.Column) bool { return c.Hidden || !c.IsField() }) {
 			continue
 		}
 		seen := map[string]bool{}
 		for _, r := range want.stages[s].rows {
 			var parts []string
-			for _, f := range declared.Key {
-				v := r.record.member(f.Text) // a grouped row has a member for each path in "group_by"
+			for _, f := range key {
+				v := r.record.member(f.Name) // a grouped row has a member for each path in "group_by"
 				if v.kind == missing {
-					v = r.record.named(f.Text)
+					v = r.record.named(f.Name)
 				}
 				parts = append(parts, v.key())
 			}

@@ -13,17 +13,17 @@ import (
 	"leat/operators"
 	"leat/operators/stages"
 	"leat/queries/expr"
-	"leat/queries/spec"
+	"leat/queries/relation"
 )
 
-// relation is the output of a stage that other stages read. Its columns are the fields that these readers use, each
+// stageRows is the output of a stage that other stages read. Its columns are the fields that these readers use, each
 // resolved when it is first named. So a stage without "select" and groups decodes and keeps only those fields.
-type relation struct {
+type stageRows struct {
 	stage    *binder
 	rows     expr.Scope // of the rows before "select"
 	members  []string   // of the output rows; nil if they are not known
 	grouped  bool
-	columns  []int          // of the batches of the stage, by column of the relation
+	columns  []int          // of the batches of the stage, by output column
 	computed []derived      // those of the batches' columns that the stage adds last
 	named    map[string]int // columns of computed, by what they stand for
 
@@ -42,11 +42,11 @@ type derived struct {
 	members []Output   // of a whole row
 }
 
-// newRelation returns the output of a stage whose steps have been bound. All members of "select" are computed, so that
+// newStageRows returns the output of a stage whose steps have been bound. All members of "select" are computed, so that
 // whether a row fails does not depend on its readers.
-func newRelation(b *binder, rows expr.Scope) *relation {
-	r := &relation{
-		stage: b, rows: rows, members: OutputMembers(b.spec), grouped: b.spec.Window != nil,
+func newStageRows(b *binder, rows expr.Scope) *stageRows {
+	r := &stageRows{
+		stage: b, rows: rows, members: b.spec.Rows.Members, grouped: b.spec.Window != nil,
 		named: map[string]int{}, types: map[string]*codecs.Type{},
 	}
 	if len(b.sources) > 0 {
@@ -61,7 +61,7 @@ func newRelation(b *binder, rows expr.Scope) *relation {
 func memberPath(name string) codecs.Path { return codecs.NewPath(codecs.Step{Member: name}) }
 
 // compute returns the column of the batches that has a value. what tells it from the others.
-func (r *relation) compute(what string, d derived) int {
+func (r *stageRows) compute(what string, d derived) int {
 	if d.value != nil && d.members == nil {
 		if column, is := d.value.IsField(); is {
 			return column
@@ -77,8 +77,8 @@ func (r *relation) compute(what string, d derived) int {
 	return d.column
 }
 
-// pass returns the column of the relation for a column of the batches.
-func (r *relation) pass(column int) int {
+// pass returns the output column for a column of the batches.
+func (r *stageRows) pass(column int) int {
 	at := slices.Index(r.columns, column)
 	if at < 0 {
 		at, r.columns = len(r.columns), append(r.columns, column)
@@ -86,8 +86,8 @@ func (r *relation) pass(column int) int {
 	return at
 }
 
-// names returns a name for each column of the relation, which stays the same as long as the column means the same.
-func (r *relation) names() (names []string) {
+// names returns a name for each output column, which stays the same as long as the column means the same.
+func (r *stageRows) names() (names []string) {
 	for _, column := range r.columns {
 		name := strconv.Itoa(column)
 		for _, d := range r.computed {
@@ -100,26 +100,26 @@ func (r *relation) names() (names []string) {
 	return names
 }
 
-// constant returns the column of the relation that has a number in each row.
-func (r *relation) constant(n int) int {
+// constant returns the output column that has a number in each row.
+func (r *stageRows) constant(n int) int {
 	text := strconv.Itoa(n)
 	e, _ := expr.Parse(text, r.rows) // a number is a valid expression
-	return r.pass(r.compute("number "+text, derived{name: spec.UnionEntry, value: e}))
+	return r.pass(r.compute("number "+text, derived{name: relation.UnionEntry, value: e}))
 }
 
-// missing returns the column of the relation that has no value in any row.
-func (r *relation) missing() int { return r.pass(r.compute("missing", derived{name: "(missing)"})) }
+// missing returns the output column that has no value in any row.
+func (r *stageRows) missing() int { return r.pass(r.compute("missing", derived{name: "(missing)"})) }
 
-// key returns the column of the relation with a field of spec.StageRows.Key.
-func (r *relation) key(i int) int {
+// key returns the output column with a field of the key.
+func (r *stageRows) key(i int) int {
 	q := r.stage.spec
 	switch {
 	case r.grouped && i < len(q.GroupBy):
 		return r.pass(i)
 	case r.grouped:
 		return r.pass(len(q.GroupBy) + len(q.Aggregate)) // the start of the window
-	case q.Writer() != nil && !q.Changes:
-		column, _, _, _ := r.stage.field(&q.Key[i], r.rows, r.stage.added, nil) // always a field
+	case q.Writer() != nil && !q.Rows.IsTable():
+		column, _, _, _ := r.stage.field(&q.inputs[0].key[i], r.rows, r.stage.added, nil) // always a field
 		return r.pass(column)
 	case i < len(r.stage.bound.identity):
 		return r.pass(r.stage.bound.identity[i])
@@ -128,16 +128,18 @@ func (r *relation) key(i int) int {
 }
 
 // hidden returns the index of the hidden field of the key at a path, -1 if the path is something else.
-func (r *relation) hidden(path codecs.Path) int {
-	return slices.IndexFunc(r.stage.spec.Key, func(f spec.Field) bool { return f.Hidden && f.Path.Equal(path) })
+func (r *stageRows) hidden(path codecs.Path) int {
+	return slices.IndexFunc(r.stage.spec.Rows.Key, func(c relation.Column) bool {
+		return c.Hidden && c.Path.Equal(path)
+	})
 }
 
-// field returns the column of the relation with the values at a path, and their kinds.
-func (r *relation) field(path codecs.Path) (column int, kinds expr.Kinds, err error) {
+// field returns the output column with the values at a path, and their kinds.
+func (r *stageRows) field(path codecs.Path) (column int, kinds expr.Kinds, err error) {
 	if i := r.hidden(path); i >= 0 {
 		return r.key(i), expr.KindAny, nil
 	}
-	if path.Equal(memberPath(spec.Present)) {
+	if path.Equal(memberPath(relation.Present)) {
 		return r.constant(1), expr.KindAny, nil
 	}
 	if len(path.Steps()) == 0 {
@@ -153,7 +155,7 @@ func (r *relation) field(path codecs.Path) (column int, kinds expr.Kinds, err er
 
 // value returns the expression for the field of the output rows at a path, which is not empty. It is nil after an
 // error, and if the stage has a problem with that member.
-func (r *relation) value(path codecs.Path) (*expr.Expr, error) {
+func (r *stageRows) value(path codecs.Path) (*expr.Expr, error) {
 	q, steps := r.stage.spec, path.Steps()
 	if q.Select == nil {
 		e, err := expr.Field(r.rows, path)
@@ -181,7 +183,7 @@ func (r *relation) value(path codecs.Path) (*expr.Expr, error) {
 }
 
 // whole returns how a whole output row is put together.
-func (r *relation) whole() (derived, error) {
+func (r *stageRows) whole() (derived, error) {
 	d, names := derived{name: "(row)"}, r.members
 	if b := r.stage; names == nil && len(b.sources) > 0 {
 		column, kinds, err := b.records().Field(codecs.Path{})
@@ -207,7 +209,7 @@ func (r *relation) whole() (derived, error) {
 
 // origin returns the field of the rows before "select" that a field of the output is computed from; the zero Path if
 // there is none. same reports whether it has the same values.
-func (r *relation) origin(path codecs.Path) (from codecs.Path, same bool) {
+func (r *stageRows) origin(path codecs.Path) (from codecs.Path, same bool) {
 	steps := path.Steps()
 	if len(steps) == 0 || r.stage.spec.Select == nil {
 		return path, true
@@ -216,7 +218,7 @@ func (r *relation) origin(path codecs.Path) (from codecs.Path, same bool) {
 }
 
 // timeZone is expr.Scope.TimeZone for the output rows.
-func (r *relation) timeZone(of codecs.Path) *time.Location {
+func (r *stageRows) timeZone(of codecs.Path) *time.Location {
 	if from, _ := r.origin(of); len(from.Steps()) > 0 && len(r.stage.sources) > 0 {
 		return r.rows.TimeZone(from)
 	}
@@ -224,7 +226,7 @@ func (r *relation) timeZone(of codecs.Path) *time.Location {
 }
 
 // converted is expr.Scope.Changes for the output rows.
-func (r *relation) converted(of codecs.Path) *expr.Changes {
+func (r *stageRows) converted(of codecs.Path) *expr.Changes {
 	from, same := r.origin(of)
 	switch {
 	case len(from.Steps()) == 0 || r.changes == nil:
@@ -236,7 +238,7 @@ func (r *relation) converted(of codecs.Path) *expr.Changes {
 }
 
 // typeOf returns the type of a field of the output rows, as far as it is known.
-func (r *relation) typeOf(path codecs.Path) *codecs.Type {
+func (r *stageRows) typeOf(path codecs.Path) *codecs.Type {
 	b, steps := r.stage, path.Steps()
 	switch {
 	case b.Found() > 0 || b.spec.Flawed || r.hidden(path) >= 0:
@@ -257,7 +259,7 @@ func (r *relation) typeOf(path codecs.Path) *codecs.Type {
 }
 
 // memberType returns the type of a member of "select" or of a grouped row.
-func (r *relation) memberType(name string) *codecs.Type {
+func (r *stageRows) memberType(name string) *codecs.Type {
 	if r.types[name] == nil {
 		r.types[name] = codecs.UnknownType()
 		if e := r.stage.bound.outputMember(name); e != nil {
@@ -267,7 +269,7 @@ func (r *relation) memberType(name string) *codecs.Type {
 	return r.types[name]
 }
 
-func (r *relation) rowType() *codecs.Type {
+func (r *stageRows) rowType() *codecs.Type {
 	switch {
 	case r.row != nil:
 	case r.members == nil:

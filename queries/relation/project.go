@@ -1,0 +1,58 @@
+package relation
+
+import (
+	"slices"
+	"strings"
+)
+
+// Project makes the output rows of a query or of a stage. They keep their key: a part of it that no output has becomes
+// a hidden column. Each column of the resulting key has a path of its own.
+type Project struct {
+	// Outputs is nil to pass on all columns.
+	Outputs []Output
+}
+
+// Output is a column that a Project computes.
+type Output struct {
+	Column
+	Expr Expr
+}
+
+func (pr Project) derive(inputs []*Node) Properties {
+	in := inputs[0]
+	p := in.Properties
+	if p.Key, p.EitherKey = nil, false; pr.Outputs != nil {
+		p.Columns = nil
+	}
+	for _, o := range pr.Outputs {
+		p.Columns = append(p.Columns, o.Column)
+	}
+	for _, part := range in.Key {
+		switch at := slices.IndexFunc(pr.Outputs, func(o Output) bool { return o.Expr.Yields(part) }); {
+		case at >= 0:
+			part = pr.Outputs[at].Column
+		case pr.Outputs != nil || !in.Reaches(part) || HasHidden(p.Key, part):
+			part = pr.Hide(part.Name, p.Key)
+		}
+		p.Key = append(p.Key, part)
+	}
+	return p
+}
+
+// HasHidden reports whether a key has a hidden column with the path of c.
+func HasHidden(key []Column, c Column) bool {
+	return slices.ContainsFunc(key, func(other Column) bool { return other.Hidden && other.Path.Equal(c.Path) })
+}
+
+// Hide returns a hidden column for a part of a key. Its name is that of the part in parentheses, with more of them if
+// an output or an earlier part has that name.
+func (pr Project) Hide(name string, earlier []Column) Column {
+	if !strings.HasPrefix(name, "(") {
+		name = "(" + name + ")"
+	}
+	for slices.ContainsFunc(pr.Outputs, func(o Output) bool { return o.Name == name }) ||
+		slices.ContainsFunc(earlier, func(c Column) bool { return c.Name == name }) {
+		name = "(" + name + ")"
+	}
+	return NewHidden(name)
+}

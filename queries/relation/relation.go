@@ -1,0 +1,104 @@
+// Package relation is the relational tree of a query. Each node derives the properties of its rows from those of its
+// inputs: their columns, their key, how they change, and their order. Whatever needs one of these facts asks the tree.
+//
+// The package knows neither the syntax of queries nor the operators that run them. It needs no schemas either: a record
+// is one column, and each of its fields has an ID that follows from the ID of the record.
+package relation
+
+import "slices"
+
+// Node is an operation with its inputs. Several nodes may share an input. It is immutable once the tree is complete.
+type Node struct {
+	Op     Op
+	Inputs []*Node
+	Properties
+}
+
+// Op is a relational operation, such as a Filter or a Join.
+type Op interface {
+	// derive returns the properties of the output, except for Members. It must not modify the slices of the inputs.
+	derive(inputs []*Node) Properties
+}
+
+// New returns the node that applies an operation to its inputs.
+func New(op Op, inputs ...*Node) *Node {
+	n := &Node{Op: op, Inputs: inputs, Properties: op.derive(inputs)}
+	n.Members = membersOf(n.Columns)
+	return n
+}
+
+// Properties describe the output rows of a node.
+type Properties struct {
+	Columns []Column
+	// Members are the names of the members of a whole row. It is nil if the row has a record with unknown members.
+	Members []string
+
+	// Key tells apart the rows of a table, or those of groups. The rows of other streams have none. Its columns need not
+	// be among Columns, because they may be fields of a record, or hidden. Stored state depends on their order.
+	Key []Column
+	// NullableKey means that a row may have null in all columns of Key, or that Key is empty.
+	NullableKey bool
+	// EitherKey means that the first two columns of Key are equal unless one is null. So a ?? b is a key too.
+	EitherKey bool
+	// OneRow means that there is at most one row, or in a stream one for each window.
+	OneRow bool
+	// Grouped means that each row is a group. Windowed adds that the last column of Key is the start of its window.
+	Grouped, Windowed bool
+
+	Changes ChangeKind
+	Order   Order
+	// Consolidated means that a round has at most one change for each key, so that no transient row appears.
+	Consolidated bool
+}
+
+// ChangeKind says what may happen to a row after it has appeared.
+type ChangeKind uint8
+
+// The kinds of change. Each includes those before it.
+const (
+	AppendOnly ChangeKind = iota // nothing
+	Upsert                       // a row with the same key may replace it
+	Retract                      // it may also be deleted
+)
+
+// Order says how rows relate to event time.
+type Order uint8
+
+// The orders of rows.
+const (
+	// Partitioned rows still belong to the partitions of their records. The node that waits for them decides whether
+	// they are late.
+	Partitioned Order = iota
+	// ByEventTime means that a node has released the rows as the watermark passed them.
+	ByEventTime
+	// Unordered rows have no event time, because they come from tables.
+	Unordered
+)
+
+// OverTables reports whether the rows are those of tables, or are computed from such rows.
+func (p *Properties) OverTables() bool { return p.Order == Unordered }
+
+// IsTable reports whether a reader gets the rows as a table, and not as a stream. An append-only table is a stream that
+// a TemporalFilter delays.
+func (p *Properties) IsTable() bool { return p.Changes != AppendOnly || p.OverTables() }
+
+// HasView reports whether the latest rows can be read by their keys.
+func (p *Properties) HasView() bool { return p.Grouped || p.Changes != AppendOnly }
+
+// Identity returns Key without the start of the window.
+func (p *Properties) Identity() []Column {
+	if p.Windowed {
+		return p.Key[:len(p.Key)-1]
+	}
+	return p.Key
+}
+
+// adding returns the properties with more columns.
+func (p *Properties) adding(columns ...Column) Properties {
+	more := *p
+	more.Columns = slices.Concat(p.Columns, columns)
+	return more
+}
+
+// released returns the order of rows after a node has held them back until the watermark has passed them.
+func (o Order) released() Order { return max(o, ByEventTime) }
