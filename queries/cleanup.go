@@ -11,6 +11,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/output"
 	"leat/queries/sink"
+	"leat/queries/sink/topic"
 )
 
 // logsOf returns the topics of all logs that a version may have.
@@ -87,7 +88,7 @@ func (m *Manager) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if err := m.deleteLogs(ctx, logsOf(left.ID)); err != nil {
 		return err
 	}
-	if err := sink.DeletePositions(ctx, m.config.Docs, left.Shard, left.ID); err != nil {
+	if err := topic.DeletePositions(ctx, m.config.Docs, left.Shard, left.ID); err != nil {
 		return fmt.Errorf("clean up after query %s: %w", left.ID, err)
 	}
 	txns := []bus.Txn{{Shard: left.Shard, Deletes: documentsOf(left.ID)}}

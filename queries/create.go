@@ -12,7 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
-	"leat/queries/sink"
+	"leat/queries/sink/topic"
 	"leat/queries/spec"
 )
 
@@ -85,7 +85,7 @@ func (c *ManagerConfig) openSinks(ctx context.Context, p *plan.Plan) {
 	}
 	for i := range p.Sinks {
 		if name := p.Sinks[i].Topic; name != "" && c.Sinks != nil {
-			_, _ = sink.OpenTopic(ctx, c.Topics, c.Sinks, name, sources)
+			_, _ = topic.Open(ctx, c.Topics, c.Sinks, name, sources)
 		}
 	}
 }

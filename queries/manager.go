@@ -16,6 +16,8 @@ import (
 	"leat/queries/plan"
 	"leat/queries/retention"
 	"leat/queries/sink"
+	"leat/queries/sink/targets"
+	"leat/queries/sink/topic"
 	"leat/queries/source"
 	"leat/queries/supervisor"
 	"leat/queries/view"
@@ -25,10 +27,10 @@ import (
 type ManagerConfig struct {
 	Topics Topics
 	Docs   Documents
-	Sinks  sink.Topics     // topics for sinks; nil if no query has one
+	Sinks  topic.Topics    // topics for sinks; nil if no query has one
 	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
 	Values Values          // namespaces for lookups; nil if no query has one
-	sink.Outside
+	targets.Outside
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats
 	// Leaders decides which queries run on this node; nil if all do.
@@ -70,6 +72,11 @@ func (c *ManagerConfig) node() supervisor.Node {
 	return supervisor.Node{Leaders: c.Leaders, Clock: c.Clock, Logger: c.Logger}
 }
 
+// driver returns the driver with which this node writes to a target.
+func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
+	return targets.Node{Topics: topic.Driver{Topics: c.Sinks, Formats: c.Formats}, Outside: c.Outside}.Driver(to)
+}
+
 func (c *ManagerConfig) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.Topics, Formats: c.Formats, Pins: pins, SchemasOf: schemasOf,
@@ -97,9 +104,6 @@ func NewManager(c ManagerConfig) *Manager {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	c.Options.Logger = c.Logger
-	if c.Webhooks == nil {
-		c.Webhooks = &sink.Receivers{}
-	}
 	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats)}
 	m.progress = progressReader{topics: c.Topics, clock: c.Clock, began: c.Clock.Now()}
 	m.logs = semaphore.NewWeighted(1)

@@ -52,10 +52,10 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 		return
 	}
 	config := sink.Config{
-		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.Topics, Docs: u.Docs, Topics: u.Sinks,
-		Spaces: u.Spaces, Formats: u.Formats, Name: v.Name, Outside: u.Outside, Patience: &sink.Patience{}, Clock: u.Clock,
+		ID: v.ID, Shard: v.Shard, Sink: to, End: end, DeadLetters: r.query.ID, Logs: u.Topics, Docs: u.Docs,
+		Spaces: u.Spaces, Driver: u.driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.Logger,
-		FileQuery: fileQuery{u, s}, Ended: r.ended,
+		Query: sinkQuery{u, s}, Ended: r.ended,
 		Healthy: func() { r.monitor.SinkWorks(to) },
 		RowType: func(ctx context.Context) (*codecs.Type, error) { return u.catalogue.RowType(ctx, v) },
 	}
@@ -84,7 +84,7 @@ func (u *runner) pump(r *queryRun, s catalogue.Sink) {
 				u.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
 				r.monitor.SinkWaits(to, err)
 			}
-			return max(backoff, config.Patience.Wait())
+			return max(backoff, config.Patience.Wait)
 		},
 	})
 	if err == nil || r.Context().Err() != nil {

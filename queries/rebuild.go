@@ -12,6 +12,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/sink"
+	"leat/queries/sink/remote"
 	"leat/queries/spec"
 )
 
@@ -165,7 +166,7 @@ func (m *Manager) retire(ctx context.Context, v *catalogue.Query, sending []*cat
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
 			continue
 		}
-		if err := sink.Retire(ctx, m.config.Docs, v.Shard, from.ID, v.ID); err != nil {
+		if err := remote.Retire(ctx, m.config.Docs, v.Shard, from.ID, v.ID); err != nil {
 			return err
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/output"
 	"leat/queries/querytest"
-	"leat/queries/sink"
+	"leat/queries/sink/webhook"
 )
 
 // rebuiltSpec counts only some of the rows that liveSpec counts, in longer windows.
@@ -333,7 +333,7 @@ func TestRebuildWithRefusedRows(t *testing.T) {
 		http.Error(w, "not wanted", http.StatusUnprocessableEntity)
 	}))
 	defer server.Close()
-	allowed, err := sink.ParseReceivers(server.Listener.Addr().String(), "", nil)
+	allowed, err := webhook.ParseReceivers(server.Listener.Addr().String(), "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -389,7 +389,7 @@ func TestRestartDuringRebuild(t *testing.T) {
 		got = append(got, string(body))
 	}))
 	defer server.Close()
-	allowed, err := sink.ParseReceivers(server.Listener.Addr().String(), "", nil)
+	allowed, err := webhook.ParseReceivers(server.Listener.Addr().String(), "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

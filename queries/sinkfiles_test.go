@@ -20,7 +20,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
-	"leat/queries/sink"
+	"leat/queries/sink/files"
 )
 
 // lake is the folder of the place "lake".
@@ -30,7 +30,7 @@ func newLake(t *testing.T) lake { return lake(filepath.Join(t.TempDir(), "lake")
 
 func (l lake) start(t *testing.T, b *fakebus.Bus, options ...func(*ManagerConfig)) *managed {
 	t.Helper()
-	places, err := sink.ParsePlaces("lake="+string(l), nil)
+	places, err := files.ParsePlaces("lake="+string(l), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -432,7 +432,7 @@ func TestPlaceInHomeDirectory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l, b := newLake(t), querytest.Bus(t, []string{`{"n":0}`})
-		places, err := sink.ParsePlaces("lake=~/lake", func(string) string { return filepath.Dir(string(l)) })
+		places, err := files.ParsePlaces("lake=~/lake", func(string) string { return filepath.Dir(string(l)) })
 		if err != nil {
 			t.Fatal(err)
 		}

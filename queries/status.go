@@ -17,6 +17,7 @@ import (
 	"leat/queries/relation"
 	"leat/queries/results"
 	"leat/queries/sink"
+	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -141,8 +142,8 @@ func (SinkStatus) JSONSchema() map[string]any {
 		"properties": map[string]any{"offset": number, "reason": text}}
 	members := map[string]any{"log": text, "written": number, "lag": number, "skipped": number, "last_skip": skip,
 		"error": text}
-	for i := range sink.Kinds {
-		members[sink.Kinds[i].Members[0].Name] = text
+	for i := range targets.Kinds {
+		members[targets.Kinds[i].Selector()] = text
 	}
 	return map[string]any{"type": "object", "properties": members, "required": []any{"log", "written"}}
 }

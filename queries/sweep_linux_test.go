@@ -9,7 +9,7 @@ import (
 
 	"leat/internal/testenv"
 	"leat/queries/querytest"
-	"leat/queries/sink"
+	"leat/queries/sink/postgres"
 )
 
 // TestTableEqualsTheView runs the cases of TestKeyedSinkEqualsTheView for Postgres, and those that only it has.
@@ -21,7 +21,7 @@ func TestTableEqualsTheView(t *testing.T) {
 		t.Parallel()
 		table = fmt.Sprint("out", tables.Add(1))
 		database.Query(t, "create table "+table+" ("+columns+")")
-		databases, err := sink.ParseDatabases("db=" + address)
+		databases, err := postgres.ParseDatabases("db=" + address)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -189,7 +189,7 @@ func lossByRebuild(v *catalogue.Query, change plan.TableChange) string {
 	if v.Parsed.Sink != nil && !v.Sweeps() {
 		return "its sink would get all rows a second time"
 	}
-	if change.Retypes && slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.IsParquet() }) {
+	if change.Retypes && slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.Parquet }) {
 		return `the files of its sink have the former type, so the sink needs another "path"`
 	}
 	return ""

@@ -14,7 +14,7 @@ import (
 	"leat/log"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
-	"leat/queries/sink"
+	"leat/queries/sink/webhook"
 )
 
 // change appends a record of a table; an empty value deletes the row.
@@ -107,7 +107,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 	hook := &bodies{}
 	server := httptest.NewServer(hook)
 	defer server.Close()
-	allowed, err := sink.ParseReceivers(server.Listener.Addr().String(), "", nil)
+	allowed, err := webhook.ParseReceivers(server.Listener.Addr().String(), "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func (m sinkCheck) Check(query string, to sink.Target) error {
 			before = append(before, q.Sinks[i].Target)
 		}
 	}
-	return to.Check(&m.config.Outside, before)
+	return m.config.driver(&to).Check(&to, before)
 }
 
 // Validate checks a spec like Create, and fails with an error of the same kind. The code is

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"leat/queries/querytest"
-	"leat/queries/sink"
+	"leat/queries/sink/webhook"
 )
 
 // receiver is a server outside of the bubble whose answers a test sets.
@@ -46,7 +46,7 @@ func TestPatienceWithReceivers(t *testing.T) {
 	to := &receiver{status: http.StatusTooManyRequests}
 	server := httptest.NewServer(to)
 	defer server.Close()
-	allowed, err := sink.ParseReceivers(server.Listener.Addr().String(), "", nil)
+	allowed, err := webhook.ParseReceivers(server.Listener.Addr().String(), "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestSecretOfAnOldQuery(t *testing.T) {
 		b := querytest.Bus(t, []string{})
 		const spec = `{"name":"q","source":{"topic":"in"},"sink":{"webhook":"http://hooks.example/","secret_env":"OLD"}}`
 		for _, listed := range []string{"OLD", ""} {
-			allowed, err := sink.ParseReceivers("hooks.example", listed, func(string) string { return "s" })
+			allowed, err := webhook.ParseReceivers("hooks.example", listed, func(string) string { return "s" })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,7 +12,7 @@ import (
 	"leat/log/bus"
 )
 
-// Sinks implements sink.Topics. It is safe for concurrent use.
+// Sinks implements topic.Topics. It is safe for concurrent use.
 type Sinks struct {
 	bus   *Bus
 	mu    sync.Mutex
@@ -33,7 +33,7 @@ type seenAppend struct {
 	base log.Offset
 }
 
-// Sinks returns a sink.Topics that writes to the bus and remembers the idempotency keys that it
+// Sinks returns a topic.Topics that writes to the bus and remembers the idempotency keys that it
 // has seen.
 func (b *Bus) Sinks() *Sinks { return &Sinks{bus: b, seen: map[keyedAppend]seenAppend{}} }
 
@@ -44,14 +44,14 @@ func (s *Sinks) SetOld(old bool) {
 	s.old = old
 }
 
-// ContinuesSinks implements sink.Topics.
+// ContinuesSinks implements topic.Topics.
 func (s *Sinks) ContinuesSinks() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return !s.old
 }
 
-// CopiesRecords implements sink.Topics.
+// CopiesRecords implements topic.Topics.
 func (s *Sinks) CopiesRecords(context.Context) bool { return s.ContinuesSinks() }
 
 // ForgetKeys forgets all idempotency keys, as if other producers had used enough new ones.
@@ -69,7 +69,7 @@ func (s *Sinks) Interfere(judge func(call int) Outcome) {
 	s.judge, s.calls = judge, 0
 }
 
-// CreateTopic implements sink.Topics.
+// CreateTopic implements topic.Topics.
 func (s *Sinks) CreateTopic(_ context.Context, name string, partitions int32) (bus.Topic, error) {
 	if err := s.bus.CreateTopic(name, partitions); err != nil {
 		return bus.Topic{}, err
@@ -78,14 +78,14 @@ func (s *Sinks) CreateTopic(_ context.Context, name string, partitions int32) (b
 	return topic, nil
 }
 
-// KeyPartition implements sink.Topics.
+// KeyPartition implements topic.Topics.
 func (s *Sinks) KeyPartition(key []byte, _ bus.KeyHash, partitions int32) int32 {
 	h := fnv.New32a()
 	_, _ = h.Write(key)
 	return int32(h.Sum32() % uint32(partitions))
 }
 
-// Append implements sink.Topics.
+// Append implements topic.Topics.
 func (s *Sinks) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
 	if err := ctx.Err(); err != nil {
 		return bus.Appended{}, err

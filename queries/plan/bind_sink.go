@@ -15,6 +15,8 @@ import (
 	"leat/queries/output"
 	"leat/queries/relation"
 	"leat/queries/sink"
+	"leat/queries/sink/targets"
+	"leat/queries/sink/topic"
 	"leat/queries/spec"
 )
 
@@ -48,15 +50,15 @@ func sinksOf(q *Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 		sinks = append(sinks, s)
 	}
 	if q.Sink != nil {
-		if to, ok := sink.Read(r, q.Sink); ok {
+		if to, ok := targets.Read(r, q.Sink); ok {
 			add(output.Results, q.Sink, to)
 		}
 	}
 	if q.Late != nil {
-		add(output.Late, q.Late.At, sink.ToTopic(q.Late.Topic))
+		add(output.Late, q.Late.At, topic.Target(q.Late.Topic))
 	}
 	if q.OnError != nil {
-		add(output.Dead, q.OnError.At, sink.ToTopic(q.OnError.Topic))
+		add(output.Dead, q.OnError.At, topic.Target(q.OnError.Topic))
 	}
 	return sinks
 }
@@ -181,9 +183,9 @@ func (b *binder) refuseOwned(n Names, s *sink.Sink) {
 // warnLongNames warns about members whose columns get other names.
 func (b *binder) warnLongNames(s *sink.Sink) {
 	for _, name := range s.Members {
-		if s.Columns && len(name) > sink.MaxColumnName {
+		if s.Columns && len(name) > s.MaxName {
 			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(`the name %q has more than %d bytes, so its column `+
-				`gets a shorter one; choose that yourself in "select"`, name, sink.MaxColumnName))
+				`gets a shorter one; choose that yourself in "select"`, name, s.MaxName))
 		}
 	}
 }

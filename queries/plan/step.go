@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/queries/sink"
+	"leat/queries/sink/targets"
 	"leat/queries/spec"
 )
 
@@ -58,7 +58,7 @@ func Members() (list []spec.Member) {
 			list = append(list, k.Member)
 		}
 	}
-	return append(list, sink.Description())
+	return append(list, targets.Description())
 }
 
 // readHere returns the descriptions of the members that are read by their steps.

@@ -23,7 +23,13 @@ type Progress struct {
 	Partitions int32
 	Warnings   []string // about the target, for the status
 
-	unwritten *log.Offset // see outsideProgress
+	unwritten *log.Offset // from there on the rows before Done were left out, see Config.Superseded
+}
+
+// Warner is a Target.Options whose sinks record problems in their progress.
+type Warner interface {
+	// Warnings returns what the status says about a sink with this document.
+	Warnings(s *Sink, progress bus.Doc) ([]string, error)
 }
 
 // ProgressShard returns the shard of the document with the progress of a sink.
@@ -39,7 +45,7 @@ func (t *Target) ProgressShard(spaces Namespaces, query uint64) uint64 {
 func LoadProgress(docs interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 }, spaces Namespaces, shard uint64, id string, s Sink) (p Progress, found bool, err error) {
-	doc, err := docs.Doc(s.ProgressShard(spaces, shard), key(id, s.Log))
+	doc, err := docs.Doc(s.ProgressShard(spaces, shard), ProgressKey(id, s.Log))
 	if err != nil || doc.Version == 0 {
 		return p, false, err
 	}
@@ -54,15 +60,15 @@ func LoadProgress(docs interface {
 	}](doc)
 	p = Progress{Done: max(d.Next, d.From), Skipped: d.Skipped, LastSkip: d.LastSkip, Partitions: d.Partitions}
 	p.unwritten = d.Unwritten
-	if files, ok := s.driver.(*filesDriver); ok && err == nil {
-		p.Warnings, err = files.warnings(&s, doc)
+	if w, ok := s.Options.(Warner); ok && err == nil {
+		p.Warnings, err = w.Warnings(&s, doc)
 	}
 	return p, true, err
 }
 
-// save writes a document together with t. It fails if the document has another version by now, so that only one of
+// SaveDoc writes a document together with t. It fails if the document has another version by now, so that only one of
 // several pumps can continue.
-func (c *Config) save(ctx context.Context, t bus.Txn, key string, version *uint64, doc any) error {
+func (c *Config) SaveDoc(ctx context.Context, t bus.Txn, key string, version *uint64, doc any) error {
 	t.Fence = &bus.Fence{Key: key, Version: *version}
 	t.Puts = append([]bus.Doc{{Key: key, Value: bus.EncodeDoc(doc)}}, t.Puts...)
 	result, err := c.Docs.Transact(ctx, t)
@@ -72,16 +78,24 @@ func (c *Config) save(ctx context.Context, t bus.Txn, key string, version *uint6
 	return err
 }
 
-// ownTxn returns a transaction in the shard of the query. Its trim removes nothing, but is refused while the query
+// OwnTxn returns a transaction in the shard of the query. Its trim removes nothing, but is refused while the query
 // moves, so that no progress is recorded that the new shard lacks.
-func (c *Config) ownTxn() bus.Txn {
-	return bus.Txn{Shard: c.Shard, Trims: []bus.Trim{{Topic: c.log()}}}
+func (c *Config) OwnTxn() bus.Txn {
+	return bus.Txn{Shard: c.Shard, Trims: []bus.Trim{{Topic: c.LogTopic()}}}
 }
 
-// key returns the key of the document with the progress of a sink.
-func key(id string, of output.Log) string { return bus.ProgressPrefix + id + "/" + string(of) }
+// ProgressKey returns the key of the document with the progress of a sink.
+func ProgressKey(id string, of output.Log) string { return bus.ProgressPrefix + id + "/" + string(of) }
 
 // Keys returns the keys of the progress documents of all sinks that a query may have.
 func Keys(id string) []string {
-	return []string{key(id, output.Results), key(id, output.Late), key(id, output.Dead)}
+	return []string{ProgressKey(id, output.Results), ProgressKey(id, output.Late), ProgressKey(id, output.Dead)}
 }
+
+// NewSkip describes a row that is skipped because of an error.
+func NewSkip(offset log.Offset, err error) *Skip {
+	return &Skip{Offset: offset, Reason: output.Truncate(err.Error(), output.MaxReasonBytes)}
+}
+
+// MaxUnsaved is the number of rows after which a sink writes its progress, if the target has a position of its own.
+const MaxUnsaved = 1 << 16

@@ -20,22 +20,10 @@ type Rounds interface {
 	Changed() <-chan struct{}
 }
 
-// roundWriter is a writer whose target can take any number of rows in one transaction.
-type roundWriter interface {
-	keyedWriter
-	// writeRound writes all rows before an offset, or none. If s is not nil, it sweeps in the same transaction.
-	writeRound(ctx context.Context, to log.Offset, s *sweep) (deleted int64, err error)
-	// skip moves the position to an offset without writing the rows before it.
-	skip(ctx context.Context, to log.Offset) error
-}
-
-// errDiverged means that a round was not written, because the target has turned out to need a sweep.
-var errDiverged = errors.New("the table has to be filled again")
-
 // hasRounds reports whether the pump has to write whole rounds. A job stores its first checkpoint before its first
 // results, so a negative answer holds for all rows that the log had before the call.
 func (p *Pump) hasRounds() (bool, error) {
-	if _, ok := p.writer.(roundWriter); !ok || p.config.Rounds == nil {
+	if _, ok := p.writer.(RoundWriter); !ok || p.config.Rounds == nil {
 		return false, nil
 	}
 	whole, err := p.config.Rounds.Whole()
@@ -43,7 +31,7 @@ func (p *Pump) hasRounds() (bool, error) {
 }
 
 // copyRounds is the loop of Run for a query with rounds.
-func (p *Pump) copyRounds(ctx context.Context, w roundWriter) error {
+func (p *Pump) copyRounds(ctx context.Context, w RoundWriter) error {
 	for {
 		changed := p.config.Rounds.Changed()
 		whole, err := p.config.Rounds.Whole()
@@ -54,7 +42,7 @@ func (p *Pump) copyRounds(ctx context.Context, w roundWriter) error {
 			return fault.New(fault.Unavailable, "not_ready", "the checkpoint of the query is gone")
 		}
 		switch wrote, err := p.writeRounds(ctx, w, *whole); {
-		case errors.Is(err, errDiverged):
+		case errors.Is(err, ErrDiverged):
 			continue
 		case err != nil:
 			return err
@@ -64,10 +52,10 @@ func (p *Pump) copyRounds(ctx context.Context, w roundWriter) error {
 			continue
 		}
 		if p.config.ends() { // a rebuild has replaced the version, so a round that it has begun never ends
-			err = w.skip(ctx, p.config.End)
+			err = w.Skip(ctx, p.config.End)
 		}
 		if err == nil {
-			err = w.rest(ctx)
+			err = w.Rest(ctx)
 		}
 		if err != nil {
 			return err
@@ -83,15 +71,15 @@ func (p *Pump) copyRounds(ctx context.Context, w roundWriter) error {
 
 // writeRounds writes the rounds before an offset in one transaction, and reports whether there was anything to do.
 // While a sweep is due, nothing is written without it, because the target would then have rows of two runs.
-func (p *Pump) writeRounds(ctx context.Context, w roundWriter, whole log.Offset) (wrote bool, err error) {
+func (p *Pump) writeRounds(ctx context.Context, w RoundWriter, whole log.Offset) (wrote bool, err error) {
 	if p.config.Superseded {
 		return false, nil
 	}
-	if p.sweeps = p.sweeps || p.config.Sweeper != nil && w.diverged(); !p.sweeps {
-		if whole <= w.next() {
+	if p.sweeps = p.sweeps || p.config.Sweeper != nil && w.Diverged(); !p.sweeps {
+		if whole <= w.Next() {
 			return false, nil
 		}
-		_, err = w.writeRound(ctx, whole, nil)
+		_, err = w.WriteRound(ctx, whole, nil)
 		return true, err
 	}
 	if end, ok := p.config.Sweeper.CaughtUp(ctx); !ok || whole < end {
@@ -100,9 +88,9 @@ func (p *Pump) writeRounds(ctx context.Context, w roundWriter, whole log.Offset)
 	var deleted int64
 	s, err := p.planSweep(ctx, w)
 	if err == nil {
-		deleted, err = w.writeRound(ctx, s.current[len(s.current)-1].To, s)
+		deleted, err = w.WriteRound(ctx, s.End(), s)
 	}
-	if f := fault.As(err); errors.Is(err, errDiverged) || f != nil && f.Code == codeRowFailed {
+	if f := fault.As(err); errors.Is(err, ErrDiverged) || f != nil && f.Code == codeRowFailed {
 		return false, err
 	}
 	return true, p.endSweep(ctx, deleted, err)
@@ -112,9 +100,9 @@ func (p *Pump) writeRounds(ctx context.Context, w roundWriter, whole log.Offset)
 // without any further rows. Otherwise it is enough to wait for the log, which changes less often than the documents of
 // its shard.
 func (p *Pump) waitForRound(ctx context.Context, changed <-chan struct{}) error {
-	grown, err := p.config.Logs.Wait(p.config.log(), 0, p.writer.next())
+	grown, err := p.config.Logs.Wait(p.config.LogTopic(), 0, p.writer.Next())
 	if err != nil {
-		return fmt.Errorf("wait for %s: %w", p.config.log(), err)
+		return fmt.Errorf("wait for %s: %w", p.config.LogTopic(), err)
 	}
 	return p.await(ctx, grown, changed)
 }

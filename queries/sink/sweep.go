@@ -47,44 +47,27 @@ type Sweeper interface {
 	Done(ctx context.Context, deleted int64) error
 }
 
-// keyedWriter is a writer whose target has one row for each key.
-type keyedWriter interface {
-	writer
-	// seal keeps the pumps of a discarded version from writing any more rows. It may be repeated.
-	seal(ctx context.Context, v *Version) error
-	// diverged reports whether the target needs a sweep for a reason of its own.
-	diverged() bool
-	// keysOf returns the keys that the rows of a version have in the target; nil if these are their keys in the log.
-	keysOf(v *Version) rowKeys
-	// sweep deletes the stale keys, and returns their number.
-	sweep(ctx context.Context, s *sweep) (deleted int64, err error)
-}
-
-// sweepEvery is the interval at which a pump that has nothing to write asks whether its query has caught up.
-const sweepEvery = 100 * time.Millisecond
-
-func errSealed() error {
-	return fault.New(fault.Conflict, "fenced", "the query has been restarted")
-}
+// SweepEvery is the interval at which a pump that has nothing to write asks whether its query has caught up.
+const SweepEvery = 100 * time.Millisecond
 
 // openSweep seals the discarded versions, and finds out whether a sweep is due. The writer has to be open.
 func (p *Pump) openSweep(ctx context.Context) error {
-	w, keyed := p.writer.(keyedWriter)
+	w, keyed := p.writer.(KeyedWriter)
 	if !keyed || p.config.Sweeper == nil {
 		return nil
 	}
-	own, err := p.config.partition()
+	own, err := p.config.Partition()
 	if err != nil {
 		return err
 	}
 	// The backlog is written first, so that a sweep that fails again and again does not stop the sink.
-	p.sweeps, p.sweepsFrom = p.config.Sweeper.Due() || w.diverged(), own.Next
+	p.sweeps, p.sweepsFrom = p.config.Sweeper.Due() || w.Diverged(), own.Next
 	return p.seal(ctx, w)
 }
 
-func (p *Pump) seal(ctx context.Context, w keyedWriter) error {
+func (p *Pump) seal(ctx context.Context, w KeyedWriter) error {
 	for _, v := range p.config.Sweeper.Discarded() {
-		if err := w.seal(ctx, &v); err != nil {
+		if err := w.Seal(ctx, &v); err != nil {
 			return fmt.Errorf("stop the sink of the run before the restart: %w", err)
 		}
 	}
@@ -93,21 +76,21 @@ func (p *Pump) seal(ctx context.Context, w keyedWriter) error {
 
 // sweepIfReady sweeps if that is due and the target has all rows of the current version up to a recent time.
 func (p *Pump) sweepIfReady(ctx context.Context) error {
-	if w, keyed := p.writer.(keyedWriter); keyed && p.config.Sweeper != nil && w.diverged() {
+	if w, keyed := p.writer.(KeyedWriter); keyed && p.config.Sweeper != nil && w.Diverged() {
 		p.sweeps = true // the last write may have found the target emptied
 	}
-	if !p.sweeps || p.writer.next() < p.sweepsFrom {
+	if !p.sweeps || p.writer.Next() < p.sweepsFrom {
 		return nil
 	}
-	if end, ok := p.config.Sweeper.CaughtUp(ctx); !ok || p.writer.next() < end {
+	if end, ok := p.config.Sweeper.CaughtUp(ctx); !ok || p.writer.Next() < end {
 		return nil
 	}
-	w := p.writer.(keyedWriter)
+	w := p.writer.(KeyedWriter)
 	s, err := p.planSweep(ctx, w)
 	if err != nil {
 		return p.endSweep(ctx, 0, err)
 	}
-	deleted, err := w.sweep(ctx, s)
+	deleted, err := w.Sweep(ctx, s)
 	return p.endSweep(ctx, deleted, err)
 }
 
@@ -129,24 +112,24 @@ func (p *Pump) endSweep(ctx context.Context, deleted int64, err error) error {
 
 // planSweep returns the logs that a sweep compares. For a target that takes whole rounds they end with one, and the
 // sweep is meant for the transaction that writes the current version up to there.
-func (p *Pump) planSweep(ctx context.Context, w keyedWriter) (*sweep, error) {
+func (p *Pump) planSweep(ctx context.Context, w KeyedWriter) (*Sweep, error) {
 	if err := p.seal(ctx, w); err != nil { // the shard of a version may have been down when the pump began
 		return nil, err
 	}
-	if err := w.rest(ctx); err != nil {
+	if err := w.Rest(ctx); err != nil {
 		return nil, err
 	}
 	current, earlier, err := p.config.Sweeper.Versions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	_, takesRounds := w.(roundWriter)
-	written := w.next()
+	_, takesRounds := w.(RoundWriter)
+	written := w.Next()
 	if takesRounds && current.Whole != nil {
 		written, current.Results.To = *current.Whole, *current.Whole
 	}
-	s := &sweep{logs: p.config.Logs, most: maxSweptKeys}
-	s.current = appendLogs(nil, &current, w.keysOf(&current), written)
+	s := &Sweep{logs: p.config.Logs, most: maxSweptKeys}
+	s.current = appendLogs(nil, &current, w.KeysOf(&current), written)
 	for i := range earlier {
 		v := &earlier[i]
 		progress, _, err := LoadProgress(p.config.Docs, p.config.Spaces, v.Shard, v.ID, v.Sink)
@@ -159,7 +142,7 @@ func (p *Pump) planSweep(ctx context.Context, w keyedWriter) (*sweep, error) {
 		if progress.unwritten != nil {
 			progress.Done = *progress.unwritten
 		}
-		s.earlier = appendLogs(s.earlier, v, w.keysOf(v), progress.Done)
+		s.earlier = appendLogs(s.earlier, v, w.KeysOf(v), progress.Done)
 	}
 	return s, nil
 }

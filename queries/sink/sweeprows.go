@@ -17,25 +17,34 @@ import (
 // of a query limits its view to a few times as many.
 const maxSweptKeys = 1 << 22
 
-// sweep finds the stale keys of a target, and its live ones, in the results of the versions of a query.
-type sweep struct {
+// Sweep finds the stale keys of a target, and its live ones, in the results of the versions of a query.
+type Sweep struct {
 	logs             output.Reader
 	current, earlier []sweptLog // oldest first
 	most             int        // maxSweptKeys, less in tests
 	buf              []byte
 }
 
+// End returns the end of the results of the current version that the sweep compares.
+func (s *Sweep) End() log.Offset { return s.current[len(s.current)-1].To }
+
+// SetEnd changes End, so that a sweep that is repeated finds the same keys as the first attempt.
+func (s *Sweep) SetEnd(end log.Offset) { s.current[len(s.current)-1].To = end }
+
+// EarlierRecords returns the number of records of the earlier versions.
+func (s *Sweep) EarlierRecords() int64 { return records(s.earlier) }
+
 // sweptLog is a range of the results of a version.
 type sweptLog struct {
 	output.Range
 	version *Version
-	keys    rowKeys
+	keys    RowKeys
 	written log.Offset // the sink has certainly written the records before this offset
 	first   int64      // number of its first record among those of all logs in its list
 }
 
 // appendLogs appends the logs of a version whose sink has written the results before an offset.
-func appendLogs(list []sweptLog, v *Version, keys rowKeys, written log.Offset) []sweptLog {
+func appendLogs(list []sweptLog, v *Version, keys RowKeys, written log.Offset) []sweptLog {
 	list = append(list, sweptLog{Range: v.View, version: v, keys: keys, written: v.View.To, first: records(list)})
 	return append(list, sweptLog{Range: v.Results, version: v, keys: keys, written: written, first: records(list)})
 }
@@ -52,66 +61,70 @@ func records(list []sweptLog) int64 {
 // number returns the number of a record among those of all logs in the list.
 func (l *sweptLog) number(at log.Offset) int64 { return l.first + int64(at-l.From) }
 
-// sweptRow is a record of a sweptLog.
-type sweptRow struct {
-	key     []byte // in the target
-	value   []byte
-	logKey  []byte // see package output
-	written bool   // see sweptLog.written
-	number  int64  // see sweptLog.number
+// SweptRow is a record in the results of a version.
+type SweptRow struct {
+	Key     []byte // in the target
+	Value   []byte
+	LogKey  []byte // see package output
+	Written bool   // the sink has certainly written it
+	Number  int64  // among the records of the current version, or among those of all earlier ones
 }
 
-// rowSet has a bit for each record of a list of logs.
-type rowSet []uint64
+// RowSet is a set of records of the logs that a sweep compares.
+type RowSet struct {
+	logs  []sweptLog
+	words []uint64 // a bit for each record
+}
 
-func (s rowSet) has(n int64) bool { return s[n/64]>>(n%64)&1 != 0 }
+func (s RowSet) has(n int64) bool { return s.words[n/64]>>(n%64)&1 != 0 }
 
-func (s rowSet) count() (n int64) {
-	for _, word := range s {
+// Count returns the number of records in the set.
+func (s RowSet) Count() (n int64) {
+	for _, word := range s.words {
 		n += int64(bits.OnesCount64(word))
 	}
 	return n
 }
 
 // next returns the first member from n on, or a number beyond all records.
-func (s rowSet) next(n int64) int64 {
-	for ; n/64 < int64(len(s)); n += 64 - n%64 {
-		if rest := s[n/64] >> (n % 64); rest != 0 {
+func (s RowSet) next(n int64) int64 {
+	for ; n/64 < int64(len(s.words)); n += 64 - n%64 {
+		if rest := s.words[n/64] >> (n % 64); rest != 0 {
 			return n + int64(bits.TrailingZeros64(rest))
 		}
 	}
 	return n
 }
 
-// stale returns the last record in the earlier logs of each key that the target may still have and that the current
+// Stale returns the last record in the earlier logs of each key that the target may still have and that the current
 // version has neither written nor withdrawn.
-func (s *sweep) stale(ctx context.Context) (rowSet, error) {
-	return s.lastRows(ctx, s.earlier, s.current, func(l *sweptLog, r sweptRow) bool {
+func (s *Sweep) Stale(ctx context.Context) (RowSet, error) {
+	return s.lastRows(ctx, s.earlier, s.current, func(l *sweptLog, r SweptRow) bool {
 		start := int64(math.MinInt64)
-		if window, _, _ := output.GroupOf(r.logKey); window.Kind == codecs.Int {
+		if window, _, _ := output.GroupOf(r.LogKey); window.Kind == codecs.Int {
 			start = window.Int()
 		}
-		return start >= l.version.From && !(r.written && output.IsWithdrawal(r.logKey))
+		return start >= l.version.From && !(r.Written && output.IsWithdrawal(r.LogKey))
 	})
 }
 
-// live returns the last row of each key of the current version, unless it is withdrawn.
-func (s *sweep) live(ctx context.Context) (rowSet, error) {
-	return s.lastRows(ctx, s.current, nil, func(_ *sweptLog, r sweptRow) bool { return !output.IsWithdrawal(r.logKey) })
+// Live returns the last row of each key of the current version, unless it is withdrawn.
+func (s *Sweep) Live(ctx context.Context) (RowSet, error) {
+	return s.lastRows(ctx, s.current, nil, func(_ *sweptLog, r SweptRow) bool { return !output.IsWithdrawal(r.LogKey) })
 }
 
 // lastRows returns the last record of each key in the logs of, if it is wanted and the key is not in the logs except.
 //
 // Keys are compared by a hash of 64 bits, so a collision can only leave a record out. If the keys do not fit the
 // memory, each pass over the logs handles a range of the hashes.
-func (s *sweep) lastRows(
-	ctx context.Context, of, except []sweptLog, wanted func(*sweptLog, sweptRow) bool,
-) (rowSet, error) {
-	set, seed := make(rowSet, records(of)/64+1), maphash.MakeSeed()
+func (s *Sweep) lastRows(
+	ctx context.Context, of, except []sweptLog, wanted func(*sweptLog, SweptRow) bool,
+) (RowSet, error) {
+	set, seed := RowSet{of, make([]uint64, records(of)/64+1)}, maphash.MakeSeed()
 	last := map[uint64]int64{} // the number of a record by the hash of its key
 	for low, high := uint64(0), uint64(math.MaxUint64); ; {
-		err := s.scan(ctx, of, func(l *sweptLog, at log.Offset, r sweptRow) {
-			switch h := maphash.Bytes(seed, r.key); {
+		err := s.scan(ctx, of, func(l *sweptLog, at log.Offset, r SweptRow) {
+			switch h := maphash.Bytes(seed, r.Key); {
 			case h < low || h > high:
 			case !wanted(l, r):
 				delete(last, h)
@@ -123,10 +136,10 @@ func (s *sweep) lastRows(
 			}
 		})
 		if err == nil && len(last) > 0 {
-			err = s.scan(ctx, except, func(_ *sweptLog, _ log.Offset, r sweptRow) { delete(last, maphash.Bytes(seed, r.key)) })
+			err = s.scan(ctx, except, func(_ *sweptLog, _ log.Offset, r SweptRow) { delete(last, maphash.Bytes(seed, r.Key)) })
 		}
 		for _, n := range last {
-			set[n/64] |= 1 << (n % 64)
+			set.words[n/64] |= 1 << (n % 64)
 		}
 		if err != nil || high == math.MaxUint64 {
 			return set, err
@@ -137,11 +150,11 @@ func (s *sweep) lastRows(
 }
 
 // scan calls row for all records of logs that have a key in the target.
-func (s *sweep) scan(ctx context.Context, list []sweptLog, row func(*sweptLog, log.Offset, sweptRow)) (err error) {
+func (s *Sweep) scan(ctx context.Context, list []sweptLog, row func(*sweptLog, log.Offset, SweptRow)) (err error) {
 	for i := range list {
 		l := &list[i]
 		for at := l.From; at < l.To; {
-			if at, err = s.read(ctx, l, at, func(at log.Offset, r sweptRow) { row(l, at, r) }); err != nil {
+			if at, err = s.read(ctx, l, at, func(at log.Offset, r SweptRow) { row(l, at, r) }); err != nil {
 				return err
 			}
 		}
@@ -152,17 +165,17 @@ func (s *sweep) scan(ctx context.Context, list []sweptLog, row func(*sweptLog, l
 // maxReads ends a batch of records that are far apart, so that a transaction of the target is not idle for long.
 const maxReads = 64
 
-// each calls take with the records of a set, in batches that belong to one version. take owns them.
-func (s *sweep) each(ctx context.Context, list []sweptLog, set rowSet, take func(*Version, []sweptRow) error) error {
-	for i := range list {
-		l := &list[i]
-		var rows []sweptRow
+// Each calls take with the records of a set, in batches that belong to one version. take owns them.
+func (s *Sweep) Each(ctx context.Context, set RowSet, take func(*Version, []SweptRow) error) error {
+	for i := range set.logs {
+		l := &set.logs[i]
+		var rows []SweptRow
 		size, reads := 0, 0
-		add := func(at log.Offset, r sweptRow) {
+		add := func(at log.Offset, r SweptRow) {
 			if set.has(l.number(at)) {
-				r.key, r.value, r.logKey = bytes.Clone(r.key), bytes.Clone(r.value), bytes.Clone(r.logKey)
+				r.Key, r.Value, r.LogKey = bytes.Clone(r.Key), bytes.Clone(r.Value), bytes.Clone(r.LogKey)
 				rows = append(rows, r)
-				size += len(r.key) + len(r.value)
+				size += len(r.Key) + len(r.Value)
 			}
 		}
 		next := func(at log.Offset) log.Offset { return at + log.Offset(set.next(l.number(at))-l.number(at)) }
@@ -172,7 +185,7 @@ func (s *sweep) each(ctx context.Context, list []sweptLog, set rowSet, take func
 				return err
 			}
 			at, reads = next(end), reads+1
-			if len(rows) == 0 || at < l.To && len(rows) < batchRows && size < batchBytes && reads < maxReads {
+			if len(rows) == 0 || at < l.To && len(rows) < BatchRows && size < BatchBytes && reads < maxReads {
 				continue
 			}
 			if err := take(l.version, rows); err != nil {
@@ -186,37 +199,37 @@ func (s *sweep) each(ctx context.Context, list []sweptLog, set rowSet, take func
 
 // read calls row for a batch of records from an offset on, except those without a key in the target, and returns the
 // offset after the batch. A row is valid only during the call.
-func (s *sweep) read(
-	ctx context.Context, l *sweptLog, from log.Offset, row func(log.Offset, sweptRow),
+func (s *Sweep) read(
+	ctx context.Context, l *sweptLog, from log.Offset, row func(log.Offset, SweptRow),
 ) (end log.Offset, err error) {
 	if ctx.Err() != nil {
 		return from, context.Cause(ctx)
 	}
-	end, err = output.Scan(s.logs, l.Topic, from, min(l.To, from+batchRows), batchBytes, &s.buf,
+	end, err = output.Scan(s.logs, l.Topic, from, min(l.To, from+BatchRows), BatchBytes, &s.buf,
 		func(first log.Offset, values, logKeys [][]byte) {
 			keys := l.keys
 			if keys == nil {
 				keys = groupKeys(logKeys)
 			}
-			keys.decode(values)
+			keys.Decode(values)
 			for i, value := range values {
 				at := first + log.Offset(i)
-				if key, err := keys.key(i); err == nil && key != nil {
-					row(at, sweptRow{key, value, logKeys[i], at < l.written, l.number(at)})
+				if key, err := keys.Key(i); err == nil && key != nil {
+					row(at, SweptRow{key, value, logKeys[i], at < l.written, l.number(at)})
 				}
 			}
 		})
 	if err == nil && end == from {
-		err = errShort(l.Topic, end, l.To)
+		err = ErrShort(l.Topic, end, l.To)
 	}
 	return end, err
 }
 
-// eachStale calls take with the stale keys, like each.
-func (s *sweep) eachStale(ctx context.Context, take func(*Version, []sweptRow) error) error {
-	set, err := s.stale(ctx)
+// EachStale calls take with the stale keys, like Each.
+func (s *Sweep) EachStale(ctx context.Context, take func(*Version, []SweptRow) error) error {
+	set, err := s.Stale(ctx)
 	if err != nil {
 		return err
 	}
-	return s.each(ctx, s.earlier, set, take)
+	return s.Each(ctx, set, take)
 }

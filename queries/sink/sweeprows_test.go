@@ -15,10 +15,16 @@ import (
 	"leat/queries/output"
 )
 
+// wholeValues are the keys of rows that consist of their key.
+type wholeValues struct{ values [][]byte }
+
+func (k *wholeValues) Decode(values [][]byte)      { k.values = values }
+func (k *wholeValues) Key(row int) ([]byte, error) { return k.values[row], nil }
+
 // TestStaleKeys: a sweep finds each stale key once, also if it has to make several passes and several batches.
 func TestStaleKeys(t *testing.T) {
 	t.Parallel()
-	const keys = 3 * batchRows
+	const keys = 3 * BatchRows
 	r, b := testenv.Rand(t), fakebus.New()
 	want := map[string]bool{}
 	// write makes the logs of a version with random rows, of which the sink has written the first half.
@@ -30,7 +36,7 @@ func TestStaleKeys(t *testing.T) {
 				logKey = append(logKey, operators.WithdrawnKey)
 			}
 			seen(fmt.Sprint(key), len(logKey) > 1 && i < rows/2)
-			block.Add(codecs.AppendKey(logKey, codecs.NullValue()), fmt.Appendf(nil, `{"k":%d}`, key))
+			block.Add(codecs.AppendKey(logKey, codecs.NullValue()), fmt.Append(nil, key))
 		}
 		if err := b.CreateTopic(topic, 1); err != nil {
 			t.Fatal(err)
@@ -38,10 +44,10 @@ func TestStaleKeys(t *testing.T) {
 		if err := b.AppendBlock(topic, 0, block); err != nil {
 			t.Fatal(err)
 		}
-		v := &Version{Sink: keyedBy("k"), Results: output.Range{Topic: topic, To: log.Offset(rows)}, From: math.MinInt64}
-		return appendLogs(list, v, newNamespaceKeys(&v.Sink), log.Offset(rows/2))
+		v := &Version{Results: output.Range{Topic: topic, To: log.Offset(rows)}, From: math.MinInt64}
+		return appendLogs(list, v, &wholeValues{}, log.Offset(rows/2))
 	}
-	s := &sweep{logs: b}
+	s := &Sweep{logs: b}
 	for _, topic := range []string{"first", "second"} {
 		s.earlier = write(s.earlier, topic, 2*keys, func(key string, gone bool) { want[key] = !gone })
 	}
@@ -49,12 +55,12 @@ func TestStaleKeys(t *testing.T) {
 	maps.DeleteFunc(want, func(_ string, stale bool) bool { return !stale })
 	for _, s.most = range []int{maxSweptKeys, keys / 5} {
 		var got []string
-		err := s.eachStale(t.Context(), func(_ *Version, rows []sweptRow) error {
-			if len(rows) >= 2*batchRows {
+		err := s.EachStale(t.Context(), func(_ *Version, rows []SweptRow) error {
+			if len(rows) >= 2*BatchRows {
 				t.Errorf("a batch has %d keys", len(rows))
 			}
 			for _, row := range rows {
-				got = append(got, string(row.key))
+				got = append(got, string(row.Key))
 			}
 			return nil
 		})

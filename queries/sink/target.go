@@ -2,9 +2,7 @@ package sink
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -12,55 +10,6 @@ import (
 	"leat/queries/output"
 	"leat/queries/spec"
 )
-
-// Kinds lists the kinds of targets that the member "sink" of a query may name.
-var Kinds = []Kind{topicKind, namespaceKind, webhookKind, postgresKind, filesKind}
-
-// Kind describes the targets of one kind. Parser, plan, status, manual and console ask it.
-type Kind struct {
-	Members []Member // of "sink"; the first one selects the kind
-	Form    string   // an example for messages
-	// Alone is the message about a member of another kind, with %q for its name; "" = the usual one.
-	Alone string
-	// Others are members of other kinds whose presence read checks itself.
-	Others []string
-	// read reads the members and reports their problems.
-	read func(r *spec.Reader, n *spec.Node) Target
-}
-
-// Member describes a member of "sink".
-type Member struct {
-	Name string
-	// Doc is what the manual says about the value, in Markdown. Completion shows the first sentence, up to a semicolon.
-	Doc string
-	// Value and Offers are for completion, see spec.Member. The first kind that has the member decides them.
-	Value  string
-	Offers []string
-	// Elsewhere is the message about the member in a sink of another kind; "" = the usual one.
-	Elsewhere string
-}
-
-// Description returns the member "sink" with its members. Those that select a kind come first.
-func Description() spec.Member {
-	all := spec.Member{Name: "sink", About: "where rows go", Value: `{ "topic": "${}" }`}
-	add := func(m Member) {
-		if slices.ContainsFunc(all.Inside, func(before spec.Member) bool { return before.Name == m.Name }) {
-			return
-		}
-		about, _, _ := strings.Cut(m.Doc, ". ")
-		about, _, _ = strings.Cut(about, "; ")
-		all.Inside = append(all.Inside, spec.Member{Name: m.Name, About: about, Value: m.Value, Offers: m.Offers})
-	}
-	for i := range Kinds {
-		add(Kinds[i].Members[0])
-	}
-	for i := range Kinds {
-		for _, m := range Kinds[i].Members[1:] {
-			add(m)
-		}
-	}
-	return all
-}
 
 // Target is a place that a log can be copied to. It is immutable.
 type Target struct {
@@ -70,11 +19,17 @@ type Target struct {
 	Address string
 	// Topic or Namespace is what it writes in this cluster. Both are "" for a target outside.
 	Topic, Namespace string
+	// InFiles means that each change is added to the files in Folder, which is "" for the name of the query. Parquet
+	// means that they have that format, whose readers expect one type for each column.
+	InFiles, Parquet bool
+	Folder           string
 	Keys             []spec.Field      // parts of the key, as written
 	Format           codecs.FormatSpec // of the rows; without a Name they are JSON
 	Refuses          bool              // rows that it refuses become dead letters of the query
 	// Columns means that the members of the rows are columns, and that the key consists of them.
 	Columns bool
+	// MaxName is the number of bytes to which the name of a column is cut; 0 without Columns.
+	MaxName int
 	// Needs has the texts in the spec that have to name members of the output row.
 	Needs   []*spec.Node
 	Needs04 bool // release 0.3 does not know the kind
@@ -83,25 +38,17 @@ type Target struct {
 	// Settings are further members for the JSON of a plan, and Manner says the same in its text, like ", for 5s".
 	Settings map[string]any
 	Manner   string
-
-	driver
+	// Options are the other members of "sink", in a type that only the package of the kind knows. It may be a Warner.
+	Options any
 }
 
 // Guarded returns the name that the prefix of a token has to match for a query to write to the target, or "" if any
 // token may.
 func (t *Target) Guarded(query string) string {
-	if d, files := t.driver.(*filesDriver); files {
-		return cmp.Or(d.path, query)
+	if t.InFiles {
+		return cmp.Or(t.Folder, query)
 	}
 	return cmp.Or(t.Topic, t.Namespace)
-}
-
-// driver writes to targets of a kind.
-type driver interface {
-	// check returns an error if this node would not write to the target for a new query. before are the targets of the
-	// query that it replaces.
-	check(o *Outside, before []Target) error
-	writer(c Config) writer
 }
 
 // String returns the kind and the name.
@@ -109,10 +56,6 @@ func (t Target) String() string { return t.Kind + " " + t.Name }
 
 // IsOutside reports whether the target is outside of the cluster, as a webhook or a database is.
 func (t *Target) IsOutside() bool { return t.Topic == "" && t.Namespace == "" }
-
-// Check returns an error if this node would not write to the target for a new query. before are the targets of the
-// query that it replaces.
-func (t *Target) Check(o *Outside, before []Target) error { return t.driver.check(o, before) }
 
 // Sink copies a log of a query to a target.
 type Sink struct {
@@ -141,22 +84,13 @@ type KeyPart struct {
 }
 
 // Keyed reports whether the target has the latest row of each key. In files, readers find it among the changes.
-func (s *Sink) Keyed() bool {
-	_, files := s.driver.(*filesDriver)
-	return s.Key != nil || files && s.Changes
-}
+func (s *Sink) Keyed() bool { return s.Key != nil || s.InFiles && s.Changes }
 
 // HasTypes reports whether the target stores each member with a type.
-func (s *Sink) HasTypes() bool { return s.Columns || s.IsParquet() || s.Format.Name != "" }
-
-// IsParquet reports whether the target is a folder of Parquet files, whose readers expect one type for each column.
-func (s *Sink) IsParquet() bool {
-	files, ok := s.driver.(*filesDriver)
-	return ok && files.format == formatParquet
-}
+func (s *Sink) HasTypes() bool { return s.Columns || s.Parquet || s.Format.Name != "" }
 
 // StoresDigits reports whether the target stores a decimal with a fixed number of digits.
-func (s *Sink) StoresDigits() bool { return s.IsParquet() || s.Format.Name == codecs.FormatAvro }
+func (s *Sink) StoresDigits() bool { return s.Parquet || s.Format.Name == codecs.FormatAvro }
 
 // Rows returns a name for the rows that are written, for messages.
 func (s *Sink) Rows() string {
@@ -196,56 +130,4 @@ func (s *Sink) Detail() map[string]any {
 	}
 	maps.Copy(detail, s.Settings)
 	return detail
-}
-
-// selector returns the member that selects the kind.
-func (k *Kind) selector() string { return k.Members[0].Name }
-
-// Read reads the member "sink" of a query. ok is false if it is no object.
-func Read(r *spec.Reader, n *spec.Node) (t Target, ok bool) {
-	var forms, names []string
-	kind := &Kinds[0]
-	for i := range Kinds {
-		if n.Member(Kinds[i].selector()) != nil {
-			kind = &Kinds[i]
-		}
-		forms = append(forms, Kinds[i].Form)
-	}
-	for _, m := range Description().Inside {
-		names = append(names, m.Name)
-	}
-	last := len(forms) - 1
-	if !r.Object(n, `"sink" is `+strings.Join(forms[:last], ", ")+" or "+forms[last], names...) {
-		return t, false
-	}
-	for _, m := range n.Children {
-		if m.Kind != codecs.Null && slices.Contains(names, m.Name) && !kind.has(m.Name) {
-			r.Invalid(m, "%s", kind.refusal(m.Name))
-		}
-	}
-	return kind.read(r, n), true
-}
-
-func (k *Kind) has(name string) bool {
-	return slices.Contains(k.Others, name) || slices.ContainsFunc(k.Members, func(m Member) bool { return m.Name == name })
-}
-
-// refusal returns the message about a member of another kind.
-func (k *Kind) refusal(name string) string {
-	for i := range Kinds {
-		other := &Kinds[i]
-		at := slices.IndexFunc(other.Members, func(m Member) bool { return m.Name == name })
-		switch {
-		case at < 0:
-			continue
-		case other.Members[at].Elsewhere != "":
-			return other.Members[at].Elsewhere
-		case k.Alone != "":
-			return fmt.Sprintf(k.Alone, name)
-		case at == 0:
-			return fmt.Sprintf(`"sink" has a %q or a %q, not both`, name, k.selector())
-		}
-		return fmt.Sprintf("%q goes with %q", name, other.selector())
-	}
-	return "" // every member has a kind
 }

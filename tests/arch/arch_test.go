@@ -90,10 +90,10 @@ var layers = map[string][]string{
 	"queries/spec":               {"internal/usertext", "queries/expr", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/suggest"},
 	"queries/relation":           {"queries/expr", "codecs"},
 	"queries/output":             {"operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
-	"queries/plan":               {"queries/relation", "queries/expr", "queries/spec", "queries/output", "queries/sink", "operators", "operators/windows", "operators/sessions", "operators/running", "operators/held", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/netting", "operators/stages", "operators/tablejoin", "operators/tables", "operators/timed", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},
+	"queries/plan":               {"queries/relation", "queries/expr", "queries/spec", "queries/output", "queries/sink", "queries/sink/targets", "queries/sink/topic", "operators", "operators/windows", "operators/sessions", "operators/running", "operators/held", "operators/aggregates", "operators/joins", "operators/distinct", "operators/lag", "operators/netting", "operators/stages", "operators/tablejoin", "operators/tables", "operators/timed", "operators/top", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext", "internal/suggest"},
 	"queries/feeds":              {"queries/plan", "dataflow", "codecs", "log", "internal/fault"},
 	"queries/engine":             {"internal/headroom", "queries/source/store", "queries/keyedlog", "dataflow/crew", "dataflow/keyed", "queries/spec", "queries/plan", "queries/feeds", "queries/output", "operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
-	"queries/sink":               {"codecs/compression", "codecs/recordfile", "codecs/parquetfile", "internal/objectstore", "operators", "queries/spec", "queries/output", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/usertext"},
+	"queries/sink":               {"queries/output", "queries/spec", "codecs", "codecs/jsoncodec", "dataflow", "internal/fault", "log", "log/bus"},
 	"queries/querytest":          {"queries/plan", "queries/output", "queries/fakebus", "codecs", "codecs/avrocodec", "log", "log/bus"},
 	"queries/oneshot":            {"internal/headroom", "queries/expr", "queries/spec", "operators/aggregates", "operators/distinct", "dataflow", "dataflow/keyed", "codecs", "codecs/jsoncodec", "log", "internal/fault"},
 	"queries/supervisor":         {"internal/fault"},
@@ -104,7 +104,7 @@ var layers = map[string][]string{
 	"queries/monitor":            {"queries/source", "queries/source/store", "queries/engine", "queries/output", "queries/plan", "queries/sink", "queries/spec", "dataflow", "internal/fault", "log", "log/bus"},
 	"queries/sweep":              {"queries/spec", "queries/catalogue", "queries/engine", "queries/output", "queries/plan", "queries/sink", "queries/supervisor", "queries/view", "dataflow", "internal/fault", "log", "log/bus"},
 	"queries/writers":            {"queries/catalogue", "queries/engine", "queries/output", "queries/plan", "queries/results", "queries/sink", "queries/spec", "queries/view", "dataflow", "internal/fault", "log", "log/bus"},
-	"queries":                    {"queries/relation", "queries/source", "queries/source/store", "queries/catalogue", "queries/engine", "queries/feeds", "queries/localstore", "queries/monitor", "queries/output", "queries/plan", "queries/results", "queries/retention", "queries/sink", "queries/spec", "queries/supervisor", "queries/sweep", "queries/view", "queries/writers", "codecs", "dataflow", "internal/fault", "internal/usertext", "log", "log/bus"},
+	"queries":                    {"queries/relation", "queries/source", "queries/source/store", "queries/catalogue", "queries/engine", "queries/feeds", "queries/localstore", "queries/monitor", "queries/output", "queries/plan", "queries/results", "queries/retention", "queries/sink", "queries/sink/remote", "queries/sink/targets", "queries/sink/topic", "queries/spec", "queries/supervisor", "queries/sweep", "queries/view", "queries/writers", "codecs", "dataflow", "internal/fault", "internal/usertext", "log", "log/bus"},
 	"queries/browse":             {"queries/expr", "queries/output", "queries/spec", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "log", "log/bus", "internal/fault"},
 	"queries/fakebus":            {"log/compaction", "dataflow/keyed", "dataflow/keyed/keyedtest", "queries/keyedlog", "queries/output", "log", "log/crashfs", "log/bus", "internal/fault"},
 	"queries/filerun":            {"queries/spec", "queries/plan", "queries/engine", "codecs", "codecs/debezium", "codecs/jsoncodec", "codecs/recordfile", "codecs/formats", "log", "log/bus", "internal/fault", "internal/usertext"},
@@ -156,6 +156,7 @@ var layers = map[string][]string{
 		"api", "api/access", "api/kafka", "api/kafka/recordbatch", "api/node", "api/queries", "api/schemas", "api/transport", "cluster", "cluster/backup", "cluster/kv", "cluster/membership", "cluster/peer", "codecs", "codecs/formats",
 		"codecs/inline", "codecs/registry", "log/bus", "internal/fault", "internal/objectstore", "internal/suggest", "internal/tick", "internal/usertext", "log", "queries", "queries/retention", "queries/supervisor",
 		"queries/source", "queries/source/postgres", "queries/browse", "queries/engine", "queries/localstore", "queries/statecopy", "queries/oneshot", "queries/plan", "queries/sink", "queries/spec",
+		"queries/sink/files", "queries/sink/postgres", "queries/sink/targets", "queries/sink/topic", "queries/sink/webhook",
 	},
 	"cmd/internal/output":  {},
 	"cmd/internal/rows":    {"client", "internal/usertext", "codecs/parquetfile", "codecs", "codecs/avrocodec", "codecs/avrocodec/container", "codecs/formats", "codecs/jsoncodec", "codecs/protocodec", "codecs/recordfile"},
@@ -166,6 +167,16 @@ var layers = map[string][]string{
 	"internal/objectstore": {"internal/diskfile", "internal/usertext"},
 	"tests/torture":        {},
 	"cmd/leat":             nil, // wiring: sees everything
+
+	"queries/sink/targets":          {"queries/sink", "queries/sink/files", "queries/sink/kv", "queries/sink/postgres", "queries/sink/topic", "queries/sink/webhook", "queries/spec", "codecs"},
+	"queries/sink/topic":            {"queries/output", "queries/sink", "queries/spec", "codecs", "internal/fault", "log", "log/bus"},
+	"queries/sink/kv":               {"queries/output", "queries/sink", "queries/spec", "codecs", "log", "log/bus"},
+	"queries/sink/webhook":          {"queries/output", "queries/sink", "queries/sink/remote", "queries/spec", "codecs", "internal/fault", "log"},
+	"queries/sink/postgres":         {"queries/output", "queries/sink", "queries/sink/internal/rawjson", "queries/sink/remote", "queries/spec", "codecs", "internal/fault", "log"},
+	"queries/sink/files":            {"queries/output", "queries/sink", "queries/sink/internal/rawjson", "queries/spec", "codecs", "codecs/compression", "codecs/parquetfile", "codecs/recordfile", "dataflow", "internal/fault", "internal/objectstore", "internal/usertext", "log", "log/bus", "operators"},
+	"queries/sink/remote":           {"queries/output", "queries/sink", "internal/fault", "log", "log/bus"},
+	"queries/sink/internal/rawjson": {},
+	"queries/sink/sinktest":         {"queries/engine", "queries/fakebus", "queries/plan", "queries/querytest", "queries/sink", "internal/fault", "log", "log/bus"},
 
 	"queries/source/sourcetest": {"queries/source", "queries/source/store"},
 
@@ -208,7 +219,7 @@ var doors = map[string]string{
 	"github.com/santhosh-tekuri":        "codecs/registry",
 	"github.com/expr-lang/expr":         "queries/expr",
 	"github.com/cockroachdb/pebble":     "queries/localstore",
-	"github.com/jackc/pgx":              "queries/sink queries/source/postgres tests/torture tests/bench",
+	"github.com/jackc/pgx":              "queries/sink/postgres queries/source/postgres tests/torture tests/bench",
 	"github.com/jackc/pglogrepl":        "queries/source/postgres",
 	"github.com/parquet-go":             "codecs/parquetfile",
 	"github.com/minio":                  "internal/objectstore",
@@ -242,7 +253,7 @@ const benchDoor = "tests/bench"
 var standardOnly = []string{"client", "log", "codecs", "codecs/decimal", "codecs/jsoncodec", "codecs/avrocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "internal/fault", "log/bus"}
 
 // timeless packages see event time and log time only.
-var timeless = []string{"log", "codecs", "codecs/jsoncodec", "codecs/avrocodec", "codecs/protocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "queries", "queries/supervisor", "queries/catalogue", "queries/results", "queries/view", "queries/retention", "queries/monitor", "queries/sweep", "queries/writers", "queries/expr", "queries/expr/functions", "queries/spec", "queries/relation", "queries/plan", "queries/output", "queries/engine", "queries/sink", "queries/oneshot", "cluster/state"}
+var timeless = []string{"log", "codecs", "codecs/jsoncodec", "codecs/avrocodec", "codecs/protocodec", "codecs/registry", "codecs/formats", "codecs/inline", "dataflow", "operators", "operators/windows", "operators/sessions", "operators/internal/grouping", "operators/aggregates", "operators/joins", "queries", "queries/supervisor", "queries/catalogue", "queries/results", "queries/view", "queries/retention", "queries/monitor", "queries/sweep", "queries/writers", "queries/expr", "queries/expr/functions", "queries/spec", "queries/relation", "queries/plan", "queries/output", "queries/engine", "queries/sink", "queries/sink/targets", "queries/sink/topic", "queries/sink/kv", "queries/sink/webhook", "queries/sink/postgres", "queries/sink/files", "queries/sink/remote", "queries/oneshot", "cluster/state"}
 
 // stateMachines are timeless too: every replica applies the same entries to the same state.
 var stateMachines = []string{"cluster/proposal", "cluster/fsm"}

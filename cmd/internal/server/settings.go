@@ -21,7 +21,10 @@ import (
 	"leat/internal/objectstore"
 	"leat/internal/usertext"
 	"leat/log/bus"
-	"leat/queries/sink"
+	"leat/queries/sink/files"
+	"leat/queries/sink/postgres"
+	"leat/queries/sink/targets"
+	"leat/queries/sink/webhook"
 	"leat/queries/spec"
 )
 
@@ -56,7 +59,7 @@ type Settings struct {
 	Files string
 	// Postgres is the list of connections to Postgres that queries may name.
 	Postgres   string
-	outside    sink.Outside
+	outside    targets.Outside
 	tokens     access.Tokens
 	CORSOrigin string // origins of web pages that may call the node, as configured
 	origins    []string
@@ -152,13 +155,13 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 
 // readOutside reads where queries may write outside of the cluster.
 func (c *Settings) readOutside(getenv func(string) string) (err error) {
-	if c.outside.Webhooks, err = sink.ParseReceivers(c.WebhookAllow, c.WebhookEnv, getenv); err != nil {
+	if c.outside.Webhooks, err = webhook.ParseReceivers(c.WebhookAllow, c.WebhookEnv, getenv); err != nil {
 		return wrongSetting("--webhook-allow: %v", err)
 	}
-	if c.outside.Files, err = sink.ParsePlaces(c.Files, getenv); err != nil {
+	if c.outside.Files, err = files.ParsePlaces(c.Files, getenv); err != nil {
 		return wrongSetting("--files: %v", err)
 	}
-	if c.outside.Postgres, err = sink.ParseDatabases(c.Postgres); err != nil {
+	if c.outside.Postgres, err = postgres.ParseDatabases(c.Postgres); err != nil {
 		return wrongSetting("--postgres: %v", err)
 	}
 	return nil

@@ -23,6 +23,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/retention"
 	"leat/queries/sink"
+	"leat/queries/sink/topic"
 	"leat/queries/source"
 	"leat/queries/supervisor"
 )
@@ -40,7 +41,7 @@ var (
 	_ registry.Documents = (*cluster.Documents)(nil)
 	_ queries.Topics     = (*cluster.Topics)(nil)
 	_ queries.Documents  = (*cluster.Documents)(nil)
-	_ sink.Topics        = (*cluster.Topics)(nil)
+	_ topic.Topics       = (*cluster.Topics)(nil)
 	_ sink.Namespaces    = (*kv.Namespaces)(nil)
 	_ queries.Values     = (*kv.Namespaces)(nil)
 	_ plan.Formats       = (*schemaFormats)(nil)

@@ -1,0 +1,145 @@
+package sink
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"math"
+	"time"
+
+	"leat/codecs"
+	"leat/log"
+	"leat/log/bus"
+)
+
+// Config has what a pump needs.
+type Config struct {
+	ID      string   // of the query
+	Name    string   // of the query
+	Shard   uint64   // of the query
+	Sources []string // the topics that the query reads
+	Sink    Sink
+	Driver  Driver     // of the kind of Sink
+	End     log.Offset // end of the log if it is final; 0 = the log still grows
+	// DeadLetters is the ID of the query whose dead-letter log receives the rows that a target refuses. It is in the same
+	// shard; "" = ID.
+	DeadLetters string
+	Logs        Logs
+	Docs        Documents
+	Spaces      Namespaces // needed for sinks that are namespaces
+	Patience    *Patience  // needed for sinks outside of the cluster; shared by the pumps of a sink
+	Clock       Clock
+	Logger      *slog.Logger // receives recovered panics
+	// StopOnError makes the query fail when a target refuses a row.
+	StopOnError bool
+	// RowType returns the type of the results, as far as it is known. It is needed for sinks with columns.
+	RowType func(ctx context.Context) (*codecs.Type, error)
+	Query   // needed for sinks to files, and with Tables
+	// Ended is closed when the query has completed or failed, so that rows need not wait for others. It may be nil.
+	Ended   <-chan struct{}
+	Healthy func() // called after each write, and when nothing is left to write
+	// Sweeper is nil unless the view of the query defines the keys of the target.
+	Sweeper Sweeper
+	Rounds  Rounds // nil unless the log has the results
+	// Owner names the query across its versions, if a target outside has to note the keys that it writes; otherwise "".
+	Owner string
+	// Tables identifies the keys and columns of the tables of sources that the results follow from; "" if there are none.
+	Tables string
+	// Superseded means that a later version will write all of its rows to the target and sweep it. A target that takes
+	// whole rounds skips those that are left, because they may be the reason for that version.
+	Superseded bool
+}
+
+// withDefaults returns a copy in which End and DeadLetters are not zero.
+func (c Config) withDefaults() Config {
+	c.End, c.DeadLetters = cmp.Or(c.End, math.MaxInt64), cmp.Or(c.DeadLetters, c.ID)
+	return c
+}
+
+// NewWriter returns the writer that a pump with this configuration uses.
+func (c Config) NewWriter() Writer { return c.Driver.Writer(c.withDefaults()) }
+
+// LogTopic returns the topic that is copied.
+func (c *Config) LogTopic() string { return c.Sink.Log.Topic(c.ID) }
+
+// ends reports whether the log is final.
+func (c *Config) ends() bool { return c.End != math.MaxInt64 }
+
+// Partition returns the state of the log that is copied.
+func (c *Config) Partition() (bus.Partition, error) {
+	own, err := c.Logs.Partition(c.LogTopic(), 0)
+	if err != nil {
+		return own, fmt.Errorf("look at %s: %w", c.LogTopic(), err)
+	}
+	return own, nil
+}
+
+// Logs are the logs to copy. Errors are faults.
+type Logs interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+	// Read is log.Partition.Read.
+	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+	// Wait returns a channel that is closed when Next is above after.
+	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
+	CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error)
+	// Barrier returns once everything acknowledged before the call is visible to local reads. It skips
+	// shards that are down, except for the given shard and those of the topics.
+	Barrier(ctx context.Context, shard uint64, topics ...string) error
+}
+
+// Documents hold the progress of sinks. Errors are faults.
+type Documents interface {
+	Doc(shard uint64, key string) (bus.Doc, error)
+	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
+}
+
+// Namespaces are the key-value namespaces to write to. Errors are faults.
+type Namespaces interface {
+	// Space returns the present shard of a namespace and the prefix of its keys. Transactions with such keys fail once
+	// the namespace has left that shard.
+	Space(namespace string) (shard uint64, prefix string)
+	// Check returns an error for a key or value that the namespace would not accept from a client.
+	Check(key string, value []byte) error
+	// Room returns an Exhausted fault if the shard currently accepts no more documents.
+	Room(shard uint64) error
+}
+
+// Query tells a writer about the version of the query whose rows it writes. Errors are faults.
+type Query interface {
+	// Base returns the number of rows in the logs of earlier versions.
+	Base() (log.Offset, error)
+	// Earlier returns the ID, Shard and Sink of the earlier versions with the same target, oldest first. It leaves out
+	// those whose progress has been deleted, or is in a shard without a leader.
+	Earlier() []Version
+	// Identity returns how the rows are told apart; nil if they do not change.
+	Identity(ctx context.Context) (*Identity, error)
+	// Sample returns rows that the query computes from the last records of its topics, if it can.
+	Sample(ctx context.Context) []json.RawMessage
+	// After04 reports whether all nodes have a release after 0.4.
+	After04(ctx context.Context) bool
+}
+
+// Identity says how a reader can tell the rows of a query apart, if they change.
+type Identity struct {
+	Paths   []codecs.Path // in the output row
+	Partial bool          // different rows may have the same values at Paths
+	// InDeletions has the members whose values a withdrawal has; nil if it has the whole row.
+	InDeletions []string
+}
+
+// Clock limits how long rows wait for a full batch, and gives requests their time. It never affects results.
+type Clock interface {
+	Now() time.Time
+	After(d time.Duration) <-chan time.Time
+}
+
+// Patience is what a sink remembers about the answers of its target between two attempts. The successive pumps of a
+// sink share it, one after the other.
+type Patience struct {
+	Refused time.Time     // when a series of refusals that may pass began; zero = there is none
+	Wait    time.Duration // for which the target has asked before the next attempt
+}

@@ -1,0 +1,231 @@
+// Package kv is the sink that keeps the latest row of each key in a key-value namespace of the cluster.
+package kv
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"leat/codecs"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Kind describes the sinks to namespaces.
+var Kind = sink.Kind{
+	Form: `{"kv": NAMESPACE, "key": PATH}`,
+	Members: []sink.Member{
+		{Name: "kv", Doc: "the namespace", Value: `"${}"`, Offers: []string{"@namespaces"}},
+		{Name: "key", Doc: "a path or expression, or a list of them, which `/` joins: `[\"origin\", \"day\"]` gives " +
+			"`JFK/2013-01-31`. A `/` within a part is written `%2F`, a `%` as `%25`. Required"},
+		{Name: "ttl_ms", Doc: "how long a key lives after its last write; default: for ever",
+			Value:     "${1:86400000}",
+			Elsewhere: `"ttl_ms" goes with "kv"; what a topic keeps is its retention`},
+	},
+	Others: []string{"topic", "format", "schema"},
+	Read:   readNamespace,
+}
+
+// maxTTL is the largest "ttl_ms": a hundred years.
+const maxTTL = 100 * 366 * 24 * 3600 * 1000
+
+func readNamespace(r *spec.Reader, n *spec.Node) sink.Target {
+	kv, ttl := n.Member("kv"), n.Member("ttl_ms")
+	if n.Member("topic") != nil {
+		r.Invalid(kv, `"sink" has a "topic" or a "kv", not both`)
+	}
+	if n.Member("key") == nil {
+		r.Invalid(n, `member "key" is missing: the path of the member that names a row in the namespace`)
+	}
+	t := sink.Target{Kind: "kv", Name: r.NameOf(kv, "namespace", spec.MaxTopicName)}
+	t.Namespace = t.Name
+	var d options
+	if ttl != nil {
+		if d.ttlMs = ttl.Value.Int(); ttl.Kind != codecs.Int || d.ttlMs < 1 || d.ttlMs > maxTTL {
+			r.Invalid(ttl, `"ttl_ms" is a whole number of milliseconds from 1 to %d`, int64(maxTTL))
+		}
+		t.Settings, t.Manner = map[string]any{"ttl_ms": d.ttlMs}, ", for "+spec.FormatDuration(d.ttlMs)
+	}
+	t.Keys = sink.ReadKeys(r, n, spec.MaxGroupBy)
+	if sink.ReadFormat(r, n, &t); t.Format.Name != "" {
+		r.Invalid(n.Member("format"), `a namespace has JSON: "format" goes with "topic"`)
+	}
+	t.Options = d
+	return t
+}
+
+type options struct {
+	ttlMs int64 // TTL of the keys, 0 = they do not expire
+}
+
+// Driver writes to the namespaces in Config.Spaces.
+type Driver struct{}
+
+// Check implements sink.Driver.
+func (Driver) Check(*sink.Target, []sink.Target) error { return nil }
+
+// Writer implements sink.Driver.
+func (Driver) Writer(c sink.Config) sink.Writer {
+	return &writer{Config: c, options: c.Sink.Options.(options)}
+}
+
+// progress is the document "sink/{id}/results" in the shard of the namespace. It moves with the namespace,
+// which has to be its first member, see bus.NamespaceOfProgress.
+//
+// It is written in the same transaction as the rows that it covers, and its version fences that
+// transaction. So each row takes effect once and in the order of the log, even if transactions
+// are repeated: a key never returns to an older row.
+type progress struct {
+	KV       string     `json:"kv"`
+	Next     log.Offset `json:"next"`
+	Skipped  int64      `json:"skipped,omitempty"` // rows before Next that cannot be in the namespace
+	LastSkip *sink.Skip `json:"last_skip,omitempty"`
+	Sealed   bool       `json:"sealed,omitempty"` // the query was restarted, so nothing more may be written
+}
+
+// writer writes to a namespace. Each key holds its last row, and is deleted if that row is withdrawn.
+type writer struct {
+	sink.Config
+	options
+
+	shard   uint64 // of the namespace
+	prefix  string
+	saved   progress
+	version uint64 // of its document
+	batch   batch
+
+	keys *namespaceKeys
+	buf  []byte
+}
+
+// batch is the content of the next transaction.
+type batch struct {
+	puts []bus.Doc
+	at   map[string]int
+	gone map[string]bool // keys to delete; earlier puts of them are ignored
+	next progress
+}
+
+var _ sink.KeyedWriter = (*writer)(nil)
+
+func (t *writer) Open(ctx context.Context) error {
+	t.shard, t.prefix = t.Spaces.Space(t.Sink.Namespace)
+	t.keys = newNamespaceKeys(&t.Sink)
+	doc, err := t.Docs.Doc(t.shard, sink.ProgressKey(t.ID, t.Sink.Log))
+	if err != nil {
+		return err
+	}
+	if doc.Version == 0 {
+		// Write no rows yet: if this transaction arrives after the query has been deleted, it
+		// must not add any.
+		t.begin(progress{KV: t.Sink.Namespace})
+		return t.commit(ctx)
+	}
+	t.version = doc.Version
+	if t.saved, err = bus.DecodeDoc[progress](doc); err == nil && t.saved.Sealed {
+		return sink.ErrSealed()
+	}
+	return err
+}
+
+func (t *writer) Next() log.Offset { return t.saved.Next }
+
+func (t *writer) Rest(context.Context) error { return nil }
+
+// begin starts a batch that continues after the given progress.
+func (t *writer) begin(from progress) {
+	t.batch = batch{next: from, at: map[string]int{}, gone: map[string]bool{}}
+}
+
+func (t *writer) Write(ctx context.Context, to log.Offset) error {
+	t.begin(t.saved)
+	to = min(to, t.saved.Next+sink.BatchRows)
+	end, err := output.Scan(t.Logs, t.LogTopic(), t.saved.Next, to, sink.BatchBytes, &t.buf, t.add)
+	if err != nil {
+		return err
+	}
+	if end == t.saved.Next {
+		return sink.ErrShort(t.LogTopic(), end, to)
+	}
+	t.batch.next.Next = end
+	if len(t.batch.kept(t.prefix)) > 0 {
+		if err := t.Spaces.Room(t.shard); err != nil {
+			return fmt.Errorf("write to namespace %q: %w", t.Sink.Namespace, err)
+		}
+	}
+	return t.commit(ctx)
+}
+
+// add adds rows to the batch. first is the offset of the first one.
+func (t *writer) add(first log.Offset, values, keys [][]byte) {
+	t.keys.Decode(values)
+	for row, value := range values {
+		if err := t.put(row, value, output.IsWithdrawal(keys[row])); err != nil {
+			t.batch.next.Skipped++
+			t.batch.next.LastSkip = sink.NewSkip(first+log.Offset(row), err)
+		}
+	}
+}
+
+// put adds a row to the batch, or the deletion of its key if it is withdrawn.
+func (t *writer) put(row int, value []byte, withdrawn bool) error {
+	name, err := t.keys.Key(row)
+	if err != nil {
+		return err
+	}
+	if withdrawn {
+		if err := t.Spaces.Check(string(name), nil); err != nil {
+			return err
+		}
+		t.batch.gone[string(name)] = true
+		return nil
+	}
+	i, again := t.batch.at[string(name)]
+	var key string
+	if again {
+		key = t.batch.puts[i].Key
+	} else {
+		key = t.prefix + string(name)
+	}
+	if err := t.Spaces.Check(key[len(t.prefix):], value); err != nil {
+		return err
+	}
+	if !again {
+		i = len(t.batch.puts)
+		t.batch.at[key[len(t.prefix):]] = i
+		t.batch.puts = append(t.batch.puts, bus.Doc{Key: key, TTLMs: t.ttlMs})
+	}
+	t.batch.puts[i].Value = append(t.batch.puts[i].Value[:0], value...)
+	delete(t.batch.gone, key[len(t.prefix):])
+	return nil
+}
+
+// commit writes the batch.
+func (t *writer) commit(ctx context.Context) error {
+	txn := bus.Txn{Shard: t.shard, Puts: t.batch.kept(t.prefix), Deletes: t.batch.deletes(t.prefix)}
+	if len(txn.Puts)+len(txn.Deletes) == 0 {
+		txn.Deletes = []string{t.prefix} // there is no such key, but the progress must not stay behind if the namespace moves
+	}
+	if err := t.SaveDoc(ctx, txn, sink.ProgressKey(t.ID, t.Sink.Log), &t.version, t.batch.next); err != nil {
+		return fmt.Errorf("write to namespace %q: %w", t.Sink.Namespace, err)
+	}
+	t.saved = t.batch.next
+	t.batch = batch{}
+	return nil
+}
+
+// kept returns the puts, except those of keys that were withdrawn later in the batch.
+func (b *batch) kept(prefix string) []bus.Doc {
+	return slices.DeleteFunc(slices.Clone(b.puts), func(doc bus.Doc) bool { return b.gone[doc.Key[len(prefix):]] })
+}
+
+func (b *batch) deletes(prefix string) (keys []string) {
+	for _, key := range slices.Sorted(maps.Keys(b.gone)) {
+		keys = append(keys, prefix+key)
+	}
+	return keys
+}

@@ -1,0 +1,111 @@
+// Package postgres is the sink that writes rows to a table of Postgres, each of them exactly once. It creates the table
+// if that is missing, and changes the columns of its own tables when the rows need it.
+package postgres
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/sink"
+	"leat/queries/sink/remote"
+	"leat/queries/spec"
+)
+
+// Kind describes the sinks to tables.
+var Kind = sink.Kind{
+	Form: `{"postgres": CONNECTION, "table": NAME}`,
+	Members: []sink.Member{
+		{Name: "postgres", Doc: "a connection of the [node](../operations.md#postgres)", Value: `"${}"`},
+		{Name: "table", Doc: "the table, such as `sales` or `shop.sales`; created if missing", Value: `"${}"`},
+		{Name: "key", Doc: "a member of the output row, or a list of them: a row replaces the one with the same key. " +
+			"Without it, all rows are added"},
+	},
+	Read: readTable,
+}
+
+func readTable(r *spec.Reader, n *spec.Node) sink.Target {
+	connection, _ := r.Text(n.Member("postgres"))
+	d := options{connection: connection}
+	if at := n.Member("table"); at == nil {
+		r.Invalid(n, `member "table" is missing: the table that gets the rows`)
+	} else if text, ok := r.Text(at); ok {
+		d.table = strings.Split(text, ".")
+		if len(d.table) > 2 || slices.Contains(d.table, "") || slices.Contains(d.table, positions) {
+			r.Invalid(at, `"table" is the name of a table, like "sales" or "shop.sales"`)
+		}
+	}
+	return sink.Target{
+		Kind: "postgres", Name: connection + "/" + strings.Join(d.table, "."), Keys: sink.ReadKeys(r, n, spec.MaxGroupBy),
+		Columns: true, MaxName: maxColumnName, Refuses: true, Options: d,
+	}
+}
+
+// options are the members of a sink to a table.
+type options struct {
+	connection string
+	table      pgx.Identifier
+}
+
+// Check implements sink.Driver. d may be nil.
+func (d *Databases) Check(to *sink.Target, _ []sink.Target) error {
+	_, err := d.open(to.Options.(options).connection)
+	return err
+}
+
+// Writer implements sink.Driver. d may be nil.
+func (d *Databases) Writer(c sink.Config) sink.Writer {
+	return &tableWriter{
+		Writer: remote.Writer{Config: c}, options: c.Sink.Options.(options), databases: d, limit: sink.BatchRows,
+	}
+}
+
+// tableWriter writes rows to a table.
+//
+// The table leat_sinks has the position of each sink: the offset of the next row. It changes in the same transaction as
+// the rows, so each row takes effect once, whatever fails. The document in the cluster follows it, for the status and
+// for trimming.
+//
+// A row that Postgres refuses is noted beside the position, and then becomes a dead letter together with a change of
+// the document. So it becomes one once, too.
+//
+// A transaction has one batch of rows, or whole rounds if the query has them, see tableRound.
+type tableWriter struct {
+	remote.Writer
+	options
+	databases *Databases
+	buf       []byte
+	pool      *pgxpool.Pool
+	at        log.Offset   // the position
+	refused   []refusedRow // as stored beside the position
+	limit     int          // the most rows of the next transaction
+	// shape is the table as it was last described, nil if it has to be described again. Each transaction checks it
+	// before the commit.
+	shape *tableShape
+	// rowType is the type of the rows when it was last needed, nil before.
+	rowType *codecs.Type
+	// inUTC has the members that are declared as timestamps without a zone, and are written with a Z nevertheless, as
+	// those of a source are. Their values are no reason to look at the table again.
+	inUTC map[string]bool
+	noted *tableKeys // nil if the sink does not note its keys in leat_keys
+	// migration is nil unless the tables of the query have changed since the last round.
+	migration *migration
+}
+
+var (
+	_ sink.RoundWriter = (*tableWriter)(nil)
+	_ sink.Verifier    = (*tableWriter)(nil)
+)
+
+// retryable makes an error one after which the rows are written again, unless it is a fault already.
+func (t *tableWriter) retryable(err error) error {
+	if f := fault.As(err); f != nil {
+		return err
+	}
+	return fault.New(fault.Unavailable, "not_ready", "write to %s: %w%s", t.Sink.Target, err, t.remedy(err))
+}

@@ -1,0 +1,144 @@
+// Package remote keeps the progress of a sink whose target is another server, such as a webhook or a database. The rows
+// that this server refuses become dead letters in the same transaction as the progress.
+package remote
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/sink"
+)
+
+// Progress is the document "sink/{id}/results" in the shard of the query. All rows before From have been
+// written, or are dead letters. The rows from From to End are a batch that is being sent to a webhook, or has been;
+// there are none for other targets.
+type Progress struct {
+	Webhook  string     `json:"webhook,omitempty"` // without the path, which may be a secret
+	From     log.Offset `json:"from"`
+	End      log.Offset `json:"end"`
+	Skipped  int64      `json:"skipped,omitempty"` // rows before From that the target has refused
+	LastSkip *sink.Skip `json:"last_skip,omitempty"`
+	// Run is a random part of the name by which the target knows the sink, "" if release 0.2 has sent the first
+	// batch to a webhook. It changes between two batches after the data, or the target, was restored from a backup.
+	Run string `json:"run,omitempty"`
+	// Members are the members that have been written to a table, if the query does not determine them. A row that lacks
+	// one of them clears its column.
+	Members []string `json:"members,omitempty"`
+	// Types has the declared types of the members that a table was last written with, for the sink.Config.Tables in
+	// Tables.
+	Types  map[string]string `json:"types,omitempty"`
+	Tables string            `json:"tables,omitempty"`
+	// Unwritten is the offset from which the rows before From have been left out, see sink.Config.Superseded.
+	Unwritten *log.Offset `json:"unwritten,omitempty"`
+	// Retired is the last sink.Config.DeadLetters whose log has got its end, see Retire. IDs grow.
+	Retired string `json:"retired,omitempty"`
+	// Diverged means that the data or the table was restored from a backup or that the table was emptied, and that the
+	// target has not been swept since.
+	Diverged bool `json:"diverged,omitempty"`
+}
+
+// Retire ends the dead letters that a target adds to the log of a query: pumps with these DeadLetters, or earlier ones,
+// write nothing more. id is the ID of the query whose results are sent.
+func Retire(ctx context.Context, docs sink.Documents, shard uint64, id, deadLetters string) (err error) {
+	var saved Progress
+	name := sink.ProgressKey(id, output.Results)
+	doc, err := docs.Doc(shard, name)
+	if err == nil && doc.Version != 0 {
+		saved, err = bus.DecodeDoc[Progress](doc)
+	}
+	if err != nil {
+		return err
+	}
+	saved.Retired = deadLetters
+	c := sink.Config{Docs: docs}
+	if err := c.SaveDoc(ctx, bus.Txn{Shard: shard}, name, &doc.Version, saved); err != nil {
+		return fmt.Errorf("end the dead letters of a sink: %w", err)
+	}
+	return nil
+}
+
+// Writer is the part of a sink.Writer that keeps the progress.
+type Writer struct {
+	sink.Config
+	Saved   Progress
+	version uint64 // of its document
+}
+
+// Load loads the progress. found is false if there is none.
+func (t *Writer) Load() (found bool, err error) {
+	doc, err := t.Docs.Doc(t.Shard, sink.ProgressKey(t.ID, t.Sink.Log))
+	if err != nil || doc.Version == 0 {
+		return false, err
+	}
+	t.version = doc.Version
+	if t.Saved, err = bus.DecodeDoc[Progress](doc); err != nil {
+		return true, err
+	}
+	if t.Retired() {
+		return true, fault.New(fault.Conflict, "fenced", "another version of the query has taken over")
+	}
+	return true, nil
+}
+
+// Retired reports whether the log for the dead letters has got its end.
+func (t *Writer) Retired() bool {
+	return cmp.Or(cmp.Compare(len(t.DeadLetters), len(t.Saved.Retired)), cmp.Compare(t.DeadLetters, t.Saved.Retired)) <= 0
+}
+
+// Restored reports whether the data was restored from a backup since the progress was written.
+func (t *Writer) Restored() (bool, error) {
+	mark, err := t.Docs.Doc(t.Shard, bus.RestoredKey)
+	return t.version < mark.Version, err
+}
+
+// Save writes the progress, and dead letters that belong to it.
+func (t *Writer) Save(ctx context.Context, next Progress, letters log.Block) error {
+	restored, err := t.Restored()
+	if err != nil {
+		return err
+	}
+	if next.From == t.Saved.End && (next.From == 0 || restored) {
+		next.Run = NewRun()
+	}
+	next.Diverged = next.Diverged || restored && t.version != 0 && t.Owner != ""
+	return t.Store(ctx, next, letters)
+}
+
+// NewRun returns a value for Progress.Run.
+func NewRun() string { return "-" + rand.Text()[:10] }
+
+// Store is like Save, but never begins another run.
+func (t *Writer) Store(ctx context.Context, next Progress, letters log.Block) error {
+	txn := t.OwnTxn()
+	if letters.Count > 0 {
+		txn.Appends = []bus.Append{{Topic: output.Dead.Topic(t.DeadLetters), Block: letters}}
+	}
+	if err := t.Config.SaveDoc(ctx, txn, sink.ProgressKey(t.ID, t.Sink.Log), &t.version, next); err != nil {
+		return fmt.Errorf("write the progress of a sink: %w", err)
+	}
+	t.Saved = next
+	return nil
+}
+
+// AddLetter adds a refused row to a block for the dead-letter log. Like other rows that the query has made, it has no
+// partition and offset.
+func (t *Writer) AddLetter(letters *log.Block, route, value []byte, reason string) {
+	letter, err := json.Marshal(struct {
+		Topic     string `json:"topic"`
+		Partition *int32 `json:"partition"`
+		Offset    *int64 `json:"offset"`
+		Operator  string `json:"operator"`
+		Reason    string `json:"reason"`
+		Value     []byte `json:"value_b64"`
+	}{Topic: t.Sources[0], Operator: t.Sink.Kind, Reason: reason, Value: value})
+	if err == nil { // strings and bytes can always be encoded
+		letters.Add(route, letter)
+	}
+}

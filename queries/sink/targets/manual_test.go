@@ -1,0 +1,52 @@
+package targets
+
+import (
+	"flag"
+	"os"
+	"strings"
+	"testing"
+
+	"leat/internal/testenv"
+	"leat/queries/sink"
+)
+
+var _ = flag.Bool("update", false, "write the manual")
+
+// TestManual compares the tables of members in the manual with Kinds; -update writes them anew.
+func TestManual(t *testing.T) {
+	t.Parallel()
+	pages := map[string][]*sink.Kind{}
+	for i := range Kinds {
+		name := "sinks.md"
+		if Kinds[i].Selector() == "files" {
+			name = "out.md"
+		}
+		pages[name] = append(pages[name], &Kinds[i])
+	}
+	for name, kinds := range pages {
+		checkPage(t, "../../../docs/queries/"+name, kinds)
+	}
+}
+
+func checkPage(t *testing.T, path string, kinds []*sink.Kind) {
+	t.Helper()
+	const head = "| member of `sink` | value |\n|---|---|\n"
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := string(text)
+	for _, kind := range kinds {
+		before, rest, found := strings.Cut(page, head+"| `"+kind.Selector()+"` |")
+		_, after, ends := strings.Cut(rest, "\n\n")
+		if !found || !ends {
+			t.Fatalf("%s needs a section with this table, to be filled with -update:\n%s| `%s` | |", path, head, kind.Selector())
+		}
+		page = before + head
+		for _, m := range kind.Members {
+			page += "| `" + m.Name + "` | " + m.Doc + " |\n"
+		}
+		page += "\n" + after
+	}
+	testenv.Golden(t, path, page)
+}

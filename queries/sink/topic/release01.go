@@ -1,0 +1,51 @@
+package topic
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+
+	"leat/log/bus"
+	"leat/queries/sink"
+)
+
+// Nodes of release 0.1 do not support positions. While a cluster has such a node, the rows from From to End of a
+// progress are a batch that is being appended, or has been, with an idempotency key derived from its range. The
+// range is recorded before the batch is appended, and the version of the document is a fence, so only one of several
+// pumps determines the next batch. A sink switches to positions between two batches, once all nodes support them.
+
+// repeat appends the recorded batch again.
+func (t *writer) repeat(ctx context.Context) error {
+	end, err := t.collect(t.saved.From, t.saved.End, 0)
+	if err != nil {
+		return err
+	}
+	t.skips, t.lastSkip = 0, nil // they are included in the document
+	if end != t.saved.End {
+		return sink.ErrShort(t.LogTopic(), end, t.saved.End)
+	}
+	return t.append(ctx)
+}
+
+// append appends the batch to all partitions at the same time.
+func (t *writer) append(ctx context.Context) error {
+	key := fmt.Sprintf("%s/%d-%d", t.LogTopic(), t.saved.From, t.saved.End)
+	errs := make([]error, len(t.blocks))
+	var all sync.WaitGroup
+	for i, block := range t.blocks {
+		if block.Count == 0 {
+			continue
+		}
+		all.Go(func() {
+			_, errs[i] = t.Topics.Append(ctx, bus.Append{
+				Topic: t.saved.Topic, Partition: int32(i), Block: block, IdempotencyKey: key,
+			})
+		})
+	}
+	all.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return t.explainMissing(ctx, fmt.Errorf("append to %q: %w", t.saved.Topic, err))
+	}
+	return nil
+}

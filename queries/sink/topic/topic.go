@@ -1,0 +1,429 @@
+// Package topic is the sink that appends rows to a topic of the cluster, each of them exactly once.
+package topic
+
+import (
+	"context"
+	"fmt"
+	"math"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Kind describes the sinks to topics.
+var Kind = sink.Kind{
+	Form: `{"topic": NAME, "key": PATH}`,
+	Members: []sink.Member{
+		{Name: "topic", Doc: "created if missing, with as many partitions as the source",
+			Value: `"${}"`, Offers: []string{"@topics"}},
+		{Name: "key", Doc: "the key of the record: a path or [expression](expressions.md) over the output row. Text is " +
+			"written as it is, other values as JSON, and null as in [Null keys](#null-keys)",
+			Value: `"${}"`, Offers: []string{"@outputs"}},
+		{Name: "format", Doc: "`\"json\"` (default), `\"avro\"` or `\"protobuf\"`",
+			Value: `"${json}"`, Offers: []string{"json", "avro", "protobuf"}},
+		{Name: "schema", Doc: "a [subject or a schema](#schemas)",
+			Value: `"${}"`},
+	},
+	Read: func(r *spec.Reader, n *spec.Node) sink.Target {
+		t := Target(r.TopicOf(n))
+		t.Keys = sink.ReadKeys(r, n, 1)
+		sink.ReadFormat(r, n, &t)
+		return t
+	},
+}
+
+// Target returns the target that is a topic.
+func Target(name string) sink.Target {
+	return sink.Target{Kind: "topic", Name: name, Topic: name, Format: codecs.FormatSpec{Topic: name}}
+}
+
+// Driver writes to the topics of the cluster.
+type Driver struct {
+	Topics  Topics
+	Formats Formats // nil: records are JSON
+}
+
+// Check implements sink.Driver.
+func (Driver) Check(*sink.Target, []sink.Target) error { return nil }
+
+// Writer implements sink.Driver.
+func (d Driver) Writer(c sink.Config) sink.Writer { return &writer{Config: c, Driver: d} }
+
+// Topics are the topics to write to. Errors are faults.
+type Topics interface {
+	// CreateTopic is idempotent. If the topic exists with another number of partitions, it fails
+	// with Conflict "topic_exists".
+	CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error)
+	// Append has no effect if it is repeated with the same idempotency key and block, unless the
+	// partition has forgotten the key.
+	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
+	// ContinuesSinks reports whether all nodes are known to continue sinks by their positions, see
+	// progress.
+	ContinuesSinks() bool
+	// CopiesRecords reports whether all nodes support bus.Copy.
+	CopiesRecords(ctx context.Context) bool
+	// KeyPartition returns the partition of a record with this key, which never changes.
+	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
+}
+
+// Formats finds the formats of records. Errors are faults.
+type Formats interface {
+	// Sink returns the format for writing rows of a type. The type is ignored for a pinned format.
+	Sink(ctx context.Context, q codecs.FormatSpec, row *codecs.Type) (codecs.RowFormat, error)
+}
+
+// progress is the document "sink/{id}/{log}" in the shard of the query. All rows before From have been appended to
+// the topic.
+//
+// Shards are the shards that have partitions of the topic. For the rows from From on, each of them has a document of
+// its own, the position, which is written in the same transaction as the records. So this document is written only from
+// time to time.
+//
+// Without Shards, the sink writes as release 0.1 does, and End has a meaning: see release01.go.
+type progress struct {
+	Topic   string     `json:"topic"`
+	TopicID uint64     `json:"topic_id"`
+	From    log.Offset `json:"from"`
+	End     log.Offset `json:"end"`
+	Shards  []uint64   `json:"shards,omitempty"`
+	// Partitions is the number of partitions that the topic had at first. The sink writes only to these, because with
+	// more partitions a repeated batch could be distributed differently.
+	Partitions int32 `json:"partitions,omitempty"`
+	// Skipped counts the rows before From that do not fit the schema of the topic; Skips has
+	// those from From to End, without Shards.
+	Skipped  int64      `json:"skipped,omitempty"`
+	Skips    int64      `json:"skips,omitempty"`
+	LastSkip *sink.Skip `json:"last_skip,omitempty"`
+	// Sealed means that the query was restarted, so nothing more may be written.
+	Sealed bool `json:"sealed,omitempty"`
+}
+
+// writer writes to a topic. A withdrawn row becomes a record without a value, if it has a
+// key.
+type writer struct {
+	sink.Config
+	Driver
+	partitions int32 // number of partitions that are written to
+	keyHash    bus.KeyHash
+	saved      progress
+	version    uint64 // of its document
+	positions  []*position
+	done       []*position // by partition; nil without positions
+	copies     bool        // use bus.Copy in the shard of the log
+	at         log.Offset  // offset of the next row, if there are positions
+	busy       bool        // there were more rows after the last write
+
+	blocks   []log.Block // current batch, by partition
+	copied   int         // bytes of the values to which the blocks refer
+	skips    int64       // rows skipped since the progress was last written
+	lastSkip *sink.Skip
+
+	encoder codecs.RowWriter // nil: the records are the rows
+	record  []byte
+	keys    *topicKeys // nil: records have no key
+	buf     []byte
+}
+
+var _ sink.KeyedWriter = (*writer)(nil)
+
+func (t *writer) Open(ctx context.Context) error {
+	if err := t.openFormat(ctx); err != nil {
+		return err
+	}
+	if t.Sink.Key != nil {
+		t.keys = newTopicKeys(&t.Sink)
+	}
+	doc, err := t.Docs.Doc(t.Shard, sink.ProgressKey(t.ID, t.Sink.Log))
+	if err != nil {
+		return err
+	}
+	if doc.Version == 0 {
+		return t.begin(ctx)
+	}
+	saved, err := bus.DecodeDoc[progress](doc)
+	if err != nil {
+		return err
+	}
+	if saved.Sealed {
+		return sink.ErrSealed()
+	}
+	t.saved, t.version = saved, doc.Version
+	topic, err := t.present()
+	if err != nil {
+		return err
+	}
+	if topic.ID != saved.TopicID {
+		return t.replace(ctx, topic, saved.From)
+	}
+	t.keyHash = topic.KeyHash
+	counted := saved.Partitions > 0 // release 0.1 did not record the number, because it could not change
+	if !counted {
+		saved.Partitions = topic.Partitions
+	}
+	t.saved, t.partitions = saved, saved.Partitions
+	if len(saved.Shards) > 0 {
+		if err := t.openPositions(ctx); err != nil || counted {
+			return err
+		}
+		return t.save(ctx, saved.From, saved.From)
+	}
+	if saved.From == saved.End {
+		return nil
+	}
+	return t.repeat(ctx)
+}
+
+// present returns the topic that is written to, which may be another one with the name of a deleted topic.
+func (t *writer) present() (bus.Topic, error) {
+	topic, ok := t.Logs.Topic(t.saved.Topic)
+	if !ok {
+		return topic, fault.New(fault.NotFound, spec.CodeUnknownTopic, "topic %q, which the %s are written to, was deleted: "+
+			"POST /queries/%s/restart (leat query restart) starts the query over and creates the topic again",
+			t.saved.Topic, t.Sink.Rows(), t.Name)
+	}
+	return topic, nil
+}
+
+// replace continues at a row in another topic, which has the name of the deleted one.
+func (t *writer) replace(ctx context.Context, by bus.Topic, from log.Offset) error {
+	t.saved.TopicID, t.saved.Partitions, t.saved.Shards = by.ID, by.Partitions, nil
+	t.partitions, t.keyHash, t.positions, t.done, t.blocks = by.Partitions, by.KeyHash, nil, nil, nil
+	return t.save(ctx, from, from)
+}
+
+// openFormat creates the writer for the topic's records.
+func (t *writer) openFormat(ctx context.Context) error {
+	if t.Sink.Format.Name == "" {
+		return nil
+	}
+	if t.Formats == nil {
+		return fault.New(fault.Unprocessable, spec.CodeUnsupported, "format %q is not available here",
+			t.Sink.Format.Name)
+	}
+	f, err := t.Formats.Sink(ctx, t.Sink.Format, codecs.UnknownType())
+	if err == nil {
+		t.encoder, err = f.Writer(t.Sink.Members)
+	}
+	if err != nil {
+		return fmt.Errorf("write to topic %q: %w", t.Sink.Topic, err)
+	}
+	return nil
+}
+
+// begin starts with the first row.
+func (t *writer) begin(ctx context.Context) error {
+	topic, err := Open(ctx, t.Logs, t.Topics, t.Sink.Topic, t.Sources)
+	if err != nil {
+		return err
+	}
+	t.saved = progress{Topic: topic.Name, TopicID: topic.ID, Partitions: topic.Partitions}
+	t.version, t.partitions, t.keyHash = 0, topic.Partitions, topic.KeyHash
+	return t.save(ctx, 0, 0)
+}
+
+// Open finds or creates the topic of a sink, with as many partitions as the largest topic that the query reads.
+func Open(ctx context.Context, known interface {
+	Topic(name string) (bus.Topic, bool)
+}, topics Topics, name string, sources []string) (bus.Topic, error) {
+	partitions := int32(0)
+	for _, name := range sources {
+		source, ok := known.Topic(name)
+		if !ok {
+			return source, fault.New(fault.NotFound, spec.CodeUnknownTopic, "source topic %q does not exist", name)
+		}
+		partitions = max(partitions, source.Partitions)
+	}
+	topic, ok := known.Topic(name)
+	if ok {
+		return topic, nil
+	}
+	topic, err := topics.CreateTopic(ctx, name, partitions)
+	if err != nil {
+		return topic, fmt.Errorf("create topic %q: %w", name, err)
+	}
+	return topic, nil
+}
+
+func (t *writer) Next() log.Offset {
+	if len(t.saved.Shards) > 0 {
+		return t.at
+	}
+	return t.saved.End
+}
+
+// followTopic switches to a topic that has replaced the deleted one, and to positions once all nodes support them.
+func (t *writer) followTopic(ctx context.Context) error {
+	topic, err := t.present()
+	if err == nil && topic.ID != t.saved.TopicID {
+		err = t.replace(ctx, topic, t.Next())
+	}
+	if err == nil && len(t.saved.Shards) == 0 && t.Topics.ContinuesSinks() {
+		err = t.changeOver(ctx)
+	}
+	return err
+}
+
+func (t *writer) Write(ctx context.Context, to log.Offset) error {
+	if err := t.followTopic(ctx); err != nil {
+		return err
+	}
+	from, rows, bytes := t.Next(), log.Offset(sink.BatchRows), sink.BatchBytes
+	if len(t.saved.Shards) > 0 {
+		rows, bytes = 2*rows, 2*bytes
+		if t.copies = t.encoder == nil && t.hasNear() && t.Topics.CopiesRecords(ctx); t.copies {
+			rows, bytes = copiedRows, copiedBytes
+			to = t.gather(ctx, to)
+			t.busy = true
+		}
+	}
+	end, err := t.collect(from, min(to, from+rows), bytes)
+	if err != nil {
+		return err
+	}
+	if end == from {
+		return sink.ErrShort(t.LogTopic(), end, to)
+	}
+	if len(t.saved.Shards) > 0 {
+		return t.appendOnce(ctx, end)
+	}
+	if err := t.save(ctx, from, end); err != nil {
+		return err
+	}
+	return t.append(ctx)
+}
+
+// Rest records that all rows have been appended.
+func (t *writer) Rest(ctx context.Context) error {
+	t.busy = false
+	if t.saved.From == t.Next() {
+		return nil
+	}
+	return t.save(ctx, t.Next(), t.Next())
+}
+
+// save records the range of the batch that is about to be appended, or, if from is end, the start of the next batch.
+func (t *writer) save(ctx context.Context, from, end log.Offset) error {
+	next := t.saved
+	next.From, next.End = from, end
+	next.Skipped, next.Skips = next.Skipped+next.Skips, t.skips
+	if len(next.Shards) > 0 { // the skipped rows are before From
+		next.Skipped, next.Skips = next.Skipped+next.Skips, 0
+	}
+	if t.lastSkip != nil {
+		next.LastSkip = t.lastSkip
+	}
+	t.skips, t.lastSkip = 0, nil
+	if err := t.Config.SaveDoc(ctx, t.OwnTxn(), sink.ProgressKey(t.ID, t.Sink.Log), &t.version, next); err != nil {
+		return fmt.Errorf("write the progress of a sink: %w", err)
+	}
+	t.saved = next
+	return nil
+}
+
+// collect fills the blocks with the rows of a range. It stops after maxBytes bytes, if that is not 0, and returns the
+// offset after the last row.
+func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
+	t.emptyBlocks()
+	room, taken := math.MaxInt, from // a computed key or an encoded record may be much larger than its row
+	if maxBytes > 0 {
+		room = 4 * maxBytes
+	}
+	_, err = output.Scan(t.Logs, t.LogTopic(), from, to, maxBytes, &t.buf, func(first log.Offset, values, keys [][]byte) {
+		if room > 0 {
+			rows, bytes := t.add(first, values, keys, room)
+			taken, room = first+log.Offset(rows), room-bytes
+		}
+	})
+	return taken, err
+}
+
+// emptyBlocks starts a new batch. It reuses the memory of the last batch, which has been appended, unless that is much
+// more than a batch needs.
+func (t *writer) emptyBlocks() {
+	t.copied = 0
+	kept := 0
+	for i := range t.blocks {
+		kept += cap(t.blocks[i].Bytes)
+	}
+	if t.blocks == nil || kept > 8*sink.BatchBytes {
+		t.blocks = make([]log.Block, t.partitions)
+	}
+	for i := range t.blocks {
+		t.blocks[i] = log.Block{Bytes: t.blocks[i].Bytes[:0]}
+	}
+}
+
+// add adds rows to the blocks of their partitions. first is the offset of the first row. It stops once the records
+// have filled room, and returns the number of rows that it has handled and the size of their records.
+func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, bytes int) {
+	if t.keys != nil {
+		t.keys.Decode(values)
+	}
+	for i, value := range values {
+		if bytes >= room {
+			return i, bytes
+		}
+		key, err := t.keyOf(i)
+		if err != nil {
+			t.skip(first+log.Offset(i), err)
+			continue
+		}
+		partition := t.partitionOf(&t.Sink, keys[i], key, t.partitions)
+		withdrawn := key != nil && t.Sink.Log == output.Results && output.IsWithdrawal(keys[i])
+		if withdrawn {
+			value = nil
+		}
+		if t.encoder != nil && !withdrawn {
+			if t.record, err = t.encoder.Append(t.record[:0], value); err != nil {
+				t.skip(first+log.Offset(i), err)
+				continue
+			}
+			value = t.record
+		}
+		t.addRecord(partition, first+log.Offset(i), key, value)
+		bytes += len(key) + len(value)
+	}
+	return len(values), bytes
+}
+
+// partitionOf returns the partition to which a sink writes a row. logKey is the key of the row in its log.
+func (t *writer) partitionOf(s *sink.Sink, logKey, key []byte, partitions int32) int32 {
+	switch {
+	case s.Follow:
+		return output.RoutePartition(logKey) % partitions // the source may have more partitions by now
+	case key != nil:
+		return t.Topics.KeyPartition(key, t.keyHash, partitions)
+	}
+	return 0
+}
+
+// addRecord adds the record of a row to the block of a partition, unless it has been appended before.
+func (t *writer) addRecord(partition int32, row log.Offset, key, value []byte) {
+	block := &t.blocks[partition]
+	switch {
+	case t.done != nil && row < t.done[partition].Next:
+	case t.copies && t.done[partition].near && value != nil:
+		block.AddReference(key, int(row-t.at))
+		t.copied += len(value)
+	default:
+		block.Add(key, value)
+	}
+}
+
+func (t *writer) skip(offset log.Offset, err error) {
+	t.skips++
+	t.lastSkip = sink.NewSkip(offset, err)
+}
+
+// keyOf returns the key of a record; nil if it has none.
+func (t *writer) keyOf(row int) ([]byte, error) {
+	if t.keys == nil {
+		return nil, nil
+	}
+	return t.keys.Key(row)
+}

@@ -1,0 +1,238 @@
+package webhook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Receivers is the list of hosts to which webhooks may connect, with the HTTP client for them.
+//
+// The host of every request, also of one that follows a redirect, has to be on the list. Addresses
+// that are not public ones are refused unless they are on the list themselves, so a name cannot be
+// pointed at the local network. An address is checked whenever a connection to it is opened.
+type Receivers struct {
+	allowed []receiver
+	secrets []string // environment variables that new queries may sign with
+	getenv  func(name string) string
+	client  http.Client
+	timeout time.Duration // for a request and its response
+
+	resolve func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	dial    func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// receiver is an element of the list: a host name, or a network, with or without a port.
+type receiver struct {
+	name    string
+	network netip.Prefix
+	port    string // "" = all
+}
+
+// localhost in the list allows all loopback addresses.
+const localhost = "localhost"
+
+const (
+	webhookTimeout = 10 * time.Second
+	connectTimeout = 3 * time.Second
+	maxRedirects   = 5
+	maxAnswerBytes = 64 << 10 // maximum size of a response that is read so that its connection can be reused
+)
+
+// ParseReceivers reads a list of HOST, HOST:PORT, ADDRESS, ADDRESS:PORT and NETWORK/BITS, separated by commas. secrets
+// is a list of the environment variables with keys for signatures, which getenv reads.
+func ParseReceivers(list, secrets string, getenv func(name string) string) (*Receivers, error) {
+	r := &Receivers{
+		getenv: getenv, timeout: webhookTimeout,
+		resolve: net.DefaultResolver.LookupNetIP, dial: (&net.Dialer{Timeout: connectTimeout}).DialContext,
+	}
+	r.client = http.Client{CheckRedirect: checkRedirect, Transport: newRoute(r, http.ProxyFromEnvironment)}
+	for name := range strings.SplitSeq(secrets, ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			r.secrets = append(r.secrets, name)
+		}
+	}
+	for _, text := range strings.Split(list, ",") {
+		if text = strings.TrimSpace(text); text == "" {
+			continue
+		}
+		one, err := parseReceiver(text)
+		if err != nil {
+			return nil, err
+		}
+		r.allowed = append(r.allowed, one)
+	}
+	return r, nil
+}
+
+func parseReceiver(text string) (one receiver, err error) {
+	if network, err := netip.ParsePrefix(text); err == nil {
+		return receiver{network: network.Masked()}, nil
+	}
+	host := text
+	if _, err := netip.ParseAddr(text); err != nil && strings.Contains(text, ":") {
+		host, one.port, err = net.SplitHostPort(text)
+		if port, bad := strconv.ParseUint(one.port, 10, 16); err != nil || bad != nil || port == 0 {
+			return one, fmt.Errorf("%q is no HOST:PORT", text)
+		}
+	}
+	if addr, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+		addr = addr.Unmap()
+		one.network = netip.PrefixFrom(addr, addr.BitLen())
+		return one, nil
+	}
+	one.name = normalHost(host)
+	if one.name == "" || strings.ContainsFunc(one.name, func(r rune) bool {
+		return r != '-' && r != '.' && r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z')
+	}) {
+		return one, fmt.Errorf("%q is no host, address or network, with or without a port", text)
+	}
+	return one, nil
+}
+
+func normalHost(host string) string { return strings.TrimSuffix(strings.ToLower(host), ".") }
+
+// named reports whether a host, which may be an address, is on the list.
+func (r *Receivers) named(host, port string) bool {
+	host = normalHost(host)
+	addr, err := netip.ParseAddr(host)
+	for _, one := range r.allowed {
+		if one.port != "" && one.port != port {
+			continue
+		}
+		if one.name == host || err == nil && one.network.Contains(addr.Unmap()) {
+			return true
+		}
+	}
+	return false
+}
+
+// check returns an error if a new query may not have a webhook. It does not resolve the host, whose address may change.
+// known reports whether a query has the same webhook already: it keeps its secret.
+func (r *Receivers) check(w *options, known func() bool) error {
+	u, err := url.Parse(w.URL)
+	if err != nil {
+		return errors.New("the address of the webhook cannot be read")
+	}
+	if port := portOf(u); !r.named(u.Hostname(), port) {
+		return errNotNamed(u.Hostname(), port)
+	}
+	if w.SecretEnv == "" {
+		return nil
+	}
+	if !slices.Contains(r.secrets, w.SecretEnv) && !known() {
+		return fmt.Errorf("\"secret_env\" may not use the environment variable %s of this node: name it in --webhook-env",
+			w.SecretEnv)
+	}
+	_, err = r.secret(w.SecretEnv)
+	return err
+}
+
+// secret returns the key for signatures in an environment variable. Queries from before variables had to be listed keep
+// theirs, except the settings of the node, which have its tokens.
+func (r *Receivers) secret(name string) (string, error) {
+	setting := strings.HasPrefix(name, "LEAT_") || strings.HasPrefix(name, "RF_")
+	if setting && !slices.Contains(r.secrets, name) {
+		return "", fmt.Errorf("\"secret_env\" may not use the setting %s of this node", name)
+	}
+	secret := r.getenv(name)
+	if secret == "" {
+		return "", errNoSecret(name)
+	}
+	return secret, nil
+}
+
+func errNotNamed(host, port string) error {
+	return fmt.Errorf("this node sends nothing to %s: name it in --webhook-allow", net.JoinHostPort(host, port))
+}
+
+func errNoSecret(name string) error {
+	return fmt.Errorf("the environment variable %s, which \"secret_env\" names, is not set on this node", name)
+}
+
+// connect dials an address of a host that may be reached.
+func (r *Receivers) connect(ctx context.Context, network, address string) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	if !r.named(host, port) {
+		return nil, errNotNamed(host, port)
+	}
+	addresses, err := r.resolve(ctx, "ip", host)
+	if err != nil {
+		return nil, err
+	}
+	err = fmt.Errorf("%s has no address", host)
+	for _, a := range addresses {
+		a = a.Unmap()
+		if err = r.checkAddress(host, port, a); err != nil {
+			continue
+		}
+		var conn net.Conn
+		if conn, err = r.dial(ctx, network, net.JoinHostPort(a.String(), port)); err == nil {
+			return conn, nil
+		}
+	}
+	return nil, err
+}
+
+// checkAddress returns an error if an address of a host on the list may not be reached.
+func (r *Receivers) checkAddress(host, port string, a netip.Addr) error {
+	if public(a) || r.named(a.String(), port) || normalHost(host) == localhost && a.IsLoopback() {
+		return nil
+	}
+	return fmt.Errorf("%s is at %s, which is no public address: name that in --webhook-allow too", host, a)
+}
+
+// notPublic has the networks within the global unicast addresses that are not on the internet: those
+// of the special-purpose registries of IANA, and the metadata service of Azure.
+const notPublic = "0.0.0.0/8 100.64.0.0/10 192.0.0.0/24 192.0.2.0/24 192.88.99.0/24 198.18.0.0/15 198.51.100.0/24 " +
+	"203.0.113.0/24 240.0.0.0/4 168.63.129.16/32 2001::/23 2001:db8::/32 2002::/16 3fff::/20"
+
+// public reports whether an address is a public internet address.
+func public(a netip.Addr) bool {
+	if !a.IsGlobalUnicast() || a.IsPrivate() || a.Zone() != "" {
+		return false
+	}
+	if a.Is6() && !netip.MustParsePrefix("2000::/3").Contains(a) {
+		return false
+	}
+	return !slices.ContainsFunc(strings.Fields(notPublic), func(network string) bool {
+		return netip.MustParsePrefix(network).Contains(a)
+	})
+}
+
+// checkRedirect follows redirects that keep the rows. The address is checked as for any request. Only the first host
+// gets the headers of the query, which may have a password.
+func checkRedirect(next *http.Request, via []*http.Request) error {
+	last := via[len(via)-1]
+	switch {
+	case next.Method != http.MethodPost:
+		return errors.New("the receiver redirects without the rows: it has to answer 307 or 308")
+	case len(via) > maxRedirects:
+		return fmt.Errorf("the receiver redirects more than %d times", maxRedirects)
+	case last.URL.Scheme == "https" && next.URL.Scheme != "https":
+		return errors.New("the receiver redirects from https to " + next.URL.Scheme)
+	}
+	next.Header.Del("Referer")                              // the path of a webhook may be a secret
+	if !strings.EqualFold(next.URL.Host, via[0].URL.Host) { // each redirect begins with all headers of the first request
+		for name := range next.Header {
+			switch name {
+			case headerContentType, headerAgent, headerKey, headerSignature, headerStandardID, headerStandardTime,
+				headerStandardSignature:
+			default:
+				next.Header.Del(name)
+			}
+		}
+	}
+	return nil
+}

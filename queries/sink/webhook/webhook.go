@@ -1,0 +1,282 @@
+// Package webhook is the sink that sends rows to an HTTP server, each of them at least once. It connects only to the
+// hosts that the settings of the node allow.
+package webhook
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"leat/codecs"
+	"leat/log"
+	"leat/queries/output"
+	"leat/queries/sink"
+	"leat/queries/sink/remote"
+	"leat/queries/spec"
+)
+
+// Kind describes the sinks to webhooks.
+var Kind = sink.Kind{
+	Form:  `{"webhook": URL}`,
+	Alone: `a "webhook" gets whole rows as JSON: it has no %q beside it`,
+	Members: []sink.Member{
+		{Name: "webhook", Doc: "the URL to `POST` to. The node has to [allow its host](../operations.md#webhooks)",
+			Value: `"${https://}"`},
+		{Name: "batch", Doc: "rows of a request, at most 1000; default 100. It is sent when it is full, or after a second",
+			Value: "${1:100}"},
+		{Name: "headers", Doc: "further headers, such as `{\"Authorization\": \"Bearer …\"}`. Everyone who may read the " +
+			"query can see them",
+			Value: `{ "${}": "" }`},
+		{Name: "secret_env", Doc: "the node's environment variable with the key for signing requests. The node has to " +
+			"[allow it](../operations.md#webhooks)",
+			Value: `"${}"`},
+	},
+	Read: readWebhook,
+}
+
+// options are the members of a sink to a webhook.
+type options struct {
+	URL       string
+	Batch     int               // maximum number of rows in a request
+	Headers   map[string]string // headers of each request, in addition to those of the sink itself
+	SecretEnv string            // environment variable with the key of the signatures; "" = requests are not signed
+}
+
+// Origin returns the part of the URL that is not secret.
+func (w *options) Origin() string {
+	u, err := url.Parse(w.URL)
+	if err != nil {
+		return ""
+	}
+	return u.Scheme + "://" + u.Host
+}
+
+const (
+	defaultWebhookBatch = 100
+	maxWebhookBatch     = 1000
+	maxWebhookHeaders   = 32
+)
+
+var (
+	headerName   = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]{1,256}$")
+	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	// reservedHeaders are the headers that the sink sets itself.
+	reservedHeaders = map[string]bool{
+		"Host": true, "Content-Length": true, "Transfer-Encoding": true, "Connection": true, "Te": true, "Trailer": true,
+		"Upgrade": true, "Idempotency-Key": true, "Leat-Signature": true,
+	}
+)
+
+func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
+	w, at := &options{Batch: defaultWebhookBatch}, n.Member("webhook")
+	if text, ok := r.Text(at); ok {
+		w.URL = text
+		if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+			u.Fragment != "" || strings.ContainsFunc(u.Host, func(r rune) bool { return r > '~' }) {
+			r.Invalid(at, `"webhook" is an address like https://hooks.example.com/orders`)
+		}
+	}
+	if m := n.Member("batch"); m != nil {
+		if m.Kind != codecs.Int || m.Value.Int() < 1 || m.Value.Int() > maxWebhookBatch {
+			r.Invalid(m, `"batch" is a number of rows from 1 to %d`, maxWebhookBatch)
+		} else {
+			w.Batch = int(m.Value.Int())
+		}
+	}
+	if m := n.Member("secret_env"); m != nil {
+		if text, ok := r.Text(m); ok {
+			w.SecretEnv = text
+			if !variableName.MatchString(text) {
+				r.Invalid(m, `"secret_env" is the name of an environment variable, not the secret itself`)
+			}
+		}
+	}
+	w.Headers = readHeaders(r, n.Member("headers"))
+	return sink.Target{
+		Kind: "webhook", Name: w.Origin(), Address: w.URL, Refuses: true, Options: w,
+		Settings: map[string]any{"batch": w.Batch}, Manner: ", up to " + strconv.Itoa(w.Batch) + " rows at once",
+	}
+}
+
+func readHeaders(r *spec.Reader, n *spec.Node) map[string]string {
+	if n == nil {
+		return nil
+	}
+	if n.Kind != codecs.Object || len(n.Children) > maxWebhookHeaders {
+		r.Invalid(n, `"headers" is an object with at most %d headers`, maxWebhookHeaders)
+		return nil
+	}
+	headers := map[string]string{}
+	for _, m := range n.Children {
+		name := http.CanonicalHeaderKey(m.Name)
+		text, ok := r.Text(m)
+		switch {
+		case !ok:
+		case !headerName.MatchString(m.Name):
+			r.Invalid(m, "%q is no name of a header", m.Name)
+		case reservedHeaders[name]:
+			r.Invalid(m, "the header %s is set by the sink", name)
+		case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
+			r.Invalid(m, "the value of header %s has a control character", name)
+		default:
+			headers[name] = text
+		}
+	}
+	return headers
+}
+
+// Check implements sink.Driver. A query keeps its secret, even if new ones may not use the variable.
+func (r *Receivers) Check(to *sink.Target, before []sink.Target) error {
+	w := to.Options.(*options)
+	return r.check(w, func() bool {
+		return slices.ContainsFunc(before, func(t sink.Target) bool {
+			other, ok := t.Options.(*options)
+			return ok && other.URL == w.URL && other.SecretEnv == w.SecretEnv
+		})
+	})
+}
+
+// Writer implements sink.Driver.
+func (r *Receivers) Writer(c sink.Config) sink.Writer {
+	return &writer{Writer: remote.Writer{Config: c}, receivers: r, to: c.Sink.Options.(*options)}
+}
+
+// maxBatchWait is the maximum time that a row waits for a full request.
+const maxBatchWait = time.Second
+
+// writer sends rows to an HTTP server, in order and at least once.
+//
+// A batch is recorded in the progress before it is sent, so it is sent again with the same rows and the same
+// idempotency key after a restart. The version of the document is a fence, as for topics.
+type writer struct {
+	remote.Writer
+	receivers *Receivers
+	to        *options
+	buf       []byte
+	body      []byte
+	values    [][]byte
+	routes    [][]byte // routes of the rows, for the dead letters
+}
+
+func (t *writer) Open(ctx context.Context) error {
+	found, err := t.Load()
+	switch {
+	case err != nil:
+		return err
+	case !found:
+		return t.Save(ctx, remote.Progress{Webhook: t.to.Origin()}, log.Block{})
+	case t.Saved.From == t.Saved.End:
+		return nil
+	}
+	return t.send(ctx)
+}
+
+func (t *writer) Next() log.Offset { return t.Saved.End }
+
+// Write sends one batch. It waits for a second if there are not enough rows to fill it.
+func (t *writer) Write(ctx context.Context, to log.Offset) error {
+	full := t.Saved.End + log.Offset(t.to.Batch)
+	waited := t.Clock.After(maxBatchWait)
+	for late := to == t.End; to < full && !late; {
+		grown, err := t.Logs.Wait(t.LogTopic(), 0, to)
+		if err != nil {
+			return fmt.Errorf("wait for %s: %w", t.LogTopic(), err)
+		}
+		select {
+		case <-grown:
+		case <-waited:
+			late = true
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		own, err := t.Partition()
+		if err != nil {
+			return err
+		}
+		to = own.Next
+	}
+	next := t.Saved
+	next.From = next.End
+	end, err := t.collect(next.From, min(to, full), sink.BatchBytes)
+	if err != nil {
+		return err
+	}
+	if end == next.From {
+		return sink.ErrShort(t.LogTopic(), end, to)
+	}
+	next.End = end
+	if err := t.Save(ctx, next, log.Block{}); err != nil {
+		return err
+	}
+	return t.post(ctx)
+}
+
+// Rest records that the last batch has been sent.
+func (t *writer) Rest(ctx context.Context) error {
+	if t.Saved.From == t.Saved.End {
+		return nil
+	}
+	next := t.Saved
+	next.From = next.End
+	return t.Save(ctx, next, log.Block{})
+}
+
+// send sends the recorded batch again.
+func (t *writer) send(ctx context.Context) error {
+	end, err := t.collect(t.Saved.From, t.Saved.End, 0)
+	if err != nil {
+		return err
+	}
+	if end != t.Saved.End {
+		return sink.ErrShort(t.LogTopic(), end, t.Saved.End)
+	}
+	return t.post(ctx)
+}
+
+// collect reads the rows of a batch. It stops after maxBytes bytes, if that is not 0, and returns the offset after the
+// last row.
+func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err error) {
+	t.body, t.values, t.routes = t.body[:0], t.values[:0], t.routes[:0]
+	return output.Scan(t.Logs, t.LogTopic(), from, to, maxBytes, &t.buf, func(_ log.Offset, values, keys [][]byte) {
+		for i, value := range values {
+			t.values = append(t.values, append([]byte(nil), value...))
+			t.routes = append(t.routes, append([]byte(nil), output.Route(keys[i])...))
+		}
+	})
+}
+
+// post sends the batch, and makes dead letters of its rows if the receiver refuses them.
+func (t *writer) post(ctx context.Context) error {
+	if t.to.Batch == 1 {
+		t.body = append(t.body, t.values[0]...)
+	} else {
+		for i, value := range t.values {
+			t.body = append(append(t.body, "[,"[min(i, 1)]), value...)
+		}
+		t.body = append(t.body, ']')
+	}
+	refusal, err := t.receivers.post(ctx, t.to, delivery{
+		key: fmt.Sprintf("%s/%s%s/%d", t.Name, t.ID, t.Saved.Run, t.Saved.From), at: t.Clock.Now(), body: t.body,
+	}, t.Patience)
+	if err != nil || refusal == "" {
+		return err
+	}
+	if t.StopOnError {
+		return sink.ErrStopped(t.Saved.From, refusal)
+	}
+	next := t.Saved
+	next.Skipped += int64(next.End - next.From)
+	next.LastSkip = &sink.Skip{Offset: next.From, Reason: refusal}
+	next.From = next.End
+	var letters log.Block
+	for i, value := range t.values {
+		t.AddLetter(&letters, t.routes[i], value, refusal)
+	}
+	return t.Save(ctx, next, letters)
+}
