@@ -3,19 +3,14 @@ package recordfile
 import (
 	"bytes"
 	"fmt"
-	"path"
-	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/parquetfile"
 )
-
-// sinkName matches the names of the files that a sink writes: QUERY-RUN-OFFSET and an extension. RUN begins with
-// the time.
-var sinkName = regexp.MustCompile(`^((.+)-(\d{8}T\d{6})_[a-z2-7]{8})-(\d{12,18})\.(?:.*\.)?(parquet|ndjson|csv)\b`)
 
 // placedFile is a file with all that its path tells about its rows.
 type placedFile struct {
@@ -29,9 +24,9 @@ type placedFile struct {
 
 func place(file File) *placedFile {
 	f := &placedFile{File: file}
-	if m := sinkName.FindStringSubmatch(path.Base(file.Path)); m != nil {
-		f.run, f.query, f.began, f.format = m[1], m[2], m[3], m[5]
-		f.first, _ = strconv.ParseInt(m[4], 10, 64) // it has at most 18 digits
+	if name, ok := ParseSinkName(file.Path); ok {
+		f.run, f.query, f.format, f.first = name.Query+"-"+name.Run, name.Query, name.Format, name.First
+		f.began, _, _ = strings.Cut(name.Run, "_")
 	}
 	f.folders = foldersOf(file.Path, f.ofSink())
 	return f

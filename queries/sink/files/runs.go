@@ -6,12 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
+	"leat/codecs/recordfile"
 	"leat/log"
 )
 
@@ -40,10 +38,9 @@ type otherFiles struct {
 	Own     bool   `json:"own,omitempty"`
 }
 
-var sinkFile = regexp.MustCompile(`^(.+)-(\d{8}T\d{6}_[a-z2-7]{8})-(\d{12,16})\.(?:parquet|ndjson|csv)(?:\.gz|\.zst)?$`)
-
 func fileOffset(offset log.Offset) string { return fmt.Sprintf("%012d", offset) }
 
+// fileName returns the path of a file within the place. recordfile.ParseSinkName reads it.
 func (t *writer) fileName(f *fileRows) string {
 	return t.folder + f.folder + t.Name + "-" + t.saved.Run + "-" + fileOffset(f.first) + t.extension()
 }
@@ -95,12 +92,11 @@ func (t *writer) findOthers(ctx context.Context) (others otherFiles, above log.O
 	var least log.Offset
 	var continued []string
 	for _, file := range all {
-		parts := sinkFile.FindStringSubmatch(path.Base(file.Name))
-		if parts == nil {
+		name, ok := recordfile.ParseSinkName(file.Name)
+		if !ok || name.Altered {
 			continue
 		}
-		number, _ := strconv.ParseInt(parts[3], 10, 64)
-		run, offset, own := parts[2], log.Offset(number), parts[1] == t.Name
+		run, offset, own := name.Run, log.Offset(name.First), name.Query == t.Name
 		if run == t.saved.Run || offset < t.saved.Before[run] {
 			continue
 		}

@@ -3,11 +3,11 @@ package files
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/recordfile"
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/sink"
@@ -104,27 +104,27 @@ func (d *options) nullWarning(to *sink.Sink, n nullValues) string {
 
 // othersWarning describes the files of other runs in the folder.
 func othersWarning(to *sink.Sink, saved *filesRun) string {
-	parts := sinkFile.FindStringSubmatch(path.Base(saved.Others.Example))
-	if parts == nil {
+	name, ok := recordfile.ParseSinkName(saved.Others.Example)
+	if !ok {
 		return ""
 	}
 	text := fmt.Sprintf("the folder of sink %s has files of other runs, %d in all, such as %s", to, saved.Others.Count,
 		saved.Others.Example)
-	switch offset, restored := saved.Before[parts[2]]; {
+	switch offset, restored := saved.Before[name.Run]; {
 	case restored:
 		text += fmt.Sprintf(": the files %s-%s-* from the number %s on were written after the backup that was restored, so "+
-			"their rows may come again; delete or move them unless they have rows that the restore has lost", parts[1],
-			parts[2], fileOffset(offset))
+			"their rows may come again; delete or move them unless they have rows that the restore has lost", name.Query,
+			name.Run, fileOffset(offset))
 	case saved.Others.Own:
 		problem := "rows twice"
 		if to.Changes {
 			problem = "rows that no longer exist, or files with different columns"
 		}
 		text += fmt.Sprintf(": an earlier run of this query wrote it, so readers may find %s; delete or move the "+
-			"files %s-%s-* if the present run replaces them", problem, parts[1], parts[2])
+			"files %s-%s-* if the present run replaces them", problem, name.Query, name.Run)
 	default:
 		text += fmt.Sprintf(`: query %s wrote it, and readers take the rows of both queries for one table; delete or move `+
-			`its files, or rebuild this query with another "path"`, parts[1])
+			`its files, or rebuild this query with another "path"`, name.Query)
 	}
 	return text + "; this warning ends when they are gone and the sink writes again"
 }
