@@ -662,7 +662,7 @@ func (f *fakeQueries) OpenView(ctx context.Context, name string, _ view.Order) (
 	return nil, fault.New(fault.Unprocessable, "not_grouped", "no groups")
 }
 
-func (f *fakeQueries) FollowView(_ context.Context, name string, _ view.Order, _ string) (*view.Feed, error) {
+func (f *fakeQueries) FollowView(_ context.Context, name string, _ view.Order, _ string) (*view.Subscription, error) {
 	if name == "behind" {
 		return nil, fault.New(fault.Unavailable, "view_behind", "not yet")
 	}

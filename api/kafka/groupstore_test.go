@@ -110,8 +110,9 @@ func TestGenerationInAnotherShard(t *testing.T) {
 	c.wants("the group has been loaded again", commitOf(m, partition), kerr.IllegalGeneration.Code)
 }
 
-// TestSweep deletes only the groups that have had neither members nor offsets for some time, with all their documents.
-func TestSweep(t *testing.T) {
+// TestDeleteEmpty deletes only the groups that have had neither members nor offsets for some time, with all their
+// documents.
+func TestDeleteEmpty(t *testing.T) {
 	t.Parallel()
 	g, n, c := newTroubledRig(t)
 	for _, group := range []string{"committed", "left", "reading"} {
@@ -127,7 +128,7 @@ func TestSweep(t *testing.T) {
 		before time.Duration
 		want   []string
 	}{{-time.Hour, []string{"committed", "left", "reading"}}, {time.Hour, []string{"committed", "reading"}}} {
-		err := groupUpkeep{g.groupStore, g.groups}.sweep(t.Context(), time.Now().Add(step.before))
+		err := groupUpkeep{g.groupStore, g.groups}.deleteEmpty(t.Context(), time.Now().Add(step.before))
 		var listed []string
 		for _, group := range c.must(&kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse).Groups {
 			if group.ProtocolType == consumerProtocol { // without its record, a group with offsets has no type

@@ -26,9 +26,9 @@ type groupUpkeep struct {
 
 // run does the upkeep until ctx ends. Whatever fails is tried again in the next round.
 func (u groupUpkeep) run(ctx context.Context) {
-	takeOver, sweep := time.NewTicker(takeOverEvery), time.NewTicker(keepEmptyFor)
+	takeOver, expiry := time.NewTicker(takeOverEvery), time.NewTicker(keepEmptyFor)
 	defer takeOver.Stop()
-	defer sweep.Stop()
+	defer expiry.Stop()
 	taken := make(map[uint64]uint64) // by shard, the term in which its groups were loaded
 	for {
 		select {
@@ -45,8 +45,8 @@ func (u groupUpkeep) run(ctx context.Context) {
 					u.store.warn("the groups of a shard could not be loaded", "shard", shard, "error", err)
 				}
 			}
-		case now := <-sweep.C:
-			if err := u.sweep(ctx, now.Add(-keepEmptyFor)); err != nil && ctx.Err() == nil {
+		case now := <-expiry.C:
+			if err := u.deleteEmpty(ctx, now.Add(-keepEmptyFor)); err != nil && ctx.Err() == nil {
 				u.store.warn("empty groups could not be deleted", "error", err)
 			}
 		}
@@ -71,9 +71,9 @@ func (u groupUpkeep) takeOver(ctx context.Context, shard uint64) (failed error) 
 	return errors.Join(announced, recorded, failed)
 }
 
-// sweep deletes the groups that have no offsets, and have had no members since a time. Console consumers leave such a
-// group behind with each run.
-func (u groupUpkeep) sweep(ctx context.Context, before time.Time) error {
+// deleteEmpty deletes the groups that have no offsets, and have had no members since a time. Console consumers leave
+// such a group behind with each run.
+func (u groupUpkeep) deleteEmpty(ctx context.Context, before time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, keepEmptyFor/10)
 	defer cancel()
 	var empty []string

@@ -119,7 +119,7 @@ func (r *call) append(ctx context.Context, b *pending) {
 		b.tenure = r.tenureOf(b.topic, b.partition)
 		err = r.store(ctx, b, producer)
 		b.awaitEarlier()
-		err = r.server.failed.settle(batchSource{b.topic, b.partition, id}, producer, b.tenure, err)
+		err = r.server.failed.settle(batchSender{b.topic, b.partition, id}, producer, b.tenure, err)
 	}
 	b.answer.ErrorCode, b.answer.ErrorMessage = produceCode(err, r.version), messageOf(err)
 }
@@ -179,7 +179,7 @@ func (r *call) appendInOrder(ctx context.Context, b *pending, a bus.Append) (bus
 	}
 	if b.awaitEarlier(); a.Producer != nil {
 		b.tenure = r.tenureOf(b.topic, b.partition)
-		a.Producer.Resumes = r.server.failed.isOldest(batchSource{b.topic, b.partition, a.Producer.ID}, a.Producer, b.tenure)
+		a.Producer.Resumes = r.server.failed.isOldest(batchSender{b.topic, b.partition, a.Producer.ID}, a.Producer, b.tenure)
 	}
 	return node.Append(ctx, a)
 }

@@ -52,17 +52,17 @@ var errDeferred = fault.New(fault.Unavailable, "not_ready",
 type failedBatches struct {
 	mu     sync.Mutex
 	seed   maphash.Seed
-	oldest map[uint64]failedBatch // by the hash of a batchSource, so that long names take no memory
+	oldest map[uint64]failedBatch // by the hash of a batchSender, so that long names take no memory
 }
 
-// batchSource identifies the batches that share a sequence.
-type batchSource struct {
+// batchSender identifies the batches that share a sequence.
+type batchSender struct {
 	topic     string
 	partition int32
 	producer  int64
 }
 
-// failedBatch is the oldest batch of a source that has failed since the last success.
+// failedBatch is the oldest batch of a sender that has failed since the last success.
 type failedBatch struct {
 	epoch     int16
 	sequence  int32
@@ -91,21 +91,21 @@ func (r *call) tenureOf(topic string, partition int32) tenure {
 // follows reports whether sequence a comes after b. Sequences wrap around after the highest int32.
 func follows(a, b int32) bool { return a != b && (a-b)&math.MaxInt32 < 1<<30 }
 
-// find returns the failed batch of a source in an epoch. The caller holds mu.
-func (f *failedBatches) find(source batchSource, epoch int16) (failedBatch, bool) {
+// find returns the failed batch of a sender in an epoch. The caller holds mu.
+func (f *failedBatches) find(sender batchSender, epoch int16) (failedBatch, bool) {
 	if len(f.oldest) == 0 {
 		return failedBatch{}, false
 	}
-	failed, ok := f.oldest[maphash.Comparable(f.seed, source)]
+	failed, ok := f.oldest[maphash.Comparable(f.seed, sender)]
 	return failed, ok && failed.epoch == epoch
 }
 
-// remember replaces the failed batch of a source. The caller holds mu.
-func (f *failedBatches) remember(source batchSource, failed failedBatch) {
+// remember replaces the failed batch of a sender. The caller holds mu.
+func (f *failedBatches) remember(sender batchSender, failed failedBatch) {
 	if f.oldest == nil {
 		f.seed, f.oldest = maphash.MakeSeed(), make(map[uint64]failedBatch)
 	}
-	key := maphash.Comparable(f.seed, source)
+	key := maphash.Comparable(f.seed, sender)
 	f.oldest[key] = failed
 	for other := range f.oldest {
 		if len(f.oldest) <= maxFailures {
@@ -123,10 +123,10 @@ func (f *failedBatches) remember(source batchSource, failed failedBatch) {
 // Clients repeat their oldest batch first. A lone node gets all batches, so it also knows that none has failed. In a
 // cluster an earlier batch may be in flight to the former leader, unless this node has led since it stored the
 // last one.
-func (f *failedBatches) isOldest(source batchSource, p *bus.Producer, now tenure) bool {
+func (f *failedBatches) isOldest(sender batchSender, p *bus.Producer, now tenure) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	failed, ok := f.find(source, p.Epoch)
+	failed, ok := f.find(sender, p.Epoch)
 	if ok && failed.isFailure() {
 		return failed.sequence == p.Sequence || failed.deferrals >= maxDeferrals
 	}
@@ -140,10 +140,10 @@ func isGap(err error) bool {
 }
 
 // settle notes the outcome of a batch and returns the error for its client. p.Resumes is the result of isOldest.
-func (f *failedBatches) settle(source batchSource, p *bus.Producer, now tenure, outcome error) error {
+func (f *failedBatches) settle(sender batchSender, p *bus.Producer, now tenure, outcome error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	failed, ok := f.find(source, p.Epoch)
+	failed, ok := f.find(sender, p.Epoch)
 	if !ok || !failed.isFailure() || !follows(p.Sequence, failed.sequence) {
 		failed = failedBatch{epoch: p.Epoch, sequence: p.Sequence}
 	}
@@ -151,17 +151,17 @@ func (f *failedBatches) settle(source batchSource, p *bus.Producer, now tenure, 
 	switch {
 	case gap && !p.Resumes:
 		failed.deferrals++
-		f.remember(source, failed)
+		f.remember(sender, failed)
 		return errDeferred
 	case outcome == nil && now != tenure{}:
-		f.remember(source, failedBatch{epoch: p.Epoch, storedIn: now})
+		f.remember(sender, failedBatch{epoch: p.Epoch, storedIn: now})
 	case gap, outcome == nil:
 		if len(f.oldest) > 0 {
-			delete(f.oldest, maphash.Comparable(f.seed, source))
+			delete(f.oldest, maphash.Comparable(f.seed, sender))
 		}
 	case code != kerr.InvalidProducerEpoch.Code:
 		failed.deferrals = 0
-		f.remember(source, failed)
+		f.remember(sender, failed)
 	}
 	return outcome
 }

@@ -24,12 +24,12 @@ type sequencer struct {
 
 // send returns the error code for a batch. If failure is not nil, the batch does not reach the partition.
 func (s *sequencer) send(sequence int32, failure error) int16 {
-	source, p := batchSource{"t", 0, 7}, &bus.Producer{ID: 7, Sequence: sequence}
+	sender, p := batchSender{"t", 0, 7}, &bus.Producer{ID: 7, Sequence: sequence}
 	now := tenure{shard: 2, term: 1 + s.terms}
 	if s.lone {
 		now = tenure{}
 	}
-	p.Resumes = s.failed.isOldest(source, p, now)
+	p.Resumes = s.failed.isOldest(sender, p, now)
 	switch n := len(s.stored); {
 	case failure != nil, slices.Contains(s.stored, sequence):
 	case n == 0 && sequence != 0 && !p.Resumes:
@@ -39,12 +39,12 @@ func (s *sequencer) send(sequence int32, failure error) int16 {
 	default:
 		s.stored = append(s.stored, sequence)
 	}
-	return produceCode(s.failed.settle(source, p, now, failure), 9)
+	return produceCode(s.failed.settle(sender, p, now, failure), 9)
 }
 
 // remembersFailure reports whether the node knows of a batch that has yet to be repeated.
 func (s *sequencer) remembersFailure() bool {
-	failed, ok := s.failed.find(batchSource{"t", 0, 7}, 0)
+	failed, ok := s.failed.find(batchSender{"t", 0, 7}, 0)
 	return ok && failed.isFailure()
 }
 
@@ -163,9 +163,9 @@ func TestFailedBatchesAreBounded(t *testing.T) {
 	t.Parallel()
 	var f failedBatches
 	for id := range int64(maxFailures + 100) {
-		source, p := batchSource{"t", 0, id}, &bus.Producer{ID: id}
-		_ = f.settle(source, p, tenure{2, 1}, errNotLeader)
-		if !f.isOldest(source, p, tenure{2, 1}) || len(f.oldest) > maxFailures {
+		sender, p := batchSender{"t", 0, id}, &bus.Producer{ID: id}
+		_ = f.settle(sender, p, tenure{2, 1}, errNotLeader)
+		if !f.isOldest(sender, p, tenure{2, 1}) || len(f.oldest) > maxFailures {
 			t.Fatalf("failure %d is not remembered, or too many are: %d", id, len(f.oldest))
 		}
 	}

@@ -33,9 +33,9 @@ import (
 // viewStream is one followed view.
 type viewStream struct {
 	*transport.Stream
-	feed    *view.Feed
-	pending bool // the last event does not end a round
-	stale   func() *monitor.Stale
+	subscription *view.Subscription
+	pending      bool // the last event does not end a round
+	stale        func() *monitor.Stale
 }
 
 // errEnded means that the client is gone, or that the stream has got its last event.
@@ -58,11 +58,11 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 		offset = last
 	}
 	ctx := req.Deadline()
-	feed, err := h.queries.FollowView(ctx, r.query, r.order, offset)
+	subscription, err := h.queries.FollowView(ctx, r.query, r.order, offset)
 	// A browser gives up after an error status, but connects again when a stream ends.
 	browser := req.WantsEvents()
 	if (browser || last != "") && view.IsGone(err) {
-		feed, err = h.queries.FollowView(ctx, r.query, r.order, "")
+		subscription, err = h.queries.FollowView(ctx, r.query, r.order, "")
 	}
 	if browser && fault.Retryable(err) {
 		return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) { s.Fail(err) })
@@ -71,29 +71,29 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 		return err
 	}
 	if req.Method() == http.MethodHead {
-		feed.Close()
+		subscription.Close()
 	}
 	base, explains := req.UntilShutdown(), h.mayExplain(req, r.query)
 	stale := func() *monitor.Stale { return h.staleFor(r.query, func() bool { return explains }) }
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {
-		defer feed.Close()
-		(&viewStream{Stream: s, feed: feed, pending: true, stale: stale}).run(base, r.query)
+		defer subscription.Close()
+		(&viewStream{Stream: s, subscription: subscription, pending: true, stale: stale}).run(base, r.query)
 	})
 }
 
 // run writes the stream. It ends when the client disconnects or reads nothing for the write timeout.
 func (s *viewStream) run(ctx context.Context, query string) {
-	if !s.feed.Resumed() {
+	if !s.subscription.Resumed() {
 		s.ForgetID()
 	}
 	meta, _ := codecs.MarshalJSON(struct {
 		Query    string   `json:"query"`
 		Reset    bool     `json:"reset"`
 		Warnings []string `json:"warnings,omitempty"` // about the filter
-	}{query, !s.feed.Resumed(), s.feed.Warnings()}) // cannot fail
+	}{query, !s.subscription.Resumed(), s.subscription.Warnings()}) // cannot fail
 	s.Event("meta", meta)
 	for {
-		err := s.feed.Next(ctx, s.send)
+		err := s.subscription.Next(ctx, s.send)
 		if errors.Is(err, errEnded) || s.Stopping() {
 			return
 		}
@@ -127,7 +127,7 @@ func (s *viewStream) send(c view.Change) error {
 
 // mark adds an event with the offset, and with the age of a stale view.
 func (s *viewStream) mark(event string) {
-	offset := s.feed.Offset()
+	offset := s.subscription.Offset()
 	s.TextID(offset)
 	data := fmt.Appendf(nil, `{"offset":%q`, offset)
 	if stale := s.stale(); stale != nil {
@@ -142,7 +142,7 @@ func (s *viewStream) mark(event string) {
 func (s *viewStream) wait(ctx context.Context) bool {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	wake := s.Wait(s.feed.Changed(ctx))
+	wake := s.Wait(s.subscription.Changed(ctx))
 	if wake == transport.Heartbeat {
 		s.mark("heartbeat")
 	}

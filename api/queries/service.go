@@ -70,7 +70,7 @@ type Service interface {
 	OpenView(ctx context.Context, name string, order view.Order) (*view.Rows, error)
 	// FollowView returns the rows and then their changes, or the changes since an offset. Errors are those of View, and
 	// OutOfRange "changes_gone".
-	FollowView(ctx context.Context, name string, order view.Order, offset string) (*view.Feed, error)
+	FollowView(ctx context.Context, name string, order view.Order, offset string) (*view.Subscription, error)
 	// OpenWindows returns at most limit rows of windows that are not closed yet. Errors: Unprocessable "not_grouped" if
 	// the query has no groups, and "state_too_large".
 	OpenWindows(ctx context.Context, name string, limit int) (queries.OpenRows, error)

@@ -7,7 +7,7 @@ import (
 
 // byteLines reads records that are lines of any bytes except LF. Empty lines are skipped.
 type byteLines struct {
-	in   *source
+	in   *lookahead
 	line int // line of the last record
 }
 

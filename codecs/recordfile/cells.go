@@ -11,7 +11,7 @@ import (
 // rowReader splits the text of a table into cells, as RFC 4180 says. It also accepts quotation marks in a cell without
 // quotes, like 5" pipe, and white space around a cell with quotes. Not safe for concurrent use.
 type rowReader struct {
-	in        *source
+	in        *lookahead
 	separator string
 	line      int  // line in which the last row begins
 	padded    bool // there has been a space between a separator and a cell with quotes
@@ -25,10 +25,10 @@ type rowReader struct {
 
 // rowsOf returns a reader for the rows of a text that is in memory. line is the number of its first line.
 func rowsOf(text []byte, separator rune, line int) *rowReader {
-	return newRows(&source{store: text, err: io.EOF, line: line, most: MaxRecordBytes}, separator)
+	return newRows(&lookahead{store: text, err: io.EOF, line: line, most: MaxRecordBytes}, separator)
 }
 
-func newRows(in *source, separator rune) *rowReader {
+func newRows(in *lookahead, separator rune) *rowReader {
 	return &rowReader{in: in, separator: string(separator)}
 }
 

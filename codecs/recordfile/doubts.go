@@ -153,7 +153,7 @@ func (l *layout) doubtHeader(h *Hints) {
 
 // doubtLines returns a note if a text whose lines are read as records looks like a table. It looks only at what has
 // been read already, so that it never waits for a pipe.
-func doubtLines(in *source, h *Hints) []string {
+func doubtLines(in *lookahead, h *Hints) []string {
 	sample := in.ahead()[:min(len(in.ahead()), layoutBytes)]
 	rows, separator := readSample(sample[:bytes.LastIndexByte(sample, '\n')+1], in.line, 0)
 	if len(rows) < 2 || !isNames(rows[0].cells) {

@@ -59,7 +59,7 @@ func findLayout(sample []byte, line int, separator rune, named bool, h *Hints) (
 }
 
 // skipTo consumes the lines before one. They need not be rows of the table.
-func skipTo(in *source, line int) error {
+func skipTo(in *lookahead, line int) error {
 	for {
 		n, err := in.peekLine()
 		switch {
@@ -76,7 +76,7 @@ func skipTo(in *source, line int) error {
 
 // mayBeTable returns false if the first two lines show that the text is not a table, so that the sample need not be
 // read. In a table, one of the two lines is the header, possibly after a title.
-func mayBeTable(in *source, from int) bool {
+func mayBeTable(in *lookahead, from int) bool {
 	for range 2 {
 		c, start, ok := in.peekText(from)
 		if !ok || !isName(string(rune(c))) {
@@ -93,7 +93,7 @@ func mayBeTable(in *source, from int) bool {
 
 // separatorLine consumes a first line like "sep=;", which defines the separator for spreadsheets, and returns the
 // separator. It returns 0 if there is no such line.
-func separatorLine(in *source) rune {
+func separatorLine(in *lookahead) rune {
 	n, err := in.peekLine()
 	if err != nil {
 		return 0

@@ -116,7 +116,7 @@ func open(in io.Reader, o Options) (*Reader, error) {
 		return &Reader{records: newContainerRecords(file), schema: file.Text()}, nil
 	}
 	if o.Binary {
-		return &Reader{records: &byteLines{in: newSource(r)}}, nil
+		return &Reader{records: &byteLines{in: newLookahead(r)}}, nil
 	}
 	if usertext.StartsWith(r, parquetfile.Magic) {
 		if r != raw {
@@ -127,7 +127,7 @@ func open(in io.Reader, o Options) (*Reader, error) {
 	if format := usertext.IdentifyReader(r); format != "" {
 		return nil, &usertext.BinaryError{Format: format}
 	}
-	text := newSource(usertext.NewReader(r))
+	text := newLookahead(usertext.NewReader(r))
 	if o.MaxRecord > 0 {
 		text.most = min(o.MaxRecord, MaxRecordBytes)
 	}

@@ -241,7 +241,7 @@ func TestStreams(t *testing.T) {
 				t.Fatal(name, err)
 			}
 		}
-		var text *source
+		var text *lookahead
 		switch records := r.records.(type) {
 		case *textRecords:
 			text = records.in

@@ -17,7 +17,7 @@ type sinkTable struct {
 	row   []byte
 }
 
-func openSinkTable(in *source) (*sinkTable, error) {
+func openSinkTable(in *lookahead) (*sinkTable, error) {
 	t := &sinkTable{in: newRows(in, ',')}
 	t.in.exact = true
 	header, err := t.in.next()

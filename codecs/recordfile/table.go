@@ -36,7 +36,7 @@ type table struct {
 }
 
 // openTable returns a table that has been read up to the end of its header, or nil if the text is not a table.
-func openTable(in *source, o Options) (*table, error) {
+func openTable(in *lookahead, o Options) (*table, error) {
 	separator := separatorByName(o.Name)
 	if separator == 0 && (o.Hints.Separator != 0 || o.Hints.HeaderLine > 0) {
 		separator = ','
@@ -78,7 +78,7 @@ func openTable(in *source, o Options) (*table, error) {
 
 // readAhead reads ahead until there is a whole sample, and returns its lines. complete is false if the input pauses
 // before.
-func readAhead(in *source, pauses func() bool) (sample []byte, complete bool) {
+func readAhead(in *lookahead, pauses func() bool) (sample []byte, complete bool) {
 	for complete = true; len(in.ahead()) <= sampleBytes; {
 		if pauses != nil && pauses() {
 			complete = false
@@ -93,7 +93,7 @@ func readAhead(in *source, pauses func() bool) (sample []byte, complete bool) {
 }
 
 // newTable returns a table that is read from its first row after the header.
-func newTable(in *source, sample []byte, l *layout, hints Hints) (*table, error) {
+func newTable(in *lookahead, sample []byte, l *layout, hints Hints) (*table, error) {
 	header := l.rows[l.header]
 	t := &table{in: newRows(in, l.separator), hints: hints, header: header.line, padded: isPadded(header.cells)}
 	t.doubts = l.notes

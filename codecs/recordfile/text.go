@@ -17,7 +17,7 @@ const recordSeparator = 0x1e
 // textRecords reads the records of a text. Records are lines, except for JSON objects that span several lines and the
 // elements of JSON arrays.
 type textRecords struct {
-	in      *source
+	in      *lookahead
 	options Options
 	started bool // a record has been read
 	several bool // a line had several records
@@ -152,7 +152,7 @@ func (t *textRecords) object(at int) (record []byte, err error) {
 // peekRest looks at the rest of the line after a value, ignoring white space and one comma. If there is another byte,
 // it returns this byte and its index, and more is true. Otherwise more is false, index is after the line end, and next
 // is the comma if there was one.
-func (s *source) peekRest(end int) (next byte, index int, more bool) {
+func (s *lookahead) peekRest(end int) (next byte, index int, more bool) {
 	for at := end; ; at++ {
 		if at == len(s.ahead()) && !s.more() {
 			return next, at, false

@@ -14,8 +14,8 @@ import (
 	"leat/internal/usertext"
 )
 
-// keySource gets credentials. They never expire if their Expiration is zero.
-type keySource func(*credentials.CredContext) (credentials.Value, error)
+// keyProvider gets credentials. They never expire if their Expiration is zero.
+type keyProvider func(*credentials.CredContext) (credentials.Value, error)
 
 // renewing is a credentials.Provider that reads the files again whenever its credentials have expired.
 type renewing struct {
@@ -33,11 +33,11 @@ func (r *renewing) RetrieveWithCredContext(cc *credentials.CredContext) (v crede
 	if err != nil {
 		return v, err
 	}
-	source, err := e.findCredentials()
+	provider, err := e.findCredentials()
 	if err != nil {
 		return v, err
 	}
-	if v, err = source(cc); err != nil {
+	if v, err = provider(cc); err != nil {
 		return v, err
 	}
 	r.forever = v.Expiration.IsZero()
@@ -46,7 +46,7 @@ func (r *renewing) RetrieveWithCredContext(cc *credentials.CredContext) (v crede
 }
 
 // findCredentials returns the first source that is configured. It does not call it.
-func (e *environment) findCredentials() (keySource, error) {
+func (e *environment) findCredentials() (keyProvider, error) {
 	id, secret := e.getenv("AWS_ACCESS_KEY_ID"), e.getenv("AWS_SECRET_ACCESS_KEY")
 	role, hasRole := inProfile("role_arn", e.name), e.profile["role_arn"] != ""
 	if (id == "") != (secret == "") {
@@ -62,25 +62,25 @@ func (e *environment) findCredentials() (keySource, error) {
 		}
 		return fixedKeys(id, secret, cmp.Or(e.getenv("AWS_SESSION_TOKEN"), e.getenv("AWS_SECURITY_TOKEN")), false), nil
 	}
-	var source keySource
+	var provider keyProvider
 	var noRole error
 	if hasRole {
-		if source, noRole = e.role(e.name, nil); noRole == nil {
-			return source, nil
+		if provider, noRole = e.role(e.name, nil); noRole == nil {
+			return provider, nil
 		}
 	}
-	switch source = e.ownCredentials(e.name); {
-	case source == nil:
-		source = e.machineCredentials()
+	switch provider = e.ownCredentials(e.name); {
+	case provider == nil:
+		provider = e.machineCredentials()
 	case e.getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
 		e.unused("AWS_WEB_IDENTITY_TOKEN_FILE", "the credentials of the AWS profile %q come first", e.name)
 	}
 	switch {
-	case source == nil && hasRole:
+	case provider == nil && hasRole:
 		return nil, fmt.Errorf("%s cannot be used: %w", role, noRole)
-	case source == nil && e.profile["login_session"] != "":
+	case provider == nil && e.profile["login_session"] != "":
 		return nil, fmt.Errorf("%s cannot be used: %s", inProfile("login_session", e.name), exportAdvice(e.name))
-	case source == nil:
+	case provider == nil:
 		return nil, fmt.Errorf("there are no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put "+
 			"them into the profile %q of %s; for the role of an EC2 instance, set AWS_EC2_METADATA_SERVICE_ENDPOINT",
 			e.name, e.keyFile)
@@ -89,7 +89,7 @@ func (e *environment) findCredentials() (keySource, error) {
 	case e.getenv("AWS_ROLE_ARN") != "" && e.getenv("AWS_WEB_IDENTITY_TOKEN_FILE") == "":
 		e.unused("AWS_ROLE_ARN", "it needs AWS_WEB_IDENTITY_TOKEN_FILE; otherwise write role_arn in a profile")
 	}
-	return source, nil
+	return provider, nil
 }
 
 func exportAdvice(profile string) string {
@@ -97,7 +97,7 @@ func exportAdvice(profile string) string {
 }
 
 // fixedKeys returns a source of these keys. Those of a file expire at once, so that a change of it takes effect.
-func fixedKeys(id, secret, token string, ofFile bool) keySource {
+func fixedKeys(id, secret, token string, ofFile bool) keyProvider {
 	return func(*credentials.CredContext) (credentials.Value, error) {
 		v := credentials.Value{
 			AccessKeyID: id, SecretAccessKey: secret, SessionToken: token, SignerType: credentials.SignatureV4,
@@ -110,7 +110,7 @@ func fixedKeys(id, secret, token string, ofFile bool) keySource {
 }
 
 // ownCredentials returns the credentials that a profile has without a role, nil if there are none.
-func (e *environment) ownCredentials(name string) keySource {
+func (e *environment) ownCredentials(name string) keyProvider {
 	switch p := e.sections["profile "+name]; {
 	case p["aws_access_key_id"] != "":
 		token := cmp.Or(p["aws_session_token"], p["aws_security_token"])
@@ -124,18 +124,18 @@ func (e *environment) ownCredentials(name string) keySource {
 }
 
 // machineCredentials returns the credentials of a pod, a container or an EC2 instance, nil if there are none.
-func (e *environment) machineCredentials() keySource {
+func (e *environment) machineCredentials() keyProvider {
 	if file := e.getenv("AWS_WEB_IDENTITY_TOKEN_FILE"); file != "" {
 		return named("AWS_WEB_IDENTITY_TOKEN_FILE",
 			e.webIdentity(file, e.getenv("AWS_ROLE_ARN"), e.getenv("AWS_ROLE_SESSION_NAME")))
 	}
-	if source := e.container(); source != nil {
-		return source
+	if provider := e.container(); provider != nil {
+		return provider
 	}
 	return e.instance()
 }
 
-func (e *environment) webIdentity(tokenFile, role, session string) keySource {
+func (e *environment) webIdentity(tokenFile, role, session string) keyProvider {
 	var iam credentials.IAM
 	iam.Endpoint, _ = e.stsEndpoint()
 	iam.EKSIdentity.TokenFile = usertext.Path(tokenFile, e.getenv("HOME"))
@@ -143,7 +143,7 @@ func (e *environment) webIdentity(tokenFile, role, session string) keySource {
 	return iam.RetrieveWithCredContext
 }
 
-func (e *environment) container() keySource {
+func (e *environment) container() keyProvider {
 	var iam credentials.IAM
 	iam.Container.CredentialsRelativeURI = e.getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
 	iam.Container.CredentialsFullURI = e.getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
@@ -155,7 +155,7 @@ func (e *environment) container() keySource {
 
 // instance returns the credentials of an EC2 instance. Unlike the AWS tools, it returns nil unless a setting names the
 // address of the metadata service. On other machines than those of EC2, the usual address may belong to anybody.
-func (e *environment) instance() keySource {
+func (e *environment) instance() keyProvider {
 	const variable, disabled = "AWS_EC2_METADATA_SERVICE_ENDPOINT", "AWS_EC2_METADATA_DISABLED"
 	address := e.getenv(variable)
 	switch {
@@ -171,7 +171,7 @@ func (e *environment) instance() keySource {
 }
 
 // role returns the credentials of the role of a profile. chain has the profiles that have led to it by source_profile.
-func (e *environment) role(name string, chain []string) (keySource, error) {
+func (e *environment) role(name string, chain []string) (keyProvider, error) {
 	p, what := e.sections["profile "+name], inProfile("role_arn", name)
 	if file := p["web_identity_token_file"]; file != "" {
 		return named(what, e.webIdentity(file, p["role_arn"], p["role_session_name"])), nil
@@ -203,7 +203,7 @@ func (e *environment) role(name string, chain []string) (keySource, error) {
 }
 
 // caller returns the credentials with which the role of a profile is assumed.
-func (e *environment) caller(name string, chain []string) (source keySource, err error) {
+func (e *environment) caller(name string, chain []string) (provider keyProvider, err error) {
 	p := e.sections["profile "+name]
 	lack := "the profile has neither source_profile, nor credential_source, nor web_identity_token_file"
 	switch from, kind := p["source_profile"], p["credential_source"]; {
@@ -215,25 +215,25 @@ func (e *environment) caller(name string, chain []string) (source keySource, err
 			}
 			return e.role(from, append(chain, name))
 		}
-		source, lack = e.ownCredentials(from), fmt.Sprintf("its source_profile %q has no credentials", from)
+		provider, lack = e.ownCredentials(from), fmt.Sprintf("its source_profile %q has no credentials", from)
 	case kind == "EcsContainer":
-		source, lack = e.container(), "credential_source needs AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI"
+		provider, lack = e.container(), "credential_source needs AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI"
 	case kind == "Ec2InstanceMetadata":
-		source, lack = e.instance(), "credential_source needs AWS_EC2_METADATA_SERVICE_ENDPOINT"
+		provider, lack = e.instance(), "credential_source needs AWS_EC2_METADATA_SERVICE_ENDPOINT"
 	case kind != "":
 		lack = fmt.Sprintf("credential_source = %s gives no credentials; use source_profile", kind)
 	}
-	if source == nil {
+	if provider == nil {
 		return nil, errors.New(lack)
 	}
-	return source, nil
+	return provider, nil
 }
 
 // named returns a source that tries again if it gets no answer, and whose errors say which setting they come from.
-func named(setting string, source keySource) keySource {
+func named(setting string, provider keyProvider) keyProvider {
 	return func(cc *credentials.CredContext) (v credentials.Value, err error) {
 		retry(contextOf(cc), func() (again bool) {
-			v, err = source(cc)
+			v, err = provider(cc)
 			failed, ok := errors.AsType[*url.Error](err)
 			return ok && !failed.Timeout()
 		})

@@ -16,7 +16,7 @@ import (
 )
 
 // processKeys returns a source that runs the command of credential_process. No shell is involved.
-func processKeys(command, home string) keySource {
+func processKeys(command, home string) keyProvider {
 	return func(cc *credentials.CredContext) (v credentials.Value, err error) {
 		ctx, cancel := context.WithTimeout(contextOf(cc), patience)
 		defer cancel()

@@ -13,11 +13,11 @@ import (
 
 // sideRows has the rows of one side that the watermark has passed.
 type sideRows struct {
-	rows  []listRow
-	base  int64 // slot of rows[0], which may already be removed from the list
-	first int64 // slot of the first row in the list
-	swept int64 // slot of the first row that has not been joined yet
-	gaps  int   // table: number of dropped rows in the list, see dropReplaced
+	rows     []listRow
+	base     int64 // slot of rows[0], which may already be removed from the list
+	first    int64 // slot of the first row in the list
+	unjoined int64 // slot of the first row that has not been joined yet
+	gaps     int   // table: number of dropped rows in the list, see dropReplaced
 }
 
 // listRow is a row in two lists: that of its side and that of its key. The list of a side is ordered by (event time,

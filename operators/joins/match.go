@@ -13,8 +13,8 @@ import (
 // progress is the place of that row, and push drops what comes up to it.
 //
 // match runs after the watermark has risen. It makes no row at or after final, because a row that still arrives could
-// change it. The rows of a side before swept have been joined at their own event time. They are kept as long as later
-// rows of the other side may match them.
+// change it. The rows of a side before unjoined have been joined at their own event time. They are kept as long as
+// later rows of the other side may match them.
 
 // position is the progress in making the joined rows of one event time.
 type position struct {
@@ -54,13 +54,13 @@ func (o *owner) match(final dataflow.Time, rows int) {
 func (o *owner) nextTime() (t dataflow.Time, ok bool) {
 	for side := range o.sides {
 		s := &o.sides[side]
-		for s.swept < s.end() && s.row(s.swept).t < o.progress.t {
-			s.swept++
+		for s.unjoined < s.end() && s.row(s.unjoined).t < o.progress.t {
+			s.unjoined++
 		}
-		if s.swept == s.end() {
+		if s.unjoined == s.end() {
 			continue
 		}
-		if first := s.row(s.swept).t; !ok || first < t {
+		if first := s.row(s.unjoined).t; !ok || first < t {
 			t, ok = first, true
 		}
 	}
@@ -73,26 +73,26 @@ func (o *owner) begin(t dataflow.Time) {
 	left, right := &o.sides[Left], &o.sides[Right]
 	at := &o.at
 	at.t, at.lefts, at.i, at.rights, at.k = t, at.lefts[:0], 0, at.rights[:0], notBegun
-	for ; left.swept < left.end() && left.row(left.swept).t == t; left.swept++ {
-		at.lefts = append(at.lefts, candidate{left: left.swept, rights: -1})
+	for ; left.unjoined < left.end() && left.row(left.unjoined).t == t; left.unjoined++ {
+		at.lefts = append(at.lefts, candidate{left: left.unjoined, rights: -1})
 	}
 	own := len(at.lefts)
-	for ; right.swept < right.end() && right.row(right.swept).t == t; right.swept++ {
+	for ; right.unjoined < right.end() && right.row(right.unjoined).t == t; right.unjoined++ {
 		if o.table || o.existence != Pairs {
 			continue // these joined rows have the event time of their left row
 		}
-		r := right.row(right.swept)
+		r := right.row(right.unjoined)
 		from, to := o.lefts(r)
 		if o.outer[Right] {
-			if l := o.first(Left, r.key, from, to); !o.matched(right.swept, l, to) {
-				o.push(-1, right.swept)
+			if l := o.first(Left, r.key, from, to); !o.matched(right.unjoined, l, to) {
+				o.push(-1, right.unjoined)
 			}
 		}
 		if r.prev >= right.first && right.row(r.prev).t == t {
 			continue // the left rows are known from the first right row of the key
 		}
 		for l := o.first(Left, r.key, from, min(to, t-1)); l >= 0 && left.row(l).t < t; l = left.row(l).next {
-			at.lefts = append(at.lefts, candidate{left: l, rights: right.swept})
+			at.lefts = append(at.lefts, candidate{left: l, rights: right.unjoined})
 		}
 	}
 	if len(at.lefts) > own && len(at.lefts) > 1 {

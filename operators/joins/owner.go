@@ -55,7 +55,7 @@ func (o *owner) due(arrived, final dataflow.Time) (rows int) {
 		rows += s.waiting.due(arrived)
 	}
 	for side := range o.sides {
-		rows += o.sides[side].count(o.sides[side].swept, final)
+		rows += o.sides[side].count(o.sides[side].unjoined, final)
 	}
 	return rows
 }

@@ -70,5 +70,5 @@ func (o *owner) closeGaps() {
 		}
 	}
 	clear(rows[len(s.rows):])
-	s.swept, o.replaced, s.gaps = s.end(), s.end(), 0
+	s.unjoined, o.replaced, s.gaps = s.end(), s.end(), 0
 }

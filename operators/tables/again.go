@@ -15,7 +15,7 @@ type resumed struct {
 }
 
 // omission says that a partition has been read again, so that those of its rows that did not come again are gone. They
-// are deleted as truncated rows are, see sweep.
+// are deleted as truncated rows are, see purge.
 type omission struct {
 	partition int
 	until     int64  // offset up to which it was read again
@@ -80,5 +80,5 @@ func (t *Table) EndReadAgain(source int, until int64) {
 	t.omissions = append(slices.DeleteFunc(t.omissions, func(o omission) bool {
 		return o.partition == next.partition && o.until <= until
 	}), next)
-	t.beginSweep()
+	t.beginPurge()
 }

@@ -31,9 +31,9 @@ func (t *Table) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 			continue
 		case r.kind == truncation:
 			t.truncate(r)
-		case t.ByRecord && !r.key.Exists() && (r.kind == deletion || r.kind == tombstone):
+		case t.ByRecord && !r.key.Exists() && (r.kind == deletion || r.kind == tombstoneRecord):
 			reason = noKey
-		case r.kind == deletion || r.kind == tombstone:
+		case r.kind == deletion || r.kind == tombstoneRecord:
 			reason = t.delete(r)
 		default:
 			reason = t.upsert(r)
@@ -83,7 +83,7 @@ func (t *Table) upsert(r *record) (reason string) {
 		t.warnings.add(fmt.Sprintf(keylessWithdrawal, t.Topic))
 	}
 	reason = t.computeKey(r, patched)
-	var waiting *handover
+	var waiting *carryover
 	if r.kind == insertion && r.key.Exists() {
 		r.oldKey = keyInHeader(r.Batch, r.row, debezium.OldKeyHeader)
 	}
@@ -114,7 +114,7 @@ func (t *Table) upsert(r *record) (reason string) {
 	if !newest && v.pass > 0 {
 		t.seenAgain(&v)
 	}
-	if waiting != nil || r.displaced || t.handovers.byName.Len() > 0 {
+	if waiting != nil || r.displaced || t.carryovers.byName.Len() > 0 {
 		t.settle(r, newest || r.displaced, unchanged, waiting)
 	}
 	return ""
@@ -128,7 +128,7 @@ func (t *Table) store(r *record, v version) (newest bool) {
 	}
 	if len(t.before) > 0 && !bytes.Equal(t.before, t.key) {
 		if old, known := t.lookup(t.before); !known || t.mayBe(r, &old) {
-			t.newest(t.before, r.grave())
+			t.newest(t.before, r.tombstone())
 		}
 	}
 	if len(v.alias) == 0 {
@@ -141,7 +141,7 @@ func (t *Table) store(r *record, v version) (newest bool) {
 			old.place.partition != v.place.partition
 		if v.precedes(&old) && !another {
 			if t.Op >= 0 && len(v.cells) > 0 && old.place.partition != v.place.partition && !bytes.Equal(old.alias, v.alias) {
-				r.displaced = t.handovers.hasRoom()
+				r.displaced = t.carryovers.hasRoom()
 				t.takeAlias(r, &v)
 			}
 			return false
@@ -188,13 +188,13 @@ func (t *Table) delete(r *record) (reason string) {
 	t.key = append(t.key[:0], old.key...)
 	t.before = t.before[:0]
 	clear(t.values) // they may be those of another key
-	gone := r.grave()
-	if r.kind == deletion { // the tombstone that follows has to find this row
+	gone := r.tombstone()
+	if r.kind == deletion { // the tombstone record that follows has to find this row
 		gone.alias = t.aliasFor(r)
 	} else if bytes.Equal(old.alias, r.nameOf()) {
 		gone.alias = old.alias
 	}
-	if r.kind == tombstone && len(old.cells) == 0 {
+	if r.kind == tombstoneRecord && len(old.cells) == 0 {
 		gone.position = old.position
 	}
 	t.store(r, gone)

@@ -12,7 +12,7 @@ import (
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch.
 func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	if t.changes.len() == 0 {
-		t.sweep()
+		t.purge()
 	}
 	o := &t.output
 	for limit := maxEntries; t.changes.len() > 0; limit = len(o.offered) / 2 {
@@ -33,7 +33,7 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 			return false, err
 		}
 	}
-	if done = t.changes.len() == 0 && !t.sweeps(); !done {
+	if done = t.changes.len() == 0 && !t.purges(); !done {
 		dataflow.Worked(out)
 	}
 	return done, nil
@@ -41,11 +41,11 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 
 // OnlyAdds implements dataflow.Adder.
 func (t *Table) OnlyAdds() bool {
-	return t.changes.olds == 0 && t.changes.befores.Len() == 0 && !t.sweeps()
+	return t.changes.olds == 0 && t.changes.befores.Len() == 0 && !t.purges()
 }
 
 // Drained implements dataflow.Adder.
-func (t *Table) Drained() bool { return t.changes.len() == 0 && !t.sweeps() }
+func (t *Table) Drained() bool { return t.changes.len() == 0 && !t.purges() }
 
 // HasKey reports whether the key of the table consists of these columns, in this order.
 func (t *Table) HasKey(columns []int) bool { return slices.Equal(t.Keys, columns) }

@@ -52,7 +52,7 @@ func (t *Table) dropFormerRows(r *record, alias []byte) {
 	}
 	for _, v := range former {
 		if t.exists(&v) && !bytes.Equal(v.key, t.key) {
-			t.newest(v.key, r.grave())
+			t.newest(v.key, r.tombstone())
 		}
 	}
 }

@@ -168,7 +168,7 @@ func (t *Table) takeAlias(r *record, v *version) {
 			return
 		}
 		if (r.kind == update || v.commit.Before(old.commit)) && !old.shared {
-			t.put(old.key, &old, r.grave())
+			t.put(old.key, &old, r.tombstone())
 			continue
 		}
 		if t.exists(&old) && t.Flat && r.key.HasMembers() {
@@ -198,15 +198,15 @@ func (t *Table) deletedBy(r *record) (v version, known bool) {
 			v, known = found, true
 		}
 	}
-	// Without an envelope, the records of a row may have any key, as long as its tombstone has that of the row.
+	// Without an envelope, the records of a row may have any key, as long as its tombstone record has that of the row.
 	anyAlias := t.Op < 0 && !t.OfSource && !r.key.HasMembers() && !known
 	keys, _ := t.keysFor(r.key)
 	for _, key := range keys {
 		switch found, is := t.lookup(key); {
 		case len(found.cells) > 0 && (len(found.alias) == 0 || anyAlias):
 			return found, true
-		case is && len(found.cells) == 0 && len(found.alias) == 0 && !known && r.kind == tombstone && t.Op >= 0:
-			// The deletion before this tombstone has found the row.
+		case is && len(found.cells) == 0 && len(found.alias) == 0 && !known && r.kind == tombstoneRecord && t.Op >= 0:
+			// The deletion before this tombstone record has found the row.
 			v, known = found, true
 		}
 	}
@@ -235,7 +235,7 @@ func (t *Table) deleteUnknown(r *record) {
 	}
 	for _, key := range keys {
 		if v, _ := t.lookup(key); len(v.cells) == 0 && len(v.alias) == 0 {
-			t.newest(key, r.grave())
+			t.newest(key, r.tombstone())
 		}
 	}
 	name := r.nameOf()

@@ -22,7 +22,7 @@ type output struct {
 type result struct {
 	entry, cells []byte // entry is nil if the change has been cancelled
 	differs      bool   // from the row before
-	expired      bool   // it is a grave without an alias, and the watermark has passed it
+	expired      bool   // it is a tombstone without an alias, and the watermark has passed it
 	row          int32  // the first of the change in the batch
 }
 
@@ -107,7 +107,7 @@ func (t *Table) findResults(limit int) error {
 	flushed := o.offer(&t.changes, limit)
 	n := len(o.offered)
 	o.results = codecs.Resize(o.results, n)
-	if t.sweeps() { // that changes more than the rows
+	if t.purges() { // that changes more than the rows
 		tasks = 1
 	}
 	if o.beginShares(tasks); flushed && tasks > 1 {
@@ -144,11 +144,11 @@ func (t *Table) prefetchOffered(owner int) {
 
 // findShare finds the results of some offered changes. It stops when those alone fill a batch.
 func (t *Table) findShare(share []int32) {
-	size, sweeps := 0, t.sweeps()
+	size, purges := 0, t.purges()
 	for _, i := range share {
 		c := &t.output.offered[i]
 		v, entry := t.rowOfChange(c.key, c.row)
-		if sweeps && t.sweepRow(&v) {
+		if purges && t.purgeRow(&v) {
 			v, entry = t.rowOfChange(c.key, nil)
 		}
 		t.output.results[i] = result{entry: entry, cells: v.cells, differs: !bytes.Equal(c.before, v.cells),
@@ -182,7 +182,7 @@ func (t *Table) emitted() error {
 			expired++
 		default:
 			v, _ := t.rowOfChange(o.offered[i].key, r.entry)
-			t.bury(&v)
+			t.keepTombstone(&v)
 		}
 	}
 	if expired > 0 {

@@ -59,8 +59,8 @@ type record struct {
 	displaced bool            // the table has a newer row with the same key, which is another row of the database
 }
 
-// grave returns the version of a row that the record deletes.
-func (r *record) grave() version { return version{place: r.place, position: r.position} }
+// tombstone returns the version of a row that the record deletes.
+func (r *record) tombstone() version { return version{place: r.place, position: r.position} }
 
 // nameOf returns the name of the record's key, see recordkey.Key.AppendName; empty if it has none.
 func (r *record) nameOf() []byte {
@@ -79,14 +79,14 @@ func (p *parser) read(b *dataflow.Batch, row int) *record {
 		r.name = append(r.name, r.key.Text()...)
 	}
 	r.envelope, r.oldKey, r.displaced = nil, recordkey.Key{}, false
-	if p.Op >= 0 && p.Partitions > 1 && r.kind != noChange && r.kind != tombstone {
+	if p.Op >= 0 && p.Partitions > 1 && r.kind != noChange && r.kind != tombstoneRecord {
 		r.position = debezium.PositionOf(p.envelopeOf(r), 0)
 	}
 	for c := range p.Width - len(p.Computed) {
 		p.values[c] = b.Columns.Cols[c].Value(row)
 	}
 	if r.kind == update && p.hasFormerKey() { // it only replaces the row that had the key of the record
-		r.kind = tombstone
+		r.kind = tombstoneRecord
 		clear(p.values)
 	}
 	p.before = appendKey(p.before[:0], p.Before, p.values)
@@ -171,7 +171,7 @@ func appendKey(dst []byte, columns []int, values []codecs.Value) []byte {
 
 // isIgnored reports whether a record says nothing about the rows.
 func (p *parser) isIgnored(r *record) bool {
-	return r.kind == noChange || r.kind == tombstone && p.Before != nil && !r.key.Exists()
+	return r.kind == noChange || r.kind == tombstoneRecord && p.Before != nil && !r.key.Exists()
 }
 
 // looksWithdrawn reports whether a record deserves the warning keylessWithdrawal.
@@ -180,7 +180,7 @@ func (p *parser) looksWithdrawn(r *record) bool {
 }
 
 // findDeletedKey sets p.before to the key of the row that a record deletes, if the columns of the record have it. A
-// rewritten row has its key, and that of a tombstone may come from key().
+// rewritten row has its key, and that of a tombstone record may come from key().
 func (p *parser) findDeletedKey(r *record) {
 	if p.Before == nil && p.computeKey(r, false) == "" && (r.kind == deletion || p.isComplete()) {
 		p.before = append(p.before, p.key...)

@@ -13,7 +13,7 @@ import (
 )
 
 // A record is plain if it sets or deletes the row of one key, and concerns nothing else: no other key, no alias, no
-// handover, no warning and no dead letter. Nearly all records are. The owners of the keys apply a batch of plain
+// carryover, no warning and no dead letter. Nearly all records are. The owners of the keys apply a batch of plain
 // records together, in three steps:
 //
 //  1. Route reads the records. It finds those that are not plain whatever the table has.
@@ -35,7 +35,7 @@ type owner struct {
 	// What storeRows leaves for Finish, because it concerns the whole table.
 	existing, olds int
 	bytes          int64
-	revived        []int32 // targets that were in the index of graves
+	revived        []int32 // targets that were in the index of tombstones
 
 	keys, entry []byte // memory for the keys of changes; a buffer
 	_           [64]byte
@@ -60,7 +60,7 @@ type target struct {
 
 // takesPlain reports whether the state of the table allows plain records of a source to be applied as such.
 func (t *Table) takesPlain(source int) bool {
-	return t.aliases.Len() == 0 && t.handovers.byName.Len() == 0 && !t.resumed[source-t.First].again
+	return t.aliases.Len() == 0 && t.carryovers.byName.Len() == 0 && !t.resumed[source-t.First].again
 }
 
 // Receive implements dataflow.Receiver.
@@ -120,7 +120,7 @@ func (t *Table) foresee(o *owner, g *target, b *dataflow.Batch, row int32, e *ed
 	if g.known && at.before(g.place) {
 		return true
 	}
-	if !e.tombstone || g.exists { // a tombstone has no position, and leaves that of the deletion before it
+	if !e.tombstoneRecord || g.exists { // a tombstone record has no position, and leaves that of the deletion before it
 		g.position = e.position
 	}
 	g.known, g.last, g.place, g.exists = true, row, at, e.effect == sets
@@ -157,7 +157,7 @@ func (t *Table) Finish(input int, b *dataflow.Batch, r *dataflow.Routes, out dat
 		t.existing += uint64(o.existing)
 		t.changes.bytes, t.changes.olds = t.changes.bytes+o.bytes, t.changes.olds+o.olds
 		for _, i := range o.revived {
-			t.graves.remove(o.targets[i].t, r.Key(o.targets[i].row))
+			t.tombstones.remove(o.targets[i].t, r.Key(o.targets[i].row))
 		}
 	}
 	out.Used(len(b.Selected) - p.ignored)

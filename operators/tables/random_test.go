@@ -235,7 +235,7 @@ func randomEvents(random *rand.Rand, step, partitions int) []event {
 	}
 }
 
-// TestDisturbed: aliases, handovers and truncations have the same effects when the state is evicted and restored.
+// TestDisturbed: aliases, carryovers and truncations have the same effects when the state is evicted and restored.
 func TestDisturbed(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(24) {
@@ -248,7 +248,7 @@ func TestDisturbed(t *testing.T) {
 			for _, e := range randomEvents(random, step, partitions) {
 				calm.apply(e)
 				f.apply(e)
-				// The state log has no truncated rows, whose values a move can still take until they are swept.
+				// The state log has no truncated rows, whose values a move can still take until they are purged.
 				emits = emits || f.rig.Release03 && strings.Contains(e.value, `"op":"t"`)
 			}
 			calm.advance(dataflow.Time(step * 30_000))

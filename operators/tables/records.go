@@ -35,12 +35,12 @@ type Records struct {
 type kind uint8
 
 const (
-	noChange   kind = iota // a heartbeat, for example
-	insertion              // of a row that may replace another one; all rows without an envelope are insertions
-	update                 // of a row that exists
-	deletion               // with columns of the row that was deleted
-	tombstone              // a deletion with nothing but the key of the record
-	truncation             // deletes all rows
+	noChange        kind = iota // a heartbeat, for example
+	insertion                   // of a row that may replace another one; all rows without an envelope are insertions
+	update                      // of a row that exists
+	deletion                    // with columns of the row that was deleted
+	tombstoneRecord             // a deletion with nothing but the key of the record
+	truncation                  // deletes all rows
 )
 
 // reader reads what records say besides the fields that the query uses. Few records say anything else, so it decodes
@@ -111,7 +111,7 @@ func (r *reader) kind(b *dataflow.Batch, row int) kind {
 	case r.OfSource && len(record) > 0:
 		return update // it replaces the row with its key, whatever the key of the table is
 	case debezium.IsTombstone(record):
-		return tombstone
+		return tombstoneRecord
 	case r.Op < 0 && r.Rewritten && r.isRewritten(record):
 		return deletion
 	case r.Op < 0:

@@ -22,7 +22,7 @@ import (
 //
 //	's'  the key of the row before the note   its sections
 //	't'  no name                              a truncation
-//	'h'  the name of a handover               the handover; nothing if it is gone
+//	'h'  the name of a carryover              the carryover; nothing if it is gone
 //
 // Format 37, which no release has, wrote the sections into the entry of the row, and the two others as entries whose
 // keys are their kind and name.
@@ -36,7 +36,7 @@ const (
 
 	sectionsNote   = 's'
 	truncationNote = 't'
-	handoverNote   = 'h'
+	carryoverNote  = 'h'
 )
 
 // written03 is what SnapshotRelease03 has to know about its earlier calls.
@@ -69,8 +69,8 @@ func (t *Table) SnapshotRelease03(w *dataflow.StateWriter) {
 	if !t.written.truncations {
 		t.snapshotTruncations03(w)
 	}
-	for e := range t.handovers.byName.Changes(w.Full) {
-		writeNote(w, handoverNote, e.Key, e.Value)
+	for e := range t.carryovers.byName.Changes(w.Full) {
+		writeNote(w, carryoverNote, e.Key, e.Value)
 	}
 }
 
@@ -97,7 +97,7 @@ func (t *Table) snapshotChanges03(w *dataflow.StateWriter) (known uint64) {
 }
 
 func (t *Table) snapshotTruncations03(w *dataflow.StateWriter) {
-	if t.written.truncations = true; t.sweeps() && !w.Full {
+	if t.written.truncations = true; t.purges() && !w.Full {
 		for e := range t.rows.Changes(true) {
 			var v version
 			if v.read(e.Key, e.Value); len(v.cells) > 0 && t.isTruncated(&v) {
@@ -110,7 +110,7 @@ func (t *Table) snapshotTruncations03(w *dataflow.StateWriter) {
 	}
 }
 
-// writeRow03 writes a row. Release 0.3 does not sweep, so a truncated row is written as a deleted one that waits.
+// writeRow03 writes a row. Release 0.3 does not purge, so a truncated row is written as a deleted one that waits.
 func (t *Table) writeRow03(w *dataflow.StateWriter, v *version) {
 	before, waits := v.cells, t.waits(v)
 	if waits {
@@ -158,7 +158,7 @@ func (t *Table) Restore(e dataflow.StateEntry) error {
 		if t.waits(&old) {
 			t.changes.cancel(old.change)
 		} else if len(old.cells) == 0 {
-			t.graves.remove(old.place.t, old.key)
+			t.tombstones.remove(old.place.t, old.key)
 		}
 		t.remove(&old)
 	}
@@ -203,16 +203,16 @@ func (t *Table) restoreNote(kind byte, name, value []byte) error {
 		}
 	case kind == truncationNote:
 		if c := readTruncation(&r); !r.Bad && len(r.Src) == 0 {
-			c.unswept = true // release 0.3 may have added older rows since
+			c.unpurged = true // release 0.3 may have added older rows since
 			t.addTruncation(c)
 			return nil
 		}
-	case kind == handoverNote && len(name) > 0 && len(r.Src) == 0:
-		t.handovers.set(string(name), nil)
+	case kind == carryoverNote && len(name) > 0 && len(r.Src) == 0:
+		t.carryovers.set(string(name), nil)
 		return nil
-	case kind == handoverNote && len(name) > 0:
-		if h, ok := readHandover(r.Src); ok && t.isRow(h.cells) {
-			t.handovers.set(string(name), h)
+	case kind == carryoverNote && len(name) > 0:
+		if h, ok := readCarryover(r.Src); ok && t.isRow(h.cells) {
+			t.carryovers.set(string(name), h)
 			return nil
 		}
 	}

@@ -20,10 +20,10 @@ type routed struct {
 
 // edit is what a plain record does to the row of its key.
 type edit struct {
-	effect    effect
-	tombstone bool   // of a table that is not ByRecord
-	from, to  uint32 // of the cells in routed.texts
-	position  debezium.Position
+	effect          effect
+	tombstoneRecord bool   // of a table that is not ByRecord
+	from, to        uint32 // of the cells in routed.texts
+	position        debezium.Position
 }
 
 // effect is the kind of an edit. The kinds of deletions differ in what makes them plain.
@@ -33,11 +33,11 @@ const (
 	ignores effect = iota
 	sets
 	deletesAny      // the key is that of the record, so the table need not have it
-	deletesKnown    // the table must have the key, as a row or as a grave
+	deletesKnown    // the table must have the key, as a row or as a tombstone
 	deletesExisting // the table must have a row with the key
 )
 
-// spelling is a key that a tombstone would delete in place of its own, if the table had such a row.
+// spelling is a key that a tombstone record would delete in place of its own, if the table had such a row.
 type spelling struct {
 	hash     uint64
 	from, to int // in routed.texts
@@ -85,7 +85,7 @@ func (p *routed) prepare(r *record, e *edit) (plain bool) {
 	switch {
 	case r.kind == truncation, p.ByRecord && !(r.key.Exists() && r.isOwnName()):
 		return false
-	case r.kind == deletion || r.kind == tombstone:
+	case r.kind == deletion || r.kind == tombstoneRecord:
 		return p.prepareDeletion(r, e)
 	case p.reader.mayHaveUnchanged(r.Batch, r.row), p.looksWithdrawn(r), p.computeKey(r, false) != "",
 		len(p.before) > 0 && !bytes.Equal(p.before, p.key),
@@ -107,14 +107,14 @@ func (p *routed) prepareDeletion(r *record, e *edit) (plain bool) {
 		e.effect = deletesAny
 		return p.computeKey(r, false) == ""
 	}
-	*e = edit{effect: deletesKnown, tombstone: r.kind == tombstone, position: r.position}
+	*e = edit{effect: deletesKnown, tombstoneRecord: r.kind == tombstoneRecord, position: r.position}
 	if p.findDeletedKey(r); len(p.before) > 0 {
 		p.key = append(p.key[:0], p.before...)
 	} else if !p.spellKey(r, e) {
 		return false
 	}
 	clear(p.values) // they may be those of another key
-	return r.kind == tombstone || len(p.aliasFor(r)) == 0
+	return r.kind == tombstoneRecord || len(p.aliasFor(r)) == 0
 }
 
 // spellKey sets p.key to the likeliest key that the key of a record spells, and returns false if there is none.
@@ -123,11 +123,11 @@ func (p *routed) spellKey(r *record, e *edit) bool {
 	if len(keys) == 0 {
 		return false
 	}
-	if p.key = append(p.key[:0], keys[0]...); r.kind != tombstone || p.Op < 0 {
+	if p.key = append(p.key[:0], keys[0]...); r.kind != tombstoneRecord || p.Op < 0 {
 		e.effect = deletesExisting
 		return true
 	}
-	for _, key := range keys[1:] { // Debezium's tombstone usually finds the grave that its deletion has left
+	for _, key := range keys[1:] { // Debezium's tombstone record usually finds the tombstone that its deletion has left
 		p.absent = append(p.absent, spelling{codecs.KeyHash(key), len(p.texts), len(p.texts) + len(key)})
 		p.texts = append(p.texts, key...)
 	}

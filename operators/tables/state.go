@@ -11,7 +11,7 @@ import (
 // The state of a Table has these spaces. Numbers are uvarints, a text follows its size, and times and cells are as
 // package entry writes them.
 //
-// 0, the rows, by canonical key. A deleted row has no cells, see graves.go.
+// 0, the rows, by canonical key. A deleted row has no cells, see tombstones.go.
 //
 //	+--------+-------------+-----------+--------+-------+----------+
 //	| change | append time | partition | offset | cells | sections |
@@ -38,10 +38,10 @@ import (
 //
 // 5, a Multimap with one empty key. A member is the append time and the key of a deleted row that has been emitted.
 //
-// 6, the handovers, by name. The value is the time, a byte of flags, the texts source, heir, cells and key, and for
+// 6, the carryovers, by name. The value is the time, a byte of flags, the texts donor, heir, cells and key, and for
 // each wanted column the number of its steps and their texts.
 //
-// 7, a Multimap with one empty key. A member is the name of a handover of a row that lacks columns.
+// 7, a Multimap with one empty key. A member is the name of a carryover of a row that lacks columns.
 
 // The keys in the summary.
 const (
@@ -54,14 +54,14 @@ const (
 func (t *Table) Spaces() []*keyed.Space {
 	return []*keyed.Space{
 		&t.rows.Space, &t.summary.Space, &t.changes.chunks.Space, &t.changes.befores.Space, &t.aliases.Space,
-		&t.graves.byTime.Space, &t.handovers.byName.Space, &t.handovers.lacking.Space,
+		&t.tombstones.byTime.Space, &t.carryovers.byName.Space, &t.carryovers.lacking.Space,
 	}
 }
 
-// counts returns the numbers in the summary. expired stands for handovers.expired.
+// counts returns the numbers in the summary. expired stands for carryovers.expired.
 func (t *Table) counts(expired *uint64) []*uint64 {
 	q := &t.changes
-	return []*uint64{&t.existing, &t.aliased, &q.emitted, &q.first, &q.base, &t.passes, &t.handovers.bytes, expired}
+	return []*uint64{&t.existing, &t.aliased, &q.emitted, &q.first, &q.base, &t.passes, &t.carryovers.bytes, expired}
 }
 
 // startOver is called when there are neither rows nor changes. It numbers the changes from 1 again, so that an emptied
@@ -75,7 +75,7 @@ func (t *Table) Open() error {
 		for _, n := range t.counts(&expired) {
 			*n = r.Uvarint()
 		}
-		t.handovers.expired = dataflow.Time(expired)
+		t.carryovers.expired = dataflow.Time(expired)
 	}
 	value, _ := t.summary.Get([]byte(truncationsKey))
 	for r := (entry.Reader{Src: value}); len(r.Src) > 0 && !r.Bad; {
@@ -94,8 +94,8 @@ func (t *Table) Flush() {
 	t.changes.flush()
 	t.findUnknown()
 	var expired, some uint64
-	if t.handovers.byName.Len() > 0 {
-		expired = uint64(t.handovers.expired)
+	if t.carryovers.byName.Len() > 0 {
+		expired = uint64(t.carryovers.expired)
 	}
 	var counts, truncations, omissions []byte
 	for _, n := range t.counts(&expired) {
@@ -137,11 +137,11 @@ func (t *Table) Release() {
 // Cached implements dataflow.Cacher.
 func (t *Table) Cached() (memory, unflushed int64) {
 	q := &t.changes
-	return q.bytes + int64(len(q.recent))*changeBytes + t.swept.bytes, q.bytes
+	return q.bytes + int64(len(q.recent))*changeBytes + t.purging.bytes, q.bytes
 }
 
 func (c *truncated) appendTo(dst []byte) []byte {
-	return append(appendPosition(appendPlace(dst, c.place), c.position), flag(c.unswept))
+	return append(appendPosition(appendPlace(dst, c.place), c.position), flag(c.unpurged))
 }
 
 func readTruncation(r *entry.Reader) truncated {

@@ -84,7 +84,7 @@ func TestEntriesForARow(t *testing.T) {
 	}
 }
 
-// TestDeletedAgainAndAgain: while the watermark stands still, a key has one grave.
+// TestDeletedAgainAndAgain: while the watermark stands still, a key has one tombstone.
 func TestDeletedAgainAndAgain(t *testing.T) {
 	t.Parallel()
 	r := newKeyedRun(t)
@@ -94,12 +94,12 @@ func TestDeletedAgainAndAgain(t *testing.T) {
 		r.want()
 	}
 	if r.rig.Commit(false); r.rig.Disk.Len() != 3 {
-		t.Errorf("%d entries, want the grave, its index and the summary", r.rig.Disk.Len())
+		t.Errorf("%d entries, want the tombstone, its index and the summary", r.rig.Disk.Len())
 	}
 }
 
-// TestManyGraves: the watermark removes graves in several calls, each of which counts as progress.
-func TestManyGraves(t *testing.T) {
+// TestManyTombstones: the watermark removes tombstones in several calls, each of which counts as progress.
+func TestManyTombstones(t *testing.T) {
 	t.Parallel()
 	r := newKeyedRun(t)
 	for id := range 2*maxEntries + 10 {
@@ -113,7 +113,7 @@ func TestManyGraves(t *testing.T) {
 	for call, want := range []int64{maxEntries + 10, 10, 1} {
 		done, moved, err := g.Advance(dataflow.Time(r.next), noSteps{})
 		if done != (want == 1) || !moved || err != nil || r.rows.Len() != want {
-			t.Errorf("call %d: done %v, moved %v, %v, and %d graves, want %d", call, done, moved, err, r.rows.Len(), want)
+			t.Errorf("call %d: done %v, moved %v, %v, and %d tombstones, want %d", call, done, moved, err, r.rows.Len(), want)
 		}
 	}
 }

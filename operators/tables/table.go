@@ -42,19 +42,19 @@ type Config struct {
 // two calls are one, and a row whose columns are the same does not change at all.
 type Table struct {
 	parser
-	rows      keyed.Map       // see state.go for all spaces
-	aliases   *keyed.Multimap // see names.go
-	changes   changes
-	graves    graves
-	handovers handovers
-	summary   keyed.Map // has the next fields as they were at the last Flush
+	rows       keyed.Map       // see state.go for all spaces
+	aliases    *keyed.Multimap // see names.go
+	changes    changes
+	tombstones tombstones
+	carryovers carryovers
+	summary    keyed.Map // has the next fields as they were at the last Flush
 
 	existing, aliased uint64 // numbers of rows that are not deleted, and of those among them with an alias
 	passes            uint64 // how often a partition has been read again
 	truncations       []truncated
 	omissions         []omission
 
-	swept    sweep
+	purging  purge
 	reached  dataflow.Time // the last watermark
 	resumed  []resumed     // by partition
 	warnings warnings
@@ -74,7 +74,7 @@ type Table struct {
 func New(c Config) *Table {
 	t := &Table{reached: dataflow.MinTime, resumed: make([]resumed, c.Partitions), workers: dataflow.Alone{}}
 	t.init(c)
-	t.aliases, t.graves.byTime, t.handovers.lacking = keyed.NewMultimap(), keyed.NewMultimap(), keyed.NewMultimap()
+	t.aliases, t.tombstones.byTime, t.carryovers.lacking = keyed.NewMultimap(), keyed.NewMultimap(), keyed.NewMultimap()
 	return t
 }
 
@@ -120,15 +120,15 @@ func (t *Table) set(key []byte, old, v *version) {
 		t.changes.setRow(v.change, stored)
 	}
 	if old.key != nil && len(old.cells) == 0 && !t.waits(old) {
-		t.graves.remove(old.place.t, key)
+		t.tombstones.remove(old.place.t, key)
 	}
 	if len(v.cells) == 0 && !t.waits(v) {
-		t.graves.add(v.place.t, key)
+		t.tombstones.add(v.place.t, key)
 	}
 	t.index(key, old, v)
 }
 
-// remove removes a row that is not in the index of graves.
+// remove removes a row that is not in the index of tombstones.
 func (t *Table) remove(old *version) {
 	t.rows.Delete(old.key)
 	t.index(old.key, old, &version{})
@@ -168,7 +168,7 @@ func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, e
 		return t.OnChanges(out)
 	}
 	t.reached = w
-	if done = t.expireHandovers() && t.forgetDeleted(); !done {
+	if done = t.expireCarryovers() && t.forgetDeleted(); !done {
 		dataflow.Worked(out)
 	}
 	return done, nil

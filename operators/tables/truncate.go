@@ -11,8 +11,8 @@ import (
 
 // truncated is a truncation.
 type truncated struct {
-	version      // without a row
-	unswept bool // the table may still have rows that it deletes
+	version       // without a row
+	unpurged bool // the table may still have rows that it deletes
 }
 
 // truncate applies a truncation.
@@ -28,7 +28,7 @@ func (t *Table) addTruncation(next truncated) {
 	case next.place.offset >= t.truncations[at].place.offset: // otherwise the partition is being read again
 		t.truncations[at] = next
 	}
-	t.beginSweep()
+	t.beginPurge()
 }
 
 // isTruncated reports whether a row was written before a truncation, or is gone because of an omission.

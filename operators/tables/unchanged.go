@@ -14,30 +14,30 @@ import (
 
 // A column for which Debezium sends a placeholder keeps the value of the previous row. That row may be in a different
 // partition, which is read earlier or later: a change of the primary key, called a move here, is the deletion of one
-// key and the insertion of another, and a key changes its partition when the topic gets more of them. Handovers connect
-// the two records, whichever comes first.
+// key and the insertion of another, and a key changes its partition when the topic gets more of them. Carryovers
+// connect the two records, whichever comes first.
 
 // moveOf returns the name of the move that a record is one half of.
 func (t *Table) moveOf(r *record, from, to recordkey.Key) string {
 	var log uint64 // tells moves between the same keys apart, and is the same when the connector repeats one
-	if t.Op >= 0 && r.kind != tombstone {
+	if t.Op >= 0 && r.kind != tombstoneRecord {
 		log = debezium.PositionOf(t.envelopeOf(r), 0).Log
 	}
 	return moveName(from, to, log)
 }
 
 func moveName(from, to recordkey.Key, log uint64) string {
-	kind := byte(moveHandover)
+	kind := byte(moveCarryover)
 	if log > 0 {
-		kind = loggedMoveHandover
+		kind = loggedMoveCarryover
 	}
 	name := entry.AppendSized(entry.AppendSized([]byte{kind}, from.AppendValues(nil)), to.AppendValues(nil))
 	return string(binary.AppendUvarint(name, log))
 }
 
-// inherit copies unchanged columns from the previous row to t.values. It returns a handover if some of them are
+// inherit copies unchanged columns from the previous row to t.values. It returns a carryover if some of them are
 // unknown, or if a record that has not been read yet may have newer values.
-func (t *Table) inherit(r *record, columns []codecs.Path) (waiting *handover) {
+func (t *Table) inherit(r *record, columns []codecs.Path) (waiting *carryover) {
 	old := t.previous(r)
 	if cells := t.displacedCells(r); cells != nil {
 		old = version{place: r.place, cells: cells}
@@ -53,22 +53,22 @@ func (t *Table) inherit(r *record, columns []codecs.Path) (waiting *handover) {
 	if len(r.nameOf()) == 0 || !lacks && !r.oldKey.Exists() && old.place.partition == r.place.partition {
 		return nil
 	}
-	return &handover{t: r.place.t, wanted: columns, lacks: lacks}
+	return &carryover{t: r.place.t, wanted: columns, lacks: lacks}
 }
 
 // arrive applies the second half of a move to t.values. waiting is the result of inherit, nil if the record has all
 // values. The new key has a previous row only if the move is repeated; its values stay unless the move has some.
-func (t *Table) arrive(r *record, waiting *handover) {
+func (t *Table) arrive(r *record, waiting *carryover) {
 	name := t.moveOf(r, r.oldKey, r.key)
-	if other := moveName(r.oldKey, r.key, 0); t.handovers.get(name) == nil && t.handovers.get(other) != nil {
-		name = other // compaction has left only the tombstone of the deletion
+	if other := moveName(r.oldKey, r.key, 0); t.carryovers.get(name) == nil && t.carryovers.get(other) != nil {
+		name = other // compaction has left only the tombstone record of the deletion
 	}
-	move := t.handover(name, r.place.t)
+	move := t.carryover(name, r.place.t)
 	if move.cells == nil && t.Partitions == 1 {
 		name = "" // the deletion cannot follow
 	}
 	if move.arrived, move.heir = true, ""; waiting != nil {
-		move.heir, waiting.source = rowName(r.nameOf()), name
+		move.heir, waiting.donor = rowName(r.nameOf()), name
 		switch {
 		case move.cells != nil && move.lacks:
 			t.copyColumns(t.values, move.cells, without(waiting.wanted, move.wanted))
@@ -132,16 +132,16 @@ func valuesOf(cells []byte) (values []codecs.Value) {
 	return values
 }
 
-// settle updates the handover of a record's row after the record has been applied. unchanged are the columns that the
+// settle updates the carryover of a record's row after the record has been applied. unchanged are the columns that the
 // record did not have, and waiting is the result of inherit.
-func (t *Table) settle(r *record, newest bool, unchanged []codecs.Path, waiting *handover) {
+func (t *Table) settle(r *record, newest bool, unchanged []codecs.Path, waiting *carryover) {
 	name := rowName(r.nameOf())
-	h := t.handover(name, r.place.t)
+	h := t.carryover(name, r.place.t)
 	if !newest {
-		if len(h.wanted) > 0 && h.source == "" { // an older record of the row that waits
+		if len(h.wanted) > 0 && h.donor == "" { // an older record of the row that waits
 			t.patch(name, &h, t.cells, without(h.wanted, unchanged))
 			h.lacks = h.lacks && len(within(h.wanted, unchanged)) > 0
-			t.handovers.set(name, &h)
+			t.carryovers.set(name, &h)
 		}
 		return
 	}
@@ -157,9 +157,9 @@ func (t *Table) settle(r *record, newest bool, unchanged []codecs.Path, waiting 
 // displace keeps the cells of a row whose key another row of the database takes. If the key is a unique column, the
 // change that has freed it is still to come, and may need them.
 func (t *Table) displace(r *record, old version) {
-	if t.Op >= 0 && len(old.cells) > 0 && len(old.alias) > 0 && t.handovers.hasRoom() {
+	if t.Op >= 0 && len(old.cells) > 0 && len(old.alias) > 0 && t.carryovers.hasRoom() {
 		name := rowName(old.alias)
-		h := t.handover(name, r.place.t)
+		h := t.carryover(name, r.place.t)
 		h.t, h.cells = r.place.t, bytes.Clone(old.cells)
 		t.setRow(name, h)
 	}
@@ -167,16 +167,16 @@ func (t *Table) displace(r *record, old version) {
 
 // displacedCells returns the cells of a record's row if another row has taken its key, and otherwise nil.
 func (t *Table) displacedCells(r *record) []byte {
-	if t.handovers.byName.Len() > 0 {
-		if h := t.handovers.get(rowName(r.nameOf())); h != nil {
+	if t.carryovers.byName.Len() > 0 {
+		if h := t.carryovers.get(rowName(r.nameOf())); h != nil {
 			return h.cells
 		}
 	}
 	return nil
 }
 
-// patch copies some columns from other cells to the row or move that a handover stands for.
-func (t *Table) patch(name string, h *handover, cells []byte, columns []codecs.Path) {
+// patch copies some columns from other cells to the row or move that a carryover stands for.
+func (t *Table) patch(name string, h *carryover, cells []byte, columns []codecs.Path) {
 	if h.cells != nil {
 		h.cells = t.merged(h.cells, cells, columns)
 	} else if old, exists := t.rowOf(name, h); exists {
@@ -186,9 +186,9 @@ func (t *Table) patch(name string, h *handover, cells []byte, columns []codecs.P
 	}
 }
 
-// rowOf returns the row in the table that a handover stands for.
-func (t *Table) rowOf(name string, h *handover) (v version, exists bool) {
-	if name[0] != rowHandover {
+// rowOf returns the row in the table that a carryover stands for.
+func (t *Table) rowOf(name string, h *carryover) (v version, exists bool) {
+	if name[0] != rowCarryover {
 		return v, false
 	}
 	v, _ = t.lookup(h.key)
@@ -208,10 +208,10 @@ func (t *Table) depart(r *record, old version) {
 	if r.place.before(old.place) {
 		return
 	}
-	var own handover
-	if t.handovers.byName.Len() > 0 {
-		own = t.handover(rowName(r.nameOf()), r.place.t)
-		t.handovers.set(rowName(r.nameOf()), nil)
+	var own carryover
+	if t.carryovers.byName.Len() > 0 {
+		own = t.carryover(rowName(r.nameOf()), r.place.t)
+		t.carryovers.set(rowName(r.nameOf()), nil)
 	}
 	if own.cells != nil {
 		old.cells = own.cells
@@ -224,26 +224,26 @@ func (t *Table) depart(r *record, old version) {
 		return
 	}
 	name := t.moveOf(r, r.key, newKey)
-	move := t.handover(name, r.place.t)
+	move := t.carryover(name, r.place.t)
 	// When the connector repeats a move, the old key may belong to another row by now. So the first values stay.
-	if move.cells == nil || name[0] != loggedMoveHandover {
+	if move.cells == nil || name[0] != loggedMoveCarryover {
 		move.arrived = move.arrived && move.cells == nil
-		move.cells, move.wanted, move.source, move.lacks = bytes.Clone(old.cells), own.wanted, own.source, own.lacks
+		move.cells, move.wanted, move.donor, move.lacks = bytes.Clone(old.cells), own.wanted, own.donor, own.lacks
 	}
-	if source := t.handovers.get(own.source); source != nil && own.source == move.source && own.source != name {
-		source.heir = name
-		t.handovers.set(own.source, source)
+	if donor := t.carryovers.get(own.donor); donor != nil && own.donor == move.donor && own.donor != name {
+		donor.heir = name
+		t.carryovers.set(own.donor, donor)
 	}
 	t.passOn(name, move)
 }
 
 // passOn stores a move that has got values, and copies them along the moves and to the row that wait for them.
-func (t *Table) passOn(name string, h handover) {
-	for name[0] != rowHandover {
+func (t *Table) passOn(name string, h carryover) {
+	for name[0] != rowCarryover {
 		t.setMove(name, h)
-		heir := t.handover(h.heir, h.t)
+		heir := t.carryover(h.heir, h.t)
 		known := without(heir.wanted, h.wanted)
-		if heir.source != name || len(known) == 0 && (h.lacks || !heir.lacks) {
+		if heir.donor != name || len(known) == 0 && (h.lacks || !heir.lacks) {
 			return
 		}
 		if !h.lacks { // values that may be outdated are better than none

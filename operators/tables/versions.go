@@ -218,7 +218,7 @@ func (v *Versions) deletion(s *versions, b *dataflow.Batch, row int, kind kind) 
 			e.Name = appendName(nil, s.values)
 		}
 	}
-	// A tombstone without a key follows a deletion of Debezium, or is just an empty record.
+	// A tombstone record without a key follows a deletion of Debezium, or is just an empty record.
 	if e.Deletes && !fits && (len(e.Name) > 0 && s.keyless || len(e.Name) == 0 && kind == deletion) {
 		s.warnings.add(fmt.Sprintf(unmatchedDeletion, v.Topic))
 	}
@@ -236,7 +236,7 @@ func (v *Versions) timeOf(s *versions, b *dataflow.Batch, row int, kind kind) da
 	if !v.HasEventTime {
 		return b.Times[row]
 	}
-	if v.Op >= 0 && kind != tombstone {
+	if v.Op >= 0 && kind != tombstoneRecord {
 		if ms := s.reader.madeAt(b.Values[row]); ms > 0 && ms < dataflow.MaxEventTime {
 			return dataflow.Time(ms)
 		}
@@ -246,7 +246,7 @@ func (v *Versions) timeOf(s *versions, b *dataflow.Batch, row int, kind kind) da
 			return dataflow.Time(ms)
 		}
 	}
-	if (v.Op < 0 || kind != tombstone) && !v.OfAppendTime {
+	if (v.Op < 0 || kind != tombstoneRecord) && !v.OfAppendTime {
 		s.warnings.add(fmt.Sprintf(untimedDeletion, v.Topic))
 	}
 	return b.Times[row]

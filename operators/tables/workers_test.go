@@ -212,11 +212,11 @@ func (w *writer) usual(id int) []event {
 		return []event{w.record(id, "u", []string{"null", row}[w.random.IntN(2)], row)}
 	}
 	w.exists[id] = false
-	tombstone := event{key: fmt.Sprintf(w.key, id)}
+	tombstoneRecord := event{key: fmt.Sprintf(w.key, id)}
 	if w.enveloped {
-		return []event{w.record(id, "d", keyOf(id), "null"), tombstone}[:1+w.random.IntN(2)]
+		return []event{w.record(id, "d", keyOf(id), "null"), tombstoneRecord}[:1+w.random.IntN(2)]
 	}
-	return []event{tombstone}
+	return []event{tombstoneRecord}
 }
 
 // unusual returns a record that may concern more than the row of its key.
@@ -244,7 +244,7 @@ func (w *writer) unusual(id, other int, truncates bool) event {
 		e = w.record(id, "d", keyOf(other), "null")
 	case 7, 8:
 		e.value = ""
-	case 9: // a row whose key is the text of a number, and its tombstone may mean either
+	case 9: // a row whose key is the text of a number, and its tombstone record may mean either
 		e = w.record(id, "c", "null", fmt.Sprintf(`{"id":"%d","text":"text"}`, id))
 	case 10:
 		e = w.record(id, "c", "null", fmt.Sprintf(`{"id":%d,"withdrawn":true}`, id))

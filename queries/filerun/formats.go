@@ -10,13 +10,13 @@ import (
 
 // fileFormats implements plan.Formats. The file or the spec determines the format of the records.
 type fileFormats struct {
-	library *formats.Library
-	feeds   feeds
+	library    *formats.Library
+	fileTopics fileTopics
 }
 
 // Source implements plan.Formats. JSON has no format.
 func (f fileFormats) Source(ctx context.Context, spec codecs.FormatSpec) (codecs.Format, error) {
-	if file := f.feeds[spec.Topic]; file != nil && file.in != nil && !spec.Keys { // a file has only values
+	if file := f.fileTopics[spec.Topic]; file != nil && file.in != nil && !spec.Keys { // a file has only values
 		if row := file.in.file.RowType(); row != nil && !spec.Exact { // envelopes are read as plain JSON
 			return typedRows{row}, nil
 		}

@@ -119,7 +119,7 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 	if err := sources.check(&c.Hints); err != nil {
 		return none, fault.New(fault.Invalid, CodeInvalidInput, "%w", err)
 	}
-	written := fileFormats{library: formats.New(nil), feeds: sources}
+	written := fileFormats{library: formats.New(nil), fileTopics: sources}
 	if err := within(ctx, func() error { return sources.alignKeys(ctx, q, written) }); err != nil {
 		return none, err
 	}
@@ -138,7 +138,7 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 			plan.Sources[i].MaxAhead = 0
 		}
 	}
-	notes := sources.notes() // before the feeds read on
+	notes := sources.notes() // before the files are read further
 	running, finish := sources.start(ctx)
 	defer finish()
 	warned, warnings := c.Output.Warned, spec.Warnings(nil)
@@ -160,7 +160,9 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 }
 
 // openInput opens the file or files of a topic, and returns the function that closes them.
-func (f *feed) openInput(ctx context.Context, q *spec.Query, input *Input, hints recordfile.Hints) (func(), error) {
+func (f *fileTopic) openInput(
+	ctx context.Context, q *spec.Query, input *Input, hints recordfile.Hints,
+) (func(), error) {
 	o := recordfile.Options{Name: input.Name, Path: input.Path, Hints: hints, Types: true}
 	for _, source := range q.Topics() {
 		o.Table = o.Table || source.Topic == input.Topic && source.Table != nil
@@ -213,13 +215,13 @@ func kindOf(q *spec.Query, input *Input) recordKind {
 }
 
 // sources returns the topics of the inputs. read has those of the query, which must be the same.
-func (c *Config) sources(read []string) (feeds, map[string]Input, error) {
+func (c *Config) sources(read []string) (fileTopics, map[string]Input, error) {
 	partitions := max(c.Partitions, 1)
 	if partitions > MaxPartitions {
 		return nil, nil, fault.New(fault.Invalid, CodeInvalidInput, "there can be %d partitions, not %d", MaxPartitions,
 			partitions)
 	}
-	sources, inputs := feeds{}, map[string]Input{}
+	sources, inputs := fileTopics{}, map[string]Input{}
 	if read == nil {
 		return sources, inputs, nil // the problems of the spec explain more
 	}
@@ -239,7 +241,7 @@ func (c *Config) sources(read []string) (feeds, map[string]Input, error) {
 			return nil, nil, fault.New(fault.Invalid, CodeInvalidInput, "topic %q has two inputs", input.Topic)
 		}
 		readers := len(slices.DeleteFunc(slices.Clone(read), func(topic string) bool { return topic != input.Topic }))
-		sources[input.Topic] = newFeed(bus.Topic{
+		sources[input.Topic] = newFileTopic(bus.Topic{
 			ID: uint64(len(sources) + 1), Name: input.Topic, Partitions: partitions, CreatedMs: c.AppendMs,
 		}, readers)
 		inputs[input.Topic] = input

@@ -22,7 +22,7 @@ type stored struct {
 }
 
 // take returns the frames of a chunk to one of its readers, which gives buf away. f.mu is held.
-func (f *feed) take(c *chunk, readers int, buf []byte) (log.Frames, error) {
+func (f *fileTopic) take(c *chunk, readers int, buf []byte) (log.Frames, error) {
 	size := len(c.frames.Bytes())
 	if c.unread == readers {
 		f.held -= size

@@ -12,7 +12,7 @@ import (
 )
 
 // check returns an error if a hint is about a column that no input has.
-func (s feeds) check(hints *recordfile.Hints) error {
+func (s fileTopics) check(hints *recordfile.Hints) error {
 	var files []*recordfile.Reader
 	for _, f := range s {
 		files = append(files, f.in.file)
@@ -21,7 +21,7 @@ func (s feeds) check(hints *recordfile.Hints) error {
 }
 
 // notes returns sentences about what has two plausible readings in the inputs.
-func (s feeds) notes() (list spec.Warnings) {
+func (s fileTopics) notes() (list spec.Warnings) {
 	for name, f := range s {
 		for _, note := range f.in.file.Notes() {
 			if len(s) > 1 {
@@ -36,20 +36,20 @@ func (s feeds) notes() (list spec.Warnings) {
 
 // joinKey is one side of a pair in "on" of a join: a path in the records of an input.
 type joinKey struct {
-	feed   *feed
-	source *spec.Source
-	path   codecs.Path
+	fileTopic *fileTopic
+	source    *spec.Source
+	path      codecs.Path
 }
 
 // alignKeys makes columns of tables text where a join compares them with texts, so that 7 in a table is equal to "7" in
 // other records.
-func (s feeds) alignKeys(ctx context.Context, q *spec.Query, formats fileFormats) error {
+func (s fileTopics) alignKeys(ctx context.Context, q *spec.Query, formats fileFormats) error {
 	var pairs [][2]joinKey
 	for _, stage := range q.AllStages() {
 		for i, j := 0, stage.Join; j != nil; i, j = i+1, j.Next {
 			for k := range j.On {
 				right := s.key(&stage.Sources[i+1], j.On[k][1].Path)
-				if left, ok := s.leftKey(stage, i, &j.On[k][0]); ok && j.On[k][1].Expr == "" && right.feed != nil {
+				if left, ok := s.leftKey(stage, i, &j.On[k][0]); ok && j.On[k][1].Expr == "" && right.fileTopic != nil {
 					pairs = append(pairs, [2]joinKey{left, right})
 				}
 			}
@@ -59,7 +59,7 @@ func (s feeds) alignKeys(ctx context.Context, q *spec.Query, formats fileFormats
 		for _, pair := range pairs {
 			for side := range pair {
 				if column, ok := pair[side].column(); ok && pair[1-side].isText(ctx, formats) {
-					pair[side].feed.in.file.ReadAsText(column)
+					pair[side].fileTopic.in.file.ReadAsText(column)
 				}
 			}
 		}
@@ -68,7 +68,7 @@ func (s feeds) alignKeys(ctx context.Context, q *spec.Query, formats fileFormats
 }
 
 // leftKey returns the left side of a pair of join i. After the first join, its path begins with the name of a side.
-func (s feeds) leftKey(q *spec.Query, i int, field *spec.Field) (key joinKey, ok bool) {
+func (s fileTopics) leftKey(q *spec.Query, i int, field *spec.Field) (key joinKey, ok bool) {
 	path, source := field.Path, 0
 	if i > 0 {
 		switch steps := path.Steps(); {
@@ -83,10 +83,10 @@ func (s feeds) leftKey(q *spec.Query, i int, field *spec.Field) (key joinKey, ok
 		return key, false
 	}
 	key = s.key(&q.Sources[source], path)
-	return key, key.feed != nil
+	return key, key.fileTopic != nil
 }
 
-func (s feeds) key(source *spec.Source, path codecs.Path) joinKey {
+func (s fileTopics) key(source *spec.Source, path codecs.Path) joinKey {
 	for len(source.From) == 1 { // a stage may pass the fields of a topic on unchanged
 		from := source.From[0]
 		if from.Select != nil || from.Window != nil || len(from.Sources) != 1 {
@@ -94,7 +94,7 @@ func (s feeds) key(source *spec.Source, path codecs.Path) joinKey {
 		}
 		source = &from.Sources[0]
 	}
-	return joinKey{feed: s[source.Topic], source: source, path: path}
+	return joinKey{fileTopic: s[source.Topic], source: source, path: path}
 }
 
 // column returns the name of the column if the key is one of a table.
@@ -103,14 +103,14 @@ func (k *joinKey) column() (name string, ok bool) {
 	if len(steps) != 1 || steps[0].IsIndex {
 		return "", false
 	}
-	_, ok = k.feed.in.file.IsText(steps[0].Member)
+	_, ok = k.fileTopic.in.file.IsText(steps[0].Member)
 	return steps[0].Member, ok
 }
 
 // isText reports whether the key is text: in a table or by the schema, otherwise in the first record.
 func (k *joinKey) isText(ctx context.Context, formats fileFormats) bool {
 	if name, ok := k.column(); ok {
-		text, _ := k.feed.in.file.IsText(name)
+		text, _ := k.fileTopic.in.file.IsText(name)
 		return text
 	}
 	format, err := formats.Source(ctx, codecs.FormatSpec{
@@ -124,7 +124,7 @@ func (k *joinKey) isText(ctx context.Context, formats fileFormats) bool {
 		return err == nil && kinds.Values() == codecs.Kinds(codecs.String)
 	}
 	var value any
-	if json.Unmarshal(k.feed.in.peek(), &value) != nil {
+	if json.Unmarshal(k.fileTopic.in.peek(), &value) != nil {
 		return false
 	}
 	for _, step := range k.path.Steps() {

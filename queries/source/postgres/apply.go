@@ -191,7 +191,7 @@ func (r *run) rareChange(message []byte) error {
 	return nil
 }
 
-// truncate deletes all keys of a table. The position is before this change, so another run would sweep again.
+// truncate deletes all keys of a table. The position is before this change, so another run would delete them again.
 func (r *run) truncate(oid uint32) error {
 	t, err := r.tableFor(oid)
 	if err != nil {
@@ -207,7 +207,7 @@ func (r *run) truncate(oid uint32) error {
 		r.dropChunk()
 		r.rewindKeyless()
 	}
-	return t.writer.Sweep(t.writer.Next(), r.headers(store.OpTruncate), r.position)
+	return t.writer.DeleteBefore(t.writer.Next(), r.headers(store.OpTruncate), r.position)
 }
 
 // changeRow applies an insert, update or delete.

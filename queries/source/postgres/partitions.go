@@ -132,7 +132,7 @@ func (r *run) beginQueuedCopy() {
 func (r *run) deleteOldKeys(t *table) (ok bool, err error) {
 	headers := copyHeaders()
 	if !t.isPartlyCopied() {
-		return true, t.writer.Sweep(t.detail.Start, headers, r.position)
+		return true, t.writer.DeleteBefore(t.detail.Start, headers, r.position)
 	}
 	ok, err = r.keysWithin(t, t.detail.Parts.Copying, 0, t.detail.Start, func(key []byte) bool {
 		t.writer.Put(headers, key, nil)

@@ -94,10 +94,10 @@ func (t *TableWriter) remember(key, row []byte, offset log.Offset) {
 	}
 }
 
-// Sweep deletes the keys whose newest record is before an offset. It marks the changes so far and its own deletions
-// with position, which has to be one from which the caller would sweep again after a failure. The last deletions are
-// left for the caller's next mark.
-func (t *TableWriter) Sweep(before log.Offset, headers log.Headers, position any) error {
+// DeleteBefore deletes the keys whose newest record is before an offset. It marks the changes so far and its own
+// deletions with position, which has to be one from which the caller would delete them again after a failure. The last
+// deletions are left for the caller's next mark.
+func (t *TableWriter) DeleteBefore(before log.Offset, headers log.Headers, position any) error {
 	if before == 0 {
 		return nil
 	}

@@ -41,10 +41,10 @@ func TestAddAndRemoveAgreeWithCounts(t *testing.T) {
 				delete(want, row)
 			}
 		case n < 987:
-			s.check(a.Sweep(a.Next(), nil, step))
+			s.check(a.DeleteBefore(a.Next(), nil, step))
 			clear(want)
 		case n < 995: // it brings the index up to date
-			s.check(a.Sweep(1, nil, step))
+			s.check(a.DeleteBefore(1, nil, step))
 			want = s.counts(w)
 		default:
 			if got := s.counts(w); !maps.Equal(got, want) {
@@ -65,7 +65,7 @@ func TestRemoveSkipsKeysThatCompactionHasRemoved(t *testing.T) {
 	s, row := newScene(t), []byte("{}")
 	w, a, _ := s.open()
 	a.Add(nil, row)
-	s.check(a.Sweep(a.Next(), nil, 0))
+	s.check(a.DeleteBefore(a.Next(), nil, 0))
 	a.Add(nil, row)
 	s.counts(w)
 	s.check(s.bus.CompactDeletions("shop.a", a.Next()))

@@ -132,7 +132,7 @@ func TestALaterWriterFencesAnEarlierOne(t *testing.T) {
 }
 
 // The rows are large enough to overflow the memory for recent records several times.
-func TestPreviousAndSweepAgreeWithAMap(t *testing.T) {
+func TestPreviousAndDeleteBeforeAgreeWithAMap(t *testing.T) {
 	t.Parallel()
 	s, random := newScene(t), rand.New(rand.NewPCG(1, 1))
 	w, a, b := s.open()
@@ -151,7 +151,7 @@ func TestPreviousAndSweepAgreeWithAMap(t *testing.T) {
 			s.check(w.Mark(step))
 		case n < 652 && step > 4000:
 			before := a.Next() - 100
-			s.check(a.Sweep(before, nil, step))
+			s.check(a.DeleteBefore(before, nil, step))
 			maps.DeleteFunc(want, func(key, _ string) bool { return written[key] < before })
 		case n < 654 && step > 4000:
 			s.check(w.Commit(step, 0))

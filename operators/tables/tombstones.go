@@ -8,12 +8,12 @@ import (
 	"leat/operators/internal/entry"
 )
 
-// A deleted row stays in the table as a grave until its change has been emitted and the watermark has passed it. Until
-// then other partitions may have older records of the row, and Debezium's tombstone may follow.
+// A deleted row stays in the table as a tombstone until its change has been emitted and the watermark has passed it.
+// Until then other partitions may have older records of the row, and Debezium's tombstone record may follow.
 
-// graves has the graves whose changes have been emitted, by time. The watermark has usually passed a deletion by the
-// time that it is emitted, and then it never gets here.
-type graves struct {
+// tombstones has the tombstones whose changes have been emitted, by time. The watermark has usually passed a deletion
+// by the time that it is emitted, and then it never gets here.
+type tombstones struct {
 	byTime *keyed.Multimap
 	from   []byte // no member of byTime is less
 	member []byte // buffer
@@ -21,22 +21,22 @@ type graves struct {
 
 const timeBytes = 8
 
-func (g *graves) memberOf(t dataflow.Time, key []byte) []byte {
+func (g *tombstones) memberOf(t dataflow.Time, key []byte) []byte {
 	g.member = append(entry.AppendTime(g.member[:0], t), key...)
 	return g.member
 }
 
-func (g *graves) add(t dataflow.Time, key []byte) {
+func (g *tombstones) add(t dataflow.Time, key []byte) {
 	member := g.memberOf(t, key)
 	if g.byTime.Insert(nil, member, nil); bytes.Compare(member, g.from) < 0 {
 		g.from = append(g.from[:0], member...)
 	}
 }
 
-func (g *graves) remove(t dataflow.Time, key []byte) { g.byTime.Delete(nil, g.memberOf(t, key)) }
+func (g *tombstones) remove(t dataflow.Time, key []byte) { g.byTime.Delete(nil, g.memberOf(t, key)) }
 
-// take removes at most maxEntries graves from before a time, and returns their keys.
-func (g *graves) take(before dataflow.Time) (keys [][]byte) {
+// take removes at most maxEntries tombstones from before a time, and returns their keys.
+func (g *tombstones) take(before dataflow.Time) (keys [][]byte) {
 	if g.byTime.Len() == 0 || len(g.from) > 0 && entry.ReadTime(g.from) >= before {
 		return nil
 	}
@@ -55,18 +55,18 @@ func (g *graves) take(before dataflow.Time) (keys [][]byte) {
 	return keys
 }
 
-// bury is called for a deleted row when its change has been emitted.
-func (t *Table) bury(v *version) {
+// keepTombstone is called for a deleted row when its change has been emitted.
+func (t *Table) keepTombstone(v *version) {
 	if v.place.t < t.reached {
 		t.remove(v)
 	} else {
-		t.graves.add(v.place.t, v.key)
+		t.tombstones.add(v.place.t, v.key)
 	}
 }
 
-// forgetDeleted removes some of the graves that the watermark has passed, and reports whether those were all.
+// forgetDeleted removes some of the tombstones that the watermark has passed, and reports whether those were all.
 func (t *Table) forgetDeleted() (done bool) {
-	keys := t.graves.take(t.reached)
+	keys := t.tombstones.take(t.reached)
 	for _, key := range keys {
 		v, _ := t.lookup(key)
 		t.remove(&v)

@@ -14,8 +14,8 @@ import (
 // ErrTooLong is the error for a record that is longer than Options.MaxRecord.
 var ErrTooLong = errTooLong
 
-// source is a text with lookahead: it can be read without consuming it.
-type source struct {
+// lookahead is a text that can be read without consuming it.
+type lookahead struct {
 	in    io.Reader
 	most  int // longest record in bytes
 	store []byte
@@ -26,15 +26,15 @@ type source struct {
 	begun int   // number of consumed bytes of that line
 }
 
-func newSource(in io.Reader) *source {
-	return &source{in: in, most: MaxRecordBytes, store: make([]byte, 0, readBytes), line: 1}
+func newLookahead(in io.Reader) *lookahead {
+	return &lookahead{in: in, most: MaxRecordBytes, store: make([]byte, 0, readBytes), line: 1}
 }
 
 // ahead returns the text that has been read but not consumed. It is valid until the next call of more.
-func (s *source) ahead() []byte { return s.store[s.from:] }
+func (s *lookahead) ahead() []byte { return s.store[s.from:] }
 
 // more reads more text into the buffer. It returns false if there is none, and s.err is the reason.
-func (s *source) more() bool {
+func (s *lookahead) more() bool {
 	if s.err != nil {
 		return false
 	}
@@ -61,7 +61,7 @@ func (s *source) more() bool {
 }
 
 // failed returns the error that ended the text, or nil at its regular end.
-func (s *source) failed() error {
+func (s *lookahead) failed() error {
 	if errors.Is(s.err, io.EOF) {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (s *source) failed() error {
 }
 
 // take consumes and returns n bytes.
-func (s *source) take(n int) []byte {
+func (s *lookahead) take(n int) []byte {
 	text := s.store[s.from : s.from+n]
 	if ends := bytes.Count(text, []byte{'\n'}); ends > 0 {
 		s.line += ends
@@ -81,7 +81,7 @@ func (s *source) take(n int) []byte {
 }
 
 // takeLine consumes a line of n bytes, and returns it without its line end.
-func (s *source) takeLine(n int) []byte {
+func (s *lookahead) takeLine(n int) []byte {
 	line := s.store[s.from : s.from+n]
 	s.line++
 	s.begun = 0
@@ -95,13 +95,13 @@ func (s *source) takeLine(n int) []byte {
 	return line[:n]
 }
 
-func (s *source) advance(n int) {
+func (s *lookahead) advance(n int) {
 	s.from += n
 	s.taken += int64(n)
 }
 
 // check returns an error if the text from one index to another is not valid UTF-8.
-func (s *source) check(from, to int) error {
+func (s *lookahead) check(from, to int) error {
 	if utf8.Valid(s.ahead()[from:to]) {
 		return nil
 	}
@@ -113,10 +113,10 @@ func (s *source) check(from, to int) error {
 }
 
 // peekLine returns the length of the next line, including its line end. It is 0 at the end of the text.
-func (s *source) peekLine() (int, error) { return s.peekLineAt(0) }
+func (s *lookahead) peekLine() (int, error) { return s.peekLineAt(0) }
 
 // peekLineAt returns the end of the line that begins at an index.
-func (s *source) peekLineAt(start int) (end int, err error) {
+func (s *lookahead) peekLineAt(start int) (end int, err error) {
 	for looked := start; ; {
 		ahead := s.ahead()
 		if end := bytes.IndexByte(ahead[looked:], '\n'); end >= 0 {
@@ -133,7 +133,7 @@ func (s *source) peekLineAt(start int) (end int, err error) {
 
 // peekText returns the first byte from an index on that is not white space, and its index. ok is false if there is
 // none.
-func (s *source) peekText(at int) (c byte, index int, ok bool) {
+func (s *lookahead) peekText(at int) (c byte, index int, ok bool) {
 	for {
 		for ahead := s.ahead(); at < len(ahead); at++ {
 			if !isSpace(ahead[at]) {
@@ -146,8 +146,8 @@ func (s *source) peekText(at int) (c byte, index int, ok bool) {
 	}
 }
 
-// startsWith reports whether the source has the given text at an index.
-func (s *source) startsWith(at int, text string) bool {
+// startsWith reports whether the given text is at an index.
+func (s *lookahead) startsWith(at int, text string) bool {
 	for len(s.ahead()) < at+len(text) && s.more() {
 	}
 	return strings.HasPrefix(string(s.ahead()[at:min(at+len(text), len(s.ahead()))]), text)
@@ -157,8 +157,8 @@ func isSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\
 
 // peekValue returns the JSON value that begins at an index, and its end. On an error, end is the index up to which it
 // has searched for the end.
-func (s *source) peekValue(at int) (value json.RawMessage, end int, err error) {
-	view := &view{source: s, at: at}
+func (s *lookahead) peekValue(at int) (value json.RawMessage, end int, err error) {
+	view := &view{lookahead: s, at: at}
 	decoder := json.NewDecoder(view)
 	if err := decoder.Decode(&value); err != nil {
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
@@ -169,9 +169,9 @@ func (s *source) peekValue(at int) (value json.RawMessage, end int, err error) {
 	return value, at + int(decoder.InputOffset()), nil
 }
 
-// view reads a source without consuming it.
+// view reads a lookahead without consuming it.
 type view struct {
-	*source
+	*lookahead
 	at int
 }
 
@@ -189,7 +189,7 @@ func (v *view) Read(b []byte) (int, error) {
 }
 
 // Read implements io.Reader. It consumes the bytes that it returns.
-func (s *source) Read(b []byte) (int, error) {
+func (s *lookahead) Read(b []byte) (int, error) {
 	if len(s.ahead()) == 0 && !s.more() {
 		return 0, s.err
 	}

@@ -19,10 +19,10 @@ import (
 // reader keeps a table up to date, as a web page does.
 type reader struct {
 	*rig
-	order    Order
-	feed     *Feed
-	rows     map[string]string
-	needless int // withdrawals of keys that it did not have
+	order        Order
+	subscription *Subscription
+	rows         map[string]string
+	needless     int // withdrawals of keys that it did not have
 }
 
 func (r *rig) follow(order Order) *reader {
@@ -34,11 +34,11 @@ func (r *rig) follow(order Order) *reader {
 func (f *reader) open(offset string) {
 	f.Helper()
 	var err error
-	f.feed, err = f.FollowView(f.Context(), "q", f.order, offset)
+	f.subscription, err = f.FollowView(f.Context(), "q", f.order, offset)
 	if IsGone(err) {
-		f.feed, err = f.FollowView(f.Context(), "q", f.order, "")
+		f.subscription, err = f.FollowView(f.Context(), "q", f.order, "")
 	}
-	if f.check(err); !f.feed.Resumed() {
+	if f.check(err); !f.subscription.Resumed() {
 		f.rows = map[string]string{}
 	}
 }
@@ -56,10 +56,10 @@ func (f *reader) take(c Change) error {
 func (f *reader) catchUp() {
 	f.Helper()
 	for range 2 { // the present rows may be old by now
-		err := f.feed.Next(f.Context(), f.take)
+		err := f.subscription.Next(f.Context(), f.take)
 		if IsGone(err) {
 			f.open("")
-			err = f.feed.Next(f.Context(), f.take)
+			err = f.subscription.Next(f.Context(), f.take)
 		}
 		f.check(err)
 	}
@@ -74,9 +74,10 @@ func (f *reader) catchUp() {
 	}
 }
 
-// TestFeedsMatchTheModel: a reader has the rows of the view after each call, also if it is resumed, is interrupted in
-// the middle of changes, or falls behind a trim. With a filter it gets withdrawals for the rows that leave it.
-func TestFeedsMatchTheModel(t *testing.T) {
+// TestSubscriptionsMatchTheModel: a reader has the rows of the view after each call, also if it is resumed, is
+// interrupted in the middle of changes, or falls behind a trim. With a filter it gets withdrawals for the rows that
+// leave it.
+func TestSubscriptionsMatchTheModel(t *testing.T) {
 	t.Parallel()
 	for name, spec := range map[string]string{
 		"running": runningSpec, "final": finalSpec, "changes": changesSpec, "changes in rounds": changesSpec,
@@ -96,15 +97,15 @@ func TestFeedsMatchTheModel(t *testing.T) {
 					r.check(r.trim(p.First + log.Offset(r.random.IntN(int(p.Next-p.First)+1))))
 				}
 				for _, f := range readers {
-					if f.feed.Resumed() && r.random.IntN(4) == 0 {
+					if f.subscription.Resumed() && r.random.IntN(4) == 0 {
 						left := r.random.IntN(10)
-						_ = f.feed.Next(t.Context(), func(c Change) error {
+						_ = f.subscription.Next(t.Context(), func(c Change) error {
 							if left--; left < 0 {
 								return context.Canceled
 							}
 							return f.take(c)
 						})
-						f.open(f.feed.Offset())
+						f.open(f.subscription.Offset())
 					}
 					if r.random.IntN(3) > 0 {
 						f.catchUp()
@@ -112,33 +113,34 @@ func TestFeedsMatchTheModel(t *testing.T) {
 				}
 			}
 			for _, f := range readers {
-				f.feed.Close()
+				f.subscription.Close()
 			}
 		})
 	}
 }
 
-// TestFeedLeavesOutOtherRows: changes of rows that are outside of the filter or the window do not reach a reader.
-func TestFeedLeavesOutOtherRows(t *testing.T) {
+// TestSubscriptionLeavesOutOtherRows: changes of rows that are outside of the filter or the window do not reach a
+// reader.
+func TestSubscriptionLeavesOutOtherRows(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, changesSpec, false)
 	r.write(100, 20)
 	filtered, window := r.follow(Order{Filter: "v > 5"}), r.follow(Order{WindowStart: new(int64(2 * windowMs))})
 	for i := range 12 {
 		if i == 5 {
-			filtered.open(filtered.feed.Offset())
+			filtered.open(filtered.subscription.Offset())
 		}
 		r.write(100, 20)
 		window.catchUp()
-		if filtered.catchUp(); i != 5 && filtered.needless > 0 { // a resumed feed first has to find out what is shown
+		if filtered.catchUp(); i != 5 && filtered.needless > 0 { // a resumed subscription first has to find out what is shown
 			t.Fatalf("%d needless withdrawals in epoch %d", filtered.needless, i)
 		}
 		filtered.needless = 0
 	}
 }
 
-// TestFeedCannotResume: an offset is refused if changes after it are missing, or if it belongs to another log.
-func TestFeedCannotResume(t *testing.T) {
+// TestSubscriptionCannotResume: an offset is refused if changes after it are missing, or if it belongs to another log.
+func TestSubscriptionCannotResume(t *testing.T) {
 	t.Parallel()
 	for why, change := range map[string]func(r *rig){
 		"older than": func(r *rig) { r.write(10, 5); r.check(r.trim(11)) },
@@ -160,10 +162,10 @@ func TestFeedCannotResume(t *testing.T) {
 		f := r.follow(Order{})
 		f.catchUp()
 		change(r)
-		if _, err := r.FollowView(t.Context(), "q", Order{}, f.feed.Offset()); !IsGone(err) || !strings.Contains(err.Error(), why) {
+		if _, err := r.FollowView(t.Context(), "q", Order{}, f.subscription.Offset()); !IsGone(err) || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: resuming gives %v", why, err)
 		}
-		if err := f.feed.Next(t.Context(), f.take); why != "restored" && !IsGone(err) { // a restore ends all streams
+		if err := f.subscription.Next(t.Context(), f.take); why != "restored" && !IsGone(err) { // a restore ends all streams
 			t.Errorf("%s: continuing gives %v", why, err)
 		}
 	}
@@ -175,8 +177,8 @@ func TestFeedCannotResume(t *testing.T) {
 	}
 }
 
-// TestFeedWaitsForTheEndOfARound, which may come without results.
-func TestFeedWaitsForTheEndOfARound(t *testing.T) {
+// TestSubscriptionWaitsForTheEndOfARound, which may come without results.
+func TestSubscriptionWaitsForTheEndOfARound(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, runningSpec, false)
@@ -184,7 +186,7 @@ func TestFeedWaitsForTheEndOfARound(t *testing.T) {
 		f := r.follow(Order{})
 		for i, step := range []func(){r.endRound, func() { r.write(10, 5) }, func() {}, r.endRound} {
 			f.catchUp()
-			changed := f.feed.Changed(t.Context())
+			changed := f.subscription.Changed(t.Context())
 			step()
 			synctest.Wait()
 			select {

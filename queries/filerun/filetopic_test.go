@@ -29,7 +29,7 @@ func (e *endless) Read(b []byte) (int, error) {
 }
 
 // drain reads all that a partition has, and returns the number of records.
-func drain(t *testing.T, f *feed, p int32, buf *[]byte) (records int) {
+func drain(t *testing.T, f *fileTopic, p int32, buf *[]byte) (records int) {
 	t.Helper()
 	for {
 		info, err := f.info(p)
@@ -51,14 +51,15 @@ func drain(t *testing.T, f *feed, p int32, buf *[]byte) (records int) {
 	}
 }
 
-// TestFeedWaits: a feed reads an endless file ahead up to its limit, and continues as the job consumes records.
-func TestFeedWaits(t *testing.T) {
+// TestFileTopicWaits: a fileTopic reads an endless file ahead up to its limit, and continues as the job consumes
+// records.
+func TestFileTopicWaits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFeed(bus.Topic{Name: "in", Partitions: 1, CreatedMs: 0}, 1)
+		f := newFileTopic(bus.Topic{Name: "in", Partitions: 1, CreatedMs: 0}, 1)
 		in := &endless{line: strings.Repeat("x", 200) + "\n"}
 		go func() {
-			if err := feedAll(f, in); err != nil {
+			if err := fillFrom(f, in); err != nil {
 				t.Error(err)
 			}
 		}()
@@ -84,13 +85,13 @@ func TestFeedWaits(t *testing.T) {
 	})
 }
 
-// TestFeedStarves: a partition that the job does not read does not block the other one.
-func TestFeedStarves(t *testing.T) {
+// TestFileTopicStarves: a partition that the job does not read does not block the other one.
+func TestFileTopicStarves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFeed(bus.Topic{Name: "in", Partitions: 2, CreatedMs: 0}, 1)
+		f := newFileTopic(bus.Topic{Name: "in", Partitions: 2, CreatedMs: 0}, 1)
 		go func() {
-			if err := feedAll(f, &endless{line: strings.Repeat("x", 200) + "\n"}); err != nil {
+			if err := fillFrom(f, &endless{line: strings.Repeat("x", 200) + "\n"}); err != nil {
 				t.Error(err)
 			}
 		}()
@@ -107,15 +108,15 @@ func TestFeedStarves(t *testing.T) {
 	})
 }
 
-// TestFeedHurries: records are available while a read of the file blocks, and waiting readers are woken for them and
-// at the end.
-func TestFeedHurries(t *testing.T) {
+// TestFileTopicHurries: records are available while a read of the file blocks, and waiting readers are woken for them
+// and at the end.
+func TestFileTopicHurries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFeed(bus.Topic{Name: "in", Partitions: 2, CreatedMs: 7}, 1)
+		f := newFileTopic(bus.Topic{Name: "in", Partitions: 2, CreatedMs: 7}, 1)
 		in, out := io.Pipe()
 		go func() {
-			if err := feedAll(f, in); err != nil {
+			if err := fillFrom(f, in); err != nil {
 				t.Error(err)
 			}
 		}()
@@ -169,11 +170,11 @@ func TestFeedHurries(t *testing.T) {
 	})
 }
 
-// TestFeedRefuses: records cannot be read twice, or from the middle of a chunk.
-func TestFeedRefuses(t *testing.T) {
+// TestFileTopicRefuses: records cannot be read twice, or from the middle of a chunk.
+func TestFileTopicRefuses(t *testing.T) {
 	t.Parallel()
-	f := newFeed(bus.Topic{Name: "in", Partitions: 1, CreatedMs: 0}, 1)
-	if err := feedAll(f, strings.NewReader("a\nb\n")); err != nil {
+	f := newFileTopic(bus.Topic{Name: "in", Partitions: 1, CreatedMs: 0}, 1)
+	if err := fillFrom(f, strings.NewReader("a\nb\n")); err != nil {
 		t.Fatal(err)
 	}
 	for _, from := range []log.Offset{1, -1} {
@@ -197,26 +198,26 @@ func TestFeedRefuses(t *testing.T) {
 	f.stop()
 }
 
-func feedAll(f *feed, in io.Reader) error {
+func fillFrom(f *fileTopic, in io.Reader) error {
 	if err := f.open(in, rows, recordfile.Options{}); err != nil {
 		return err
 	}
 	return f.run()
 }
 
-// TestFeedTwoReaders: the records between two readers stay in a temporary file, however many there are, and the second
-// reader gets the same.
-func TestFeedTwoReaders(t *testing.T) {
+// TestFileTopicTwoReaders: the records between two readers stay in a temporary file, however many there are, and the
+// second reader gets the same.
+func TestFileTopicTwoReaders(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFeed(bus.Topic{Name: "in", Partitions: 1}, 2)
+		f := newFileTopic(bus.Topic{Name: "in", Partitions: 1}, 2)
 		const rows = 8 * heldBytes / 200
 		var lines strings.Builder
 		for i := range rows {
 			fmt.Fprintf(&lines, "%0200d\n", i)
 		}
 		go func() {
-			if err := feedAll(f, strings.NewReader(lines.String())); err != nil {
+			if err := fillFrom(f, strings.NewReader(lines.String())); err != nil {
 				t.Error(err)
 			}
 		}()

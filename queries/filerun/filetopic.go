@@ -22,7 +22,7 @@ const (
 	heldBytes = 8 << 20
 )
 
-// feed is a topic whose records are read from a file while the query runs. Record i, from 0, goes
+// fileTopic is a topic whose records are read from a file while the query runs. Record i, from 0, goes
 // to partition i modulo their number.
 //
 // It keeps up to about heldBytes of records that the job has not read yet, and then waits. It
@@ -32,14 +32,14 @@ const (
 // A topic that is joined with itself has a reader for each side. Records are dropped when all readers
 // have read them. Those that only some have read are kept, about heldBytes of them in memory and the
 // others in a temporary file.
-type feed struct {
+type fileTopic struct {
 	topic bus.Topic // all records have the time of its creation as their append time
 
 	in *records // of the file, of run
 
 	mu      sync.Mutex
 	moved   sync.Cond // a chunk has been read, or stopped
-	parts   []fedPartition
+	parts   []filePartition
 	held    int // bytes of the chunks that no reader has read
 	kept    int // bytes in memory of the chunks that only some have read
 	spilled spill
@@ -50,7 +50,7 @@ type feed struct {
 	ended   chan struct{} // closed at the end of run
 }
 
-type fedPartition struct {
+type filePartition struct {
 	filling log.Block // owned by run, or by the holder of mu while reading is true
 	chunks  []chunk   // which some reader has not read
 	readers []log.Offset
@@ -58,9 +58,9 @@ type fedPartition struct {
 	grown   chan struct{} // nil: no reader waits
 }
 
-// newFeed returns a feed for a number of readers, which each read all partitions.
-func newFeed(topic bus.Topic, readers int) *feed {
-	f := &feed{topic: topic, parts: make([]fedPartition, topic.Partitions), ended: make(chan struct{})}
+// newFileTopic returns a fileTopic for a number of readers, which each read all partitions.
+func newFileTopic(topic bus.Topic, readers int) *fileTopic {
+	f := &fileTopic{topic: topic, parts: make([]filePartition, topic.Partitions), ended: make(chan struct{})}
 	for i := range f.parts {
 		f.parts[i].readers = make([]log.Offset, readers)
 	}
@@ -71,12 +71,12 @@ func newFeed(topic bus.Topic, readers int) *feed {
 var errStopped = errors.New("stopped")
 
 // open detects the format of the file.
-func (f *feed) open(in io.Reader, kind recordKind, o recordfile.Options) (err error) {
+func (f *fileTopic) open(in io.Reader, kind recordKind, o recordfile.Options) (err error) {
 	slow := &pausable{in: in}
 	if !isRegular(in) {
 		o.Pauses = slow.pauses
 	}
-	f.in, err = openRecords(&watchedReader{in: slow, feed: f}, kind, o)
+	f.in, err = openRecords(&watchedReader{in: slow, fileTopic: f}, kind, o)
 	return err
 }
 
@@ -93,7 +93,7 @@ func within(ctx context.Context, read func() error) error {
 }
 
 // run reads the file to its end and seals the topic. It returns early after stop.
-func (f *feed) run() (err error) {
+func (f *fileTopic) run() (err error) {
 	defer close(f.ended)
 	for i := 0; err == nil; i = (i + 1) % len(f.parts) {
 		var record []byte
@@ -117,7 +117,7 @@ func (f *feed) run() (err error) {
 }
 
 // publish makes a chunk of the records collected for a partition, and waits for room.
-func (f *feed) publish(i int) error {
+func (f *fileTopic) publish(i int) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.cut(&f.parts[i])
@@ -130,7 +130,7 @@ func (f *feed) publish(i int) error {
 	return nil
 }
 
-func (f *feed) starved() bool {
+func (f *fileTopic) starved() bool {
 	for i := range f.parts {
 		if f.parts[i].starved() {
 			return true
@@ -140,9 +140,9 @@ func (f *feed) starved() bool {
 }
 
 // starved reports whether a reader has read all chunks.
-func (p *fedPartition) starved() bool { return slices.Contains(p.readers, p.next) }
+func (p *filePartition) starved() bool { return slices.Contains(p.readers, p.next) }
 
-func (f *feed) cut(p *fedPartition) {
+func (f *fileTopic) cut(p *filePartition) {
 	if p.filling.Count == 0 {
 		return
 	}
@@ -158,14 +158,14 @@ func (f *feed) cut(p *fedPartition) {
 	p.wake()
 }
 
-func (p *fedPartition) wake() {
+func (p *filePartition) wake() {
 	if p.grown != nil {
 		close(p.grown)
 		p.grown = nil
 	}
 }
 
-func (f *feed) seal() {
+func (f *fileTopic) seal() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.sealed = true
@@ -176,7 +176,7 @@ func (f *feed) seal() {
 }
 
 // stop ends run, except while a Read blocks. Nothing can be read after it.
-func (f *feed) stop() {
+func (f *fileTopic) stop() {
 	f.mu.Lock()
 	f.stopped = true
 	f.spilled.close()
@@ -188,14 +188,14 @@ func (f *feed) stop() {
 	}
 }
 
-func (f *feed) partition(p int32) (*fedPartition, error) {
+func (f *fileTopic) partition(p int32) (*filePartition, error) {
 	if p < 0 || int(p) >= len(f.parts) {
 		return nil, fault.New(fault.NotFound, "unknown_partition", "topic %q has no partition %d", f.topic.Name, p)
 	}
 	return &f.parts[p], nil
 }
 
-func (f *feed) info(p int32) (bus.Partition, error) {
+func (f *fileTopic) info(p int32) (bus.Partition, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	part, err := f.partition(p)
@@ -207,14 +207,14 @@ func (f *feed) info(p int32) (bus.Partition, error) {
 }
 
 // hurry publishes an incomplete chunk if reading the file takes long.
-func (f *feed) hurry(p *fedPartition, needed bool) {
+func (f *fileTopic) hurry(p *filePartition, needed bool) {
 	if f.reading && needed {
 		f.cut(p)
 	}
 }
 
 // read returns the chunk that begins at from to a reader that has read everything before it, and reuses buf.
-func (f *feed) read(p int32, from log.Offset, buf []byte) (log.Frames, error) {
+func (f *fileTopic) read(p int32, from log.Offset, buf []byte) (log.Frames, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	part, err := f.partition(p)
@@ -241,7 +241,7 @@ func (f *feed) read(p int32, from log.Offset, buf []byte) (log.Frames, error) {
 	return frames, nil
 }
 
-func (f *feed) wait(p int32, after log.Offset) (<-chan struct{}, error) {
+func (f *fileTopic) wait(p int32, after log.Offset) (<-chan struct{}, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	part, err := f.partition(p)
@@ -259,10 +259,10 @@ func (f *feed) wait(p int32, after log.Offset) (<-chan struct{}, error) {
 	return grown, nil
 }
 
-// watchedReader sets feed.reading while the file is being read.
+// watchedReader sets fileTopic.reading while the file is being read.
 type watchedReader struct {
-	in   io.Reader
-	feed *feed
+	in        io.Reader
+	fileTopic *fileTopic
 }
 
 func (w *watchedReader) Read(b []byte) (int, error) {
@@ -270,14 +270,14 @@ func (w *watchedReader) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	n, err := w.in.Read(b)
-	w.feed.mu.Lock()
-	defer w.feed.mu.Unlock()
-	w.feed.reading = false
+	w.fileTopic.mu.Lock()
+	defer w.fileTopic.mu.Unlock()
+	w.fileTopic.reading = false
 	return n, err
 }
 
 func (w *watchedReader) enter() error {
-	f := w.feed
+	f := w.fileTopic
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.stopped {
@@ -290,10 +290,10 @@ func (w *watchedReader) enter() error {
 	return nil
 }
 
-// feeds has the topics of a run. It implements engine.SourceTopics.
-type feeds map[string]*feed
+// fileTopics has the topics of a run. It implements engine.SourceTopics.
+type fileTopics map[string]*fileTopic
 
-func (s feeds) of(name string) (*feed, error) {
+func (s fileTopics) of(name string) (*fileTopic, error) {
 	if f := s[name]; f != nil {
 		return f, nil
 	}
@@ -301,7 +301,7 @@ func (s feeds) of(name string) (*feed, error) {
 }
 
 // Topic implements engine.SourceTopics.
-func (s feeds) Topic(name string) (bus.Topic, bool) {
+func (s fileTopics) Topic(name string) (bus.Topic, bool) {
 	if f := s[name]; f != nil {
 		return f.topic, true
 	}
@@ -309,7 +309,7 @@ func (s feeds) Topic(name string) (bus.Topic, bool) {
 }
 
 // Partition implements engine.SourceTopics.
-func (s feeds) Partition(topic string, p int32) (bus.Partition, error) {
+func (s fileTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	f, err := s.of(topic)
 	if err != nil {
 		return bus.Partition{}, err
@@ -318,7 +318,7 @@ func (s feeds) Partition(topic string, p int32) (bus.Partition, error) {
 }
 
 // Read implements engine.SourceTopics.
-func (s feeds) Read(topic string, p int32, from log.Offset, _ int, buf []byte) (log.Frames, error) {
+func (s fileTopics) Read(topic string, p int32, from log.Offset, _ int, buf []byte) (log.Frames, error) {
 	f, err := s.of(topic)
 	if err != nil {
 		return log.Frames{}, err
@@ -327,7 +327,7 @@ func (s feeds) Read(topic string, p int32, from log.Offset, _ int, buf []byte) (
 }
 
 // Wait implements engine.SourceTopics.
-func (s feeds) Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error) {
+func (s fileTopics) Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error) {
 	f, err := s.of(topic)
 	if err != nil {
 		return nil, err
@@ -335,8 +335,8 @@ func (s feeds) Wait(topic string, p int32, after log.Offset) (<-chan struct{}, e
 	return f.wait(p, after)
 }
 
-// start runs the feeds. The first error cancels the context, as its cause. finish stops them.
-func (s feeds) start(ctx context.Context) (running context.Context, finish func()) {
+// start reads the files. The first error cancels the context, as its cause. finish stops them.
+func (s fileTopics) start(ctx context.Context) (running context.Context, finish func()) {
 	running, cancel := context.WithCancelCause(ctx)
 	for name, f := range s {
 		go func() { // finish stops it but does not wait, because it may be blocked in a read of a pipe

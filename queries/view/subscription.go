@@ -21,15 +21,15 @@ type Change struct {
 	Row []byte // on one line; nil for a withdrawal, which may also name a key that has no row
 }
 
-// Feed has the rows of a view and then its changes. It reads the changes from the result log, so between two calls of
-// Next it holds no snapshot, and a slow reader costs nothing but the risk that they are trimmed. It is not safe for
-// concurrent use.
-type Feed struct {
+// Subscription has the rows of a view and then its changes. It reads the changes from the result log, so between two
+// calls of Next it holds no snapshot, and a slow reader costs nothing but the risk that they are trimmed. It is not
+// safe for concurrent use.
+type Subscription struct {
 	views   *Views
 	query   *catalogue.Query
 	window  *int64
 	filter  *filter
-	present *Rows // nil once they have been delivered, and if the feed was resumed
+	present *Rows // nil once they have been delivered, and if the subscription was resumed
 	at      mark
 
 	// shown has the hashes of the keys whose rows pass the filter, so that changes of other rows are left out. It is nil
@@ -42,7 +42,7 @@ type Feed struct {
 	docsChanged, catalogueChanged <-chan struct{}
 }
 
-// maxShown limits Feed.shown to about 1 MiB.
+// maxShown limits Subscription.shown to about 1 MiB.
 const maxShown = 50_000
 
 // mark is the end of an epoch or a round in the results of a version.
@@ -70,10 +70,11 @@ func (v *Views) markOf(q *catalogue.Query, offset log.Offset) mark {
 
 const codeGone = "changes_gone"
 
-// IsGone reports whether an error says that a feed cannot continue, so that a new one has to begin with all rows.
+// IsGone reports whether an error says that a subscription cannot continue, so that a new one has to begin with all
+// rows.
 func IsGone(err error) bool {
-	f := fault.As(err)
-	return f != nil && f.Code == codeGone
+	s := fault.As(err)
+	return s != nil && s.Code == codeGone
 }
 
 func errGone(name, why string) error {
@@ -86,20 +87,20 @@ const (
 	becauseReplaced = "the query has been rebuilt, restarted or restored"
 )
 
-// FollowView returns a feed of the rows that order selects; its Limit and After have to be zero. If offset is not "",
-// the feed continues where Feed.Offset or Rows.Resume was. The caller has to close it.
+// FollowView returns a subscription to the rows that order selects; its Limit and After have to be zero. If offset is
+// not "", the subscription continues where Subscription.Offset or Rows.Resume was. The caller has to close it.
 //
 // Errors are those of ViewInOrder, and OutOfRange "changes_gone".
-func (v *Views) FollowView(ctx context.Context, name string, order Order, offset string) (f *Feed, err error) {
-	f = &Feed{views: v, window: order.WindowStart, seed: maphash.MakeSeed()}
+func (v *Views) FollowView(ctx context.Context, name string, order Order, offset string) (s *Subscription, err error) {
+	s = &Subscription{views: v, window: order.WindowStart, seed: maphash.MakeSeed()}
 	if offset == "" {
-		if f.present, err = v.OpenView(ctx, name, order); err != nil {
+		if s.present, err = v.OpenView(ctx, name, order); err != nil {
 			return nil, err
 		}
-		f.query, f.filter, f.at = f.present.query, f.present.filter, f.present.mark
-		return f, nil
+		s.query, s.filter, s.at = s.present.query, s.present.filter, s.present.mark
+		return s, nil
 	}
-	if f.at, err = parseMark(offset); err != nil {
+	if s.at, err = parseMark(offset); err != nil {
 		return nil, err
 	}
 	// The offset may come from a node that is ahead of this one.
@@ -110,69 +111,69 @@ func (v *Views) FollowView(ctx context.Context, name string, order Order, offset
 	if err != nil {
 		return nil, err
 	}
-	f.query, f.filter, f.unknown = q, want.filter, want.filter != nil
-	return f, f.checkResumed(ctx)
+	s.query, s.filter, s.unknown = q, want.filter, want.filter != nil
+	return s, s.checkResumed(ctx)
 }
 
 // checkResumed returns an error unless the results have everything after the mark.
-func (f *Feed) checkResumed(ctx context.Context) error {
-	q, l := f.query, f.views.logsOf(f.query)
-	if q.ID != f.at.id {
+func (s *Subscription) checkResumed(ctx context.Context) error {
+	q, l := s.query, s.views.logsOf(s.query)
+	if q.ID != s.at.id {
 		return errGone(q.Name, becauseReplaced)
 	}
 	if err := cmp.Or(l.topics.Barrier(ctx, q.Shard), l.load()); err != nil && !hasNoLog(err) {
 		return err
 	}
-	switch now := f.views.markOf(q, f.at.offset); {
-	case f.at.offset < l.results.First:
+	switch now := s.views.markOf(q, s.at.offset); {
+	case s.at.offset < l.results.First:
 		return errGone(q.Name, becauseTrimmed)
-	case f.at.offset > l.results.Next || now.ms != f.at.ms && now.ms != 0 && f.at.ms != 0:
+	case s.at.offset > l.results.Next || now.ms != s.at.ms && now.ms != 0 && s.at.ms != 0:
 		return errGone(q.Name, becauseReplaced)
 	}
 	return nil
 }
 
-// Resumed reports whether the feed lacks the present rows. It may only be called before Next.
-func (f *Feed) Resumed() bool { return f.present == nil }
+// Resumed reports whether the subscription lacks the present rows. It may only be called before Next.
+func (s *Subscription) Resumed() bool { return s.present == nil }
 
 // Warnings is like Rows.Warnings. It may only be called before Next.
-func (f *Feed) Warnings() []string {
-	if f.present != nil {
-		return f.present.Warnings()
+func (s *Subscription) Warnings() []string {
+	if s.present != nil {
+		return s.present.Warnings()
 	}
-	return f.filter.warnings()
+	return s.filter.warnings()
 }
 
-// Offset returns the text with which another feed continues after the last successful call of Next.
-func (f *Feed) Offset() string { return f.at.String() }
+// Offset returns the text with which another subscription continues after the last successful call of Next.
+func (s *Subscription) Offset() string { return s.at.String() }
 
 // Close releases the present rows if they have not been delivered.
-func (f *Feed) Close() {
-	if f.present != nil {
-		_ = f.present.Close() // nothing was read
-		f.present = nil
+func (s *Subscription) Close() {
+	if s.present != nil {
+		_ = s.present.Close() // nothing was read
+		s.present = nil
 	}
 }
 
 // Next calls take with the present rows, and in later calls with the changes since the call before, if there are any.
 // After all of them, the rows are those of the view at one moment. A change is valid during the call. After an error,
-// which may be that of take, the feed cannot continue.
-func (f *Feed) Next(ctx context.Context, take func(Change) error) error {
-	if rows := f.present; rows != nil {
-		f.present = nil
-		return f.deliver(ctx, rows, take)
+// which may be that of take, the subscription cannot continue.
+func (s *Subscription) Next(ctx context.Context, take func(Change) error) error {
+	if rows := s.present; rows != nil {
+		s.present = nil
+		return s.deliver(ctx, rows, take)
 	}
-	config := &f.views.config
-	f.docsChanged, f.catalogueChanged = config.Docs.DocsChanged(f.query.Shard), config.Catalogue.Changed()
-	q, err := config.Catalogue.Readable(f.query.Name)
+	config := &s.views.config
+	s.docsChanged, s.catalogueChanged = config.Docs.DocsChanged(s.query.Shard), config.Catalogue.Changed()
+	q, err := config.Catalogue.Readable(s.query.Name)
 	if err != nil {
 		return err
 	}
-	if q.ID != f.at.id {
+	if q.ID != s.at.id {
 		return errGone(q.Name, becauseReplaced)
 	}
-	f.query = q
-	switch err = f.advance(ctx, take); {
+	s.query = q
+	switch err = s.advance(ctx, take); {
 	case hasNoLog(err):
 		return errGone(q.Name, becauseReplaced)
 	case fault.KindOf(err) == fault.OutOfRange:
@@ -182,12 +183,12 @@ func (f *Feed) Next(ctx context.Context, take func(Change) error) error {
 }
 
 // deliver passes rows to take, finds out which keys are shown, and closes the rows.
-func (f *Feed) deliver(ctx context.Context, rows *Rows, take func(Change) error) (err error) {
-	if f.unknown = false; f.filter != nil {
-		f.shown = map[uint64]struct{}{}
+func (s *Subscription) deliver(ctx context.Context, rows *Rows, take func(Change) error) (err error) {
+	if s.unknown = false; s.filter != nil {
+		s.shown = map[uint64]struct{}{}
 	}
 	for r := range rows.selected(ctx) {
-		if f.show(r.group); take == nil && f.shown == nil {
+		if s.show(r.group); take == nil && s.shown == nil {
 			break
 		}
 		if take != nil {
@@ -200,36 +201,36 @@ func (f *Feed) deliver(ctx context.Context, rows *Rows, take func(Change) error)
 }
 
 // advance passes on the changes up to the end of the last epoch or round.
-func (f *Feed) advance(ctx context.Context, take func(Change) error) error {
-	l := f.views.logsOf(f.query)
+func (s *Subscription) advance(ctx context.Context, take func(Change) error) error {
+	l := s.views.logsOf(s.query)
 	if err := l.load(); hasNoLog(err) {
 		return nil // the job has not begun, or the catalogue is about to change
-	} else if err != nil || l.results.Next <= f.at.offset {
+	} else if err != nil || l.results.Next <= s.at.offset {
 		return err
 	}
-	if !f.unknown && (f.window != nil || !fallsBack(f.query)) {
-		return f.readChanges(ctx, l, l.results.Next, nil, take)
+	if !s.unknown && (s.window != nil || !fallsBack(s.query)) {
+		return s.readChanges(ctx, l, l.results.Next, nil, take)
 	}
-	rows, err := f.views.rows(ctx, f.query, request{window: f.window, filter: f.filter})
+	rows, err := s.views.rows(ctx, s.query, request{window: s.window, filter: s.filter})
 	if err != nil {
 		return err
 	}
-	if err := f.readChanges(ctx, l, rows.Offset, rows, take); err != nil || !f.unknown {
+	if err := s.readChanges(ctx, l, rows.Offset, rows, take); err != nil || !s.unknown {
 		return cmp.Or(err, rows.Close())
 	}
-	return f.deliver(ctx, rows, nil)
+	return s.deliver(ctx, rows, nil)
 }
 
 // readChanges passes on the results up to an offset. If the withdrawal of a row may bring back that of another window,
 // after has to be the view at that offset.
-func (f *Feed) readChanges(
+func (s *Subscription) readChanges(
 	ctx context.Context, l *logs, to log.Offset, after *Rows, take func(Change) error,
 ) (failed error) {
-	if f.at.offset < max(l.results.First, l.copy.Results) { // the positions before are those of the copy
-		return errGone(f.query.Name, becauseTrimmed)
+	if s.at.offset < max(l.results.First, l.copy.Results) { // the positions before are those of the copy
+		return errGone(s.query.Name, becauseTrimmed)
 	}
-	end, err := l.scan(ctx, f.at.offset, to, func(r record) bool {
-		if failed != nil || f.window != nil && r.start != *f.window {
+	end, err := l.scan(ctx, s.at.offset, to, func(r record) bool {
+		if failed != nil || s.window != nil && r.start != *s.window {
 			return failed == nil
 		}
 		row := r.row
@@ -239,10 +240,10 @@ func (f *Feed) readChanges(
 				row = latest.row
 			}
 		}
-		if row != nil && f.filter.holds(row) {
-			f.show(r.group)
+		if row != nil && s.filter.holds(row) {
+			s.show(r.group)
 			failed = take(r.change(row))
-		} else if f.hide(r.group) {
+		} else if s.hide(r.group) {
 			failed = take(r.change(nil))
 		}
 		return failed == nil
@@ -250,39 +251,39 @@ func (f *Feed) readChanges(
 	if err = cmp.Or(failed, err); err == nil && end < to {
 		err = errBehind(to - end)
 	}
-	if err == nil && to > f.at.offset {
-		f.at = f.views.markOf(f.query, to)
+	if err == nil && to > s.at.offset {
+		s.at = s.views.markOf(s.query, to)
 	}
 	return err
 }
 
-func (f *Feed) show(group []byte) {
-	if f.shown == nil {
+func (s *Subscription) show(group []byte) {
+	if s.shown == nil {
 		return
 	}
-	if f.shown[maphash.Bytes(f.seed, group)] = struct{}{}; len(f.shown) > maxShown {
-		f.shown = nil
+	if s.shown[maphash.Bytes(s.seed, group)] = struct{}{}; len(s.shown) > maxShown {
+		s.shown = nil
 	}
 }
 
 // hide reports whether the reader may have a row of the group.
-func (f *Feed) hide(group []byte) bool {
-	hash := maphash.Bytes(f.seed, group)
-	_, shown := f.shown[hash]
-	delete(f.shown, hash)
-	return shown || f.shown == nil
+func (s *Subscription) hide(group []byte) bool {
+	hash := maphash.Bytes(s.seed, group)
+	_, shown := s.shown[hash]
+	delete(s.shown, hash)
+	return shown || s.shown == nil
 }
 
 // Changed returns a channel that is closed when Next may have something to do, or when ctx ends.
-func (f *Feed) Changed(ctx context.Context) <-chan struct{} {
+func (s *Subscription) Changed(ctx context.Context) <-chan struct{} {
 	changed := make(chan struct{})
-	if f.docsChanged == nil {
+	if s.docsChanged == nil {
 		close(changed)
 		return changed
 	}
 	// New results are needed, and a checkpoint that covers them. That of a round may come long after the results.
-	events, catalogue := []<-chan struct{}{f.docsChanged}, f.catalogueChanged
-	if grown, err := f.views.config.Topics.Wait(output.Results.Topic(f.at.id), 0, f.at.offset); err == nil {
+	events, catalogue := []<-chan struct{}{s.docsChanged}, s.catalogueChanged
+	if grown, err := s.views.config.Topics.Wait(output.Results.Topic(s.at.id), 0, s.at.offset); err == nil {
 		events = append(events, grown)
 	}
 	go func() { // ends with ctx at the latest
