@@ -104,7 +104,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 		return err
 	}
 	e.Spec, e.Resumes, e.Zones, e.Columns = text, e.Resumes+1, next.Zones(), next.Order()
-	if e.Reads, e.Tables = next.Reads(), next.SourceTables(); e.StateNumbers == nil {
+	if e.Reads, e.Tables = next.Reads(), next.SourceTables(); e.StateNumbers == nil && e.StatefulNodes == nil {
 		e.StateNumbers, err = old.StateNumbers()
 	}
 	return err

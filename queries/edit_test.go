@@ -301,3 +301,32 @@ func TestEditText(t *testing.T) {
 		m.stop()
 	})
 }
+
+// TestStatefulNodesAreStored: each version with new state lists its operators, and an edit keeps their numbers.
+func TestStatefulNodesAreStored(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := startManager(t, querytest.Bus(t, nil), "one")
+		defer m.stop()
+		number := func(err error) int {
+			t.Helper()
+			q, failure := m.catalogue.Find("q")
+			if err != nil || failure != nil || len(newest(q).StatefulNodes) != 1 || newest(q).StateNumbers != nil {
+				t.Fatalf("entry %+v, errors %v, %v", q, err, failure)
+			}
+			return newest(q).StatefulNodes[0].Number
+		}
+		m.create(liveSpec)
+		first := number(nil)
+		filtered := strings.Replace(liveSpec, `"group_by"`, `"filter":"v != 9","group_by"`, 1)
+		if _, err := m.edit(filtered); number(err) != first {
+			t.Error("the edit has changed the number")
+		}
+		if number(m.Restart(t.Context(), "q")) != first+1 {
+			t.Error("the restart has not numbered the operators again")
+		}
+		if _, _, _, err := m.Rebuild(t.Context(), []byte(liveSpec)); number(err) != first {
+			t.Error("the rebuild has not numbered the operators again")
+		}
+	})
+}

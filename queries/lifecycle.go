@@ -93,22 +93,23 @@ func (m *Manager) Restart(ctx context.Context, name string) error {
 	})
 }
 
-// pinAgain gives the next version with the spec of q the current writers, tables, formats and time zones. The last two
-// are nil if the query no longer compiles; its job reports that.
+// pinAgain gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
+// nodes. The last three are nil if the query no longer compiles; its job reports that.
 func (m *Manager) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) (err error) {
 	if next.Reads, err = m.currentWriters(ctx, q); err != nil {
 		return err
 	}
 	names := m.config.names(ctx, nil, q.SchemasOf)
 	names.Existing, names.Dialect, names.Keys, names.Others = true, q.Dialect(), q.KeyRule(), next.Reads
-	next.Formats, next.Zones = nil, nil
+	names.KeepsFilters, names.Beside03 = !next.PushesFilters, next.Beside03
+	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
 	if parsed, _ := names.Parse(q.Spec); parsed != nil {
 		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
 	}
 	plan, _, problems := names.Compile(ctx, q.Spec)
 	switch refusal := problems.Fault(); {
 	case refusal == nil:
-		next.Zones, next.Tables = plan.Zones(), plan.SourceTables()
+		next.Zones, next.Tables, next.StatefulNodes = plan.Zones(), plan.SourceTables(), plan.StatefulNodes()
 		next.Formats, err = plan.Pins(ctx)
 	case refusal.Kind == fault.Unavailable || refusal.Kind == fault.Timeout:
 		return refusal

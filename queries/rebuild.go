@@ -70,7 +70,7 @@ func (m *Manager) Rebuild(
 			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
-				Beside03: beside03, ExactKeys: next.ExactKeys}
+				Beside03: beside03, ExactKeys: next.ExactKeys, StatefulNodes: statefulNodes(next, beside03)}
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
 			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err

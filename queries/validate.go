@@ -86,3 +86,12 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 func (m *Manager) beside03(ctx context.Context) bool {
 	return m.config.Upgraded != nil && !m.config.Upgraded(ctx)
 }
+
+// statefulNodes returns the list that a new version stores. With beside03 it has none, because the version then gets
+// other columns and filters than its first plan has.
+func statefulNodes(p *plan.Plan, beside03 bool) []plan.StatefulNode {
+	if beside03 {
+		return nil
+	}
+	return p.StatefulNodes()
+}

@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
+	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
@@ -49,7 +50,11 @@ type Version struct {
 	// order than those of Spec.
 	Text  string `json:"text,omitempty"`
 	Shard uint64 `json:"shard"` // of its logs and checkpoint
-	// StateNumbers is passed on as engine.Config.StateNumbers. It is nil before the first edit.
+	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. It is only written
+	// together with ExactKeys.
+	StatefulNodes []plan.StatefulNode `json:"stateful_nodes,omitempty"`
+	// StateNumbers is passed on as engine.Config.StateNumbers. It is set by the first edit of a version without
+	// StatefulNodes.
 	StateNumbers []int `json:"state_numbers,omitempty"`
 	// Columns is the result of Plan.Order for the spec after an edit.
 	Columns []string `json:"columns,omitempty"`

@@ -156,6 +156,7 @@ func (c *Catalogue) compile(ctx context.Context, q *Query, names plan.Names) (*p
 	names.Topics, names.Formats, names.Pins, names.SchemasOf = c.topics, c.formats, q.Formats, q.SchemasOf
 	names.Columns, names.Existing, names.StrictSessions, names.Dialect = q.Columns, true, q.Sessions == 0, q.Dialect()
 	names.PresentRows, names.KeepsFilters, names.Beside03, names.Keys = c, !q.PushesFilters, q.Beside03, q.KeyRule()
+	names.StatefulNodes = q.StatefulNodes
 	p, _, problems := names.CompileSpec(ctx, q.Parsed)
 	if len(problems) > 0 {
 		return nil, problems.Fault()

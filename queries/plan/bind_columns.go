@@ -89,29 +89,35 @@ func (b *bound) settle() {
 
 // stored returns the names of the columns that a join stores, or of those of the rows that other steps store.
 func (b *bound) stored() (names []string) {
-	switch {
-	case b.join != nil:
-		for i := range b.join.columns {
-			names = append(names, pathText(b.join.columns[i].path))
-		}
-	case b.storesRows:
-		names = b.rowColumns()
+	if b.join != nil || b.storesRows {
+		names = b.ungroupedColumns()
 	}
 	return names
+}
+
+// ungroupedColumns returns the names of the columns of the rows before they are grouped.
+func (b *bound) ungroupedColumns() []string {
+	if b.join != nil {
+		return b.join.names()
+	}
+	return b.rowColumns()
 }
 
 // rowColumns returns names for all columns of the rows of a query with a single source. Each name includes the kind of
 // the column, because the kinds have fixed places: the decoder fills the first columns, and operators the last.
 func (b *bound) rowColumns() []string {
-	s := &b.sources[0]
-	var names []string
+	return append(b.sources[0].decodedColumns(), b.sources[0].added.names...)
+}
+
+// decodedColumns returns the first of the names in rowColumns: those of the columns that the decoder fills.
+func (s *source) decodedColumns() (names []string) {
 	for _, path := range s.paths {
 		names = append(names, path.String())
 	}
 	for _, m := range s.meta {
 		names = append(names, "meta "+expr.MetaText(m))
 	}
-	return append(names, s.added.names...)
+	return names
 }
 
 // arrange puts the stored columns in the given order, so that the query can use rows that it has stored with another

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,7 +10,6 @@ import (
 	"leat/operators/joins"
 	"leat/operators/tables"
 	"leat/queries/relation"
-	"leat/queries/spec"
 )
 
 // building is a graph to which steps add their operators.
@@ -53,6 +51,8 @@ type Pipeline struct {
 	Gathers int
 	// Origins says where the steps of the graph belong, by their names.
 	Origins map[string]Origin
+
+	stateful []StatefulNode
 }
 
 // Origin describes the stage of a step, for its dead letters and late rows.
@@ -90,6 +90,9 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 	if p.HasStages() { // there may be more nodes than numbers
 		b.Graph.NumberConsecutively()
 	}
+	if err := numberState(b.Graph, b.stateful, p.stored); err != nil {
+		return Pipeline{}, errOtherState(p.Name, err)
+	}
 	return b.Pipeline, nil
 }
 
@@ -104,6 +107,7 @@ func (b *building) addStage(s *stage) error {
 		if err := step.build(b); err != nil {
 			return err
 		}
+		b.noteState(step)
 		for _, n := range nodes[1:] { // it has no operator of its own
 			b.Graph.LeaveBy(b.last, n.ID)
 		}
@@ -141,36 +145,4 @@ func (b *building) firstLane(source int) (lane int) {
 		lane += before.Count
 	}
 	return lane
-}
-
-// maxStateful is the maximum number of operators with state. Each has a number of one byte in the logs of the state.
-const maxStateful = 250
-
-// checkSize returns a problem if the query has too many operators with state.
-func (p *Plan) checkSize() spec.Problems {
-	if !p.HasStages() {
-		return nil
-	}
-	numbers, _ := p.StateNumbers() // a plan that cannot be built fails when it runs
-	if len(numbers) <= maxStateful {
-		return nil
-	}
-	q := p.last().bound.Spec
-	r := q.Reporter()
-	r.Invalid(cmp.Or(q.At.Member("with"), q.At), `the query has %d tables, joins and other steps with state, more than `+
-		`%d: make some stages a query of their own, and read that with {"query": NAME}`, len(numbers), maxStateful)
-	return r.Problems()
-}
-
-// StateNumbers returns the numbers that the operators with state have in the state log.
-func (p *Plan) StateNumbers() ([]int, error) {
-	partitions := make([]Partitions, len(p.Sources))
-	for i := range partitions {
-		partitions[i] = Partitions{Count: 1, Began: 1}
-	}
-	built, err := p.Build(partitions, nil)
-	if err != nil {
-		return nil, err
-	}
-	return built.Graph.StateNumbers(), nil
 }

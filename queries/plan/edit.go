@@ -3,7 +3,6 @@ package plan
 import (
 	"slices"
 
-	"leat/codecs"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -13,7 +12,8 @@ import (
 // query of one stage may.
 func Incompatible(old, next *Plan) (pointers []string) {
 	alike := slices.EqualFunc(old.stages, next.stages, func(a, b *stage) bool {
-		return a.bound.Spec.Name == b.bound.Spec.Name && a.bound.Spec.Implicit == b.bound.Spec.Implicit
+		return a.bound.Spec.Name == b.bound.Spec.Name && a.bound.Spec.Implicit == b.bound.Spec.Implicit &&
+			slices.EqualFunc(a.Sources, b.Sources, convertAlike)
 	})
 	var changed []string
 	for _, after := range next.stages {
@@ -38,8 +38,8 @@ func Incompatible(old, next *Plan) (pointers []string) {
 			}
 		}
 	}
-	if pointers != nil || !old.HasStages() && !next.HasStages() ||
-		alike && slices.EqualFunc(old.stages, next.stages, storeAlike) {
+	// A stage that has not changed may store other columns, because it passes on only what later stages use.
+	if pointers != nil || (alike || !old.HasStages() && !next.HasStages()) && next.storesAlike(old) {
 		return pointers
 	}
 	if changed == nil { // a topic that stages have shared is now read in different ways, or the other way round
@@ -67,29 +67,6 @@ func keepsState(member string, old, next *stage) bool {
 
 // sameColumns reports whether the rows in the state have the columns that the next plan needs.
 func sameColumns(old, next *stage) bool { return slices.Equal(old.bound.stored(), next.bound.stored()) }
-
-// storeAlike reports whether the operators of two stages store rows with the same columns. A stage that has not changed
-// may store other ones, because it passes on only what later stages use.
-func storeAlike(old, next *stage) bool {
-	for i := range old.Sources {
-		in := &old.bound.Spec.inputs[i]
-		if i >= len(next.Sources) || !convertAlike(old.Sources[i], next.Sources[i]) {
-			return false
-		}
-		stores := in.rows.OverTables() || in.read.Merges()
-		if stores && !slices.EqualFunc(old.Sources[i].Paths, next.Sources[i].Paths, codecs.Path.Equal) {
-			return false
-		}
-		// Which part of a filter is tested before a join depends on the types that earlier stages give their members.
-		if in.rows.OverTables() && in.from != nil && !slices.Equal(old.steps[i].text(old), next.steps[i].text(next)) {
-			return false
-		}
-	}
-	if !old.isLast() && old.Changes && !slices.Equal(old.bound.output.names(), next.bound.output.names()) {
-		return false
-	}
-	return sameColumns(old, next)
-}
 
 // hasSchema reports whether the schema of a sink may be derived from the output rows.
 func (s *stage) hasSchema() bool {

@@ -39,6 +39,9 @@ type Names struct {
 	Zones codecs.ZoneRules
 	// Columns is the result of Plan.Columns or Plan.Order for an earlier spec of the query, whose state it has.
 	Columns []string
+	// StatefulNodes is the result of Plan.StatefulNodes from the creation of the query. The operators get these numbers,
+	// and Plan.Build fails if they would store other rows. With nil, they are numbered by their places in the graph.
+	StatefulNodes []StatefulNode
 	// SchemasOf limits the schemas of all formats: see codecs.FormatSpec.
 	SchemasOf []string
 	// Sinks checks the targets of new queries; nil: they are not checked.

@@ -39,6 +39,7 @@ type Plan struct {
 	ExactKeys bool
 
 	stages  []*stage           // each after those that it reads
+	stored  []StatefulNode     // see Names.StatefulNodes
 	follows []string           // the sources whose cuts it follows, also through other queries
 	figures map[string]Figures // by the ids of the nodes, see Live; nil = none
 }
@@ -139,6 +140,7 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 	if problems := p.checkSize(); problems != nil {
 		return nil, nil, problems
 	}
+	p.stored = n.StatefulNodes
 	warnings := slices.Clone(p.Notices)
 	if p.ExactKeys = n.Keys != Keys04; !p.ExactKeys {
 		warnings = append(warnings, KeyWarnings(q)...)

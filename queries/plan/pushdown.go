@@ -15,8 +15,9 @@ import (
 // A row is dropped early only if the filter would drop all of its joined rows, and nothing could fail for them before
 // that. So results and dead letters stay the same.
 //
-// The state of a join lacks the dropped rows. A stored query must therefore always get the same pushed conjuncts: a
-// change of these rules, or of expr.Expr.ValueCanFail, needs a new Dialect.
+// The state of a join lacks the dropped rows. A stored query must therefore always get the same pushed conjuncts. New
+// queries record them, see StatefulNode.Filters. For those of release 0.4, these rules and expr.Expr.ValueCanFail have
+// to stay as they are.
 
 // pushedFilter is the step of a source that tests conjuncts of the filter after the joins.
 type pushedFilter struct {
@@ -29,6 +30,18 @@ func (p *Plan) PushesFilters() bool {
 	isPushed := func(s step) bool { _, is := s.(*pushedFilter); return is }
 	hasPushed := func(from source) bool { return slices.ContainsFunc(from.steps, isPushed) }
 	return slices.ContainsFunc(p.stages, func(s *stage) bool { return slices.ContainsFunc(s.bound.sources, hasPushed) })
+}
+
+// pushedBelow returns the conditions of the pushed filters in the sources that a join reads.
+func (b *bound) pushedBelow(j *joinStep) (texts []string) {
+	for i := range j.number + 2 {
+		for _, s := range b.sources[i].steps {
+			if f, is := s.(*pushedFilter); is {
+				texts = append(texts, f.condition.String())
+			}
+		}
+	}
+	return texts
 }
 
 // pushFilter adds a pushedFilter to each source that can have one. It is called before the columns are settled.

@@ -88,14 +88,16 @@ func (r *stageRows) pass(column int) int {
 
 // names returns a name for each output column, which stays the same as long as the column means the same.
 func (r *stageRows) names() (names []string) {
+	b, before := r.stage.bound, groupedNames(r.stage.spec)
+	if !r.grouped {
+		before = b.ungroupedColumns()
+	}
 	for _, column := range r.columns {
-		name := strconv.Itoa(column)
-		for _, d := range r.computed {
-			if d.column == column {
-				name = d.name
-			}
+		if i := slices.IndexFunc(r.computed, func(d derived) bool { return d.column == column }); i >= 0 {
+			names = append(names, r.computed[i].name)
+		} else {
+			names = append(names, before[column])
 		}
-		names = append(names, name)
 	}
 	return names
 }

@@ -157,13 +157,15 @@ func (r *rankedRows) build(b *building) error {
 		op, endless = r.buildWindows(b), false
 	case q.Rows.RanksStream():
 		if q.Top.TTLMs > 0 && b.behind > 0 {
-			b.add("top", "in the order of event times", stages.NewMerge(r.columnNames()[:r.added[0]]))
+			b.add("top", "in the order of event times", stages.NewMerge(r.ungroupedColumns()[:r.added[0]]))
 		}
-		op = top.NewStream(top.StreamConfig{Config: t.Config, Identity: r.added, TTLMs: q.Top.TTLMs, Names: r.columnNames()})
+		op = top.NewStream(top.StreamConfig{
+			Config: t.Config, Identity: r.added, TTLMs: q.Top.TTLMs, Names: r.ungroupedColumns(),
+		})
 	case q.Rows.IsTable():
 		rows := top.Rows{Identity: b.stage.identityColumns()}
 		if w := q.Window; w == nil {
-			rows.Names = r.columnNames()
+			rows.Names = r.ungroupedColumns()
 		} else {
 			rows.Sessions, rows.Windowed = w.SessionMs > 0, !isSession(w)
 		}
@@ -179,7 +181,7 @@ func (r *rankedRows) build(b *building) error {
 
 // buildWindows assigns the rows of a stream to windows, and returns the operator that ranks them.
 func (r *rankedRows) buildWindows(b *building) *top.Windows {
-	c := top.WindowsConfig{Config: b.stage.Top.Config, Start: r.added[0], End: r.added[1], Names: r.columnNames()}
+	c := top.WindowsConfig{Config: b.stage.Top.Config, Start: r.added[0], End: r.added[1], Names: r.ungroupedColumns()}
 	c.SizeMs, c.EveryMs = lengths(r.Spec.Top.Window)
 	c.Calendar = b.assignWindows(r.Spec.Top.Window)
 	readsBounds := func(e *expr.Expr) bool {
@@ -194,12 +196,28 @@ func (r *rankedRows) buildWindows(b *building) *top.Windows {
 	return top.NewWindows(c)
 }
 
-// columnNames returns the names of the columns of rows that are not grouped, for dead letters.
-func (r *rankedRows) columnNames() []string {
-	if r.join != nil {
-		return r.stored()
+// usedColumns is like ungroupedColumns for the first rows of a stream, which are a stage. It has no names for the columns
+// that only earlier steps read, so that an edit may change these.
+func (r *rankedRows) usedColumns() (names []string) {
+	used, exprs := slices.Concat(r.added, r.output.columns), slices.Concat(r.by, r.per)
+	for _, d := range r.output.computed {
+		used, exprs = slices.DeleteFunc(used, func(column int) bool { return column == d.column }), append(exprs, d.value)
+		for _, m := range d.members {
+			exprs = append(exprs, m.Expr)
+		}
 	}
-	return r.rowColumns()
+	for _, e := range exprs {
+		if e != nil {
+			used = append(used, e.Columns()...)
+		}
+	}
+	for column, name := range r.ungroupedColumns()[:slices.Max(append(used, -1))+1] {
+		if !slices.Contains(used, column) {
+			name = "(unused)"
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 // identityColumns returns the columns that tell apart the rows of a stage with changes, before "select".

@@ -94,7 +94,7 @@ func (p *Plan) ReadsAlike(old *Plan) bool {
 	if numbers, err := old.StateNumbers(); err == nil && len(numbers) == 0 && !p.Changes {
 		return true
 	}
-	return slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
+	return p.storesAlike(old) && slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
 		return a.Table == b.Table && slices.Equal(a.pathTexts(), b.pathTexts()) && slices.Equal(a.Meta, b.Meta) &&
 			(a.Writer == nil || a.Writer.Partitioned == b.Writer.Partitioned && a.Writer.WindowMs == b.Writer.WindowMs)
 	})

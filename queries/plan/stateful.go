@@ -1,0 +1,142 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"leat/dataflow"
+	"leat/internal/fault"
+	"leat/queries/spec"
+)
+
+// A new query stores the list of its operators with state. Each later plan of the query finds the state of an operator
+// by its ID, wherever the operator is in the graph. So a release may add, remove and move operators without state. If
+// it changes the rows that an operator stores, the list shows what the state has.
+
+// StatefulNode describes an operator with state. The catalogue stores it. The consolidation of results is not listed,
+// because it has a fixed number, see netNumber.
+type StatefulNode struct {
+	// ID is that of its step. The further operators of a step have "#2", "#3" and so on after it.
+	ID     string `json:"id"`
+	Number int    `json:"number"` // in the logs of the state
+	// Columns are the names of the columns of the rows that it gets, as far as its state depends on them.
+	Columns []string `json:"columns,omitempty"`
+	// Filters are the conditions that have been pushed below a join. Its state lacks the rows that fail them.
+	Filters []string `json:"filters,omitempty"`
+}
+
+// fits reports whether an operator can continue with the state of another one.
+func (n StatefulNode) fits(other StatefulNode) bool {
+	return n.ID == other.ID && slices.Equal(n.Columns, other.Columns) && slices.Equal(n.Filters, other.Filters)
+}
+
+// statefulNode describes the operators with state that a step may have, except for their numbers.
+func (s *stage) statefulNode(of step) StatefulNode {
+	b, n := s.bound, StatefulNode{ID: s.nodesOf(of)[0].ID}
+	switch of := of.(type) {
+	case *sourceStep:
+		n.Columns = of.decodedColumns()
+	case *joinStep:
+		n.Columns, n.Filters = b.stored(), b.pushedBelow(of)
+	case *groupedRows:
+		n.Columns = groupedNames(b.Spec)
+	case *stageOutput:
+		n.ID, n.Columns = s.id(stepRows), of.stageRows.names()
+	case *rankedRows:
+		if n.Columns = b.ungroupedColumns(); b.Spec.Rows.Grouped {
+			n.Columns = groupedNames(b.Spec)
+		} else if b.Spec.Rows.RanksStream() && b.stored() == nil {
+			n.Columns = of.usedColumns()
+		}
+	default:
+		n.Columns = b.ungroupedColumns()
+	}
+	return n
+}
+
+// noteState lists the operators with state that the last step has added to the graph.
+func (b *building) noteState(of step) {
+	added := len(b.Graph.StateNumbers()) - len(b.stateful)
+	for i := range added {
+		n := b.stage.statefulNode(of)
+		if i > 0 {
+			n.ID += fmt.Sprint("#", i+1)
+		}
+		b.stateful = append(b.stateful, n)
+	}
+}
+
+// numberState gives the operators with state their numbers: those in the stored list, if the query has one.
+func numberState(g *dataflow.Graph, nodes, stored []StatefulNode) error {
+	numbers := g.StateNumbers()
+	if stored != nil && len(stored) != len(nodes) {
+		return fmt.Errorf("it has the state of %d operators, and the plan has %d", len(stored), len(nodes))
+	}
+	for i := range nodes {
+		if at := slices.IndexFunc(stored, nodes[i].fits); at >= 0 {
+			numbers[i] = stored[at].Number
+		} else if stored != nil {
+			return fmt.Errorf("it has no state for step %q with the columns %q", nodes[i].ID, nodes[i].Columns)
+		}
+		nodes[i].Number = numbers[i]
+	}
+	return g.NumberState(numbers)
+}
+
+// errOtherState returns the error for a query whose stored list does not fit its plan.
+func errOtherState(query string, cause error) error {
+	return fault.New(fault.Conflict, "state_incompatible",
+		`query %q cannot continue, because %w: "leat query restart %[1]s" computes its state again`, query, cause)
+}
+
+// statefulNodes returns the operators with state, in the order of the graph.
+func (p *Plan) statefulNodes() ([]StatefulNode, error) {
+	built, err := p.Build(slices.Repeat([]Partitions{{Count: 1, Began: 1}}, len(p.Sources)), nil)
+	return built.stateful, err
+}
+
+// StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes. It is nil with Keys04,
+// because a node of release 0.4 may then run the version, and would number its operators by their places.
+func (p *Plan) StatefulNodes() []StatefulNode {
+	if !p.ExactKeys {
+		return nil
+	}
+	nodes, _ := p.statefulNodes() // a plan that cannot be built fails when it runs
+	return nodes
+}
+
+// StateNumbers returns the numbers that the operators with state have in the state log.
+func (p *Plan) StateNumbers() (numbers []int, _ error) {
+	nodes, err := p.statefulNodes()
+	for _, n := range nodes {
+		numbers = append(numbers, n.Number)
+	}
+	return numbers, err
+}
+
+// storesAlike reports whether the operators of a plan can continue with the state of those of an old one.
+func (p *Plan) storesAlike(old *Plan) bool {
+	before, errBefore := old.statefulNodes()
+	after, errAfter := p.statefulNodes()
+	return errBefore == nil && errAfter == nil && slices.EqualFunc(after, before, StatefulNode.fits)
+}
+
+// maxStateful is the maximum number of operators with state. Each has a number of one byte in the logs of the state.
+const maxStateful = 250
+
+// checkSize returns a problem if the query has too many operators with state.
+func (p *Plan) checkSize() spec.Problems {
+	if !p.HasStages() {
+		return nil
+	}
+	nodes, _ := p.statefulNodes() // a plan that cannot be built fails when it runs
+	if len(nodes) <= maxStateful {
+		return nil
+	}
+	q := p.last().bound.Spec
+	r := q.Reporter()
+	r.Invalid(cmp.Or(q.At.Member("with"), q.At), `the query has %d tables, joins and other steps with state, more than `+
+		`%d: make some stages a query of their own, and read that with {"query": NAME}`, len(nodes), maxStateful)
+	return r.Problems()
+}
