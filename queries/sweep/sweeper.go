@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -30,11 +29,7 @@ type Sweeper struct {
 	// Settled reports whether the job has emitted all rows that follow from the records it had read by an epoch.
 	Settled func(epoch uint64) bool
 
-	// The state of CaughtUp. The fields are set in this order.
-	ends   [][]log.Offset // the ends of the partitions of each source at the first call
-	readAt time.Time      // when the job was found to have read up to ends
-	epoch  *uint64        // the epoch by which it had done so and had waited for idle partitions
-	end    *log.Offset    // the end of the result log after all rows of that epoch were emitted
+	readiness readiness // the state of CaughtUp
 }
 
 // query returns the query as it is now. It fails if s.Query is no longer its current version.
@@ -82,35 +77,13 @@ func (s *Sweeper) Unreachable() error {
 	return nil
 }
 
-// CaughtUp implements sink.Sweeper. The job has caught up when it has read what the sources had at the first call, and
-// has emitted all that follows from it. After an error the answer is no, and the sink asks again later.
+// CaughtUp implements sink.Sweeper, see readiness. After an error the answer is no, and the sink asks again later.
 func (s *Sweeper) CaughtUp(ctx context.Context) (end log.Offset, ok bool) {
 	q, err := s.query()
 	if err != nil || s.Unreachable() != nil {
 		return 0, false
 	}
-	if s.end != nil {
-		return *s.end, true
-	}
-	saved, _, err := engine.LoadCheckpoint(s.Docs, q.Shard, q.ID)
-	if s.failed(err) {
-		return 0, false
-	}
-	if s.epoch == nil && (saved.Completed || s.hasRead(ctx, q, &saved) && !s.awaitsMarkers(q, &saved)) {
-		s.epoch = &saved.Epoch
-	}
-	if s.epoch == nil || !saved.Completed && !s.Settled(*s.epoch) {
-		return 0, false
-	}
-	if s.failed(s.Topics.Barrier(ctx, q.Shard)) {
-		return 0, false
-	}
-	results, err := s.Topics.Partition(output.Results.Topic(q.ID), 0)
-	if s.failed(err) {
-		return 0, false
-	}
-	s.end = &results.Next
-	return *s.end, true
+	return s.readiness.check(ctx, currentRun{s, q}, s.Clock.Now())
 }
 
 // failed reports whether err is an error, and logs it. The level is low, because the job runs into the same errors and
@@ -120,96 +93,6 @@ func (s *Sweeper) failed(err error) bool {
 		s.Logger.Debug("queries: a sweep is delayed", "query", s.Query.Name, "err", err)
 	}
 	return err != nil
-}
-
-// hasRead reports whether the job has read the sources up to s.ends.
-func (s *Sweeper) hasRead(ctx context.Context, q *catalogue.Query, saved *engine.Checkpoint) bool {
-	if s.ends == nil && len(saved.Sources) > 0 {
-		s.ends = s.endsOfSources(ctx, q, saved.Whole != nil)
-	}
-	if s.ends == nil || len(saved.Sources) < len(s.ends) {
-		return false
-	}
-	for i, ends := range s.ends {
-		read := saved.Sources[i].Partitions
-		for p, end := range ends {
-			if p >= len(read) || read[p].Again != nil || read[p].Offset < end && !read[p].Finished() {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-// endsOfSources returns the ends of the partitions of each source; nil if one of them is not known. For a query with
-// rounds, a table of a database ends at the cut: the job does not read further, and has no rows before there is one.
-func (s *Sweeper) endsOfSources(ctx context.Context, q *catalogue.Query, rounds bool) (ends [][]log.Offset) {
-	for i, source := range q.Parsed.Topics() {
-		name := source.Topic
-		topic, ok := s.Topics.Topic(name)
-		if !ok || s.failed(s.Topics.Barrier(ctx, q.Shard, name)) {
-			return nil
-		}
-		ends = append(ends, nil)
-		for p := range topic.Partitions {
-			one, err := s.Topics.Partition(name, p)
-			if s.failed(err) {
-				return nil
-			}
-			if rounds && topic.Owned && source.Table != nil {
-				if one.Next, ok = s.endOfCut(&topic, one.Shard); !ok {
-					return nil
-				}
-			}
-			ends[i] = append(ends[i], one.Next)
-		}
-	}
-	return ends
-}
-
-// endOfCut returns the offset of a topic in the cut of the source that owns it. ok is false while it is not in the cut.
-func (s *Sweeper) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok bool) {
-	doc, err := s.Docs.Doc(shard, bus.CutKey(topic.Source()))
-	if s.failed(err) || doc.Version == 0 {
-		return 0, false
-	}
-	cut, err := bus.DecodeDoc[bus.Cut](doc)
-	at := cut.Topics[topic.ID]
-	return at.End, !s.failed(err) && at.Whole && len(at.PendingColumns) == 0
-}
-
-// writerPatience is the time within which a job gets the idle markers of a topic that another query writes.
-const writerPatience = 10 * time.Second
-
-// awaitsMarkers reports whether the job may be about to close windows that an earlier version has closed, because a
-// partition has not got its idle marker yet. Their rows would be deleted and then written again.
-func (s *Sweeper) awaitsMarkers(q *catalogue.Query, saved *engine.Checkpoint) bool {
-	p := q.Parsed
-	if p.Stages == nil && (p.Rows.OverTables() || p.Rows.IsTable() && p.Join == nil && saved.Rows.Waiting == 0) {
-		return false // no row waits for them
-	}
-	if s.readAt.IsZero() {
-		s.readAt = s.Clock.Now()
-	}
-	var patience time.Duration
-	list, _ := s.Catalogue.All() // a query that cannot be read writes nothing
-	for _, source := range q.Parsed.Topics() {
-		writes := func(other *catalogue.Query) bool {
-			return slices.ContainsFunc(other.Sinks, func(to sink.Sink) bool { return to.Topic == source.Topic })
-		}
-		if source.IdleTimeout > 0 {
-			patience = max(patience, time.Duration(source.IdleTimeout)*time.Millisecond+time.Second)
-		} else if source.Writer != nil || slices.ContainsFunc(list, writes) {
-			patience = max(patience, writerPatience)
-		}
-	}
-	if s.Clock.Now().Sub(s.readAt) >= patience {
-		return false
-	}
-	return slices.ContainsFunc(q.Unswept(), func(v *catalogue.Query) bool {
-		before, _, err := engine.LoadCheckpoint(s.Docs, v.Shard, v.ID)
-		return s.failed(err) || before.ClosedBefore(0) > saved.ClosedBefore(0)
-	})
 }
 
 // Versions implements sink.Sweeper.

@@ -1,0 +1,106 @@
+package sweep
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/sink"
+)
+
+// currentRun implements run with the catalogue, the logs and the documents.
+type currentRun struct {
+	*Sweeper
+	q *catalogue.Query // as it is now
+}
+
+// checkpoint implements run.
+func (r currentRun) checkpoint() (saved engine.Checkpoint, ok bool) {
+	saved, _, err := engine.LoadCheckpoint(r.Docs, r.q.Shard, r.q.ID)
+	return saved, !r.failed(err)
+}
+
+// sourceEnds implements run. For a query with rounds, a table of a database ends at the cut: the job does not read
+// further, and has no rows before there is one.
+func (r currentRun) sourceEnds(ctx context.Context, rounds bool) (ends [][]log.Offset) {
+	for i, source := range r.q.Parsed.Topics() {
+		name := source.Topic
+		topic, ok := r.Topics.Topic(name)
+		if !ok || r.failed(r.Topics.Barrier(ctx, r.q.Shard, name)) {
+			return nil
+		}
+		ends = append(ends, nil)
+		for p := range topic.Partitions {
+			one, err := r.Topics.Partition(name, p)
+			if r.failed(err) {
+				return nil
+			}
+			if rounds && topic.Owned && source.Table != nil {
+				if one.Next, ok = r.endOfCut(&topic, one.Shard); !ok {
+					return nil
+				}
+			}
+			ends[i] = append(ends[i], one.Next)
+		}
+	}
+	return ends
+}
+
+// endOfCut returns the offset of a topic in the cut of the source that owns it. ok is false while it is not in the cut.
+func (r currentRun) endOfCut(topic *bus.Topic, shard uint64) (end log.Offset, ok bool) {
+	doc, err := r.Docs.Doc(shard, bus.CutKey(topic.Source()))
+	if r.failed(err) || doc.Version == 0 {
+		return 0, false
+	}
+	cut, err := bus.DecodeDoc[bus.Cut](doc)
+	at := cut.Topics[topic.ID]
+	return at.End, !r.failed(err) && at.Whole && len(at.PendingColumns) == 0
+}
+
+// writerPatience is the time within which a job gets the idle markers of a topic that another query writes.
+const writerPatience = 10 * time.Second
+
+// markerPatience implements run.
+func (r currentRun) markerPatience(saved *engine.Checkpoint) (patience time.Duration) {
+	p := r.q.Parsed
+	if p.Stages == nil && (p.Rows.OverTables() || p.Rows.IsTable() && p.Join == nil && saved.Rows.Waiting == 0) {
+		return 0 // no row waits for them
+	}
+	list, _ := r.Catalogue.All() // a query that cannot be read writes nothing
+	for _, source := range r.q.Parsed.Topics() {
+		writes := func(other *catalogue.Query) bool {
+			return slices.ContainsFunc(other.Sinks, func(to sink.Sink) bool { return to.Topic == source.Topic })
+		}
+		if source.IdleTimeout > 0 {
+			patience = max(patience, time.Duration(source.IdleTimeout)*time.Millisecond+time.Second)
+		} else if source.Writer != nil || slices.ContainsFunc(list, writes) {
+			patience = max(patience, writerPatience)
+		}
+	}
+	return patience
+}
+
+// closedFewerWindows implements run.
+func (r currentRun) closedFewerWindows(saved *engine.Checkpoint) bool {
+	return slices.ContainsFunc(r.q.Unswept(), func(v *catalogue.Query) bool {
+		before, _, err := engine.LoadCheckpoint(r.Docs, v.Shard, v.ID)
+		return r.failed(err) || before.ClosedBefore(0) > saved.ClosedBefore(0)
+	})
+}
+
+// isSettled implements run.
+func (r currentRun) isSettled(epoch uint64) bool { return r.Settled(epoch) }
+
+// resultsEnd implements run.
+func (r currentRun) resultsEnd(ctx context.Context) (end log.Offset, ok bool) {
+	if r.failed(r.Topics.Barrier(ctx, r.q.Shard)) {
+		return 0, false
+	}
+	results, err := r.Topics.Partition(output.Results.Topic(r.q.ID), 0)
+	return results.Next, !r.failed(err)
+}
