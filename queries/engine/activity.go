@@ -63,10 +63,8 @@ func (j *Job) report(phase Phase) {
 	if j.reports == nil {
 		return
 	}
-	if epoch := j.store.saved.Epoch; phase == Resting && !j.changes.held() || j.settling != 0 && epoch >= j.settling {
-		j.settled, j.settling = &epoch, 0
-	}
-	a := Activity{Phase: phase, Settled: j.settled, Unsaved: j.quiet.unsaved}
+	j.settled.update(j.store.saved.Epoch, phase == Resting && !j.changes.held())
+	a := Activity{Phase: phase, Settled: j.settled.last, Unsaved: j.quiet.unsaved}
 	if phase > Restoring {
 		a.Hold, a.Cut = j.hold(), j.catchUp.cuts.wait()
 	}

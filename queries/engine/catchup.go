@@ -18,6 +18,14 @@ import (
 //
 // If the job follows cuts, a pass ends at the cuts that were the newest at its beginning. It is repeated until those
 // are whole, and every later cut is read in a pass too: see cuts and rounds.
+//
+// Invariants:
+//
+//  1. A job is consistent only between passes: it has read all records that its partitions had at its start, and all
+//     readers that follow cuts are at whole cuts.
+//  2. The ends of a pass do not move until the job has read to them. So a steady load cannot keep a pass from ending.
+//  3. Records - Left never decreases while the job catches up, also across restarts.
+//  4. The checkpoint has a CatchUp until the changes of the backlog have been emitted, not only read.
 
 // CatchUp says how far a query over tables is with the records that it reads before it writes anything.
 type CatchUp struct {
@@ -27,11 +35,18 @@ type CatchUp struct {
 	Left int64 `json:"left"`
 }
 
+// catchUpEnv is what a catchUp needs from its job. It is set once the readers have been made.
+type catchUpEnv struct {
+	topics  Topics
+	readers []*partitionReader // of all source partitions
+	cuts    *cuts              // nil if the job follows none
+}
+
 // catchUp is what a job knows about the passes in which it reads.
 type catchUp struct {
-	active bool // the checkpoint has to have a CatchUp
+	catchUpEnv
 	CatchUp
-	cuts     *cuts
+	active   bool         // the checkpoint has to have a CatchUp
 	reading  bool         // a pass is in progress, or the last one has ended where the sources do not belong together
 	starting bool         // no pass has been the last one yet
 	ends     []log.Offset // by source partition: where the current pass ends
@@ -40,7 +55,7 @@ type catchUp struct {
 
 // isConsistent reports whether the job has read its sources to offsets that belong together. Changes are emitted only
 // then: this is the one condition for it, besides the interval of "emit".
-func (j *Job) isConsistent() bool { return !j.catchUp.reading }
+func (c *catchUp) isConsistent() bool { return !c.reading }
 
 // beginCatchUp returns the catchUp of a job that starts from a checkpoint. A job that follows cuts catches up even
 // without a backlog, because its tables may not be whole.
@@ -69,25 +84,38 @@ func beginCatchUp(p *plan.Plan, topics Topics, from *Checkpoint, followsCuts boo
 	return c, nil
 }
 
-// takeFirstCuts makes the first pass end at cuts.
-func (c *catchUp) takeFirstCuts(readers []*partitionReader, topics Topics) error {
-	for _, r := range readers {
-		if _, err := r.hasRows(topics); err != nil {
+// follow makes all passes end at cuts, and begins the first one again.
+func (c *catchUp) follow(cuts *cuts) error {
+	c.cuts = cuts
+	for _, r := range c.readers {
+		if _, err := r.hasRows(c.topics); err != nil {
 			return err
 		}
 	}
-	return c.beginPass(readers)
+	return c.beginPass()
+}
+
+// takeNewerCuts begins a pass if there is none, and the readers are not at the newest cuts. It reports whether it has.
+func (c *catchUp) takeNewerCuts() (began bool, err error) {
+	if c.reading {
+		return false, nil
+	}
+	if err := c.cuts.take(c.ends); err != nil {
+		return false, err
+	}
+	c.reading = !c.cuts.areReached()
+	return c.reading, nil
 }
 
 // update is called when records have been read. It reports whether the job has just become consistent.
-func (c *catchUp) update(readers []*partitionReader, topics Topics) (reached bool, err error) {
+func (c *catchUp) update() (reached bool, err error) {
 	for c.reading {
-		if c.Left = c.leftIn(readers); c.Left > 0 {
+		if c.Left = c.leftIn(); c.Left > 0 {
 			return false, nil
 		}
 		gains := false
 		if c.starting {
-			if gains, err = c.takeEnds(readers, topics); err != nil {
+			if gains, err = c.takeEnds(); err != nil {
 				return false, err
 			}
 		}
@@ -96,7 +124,7 @@ func (c *catchUp) update(readers []*partitionReader, topics Topics) (reached boo
 			c.cuts.endBounded()
 			return true, nil
 		}
-		if err := c.beginPass(readers); err != nil || c.Left == 0 && !c.cuts.areReached() {
+		if err := c.beginPass(); err != nil || c.Left == 0 && !c.cuts.areReached() {
 			return false, err
 		}
 	}
@@ -105,11 +133,11 @@ func (c *catchUp) update(readers []*partitionReader, topics Topics) (reached boo
 
 // takeEnds sets ends to the present ends of the partitions. It reports whether there is a backlog that is smaller than
 // the one before.
-func (c *catchUp) takeEnds(readers []*partitionReader, topics Topics) (gains bool, err error) {
+func (c *catchUp) takeEnds() (gains bool, err error) {
 	before := c.backlog
 	c.backlog = 0
-	for i, r := range readers {
-		if _, err := r.hasRows(topics); err != nil {
+	for i, r := range c.readers {
+		if _, err := r.hasRows(c.topics); err != nil {
 			return false, err
 		}
 		if c.ends[i] = r.end; r.stop >= 0 {
@@ -121,24 +149,43 @@ func (c *catchUp) takeEnds(readers []*partitionReader, topics Topics) (gains boo
 }
 
 // beginPass begins a pass to the newest cuts, and to ends in the other partitions.
-func (c *catchUp) beginPass(readers []*partitionReader) error {
+func (c *catchUp) beginPass() error {
 	if err := c.cuts.take(c.ends); err != nil {
 		return err
 	}
-	left := c.leftIn(readers)
+	left := c.leftIn()
 	c.Records, c.Left = c.Records-c.Left+left, left
 	return nil
 }
 
 // leftIn returns the number of records that the current pass has yet to read.
-func (c *catchUp) leftIn(readers []*partitionReader) (records int64) {
-	for i, r := range readers {
+func (c *catchUp) leftIn() (records int64) {
+	for i, r := range c.readers {
 		if c.starting || r.limit >= 0 {
 			records += max(0, int64(c.ends[i]-r.next))
 		}
 	}
 	return records
 }
+
+// inPass reports whether records of the current pass are left, so that no newer cut is taken.
+func (c *catchUp) inPass() bool { return c.reading && c.Left > 0 }
+
+// holdsBack reports whether a reader could not read the next record of its partition, even if it were woken for it.
+func (c *catchUp) holdsBack(r *partitionReader) bool {
+	return r.limit >= 0 && r.next >= r.limit && (c.inPass() || c.cuts.holdsBack(r))
+}
+
+// cutChanges is cuts.changes for a job that has nothing to read.
+func (c *catchUp) cutChanges() (list []<-chan struct{}, outdated bool, err error) {
+	if c.cuts == nil || c.inPass() {
+		return nil, false, nil
+	}
+	return c.cuts.changes()
+}
+
+// noteEmitted is called when the job has emitted all changes.
+func (c *catchUp) noteEmitted() { c.active = false }
 
 // saved returns Checkpoint.CatchUp.
 func (c *catchUp) saved() *CatchUp {
@@ -148,5 +195,5 @@ func (c *catchUp) saved() *CatchUp {
 	return new(c.CatchUp)
 }
 
-// owesCatchUpCommit reports whether the job has caught up, and the checkpoint does not say so yet.
-func (j *Job) owesCatchUpCommit() bool { return !j.catchUp.active && j.store.saved.CatchUp != nil }
+// endedAfter reports whether the job has caught up, and a checkpoint does not say so yet.
+func (c *catchUp) endedAfter(last *Checkpoint) bool { return !c.active && last.CatchUp != nil }

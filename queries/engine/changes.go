@@ -20,7 +20,7 @@ func (j *Job) flush(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := j.followTime(ctx); err != nil {
+	if err := j.time.follow(ctx); err != nil {
 		return err
 	}
 	if j.changes.due() {
@@ -35,10 +35,11 @@ func (j *Job) flush(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		j.changes.pending, j.changes.last, j.catchUp.active = false, j.clock.Now(), false
-		j.settleTime()
-		j.endRound()
-	} else if !j.isConsistent() || j.time.Fixed { // a join or a filter may get the rows of a stream meanwhile
+		j.changes.pending, j.changes.last = false, j.clock.Now()
+		j.catchUp.noteEmitted()
+		j.time.settle()
+		j.rounds.end()
+	} else if !j.catchUp.isConsistent() || j.time.Fixed { // a join or a filter may get the rows of a stream meanwhile
 		if err := j.drain(ctx, j.passEarly); err != nil {
 			return err
 		}
@@ -48,7 +49,7 @@ func (j *Job) flush(ctx context.Context) error {
 	}
 	err := j.endEpoch(ctx)
 	if j.store.pending != nil && !j.changes.held() { // an epoch with idle markers is not pending, and may close windows
-		j.settling = j.store.pending.next.Epoch
+		j.settled.expect(j.store.pending.next.Epoch)
 	}
 	return err
 }
@@ -70,7 +71,7 @@ func (withoutDead) Dead(*dataflow.Batch, int, string, string) {}
 type changes struct {
 	plan       *plan.Plan
 	clock      Clock
-	consistent func() bool // see Job.isConsistent
+	consistent func() bool // see catchUp.isConsistent
 	pending    bool        // rows have been used since changes were emitted
 	last       time.Time   // time at which changes were last emitted
 }

@@ -7,7 +7,6 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
-	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
@@ -107,21 +106,6 @@ func (c *Checkpoint) ClosedBefore(lengthMs int64) (start int64) {
 		return math.MinInt64
 	}
 	return int64(dataflow.Time(*c.Advanced).Minus(lengthMs))
-}
-
-// Output returns the watermark up to which the results are complete, and OldestSession or MaxTime.
-func (c *Checkpoint) Output() (watermark, oldestSession dataflow.Time) {
-	watermark, oldestSession = dataflow.MinTime, dataflow.MaxTime
-	if c.Advanced != nil {
-		watermark = dataflow.Time(*c.Advanced)
-	}
-	if w := c.Steps[plan.SinkInput].Watermark; w != nil && !c.Completed { // joins hold it back
-		watermark = min(watermark, dataflow.Time(*w))
-	}
-	if c.OldestSession != nil {
-		oldestSession = dataflow.Time(*c.OldestSession)
-	}
-	return watermark, oldestSession
 }
 
 // TrimmedSince reports whether a log with state has been trimmed since an earlier checkpoint.

@@ -51,15 +51,15 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	if next.Completed = completed; completed {
 		next.CatchUp = nil
 	}
-	j.commitWhole(&next)
+	j.rounds.commit(&next)
 	encoding := j.clock.Now()
 	txn, err := j.snapshot(ctx, &next)
 	if err != nil {
 		return err
 	}
 	j.noteSnapshot(j.clock.Now().Sub(encoding))
-	if w, _ := j.store.saved.Output(); j.plan.Partitioned() {
-		output.SetWatermark(j.epoch.results, w)
+	if j.plan.Partitioned() {
+		output.SetWatermark(j.epoch.results, j.store.saved.outputWatermark())
 	}
 	id := j.store.id
 	for _, own := range []struct {
@@ -108,7 +108,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
 	next.Warnings = j.withLimitWarnings(next.Warnings)
 	var err error
-	if next.Now, err = j.nowProgress(); err != nil {
+	if next.Now, err = j.time.progress(); err != nil {
 		return next, err
 	}
 	next.Advanced = nil

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"leat/dataflow"
 	"leat/internal/fault"
@@ -124,8 +123,13 @@ func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time,
 }
 
 // queryTime is the timeSource of another query, the writer. The append times of its results say nothing, because it may
-// be behind. Its checkpoint says which records these results follow from, and so its own sources can be asked. Their
-// answer holds once the results of that checkpoint have been read. The writer takes no part in this, and may be idle.
+// be behind. Its Frontier says which records these results follow from, and so its own sources can be asked. Their
+// answer holds once the results up to that frontier have been read. The writer takes no part in this, and may be idle.
+//
+// Invariants:
+//
+//  1. An answer counts only when the job has read to the end that the results had after the answer was given.
+//  2. The oldest answer that does not count yet is kept. So the time moves although the results keep growing.
 type queryTime struct {
 	results topicTime
 	writers Writers
@@ -161,58 +165,18 @@ func (q *queryTime) completeUpTo(ctx context.Context, at []position, wanted data
 	return completeness{q.reached, c.clock}, nil
 }
 
-// ofWriter returns up to which time the results of the writer's last checkpoint are complete.
+// ofWriter returns up to which time the results at the frontier of the writer are complete.
 func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (completeness, error) {
-	sources, saved, err := q.writers.Progress(ctx, q.writer)
+	sources, f, err := q.writers.Progress(ctx, q.writer)
 	switch {
 	case err != nil:
 		return completeness{}, err
-	case saved.Completed:
+	case f.Completed:
 		return q.results.completeUpTo(ctx, []position{{finished: true}}, wanted)
 	case q.sources == nil:
 		q.sources = q.open(sources)
 	}
-	at, running := make([][]position, len(saved.Sources)), false
-	for i, s := range saved.Sources {
-		for _, p := range s.Partitions {
-			one := position{next: p.Offset, finished: p.Finished()}
-			if p.Emitted != nil {
-				one = position{next: *p.Emitted}
-			}
-			at[i], running = append(at[i], one), running || !p.Finished()
-		}
-	}
-	c, err := q.sources.completeUpTo(ctx, at, wanted)
-	switch now := saved.Now; {
-	case !running: // it is writing its last rows
-		c.time = dataflow.MinTime
-	case now != nil && saved.holdsChanges():
-		c.time = min(c.time, now.Settled)
-	case now != nil && now.Due != nil:
-		c.time = min(c.time, dataflow.Time(*now.Due))
-	}
+	c, err := q.sources.completeUpTo(ctx, f.read, wanted)
+	c.time = min(c.time, f.timeLimit)
 	return c, err
-}
-
-// holdsChanges reports whether the results may lack changes that follow from the records which have been read.
-func (c *Checkpoint) holdsChanges() bool {
-	return slices.ContainsFunc(c.Sources, func(s SourceProgress) bool {
-		return slices.ContainsFunc(s.Partitions, func(p PartitionProgress) bool { return p.Emitted != nil })
-	})
-}
-
-// noteEmitted sets Emitted in a copy of the previous checkpoint, before Offset is moved.
-func (p *PartitionProgress) noteEmitted(held bool) {
-	switch {
-	case !held:
-		p.Emitted = nil
-	case p.Emitted == nil:
-		p.Emitted = new(p.Offset)
-	}
-}
-
-// owesEmitted reports whether a checkpoint has to say that the job holds no changes any more. Readers need that, and
-// so does the age of a result that follows cuts.
-func (j *Job) owesEmitted() bool {
-	return (j.readers.exist || j.catchUp.cuts != nil) && !j.changes.held() && j.store.saved.holdsChanges()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
@@ -15,12 +16,19 @@ import (
 
 // The topics of a source show a state that its database had only at the offsets of a cut, see bus.Cut. So the readers
 // of its tables stop at the cut that the job has taken, and the job emits only while all of them are there. The results
-// of a query that does so have cuts too: they are at its Checkpoint.Whole.
+// of a query that does so have cuts too: see Frontier.
 //
 // A table that is being copied is read as far as it has records, because any cut that it joins will include these.
 //
 // Compaction may remove a record before the job's cut because a newer cut has another record of its key. The offsets of
 // these topics have no other gaps. So a cut does not count if a reader has passed a gap since it was taken.
+//
+// Invariants:
+//
+//  1. A reader does not pass the end of a whole table in the cut that the job has taken. Only take moves that limit.
+//  2. The cuts count as reached only if each table is whole, fits the plan, and has been read exactly to its end there,
+//     without a gap.
+//  3. The clock of a cut is used only while that cut is reached.
 
 // cutCheck is the longest time that a job waits for a document with a cut to change. It may have moved to another shard
 // in the meantime.
@@ -74,19 +82,16 @@ func (j *Job) followsCuts() bool {
 	return !j.transient && slices.ContainsFunc(j.plan.Sources, func(s plan.Source) bool { return s.Cuts })
 }
 
-// newCuts returns the cuts of a job whose readers have been made. They read nothing until a cut has been taken.
-func (j *Job) newCuts() *cuts {
-	if !j.followsCuts() {
-		return nil
-	}
-	c, number := &cuts{topics: j.topics, docs: j.store.docs}, 0
-	for i, s := range j.store.saved.Sources {
-		if from := &j.plan.Sources[i]; from.Cuts {
-			r, o := j.sources.readers[number], c.originOf(from)
+// newCuts returns the cuts of the readers that have been made from a checkpoint. They read nothing until a cut has been
+// taken.
+func newCuts(topics Topics, docs Documents, readers []*partitionReader, from *Checkpoint) *cuts {
+	c := &cuts{topics: topics, docs: docs}
+	for number, r := range readers {
+		if r.source.Cuts && r.partition == 0 { // such topics have one partition
+			o := c.originOf(r.source)
 			r.limit = r.next
-			o.members = append(o.members, cutMember{partitionReader: r, number: number, topicID: s.TopicID})
+			o.members = append(o.members, cutMember{partitionReader: r, number: number, topicID: from.Sources[r.input].TopicID})
 		}
-		number += len(s.Partitions)
 	}
 	return c
 }
@@ -160,7 +165,9 @@ func (c *cuts) load(o *cutOrigin) error {
 	switch {
 	case doc.Version == 0:
 	case o.writer != nil:
-		o.cut, err = cutOfWriter(doc, o.members[0].topicID)
+		var saved Checkpoint
+		saved, err = bus.DecodeDoc[Checkpoint](doc)
+		o.cut = saved.Frontier().cut(o.members[0].topicID)
 	default:
 		o.cut, err = bus.DecodeDoc[bus.Cut](doc)
 	}
@@ -172,18 +179,6 @@ func (c *cuts) load(o *cutOrigin) error {
 		return err
 	}
 	return c.checkTables(o)
-}
-
-// cutOfWriter returns the cut in the checkpoint of a query. results is the ID of the topic with its results.
-func cutOfWriter(checkpoint bus.Doc, results uint64) (bus.Cut, error) {
-	saved, err := bus.DecodeDoc[struct {
-		CatchUp *CatchUp   `json:"catch_up"`
-		Whole   log.Offset `json:"whole"`
-		WholeMs int64      `json:"whole_ms"`
-	}](checkpoint)
-	// No results are a state of the database only if the first round has ended without any.
-	at := bus.TopicCut{End: saved.Whole, Whole: saved.Whole > 0 || saved.CatchUp == nil}
-	return bus.Cut{Topics: map[uint64]bus.TopicCut{results: at}, ClockMs: saved.WholeMs}, err
 }
 
 // findWait sets o.wait to a table that is not whole. It prefers one that has stopped, which needs help.
@@ -300,4 +295,13 @@ func (c *cuts) clockOf(from *plan.Source) (ms int64) {
 		return 0
 	}
 	return o.cut.ClockMs
+}
+
+// clockOfAll returns the lowest clockOf of the sources.
+func (c *cuts) clockOfAll(sources []plan.Source) dataflow.Time {
+	clock := dataflow.MaxTime
+	for i := range sources {
+		clock = min(clock, dataflow.Time(c.clockOf(&sources[i])))
+	}
+	return clock
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
 	"leat/queries/feeds"
@@ -454,4 +455,48 @@ func (r *bankRig) transact(random *rand.Rand, changes int) {
 	}
 	r.describe(tablestore.Following, r.b)
 	r.commit()
+}
+
+// TestWhenCutsAreReached: both tables have two records, and their readers are moved by hand.
+func TestWhenCutsAreReached(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		source  func(r *bankRig)         // before the cut is taken
+		reader  func(b *partitionReader) // after it has read to its limit
+		limit   log.Offset               // of the reader of b
+		reached bool
+	}{
+		"at the cut":              {limit: 2, reached: true},
+		"a part of a transaction": {source: func(r *bankRig) { r.put(r.b, 0, 1); r.mark() }, limit: 2, reached: true},
+		"a table is being copied": {source: func(r *bankRig) { r.describe(tablestore.Copying, r.b); r.put(r.b, 0, 1); r.commit() }, limit: 3},
+		"a table has stopped":     {source: func(r *bankRig) { r.describe(tablestore.Stopped, r.b); r.commit() }, limit: 2},
+		"before the cut":          {reader: func(b *partitionReader) { b.next = 1 }, limit: 2},
+		"after the cut":           {reader: func(b *partitionReader) { b.next = 3 }, limit: 2},
+		"after a gap":             {reader: func(b *partitionReader) { b.next = 1; b.skipTo(2) }, limit: 2},
+		"it is being read again":  {reader: func(b *partitionReader) { b.again = 3 }, limit: 2},
+		"its bounded run is over": {reader: func(b *partitionReader) { b.next, b.stop = 1, 1 }, limit: 2, reached: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBank(t, func(r *bankRig) {
+				r.clockMs = 77
+				if r.copied(2); c.source != nil {
+					c.source(r)
+				}
+				p := startPasses(r.t, r.Bus, bankSums, nil)
+				for _, reader := range p.readers {
+					reader.next = reader.limit
+				}
+				b, clock := p.readers[1], int64(0)
+				if c.reader != nil {
+					c.reader(b)
+				}
+				if c.reached {
+					clock = 77
+				}
+				if b.limit != c.limit || p.cuts.areReached() != c.reached || p.cuts.clockOf(b.source) != clock {
+					r.t.Errorf("limit %d, reached %v, clock %d", b.limit, p.cuts.areReached(), p.cuts.clockOf(b.source))
+				}
+			})
+		})
+	}
 }

@@ -104,17 +104,15 @@ type Job struct {
 	crew   *crew.Crew
 	aheads *aheads
 
-	settled  *uint64 // Activity.Settled
-	settling uint64  // an epoch that is settled once it is durable; 0 = none
-
 	readers readers
 	changes changes
 	catchUp catchUp
-	rounds  rounds
+	rounds  *rounds
 	tables  string // Config.Tables
 	time    timeKeeper
 	quiet   quietEpochs
 	growth  growth
+	settled settledEpochs
 
 	output        outputBuffer // output caused by watermarks
 	epoch         epochOutput
@@ -144,8 +142,8 @@ func NewJob(c Config) *Job {
 	if c.Plan.Needs04() { // it was created after the last node had been upgraded
 		j.upgraded = nil
 	}
-	j.readers = readers{first: c.Read}
-	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.isConsistent}
+	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
+	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
 	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
@@ -308,7 +306,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err := j.checkStateLimit(); err != nil {
 		return err
 	}
-	caughtUp, err := j.catchUp.update(j.sources.readers, j.topics)
+	caughtUp, err := j.catchUp.update()
 	if err != nil {
 		return err
 	}
@@ -460,7 +458,7 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 func (j *Job) drainedBytes() int { return j.options.EpochBytes * 3 / 2 }
 
 func (j *Job) finish(ctx context.Context) error {
-	if err := j.followTime(ctx); err != nil { // it may have read a query that has completed
+	if err := j.time.follow(ctx); err != nil { // it may have read a query that has completed
 		return err
 	}
 	if err := j.advance(ctx); err != nil {
@@ -476,7 +474,7 @@ func (j *Job) rest(ctx context.Context) error {
 	if err := j.store.finish(); err != nil {
 		return err
 	}
-	if due, err := j.awaitTime(ctx); due && err == nil {
+	if due, err := j.time.await(ctx); err == nil && due && j.changes.due() {
 		return j.flush(ctx)
 	} else if err != nil {
 		return err
@@ -485,9 +483,10 @@ func (j *Job) rest(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case markers != nil, !j.options.FixedEpochs && (j.stateBytes() != j.store.saved.StateBytes || j.owesWatermark()),
-		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning(), j.owesEmitted(), j.owesCatchUpCommit(),
-		j.owesWhole():
+	case markers != nil, !j.options.FixedEpochs && j.stateBytes() != j.store.saved.StateBytes,
+		!j.options.FixedEpochs && j.readers.lackWatermark(j.advanced, j.latest()),
+		j.stateLog.rewriting, j.owesKeyedCommit(ctx), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
+		j.catchUp.endedAfter(&j.store.saved):
 		return j.commit(ctx, false)
 	case j.owesQuietCommit():
 		return j.endEpoch(ctx)

@@ -16,6 +16,11 @@ import (
 // be asked, holds the time back. The clock of the node only decides when to ask.
 //
 // In a bounded run now() stays at the log time of its start. A query without now() asks nothing.
+//
+// Invariants:
+//
+//  1. Time never decreases, and moves only to a time that all sources have confirmed.
+//  2. Settled is not after Time. It moves only when the operators hold back no changes.
 
 // NowProgress is the value of now() in a checkpoint, see dataflow.Now.
 type NowProgress struct {
@@ -33,14 +38,27 @@ const (
 	timeAnswered = time.Second
 )
 
-// timeKeeper has the value of now().
+// timeEnv is what a timeKeeper needs from its job.
+type timeEnv struct {
+	operators timedOperators      // nil if the query does not use now()
+	sources   timeSources         // nil if the time does not move, or is not used
+	positions func() [][]position // by source: how far the current epoch has read it
+	noteDue   func()              // called when the operators have changes because rows are due
+	clock     Clock
+}
+
+// timedOperators is the part of dataflow.Graph that depends on now().
+type timedOperators interface {
+	SetNow(dataflow.Now)
+	Due() (dataflow.Time, error)
+}
+
+// timeKeeper has the value of now(). The zero value is that of a query without now().
 type timeKeeper struct {
 	dataflow.Now
-	sources timeSources          // nil if the time does not move, or is not used
-	readers [][]*partitionReader // by source
-	clock   Clock
-	paused  time.Time     // the sources are not asked before changes are emitted until then
-	wait    time.Duration // until they are asked again if there is nothing to read; 0 = they are not
+	env    timeEnv
+	paused time.Time     // the sources are not asked before changes are emitted until then
+	wait   time.Duration // until they are asked again if there is nothing to read; 0 = they are not
 }
 
 // hasFixedTime reports whether now() does not move during the run.
@@ -74,20 +92,22 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		return nil
 	}
 	saved := &j.store.saved
-	j.time = timeKeeper{clock: j.clock, Now: dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}}
+	env := timeEnv{
+		operators: j.graph, positions: j.sources.positions, clock: j.clock,
+		noteDue: func() { j.changes.pending, j.epoch.counted = true, true },
+	}
+	if !j.hasFixedTime() {
+		env.sources = j.newTimeSources(j.plan.Sources)
+	}
+	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
 	if saved.Now != nil {
-		j.time.Now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled, Fixed: j.transient}
+		now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled, Fixed: j.transient}
 	}
-	if readers := j.sources.readers; !j.hasFixedTime() {
-		j.time.sources = j.newTimeSources(j.plan.Sources)
-		for _, s := range saved.Sources {
-			j.time.readers, readers = append(j.time.readers, readers[:len(s.Partitions)]), readers[len(s.Partitions):]
-		}
-	}
-	j.graph.SetNow(j.time.Now)
-	err := j.followTime(ctx)
+	j.time = timeKeeper{Now: now, env: env}
+	j.graph.SetNow(now)
+	err := j.time.follow(ctx)
 	if saved.Rows.In == 0 {
-		j.settleTime()
+		j.time.settle()
 	}
 	return err
 }
@@ -97,19 +117,13 @@ func (j *Job) resumeTime(ctx context.Context) error {
 func (k *timeKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
 	asking, stop := context.WithTimeout(ctx, timeAnswered)
 	defer stop()
-	at := make([][]position, len(k.readers))
-	for i, readers := range k.readers {
-		for _, r := range readers {
-			at[i] = append(at[i], position{next: r.covered, finished: r.finished()})
-		}
-	}
-	all, err := k.sources.completeUpTo(asking, at, wanted)
+	all, err := k.env.sources.completeUpTo(asking, k.env.positions(), wanted)
 	switch {
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
 	case err != nil && (fault.Retryable(err) || asking.Err() != nil || fault.KindOf(err) == fault.NotFound):
 		// The job notices by itself if a topic of its own is gone. One that a writer has lost only holds the time back.
-		k.paused = k.clock.Now().Add(timeAnswered)
+		k.paused = k.env.clock.Now().Add(timeAnswered)
 		return dataflow.MinTime, nil
 	case err != nil:
 		return 0, err
@@ -118,45 +132,50 @@ func (k *timeKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataf
 	return all.clock, nil
 }
 
-// followTime updates the time before changes are emitted.
-func (j *Job) followTime(ctx context.Context) error {
-	k := &j.time
-	if k.sources == nil || !k.paused.IsZero() && j.clock.Now().Before(k.paused) {
+// follow updates the time before changes are emitted.
+func (k *timeKeeper) follow(ctx context.Context) error {
+	if k.env.sources == nil || !k.paused.IsZero() && k.env.clock.Now().Before(k.paused) {
 		return nil
 	}
 	if _, err := k.ask(ctx, dataflow.MinTime); err != nil {
 		return err
 	}
-	_, err := j.passTime()
+	_, err := k.pass()
 	return err
 }
 
-// passTime gives the time to the operators, and notes that they have changes if rows are due by then. It returns when
-// the first row is due.
-func (j *Job) passTime() (due dataflow.Time, err error) {
-	j.graph.SetNow(j.time.Now)
-	if due, err = j.graph.Due(); err == nil && due <= j.time.Time {
-		j.changes.pending, j.epoch.counted = true, true
+// pass gives the time to the operators, and notes that they have changes if rows are due by then. It returns when the
+// first row is due.
+func (k *timeKeeper) pass() (due dataflow.Time, err error) {
+	k.env.operators.SetNow(k.Now)
+	if due, err = k.env.operators.Due(); err == nil && due <= k.Time {
+		k.env.noteDue()
 	}
 	return due, err
 }
 
-// settleTime is called when the operators hold back no changes.
-func (j *Job) settleTime() {
-	if j.time.sources != nil {
-		j.time.Settled = j.time.Time
-		j.graph.SetNow(j.time.Now)
+// settle is called when the operators hold back no changes.
+func (k *timeKeeper) settle() {
+	if k.env.sources != nil {
+		k.Settled = k.Time
+		k.env.operators.SetNow(k.Now)
 	}
 }
 
-// awaitTime is called when there is nothing to read. It reports whether rows are due and may be emitted. Otherwise it
-// sets the timer.
-func (j *Job) awaitTime(ctx context.Context) (emit bool, err error) {
-	k := &j.time
-	if k.wait = 0; k.sources == nil {
+// limit returns the time up to which the results follow now(); MaxTime if the query does not use it.
+func (k *timeKeeper) limit() dataflow.Time {
+	if k.env.operators == nil {
+		return dataflow.MaxTime
+	}
+	return k.Time
+}
+
+// await is called when there is nothing to read. It reports whether rows are due. Otherwise it sets the timer.
+func (k *timeKeeper) await(ctx context.Context) (isDue bool, err error) {
+	if k.wait = 0; k.env.sources == nil {
 		return false, nil
 	}
-	due, err := j.graph.Due()
+	due, err := k.env.operators.Due()
 	if err != nil || due == dataflow.MaxTime {
 		return false, err
 	}
@@ -166,9 +185,9 @@ func (j *Job) awaitTime(ctx context.Context) (emit bool, err error) {
 			return false, err
 		}
 	}
-	switch due, err = j.passTime(); {
+	switch due, err = k.pass(); {
 	case due <= k.Time:
-		return j.changes.due(), err
+		return true, err
 	case clock == dataflow.MinTime:
 		k.wait = timeAnswered
 	case clock > due.Plus(timeAnswered.Milliseconds()): // a source holds the time back
@@ -184,17 +203,17 @@ func (k *timeKeeper) timer() <-chan time.Time {
 	if k.wait == 0 {
 		return nil
 	}
-	return k.clock.After(k.wait)
+	return k.env.clock.After(k.wait)
 }
 
-// nowProgress returns the time for the next checkpoint; nil if the query does not use it.
-func (j *Job) nowProgress() (*NowProgress, error) {
-	if !j.graph.Timed() {
+// progress returns the time for the next checkpoint; nil if the query does not use it.
+func (k *timeKeeper) progress() (*NowProgress, error) {
+	if k.env.operators == nil {
 		return nil, nil
 	}
-	p := &NowProgress{Time: j.time.Time, Settled: j.time.Settled}
-	due, err := j.graph.Due()
-	if due != dataflow.MaxTime && j.time.sources != nil {
+	p := &NowProgress{Time: k.Time, Settled: k.Settled}
+	due, err := k.env.operators.Due()
+	if due != dataflow.MaxTime && k.env.sources != nil {
 		p.Due = new(int64(due))
 	}
 	return p, err

@@ -39,7 +39,7 @@ func (j *Job) latest() *Checkpoint {
 // quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn
 // the watermark from the checkpoint.
 func (j *Job) quietInterval() time.Duration {
-	if j.plan.WritesTopic() || j.readers.exist {
+	if j.readers.useCheckpoints() {
 		return j.options.QuietInterval / 4
 	}
 	return j.options.QuietInterval

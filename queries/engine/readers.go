@@ -8,28 +8,51 @@ import (
 
 // Another query may read the results of this one. It gets event times and watermarks from the stamps of the rows, see
 // output.AppendStamp. They are always written, because a reader also reads the rows from before it was created. When no
-// row follows, it takes the watermark from the checkpoint, see upstream. So a job that has readers keeps its watermark
+// row follows, it takes the watermark from the Frontier, see upstream. So a job that has readers keeps its watermark
 // moving, and commits it, even if none of its own rows waits for it.
+//
+// Invariants:
+//
+//  1. Once a job has had a reader, it behaves as if it had one until it ends.
+//  2. A job does not come to rest with a watermark that its readers wait for and its checkpoint lacks.
 
-// readers says whether other queries read the results.
+// readers says whether other queries read the rows of a job, and what they need from it.
 type readers struct {
-	first <-chan struct{} // Config.Read; nil once exist is set
-	exist bool
+	topic   bool            // a sink writes a topic, which any query may read
+	changes bool            // the rows change, so they have no watermark
+	first   <-chan struct{} // Config.Read; nil once exist is set
+	exist   bool            // a query reads the results
+}
+
+// notice reports whether the results have just got their first reader.
+func (r *readers) notice() bool {
+	select {
+	case <-r.first:
+		r.first, r.exist = nil, true
+		return true
+	default:
+		return false
+	}
+}
+
+// useCheckpoints reports whether other queries may ask for the Frontier of the job.
+func (r *readers) useCheckpoints() bool { return r.topic || r.exist }
+
+// waitForWatermark reports whether a reader of the results needs the watermark of the job to move.
+func (r *readers) waitForWatermark() bool { return r.exist && !r.changes }
+
+// lackWatermark reports whether the job has acted on a watermark that other queries need and a checkpoint does not
+// have. That happens when the watermark moves without any output.
+func (r *readers) lackWatermark(advanced dataflow.Time, last *Checkpoint) bool {
+	return (r.topic || r.waitForWatermark()) && advanced != dataflow.MinTime &&
+		(last.Advanced == nil || *last.Advanced < int64(advanced))
 }
 
 // noticeReaders adapts the job to its first reader.
 func (j *Job) noticeReaders() {
-	select {
-	case <-j.readers.first:
-		j.readers = readers{exist: true}
+	if j.readers.notice() {
 		j.idle.stateful, j.upstream = true, j.newUpstream()
-	default:
 	}
-}
-
-// passesWatermark reports whether other queries may learn the watermark from the checkpoint.
-func (j *Job) passesWatermark() bool {
-	return j.plan.WritesTopic() || j.readers.exist && !j.plan.Changes
 }
 
 // usualStampBytes is roughly what a stamp adds to the record of a row.

@@ -85,9 +85,7 @@ func (j *Job) claim(ctx context.Context) error {
 
 // readsAgain reports whether a partition of a table is read from its first record on once more.
 func (c *Checkpoint) readsAgain() bool {
-	return slices.ContainsFunc(c.Sources, func(s SourceProgress) bool {
-		return slices.ContainsFunc(s.Partitions, func(p PartitionProgress) bool { return p.Again != nil })
-	})
+	return c.hasPartition(func(p PartitionProgress) bool { return p.Again != nil })
 }
 
 // skipDeleted moves the sources past deleted records, with a warning for each partition.
@@ -217,10 +215,11 @@ func (j *Job) build(ctx context.Context) error {
 	if j.parallel = min(j.options.Workers, len(j.sources.readers)); j.graph.Shares() {
 		j.parallel = 1
 	}
+	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.sources.readers}
 	j.schedule = scheduler{sources: j.sources, topics: j.topics, random: j.random}
 	j.idle = idleDetector{sources: j.sources, topics: j.topics, clock: j.clock, stateful: j.stateful || j.readers.exist,
 		silence: silence{holds: func() bool {
-			return j.readers.exist && !j.plan.Changes || releasableBytes(j.graph, j.endless) > 0
+			return j.readers.waitForWatermark() || releasableBytes(j.graph, j.endless) > 0
 		}}}
 	j.upstream, j.sessions = j.newUpstream(), built.Sessions
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(j.graph.Steps()))}

@@ -92,6 +92,15 @@ func (s *sources) cover(source int) {
 	r.covered, r.highest, r.aheadSince = r.next, times.Highest(source), times.AheadSince(source)
 }
 
+// positions returns how far the epoch has read the partitions, by source of the plan.
+func (s *sources) positions() [][]position {
+	at := make([][]position, len(s.partitions))
+	for _, r := range s.readers {
+		at[r.input] = append(at[r.input], position{next: r.covered, finished: r.finished()})
+	}
+	return at
+}
+
 // finished reports whether a bounded run has read everything.
 func (s *sources) finished() bool {
 	for _, r := range s.readers {

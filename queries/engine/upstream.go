@@ -26,15 +26,21 @@ import (
 //
 // A source that reads the results of another query gets its markers in the same way. They have the watermark of that
 // query.
+//
+// Invariants:
+//
+//  1. The three steps are taken in this order, and all with the same writer. So every row that is older than a marker
+//     lies before its offset.
+//  2. A reader keeps its promise until it has reached it. So markers come although the partition keeps growing.
 
 // Writers finds the queries that write the topics of a job.
 type Writers interface {
 	// Writer returns the only writer of the topic of a source; nil if there is none. The result is the same value as long
 	// as the writer is not changed.
 	Writer(ctx context.Context, source int) (Writer, error)
-	// Progress returns the sources and the last checkpoint of a query whose results are read, also indirectly. The results
-	// of that checkpoint are visible to local reads.
-	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, Checkpoint, error)
+	// Progress returns the sources and the frontier of a query whose results are read, also indirectly. The results up to
+	// that frontier are visible to local reads.
+	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, Frontier, error)
 }
 
 // Writer is a query whose sink writes the topic of a source.
@@ -89,7 +95,7 @@ type promise struct {
 // Groups without end wait for nothing, but a query that reads their topic waits for their watermark.
 func (j *Job) followsWriter(source int) bool {
 	waits, _ := j.plan.Waits()
-	waits = waits || j.plan.Window != nil && !j.plan.Tables || j.readers.exist && !j.plan.Changes
+	waits = waits || j.plan.Window != nil && !j.plan.Tables || j.readers.waitForWatermark()
 	from := &j.plan.Sources[source]
 	return j.writers != nil && (from.Writer != nil || waits && from.IdleTimeout == 0 && !from.Apart)
 }
@@ -275,11 +281,4 @@ func (j *Job) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
 		return nil, err
 	}
 	return j.upstream.addMarkers(markers)
-}
-
-// owesWatermark reports whether the watermark has moved without any output since the last checkpoint, from which the
-// readers of the query or of its topic learn it.
-func (j *Job) owesWatermark() bool {
-	saved := j.latest().Advanced
-	return j.advanced != dataflow.MinTime && (saved == nil || *saved < int64(j.advanced)) && j.passesWatermark()
 }

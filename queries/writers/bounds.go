@@ -67,7 +67,8 @@ func (w *writer) Earliest(ctx context.Context, partitions int, seen dataflow.Tim
 		return nil, err
 	}
 	if !w.order.ByPartition {
-		return slices.Repeat([]dataflow.Time{min(seen, w.order.Earliest(saved.Output()))}, partitions), nil
+		f := saved.Frontier()
+		return slices.Repeat([]dataflow.Time{min(seen, w.order.Earliest(f.Watermark, f.OldestSession))}, partitions), nil
 	}
 	progress, err := w.progress()
 	if err != nil || progress.Partitions == 0 {

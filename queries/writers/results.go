@@ -86,18 +86,18 @@ func (l *resultLog) Earliest(ctx context.Context, _ int, _ dataflow.Time) ([]dat
 		return nil, err
 	}
 	saved, _, err := engine.LoadCheckpoint(l.index.docs, q.Shard, q.ID)
+	f := saved.Frontier()
 	switch {
-	case err != nil || saved.Ends != nil:
+	case err != nil || f.Retired:
 		return nil, err
-	case saved.Completed:
+	case f.Completed:
 		err = l.index.topics.Barrier(ctx, q.Shard)
 		l.sealed.Store(err == nil)
 		return nil, err
 	case l.writer.Table:
 		return nil, nil
 	}
-	watermark, _ := saved.Output()
-	return []dataflow.Time{watermark}, nil
+	return []dataflow.Time{f.Watermark}, nil
 }
 
 // Computed implements engine.Writer. The rows are in the log as soon as they are computed.
@@ -113,22 +113,23 @@ func (l *resultLog) Written(ctx context.Context, _ log.Offset) (bool, error) {
 }
 
 // Progress implements engine.Writers.
-func (j *jobWriters) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, engine.Checkpoint, error) {
+func (j *jobWriters) Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, engine.Frontier, error) {
 	q, err := (&resultLog{index: j.index, writer: of}).query()
 	if err != nil {
-		return nil, engine.Checkpoint{}, err
+		return nil, engine.Frontier{}, err
 	}
 	saved, version, err := engine.LoadCheckpoint(j.index.docs, q.Shard, q.ID)
-	if err == nil && (version == 0 || saved.Ends != nil || q.Unreadable != nil) {
+	f := saved.Frontier()
+	if err == nil && (version == 0 || f.Retired || q.Unreadable != nil) {
 		err = fault.New(fault.Unavailable, "not_ready", "query %q is not running", q.Name)
 	}
 	if err == nil {
 		err = j.index.topics.Barrier(ctx, q.Shard)
 	}
 	if err != nil {
-		return nil, saved, err
+		return nil, f, err
 	}
-	return plan.SourcesOf(q.Parsed), saved, nil
+	return plan.SourcesOf(q.Parsed), f, nil
 }
 
 // resultTopics are the topics of a job that reads other queries.

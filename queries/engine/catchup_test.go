@@ -1,0 +1,146 @@
+package engine
+
+import (
+	"slices"
+	"testing"
+
+	"leat/log"
+	"leat/operators"
+	"leat/queries/fakebus"
+	"leat/queries/plan"
+	"leat/queries/querytest"
+)
+
+// startSources returns the first checkpoint of a plan, and its readers without any operators.
+func startSources(t *testing.T, topics Topics, p *plan.Plan) (*Checkpoint, *sources) {
+	t.Helper()
+	saved, err := firstCheckpoint(topics, p, p.Sources[0].Cuts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 0
+	for _, s := range saved.Sources {
+		n += len(s.Partitions)
+	}
+	times := operators.NewEventTime(operators.EventTimeConfig{Partitions: n})
+	return &saved, newSources(p, slices.Repeat([]*operators.EventTime{times}, n), &saved)
+}
+
+// passRig has a catchUp whose readers the test moves by hand.
+type passRig struct {
+	catchUp
+	t *testing.T
+}
+
+// startPasses begins to catch up like a job. earlier is Checkpoint.CatchUp of the job before.
+func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *CatchUp) *passRig {
+	t.Helper()
+	p := querytest.Plan(t, b, `{"name":"q",`+members+`}`)
+	saved, s := startSources(t, b, p)
+	saved.CatchUp = earlier
+	c, err := beginCatchUp(p, b, saved, p.Sources[0].Cuts)
+	if c.catchUpEnv = (catchUpEnv{topics: b, readers: s.readers}); err == nil && p.Sources[0].Cuts {
+		err = c.follow(newCuts(b, b, s.readers, saved))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &passRig{c, t}
+}
+
+// readTo moves the readers to offsets, and checks whether the job has become consistent by that.
+func (r *passRig) readTo(consistent bool, offsets ...log.Offset) {
+	r.t.Helper()
+	for i, offset := range offsets {
+		r.readers[i].next = offset
+	}
+	if reached, err := r.update(); err != nil || reached != consistent || r.isConsistent() != consistent {
+		r.t.Fatalf("at %v: reached %v, consistent %v, error %v", offsets, reached, r.isConsistent(), err)
+	}
+}
+
+func (r *passRig) wantProgress(records, left int64) {
+	r.t.Helper()
+	if got := r.saved(); got == nil || *got != (CatchUp{Records: records, Left: left}) {
+		r.t.Errorf("progress %+v, want %d of %d left", got, left, records)
+	}
+}
+
+const tableIn = `"source":{"topic":"in","table":{"key":"id"}}`
+
+func someRecords(n int) []string { return slices.Repeat([]string{`{"id":1}`}, n) }
+
+func TestWhoCatchesUp(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		members string
+		records int
+		want    bool
+	}{{tableIn, 1, true}, {tableIn, 0, false}, {`"source":{"topic":"in"}`, 1, false}} {
+		r := startPasses(t, querytest.Bus(t, someRecords(c.records)), c.members, nil)
+		if r.isConsistent() == c.want || (r.saved() != nil) != c.want {
+			t.Errorf("%s with %d records: consistent %v, progress %+v", c.members, c.records, r.isConsistent(), r.saved())
+		}
+	}
+}
+
+func TestPassesRepeatWhileTheBacklogShrinks(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, someRecords(8), someRecords(2))
+	r := startPasses(t, b, tableIn, &CatchUp{Records: 50, Left: 20})
+	r.wantProgress(40, 10)
+	querytest.Append(t, b, 1, someRecords(4)...)
+	r.readTo(false, 7, 3) // a partition that is ahead does not make up for one that is behind
+	r.wantProgress(40, 1)
+	r.readTo(false, 8, 3)
+	r.wantProgress(43, 3)
+	querytest.Append(t, b, 0, someRecords(3)...)
+	r.readTo(true, 8, 6) // the next pass would be as long
+
+	last := &Checkpoint{CatchUp: r.saved()}
+	if r.wantProgress(43, 0); r.endedAfter(last) {
+		t.Error("it has caught up before it has emitted the changes")
+	}
+	if r.noteEmitted(); r.saved() != nil || !r.endedAfter(last) {
+		t.Errorf("after the changes: %+v", r.saved())
+	}
+}
+
+// The job before has read the whole backlog, and has failed while it was writing the rows.
+func TestCatchUpOutlastsARestart(t *testing.T) {
+	t.Parallel()
+	r := startPasses(t, querytest.Bus(t, nil), tableIn, &CatchUp{Records: 50})
+	if r.wantProgress(50, 0); !r.isConsistent() {
+		t.Error("it cannot emit the rest")
+	}
+}
+
+func TestPassEndsAtTheCutOfItsBeginning(t *testing.T) {
+	t.Parallel()
+	withBank(t, func(b *bankRig) {
+		r := startPasses(b.t, b.Bus, bankSums, nil)
+		r.readTo(false, 0, 0) // there is no backlog, but no cut either
+		b.copied(2)
+		r.readTo(false, 0, 0)
+		r.readTo(true, 2, 2)
+		begins := func(want bool) {
+			b.t.Helper()
+			if began, err := r.takeNewerCuts(); err != nil || began != want {
+				b.t.Fatalf("a pass has begun: %v, error %v", began, err)
+			}
+		}
+		begins(false)
+		for id := range 2 {
+			b.put(b.a, id, 90)
+			b.put(b.b, id, 110)
+			b.commit()
+			begins(id == 0)
+		}
+		if r.readTo(false, 3, 2); !r.holdsBack(r.readers[0]) || r.holdsBack(r.readers[1]) {
+			b.t.Error("only the first reader is at the cut")
+		}
+		r.readTo(true, 3, 3)
+		begins(true)
+		r.readTo(true, 4, 4)
+	})
+}

@@ -1,0 +1,120 @@
+package engine
+
+import (
+	"slices"
+
+	"leat/dataflow"
+	"leat/log/bus"
+	"leat/queries/plan"
+)
+
+// Frontier says how far the results of a query are at one of its checkpoints. The jobs that read these results take
+// three things from it: their watermark (see upstream), their value of now() (see queryTime), and the offset at which
+// they may emit changes (see cuts). It is derived from the checkpoint and is not stored.
+//
+// A frontier describes the results that were committed up to its checkpoint. So a reader may act on the watermark and
+// on the time only when it has read those results.
+type Frontier struct {
+	// Watermark is the event time up to which the results are complete; MinTime before the first.
+	Watermark dataflow.Time
+	// OldestSession is Checkpoint.OldestSession; MaxTime if there is none.
+	OldestSession dataflow.Time
+	// Completed means that no more results will come. Retired means that the reason is a rebuild, so that the results may
+	// end anywhere.
+	Completed, Retired bool
+
+	// The results follow from the records before read, which is by source and partition. So they are complete up to the
+	// time to which these sources are complete there, but not beyond timeLimit.
+	read      [][]position
+	timeLimit dataflow.Time
+
+	// round is the end of the last whole round in the results, and roundMs the time of the database at that round.
+	round   bus.TopicCut
+	roundMs int64
+}
+
+// Frontier returns how far the results of the checkpoint are.
+func (c *Checkpoint) Frontier() Frontier {
+	f := Frontier{
+		Watermark: c.outputWatermark(), OldestSession: dataflow.MaxTime, Completed: c.Completed, Retired: c.Ends != nil,
+		read: c.emittedPositions(), timeLimit: c.timeLimit(), roundMs: c.WholeMs,
+	}
+	if c.OldestSession != nil {
+		f.OldestSession = dataflow.Time(*c.OldestSession)
+	}
+	if c.Whole != nil {
+		f.round.End = *c.Whole
+	}
+	// Empty results are a state of the database only if the first round has ended without any rows.
+	f.round.Whole = f.round.End > 0 || c.CatchUp == nil
+	return f
+}
+
+// cut returns the last whole round as a cut. results is the ID of the topic with the results.
+func (f Frontier) cut(results uint64) bus.Cut {
+	return bus.Cut{Topics: map[uint64]bus.TopicCut{results: f.round}, ClockMs: f.roundMs}
+}
+
+// outputWatermark returns Frontier.Watermark.
+func (c *Checkpoint) outputWatermark() dataflow.Time {
+	if c.Advanced == nil {
+		return dataflow.MinTime
+	}
+	if w := c.Steps[plan.SinkInput].Watermark; w != nil && !c.Completed { // joins hold it back
+		return dataflow.Time(min(*c.Advanced, *w))
+	}
+	return dataflow.Time(*c.Advanced)
+}
+
+// emittedPositions returns Frontier.read.
+func (c *Checkpoint) emittedPositions() [][]position {
+	at := make([][]position, len(c.Sources))
+	for i, s := range c.Sources {
+		at[i] = make([]position, len(s.Partitions))
+		for number, p := range s.Partitions {
+			if at[i][number] = (position{next: p.Offset, finished: p.Finished()}); p.Emitted != nil {
+				at[i][number] = position{next: *p.Emitted}
+			}
+		}
+	}
+	return at
+}
+
+// timeLimit returns Frontier.timeLimit.
+func (c *Checkpoint) timeLimit() dataflow.Time {
+	switch {
+	case !c.hasPartition(func(p PartitionProgress) bool { return !p.Finished() }): // it is writing its last rows
+		return dataflow.MinTime
+	case c.Now != nil && c.holdsChanges():
+		return c.Now.Settled
+	case c.Now != nil && c.Now.Due != nil: // a row will enter or leave then
+		return dataflow.Time(*c.Now.Due)
+	}
+	return dataflow.MaxTime
+}
+
+// hasPartition reports whether a condition is true of any source partition.
+func (c *Checkpoint) hasPartition(is func(PartitionProgress) bool) bool {
+	return slices.ContainsFunc(c.Sources, func(s SourceProgress) bool { return slices.ContainsFunc(s.Partitions, is) })
+}
+
+// holdsChanges reports whether the results may lack changes that follow from the records which have been read.
+func (c *Checkpoint) holdsChanges() bool {
+	return c.hasPartition(func(p PartitionProgress) bool { return p.Emitted != nil })
+}
+
+// noteEmitted sets Emitted in a copy of the previous checkpoint, before Offset is moved.
+func (p *PartitionProgress) noteEmitted(held bool) {
+	switch {
+	case !held:
+		p.Emitted = nil
+	case p.Emitted == nil:
+		p.Emitted = new(p.Offset)
+	}
+}
+
+// owesEmitted reports whether a checkpoint has to say that the job holds no changes any more. Readers need that, and
+// so does the age of a result that follows cuts.
+func (j *Job) owesEmitted() bool {
+	return (j.readers.exist || j.catchUp.cuts != nil) && !j.changes.held() && j.store.saved.holdsChanges()
+}

@@ -1,0 +1,34 @@
+package engine
+
+import (
+	"testing"
+
+	"leat/dataflow"
+)
+
+func TestFirstReaderIsNoticedOnce(t *testing.T) {
+	t.Parallel()
+	first := make(chan struct{})
+	r := readers{first: first}
+	if r.notice() || r.useCheckpoints() {
+		t.Error("there is no reader yet")
+	}
+	if close(first); !r.notice() || r.notice() || !r.useCheckpoints() {
+		t.Errorf("after the first reader: %+v", r)
+	}
+}
+
+func TestWhoNeedsTheWatermark(t *testing.T) {
+	t.Parallel()
+	for r, needs := range map[readers]bool{
+		{}: false, {exist: true}: true, {exist: true, changes: true}: false, {topic: true}: true, {topic: true, changes: true}: true,
+	} {
+		first, at10 := &Checkpoint{}, &Checkpoint{Advanced: new(int64(10))}
+		if r.lackWatermark(10, first) != needs || r.lackWatermark(11, at10) != needs {
+			t.Errorf("%+v: a commit is due for a new watermark: %v", r, !needs)
+		}
+		if r.lackWatermark(dataflow.MinTime, first) || r.lackWatermark(10, at10) {
+			t.Errorf("%+v: a commit is due without a new watermark", r)
+		}
+	}
+}
