@@ -96,6 +96,21 @@ func (g *Graph) Add(name, text string, op Operator, from ...int) int {
 	return n
 }
 
+// Interpose calls after with each operator, and passes the output of that operator through the result unless it is nil.
+// Only Process of the result is called. Tests use it to refuse batches in the middle of a graph.
+func (g *Graph) Interpose(after func(Operator) Operator) {
+	order := g.order
+	for _, n := range slices.Clone(g.nodes[len(g.inputs):]) {
+		if op := after(n.op); op != nil {
+			at := g.add(n.name, "", op)
+			added := g.nodes[at]
+			added.outputs, added.step, added.exit = n.outputs, n.exit, n.exit
+			n.outputs = []edge{{node: at}}
+		}
+	}
+	g.order = order
+}
+
 // Shift sets Batch.Shift for the batches of an input.
 func (g *Graph) Shift(input, by int) { g.shifts[input] = by }
 

@@ -37,6 +37,7 @@ type bankRig struct {
 	options Options
 	feeds   *feeds.Cache
 	writers spec.Pinned // the queries so far
+	adapt   func(*Job)  // called with each job that is started from now on; may be nil
 
 	onRead atomic.Pointer[func()] // called once, before the next read of a table
 	moved  atomic.Bool            // the topics of the source seem to be in the next shard
@@ -212,12 +213,17 @@ func (q *bankQuery) start() {
 	if local := (&fakebus.Copy{Bus: q.Bus, ID: q.name}); q.options.KeyedMemory > 0 {
 		c.HoldCopy = func() Copy { return local }
 	}
+	adapt := q.adapt
 	go func() {
 		defer close(ended)
 		for {
 			q.jobs++
 			c.Owner = fmt.Sprint("job", q.jobs)
-			err := NewJob(c).Run(ctx)
+			j := NewJob(c)
+			if adapt != nil {
+				adapt(j)
+			}
+			err := j.Run(ctx)
 			if err == nil || ctx.Err() != nil {
 				return
 			}
@@ -246,23 +252,28 @@ func (q *bankQuery) states() (all []string) {
 	q.mu.Unlock()
 	rows, from := map[string]string{}, log.Offset(0)
 	for _, whole := range wholes {
-		var buf []byte
-		_, err := output.Scan(q.Bus, output.Results.Topic(q.name), from, whole, 0, &buf,
-			func(_ log.Offset, values, keys [][]byte) {
-				for i := range values {
-					if id, withdrawn := output.IdentityOf(keys[i]); withdrawn {
-						delete(rows, string(id))
-					} else {
-						rows[string(id)] = string(values[i])
-					}
-				}
-			})
-		if q.check(err); whole > 0 {
-			all = append(all, strings.Join(slices.Sorted(maps.Values(rows)), " "))
+		if state := q.apply(rows, from, whole); whole > 0 {
+			all = append(all, strings.Join(state, " "))
 		}
 		from = whole
 	}
 	return slices.Compact(all)
+}
+
+// apply changes rows, which are by identity, as a range of the results does. It returns the rows after that, sorted.
+func (q *bankQuery) apply(rows map[string]string, from, to log.Offset) []string {
+	var buf []byte
+	_, err := output.Scan(q.Bus, output.Results.Topic(q.name), from, to, 0, &buf, func(_ log.Offset, values, keys [][]byte) {
+		for i := range values {
+			if id, withdrawn := output.IdentityOf(keys[i]); withdrawn {
+				delete(rows, string(id))
+			} else {
+				rows[string(id)] = string(values[i])
+			}
+		}
+	})
+	q.check(err)
+	return slices.Sorted(maps.Values(rows))
 }
 
 // want compares all states so far, and checks that the query has written nothing else.
