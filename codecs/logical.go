@@ -1,7 +1,7 @@
 package codecs
 
-// Logical says what a value stands for, where its kind does not tell. It does not change how expressions treat the
-// value. Sinks use it to choose the type of a column.
+// Logical says what a value stands for, where its kind does not tell. Expressions choose their operations on times by
+// it, see package temporal, and sinks the types of their columns. The numbers are stored, so they must not change.
 type Logical uint8
 
 // The logical types. A time is either an Int with milliseconds since 1970 (since midnight for a time of day), or a
@@ -17,6 +17,16 @@ const (
 	LogicalUUID                   // a String
 	LogicalJSON                   // a document, which may be of any kind
 )
+
+var logicalNames = [...]string{"", "date", "timestamptz", "timestamp", "time", "timetz", "interval", "uuid", "JSON"}
+
+// String returns the name of the type for messages, "" for NoLogical.
+func (l Logical) String() string {
+	if int(l) < len(logicalNames) {
+		return logicalNames[l]
+	}
+	return "invalid"
+}
 
 // logicalWith returns the logical type of values that have either of two types.
 func (t *Type) logicalWith(other *Type) Logical {

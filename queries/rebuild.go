@@ -45,8 +45,8 @@ func (m *Manager) Rebuild(
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
 		isNext := func(v *catalogue.Query) bool {
-			correctsKeys := next.ExactKeys && v.KeyWarnings() != nil
-			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v) && !correctsKeys
+			corrects := next.ExactKeys && (v.KeyWarnings() != nil || !v.ExactKeys && next.DiffersFrom04())
+			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v) && !corrects
 		}
 		runs, builds := isNext(q), q.Rebuild != nil && isNext(q.Rebuild)
 		if existing = runs && q.Rebuild == nil || builds; existing {

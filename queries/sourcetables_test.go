@@ -176,11 +176,12 @@ func TestUnlikeValuesOfASource(t *testing.T) {
 		}
 		where := func(filter string) string { return followed + `,"filter":"` + filter + `"` }
 		for rest, warning := range map[string]string{
-			on("at", "day"): "epoch_ms(at) and epoch_ms(day)", on("day", "date_trunc('day', at)"): "is a number",
-			on("date(at)", "at"): "is a timestamp", on("name", "code"): "rtrim(code)",
+			on("day", "epoch_ms(at)"): "is a number", on("id", "at"): "epoch_ms(id) and epoch_ms(at)",
+			on("name", "code"):    "rtrim(code)",
 			where("code == 'DE'"): "rtrim(code)", where("code in ['USA', 'DE']"): "rtrim(code)",
 			where("name == code"): "rtrim(code)", on("id", "id") + `,"filter":"'DE' == right.code"`: "rtrim(right.code)",
 
+			on("at", "day"): "", on("day", "date_trunc('day', at)"): "", on("date(at)", "at"): "",
 			on("epoch_ms(at)", "epoch_ms(day)"): "", on("epoch_ms(day)", "epoch_ms(date_trunc('day', at))"): "",
 			on("epoch_ms(date(at))", "epoch_ms(at)"): "", on("date(at)", "day"): "", on("at", "at"): "",
 			on("name", "rtrim(code)"): "", on("code", "code"): "", where("rtrim(code) == 'DE'"): "",

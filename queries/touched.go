@@ -47,7 +47,7 @@ func touchedBy(q *plan.Query) (t Touched) {
 	for _, name := range q.Namespaces {
 		t.add(name)
 	}
-	sinks, _ := plan.SinksOf(q, plan.CurrentDialect)
+	sinks, _ := plan.SinksOf(q, plan.CurrentDialect, plan.BestKeys)
 	for i := range sinks {
 		t.add(sinks[i].Guarded(q.Name))
 	}

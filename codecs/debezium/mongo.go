@@ -11,6 +11,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/decimal"
 	"leat/codecs/internal/jsontext"
+	"leat/codecs/temporal"
 )
 
 // wrappers are the members by which MongoDB's extended JSON marks a type that is converted, as in {"$oid": "a1"}. Other
@@ -113,7 +114,7 @@ func (c *converter) appendUnwrapped(dst []byte, wrapper string, value []byte) ([
 	case "$date":
 		if isText {
 			t, ok := parseTime(view(content))
-			if !ok || t.form != instant {
+			if !ok || t.Form != temporal.Instant {
 				return dst, false
 			}
 			value = strconv.AppendInt(nil, t.Milliseconds(), 10)

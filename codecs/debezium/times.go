@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"leat/codecs/temporal"
 )
 
 // Times are converted to ISO 8601. All values of a column have the same number of digits after the seconds, so that
@@ -132,18 +134,18 @@ func appendTimeText(dst []byte, text string, f form) ([]byte, bool) {
 	}
 	t, ok := parseTime(text)
 	digits := 6
-	if t.nanos%1000 != 0 {
+	if t.Nanos%1000 != 0 {
 		digits = 9
 	}
 	per := unitsPerSecond(digits)
 	switch {
-	case !ok, t.infinite != 0, t.form == duration, (f == clockText) != (t.form == timeOfDay):
+	case !ok, t.Infinite != 0, t.Form == temporal.Duration, (f == clockText) != (t.Form == temporal.Clock):
 		return dst, false
 	case f == clockText:
-		return appendClock(dst, t.seconds*per+t.nanos/(1e9/per), digits), true
-	case t.seconds > lastDay*secondsPerDay:
+		return appendClock(dst, t.Seconds*per+t.Nanos/(1e9/per), digits), true
+	case t.Seconds > lastDay*secondsPerDay:
 		return append(dst, infinity...), true
-	case t.seconds < firstDay*secondsPerDay:
+	case t.Seconds < firstDay*secondsPerDay:
 		return append(dst, minusInfinity...), true
 	case f == dateText:
 		f = days
@@ -152,5 +154,5 @@ func appendTimeText(dst []byte, text string, f form) ([]byte, bool) {
 	default:
 		f = instant
 	}
-	return appendDateTime(dst, time.Unix(t.seconds, t.nanos), f, digits), true
+	return appendDateTime(dst, time.Unix(t.Seconds, t.Nanos), f, digits), true
 }

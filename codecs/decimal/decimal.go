@@ -187,16 +187,33 @@ func (n Number) Mul(m Number) Number {
 	return Number{new(big.Int).Mul(n.integer(), m.integer()), n.scale + m.scale}
 }
 
-// moreDigits is the maximum number of digits by which the scale of a quotient exceeds the larger scale of its operands.
+// moreDigits is the number of digits by which the scale of a quotient exceeds the larger scale of its operands. It is
+// also the least number of its significant digits.
 const moreDigits = 6
 
-// Quo returns n / m, rounded to six digits more than the larger of the two scales. Trailing zeros beyond the larger
-// scale are removed. m must not be 0.
-func (n Number) Quo(m Number) Number {
+// Quo returns n / m, rounded to six digits more than the larger of the two scales. A small quotient gets as many
+// further digits as it needs to have six significant ones, up to MaxDigits. Trailing zeros beyond the larger scale are
+// removed. m must not be 0.
+func (n Number) Quo(m Number) Number { return n.quo(m, MaxDigits) }
+
+// Quo04 is Quo without the further digits, as releases up to 0.4 divide.
+func (n Number) Quo04(m Number) Number { return n.quo(m, 0) }
+
+// quo adds further digits only up to the scale most.
+func (n Number) quo(m Number, most int) Number {
 	x, y, scale := align(n, m)
-	quotient := Number{new(big.Int).Mul(x, powerOfTen(scale+moreDigits+1)), scale + moreDigits + 1}
-	quotient.unscaled.Quo(quotient.unscaled, y)
-	return quotient.Round(scale + moreDigits).trim(scale)
+	places := scale + moreDigits
+	for {
+		digits := new(big.Int).Mul(x, powerOfTen(places+1)) // one more, for rounding
+		if digits.Quo(digits, y); x.Sign() == 0 || places >= most || digits.CmpAbs(powerOfTen(moreDigits)) >= 0 {
+			return Number{digits, places + 1}.Round(places).trim(scale)
+		}
+		has := 0
+		for digits.CmpAbs(powerOfTen(has)) >= 0 {
+			has++
+		}
+		places = min(most, places+moreDigits+1-has)
+	}
 }
 
 // Rem returns the remainder of n / m with a whole quotient that is rounded towards 0. The remainder has the sign of n.

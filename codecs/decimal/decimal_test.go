@@ -17,6 +17,21 @@ func parse(t *testing.T, text string) Number {
 	return n
 }
 
+// TestSmallQuotients: a quotient has at least six significant digits, as far as a decimal can have them.
+func TestSmallQuotients(t *testing.T) {
+	for _, c := range [][3]string{
+		{"1", "3", "0.333333"}, {"1", "30", "0.0333333"}, {"1.00", "30", "0.03333333"}, {"-2", "3e6", "-0.000000666667"},
+		{"1", "4e9", "0.00000000025"}, {"0.0", "7", "0.0"}, {"1", "10.000001", "0.09999999"},
+		{"1e-100", "3e299", "0." + strings.Repeat("0", 399) + "3"},
+	} {
+		a, _ := Parse(c[0])
+		b, _ := Parse(c[1])
+		if got := a.Quo(b).String(); got != c[2] {
+			t.Errorf("%s / %s is %s, want %s", c[0], c[1], got, c[2])
+		}
+	}
+}
+
 func TestParse(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -63,7 +78,7 @@ func TestArithmetic(t *testing.T) {
 			t.Fatalf("%s against %s: %d", a, b, a.Cmp(b))
 		}
 		if y.Sign() != 0 {
-			q := a.Quo(b)
+			q := a.Quo04(b)
 			check("quotient", q.Round(scale+moreDigits), new(big.Rat).Quo(x, y), scale+moreDigits)
 			if q.Scale() < scale || q.Scale() > scale+moreDigits {
 				t.Fatalf("%s / %s is %s", a, b, q)

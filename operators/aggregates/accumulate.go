@@ -24,6 +24,10 @@ type Spec struct {
 	Type *codecs.Type
 	// Hint returns what to append to the reason why a value is not accepted as a number. It is optional.
 	Hint func(codecs.Value) string
+	// Result converts the result of the function, if Arg converts its values. It is optional.
+	Result func(codecs.Value) (codecs.Value, error)
+	// Quotient04 makes an average of decimals what it is in releases up to 0.4, see decimal.Number.Quo04.
+	Quotient04 bool
 }
 
 // words is the state of an aggregate function that needs a fixed number of uint64 words per group. The methods get
@@ -83,6 +87,9 @@ type accumulator struct {
 
 	family   []int // the later aggregates whose values are queued with its own, see deferred.go
 	inFamily bool  // it is one of those of another aggregate
+
+	convert    func(codecs.Value) (codecs.Value, error) // Spec.Result
+	quotient04 bool
 
 	takesBack bool  // the rows are those of a table
 	sets      *sets // nil unless the list is Stored

@@ -13,7 +13,7 @@ import (
 
 var collect = Function{
 	Name: "collect", Doc: "an array of all values, by event time; of a table in ascending order", Type: anArray,
-	bag: items{}, counted: countedRanks(false, allValues),
+	Sorts: true, bag: items{}, counted: countedRanks(false, allValues),
 }
 
 // A bag of collect has the values in the order of the log, as items

@@ -6,7 +6,8 @@ import (
 )
 
 var collectSet = Function{
-	Name: "collect_set", Doc: "an array of the different values in ascending order", InAnyOrder: true, Type: anArray,
+	Name: "collect_set", Doc: "an array of the different values in ascending order", InAnyOrder: true,
+	Sorts: true, Groups: true, Type: anArray,
 	bag: tallies{arranged: ascending, lists: differentValues, of: func(a *accumulator, r *reading) codecs.Value {
 		slots := r.sorted().slots()
 		values := headroom.Make[codecs.Value](len(slots))

@@ -3,7 +3,7 @@ package aggregates
 import "leat/codecs"
 
 var countDistinct = Function{
-	Name: "count_distinct", Doc: "the number of different values", InAnyOrder: true, Type: anInteger,
+	Name: "count_distinct", Doc: "the number of different values", InAnyOrder: true, Groups: true, Type: anInteger,
 	bag: distincts{}, counted: &countedDistinct,
 }
 
@@ -16,7 +16,7 @@ var approxCountDistinct = Function{
 	Name: "approx_count_distinct",
 	Doc: "the number of different values by HyperLogLog: standard error 0.81 %, at most 16 KiB a group and " +
 		"partition",
-	AnyLength: true, InAnyOrder: true, Type: anInteger, bag: sketches{}, counted: &countedDistinct,
+	AnyLength: true, InAnyOrder: true, Groups: true, Type: anInteger, bag: sketches{}, counted: &countedDistinct,
 }
 
 // sketches has the values in a sketch, see sketch.go.

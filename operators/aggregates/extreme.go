@@ -8,11 +8,14 @@ import (
 )
 
 var least = Function{
-	Name: "min", Doc: "the smallest value", Type: oneOfThem, words: extremes{}, counted: countedExtreme(false),
+	Name: "min", Doc: "the smallest value", Sorts: true, Type: oneOfThem,
+	words: extremes{}, counted: countedExtreme(false),
 }
 
-var greatest = Function{Name: "max", Doc: "the greatest value", Type: oneOfThem, words: extremes{greatest: true},
-	counted: countedExtreme(true)}
+var greatest = Function{
+	Name: "max", Doc: "the greatest value", Sorts: true, Type: oneOfThem,
+	words: extremes{greatest: true}, counted: countedExtreme(true),
+}
 
 // min and max have the words
 //

@@ -30,6 +30,12 @@ type Function struct {
 	InAnyOrder bool // the order in which values are added never changes the result
 	rounds     bool // the result depends on how the values were divided among partials
 
+	// What the function does with the values of its first argument. The caller converts those that codecs.Compare would
+	// not compare by value, such as intervals, and sets Spec.Result.
+	Sorts     bool // their order matters, and the result consists of some of them
+	Groups    bool // it matters which of them are equal
+	Intervals bool // it takes intervals as well as numbers
+
 	// Type returns the type of the result.
 	Type func(x Argument) *codecs.Type
 	// Notice explains a call that has another meaning in other languages. It returns "" for all others. nil = none.

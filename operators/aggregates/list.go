@@ -56,6 +56,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
 			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, takesBack: table,
+			convert: s.Result, quotient04: s.Quotient04,
 		}
 		if table && fn.ofTables != nil {
 			a.words, a.bag = fn.ofTables, nil
@@ -242,7 +243,17 @@ func (p Partial) bag(a *accumulator) *bag { return p.Groups.bag(p.Slot, a.bagAt)
 
 // Result returns the result of aggregate i over the partials of a group, which are merged in this order. If a sum
 // does not fit, there is an error besides the exact decimal or the nearest float.
-func (l *List) Result(i int, parts []Partial) (codecs.Value, error) { return l.all[i].result(parts) }
+func (l *List) Result(i int, parts []Partial) (codecs.Value, error) {
+	a := &l.all[i]
+	v, err := a.result(parts)
+	if err != nil || a.convert == nil {
+		return v, err
+	}
+	if v, err = a.convert(v); err != nil {
+		err = fmt.Errorf("%w in %s", err, a.text)
+	}
+	return v, err
+}
 
 // Unstored allows texts of up to 16 MiB, for groups that are never stored.
 func (l *List) Unstored() {

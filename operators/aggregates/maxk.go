@@ -10,12 +10,12 @@ import (
 
 var greatestK = Function{
 	Name: "max_k", Second: &howMany, Doc: "an array of the k greatest values, at most 1000, the greatest first",
-	InAnyOrder: true, Type: anArray, bag: ranked{order: 1}, counted: countedRanks(true, fewOfThem),
+	InAnyOrder: true, Sorts: true, Type: anArray, bag: ranked{order: 1}, counted: countedRanks(true, fewOfThem),
 }
 
 var leastK = Function{
 	Name: "min_k", Second: &howMany, Doc: "an array of the k smallest values, at most 1000, the smallest first",
-	InAnyOrder: true, Type: anArray, bag: ranked{order: -1}, counted: countedRanks(false, fewOfThem),
+	InAnyOrder: true, Sorts: true, Type: anArray, bag: ranked{order: -1}, counted: countedRanks(false, fewOfThem),
 }
 
 // ranked has up to k values in bag.list, as the length and the canonical key of each. The first one is the next to

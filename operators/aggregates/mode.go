@@ -4,7 +4,7 @@ import "leat/codecs"
 
 var mode = Function{
 	Name: "mode", Doc: "the most frequent value; of equally frequent ones the smallest",
-	InAnyOrder: true, Type: oneOfThem,
+	InAnyOrder: true, Sorts: true, Groups: true, Type: oneOfThem,
 	bag: tallies{arranged: byFrequency, of: func(a *accumulator, r *reading) codecs.Value {
 		for _, slot := range r.mostFrequent(1) {
 			return a.keyValue(r.total.Key(slot))

@@ -14,7 +14,7 @@ var percentile = Function{
 	Name: "percentile", Second: &percent,
 	Doc: "the smallest value that has at least p percent of all values at or below it; p is from 0 to 100, " +
 		"with up to 3 decimals",
-	Numbers: true, InAnyOrder: true, Type: oneOfThem,
+	Numbers: true, Intervals: true, InAnyOrder: true, Type: oneOfThem,
 	Notice: func(x Argument, param int64) string { return noticeOfPercent("percentile", x, param) },
 	bag: tallies{arranged: byRank, of: func(a *accumulator, r *reading) codecs.Value {
 		if key := r.sorted().percentile(r.total, a.param); key != nil {
@@ -26,7 +26,7 @@ var percentile = Function{
 
 var approxPercentile = Function{
 	Name: "approx_percentile", Second: &percent, Doc: "a percentile that is off by at most 0.4 %, with little memory",
-	Numbers: true, InAnyOrder: true,
+	Numbers: true, Intervals: true, InAnyOrder: true,
 	Type: func(x Argument) *codecs.Type {
 		if x.Kinds.Has(codecs.Decimal) {
 			return codecs.ScalarType(codecs.Kinds(codecs.Null, codecs.Int, codecs.Float))

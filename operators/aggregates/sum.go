@@ -14,12 +14,13 @@ import (
 
 var sum = Function{
 	Name: "sum", Doc: "the total",
-	Numbers: true, InAnyOrder: true, Type: oneOfThem, words: sums{}, ofTables: tableSums{},
+	Numbers: true, Intervals: true, InAnyOrder: true, Type: oneOfThem, words: sums{}, ofTables: tableSums{},
 }
 
 var average = Function{
 	Name: "avg", Doc: "the mean",
-	Numbers: true, InAnyOrder: true, words: sums{average: true}, ofTables: tableSums{sums{average: true}},
+	Numbers: true, Intervals: true, InAnyOrder: true,
+	words: sums{average: true}, ofTables: tableSums{sums{average: true}},
 	Type: func(x Argument) *codecs.Type { // from Kinds, not Type, so that derived schemas stay what they were
 		kinds := codecs.Kinds(codecs.Null)
 		if x.Kinds.Has(codecs.Decimal) {
@@ -41,9 +42,9 @@ var average = Function{
 // are summed in the text at digits, which is empty if there are none. unit is noFloat as long as no value is a float.
 //
 // A sum of integers is exact, or an error if it does not fit in 64 bits. If there is a decimal among the values, the
-// sum is a decimal with the largest scale of the values, and the average a decimal with up to six digits more. If there
-// is a float among them, both are floats: the exact result, rounded once. So the order in which values and partials are
-// added never changes a result.
+// sum is a decimal with the largest scale of the values, and the average is a quotient of decimals. If there is a float
+// among them, both are floats: the exact result, rounded once. So the order in which values and partials are added
+// never changes a result.
 
 type sums struct{ average bool }
 
@@ -161,7 +162,9 @@ func (s sums) of(a *accumulator, p *Groups, w []uint64) (codecs.Value, error) {
 func (s sums) ofDecimals(a *accumulator, w []uint64, digits string) (codecs.Value, error) {
 	total, _ := decimal.Parse(digits)
 	total = total.Add(decimal.FromBig(signed128(w[1], w[2])))
-	if s.average {
+	if s.average && a.quotient04 {
+		total = total.Quo04(decimal.FromUint(w[0]))
+	} else if s.average {
 		total = total.Quo(decimal.FromUint(w[0]))
 	}
 	if !total.Fits() {

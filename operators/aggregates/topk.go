@@ -7,7 +7,7 @@ import (
 )
 
 var topK = Function{
-	Name: "top_k", Second: &howMany, InAnyOrder: true,
+	Name: "top_k", Second: &howMany, InAnyOrder: true, Sorts: true, Groups: true,
 	Doc: "the k most frequent values, at most 1000: `[{\"value\", \"count\"}]`; of equally frequent ones the " +
 		"smaller first",
 	Type: func(x Argument) *codecs.Type {

@@ -81,7 +81,7 @@ type Version struct {
 	// columns that this release expects in the state.
 	Beside03 bool `json:"beside_03,omitempty"`
 	// ExactKeys is plan.Plan.ExactKeys. Release 0.4 and older ones do not write it, and it is not set while one of their
-	// nodes could run the version.
+	// nodes could run the version. Without it, the version has the keys and the arithmetic of release 0.4.
 	ExactKeys bool `json:"exact_keys,omitempty"`
 	// SchemasOf has the prefixes of the topics whose schemas the query may use, because its
 	// creator could not read others. If it is empty, all are allowed.

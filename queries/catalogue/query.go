@@ -80,7 +80,7 @@ func Parse(e Entry) *Query {
 	parsed, problems := plan.Names{Zones: e.Zones, Others: e.Reads, Tables: e.Tables, Keys: e.KeyRule()}.Parse(e.Spec)
 	var sinks []sink.Sink
 	if len(problems) == 0 {
-		sinks, problems = plan.SinksOf(parsed, e.Dialect())
+		sinks, problems = plan.SinksOf(parsed, e.Dialect(), e.KeyRule())
 	}
 	if len(problems) > 0 {
 		q.Unreadable = problems.Fault()

@@ -96,7 +96,7 @@ func (a *Aggregate) parseSecond(w *walker, n ast.Node, fn *aggregates.Function) 
 
 // Check returns an error if the function accepts none of the kinds that an argument can have.
 func (a *Aggregate) Check() error {
-	if fn := aggregates.Named(a.Fn); fn == nil || !fn.Numbers {
+	if fn := aggregates.Named(a.Fn); fn == nil || !fn.Numbers || a.takesIntervals() {
 		return nil
 	}
 	for _, x := range []*Expr{a.Arg, a.By} {
@@ -157,6 +157,9 @@ func (a *Aggregate) Type(columns ColumnTypes) *codecs.Type {
 	fn := aggregates.Named(a.Fn)
 	if fn == nil {
 		return codecs.UnknownType()
+	}
+	if a.takesIntervals() {
+		return &codecs.Type{Kinds: (KindText | KindNull).Set(), Logical: codecs.LogicalInterval}
 	}
 	return fn.Type(a.argument(columns))
 }

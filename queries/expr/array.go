@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -29,8 +30,10 @@ var elementStep = codecs.Step{Index: -1, IsIndex: true}
 type elementScope struct {
 	Scope                // of the row around
 	zone  *time.Location // of the texts in the array
-	paths []codecs.Path  // below the element, by column
-	taken []*Expr        // fields of the row around: columns from takenBase on
+	array *Expr
+	items *codecs.Type  // of the array; nil until it is needed
+	paths []codecs.Path // below the element, by column
+	taken []*Expr       // fields of the row around: columns from takenBase on
 }
 
 const takenBase = MaxFields
@@ -75,6 +78,22 @@ func (s *elementScope) Field(path codecs.Path) (column int, kinds Kinds, err err
 		s.taken = append(s.taken, e)
 	}
 	return takenBase + i, e.kinds, nil
+}
+
+// Type implements Scope.
+func (s *elementScope) Type(path codecs.Path) *codecs.Type {
+	switch steps := path.Steps(); {
+	case len(steps) == 0 || steps[0] != elementStep && steps[0] != accumulatedStep:
+		return s.Scope.Type(path)
+	case steps[0] == elementStep && s.array.mayHaveTimes():
+		if s.items == nil {
+			s.items = cmp.Or(s.array.Type(nil).Items, codecs.UnknownType())
+		}
+		if t, err := s.items.At(codecs.NewPath(steps[1:]...)); err == nil {
+			return t
+		}
+	}
+	return codecs.UnknownType()
 }
 
 // TimeZone implements Scope.
@@ -127,7 +146,7 @@ func (w *walker) each(n ast.Node, f *functions.Function, args []ast.Node) *Expr 
 	}
 	e.more = len(e.args) - 1
 	around := w.scope
-	elements := &elementScope{Scope: around, zone: zoneOf(args[0], around)}
+	elements := &elementScope{Scope: around, array: array, zone: zoneOf(args[0], around)}
 	w.scope = elements
 	defer func() { w.scope = around }()
 	if f.Elements {
@@ -263,7 +282,7 @@ func (w *walker) element(n *ast.MemberNode, index ast.Node, below []codecs.Step)
 		return w.fail(n, "[%v] takes an array, not %s", i, array.kinds)
 	}
 	slices.Reverse(below)
-	elements := &elementScope{Scope: w.scope, zone: zoneOf(n.Node, w.scope)}
+	elements := &elementScope{Scope: w.scope, array: array, zone: zoneOf(n.Node, w.scope)}
 	body, err := newField(elements, opField, codecs.NewPath(append([]codecs.Step{elementStep}, below...)...))
 	if err != nil {
 		return w.fail(n, "%v", err)
@@ -520,7 +539,11 @@ func compileWithin(e *Expr) testFunc {
 		}
 		found, err := pool.with(b, list, func(list *elements) (codecs.Value, error) {
 			for element := range list.rows.Rows {
-				if codecs.Compare(list.rows.Columns.Cols[0].Value(element), v) == 0 {
+				other := list.rows.Columns.Cols[0].Value(element)
+				if e.convert != nil {
+					other = e.convert(other)
+				}
+				if codecs.Compare(other, v) == 0 {
 					return codecs.BoolValue(true), nil
 				}
 			}

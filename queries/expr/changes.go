@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -27,9 +28,17 @@ type Changes struct {
 	Direct bool
 	// OfSource means that there is no envelope: a source has converted the values of its table.
 	OfSource bool
+	// OfTables means that the values come from the tables of sources, possibly through other queries. Their types are
+	// declared, see times.go.
+	OfTables bool
 	// Milliseconds means that times are milliseconds as numbers, as those with Avro's logical types are.
 	Milliseconds bool
 	Zone         *time.Location // of the times that have none
+}
+
+// ChangesOfTables describes values that come from the tables of sources. zone may be nil for UTC.
+func ChangesOfTables(zone *time.Location) *Changes {
+	return &Changes{OfTables: true, Milliseconds: true, Zone: cmp.Or(zone, time.UTC)}
 }
 
 // Indirect returns c for values that are computed or stored; nil for nil.
@@ -98,9 +107,9 @@ func (e *Expr) as(n need) *Expr {
 	return &Expr{op: opAs, need: n, args: []*Expr{e}, kinds: e.kinds, changes: e.changes}
 }
 
-// plain returns e without opAs.
+// plain returns e without opAs and opConvert.
 func (e *Expr) plain() *Expr {
-	for e.op == opAs {
+	for e.op == opAs || e.op == opConvert {
 		e = e.args[0]
 	}
 	return e
@@ -158,6 +167,9 @@ func (e *Expr) needs(i int) need {
 
 // AdaptToChanges prepares the arguments of an aggregate for values that may have been converted.
 func (a *Aggregate) AdaptToChanges() {
+	if a.takesIntervals() {
+		return
+	}
 	fn := aggregates.Named(a.Fn)
 	n, numbers := anOrder, fn != nil && fn.Numbers
 	if numbers {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"leat/codecs"
@@ -254,7 +255,11 @@ func (s *valueSet) has(v codecs.Value) bool {
 // compileIn compiles x in [a, b], which means x == a or x == b, so a nil in the list matches
 // null.
 func compileIn(e *Expr) testFunc {
-	set := newValueSet(e.list)
+	list := slices.Clone(e.list)
+	for i := 0; e.convert != nil && i < len(list); i++ {
+		list[i] = e.convert(list[i])
+	}
+	set := newValueSet(list)
 	if e.changes != nil {
 		return compileConvertedIn(e, set)
 	}

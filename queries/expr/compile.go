@@ -85,7 +85,8 @@ func (e *Expr) IsEither() (a, b int, is bool) {
 	if e.op != opCoalesce {
 		return 0, 0, false
 	}
-	return e.args[0].col, e.args[1].col, e.args[0].op == opField && e.args[1].op == opField
+	x, y := e.args[0].plain(), e.args[1].plain()
+	return x.col, y.col, x.op == opField && y.op == opField
 }
 
 // Field returns the first field that the expression reads; the zero Path if there is none.
@@ -130,6 +131,19 @@ func (e *Expr) WithColumns(place func(column int) int) *Expr {
 	return &moved
 }
 
+// DividesDecimals reports whether the expression, which may be nil, has a quotient that is known to be of decimals.
+func (e *Expr) DividesDecimals() (divides bool) {
+	e.visit(func(part *Expr) {
+		divides = divides || part.op == opDiv && slices.ContainsFunc(part.args, (*Expr).HasDecimals)
+	})
+	return divides
+}
+
+// HasDecimals reports whether e, which may be nil, may be a decimal by its type or by the types in an envelope.
+func (e *Expr) HasDecimals() bool {
+	return e != nil && e.kinds&KindDecimal != 0 && (e.changes != nil || e.Type(nil).HasDecimals())
+}
+
 // at adds the failed part of the expression to an error, unless that is nil. Only the innermost part is named.
 func (e *Expr) at(err error) error {
 	if err == nil {
@@ -165,6 +179,9 @@ func compileValue(e *Expr) valueFunc {
 	case opAdd, opSub, opMul, opDiv, opMod, opPow:
 		return compileArithmetic(e)
 	case opNeg:
+		if e.apply != nil {
+			return compileApplied(e)
+		}
 		x := compileValue(e.args[0])
 		return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 			v, err := x(b, row)
@@ -212,6 +229,8 @@ func compileValue(e *Expr) valueFunc {
 		return compilePart(e)
 	case opAs:
 		return compileAs(e)
+	case opConvert:
+		return compileConversion(e)
 	}
 	test := compileTest(e)
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
@@ -224,7 +243,13 @@ func compileValue(e *Expr) valueFunc {
 }
 
 func compileArithmetic(e *Expr) valueFunc {
+	if e.apply != nil {
+		return compileApplied(e)
+	}
 	op, x, y := functions.Operator(e.op-opAdd), compileValue(e.args[0]), compileValue(e.args[1])
+	if e.op == opDiv && e.as04 {
+		op = functions.Div04
+	}
 	adapts := e.op == opAdd && e.changes != nil
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
@@ -274,6 +299,14 @@ func compileCall(e *Expr) valueFunc {
 	return compileMany(e, args, e.call.Eval.(functions.Many))
 }
 
+// work returns the number of steps for each byte of the arguments.
+func (e *Expr) work() int {
+	if e.call == nil {
+		return 1
+	}
+	return max(1, e.call.Work)
+}
+
 func compilePrepared(e *Expr, x valueFunc) valueFunc {
 	eval := e.prepared
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
@@ -289,7 +322,7 @@ func compilePrepared(e *Expr, x valueFunc) valueFunc {
 }
 
 func compileOne(e *Expr, x valueFunc, eval functions.One) valueFunc {
-	work := max(1, e.call.Work)
+	work := e.work()
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		v, err := x(b, row)
 		if err != nil || v.IsNull() {
@@ -308,7 +341,7 @@ func compileOne(e *Expr, x valueFunc, eval functions.One) valueFunc {
 // compileTwo compiles a call with two arguments, or with more, to which the function is applied from left to right.
 func compileTwo(e *Expr, args []valueFunc, eval functions.Two) valueFunc {
 	last := len(args) - 1
-	x, y, work := args[0], args[last], max(1, e.call.Work)
+	x, y, work := args[0], args[last], e.work()
 	if last > 1 {
 		x = compileTwo(e, args[:last], eval)
 	}
@@ -335,7 +368,7 @@ func compileTwo(e *Expr, args []valueFunc, eval functions.Two) valueFunc {
 }
 
 func compileThree(e *Expr, args []valueFunc, eval functions.Three) valueFunc {
-	x, y, work := args[0], args[1], max(1, e.call.Work)
+	x, y, work := args[0], args[1], e.work()
 	if len(args) == 2 {
 		return compileTwo(e, args, func(x, y codecs.Value) (codecs.Value, error) { return eval(x, y, codecs.Value{}) })
 	}
@@ -367,7 +400,7 @@ func compileThree(e *Expr, args []valueFunc, eval functions.Three) valueFunc {
 }
 
 func compileMany(e *Expr, args []valueFunc, eval functions.Many) valueFunc {
-	nulls, work := e.call.Nulls, max(1, e.call.Work)
+	nulls, work := e.call.Nulls, e.work()
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
 		values, size, null := make([]codecs.Value, len(args)), 0, false
 		defer func() { b.Release(size) }()

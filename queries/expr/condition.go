@@ -10,6 +10,13 @@ func Column(column int, name string, kinds Kinds) *Expr {
 	return &Expr{op: opField, name: name, col: column, kinds: kinds}
 }
 
+// Member is like Column for a column that a scope has under a name.
+func Member(s Scope, column int, name string, kinds Kinds) *Expr {
+	e, path := Column(column, name, kinds), codecs.NewPath(codecs.Step{Member: name})
+	e.declare(s, path, s.Changes(path))
+	return e
+}
+
 // All returns the conjunction of at least one condition.
 func All(conditions ...*Expr) (*Expr, error) { return newLogic(opAnd, conditions...) }
 

@@ -29,7 +29,7 @@ func (e *Expr) ValueCanFail() bool {
 		return e.changes != nil || !all(KindNumber) && !all(KindText)
 	}
 	switch e.op {
-	case opLiteral, opField, opHas, opIsNull, opNotNull, opEq, opNe, opIn:
+	case opLiteral, opField, opConvert, opHas, opIsNull, opNotNull, opEq, opNe, opIn:
 		return false
 	case opNot, opAnd, opOr:
 		return !all(KindBool)

@@ -4,8 +4,10 @@
 package expr
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -44,6 +46,16 @@ type Expr struct {
 	changes  *Changes         // nil unless a field, or an operand, may come from a source with an envelope
 	need     need             // opAs
 	bound    *bound           // opBound
+
+	// of is the type of a field in its scope, and of a result that times.go has typed; otherwise nil.
+	of *codecs.Type
+	// declared means that operations may be chosen by that type. It is not set for values in an envelope, whose types
+	// may change with each record, nor in the queries of release 0.4.
+	declared bool
+	zone     *time.Location                  // set with declared if the value comes from the table of a source
+	convert  func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
+	apply    applyFunc                       // arithmetic with times; nil for that of numbers and texts
+	as04     bool                            // opDiv: see functions.Div04
 }
 
 // opcode is the operation of an Expr.
@@ -83,9 +95,10 @@ const (
 	opEach   // a function that evaluates an expression for the elements of an array, or one of the elements
 	opPart   // field below a value
 	opHasPart
-	opTry   // the second argument if the first fails
-	opAs    // a converted value as an operation needs it, see changes.go
-	opBound // a comparison of now() with the sum of the arguments, see now.go
+	opTry     // the second argument if the first fails
+	opAs      // a converted value as an operation needs it, see changes.go
+	opConvert // a time as its type, its key or its rank, see times.go
+	opBound   // a comparison of now() with the sum of the arguments, see now.go
 )
 
 // parseError is a problem at a position in an expression.
@@ -118,6 +131,9 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	if MetaKinds(path) == 0 {
 		e.changes = s.Changes(path)
 	}
+	if op == opField {
+		e.declare(s, path, e.changes)
+	}
 	if steps := path.Steps(); len(steps) > 0 && steps[0] == elementStep {
 		e.name = elementText(codecs.NewPath(steps[1:]...))
 	} else if path.Equal(accumulated) {
@@ -129,10 +145,21 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	return e, nil
 }
 
+// declare sets the type of a field.
+func (e *Expr) declare(s Scope, path codecs.Path, c *Changes) {
+	e.of, e.declared = s.Type(path), !s.As04() && (c == nil || c.OfTables)
+	if e.declared && c != nil {
+		e.zone = cmp.Or(c.Zone, time.UTC)
+	}
+}
+
 // newOperation checks the kinds of the operands, and folds the operation if all of them are
 // literals and it takes little work. A null result is not folded: == and != would take it for the
 // literal nil, and test for null.
 func newOperation(e *Expr) (*Expr, error) {
+	if typed := e.bindTimes(); typed != nil {
+		return typed, nil
+	}
 	kinds, err := checkKinds(e)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/codecs"
+	"leat/codecs/debezium"
 	"leat/dataflow"
 )
 
@@ -20,14 +21,15 @@ type Fields struct {
 	WithMeta bool
 	Meta     []dataflow.MetaColumn
 
-	Release Release // that stored the query
+	Release      Release // that stored the query
+	Arithmetic04 bool    // see Scope.As04
 
 	Envelope *Changes // nil unless the values are converted by the types in an envelope
 	// Row is the type of the rows in an envelope, nil if it is unknown. Unlike Format, it does not limit the fields.
 	Row *codecs.Type
 
 	// From is the Scope of the rows of a stage, if they are read instead of records. It numbers the columns, from 0 in
-	// the order of their first use. Nothing but Paths, Rules and Release then has a meaning.
+	// the order of their first use. Nothing but Paths, Rules, Release and Arithmetic04 then has a meaning.
 	From Scope
 
 	kinds      []Kinds // by column
@@ -65,6 +67,62 @@ func (f *Fields) Changes(of codecs.Path) *Changes {
 
 // Earlier implements Scope.
 func (f *Fields) Earlier() bool { return f.Release != CurrentRelease }
+
+// As04 implements Scope.
+func (f *Fields) As04() bool { return f.Arithmetic04 }
+
+// Type implements Scope.
+func (f *Fields) Type(path codecs.Path) *codecs.Type {
+	switch {
+	case f.From != nil:
+		return f.From.Type(path)
+	case f.Envelope != nil && f.Envelope.Direct:
+		return f.changeType(path)
+	}
+	return TypeAt(f.Format, path)
+}
+
+// changeType returns the type of a field of a source with an envelope.
+func (f *Fields) changeType(path codecs.Path) *codecs.Type {
+	within, inRow := debezium.Column(path)
+	switch {
+	case path.Equal(debezium.ChangeTime):
+		return InstantType().With(codecs.Kinds(codecs.Null))
+	case !inRow:
+		return codecs.ScalarType(codecs.Kinds(codecs.String))
+	case f.Row == nil:
+	case len(path.Steps()) == 0:
+		return f.Row.Without(codecs.Kinds(codecs.Null))
+	default:
+		if t, err := f.Row.At(within); err == nil {
+			return t
+		}
+	}
+	return TypeAt(nil, path)
+}
+
+// TypeAt returns the type of a field of records in a format, which is nil for plain JSON.
+func TypeAt(format codecs.Format, path codecs.Path) *codecs.Type {
+	if kinds := MetaKinds(path); kinds != 0 {
+		return &codecs.Type{Kinds: kinds.Set(), Logical: MetaLogical(path)}
+	}
+	if format == nil {
+		return codecs.UnknownType()
+	}
+	t, err := format.TypeAt(path)
+	if err != nil && IsMeta(path) { // the append time
+		return InstantType()
+	}
+	if err != nil {
+		return codecs.UnknownType() // a problem already
+	}
+	return t
+}
+
+// InstantType returns the type of milliseconds since 1970, such as the bounds of a window.
+func InstantType() *codecs.Type {
+	return &codecs.Type{Kinds: codecs.Kinds(codecs.Int), Logical: codecs.LogicalTimestamp}
+}
 
 // Field implements Scope.
 func (f *Fields) Field(path codecs.Path) (col int, kinds Kinds, err error) {

@@ -178,6 +178,8 @@ func (e *Expr) numberHint() string {
 		return ""
 	case e.op == opLiteral:
 		return functions.TextHint(e.value)
+	case e.asOperand().isInterval():
+		return fmt.Sprintf("; epoch_ms(%s) is the length of the interval in milliseconds", e)
 	case e.op == opField:
 		return fmt.Sprintf("; epoch_ms(%s) makes milliseconds of a time, and decimal(%[1]s) a number of digits", e)
 	case e.op == opCall && e.call.Name == "rfc3339":

@@ -109,11 +109,16 @@ func (w *walker) bound(n *ast.BinaryNode, op opcode) *Expr {
 		if err != nil {
 			return w.fail(part.node, `%v; a duration is written duration("15m")`, err)
 		}
-		if a.mayBeConverted() {
-			a = a.as(anInstant)
-		}
 		e.args = append(e.args, a)
 		e.bound.minus, e.bound.read = append(e.bound.minus, part.minus == now.minus), append(e.bound.read, read)
+	}
+	if err := e.bindSummands(); err != nil {
+		return w.fail(n, "%v", err)
+	}
+	for i, a := range e.args {
+		if a.mayBeConverted() {
+			e.args[i] = a.as(anInstant)
+		}
 	}
 	return e
 }
@@ -214,6 +219,8 @@ func (anyFields) Field(codecs.Path) (int, Kinds, error) { return 0, KindAny, nil
 func (anyFields) TimeZone(codecs.Path) *time.Location   { return time.UTC }
 func (anyFields) Zones() codecs.ZoneRules               { return nil }
 func (anyFields) Changes(codecs.Path) *Changes          { return nil }
+func (anyFields) Type(codecs.Path) *codecs.Type         { return codecs.UnknownType() }
+func (anyFields) As04() bool                            { return false }
 func (anyFields) Earlier() bool                         { return false }
 
 // onlyField returns the argument of opBound that is not a literal, if there is just one and it is a field.

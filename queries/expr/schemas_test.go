@@ -123,6 +123,8 @@ func (f schemaFormat) TypeOf(path codecs.Path) (codecs.KindSet, error) {
 	return t.Cells(), nil
 }
 
+func (f schemaFormat) TypeAt(path codecs.Path) (*codecs.Type, error) { return f.row.At(path) }
+
 // schemaCheck evaluates expressions for typedRows, and writes the results by the schemas that are derived for them.
 type schemaCheck struct {
 	*testing.T

@@ -15,7 +15,8 @@ import (
 // a column of grouped rows.
 type ColumnTypes func(column int, path codecs.Path) *codecs.Type
 
-// Type returns the type of the expression's value as far as it is known.
+// Type returns the type of the expression's value as far as it is known. If columns is nil, fields have their declared
+// types.
 func (e *Expr) Type(columns ColumnTypes) *codecs.Type { return e.infer(columns).of }
 
 // inferred is what is known of the values of an expression.
@@ -48,6 +49,12 @@ func (e *Expr) infer(columns ColumnTypes) inferred {
 		known := e.args[0].infer(columns)
 		known.of = e.typeAs(known.of)
 		return known
+	}
+	if e.of != nil && e.op != opField {
+		return ofType(e.of)
+	}
+	if e.op == opConvert { // a rank, whose type does not matter
+		return e.args[0].infer(columns)
 	}
 	args, body := make([]inferred, len(e.args)), inferred{}
 	for i, a := range e.args {
@@ -111,8 +118,12 @@ func (e *Expr) kindsFor(args []inferred, body inferred) Kinds {
 func (e *Expr) knownType(columns ColumnTypes, args []inferred, body inferred, kinds Kinds) *codecs.Type {
 	null := codecs.Kinds(codecs.Null)
 	switch {
-	case e.op == opField:
+	case e.op == opField && columns != nil:
 		return columns(e.col, e.path)
+	case e.op == opField && e.declared:
+		return e.of
+	case e.op == opField:
+		return codecs.UnknownType()
 	case e.op == opLiteral && e.value.Kind == codecs.Uint:
 		return codecs.ScalarType(codecs.AnyInt)
 	case e.op == opIf:

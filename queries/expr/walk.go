@@ -299,7 +299,7 @@ func (w *walker) binary(n *ast.BinaryNode) *Expr {
 	if op >= opEq && op <= opGe {
 		e, err = newComparison(op, a, b)
 	} else {
-		e, err = newOperation(&Expr{op: op, args: []*Expr{a, b}})
+		e, err = newOperation(&Expr{op: op, args: []*Expr{a, b}, as04: w.scope.As04()})
 	}
 	return w.made(n, e, err)
 }

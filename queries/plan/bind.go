@@ -35,10 +35,12 @@ type bound struct {
 	computed   []computed   // columns for keys
 	aggregates []expr.Aggregate
 	valueTypes []*codecs.Type // by aggregate, see aggregates.Spec.Type
-	having     *expr.Expr     // nil = every grouped row
-	strict     bool           // see Names.StrictSessions
-	beside03   bool           // see Names.Beside03
+	groups     *groupedScope
+	having     *expr.Expr // nil = every grouped row
+	strict     bool       // see Names.StrictSessions
+	beside03   bool       // see Names.Beside03
 	dialect    Dialect
+	divides    bool // it has a quotient or an average of decimals
 	selects    []Output
 	ranked     *rankedRows // nil without "top"
 	output     *stageRows  // nil for the last stage
@@ -72,6 +74,7 @@ func bind(ctx context.Context, q *Query, names Names) (all []*bound, _ spec.Prob
 		b.bound.zones = zones
 		for i := range stage.Sources {
 			b.sources[i].Rules, b.sources[i].Release = zones, names.Dialect.release()
+			b.sources[i].Arithmetic04 = names.Keys == Keys04
 			if stage.Sources[i].From != nil {
 				b.readStages(i, outputs)
 				continue
@@ -192,6 +195,7 @@ func (b *binder) examine(e *expr.Expr, names expr.Scope) {
 	for _, text := range e.Warnings() {
 		b.noticeOnce(text)
 	}
+	b.bound.divides = b.bound.divides || e.DividesDecimals()
 	own := b.sourceOfScope(names)
 	for i := range b.sources {
 		if i == own || i == 0 && own < 0 && b.joined.plain {

@@ -21,12 +21,12 @@ import (
 )
 
 // SinksOf returns the sinks of a query, and the problems with them.
-func SinksOf(q *Query, d Dialect) ([]sink.Sink, spec.Problems) {
+func SinksOf(q *Query, d Dialect, keys KeyRule) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
-	return sinksOf(q, d, r), r.Problems()
+	return sinksOf(q, d, keys, r), r.Problems()
 }
 
-func sinksOf(q *Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
+func sinksOf(q *Query, d Dialect, keys KeyRule, r *spec.Reader) (sinks []sink.Sink) {
 	taken := map[string]bool{}
 	for _, s := range q.Topics() {
 		taken[s.Topic] = true
@@ -45,7 +45,7 @@ func sinksOf(q *Query, d Dialect, r *spec.Reader) (sinks []sink.Sink) {
 			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
 			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
 		}
-		bindKey(q, d, &s, r)
+		bindKey(q, d, keys, &s, r)
 		checkNeeds(&s, r)
 		sinks = append(sinks, s)
 	}
@@ -73,8 +73,8 @@ func checkNeeds(s *sink.Sink, r *spec.Reader) {
 }
 
 // bindKey resolves the key of the rows.
-func bindKey(q *Query, d Dialect, s *sink.Sink, r *spec.Reader) {
-	row := &outputScope{Fields: expr.Fields{Release: d.release()}, members: s.Members}
+func bindKey(q *Query, d Dialect, keys KeyRule, s *sink.Sink, r *spec.Reader) {
+	row := &outputScope{Fields: expr.Fields{Release: d.release(), Arithmetic04: keys == Keys04}, members: s.Members}
 	topics := q.Topics()
 	if len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone
@@ -143,7 +143,7 @@ func (q *Query) followsPartitions() bool {
 
 // sinks checks the sinks of the query. Missing topics are created later.
 func (b *binder) sinks(ctx context.Context, n Names) {
-	b.bound.sinks = sinksOf(b.spec, n.Dialect, &spec.Reader{Reporter: b.Reporter})
+	b.bound.sinks = sinksOf(b.spec, n.Dialect, n.Keys, &spec.Reader{Reporter: b.Reporter})
 	for i := range b.bound.sinks {
 		s := &b.bound.sinks[i]
 		b.refuseOwned(n, s)

@@ -53,25 +53,6 @@ func convertAlike(a, b Source) bool {
 	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept
 }
 
-// changeType returns the type of a field of a source with an envelope.
-func changeType(fields *expr.Fields, path codecs.Path) *codecs.Type {
-	within, inRow := debezium.Column(path)
-	switch {
-	case path.Equal(debezium.ChangeTime):
-		return &codecs.Type{Kinds: codecs.Kinds(codecs.Int, codecs.Null), Logical: codecs.LogicalTimestamp}
-	case !inRow:
-		return codecs.ScalarType(codecs.Kinds(codecs.String))
-	case fields.Row == nil:
-	case len(path.Steps()) == 0:
-		return fields.Row.Without(codecs.Kinds(codecs.Null))
-	default:
-		if t, err := fields.Row.At(within); err == nil {
-			return t
-		}
-	}
-	return typeAt(nil, path)
-}
-
 // rowTypeWithoutEnvelopes returns the type that the output rows have if nothing is known of the rows in envelopes; nil
 // if nothing is known of them anyway.
 func (b *binder) rowTypeWithoutEnvelopes() *codecs.Type {

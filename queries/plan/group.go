@@ -27,12 +27,13 @@ type Key struct {
 
 // groupKind aggregates the rows of groups and windows.
 var groupKind = kind{bind: func(b *binder, _ any) {
+	b.bound.groups = &groupedScope{bound: b.bound, rows: b.rows}
 	b.grouping()
 	if b.spec.Window == nil {
 		return
 	}
 	if h := b.spec.Having; h != nil {
-		b.bound.having = b.condition(h, &groupedScope{bound: b.bound, rows: b.rows}, "having")
+		b.bound.having = b.condition(h, b.bound.groups, "having")
 	}
 	b.bound.steps = append(b.bound.steps, &groupedRows{b.bound})
 }}
@@ -90,7 +91,7 @@ func (b *binder) grouping() {
 	overStages := slices.ContainsFunc(b.spec.Sources, func(s spec.Source) bool { return s.From != nil })
 	for i := range b.spec.GroupBy {
 		field := &b.spec.GroupBy[i]
-		col, kinds, value, ok := b.field(field, b.rows, b.added, &b.bound.computed)
+		col, kinds, value, ok := b.key(field, &b.bound.computed)
 		key := Key{Name: field.Text, Column: col}
 		if value != nil {
 			key.Text = value.String()
@@ -145,6 +146,7 @@ func (b *binder) aggregate(a *spec.Aggregate) {
 	}
 	b.noteArrayCalls(bound.Arg, b.rows, true)
 	b.noteArrayCalls(bound.By, b.rows, true)
+	b.bound.divides = b.bound.divides || bound.Fn == "avg" && bound.Arg.HasDecimals()
 	bound.AdaptToChanges()
 	if err := bound.Check(); err != nil {
 		b.Invalid(a.At, "%v", err)
@@ -241,17 +243,8 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 	}
 	specs := make([]aggregates.Spec, len(g.aggregates))
 	for i := range g.aggregates {
-		a := &g.aggregates[i]
-		specs[i] = aggregates.Spec{Fn: a.Fn, Param: a.Param, Text: a.String(), Type: g.valueTypes[i], Hint: expr.TextHint}
-		if a.Arg != nil {
-			specs[i].Arg = a.Arg.Value()
-		}
-		if a.By != nil {
-			specs[i].By = a.By.Value()
-		}
-		if a.Filter != nil {
-			specs[i].Filter, specs[i].FilterText = a.Filter.Filter(), a.Filter.String()
-		}
+		specs[i] = g.aggregates[i].Spec()
+		specs[i].Type, specs[i].Quotient04 = g.valueTypes[i], g.groups.As04()
 	}
 	var having dataflow.Expr
 	if g.having != nil {

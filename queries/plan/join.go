@@ -56,6 +56,7 @@ var joinKind = kind{bind: func(b *binder, _ any) {
 		b.bound.steps = append(b.bound.steps, step)
 		for k, pair := range j.On {
 			var notations [2]notation
+			var sides [2]joinOperand
 			for side := range pair {
 				rows, added, computed := expr.Scope(b.joinedRows(i+1)), b.added, &step.computed
 				if i == 0 || side == 1 {
@@ -66,7 +67,11 @@ var joinKind = kind{bind: func(b *binder, _ any) {
 				step.keys[side], step.kinds[side] = append(step.keys[side], col), append(step.kinds[side], kinds)
 				if ok {
 					notations[side] = b.notationOfKey(&pair[side], e, rows)
+					sides[side] = joinOperand{valueOf(&pair[side], e, rows), added, computed}
 				}
+			}
+			if step.convertKeys(sides) {
+				notations = [2]notation{}
 			}
 			step.warned = append(step.warned, neverEqual(step.declaredKinds(k)) || // by warnKeys
 				b.warnUnlikeKeys(notations[0], notations[1]))

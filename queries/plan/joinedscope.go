@@ -142,6 +142,9 @@ func (s *joinedScope) Changes(of codecs.Path) *expr.Changes {
 // Earlier implements Scope.
 func (s *joinedScope) Earlier() bool { return s.sides[0].Earlier() }
 
+// As04 implements Scope.
+func (s *joinedScope) As04() bool { return s.sides[0].As04() }
+
 // TimeZone implements Scope. Where the side is not known, it returns the zone of all sides, or nil if they have
 // different ones.
 func (s *joinedScope) TimeZone(of codecs.Path) *time.Location {
@@ -158,16 +161,16 @@ func (s *joinedScope) TimeZone(of codecs.Path) *time.Location {
 	return zone
 }
 
-// typeOf implements typedScope.
-func (s *joinedScope) typeOf(path codecs.Path) *codecs.Type {
+// Type implements expr.Scope.
+func (s *joinedScope) Type(path codecs.Path) *codecs.Type {
 	side, within := s.resolve(path)
 	switch {
 	case side < 0:
-		return instantType() // a bound of the window
+		return expr.InstantType() // a bound of the window
 	case s.plain:
-		return typeIn(s.sides[side], within)
+		return s.sides[side].Type(within)
 	}
-	return typeIn(s.sides[side], within).With(codecs.Kinds(codecs.Null)) // the side may have no matching row
+	return s.sides[side].Type(within).With(codecs.Kinds(codecs.Null)) // the side may have no matching row
 }
 
 // Field implements Scope.

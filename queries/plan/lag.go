@@ -165,11 +165,11 @@ func (s *lagScope) Changes(of codecs.Path) *expr.Changes {
 	return s.Scope.Changes(of)
 }
 
-// typeOf implements typedScope.
-func (s *lagScope) typeOf(path codecs.Path) *codecs.Type {
+// Type implements expr.Scope.
+func (s *lagScope) Type(path codecs.Path) *codecs.Type {
 	switch m := s.member(path); {
 	case m == nil:
-		return typeIn(s.Scope, path)
+		return s.Scope.Type(path)
 	case len(path.Steps()) == 1:
 		return m.of
 	}

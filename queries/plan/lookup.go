@@ -41,12 +41,12 @@ func (s *lookupScope) Changes(of codecs.Path) *expr.Changes {
 	return s.Scope.Changes(of)
 }
 
-// typeOf implements typedScope: values in a namespace have any type.
-func (s *lookupScope) typeOf(path codecs.Path) *codecs.Type {
+// Type implements expr.Scope: values in a namespace have any type.
+func (s *lookupScope) Type(path codecs.Path) *codecs.Type {
 	if steps := path.Steps(); len(steps) == 0 || steps[0].Member == s.as {
 		return codecs.UnknownType()
 	}
-	return typeIn(s.Scope, path)
+	return s.Scope.Type(path)
 }
 
 // Field implements Scope.

@@ -28,7 +28,7 @@ func (b *binder) readQuery(ctx context.Context, n Names, i int) {
 	f := newResultFormat(ctx, w, n)
 	s.eventTime, s.format, fields.Format = -1, f, f
 	if w.Evolves {
-		fields.Envelope = &expr.Changes{Milliseconds: w.OfTables, Zone: fields.Zone}
+		fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: fields.Zone}
 	}
 	if w.Table {
 		_, _ = fields.Decoded(memberPath(wholeIdentity)) // it is the first field, so there is room for it

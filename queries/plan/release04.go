@@ -13,7 +13,8 @@ import (
 // may have other values, for example after a lookup has replaced the field. Such a member is a false key. The state of
 // a query depends on its keys, so a stored query keeps its false keys until it is rebuilt.
 
-// KeyRule says whether a plan may have false keys.
+// KeyRule says whether a plan may have false keys. One that may also has the arithmetic of release 0.4, see
+// expr.Scope.As04, so one flag of a stored query stands for both.
 type KeyRule int
 
 // The rules for keys.

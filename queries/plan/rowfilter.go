@@ -34,7 +34,7 @@ func RowFilter(q *Query, p *Plan, text string) (c RowCondition, err error) {
 			row.Zone = cmp.Or(p.Sources[0].Instants.Zone, time.UTC)
 		}
 		if w.Evolves {
-			row.Envelope = &expr.Changes{Milliseconds: w.OfTables, Zone: cmp.Or(row.Zone, time.UTC)}
+			row.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: cmp.Or(row.Zone, time.UTC)}
 		}
 		if w.OfTables {
 			row.types = p.Row
@@ -58,15 +58,30 @@ type filterScope struct {
 	types *codecs.Type // of rows from the tables of sources, whose texts must not be taken for times; otherwise nil
 }
 
-// Field implements Scope.
-func (s *filterScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
+// stored returns the path at which the JSON of a row has a field.
+func (s *filterScope) stored(path codecs.Path) codecs.Path {
 	steps := path.Steps()
 	for n := len(steps); n > 1; n-- {
 		if name := expr.FieldText(codecs.NewPath(steps[:n]...)); slices.Contains(s.members, name) {
-			path = codecs.NewPath(append([]codecs.Step{{Member: name}}, steps[n:]...)...)
-			break
+			return codecs.NewPath(append([]codecs.Step{{Member: name}}, steps[n:]...)...)
 		}
 	}
+	return path
+}
+
+// Type implements Scope.
+func (s *filterScope) Type(path codecs.Path) *codecs.Type {
+	if s.types != nil {
+		if t, err := s.types.At(s.stored(path)); err == nil {
+			return t
+		}
+	}
+	return codecs.UnknownType()
+}
+
+// Field implements Scope.
+func (s *filterScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
+	path = s.stored(path)
 	if col, kinds, err = s.outputScope.Field(path); err == nil && s.types != nil {
 		if t, unknown := s.types.At(path); unknown == nil { // whole rows also have the columns that were added later
 			kinds = expr.KindsOf(usableKinds(t)) | expr.KindNull

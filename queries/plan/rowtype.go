@@ -43,50 +43,8 @@ func withdrawable(row *codecs.Type) *codecs.Type {
 	return &more
 }
 
-// typedScope is a Scope that knows the types of its fields.
-type typedScope interface {
-	expr.Scope
-	// typeOf returns the type of the field at a path, as far as it is known.
-	typeOf(path codecs.Path) *codecs.Type
-}
-
 // fieldType returns the type of a field of the rows that are read or joined, as far as it is known.
-func (b *binder) fieldType(path codecs.Path) *codecs.Type { return typeIn(b.rows, path) }
-
-// typeIn returns the type of a field of rows, as far as it is known.
-func typeIn(rows expr.Scope, path codecs.Path) *codecs.Type {
-	switch rows := rows.(type) {
-	case typedScope:
-		return rows.typeOf(path)
-	case *expr.Fields:
-		if rows.From != nil {
-			return typeIn(rows.From, path)
-		}
-		if rows.Envelope != nil && rows.Envelope.Direct {
-			return changeType(rows, path)
-		}
-		return typeAt(rows.Format, path)
-	}
-	return codecs.UnknownType()
-}
-
-func typeAt(format codecs.Format, path codecs.Path) *codecs.Type {
-	meta := expr.IsMeta(path)
-	if kinds := expr.MetaKinds(path); kinds != 0 {
-		return &codecs.Type{Kinds: kinds.Set(), Logical: expr.MetaLogical(path)}
-	}
-	if format == nil {
-		return codecs.UnknownType()
-	}
-	t, err := format.TypeAt(path)
-	if err != nil && meta { // the append time
-		return instantType()
-	}
-	if err != nil {
-		return codecs.UnknownType() // a problem already
-	}
-	return t
-}
+func (b *binder) fieldType(path codecs.Path) *codecs.Type { return b.rows.Type(path) }
 
 // columnTypes returns the column types of the rows that expressions read, which are grouped rows if grouped is set.
 func (b *binder) columnTypes(grouped bool) expr.ColumnTypes {
@@ -99,23 +57,7 @@ func (b *binder) columnTypes(grouped bool) expr.ColumnTypes {
 }
 
 // groupedType returns the type of a column of grouped rows.
-func (b *binder) groupedType(col int) *codecs.Type {
-	if col < len(b.bound.keys) {
-		if value := b.bound.keyExprs[col]; value != nil {
-			return value.Type(b.columnTypes(false))
-		}
-		return b.fieldType(b.spec.GroupBy[col].Path)
-	}
-	if col -= len(b.bound.keys); col >= len(b.bound.aggregates) {
-		return instantType() // a bound of the window
-	}
-	return b.bound.aggregates[col].Type(b.columnTypes(false))
-}
-
-// instantType returns the type of milliseconds since 1970, such as the bounds of a window.
-func instantType() *codecs.Type {
-	return &codecs.Type{Kinds: codecs.Kinds(codecs.Int), Logical: codecs.LogicalTimestamp}
-}
+func (b *binder) groupedType(col int) *codecs.Type { return b.bound.groups.columnType(col) }
 
 // typeDecimals sets the types of the grouped and aggregated values that may contain decimals.
 func (b *binder) typeDecimals() {

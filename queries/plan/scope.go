@@ -87,6 +87,31 @@ func (s *groupedScope) Zones() codecs.ZoneRules { return s.rows.Zones() }
 // Earlier implements Scope.
 func (s *groupedScope) Earlier() bool { return s.rows.Earlier() }
 
+// As04 implements Scope.
+func (s *groupedScope) As04() bool { return s.rows.As04() }
+
+// Type implements Scope.
+func (s *groupedScope) Type(path codecs.Path) *codecs.Type {
+	if col, _, found := s.column(path); found {
+		return s.columnType(col)
+	}
+	return codecs.UnknownType()
+}
+
+// columnType returns the type of a column of the grouped rows.
+func (s *groupedScope) columnType(col int) *codecs.Type {
+	fields := func(_ int, path codecs.Path) *codecs.Type { return s.rows.Type(path) }
+	switch aggregate := col - len(s.bound.keys); {
+	case aggregate < 0 && s.bound.keyExprs[col] != nil:
+		return s.bound.keyExprs[col].Type(fields)
+	case aggregate < 0:
+		return s.rows.Type(s.bound.Spec.GroupBy[col].Path)
+	case aggregate < len(s.bound.aggregates):
+		return s.bound.aggregates[aggregate].Type(fields)
+	}
+	return expr.InstantType() // a bound of the window
+}
+
 // Field implements Scope.
 func (s *groupedScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
 	if col, kinds, ok := s.column(path); ok {

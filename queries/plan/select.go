@@ -29,7 +29,7 @@ var selectKind = kind{
 		}
 		switch {
 		case b.spec.Window != nil:
-			scope = &groupedScope{bound: b.bound, rows: b.rows}
+			scope = b.bound.groups
 		case b.spec != b.query: // the readers of a stage say what they need
 		case b.spec.Select == nil && b.spec.Rows.Members != nil:
 			b.wholeRows()
@@ -91,7 +91,7 @@ func (b *binder) wholeRecords() {
 func (b *binder) selected(s *spec.Select, names expr.Scope) *expr.Expr {
 	if grouped, ok := names.(*groupedScope); ok {
 		if col, kinds, ok := grouped.member(s.Expr); ok {
-			return expr.Column(col, s.Expr, kinds)
+			return expr.Member(grouped, col, s.Expr, kinds)
 		}
 	}
 	return b.expr(s.At, s.Expr, names)

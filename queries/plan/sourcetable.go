@@ -43,7 +43,7 @@ func (b *binder) readTable(n Names, i int) {
 	if fields.Zone == nil {
 		fields.Zone = time.UTC
 	}
-	fields.Envelope = &expr.Changes{OfSource: true, Milliseconds: true, Zone: fields.Zone}
+	fields.Envelope = &expr.Changes{OfSource: true, OfTables: true, Milliseconds: true, Zone: fields.Zone}
 }
 
 // tableFormat is the codecs.Format of the topic of a source.

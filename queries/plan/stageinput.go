@@ -18,6 +18,7 @@ type stageScope struct {
 	columns  [][]int // by column of the source, then by entry: the output column
 	rules    codecs.ZoneRules
 	earlier  bool
+	as04     bool
 	numbered bool // see rowNumber
 }
 
@@ -27,8 +28,12 @@ func (s *stageScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err err
 	if columns != nil {
 		return s.column(columns, expr.KindAny)
 	}
-	for _, r := range s.entries {
+	_, casts := s.types(path)
+	for k, r := range s.entries {
 		column, own, failure := r.field(path)
+		if casts != nil && casts[k] != nil && failure == nil {
+			column, own = r.cast(path, *casts[k])
+		}
 		if err, found = cmp.Or(err, failure), found || failure == nil; failure != nil {
 			column, own = r.missing(), expr.KindNull
 		}
@@ -124,18 +129,12 @@ func (s *stageScope) Zones() codecs.ZoneRules { return s.rules }
 // Earlier implements expr.Scope.
 func (s *stageScope) Earlier() bool { return s.earlier }
 
-// typeOf implements typedScope.
-func (s *stageScope) typeOf(path codecs.Path) (t *codecs.Type) {
-	for _, r := range s.entries {
-		own := codecs.ScalarType(codecs.Kinds(codecs.Missing))
-		if len(s.entries) == 1 || !r.lacks(path) {
-			own = r.typeOf(path)
-		}
-		if t == nil {
-			t = own
-		}
-		t = t.Merged(own)
-	}
+// As04 implements expr.Scope.
+func (s *stageScope) As04() bool { return s.as04 }
+
+// Type implements expr.Scope.
+func (s *stageScope) Type(path codecs.Path) *codecs.Type {
+	t, _ := s.types(path)
 	return t
 }
 
@@ -151,6 +150,7 @@ func (r *stageRows) lacks(path codecs.Path) bool {
 // readStages makes source i read the output of earlier stages.
 func (b *binder) readStages(i int, outputs map[*Query]*stageRows) {
 	scope := &stageScope{rules: b.bound.zones, earlier: b.sources[i].Earlier(), numbered: b.spec.Sources[i].Rolling}
+	scope.as04 = b.sources[i].As04()
 	s := &b.bound.sources[i]
 	for _, from := range b.spec.inputs[i].from {
 		r := outputs[from]

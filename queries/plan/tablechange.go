@@ -207,11 +207,7 @@ func typeName(t *codecs.Type) string {
 	case t.Logical == codecs.NoLogical:
 		return t.Kinds.Values().String()
 	}
-	return map[codecs.Logical]string{
-		codecs.LogicalJSON: "JSON", codecs.LogicalDate: "date", codecs.LogicalLocalTimestamp: "timestamp",
-		codecs.LogicalTimestamp: "timestamptz", codecs.LogicalTime: "time", codecs.LogicalZonedTime: "timetz",
-		codecs.LogicalInterval: "interval", codecs.LogicalUUID: "uuid",
-	}[t.Logical]
+	return t.Logical.String()
 }
 
 // widens reports whether an expression over a column keeps its meaning when the column gets another type. That is so

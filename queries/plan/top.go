@@ -42,10 +42,10 @@ var topKind = kind{
 			return
 		}
 		for i := range t.By {
-			r.by = append(r.by, b.rankedMember(&t.By[i].Field))
+			r.by = append(r.by, b.rankedMember(&t.By[i].Field).Rank())
 		}
 		for i := range t.Per {
-			r.per = append(r.per, b.rankedMember(&t.Per[i]))
+			r.per = append(r.per, b.rankedMember(&t.Per[i]).Key())
 		}
 		b.bound.steps = slices.Insert(b.bound.steps, len(b.bound.steps)-1, step(r))
 	},
@@ -68,7 +68,7 @@ var topColumnsKind = kind{bind: func(b *binder, _ any) {
 	case t.Window != nil:
 		bounds := &lagScope{Scope: b.rows}
 		for _, name := range []string{windowStart, windowEnd} {
-			bounds.members = append(bounds.members, lagged{name, add(name), expr.KindInt, instantType()})
+			bounds.members = append(bounds.members, lagged{name, add(name), expr.KindInt, expr.InstantType()})
 		}
 		b.rows = bounds
 	case b.spec.Rows.RanksStream():
@@ -266,8 +266,8 @@ func (b *bound) member(name string) *expr.Expr {
 
 func (b *bound) outputMember(name string) *expr.Expr {
 	if b.Spec.Select == nil && b.Spec.Window != nil {
-		if col, kinds, ok := (&groupedScope{bound: b}).member(name); ok {
-			return expr.Column(col, name, kinds)
+		if col, kinds, ok := b.groups.member(name); ok {
+			return expr.Member(b.groups, col, name, kinds)
 		}
 		return nil
 	}

@@ -24,10 +24,10 @@ type notation struct {
 func (b *binder) notationOfKey(f *spec.Field, e *expr.Expr, rows expr.Scope) notation {
 	n, t := notation{text: f.Expr}, (*codecs.Type)(nil)
 	if e == nil {
-		n.text, n.width, t = expr.FieldText(f.Path), b.paddedWidth(f.Path, rows), typeIn(rows, f.Path)
+		n.text, n.width, t = expr.FieldText(f.Path), b.paddedWidth(f.Path, rows), rows.Type(f.Path)
 	} else {
 		n.width = b.paddedOperand(e, rows)
-		t = e.Type(func(_ int, path codecs.Path) *codecs.Type { return typeIn(rows, path) })
+		t = e.Type(func(_ int, path codecs.Path) *codecs.Type { return rows.Type(path) })
 	}
 	switch kinds := expr.KindsOf(t.Kinds) &^ expr.KindNull; {
 	case kinds != 0 && kinds&^expr.KindNumber == 0:

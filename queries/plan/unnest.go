@@ -148,16 +148,16 @@ func (s *unnestScope) within(below codecs.Path) codecs.Path {
 	return codecs.NewPath(append(steps, below.Steps()...)...)
 }
 
-// typeOf implements typedScope.
-func (s *unnestScope) typeOf(path codecs.Path) *codecs.Type {
+// Type implements expr.Scope.
+func (s *unnestScope) Type(path codecs.Path) *codecs.Type {
 	steps := path.Steps()
 	if len(steps) == 0 {
 		return codecs.UnknownType()
 	}
 	if steps[0].Member == s.unnest.as {
-		return typeIn(s.Fields, s.within(codecs.NewPath(steps[1:]...))).With(codecs.Kinds(codecs.Null))
+		return s.Fields.Type(s.within(codecs.NewPath(steps[1:]...))).With(codecs.Kinds(codecs.Null))
 	}
-	return typeIn(s.Fields, path)
+	return s.Fields.Type(path)
 }
 
 func (u *unnest) settle(place func(int) int) {

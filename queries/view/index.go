@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
+	"leat/codecs/temporal"
 	"leat/queries/output"
 )
 
@@ -97,6 +98,8 @@ func (t *table) index(e *edit, ix index, rows []record) {
 			value := columns.Cols[column].Value(i)
 			if keys[column].Numeric {
 				value = exactNumber(value)
+			} else if of := keys[column].Time; of != codecs.NoLogical {
+				value = temporal.Type{Logical: of}.Rank(value)
 			}
 			by = codecs.AppendKey(by[:0], value)
 			key = appendPlace(key, by[:min(len(by), ix.valueBytes(column))], nil, keys[column].Descending)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/codecs/temporal"
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
@@ -44,6 +45,16 @@ func isNumeric(row *codecs.Type, path []string) bool {
 	}
 	t, err := row.At(pathOf(path))
 	return err == nil && !t.Kinds.Has(codecs.String) && (t.Kinds.Has(codecs.Float) || t.Kinds.Has(codecs.Decimal))
+}
+
+// timeType returns sortKey.Time for a member of rows of a type. row may be nil.
+func timeType(row *codecs.Type, path []string) codecs.Logical {
+	if row != nil {
+		if t, err := row.At(pathOf(path)); err == nil && temporal.Is(t.Logical) && t.Kinds.Has(codecs.String) {
+			return t.Logical
+		}
+	}
+	return codecs.NoLogical
 }
 
 func pathOf(members []string) codecs.Path {

@@ -15,6 +15,8 @@ type sortKey struct {
 	Path       []string // leads to the value
 	Descending bool
 	Numeric    bool `json:",omitempty"` // see isNumeric
+	// Time is the type of the values if they are times from a table, whose texts may not sort by value.
+	Time codecs.Logical `json:",omitempty"`
 }
 
 // ordering says how rows are sorted. Rows with equal values are sorted by group, so the zero value sorts them by group.
@@ -85,7 +87,7 @@ func parseSortKey(text string, members []string, row *codecs.Type) (key sortKey,
 	if key.Path = []string{text}; !slices.Contains(members, text) {
 		key.Path = strings.Split(text, ".")
 	}
-	key.Numeric = isNumeric(row, key.Path)
+	key.Numeric, key.Time = isNumeric(row, key.Path), timeType(row, key.Path)
 	return key, members == nil || slices.Contains(members, key.Path[0])
 }
 
@@ -93,7 +95,7 @@ func (o *ordering) keys() []sortKey { return append([]sortKey{o.sortKey}, o.Then
 
 func (o *ordering) equal(other *ordering) bool {
 	same := func(a, b sortKey) bool {
-		return a.Descending == b.Descending && a.Numeric == b.Numeric && slices.Equal(a.Path, b.Path)
+		return a.Descending == b.Descending && a.Numeric == b.Numeric && a.Time == b.Time && slices.Equal(a.Path, b.Path)
 	}
 	return o.Alone == other.Alone && same(o.sortKey, other.sortKey) && slices.EqualFunc(o.Then, other.Then, same)
 }

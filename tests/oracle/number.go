@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"fmt"
 	"math"
 	"math/big"
 	"strconv"
@@ -132,10 +133,18 @@ func decimals(op string, a, b value) (value, error) {
 	return ofDecimal(x.Sub(x, y.Mul(y, new(big.Rat).SetInt(whole))), max(m, n))
 }
 
-// quotient divides x by y. The result has up to six decimal places more than scale, without trailing zeros among these.
+// quotient divides x by y. The result has six decimal places more than scale, or as many as six significant digits
+// need, up to 400. It has no trailing zeros beyond scale.
 func quotient(x, y *big.Rat, scale int) (value, error) {
 	x.Quo(x, y)
-	for digits := scale + 6; digits > scale; digits-- {
+	digits := scale + 6
+	for ; x.Sign() != 0 && digits < 400; digits++ {
+		if sixth, _ := new(big.Rat).SetString(fmt.Sprintf("1e%d", 5-digits)); new(big.Rat).Abs(x).Cmp(sixth) >= 0 {
+			break
+		}
+	}
+	x.SetString(x.FloatString(digits))
+	for ; digits > scale; digits-- {
 		if !strings.HasSuffix(x.FloatString(digits), "0") {
 			return ofDecimal(x, digits)
 		}
