@@ -11,6 +11,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
+	"leat/queries/sample"
 )
 
 // WhyNoRows explains to a reader who is at the end of the results why there is no next row. It returns nil if the query
@@ -52,7 +53,7 @@ func (m *Manager) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	}
 	if s.Rows.Out == 0 {
 		gaps := plan.Names{Topics: m.config.Topics, Records: m.config.Topics}.TableGaps(ctx, compiled)
-		if at := slices.IndexFunc(gaps, func(g plan.TableGap) bool { return g.DropsAll }); at >= 0 {
+		if at := slices.IndexFunc(gaps, func(g sample.TableGap) bool { return g.DropsAll }); at >= 0 {
 			p.Gap = &gaps[at]
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
@@ -111,7 +112,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 
 // startAtLast makes a source begin at its last records. gap describes the earlier ones; it is "" if there are none.
 func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap string, err error) {
-	start, err := plan.LastRecords(topics, s.Topic, records)
+	start, err := sample.LastRecords(topics, s.Topic, records)
 	if err != nil {
 		return "", err
 	}

@@ -112,7 +112,7 @@ func (r *progressReader) ahead(partitions []PartitionStatus) (warnings spec.Warn
 				`the watermark of topic %q, partition %d, is more than a day ahead of the log, at %s: records with `+
 					`earlier event times are late; add "max_ahead" to the source, so that such records do not move it, and `+
 					`rebuild the query ("leat query edit --rebuild"), because a watermark never goes back`,
-				p.Topic, p.Partition, plan.InstantText(*p.Watermark)))
+				p.Topic, p.Partition, spec.InstantText(*p.Watermark)))
 		}
 	}
 	return warnings

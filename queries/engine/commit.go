@@ -11,7 +11,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
-	"leat/queries/plan"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
@@ -213,7 +213,7 @@ func (j *Job) warnings(ofOperators []string) spec.Warnings {
 	}
 	for i, times := range j.sources.times {
 		if as, seems := times.Misread(i); seems != codecs.UnstatedUnit {
-			add(plan.MisreadTimes(j.sources.readers[i].topic, as, seems))
+			add(sample.MisreadTimes(j.sources.readers[i].topic, as, seems))
 		}
 	}
 	return all

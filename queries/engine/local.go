@@ -9,6 +9,7 @@ import (
 
 	"leat/log"
 	"leat/queries/plan"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
@@ -66,9 +67,9 @@ func (f *firstRecords) Read(topic string, p int32, from log.Offset, maxBytes int
 	frames, err := f.SourceTopics.Read(topic, p, from, maxBytes, buf)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if seen := f.records[topic]; err == nil && len(seen) < plan.SampleRecords {
+	if seen := f.records[topic]; err == nil && len(seen) < sample.MaxRecords {
 		cursor := frames.Records(from)
-		for r, ok := cursor.Next(); ok && len(seen) < plan.SampleRecords; r, ok = cursor.Next() {
+		for r, ok := cursor.Next(); ok && len(seen) < sample.MaxRecords; r, ok = cursor.Next() {
 			seen = append(seen, log.Record{Offset: r.Offset, TimeMs: r.TimeMs, Value: bytes.Clone(r.Value)})
 		}
 		f.records[topic] = seen

@@ -39,7 +39,7 @@ func (p *Progress) eventTime() (w Wait, ok bool) {
 		return p.late(), true
 	case p.Rows.Out == 0 && newest >= leastSeconds && newest < mostSeconds:
 		return Wait{noRowsTimeUnit, fmt.Sprintf("event time has only reached %s, so the records seem to have seconds, "+
-			"and not milliseconds", plan.InstantText(newest)),
+			"and not milliseconds", spec.InstantText(newest)),
 			`add "event_time_unit": "s" to the source with ` + p.rebuild()}, true
 	case slowest.Guided || slowest.Watermark == dataflow.MinTime ||
 		!slowest.Idle && slowest.Lag == 0 && highest.Minus(span) > slowest.Watermark:
@@ -75,7 +75,7 @@ func (p *Progress) slowest() (slowest *Partition, highest dataflow.Time) {
 // the watermark has reached due.
 func (p *Progress) needsNewerRecord(slowest *Partition, due dataflow.Time) Wait {
 	w := Wait{Reason: noRowsWatermark, Message: fmt.Sprintf("rows wait for event time to pass, and the records of topic "+
-		"%q have only moved the watermark to %s", slowest.Source.Topic, plan.InstantText(int64(slowest.Watermark)))}
+		"%q have only moved the watermark to %s", slowest.Source.Topic, spec.InstantText(int64(slowest.Watermark)))}
 	if delay := slowest.Source.WatermarkDelay(); delay > 0 {
 		w.Message += fmt.Sprintf(`, which "max_out_of_orderness" and "allowed_lateness" keep %s behind the newest one`,
 			spec.FormatDuration(delay))

@@ -10,6 +10,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
@@ -46,7 +47,7 @@ type Progress struct {
 	// FirstFailure returns the reason of the first dead letter, or "".
 	FirstFailure func() string
 	// Gap is set if no row has been written, and a table has no rows for the times of those that are joined to it.
-	Gap *plan.TableGap
+	Gap *sample.TableGap
 	// Writer explains why a query that this one reads has no new rows. ok is false if that is unknown.
 	Writer func(name string) (w Wait, ok bool)
 }
@@ -112,7 +113,7 @@ func NoRows(p *Progress) Wait {
 	case lag > 0:
 		return reading(lag)
 	case p.DueMs != nil && !p.Completed:
-		return Wait{noRowsDue, "the next row enters or leaves when now() is " + plan.InstantText(*p.DueMs),
+		return Wait{noRowsDue, "the next row enters or leaves when now() is " + spec.InstantText(*p.DueMs),
 			"it needs no new record for that"}
 	case p.Plan.ChangesEveryMs > time.Second.Milliseconds() && !p.Completed:
 		return Wait{noRowsEmit, "the query writes its changes only every " + spec.FormatDuration(p.Plan.ChangesEveryMs),
@@ -230,7 +231,7 @@ func (p *Progress) late() Wait {
 	message := fmt.Sprintf("%d of %s came too late", p.Rows.Late, counted(p.Rows.In, "row"))
 	if part := p.wrongClock(); part != nil {
 		return Wait{noRowsLate, fmt.Sprintf("%s, because a record from the future has moved the watermark of topic %q "+
-			"to %s", message, part.Source.Topic, plan.InstantText(int64(part.Watermark))),
+			"to %s", message, part.Source.Topic, spec.InstantText(int64(part.Watermark))),
 			`add "max_ahead": "5m" and "max_out_of_orderness": "5m" to the source with ` + p.rebuild()}
 	}
 	return Wait{noRowsLate, message + ", because records with later event times were before them",

@@ -9,7 +9,6 @@ import (
 	"leat/internal/fault"
 	"leat/queries/engine"
 	"leat/queries/output"
-	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/source/store"
 	"leat/queries/spec"
@@ -73,7 +72,7 @@ func holdWait(query string, h engine.Hold) Wait {
 	w.Message = fmt.Sprintf("partition %d of topic %q has no records with an event time", h.Partition, h.Topic)
 	if h.Watermark != dataflow.MinTime {
 		w.Message = fmt.Sprintf("partition %d of topic %q has no new records and holds the watermark at %s",
-			h.Partition, h.Topic, plan.InstantText(int64(h.Watermark)))
+			h.Partition, h.Topic, spec.InstantText(int64(h.Watermark)))
 	}
 	if h.Stops {
 		w.Message = "the query has stopped reading because its state is large, and " + w.Message
@@ -144,7 +143,7 @@ func lullWarning(query string, l engine.Lull, now time.Time, lasted time.Duratio
 	return fmt.Sprintf(`all records have been read, and the last rows wait for event time to pass %s: a newer record `+
 		`moves it on; with %s in each source it goes on with the clock ("leat query edit %s"); if no more records will `+
 		`come, "until": "end" closes all windows at once ("leat query edit %[3]s --rebuild")`,
-		plan.InstantText(int64(l.Watermark)), advance, query), true
+		spec.InstantText(int64(l.Watermark)), advance, query), true
 }
 
 // ErrorWait describes the error after which a job is started again.

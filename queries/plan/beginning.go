@@ -3,8 +3,8 @@ package plan
 import (
 	"fmt"
 
-	"leat/log/bus"
 	"leat/queries/output"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
@@ -29,9 +29,9 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 			if err != nil {
 				continue
 			}
-			kept := keptRecords{records, s.Topic, at}
-			deleted = deleted || at.First > 0 && (s.Table || !kept.span(ttl))
-			skipped = skipped || kept.beginBefore(s.Start)
+			kept := sample.Kept{Reader: records, Topic: s.Topic, At: at}
+			deleted = deleted || at.First > 0 && (s.Table || !kept.Span(ttl))
+			skipped = skipped || kept.BeginBefore(s.Start)
 		}
 		left := in.Sources[0].Start
 		switch {
@@ -55,32 +55,4 @@ func (p *stage) tableTTL(source int) (ms int64) {
 		return 0
 	}
 	return p.bound.join.steps[source-1].spec.BeforeMs
-}
-
-// keptRecords are the records that a partition still has.
-type keptRecords struct {
-	output.Reader
-	topic string
-	at    bus.Partition
-}
-
-// span reports whether they were appended over at least so many ms.
-func (k keptRecords) span(ms int64) bool {
-	first, ok := output.TimeAt(k, k.topic, k.at.Partition, k.at.First)
-	last, _ := output.TimeAt(k, k.topic, k.at.Partition, k.at.Next-1)
-	return ok && last-first >= ms
-}
-
-// beginBefore reports whether some of them are before a start.
-func (k keptRecords) beginBefore(start spec.Start) bool {
-	switch start.Kind {
-	case spec.StartLatest:
-		return k.at.Next > k.at.First
-	case spec.StartOffset:
-		return start.Offsets[k.at.Partition] > k.at.First
-	case spec.StartTimestamp:
-		first, ok := output.TimeAt(k, k.topic, k.at.Partition, k.at.First)
-		return ok && first < start.Timestamp
-	}
-	return false
 }

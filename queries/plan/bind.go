@@ -7,17 +7,14 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/log/bus"
 	"leat/queries/expr"
+	"leat/queries/sample"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
 // Topics is the table of topics that specs are checked against.
-type Topics interface {
-	Topic(name string) (bus.Topic, bool)
-	Partition(topic string, p int32) (bus.Partition, error)
-}
+type Topics = sample.Topics
 
 // bound is a stage of a spec with its names resolved and its expressions checked. It is immutable.
 type bound struct {
@@ -53,8 +50,8 @@ type bound struct {
 	keyKinds   []expr.Kinds       // of keys
 	order      []string           // see Plan.Order
 	ambiguous  [][]expr.Ambiguity // by source
-	arrayCalls []arrayCall
-	equalities [][2]operand // in the conditions of a join
+	arrayCalls []sample.ArrayCall
+	equalities []sample.Comparison // in the conditions of a join
 }
 
 // The members of a grouped row that every windowed query has.

@@ -43,7 +43,7 @@ func (b *binder) envelope(ctx context.Context, n Names, i int) {
 		fields.Row, fields.Envelope.Milliseconds = s.options.Converted(pinned), debezium.HasAvroTimes(pinned)
 	}
 	if n.PresentTypes && s.topic.Name != "" {
-		fields.Row = cmp.Or(n.newestChanges(ctx, s, nil).rowType(), fields.Row)
+		fields.Row = cmp.Or(s.sampled().RowType(ctx, n.reader()), fields.Row)
 	}
 }
 

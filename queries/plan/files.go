@@ -1,13 +1,10 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 
-	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/sink"
-	"leat/queries/spec"
 )
 
 // rowIdentity returns how a reader of the output rows can tell them apart. The rows change.
@@ -53,48 +50,4 @@ func (b *bound) isWindowBound(name string) bool {
 	}
 	column, is := e.IsField()
 	return is && column >= len(b.keys) && fixedColumn(column, len(b.keys), len(b.aggregates), b.Spec.Window)
-}
-
-// noticeNeeds warns about members that a sink names and whole records do not have. sample decodes the last records of
-// a source. If the members of the output are known, checkNeeds has refused such names.
-func (b *bound) noticeNeeds(source int, sample func(paths []codecs.Path) *codecs.Columns) (warnings spec.Warnings) {
-	for i := range b.sinks {
-		if b.sinks[i].Members != nil || source > 0 { // whole records are those of the first source
-			continue
-		}
-		for _, n := range b.sinks[i].Needs {
-			if members, lacks := b.lacks(n.Value.Str, sample); lacks {
-				path := memberPath(n.Value.Str)
-				text := fmt.Sprintf("%q of the sink names %s, which the records of topic %q that were looked at do not have",
-					needing(n), expr.FieldText(path), b.sources[0].topic.Name)
-				if meant := meantBy(path, members); meant != "" {
-					text += "; did you mean " + meant + "?"
-				}
-				warnings = append(warnings, text)
-			}
-		}
-	}
-	return warnings
-}
-
-// lacks reports whether the whole records of the output seem to lack a member, and returns those that they have.
-func (b *bound) lacks(name string, sample func(paths []codecs.Path) *codecs.Columns) (members []string, lacks bool) {
-	if slices.ContainsFunc(b.Spec.Added, func(m spec.Field) bool { return m.Text == name }) {
-		return nil, false
-	}
-	for _, f := range b.row.Fields {
-		members = append(members, expr.FieldText(memberPath(f.Name)))
-	}
-	if members == nil && !b.sources[0].debezium {
-		members = membersOf(sample([]codecs.Path{codecs.NewPath()}), 0)
-	}
-	return members, members != nil && !slices.Contains(members, expr.FieldText(memberPath(name)))
-}
-
-// needing returns the name of the member of "sink" that contains a node.
-func needing(n *spec.Node) string {
-	for n.Parent.Parent.Parent != nil {
-		n = n.Parent
-	}
-	return n.Name
 }

@@ -11,6 +11,7 @@ import (
 	"leat/operators/joins"
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
@@ -73,7 +74,7 @@ var joinKind = kind{bind: func(b *binder, _ any) {
 			if step.convertKeys(sides) {
 				notations = [2]notation{}
 			}
-			step.warned = append(step.warned, neverEqual(step.declaredKinds(k)) || // by warnKeys
+			step.warned = append(step.warned, sample.NeverEqual(step.declaredKinds(k)) || // by warnKeys
 				b.warnUnlikeKeys(notations[0], notations[1]))
 		}
 		if j.Filter != nil {

@@ -1,37 +1,28 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
-	"leat/codecs"
 	"leat/operators/joins"
 	"leat/queries/expr"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
-// comparableKinds returns the kinds of the values that may be equal to a value of some kinds in a join.
-func comparableKinds(kinds expr.Kinds) expr.Kinds {
-	if kinds &^= expr.KindNull; kinds&expr.KindNumber != 0 {
-		kinds |= expr.KindNumber // 1 and 1.0 are equal
-	}
-	return kinds
-}
-
 // declaredKinds returns the comparable kinds of a pair in "on", by side, as far as the spec and the schemas say.
 func (j *joinStep) declaredKinds(pair int) [2]expr.Kinds {
-	return [2]expr.Kinds{comparableKinds(j.kinds[joins.Left][pair]), comparableKinds(j.kinds[joins.Right][pair])}
-}
-
-func neverEqual(kinds [2]expr.Kinds) bool {
-	return kinds[0] != 0 && kinds[1] != 0 && kinds[0]&kinds[1] == 0
+	return [2]expr.Kinds{
+		sample.ComparableKinds(j.kinds[joins.Left][pair]), sample.ComparableKinds(j.kinds[joins.Right][pair]),
+	}
 }
 
 // warnKeys warns about pairs in "on" whose types can never be equal.
 func (b *binder) warnKeys() {
 	for _, j := range b.bound.join.steps {
 		for k := range j.spec.On {
-			if kinds := j.declaredKinds(k); neverEqual(kinds) {
+			if kinds := j.declaredKinds(k); sample.NeverEqual(kinds) {
 				b.bound.Warnings = append(b.bound.Warnings, j.keyWarning(k, kinds, ""))
 			}
 		}
@@ -61,30 +52,24 @@ func (j *joinStep) keyWarning(k int, kinds [2]expr.Kinds, where string) string {
 	return text
 }
 
-// noticeKeys warns about pairs in "on" whose values have kinds that are never equal in sampled records, if warnKeys
-// could not tell. settled is true if further records cannot lead to another warning.
-func (p *stage) noticeKeys(seen func(source int, field codecs.Path) expr.Kinds) (warnings spec.Warnings, settled bool) {
-	if settled = true; p.bound.join == nil {
-		return nil, true
-	}
-	for _, j := range p.bound.join.steps {
+// comparedKeys returns the pairs in "on" about which warnKeys could not tell.
+func (b *bound) comparedKeys() (list []sample.Comparison) {
+	for _, j := range cmp.Or(b.join, &join{}).steps {
 		for k := range j.spec.On {
-			kinds := j.declaredKinds(k)
-			if j.warned[k] {
-				continue
-			}
-			for side := range kinds {
-				if source, column := j.origin(side, k); source >= 0 && column < len(p.Sources[source].Paths) {
-					kinds[side] = comparableKinds(seen(source, p.Sources[source].Paths[column]))
+			c := sample.Comparison{Kinds: j.declaredKinds(k), Warning: func(kinds [2]expr.Kinds) string {
+				return j.keyWarning(k, kinds, " in the records that were looked at")
+			}}
+			for side := range c.Fields {
+				if source, column := j.origin(side, k); source >= 0 && column < len(b.sources[source].paths) {
+					c.Fields[side] = &sample.Field{Source: source, Path: b.sources[source].paths[column]}
 				}
 			}
-			settled = settled && kinds[0]&kinds[1] != 0
-			if neverEqual(kinds) {
-				warnings = append(warnings, j.keyWarning(k, kinds, " in the records that were looked at"))
+			if !j.warned[k] {
+				list = append(list, c)
 			}
 		}
 	}
-	return warnings, settled
+	return list
 }
 
 // origin returns the source and its column that a side of a pair in "on" has; source is negative if there is none.
@@ -96,52 +81,36 @@ func (j *joinStep) origin(side, pair int) (source, column int) {
 	return j.all.columns[column].side, j.all.columns[column].column
 }
 
-// operand is one side of a comparison in a joined row.
-type operand struct {
-	text   string
-	kinds  expr.Kinds    // as far as the spec and the schemas say
-	fields []sourceField // the field that tells more, as a list of one; nil if there is none
-}
-
 // noteEqualities records the comparisons in a condition of a join, because they match rows as "on" does.
 func (b *binder) noteEqualities(e *expr.Expr, names expr.Scope) {
 	if _, grouped := names.(*groupedScope); grouped || b.spec.Join == nil {
 		return
 	}
 	for _, pair := range e.Equalities() {
-		var sides [2]operand
-		for i, side := range pair {
-			sides[i] = operand{text: side.String(), kinds: comparableKinds(side.Kinds())}
-			// A time in the table of a source is text in the records, and can be compared with numbers too.
-			isTime := b.notationOfKey(&spec.Field{}, side, names).time != ""
-			if sides[i].kinds&expr.KindText != 0 && sides[i].kinds&expr.KindNumber != 0 && !isTime {
-				sides[i].fields = b.inSource(side.Field(), names)
+		c := sample.Comparison{Warning: func(kinds [2]expr.Kinds) string {
+			number := slices.Index(kinds[:], expr.KindNumber)
+			if number < 0 || kinds[1-number] != expr.KindText {
+				return ""
 			}
-		}
-		if (sides[0].fields != nil || sides[1].fields != nil) && len(b.bound.equalities) < maxAmbiguous {
-			b.bound.equalities = append(b.bound.equalities, sides)
-		}
-	}
-}
-
-// noticeEqualities warns about comparisons of a number with a text in sampled records. settled is true if further
-// records cannot lead to another warning.
-func (p *stage) noticeEqualities(seen func(int, codecs.Path) expr.Kinds) (warnings spec.Warnings, settled bool) {
-	settled = true
-	for _, sides := range p.bound.equalities {
-		kinds := [2]expr.Kinds{sides[0].kinds, sides[1].kinds}
-		for i, side := range sides {
-			for _, f := range side.fields {
-				if p.Sources[f.source].Options == nil { // converted times can be compared with numbers and with texts
-					kinds[i] = comparableKinds(seen(f.source, f.path))
+			return fmt.Sprintf("%s is a number and %s is a text in the records that were looked at: they are never equal; "+
+				"to compare them as texts, write string(%[1]s)", pair[number], pair[1-number])
+		}}
+		hasField := false
+		for i, side := range pair {
+			c.Kinds[i] = sample.ComparableKinds(side.Kinds())
+			// A time in the table of a source is text in the records, and can be compared with numbers too.
+			if c.Kinds[i]&expr.KindText == 0 || c.Kinds[i]&expr.KindNumber == 0 ||
+				b.notationOfKey(&spec.Field{}, side, names).time != "" {
+				continue
+			}
+			for _, f := range b.inSource(side.Field(), names) {
+				if hasField = true; b.bound.sources[f.Source].options == nil { // the same holds for converted times
+					c.Fields[i] = &f
 				}
 			}
 		}
-		settled = settled && kinds[0]&kinds[1] != 0
-		if number := slices.Index(kinds[:], expr.KindNumber); number >= 0 && kinds[1-number] == expr.KindText {
-			warnings = append(warnings, fmt.Sprintf("%s is a number and %s is a text in the records that were looked at: "+
-				"they are never equal; to compare them as texts, write string(%[1]s)", sides[number].text, sides[1-number].text))
+		if hasField && len(b.bound.equalities) < maxAmbiguous {
+			b.bound.equalities = append(b.bound.equalities, c)
 		}
 	}
-	return warnings, settled
 }

@@ -3,9 +3,9 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"leat/internal/usertext"
+	"leat/queries/spec"
 )
 
 // Figures are the counters of a step since the query was created, and its current status.
@@ -45,7 +45,7 @@ func (f *Figures) text() string {
 		text += fmt.Sprintf(", %s bytes of state", usertext.Thousands(f.StateBytes))
 	}
 	if f.Watermark != nil {
-		text += ", watermark " + InstantText(*f.Watermark)
+		text += ", watermark " + spec.InstantText(*f.Watermark)
 	}
 	return text
 }
@@ -61,12 +61,4 @@ func (p *Plan) figureLines(ids ...string) (lines []string) {
 		}
 	}
 	return lines
-}
-
-// InstantText formats a time for messages; as milliseconds if its year does not have four digits.
-func InstantText(ms int64) string {
-	if t := time.UnixMilli(ms).UTC(); t.Year() >= 0 && t.Year() <= 9999 {
-		return t.Format(time.RFC3339)
-	}
-	return fmt.Sprint(ms, " ms")
 }

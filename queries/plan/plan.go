@@ -159,19 +159,3 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 	}
 	return p, warnings, nil
 }
-
-// NoticeMistakes returns the warnings about a new query that does not seem to fit what its topics have. Without
-// n.Records, they follow from the kinds of the topics alone.
-func (n Names) NoticeMistakes(ctx context.Context, p *Plan) (warnings spec.Warnings) {
-	for _, s := range p.stages {
-		if text := s.bound.Spec.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
-			warnings = append(warnings, text)
-		}
-		warnings = append(warnings, n.notice(ctx, s.bound)...)
-	}
-	if n.Records == nil {
-		return warnings
-	}
-	values, _ := p.noticeValues(ctx, n.lastValues, true)
-	return slices.Concat(warnings, values, gapWarnings(p.tableGaps(ctx, n.outerRecords, true)))
-}

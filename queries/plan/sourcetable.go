@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/queries/expr"
+	"leat/queries/sample"
 	"leat/queries/spec"
 )
 
@@ -102,7 +103,7 @@ func (f *tableFormat) typeIn(row *codecs.Type, path codecs.Path) (*codecs.Type, 
 		names := columnNames(row)
 		hint := codecs.Meant(steps[0].Member, names)
 		if hint == "" {
-			hint = "; it has " + shortList(names)
+			hint = "; it has " + sample.ShortList(names)
 		}
 		return nil, fmt.Errorf("table %s has no column %s%s", f.name, expr.FieldText(codecs.NewPath(steps[0])), hint)
 	case column.Items != nil && !slices.ContainsFunc(steps[1:], func(s codecs.Step) bool { return !s.IsIndex }):

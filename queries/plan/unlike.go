@@ -47,7 +47,7 @@ func (b *binder) paddedWidth(path codecs.Path, names expr.Scope) int {
 		return 0
 	}
 	for _, f := range b.inSource(path, names) {
-		if table, steps := b.spec.Sources[f.source].Described, f.path.Steps(); table != nil && len(steps) == 1 {
+		if table, steps := b.spec.Sources[f.Source].Described, f.Path.Steps(); table != nil && len(steps) == 1 {
 			return table.Padded[steps[0].Member]
 		}
 	}

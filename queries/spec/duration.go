@@ -2,6 +2,8 @@ package spec
 
 import (
 	"errors"
+	"fmt"
+	"time"
 
 	"leat/codecs"
 )
@@ -38,4 +40,12 @@ func looksLikeSeconds(ms int64) bool {
 		return ms > 0 && (ms%50 != 0 || ms%300 == 0)
 	}
 	return ms%1800 == 0 && ms%1000 != 0
+}
+
+// InstantText formats a time for messages; as milliseconds if its year does not have four digits.
+func InstantText(ms int64) string {
+	if t := time.UnixMilli(ms).UTC(); t.Year() >= 0 && t.Year() <= 9999 {
+		return t.Format(time.RFC3339)
+	}
+	return fmt.Sprint(ms, " ms")
 }

@@ -1,4 +1,4 @@
-package plan
+package sample
 
 import (
 	"encoding/json"
@@ -12,32 +12,29 @@ import (
 	"leat/queries/spec"
 )
 
-// noticeMissing warns about fields that no sampled record of source i has, if the records have a similar field or the
+// noticeMissing warns about fields that no sampled record has, if the records have a similar field or the
 // name contains spaces. Other missing fields may be optional. none is a warning if the records have none of the fields
 // that the query reads. Sources with a schema are skipped, because their names have already been checked.
 // So are those with an envelope, see noticeColumns.
-func (b *bound) noticeMissing(
-	i int, sample func(paths []codecs.Path) *codecs.Columns,
-) (warnings spec.Warnings, none string) {
-	s := &b.sources[i]
-	if len(s.paths) == 0 || s.hasSchema() || s.debezium {
+func (s *Source) noticeMissing(sample sampler) (warnings spec.Warnings, none string) {
+	if len(s.Paths) == 0 || s.hasSchema() || s.Envelope {
 		return nil, ""
 	}
-	columns := sample(append(slices.Clip(s.paths), codecs.NewPath()))
-	members := membersOf(columns, len(s.paths))
+	columns := sample(append(slices.Clip(s.Paths), codecs.NewPath()))
+	members := membersOf(columns, len(s.Paths))
 	if len(members) == 0 {
 		return nil, ""
 	}
 	missing := 0
-	for k, path := range s.paths {
+	for k, path := range s.Paths {
 		if !allMissing(&columns.Cols[k]) || expr.IsMeta(path) {
 			continue
 		}
 		missing++
 		warning := fmt.Sprintf("the records of topic %q that were looked at have no field %s",
-			s.topic.Name, expr.FieldText(path))
+			s.Topic, expr.FieldText(path))
 		meant := meantBy(path, members)
-		if list := listWith(columns, len(s.paths), path); meant == "" && list != "" {
+		if list := listWith(columns, len(s.Paths), path); meant == "" && list != "" {
 			meant = fmt.Sprintf(".%s, for the elements of %s", expr.FieldText(path), list)
 		}
 		if meant != "" {
@@ -46,21 +43,21 @@ func (b *bound) noticeMissing(
 			warnings = append(warnings, warning) // a text of several words may not be meant as a name
 		}
 	}
-	if missing == len(s.paths) {
+	if missing == len(s.Paths) {
 		none = fmt.Sprintf("the records of topic %q that were looked at have none of the fields that the query reads; "+
-			"they have %s", s.topic.Name, shortList(members))
+			"they have %s", s.Topic, ShortList(members))
 	}
 	if none != "" {
 		if envelope := envelopeOf(members, sample); envelope != "" {
 			return spec.Warnings{fmt.Sprintf(`the records of topic %q have an envelope around their rows, and the query `+
-				`reads fields that they lack: add "envelope": %q to the source`, s.topic.Name, envelope)}, ""
+				`reads fields that they lack: add "envelope": %q to the source`, s.Topic, envelope)}, ""
 		}
 	}
 	return warnings, none
 }
 
-// shortList returns the first of some names.
-func shortList(names []string) string {
+// ShortList returns the first of some names.
+func ShortList(names []string) string {
 	const shown = 8
 	list := strings.Join(names[:min(shown, len(names))], ", ")
 	if len(names) > shown {
@@ -70,11 +67,11 @@ func shortList(names []string) string {
 }
 
 // hasSchema reports whether the type of the records is known.
-func (s *source) hasSchema() bool {
-	if s.format == nil {
+func (s *Source) hasSchema() bool {
+	if s.Format == nil {
 		return false
 	}
-	kinds, err := s.format.TypeOf(codecs.NewPath())
+	kinds, err := s.Format.TypeOf(codecs.NewPath())
 	return err != nil || kinds != codecs.AnyKind
 }
 
@@ -153,7 +150,7 @@ func meantBy(path codecs.Path, members []string) string {
 }
 
 // envelopeOf returns the envelope that records with the given members seem to have, "" if there is none.
-func envelopeOf(members []string, sample func(paths []codecs.Path) *codecs.Columns) string {
+func envelopeOf(members []string, sample sampler) string {
 	switch {
 	case slices.Contains(members, "op") && slices.Contains(members, "after") && slices.Contains(members, "before"):
 		return spec.EnvelopeDebezium

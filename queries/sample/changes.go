@@ -1,7 +1,6 @@
-package plan
+package sample
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -28,53 +27,20 @@ type changes struct {
 
 // newestChanges returns some of the newest changes of a source. It looks further back if the last records are all
 // deletions or heartbeats.
-func (n Names) newestChanges(ctx context.Context, s *source, paths []codecs.Path) (found changes) {
-	for records := log.Offset(4); n.Records != nil && records <= 1024 && len(found.rows) == 0; records *= 16 {
-		values, all := n.newestValues(s.topic.Name, records)
-		if found = decodeChanges(ctx, s, paths, values); all {
+func (s *Source) newestChanges(ctx context.Context, r Reader, paths []codecs.Path) (found changes) {
+	for records := log.Offset(4); r.Records != nil && records <= 1024 && len(found.rows) == 0; records *= 16 {
+		values, all := r.newestValues(s.Topic, records)
+		if found = s.decodeChanges(ctx, paths, values); all {
 			break
 		}
 	}
 	return found
 }
 
-// newestValues returns up to so many of the last records of each partition, in the order of their append times. all
-// means that there are no others, or that no more can be read.
-func (n Names) newestValues(name string, each log.Offset) (values [][]byte, all bool) {
-	const mostBytes = 8 << 20
-	topic, _ := n.Topics.Topic(name)
-	var records []log.Record
-	size, all := 0, true
-	for p := int32(0); p < topic.Partitions && size < mostBytes; p++ {
-		part, err := n.Topics.Partition(name, p)
-		if err != nil {
-			continue
-		}
-		from := max(part.First, part.Next-each)
-		all = all && from == part.First
-		for before := log.Offset(-1); before < from && from < part.Next && size < mostBytes; {
-			frames, err := n.Records.Read(name, p, from, sampleBytes, nil)
-			if before = from; err != nil {
-				break
-			}
-			cursor := frames.Records(from)
-			for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-				records = append(records, log.Record{TimeMs: r.TimeMs, Value: bytes.Clone(r.Value)})
-				from, size = r.Offset+1, size+len(r.Value)
-			}
-		}
-	}
-	slices.SortStableFunc(records, func(a, b log.Record) int { return cmp.Compare(a.TimeMs, b.TimeMs) })
-	for i := range records {
-		values = append(values, records[i].Value)
-	}
-	return values, all || size >= mostBytes
-}
-
 // decodeChanges decodes records, of which the last is the newest.
-func decodeChanges(ctx context.Context, s *source, paths []codecs.Path, values [][]byte) changes {
+func (s *Source) decodeChanges(ctx context.Context, paths []codecs.Path, values [][]byte) changes {
 	found := changes{columns: &codecs.Columns{}}
-	d := s.typedDecoder(slices.Concat([]codecs.Path{{}}, paths, []codecs.Path{debezium.Op}))
+	d := s.Converter(slices.Concat([]codecs.Path{{}}, paths, []codecs.Path{debezium.Op}))
 	if len(values) == 0 || d.Prepare(ctx, values) != nil {
 		return found
 	}
@@ -88,15 +54,9 @@ func decodeChanges(ctx context.Context, s *source, paths []codecs.Path, values [
 	return found
 }
 
-// typedDecoder returns a decoder of a source with an envelope that converts values, whatever the dialect.
-func (s *source) typedDecoder(paths []codecs.Path) *debezium.Decoder {
-	from := Source{Format: s.format}
-	return debezium.NewTyped(paths, *cmp.Or(s.options, &debezium.Options{}), from.envelopeDecoder)
-}
-
-// rowType returns the type of the rows in the newest schema, nil if no change has one.
-func (c changes) rowType() *codecs.Type {
-	for _, about := range c.about {
+// RowType returns the type of the rows in the newest changes of a source with an envelope, nil if they have no schema.
+func (s *Source) RowType(ctx context.Context, r Reader) *codecs.Type {
+	for _, about := range s.newestChanges(ctx, r, nil).about {
 		if about.Row != nil {
 			return about.Row
 		}
@@ -104,57 +64,47 @@ func (c changes) rowType() *codecs.Type {
 	return nil
 }
 
-// NoticeChanges returns the warnings about a running query that come and go as its topics grow: its TableGaps, and
-// those about the newest changes of the sources with an envelope, such as a column that has been renamed.
-func (n Names) NoticeChanges(ctx context.Context, p *Plan) (warnings spec.Warnings) {
-	for _, s := range p.stages {
-		warnings = append(warnings, n.noticeChanges(ctx, s.bound, false)...)
+// Changes returns warnings about the newest changes of a source with an envelope, such as a column that has been
+// renamed. With isNew, they include what the decoders of a running query report themselves.
+func (s *Source) Changes(ctx context.Context, r Reader, isNew bool) spec.Warnings {
+	if !s.Envelope {
+		return nil
 	}
-	return append(warnings, gapWarnings(n.TableGaps(ctx, p))...)
-}
-
-// noticeChanges returns warnings about the newest changes. With isNew, they include what the decoders of a running
-// query report themselves.
-func (n Names) noticeChanges(ctx context.Context, b *bound, isNew bool) (warnings spec.Warnings) {
-	for i := range b.sources {
-		if s := &b.sources[i]; s.debezium {
-			newest := n.newestChanges(ctx, s, s.paths)
-			if warnings = append(warnings, b.noticeColumns(i, newest)...); isNew && newest.plain {
-				warnings = append(warnings, fmt.Sprintf("topic %q: %s", s.topic.Name, debezium.SkipsPlainRows))
-			}
-		}
+	newest := s.newestChanges(ctx, r, s.Paths)
+	warnings := s.noticeColumns(newest)
+	if isNew && newest.plain {
+		warnings = append(warnings, fmt.Sprintf("topic %q: %s", s.Topic, debezium.SkipsPlainRows))
 	}
 	return warnings
 }
 
-// noticeColumns warns about columns that the query reads and the table of source i lacks, and about values whose types
+// noticeColumns warns about columns that the query reads and the table lacks, and about values whose types
 // are unknown. newest has the paths of the source. Unlike the members of other records, columns are never left out.
-func (b *bound) noticeColumns(i int, newest changes) (warnings spec.Warnings) {
-	s := &b.sources[i]
+func (s *Source) noticeColumns(newest changes) (warnings spec.Warnings) {
 	if len(newest.rows) == 0 {
 		return nil
 	}
 	about, names := newest.about[0], newest.names()
-	for k, path := range s.paths {
+	for k, path := range s.Paths {
 		within, _ := debezium.Column(path)
 		if len(within.Steps()) == 0 || expr.IsMeta(within) || newest.has(1+k, within, names) {
 			continue
 		}
-		warning := fmt.Sprintf("the newest changes in topic %q have no column %s", s.topic.Name, expr.FieldText(within))
+		warning := fmt.Sprintf("the newest changes in topic %q have no column %s", s.Topic, expr.FieldText(within))
 		switch meant := meantInChange(within, names); {
 		case meant != "":
 			warning += "; did you mean " + meant + "?"
 		case about.IsDocument:
 			continue // may be an optional member
 		default:
-			warning += "; they have " + shortList(names)
+			warning += "; they have " + ShortList(names)
 		}
 		if !slices.Contains(warnings, warning) {
 			warnings = append(warnings, warning)
 		}
 	}
-	if about.Row == nil && !about.IsDocument && s.options != nil {
-		warnings = append(warnings, b.noticeUntyped(i, newest)...)
+	if about.Row == nil && !about.IsDocument && s.Options != nil {
+		warnings = append(warnings, s.noticeUntyped(newest)...)
 	}
 	return warnings
 }
@@ -214,17 +164,11 @@ func meantInChange(path codecs.Path, names []string) string {
 
 // noticeUntyped warns if changes without a schema have a number that is probably a time in another unit than
 // milliseconds: if the query reads it as a time, or writes it out and it looks like one.
-func (b *bound) noticeUntyped(i int, newest changes) (warnings spec.Warnings) {
-	s := &b.sources[i]
-	for k, path := range s.paths {
-		isTime := k == s.eventTime && b.Spec.Sources[i].Instants.Unit == codecs.UnstatedUnit ||
-			slices.ContainsFunc(b.ambiguous[i], func(a expr.Ambiguity) bool {
-				return a.Milliseconds && b.inRecord(a.Field).Equal(path)
-			})
-		isWritten := slices.ContainsFunc(b.selects, func(o Output) bool {
-			_, isField := o.Expr.IsField()
-			return isField && len(o.Expr.Field().Steps()) > 0 && b.inRecord(o.Expr.Field()).Equal(path)
-		})
+func (s *Source) noticeUntyped(newest changes) (warnings spec.Warnings) {
+	for k, path := range s.Paths {
+		isTime := k == s.EventTime && s.Unit == codecs.UnstatedUnit ||
+			slices.ContainsFunc(s.Ambiguities, func(a Ambiguity) bool { return a.Milliseconds && a.InRecord.Equal(path) })
+		isWritten := slices.ContainsFunc(s.Copied, path.Equal)
 		at := slices.IndexFunc(newest.rows, func(row int) bool { return newest.columns.Cols[1+k].Kinds[row] == codecs.Int })
 		if at < 0 {
 			continue
@@ -242,7 +186,7 @@ func (b *bound) noticeUntyped(i int, newest changes) (warnings spec.Warnings) {
 		}
 		warnings = append(warnings, fmt.Sprintf("the changes in topic %q have no schema, so their types are unknown, and %s "+
 			"seems to be %s is the time in milliseconds; with value.converter.schemas.enable=true in the connector, "+
-			"values are converted by their types", s.topic.Name, field, guess))
+			"values are converted by their types", s.Topic, field, guess))
 	}
 	return warnings
 }

@@ -1,0 +1,160 @@
+package sample
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/spec"
+)
+
+// Topics is the table of topics.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+}
+
+// Reader reads samples from topics.
+type Reader struct {
+	Topics  Topics
+	Records output.Reader // nil if there are none
+}
+
+// Limits of the sample of one source.
+const (
+	MaxRecords = 100
+	maxBytes   = 256 << 10 // maximum bytes read from one partition
+)
+
+// Last returns the last records of a topic, without those that cannot be read.
+func (n Reader) Last(topic string) (values [][]byte) {
+	start, err := LastRecords(n.Topics, topic, MaxRecords)
+	if err != nil {
+		return nil
+	}
+	for p, from := range start {
+		frames, err := n.Records.Read(topic, p, from, maxBytes, nil)
+		if err != nil {
+			continue
+		}
+		cursor := frames.Records(from)
+		for r, ok := cursor.Next(); ok && len(values) < MaxRecords; r, ok = cursor.Next() {
+			values = append(values, r.Value)
+		}
+	}
+	return values
+}
+
+// LastRecords returns the offsets from which to read the last records of a topic, the same number from each partition
+// if possible.
+func LastRecords(topics Topics, name string, records int64) (map[int32]log.Offset, error) {
+	topic, ok := topics.Topic(name)
+	if !ok {
+		return nil, fault.New(fault.NotFound, spec.CodeUnknownTopic, "source topic %q does not exist", name)
+	}
+	partitions := make([]bus.Partition, topic.Partitions)
+	for i := range partitions {
+		var err error
+		if partitions[i], err = topics.Partition(name, int32(i)); err != nil {
+			return nil, fmt.Errorf("look at %s/%d: %w", name, i, err)
+		}
+	}
+	held := func(p bus.Partition) int64 { return int64(p.Next - p.First) }
+	slices.SortStableFunc(partitions, func(a, b bus.Partition) int { return cmp.Compare(held(a), held(b)) })
+	start := make(map[int32]log.Offset, len(partitions))
+	for i, p := range partitions { // partitions with few records leave their share to the others
+		take := min(held(p), records/int64(len(partitions)-i))
+		records -= take
+		start[p.Partition] = p.Next - log.Offset(take)
+	}
+	return start, nil
+}
+
+// newestValues returns up to so many of the last records of each partition, in the order of their append times. all
+// means that there are no others, or that no more can be read.
+func (n Reader) newestValues(name string, each log.Offset) (values [][]byte, all bool) {
+	const mostBytes = 8 << 20
+	topic, _ := n.Topics.Topic(name)
+	var records []log.Record
+	size, all := 0, true
+	for p := int32(0); p < topic.Partitions && size < mostBytes; p++ {
+		part, err := n.Topics.Partition(name, p)
+		if err != nil {
+			continue
+		}
+		from := max(part.First, part.Next-each)
+		all = all && from == part.First
+		for before := log.Offset(-1); before < from && from < part.Next && size < mostBytes; {
+			frames, err := n.Records.Read(name, p, from, maxBytes, nil)
+			if before = from; err != nil {
+				break
+			}
+			cursor := frames.Records(from)
+			for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
+				records = append(records, log.Record{TimeMs: r.TimeMs, Value: bytes.Clone(r.Value)})
+				from, size = r.Offset+1, size+len(r.Value)
+			}
+		}
+	}
+	slices.SortStableFunc(records, func(a, b log.Record) int { return cmp.Compare(a.TimeMs, b.TimeMs) })
+	for i := range records {
+		values = append(values, records[i].Value)
+	}
+	return values, all || size >= mostBytes
+}
+
+// Outer returns some of the first records and the last one of each partition, without those that cannot be read.
+func (n Reader) Outer(name string) (records []log.Record) {
+	const first = 8
+	topic, _ := n.Topics.Topic(name)
+	for p := range topic.Partitions {
+		part, err := n.Topics.Partition(name, p)
+		if err != nil || part.Next == part.First {
+			continue
+		}
+		for _, from := range []log.Offset{part.First, part.Next - 1} {
+			frames, err := n.Records.Read(name, p, from, 1, nil)
+			if err != nil {
+				continue
+			}
+			cursor, most := frames.Records(from), len(records)+first
+			for r, ok := cursor.Next(); ok && len(records) < most; r, ok = cursor.Next() {
+				records = append(records, r)
+			}
+		}
+	}
+	return records
+}
+
+// Kept are the records that a partition still has.
+type Kept struct {
+	output.Reader
+	Topic string
+	At    bus.Partition
+}
+
+// Span reports whether they were appended over at least so many ms.
+func (k Kept) Span(ms int64) bool {
+	first, ok := output.TimeAt(k, k.Topic, k.At.Partition, k.At.First)
+	last, _ := output.TimeAt(k, k.Topic, k.At.Partition, k.At.Next-1)
+	return ok && last-first >= ms
+}
+
+// BeginBefore reports whether some of them are before a start.
+func (k Kept) BeginBefore(start spec.Start) bool {
+	switch start.Kind {
+	case spec.StartLatest:
+		return k.At.Next > k.At.First
+	case spec.StartOffset:
+		return start.Offsets[k.At.Partition] > k.At.First
+	case spec.StartTimestamp:
+		first, ok := output.TimeAt(k, k.Topic, k.At.Partition, k.At.First)
+		return ok && first < start.Timestamp
+	}
+	return false
+}

@@ -1,0 +1,151 @@
+// Package sample looks at some records of the topics that a query reads. They may show that its spec does not mean what
+// its author intends. That only causes warnings, because later records may be different.
+//
+// Package plan says what a query expects of its records. This package knows nothing else about the query.
+package sample
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/queries/expr"
+	"leat/queries/spec"
+)
+
+// Source is a topic with what a query expects of its records.
+type Source struct {
+	Topic    string
+	Format   codecs.Format     // nil = JSON without frames
+	Envelope bool              // the records have one
+	Options  *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
+
+	Paths       []codecs.Path // the fields that the query reads
+	Copied      []codecs.Path // those that "select" passes on as they are
+	EventTime   int           // index in Paths; any other number if the event time is not a field
+	Unit        codecs.TimeUnit
+	Ambiguities []Ambiguity
+	Needs       []Need
+	Members     []string // of the output rows, if these are whole records of a known type
+
+	// Decode decodes fields from records. It returns nil if there is nothing to decode, or a schema is missing.
+	Decode func(ctx context.Context, paths []codecs.Path, records [][]byte) *codecs.Columns
+	// Converter returns a decoder for records with an envelope that converts their values, even if Options is nil.
+	Converter func(paths []codecs.Path) *debezium.Decoder
+}
+
+// Ambiguity is a part of an expression that the records may show to be a mistake.
+type Ambiguity struct {
+	expr.Ambiguity
+	InRecord codecs.Path // its field without the name of a side
+}
+
+// Need is a member of whole records that a sink names.
+type Need struct {
+	Member string
+	Option string // of the sink, which has the name
+}
+
+// sampler decodes fields from the records that are looked at, like Source.Decode.
+type sampler func(paths []codecs.Path) *codecs.Columns
+
+// sampler gets the records once, when they are first needed.
+func (s *Source) sampler(ctx context.Context, records func(topic string) [][]byte) sampler {
+	values := sync.OnceValue(func() [][]byte { return records(s.Topic) })
+	return func(paths []codecs.Path) *codecs.Columns {
+		if len(paths) == 0 {
+			return nil
+		}
+		return s.Decode(ctx, paths, values())
+	}
+}
+
+// Mistakes returns the warnings about a new query that follow from the last records of the source.
+func (s *Source) Mistakes(ctx context.Context, r Reader) spec.Warnings {
+	sample := s.sampler(ctx, r.Last)
+	warnings := append(s.noticeNames(sample), s.noticeNeeds(sample)...)
+	if at := s.EventTime; at >= 0 && at < len(s.Paths) {
+		if columns := sample(s.Paths[at : at+1]); columns != nil {
+			if unit := misread(&columns.Cols[0], columns.Rows, s.Unit); unit != codecs.UnstatedUnit {
+				warnings = append(warnings, MisreadTimes(s.Topic, s.Unit, unit))
+			}
+		}
+	}
+	return warnings
+}
+
+// Names returns the warnings about names that the query expects and the given records do not have.
+func (s *Source) Names(ctx context.Context, records func(topic string) [][]byte) spec.Warnings {
+	warnings := s.noticeNames(s.sampler(ctx, records))
+	if s.Envelope {
+		warnings = append(warnings, s.noticeColumns(s.decodeChanges(ctx, s.Paths, records(s.Topic)))...)
+	}
+	return warnings
+}
+
+// noticeNeeds warns about members that a sink names and whole records do not have.
+func (s *Source) noticeNeeds(sample sampler) (warnings spec.Warnings) {
+	var members []string
+	for _, name := range s.Members {
+		members = append(members, expr.FieldText(codecs.NewPath(codecs.Step{Member: name})))
+	}
+	if members == nil && !s.Envelope && s.Needs != nil {
+		members = membersOf(sample([]codecs.Path{codecs.NewPath()}), 0)
+	}
+	for _, n := range s.Needs {
+		path := codecs.NewPath(codecs.Step{Member: n.Member})
+		if members == nil || slices.Contains(members, expr.FieldText(path)) {
+			continue
+		}
+		text := fmt.Sprintf("%q of the sink names %s, which the records of topic %q that were looked at do not have",
+			n.Option, expr.FieldText(path), s.Topic)
+		if meant := meantBy(path, members); meant != "" {
+			text += "; did you mean " + meant + "?"
+		}
+		warnings = append(warnings, text)
+	}
+	return warnings
+}
+
+// misread returns the unit that the numbers in a column seem to have, if that is not the unit as which they are read.
+// It returns UnstatedUnit if the numbers are plausible as they are or do not agree on another unit.
+func misread(times *codecs.Column, rows int, as codecs.TimeUnit) codecs.TimeUnit {
+	stated := as != codecs.UnstatedUnit
+	if !stated {
+		as = codecs.Milliseconds
+	}
+	found := codecs.UnstatedUnit
+	for row := range rows {
+		v := times.Value(row)
+		if v.IsNull() {
+			continue
+		}
+		unit := codecs.ApparentUnit(v)
+		if unit == codecs.UnstatedUnit || unit == as || stated && unit.CountsDays() ||
+			found != codecs.UnstatedUnit && found != unit {
+			return codecs.UnstatedUnit
+		}
+		found = unit
+	}
+	return found
+}
+
+// MisreadTimes returns a warning about event times that are read in one unit and seem to have another.
+func MisreadTimes(topic string, as, seems codecs.TimeUnit) string {
+	if seems == codecs.Dates {
+		return fmt.Sprintf("each event time of topic %q may be a date, like 20240305, and is read as %s since 1970: write "+
+			`dates like 2024-03-05, or convert a field x with "event_time": %q, with HHmmss in the format for a `+
+			`time of day, and give the source a "time_zone"`, topic, as, seems.Conversion("x"))
+	}
+	if seems.CountsDays() {
+		return fmt.Sprintf(`the event times of topic %q are read as %s since 1970, so they are all on 1970-01-01, and may `+
+			`be %s: "event_time": %q converts a field x with such days to times in UTC, and "event_time_unit": "ms" `+
+			`says that they are milliseconds`, topic, as, seems, seems.Conversion("x"))
+	}
+	return fmt.Sprintf(`the event times of topic %q are read as %s since 1970 and seem to be %s: "event_time_unit": `+
+		`%q in the source reads them so`,
+		topic, as, seems, seems.Name())
+}
