@@ -6,6 +6,7 @@ import (
 	"leat/codecs"
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -93,6 +94,38 @@ func (b *bound) stored() (names []string) {
 		names = b.ungroupedColumns()
 	}
 	return names
+}
+
+// groupedNames returns the names of the columns of grouped rows, nil for a stage without groups. The operators put
+// them in the order of the tree.
+func (q *Query) groupedNames() (names []string) {
+	for i := 0; q.groups != nil && i < len(q.groups.Columns); i++ {
+		names = append(names, q.groups.Columns[i].Name)
+	}
+	return names
+}
+
+// keyColumns returns the positions of the key in the rows that "select" reads.
+func (b *bound) keyColumns() (columns []int) {
+	groups := b.Spec.groups
+	if groups == nil {
+		return b.identity
+	}
+	for _, part := range groups.Key {
+		columns = append(columns, slices.IndexFunc(groups.Columns, func(c relation.Column) bool { return c.ID == part.ID }))
+	}
+	return columns
+}
+
+// windowEnd returns the position of the end of the window in the same rows, -1 if they have no windows.
+func (b *bound) windowEnd() int {
+	switch q := b.Spec; {
+	case q.Rows.Windowed:
+		return len(q.groups.Columns) - 1
+	case q.RankedWindow() != nil:
+		return b.ranked.added[1]
+	}
+	return -1
 }
 
 // ungroupedColumns returns the names of the columns of the rows before they are grouped.

@@ -99,7 +99,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 // addStage adds the operators of a stage.
 func (b *building) addStage(s *stage) error {
 	b.begin(s)
-	origin := Origin{Grouped: s.groupedNames(), Stage: s.bound.Spec.PartOf}
+	origin := Origin{Grouped: s.bound.Spec.groupedNames(), Stage: s.bound.Spec.PartOf}
 	for _, step := range s.steps {
 		nodes := s.nodesOf(step)
 		b.Graph.Begin(nodes[0].ID)

@@ -49,5 +49,5 @@ func (b *bound) isWindowBound(name string) bool {
 		return false
 	}
 	column, is := e.IsField()
-	return is && column >= len(b.keys) && fixedColumn(column, len(b.keys), len(b.aggregates), b.Spec.Window)
+	return is && column >= len(b.keys) && slices.Contains(b.fixedColumns(), column)
 }

@@ -283,33 +283,6 @@ func (p *stage) outputHash() uint64 {
 	return codecs.KeyHash(text)
 }
 
-// groupedNames returns the columns of the grouped row, nil for a stage without groups.
-func (p *stage) groupedNames() []string {
-	if p.Window == nil {
-		return nil
-	}
-	return groupedNames(p.bound.Spec)
-}
-
-// rowKey returns the columns of a grouped row that form the key of its record in the result log, see output.GroupOf. It
-// is nil for a stream without groups.
-func (p *stage) rowKey() []int {
-	switch {
-	case p.Window == nil && p.Tables:
-		return append([]int{-1}, p.bound.identity...)
-	case p.Window == nil:
-		return nil
-	}
-	columns := []int{len(p.groupedNames()) - 2}
-	if p.Window.Running {
-		columns[0] = -1
-	}
-	for i := range p.bound.keys {
-		columns = append(columns, i)
-	}
-	return columns
-}
-
 func (g *groupedRows) text(p *stage) []string {
 	lines := []string{"window " + windowText(p.Window) + ", closed " + p.closeText()}
 	if p.Window.Running {

@@ -20,6 +20,7 @@ type Query struct {
 	stages    []*Query       // of the whole query: spec.Query.AllStages
 	inputs    []input        // by source
 	joined    *relation.Node // the rows of the only source, or those after the last join
+	groups    *relation.Node // the relation.Aggregate; nil without groups
 	projected *relation.Node // the relation.Project of "select"
 	keyTooBig bool
 	mistakes04
@@ -43,6 +44,11 @@ func (q *Query) selected() *relation.Node { return q.projected.Inputs[0] }
 // Selects reports whether a member of "select" has the values of a column of Identity.
 func (q *Query) Selects(member int, c relation.Column) bool {
 	return q.projected.Op.(relation.Project).Outputs[member].Expr.Yields(c)
+}
+
+// spans reports whether the query has groups with one of the spans.
+func (q *Query) spans(spans ...relation.Span) bool {
+	return q.groups != nil && slices.Contains(spans, q.groups.Op.(relation.Aggregate).Span)
 }
 
 // Stage returns the stage with a name, nil if there is none.
@@ -297,7 +303,8 @@ func (q *Query) group() {
 	for i := range q.Aggregate {
 		op.Values = append(op.Values, relation.NewColumn(q.Aggregate[i].Name))
 	}
-	if q.apply(op); q.Having != nil {
+	q.apply(op)
+	if q.groups = q.Rows; q.Having != nil {
 		q.apply(relation.Filter{})
 	}
 }
@@ -357,7 +364,7 @@ func (q *Query) rank() {
 	if t := q.Top; t != nil {
 		q.apply(relation.TopN{
 			N: t.N, Per: keyColumns(q.Rows, t.Per), Position: q.projected.Op.(relation.Project).Hide(relation.Position, nil),
-			PerWindow: t.Window != nil || q.Window != nil && spanOf(q.Window) == relation.FixedWindows,
+			PerWindow: t.Window != nil || q.spans(relation.FixedWindows),
 		})
 	}
 }

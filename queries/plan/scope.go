@@ -19,7 +19,7 @@ type groupedScope struct {
 
 // member finds a column of the grouped row by its name.
 func (s *groupedScope) member(name string) (col int, kinds expr.Kinds, ok bool) {
-	col = slices.Index(groupedNames(s.bound.Spec), name)
+	col = slices.Index(s.bound.Spec.groupedNames(), name)
 	switch aggregate := col - len(s.bound.keys); {
 	case col < 0:
 		return 0, 0, false
@@ -44,20 +44,6 @@ func (s *groupedScope) Around(path codecs.Path) (whole, below codecs.Path, ok bo
 		}
 	}
 	return whole, below, false
-}
-
-// groupedNames returns the columns of the grouped row.
-func groupedNames(q *Query) (names []string) {
-	for _, field := range q.GroupBy {
-		names = append(names, field.Text)
-	}
-	for _, a := range q.Aggregate {
-		names = append(names, a.Name)
-	}
-	if q.Running() {
-		return names
-	}
-	return append(names, windowStart, windowEnd)
 }
 
 // TimeZone implements Scope. The zone of a key or an aggregate is that of the field that it is computed from.
@@ -120,7 +106,7 @@ func (s *groupedScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err e
 	if s.bound.Spec.Flawed {
 		return 0, expr.KindAny, nil // the name may belong to a member that Parse could not read
 	}
-	known := groupedNames(s.bound.Spec)
+	known := s.bound.Spec.groupedNames()
 	return 0, 0, fmt.Errorf("%q is not a member of the grouped row, which has %s%s", pathText(path),
 		strings.Join(known, ", "), suggest.DidYouMean(path.String(), known))
 }

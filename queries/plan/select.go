@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -130,8 +131,12 @@ func (o *outputRows) build(b *building) error {
 	p := b.stage
 	o.buildNet(b)
 	project := operators.NewProject(p.members(), b.total)
-	if columns := p.rowKey(); columns != nil {
-		project.KeyBy(columns...)
+	// The key of a record begins with the start of the window or with null, see output.GroupOf.
+	switch rows, key := o.Spec.Rows, o.keyColumns(); {
+	case rows.Windowed:
+		project.KeyBy(slices.Concat(key[len(key)-1:], key[:len(key)-1])...)
+	case rows.Grouped || rows.OverTables():
+		project.KeyBy(append([]int{-1}, key...)...)
 	}
 	o.stampResults(project)
 	if p.Changes && p.Window != nil {
@@ -190,7 +195,7 @@ func (p *stage) members() []operators.Member {
 		list = append(list, operators.Member{Name: o.Name, Expr: o.Expr.Value()})
 	}
 	if p.Select == nil && p.Window != nil {
-		for i, name := range p.groupedNames() {
+		for i, name := range p.bound.Spec.groupedNames() {
 			list = append(list, operators.Member{Name: name, Expr: dataflow.Column(i)})
 		}
 	}
@@ -229,7 +234,7 @@ func (p *stage) emitText() string {
 	}
 	switch {
 	case p.Window != nil && p.Select == nil:
-		return when + ": " + strings.Join(p.groupedNames(), ", ")
+		return when + ": " + strings.Join(p.bound.Spec.groupedNames(), ", ")
 	case p.Window != nil:
 		return when
 	case len(p.Sources) > 1 && !p.bound.Spec.FiltersLeft():

@@ -112,10 +112,7 @@ func (b *bound) names(field spec.Field, part int) bool {
 		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
 		return first != second && slices.Contains(b.identity, first) && slices.Contains(b.identity, second)
 	}
-	wanted := part
-	if b.Spec.Window == nil {
-		wanted = b.identity[part]
-	}
+	wanted := b.keyColumns()[part]
 	return slices.ContainsFunc(e.Elements(), func(element *expr.Expr) bool {
 		column, is := element.IsField()
 		return is && column == wanted

@@ -55,7 +55,7 @@ func (o *stageOutput) build(b *building) error {
 	}
 	q, out := o.Spec, produced{columns: o.columns}
 	if q.Rows.IsTable() && (o.grouped || q.Top != nil) { // the rows have acts
-		keys := b.stage.identityColumns()
+		keys := o.keyColumns()
 		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: o.columns, Computed: computed})
 		out.node = b.last
 		b.produced[o.bound] = out
@@ -65,10 +65,8 @@ func (o *stageOutput) build(b *building) error {
 	switch {
 	case q.Rows.Order == relation.Partitioned:
 		out.lanes = b.lanes[0]
-	case o.grouped && !q.Running():
-		b.add("select", "with the times of their windows", stages.NewOrdered(len(groupedNames(q))-1))
-	case q.RankedWindow() != nil:
-		b.add("select", "with the times of their windows", stages.NewOrdered(o.ranked.added[1]))
+	case o.windowEnd() >= 0:
+		b.add("select", "with the times of their windows", stages.NewOrdered(o.windowEnd()))
 	case !q.Rows.IsTable():
 		b.add("select", "in order", stages.NewOrdered(stages.OwnTimes))
 	}

@@ -70,7 +70,7 @@ func (r *stageRows) compute(what string, d derived) int {
 	if column, known := r.named[what]; known {
 		return column
 	}
-	if d.column = len(groupedNames(r.stage.spec)) + len(r.computed); !r.grouped {
+	if d.column = len(r.stage.spec.groupedNames()) + len(r.computed); !r.grouped {
 		d.column = r.stage.added.next(memberPath(d.name), "output "+what)
 	}
 	r.named[what], r.computed = d.column, append(r.computed, d)
@@ -88,7 +88,7 @@ func (r *stageRows) pass(column int) int {
 
 // names returns a name for each output column, which stays the same as long as the column means the same.
 func (r *stageRows) names() (names []string) {
-	b, before := r.stage.bound, groupedNames(r.stage.spec)
+	b, before := r.stage.bound, r.stage.spec.groupedNames()
 	if !r.grouped {
 		before = b.ungroupedColumns()
 	}
@@ -114,17 +114,12 @@ func (r *stageRows) missing() int { return r.pass(r.compute("missing", derived{n
 
 // key returns the output column with a field of the key.
 func (r *stageRows) key(i int) int {
-	q := r.stage.spec
-	switch {
-	case r.grouped && i < len(q.GroupBy):
-		return r.pass(i)
-	case r.grouped:
-		return r.pass(len(q.GroupBy) + len(q.Aggregate)) // the start of the window
+	switch q, key := r.stage.spec, r.stage.bound.keyColumns(); {
 	case q.Writer() != nil && !q.Rows.IsTable():
 		column, _, _, _ := r.stage.field(&q.inputs[0].key[i], r.rows, r.stage.added, nil) // always a field
 		return r.pass(column)
-	case i < len(r.stage.bound.identity):
-		return r.pass(r.stage.bound.identity[i])
+	case i < len(key):
+		return r.pass(key[i])
 	}
 	return 0 // the stage has a problem
 }
@@ -251,7 +246,7 @@ func (r *stageRows) typeOf(path codecs.Path) *codecs.Type {
 		return b.fieldType(path)
 	case b.spec.Select == nil:
 		if column, _, ok := r.rows.(*groupedScope).column(path); ok {
-			return r.memberType(groupedNames(b.spec)[column])
+			return r.memberType(b.spec.groupedNames()[column])
 		}
 	}
 	if t, err := r.memberType(steps[0].Member).At(codecs.NewPath(steps[1:]...)); err == nil {

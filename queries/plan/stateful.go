@@ -40,12 +40,12 @@ func (s *stage) statefulNode(of step) StatefulNode {
 	case *joinStep:
 		n.Columns, n.Filters = b.stored(), b.pushedBelow(of)
 	case *groupedRows:
-		n.Columns = groupedNames(b.Spec)
+		n.Columns = b.Spec.groupedNames()
 	case *stageOutput:
 		n.ID, n.Columns = s.id(stepRows), of.stageRows.names()
 	case *rankedRows:
 		if n.Columns = b.ungroupedColumns(); b.Spec.Rows.Grouped {
-			n.Columns = groupedNames(b.Spec)
+			n.Columns = b.Spec.groupedNames()
 		} else if b.Spec.Rows.RanksStream() && b.stored() == nil {
 			n.Columns = of.usedColumns()
 		}

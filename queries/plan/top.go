@@ -11,6 +11,7 @@ import (
 	"leat/operators/stages"
 	"leat/operators/top"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -163,11 +164,11 @@ func (r *rankedRows) build(b *building) error {
 			Config: t.Config, Identity: r.added, TTLMs: q.Top.TTLMs, Names: r.ungroupedColumns(),
 		})
 	case q.Rows.IsTable():
-		rows := top.Rows{Identity: b.stage.identityColumns()}
-		if w := q.Window; w == nil {
+		rows := top.Rows{
+			Identity: r.keyColumns(), Sessions: q.spans(relation.Sessions), Windowed: q.spans(relation.FixedWindows),
+		}
+		if !q.Rows.Grouped {
 			rows.Names = r.ungroupedColumns()
-		} else {
-			rows.Sessions, rows.Windowed = w.SessionMs > 0, !isSession(w)
 		}
 		op, endless = top.NewTable(t.Config, rows, t.Text+": "+b.stage.selectText()), !rows.Windowed
 	default:
@@ -218,21 +219,6 @@ func (r *rankedRows) usedColumns() (names []string) {
 		names = append(names, name)
 	}
 	return names
-}
-
-// identityColumns returns the columns that tell apart the rows of a stage with changes, before "select".
-func (p *stage) identityColumns() []int {
-	if p.Window == nil {
-		return p.bound.identity
-	}
-	var columns []int
-	for i := range p.bound.keys {
-		columns = append(columns, i)
-	}
-	if !p.Window.Running {
-		columns = append(columns, len(p.groupedNames())-2) // the start of the window
-	}
-	return columns
 }
 
 func (r *rankedRows) nodes(p *stage) []planNode {

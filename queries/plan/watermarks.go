@@ -8,6 +8,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log/bus"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -20,8 +21,7 @@ type WriterCheck interface {
 // waits reports whether rows wait in a step until the watermark has passed them.
 func (b *bound) waits() bool {
 	q := b.Spec
-	endless := q.Running() && q.Window.TTLMs == 0
-	return q.Window != nil && !endless || q.Join != nil && !q.Rows.OverTables() || b.storesRows ||
+	return q.Rows.Grouped && !q.spans(relation.Endless) || q.Join != nil && !q.Rows.OverTables() || b.storesRows ||
 		slices.ContainsFunc(q.inputs, func(in input) bool { return in.read.Merges() })
 }
 

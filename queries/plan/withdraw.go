@@ -5,11 +5,9 @@ import (
 	"slices"
 
 	"leat/operators"
-	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/relation"
 	"leat/queries/sink"
-	"leat/queries/spec"
 )
 
 // A row of changes becomes invalid when its session is merged into another one, or when "having" no longer holds for
@@ -18,27 +16,13 @@ import (
 // record with the same key and no value. In a namespace, the key is deleted. A view skips the withdrawn row. So the
 // group and the window alone must identify a row.
 
-// fixedColumn reports whether a column of the grouped row stays the same when the row is replaced. The end of a session
-// does not.
-func fixedColumn(column, keys, aggregates int, w *spec.Window) bool {
-	switch column - keys - aggregates {
-	case 0:
-		return !w.Running
-	case 1:
-		return !w.Running && w.SessionMs == 0
+// fixedColumns returns the columns that stay the same when a row is replaced: its key, and the end of its window unless
+// that is a session.
+func (b *bound) fixedColumns() []int {
+	if b.Spec.spans(relation.FixedWindows) {
+		return append(b.keyColumns(), b.windowEnd())
 	}
-	return column < keys
-}
-
-// fixed reports whether an expression over the grouped row reads only such columns. Without groups, these are those
-// that tell the rows of tables apart.
-func (b *bound) fixed(e *expr.Expr) bool {
-	return !slices.ContainsFunc(e.Columns(), func(column int) bool {
-		if b.Spec.Window == nil {
-			return !slices.Contains(b.identity, column)
-		}
-		return !fixedColumn(column, len(b.keys), len(b.aggregates), b.Spec.Window)
-	})
+	return b.keyColumns()
 }
 
 // wholePairs reports whether the output rows are whole joined rows of tables. A withdrawal has the last ones.
@@ -49,13 +33,13 @@ func (b *bound) wholePairs() bool {
 
 // fixedMembers returns, by member of the output row, whether a withdrawal has its value.
 func (b *bound) fixedMembers() (fixed []bool) {
+	all, columns := b.wholePairs() || b.numbered(), b.fixedColumns()
+	changes := func(column int) bool { return !slices.Contains(columns, column) }
 	for _, s := range b.selects {
-		fixed = append(fixed, b.wholePairs() || b.numbered() || b.fixed(s.Expr))
+		fixed = append(fixed, all || !slices.ContainsFunc(s.Expr.Columns(), changes))
 	}
-	if b.selects == nil {
-		for i := range b.Spec.Rows.Members {
-			fixed = append(fixed, fixedColumn(i, len(b.keys), len(b.aggregates), b.Spec.Window))
-		}
+	for i := 0; b.selects == nil && i < len(b.Spec.Rows.Members); i++ { // a whole grouped row
+		fixed = append(fixed, !changes(i))
 	}
 	return fixed
 }

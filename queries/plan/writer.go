@@ -63,7 +63,7 @@ func keyMembersOf(key []relation.Column) (members []spec.KeyMember) {
 }
 
 // hasFinalRows reports whether the results of a query are a stream. Groups without an end have no final rows.
-func hasFinalRows(q *Query) bool { return !q.Rows.IsTable() && (!q.Running() || q.Window.TTLMs > 0) }
+func hasFinalRows(q *Query) bool { return !q.Rows.IsTable() && !q.spans(relation.Endless) }
 
 // fixedLength returns spec.Writer.WindowMs.
 func fixedLength(q *Query) int64 {
@@ -79,13 +79,7 @@ func (b *bound) stampResults(project *operators.Project) {
 	if !hasFinalRows(q) || fixedLength(q) > 0 {
 		return
 	}
-	s := operators.Stamping{End: -1, Partitioned: q.Rows.Order == relation.Partitioned}
-	if q.Window != nil && !q.Running() {
-		s.End = len(groupedNames(q)) - 1
-	} else if q.RankedWindow() != nil {
-		s.End = b.ranked.added[1]
-	}
-	project.Stamp(s)
+	project.Stamp(operators.Stamping{End: b.windowEnd(), Partitioned: q.Rows.Order == relation.Partitioned})
 }
 
 // ReadsAlike reports whether the state of a query still fits after the queries that it reads were edited. old is its
