@@ -197,8 +197,8 @@ func (r *rankedRows) buildWindows(b *building) *top.Windows {
 	return top.NewWindows(c)
 }
 
-// usedColumns is like ungroupedColumns for the first rows of a stream, which are a stage. It has no names for the columns
-// that only earlier steps read, so that an edit may change these.
+// usedColumns is like ungroupedColumns for the first rows of a stream, which are a stage. It has no names for the
+// columns that only earlier steps read, so that an edit may change these.
 func (r *rankedRows) usedColumns() (names []string) {
 	used, exprs := slices.Concat(r.added, r.output.columns), slices.Concat(r.by, r.per)
 	for _, d := range r.output.computed {
@@ -212,11 +212,11 @@ func (r *rankedRows) usedColumns() (names []string) {
 			used = append(used, e.Columns()...)
 		}
 	}
-	for column, name := range r.ungroupedColumns()[:slices.Max(append(used, -1))+1] {
+	names = r.ungroupedColumns()[:slices.Max(append(used, -1))+1]
+	for column := range names {
 		if !slices.Contains(used, column) {
-			name = "(unused)"
+			names[column] = "(unused)"
 		}
-		names = append(names, name)
 	}
 	return names
 }
