@@ -12,6 +12,8 @@ type Type struct {
 	// Precision is the maximum number of digits of a Decimal, and Scale is how many of them are after the decimal
 	// point. Precision is 0 if this is unknown.
 	Precision, Scale int
+	// Width is the number of characters to which texts are filled with spaces, as in char(n); 0 if they are not.
+	Width int
 	// Fields has the members of an object in order, if it cannot have others; nil if the members are unknown.
 	Fields []TypeField
 	// Items is the type of the elements of an array, and Values is the type of the members of an object with any member
@@ -109,6 +111,9 @@ func (t *Type) Or(other *Type) *Type {
 		both.CellKinds = t.Cells() | other.Cells()
 	}
 	both.Precision, both.Scale = t.digitsWith(other)
+	if !t.Kinds.Has(String) || !other.Kinds.Has(String) || t.Width == other.Width {
+		both.Width = max(t.Width, other.Width)
+	}
 	switch a, b := t.Kinds.Has(Object), other.Kinds.Has(Object); {
 	case a && b && (!sameFields(t.Fields, other.Fields) || t.Values != other.Values):
 	case a:

@@ -317,6 +317,28 @@ func TestTypesOfRelease03(t *testing.T) {
 	}
 }
 
+// TestSinkSchemaAndEnvelope: the types in an envelope may change, so they are no reason to refuse the schema of a sink.
+func TestSinkSchemaAndEnvelope(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		registry, schema := formatstest.New(), avroEnvelope(orderColumns)
+		registry.Put("out-value", "AVRO", `{"type":"record","name":"r","fields":[{"name":"x","type":["null","boolean"]}]}`)
+		b := querytest.Bus(t, []string{avroInsert(t, registry.Put("in-value", "AVRO", schema), schema, orders[0])})
+		m := startManager(t, b, "one", func(c *ManagerConfig) { c.Formats = formats.New(registry) })
+		defer m.stop()
+		for members, accepted := range map[string]bool{
+			`"select":{"x":"created"}`:         true,
+			`"select":{"x":"string(created)"}`: false,
+			`"window":{"tumbling":"1h"},"aggregate":{"m":"max(created)"},"select":{"x":"m"}`: true,
+		} {
+			text := named("q", changeStream+","+members+`,"sink":{"topic":"out","format":"avro","schema":"out-value"}`)
+			if _, err := m.Validate(t.Context(), []byte(text)); (err == nil) != accepted {
+				t.Errorf("%s: error %v", members, err)
+			}
+		}
+	})
+}
+
 // TestPresentRowType: a sink learns the types of the output from the newest schema.
 func TestPresentRowType(t *testing.T) {
 	t.Parallel()

@@ -181,6 +181,8 @@ func TestUnlikeValuesOfASource(t *testing.T) {
 			where("code == 'DE'"): "rtrim(code)", where("code in ['USA', 'DE']"): "rtrim(code)",
 			where("name == code"): "rtrim(code)", on("id", "id") + `,"filter":"'DE' == right.code"`: "rtrim(right.code)",
 
+			`"with":{"a":{` + followed + `,"select":{"c":"code"}}},"source":{"query":"a"},"filter":"c == 'DE'"`: "rtrim(c)",
+
 			on("at", "day"): "", on("day", "date_trunc('day', at)"): "", on("date(at)", "at"): "",
 			on("epoch_ms(at)", "epoch_ms(day)"): "", on("epoch_ms(day)", "epoch_ms(date_trunc('day', at))"): "",
 			on("epoch_ms(date(at))", "epoch_ms(at)"): "", on("date(at)", "day"): "", on("at", "at"): "",

@@ -114,35 +114,35 @@ func (a *Aggregate) Check() error {
 // Notice explains a call that has another meaning in other languages. It returns "" for all others.
 func (a *Aggregate) Notice() string {
 	if fn := aggregates.Named(a.Fn); fn != nil && fn.Notice != nil {
-		return fn.Notice(a.argument(nil), a.Param)
+		return fn.Notice(a.argument(false), a.Param)
 	}
 	return ""
 }
 
-// argument describes the first argument. Without columns, its type has only the kinds.
-func (a *Aggregate) argument(columns ColumnTypes) aggregates.Argument {
+// argument describes the first argument. Unless exact is set, its type has only the kinds.
+func (a *Aggregate) argument(exact bool) aggregates.Argument {
 	if a.Arg == nil {
 		return aggregates.Argument{Kinds: codecs.AnyKind, Type: codecs.UnknownType()}
 	}
 	x := aggregates.Argument{Text: a.Arg.String(), IsField: a.Arg.plain().op == opField, Kinds: a.Arg.kinds.Set()}
 	switch numbers := aggregates.Named(a.Fn).Numbers; {
 	case numbers:
-		x.Type = a.Arg.sumType(columns)
-	case columns == nil:
+		x.Type = a.Arg.sumType(exact)
+	case !exact:
 		x.Type = codecs.ScalarType(x.Kinds)
 	default:
-		x.Type = a.Arg.Type(columns)
+		x.Type = a.Arg.Type()
 	}
 	return x
 }
 
 // sumType is the type of a sum of the expression's values.
-func (e *Expr) sumType(columns ColumnTypes) *codecs.Type {
+func (e *Expr) sumType(exact bool) *codecs.Type {
 	kinds := e.kinds&KindNumber | KindNull
-	if columns == nil {
+	if !exact {
 		return scalarType(kinds)
 	}
-	known := e.infer(columns)
+	known := e.infer(ownType)
 	if known.decimal {
 		kinds = KindNull | KindDecimal
 	}
@@ -150,10 +150,12 @@ func (e *Expr) sumType(columns ColumnTypes) *codecs.Type {
 }
 
 // Kinds returns the kinds of the aggregate's value.
-func (a *Aggregate) Kinds() Kinds { return KindsOf(a.Type(nil).Kinds) }
+func (a *Aggregate) Kinds() Kinds { return KindsOf(a.resultType(false).Kinds) }
 
-// Type returns the type of the aggregate's value as far as it is known. Without columns, it has only the right kinds.
-func (a *Aggregate) Type(columns ColumnTypes) *codecs.Type {
+// Type returns the type of the aggregate's value as far as it is known.
+func (a *Aggregate) Type() *codecs.Type { return a.resultType(true) }
+
+func (a *Aggregate) resultType(exact bool) *codecs.Type {
 	fn := aggregates.Named(a.Fn)
 	if fn == nil {
 		return codecs.UnknownType()
@@ -161,7 +163,7 @@ func (a *Aggregate) Type(columns ColumnTypes) *codecs.Type {
 	if a.takesIntervals() {
 		return &codecs.Type{Kinds: (KindText | KindNull).Set(), Logical: codecs.LogicalInterval}
 	}
-	return fn.Type(a.argument(columns))
+	return fn.Type(a.argument(exact))
 }
 
 // String returns the call in the normal form of expressions.

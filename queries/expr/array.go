@@ -87,7 +87,7 @@ func (s *elementScope) Type(path codecs.Path) *codecs.Type {
 		return s.Scope.Type(path)
 	case steps[0] == elementStep && s.array.mayHaveTimes():
 		if s.items == nil {
-			s.items = cmp.Or(s.array.Type(nil).Items, codecs.UnknownType())
+			s.items = cmp.Or(s.array.declaredType().Items, codecs.UnknownType())
 		}
 		if t, err := s.items.At(codecs.NewPath(steps[1:]...)); err == nil {
 			return t
@@ -318,15 +318,15 @@ func checkEach(e *Expr) (Kinds, error) {
 	return kinds, nil
 }
 
-// eachColumns returns the column types of the elements. args is what is known of the arguments.
-func (e *Expr) eachColumns(args []inferred) ColumnTypes {
+// elementTypes returns the column types of the elements. args is what is known of the arguments.
+func (e *Expr) elementTypes(args []inferred) fieldTypes {
 	items := args[0].of.Items
-	return func(column int, _ codecs.Path) *codecs.Type {
-		if taken := column - len(e.elements); taken >= 0 {
+	return func(field *Expr) *codecs.Type {
+		if taken := field.col - len(e.elements); taken >= 0 {
 			return args[1+e.more+taken].of
 		}
 		if items != nil {
-			if t, err := items.At(e.elements[column]); err == nil {
+			if t, err := items.At(e.elements[field.col]); err == nil {
 				return t
 			}
 		}

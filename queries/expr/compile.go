@@ -141,7 +141,7 @@ func (e *Expr) DividesDecimals() (divides bool) {
 
 // HasDecimals reports whether e, which may be nil, may be a decimal by its type or by the types in an envelope.
 func (e *Expr) HasDecimals() bool {
-	return e != nil && e.kinds&KindDecimal != 0 && (e.changes != nil || e.Type(nil).HasDecimals())
+	return e != nil && e.kinds&KindDecimal != 0 && (e.changes != nil || e.Type().HasDecimals())
 }
 
 // at adds the failed part of the expression to an error, unless that is nil. Only the innermost part is named.

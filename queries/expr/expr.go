@@ -123,6 +123,11 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	if part, err := partOfField(s, op, path); part != nil || err != nil {
 		return part, err
 	}
+	return fieldWithColumn(s, op, path)
+}
+
+// fieldWithColumn is newField for a field that is not a part of another one.
+func fieldWithColumn(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	col, kinds, err := s.Field(path)
 	if err != nil {
 		return nil, err
@@ -132,7 +137,7 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 		e.changes = s.Changes(path)
 	}
 	if op == opField {
-		e.declare(s, path, e.changes)
+		e.declare(s, s.Type(path), e.changes)
 	}
 	if steps := path.Steps(); len(steps) > 0 && steps[0] == elementStep {
 		e.name = elementText(codecs.NewPath(steps[1:]...))
@@ -146,8 +151,8 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 }
 
 // declare sets the type of a field.
-func (e *Expr) declare(s Scope, path codecs.Path, c *Changes) {
-	e.of, e.declared = s.Type(path), !s.As04() && (c == nil || c.OfTables)
+func (e *Expr) declare(s Scope, t *codecs.Type, c *Changes) {
+	e.of, e.declared = t, !s.As04() && (c == nil || c.OfTables)
 	if e.declared && c != nil {
 		e.zone = cmp.Or(c.Zone, time.UTC)
 	}

@@ -103,8 +103,8 @@ func (f *Fields) changeType(path codecs.Path) *codecs.Type {
 
 // TypeAt returns the type of a field of records in a format, which is nil for plain JSON.
 func TypeAt(format codecs.Format, path codecs.Path) *codecs.Type {
-	if kinds := MetaKinds(path); kinds != 0 {
-		return &codecs.Type{Kinds: kinds.Set(), Logical: MetaLogical(path)}
+	if t := metaType(path); t != nil {
+		return t
 	}
 	if format == nil {
 		return codecs.UnknownType()

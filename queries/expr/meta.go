@@ -7,7 +7,6 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/queries/expr/functions"
 )
 
 // header("name") is represented by a path that consists of headerStep and the name, and an attribute by a step of its
@@ -21,19 +20,21 @@ const header = "header"
 
 // attributes are what every record has once, which is written like a call.
 var attributes = []attribute{
-	{name: "offset", step: codecs.Step{Index: -4, IsIndex: true}, of: dataflow.Offset, kinds: functions.KindInt},
-	{name: "partition", step: codecs.Step{Index: -5, IsIndex: true}, of: dataflow.Partition, kinds: functions.KindInt},
-	{name: "key", step: codecs.Step{Index: -6, IsIndex: true}, of: dataflow.RecordKey, kinds: KindText | KindNull},
-	{name: "append_time", step: codecs.Step{Index: -20, IsIndex: true}, of: dataflow.AppendTime, kinds: KindInt},
-	{name: "produce_time", step: codecs.Step{Index: -21, IsIndex: true}, of: dataflow.ProduceTime, kinds: KindInt},
+	{name: "offset", step: codecs.Step{Index: -4, IsIndex: true}, of: dataflow.Offset, values: integer},
+	{name: "partition", step: codecs.Step{Index: -5, IsIndex: true}, of: dataflow.Partition, values: integer},
+	{name: "key", step: codecs.Step{Index: -6, IsIndex: true}, of: dataflow.RecordKey, values: optionalText},
+	{name: "append_time", step: codecs.Step{Index: -20, IsIndex: true}, of: dataflow.AppendTime, values: InstantType()},
+	{name: "produce_time", step: codecs.Step{Index: -21, IsIndex: true}, of: dataflow.ProduceTime, values: InstantType()},
 }
 
 type attribute struct {
-	name  string
-	step  codecs.Step // first step of its path within a record
-	of    dataflow.Meta
-	kinds Kinds
+	name   string
+	step   codecs.Step // first step of its path within a record
+	of     dataflow.Meta
+	values *codecs.Type
 }
+
+var integer, optionalText = codecs.ScalarType(KindInt.Set()), codecs.ScalarType((KindText | KindNull).Set())
 
 // attributeAt returns the attribute with a step, nil for other steps.
 func attributeAt(step codecs.Step) *attribute {
@@ -53,27 +54,25 @@ const MetaBase = 1 << 20
 // IsMeta reports whether a path refers to a header, a time or an attribute of a record.
 func IsMeta(path codecs.Path) bool { return isTime(path) || MetaKinds(path) != 0 }
 
-// MetaKinds returns the kinds of a header or an attribute of a record, 0 for other paths.
-func MetaKinds(path codecs.Path) Kinds {
+// metaType returns the type of a header or an attribute of a record, nil for other paths.
+func metaType(path codecs.Path) *codecs.Type {
 	for _, step := range path.Steps() {
 		if step == headerStep {
-			return KindText | KindNull
+			return optionalText
 		}
 		if a := attributeAt(step); a != nil {
-			return a.kinds
+			return a.values
 		}
 	}
-	return 0
+	return nil
 }
 
-// MetaLogical returns what the values of a header or an attribute of a record stand for.
-func MetaLogical(path codecs.Path) codecs.Logical {
-	for _, step := range path.Steps() {
-		if a := attributeAt(step); a != nil && (a.of == dataflow.AppendTime || a.of == dataflow.ProduceTime) {
-			return codecs.LogicalTimestamp
-		}
+// MetaKinds returns the kinds of a header or an attribute of a record, 0 for other paths.
+func MetaKinds(path codecs.Path) Kinds {
+	if t := metaType(path); t != nil {
+		return KindsOf(t.Kinds)
 	}
-	return codecs.NoLogical
+	return 0
 }
 
 // Place returns the final index of a column. The columns of Fields.Meta come after those of the fields.

@@ -158,14 +158,7 @@ func (c *schemaCheck) results(text string) (rows []string, row *codecs.Type) {
 	if err != nil {
 		return nil, nil
 	}
-	row = &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{{Name: "v",
-		Type: e.Type(func(_ int, path codecs.Path) *codecs.Type {
-			if kinds := MetaKinds(path); kinds != 0 {
-				return codecs.ScalarType(kinds.Set())
-			}
-			t, _ := c.fields.Format.(schemaFormat).row.At(path)
-			return t
-		})}}}
+	row = &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{{Name: "v", Type: e.Type()}}}
 	if IsMeta(e.path) {
 		return []string{`{"v":` + map[bool]string{true: "1", false: `"a"`}[e.kinds == KindInt] + `}`}, row
 	}

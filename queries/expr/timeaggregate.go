@@ -29,6 +29,9 @@ func (a *Aggregate) Spec() aggregates.Spec {
 		return s
 	}
 	fn, arg := aggregates.Named(a.Fn), a.Arg
+	if t := arg.Type(); t.HasDecimals() {
+		s.Type = t
+	}
 	if fn.Groups {
 		arg = arg.Key()
 	}

@@ -31,7 +31,7 @@ func (e *Expr) asOperand() operand {
 	if e.visit(func(part *Expr) { x.table = cmp.Or(x.table, part.zone) }); !e.mayHaveTimes() {
 		return x
 	}
-	if t := e.Type(nil); temporal.Is(t.Logical) {
+	if t := e.declaredType(); temporal.Is(t.Logical) {
 		x.logical, x.text, x.number = t.Logical, t.Kinds.Has(codecs.String), t.Kinds&codecs.AnyInt != 0
 	}
 	return x
@@ -240,7 +240,7 @@ func (e *Expr) bindWithin() {
 		return
 	}
 	element := &Expr{op: opField, kinds: KindAny, zone: cmp.Or(array.table, x.table), declared: true}
-	element.of = cmp.Or(array.Type(nil).Items, codecs.UnknownType())
+	element.of = cmp.Or(array.declaredType().Items, codecs.UnknownType())
 	if t, ok := comparedType([]operand{x, element.asOperand()}); ok {
 		e.args[0], e.convert = x.converted(t.Key, KindText), t.Key
 	}

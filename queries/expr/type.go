@@ -8,16 +8,30 @@ import (
 	"leat/queries/expr/functions"
 )
 
-// The kinds of an expression are found while it is parsed, and decide whether it is refused. Its type is found
-// afterwards for the schemas of sinks. It is more exact, because it includes the contents of arrays and objects.
+// A field gets its type from its Scope when it is parsed, and the type of an expression follows from those of its
+// fields. Operations on times are chosen by it, and sinks derive their schemas from it.
+//
+// The kinds of an expression are a separate and coarser estimate, by which it is refused and its filters are pushed
+// down. They must stay what they are in release 0.4: with the exact types, such as those of the elements of arrays,
+// specs that it accepts would be refused.
 
-// ColumnTypes returns the type of a column as far as it is known. path is the field in the column, or the zero Path for
-// a column of grouped rows.
-type ColumnTypes func(column int, path codecs.Path) *codecs.Type
+// Type returns the type of the expression's value as far as it is known.
+func (e *Expr) Type() *codecs.Type { return e.infer(ownType).of }
 
-// Type returns the type of the expression's value as far as it is known. If columns is nil, fields have their declared
-// types.
-func (e *Expr) Type(columns ColumnTypes) *codecs.Type { return e.infer(columns).of }
+// declaredType is like Type, and uses only the types of fields that are declared, see Expr.declared.
+func (e *Expr) declaredType() *codecs.Type {
+	return e.infer(func(field *Expr) *codecs.Type {
+		if field.declared {
+			return field.of
+		}
+		return codecs.UnknownType()
+	}).of
+}
+
+// fieldTypes returns the type that is assumed for a field.
+type fieldTypes func(field *Expr) *codecs.Type
+
+func ownType(field *Expr) *codecs.Type { return cmp.Or(field.of, codecs.UnknownType()) }
 
 // inferred is what is known of the values of an expression.
 type inferred struct {
@@ -44,9 +58,9 @@ func ofType(t *codecs.Type) inferred {
 }
 
 // infer looks at each part of the expression once. Otherwise the time would double with each array in another one.
-func (e *Expr) infer(columns ColumnTypes) inferred {
+func (e *Expr) infer(fields fieldTypes) inferred {
 	if e.op == opAs {
-		known := e.args[0].infer(columns)
+		known := e.args[0].infer(fields)
 		known.of = e.typeAs(known.of)
 		return known
 	}
@@ -54,20 +68,20 @@ func (e *Expr) infer(columns ColumnTypes) inferred {
 		return ofType(e.of)
 	}
 	if e.op == opConvert { // a rank, whose type does not matter
-		return e.args[0].infer(columns)
+		return e.args[0].infer(fields)
 	}
 	args, body := make([]inferred, len(e.args)), inferred{}
 	for i, a := range e.args {
-		args[i] = a.infer(columns)
+		args[i] = a.infer(fields)
 	}
 	switch {
 	case e.op == opEach && e.call.Name == "reduce":
 		return ofType(e.reducedType(args).With((args[0].kinds() & KindNull).Set()))
 	case e.op == opEach:
-		body = e.body.infer(e.eachColumns(args))
+		body = e.body.infer(e.elementTypes(args))
 	}
 	kinds := e.kindsFor(args, body)
-	if t := e.knownType(columns, args, body, kinds); t != nil {
+	if t := e.knownType(fields, args, body, kinds); t != nil {
 		known := ofType(t)
 		known.decimal = known.decimal || e.kinds&^KindNull == KindDecimal
 		if e.op == opField && e.kinds&^KindNull == KindInt {
@@ -115,15 +129,11 @@ func (e *Expr) kindsFor(args []inferred, body inferred) Kinds {
 
 // knownType returns the type if more is known of it than its kinds, otherwise nil. body is the expression for the
 // elements of an array.
-func (e *Expr) knownType(columns ColumnTypes, args []inferred, body inferred, kinds Kinds) *codecs.Type {
+func (e *Expr) knownType(fields fieldTypes, args []inferred, body inferred, kinds Kinds) *codecs.Type {
 	null := codecs.Kinds(codecs.Null)
 	switch {
-	case e.op == opField && columns != nil:
-		return columns(e.col, e.path)
-	case e.op == opField && e.declared:
-		return e.of
 	case e.op == opField:
-		return codecs.UnknownType()
+		return fields(e)
 	case e.op == opLiteral && e.value.Kind == codecs.Uint:
 		return codecs.ScalarType(codecs.AnyInt)
 	case e.op == opIf:
@@ -185,7 +195,7 @@ func (e *Expr) reducedType(args []inferred) *codecs.Type {
 		if column >= 0 {
 			args[column] = ofType(acc)
 		}
-		wider := acc.Merged(e.body.infer(e.eachColumns(args)).of)
+		wider := acc.Merged(e.body.infer(e.elementTypes(args)).of)
 		if (typePairs{}).same(wider, acc) {
 			return acc.With(empty)
 		}

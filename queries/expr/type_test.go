@@ -57,8 +57,7 @@ func TestTypes(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		columns := func(int, codecs.Path) *codecs.Type { return codecs.UnknownType() }
-		if got := describe(e.Type(columns)); got != want {
+		if got := describe(e.Type()); got != want {
 			t.Errorf("%s is %s, want %s", text, got, want)
 		}
 	}
@@ -67,7 +66,6 @@ func TestTypes(t *testing.T) {
 // TestDeepExpressions: the work for an expression grows with its parts, and does not double with each level.
 func TestDeepExpressions(t *testing.T) {
 	t.Parallel()
-	columns := func(int, codecs.Path) *codecs.Type { return codecs.UnknownType() }
 	for _, around := range [][2]string{
 		{"sort(", ")"}, {"map([", "], # + 1)"}, {"sum([1, ", "], # * 2)"}, {"any(x, ", ")"}, {"filter(x, ", ") == x"},
 		{"(", " in [y])"}, {"reduce([1], #acc + ", ", 0.5)"}, {"map(", ", {a: #, b: #})"},
@@ -79,7 +77,7 @@ func TestDeepExpressions(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 			continue
 		}
-		e.Type(columns)
+		e.Type()
 		e.Value()
 	}
 	const reason = "an expression of more than 500 parts"

@@ -28,10 +28,8 @@ type bound struct {
 	steps      []step           // in the order in which rows pass them
 	storesRows bool             // a step keeps rows with all of their columns until the watermark has passed them
 	keys       []Key
-	keyExprs   []*expr.Expr // by key; nil for a path
-	computed   []computed   // columns for keys
+	computed   []computed // columns for keys
 	aggregates []expr.Aggregate
-	valueTypes []*codecs.Type // by aggregate, see aggregates.Spec.Type
 	groups     *groupedScope
 	having     *expr.Expr // nil = every grouped row
 	strict     bool       // see Names.StrictSessions
@@ -47,7 +45,6 @@ type bound struct {
 	row        *codecs.Type       // type of the output rows
 	identity   []int              // columns that tell rows over tables apart, nil with groups; see Query.Identity
 	whole      int                // column of the whole record, -1 if it is not needed
-	keyKinds   []expr.Kinds       // of keys
 	order      []string           // see Plan.Order
 	ambiguous  [][]expr.Ambiguity // by source
 	arrayCalls []sample.ArrayCall
@@ -64,8 +61,41 @@ const (
 // spec.Query.AllStages. It also finds further problems in a spec that has some already. The result is nil if there are
 // problems or no source.
 func bind(ctx context.Context, q *Query, names Names) (all []*bound, _ spec.Problems) {
-	var binders []*binder
-	report, zones, outputs, topics := q.Reporter(), maps.Clone(q.Zones), map[*Query]*stageRows{}, 0
+	report := q.Reporter()
+	binders := bindStages(ctx, q, report, names)
+	// Only now it is known which fields of a stage its readers use.
+	for _, b := range binders {
+		b.changeFilters()
+		all = append(all, b.bound)
+	}
+	last := binders[len(binders)-1]
+	last.sinks(ctx, names)
+	last.withdrawals()
+	if report.Found() > 0 || q.Flawed && len(all) > 1 || len(q.Sources) == 0 {
+		return nil, report.Problems()
+	}
+	last.bound.row = last.rowType()
+	markAwaited(all)
+	for _, b := range binders {
+		for i := range b.bound.sources {
+			b.bound.sources[i].paths, b.bound.sources[i].meta = b.sources[i].Paths, b.sources[i].Meta
+		}
+		// An edit of a query that is read can change the kinds of its fields, and so what could be pushed.
+		if !names.KeepsFilters && q.Reads == nil {
+			b.bound.pushFilter()
+		}
+		b.bound.settle()
+		if len(all) == 1 {
+			b.bound.arrange(names.Columns)
+		}
+		b.warn(ctx, names)
+	}
+	return all, nil
+}
+
+// bindStages binds the sources and the steps of all stages.
+func bindStages(ctx context.Context, q *Query, report *spec.Reporter, names Names) (binders []*binder) {
+	zones, outputs, topics := maps.Clone(q.Zones), map[*Query]*stageRows{}, 0
 	for _, stage := range q.stages {
 		b := newBinder(q, stage, report, names)
 		b.bound.zones = zones
@@ -83,38 +113,9 @@ func bind(ctx context.Context, q *Query, names Names) (all []*bound, _ spec.Prob
 		for _, k := range kinds {
 			k.bind(b, stage.Steps[k.Name])
 		}
-		binders, all, outputs[stage] = append(binders, b), append(all, b.bound), b.bound.output
+		binders, outputs[stage] = append(binders, b), b.bound.output
 	}
-	// Only now it is known which fields of a stage its readers use.
-	for _, b := range binders {
-		b.changeFilters()
-	}
-	last := binders[len(binders)-1]
-	last.sinks(ctx, names)
-	last.withdrawals()
-	if report.Found() > 0 || q.Flawed && len(all) > 1 || len(q.Sources) == 0 {
-		return nil, report.Problems()
-	}
-	last.bound.row = last.rowType()
-	for _, b := range binders {
-		b.typeDecimals()
-	}
-	markAwaited(all)
-	for _, b := range binders {
-		for i := range b.bound.sources {
-			b.bound.sources[i].paths, b.bound.sources[i].meta = b.sources[i].Paths, b.sources[i].Meta
-		}
-		// An edit of a query that is read can change the kinds of its fields, and so what could be pushed.
-		if !names.KeepsFilters && q.Reads == nil {
-			b.bound.pushFilter()
-		}
-		b.bound.settle()
-		if len(all) == 1 {
-			b.bound.arrange(names.Columns)
-		}
-		b.warn(ctx, names)
-	}
-	return all, nil
+	return binders
 }
 
 // newBinder returns the binder for a stage of a query.
@@ -223,7 +224,7 @@ func (b *binder) examineCondition(f *spec.Filter, e *expr.Expr, names expr.Scope
 	b.noteAmbiguities(expr.Ambiguities(f.Expr, e), names)
 	b.noteArrayCalls(e, names, false)
 	b.noteEqualities(e, names)
-	b.warnPaddedOperands(e, names)
+	b.warnPaddedOperands(e)
 }
 
 // warn adds warnings about a valid query whose behaviour may be unexpected.

@@ -36,33 +36,30 @@ type computed struct {
 	expr   *expr.Expr
 }
 
-// field resolves a field or an expression in place of one. An expression that is not just a field gets a column of its
-// own, which is added to list. e is nil for a path.
-func (b *binder) field(
-	f *spec.Field, rows expr.Scope, to *addedColumns, list *[]computed,
-) (col int, kinds expr.Kinds, e *expr.Expr, ok bool) {
-	if f.Expr == "" && len(f.Path.Steps()) == 0 && (!b.exists || b.spec.Join != nil) {
+// field resolves a field or an expression in place of one, and returns its column. An expression that is not just a
+// field gets a column of its own, which is added to list. e is nil after a problem.
+func (b *binder) field(f *spec.Field, rows expr.Scope, to *addedColumns, list *[]computed) (col int, e *expr.Expr) {
+	var err error
+	switch {
+	case f.Expr != "":
+		e = b.expr(f.At, f.Expr, rows)
+	case len(f.Path.Steps()) == 0 && (!b.exists || b.spec.Join != nil):
 		// A stored query with a single source continues to use the whole record, which is what the empty path stands for.
 		b.Invalid(f.At, "the expression for %q is empty", f.Text)
-		return 0, expr.KindAny, nil, false
-	}
-	if f.Expr == "" {
-		col, kinds, err := rows.Field(f.Path)
-		if err != nil {
+	default:
+		if e, err = expr.FieldColumn(rows, f.Path); err != nil {
 			b.Invalid(f.At, "%v", err)
-			return 0, expr.KindAny, nil, false
 		}
-		return col, kinds, nil, true
 	}
-	if e = b.expr(f.At, f.Expr, rows); e == nil {
-		return 0, expr.KindAny, nil, false
+	if e == nil {
+		return 0, nil
 	}
 	col, is := e.IsField()
 	if !is {
 		col = to.next(codecs.NewPath(codecs.Step{Member: f.Text}), "computed "+e.String())
 		*list = append(*list, computed{col, e})
 	}
-	return col, e.Kinds(), e, true
+	return col, e
 }
 
 // settle assigns the final indexes of the added columns, after those of the records' fields.

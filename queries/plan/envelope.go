@@ -42,7 +42,9 @@ func (b *binder) envelope(ctx context.Context, n Names, i int) {
 	if pinned := s.options.Pinned; pinned != nil {
 		fields.Row, fields.Envelope.Milliseconds = s.options.Converted(pinned), debezium.HasAvroTimes(pinned)
 	}
-	if n.PresentTypes && s.topic.Name != "" {
+	if n.withoutRowTypes && b.spec == b.query {
+		fields.Row = nil
+	} else if n.PresentTypes && s.topic.Name != "" {
 		fields.Row = cmp.Or(s.sampled().RowType(ctx, n.reader()), fields.Row)
 	}
 }
@@ -55,15 +57,16 @@ func convertAlike(a, b Source) bool {
 
 // rowTypeWithoutEnvelopes returns the type that the output rows have if nothing is known of the rows in envelopes; nil
 // if nothing is known of them anyway.
-func (b *binder) rowTypeWithoutEnvelopes() *codecs.Type {
+func (b *binder) rowTypeWithoutEnvelopes(ctx context.Context, n Names) *codecs.Type {
 	if !slices.ContainsFunc(b.sources, func(f expr.Fields) bool { return f.Row != nil }) {
 		return nil
 	}
-	for i := range b.sources {
-		defer func(row *codecs.Type) { b.sources[i].Row = row }(b.sources[i].Row)
-		b.sources[i].Row = nil
+	n.withoutRowTypes = true
+	report := b.query.Reporter()
+	if again := bindStages(ctx, b.query, report, n); report.Found() == 0 {
+		return again[len(again)-1].rowType()
 	}
-	return b.rowType()
+	return nil
 }
 
 // changeFilters makes the streams with an envelope drop the records that are not changes of rows, such as heartbeats.

@@ -68,6 +68,8 @@ type Names struct {
 	// Existing is for a stored query. An older release may have accepted what is now refused, such as a filter that never
 	// holds.
 	Existing bool
+
+	withoutRowTypes bool // see binder.rowTypeWithoutEnvelopes
 }
 
 // SinkCheck decides where a query may write.
@@ -178,7 +180,7 @@ func (b *binder) formatFor(
 ) (f codecs.RowFormat, err error) {
 	types := []*codecs.Type{row}
 	if b.Found() == 0 && !b.spec.Flawed {
-		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
+		if unknown := b.rowTypeWithoutEnvelopes(ctx, n); unknown != nil {
 			types = []*codecs.Type{unknown, row}
 		}
 		for i := range types {

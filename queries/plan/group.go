@@ -19,10 +19,11 @@ import (
 
 // Key is one member of "group_by".
 type Key struct {
-	Name   string       // member name in the grouped row: the path as in the spec
-	Text   string       // text of an expression; "" for a path
-	Column int          // of the batches that are grouped
-	Type   *codecs.Type // for codecs.Type.Decimals; nil = no decimals
+	Name   string // member name in the grouped row: the path as in the spec
+	Text   string // text of an expression; "" for a path
+	Column int    // of the batches that are grouped
+
+	value *expr.Expr // for its type and its origin; the columns that it reads are not settled
 }
 
 // groupKind aggregates the rows of groups and windows.
@@ -91,19 +92,18 @@ func (b *binder) grouping() {
 	overStages := slices.ContainsFunc(b.spec.Sources, func(s spec.Source) bool { return s.From != nil })
 	for i := range b.spec.GroupBy {
 		field := &b.spec.GroupBy[i]
-		col, kinds, value, ok := b.key(field, &b.bound.computed)
-		key := Key{Name: field.Text, Column: col}
-		if value != nil {
+		col, value := b.key(field, &b.bound.computed)
+		key := Key{Name: field.Text, Column: col, value: cmp.Or(value, expr.Column(col, field.Text, expr.KindAny))}
+		if value != nil && field.Expr != "" {
 			key.Text = value.String()
 		}
 		for _, k := range b.bound.keys {
-			if ok && !overStages && k.Name != field.Text && k.Column == col {
+			if value != nil && !overStages && k.Name != field.Text && k.Column == col {
 				b.Invalid(field.At, "%q and %q are the same field", k.Name, field.Text)
 			}
 		}
 		row.take(field.At, field.Text, `a "group_by" field`)
-		b.bound.keys, b.bound.keyExprs = append(b.bound.keys, key), append(b.bound.keyExprs, value)
-		b.bound.keyKinds = append(b.bound.keyKinds, kinds)
+		b.bound.keys = append(b.bound.keys, key)
 	}
 	for i := range b.spec.Aggregate {
 		a := &b.spec.Aggregate[i]
@@ -239,12 +239,15 @@ func isSession(w *spec.Window) bool { return w.SessionMs > 0 || w.Running }
 func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (dataflow.Operator, error) {
 	keys, types := make([]int, len(g.keys)), make([]*codecs.Type, len(g.keys))
 	for i, k := range g.keys {
-		keys[i], types[i] = k.Column, k.Type
+		keys[i] = k.Column
+		if t := k.value.Type(); t.HasDecimals() {
+			types[i] = t
+		}
 	}
 	specs := make([]aggregates.Spec, len(g.aggregates))
 	for i := range g.aggregates {
 		specs[i] = g.aggregates[i].Spec()
-		specs[i].Type, specs[i].Quotient04 = g.valueTypes[i], g.groups.As04()
+		specs[i].Quotient04 = g.groups.As04()
 	}
 	var having dataflow.Expr
 	if g.having != nil {

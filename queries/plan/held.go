@@ -22,7 +22,7 @@ func (b *binder) held(by []spec.Field, withinMs int64) heldRows {
 	h := heldRows{withinMs: withinMs}
 	var names []string
 	for i := range by {
-		column, _, _, _ := b.key(&by[i], &h.computed)
+		column, _ := b.key(&by[i], &h.computed)
 		h.by, names = append(h.by, column), append(names, by[i].Text)
 	}
 	h.title = "by " + strings.Join(names, ", ") + " within " + spec.FormatDuration(withinMs)

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ type joinStep struct {
 	spec     *spec.Join
 	number   int             // from 0
 	keys     [2][]int        // by side: columns of its batches
-	kinds    [2][]expr.Kinds // of the keys
+	pairs    [][2]*expr.Expr // the values of the keys, for their types
 	warned   []bool          // by pair of keys: a warning says that they are never equal
 	computed []computed      // computed columns of the left side, if that is the output of a join
 	filter   *expr.Expr      // condition on pairs; nil = every pair
@@ -55,33 +56,40 @@ var joinKind = kind{bind: func(b *binder, _ any) {
 		step := &joinStep{all: b.bound.join, spec: j, number: i}
 		b.bound.join.steps = append(b.bound.join.steps, step)
 		b.bound.steps = append(b.bound.steps, step)
-		for k, pair := range j.On {
-			var notations [2]notation
-			var sides [2]joinOperand
-			for side := range pair {
-				rows, added, computed := expr.Scope(b.joinedRows(i+1)), b.added, &step.computed
-				if i == 0 || side == 1 {
-					s := &b.bound.sources[i+side]
-					rows, added, computed = b.scopes[i+side], &s.added, &s.computed
-				}
-				col, kinds, e, ok := b.field(&pair[side], rows, added, computed)
-				step.keys[side], step.kinds[side] = append(step.keys[side], col), append(step.kinds[side], kinds)
-				if ok {
-					notations[side] = b.notationOfKey(&pair[side], e, rows)
-					sides[side] = joinOperand{valueOf(&pair[side], e, rows), added, computed}
-				}
-			}
-			if step.convertKeys(sides) {
-				notations = [2]notation{}
-			}
-			step.warned = append(step.warned, sample.NeverEqual(step.declaredKinds(k)) || // by warnKeys
-				b.warnUnlikeKeys(notations[0], notations[1]))
+		for _, pair := range j.On {
+			b.joinPair(step, pair)
 		}
 		if j.Filter != nil {
 			step.filter = b.condition(j.Filter, b.pairsOf(i), "a filter")
 		}
 	}
 }}
+
+// joinPair adds a pair in "on" to the keys of a join.
+func (b *binder) joinPair(j *joinStep, pair [2]spec.Field) {
+	to, lists := [2]*addedColumns{b.added}, [2]*[]computed{&j.computed}
+	var columns [2]int
+	var values [2]*expr.Expr
+	for side := range pair {
+		rows := expr.Scope(b.joinedRows(j.number + 1))
+		if source := j.number + side; j.number == 0 || side == joins.Right {
+			s := &b.bound.sources[source]
+			rows, to[side], lists[side] = b.scopes[source], &s.added, &s.computed
+		}
+		columns[side], values[side] = b.field(&pair[side], rows, to[side], lists[side])
+		values[side] = cmp.Or(values[side], expr.Column(0, pair[side].Text, expr.KindAny))
+	}
+	keys, areTimes := expr.JoinKeys(values)
+	for side, key := range keys {
+		if key != values[side] {
+			columns[side] = convertColumn(columns[side], key, &pair[side], to[side], lists[side])
+		}
+		j.keys[side] = append(j.keys[side], columns[side])
+	}
+	j.pairs = append(j.pairs, keys)
+	never := sample.NeverEqual(j.declaredKinds(len(j.pairs) - 1)) // warnKeys says so
+	j.warned = append(j.warned, never || !areTimes && b.warnUnlikeKeys(keys[joins.Left], keys[joins.Right]))
+}
 
 // sideText returns the name, for messages, of a field of a side or of an expression over its rows.
 func sideText(side, text string, isExpr bool) string {

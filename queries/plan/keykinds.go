@@ -8,13 +8,12 @@ import (
 	"leat/operators/joins"
 	"leat/queries/expr"
 	"leat/queries/sample"
-	"leat/queries/spec"
 )
 
 // declaredKinds returns the comparable kinds of a pair in "on", by side, as far as the spec and the schemas say.
 func (j *joinStep) declaredKinds(pair int) [2]expr.Kinds {
 	return [2]expr.Kinds{
-		sample.ComparableKinds(j.kinds[joins.Left][pair]), sample.ComparableKinds(j.kinds[joins.Right][pair]),
+		sample.ComparableKinds(j.pairs[pair][joins.Left].Kinds()), sample.ComparableKinds(j.pairs[pair][joins.Right].Kinds()),
 	}
 }
 
@@ -99,8 +98,7 @@ func (b *binder) noteEqualities(e *expr.Expr, names expr.Scope) {
 		for i, side := range pair {
 			c.Kinds[i] = sample.ComparableKinds(side.Kinds())
 			// A time in the table of a source is text in the records, and can be compared with numbers too.
-			if c.Kinds[i]&expr.KindText == 0 || c.Kinds[i]&expr.KindNumber == 0 ||
-				b.notationOfKey(&spec.Field{}, side, names).time != "" {
+			if c.Kinds[i]&expr.KindText == 0 || c.Kinds[i]&expr.KindNumber == 0 || timeName(side.Type()) != "" {
 				continue
 			}
 			for _, f := range b.inSource(side.Field(), names) {

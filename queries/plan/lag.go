@@ -93,14 +93,14 @@ func (l *lagMember) bind(b *binder) {
 	after := &lagScope{Scope: b.rows}
 	for _, m := range l.values {
 		value := spec.Field{Text: m.Expr, Expr: m.Expr, At: m.At}
-		column, kinds, e, ok := b.field(&value, b.rows, b.added, &step.computed)
-		if b.newMember(m.At, m.Name); !ok {
+		column, e := b.field(&value, b.rows, b.added, &step.computed)
+		if b.newMember(m.At, m.Name); e == nil {
 			continue
 		}
 		gained := b.added.next(codecs.NewPath(codecs.Step{Member: m.Name}), "lag "+m.Name)
 		step.values, step.columns = append(step.values, column), append(step.columns, gained)
-		after.members = append(after.members, lagged{m.Name, gained, kinds | expr.KindNull,
-			e.Type(b.columnTypes(false)).With(codecs.Kinds(codecs.Null))})
+		after.members = append(after.members, lagged{m.Name, gained, e.Kinds() | expr.KindNull,
+			e.Type().With(codecs.Kinds(codecs.Null))})
 		step.members = append(step.members, memberText(m.Name)+" = "+e.String())
 	}
 	b.rows, b.bound.steps = after, append(b.bound.steps, step)

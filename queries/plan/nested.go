@@ -39,10 +39,8 @@ func (s *groupedScope) origin(member codecs.Path) codecs.Path {
 		return codecs.Path{}
 	case aggregate >= 0:
 		return s.bound.aggregates[aggregate].Arg.Field()
-	case s.bound.keyExprs[col] != nil:
-		return s.bound.keyExprs[col].Field()
 	}
-	return s.bound.Spec.GroupBy[col].Path
+	return s.bound.keys[col].value.Field()
 }
 
 // inSource returns the field of a source that a path in a scope names, as a list of one; nil if it names none.

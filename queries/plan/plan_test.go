@@ -30,7 +30,7 @@ func TestPlanColumns(t *testing.T) {
 		t.Errorf("source is %+v", plan.Sources[0])
 	}
 	w := plan.last().bound
-	if w.keys[0] != (Key{Name: `a["b"]`, Column: 1}) || w.keys[1] != (Key{Name: "c", Column: 2}) || w.aggregates[0].Arg != nil || w.aggregates[1].String() != "sum(a.b + d)" {
+	if w.keys[0] != (Key{`a["b"]`, "", 1, w.keys[0].value}) || w.keys[1] != (Key{"c", "", 2, w.keys[1].value}) || w.aggregates[0].Arg != nil || w.aggregates[1].String() != "sum(a.b + d)" {
 		t.Errorf("window is %+v", w)
 	}
 	// The grouped row: a["b"], c, n, s, m, window_start, window_end.

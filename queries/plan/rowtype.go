@@ -5,7 +5,6 @@ import (
 
 	"leat/codecs"
 	"leat/operators"
-	"leat/queries/expr"
 	"leat/queries/spec"
 )
 
@@ -19,14 +18,14 @@ func (b *binder) rowType() *codecs.Type {
 	switch {
 	case len(bound.selects) > 0:
 		for _, s := range bound.selects {
-			add(s.Name, s.Expr.Type(b.columnTypes(b.spec.Window != nil)))
+			add(s.Name, s.Expr.Type())
 		}
 	case b.spec.Window != nil:
 		for i, name := range b.spec.Rows.Members {
-			add(name, b.groupedType(i))
+			add(name, bound.groups.columnType(i))
 		}
 	default:
-		return b.fieldType(codecs.Path{})
+		return b.rows.Type(codecs.Path{})
 	}
 	return row
 }
@@ -41,41 +40,6 @@ func withdrawable(row *codecs.Type) *codecs.Type {
 	more.Fields = append(more.Fields,
 		codecs.TypeField{Name: operators.WithdrawnMember, Type: codecs.ScalarType(codecs.Kinds(codecs.Bool, codecs.Missing))})
 	return &more
-}
-
-// fieldType returns the type of a field of the rows that are read or joined, as far as it is known.
-func (b *binder) fieldType(path codecs.Path) *codecs.Type { return b.rows.Type(path) }
-
-// columnTypes returns the column types of the rows that expressions read, which are grouped rows if grouped is set.
-func (b *binder) columnTypes(grouped bool) expr.ColumnTypes {
-	return func(column int, path codecs.Path) *codecs.Type {
-		if grouped {
-			return b.groupedType(column)
-		}
-		return b.fieldType(path)
-	}
-}
-
-// groupedType returns the type of a column of grouped rows.
-func (b *binder) groupedType(col int) *codecs.Type { return b.bound.groups.columnType(col) }
-
-// typeDecimals sets the types of the grouped and aggregated values that may contain decimals.
-func (b *binder) typeDecimals() {
-	known := func(t *codecs.Type) *codecs.Type {
-		if t.HasDecimals() {
-			return t
-		}
-		return nil
-	}
-	for i := range b.bound.keys {
-		b.bound.keys[i].Type = known(b.groupedType(i))
-	}
-	b.bound.valueTypes = make([]*codecs.Type, len(b.bound.aggregates))
-	for i, a := range b.bound.aggregates {
-		if a.Arg != nil {
-			b.bound.valueTypes[i] = known(a.Arg.Type(b.columnTypes(false)))
-		}
-	}
 }
 
 // memberNode returns the node of the spec that defines the member of the output row at a path, nil if there is none.

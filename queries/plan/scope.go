@@ -24,11 +24,20 @@ func (s *groupedScope) member(name string) (col int, kinds expr.Kinds, ok bool) 
 	case col < 0:
 		return 0, 0, false
 	case aggregate < 0:
-		return col, s.bound.keyKinds[col], true
+		return col, s.bound.keys[col].value.Kinds(), true
 	case aggregate < len(s.bound.aggregates):
 		return col, s.bound.aggregates[aggregate].Kinds(), true
 	}
 	return col, expr.KindInt, true
+}
+
+// value returns the expression that reads a member of the grouped row, nil if there is none with the name.
+func (s *groupedScope) value(name string) *expr.Expr {
+	col, kinds, ok := s.member(name)
+	if !ok {
+		return nil
+	}
+	return expr.Member(s, col, name, kinds, s.columnType(col))
 }
 
 // Around implements expr.Nested: the values of keys and aggregates may be objects and arrays.
@@ -48,16 +57,8 @@ func (s *groupedScope) Around(path codecs.Path) (whole, below codecs.Path, ok bo
 
 // TimeZone implements Scope. The zone of a key or an aggregate is that of the field that it is computed from.
 func (s *groupedScope) TimeZone(of codecs.Path) *time.Location {
-	if col, _, found := s.column(of); found {
-		of = codecs.Path{}
-		switch aggregate := col - len(s.bound.keys); {
-		case aggregate < 0 && s.bound.keyExprs[col] != nil:
-			of = s.bound.keyExprs[col].Field()
-		case aggregate < 0:
-			of = s.bound.Spec.GroupBy[col].Path
-		case aggregate < len(s.bound.aggregates):
-			of = s.bound.aggregates[aggregate].Arg.Field()
-		}
+	if _, _, found := s.column(of); found {
+		of = s.origin(of)
 	}
 	return s.rows.TimeZone(of)
 }
@@ -86,14 +87,11 @@ func (s *groupedScope) Type(path codecs.Path) *codecs.Type {
 
 // columnType returns the type of a column of the grouped rows.
 func (s *groupedScope) columnType(col int) *codecs.Type {
-	fields := func(_ int, path codecs.Path) *codecs.Type { return s.rows.Type(path) }
 	switch aggregate := col - len(s.bound.keys); {
-	case aggregate < 0 && s.bound.keyExprs[col] != nil:
-		return s.bound.keyExprs[col].Type(fields)
 	case aggregate < 0:
-		return s.rows.Type(s.bound.Spec.GroupBy[col].Path)
+		return s.bound.keys[col].value.Type()
 	case aggregate < len(s.bound.aggregates):
-		return s.bound.aggregates[aggregate].Type(fields)
+		return s.bound.aggregates[aggregate].Type()
 	}
 	return expr.InstantType() // a bound of the window
 }
@@ -123,7 +121,7 @@ func (s *groupedScope) column(path codecs.Path) (col int, kinds expr.Kinds, ok b
 	}
 	for i, field := range s.bound.Spec.GroupBy {
 		if field.Expr == "" && field.Path.Equal(path) {
-			return i, s.bound.keyKinds[i], true
+			return i, s.bound.keys[i].value.Kinds(), true
 		}
 	}
 	return 0, 0, false

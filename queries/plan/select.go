@@ -91,8 +91,8 @@ func (b *binder) wholeRecords() {
 // delay", so the whole text is first looked up as a name.
 func (b *binder) selected(s *spec.Select, names expr.Scope) *expr.Expr {
 	if grouped, ok := names.(*groupedScope); ok {
-		if col, kinds, ok := grouped.member(s.Expr); ok {
-			return expr.Member(grouped, col, s.Expr, kinds)
+		if e := grouped.value(s.Expr); e != nil {
+			return e
 		}
 	}
 	return b.expr(s.At, s.Expr, names)

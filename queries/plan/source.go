@@ -183,10 +183,10 @@ func (b *binder) topic(topics Topics, source *spec.Source, bound *source) {
 
 func (b *binder) eventTime(field *spec.Field, source int) {
 	s := &b.bound.sources[source]
-	col, kinds, _, ok := b.field(field, b.scopes[source], &s.added, &s.computed)
-	if ok && kinds.Excludes(expr.KindNumber|expr.KindText) {
+	col, e := b.field(field, b.scopes[source], &s.added, &s.computed)
+	if e != nil && e.Kinds().Excludes(expr.KindNumber|expr.KindText) {
 		b.Invalid(field.At, "an event time is a number of milliseconds or an RFC 3339 text, and %q is %s",
-			field.Text, kinds)
+			field.Text, e.Kinds())
 	}
 	s.eventTime = col
 }

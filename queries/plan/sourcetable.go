@@ -29,7 +29,7 @@ func hasPrimaryKey(s *spec.Source) bool {
 // readTable resolves the format of source i, which reads the topic of a source.
 func (b *binder) readTable(n Names, i int) {
 	s, fields, table := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Described
-	f := &tableFormat{name: table.Name, row: table.Row.Type()}
+	f := &tableFormat{name: table.Name, row: table.RowType()}
 	if n.PresentTypes && n.Tables != nil {
 		if now, err := n.Tables.SourceTable(table.Topic); err != nil {
 			b.addFault(b.spec.Sources[i].At, err)

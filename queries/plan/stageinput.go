@@ -168,7 +168,7 @@ func (b *binder) readStages(i int, outputs map[*Query]*stageRows) {
 func (b *binder) stageKey(i int) {
 	s := &b.bound.sources[i]
 	for _, field := range b.spec.inputs[i].key {
-		column, _, _, _ := b.field(&field, &b.sources[i], &s.added, &s.computed) // always a field
+		column, _ := b.field(&field, &b.sources[i], &s.added, &s.computed) // always a field
 		s.key = append(s.key, column)
 	}
 }

@@ -116,7 +116,7 @@ func (r *stageRows) missing() int { return r.pass(r.compute("missing", derived{n
 func (r *stageRows) key(i int) int {
 	switch q, key := r.stage.spec, r.stage.bound.keyColumns(); {
 	case q.Writer() != nil && !q.Rows.IsTable():
-		column, _, _, _ := r.stage.field(&q.inputs[0].key[i], r.rows, r.stage.added, nil) // always a field
+		column, _ := r.stage.field(&q.inputs[0].key[i], r.rows, r.stage.added, nil) // always a field
 		return r.pass(column)
 	case i < len(key):
 		return r.pass(key[i])
@@ -243,7 +243,7 @@ func (r *stageRows) typeOf(path codecs.Path) *codecs.Type {
 	case len(steps) == 0:
 		return r.rowType()
 	case b.spec.Select == nil && !r.grouped:
-		return b.fieldType(path)
+		return b.rows.Type(path)
 	case b.spec.Select == nil:
 		if column, _, ok := r.rows.(*groupedScope).column(path); ok {
 			return r.memberType(b.spec.groupedNames()[column])
@@ -260,7 +260,7 @@ func (r *stageRows) memberType(name string) *codecs.Type {
 	if r.types[name] == nil {
 		r.types[name] = codecs.UnknownType()
 		if e := r.stage.bound.outputMember(name); e != nil {
-			r.types[name] = e.Type(r.stage.columnTypes(r.grouped))
+			r.types[name] = e.Type()
 		}
 	}
 	return r.types[name]
@@ -270,7 +270,7 @@ func (r *stageRows) rowType() *codecs.Type {
 	switch {
 	case r.row != nil:
 	case r.members == nil:
-		r.row = r.stage.fieldType(codecs.Path{})
+		r.row = r.stage.rows.Type(codecs.Path{})
 	default:
 		row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
 		for _, name := range r.members {

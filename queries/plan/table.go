@@ -29,7 +29,7 @@ func (b *binder) table(number int) {
 	s := &b.bound.sources[number]
 	t := &table{number: number, key: b.spec.inputs[number].key}
 	for i := range t.key {
-		if col, _, _, ok := b.field(&t.key[i], &b.sources[number], &s.added, &t.computed); ok {
+		if col, e := b.field(&t.key[i], &b.sources[number], &s.added, &t.computed); e != nil {
 			t.keys = append(t.keys, col)
 		}
 	}
@@ -71,7 +71,7 @@ func (b *binder) identity() (columns []int) {
 	for _, field := range fieldsOf(key, b.spec.At.Member("join")) {
 		col := 0
 		if b.Found() == 0 && !b.spec.Flawed { // otherwise its source may have reported it
-			col, _, _, _ = b.field(&field, rows, b.added, nil) // always a field
+			col, _ = b.field(&field, rows, b.added, nil) // always a field
 		}
 		columns = append(columns, col)
 	}

@@ -14,24 +14,13 @@ import (
 // Operators compare keys by their bytes. Where equal times may be written differently, they get a computed column with
 // one notation for each value, see expr.Expr.Key.
 
-// key is like field, for a field or expression by which rows are grouped. e is also set for a path that is converted.
-func (b *binder) key(f *spec.Field, list *[]computed) (col int, kinds expr.Kinds, e *expr.Expr, ok bool) {
-	if col, kinds, e, ok = b.field(f, b.rows, b.added, list); !ok {
-		return col, kinds, e, false
+// key is like field, for a field or an expression by which rows are grouped.
+func (b *binder) key(f *spec.Field, list *[]computed) (col int, e *expr.Expr) {
+	col, e = b.field(f, b.rows, b.added, list)
+	if key := e.Key(); key != e {
+		return convertColumn(col, key, f, b.added, list), key
 	}
-	value := valueOf(f, e, b.rows)
-	if key := value.Key(); key != value {
-		return convertColumn(col, key, f, b.added, list), key.Kinds(), key, true
-	}
-	return col, kinds, e, true
-}
-
-// valueOf returns the expression for what binder.field has resolved. e is the one that it has returned.
-func valueOf(f *spec.Field, e *expr.Expr, rows expr.Scope) *expr.Expr {
-	if e == nil {
-		e, _ = expr.Field(rows, f.Path) // the field exists
-	}
-	return e
+	return col, e
 }
 
 // convertColumn returns a column with the values of e, which converts those of a column that binder.field has just
@@ -44,28 +33,6 @@ func convertColumn(col int, e *expr.Expr, f *spec.Field, to *addedColumns, list 
 	col = to.next(memberPath(f.Text), "key of "+e.String())
 	*list = append(*list, computed{col, e})
 	return col
-}
-
-// joinOperand is a side of a pair in "on".
-type joinOperand struct {
-	value    *expr.Expr // nil after a problem
-	added    *addedColumns
-	computed *[]computed
-}
-
-// convertKeys makes the last pair of a join compare times by value, and reports whether its sides are such times.
-func (j *joinStep) convertKeys(sides [2]joinOperand) bool {
-	if sides[0].value == nil || sides[1].value == nil {
-		return false
-	}
-	keys, areTimes := expr.JoinKeys([2]*expr.Expr{sides[0].value, sides[1].value})
-	for side, x := range sides {
-		if k := len(j.keys[side]) - 1; keys[side] != x.value {
-			j.keys[side][k] = convertColumn(j.keys[side][k], keys[side], &j.spec.On[k][side], x.added, x.computed)
-			j.kinds[side][k] = keys[side].Kinds()
-		}
-	}
-	return areTimes
 }
 
 // types returns the type of a field of a union. If the entries have different types of times there, such as a date and

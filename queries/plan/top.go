@@ -252,10 +252,7 @@ func (b *bound) member(name string) *expr.Expr {
 
 func (b *bound) outputMember(name string) *expr.Expr {
 	if b.Spec.Select == nil && b.Spec.Window != nil {
-		if col, kinds, ok := b.groups.member(name); ok {
-			return expr.Member(b.groups, col, name, kinds)
-		}
-		return nil
+		return b.groups.value(name)
 	}
 	for _, s := range b.selects {
 		if s.Name == name {

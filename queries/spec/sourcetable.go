@@ -19,6 +19,18 @@ type SourceTable struct {
 	NewNames map[string]string `json:"-"`
 }
 
+// RowType returns the type of the rows, with the widths of the padded columns.
+func (t *SourceTable) RowType() *codecs.Type {
+	row := t.Row.Type()
+	for i, f := range row.Fields {
+		if width := t.Padded[f.Name]; width > 0 {
+			padded := *f.Type // columns may share their type
+			padded.Width, row.Fields[i].Type = width, &padded
+		}
+	}
+	return row
+}
+
 // SourceTables describes the topics of sources.
 type SourceTables interface {
 	// SourceTable returns nil for any other topic.
