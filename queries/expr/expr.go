@@ -52,7 +52,7 @@ type Expr struct {
 	// declared means that operations may be chosen by that type. It is not set for values in an envelope, whose types
 	// may change with each record, nor in the queries of release 0.4.
 	declared bool
-	zone     *time.Location                  // set with declared if the value comes from the table of a source
+	zone     *time.Location                  // set with declared if the value comes from the table of a source, or is an interval
 	convert  func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
 	apply    applyFunc                       // arithmetic with times; nil for that of numbers and texts
 	as04     bool                            // opDiv: see functions.Div04
@@ -153,8 +153,12 @@ func fieldWithColumn(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 // declare sets the type of a field.
 func (e *Expr) declare(s Scope, t *codecs.Type, c *Changes) {
 	e.of, e.declared = t, !s.As04() && (c == nil || c.OfTables)
-	if e.declared && c != nil {
+	switch {
+	case !e.declared:
+	case c != nil:
 		e.zone = cmp.Or(c.Zone, time.UTC)
+	case t.Logical == codecs.LogicalInterval: // of a Parquet file, which has the notation of a source
+		e.zone = cmp.Or(s.TimeZone(e.path), time.UTC)
 	}
 }
 
