@@ -52,7 +52,7 @@ type Expr struct {
 	// declared means that operations may be chosen by that type. It is not set for values in an envelope, whose types
 	// may change with each record, nor in the queries of release 0.4.
 	declared bool
-	zone     *time.Location                  // set with declared if the value comes from the table of a source, or is an interval
+	zone     *time.Location                  // nil unless it is declared, and from a table or an interval
 	convert  func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
 	apply    applyFunc                       // arithmetic with times; nil for that of numbers and texts
 	as04     bool                            // opDiv: see functions.Div04
