@@ -13,7 +13,7 @@ import (
 func Incompatible(old, next *Plan) (pointers []string) {
 	alike := slices.EqualFunc(old.stages, next.stages, func(a, b *stage) bool {
 		return a.bound.Spec.Name == b.bound.Spec.Name && a.bound.Spec.Implicit == b.bound.Spec.Implicit &&
-			slices.EqualFunc(a.Sources, b.Sources, convertAlike)
+			slices.EqualFunc(a.Sources, b.Sources, convertAlike) && computesAlike(a.bound, b.bound)
 	})
 	var changed []string
 	for _, after := range next.stages {

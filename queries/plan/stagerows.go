@@ -86,7 +86,9 @@ func (r *stageRows) pass(column int) int {
 	return at
 }
 
-// names returns a name for each output column, which stays the same as long as the column means the same.
+// names returns a name for each output column, which stays the same as long as the column means the same. The first
+// rows of a stream are stored without names, so only the positions of their fields count. After an edit that puts
+// another field there, old rows keep the values that the old spec gave them.
 func (r *stageRows) names() (names []string) {
 	b, before := r.stage.bound, r.stage.spec.groupedNames()
 	if !r.grouped {
@@ -95,6 +97,8 @@ func (r *stageRows) names() (names []string) {
 	for _, column := range r.columns {
 		if i := slices.IndexFunc(r.computed, func(d derived) bool { return d.column == column }); i >= 0 {
 			names = append(names, r.computed[i].name)
+		} else if b.Spec.Rows.RanksStream() {
+			names = append(names, fmt.Sprint("column ", column))
 		} else {
 			names = append(names, before[column])
 		}

@@ -46,8 +46,8 @@ func (s *stage) statefulNode(of step) StatefulNode {
 	case *rankedRows:
 		if n.Columns = b.ungroupedColumns(); b.Spec.Rows.Grouped {
 			n.Columns = b.Spec.groupedNames()
-		} else if b.Spec.Rows.RanksStream() && b.stored() == nil {
-			n.Columns = of.usedColumns()
+		} else if b.Spec.Rows.RanksStream() {
+			n.Columns = b.stored() // see stageRows.names and computesAlike for the others
 		}
 	default:
 		n.Columns = b.ungroupedColumns()

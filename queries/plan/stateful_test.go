@@ -33,7 +33,7 @@ func TestStatefulNodes(t *testing.T) {
 			"4 lag: a, b, , lag p, computed a + 1; 7 distinct: a, b, , lag p, computed a + 1"},
 		{stream + `,"filter":"t > now()","select":{"a":"a"}`, `0 source: ["(number)"], t, a`},
 		{stream + `,"filter":"f == 1","top":{"by":"a","n":2},"select":{"a":"a","b":"c + 1"}`,
-			"0 ranked.top: (unused), a, c, key (position); 1 ranked.rows: key (position), a, b"},
+			"0 ranked.top: ; 1 ranked.rows: column 3, column 1, b"},
 		{`"source":ORDERS,"lookup":{"kv":"x","key":"offset()","as":"v"},"select":{"v":"v.w"}`,
 			"3 source: id, meta offset(); 4 lookup: id, meta offset(), lookup v w"},
 		{`"with":{"s":{` + stream + `}},"source":{"query":"s","table":{"key":"a"}},"group_by":["b"]`,
@@ -85,15 +85,20 @@ func TestEditsOfStoredColumns(t *testing.T) {
 	t.Parallel()
 	const (
 		ranked = `"with":{"s":{"source":{"topic":"orders"},"filter":"f == 1","top":{"by":"a","n":2},` +
-			`"select":{"a":"a","x":"b"}}},"source":{"query":"s"}`
+			`"max_state_bytes":1000000,"select":{"a":"a","x":"b","y":"d + 1"}}},"source":{"query":"s"}`
 		merged = `"with":{"s":{"source":{"topic":"orders"},"distinct":{"by":"d","within":"1h"},"select":{"a":"a","d":"d"}}},` +
 			`"source":[{"query":"s"},{"topic":"orders"}],"filter":"a == 1","select":{"x":"d"}`
 	)
 	for _, c := range []struct{ members, old, next, want string }{
 		{ranked, `f == 1`, `g == 2`, ""},
-		{ranked, `"by":"a"`, `"by":"x"`, ""},
+		{ranked, `"n":2`, `"n":3`, ""},
+		{ranked, `"by":"a"`, `"by":"x"`, "/with/s/top"},
+		{ranked, `"by":"a"`, `"by":"-a"`, "/with/s/top"},
+		{ranked, `"by":"a"`, `"by":"a","per":"x"`, "/with/s/top"},
 		{ranked, `f == 1`, `f == g`, "/with/s/filter"},
-		{ranked, `"x":"b"`, `"x":"c"`, "/with/s/select"},
+		{ranked, `"x":"b"`, `"x":"c"`, ""},
+		{ranked, `d + 1`, `d * b`, ""},
+		{ranked, `d + 1`, `c * 2`, "/with/s/select"},
 		{merged, `a == 1`, `a == 2`, ""},
 		{merged, `a == 1`, `d == 1`, "/filter"},
 	} {

@@ -50,7 +50,13 @@ var topKind = kind{
 		}
 		b.bound.steps = slices.Insert(b.bound.steps, len(b.bound.steps)-1, step(r))
 	},
-	keeps: func(old, next *stage) bool { return old.Top != nil && next.Top != nil && !old.dropsRows() },
+	keeps: func(old, next *stage) bool {
+		if old.Top == nil || next.Top == nil || old.dropsRows() {
+			return false
+		}
+		// The first rows of a stream are stored with their ranks, and are never ranked again.
+		return !old.bound.Spec.Rows.RanksStream() || ranksAlike(old.bound.Spec.Top, next.bound.Spec.Top)
+	},
 }
 
 // topColumnsKind adds the columns that "top" sets in the rows of a stream, so that "select" can read them.
@@ -197,28 +203,24 @@ func (r *rankedRows) buildWindows(b *building) *top.Windows {
 	return top.NewWindows(c)
 }
 
-// usedColumns is like ungroupedColumns for the first rows of a stream, which are a stage. It has no names for the
-// columns that only earlier steps read, so that an edit may change these.
-func (r *rankedRows) usedColumns() (names []string) {
-	used, exprs := slices.Concat(r.added, r.output.columns), slices.Concat(r.by, r.per)
-	for _, d := range r.output.computed {
-		used, exprs = slices.DeleteFunc(used, func(column int) bool { return column == d.column }), append(exprs, d.value)
-		for _, m := range d.members {
-			exprs = append(exprs, m.Expr)
-		}
+// ranksAlike reports whether two stages with "top" compare rows by the same members, within the same rankings.
+func ranksAlike(old, next *spec.Top) bool {
+	sameField := func(a, b spec.Field) bool { return a.Text == b.Text }
+	sameOrder := func(a, b spec.Ranked) bool { return a.Text == b.Text && a.Descending == b.Descending }
+	return slices.EqualFunc(old.By, next.By, sameOrder) && slices.EqualFunc(old.Per, next.Per, sameField)
+}
+
+// computesAlike reports whether the first rows of a stream that an old stage has stored have the fields from which the
+// next one computes its members. Some of these rows may not have been emitted yet.
+func computesAlike(old, next *bound) bool {
+	if !next.Spec.Rows.RanksStream() {
+		return true
 	}
-	for _, e := range exprs {
-		if e != nil {
-			used = append(used, e.Columns()...)
-		}
-	}
-	names = r.ungroupedColumns()[:slices.Max(append(used, -1))+1]
-	for column := range names {
-		if !slices.Contains(used, column) {
-			names[column] = "(unused)"
-		}
-	}
-	return names
+	before, after := old.ungroupedColumns(), next.ungroupedColumns()
+	differs := func(column int) bool { return column >= len(before) || before[column] != after[column] }
+	return !slices.ContainsFunc(next.output.computed, func(d derived) bool {
+		return d.value != nil && slices.ContainsFunc(d.value.Columns(), differs)
+	})
 }
 
 func (r *rankedRows) nodes(p *stage) []planNode {
