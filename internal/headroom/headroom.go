@@ -62,6 +62,18 @@ func IsShortage(cause any) bool {
 	return is
 }
 
+// Recover has to be deferred directly. It turns the panic of a refused allocation into the error that explain returns
+// for it. Other panics continue.
+func Recover(err *error, explain func(shortage error) error) {
+	switch p := recover().(type) {
+	case nil:
+	case *Shortage:
+		*err = explain(p)
+	default:
+		panic(p)
+	}
+}
+
 // allocating has the large allocations in progress. It is global because the memory of the process is. They hold the
 // lock for reading while there is room for all of them, and otherwise take turns.
 var allocating struct {

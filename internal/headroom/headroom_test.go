@@ -1,7 +1,9 @@
 package headroom
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -80,5 +82,27 @@ func TestLargeSlices(t *testing.T) {
 			}()
 			allocate()
 		}()
+	}
+}
+
+// TestRecover: only a shortage becomes an error.
+func TestRecover(t *testing.T) {
+	t.Parallel()
+	run := func(cause any) (continued any, err error) {
+		defer func() { continued = recover() }()
+		defer Recover(&err, func(shortage error) error { return fmt.Errorf("explained: %w", shortage) })
+		if cause != nil {
+			panic(cause)
+		}
+		return nil, io.EOF
+	}
+	shortage := &Shortage{}
+	for _, c := range []struct {
+		cause, continued any
+		err              error
+	}{{nil, nil, io.EOF}, {shortage, nil, shortage}, {"a defect", "a defect", nil}} {
+		if continued, err := run(c.cause); continued != c.continued || !errors.Is(err, c.err) {
+			t.Errorf("after a panic with %v: the error is %v, and the panic %v", c.cause, err, continued)
+		}
 	}
 }

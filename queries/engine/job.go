@@ -12,6 +12,7 @@ import (
 	"leat/dataflow"
 	"leat/dataflow/crew"
 	"leat/internal/fault"
+	"leat/internal/headroom"
 	"leat/log"
 	"leat/queries/feeds"
 	"leat/queries/output"
@@ -183,7 +184,7 @@ func (j *Job) Run(ctx context.Context) error {
 }
 
 func (j *Job) run(ctx context.Context) (err error) {
-	defer j.account.recoverShortage(&err)
+	defer headroom.Recover(&err, j.account.explainShortage)
 	if err := j.open(ctx); err != nil {
 		return err
 	}

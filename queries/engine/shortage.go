@@ -44,17 +44,6 @@ func (a *stateAccount) checkHeadroom(held int64) error {
 	return nil
 }
 
-// recoverShortage is deferred. It turns the panic of a refused allocation into an error. Other panics continue.
-func (a *stateAccount) recoverShortage(err *error) {
-	switch p := recover().(type) {
-	case nil:
-	case *headroom.Shortage:
-		*err = a.explainShortage(p)
-	default:
-		panic(p)
-	}
-}
-
 func (a *stateAccount) explainShortage(cause error) error {
 	return fault.New(fault.Unprocessable, codeStateLimit, "query %q has run out of memory: %v: %s",
 		a.query, cause, a.memoryAdvice)

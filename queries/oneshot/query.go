@@ -217,19 +217,15 @@ type group struct {
 	slot   uint32
 }
 
-// recoverShortage is deferred. It turns the panic with which an aggregate is refused memory into an error.
-func recoverShortage(err *error) {
-	if cause := recover(); headroom.IsShortage(cause) {
-		*err = fault.New(fault.Unavailable, "overloaded", "The node has too little memory for this query: %v", cause)
-	} else if cause != nil {
-		panic(cause)
-	}
+// explainShortage returns the error of a query in which an aggregate has been refused memory.
+func explainShortage(cause error) error {
+	return fault.New(fault.Unavailable, "overloaded", "The node has too little memory for this query: %v", cause)
 }
 
 // Run reads the range and returns the result. It does not wait for records. If the deadline of
 // ctx passes, the range ends there.
 func (q *Query) Run(ctx context.Context, reader Reader, r Range, limits Limits) (_ QueryRows, err error) {
-	defer recoverShortage(&err)
+	defer headroom.Recover(&err, explainShortage)
 	a := &answer{
 		query: q, limits: limits,
 		groups: make(map[string]*group), cells: q.list.NewGroups(), in: q.list.NewOperands(),
