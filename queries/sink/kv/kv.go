@@ -58,6 +58,7 @@ func readNamespace(r *spec.Reader, n *spec.Node) sink.Target {
 	return t
 }
 
+// options are the members of a sink to a namespace.
 type options struct {
 	ttlMs int64 // TTL of the keys, 0 = they do not expire
 }

@@ -20,7 +20,7 @@ import (
 // the sink and numbered from 1. The column "next" of a page is the offset up to which it has the refused rows. Later
 // rounds use the same pages again, because the sink may lack the privilege to delete them.
 
-// maxPageRows is the number of refused rows at which a page is stored, unless they have batchBytes before.
+// maxPageRows is the number of refused rows at which a page is stored, unless they have sink.BatchBytes before.
 const maxPageRows = 1024
 
 // reports are the rows that the transaction of a round has reported as refused.

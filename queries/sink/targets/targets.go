@@ -97,6 +97,7 @@ func Read(r *spec.Reader, n *spec.Node) (t sink.Target, ok bool) {
 	return kind.Read(r, n), true
 }
 
+// has reports whether a sink of a kind may have a member.
 func has(k *sink.Kind, name string) bool {
 	return slices.Contains(k.Others, name) ||
 		slices.ContainsFunc(k.Members, func(m sink.Member) bool { return m.Name == name })
