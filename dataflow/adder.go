@@ -2,24 +2,24 @@ package dataflow
 
 import "slices"
 
-// Adder is an Operator that can tell whether its next output consists of new rows only, see Batch.TakenBack.
+// Adder is an Operator that can tell whether its next output consists of new rows only, see Batch.Retracted.
 type Adder interface {
-	// OnlyAdds reports whether the operator will take back no row before the next source batch. It may assume that earlier
-	// operators take back none, and that a Negator gets no more rows at its negated input.
+	// OnlyAdds reports whether the operator will retract no row before the next source batch. It may assume that earlier
+	// operators retract none, and that a Negator gets no more rows at its negated input.
 	OnlyAdds() bool
 	// Drained reports whether the operator has nothing to emit until it gets more rows.
 	Drained() bool
 }
 
-// Negator is an Operator that may have an input whose new rows take back rows of its output. For example, a new right
-// row of a left join takes back the left rows that had no partner. The operators that feed this input emit before those
+// Negator is an Operator that may have an input whose new rows retract rows of its output. For example, a new right
+// row of a left join retracts the left rows that had no partner. The operators that feed this input emit before those
 // of the other one, so that a first load of both does not make such rows at all.
 type Negator interface {
 	// Negated returns that input, or -1 if there is none.
 	Negated() (input int)
 }
 
-// OnlyAdds reports whether no operator will take back a row before the graph gets the next source batch. Operators may
+// OnlyAdds reports whether no operator will retract a row before the graph gets the next source batch. Operators may
 // call it while they process rows that Changes or Advance have caused.
 func (g *Graph) OnlyAdds() bool {
 	for _, n := range g.nodes {

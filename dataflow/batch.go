@@ -51,11 +51,11 @@ type Batch struct {
 	Windows    []Time   // for each row, the start of its first window; nil before a window operator
 	Selected   []int32  // rows that no operator has removed, ascending
 	Names      []string // column names of joined rows and rows of tables; nil for other rows
-	// TakenBack marks the rows of tables that no longer exist. Each has come before with the same columns. nil = all rows
-	// are new.
-	TakenBack []bool
-	Acts      []Act // what to do with each row of a group; nil = write all
-	Final     bool  // no later rows of these groups and windows follow
+	// Retracted marks the retractions: rows of a table that no longer exist. Each has come before with the same columns.
+	// nil = all rows are new.
+	Retracted []bool
+	UpsertOps []UpsertOp // what to do with each row of a group; nil = write all
+	Final     bool       // no later rows of these groups and windows follow
 	// Indivisible means that the rows come from a single record or a single change of a table, so that they cannot be
 	// offered in smaller batches.
 	Indivisible bool
@@ -74,16 +74,16 @@ func (b *Batch) Lane() int {
 	return b.Source + b.Shift
 }
 
-// Act says how the row of a group changes the output. With "emit": "changes", the rows of a group and window form a
-// changelog: each row replaces the previous one, and a withdrawal (a tombstone) removes the last row.
-type Act uint8
+// UpsertOp says how the row of a group changes the output. With "emit": "changes", the rows of a group and window form
+// a changelog: each row replaces the previous one, and a withdrawal removes the last row.
+type UpsertOp uint8
 
-// The acts. A row cannot be written if an expression of the select fails for it.
+// The upsert operations. A row cannot be written if an expression of the select fails for it.
 const (
-	PutOut   Act = iota // write it; a dead letter if that is not possible
-	OnlyTry             // do not write it; a dead letter if that would not be possible
-	Replace             // write it; withdraw the previous row if that is not possible
-	Withdraw            // withdraw the previous row
+	Upsert   UpsertOp = iota // write it; a dead letter if that is not possible
+	OnlyTry                  // do not write it; a dead letter if that would not be possible
+	Replace                  // write it; withdraw the previous row if that is not possible
+	Withdraw                 // withdraw the previous row
 )
 
 // Plus adds d. The result saturates at MinTime and MaxTime.

@@ -282,7 +282,7 @@ func (g *Graph) Relieve(sink Sink) (done, moved bool, err error) {
 // while its queue is long.
 //
 // Earlier operators whose rows come from other inputs still emit before it. For example, a second join gets the rows of
-// its table before those of the first join, which would otherwise find no partners and be taken back again.
+// its table before those of the first join, which would otherwise find no partners and be retracted.
 func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
 	for at, n := range slices.Backward(g.nodes) {
 		if n.can.queue == nil || !n.can.queue.Backlogged() {
@@ -523,7 +523,7 @@ func (p *port) Late(b *Batch, row int, start, end Time) {
 }
 
 func (p *port) Dead(b *Batch, row int, reason string) {
-	if b.TakenBack != nil && b.TakenBack[row] {
+	if b.Retracted != nil && b.Retracted[row] {
 		return // it failed in the same way when it came
 	}
 	(*p.sink).Dead(b, row, p.graph.nodes[p.node].name, reason)

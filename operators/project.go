@@ -39,9 +39,9 @@ type Project struct {
 	// The rest is for batches that come through an exchange.
 	workers  dataflow.Workers
 	parts    []*part
-	acts     []dataflow.Act // a copy of those of the batch, which the parts change
-	verdicts [][]bool       // by shard of latest: whether each of its rows is written
-	read     []int          // by shard: how many of its verdicts have been applied
+	ops      []dataflow.UpsertOp // a copy of those of the batch, which the parts change
+	verdicts [][]bool            // by shard of latest: whether each of its rows is written
+	read     []int               // by shard: how many of its verdicts have been applied
 }
 
 // projection is the output of one batch.
@@ -111,7 +111,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	p.latest.begin()
 	var err error
 	switch {
-	case b.TakenBack != nil:
+	case b.Retracted != nil:
 		err = p.encodeTable(o, parts, b)
 	case parts == nil || !p.encodeDivided(o, parts, b):
 		err = o.encode(p, b, func(n latestNote) bool { return p.latest[p.latest.shardOf(&n)].changes(&n) })
@@ -128,7 +128,7 @@ func (p *Project) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 		return err
 	}
 	p.latest.settle()
-	if b.Source >= 0 && b.TakenBack == nil {
+	if b.Source >= 0 && b.Retracted == nil {
 		out.Used(rows)
 	}
 	Report(o.dead, b, out)
@@ -147,19 +147,19 @@ func (o *projection) begin(most int) {
 // ErrFull.
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
 	for _, row := range b.Selected {
-		act := dataflow.PutOut
-		if b.Acts != nil {
-			act = b.Acts[row]
+		op := dataflow.Upsert
+		if b.UpsertOps != nil {
+			op = b.UpsertOps[row]
 		}
 		from := len(o.text)
-		act = o.act(p, b, int(row), act)
-		if b.Acts != nil && !b.Final {
-			b.Acts[row] = act // Grouper.Note reads whether the row was written
+		op = o.write(p, b, int(row), op)
+		if b.UpsertOps != nil && !b.Final {
+			b.UpsertOps[row] = op // Grouper.Note reads whether the row was written
 		}
-		if act == dataflow.OnlyTry {
+		if op == dataflow.OnlyTry {
 			continue
 		}
-		if p.latest != nil && !keep(o.note(p.keyed, b, int(row), act, o.text[from:])) {
+		if p.latest != nil && !keep(o.note(p.keyed, b, int(row), op, o.text[from:])) {
 			o.text = o.text[:from]
 			continue
 		}
@@ -167,7 +167,7 @@ func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote)
 			return dataflow.ErrFull
 		}
 		if p.keyed != nil {
-			o.appendKey(p.keyed, b, int(row), act == dataflow.Withdraw)
+			o.appendKey(p.keyed, b, int(row), op == dataflow.Withdraw)
 		}
 		if p.stamping != nil {
 			o.stamp(p.stamping, b, row)
@@ -183,20 +183,21 @@ func (o *projection) release(kept int) {
 	}
 }
 
-// act appends the row or its withdrawal. It returns PutOut or Withdraw accordingly, and OnlyTry if it appended neither.
-func (o *projection) act(p *Project, b *dataflow.Batch, row int, act dataflow.Act) dataflow.Act {
+// write appends the row or its withdrawal. It returns Upsert or Withdraw accordingly, and OnlyTry if it appended
+// neither.
+func (o *projection) write(p *Project, b *dataflow.Batch, row int, op dataflow.UpsertOp) dataflow.UpsertOp {
 	from := len(o.text)
 	b.BeginRow()
-	if act != dataflow.Withdraw {
+	if op != dataflow.Withdraw {
 		err := o.appendWhole(p, b, row)
-		if err == nil && act != dataflow.OnlyTry {
-			return dataflow.PutOut
+		if err == nil && op != dataflow.OnlyTry {
+			return dataflow.Upsert
 		}
 		o.text = o.text[:from]
 		if err != nil {
 			o.dead = append(o.dead, Rejected{Row: row, Reason: err.Error()})
 		}
-		if act != dataflow.Replace {
+		if op != dataflow.Replace {
 			return dataflow.OnlyTry
 		}
 	}

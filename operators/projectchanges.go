@@ -75,8 +75,8 @@ func (s latestShards) settle() {
 }
 
 // note describes a row with this text. The first column is the start of the window, -1 if there are none.
-func (o *projection) note(columns []int, b *dataflow.Batch, row int, act dataflow.Act, text []byte) latestNote {
-	n := latestNote{text: codecs.KeyHash(text), running: columns[0] < 0, withdrawn: act == dataflow.Withdraw,
+func (o *projection) note(columns []int, b *dataflow.Batch, row int, op dataflow.UpsertOp, text []byte) latestNote {
+	n := latestNote{text: codecs.KeyHash(text), running: columns[0] < 0, withdrawn: op == dataflow.Withdraw,
 		final: b.Final}
 	if !n.running {
 		n.start = b.Columns.Cols[columns[0]].Value(row).Int()

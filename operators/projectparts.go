@@ -56,10 +56,10 @@ func (p *Project) encodeParts(parts []*part, b *dataflow.Batch, n int, encode fu
 // encodeDivided is projection.encode on several workers. It returns false, and has changed nothing, if the batch has to
 // be encoded as a whole.
 func (p *Project) encodeDivided(o *projection, parts []*part, b *dataflow.Batch) bool {
-	p.acts = append(p.acts[:0], b.Acts...)
+	p.ops = append(p.ops[:0], b.UpsertOps...)
 	if !p.encodeParts(parts, b, len(b.Selected), func(o *part, from, to int) error {
-		if o.in.Selected = b.Selected[from:to]; b.Acts != nil {
-			o.in.Acts = p.acts
+		if o.in.Selected = b.Selected[from:to]; b.UpsertOps != nil {
+			o.in.UpsertOps = p.ops
 		}
 		return o.encode(p, &o.in, func(n latestNote) bool {
 			o.notes = append(o.notes, n)
@@ -68,7 +68,7 @@ func (p *Project) encodeDivided(o *projection, parts []*part, b *dataflow.Batch)
 	}) {
 		return false
 	}
-	if copy(b.Acts, p.acts); p.latest != nil {
+	if copy(b.UpsertOps, p.ops); p.latest != nil {
 		p.dropUnchanged(parts, len(b.Selected))
 	}
 	o.gather(parts)

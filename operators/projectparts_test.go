@@ -63,9 +63,9 @@ func groupedBatch(r *rand.Rand, table bool, long int) *dataflow.Batch {
 			b.Selected = append(b.Selected, int32(row))
 		}
 		if table {
-			b.TakenBack = append(b.TakenBack, r.IntN(3) == 0)
+			b.Retracted = append(b.Retracted, r.IntN(3) == 0)
 		} else {
-			b.Acts = append(b.Acts, dataflow.Act(r.IntN(4)))
+			b.UpsertOps = append(b.UpsertOps, dataflow.UpsertOp(r.IntN(4)))
 		}
 	}
 	return b
@@ -95,7 +95,7 @@ func TestProjectGivesTheSameRowsForAnyNumberOfWorkers(t *testing.T) {
 				b := groupedBatch(r, kind == "table", map[int]int{20: 3, 40: 20}[i])
 				out.Room = r.IntN(2) * 20
 				err := p.Process(0, b, out)
-				out.lines = append(out.lines, fmt.Sprint(err, b.Acts))
+				out.lines = append(out.lines, fmt.Sprint(err, b.UpsertOps))
 			}
 			if workers == 1 {
 				want = out.lines

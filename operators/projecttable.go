@@ -8,7 +8,7 @@ import (
 	"leat/dataflow/rows"
 )
 
-// tableChange has the first row of a key in a batch if it is taken back, and the last row if it is not. -1 = none.
+// tableChange has the first row of a key in a batch if it is retracted, and the last row if it is not. -1 = none.
 type tableChange struct {
 	before, after int
 	key           []byte
@@ -61,7 +61,7 @@ func (t *tableChanges) of(p *Project, b *dataflow.Batch, tasks int) []tableChang
 			t.list = append(t.list, tableChange{-1, -1, key})
 		}
 		switch c := &t.list[at]; {
-		case !b.TakenBack[row]:
+		case !b.Retracted[row]:
 			c.after = int(row)
 		case !found:
 			c.before = int(row)

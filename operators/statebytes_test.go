@@ -118,7 +118,7 @@ func pairsAt(n int, row func(i int) (key, x int, t dataflow.Time)) *dataflow.Bat
 	return b
 }
 
-// TestGarbageIsFreed: what StateBytes does not count, such as values that were taken back and memory that was kept for
+// TestGarbageIsFreed: what StateBytes does not count, such as values that were retracted and memory that was kept for
 // reuse, does not pile up while the state changes.
 func TestGarbageIsFreed(t *testing.T) {
 	type operator interface {
@@ -144,7 +144,7 @@ func TestGarbageIsFreed(t *testing.T) {
 			round: func(n int) (*dataflow.Batch, dataflow.Time) {
 				b := pairsAt(rows, func(i int) (int, int, dataflow.Time) { return i / 2, n + i%2, 0 })
 				for i := range rows {
-					b.TakenBack = append(b.TakenBack, n > 0 && i%2 == 0)
+					b.Retracted = append(b.Retracted, n > 0 && i%2 == 0)
 				}
 				return b, 0
 			},

@@ -216,8 +216,8 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 	o.Values, o.Times = codecs.Resize(o.Values, total), codecs.Resize(o.Times, total)
 	o.Offsets, o.Order = codecs.Resize(o.Offsets, total), codecs.Resize(o.Order, total)
 	o.Selected, s.text = codecs.Resize(o.Selected, total), s.text[:0]
-	if o.Names, o.TakenBack = b.Names, nil; b.TakenBack != nil {
-		o.TakenBack = make([]bool, total)
+	if o.Names, o.Retracted = b.Names, nil; b.Retracted != nil {
+		o.Retracted = make([]bool, total)
 	}
 	at, first := 0, 0
 	for k, record := range s.records {
@@ -229,8 +229,8 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 				o.Columns.Cols[column].Set(at, s.cells.Cols[1+c].Value(first+i))
 			}
 			s.fillElement(u, at, s.cells.Cols[0].Value(first+i))
-			if o.Times[at] = b.Times[record]; b.TakenBack != nil {
-				o.TakenBack[at] = b.TakenBack[record]
+			if o.Times[at] = b.Times[record]; b.Retracted != nil {
+				o.Retracted[at] = b.Retracted[record]
 			}
 			if u.Timed {
 				o.Watermarks[at] = b.Watermarks[record]

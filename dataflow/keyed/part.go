@@ -222,8 +222,8 @@ func (p *Part) replace(row uint32, name, value []byte) {
 	}
 }
 
-// bury marks an existing row as deleted.
-func (p *Part) bury(row uint32, name []byte) {
+// markDeleted marks an existing row as deleted.
+func (p *Part) markDeleted(row uint32, name []byte) {
 	if p.lists != nil {
 		p.unlink(row, name, false)
 	}
@@ -336,7 +336,7 @@ func (p *Part) delete(name []byte) (found bool) {
 	if p.marks[row]&changed != 0 {
 		p.changed -= int64(len(value))
 	}
-	if p.bury(row, name); p.marks[row]&unlogged == 0 {
+	if p.markDeleted(row, name); p.marks[row]&unlogged == 0 {
 		p.touch(row, len(name))
 		return true
 	}
@@ -370,6 +370,6 @@ func (p *Part) restore(name, value []byte, gone bool) {
 	case p.partial && !found:
 		p.add(hash, name, nil, deleted)
 	case p.partial && p.marks[row]&deleted == 0:
-		p.bury(row, name)
+		p.markDeleted(row, name)
 	}
 }

@@ -47,10 +47,10 @@ type words interface {
 	restore(r *reader, p *Groups, w []uint64)
 }
 
-// reversible words can also take back a value that was added, as if it never had been.
+// reversible words can also retract a value that was added, as if it never had been.
 type reversible interface {
 	words
-	takeBack(p *Groups, w []uint64, in *operand)
+	retract(p *Groups, w []uint64, in *operand)
 }
 
 // accumulator is a compiled aggregate.
@@ -91,10 +91,10 @@ type accumulator struct {
 	convert    func(codecs.Value) (codecs.Value, error) // Spec.Result
 	quotient04 bool
 
-	takesBack bool  // the rows are those of a table
-	sets      *sets // nil unless the list is Stored
-	common    bool  // see Stored
-	straight  bool  // see distinctset.go
+	retracts bool  // the rows are those of a table
+	sets     *sets // nil unless the list is Stored
+	common   bool  // see Stored
+	straight bool  // see distinctset.go
 }
 
 // operand is the input of an aggregate from one row.
@@ -172,14 +172,14 @@ func (a *accumulator) skips(in *operand) bool {
 	return in.without || in.v.Kind <= codecs.Null && a.arg != nil && !a.Nulls || a.by != nil && in.by.Kind <= codecs.Null
 }
 
-// takeBack removes an operand that was added.
-func (a *accumulator) takeBack(p *Groups, slot uint32, in *operand) {
+// retract removes an operand that was added.
+func (a *accumulator) retract(p *Groups, slot uint32, in *operand) {
 	switch {
 	case a.skips(in):
 	case a.bag != nil:
 		a.takeFromBag(p, slot, in)
 	default:
-		a.ofTables.takeBack(p, a.of(p, slot), in)
+		a.ofTables.retract(p, a.of(p, slot), in)
 	}
 }
 

@@ -27,7 +27,7 @@ func (counts) layout() (n int, places []int) { return 1, nil }
 
 func (counts) add(_ *Groups, w []uint64, _ *operand) { w[0]++ }
 
-func (counts) takeBack(_ *Groups, w []uint64, _ *operand) { w[0]-- }
+func (counts) retract(_ *Groups, w []uint64, _ *operand) { w[0]-- }
 
 func (counts) join(_ *Groups, w []uint64, _ *Groups, other []uint64) { w[0] += other[0] }
 

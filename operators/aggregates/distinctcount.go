@@ -2,7 +2,7 @@ package aggregates
 
 import "leat/codecs"
 
-// distincts counts the different values of a stream. Unlike tallies it cannot take a value back, because it does not
+// distincts counts the different values of a stream. Unlike tallies it cannot retract a value, because it does not
 // know how often that has occurred. In return a value takes much less memory, and is written only once.
 type distincts struct{}
 

@@ -44,7 +44,7 @@ type Function struct {
 	// What the function keeps of a group: a fixed number of words, or a bag. One of them is nil.
 	words words
 	bag   contents
-	// What it keeps instead if rows can be taken back: words, or the values with their numbers. A bag that is tallies can
+	// What it keeps instead if rows can be retracted: words, or the values with their numbers. A bag that is tallies can
 	// stay what it is. If there is none of them, the function cannot follow changes.
 	ofTables reversible
 	counted  *tallies
@@ -52,10 +52,10 @@ type Function struct {
 	Instead string
 }
 
-// FollowsTables reports whether rows can be taken back from the function.
+// FollowsTables reports whether rows can be retracted from the function.
 func (f *Function) FollowsTables() bool { return f.ofTables != nil || f.tableBag() != nil }
 
-// tableBag returns the bag for rows that can be taken back, nil if there is none.
+// tableBag returns the bag for rows that can be retracted, nil if there is none.
 func (f *Function) tableBag() *tallies {
 	if t, ok := f.bag.(tallies); ok {
 		return &t

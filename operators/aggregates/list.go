@@ -33,7 +33,7 @@ type List struct {
 // Compile fails if an aggregate has an unknown function or lacks an argument.
 func Compile(specs []Spec) (*List, error) { return compile(specs, false) }
 
-// CompileTable is like Compile, for rows that can be taken back. It also fails if an aggregate cannot follow that.
+// CompileTable is like Compile, for rows that can be retracted. It also fails if an aggregate cannot follow that.
 func CompileTable(specs []Spec) (*List, error) {
 	return compile(append(slices.Clip(specs), Spec{Fn: count.Name}), true)
 }
@@ -55,7 +55,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		}
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
-			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, takesBack: table,
+			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, retracts: table,
 			convert: s.Result, quotient04: s.Quotient04,
 		}
 		if table && fn.ofTables != nil {
@@ -105,7 +105,7 @@ func (l *List) Len() int {
 	return len(l.all)
 }
 
-// IsEmpty reports whether all rows of a group have been taken back. The result of Compile never says so.
+// IsEmpty reports whether all rows of a group have been retracted. The result of Compile never says so.
 func (l *List) IsEmpty(p Partial) bool { return l.table && p.words(&l.all[l.Len()])[0] == 0 }
 
 // InAnyOrder reports whether the order in which rows are added never changes a result.
@@ -189,10 +189,10 @@ func (l *List) AddApart(words, bags Partial, in Operands) {
 	}
 }
 
-// TakeBack removes a row that was added to a slot.
-func (l *List) TakeBack(from *Groups, slot uint32, in Operands) {
+// Retract removes a row that was added to a slot.
+func (l *List) Retract(from *Groups, slot uint32, in Operands) {
 	for i := range l.all {
-		l.all[i].takeBack(from, slot, &in[i])
+		l.all[i].retract(from, slot, &in[i])
 	}
 }
 

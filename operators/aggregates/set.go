@@ -23,7 +23,7 @@ import (
 // A set has the key group of its group, so that both have the same owner. Its id is 256 * number + key group.
 //
 // The entry of the group has the byte bagSet and the fields of set in their order. In memory, a bag with a set has only
-// what has been added and taken back since it was last settled.
+// what has been added and retracted since it was last settled.
 
 // set is the part of a set that is in the entry of its group.
 type set struct {
@@ -107,10 +107,10 @@ type sets struct {
 	keyGroup byte // of new sets
 	waiting  waitingValues
 
-	sweeping  []byte // the key of members that is being deleted; nil = none
-	swept     []byte // the last member of it that was deleted
-	inUnused  keyed.Walk
-	inMembers keyed.Walk
+	reclaiming []byte // the key of members that is being deleted; nil = none
+	reclaimed  []byte // the last member of it that was deleted
+	inUnused   keyed.Walk
+	inMembers  keyed.Walk
 
 	keyText, member, value []byte // buffers
 	reader                 reader
@@ -158,18 +158,20 @@ func (s *sets) discard(b *bag) {
 	}
 }
 
-// Sweep deletes about n values of the owner's discarded sets, or fewer long ones, see keyed.Weight. all says that all
+// Reclaim deletes about n values of the owner's discarded sets, or fewer long ones, see keyed.Weight. all says that all
 // sets have been discarded, and that some owner still has values.
-func (s *Stored) Sweep(n int, all bool) {
+func (s *Stored) Reclaim(n int, all bool) {
 	if in := s.sets; all { // unlike a scan, a walk does not have to sort the members
 		in.members.Part(in.owner).Walk(&in.inMembers, n, func(e keyed.Entry) { in.members.Delete(e.Key, e.Member) })
 	} else {
-		in.sweep(n)
+		in.reclaim(n)
 	}
 }
 
-// Unswept returns the number of sides of discarded sets, and the number of values of all sets, over all owners.
-func (s *Stored) Unswept() (sides, values int64) { return s.sets.unused.Len(), s.sets.members.Len() }
+// Unreclaimed returns the number of sides of discarded sets, and the number of values of all sets, over all owners.
+func (s *Stored) Unreclaimed() (sides, values int64) {
+	return s.sets.unused.Len(), s.sets.members.Len()
+}
 
 // ResetNumbers removes the counters of all owners. No set may be left.
 func (s *Stored) ResetNumbers() {
@@ -179,27 +181,27 @@ func (s *Stored) ResetNumbers() {
 	}
 }
 
-func (s *sets) sweep(n int) {
+func (s *sets) reclaim(n int) {
 	for unused := s.unused.Part(s.owner); n > 0 && unused.Len() > 0; n-- {
-		if s.sweeping == nil {
-			ended := unused.Walk(&s.inUnused, 1, func(e keyed.Entry) { s.sweeping, s.swept = bytes.Clone(e.Key), nil })
-			if ended && s.sweeping == nil {
+		if s.reclaiming == nil {
+			ended := unused.Walk(&s.inUnused, 1, func(e keyed.Entry) { s.reclaiming, s.reclaimed = bytes.Clone(e.Key), nil })
+			if ended && s.reclaiming == nil {
 				return
 			}
 			continue
 		}
 		var members [][]byte
-		for member, value := range s.members.Scan(s.sweeping, s.swept) {
+		for member, value := range s.members.Scan(s.reclaiming, s.reclaimed) {
 			if members, n = append(members, member), n-keyed.Weight(member, value); n <= 0 {
 				break
 			}
 		}
-		for _, s.swept = range members {
-			s.members.Delete(s.sweeping, s.swept)
+		for _, s.reclaimed = range members {
+			s.members.Delete(s.reclaiming, s.reclaimed)
 		}
 		if n > 0 {
-			s.unused.Delete(s.sweeping)
-			s.sweeping, s.swept = nil, nil
+			s.unused.Delete(s.reclaiming)
+			s.reclaiming, s.reclaimed = nil, nil
 		}
 	}
 }

@@ -190,7 +190,7 @@ func (a *accumulator) joinSets(into, from Partial) {
 	}
 }
 
-// Discard is called for the slots of a group that has ended, before they are reset. Sweep deletes their sets.
+// Discard is called for the slots of a group that has ended, before they are reset. Reclaim deletes their sets.
 func (s *Stored) Discard(p Partial) {
 	for i := range p.Groups.bagWidth {
 		b := p.Groups.bag(p.Slot, i)

@@ -83,7 +83,7 @@ func (e exactTotals) change(p *Groups, w []uint64, in *operand, apply func(z, x,
 
 func (e exactTotals) add(p *Groups, w []uint64, in *operand) { e.change(p, w, in, (*big.Float).Add, 1) }
 
-func (e exactTotals) takeBack(p *Groups, w []uint64, in *operand) {
+func (e exactTotals) retract(p *Groups, w []uint64, in *operand) {
 	e.change(p, w, in, (*big.Float).Sub, math.MaxUint64) // -1
 }
 

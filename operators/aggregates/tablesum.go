@@ -8,7 +8,7 @@ import (
 	"leat/codecs/decimal"
 )
 
-// tableSums are sums from which values can be taken back. The kind of a result depends on the kinds of all values, and
+// tableSums are sums from which values can be retracted. The kind of a result depends on the kinds of all values, and
 // its digits on the largest scale of the decimals. So after the words of sums there are
 //
 //	floats, negative, scales
@@ -70,7 +70,7 @@ func (p *Groups) storeScales(w []uint64, counts []uint64) {
 	w[sumScales] = p.store(w[sumScales], view(p.scratch))
 }
 
-func (tableSums) takeBack(p *Groups, w []uint64, in *operand) {
+func (tableSums) retract(p *Groups, w []uint64, in *operand) {
 	switch v := in.v; v.Kind {
 	case codecs.Float:
 		if v.Num<<1 != 0 {

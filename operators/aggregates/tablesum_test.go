@@ -9,8 +9,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestTakeBack adds values of a table and takes some back: the results are those of a group that only ever had the rest.
-func TestTakeBack(t *testing.T) {
+// TestRetract adds values of a table and retracts some: the results are those of a group that only ever had the rest.
+func TestRetract(t *testing.T) {
 	t.Parallel()
 	r := testenv.Rand(t)
 	i, f, d := codecs.IntValue, codecs.FloatValue, decimalOf
@@ -49,7 +49,7 @@ func TestTakeBack(t *testing.T) {
 			for range 30 {
 				if at := len(left); at > 0 && r.IntN(2) == 0 {
 					at = r.IntN(at)
-					list.TakeBack(p, slot, operandsOf(left[at]))
+					list.Retract(p, slot, operandsOf(left[at]))
 					left = slices.Delete(left, at, at+1)
 				} else {
 					v := [2]codecs.Value{few[r.IntN(len(few))], few[r.IntN(len(few))]}

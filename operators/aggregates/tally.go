@@ -90,7 +90,7 @@ type tally struct {
 	Groups
 	reading    *reading    // the one that is kept, which has not seen the changes of Dirty slots yet; nil = none
 	overlapped *overlapped // likewise, in overlapping windows
-	gone       int         // values that have been taken back: their count is 0
+	gone       int         // values that have been retracted: their count is 0
 	unkeyed    int         // bytes of their keys
 }
 
@@ -410,7 +410,7 @@ func (tallies) write(p *Groups, b *bag, all bool, name []byte, put func(name, va
 	b.tally.forgetGone()
 }
 
-// rewrite counts slots in at.items. They keep their numbers, because the rows of streams are never taken back.
+// rewrite counts slots in at.items. They keep their numbers, because the rows of streams are never retracted.
 func (tallies) rewrite(p *Groups, b *bag, at *place, name []byte, put func(name, value []byte) bool) (done bool) {
 	for ; b.tally != nil && at.items < b.tally.Len(); at.items++ {
 		p.scratch = binary.AppendUvarint(p.scratch[:0], b.tally.words[at.items])
@@ -421,7 +421,7 @@ func (tallies) rewrite(p *Groups, b *bag, at *place, name []byte, put func(name,
 	return true
 }
 
-// forgetGone removes the values that were taken back, once they are more than half as many as the others, or their keys
+// forgetGone removes the values that were retracted, once they are more than half as many as the others, or their keys
 // take more room. The state log must have their counts. The remaining values get new slots.
 func (t *tally) forgetGone() {
 	if 2*t.gone <= t.live() && 2*t.unkeyed <= len(t.keys) {
@@ -444,7 +444,7 @@ func (t *tally) forgetGone() {
 func (t tallies) restoreValue(a *accumulator, key, value []byte, b *bag) (ok bool) {
 	r := readerOf(value)
 	count := r.Uvarint()
-	if r.Bad || len(r.Src) > 0 || !t.isValue(a, key) { // a count of 0 is that of a value that was taken back
+	if r.Bad || len(r.Src) > 0 || !t.isValue(a, key) { // a count of 0 is that of a value that was retracted
 		return false
 	}
 	if b.tally == nil {

@@ -118,7 +118,7 @@ func (t tallies) store(a *accumulator, s *set, b *bag) {
 	switch k := uint64(max(1, a.param)); {
 	case t.arranged == byRank:
 		in.balance(s, rankOf(s.total, a.param))
-	case t.arranged == byFrequency && !a.takesBack && s.below > 2*k:
+	case t.arranged == byFrequency && !a.retracts && s.below > 2*k:
 		in.keepMostFrequent(s, k)
 	}
 }

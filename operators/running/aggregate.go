@@ -29,7 +29,7 @@ type Config struct {
 	Output uint64
 	// Strict makes every row late that is older than its watermark, also one within an open session.
 	Strict bool
-	// Table is for groups without TTLMs whose rows can be taken back, see dataflow.Batch. A group is removed with its last
+	// Table is for groups without TTLMs whose rows can be retracted, see dataflow.Batch. A group is removed with its last
 	// row, unless there are no Keys.
 	Table bool
 	// Starts is for callers of OldestStart. It must be the same whenever the state is used.

@@ -48,7 +48,7 @@ func (a *Aggregate) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	}
 	if listed, dirty := a.countChanges(); listed == 0 {
 		if dirty == 0 && !a.loadChanges() {
-			return a.sweep(out)
+			return a.reclaim(out)
 		}
 		_, dirty = a.countChanges()
 		a.each(dirty, (*owner).listChanges)

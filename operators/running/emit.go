@@ -129,21 +129,21 @@ func (a *Aggregate) fill(limit int) (rows int) {
 // fill computes the row of a session.
 func (o *owner) fill(d *due) {
 	g := &o.groups[d.group]
-	s, act := &g.session, dataflow.PutOut
+	s, op := &g.session, dataflow.Upsert
 	switch {
 	case d.earlier != nil && o.emitsChanges: // the row of a newer session may have been written already
-		s, act = d.earlier, dataflow.OnlyTry
+		s, op = d.earlier, dataflow.OnlyTry
 	case d.earlier != nil:
 		s = d.earlier
 	case g.shown:
-		act = dataflow.Replace
+		op = dataflow.Replace
 	}
 	o.Parts = append(o.Parts[:0], s.common)
 	for i := 0; o.ordered && i < len(s.parts); i++ {
 		o.Parts = append(o.Parts, o.slotOf(&s.parts[i]))
 	}
 	o.stored.UseKeyGroup(o.heads.Hash(d.group))
-	o.FillGroup(o.heads.Key(d.group), o.Parts, act)
+	o.FillGroup(o.heads.Key(d.group), o.Parts, op)
 }
 
 // chunkGroups returns how many groups to load for the next batch. Wide groups that are read from disk and do not fit in

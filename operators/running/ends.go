@@ -36,8 +36,8 @@ type fired struct {
 	hash uint64
 }
 
-// sweptValues is how many values of large sets an owner deletes in one call of OnWatermark or OnChanges.
-const sweptValues = 4096
+// reclaimedValues is how many values of large sets an owner deletes in one call of OnWatermark or OnChanges.
+const reclaimedValues = 4096
 
 // OnWatermark implements dataflow.WatermarkHandler: each call emits at most one batch.
 func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
@@ -46,7 +46,7 @@ func (a *Aggregate) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done boo
 		return a.OnChanges(out)
 	case a.ttl > 0 && a.hasDueTimer(w), a.ttl == 0 && w == dataflow.MaxTime && a.prepareLast():
 	default:
-		return a.sweep(out)
+		return a.reclaim(out)
 	}
 	if a.ttl == 0 && a.ends.sorted == nil && !a.ends.walked {
 		dataflow.Worked(out)
@@ -90,12 +90,12 @@ func (a *Aggregate) collectTimers(q *queue) {
 	}
 }
 
-// sweep deletes some values of the sets of groups that have ended, and reports whether none were left.
-func (a *Aggregate) sweep(out dataflow.Emitter) (done bool, err error) {
-	sides, values := a.root.Unswept()
+// reclaim deletes some values of the sets of groups that have ended, and reports whether none were left.
+func (a *Aggregate) reclaim(out dataflow.Emitter) (done bool, err error) {
+	sides, values := a.root.Unreclaimed()
 	noGroups := a.entries.Len() == 0 && !a.hasUnflushed()
 	if sides > 0 {
-		a.all(int(min(values, sweptValues)), func(o *owner) { o.stored.Sweep(sweptValues, noGroups && values > 0) })
+		a.all(int(min(values, reclaimedValues)), func(o *owner) { o.stored.Reclaim(reclaimedValues, noGroups && values > 0) })
 		dataflow.Worked(out)
 	} else if noGroups {
 		a.root.ResetNumbers()

@@ -63,7 +63,7 @@ func (a *Aggregate) addRows(
 		row, reason := int(rows[n]), ""
 		r.key, reason = a.KeyOf(o.compute, &o.Input, b, routes, rows[n])
 		r.row, r.hash, r.t = rows[n], routes.Hashes[row], b.Times[row]
-		r.takenBack = b.TakenBack != nil && b.TakenBack[row]
+		r.retracted = b.Retracted != nil && b.Retracted[row]
 		if keys += len(r.key); o.ttl > 0 {
 			if r.watermark = b.Watermarks[row]; r.t < r.watermark && (o.strict || reason != "" || !o.isWithin(&r)) {
 				out.Late(b, row, r.t, r.t.Plus(int64(o.ttl)))

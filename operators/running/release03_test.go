@@ -80,7 +80,7 @@ func storedStep(c Config, step int64) (source int, rows []row, w dataflow.Time) 
 	}
 	for _, r := range of(step - 1)[10 : 10+13*min(step, 1)] {
 		rows = append(rows, r)
-		rows[len(rows)-1].takenBack = true
+		rows[len(rows)-1].retracted = true
 	}
 	return -1, rows, 0
 }

@@ -21,7 +21,7 @@ type row struct {
 	key          int64
 	x, y         codecs.Value
 	t, watermark dataflow.Time
-	takenBack    bool
+	retracted    bool
 }
 
 func batchOf(source int, rows []row) *dataflow.Batch {
@@ -31,7 +31,7 @@ func batchOf(source int, rows []row) *dataflow.Batch {
 		for c, v := range []codecs.Value{codecs.IntValue(r.key), r.x, r.y} {
 			b.Columns.Cols[c].Set(i, v)
 		}
-		b.Selected, b.TakenBack = append(b.Selected, int32(i)), append(b.TakenBack, r.takenBack)
+		b.Selected, b.Retracted = append(b.Selected, int32(i)), append(b.Retracted, r.retracted)
 		b.Times, b.Watermarks = append(b.Times, r.t), append(b.Watermarks, r.watermark)
 	}
 	return b
@@ -67,7 +67,7 @@ func (oddCount) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 type result struct {
 	key, count, start int64
 	text              string // the key and the aggregates
-	act               dataflow.Act
+	op                dataflow.UpsertOp
 	final             bool
 }
 
@@ -85,13 +85,13 @@ func (r *results) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		cell := func(c int) codecs.Value { return b.Columns.Cols[c].Value(int(row)) }
 		x := result{key: cell(0).Int(), final: b.Final}
-		if b.Acts != nil {
-			x.act = b.Acts[row]
+		if b.UpsertOps != nil {
+			x.op = b.UpsertOps[row]
 		}
 		if len(b.Columns.Cols) > r.width {
 			x.start = cell(r.width).Int()
 		}
-		if x.act != dataflow.Withdraw {
+		if x.op != dataflow.Withdraw {
 			var cells []string
 			for c := range r.width {
 				cells = append(cells, string(codecs.AppendJSON(nil, cell(c))))
@@ -107,7 +107,7 @@ func (r *results) Emit(b *dataflow.Batch) error {
 func (r *results) view() map[int64]string {
 	view := map[int64]string{}
 	for _, x := range r.rows {
-		switch x.act {
+		switch x.op {
 		case dataflow.OnlyTry:
 		case dataflow.Withdraw:
 			delete(view, x.key)

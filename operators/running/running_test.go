@@ -111,7 +111,7 @@ func (s *streamRun) compareOpenGroups() {
 	s.drainModel(func() (bool, error) { return s.model.OnChanges(&s.modelOut) })
 	open := map[[2]int64]result{}
 	for _, x := range s.modelOut.rows {
-		if open[[2]int64{x.key, x.start}] = x; x.act == dataflow.Withdraw {
+		if open[[2]int64{x.key, x.start}] = x; x.op == dataflow.Withdraw {
 			delete(open, [2]int64{x.key, x.start})
 		}
 	}
@@ -126,7 +126,7 @@ func (s *streamRun) compareOpenGroups() {
 
 func (s *streamRun) finalRows(of *results) string {
 	rows := slices.DeleteFunc(slices.Clone(of.rows), func(x result) bool {
-		return !x.final || x.act == dataflow.Withdraw || s.config.Having != nil && x.count%2 == 0
+		return !x.final || x.op == dataflow.Withdraw || s.config.Having != nil && x.count%2 == 0
 	})
 	if of == &s.modelOut && s.config.TTLMs == 0 {
 		slices.SortFunc(rows, func(x, y result) int { return cmp.Compare(x.key, y.key) })
@@ -164,7 +164,7 @@ func runTable(t testing.TB, seed int, prepare func(*rig)) {
 				continue
 			}
 			i := r.IntN(len(table))
-			table[i].takenBack = true
+			table[i].retracted = true
 			rows, table = append(rows, table[i]), slices.Delete(table, i, i+1)
 		}
 		if x.process(-1, rows); r.IntN(3) > 0 {
@@ -240,7 +240,7 @@ func TestCostOfAChange(t *testing.T) {
 					rows := []row{value(size)}
 					if c.Table {
 						rows = append(rows, value(size-next/2))
-						rows[1].takenBack = true
+						rows[1].retracted = true
 					}
 					x.process(0, rows)
 					x.emitChanges()
@@ -351,7 +351,7 @@ type failingSelect struct{ operatortest.Collector }
 
 func (*failingSelect) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
-		b.Acts[row] = dataflow.OnlyTry
+		b.UpsertOps[row] = dataflow.OnlyTry
 	}
 	return nil
 }
@@ -362,7 +362,7 @@ func TestUnwrittenRowsAreNotWithdrawn(t *testing.T) {
 	x := newRig(t, Config{Aggregates: calls(), Table: true, Changes: true}, nil)
 	x.process(-1, []row{{}})
 	x.drain(func() (bool, error) { return x.a.OnChanges(&failingSelect{}) })
-	x.process(-1, []row{{takenBack: true}})
+	x.process(-1, []row{{retracted: true}})
 	if x.emitChanges(); len(x.out.rows) > 0 {
 		t.Errorf("emitted %v", x.out.rows)
 	}

@@ -31,7 +31,7 @@ type rowOf struct {
 	hash         uint64
 	source       uint32
 	row          int32
-	takenBack    bool
+	retracted    bool
 	t, watermark dataflow.Time
 	operands     aggregates.Operands // not set if the rows of the batch are deferred
 }
@@ -147,8 +147,8 @@ func (o *owner) addToSession(s *session, r *rowOf) {
 		ordered = o.slotOf(&s.parts[at])
 	}
 	switch d := &o.deferred; {
-	case r.takenBack:
-		o.List.TakeBack(s.common.Groups, s.common.Slot, r.operands)
+	case r.retracted:
+		o.List.Retract(s.common.Groups, s.common.Slot, r.operands)
 	case d.batch == nil:
 		o.stored.AddTo(s.common, ordered, r.operands)
 	case s.common.Groups == o.heads:

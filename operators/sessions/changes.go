@@ -114,7 +114,7 @@ func (a *Aggregate) fillGone(limit int) {
 		a.FillKey(row, g.Key)
 		cols := a.Out.Columns.Cols
 		cols[len(cols)-2].Set(row, codecs.IntValue(int64(g.Start)))
-		a.Out.Acts[row] = dataflow.Withdraw
+		a.Out.UpsertOps[row] = dataflow.Withdraw
 		a.Out.Selected = append(a.Out.Selected, int32(row))
 		size += len(g.Key)
 	}

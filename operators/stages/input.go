@@ -3,7 +3,7 @@
 //
 //   - a partitioned stream: source batches, whose rows have the watermarks of their partitions
 //   - an ordered stream: rows after an exchange, in the order of their event times, none of which is late
-//   - a table: rows that are added and taken back, see dataflow.Batch.TakenBack
+//   - a table: rows that are added and retracted, see dataflow.Batch.Retracted
 package stages
 
 import "leat/dataflow"

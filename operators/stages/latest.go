@@ -16,12 +16,12 @@ import (
 type LatestConfig struct {
 	Keys     []int                // columns that tell the rows apart
 	Columns  []int                // of the rows that it emits; Computed may add them
-	Computed []operators.Computed // if one fails, the row is a dead letter, and the row of its key is taken back
+	Computed []operators.Computed // if one fails, the row is a dead letter, and the row of its key is retracted
 	Names    []string             // of Columns, for dead letters
 }
 
-// Latest makes a table of rows that replace or withdraw the previous row of their key, see dataflow.Act. For each
-// change it takes the previous row back and adds the new one. A row that is the same as before changes nothing.
+// Latest makes a table of rows that replace or withdraw the previous row of their key, see dataflow.UpsertOp. For each
+// change it retracts the previous row and adds the new one. A row that is the same as before changes nothing.
 //
 // Its only space has the cells of the emitted row of each canonical key, as package entry writes them.
 type Latest struct {
@@ -56,7 +56,7 @@ func (l *Latest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	defer func() { clear(l.replaced) }()
 	l.replaced, l.keys, l.dead = l.replaced[:0], operators.Reusable(l.keys), l.dead[:0]
 	reset(&l.out, 2*len(b.Selected), len(l.Columns))
-	l.out.Names, l.out.TakenBack, l.out.Indivisible = l.Names, l.out.TakenBack[:0], len(b.Selected) == 1
+	l.out.Names, l.out.Retracted, l.out.Indivisible = l.Names, l.out.Retracted[:0], len(b.Selected) == 1
 	before := l.rows.Bytes()
 	err := l.apply(b)
 	if l.out.Columns.Rows = l.out.Rows; err == nil && l.out.Rows > 0 {
@@ -75,11 +75,11 @@ func (l *Latest) apply(b *dataflow.Batch) error {
 	l.compute.Widen(b)
 	size := 0
 	for _, row := range b.Selected {
-		act := dataflow.PutOut
-		if b.Acts != nil {
-			act = b.Acts[row]
+		op := dataflow.Upsert
+		if b.UpsertOps != nil {
+			op = b.UpsertOps[row]
 		}
-		if act == dataflow.OnlyTry {
+		if op == dataflow.OnlyTry {
 			continue
 		}
 		if size > dataflow.MaxBatchBytes {
@@ -89,7 +89,7 @@ func (l *Latest) apply(b *dataflow.Batch) error {
 		for _, c := range l.Keys {
 			l.key = codecs.AppendKey(l.key, b.Columns.Cols[c].Value(int(row)))
 		}
-		exists := act != dataflow.Withdraw
+		exists := op != dataflow.Withdraw
 		if exists {
 			if err := l.encode(b, int(row)); err != nil {
 				exists, l.dead = false, append(l.dead, operators.Rejected{Row: int(row), Reason: err.Error()})
@@ -126,14 +126,14 @@ func (l *Latest) set(exists bool) (size int) {
 	l.replaced = append(l.replaced, replaced{l.keys[from:], old, existed})
 	if existed {
 		addRow(&l.out, old, 0)
-		l.out.TakenBack = append(l.out.TakenBack, true)
+		l.out.Retracted = append(l.out.Retracted, true)
 	}
 	if !exists {
 		l.rows.Delete(l.key)
 		return len(old)
 	}
 	addRow(&l.out, l.rows.Keep(l.key, l.cells, !existed), 0)
-	l.out.TakenBack = append(l.out.TakenBack, false)
+	l.out.Retracted = append(l.out.Retracted, false)
 	return len(old) + len(l.cells)
 }
 

@@ -29,7 +29,7 @@ func (c *lastColumn) Emit(b *dataflow.Batch) error {
 	}
 	for _, row := range b.Selected {
 		v := b.Columns.Cols[len(b.Columns.Cols)-1].Value(int(row)).Int()
-		if b.TakenBack != nil && b.TakenBack[row] {
+		if b.Retracted != nil && b.Retracted[row] {
 			v = -v
 		}
 		c.Rows = append(c.Rows, fmt.Sprint(v))
@@ -39,7 +39,7 @@ func (c *lastColumn) Emit(b *dataflow.Batch) error {
 
 // upsert is the row of a group.
 type upsert struct {
-	act        dataflow.Act
+	op         dataflow.UpsertOp
 	key, value int64
 }
 
@@ -49,7 +49,7 @@ func upserts(rows []upsert) *dataflow.Batch {
 	for i, r := range rows {
 		b.Columns.Cols[0].Set(i, codecs.IntValue(r.key))
 		b.Columns.Cols[1].Set(i, codecs.IntValue(r.value))
-		b.Selected, b.Acts = append(b.Selected, int32(i)), append(b.Acts, r.act)
+		b.Selected, b.UpsertOps = append(b.Selected, int32(i)), append(b.UpsertOps, r.op)
 	}
 	return b
 }
@@ -67,7 +67,7 @@ func (notZero) Eval(b *dataflow.Batch, row int) (v codecs.Value, err error) {
 // TestLatest: each batch is refused once, and the state may be evicted or restored before it comes again.
 func TestLatest(t *testing.T) {
 	t.Parallel()
-	const put, withdraw = dataflow.PutOut, dataflow.Withdraw
+	const put, withdraw = dataflow.Upsert, dataflow.Withdraw
 	random := testenv.Rand(t)
 	r := statetest.New(t, func() *Latest {
 		return NewLatest(LatestConfig{Keys: []int{0}, Columns: []int{0, 2}, Computed: []operators.Computed{{Column: 2, Expr: notZero{}}}})

@@ -6,7 +6,7 @@ import (
 	"leat/operators/joins"
 )
 
-// A semi or an anti join emits and takes back left rows only. Its right side has no ids, so equal rows are counted in
+// A semi or an anti join emits and retracts left rows only. Its right side has no ids, so equal rows are counted in
 // one entry.
 //
 // Without a condition the right rows have no cells. A join key then has a single entry on that side, and its left rows
@@ -124,7 +124,7 @@ func (j *joiner) changeRight(c *change) (done bool) {
 	return true
 }
 
-// revise emits or takes back one of the left rows that an entry stands for, if the change of a right row alters its
+// revise emits or retracts one of the left rows that an entry stands for, if the change of a right row alters its
 // answer. finished means that there is nothing to do for further rows of the entry.
 func (j *joiner) revise(c *change, e *stored) (finished bool) {
 	lefts := &j.sides[joins.Left]

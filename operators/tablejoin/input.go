@@ -40,7 +40,7 @@ func (j *Join) Process(side int, b *dataflow.Batch, out dataflow.Emitter) error 
 		switch r := j.inputs[i]; {
 		case r.keyBytes > operators.MaxKeyBytes:
 			out.Dead(b, int(at), fmt.Sprintf("the join key has %d bytes, more than %d", r.keyBytes, operators.MaxKeyBytes))
-		case b.TakenBack[at]:
+		case b.Retracted[at]:
 			j.list(side, old, input{})
 			old = r
 		default:

@@ -22,7 +22,7 @@ type Table interface {
 	Emitted(key []byte) (cells []byte)
 }
 
-// Join joins the rows of two tables that have equal keys, and follows their changes: see dataflow.Batch.TakenBack.
+// Join joins the rows of two tables that have equal keys, and follows their changes: see dataflow.Batch.Retracted.
 // A key that contains null matches no row. If the condition fails for a pair, the pair becomes a dead letter, and both
 // rows count as matched.
 //
@@ -32,7 +32,7 @@ type Table interface {
 type Join struct {
 	joiner // of the first change of the queue
 	queue  queue
-	// removed has the right rows of a semi or an anti join that the current batch takes back. They are queued last, so
+	// removed has the right rows of a semi or an anti join that the current batch retracts. They are queued last, so
 	// that a key which loses one row and gains another is not without rows in between.
 	removed []queued
 	inputs  []input // of the current batch
@@ -94,12 +94,12 @@ func newJoin(c joins.Config, tables [2]Table, l limits) *Join {
 }
 
 // Backlogged implements dataflow.Queuer. A short queue waits for the changes of the other side, so that their joined
-// rows are in one batch. The next operator then drops a row that is added and taken back again.
+// rows are in one batch. The next operator then drops a row that is added and then retracted.
 func (j *Join) Backlogged() bool {
 	return len(j.queue.changes) >= j.limits.queue || j.queue.bytes >= 2*maxBytes
 }
 
-// Negated implements dataflow.Negator. In an outer or an anti join, a new partner takes back the row that had none.
+// Negated implements dataflow.Negator. In an outer or an anti join, a new partner retracts the row that had none.
 func (j *Join) Negated() (side int) {
 	switch {
 	case j.Outer[joins.Left] || j.Existence == joins.Anti:
@@ -110,11 +110,11 @@ func (j *Join) Negated() (side int) {
 	return -1
 }
 
-// OnlyAdds implements dataflow.Adder. In a full join the new rows of both sides may take rows back.
+// OnlyAdds implements dataflow.Adder. In a full join the new rows of both sides may retract rows.
 func (j *Join) OnlyAdds() bool {
 	negated := j.Negated()
 	return j.Outer != [2]bool{true, true} && j.queue.olds == 0 && (negated < 0 || j.queue.bySide[negated] == 0) &&
-		!slices.ContainsFunc(j.made, func(row int32) bool { return j.out.TakenBack[row] })
+		!slices.ContainsFunc(j.made, func(row int32) bool { return j.out.Retracted[row] })
 }
 
 // Drained implements dataflow.Adder.

@@ -39,14 +39,14 @@ func (j *Join) beginRows(rows int) {
 	o := &j.out
 	o.Rows, o.Source, o.Names = 0, -1, j.Names
 	o.Columns.Reset(rows, len(j.Columns))
-	o.TakenBack, o.Times = o.TakenBack[:0], o.Times[:0]
+	o.Retracted, o.Times = o.Retracted[:0], o.Times[:0]
 }
 
 // fillRows makes the batch of the pairs in j.spans. One for which the condition fails is a dead letter.
 func (j *Join) fillRows(rows int, out dataflow.Emitter) error {
 	o, tasks := &j.out, j.workers.Len()
 	j.beginRows(rows)
-	o.Rows, o.TakenBack, o.Times = rows, codecs.Resize(o.TakenBack, rows), codecs.Resize(o.Times, rows)
+	o.Rows, o.Retracted, o.Times = rows, codecs.Resize(o.Retracted, rows), codecs.Resize(o.Times, rows)
 	j.failed = codecs.Resize(j.failed, tasks)
 	err := j.workers.Each(tasks, rows, func(task int) error {
 		j.failed[task] = j.fillRange(task*rows/tasks, (task+1)*rows/tasks)
@@ -87,7 +87,7 @@ func (j *Join) fillRange(from, to int) (failed []operators.Rejected) {
 		}
 		p := &by.pairs[int(s.pair-s.row)+row]
 		j.fill(o, row, p.cells)
-		o.TakenBack[row], o.Times[row] = p.takenBack, 0
+		o.Retracted[row], o.Times[row] = p.retracted, 0
 		if j.Condition != nil && p.cells[0] != nil && p.cells[1] != nil {
 			o.BeginRow()
 			if _, err := j.Condition.Eval(o, row); err != nil {

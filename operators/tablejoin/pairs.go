@@ -43,7 +43,7 @@ type joiner struct {
 // pair is a joined row, as the cells of its two rows. nil stands for a missing row.
 type pair struct {
 	cells     [2][]byte
-	takenBack bool
+	retracted bool
 }
 
 // extent is a number of joined rows, and the bytes that were read for them.
@@ -152,7 +152,7 @@ func (j *joiner) partner(c *change) *stored {
 	}
 }
 
-// pair makes the rows that change because of a row of the other side. Those that are taken back come before the others,
+// pair makes the rows that change because of a row of the other side. Those that are retracted come before the others,
 // here and in apply, because they may have the same identity.
 func (j *joiner) pair(c *change, e *stored) {
 	partner, read := j.sides[1-c.side].cellsOf(c.key, e, &j.arena)
@@ -249,8 +249,8 @@ func (j *joiner) test(side int, own, other []byte) (bool, error) {
 }
 
 // make adds a joined row to the batch.
-func (j *joiner) make(side int, own, other []byte, takenBack bool) {
-	j.pairs = append(j.pairs, pair{bySide(side, own, other), takenBack})
+func (j *joiner) make(side int, own, other []byte, retracted bool) {
+	j.pairs = append(j.pairs, pair{bySide(side, own, other), retracted})
 }
 
 func bySide(side int, own, other []byte) [2][]byte {

@@ -148,13 +148,13 @@ func (r *rig) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		at := func(c int) codecs.Value { return b.Columns.Cols[c].Value(int(row)) }
 		text := textOf(at(0), at(1), at(2), at(3))
-		if r.note(text, b.TakenBack[row]); !b.TakenBack[row] {
+		if r.note(text, b.Retracted[row]); !b.Retracted[row] {
 			r.rows[text]++
 			r.order = append(r.order, text)
 			continue
 		}
 		if r.rows[text]--; r.rows[text] < 0 {
-			r.t.Fatalf("%s is taken back, and was not there", text)
+			r.t.Fatalf("%s is retracted, and was not there", text)
 		}
 		if r.rows[text] == 0 {
 			delete(r.rows, text)
@@ -164,7 +164,7 @@ func (r *rig) Emit(b *dataflow.Batch) error {
 }
 
 func (r *rig) Dead(b *dataflow.Batch, row int, reason string) {
-	r.note(b.Columns.Cols[0].Value(row), b.TakenBack[row], reason)
+	r.note(b.Columns.Cols[0].Value(row), b.Retracted[row], reason)
 }
 
 func (r *rig) note(what ...any) {
@@ -177,11 +177,11 @@ func (r *rig) note(what ...any) {
 func (r *rig) feed(side int, rows ...given) {
 	b := &dataflow.Batch{Source: -1}
 	b.Columns.Reset(2*len(rows), 4)
-	add := func(row given, takenBack bool) {
+	add := func(row given, retracted bool) {
 		for c, v := range row.values() {
 			b.Columns.Cols[c].Set(b.Rows, v)
 		}
-		b.Selected, b.TakenBack = append(b.Selected, int32(b.Rows)), append(b.TakenBack, takenBack)
+		b.Selected, b.Retracted = append(b.Selected, int32(b.Rows)), append(b.Retracted, retracted)
 		b.Rows++
 	}
 	for _, row := range rows {

@@ -167,7 +167,7 @@ func (s *side) remove(r *row) {
 // isInTable reports whether the entry of a row has no cells, because they are read from the table.
 func (s *side) isInTable(r *row) bool { return s.refers && len(r.id) > 0 && len(r.cells) > s.copied }
 
-// hold keeps the cells of a row that the table has taken back, until the row is removed.
+// hold keeps the cells of a row that the table has retracted, until the row is removed.
 func (s *side) hold(r row) {
 	if !s.isInTable(&r) {
 		return
@@ -202,7 +202,7 @@ func (s *side) release(r *row) {
 }
 
 // cellsOf returns the cells of an entry, and how many bytes it has read for them. They are nil if the table has lost
-// the row, which takes a filter or a join key that had another value when the row was taken back.
+// the row, which takes a filter or a join key that had another value when the row was retracted.
 func (s *side) cellsOf(key []byte, e *stored, a *arena) (cells []byte, read int) {
 	if len(e.cells) > 0 || len(s.cells) == 0 || s.table == nil {
 		return e.cells, len(e.cells)

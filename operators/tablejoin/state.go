@@ -27,7 +27,7 @@ import (
 //	change   key    'c' | sequence number u64, big endian
 //	         value  side u8 | row before, a text | row after, a text
 //	joined   key    'o' | sequence number u64, big endian
-//	         value  taken back u8 | cells of all columns
+//	         value  retracted u8 | cells of all columns
 //	progress key    'p'
 //	         value  number of the next row | first change | changes | first joined | joined | position
 //
@@ -107,7 +107,7 @@ func (j *Join) Flush() {
 	})
 	q.unsaved = 0
 	j.madeAt.save(&j.pending, joinedEntry, len(j.made), func(i int) []byte {
-		if value = append(value[:0], 0); j.out.TakenBack[j.made[i]] {
+		if value = append(value[:0], 0); j.out.Retracted[j.made[i]] {
 			value[0] = 1
 		}
 		for c := range j.Columns {
@@ -215,6 +215,6 @@ func (j *Join) loadJoined(value []byte) (ok bool) {
 	}
 	j.made = append(j.made, int32(o.Rows))
 	o.Rows++
-	o.Columns.Rows, o.TakenBack, o.Times = o.Rows, append(o.TakenBack, value[0] == 1), append(o.Times, 0)
+	o.Columns.Rows, o.Retracted, o.Times = o.Rows, append(o.Retracted, value[0] == 1), append(o.Times, 0)
 	return true
 }

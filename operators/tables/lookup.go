@@ -13,10 +13,10 @@ import (
 )
 
 // Lookup adds the value of a key to each row of tables, as operators.Lookup does. It keeps the cells that it added to a
-// row, so that the row is taken back with the same ones, although the value may have changed meanwhile.
+// row, so that the row is retracted with the same ones, although the value may have changed meanwhile.
 //
 // The rows of an array's elements have the same identity, and a join replaces them one by one. So these are told apart
-// by all their cells: otherwise an old row that has found nothing would take back a new one that has. Rows that are
+// by all their cells: otherwise an old row that has found nothing would retract a new one that has. Rows that are
 // equal in everything have the same cells as long as one of them exists.
 type Lookup struct {
 	operators.LookupConfig
@@ -112,7 +112,7 @@ func (l *Lookup) add(b *dataflow.Batch, row int) (stays bool, err error) {
 	}
 	l.batchBytes += len(key)
 	f := l.inBatch(key)
-	if b.TakenBack[row] {
+	if b.Retracted[row] {
 		if f.rows == 0 {
 			return false, nil // the row was dropped when it was added
 		}

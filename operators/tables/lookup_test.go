@@ -33,11 +33,11 @@ func (noRoom) Emit(*dataflow.Batch) error { return dataflow.ErrFull }
 func TestLookupTakesBackWhatItAdded(t *testing.T) {
 	t.Parallel()
 	for _, how := range statetest.Origins() {
-		takeBackWhatWasAdded(t, how)
+		retractWhatWasAdded(t, how)
 	}
 }
 
-func takeBackWhatWasAdded(t *testing.T, how statetest.Origin) {
+func retractWhatWasAdded(t *testing.T, how statetest.Origin) {
 	const dropped = "(dropped)"
 	table := &oneValue{}
 	var l *Lookup
@@ -49,7 +49,7 @@ func takeBackWhatWasAdded(t *testing.T, how statetest.Origin) {
 	k.Release03 = how == statetest.FromRelease03
 	for i, step := range []struct {
 		id          int64
-		takenBack   bool
+		retracted   bool
 		value, want string
 	}{
 		{1, false, "old", "old"}, {2, false, "", dropped},
@@ -59,7 +59,7 @@ func takeBackWhatWasAdded(t *testing.T, how statetest.Origin) {
 		table.value = step.value
 		batch := func() *dataflow.Batch {
 			b := operatortest.Column(codecs.IntValue(step.id))
-			b.TakenBack = []bool{step.takenBack}
+			b.Retracted = []bool{step.retracted}
 			return b
 		}
 		if err := l.Process(0, batch(), noRoom{}); !errors.Is(err, dataflow.ErrFull) {
@@ -98,7 +98,7 @@ func TestLookupFailsIfTheStoreCannotBeRead(t *testing.T) {
 	store, out := &brokenStore{}, &operatortest.Collector{}
 	c := operators.LookupConfig{Key: dataflow.Column(0), Columns: []int{1}, Tables: []operators.LookupTable{store}}
 	b := operatortest.Column(codecs.IntValue(1), codecs.IntValue(2))
-	b.TakenBack = make([]bool, b.Rows)
+	b.Retracted = make([]bool, b.Rows)
 	err := NewLookup(c, []int{0}, false).Process(0, b, out)
 	if !errors.Is(err, operators.ErrLookupFailed) || store.reads != 1 || len(out.Reasons) > 0 {
 		t.Errorf("error %v after %d reads, with the dead letters %q", err, store.reads, out.Reasons)

@@ -45,7 +45,7 @@ func (t *Table) fill(limit int) error {
 	}
 	o.offered, b.Rows, b.Indivisible = o.offered[:n], rows, n == 1
 	b.Columns.Reset(rows, t.Width)
-	b.Selected, b.TakenBack = codecs.Resize(b.Selected, rows), codecs.Resize(b.TakenBack, rows)
+	b.Selected, b.Retracted = codecs.Resize(b.Selected, rows), codecs.Resize(b.Retracted, rows)
 	b.Times = codecs.Resize(b.Times, rows)
 	tasks := t.workers.Len()
 	return t.workers.Each(tasks, rows, func(task int) error {
@@ -59,13 +59,13 @@ func (t *Table) fill(limit int) error {
 }
 
 // setRow sets a row of the batch unless it has no cells, and returns the number of the next one.
-func (o *output) setRow(row int32, cells []byte, takenBack bool) (next int32) {
+func (o *output) setRow(row int32, cells []byte, retracted bool) (next int32) {
 	if len(cells) == 0 {
 		return row
 	}
 	b := &o.batch
 	fillRow(&b.Columns, int(row), cells)
-	b.Selected[row], b.Times[row], b.TakenBack[row] = row, 0, takenBack
+	b.Selected[row], b.Times[row], b.Retracted[row] = row, 0, retracted
 	return row + 1
 }
 

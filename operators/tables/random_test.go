@@ -75,10 +75,10 @@ func (f *follower) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		cell := func(c int) codecs.Value { return b.Columns.Cols[c].Value(int(row)) }
 		key, text := string(f.AppendKey(nil, &b.Columns, int(row))), textOf([]codecs.Value{cell(0), cell(1), cell(2)})
-		if had := f.rows[key]; b.TakenBack[row] && had != text || !b.TakenBack[row] && had != "" {
-			f.t.Fatalf("%q follows %q, taken back: %v", text, had, b.TakenBack[row])
+		if had := f.rows[key]; b.Retracted[row] && had != text || !b.Retracted[row] && had != "" {
+			f.t.Fatalf("%q follows %q, retracted: %v", text, had, b.Retracted[row])
 		}
-		if f.rows[key] = text; b.TakenBack[row] {
+		if f.rows[key] = text; b.Retracted[row] {
 			delete(f.rows, key)
 		}
 		f.order = append(f.order, text)

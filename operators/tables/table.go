@@ -1,5 +1,5 @@
-// Package tables follows topics in which a record replaces the one before of its key, as rows that are added and taken
-// back.
+// Package tables follows topics in which a record replaces the one before of its key, as rows that are added and
+// retracted.
 package tables
 
 import (
@@ -37,9 +37,9 @@ type Config struct {
 // have records of a key, the one with the highest append time is the newest; of equal ones that of the higher
 // partition, and in a partition the later one.
 //
-// The changes wait for OnChanges, or for the end of a bounded run. Then the previous row of each changed key is taken
-// back, see dataflow.Batch.TakenBack, and the new one follows it in the same batch. So several changes of a key between
-// two calls are one, and a row whose columns are the same does not change at all.
+// The changes wait for OnChanges, or for the end of a bounded run. Then the previous row of each changed key is
+// retracted, see dataflow.Batch.Retracted, and the new one follows it in the same batch. So several changes of a key
+// between two calls are one, and a row whose columns are the same does not change at all.
 type Table struct {
 	parser
 	rows       keyed.Map       // see state.go for all spaces

@@ -45,10 +45,10 @@ func (r *run) Emit(b *dataflow.Batch) error {
 	r.room--
 	for _, row := range b.Selected {
 		name := string(codecs.AppendKeyText(nil, b.Columns.Cols[0].Value(int(row))))
-		if r.have[name] != b.TakenBack[row] {
+		if r.have[name] != b.Retracted[row] {
 			r.t.Errorf("%s comes or goes twice", name)
 		}
-		if r.have[name] = true; b.TakenBack[row] {
+		if r.have[name] = true; b.Retracted[row] {
 			delete(r.have, name)
 		}
 	}

@@ -100,7 +100,7 @@ func (d *divided) Rows(b *dataflow.Batch) error {
 	d.room -= len(b.Selected)
 	d.note("a batch")
 	for _, row := range b.Selected {
-		d.note(b.TakenBack[row], b.Columns.Cols[0].Value(int(row)), b.Columns.Cols[1].Value(int(row)))
+		d.note(b.Retracted[row], b.Columns.Cols[0].Value(int(row)), b.Columns.Cols[1].Value(int(row)))
 	}
 	return nil
 }

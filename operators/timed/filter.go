@@ -24,7 +24,7 @@ type Config struct {
 	Number int
 }
 
-// Filter passes each row on when now() enters its interval, and takes it back when now() leaves the interval. A row
+// Filter passes each row on when now() enters its interval, and retracts it when now() leaves the interval. A row
 // whose interval has ended before it could be emitted never appears.
 //
 // It keeps the rows that wait, and those that will leave. The rows of a stream all wait at least until OnChanges.
@@ -95,7 +95,7 @@ func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 		case err != nil:
 			dead = append(dead, operators.Rejected{Row: int(row), Reason: err.Error()})
 		case in.Empty():
-		case b.TakenBack[row] && f.takeBack(b, int(row), in), !b.TakenBack[row] && f.admit(b, int(row), in):
+		case b.Retracted[row] && f.retract(b, int(row), in), !b.Retracted[row] && f.admit(b, int(row), in):
 			passed = append(passed, row)
 		}
 	}
@@ -139,8 +139,8 @@ func (f *Filter) admit(b *dataflow.Batch, row int, in dataflow.Interval) (passes
 	return true
 }
 
-// takeBack removes a row of a table, and reports whether it has been emitted and has not left.
-func (f *Filter) takeBack(b *dataflow.Batch, row int, in dataflow.Interval) (passes bool) {
+// retract removes a row of a table, and reports whether it has been emitted and has not left.
+func (f *Filter) retract(b *dataflow.Batch, row int, in dataflow.Interval) (passes bool) {
 	mayWait, leaves := in.From != dataflow.MinTime && f.waiting.Len() > 0, in.Until != dataflow.MaxTime
 	if mayWait || leaves {
 		f.name(b, row, in)
@@ -286,7 +286,7 @@ func (f *Filter) fill(q *queue, limit int) {
 	}
 	o.Source, o.Names, o.MaxRows = -1, f.Names, operators.MaxElements
 	o.Columns.Reset(min(rows, limit), len(f.Names))
-	o.Selected, o.TakenBack, o.Times = o.Selected[:0], o.TakenBack[:0], o.Times[:0]
+	o.Selected, o.Retracted, o.Times = o.Selected[:0], o.Retracted[:0], o.Times[:0]
 	for i := range f.list {
 		e := &f.list[i]
 		count := min(e.count, limit)
@@ -302,7 +302,7 @@ func (f *Filter) fill(q *queue, limit int) {
 				o.Columns.Cols[f.Number].Set(row, codecs.IntValue(int64(binary.BigEndian.Uint64(e.member[len(e.member)-8:]))))
 			}
 			o.Selected, o.Times = append(o.Selected, int32(row)), append(o.Times, 0)
-			o.TakenBack = append(o.TakenBack, q == &f.passing)
+			o.Retracted = append(o.Retracted, q == &f.passing)
 		}
 	}
 	o.Rows, o.Columns.Rows, o.Indivisible = len(o.Selected), len(o.Selected), len(o.Selected) == 1

@@ -27,8 +27,8 @@ func newFilter(stream bool) *Filter {
 	})
 }
 
-func batchOf(rows []dataflow.Interval, takenBack []bool) *dataflow.Batch {
-	b := &dataflow.Batch{Source: -1, Rows: len(rows), TakenBack: takenBack}
+func batchOf(rows []dataflow.Interval, retracted []bool) *dataflow.Batch {
+	b := &dataflow.Batch{Source: -1, Rows: len(rows), Retracted: retracted}
 	b.Columns.Reset(len(rows), 2)
 	for row, in := range rows {
 		b.Columns.Cols[0].Set(row, codecs.IntValue(int64(in.From)))
@@ -53,7 +53,7 @@ func (r *result) Emit(b *dataflow.Batch) error {
 	}
 	for _, row := range b.Selected {
 		in, _ := columns{}.Of(b, int(row))
-		if !b.TakenBack[row] {
+		if !b.Retracted[row] {
 			if r.rows[in]++; in.From > r.now || in.Until <= r.now {
 				r.t.Fatalf("%v enters at %d", in, r.now)
 			}
@@ -64,7 +64,7 @@ func (r *result) Emit(b *dataflow.Batch) error {
 			continue
 		}
 		number := b.Columns.Cols[2].Value(int(row)).Int()
-		if before, known := r.numbers[number]; known != b.TakenBack[row] || known && before != in {
+		if before, known := r.numbers[number]; known != b.Retracted[row] || known && before != in {
 			r.t.Fatalf("row %d is %v and %v", number, before, in)
 		}
 		r.numbers[number] = in
@@ -101,18 +101,18 @@ func TestFilter(t *testing.T) {
 			out.now, out.Room = now.Time, random.IntN(4)
 			rig.Op.SetNow(now)
 			var rows []dataflow.Interval
-			var takenBack []bool
+			var retracted []bool
 			for range random.IntN(12) {
 				if back := !stream && len(input) > 0 && random.IntN(3) == 0; back {
 					at := random.IntN(len(input))
-					rows, takenBack = append(rows, input[at]), append(takenBack, true)
+					rows, retracted = append(rows, input[at]), append(retracted, true)
 					input = slices.Delete(input, at, at+1)
 					continue
 				}
 				input = append(input, randomInterval(random, now.Time))
-				rows, takenBack = append(rows, input[len(input)-1]), append(takenBack, false)
+				rows, retracted = append(rows, input[len(input)-1]), append(retracted, false)
 			}
-			offer(t, rig.Op, rows, takenBack, out)
+			offer(t, rig.Op, rows, retracted, out)
 			for _, emit := range []func(*Filter, dataflow.Emitter) (bool, error){(*Filter).OnChanges, (*Filter).OnTime} {
 				for done := false; !done; {
 					rig.Disturb(random)
@@ -126,11 +126,11 @@ func TestFilter(t *testing.T) {
 }
 
 // offer passes rows to a filter, in smaller batches if the output has no room for them.
-func offer(t *testing.T, f *Filter, rows []dataflow.Interval, takenBack []bool, out *result) {
-	err := f.Process(0, batchOf(rows, takenBack), out)
+func offer(t *testing.T, f *Filter, rows []dataflow.Interval, retracted []bool, out *result) {
+	err := f.Process(0, batchOf(rows, retracted), out)
 	if half := len(rows) / 2; errors.Is(err, dataflow.ErrFull) {
-		offer(t, f, rows[:half], takenBack[:half], out)
-		offer(t, f, rows[half:], takenBack[half:], out)
+		offer(t, f, rows[:half], retracted[:half], out)
+		offer(t, f, rows[half:], retracted[half:], out)
 	} else if err != nil {
 		t.Fatal(err)
 	}

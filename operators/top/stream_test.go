@@ -54,7 +54,7 @@ func firstIDs(rows []sample, n int) (ids []int64) {
 	return ids
 }
 
-// changelog applies acts to rows that are identified by a column.
+// changelog applies operations to rows that are identified by a column.
 type changelog struct {
 	results
 	identity int
@@ -72,17 +72,17 @@ func (c *changelog) Emit(b *dataflow.Batch) error {
 	}
 	for _, row := range b.Selected {
 		cell := func(column int) codecs.Value { return b.Columns.Cols[column].Value(int(row)) }
-		key, act := string(codecs.AppendKey(nil, cell(c.identity))), dataflow.PutOut
-		if b.Acts != nil {
-			act = b.Acts[row]
+		key, op := string(codecs.AppendKey(nil, cell(c.identity))), dataflow.Upsert
+		if b.UpsertOps != nil {
+			op = b.UpsertOps[row]
 		}
-		if _, known := c.ids[key]; known != (act != dataflow.PutOut) {
-			c.t.Fatalf("row %d: act %d", cell(0).Int(), act)
+		if _, known := c.ids[key]; known != (op != dataflow.Upsert) {
+			c.t.Fatalf("row %d: operation %d", cell(0).Int(), op)
 		}
-		if c.ids[key] = cell(0).Int(); act == dataflow.Withdraw || b.Final {
+		if c.ids[key] = cell(0).Int(); op == dataflow.Withdraw || b.Final {
 			delete(c.ids, key)
 		}
-		if b.Final && act != dataflow.Withdraw {
+		if b.Final && op != dataflow.Withdraw {
 			c.final[cell(5).Int()] = append(c.final[cell(5).Int()], cell(0).Int())
 		}
 	}
@@ -161,7 +161,7 @@ func TestTableInWindows(t *testing.T) {
 				}
 				b := r.batch(end-1, end)
 				if open[end][r.id] = r; random.IntN(4) == 0 {
-					b.Acts = []dataflow.Act{dataflow.Withdraw}
+					b.UpsertOps = []dataflow.UpsertOp{dataflow.Withdraw}
 					delete(open[end], r.id)
 				}
 				if feed(t, rig.Op, b, out); random.IntN(15) > 0 {

@@ -20,9 +20,9 @@ type Rows struct {
 }
 
 // Table keeps the first of some rows that change, in the same order as Top, with their identity as the group key. Its
-// input has Acts, or rows that are TakenBack. It knows all rows, because one may become one of the first when another
-// leaves them. OnChanges, or the end of a bounded run, emits the rows that are among the first and have changed, and
-// withdraws the others that it has emitted.
+// input has UpsertOps, or rows that are Retracted. It knows all rows, because one may become one of the first when
+// another leaves them. OnChanges, or the end of a bounded run, emits the rows that are among the first and have
+// changed, and withdraws the others that it has emitted.
 //
 // The rows with the same values of Per form a ranking. See tablestate.go for the entries.
 type Table struct {
@@ -76,10 +76,10 @@ func (t *Table) change(b *dataflow.Batch, row int) error {
 		t.key = codecs.AppendKey(t.key, b.Columns.Cols[c].Value(row))
 	}
 	switch {
-	case b.TakenBack != nil && b.TakenBack[row], b.Acts != nil && b.Acts[row] == dataflow.Withdraw:
+	case b.Retracted != nil && b.Retracted[row], b.UpsertOps != nil && b.UpsertOps[row] == dataflow.Withdraw:
 		t.remove(t.key)
 		return nil
-	case b.Acts != nil && b.Acts[row] == dataflow.OnlyTry: // a later row of the group has come before
+	case b.UpsertOps != nil && b.UpsertOps[row] == dataflow.OnlyTry: // a later row of the group has come before
 		return nil
 	}
 	final := t.rows.Sessions && b.Final

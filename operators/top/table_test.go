@@ -32,13 +32,13 @@ func (r *results) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		key, value := b.Columns.Cols[0].Value(int(row)).Int(), b.Columns.Cols[1].Value(int(row)).Int()
 		_, known := r.rows[key]
-		if known != (b.Acts[row] != dataflow.PutOut) {
-			r.t.Fatalf("group %d: act %d", key, b.Acts[row])
+		if known != (b.UpsertOps[row] != dataflow.Upsert) {
+			r.t.Fatalf("group %d: operation %d", key, b.UpsertOps[row])
 		}
 		if value == unwritable {
-			b.Acts[row] = map[bool]dataflow.Act{true: dataflow.Withdraw, false: dataflow.OnlyTry}[known]
+			b.UpsertOps[row] = map[bool]dataflow.UpsertOp{true: dataflow.Withdraw, false: dataflow.OnlyTry}[known]
 		}
-		if r.rows[key] = value; b.Acts[row] == dataflow.Withdraw || b.Acts[row] == dataflow.OnlyTry {
+		if r.rows[key] = value; b.UpsertOps[row] == dataflow.Withdraw || b.UpsertOps[row] == dataflow.OnlyTry {
 			delete(r.rows, key)
 		}
 		r.count++
@@ -116,10 +116,10 @@ func drain(t *testing.T, table *Table, out *results) {
 // change tells a table the value of a group, or that it is gone. Column 2 is the parity of the value.
 func change(t *testing.T, table *Table, out *results, key int64, groups map[int64]int64) {
 	t.Helper()
-	b := &dataflow.Batch{Source: -1, Rows: 1, Selected: []int32{0}, Acts: []dataflow.Act{dataflow.PutOut}}
+	b := &dataflow.Batch{Source: -1, Rows: 1, Selected: []int32{0}, UpsertOps: []dataflow.UpsertOp{dataflow.Upsert}}
 	value, found := groups[key]
 	if !found {
-		b.Acts[0] = dataflow.Withdraw
+		b.UpsertOps[0] = dataflow.Withdraw
 	}
 	b.Columns.Reset(1, 3)
 	for c, v := range []int64{key, value, value % 2} {

@@ -10,26 +10,26 @@ import (
 // emitting is the progress of a Table in emitting its changes. It can be dropped at any time, because a ranking stays
 // dirty until the results agree with it.
 type emitting struct {
-	acts     []groupAct // to emit next
-	rankings [][]byte   // that agree with the results after these acts
-	from     []byte     // no dirty ranking is before it
-	final    bool       // instead of dirty rankings, these are those of windows that have closed
+	ops      []groupOp // to emit next
+	rankings [][]byte  // that agree with the results after these operations
+	from     []byte    // no dirty ranking is before it
+	final    bool      // instead of dirty rankings, these are those of windows that have closed
 
 	out    dataflow.Batch
 	groups []group  // by row of out
 	stay   [][]byte // buffer
 }
 
-// groupAct is what becomes of the row of a group.
-type groupAct struct {
+// groupOp is what becomes of the row of a group.
+type groupOp struct {
 	key []byte
-	act dataflow.Act
+	op  dataflow.UpsertOp
 }
 
 // maxDecided is the number of groups after which no further rankings are compared with the results in one go.
 const maxDecided = 1 << 14
 
-func (e *emitting) forget() { e.acts, e.rankings, e.from, e.final = nil, nil, nil, false }
+func (e *emitting) forget() { e.ops, e.rankings, e.from, e.final = nil, nil, nil, false }
 
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it emits the first groups.
 func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
@@ -53,21 +53,21 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		t.rerank()
 		dataflow.Worked(out)
 		return false, nil
-	case len(e.acts) == 0:
-		if t.decide(); len(e.acts) == 0 && len(e.rankings) == 0 {
+	case len(e.ops) == 0:
+		if t.decide(); len(e.ops) == 0 && len(e.rankings) == 0 {
 			return true, nil
 		}
 	}
-	if len(e.acts) > 0 {
+	if len(e.ops) > 0 {
 		if sent, err := t.emit(out); !sent {
 			return false, err
 		}
 	}
-	if len(e.acts) == 0 {
+	if len(e.ops) == 0 {
 		for _, per := range e.rankings {
 			t.dirty.Delete(nil, per)
 		}
-		e.acts, e.rankings = nil, nil
+		e.ops, e.rankings = nil, nil
 		t.stamp()
 		dataflow.Worked(out)
 	}
@@ -81,7 +81,7 @@ func (t *Table) decide() {
 	if t.dirty.Len() == 0 { // spares a read from disk
 		return
 	}
-	var rows []groupAct
+	var rows []groupOp
 	work := 0
 	for per := range t.dirty.Scan(nil, e.from) {
 		e.from = per
@@ -93,16 +93,16 @@ func (t *Table) decide() {
 			break
 		}
 		e.rankings = append(e.rankings, per)
-		if work += 1 + seen; work+len(e.acts) >= maxDecided {
+		if work += 1 + seen; work+len(e.ops) >= maxDecided {
 			break
 		}
 	}
-	e.acts = append(e.acts, rows...)
+	e.ops = append(e.ops, rows...)
 }
 
-// compareFirst appends the acts for the first n groups of a ranking, and returns how many groups these are. It sets
-// stay to the keys of those whose rows are in the results.
-func (t *Table) compareFirst(rows []groupAct, per []byte, n int) (_ []groupAct, seen int) {
+// compareFirst appends the operations for the first n groups of a ranking, and returns how many groups these are. It
+// sets stay to the keys of those whose rows are in the results.
+func (t *Table) compareFirst(rows []groupOp, per []byte, n int) (_ []groupOp, seen int) {
 	e := &t.emitting
 	e.stay = e.stay[:0]
 	if n == 0 {
@@ -110,12 +110,12 @@ func (t *Table) compareFirst(rows []groupAct, per []byte, n int) (_ []groupAct, 
 	}
 	for member, value := range t.order.Scan(per, nil) {
 		key, f := decodePlace(member, value)
-		act := dataflow.PutOut
+		op := dataflow.Upsert
 		if f&written != 0 {
-			act, e.stay = dataflow.Replace, append(e.stay, key)
+			op, e.stay = dataflow.Replace, append(e.stay, key)
 		}
 		if f&settled == 0 || e.final {
-			rows = append(rows, groupAct{key, act})
+			rows = append(rows, groupOp{key, op})
 		}
 		if seen++; seen == n {
 			break
@@ -130,64 +130,64 @@ func (t *Table) compareWritten(per []byte) (all bool) {
 	e := &t.emitting
 	defer clear(e.stay)
 	slices.SortFunc(e.stay, bytes.Compare)
-	stay, limit := e.stay, len(e.acts)+maxDecided
+	stay, limit := e.stay, len(e.ops)+maxDecided
 	for key := range t.written.Scan(per, nil) {
 		switch {
 		case len(stay) > 0 && bytes.Equal(stay[0], key):
 			stay = stay[1:]
-		case len(e.acts) == limit:
+		case len(e.ops) == limit:
 			return false
 		default:
-			e.acts = append(e.acts, groupAct{key, dataflow.Withdraw})
+			e.ops = append(e.ops, groupOp{key, dataflow.Withdraw})
 		}
 	}
 	return true
 }
 
-// emit emits a batch with the rows of the first acts, if the output has room.
+// emit emits a batch with the rows of the first operations, if the output has room.
 func (t *Table) emit(out dataflow.Emitter) (sent bool, err error) {
 	e := &t.emitting
-	for limit := min(maxRows, len(e.acts)); !sent; {
+	for limit := min(maxRows, len(e.ops)); !sent; {
 		t.fill(limit)
 		if sent, limit, err = dataflow.TryEmit(out, &e.out); !sent && limit == 0 {
 			return false, err
 		}
 	}
 	for row, g := range e.groups {
-		switch a := e.acts[row]; {
+		switch a := e.ops[row]; {
 		case !e.final:
-			t.emitted(a, g, e.out.Acts[row])
-		case a.act == dataflow.Withdraw:
-			t.emitted(a, g, a.act)
+			t.emitted(a, g, e.out.UpsertOps[row])
+		case a.op == dataflow.Withdraw:
+			t.emitted(a, g, a.op)
 		default:
 			t.emittedFinal(a.key, g)
 		}
 	}
-	e.acts = e.acts[len(e.groups):]
+	e.ops = e.ops[len(e.groups):]
 	clear(e.groups)
 	return true, nil
 }
 
-// fill fills the batch with the rows of the first acts, at most limit.
+// fill fills the batch with the rows of the first operations, at most limit.
 func (t *Table) fill(limit int) {
 	e, o := &t.emitting, &t.emitting.out
 	e.groups = e.groups[:0]
 	for size := 0; len(e.groups) < limit && size < maxBytes; {
-		g, _ := t.group(e.acts[len(e.groups)].key)
+		g, _ := t.group(e.ops[len(e.groups)].key)
 		e.groups, size = append(e.groups, g), size+len(g.cells)
 	}
-	o.Source, o.Rows, o.Selected, o.Acts = -1, len(e.groups), o.Selected[:0], o.Acts[:0]
+	o.Source, o.Rows, o.Selected, o.UpsertOps = -1, len(e.groups), o.Selected[:0], o.UpsertOps[:0]
 	o.Final, o.Names = e.final, t.rows.Names
 	o.Columns.Reset(o.Rows, columnsOf(e.groups[0].cells))
 	for row, g := range e.groups {
 		setCells(o, row, g.cells)
-		o.Selected, o.Acts = append(o.Selected, int32(row)), append(o.Acts, e.acts[row].act)
+		o.Selected, o.UpsertOps = append(o.Selected, int32(row)), append(o.UpsertOps, e.ops[row].op)
 	}
 }
 
 // emitted records what has become of the row of a group.
-func (t *Table) emitted(a groupAct, g group, became dataflow.Act) {
-	if isWritten := became == dataflow.PutOut || became == dataflow.Replace; isWritten != g.is(written) {
+func (t *Table) emitted(a groupOp, g group, became dataflow.UpsertOp) {
+	if isWritten := became == dataflow.Upsert || became == dataflow.Replace; isWritten != g.is(written) {
 		g.flags ^= written
 		if t.putGroup(a.key, g); isWritten {
 			t.written.Insert(g.per, a.key, nil)
@@ -196,6 +196,6 @@ func (t *Table) emitted(a groupAct, g group, became dataflow.Act) {
 		}
 	}
 	if !g.is(gone) {
-		t.order.Put(g.per, t.memberOf(a.key, g), t.placeOf(g, a.act != dataflow.Withdraw))
+		t.order.Put(g.per, t.memberOf(a.key, g), t.placeOf(g, a.op != dataflow.Withdraw))
 	}
 }

@@ -33,17 +33,17 @@ func (t *Table) closeWindows(w dataflow.Time, out dataflow.Emitter) (done bool, 
 		t.rerank()
 		dataflow.Worked(out)
 		return false, nil
-	case len(e.acts) == 0 && len(e.rankings) == 0:
+	case len(e.ops) == 0 && len(e.rankings) == 0:
 		if t.decideClosed(w); !e.final {
 			return true, nil
 		}
 	}
-	if len(e.acts) > 0 {
+	if len(e.ops) > 0 {
 		if sent, err := t.emit(out); !sent {
 			return false, err
 		}
 	}
-	for budget := maxDecided; len(e.acts) == 0 && len(e.rankings) > 0 && budget > 0; {
+	for budget := maxDecided; len(e.ops) == 0 && len(e.rankings) > 0 && budget > 0; {
 		if budget -= t.purge(e.rankings[0], budget); budget > 0 {
 			e.rankings = e.rankings[1:]
 		}
@@ -59,7 +59,7 @@ func (t *Table) decideClosed(w dataflow.Time) {
 	if e.from == nil {
 		e.from = entry.AppendTime(nil, t.due)
 	}
-	var rows []groupAct
+	var rows []groupOp
 	work, due := 0, dataflow.MaxTime
 	for per, value := range t.open.Scan(nil, e.from) {
 		if due = entry.ReadTime(per); due > w {
@@ -73,11 +73,11 @@ func (t *Table) decideClosed(w dataflow.Time) {
 			break
 		}
 		e.rankings = append(e.rankings, per)
-		if work += 1 + seen; work+len(e.acts) >= maxDecided {
+		if work += 1 + seen; work+len(e.ops) >= maxDecided {
 			break
 		}
 	}
-	if e.acts = append(e.acts, rows...); len(e.acts) == 0 && len(e.rankings) == 0 {
+	if e.ops = append(e.ops, rows...); len(e.ops) == 0 && len(e.rankings) == 0 {
 		e.forget()
 		t.due = due
 	}

@@ -27,8 +27,8 @@ func (s *transcript) Rows(b *dataflow.Batch) error {
 	}
 	for _, row := range b.Selected {
 		line := fmt.Append(nil, b.Final)
-		if b.Acts != nil {
-			line = fmt.Append(line, " ", b.Acts[row])
+		if b.UpsertOps != nil {
+			line = fmt.Append(line, " ", b.UpsertOps[row])
 		}
 		for c := range b.Columns.Cols {
 			line = codecs.AppendJSON(append(line, ' '), b.Columns.Cols[c].Value(int(row)))

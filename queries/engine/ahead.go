@@ -43,10 +43,10 @@ type ahead struct {
 	reader  partitionReader // is after the last front; belongs to the worker that has set reading
 	current *readBuffer     // of reader
 	reading bool
-	ended   bool      // no front follows
-	queue   []*front  // in the order of the log
-	rule    timeRule  // for the next front
-	last    *handover // has the event time after the last front
+	ended   bool       // no front follows
+	queue   []*front   // in the order of the log
+	rule    timeRule   // for the next front
+	last    *timeRelay // has the event time after the last front
 }
 
 // readBuffer is the buffer of one read. It can be reused when refs is 0.
@@ -110,7 +110,7 @@ func (s *aheads) add(source int, r *partitionReader) {
 	j, times := s.job, s.job.sources.times[source]
 	a := &ahead{
 		of: s, source: source, input: r.input, rows: min(j.options.BatchRows, max(1, j.rowsOfWideState()/2)),
-		rule: j.sources.timeRule(source), last: handoverOf(times.Progress(source)),
+		rule: j.sources.timeRule(source), last: timeRelayOf(times.Progress(source)),
 		current: &readBuffer{buf: r.buf, refs: 1},
 		reader: partitionReader{source: r.source, topic: r.topic, partition: r.partition, next: r.next,
 			stop: min(r.end, r.bound()), limit: -1, cursor: r.cursor, buf: r.buf, headers: r.headers, keys: r.keys,
@@ -252,7 +252,7 @@ func (s *aheads) enqueue(a *ahead, f *front) {
 	a.current.refs++
 	f.memory, f.source, f.rule, f.prepared = a.current, a.source, a.rule, make(chan struct{})
 	f.taken, f.timed, f.usable, f.misfits = 0, false, false, f.misfits[:0]
-	f.before, f.after = a.last, newHandover()
+	f.before, f.after = a.last, newTimeRelay()
 	a.queue, a.last, a.ended = append(a.queue, f), f.after, a.ended || a.reader.finished()
 }
 

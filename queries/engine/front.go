@@ -22,10 +22,10 @@ type front struct {
 	prepared chan struct{}
 	taken    int // records that the job has processed
 
-	rule          timeRule  // of the source when the batch was read
-	before, after *handover // of the event time
-	timed         bool      // the batch has passed operators.EventTime
-	usable        bool      // graph and output have the results of preparing it
+	rule          timeRule   // of the source when the batch was read
+	before, after *timeRelay // of the event time
+	timed         bool       // the batch has passed operators.EventTime
+	usable        bool       // graph and output have the results of preparing it
 
 	graph      *dataflow.Front
 	eventTimes []*operators.EventTime // of the copy of the graph, by source partition
@@ -49,30 +49,30 @@ func (s *sources) timeRule(source int) timeRule {
 	return timeRule{s.times[source].Mark(source), s.readers[source].guided}
 }
 
-// handover passes the progress of event time in a partition from one batch to the next. A batch waits only for the one
+// timeRelay passes the progress of event time in a partition from one batch to the next. A batch waits only for the one
 // before it, which another worker has begun earlier.
-type handover struct {
+type timeRelay struct {
 	done     chan struct{} // closed when the other fields are set
 	progress operators.TimeProgress
 	known    bool // false if a batch has not got as far as its event times
 }
 
-func newHandover() *handover { return &handover{done: make(chan struct{})} }
+func newTimeRelay() *timeRelay { return &timeRelay{done: make(chan struct{})} }
 
-// handoverOf returns a handover that is complete.
-func handoverOf(p operators.TimeProgress) *handover {
-	h := newHandover()
+// timeRelayOf returns a timeRelay that is complete.
+func timeRelayOf(p operators.TimeProgress) *timeRelay {
+	h := newTimeRelay()
 	h.set(p, true)
 	return h
 }
 
-func (h *handover) set(p operators.TimeProgress, known bool) {
+func (h *timeRelay) set(p operators.TimeProgress, known bool) {
 	h.progress, h.known = p, known
 	close(h.done)
 }
 
 // get waits for the progress.
-func (h *handover) get() (p operators.TimeProgress, known bool) {
+func (h *timeRelay) get() (p operators.TimeProgress, known bool) {
 	<-h.done
 	return h.progress, h.known
 }

@@ -129,7 +129,7 @@ func (o *outputRows) compile(p *stage) {
 
 func (o *outputRows) build(b *building) error {
 	p := b.stage
-	o.buildNet(b)
+	o.buildConsolidator(b)
 	project := operators.NewProject(p.members(), b.total)
 	// The key of a record begins with the start of the window or with null, see output.GroupOf.
 	switch rows, key := o.Spec.Rows, o.keyColumns(); {

@@ -54,7 +54,7 @@ func (o *stageOutput) build(b *building) error {
 		computed = append(computed, o.stageRows.computed[i].operator())
 	}
 	q, out := o.Spec, produced{columns: o.columns}
-	if q.Rows.IsTable() && (o.grouped || q.Top != nil) { // the rows have acts
+	if q.Rows.IsTable() && (o.grouped || q.Top != nil) { // the rows have upsert operations
 		keys := o.keyColumns()
 		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: o.columns, Computed: computed})
 		out.node = b.last

@@ -15,7 +15,7 @@ import (
 // it changes the rows that an operator stores, the list shows what the state has.
 
 // StatefulNode describes an operator with state. The catalogue stores it. The consolidation of results is not listed,
-// because it has a fixed number, see netNumber.
+// because it has a fixed number, see consolidatorNumber.
 type StatefulNode struct {
 	// ID is that of its step. The further operators of a step have "#2", "#3" and so on after it.
 	ID     string `json:"id"`

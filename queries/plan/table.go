@@ -14,7 +14,7 @@ import (
 )
 
 // table is the step of a source that is a table. It keeps the newest row of each key, so that later steps get the rows
-// that are added and taken back.
+// that are added and retracted.
 type table struct {
 	number   int // of the source
 	key      []spec.Field
@@ -161,7 +161,7 @@ func (t *table) title() string {
 	return "the newest row of each " + strings.Join(keys, ", ")
 }
 
-// followsTables refuses an aggregate from which rows cannot be taken back.
+// followsTables refuses an aggregate from which rows cannot be retracted.
 func (b *binder) followsTables(at *spec.Node, fn string) {
 	if f := aggregates.Named(fn); f != nil && !f.FollowsTables() {
 		b.Invalid(at, `%s cannot follow a table, whose rows change: write %s`, fn, f.Instead)

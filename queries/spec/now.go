@@ -8,7 +8,7 @@ import (
 	"leat/queries/expr"
 )
 
-// A filter with now() takes rows back as time passes, so its result is a table. Over a table it stays where it is. Any
+// A filter with now() retracts rows as time passes, so its result is a table. Over a table it stays where it is. Any
 // other chain of steps is split at the filter: the steps before it become an implicit stage, and the filter becomes
 // that of the source which reads this stage. The rest is then a query over a table.
 

@@ -174,7 +174,7 @@ func (t *tables) change(line []byte, left bool) {
 	t.count(id, 1)
 }
 
-// count adds the joined row of an id to its group, or takes it back.
+// count adds the joined row of an id to its group, or retracts it.
 func (t *tables) count(id []byte, sign int) {
 	user, ok := t.users[string(id)]
 	amount, both := t.amounts[string(id)]

@@ -141,7 +141,7 @@ func sameChanges(q *Query, want *Outcome, got *observed) error {
 	return nil
 }
 
-// isWithdrawal tells whether a record of the result log takes a row back, by its key.
+// isWithdrawal tells whether a record of the result log withdraws a row, by its key.
 func isWithdrawal(key string) bool { return len(key) > 1 && key[0] == 0 && key[1] == 0xFF }
 
 func operatorsOf(failed []string) []string {

@@ -30,7 +30,7 @@ func TestOracle(t *testing.T) {
 	t.Parallel()
 	debug.SetGCPercent(gcPercent)
 	var refused, untyped atomic.Uint64
-	var passedOver, tooLate, takenBack atomic.Uint64
+	var passedOver, tooLate, retracted atomic.Uint64
 	var keyed keyedTally
 	cases := eachCase(t, defaultCases, func(seed uint64) error {
 		c := Generate(seed)
@@ -39,7 +39,7 @@ func TestOracle(t *testing.T) {
 			keyed.add(got.keyed)
 		}
 		if got != nil && slices.ContainsFunc(got.keys, isWithdrawal) {
-			takenBack.Add(1)
+			retracted.Add(1)
 		}
 		if got != nil && len(got.marks) > 0 {
 			without := Evaluate(c)
@@ -65,12 +65,12 @@ func TestOracle(t *testing.T) {
 	if cases >= defaultCases && (passedOver.Load() == 0 || tooLate.Load() == 0) {
 		t.Errorf("idle marks closed windows in %d cases and made rows late in %d", passedOver.Load(), tooLate.Load())
 	}
-	if cases >= defaultCases && takenBack.Load() == 0 {
+	if cases >= defaultCases && retracted.Load() == 0 {
 		t.Error("rows were withdrawn in no case")
 	}
 	keyed.check(t, cases >= defaultCases)
 	t.Logf("idle marks closed windows in %d cases and made rows late in %d; rows were withdrawn in %d; %d were refused over a schema",
-		passedOver.Load(), tooLate.Load(), takenBack.Load(), untyped.Load())
+		passedOver.Load(), tooLate.Load(), retracted.Load(), untyped.Load())
 }
 
 // eachCase runs a test for consecutive seeds, on all processors, until it fails three times. LEAT_ORACLE_CASES is the

@@ -63,7 +63,7 @@ func (g *largeGroup) Emit(b *dataflow.Batch) error {
 	cols := b.Columns.Cols
 	for _, row := range b.Selected {
 		start := cols[len(cols)-2].Value(int(row)).Int()
-		if len(b.Acts) > 0 && b.Acts[row] == dataflow.Withdraw {
+		if len(b.UpsertOps) > 0 && b.UpsertOps[row] == dataflow.Withdraw {
 			delete(g.rows, start)
 			continue
 		}

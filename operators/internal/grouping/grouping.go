@@ -157,8 +157,8 @@ func (g *Grouper) BeginChunk(limit int) {
 	g.Out.Columns.Reset(limit, g.Width())
 	g.Out.Selected = g.Out.Selected[:0]
 	if g.rows = g.rows[:0]; g.Changes {
-		g.Out.Acts = codecs.Resize(g.Out.Acts, limit)
-		clear(g.Out.Acts)
+		g.Out.UpsertOps = codecs.Resize(g.Out.UpsertOps, limit)
+		clear(g.Out.UpsertOps)
 	}
 }
 
@@ -174,21 +174,21 @@ func (g *Grouper) FillRow(row int, key []byte, parts []aggregates.Partial, start
 	return g.FillGroup(row, key, parts, g.fillWindow(&g.Out, row, key, start, end))
 }
 
-// fillWindow sets the bounds of the window of a row, and returns the act for FillGroup.
-func (g *Grouper) fillWindow(to *dataflow.Batch, row int, key []byte, start, end dataflow.Time) dataflow.Act {
+// fillWindow sets the bounds of the window of a row, and returns the operation for FillGroup.
+func (g *Grouper) fillWindow(to *dataflow.Batch, row int, key []byte, start, end dataflow.Time) dataflow.UpsertOp {
 	cols := to.Columns.Cols
 	cols[len(cols)-2].Set(row, codecs.IntValue(int64(start)))
 	cols[len(cols)-1].Set(row, codecs.IntValue(int64(end)))
 	if g.Shown != nil && g.Shown.has(key, start) {
 		return dataflow.Replace
 	}
-	return dataflow.PutOut
+	return dataflow.Upsert
 }
 
-// FillGroup is FillRow without a window. act is OnlyTry, PutOut, or Replace if the results may already have a row of
+// FillGroup is FillRow without a window. op is OnlyTry, Upsert, or Replace if the results may already have a row of
 // the group. That row is withdrawn if the new one is not kept.
-func (g *Grouper) FillGroup(row int, key []byte, parts []aggregates.Partial, act dataflow.Act) int {
-	v := g.fillGroup(g.List, &g.Out, row, key, parts, act)
+func (g *Grouper) FillGroup(row int, key []byte, parts []aggregates.Partial, op dataflow.UpsertOp) int {
+	v := g.fillGroup(g.List, &g.Out, row, key, parts, op)
 	g.record(row, &v)
 	return v.size
 }
@@ -197,14 +197,14 @@ func (g *Grouper) FillGroup(row int, key []byte, parts []aggregates.Partial, act
 type verdict struct {
 	reason   string // why it cannot be computed; "" if it can
 	size     int    // of its texts
-	act      dataflow.Act
+	op       dataflow.UpsertOp
 	selected bool
 	dropped  bool // by having
 }
 
 // fillGroup sets the keys and the results in a row of a batch. It does not change g.
 func (g *Grouper) fillGroup(
-	list *aggregates.List, to *dataflow.Batch, row int, key []byte, parts []aggregates.Partial, act dataflow.Act,
+	list *aggregates.List, to *dataflow.Batch, row int, key []byte, parts []aggregates.Partial, op dataflow.UpsertOp,
 ) verdict {
 	cols := to.Columns.Cols
 	g.fillKey(cols, row, key)
@@ -226,10 +226,10 @@ func (g *Grouper) fillGroup(
 			reason = "having: " + err.Error()
 		}
 	}
-	if act == dataflow.Replace && !keep {
-		act, keep = dataflow.Withdraw, true
+	if op == dataflow.Replace && !keep {
+		op, keep = dataflow.Withdraw, true
 	}
-	return verdict{reason: reason, size: size, act: act, selected: keep, dropped: !keep && !empty && reason == ""}
+	return verdict{reason: reason, size: size, op: op, selected: keep, dropped: !keep && !empty && reason == ""}
 }
 
 // record applies the verdict on the next row of the chunk.
@@ -241,7 +241,7 @@ func (g *Grouper) record(row int, v *verdict) {
 		g.Out.Selected = append(g.Out.Selected, int32(row))
 	}
 	if g.Changes {
-		g.Out.Acts[row] = v.act
+		g.Out.UpsertOps[row] = v.op
 	}
 	if v.dropped {
 		g.dropped++
@@ -258,12 +258,12 @@ func (g *Grouper) Withheld() int {
 // Stands reports whether the results have a row of a group after a chunk of changes has been emitted. before says
 // whether they had one until then.
 func (g *Grouper) Stands(row int, before bool) bool {
-	if g.Out.Acts[row] == dataflow.OnlyTry { // a later operator could not write it
+	if g.Out.UpsertOps[row] == dataflow.OnlyTry { // a later operator could not write it
 		return before
 	}
 	_, selected := slices.BinarySearch(g.Out.Selected, int32(row))
-	act := g.Out.Acts[row] // the select sets OnlyTry for a row that it cannot compute
-	return selected && act != dataflow.Withdraw && act != dataflow.OnlyTry
+	op := g.Out.UpsertOps[row] // the select sets OnlyTry for a row that it cannot compute
+	return selected && op != dataflow.Withdraw && op != dataflow.OnlyTry
 }
 
 // Note is called when the chunk has been emitted. It records the written rows in Shown. Final rows can never be
@@ -275,7 +275,7 @@ func (g *Grouper) Note(final bool) {
 	}
 	for row, r := range g.rows {
 		switch {
-		case g.Out.Acts[row] == dataflow.OnlyTry:
+		case g.Out.UpsertOps[row] == dataflow.OnlyTry:
 		case !final && g.Stands(row, false):
 			g.Shown.add(r.Key, r.Start)
 		default:

@@ -50,8 +50,8 @@ func (s *Scratch) FillRow(key []byte, parts []aggregates.Partial, start, end dat
 }
 
 // FillGroup is Grouper.FillGroup for the row that FillChunk has asked for.
-func (s *Scratch) FillGroup(key []byte, parts []aggregates.Partial, act dataflow.Act) {
-	v := s.of.fillGroup(s.List, &s.out, s.at, key, parts, act)
+func (s *Scratch) FillGroup(key []byte, parts []aggregates.Partial, op dataflow.UpsertOp) {
+	v := s.of.fillGroup(s.List, &s.out, s.at, key, parts, op)
 	v.size += len(key)
 	if s.size += v.size; s.direct {
 		s.of.record(s.at, &v)

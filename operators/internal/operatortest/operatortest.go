@@ -112,11 +112,11 @@ type Changelog struct {
 func (c *Changelog) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		cell := func(column int) int64 { return int64(b.Columns.Cols[column].Value(int(row)).Num) }
-		act := map[dataflow.Act]string{
-			dataflow.PutOut: "put out", dataflow.OnlyTry: "try", dataflow.Replace: "replace", dataflow.Withdraw: "withdraw",
-		}[b.Acts[row]]
+		op := map[dataflow.UpsertOp]string{
+			dataflow.Upsert: "put out", dataflow.OnlyTry: "try", dataflow.Replace: "replace", dataflow.Withdraw: "withdraw",
+		}[b.UpsertOps[row]]
 		last := len(b.Columns.Cols) - 1
-		c.Lines = append(c.Lines, fmt.Sprintf("%s %d at %d", act, cell(0), cell(last-1)))
+		c.Lines = append(c.Lines, fmt.Sprintf("%s %d at %d", op, cell(0), cell(last-1)))
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package netting
+package consolidation
 
 import (
 	"bytes"
@@ -75,11 +75,11 @@ func (p *part) keep(text []byte) span {
 
 func (p *part) at(s span) []byte { return p.text[s.from:s.to] }
 
-// note records that the row of a key is added or taken back. It copies the key and the cells. If it returns true, the
+// note records that the row of a key is added or retracted. It copies the key and the cells. If it returns true, the
 // caller has to add the owner to q.order.
-func (q *queue) note(p *part, keyHash uint64, key, cells []byte, takenBack bool) (isNew bool) {
+func (q *queue) note(p *part, keyHash uint64, key, cells []byte, retracted bool) (isNew bool) {
 	after := cells
-	if takenBack {
+	if retracted {
 		after = nil
 	}
 	hash := uint32(keyHash >> 32) // the low bits are alike for all keys of an owner
@@ -92,7 +92,7 @@ func (q *queue) note(p *part, keyHash uint64, key, cells []byte, takenBack bool)
 		return false
 	}
 	c := recentChange{key: p.keep(key), after: p.keep(after)}
-	if takenBack {
+	if retracted {
 		c.before = p.keep(cells)
 	}
 	p.index.Add(hash, uint32(len(p.recent)))

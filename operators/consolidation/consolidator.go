@@ -1,6 +1,6 @@
-// Package netting combines the changes of a table's rows, so that rows which exist only while other operators are
+// Package consolidation combines the changes of a table's rows, so that rows which exist only while other operators are
 // still emitting are never written.
-package netting
+package consolidation
 
 import (
 	"bytes"
@@ -13,30 +13,30 @@ import (
 	"leat/operators/internal/entry"
 )
 
-// Config configures a Net.
+// Config configures a Consolidator.
 type Config struct {
 	Identity []int    // columns that tell the rows apart
 	Names    []string // of the columns, for dead letters
-	// OnlyAdds reports whether the earlier operators will take back no row until all of them are done, see
+	// OnlyAdds reports whether the earlier operators will retract no row until all of them are done, see
 	// dataflow.Graph.OnlyAdds.
 	OnlyAdds func() bool
 }
 
-// Net keeps the changes that it gets, see dataflow.Batch.TakenBack, until all earlier operators are done. Then it emits
-// one change for each identity: the row that it had before is taken back, and its last row follows in the same batch.
-// A row that was added and taken back again in the meantime leads to nothing.
+// Consolidator keeps the changes that it gets, see dataflow.Batch.Retracted, until all earlier operators are done. Then
+// it emits one change for each identity: the row that it had before is retracted, and its last row follows in the same
+// batch. A row that was added and then retracted in the meantime leads to nothing.
 //
 // Identities are emitted in the order of their first changes. So if a row replaces one with another identity, the old
-// row is still taken back first. That matters to a sink in which both have the same key.
+// row is still retracted first. That matters to a sink in which both have the same key.
 //
 // While rows are only added, as when the tables of an inner join are loaded, each of them is final and need not wait.
 //
 // Process takes every batch: it never returns dataflow.ErrFull.
-type Net struct {
+type Consolidator struct {
 	dataflow.NoRelease03
 	Config
 	queue     queue
-	takesBack bool // the queue may have a row that has been taken back
+	retracts  bool // the queue may have a row that has been retracted
 	release03 bool // see BeginRelease03
 
 	keys    [][]byte   // by task: the keys of its part of the current batch
@@ -59,14 +59,15 @@ const (
 	maxBytes   = 256 << 10 // of cells, about
 )
 
-// New returns a Net without changes.
-func New(c Config) *Net {
-	return &Net{Config: c, keys: make([][]byte, 1), queue: queue{workers: dataflow.Alone{}, parts: make([]part, 1)}}
+// New returns a Consolidator without changes.
+func New(c Config) *Consolidator {
+	q := queue{workers: dataflow.Alone{}, parts: make([]part, 1)}
+	return &Consolidator{Config: c, keys: make([][]byte, 1), queue: q}
 }
 
-// Divide implements dataflow.Divider. The changes are divided by their keys. A Net is still no Receiver, because it may
-// pass a batch on.
-func (n *Net) Divide(w dataflow.Workers) (owners int) {
+// Divide implements dataflow.Divider. The changes are divided by their keys. A Consolidator is still no Receiver,
+// because it may pass a batch on.
+func (n *Consolidator) Divide(w dataflow.Workers) (owners int) {
 	n.keys, n.queue.workers, n.queue.parts = make([][]byte, w.Len()), w, make([]part, w.Len())
 	n.queue.stored.Divide(w.Len())
 	return 1
@@ -74,18 +75,18 @@ func (n *Net) Divide(w dataflow.Workers) (owners int) {
 
 // BeginRelease03 makes the operator pass all batches on as they are. A node of release 0.3 may continue the query at
 // any time, and could not read changes that wait here.
-func (n *Net) BeginRelease03() { n.release03 = true }
+func (n *Consolidator) BeginRelease03() { n.release03 = true }
 
 // EndRelease03 undoes BeginRelease03.
-func (n *Net) EndRelease03() { n.release03 = false }
+func (n *Consolidator) EndRelease03() { n.release03 = false }
 
 // Process implements dataflow.Operator.
-func (n *Net) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
+func (n *Consolidator) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if n.release03 {
 		return out.Emit(b)
 	}
-	takenBack := func(row int32) bool { return b.TakenBack != nil && b.TakenBack[row] }
-	n.takesBack = n.takesBack || slices.ContainsFunc(b.Selected, takenBack)
+	retracted := func(row int32) bool { return b.Retracted != nil && b.Retracted[row] }
+	n.retracts = n.retracts || slices.ContainsFunc(b.Selected, retracted)
 	if n.queue.isEmpty() && n.areFinal() {
 		if err := out.Emit(b); !errors.Is(err, dataflow.ErrFull) {
 			return err
@@ -95,7 +96,7 @@ func (n *Net) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 }
 
 // enqueue adds the rows of a batch to the queue.
-func (n *Net) enqueue(b *dataflow.Batch) error {
+func (n *Consolidator) enqueue(b *dataflow.Batch) error {
 	q := &n.queue
 	n.encodeKeys(b)
 	defer clear(n.rows)
@@ -111,7 +112,7 @@ func (n *Net) enqueue(b *dataflow.Batch) error {
 			if err := b.Charge(len(r.key) + len(p.cells)); err != nil {
 				return err
 			}
-			n.isNew[i] = q.note(p, r.hash, r.key, p.cells, b.TakenBack != nil && b.TakenBack[row])
+			n.isNew[i] = q.note(p, r.hash, r.key, p.cells, b.Retracted != nil && b.Retracted[row])
 		}
 		return nil
 	})
@@ -127,7 +128,7 @@ func (n *Net) enqueue(b *dataflow.Batch) error {
 }
 
 // encodeKeys sets n.rows.
-func (n *Net) encodeKeys(b *dataflow.Batch) {
+func (n *Consolidator) encodeKeys(b *dataflow.Batch) {
 	rows, tasks := len(b.Selected), len(n.keys)
 	n.rows = codecs.Resize(n.rows, rows)
 	_ = n.queue.workers.Each(tasks, rows, func(task int) error {
@@ -155,20 +156,20 @@ func appendCells(dst []byte, columns *codecs.Columns, row int) []byte {
 }
 
 // areFinal reports whether no further change of the rows so far can come before the earlier operators are done.
-func (n *Net) areFinal() bool { return !n.takesBack && n.Config.OnlyAdds() }
+func (n *Consolidator) areFinal() bool { return !n.retracts && n.Config.OnlyAdds() }
 
 // Backlogged implements dataflow.Queuer. Final rows are in the queue only because an epoch was full. They leave at
 // once, so that the next ones need not be queued behind them.
-func (n *Net) Backlogged() bool { return !n.queue.isEmpty() && n.areFinal() }
+func (n *Consolidator) Backlogged() bool { return !n.queue.isEmpty() && n.areFinal() }
 
 // OnlyAdds implements dataflow.Adder.
-func (n *Net) OnlyAdds() bool { return !n.takesBack }
+func (n *Consolidator) OnlyAdds() bool { return !n.retracts }
 
 // Drained implements dataflow.Adder.
-func (n *Net) Drained() bool { return n.queue.isEmpty() }
+func (n *Consolidator) Drained() bool { return n.queue.isEmpty() }
 
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it emits the changes.
-func (n *Net) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
+func (n *Consolidator) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
 	if w == dataflow.MaxTime {
 		return n.OnChanges(out)
 	}
@@ -176,9 +177,9 @@ func (n *Net) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err
 }
 
 // OnChanges implements dataflow.ChangeHandler: each call emits at most one batch.
-func (n *Net) OnChanges(out dataflow.Emitter) (done bool, err error) {
+func (n *Consolidator) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	if n.queue.isEmpty() {
-		n.takesBack = false
+		n.retracts = false
 		return true, nil
 	}
 	defer func() { clear(n.offered[:cap(n.offered)]); clear(n.cells[:cap(n.cells)]) }()
@@ -197,10 +198,10 @@ func (n *Net) OnChanges(out dataflow.Emitter) (done bool, err error) {
 }
 
 // fill fills the batch with the offered changes.
-func (n *Net) fill() {
+func (n *Consolidator) fill() {
 	o := &n.out
 	o.Source, o.Names, o.Indivisible = -1, n.Names, len(n.offered) == 1
-	o.Selected, o.TakenBack, o.Times, n.cells = o.Selected[:0], o.TakenBack[:0], o.Times[:0], n.cells[:0]
+	o.Selected, o.Retracted, o.Times, n.cells = o.Selected[:0], o.Retracted[:0], o.Times[:0], n.cells[:0]
 	width := len(n.Names)
 	for i := range n.offered {
 		if c := &n.offered[i]; !bytes.Equal(c.before, c.after) {
@@ -222,12 +223,12 @@ func (n *Net) fill() {
 }
 
 // addRow adds a row to the batch, unless it has no cells, and returns their number. It does not set the columns.
-func (n *Net) addRow(cells []byte, takenBack bool) (width int) {
+func (n *Consolidator) addRow(cells []byte, retracted bool) (width int) {
 	if len(cells) == 0 {
 		return 0
 	}
 	o, in := &n.out, entry.Reader{Src: cells}
-	o.Selected, o.TakenBack = append(o.Selected, int32(len(n.cells))), append(o.TakenBack, takenBack)
+	o.Selected, o.Retracted = append(o.Selected, int32(len(n.cells))), append(o.Retracted, retracted)
 	o.Times, n.cells = append(o.Times, 0), append(n.cells, cells)
 	return int(in.Uvarint())
 }

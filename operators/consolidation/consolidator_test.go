@@ -1,4 +1,4 @@
-package netting
+package consolidation
 
 import (
 	"fmt"
@@ -13,10 +13,10 @@ import (
 	"leat/operators/internal/statetest"
 )
 
-// rig feeds a Net with rows of an id and a value, and applies its output to a table.
+// rig feeds a Consolidator with rows of an id and a value, and applies its output to a table.
 type rig struct {
 	dataflow.Emitter
-	*statetest.Rig[*Net]
+	*statetest.Rig[*Consolidator]
 	t        *testing.T
 	onlyAdds bool
 	room     int
@@ -25,11 +25,11 @@ type rig struct {
 	emitted       []int64 // ids, one for each change
 }
 
-// newRig returns a rig whose Net has 2, 7 and 1 workers in turn, from restart to restart.
+// newRig returns a rig whose Consolidator has 2, 7 and 1 workers in turn, from restart to restart.
 func newRig(t *testing.T) *rig {
 	starts := 0
 	r := &rig{t: t, input: map[int64]int64{}, output: map[int64]int64{}}
-	r.Rig = statetest.New(t, func() *Net {
+	r.Rig = statetest.New(t, func() *Consolidator {
 		n := New(Config{Identity: []int{0}, OnlyAdds: func() bool { return r.onlyAdds }})
 		if starts++; starts%3 > 0 {
 			n.Divide(crew.New(crew.Config{Size: 5*(starts%3) - 3}))
@@ -45,10 +45,10 @@ func (r *rig) Emit(b *dataflow.Batch) error {
 	}
 	for i, row := range b.Selected {
 		id, value := b.Columns.Cols[0].Value(int(row)).Int(), b.Columns.Cols[1].Value(int(row)).Int()
-		if old, there := r.output[id]; there != b.TakenBack[row] || there && old != value {
-			r.t.Fatalf("row %d with value %d, taken back %t, does not fit %v", id, value, b.TakenBack[row], r.output)
+		if old, there := r.output[id]; there != b.Retracted[row] || there && old != value {
+			r.t.Fatalf("row %d with value %d, retracted %t, does not fit %v", id, value, b.Retracted[row], r.output)
 		}
-		if r.output[id] = value; b.TakenBack[row] {
+		if r.output[id] = value; b.Retracted[row] {
 			delete(r.output, id)
 		}
 		if i == 0 || r.emitted[len(r.emitted)-1] != id {
@@ -62,10 +62,10 @@ func (r *rig) Emit(b *dataflow.Batch) error {
 func (r *rig) feed(changes ...[2]int64) {
 	b := &dataflow.Batch{Source: -1}
 	b.Columns.Reset(2*len(changes), 2)
-	add := func(id, value int64, takenBack bool) {
+	add := func(id, value int64, retracted bool) {
 		b.Columns.Cols[0].Set(b.Rows, codecs.IntValue(id))
 		b.Columns.Cols[1].Set(b.Rows, codecs.IntValue(value))
-		b.Selected, b.TakenBack = append(b.Selected, int32(b.Rows)), append(b.TakenBack, takenBack)
+		b.Selected, b.Retracted = append(b.Selected, int32(b.Rows)), append(b.Retracted, retracted)
 		b.Rows++
 	}
 	for _, c := range changes {
@@ -171,6 +171,6 @@ func TestFinalRowsDoNotWait(t *testing.T) {
 		t.Fatalf("final rows without room are not due")
 	}
 	if r.feed([2]int64{1, -1}); r.Op.Backlogged() {
-		t.Fatalf("a row that is taken back is due, although it may be added again")
+		t.Fatalf("a row that is retracted is due, although it may be added again")
 	}
 }

@@ -1,4 +1,4 @@
-package netting
+package consolidation
 
 import (
 	"bytes"
@@ -8,9 +8,9 @@ import (
 	"leat/operators/internal/entry"
 )
 
-// The state of a Net is in two Maps, which are empty unless an epoch has ended while changes were waiting. Numbers are
-// uvarints, and a text follows its size. A row is the number of its columns and their cells, as package entry writes
-// them; it is empty for none.
+// The state of a Consolidator is in two Maps, which are empty unless an epoch has ended while changes were waiting.
+// Numbers are uvarints, and a text follows its size. A row is the number of its columns and their cells, as package
+// entry writes them; it is empty for none.
 //
 // The first Map has the changes, and the second one their order:
 //
@@ -27,22 +27,22 @@ const chunkBytes = 16 << 10
 func chunkKey(number uint64) []byte { return binary.AppendUvarint(nil, number) }
 
 // Spaces implements dataflow.Keyed.
-func (n *Net) Spaces() []*keyed.Space {
+func (n *Consolidator) Spaces() []*keyed.Space {
 	return []*keyed.Space{&n.queue.stored.Space, &n.queue.chunks.Space}
 }
 
 // Cached implements dataflow.Cacher.
-func (n *Net) Cached() (memory, unflushed int64) { return n.queue.memory(), n.queue.memory() }
+func (n *Consolidator) Cached() (memory, unflushed int64) { return n.queue.memory(), n.queue.memory() }
 
 // Release implements dataflow.Cacher.
-func (n *Net) Release() {
+func (n *Consolidator) Release() {
 	if len(n.queue.order) == 0 {
 		n.queue.release()
 	}
 }
 
 // Flush implements dataflow.Cacher.
-func (n *Net) Flush() {
+func (n *Consolidator) Flush() {
 	q := &n.queue
 	if q.flushRecent(); !q.hasStored() {
 		q.chunks.Delete(nil)
@@ -53,14 +53,14 @@ func (n *Net) Flush() {
 }
 
 // Open implements dataflow.Opener.
-func (n *Net) Open() error {
+func (n *Consolidator) Open() error {
 	q := &n.queue
 	value, found := q.chunks.Get(nil)
 	if !found {
 		return nil
 	}
 	r := entry.Reader{Src: value}
-	q.firstChunk, q.nextChunk, q.skipped, n.takesBack = r.Uvarint(), r.Uvarint(), int(r.Uvarint()), true
+	q.firstChunk, q.nextChunk, q.skipped, n.retracts = r.Uvarint(), r.Uvarint(), int(r.Uvarint()), true
 	if r.Bad || len(r.Src) > 0 || q.skipped < 0 || q.nextChunk-q.firstChunk != uint64(q.chunks.Len()-1) {
 		return entry.ErrDamaged
 	}
@@ -130,7 +130,7 @@ func (q *queue) updateStored(p *part, key, after []byte) (found bool) {
 func (q *queue) oldestChunk() (keys int, r entry.Reader) {
 	r.Src, _ = q.chunks.Get(chunkKey(q.firstChunk))
 	if keys = int(r.Uvarint()); keys <= q.skipped {
-		panic("netting: a chunk of the queue is missing")
+		panic("consolidation: a chunk of the queue is missing")
 	}
 	return keys, r
 }

@@ -1,0 +1,22 @@
+package plan
+
+import "leat/operators/consolidation"
+
+// consolidatorNumber is the number of the consolidation operator in the logs of the state. It is above those of all
+// other operators, and does not depend on them, because queries of release 0.3 have been stored without that operator.
+const consolidatorNumber = 253
+
+// buildConsolidator adds the operator that keeps transient rows out of the results, if the query can have any.
+func (o *outputRows) buildConsolidator(b *building) {
+	if !o.Spec.Rows.OverTables() || o.Spec.Rows.Consolidated {
+		return
+	}
+	names := b.stage.Sources[0].pathTexts()
+	if o.join != nil {
+		names = o.join.names()
+	}
+	b.add("net", "one change for each row",
+		consolidation.New(consolidation.Config{Identity: o.identity, Names: names, OnlyAdds: b.Graph.OnlyAdds}))
+	b.Graph.FixNumber(b.last, consolidatorNumber)
+	b.Endless = append(b.Endless, b.last)
+}
