@@ -27,6 +27,8 @@ type bound struct {
 	join       *join            // nil = there is one source
 	steps      []step           // in the order in which rows pass them
 	storesRows bool             // a step keeps rows with all of their columns until the watermark has passed them
+	unnests    bool             // a source may return several rows for one record
+	lookups    []*Lookup        // those of steps
 	keys       []Key
 	computed   []computed // columns for keys
 	aggregates []expr.Aggregate
@@ -45,7 +47,7 @@ type bound struct {
 	row        *codecs.Type       // type of the output rows
 	identity   []int              // columns that tell rows over tables apart, nil with groups; see Query.Identity
 	whole      int                // column of the whole record, -1 if it is not needed
-	order      []string           // see Plan.Order
+	layout     layout             // of the joined rows, or of those of the only source
 	ambiguous  [][]expr.Ambiguity // by source
 	arrayCalls []sample.ArrayCall
 	equalities []sample.Comparison // in the conditions of a join
@@ -84,10 +86,11 @@ func bind(ctx context.Context, q *Query, names Names) (all []*bound, _ spec.Prob
 		if !names.KeepsFilters && q.Reads == nil {
 			b.bound.pushFilter()
 		}
-		b.bound.settle()
+		var order []string // only a query without stages is stored with one
 		if len(all) == 1 {
-			b.bound.arrange(names.Columns)
+			order = names.Columns
 		}
+		b.bound.layOut(order)
 		b.warn(ctx, names)
 	}
 	return all, nil

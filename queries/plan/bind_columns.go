@@ -4,23 +4,21 @@ import (
 	"slices"
 
 	"leat/codecs"
-	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
-// addedColumns assigns indexes to the columns that operators add to the rows of a source or to joined rows.
+// addedColumns assigns IDs to the columns that operators add to the rows of a source or to joined rows.
 type addedColumns struct {
 	joins *join    // set for joined rows; nil for the rows of a source
 	names []string // of the columns added to the rows of a source, see bound.stored
 }
 
-// addedBase is larger than the column of any field. While the number of fields is not final, the columns added to the
-// rows of a source are numbered from here. bound.settle assigns their final indexes.
+// addedBase is the first ID of the columns that are added to the rows of a source. It is above the ID of any field.
 const addedBase = expr.MaxFields
 
-// next returns the index of a new column. path is its name in joined rows, and name that in the rows of a source.
+// next returns the ID of a new column. path is its name in joined rows, and name that in the rows of a source.
 func (a *addedColumns) next(path codecs.Path, name string) int {
 	if a.joins != nil {
 		a.joins.columns = append(a.joins.columns, joinColumn{path: path, side: added})
@@ -62,29 +60,6 @@ func (b *binder) field(f *spec.Field, rows expr.Scope, to *addedColumns, list *[
 	return col, e
 }
 
-// settle assigns the final indexes of the added columns, after those of the records' fields.
-func (b *bound) settle() {
-	for i := range b.sources {
-		s := &b.sources[i]
-		if s.added.names == nil && s.meta == nil {
-			continue
-		}
-		if b.join == nil {
-			b.settleRows(s.place)
-			continue
-		}
-		s.settle(s.place)
-		for k, col := range b.join.keysOf(i) {
-			b.join.keysOf(i)[k] = s.place(col)
-		}
-		for k := range b.join.columns {
-			if c := &b.join.columns[k]; c.side == i {
-				c.column = s.place(c.column)
-			}
-		}
-	}
-}
-
 // stored returns the names of the columns that a join stores, or of those of the rows that other steps store.
 func (b *bound) stored() (names []string) {
 	if b.join != nil || b.storesRows {
@@ -102,7 +77,7 @@ func (q *Query) groupedNames() (names []string) {
 	return names
 }
 
-// keyColumns returns the positions of the key in the rows that "select" reads.
+// keyColumns returns the columns of the key in the rows that "select" reads.
 func (b *bound) keyColumns() (columns []int) {
 	groups := b.Spec.groups
 	if groups == nil {
@@ -114,7 +89,7 @@ func (b *bound) keyColumns() (columns []int) {
 	return columns
 }
 
-// windowEnd returns the position of the end of the window in the same rows, -1 if they have no windows.
+// windowEnd returns the column with the end of the window in the same rows, -1 if they have no windows.
 func (b *bound) windowEnd() int {
 	switch q := b.Spec; {
 	case q.Rows.Windowed:
@@ -125,21 +100,16 @@ func (b *bound) windowEnd() int {
 	return -1
 }
 
-// ungroupedColumns returns the names of the columns of the rows before they are grouped.
+// ungroupedColumns returns the names of the columns of the rows before they are grouped, by position. With a single
+// source, each name includes the part of the row that the column belongs to, see layout.
 func (b *bound) ungroupedColumns() []string {
 	if b.join != nil {
-		return b.join.names()
+		return arranged(b.layout, 0, b.join.names())
 	}
-	return b.rowColumns()
+	return arranged(b.layout, 0, append(b.sources[0].decodedColumns(), b.sources[0].added.names...))
 }
 
-// rowColumns returns names for all columns of the rows of a query with a single source. Each name includes the kind of
-// the column, because the kinds have fixed places: the decoder fills the first columns, and operators the last.
-func (b *bound) rowColumns() []string {
-	return append(b.sources[0].decodedColumns(), b.sources[0].added.names...)
-}
-
-// decodedColumns returns the first of the names in rowColumns: those of the columns that the decoder fills.
+// decodedColumns returns the names of the columns that the decoder fills, in the order of their IDs.
 func (s *source) decodedColumns() (names []string) {
 	for _, path := range s.paths {
 		names = append(names, path.String())
@@ -148,95 +118,4 @@ func (s *source) decodedColumns() (names []string) {
 		names = append(names, "meta "+expr.MetaText(m))
 	}
 	return names
-}
-
-// arrange puts the stored columns in the given order, so that the query can use rows that it has stored with another
-// spec. It does nothing if the other spec used other fields.
-func (b *bound) arrange(order []string) {
-	names := b.stored()
-	place := permutation(names, order)
-	if place == nil || slices.Equal(names, order) {
-		return
-	}
-	b.order = order
-	b.settleRows(place)
-	if b.join == nil {
-		s := &b.sources[0]
-		s.paths = permuted(s.paths, place)
-		s.meta = permuted(s.meta, func(i int) int { return place(len(s.paths)+i) - len(s.paths) })
-		for i := range s.meta {
-			if s.meta[i].Field >= 0 {
-				s.meta[i].Field = place(s.meta[i].Field)
-			}
-		}
-		first := len(s.paths) + len(s.meta)
-		s.added.names = permuted(s.added.names, func(i int) int { return place(first+i) - first })
-		return
-	}
-	b.join.columns = permuted(b.join.columns, place)
-}
-
-// permutation returns the function that maps the index of each name to its index in order, and other numbers to
-// themselves. It returns nil if order does not have the same names.
-func permutation(names, order []string) func(int) int {
-	if len(names) != len(order) {
-		return nil
-	}
-	indexes := make(map[string][]int, len(order))
-	for i, name := range order {
-		indexes[name] = append(indexes[name], i)
-	}
-	places := make([]int, len(names))
-	for i, name := range names {
-		free := indexes[name]
-		if len(free) == 0 {
-			return nil
-		}
-		places[i], indexes[name] = free[0], free[1:]
-	}
-	return func(i int) int {
-		if i < len(places) {
-			return places[i]
-		}
-		return i
-	}
-}
-
-func permuted[T any](list []T, place func(int) int) []T {
-	moved := make([]T, len(list))
-	for i, v := range list {
-		moved[place(i)] = v
-	}
-	return moved
-}
-
-// keysOf returns the columns of a source that are compared with those of others.
-func (j *join) keysOf(source int) []int { return j.steps[max(0, source-1)].keys[min(1, source)] }
-
-func placeAll(list []computed, place func(int) int) {
-	for i := range list {
-		list[i] = computed{place(list[i].column), list[i].expr.WithColumns(place)}
-	}
-}
-
-// settleRows updates the columns of the joined rows, or of the rows of a single source, in all steps.
-func (b *bound) settleRows(place func(int) int) {
-	steps := b.steps
-	if b.join != nil {
-		steps = steps[len(b.sources):] // the columns of each source have places of their own
-	}
-	for _, s := range steps {
-		s.settle(place)
-	}
-}
-
-func compiled(list []computed) (all []operators.Computed) {
-	for _, c := range list {
-		all = append(all, c.operator())
-	}
-	return all
-}
-
-func (c computed) operator() operators.Computed {
-	return operators.Computed{Column: c.column, Expr: c.expr.Value()}
 }

@@ -26,6 +26,7 @@ type building struct {
 	lanes  []lanes // by source
 	ends   []int   // by source: its last node
 	last   int     // node whose output the next step reads
+	layout layout  // of these rows
 	behind int     // number of lanes that these rows belong to; 0 after a join, which mixes them
 
 	tables map[int]*tables.Table // by source that is a table of a topic

@@ -13,10 +13,10 @@ func (o *outputRows) buildConsolidator(b *building) {
 	}
 	names := b.stage.Sources[0].pathTexts()
 	if o.join != nil {
-		names = o.join.names()
+		names = o.ungroupedColumns()
 	}
-	b.add("net", "one change for each row",
-		consolidation.New(consolidation.Config{Identity: o.identity, Names: names, OnlyAdds: b.Graph.OnlyAdds}))
+	c := consolidation.Config{Identity: b.layout.all(o.identity), Names: names, OnlyAdds: b.Graph.OnlyAdds}
+	b.add("net", "one change for each row", consolidation.New(c))
 	b.Graph.FixNumber(b.last, consolidatorNumber)
 	b.Endless = append(b.Endless, b.last)
 }

@@ -37,7 +37,7 @@ type distinctRows struct{ heldRows }
 func (d *distinctRows) build(b *building) error {
 	d.prepare(b, "distinct", "key")
 	b.add("distinct", d.title, distinct.New(distinct.Config{
-		By: d.by, WithinMs: d.withinMs, Partitions: b.behind, Sources: b.lanes[0].sources,
+		By: b.layout.all(d.by), WithinMs: d.withinMs, Partitions: b.behind, Sources: b.lanes[0].sources,
 	}))
 	return nil
 }

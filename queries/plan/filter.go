@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"leat/dataflow"
 	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/spec"
@@ -30,17 +29,10 @@ var filterKind = kind{
 	keeps: sameColumns,
 }
 
-type filter struct {
-	condition *expr.Expr
-	compiled  dataflow.Expr // always a Bool
-}
-
-func (f *filter) settle(place func(int) int) { f.condition = f.condition.WithColumns(place) }
-
-func (f *filter) compile(*stage) { f.compiled = f.condition.Filter() }
+type filter struct{ condition *expr.Expr }
 
 func (f *filter) build(b *building) error {
-	b.add("filter", f.condition.String(), operators.NewFilter(f.compiled))
+	b.add("filter", f.condition.String(), operators.NewFilter(b.layout.expr(f.condition).Filter()))
 	return nil
 }
 

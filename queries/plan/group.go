@@ -23,7 +23,7 @@ type Key struct {
 	Text   string // text of an expression; "" for a path
 	Column int    // of the batches that are grouped
 
-	value *expr.Expr // for its type and its origin; the columns that it reads are not settled
+	value *expr.Expr // for its type and its origin
 }
 
 // groupKind aggregates the rows of groups and windows.
@@ -42,19 +42,6 @@ var groupKind = kind{bind: func(b *binder, _ any) {
 // groupedRows is the step of the groups with the condition in "having". The grouped row has the columns: one per key,
 // one per aggregate and, unless the groups are running ones, window_start and window_end, in this order.
 type groupedRows struct{ *bound }
-
-func (g *groupedRows) settle(place func(int) int) {
-	placeAll(g.computed, place)
-	for i := range g.keys {
-		g.keys[i].Column = place(g.keys[i].Column)
-	}
-	for i := range g.aggregates {
-		a := &g.aggregates[i]
-		a.Arg, a.By, a.Filter = a.Arg.WithColumns(place), a.By.WithColumns(place), a.Filter.WithColumns(place)
-	}
-}
-
-func (g *groupedRows) compile(*stage) {}
 
 // lengths returns the size of tumbling and hopping windows, and the time between their starts.
 func lengths(w *spec.Window) (size, every int64) {
@@ -187,17 +174,18 @@ func (g *groupedRows) build(b *building) error {
 	default:
 		calendar = b.assignWindows(w)
 	}
-	switch {
-	case g.computed == nil:
+	switch computed := b.layout.computed(g.computed); {
+	case computed == nil:
 	case isSession(w):
 		b.Graph.SkipNumbers(1)
 	default:
-		b.add("aggregate", "keys: "+strings.Join(g.keyTexts(), ", "), operators.NewCompute(compiled(g.computed)))
+		b.add("aggregate", "keys: "+strings.Join(g.keyTexts(), ", "), operators.NewCompute(computed))
 	}
 	op, err := g.operator(calendar, b)
 	if err != nil {
 		return err
 	}
+	b.layout = layout{} // that of grouped rows
 	var texts []string
 	for i := range g.aggregates {
 		texts = append(texts, g.aggregates[i].Name+"="+aggregateText(&g.aggregates[i]))
@@ -239,31 +227,32 @@ func isSession(w *spec.Window) bool { return w.SessionMs > 0 || w.Running }
 func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (dataflow.Operator, error) {
 	keys, types := make([]int, len(g.keys)), make([]*codecs.Type, len(g.keys))
 	for i, k := range g.keys {
-		keys[i] = k.Column
+		keys[i] = b.layout.at(k.Column)
 		if t := k.value.Type(); t.HasDecimals() {
 			types[i] = t
 		}
 	}
 	specs := make([]aggregates.Spec, len(g.aggregates))
-	for i := range g.aggregates {
-		specs[i] = g.aggregates[i].Spec()
+	for i, a := range g.aggregates {
+		a.Arg, a.By, a.Filter = b.layout.expr(a.Arg), b.layout.expr(a.By), b.layout.expr(a.Filter)
+		specs[i] = a.Spec()
 		specs[i].Quotient04 = g.groups.As04()
 	}
 	var having dataflow.Expr
-	if g.having != nil {
+	if g.having != nil { // it reads grouped rows
 		having = g.having.Filter()
 	}
-	w := g.Spec.Window
+	w, computed := g.Spec.Window, b.layout.computed(g.computed)
 	switch {
 	case w.Running:
 		return running.New(running.Config{
-			TTLMs: w.TTLMs, Keys: keys, Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having,
+			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
 			Partitions: b.behind, Changes: b.stage.Changes, Strict: g.strict, Table: b.stage.Tables,
 			Output: b.stage.outputHash(), Starts: b.writesTopic(),
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
-			GapMs: w.SessionMs, Keys: keys, Computed: compiled(g.computed), Types: types, Aggregates: specs, Having: having,
+			GapMs: w.SessionMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
 			Partitions: b.behind, Changes: b.stage.Changes, Strict: g.strict,
 		})
 	}
@@ -277,11 +266,11 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 // outputHash identifies what the query makes of a grouped row, as far as an edit can change that.
 func (p *stage) outputHash() uint64 {
 	var text []byte
-	for _, s := range p.Select {
+	for _, s := range p.bound.selects {
 		text = fmt.Appendf(text, "%q = %s\n", s.Name, s.Expr)
 	}
-	if p.Top != nil {
-		text = append(text, p.Top.Text...)
+	if top := p.bound.ranked; top != nil {
+		text = append(text, top.title()...)
 	}
 	return codecs.KeyHash(text)
 }

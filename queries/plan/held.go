@@ -30,21 +30,12 @@ func (b *binder) held(by []spec.Field, withinMs int64) heldRows {
 	return h
 }
 
-func (h *heldRows) settle(place func(int) int) {
-	placeAll(h.computed, place)
-	for i := range h.by {
-		h.by[i] = place(h.by[i])
-	}
-}
-
-func (h *heldRows) compile(*stage) {}
-
 // prepare adds the operators that remove late rows and compute columns. computes names these columns.
 func (h *heldRows) prepare(b *building, step, computes string) {
 	if b.behind > 0 {
 		b.add(step, "late rows", held.NewLateFilter(h.withinMs))
 	}
 	if h.computed != nil {
-		b.add(step, computes, operators.NewCompute(compiled(h.computed)))
+		b.add(step, computes, operators.NewCompute(b.layout.computed(h.computed)))
 	}
 }

@@ -99,18 +99,6 @@ func sideText(side, text string, isExpr bool) string {
 	return side + "." + text
 }
 
-func (j *joinStep) settle(place func(int) int) {
-	j.filter = j.filter.WithColumns(place)
-	placeAll(j.computed, place)
-	if j.number > 0 { // the keys of the first join are columns of its sources
-		for k, col := range j.keys[0] {
-			j.keys[0][k] = place(col)
-		}
-	}
-}
-
-func (j *joinStep) compile(*stage) {}
-
 func (j *joinStep) build(b *building) error {
 	b.last = b.Graph.Add("join", j.title(b.stage), j.operator(b), b.last, b.ends[j.number+1])
 	if b.stage.Tables {
@@ -175,21 +163,24 @@ func (j *joinStep) outer() [2]bool {
 // operator returns the operator of the join.
 func (j *joinStep) operator(b *building) dataflow.Operator {
 	p, partitions, q, i := b.stage, b.lanes, j.spec, j.number
-	c := joins.Config{Keys: j.keys, Names: j.all.names(), Outer: j.outer()}
+	c := joins.Config{Names: p.bound.ungroupedColumns(), Outer: j.outer()}
 	c.Existence = map[string]joins.Existence{"semi": joins.Semi, "anti": joins.Anti}[q.Type]
 	setsBounds := q.TumblingMs > 0 && (!q.Filters() || p.bound.Spec.FiltersLeft())
-	for k := range j.all.columns {
-		c.Columns = append(c.Columns, j.all.columns[k].behind(i, k, setsBounds))
+	for k, column := range arranged(b.layout, 0, j.all.columns) {
+		if column.side >= 0 {
+			column.column = p.bound.sources[column.side].layout.at(column.column)
+		}
+		c.Columns = append(c.Columns, column.behind(i, k, setsBounds))
 	}
 	if j.filter != nil {
-		c.Condition = j.filter.Filter()
+		c.Condition = b.layout.expr(j.filter).Filter()
 	}
 	for side := range c.Computed {
-		list := compiled(j.computed)
+		rows, list := b.layout, b.layout.computed(j.computed)
 		if i == 0 || side == joins.Right {
-			list = p.Sources[i+side].computed(false)
+			rows, list = p.bound.sources[i+side].layout, p.Sources[i+side].computed(false)
 		}
-		if list != nil {
+		if c.Keys[side] = rows.all(j.keys[side]); list != nil {
 			c.Computed[side] = operators.NewCompute(list)
 		}
 	}
@@ -236,7 +227,10 @@ func (b *building) tableOf(source int) tablejoin.Table {
 	return nil
 }
 
-// names returns the names of the columns of the joined rows.
+// keysOf returns the columns of a source that are compared with those of others.
+func (j *join) keysOf(source int) []int { return j.steps[max(0, source-1)].keys[min(1, source)] }
+
+// names returns the names of the columns of the joined rows, by ID.
 func (j *join) names() (names []string) {
 	for k := range j.columns {
 		names = append(names, pathText(j.columns[k].path))
@@ -248,7 +242,7 @@ func (j *join) names() (names []string) {
 func (j *joinStep) keyText(p *stage, side, key int) (text string, isExpr bool) {
 	column := j.keys[side][key]
 	if j.number == 0 || side == joins.Right {
-		return p.Sources[j.number+side].columnText(column)
+		return p.Sources[j.number+side].columnText(p.bound.sources[j.number+side].layout.at(column))
 	}
 	for _, c := range j.computed {
 		if c.column == column {
@@ -269,7 +263,7 @@ func (j *joinStep) nodes(p *stage) []planNode {
 			on[k][side], _ = j.keyText(p, side, k)
 		}
 	}
-	detail := map[string]any{"type": q.Type, "on": on, "fields": j.all.names()}
+	detail := map[string]any{"type": q.Type, "on": on, "fields": p.bound.ungroupedColumns()}
 	if !p.Tables {
 		detail["dedupe_once"], detail["allowed_lateness_ms"] = q.Once, p.Sources[0].AllowedLateness
 	}

@@ -183,18 +183,11 @@ type laggedRows struct {
 	members         []string // that rows gain, with their expressions
 }
 
-func (l *laggedRows) settle(place func(int) int) {
-	l.heldRows.settle(place)
-	for i := range l.values {
-		l.values[i], l.columns[i] = place(l.values[i]), place(l.columns[i])
-	}
-}
-
 func (l *laggedRows) build(b *building) error {
 	l.prepare(b, "lag", "keys and values")
 	b.add("lag", l.title, lag.New(lag.Config{
-		By: l.by, Values: l.values, Columns: l.columns, WithinMs: l.withinMs, Partitions: b.behind,
-		Sources: b.lanes[0].sources,
+		By: b.layout.all(l.by), Values: b.layout.all(l.values), Columns: b.layout.all(l.columns), WithinMs: l.withinMs,
+		Partitions: b.behind, Sources: b.lanes[0].sources,
 	}))
 	return nil
 }

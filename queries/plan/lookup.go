@@ -171,7 +171,7 @@ func readLookup(r *spec.Reader, n *spec.Node) (l lookup, ok bool) {
 
 func (b *binder) lookup(l *lookup, number int) {
 	bound := &Lookup{KV: l.kv, As: l.as, Left: l.left, number: number}
-	b.bound.steps = append(b.bound.steps, bound)
+	b.bound.steps, b.bound.lookups = append(b.bound.steps, bound), append(b.bound.lookups, bound)
 	if b.spec.Rows.OverTables() {
 		bound.identity = b.identity()
 	}
@@ -233,19 +233,8 @@ type Lookup struct {
 	identity []int      // columns that tell rows of tables apart; nil for streams
 }
 
-func (p *Lookup) settle(place func(int) int) {
-	p.key = p.key.WithColumns(place)
-	for _, columns := range [][]int{p.Columns, p.identity} {
-		for i := range columns {
-			columns[i] = place(columns[i])
-		}
-	}
-}
-
-func (p *Lookup) compile(all *stage) { all.Lookups = append(all.Lookups, p) }
-
 func (p *Lookup) build(b *building) error {
-	c := operators.LookupConfig{Key: p.key.Value(), Inner: !p.Left, Columns: p.Columns}
+	c := operators.LookupConfig{Key: b.layout.value(p.key), Inner: !p.Left, Columns: b.layout.all(p.Columns)}
 	cached := lookupBytes / len(b.plan.Lookups) / (b.total + 1)
 	for range b.total + 1 {
 		c.Tables = append(c.Tables, newLookupTable(p, b.values, cached))
@@ -254,7 +243,7 @@ func (p *Lookup) build(b *building) error {
 		b.add("lookup", p.title(), operators.NewLookup(c))
 		return nil
 	}
-	b.add("lookup", p.title(), tables.NewLookup(c, p.identity, b.stage.Unnests))
+	b.add("lookup", p.title(), tables.NewLookup(c, b.layout.all(p.identity), b.stage.bound.unnests))
 	b.Endless = append(b.Endless, b.last)
 	return nil
 }

@@ -67,20 +67,17 @@ type timedFilter struct {
 	source    int // whose filter it is, or ofStage
 }
 
-func (f *timedFilter) settle(place func(int) int) { f.condition = f.condition.WithColumns(place) }
-
-func (f *timedFilter) compile(*stage) {}
-
 func (f *timedFilter) build(b *building) error {
-	c, p := timed.Config{Period: f.condition.Period()}, b.stage
+	c, p := timed.Config{Period: b.layout.expr(f.condition).Period()}, b.stage
 	if f.source == ofStage && p.bound.join != nil {
-		c.Names = p.bound.join.names()
+		c.Names = p.bound.ungroupedColumns()
 		for column, of := range p.bound.join.columns {
 			sets := func(l *Lookup) bool { return slices.Contains(l.Columns, column) }
-			if of.side != added || slices.ContainsFunc(p.Lookups, sets) {
-				c.Kept = append(c.Kept, column) // later steps fill the others
+			if of.side != added || slices.ContainsFunc(p.bound.lookups, sets) {
+				c.Kept = append(c.Kept, b.layout.at(column)) // later steps fill the others
 			}
 		}
+		slices.Sort(c.Kept)
 	} else {
 		f.keepSource(p, &c)
 	}
@@ -93,12 +90,12 @@ func (f *timedFilter) build(b *building) error {
 func (f *timedFilter) keepSource(p *stage, c *timed.Config) {
 	source := max(0, f.source)
 	from := &p.bound.sources[source]
-	for column := range len(from.paths) + len(from.meta) + len(from.added.names) {
-		name, _ := p.Sources[source].columnText(column)
-		c.Names, c.Kept = append(c.Names, name), append(c.Kept, column)
+	c.Names = p.Sources[source].columnTexts(len(from.paths) + len(from.meta) + len(from.added.names))
+	for column := range c.Names {
+		c.Kept = append(c.Kept, column)
 	}
 	if c.Stream = f.source != ofStage && p.bound.Spec.Sources[source].Rolling; c.Stream {
-		c.Number = from.key[0]
+		c.Number = from.layout.at(from.key[0])
 	}
 }
 

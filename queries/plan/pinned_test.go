@@ -100,7 +100,7 @@ func (q *pinnedQuery) describe(ctx context.Context) string {
 	fmt.Fprintf(&b, "%s\n%s\nstate numbers %v\nwarnings %q\n", p, built.Graph, built.Graph.StateNumbers(), warnings)
 	for _, s := range p.stages {
 		fmt.Fprintf(&b, "stage %s: stores %q, identity %v, retractions have %v\n", s.bound.Spec.Name, s.bound.stored(),
-			s.bound.identity, s.Fixed)
+			s.bound.layout.all(s.bound.identity), s.Fixed)
 	}
 	last, w := p.last().bound.Spec, p.AsWriter()
 	fmt.Fprintf(&b, "results: key %v, members %q, table %t, partitioned %t, one row %t\nview %t", w.Key, w.Members, w.Table,

@@ -65,7 +65,12 @@ func (p *Plan) Zones() codecs.ZoneRules { return p.last().bound.zones }
 func (p *Plan) Columns() []string { return p.last().bound.stored() }
 
 // Order returns Names.Columns if the columns are in another order without it, otherwise nil.
-func (p *Plan) Order() []string { return p.last().bound.order }
+func (p *Plan) Order() []string {
+	if p.last().bound.layout.moved == nil {
+		return nil
+	}
+	return p.Columns()
+}
 
 // Computed is a column with the values of an expression.
 type Computed struct {
@@ -89,7 +94,7 @@ func newPlan(all []*bound) *Plan {
 	waits, _ := p.Waits()
 	sinkDigits := p.SinkDigits()
 	for _, s := range p.stages {
-		p.Lookups, p.Unnests = append(p.Lookups, s.Lookups...), p.Unnests || s.Unnests
+		p.Lookups, p.Unnests = append(p.Lookups, s.bound.lookups...), p.Unnests || s.bound.unnests
 		p.Notices = append(p.Notices, s.bound.notices...)
 		for i, from := range s.bound.sources {
 			s.Sources[i].sinkDigits = sinkDigits

@@ -40,8 +40,8 @@ func TestPlanColumns(t *testing.T) {
 		batch.Columns.Cols[c].Set(0, codecs.IntValue(int64(c)))
 	}
 	for i, want := range []int64{0, 2, 6, 5, 4} {
-		if v, err := plan.last().Select[i].Expr.Value().Eval(batch, 0); err != nil || v.Int() != want {
-			t.Errorf("%s is column %v (%v), want %d", plan.last().Select[i].Name, v.Int(), err, want)
+		if v, err := w.selects[i].Expr.Value().Eval(batch, 0); err != nil || v.Int() != want {
+			t.Errorf("%s is column %v (%v), want %d", w.selects[i].Name, v.Int(), err, want)
 		}
 	}
 }
@@ -74,8 +74,8 @@ func FuzzParse(f *testing.F) {
 			last = p
 		}
 		if plan != nil {
-			for _, o := range plan.last().Select {
-				_, _ = o.Expr.Value().Eval(rowOf(make([]codecs.Path, len(plan.Sources[0].Paths)+300), nil), 0)
+			for _, o := range plan.last().bound.selects {
+				_, _ = plan.last().bound.layout.value(o.Expr).Eval(rowOf(make([]codecs.Path, len(plan.Sources[0].Paths)+300), nil), 0)
 			}
 			if where := conditionOf(plan); where != nil {
 				_, _ = where.Eval(rowOf(make([]codecs.Path, len(plan.Sources[0].Paths)+300), nil), 0)

@@ -44,7 +44,7 @@ func (b *bound) pushedBelow(j *joinStep) (texts []string) {
 	return texts
 }
 
-// pushFilter adds a pushedFilter to each source that can have one. It is called before the columns are settled.
+// pushFilter adds a pushedFilter to each source that can have one.
 func (b *bound) pushFilter() {
 	if b.join == nil || !b.Spec.Rows.OverTables() || b.dialect != CurrentDialect {
 		return
@@ -103,17 +103,13 @@ func (j *join) mayDropRowsOf(source int) bool {
 	return true
 }
 
-func (f *pushedFilter) settle(place func(int) int) { f.condition = f.condition.WithColumns(place) }
-
-func (f *pushedFilter) compile(*stage) {}
-
 func (f *pushedFilter) build(b *building) error {
-	keeps, of := earlyTest{condition: f.condition.NotFalse()}, b.stage.bound
-	computed := compiled(of.sources[f.source].computed)
+	keeps, of := earlyTest{condition: b.layout.expr(f.condition).NotFalse()}, b.stage.bound
+	list := of.sources[f.source].computed
 	for _, column := range of.join.keysOf(f.source) {
-		var key dataflow.Expr = dataflow.Column(column)
-		if i := slices.IndexFunc(computed, func(c operators.Computed) bool { return c.Column == column }); i >= 0 {
-			key = computed[i].Expr
+		var key dataflow.Expr = dataflow.Column(b.layout.at(column))
+		if i := slices.IndexFunc(list, func(c computed) bool { return c.column == column }); i >= 0 {
+			key = b.layout.value(list[i].expr)
 		}
 		keeps.keys = append(keeps.keys, key)
 	}

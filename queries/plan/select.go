@@ -15,7 +15,7 @@ import (
 // Output is one member of an output row.
 type Output struct {
 	Name string
-	Expr *expr.Expr // over a source batch, or over a batch of grouped rows
+	Expr *expr.Expr // over the rows of the source, the joined rows or the grouped ones
 }
 
 // selectKind makes the output rows.
@@ -101,44 +101,18 @@ func (b *binder) selected(s *spec.Select, names expr.Scope) *expr.Expr {
 // outputRows is the step that makes the output rows.
 type outputRows struct{ *bound }
 
-func (o *outputRows) settle(place func(int) int) {
-	if o.whole >= 0 {
-		o.whole = place(o.whole)
-	}
-	for i := range o.identity {
-		o.identity[i] = place(o.identity[i])
-	}
-	lists := [][]Output{o.with, o.selects}
-	if o.Spec.Window != nil { // the expressions read grouped rows
-		lists = nil
-	}
-	for _, list := range lists {
-		for i := range list {
-			list[i].Expr = list[i].Expr.WithColumns(place)
-		}
-	}
-}
-
-func (o *outputRows) compile(p *stage) {
-	p.Whole = o.whole
-	p.Select = o.selects
-	if p.Withdraws {
-		p.Fixed = o.fixedMembers()
-	}
-}
-
 func (o *outputRows) build(b *building) error {
 	p := b.stage
 	o.buildConsolidator(b)
-	project := operators.NewProject(p.members(), b.total)
+	project := operators.NewProject(o.members(b.layout), b.total)
 	// The key of a record begins with the start of the window or with null, see output.GroupOf.
-	switch rows, key := o.Spec.Rows, o.keyColumns(); {
+	switch rows, key := o.Spec.Rows, b.layout.all(o.keyColumns()); {
 	case rows.Windowed:
 		project.KeyBy(slices.Concat(key[len(key)-1:], key[:len(key)-1])...)
 	case rows.Grouped || rows.OverTables():
 		project.KeyBy(append([]int{-1}, key...)...)
 	}
-	o.stampResults(project)
+	o.stampResults(project, b.layout)
 	if p.Changes && p.Window != nil {
 		project.OnlyChanged()
 	}
@@ -148,10 +122,10 @@ func (o *outputRows) build(b *building) error {
 	if p.Tables {
 		project.WithdrawFirst()
 	}
-	if p.Whole >= 0 {
-		project.Whole(p.Whole)
-		for _, m := range o.with {
-			project.With(operators.Member{Name: m.Name, Expr: m.Expr.Value()})
+	if o.whole >= 0 {
+		project.Whole(b.layout.at(o.whole))
+		for _, m := range b.layout.members(o.with) {
+			project.With(m)
 		}
 	}
 	b.add("select", p.selectText(), project)
@@ -164,12 +138,12 @@ func (o *outputRows) nodes(p *stage) []planNode {
 
 // selectNodes returns the node of "select", if the stage has one.
 func (p *stage) selectNodes() []planNode {
-	if p.Select == nil {
+	if p.bound.selects == nil {
 		return nil
 	}
-	outputs := make([]map[string]string, len(p.Select))
-	texts := make([]string, len(p.Select))
-	for i, s := range p.Select {
+	outputs := make([]map[string]string, len(p.bound.selects))
+	texts := make([]string, len(p.bound.selects))
+	for i, s := range p.bound.selects {
 		outputs[i] = map[string]string{"as": s.Name, "text": s.Expr.String()}
 		texts[i] = memberText(s.Name) + " = " + s.Expr.String()
 	}
@@ -182,20 +156,17 @@ func (o *outputRows) text(p *stage) []string {
 }
 
 func (p *stage) selectLines() (lines []string) {
-	for _, s := range p.Select {
+	for _, s := range p.bound.selects {
 		lines = append(lines, memberText(s.Name)+" = "+s.Expr.String())
 	}
 	return lines
 }
 
 // members returns the members of the output rows, none for whole records.
-func (p *stage) members() []operators.Member {
-	var list []operators.Member
-	for _, o := range p.Select {
-		list = append(list, operators.Member{Name: o.Name, Expr: o.Expr.Value()})
-	}
-	if p.Select == nil && p.Window != nil {
-		for i, name := range p.bound.Spec.groupedNames() {
+func (o *outputRows) members(l layout) []operators.Member {
+	list := l.members(o.selects)
+	if list == nil {
+		for i, name := range o.Spec.groupedNames() {
 			list = append(list, operators.Member{Name: name, Expr: dataflow.Column(i)})
 		}
 	}
@@ -203,11 +174,11 @@ func (p *stage) members() []operators.Member {
 }
 
 func (p *stage) selectText() string {
-	if p.Select == nil {
+	if p.bound.selects == nil {
 		return "*"
 	}
-	texts := make([]string, len(p.Select))
-	for i, o := range p.Select {
+	texts := make([]string, len(p.bound.selects))
+	for i, o := range p.bound.selects {
 		texts[i] = o.Name + "=" + o.Expr.String()
 	}
 	return strings.Join(texts, ", ")
@@ -226,26 +197,26 @@ func (p *stage) emitText() string {
 	} else if p.Changes {
 		when = "changes and " + when
 	}
-	if p.Top != nil && p.Window != nil {
-		when += ", " + p.Top.Text
+	if top := p.bound.ranked; top != nil && p.Window != nil {
+		when += ", " + top.title()
 	}
 	if p.Withdraws {
 		when += ", and withdraw what no longer holds"
 	}
 	switch {
-	case p.Window != nil && p.Select == nil:
+	case p.Window != nil && p.bound.selects == nil:
 		return when + ": " + strings.Join(p.bound.Spec.groupedNames(), ", ")
 	case p.Window != nil:
 		return when
 	case len(p.Sources) > 1 && !p.bound.Spec.FiltersLeft():
 		return "each joined row"
-	case p.Select == nil && p.bound.with != nil:
+	case p.bound.selects == nil && p.bound.with != nil:
 		var with []string
 		for _, m := range p.bound.with {
 			with = append(with, memberText(m.Name))
 		}
 		return "the record with " + strings.Join(with, ", ")
-	case p.Select == nil:
+	case p.bound.selects == nil:
 		return "the record"
 	}
 	return "each row"

@@ -87,7 +87,12 @@ func sourceOf(s *spec.Source) Source {
 
 // bind sets the fields that are known only after the names have been resolved.
 func (s *Source) bind(from *source) {
-	s.Paths, s.Meta, s.EventTime = from.paths, from.meta, from.eventTime
+	l := from.layout
+	s.Paths, s.Meta = arranged(l, 0, from.paths), arranged(l, len(from.paths), from.meta)
+	s.EventTime = l.at(from.eventTime)
+	for i := range s.Meta {
+		s.Meta[i].Field = l.at(s.Meta[i].Field)
+	}
 	s.Format, s.FormatID, s.Debezium = from.format, from.formatID, from.debezium
 	if s.Debezium {
 		s.FormatID += " in debezium"
@@ -98,8 +103,22 @@ func (s *Source) bind(from *source) {
 			s.Instants = eventTimes(s.Instants)
 		}
 	}
-	for _, c := range from.computed {
-		s.Computed = append(s.Computed, Computed{c.operator(), c.expr.String()})
+	for i, c := range l.computed(from.computed) {
+		s.Computed = append(s.Computed, Computed{c, from.computed[i].expr.String()})
+	}
+	s.gained = map[int]string{}
+	for _, own := range from.ownSteps() {
+		switch own := own.(type) {
+		case *table:
+			for _, c := range own.computed {
+				s.gained[l.at(c.column)] = c.expr.String()
+			}
+		case *unnest:
+			s.gained[l.at(own.whole)] = "the row"
+			for i, column := range own.columns {
+				s.gained[l.at(column)] = inSide(own.as, own.paths[i]).String()
+			}
+		}
 	}
 }
 
@@ -152,6 +171,7 @@ type source struct {
 	eventTime int                   // column of the event time, -1 = append time
 	added     addedColumns          // columns that operators add to the rows
 	computed  []computed            // computed columns for the event time and the join keys
+	layout    layout
 }
 
 func (b *binder) topic(topics Topics, source *spec.Source, bound *source) {
@@ -191,33 +211,12 @@ func (b *binder) eventTime(field *spec.Field, source int) {
 	s.eventTime = col
 }
 
-// settle updates the columns in the expressions of a source.
-func (s *source) settle(place func(int) int) {
-	for _, own := range s.ownSteps() {
-		own.settle(place)
-	}
-	if s.eventTime >= 0 {
-		s.eventTime = place(s.eventTime)
-	}
-	placeAll(s.computed, place)
-}
-
 // ownSteps returns the steps of the source with that of its table.
 func (s *source) ownSteps() []step {
 	if s.table == nil {
 		return s.steps
 	}
 	return append([]step{s.table}, s.steps...)
-}
-
-func (s *source) place(col int) int {
-	switch {
-	case col < addedBase:
-		return col
-	case col >= expr.MetaBase:
-		return len(s.paths) + col - expr.MetaBase
-	}
-	return len(s.paths) + len(s.meta) + col - addedBase
 }
 
 // sourceID returns the ID of the step that reads a source.
@@ -237,23 +236,15 @@ type sourceStep struct {
 	number int // of the source
 }
 
-func (s *sourceStep) compile(p *stage) {
-	p.Sources[s.number].bind(s.source)
-	p.Sources[s.number].isTable = s.table != nil || p.bound.Spec.IsVersioned(s.number)
-	for _, own := range s.ownSteps() {
-		own.compile(p)
-	}
-}
-
 func (s *sourceStep) build(b *building) (err error) {
-	if s.stages == nil {
+	if b.layout = s.layout; s.stages == nil {
 		err = s.buildTopic(b)
 	} else {
 		s.buildInput(b)
 		err = s.buildOwn(b)
 	}
 	b.ends = append(b.ends, b.last)
-	b.last = b.ends[0]
+	b.last, b.layout = b.ends[0], b.stage.bound.layout
 	return err
 }
 
@@ -469,6 +460,15 @@ func (s *Source) columnText(column int) (text string, isExpr bool) {
 		}
 	}
 	return s.gained[column], false
+}
+
+// columnTexts returns the names of the first columns, for dead letters.
+func (s *Source) columnTexts(width int) (names []string) {
+	for column := range width {
+		text, _ := s.columnText(column)
+		names = append(names, text)
+	}
+	return names
 }
 
 // timeField returns the path or the expression of the event time, nil for the append time.

@@ -11,13 +11,7 @@ import (
 // last stage is the query itself, and makes the results.
 type stage struct {
 	Sources []Source     // as in the spec; those that read stages have no Topic
-	Lookups []*Lookup    // one after the other
 	Window  *spec.Window // nil = no groups
-	Top     *Top         // nil = all rows
-	Select  []Output     // nil = the whole record, or the whole grouped row
-	Whole   int          // column of the whole record; -1 = not used, or as stored
-	// Unnests says that a source may return several rows for one record.
-	Unnests bool
 	// Changes also emits the current rows of open windows, with at least ChangesEveryMs in between.
 	Changes        bool
 	ChangesEveryMs int64
@@ -40,9 +34,11 @@ func newStage(b *bound) *stage {
 	}
 	for i := range q.Sources {
 		s.Sources = append(s.Sources, sourceOf(&q.Sources[i]))
+		s.Sources[i].bind(&b.sources[i])
+		s.Sources[i].isTable = b.sources[i].table != nil || q.IsVersioned(i)
 	}
-	for _, step := range s.steps {
-		step.compile(s)
+	if s.Withdraws && s.isLast() {
+		s.Fixed = b.fixedMembers()
 	}
 	return s
 }

@@ -233,7 +233,7 @@ func (s *sourceStep) buildInput(b *building) {
 		b.last = b.Graph.Add("union", "", stages.Union{}, inputs...)
 	}
 	if q.Newest {
-		c := stages.LatestConfig{Keys: s.key, Names: names}
+		c := stages.LatestConfig{Keys: b.layout.all(s.key), Names: names}
 		for column := range names {
 			c.Columns = append(c.Columns, column)
 		}

@@ -24,39 +24,15 @@ type produced struct {
 	lanes   lanes
 }
 
-func (o *stageOutput) settle(place func(int) int) {
-	if o.grouped { // the columns of grouped rows have their places
-		return
-	}
-	for i := range o.columns {
-		o.columns[i] = place(o.columns[i])
-	}
-	for i := range o.stageRows.computed {
-		d := &o.stageRows.computed[i]
-		d.column, d.value = place(d.column), d.value.WithColumns(place)
-		for k := range d.members {
-			d.members[k].Expr = d.members[k].Expr.WithColumns(place)
-		}
-	}
-	for i := range o.identity {
-		o.identity[i] = place(o.identity[i])
-	}
-	for i := range o.selects {
-		o.selects[i].Expr = o.selects[i].Expr.WithColumns(place)
-	}
-}
-
-func (o *stageOutput) compile(s *stage) { s.Select = o.selects }
-
 func (o *stageOutput) build(b *building) error {
 	var computed []operators.Computed
 	for i := range o.stageRows.computed {
-		computed = append(computed, o.stageRows.computed[i].operator())
+		computed = append(computed, o.stageRows.computed[i].operator(b.layout))
 	}
-	q, out := o.Spec, produced{columns: o.columns}
+	q, out := o.Spec, produced{columns: b.layout.all(o.columns)}
 	if q.Rows.IsTable() && (o.grouped || q.Top != nil) { // the rows have upsert operations
-		keys := o.keyColumns()
-		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: o.columns, Computed: computed})
+		keys := b.layout.all(o.keyColumns())
+		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: out.columns, Computed: computed})
 		out.node = b.last
 		b.produced[o.bound] = out
 		return nil
@@ -66,7 +42,7 @@ func (o *stageOutput) build(b *building) error {
 	case q.Rows.Order == relation.Partitioned:
 		out.lanes = b.lanes[0]
 	case o.windowEnd() >= 0:
-		b.add("select", "with the times of their windows", stages.NewOrdered(o.windowEnd()))
+		b.add("select", "with the times of their windows", stages.NewOrdered(b.layout.at(o.windowEnd())))
 	case !q.Rows.IsTable():
 		b.add("select", "in order", stages.NewOrdered(stages.OwnTimes))
 	}

@@ -90,17 +90,17 @@ func (r *stageRows) pass(column int) int {
 // rows of a stream are stored without names, so only the positions of their fields count. After an edit that puts
 // another field there, old rows keep the values that the old spec gave them.
 func (r *stageRows) names() (names []string) {
-	b, before := r.stage.bound, r.stage.spec.groupedNames()
+	b, before, l := r.stage.bound, r.stage.spec.groupedNames(), layout{}
 	if !r.grouped {
-		before = b.ungroupedColumns()
+		before, l = b.ungroupedColumns(), b.layout
 	}
 	for _, column := range r.columns {
 		if i := slices.IndexFunc(r.computed, func(d derived) bool { return d.column == column }); i >= 0 {
 			names = append(names, r.computed[i].name)
 		} else if b.Spec.Rows.RanksStream() {
-			names = append(names, fmt.Sprint("column ", column))
+			names = append(names, fmt.Sprint("column ", l.at(column)))
 		} else {
-			names = append(names, before[column])
+			names = append(names, before[l.at(column)])
 		}
 	}
 	return names
@@ -286,20 +286,17 @@ func (r *stageRows) rowType() *codecs.Type {
 }
 
 // operator returns the column as operators compute it.
-func (d *derived) operator() operators.Computed {
+func (d *derived) operator(l layout) operators.Computed {
 	var value dataflow.Expr = stages.Missing{}
 	if d.value != nil {
-		value = stages.Member{Name: d.name, Expr: d.value.Value()}
+		value = stages.Member{Name: d.name, Expr: l.value(d.value)}
 	}
 	if d.members == nil {
-		return operators.Computed{Column: d.column, Expr: value}
+		return operators.Computed{Column: l.at(d.column), Expr: value}
 	}
-	var whole stages.Object
+	whole := stages.Object{Members: l.members(d.members)}
 	if d.value != nil {
 		whole.Record = value
 	}
-	for _, m := range d.members {
-		whole.Members = append(whole.Members, operators.Member{Name: m.Name, Expr: m.Expr.Value()})
-	}
-	return operators.Computed{Column: d.column, Expr: whole}
+	return operators.Computed{Column: l.at(d.column), Expr: whole}
 }

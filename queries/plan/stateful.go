@@ -36,7 +36,7 @@ func (s *stage) statefulNode(of step) StatefulNode {
 	b, n := s.bound, StatefulNode{ID: s.nodesOf(of)[0].ID}
 	switch of := of.(type) {
 	case *sourceStep:
-		n.Columns = of.decodedColumns()
+		n.Columns = arranged(of.layout, 0, of.decodedColumns())
 	case *joinStep:
 		n.Columns, n.Filters = b.stored(), b.pushedBelow(of)
 	case *groupedRows:

@@ -71,15 +71,9 @@ func readHere() (list []spec.Step) {
 	return list
 }
 
-// step is a step of a query with resolved names. Its methods are called in the order of their declaration, all but
-// settle with a plan without problems.
+// step is a step of a query with resolved names. Its methods are called only if the query has no problems.
 type step interface {
-	// settle moves the columns that the step reads from the rows, and those that it adds to them. place returns the new
-	// index of a column.
-	settle(place func(column int) int)
-	// compile makes what build needs. All columns are final, and the steps before are compiled.
-	compile(s *stage)
-	// build adds the operators of the step to the graph.
+	// build adds the operators of the step to the graph. It gets the positions of its columns from building.layout.
 	build(b *building) error
 	// nodes describes the step in the JSON form of the plan. Without Inputs, a node reads from the one before it.
 	nodes(s *stage) []planNode

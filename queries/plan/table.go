@@ -9,6 +9,7 @@ import (
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/tables"
+	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -21,7 +22,6 @@ type table struct {
 	keys     []int      // columns of key
 	before   []int      // columns of key in the row before the change; nil if there is none, or if the record has the key
 	computed []computed // columns of keys
-	width    int        // columns of the rows that it keeps
 }
 
 // table resolves the key of a source that is a table.
@@ -78,29 +78,15 @@ func (b *binder) identity() (columns []int) {
 	return columns
 }
 
-func (t *table) settle(place func(int) int) {
-	placeAll(t.computed, place)
-	for i := range t.keys {
-		t.keys[i] = place(t.keys[i])
-	}
-}
-
-func (t *table) compile(p *stage) {
-	from := &p.Sources[t.number]
-	t.width = len(from.Paths) + len(from.Meta) + len(t.computed) // other columns are added to the rows that it emits
-	from.gained = map[int]string{}
-	for _, c := range t.computed {
-		from.gained[c.column] = c.expr.String()
-	}
-}
-
 func (t *table) build(b *building) error {
 	from := &b.stage.Sources[t.number]
 	c := tables.Config{
-		Keys: t.keys, Width: t.width, Names: t.columnNames(b.stage), First: len(b.Times) - b.lanes[t.number].Count,
-		Partitions: b.lanes[t.number].Count, Records: b.stage.records(t.number), Before: t.before,
-		KeyPaths: from.pathsAt(t.keys), Computed: compiled(t.computed), FromRecordKey: t.readsOnlyRecordKey(from),
+		Keys: b.layout.all(t.keys), Before: b.layout.all(t.before), Computed: b.layout.computed(t.computed),
+		First: len(b.Times) - b.lanes[t.number].Count, Partitions: b.lanes[t.number].Count,
+		Records: b.stage.records(t.number), FromRecordKey: t.readsOnlyRecordKey(&b.stage.bound.sources[t.number]),
+		Width: len(from.Paths) + len(from.Meta) + len(t.computed), // other columns are added to the rows that it emits
 	}
+	c.KeyPaths, c.Names = from.pathsAt(c.Keys), from.columnTexts(c.Width)
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.NewPath(codecs.Step{Member: operators.WithdrawnMember}).Equal)
 	if c.OfSource {
@@ -127,24 +113,14 @@ func (t *table) build(b *building) error {
 }
 
 // readsOnlyRecordKey reports whether the key of a row depends on nothing but key().
-func (t *table) readsOnlyRecordKey(from *Source) bool {
+func (t *table) readsOnlyRecordKey(from *source) bool {
 	read := slices.Clone(t.keys)
 	for _, c := range t.computed {
 		read = append(slices.DeleteFunc(read, func(column int) bool { return column == c.column }), c.expr.Columns()...)
 	}
 	return !slices.ContainsFunc(read, func(column int) bool {
-		meta := column - len(from.Paths)
-		return meta < 0 || !from.Meta[meta].ReadsKeys()
+		return column < expr.MetaBase || !from.meta[column-expr.MetaBase].ReadsKeys()
 	})
-}
-
-// columnNames returns the names of the columns, for dead letters.
-func (t *table) columnNames(p *stage) (names []string) {
-	for column := range t.width {
-		text, _ := p.Sources[t.number].columnText(column)
-		names = append(names, text)
-	}
-	return names
 }
 
 func (t *table) nodes(*stage) []planNode {
@@ -171,8 +147,8 @@ func (b *binder) followsTables(at *spec.Node, fn string) {
 // changesText describes what a query over tables emits.
 func (p *stage) changesText() string {
 	text := "the rows that are new, and withdraw those that are gone"
-	if p.Top != nil {
-		text += ", of " + p.Top.Text
+	if top := p.bound.ranked; top != nil {
+		text += ", of " + top.title()
 	}
 	if p.ChangesEveryMs > 0 {
 		text += ", every " + spec.FormatDuration(p.ChangesEveryMs)

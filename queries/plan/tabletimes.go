@@ -97,8 +97,9 @@ func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Rec
 		return b.Times
 	}
 	value, reads := dataflow.Expr(dataflow.Column(s.EventTime)), []int{s.EventTime}
-	if at := slices.IndexFunc(from.computed, func(c computed) bool { return c.column == s.EventTime }); at >= 0 {
-		value, reads = from.computed[at].expr.Value(), from.computed[at].expr.Columns()
+	if at := slices.IndexFunc(from.computed, func(c computed) bool { return c.column == from.eventTime }); at >= 0 {
+		e := from.layout.expr(from.computed[at].expr)
+		value, reads = e.Value(), e.Columns()
 	}
 	columns := s.decode(ctx, s.Paths, b.Values)
 	if columns == nil || slices.ContainsFunc(reads, func(c int) bool { return c >= len(s.Paths)+len(s.Meta) }) {

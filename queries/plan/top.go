@@ -15,12 +15,6 @@ import (
 	"leat/queries/spec"
 )
 
-// Top keeps the first rows.
-type Top struct {
-	top.Config
-	Text string
-}
-
 // topKind keeps the first rows. They are ranked by members of the output row, so its names are resolved after those in
 // "select". Its operator comes before that of "select", which then makes output rows only of these rows.
 var topKind = kind{
@@ -51,11 +45,12 @@ var topKind = kind{
 		b.bound.steps = slices.Insert(b.bound.steps, len(b.bound.steps)-1, step(r))
 	},
 	keeps: func(old, next *stage) bool {
-		if old.Top == nil || next.Top == nil || old.dropsRows() {
+		before, after := old.bound.Spec.Top, next.bound.Spec.Top
+		if before == nil || after == nil || old.dropsRows() {
 			return false
 		}
 		// The first rows of a stream are stored with their ranks, and are never ranked again.
-		return !old.bound.Spec.Rows.RanksStream() || ranksAlike(old.bound.Spec.Top, next.bound.Spec.Top)
+		return !old.bound.Spec.Rows.RanksStream() || ranksAlike(before, after)
 	},
 }
 
@@ -117,82 +112,72 @@ type rankedRows struct {
 	added   []int // columns that the operator sets: the bounds of the window, or bound.identity of the rows of a stream
 }
 
-func (r *rankedRows) settle(place func(int) int) {
-	if r.Spec.Window != nil { // it reads grouped rows
-		return
-	}
-	for _, list := range [][]*expr.Expr{r.by, r.per} {
-		for i := range list {
-			list[i] = list[i].WithColumns(place)
-		}
-	}
-	for i := range r.added {
-		r.added[i] = place(r.added[i])
-	}
-}
-
-func (r *rankedRows) compile(p *stage) {
+// title describes the ranking.
+func (r *rankedRows) title() string {
 	q := r.Spec.Top
-	t := &Top{Config: top.Config{N: q.N, Keys: len(r.keys)}}
 	var by, per []string
 	for i, f := range q.By {
-		t.By, by = append(t.By, top.Order{Expr: r.by[i].Value(), Descending: f.Descending}), append(by, memberText(f.Text))
-		if f.Descending {
+		if by = append(by, memberText(f.Text)); f.Descending {
 			by[i] = "-" + by[i]
 		}
 	}
-	for i, f := range q.Per {
-		t.Per, per = append(t.Per, r.per[i].Value()), append(per, memberText(f.Text))
+	for _, f := range q.Per {
+		per = append(per, memberText(f.Text))
 	}
-	if t.Text = fmt.Sprintf("the first %d by %s", q.N, strings.Join(by, ", ")); per != nil {
-		t.Text += " per " + strings.Join(per, ", ")
+	text := fmt.Sprintf("the first %d by %s", q.N, strings.Join(by, ", "))
+	if per != nil {
+		text += " per " + strings.Join(per, ", ")
 	}
 	if q.Window != nil {
-		t.Text += " of each window " + windowText(q.Window)
+		text += " of each window " + windowText(q.Window)
 	} else if q.TTLMs > 0 {
-		t.Text += ", each until it has no row for " + spec.FormatDuration(q.TTLMs)
+		text += ", each until it has no row for " + spec.FormatDuration(q.TTLMs)
 	}
-	p.Top = t
+	return text
 }
 
 func (r *rankedRows) build(b *building) error {
-	q, t := r.Spec, b.stage.Top
+	q, added := r.Spec, b.layout.all(r.added)
+	c := top.Config{N: q.Top.N, Keys: len(r.keys)}
+	for i, e := range r.by {
+		c.By = append(c.By, top.Order{Expr: b.layout.value(e), Descending: q.Top.By[i].Descending})
+	}
+	for _, e := range r.per {
+		c.Per = append(c.Per, b.layout.value(e))
+	}
 	var op dataflow.Operator
 	endless := true
 	switch {
 	case q.Top.Window != nil:
-		op, endless = r.buildWindows(b), false
+		op, endless = r.buildWindows(b, c), false
 	case q.Rows.RanksStream():
 		if q.Top.TTLMs > 0 && b.behind > 0 {
-			b.add("top", "in the order of event times", stages.NewMerge(r.ungroupedColumns()[:r.added[0]]))
+			b.add("top", "in the order of event times", stages.NewMerge(r.ungroupedColumns()[:added[0]]))
 		}
-		op = top.NewStream(top.StreamConfig{
-			Config: t.Config, Identity: r.added, TTLMs: q.Top.TTLMs, Names: r.ungroupedColumns(),
-		})
+		op = top.NewStream(top.StreamConfig{Config: c, Identity: added, TTLMs: q.Top.TTLMs, Names: r.ungroupedColumns()})
 	case q.Rows.IsTable():
-		rows := top.Rows{
-			Identity: r.keyColumns(), Sessions: q.spans(relation.Sessions), Windowed: q.spans(relation.FixedWindows),
-		}
-		if !q.Rows.Grouped {
+		rows := top.Rows{Sessions: q.spans(relation.Sessions), Windowed: q.spans(relation.FixedWindows)}
+		if rows.Identity = b.layout.all(r.keyColumns()); !q.Rows.Grouped {
 			rows.Names = r.ungroupedColumns()
 		}
-		op, endless = top.NewTable(t.Config, rows, t.Text+": "+b.stage.selectText()), !rows.Windowed
+		op, endless = top.NewTable(c, rows, r.title()+": "+b.stage.selectText()), !rows.Windowed
 	default:
-		op, endless = top.New(t.Config), false
+		op, endless = top.New(c), false
 	}
-	if b.add("top", t.Text, op); endless {
+	if b.add("top", r.title(), op); endless {
 		b.Endless = append(b.Endless, b.last)
 	}
 	return nil
 }
 
 // buildWindows assigns the rows of a stream to windows, and returns the operator that ranks them.
-func (r *rankedRows) buildWindows(b *building) *top.Windows {
-	c := top.WindowsConfig{Config: b.stage.Top.Config, Start: r.added[0], End: r.added[1], Names: r.ungroupedColumns()}
+func (r *rankedRows) buildWindows(b *building, ranking top.Config) *top.Windows {
+	start, end := r.added[0], r.added[1]
+	c := top.WindowsConfig{Config: ranking, Start: b.layout.at(start), End: b.layout.at(end), Names: r.ungroupedColumns()}
 	c.SizeMs, c.EveryMs = lengths(r.Spec.Top.Window)
 	c.Calendar = b.assignWindows(r.Spec.Top.Window)
 	readsBounds := func(e *expr.Expr) bool {
-		return slices.Contains(e.Columns(), c.Start) || slices.Contains(e.Columns(), c.End)
+		return slices.Contains(e.Columns(), start) || slices.Contains(e.Columns(), end)
 	}
 	c.ReadsBounds = slices.ContainsFunc(slices.Concat(r.by, r.per), readsBounds)
 	for i, e := range r.per {
@@ -219,19 +204,19 @@ func computesAlike(old, next *bound) bool {
 	before, after := old.ungroupedColumns(), next.ungroupedColumns()
 	differs := func(column int) bool { return column >= len(before) || before[column] != after[column] }
 	return !slices.ContainsFunc(next.output.computed, func(d derived) bool {
-		return d.value != nil && slices.ContainsFunc(d.value.Columns(), differs)
+		return d.value != nil && slices.ContainsFunc(next.layout.all(d.value.Columns()), differs)
 	})
 }
 
-func (r *rankedRows) nodes(p *stage) []planNode {
-	return []planNode{{ID: "top", Kind: "top", Text: p.Top.Text}}
+func (r *rankedRows) nodes(*stage) []planNode {
+	return []planNode{{ID: "top", Kind: "top", Text: r.title()}}
 }
 
 func (r *rankedRows) text(p *stage) []string {
 	if r.output == nil && p.Window != nil {
 		return nil // see stage.emitText
 	}
-	return []string{"keep " + p.Top.Text}
+	return []string{"keep " + r.title()}
 }
 
 // member returns a member of the output row, or a field below one, as an expression over the row before "select". It

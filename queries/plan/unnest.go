@@ -78,7 +78,7 @@ func (m *unnestMember) bind(b *binder, source int) {
 	}
 	b.newField(m.at.Member("as"), source, m.as)
 	step := &unnest{unnestMember: m, source: source, array: col, record: -1, whole: -1}
-	s.steps = append(s.steps, step)
+	s.steps, b.bound.unnests = append(s.steps, step), true
 	b.scopes[source] = &unnestScope{Fields: &b.sources[source], added: &s.added, unnest: step}
 	if b.spec.Join == nil {
 		b.rows = b.scopes[source]
@@ -160,28 +160,10 @@ func (s *unnestScope) Type(path codecs.Path) *codecs.Type {
 	return s.Fields.Type(path)
 }
 
-func (u *unnest) settle(place func(int) int) {
-	u.array = place(u.array)
-	if u.whole >= 0 {
-		u.record, u.whole = place(u.record), place(u.whole)
-	}
-	for i := range u.columns {
-		u.columns[i] = place(u.columns[i])
-	}
-}
-
-func (u *unnest) compile(p *stage) {
-	p.Unnests = true
-	gained := map[int]string{u.whole: "the row"}
-	for i, column := range u.columns {
-		gained[column] = codecs.NewPath(append([]codecs.Step{{Member: u.as}}, u.paths[i].Steps()...)...).String()
-	}
-	p.Sources[u.source].gained = gained
-}
-
 func (u *unnest) build(b *building) error {
 	c := operators.UnnestConfig{
-		Array: u.array, Columns: u.columns, As: u.as, Record: u.record, Whole: u.whole, KeepEmpty: u.keepEmpty,
+		Array: b.layout.at(u.array), Columns: b.layout.all(u.columns), Record: b.layout.at(u.record),
+		Whole: b.layout.at(u.whole), As: u.as, KeepEmpty: u.keepEmpty,
 		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.Tables && b.stage.Sources[u.source].isStage,
 	}
 	sources := b.lanes[u.source].sources

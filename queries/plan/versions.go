@@ -72,23 +72,23 @@ func (s *Source) areAppendTimes(columns []int) bool {
 
 // buildVersions adds the operator that reads the records of the table in a stream's join.
 func (s *sourceStep) buildVersions(b *building, first int) {
-	from, keys := &b.stage.Sources[s.number], b.stage.bound.join.keysOf(s.number)
+	from, keys := &b.stage.Sources[s.number], s.layout.all(b.stage.bound.join.keysOf(s.number))
 	c := tables.VersionsConfig{
 		Records: b.stage.records(s.number), Keys: keys, KeyPaths: from.pathsAt(keys),
 		HasEventTime: from.EventTime >= 0, Partitions: b.lanes[s.number].Count, First: first,
 	}
 	early := append(slices.Clone(keys), from.EventTime)
 	for _, computed := range s.computed {
-		early = append(early, computed.expr.Columns()...)
-		if computed.column == from.EventTime {
-			c.OfAppendTime = from.areAppendTimes(computed.expr.Columns())
+		reads := s.layout.all(computed.expr.Columns())
+		if early = append(early, reads...); computed.column == s.eventTime {
+			c.OfAppendTime = from.areAppendTimes(reads)
 		}
 	}
 	edits := &joins.Edits{}
 	for _, own := range s.steps {
 		switch own := own.(type) {
 		case *filter:
-			early = append(early, own.condition.Columns()...)
+			early = append(early, s.layout.all(own.condition.Columns())...)
 		case *unnest:
 			edits.OrderBits = operators.ElementBits
 		}

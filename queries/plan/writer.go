@@ -74,12 +74,12 @@ func fixedLength(q *Query) int64 {
 }
 
 // stampResults makes the results keep their event times, if a reader could not tell them from the keys.
-func (b *bound) stampResults(project *operators.Project) {
+func (b *bound) stampResults(project *operators.Project, l layout) {
 	q := b.Spec
 	if !hasFinalRows(q) || fixedLength(q) > 0 {
 		return
 	}
-	project.Stamp(operators.Stamping{End: b.windowEnd(), Partitioned: q.Rows.Order == relation.Partitioned})
+	project.Stamp(operators.Stamping{End: l.at(b.windowEnd()), Partitioned: q.Rows.Order == relation.Partitioned})
 }
 
 // ReadsAlike reports whether the state of a query still fits after the queries that it reads were edited. old is its
