@@ -33,15 +33,12 @@ func (b *binder) noteAmbiguities(found []expr.Ambiguity, names expr.Scope) {
 // isAdded reports whether a field is a member that a step adds to the rows, so that records tell nothing about it. side
 // and within are the results of sourceOfPath.
 func (b *binder) isAdded(field codecs.Path, side int, within codecs.Path) bool {
-	begins := func(path codecs.Path, name string) bool {
-		return len(path.Steps()) > 0 && path.Steps()[0].Member == name
-	}
 	if side >= 0 {
-		if u, _ := b.spec.Sources[side].Steps["unnest"].(*unnestMember); u != nil && begins(within, u.as) {
+		if u, _ := b.spec.Sources[side].Steps["unnest"].(*unnestMember); u != nil && beginsWith(within, u.as) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(b.spec.Added, func(m spec.Field) bool { return begins(field, m.Text) })
+	return slices.ContainsFunc(b.spec.Added, func(m spec.Field) bool { return beginsWith(field, m.Text) })
 }
 
 // maxAmbiguous limits the number of ambiguities per source that are checked in its records.

@@ -96,7 +96,7 @@ func (s *joinedScope) resolve(path codecs.Path) (side int, within codecs.Path) {
 	return noSide, path
 }
 
-// inSide returns the path in joined rows for a path within the rows of a side.
+// inSide returns the path in a row for a path within one of its members, such as a side of a join.
 func inSide(name string, within codecs.Path) codecs.Path {
 	return codecs.NewPath(append([]codecs.Step{{Member: name}}, within.Steps()...)...)
 }

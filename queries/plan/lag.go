@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"strings"
-	"time"
 
 	"leat/codecs"
 	"leat/operators/lag"
@@ -90,90 +89,19 @@ func readLag(r *spec.Reader, q *spec.Query, n *spec.Node) *lagMember {
 
 func (l *lagMember) bind(b *binder) {
 	step := &laggedRows{heldRows: b.held(l.by, l.withinMs)}
-	after := &lagScope{Scope: b.rows}
+	before := b.rows
 	for _, m := range l.values {
 		value := spec.Field{Text: m.Expr, Expr: m.Expr, At: m.At}
-		column, e := b.field(&value, b.rows, b.added, &step.computed)
+		column, e := b.field(&value, before, b.added, &step.computed)
 		if b.newMember(m.At, m.Name); e == nil {
 			continue
 		}
 		gained := b.added.next(codecs.NewPath(codecs.Step{Member: m.Name}), "lag "+m.Name)
 		step.values, step.columns = append(step.values, column), append(step.columns, gained)
-		after.members = append(after.members, lagged{m.Name, gained, e.Kinds() | expr.KindNull,
-			e.Type().With(codecs.Kinds(codecs.Null))})
+		b.addMember(m.Name, gained, e.Kinds()|expr.KindNull, e.Type().With(codecs.Kinds(codecs.Null)))
 		step.members = append(step.members, memberText(m.Name)+" = "+e.String())
 	}
-	b.rows, b.bound.steps = after, append(b.bound.steps, step)
-}
-
-// lagScope is the Scope of the rows with the members that they have gained.
-type lagScope struct {
-	expr.Scope // of the rows before
-	members    []lagged
-}
-
-// lagged is a member with a value of the row before.
-type lagged struct {
-	name   string
-	column int
-	kinds  expr.Kinds
-	of     *codecs.Type
-}
-
-// member returns the member that a path leads to or into, nil if it is none of these.
-func (s *lagScope) member(path codecs.Path) *lagged {
-	if steps := path.Steps(); len(steps) > 0 {
-		for i := range s.members {
-			if s.members[i].name == steps[0].Member {
-				return &s.members[i]
-			}
-		}
-	}
-	return nil
-}
-
-// Field implements Scope.
-func (s *lagScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
-	if m := s.member(path); m != nil {
-		return m.column, m.kinds, nil
-	}
-	return s.Scope.Field(path)
-}
-
-// Around implements expr.Nested: the value may be an object or an array.
-func (s *lagScope) Around(path codecs.Path) (whole, below codecs.Path, ok bool) {
-	steps := path.Steps()
-	if m := s.member(path); m == nil || len(steps) == 1 {
-		return whole, below, false
-	}
-	return codecs.NewPath(steps[0]), codecs.NewPath(steps[1:]...), true
-}
-
-// TimeZone implements Scope.
-func (s *lagScope) TimeZone(of codecs.Path) *time.Location {
-	if s.member(of) != nil {
-		of = codecs.Path{}
-	}
-	return s.Scope.TimeZone(of)
-}
-
-// Changes implements Scope.
-func (s *lagScope) Changes(of codecs.Path) *expr.Changes {
-	if s.member(of) != nil {
-		return s.Scope.Changes(codecs.Path{}).Indirect()
-	}
-	return s.Scope.Changes(of)
-}
-
-// Type implements expr.Scope.
-func (s *lagScope) Type(path codecs.Path) *codecs.Type {
-	switch m := s.member(path); {
-	case m == nil:
-		return s.Scope.Type(path)
-	case len(path.Steps()) == 1:
-		return m.of
-	}
-	return codecs.UnknownType()
+	b.bound.steps = append(b.bound.steps, step)
 }
 
 // laggedRows is the step of "lag".

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
@@ -16,56 +15,6 @@ import (
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
-
-// lookupScope is the Scope of the rows after a lookup, which have the looked-up value as an additional member.
-type lookupScope struct {
-	expr.Scope               // of the rows before
-	added      *addedColumns // of the rows
-	as         string
-	bound      *Lookup
-}
-
-// TimeZone implements Scope.
-func (s *lookupScope) TimeZone(of codecs.Path) *time.Location {
-	if steps := of.Steps(); len(steps) > 0 && steps[0].Member == s.as {
-		of = codecs.Path{}
-	}
-	return s.Scope.TimeZone(of)
-}
-
-// Changes implements Scope.
-func (s *lookupScope) Changes(of codecs.Path) *expr.Changes {
-	if steps := of.Steps(); len(steps) > 0 && steps[0].Member == s.as {
-		return nil
-	}
-	return s.Scope.Changes(of)
-}
-
-// Type implements expr.Scope: values in a namespace have any type.
-func (s *lookupScope) Type(path codecs.Path) *codecs.Type {
-	if steps := path.Steps(); len(steps) == 0 || steps[0].Member == s.as {
-		return codecs.UnknownType()
-	}
-	return s.Scope.Type(path)
-}
-
-// Field implements Scope.
-func (s *lookupScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
-	steps := path.Steps()
-	if len(steps) == 0 || steps[0].Member != s.as {
-		return s.Scope.Field(path)
-	}
-	below := codecs.NewPath(steps[1:]...)
-	if i := slices.IndexFunc(s.bound.Paths, below.Equal); i >= 0 {
-		return s.bound.Columns[i], expr.KindAny, nil
-	}
-	if len(s.bound.Paths) == expr.MaxFields {
-		return 0, 0, expr.ErrTooManyFields
-	}
-	col = s.added.next(path, "lookup "+s.as+" "+below.String())
-	s.bound.Paths, s.bound.Columns = append(s.bound.Paths, below), append(s.bound.Columns, col)
-	return col, expr.KindAny, nil
-}
 
 // lookupKind adds values of key-value namespaces to the rows. The key of each lookup is an expression over the rows
 // before it. Later expressions read the rows after it.
@@ -171,6 +120,7 @@ func readLookup(r *spec.Reader, n *spec.Node) (l lookup, ok bool) {
 
 func (b *binder) lookup(l *lookup, number int) {
 	bound := &Lookup{KV: l.kv, As: l.as, Left: l.left, number: number}
+	bound.memberFields = memberFields{added: b.added, prefix: "lookup " + l.as}
 	b.bound.steps, b.bound.lookups = append(b.bound.steps, bound), append(b.bound.lookups, bound)
 	if b.spec.Rows.OverTables() {
 		bound.identity = b.identity()
@@ -185,7 +135,7 @@ func (b *binder) lookup(l *lookup, number int) {
 	}
 	if l.as != "" {
 		b.newMember(l.at.Member("as"), l.as)
-		b.rows = &lookupScope{Scope: b.rows, added: b.added, as: l.as, bound: bound}
+		b.rows = &extendedScope{Scope: b.rows, name: l.as, fields: &bound.memberFields}
 	}
 }
 
@@ -222,19 +172,18 @@ func (b *binder) newField(n *spec.Node, source int, name string) {
 
 // Lookup adds the value of a key in a key-value namespace to each row.
 type Lookup struct {
-	KV      string
-	As      string
-	Left    bool          // keep rows without a value
-	Paths   []codecs.Path // paths within the values that the query uses
-	Columns []int         // columns of Paths in the rows
+	KV   string
+	As   string
+	Left bool // keep rows without a value
 
+	memberFields
 	key      *expr.Expr // over the rows before the lookup
 	number   int        // from 1
 	identity []int      // columns that tell rows of tables apart; nil for streams
 }
 
 func (p *Lookup) build(b *building) error {
-	c := operators.LookupConfig{Key: b.layout.value(p.key), Inner: !p.Left, Columns: b.layout.all(p.Columns)}
+	c := operators.LookupConfig{Key: b.layout.value(p.key), Inner: !p.Left, Columns: b.layout.all(p.columns)}
 	cached := lookupBytes / len(b.plan.Lookups) / (b.total + 1)
 	for range b.total + 1 {
 		c.Tables = append(c.Tables, newLookupTable(p, b.values, cached))
@@ -266,9 +215,9 @@ func (p *Lookup) nodes(*stage) []planNode {
 	if p.number > 1 {
 		id += fmt.Sprint(p.number)
 	}
-	fields := make([]string, len(p.Paths))
-	for i, path := range p.Paths {
-		fields[i] = codecs.NewPath(append([]codecs.Step{{Member: p.As}}, path.Steps()...)...).String()
+	fields := make([]string, len(p.paths))
+	for i, path := range p.paths {
+		fields[i] = inSide(p.As, path).String()
 	}
 	return []planNode{{ID: id, Kind: "lookup", Text: p.title(), Detail: map[string]any{
 		"kv": p.KV, "key": p.key.String(), "as": p.As, "type": p.kind(), "fields": fields,
@@ -311,12 +260,12 @@ type lookedUpValue struct {
 }
 
 func newLookupTable(p *Lookup, values KeyValues, most int) *lookupTable {
-	within := make([]codecs.Path, len(p.Paths))
-	for i, path := range p.Paths {
-		within[i] = codecs.NewPath(append([]codecs.Step{{Member: "v"}}, path.Steps()...)...)
+	within := make([]codecs.Path, len(p.paths))
+	for i, path := range p.paths {
+		within[i] = inSide("v", path)
 	}
 	return &lookupTable{
-		values: values, namespace: p.KV, objects: jsoncodec.New(p.Paths), others: jsoncodec.New(within),
+		values: values, namespace: p.KV, objects: jsoncodec.New(p.paths), others: jsoncodec.New(within),
 		known: map[string]*lookedUpValue{}, most: most,
 	}
 }

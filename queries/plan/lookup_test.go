@@ -61,7 +61,7 @@ func TestLookupBound(t *testing.T) {
 	}
 	fields := len(plan.Sources[0].Paths) // t o x y z w
 	l := plan.last().bound.layout
-	if got := fmt.Sprint(l.all(plan.Lookups[0].Columns)); fields != 6 || got != "[6 7 8 9]" {
+	if got := fmt.Sprint(l.all(plan.Lookups[0].columns)); fields != 6 || got != "[6 7 8 9]" {
 		t.Errorf("columns %s behind %d fields", got, fields)
 	}
 	if keys := plan.last().bound.keys; l.at(keys[0].Column) != 7 || l.at(keys[1].Column) != 4 {

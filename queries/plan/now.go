@@ -72,7 +72,7 @@ func (f *timedFilter) build(b *building) error {
 	if f.source == ofStage && p.bound.join != nil {
 		c.Names = p.bound.ungroupedColumns()
 		for column, of := range p.bound.join.columns {
-			sets := func(l *Lookup) bool { return slices.Contains(l.Columns, column) }
+			sets := func(l *Lookup) bool { return slices.Contains(l.columns, column) }
 			if of.side != added || slices.ContainsFunc(p.bound.lookups, sets) {
 				c.Kept = append(c.Kept, b.layout.at(column)) // later steps fill the others
 			}

@@ -68,11 +68,9 @@ var topColumnsKind = kind{bind: func(b *binder, _ any) {
 	}
 	switch {
 	case t.Window != nil:
-		bounds := &lagScope{Scope: b.rows}
 		for _, name := range []string{windowStart, windowEnd} {
-			bounds.members = append(bounds.members, lagged{name, add(name), expr.KindInt, expr.InstantType()})
+			b.addMember(name, add(name), expr.KindInt, expr.InstantType())
 		}
-		b.rows = bounds
 	case b.spec.Rows.RanksStream():
 		for _, f := range b.spec.Rows.Key {
 			b.bound.identity = append(b.bound.identity, add("key "+f.Name))

@@ -78,8 +78,9 @@ func (m *unnestMember) bind(b *binder, source int) {
 	}
 	b.newField(m.at.Member("as"), source, m.as)
 	step := &unnest{unnestMember: m, source: source, array: col, record: -1, whole: -1}
+	step.memberFields = memberFields{added: &s.added, prefix: "unnest"}
 	s.steps, b.bound.unnests = append(s.steps, step), true
-	b.scopes[source] = &unnestScope{Fields: &b.sources[source], added: &s.added, unnest: step}
+	b.scopes[source] = &unnestScope{Fields: &b.sources[source], unnest: step}
 	if b.spec.Join == nil {
 		b.rows = b.scopes[source]
 	}
@@ -88,17 +89,15 @@ func (m *unnestMember) bind(b *binder, source int) {
 // unnest is the step of "unnest".
 type unnest struct {
 	*unnestMember
+	memberFields  // of an element
 	source        int
-	array         int           // column of the arrays
-	paths         []codecs.Path // paths within an element that the query uses
-	columns       []int         // columns of paths in the rows
-	record, whole int           // columns of the whole record and the whole row; -1 if they are not used
+	array         int // column of the arrays
+	record, whole int // columns of the whole record and the whole row; -1 if they are not used
 }
 
 // unnestScope is the Scope of the rows of a source that unnests arrays.
 type unnestScope struct {
 	*expr.Fields
-	added  *addedColumns
 	unnest *unnest
 }
 
@@ -110,33 +109,24 @@ func (s *unnestScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err er
 			if u.record, _, err = s.Fields.Field(path); err != nil {
 				return 0, 0, err
 			}
-			u.whole = s.added.next(path, "unnest")
+			u.whole = u.added.next(path, "unnest")
 		}
 		return u.whole, expr.KindOther, nil
 	}
 	if steps[0].Member != u.as {
 		return s.Fields.Field(path)
 	}
-	below := codecs.NewPath(steps[1:]...)
-	if i := slices.IndexFunc(u.paths, below.Equal); i >= 0 {
-		return u.columns[i], expr.KindAny, nil
-	}
-	if len(u.paths) == expr.MaxFields {
-		return 0, 0, expr.ErrTooManyFields
-	}
 	if s.Format != nil {
-		if _, err := s.Format.TypeOf(s.within(below)); err != nil {
+		if _, err := s.Format.TypeOf(s.within(codecs.NewPath(steps[1:]...))); err != nil {
 			return 0, 0, err
 		}
 	}
-	col = s.added.next(path, "unnest "+below.String())
-	u.paths, u.columns = append(u.paths, below), append(u.columns, col)
-	return col, expr.KindAny, nil
+	return u.field(path)
 }
 
 // Changes implements Scope.
 func (s *unnestScope) Changes(of codecs.Path) *expr.Changes {
-	if steps := of.Steps(); len(steps) > 0 && steps[0].Member == s.unnest.as {
+	if beginsWith(of, s.unnest.as) {
 		return s.Envelope.Indirect()
 	}
 	return s.Envelope
