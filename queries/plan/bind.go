@@ -98,13 +98,12 @@ func bind(ctx context.Context, q *Query, names Names) (all []*bound, _ spec.Prob
 
 // bindStages binds the sources and the steps of all stages.
 func bindStages(ctx context.Context, q *Query, report *spec.Reporter, names Names) (binders []*binder) {
-	zones, outputs, topics := maps.Clone(q.Zones), map[*Query]*stageRows{}, 0
+	settings := expr.Fields{Rules: maps.Clone(q.Zones), Release: names.Dialect.release()}
+	settings.Arithmetic04 = names.Keys == Keys04
+	outputs, topics := map[*Query]*stageRows{}, 0
 	for _, stage := range q.stages {
-		b := newBinder(q, stage, report, names)
-		b.bound.zones = zones
+		b := newBinder(q, stage, report, names, settings)
 		for i := range stage.Sources {
-			b.sources[i].Rules, b.sources[i].Release = zones, names.Dialect.release()
-			b.sources[i].Arithmetic04 = names.Keys == Keys04
 			if stage.Sources[i].From != nil {
 				b.readStages(i, outputs)
 				continue
@@ -121,15 +120,15 @@ func bindStages(ctx context.Context, q *Query, report *spec.Reporter, names Name
 	return binders
 }
 
-// newBinder returns the binder for a stage of a query.
-func newBinder(query, q *Query, report *spec.Reporter, names Names) *binder {
+// newBinder returns the binder for a stage of a query. settings is the initial scope of each source.
+func newBinder(query, q *Query, report *spec.Reporter, names Names, settings expr.Fields) *binder {
 	b := &binder{
-		Reporter: report, query: query, spec: q, exists: names.Existing,
+		Reporter: report, query: query, spec: q, exists: names.Existing, settings: &settings,
 		bound: &bound{
-			Spec: q, sources: make([]source, len(q.Sources)), whole: -1, strict: names.StrictSessions,
+			Spec: q, sources: make([]source, len(q.Sources)), whole: -1, zones: settings.Rules, strict: names.StrictSessions,
 			dialect: names.Dialect, beside03: names.Beside03, ambiguous: make([][]expr.Ambiguity, len(q.Sources)),
 		},
-		sources: make([]expr.Fields, len(q.Sources)),
+		sources: slices.Repeat([]expr.Fields{settings}, len(q.Sources)),
 	}
 	for i := range b.sources {
 		b.scopes = append(b.scopes, &b.sources[i])
@@ -166,15 +165,16 @@ func (b *binder) readTopic(ctx context.Context, names Names, i int) {
 // binder resolves the names in one stage.
 type binder struct {
 	*spec.Reporter
-	query   *Query // the whole
-	spec    *Query
-	bound   *bound
-	exists  bool // see Names.Existing
-	sources []expr.Fields
-	scopes  []expr.Scope  // by source: scope of its rows
-	rows    expr.Scope    // the rows of the source, or the joined ones
-	joined  *joinedScope  // the rows after the last join; nil without a join
-	added   *addedColumns // columns that operators add to these rows
+	query    *Query // the whole
+	spec     *Query
+	bound    *bound
+	exists   bool // see Names.Existing
+	settings exprSettings
+	sources  []expr.Fields
+	scopes   []expr.Scope  // by source: scope of its rows
+	rows     expr.Scope    // the rows of the source, or the joined ones
+	joined   *joinedScope  // the rows after the last join; nil without a join
+	added    *addedColumns // columns that operators add to these rows
 }
 
 // expr parses the expression at n. The result is nil after a problem.

@@ -28,7 +28,7 @@ type Key struct {
 
 // groupKind aggregates the rows of groups and windows.
 var groupKind = kind{bind: func(b *binder, _ any) {
-	b.bound.groups = &groupedScope{bound: b.bound, rows: b.rows}
+	b.bound.groups = &groupedScope{exprSettings: b.settings, bound: b.bound, rows: b.rows}
 	b.grouping()
 	if b.spec.Window == nil {
 		return

@@ -14,6 +14,7 @@ import (
 // joinedScope is the Scope of joined rows: left, right and so on, their fields and, in a tumbling join, window_start
 // and window_end. Fields that are used become columns.
 type joinedScope struct {
+	exprSettings
 	names   []string // of the sides; "" for one that cannot be used here
 	hidden  []string // by side: its name if it is the right side of a semi or an anti join, otherwise ""
 	sides   []expr.Scope
@@ -32,7 +33,7 @@ func (b *binder) joinedRows(sources int) *joinedScope {
 	q := b.spec
 	s := &joinedScope{
 		names: q.VisibleSides()[:sources], hidden: q.Sides()[:sources], sides: b.scopes[:sources], bound: b.bound.join,
-		windows: q.TumblingJoin(), plain: q.FiltersLeft(), flawed: q.Flawed,
+		windows: q.TumblingJoin(), plain: q.FiltersLeft(), flawed: q.Flawed, exprSettings: b.settings,
 	}
 	for side, name := range s.names {
 		if name != "" {
@@ -123,9 +124,6 @@ func (b *binder) sourceOfPath(path codecs.Path, names expr.Scope) (source int, w
 	return b.joined.resolve(path)
 }
 
-// Zones implements Scope.
-func (s *joinedScope) Zones() codecs.ZoneRules { return s.sides[0].Zones() }
-
 // Changes implements Scope. Where the side is not known, it describes the first one with an envelope.
 func (s *joinedScope) Changes(of codecs.Path) *expr.Changes {
 	if side, within := s.resolve(of); side >= 0 && (len(within.Steps()) > 0 || s.bare) {
@@ -138,12 +136,6 @@ func (s *joinedScope) Changes(of codecs.Path) *expr.Changes {
 	}
 	return nil
 }
-
-// Earlier implements Scope.
-func (s *joinedScope) Earlier() bool { return s.sides[0].Earlier() }
-
-// As04 implements Scope.
-func (s *joinedScope) As04() bool { return s.sides[0].As04() }
 
 // TimeZone implements Scope. Where the side is not known, it returns the zone of all sides, or nil if they have
 // different ones.

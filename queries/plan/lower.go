@@ -326,7 +326,8 @@ func (l *lowering) project(q *Query) {
 	var op relation.Project
 	for _, s := range q.Select {
 		value := lowerExpr(s.Expr, q.resolve)
-		if id, is := q.groupedMember(s.Expr); is { // see binder.selected
+		if i := q.groupedMember(s.Expr); i >= 0 { // see binder.selected
+			id := q.groups.Columns[i].ID
 			value = relation.Expr{Tree: expr.Column(0, s.Expr, expr.KindAny), Inputs: []relation.ColumnID{id}}
 		}
 		op.Outputs = append(op.Outputs, relation.Output{Column: relation.NewColumn(s.Name), Expr: value})
@@ -338,10 +339,8 @@ func (l *lowering) project(q *Query) {
 
 // resolve returns the column at a path in the rows so far. It adds the other spellings that specs have.
 func (q *Query) resolve(path codecs.Path) relation.ColumnID {
-	for _, name := range []string{path.String(), onlyMember(path)} {
-		if id, is := q.groupedMember(name); is {
-			return id
-		}
+	if i := q.groupedColumn(path); i >= 0 {
+		return q.groups.Columns[i].ID
 	}
 	if steps := path.Steps(); q.FiltersLeft() && !q.Rows.Grouped && len(steps) > 0 && steps[0].Member == "left" {
 		return q.joined.Resolve(codecs.NewPath(steps[1:]...))
@@ -349,14 +348,25 @@ func (q *Query) resolve(path codecs.Path) relation.ColumnID {
 	return q.Rows.Resolve(path)
 }
 
-// groupedMember finds a column of grouped rows by its name, which need not be an identifier.
-func (q *Query) groupedMember(name string) (id relation.ColumnID, is bool) {
-	for i := 0; q.Rows.Grouped && i < len(q.Rows.Columns); i++ {
-		if c := &q.Rows.Columns[i]; c.Name == name {
-			return c.ID, true
-		}
+// groupedMember returns the index of a column of grouped rows by its name, which need not be an identifier. It is -1 if
+// there is none, or if the stage has no groups.
+func (q *Query) groupedMember(name string) int {
+	if q.groups == nil {
+		return -1
 	}
-	return id, false
+	return slices.IndexFunc(q.groups.Columns, func(c relation.Column) bool { return c.Name == name })
+}
+
+// groupedColumn is like groupedMember, for the column that has the field at a path.
+func (q *Query) groupedColumn(path codecs.Path) int {
+	i := q.groupedMember(path.String())
+	if i < 0 && len(path.Steps()) == 1 {
+		i = q.groupedMember(onlyMember(path))
+	}
+	if i < 0 && q.groups != nil {
+		i = slices.IndexFunc(q.GroupBy, func(f spec.Field) bool { return f.Expr == "" && f.Path.Equal(path) })
+	}
+	return i
 }
 
 // rank adds the node for "top". It follows "select", because it ranks by the members of the output rows.

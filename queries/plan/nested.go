@@ -33,9 +33,9 @@ func (b *binder) noteArrayCalls(e *expr.Expr, names expr.Scope, inAggregate bool
 
 // origin returns the field of the rows that a member of the grouped row is computed from; the zero Path for none.
 func (s *groupedScope) origin(member codecs.Path) codecs.Path {
-	col, _, found := s.column(member)
+	col := s.bound.Spec.groupedColumn(member)
 	switch aggregate := col - len(s.bound.keys); {
-	case !found || aggregate >= len(s.bound.aggregates):
+	case col < 0 || aggregate >= len(s.bound.aggregates):
 		return codecs.Path{}
 	case aggregate >= 0:
 		return s.bound.aggregates[aggregate].Arg.Field()

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -11,45 +10,50 @@ import (
 	"leat/queries/expr"
 )
 
-// groupedScope is the Scope of grouped rows.
+// exprSettings is the part of expr.Scope that is the same for all rows of a query.
+type exprSettings interface {
+	Zones() codecs.ZoneRules
+	Earlier() bool
+	As04() bool
+}
+
+// groupedScope is the Scope of grouped rows. The tree resolves its names, and it adds their types.
 type groupedScope struct {
+	exprSettings
 	bound *bound
 	rows  expr.Scope // scope of the rows that are grouped
 }
 
-// member finds a column of the grouped row by its name.
-func (s *groupedScope) member(name string) (col int, kinds expr.Kinds, ok bool) {
-	col = slices.Index(s.bound.Spec.groupedNames(), name)
+// kinds returns the kinds of a column of the grouped rows.
+func (s *groupedScope) kinds(col int) expr.Kinds {
 	switch aggregate := col - len(s.bound.keys); {
-	case col < 0:
-		return 0, 0, false
 	case aggregate < 0:
-		return col, s.bound.keys[col].value.Kinds(), true
+		return s.bound.keys[col].value.Kinds()
 	case aggregate < len(s.bound.aggregates):
-		return col, s.bound.aggregates[aggregate].Kinds(), true
+		return s.bound.aggregates[aggregate].Kinds()
 	}
-	return col, expr.KindInt, true
+	return expr.KindInt
 }
 
 // value returns the expression that reads a member of the grouped row, nil if there is none with the name.
 func (s *groupedScope) value(name string) *expr.Expr {
-	col, kinds, ok := s.member(name)
-	if !ok {
+	col := s.bound.Spec.groupedMember(name)
+	if col < 0 {
 		return nil
 	}
-	return expr.Member(s, col, name, kinds, s.columnType(col))
+	return expr.Member(s, col, name, s.kinds(col), s.columnType(col))
 }
 
 // Around implements expr.Nested: the values of keys and aggregates may be objects and arrays.
 func (s *groupedScope) Around(path codecs.Path) (whole, below codecs.Path, ok bool) {
 	steps := path.Steps()
-	if _, _, found := s.column(path); found {
+	if s.bound.Spec.groupedColumn(path) >= 0 {
 		return whole, below, false
 	}
 	for n := len(steps) - 1; n > 0; n-- {
 		whole = codecs.NewPath(steps[:n]...)
-		if _, kinds, found := s.column(whole); found {
-			return whole, codecs.NewPath(steps[n:]...), !kinds.Excludes(expr.KindOther)
+		if col := s.bound.Spec.groupedColumn(whole); col >= 0 {
+			return whole, codecs.NewPath(steps[n:]...), !s.kinds(col).Excludes(expr.KindOther)
 		}
 	}
 	return whole, below, false
@@ -57,7 +61,7 @@ func (s *groupedScope) Around(path codecs.Path) (whole, below codecs.Path, ok bo
 
 // TimeZone implements Scope. The zone of a key or an aggregate is that of the field that it is computed from.
 func (s *groupedScope) TimeZone(of codecs.Path) *time.Location {
-	if _, _, found := s.column(of); found {
+	if s.bound.Spec.groupedColumn(of) >= 0 {
 		of = s.origin(of)
 	}
 	return s.rows.TimeZone(of)
@@ -68,18 +72,9 @@ func (s *groupedScope) Changes(codecs.Path) *expr.Changes {
 	return s.rows.Changes(codecs.Path{}).Indirect()
 }
 
-// Zones implements Scope.
-func (s *groupedScope) Zones() codecs.ZoneRules { return s.rows.Zones() }
-
-// Earlier implements Scope.
-func (s *groupedScope) Earlier() bool { return s.rows.Earlier() }
-
-// As04 implements Scope.
-func (s *groupedScope) As04() bool { return s.rows.As04() }
-
 // Type implements Scope.
 func (s *groupedScope) Type(path codecs.Path) *codecs.Type {
-	if col, _, found := s.column(path); found {
+	if col := s.bound.Spec.groupedColumn(path); col >= 0 {
 		return s.columnType(col)
 	}
 	return codecs.UnknownType()
@@ -98,8 +93,8 @@ func (s *groupedScope) columnType(col int) *codecs.Type {
 
 // Field implements Scope.
 func (s *groupedScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
-	if col, kinds, ok := s.column(path); ok {
-		return col, kinds, nil
+	if col := s.bound.Spec.groupedColumn(path); col >= 0 {
+		return col, s.kinds(col), nil
 	}
 	if s.bound.Spec.Flawed {
 		return 0, expr.KindAny, nil // the name may belong to a member that Parse could not read
@@ -107,22 +102,4 @@ func (s *groupedScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err e
 	known := s.bound.Spec.groupedNames()
 	return 0, 0, fmt.Errorf("%q is not a member of the grouped row, which has %s%s", pathText(path),
 		strings.Join(known, ", "), suggest.DidYouMean(path.String(), known))
-}
-
-// column finds the column that has the field at a path.
-func (s *groupedScope) column(path codecs.Path) (col int, kinds expr.Kinds, ok bool) {
-	if col, kinds, ok := s.member(path.String()); ok {
-		return col, kinds, true
-	}
-	if steps := path.Steps(); len(steps) == 1 {
-		if col, kinds, ok := s.member(steps[0].Member); ok {
-			return col, kinds, true
-		}
-	}
-	for i, field := range s.bound.Spec.GroupBy {
-		if field.Expr == "" && field.Path.Equal(path) {
-			return i, s.bound.keys[i].value.Kinds(), true
-		}
-	}
-	return 0, 0, false
 }

@@ -14,12 +14,10 @@ import (
 
 // stageScope is the Scope of the rows of a stage, or of a union of several, in a source that reads them.
 type stageScope struct {
+	exprSettings
 	entries  []*stageRows
 	columns  [][]int // by column of the source, then by entry: the output column
-	rules    codecs.ZoneRules
-	earlier  bool
-	as04     bool
-	numbered bool // see rowNumber
+	numbered bool    // see rowNumber
 }
 
 // Field implements expr.Scope. A field is missing in the rows of an entry that does not have it.
@@ -123,15 +121,6 @@ func (s *stageScope) Changes(of codecs.Path) *expr.Changes {
 	return nil
 }
 
-// Zones implements expr.Scope.
-func (s *stageScope) Zones() codecs.ZoneRules { return s.rules }
-
-// Earlier implements expr.Scope.
-func (s *stageScope) Earlier() bool { return s.earlier }
-
-// As04 implements expr.Scope.
-func (s *stageScope) As04() bool { return s.as04 }
-
 // Type implements expr.Scope.
 func (s *stageScope) Type(path codecs.Path) *codecs.Type {
 	t, _ := s.types(path)
@@ -149,8 +138,7 @@ func (r *stageRows) lacks(path codecs.Path) bool {
 
 // readStages makes source i read the output of earlier stages.
 func (b *binder) readStages(i int, outputs map[*Query]*stageRows) {
-	scope := &stageScope{rules: b.bound.zones, earlier: b.sources[i].Earlier(), numbered: b.spec.Sources[i].Rolling}
-	scope.as04 = b.sources[i].As04()
+	scope := &stageScope{exprSettings: b.settings, numbered: b.spec.Sources[i].Rolling}
 	s := &b.bound.sources[i]
 	for _, from := range b.spec.inputs[i].from {
 		r := outputs[from]

@@ -249,7 +249,7 @@ func (r *stageRows) typeOf(path codecs.Path) *codecs.Type {
 	case b.spec.Select == nil && !r.grouped:
 		return b.rows.Type(path)
 	case b.spec.Select == nil:
-		if column, _, ok := r.rows.(*groupedScope).column(path); ok {
+		if column := b.spec.groupedColumn(path); column >= 0 {
 			return r.memberType(b.spec.groupedNames()[column])
 		}
 	}

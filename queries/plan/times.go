@@ -52,7 +52,7 @@ func (s *stageScope) types(path codecs.Path) (t *codecs.Type, casts []*temporal.
 		}
 		t = cmp.Or(t, own[k]).Merged(own[k])
 	}
-	if s.as04 || common == t.Logical || !temporal.Is(common) {
+	if s.As04() || common == t.Logical || !temporal.Is(common) {
 		return t, nil
 	}
 	var zone *time.Location
