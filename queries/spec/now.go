@@ -12,12 +12,17 @@ import (
 // other chain of steps is split at the filter: the steps before it become an implicit stage, and the filter becomes
 // that of the source which reads this stage. The rest is then a query over a table.
 
-// The members of a stage whose steps come before "filter", and those that come before "having" in addition.
-var (
-	beforeFilter = []string{"source", "join", "unnest", "lookup", "lag", "allowed_lateness"}
-	beforeHaving = []string{"filter", "distinct", "group_by", "window", "aggregate", "ttl", "max_state_bytes",
-		"max_disk_bytes"}
-)
+// membersBefore returns the members of a stage whose steps come before "filter" or "having".
+func (p *parser) membersBefore(filter string) []string {
+	members := []string{"source", "join", "allowed_lateness"}
+	for _, step := range p.env.Steps {
+		if step.Name == filter {
+			return members
+		}
+		members = append(members, step.Name)
+	}
+	return append(members, "group_by", "window", "aggregate", "ttl", "max_state_bytes", "max_disk_bytes")
+}
 
 // Timing says how the result of the filter changes as time passes. f may be nil.
 func (f *Filter) Timing() expr.Timing {
@@ -88,9 +93,9 @@ func (p *parser) splitAtNow() {
 	switch filter := root.Member("filter"); {
 	case len(p.spec.Sources) == 0:
 	case isTimed(p.at.having) && p.at.grouped():
-		p.split(p.at.having, "groups", slices.Concat(beforeFilter, beforeHaving))
+		p.split(p.at.having, "groups", p.membersBefore("having"))
 	case isTimed(filter) && !p.spec.overTables():
-		p.split(filter, cmp.Or(p.spec.Sources[0].Topic, "stream"), beforeFilter)
+		p.split(filter, cmp.Or(p.spec.Sources[0].Topic, "stream"), p.membersBefore("filter"))
 	}
 	if len(p.spec.Sources) == 0 || !p.spec.Sources[0].Rolling {
 		return

@@ -24,7 +24,7 @@ var (
 
 // Environment has what the parser needs besides the text of a query.
 type Environment struct {
-	Steps  []Step           // that a query may have
+	Steps  []Step           // that a query may have, in the order in which rows pass them
 	Zones  codecs.ZoneRules // the time zone rules from the creation of the query; nil for the current ones
 	Others Others           // nil if no other query can be read
 	Tables SourceTables     // nil if there are none
