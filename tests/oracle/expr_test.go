@@ -41,7 +41,7 @@ func TestEval(t *testing.T) {
 		{op("*", op("decimal", s("0.10")), i(3)), "0.30"},
 		{op("/", op("decimal", i(1)), i(3)), "0.333333"},
 		{op("/", op("decimal", f(1.5)), f(0.5)), "3.0"},
-		{op("/", f(1), lit(value{kind: decimal, s: "-9223372036854775809"})), "0"},
+		{op("/", f(1), lit(value{kind: decimal, s: "-9223372036854775809"})), "-0.00000000000000000010842"},
 		{op("round", op("decimal", s("-0.001")), i(2)), "0.00"},
 		{op("==", op("/", op("decimal", s("1e-400")), i(1)), op("decimal", s("1e-400"))), "true"},
 		{op("/", op("decimal", s("1e-400")), i(3)), "!"},

@@ -90,6 +90,9 @@ func newGraphRun(g *Graph) *caseRun {
 	e.s.trouble, e.s.troubles = pick(e.s, 0, 0.1, 0.3, 0.6), pick(e.s, 1, 1, 2, 4)
 	e.s.stepwise = !e.startsComplete() && e.s.IntN(2) == 0 // otherwise a query often gets all records while it catches up
 	e.s.keyed.release03 = 0                                // such queries are refused during an upgrade
+	for key, value := range graphValues {
+		e.held.Put(graphNamespace, key, value)
+	}
 	return e
 }
 
@@ -121,9 +124,6 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 		return fmt.Errorf("%w: %w", errRefused, err)
 	}
 	e.plan = compiled
-	for key, value := range graphValues {
-		e.held.Put(graphNamespace, key, value)
-	}
 	e.Interfere(e.judge())
 	feed := e.newFeed()
 	written := 0

@@ -121,7 +121,7 @@ func (e *caseRun) followSource(ctx context.Context) error {
 	for n := 0; ; n++ {
 		c := engine.Config{
 			ID: queryID, Owner: fmt.Sprint("owner ", n), Shard: fakebus.DataShard, Plan: e.plan, Topics: e.Bus, Docs: e.Bus,
-			Clock: bubbleClock{}, Options: e.s.options,
+			Values: e.held, Clock: bubbleClock{}, Options: e.s.options,
 		}
 		e.configureKeyed(&c, n)
 		switch err := engine.NewJob(c).Run(ctx); {
