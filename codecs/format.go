@@ -37,10 +37,8 @@ type Format interface {
 	String() string
 	// Pin returns the value of FormatSpec.Pin that selects this format again; "" if the FormatSpec is enough.
 	Pin() string
-	// TypeOf returns the kinds that the value at a path can have; AnyKind without a schema. The
-	// error is a *NoFieldError if no record has the path.
-	TypeOf(path Path) (KindSet, error)
-	// TypeAt is like TypeOf, but the result includes the types inside objects and arrays.
+	// TypeAt returns the type of the values at a path; UnknownType without a schema. The error is a *NoFieldError if no
+	// record has the path.
 	TypeAt(path Path) (*Type, error)
 	// Decoder returns a decoder whose k-th column has the values at paths[k]. Other parts of the records need not match
 	// the schema of the topic.

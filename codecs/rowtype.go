@@ -6,7 +6,10 @@ type Type struct {
 	Kinds KindSet
 	// CellKinds has the kinds that cells can have, if they differ from Kinds, else 0. See Cells.
 	CellKinds KindSet
-	Logical   Logical
+	// ExtraKinds has kinds that records can have at a path although their schema does not say so, such as the null that
+	// JSON has for a float that is not finite. Expressions allow for them, and derived schemas ignore them. See Possible.
+	ExtraKinds KindSet
+	Logical    Logical
 	// Connect is set for the types of FormatSpec.Exact that have a name in Kafka Connect.
 	Connect *ConnectType
 	// Precision is the maximum number of digits of a Decimal, and Scale is how many of them are after the decimal
@@ -14,6 +17,9 @@ type Type struct {
 	Precision, Scale int
 	// Width is the number of characters to which texts are filled with spaces, as in char(n); 0 if they are not.
 	Width int
+	// Fractions is set for the dates and times of Parquet files, whose texts have all digits of their unit. Bit n is set
+	// if a text can have n digits after the seconds. A date has none.
+	Fractions uint16
 	// Fields has the members of an object in order, if it cannot have others; nil if the members are unknown.
 	Fields []TypeField
 	// Items is the type of the elements of an array, and Values is the type of the members of an object with any member
@@ -95,6 +101,19 @@ func (t *Type) Cells() KindSet {
 	return t.Kinds
 }
 
+// Possible returns the kinds of Cells and ExtraKinds.
+func (t *Type) Possible() KindSet { return t.Cells() | t.ExtraKinds }
+
+// WithExtra returns t with additional ExtraKinds, or t itself if they are already possible.
+func (t *Type) WithExtra(kinds KindSet) *Type {
+	if t.Possible()&kinds == kinds {
+		return t
+	}
+	more := *t
+	more.ExtraKinds |= kinds
+	return &more
+}
+
 // Without returns a copy of t without the given kinds.
 func (t *Type) Without(kinds KindSet) *Type {
 	less := *t
@@ -106,7 +125,7 @@ func (t *Type) Without(kinds KindSet) *Type {
 // Or returns the type of values that have either of two types. If both types have objects with different members, or
 // arrays of different objects or arrays, the result does not have the types of their contents.
 func (t *Type) Or(other *Type) *Type {
-	both := &Type{Kinds: t.Kinds | other.Kinds, Logical: t.logicalWith(other)}
+	both := &Type{Kinds: t.Kinds | other.Kinds, Logical: t.logicalWith(other), Fractions: t.Fractions | other.Fractions}
 	if t.CellKinds|other.CellKinds != 0 {
 		both.CellKinds = t.Cells() | other.Cells()
 	}

@@ -227,7 +227,7 @@ func tablesOf(v *catalogue.Query) string {
 	var shapes []any
 	for _, s := range v.Parsed.Topics() {
 		if s.Table != nil && s.Described != nil {
-			shapes = append(shapes, s.Described.Key, s.Described.Row)
+			shapes = append(shapes, s.Described.Key, s.Described.Row.Stored())
 		} else if s.Table != nil && s.Writer != nil && s.Writer.Sources != nil {
 			shapes = append(shapes, s.Writer.Key, s.Writer.Row)
 		}

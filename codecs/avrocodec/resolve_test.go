@@ -244,7 +244,7 @@ func cellsAt(t *codecs.Type, path codecs.Path) (codecs.KindSet, error) {
 	return at.Cells(), nil
 }
 
-// TestTypeOf: a cell is always of a kind that TypeOf names, and a path that it refuses
+// TestTypeOf: a cell is always of a kind that the type of its path has, and a path that is refused
 // has no cell in any record.
 func TestTypeOf(t *testing.T) {
 	t.Parallel()

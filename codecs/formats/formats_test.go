@@ -229,10 +229,10 @@ func TestProtobuf(t *testing.T) {
 	id := registry.Put("t-value", "PROTOBUF", text)
 	avro := registry.Put("u-value", "AVRO", versions[1])
 	f := source(t, formats.New(registry), codecs.FormatSpec{Topic: "t"})
-	if kinds, err := f.TypeOf(codecstest.Paths(t, "v")[0]); err != nil || !kinds.Has(codecs.Int) {
-		t.Errorf("v is %v, %v", kinds, err)
+	if v, err := f.TypeAt(codecstest.Paths(t, "v")[0]); err != nil || !v.Kinds.Has(codecs.Int) {
+		t.Errorf("v is %v, %v", v, err)
 	}
-	if _, err := f.TypeOf(codecstest.Paths(t, "tga")[0]); err == nil || !strings.Contains(err.Error(), `did you mean "tag"?`) {
+	if _, err := f.TypeAt(codecstest.Paths(t, "tga")[0]); err == nil || !strings.Contains(err.Error(), `did you mean "tag"?`) {
 		t.Errorf("tga: %v", err)
 	}
 	d := f.Decoder(codecstest.Paths(t, "v", "tag"))

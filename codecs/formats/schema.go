@@ -64,21 +64,21 @@ func (s *schema) format() string {
 	return codecs.FormatJSON
 }
 
-// kindsAt returns the kinds that the value at a path of a row, or at one of its alternatives, can have.
-func kindsAt(row *codecs.Type, path codecs.Path) (kinds codecs.KindSet, err error) {
+// typeAt returns the type at a path of a row or, if there is none, at the first of its alternatives (see
+// codecs.Path.Joined). The kinds at the other alternatives are its ExtraKinds.
+func typeAt(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {
 	t, err := row.At(path)
-	if err == nil {
-		kinds = t.Cells()
-	}
 	if row.Anything() {
-		return kinds, err
+		return t, err
 	}
 	for _, other := range path.Joined(row.Leads) {
-		if more, otherErr := row.At(other); otherErr == nil {
-			kinds, err = kinds|more.Cells(), nil
+		if more, _ := row.At(other); err != nil { // the row has each alternative
+			t, err = more, nil
+		} else {
+			t = t.WithExtra(more.Cells())
 		}
 	}
-	return kinds, err
+	return t, err
 }
 
 // decoder returns a decoder for records that were written with s; for Protobuf, with the first message type of s.
@@ -113,10 +113,11 @@ func (s *schema) misfits(written *codecs.Type, paths []codecs.Path) []string {
 		if s == nil {
 			break
 		}
-		wanted, err := kindsAt(s.row, p)
+		t, err := typeAt(s.row, p)
 		if err != nil {
 			continue
 		}
+		wanted := t.Possible()
 		fit := wanted
 		if fit.Has(codecs.Float) {
 			fit |= codecs.Kinds(codecs.Decimal)
@@ -124,9 +125,9 @@ func (s *schema) misfits(written *codecs.Type, paths []codecs.Path) []string {
 		if fit.Has(codecs.Decimal) {
 			fit |= codecs.AnyInt
 		}
-		if has, err := kindsAt(written, p); err != nil {
+		if t, err = typeAt(written, p); err != nil {
 			misfits = append(misfits, fmt.Sprintf("it has no field %q", p))
-		} else if has = has.Values(); has&^fit != 0 {
+		} else if has := t.Possible().Values(); has&^fit != 0 {
 			misfits = append(misfits, fmt.Sprintf("%q is %s, not %s", p, has, wanted.Values()))
 		}
 	}

@@ -200,14 +200,6 @@ func (f *format) String() string {
 // Pin implements codecs.Format.
 func (f *format) Pin() string { return f.pin }
 
-// TypeOf implements codecs.Format.
-func (f *format) TypeOf(path codecs.Path) (codecs.KindSet, error) {
-	if f.reader == nil {
-		return codecs.AnyKind, nil
-	}
-	return kindsAt(f.reader.row, path)
-}
-
 // TypeAt implements codecs.Format.
 func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	if f.reader == nil {
@@ -217,13 +209,7 @@ func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	if f.exact && f.reader.exact != nil {
 		_, row = f.reader.exact()
 	}
-	t, err := row.At(path)
-	if err != nil {
-		if others := path.Joined(row.Leads); len(others) > 0 {
-			return row.At(others[0])
-		}
-	}
-	return t, err
+	return typeAt(row, path)
 }
 
 // byFingerprint returns the schema with a fingerprint, which is f.reader or a version of the subject; nil if there is

@@ -11,7 +11,7 @@ var count = Function{
 	CountsRows: true, AnyLength: true, InAnyOrder: true,
 	Type: anInteger,
 	Notice: func(x Argument, _ int64) string {
-		if x.Text == "" || x.IsField || x.Kinds.Values() != codecs.Kinds(codecs.Bool) {
+		if x.Text == "" || x.IsField || x.Type.Kinds.Values() != codecs.Kinds(codecs.Bool) {
 			return ""
 		}
 		return "count(" + x.Text + `) counts the rows where that is false too; without them it is {"fn": "count", ` +

@@ -77,9 +77,7 @@ func Named(name string) *Function {
 type Argument struct {
 	Text    string // in the normal form of expressions; "" if there is none
 	IsField bool   // it is a field, nothing computed
-	Kinds   codecs.KindSet
-	// Type is more exact than Kinds where an expression reads elements of arrays. For a function that takes only numbers,
-	// it is the type of their sum.
+	// Type is the type of the values. For a function that takes only numbers, it is that of their sum.
 	Type *codecs.Type
 }
 

@@ -28,7 +28,7 @@ var approxPercentile = Function{
 	Name: "approx_percentile", Second: &percent, Doc: "a percentile that is off by at most 0.4 %, with little memory",
 	Numbers: true, Intervals: true, InAnyOrder: true,
 	Type: func(x Argument) *codecs.Type {
-		if x.Kinds.Has(codecs.Decimal) {
+		if x.Type.Kinds.Has(codecs.Decimal) {
 			return codecs.ScalarType(codecs.Kinds(codecs.Null, codecs.Int, codecs.Float))
 		}
 		return oneOfThem(x)

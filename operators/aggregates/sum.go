@@ -21,12 +21,12 @@ var average = Function{
 	Name: "avg", Doc: "the mean",
 	Numbers: true, Intervals: true, InAnyOrder: true,
 	words: sums{average: true}, ofTables: tableSums{sums{average: true}},
-	Type: func(x Argument) *codecs.Type { // from Kinds, not Type, so that derived schemas stay what they were
+	Type: func(x Argument) *codecs.Type {
 		kinds := codecs.Kinds(codecs.Null)
-		if x.Kinds.Has(codecs.Decimal) {
+		if x.Type.Kinds.Has(codecs.Decimal) {
 			kinds |= codecs.Kinds(codecs.Decimal)
 		}
-		if !x.Kinds.Has(codecs.Decimal) || x.Kinds&(codecs.AnyInt|codecs.Kinds(codecs.Float)) != 0 {
+		if !x.Type.Kinds.Has(codecs.Decimal) || x.Type.Kinds&(codecs.AnyInt|codecs.Kinds(codecs.Float)) != 0 {
 			kinds |= codecs.Kinds(codecs.Float)
 		}
 		return codecs.ScalarType(kinds)

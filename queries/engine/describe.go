@@ -12,16 +12,12 @@ func DescribeTable(topic string, t *tablestore.Table) *spec.SourceTable {
 		return nil
 	}
 	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
-	padded := map[string]int{}
 	for _, c := range t.Columns {
-		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Name, Type: columnType(c)})
-		if c.Width > 0 {
-			padded[c.Name] = c.Width
-		}
+		of := columnType(c)
+		of.Width = c.Width
+		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Name, Type: of})
 	}
-	return &spec.SourceTable{
-		Topic: topic, Name: t.Name, Key: t.Key, Row: row.Stored(), Padded: padded, NewNames: t.NewNames,
-	}
+	return &spec.SourceTable{Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames}
 }
 
 // columnType returns the type that a column has in queries. Any column may be null, because constraints can be dropped.

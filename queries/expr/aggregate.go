@@ -122,14 +122,14 @@ func (a *Aggregate) Notice() string {
 // argument describes the first argument. Unless exact is set, its type has only the kinds.
 func (a *Aggregate) argument(exact bool) aggregates.Argument {
 	if a.Arg == nil {
-		return aggregates.Argument{Kinds: codecs.AnyKind, Type: codecs.UnknownType()}
+		return aggregates.Argument{Type: codecs.UnknownType()}
 	}
-	x := aggregates.Argument{Text: a.Arg.String(), IsField: a.Arg.plain().op == opField, Kinds: a.Arg.kinds.Set()}
+	x := aggregates.Argument{Text: a.Arg.String(), IsField: a.Arg.plain().op == opField}
 	switch numbers := aggregates.Named(a.Fn).Numbers; {
-	case numbers:
-		x.Type = a.Arg.sumType(exact)
+	case numbers: // the schemas that sinks have registered for averages were derived from the kinds alone
+		x.Type = a.Arg.sumType(exact && a.Fn != "avg")
 	case !exact:
-		x.Type = codecs.ScalarType(x.Kinds)
+		x.Type = codecs.ScalarType(a.Arg.kinds.Set())
 	default:
 		x.Type = a.Arg.Type()
 	}

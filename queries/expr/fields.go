@@ -164,11 +164,11 @@ func (f *Fields) field(path codecs.Path) (col int, kinds Kinds, err error) {
 	}
 	kinds = KindAny
 	if f.Format != nil {
-		known, err := f.Format.TypeOf(path)
+		known, err := f.Format.TypeAt(path)
 		if err != nil {
 			return 0, 0, err
 		}
-		kinds = KindsOf(known)
+		kinds = f.Envelope.FieldKinds(known)
 	}
 	f.Paths, f.kinds = append(f.Paths, path), append(f.kinds, kinds)
 	return len(f.Paths) - 1, kinds, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"leat/codecs"
+	"leat/codecs/temporal"
 	"leat/queries/expr/functions"
 )
 
@@ -33,6 +34,15 @@ func KindsOf(s codecs.KindSet) Kinds {
 		}
 	}
 	return kinds
+}
+
+// FieldKinds returns the kinds as which expressions can use a field of a type. c describes the field, and may be nil. A
+// date or timestamp from the table of a source is text, and stands for its milliseconds where a number is needed.
+func (c *Changes) FieldKinds(t *codecs.Type) Kinds {
+	if c != nil && c.OfTables && temporal.HasDate(t.Logical) {
+		return KindsOf(t.Possible()) | KindInt
+	}
+	return KindsOf(t.Possible())
 }
 
 // checkKinds returns the kinds that an operation can evaluate to. It fails if the operation fails

@@ -115,14 +115,6 @@ type schemaFormat struct {
 	row *codecs.Type
 }
 
-func (f schemaFormat) TypeOf(path codecs.Path) (codecs.KindSet, error) {
-	t, err := f.row.At(path)
-	if err != nil {
-		return 0, err
-	}
-	return t.Cells(), nil
-}
-
 func (f schemaFormat) TypeAt(path codecs.Path) (*codecs.Type, error) { return f.row.At(path) }
 
 // schemaCheck evaluates expressions for typedRows, and writes the results by the schemas that are derived for them.

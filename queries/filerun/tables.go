@@ -120,8 +120,8 @@ func (k *joinKey) isText(ctx context.Context, formats fileFormats) bool {
 		return false
 	}
 	if format != nil {
-		kinds, err := format.TypeOf(k.path)
-		return err == nil && kinds.Values() == codecs.Kinds(codecs.String)
+		t, err := format.TypeAt(k.path)
+		return err == nil && t.Possible().Values() == codecs.Kinds(codecs.String)
 	}
 	var value any
 	if json.Unmarshal(k.fileTopic.in.peek(), &value) != nil {

@@ -17,22 +17,16 @@ func (typedRows) String() string { return "parquet" }
 // Pin implements codecs.Format.
 func (typedRows) Pin() string { return "" }
 
-// TypeOf implements codecs.Format.
-func (f typedRows) TypeOf(path codecs.Path) (codecs.KindSet, error) {
+// TypeAt implements codecs.Format.
+func (f typedRows) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	t, err := f.row.At(path)
 	if err != nil && path.Equal(member(debezium.DeletedMember)) && f.row.Leads(member("_op")) {
-		return codecs.Kinds(codecs.String, codecs.Missing), nil // see recordfile.Options.MarkDeletions
+		return codecs.ScalarType(codecs.Kinds(codecs.String, codecs.Missing)), nil // see recordfile.Options.MarkDeletions
 	}
-	if err != nil {
-		return 0, err
-	}
-	return t.Cells(), nil
+	return t, err
 }
 
 func member(name string) codecs.Path { return codecs.NewPath(codecs.Step{Member: name}) }
-
-// TypeAt implements codecs.Format.
-func (f typedRows) TypeAt(path codecs.Path) (*codecs.Type, error) { return f.row.At(path) }
 
 // Decoder implements codecs.Format.
 func (f typedRows) Decoder(paths []codecs.Path) codecs.FramedDecoder {

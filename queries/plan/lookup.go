@@ -163,8 +163,8 @@ func (b *binder) newField(n *spec.Node, source int, name string) {
 	if format == nil {
 		return
 	}
-	kinds, err := format.TypeOf(codecs.NewPath(codecs.Step{Member: name}))
-	if err == nil && kinds != codecs.AnyKind {
+	t, err := format.TypeAt(codecs.NewPath(codecs.Step{Member: name}))
+	if err == nil && t.Possible() != codecs.AnyKind {
 		b.Add(n, fault.Unprocessable, spec.CodeInvalid,
 			"the records of topic %q have a field %q of their own: take another name", b.spec.Sources[source].Topic, name)
 	}

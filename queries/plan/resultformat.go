@@ -63,30 +63,13 @@ func (f *resultFormat) String() string { return "the rows of query " + f.writer.
 // Pin implements codecs.Format.
 func (f *resultFormat) Pin() string { return "" }
 
-// TypeOf implements codecs.Format. A missing member is written as null, and so is a float that is not finite.
-func (f *resultFormat) TypeOf(path codecs.Path) (codecs.KindSet, error) {
-	t, err := f.typeIn(f.row, path)
-	if err != nil {
-		return 0, err
-	}
-	kinds := t.Cells()
-	if f.writer.OfTables {
-		kinds = usableKinds(t)
-	}
-	if kinds.Has(codecs.Missing) || kinds.Has(codecs.Float) {
-		kinds |= codecs.Kinds(codecs.Null)
-	}
-	return kinds, nil
-}
-
-// TypeAt implements codecs.Format.
+// TypeAt implements codecs.Format. A float that is not finite is written as null.
 func (f *resultFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
-	if present := f.present.Load(); present != nil {
-		if t, err := f.typeIn(present, path); err == nil {
-			return t, nil
-		}
+	t, err := presentType(f.typeIn, f.row, f.present.Load(), path)
+	if err == nil && t.Possible().Has(codecs.Float) {
+		t = t.WithExtra(codecs.Kinds(codecs.Null))
 	}
-	return f.typeIn(f.row, path)
+	return t, err
 }
 
 func (f *resultFormat) typeIn(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {

@@ -84,7 +84,7 @@ func (s *filterScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err er
 	path = s.stored(path)
 	if col, kinds, err = s.outputScope.Field(path); err == nil && s.types != nil {
 		if t, unknown := s.types.At(path); unknown == nil { // whole rows also have the columns that were added later
-			kinds = expr.KindsOf(usableKinds(t)) | expr.KindNull
+			kinds = s.Envelope.FieldKinds(t) | expr.KindNull
 		}
 	}
 	return col, kinds, err

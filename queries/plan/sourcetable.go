@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
+	"leat/codecs/temporal"
 	"leat/queries/expr"
 	"leat/queries/sample"
 	"leat/queries/spec"
@@ -29,17 +30,17 @@ func hasPrimaryKey(s *spec.Source) bool {
 // readTable resolves the format of source i, which reads the topic of a source.
 func (b *binder) readTable(n Names, i int) {
 	s, fields, table := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Described
-	f := &tableFormat{name: table.Name, row: table.RowType()}
+	f := &tableFormat{name: table.Name, row: table.Row}
 	if n.PresentTypes && n.Tables != nil {
 		if now, err := n.Tables.SourceTable(table.Topic); err != nil {
 			b.addFault(b.spec.Sources[i].At, err)
 		} else if now != nil && b.spec.Sources[i].Table != nil { // a table only has rows that fit the plan
 			f.present = withDigitsOf(table, now)
 		} else if now != nil {
-			f.present = now.Row.Type()
+			f.present = now.Row
 		}
 	}
-	id, _ := json.Marshal(table.Row) // it has only numbers and strings
+	id, _ := json.Marshal(table.Row.Stored()) // it has only numbers and strings
 	s.format, s.formatID, fields.Format = f, "table "+string(id), f
 	if fields.Zone == nil {
 		fields.Zone = time.UTC
@@ -60,36 +61,28 @@ func (f *tableFormat) String() string { return "the rows of table " + f.name }
 // Pin implements codecs.Format.
 func (f *tableFormat) Pin() string { return "" }
 
-// TypeOf implements codecs.Format. A column is missing in the rows from after it was dropped.
-func (f *tableFormat) TypeOf(path codecs.Path) (codecs.KindSet, error) {
-	t, err := f.typeIn(f.row, path)
-	if err != nil {
-		return 0, err
-	}
-	if len(path.Steps()) == 0 {
-		return t.Cells(), nil
-	}
-	return usableKinds(t) | codecs.Kinds(codecs.Missing), nil
-}
-
-// usableKinds returns the kinds as which expressions can use a value of a source's table. A time is text, and stands
-// for its milliseconds where a number is needed, see expr.Changes.
-func usableKinds(t *codecs.Type) codecs.KindSet {
-	switch t.Logical {
-	case codecs.LogicalDate, codecs.LogicalTimestamp, codecs.LogicalLocalTimestamp:
-		return t.Cells() | codecs.Kinds(codecs.Int)
-	}
-	return t.Cells()
-}
-
 // TypeAt implements codecs.Format.
 func (f *tableFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
-	if f.present != nil {
-		if t, err := f.typeIn(f.present, path); err == nil {
-			return t, nil
-		}
+	return presentType(f.typeIn, f.row, f.present, path)
+}
+
+// presentType returns the type at a path of rows whose type has changed from pinned to present, which may be nil. The
+// query has been checked against pinned, and older rows still have that type. So its paths and kinds remain possible.
+func presentType(
+	typeIn func(*codecs.Type, codecs.Path) (*codecs.Type, error), pinned, present *codecs.Type, path codecs.Path,
+) (*codecs.Type, error) {
+	t, err := typeIn(pinned, path)
+	if err != nil || present == nil {
+		return t, err
 	}
-	return f.typeIn(f.row, path)
+	now, err := typeIn(present, path)
+	if err != nil {
+		return t, nil
+	}
+	if temporal.HasDate(t.Logical) && !temporal.HasDate(now.Logical) { // see expr.Changes.FieldKinds
+		now = now.WithExtra(codecs.Kinds(codecs.Int))
+	}
+	return now.WithExtra(t.Cells()), nil
 }
 
 func (f *tableFormat) typeIn(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {
@@ -118,6 +111,13 @@ func columnOf(row *codecs.Type, name string) *codecs.Type {
 		return row.Fields[i].Type
 	}
 	return nil
+}
+
+// copyOfRow returns a copy of the type of rows whose list of columns may be changed.
+func copyOfRow(row *codecs.Type) *codecs.Type {
+	own := *row
+	own.Fields = slices.Clone(row.Fields)
+	return &own
 }
 
 func columnNames(row *codecs.Type) (names []string) {
@@ -155,12 +155,12 @@ func (e EditedTables) SourceTable(topic string) (*spec.SourceTable, error) {
 	if now == nil {
 		return pinned, nil
 	}
-	both, row := *pinned, pinned.Row.Type()
-	for _, f := range now.Row.Type().Fields {
-		if columnOf(row, f.Name) == nil {
-			row.Fields = append(row.Fields, f)
+	both := *pinned
+	both.Row = copyOfRow(pinned.Row)
+	for _, f := range now.Row.Fields {
+		if columnOf(both.Row, f.Name) == nil {
+			both.Row.Fields = append(both.Row.Fields, f)
 		}
 	}
-	both.Row = row.Stored()
 	return &both, nil
 }

@@ -93,9 +93,8 @@ func (t *table) build(b *building) error {
 		if c.Withdrawable = false; !from.byPrimaryKey { // a key may look like that of its record by chance
 			c.KeyPaths = nil
 		}
-		row := from.described.Row.Type()
 		for _, path := range c.KeyPaths {
-			c.KeyKinds = append(c.KeyKinds, columnOf(row, onlyMember(path)).Kinds)
+			c.KeyKinds = append(c.KeyKinds, columnOf(from.described.Row, onlyMember(path)).Kinds)
 		}
 	}
 	if from.Writer != nil {

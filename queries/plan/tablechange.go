@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/temporal"
 	"leat/queries/expr"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -69,7 +70,7 @@ func (c *TableChange) Compare(s *Source, now *spec.SourceTable) {
 	if !s.passesRows() {
 		return
 	}
-	for _, name := range slices.Concat(columnNames(s.described.Row.Type()), columnNames(now.Row.Type())) {
+	for _, name := range slices.Concat(columnNames(s.described.Row), columnNames(now.Row)) {
 		c.compareColumn(s, now, name, was, is, false)
 	}
 }
@@ -115,7 +116,7 @@ func keyNames(t *spec.SourceTable) string {
 
 func columnTypes(t *spec.SourceTable) map[string]*codecs.Type {
 	types := map[string]*codecs.Type{}
-	for _, f := range t.Row.Type().Fields {
+	for _, f := range t.Row.Fields {
 		types[f.Name] = f.Type
 	}
 	return types
@@ -188,7 +189,7 @@ func leastDigits(t *codecs.Type, seen map[*codecs.Type]bool) int {
 
 // withDigitsOf returns the row of a table in which the decimals have the digits that they have now.
 func withDigitsOf(pinned, now *spec.SourceTable) *codecs.Type {
-	row, present := pinned.Row.Type(), columnTypes(now)
+	row, present := copyOfRow(pinned.Row), columnTypes(now)
 	for i, f := range row.Fields {
 		if t := present[f.Name]; t != nil && alike(f.Type, t) {
 			row.Fields[i].Type = t
@@ -219,8 +220,7 @@ func widens(from, to *codecs.Type) bool {
 	isNumber := func(t *codecs.Type) bool {
 		return t.Kinds.Values()&^codecs.Kinds(codecs.Int, codecs.Float, codecs.Decimal) == 0
 	}
-	isTime := func(t *codecs.Type) bool { return usableKinds(t) != t.Cells() }
-	return isNumber(from) && isNumber(to) || isTime(from) && isTime(to)
+	return isNumber(from) && isNumber(to) || temporal.HasDate(from.Logical) && temporal.HasDate(to.Logical)
 }
 
 // ChangeOfTables compares the tables that the query reads at cuts with their present descriptions.
@@ -251,7 +251,7 @@ func (p *Plan) WithPresentColumns(present spec.SourceTables) (spec.PinnedTables,
 			return nil, err
 		}
 		if now != nil {
-			t.Row, t.Padded = now.Row, now.Padded
+			t.Row = now.Row
 		}
 	}
 	return tables, nil

@@ -117,7 +117,7 @@ func (s *unnestScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err er
 		return s.Fields.Field(path)
 	}
 	if s.Format != nil {
-		if _, err := s.Format.TypeOf(s.within(codecs.NewPath(steps[1:]...))); err != nil {
+		if _, err := s.Format.TypeAt(s.within(codecs.NewPath(steps[1:]...))); err != nil {
 			return 0, 0, err
 		}
 	}

@@ -45,7 +45,7 @@ func (p *stage) records(source int) tables.Records {
 	member := codecs.Step{Member: debezium.DeletedMember}
 	r.Rewritten = !slices.ContainsFunc(from.Paths, func(p codecs.Path) bool { return slices.Contains(p.Steps(), member) })
 	if f := from.Format; f != nil && r.Rewritten {
-		_, err := f.TypeOf(codecs.NewPath(member))
+		_, err := f.TypeAt(codecs.NewPath(member))
 		r.Rewritten = err == nil
 	}
 	return r

@@ -21,7 +21,7 @@ func (s *Source) noticeNames(sample sampler) (warnings spec.Warnings) {
 	columns := sample(paths)
 	has := func(column int) bool {
 		if f := s.Format; f != nil && !s.Envelope {
-			if kinds, err := f.TypeOf(paths[column]); err == nil && kinds != codecs.AnyKind {
+			if t, err := f.TypeAt(paths[column]); err == nil && t.Possible() != codecs.AnyKind {
 				return true
 			}
 		}

@@ -71,8 +71,8 @@ func (s *Source) hasSchema() bool {
 	if s.Format == nil {
 		return false
 	}
-	kinds, err := s.Format.TypeOf(codecs.NewPath())
-	return err != nil || kinds != codecs.AnyKind
+	row, err := s.Format.TypeAt(codecs.NewPath())
+	return err != nil || row.Possible() != codecs.AnyKind
 }
 
 func spaced(step codecs.Step) bool { return strings.Contains(step.Member, " ") }

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"encoding/json"
 	"slices"
 
 	"leat/codecs"
@@ -9,26 +10,49 @@ import (
 // SourceTable describes the table of a database whose rows a source stores in a topic. The catalogue stores it with
 // each query that reads the topic, so that the query keeps its plan when the table changes. It is immutable.
 type SourceTable struct {
-	Topic string            `json:"topic"`
-	Name  string            `json:"name"` // as the database writes it
-	Key   []string          `json:"key"`  // the names of its columns; empty if it has no key
-	Row   codecs.StoredType `json:"row"`
-	// Padded has the widths of the columns whose texts are filled with spaces, by their names.
-	Padded map[string]int `json:"padded,omitempty"`
+	Topic string
+	Name  string   // as the database writes it
+	Key   []string // the names of its columns; empty if it has no key
+	Row   *codecs.Type
 	// NewNames has the present names of renamed columns by their former ones, for messages. It is not stored.
-	NewNames map[string]string `json:"-"`
+	NewNames map[string]string
 }
 
-// RowType returns the type of the rows, with the widths of the padded columns.
-func (t *SourceTable) RowType() *codecs.Type {
-	row := t.Row.Type()
-	for i, f := range row.Fields {
-		if width := t.Padded[f.Name]; width > 0 {
-			padded := *f.Type // columns may share their type
-			padded.Width, row.Fields[i].Type = width, &padded
+// storedTable is the stored form of a SourceTable.
+type storedTable struct {
+	Topic string            `json:"topic"`
+	Name  string            `json:"name"`
+	Key   []string          `json:"key"`
+	Row   codecs.StoredType `json:"row"`
+	// Widths has the codecs.Type.Width of the columns that have one, by their names.
+	Widths map[string]int `json:"padded,omitempty"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (t SourceTable) MarshalJSON() ([]byte, error) {
+	stored := storedTable{Topic: t.Topic, Name: t.Name, Key: t.Key, Row: t.Row.Stored(), Widths: map[string]int{}}
+	for _, f := range t.Row.Fields {
+		if f.Type.Width > 0 {
+			stored.Widths[f.Name] = f.Type.Width
 		}
 	}
-	return row
+	return json.Marshal(stored)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *SourceTable) UnmarshalJSON(text []byte) error {
+	var stored storedTable
+	if err := json.Unmarshal(text, &stored); err != nil {
+		return err
+	}
+	*t = SourceTable{Topic: stored.Topic, Name: stored.Name, Key: stored.Key, Row: stored.Row.Type()}
+	for i, f := range t.Row.Fields {
+		if width := stored.Widths[f.Name]; width > 0 {
+			padded := *f.Type // columns may share their type
+			padded.Width, t.Row.Fields[i].Type = width, &padded
+		}
+	}
+	return nil
 }
 
 // SourceTables describes the topics of sources.
