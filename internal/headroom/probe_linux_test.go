@@ -42,6 +42,12 @@ func TestUsedUpAddressSpace(t *testing.T) {
 	}
 	for _, objectBytes := range []int{32 << 10, mib} {
 		objects := fill(objectBytes)
+		for i := range objects {
+			if i%4 != 0 {
+				objects[i] = ""
+			}
+		}
+		runtime.GC() // if the objects end with an arena, there is no room even for small allocations before that
 		limit := syscall.Rlimit{}
 		if err := syscall.Getrlimit(syscall.RLIMIT_AS, &limit); err != nil {
 			t.Fatal(err)
@@ -49,11 +55,6 @@ func TestUsedUpAddressSpace(t *testing.T) {
 		lower := syscall.Rlimit{Cur: uint64(statusBytes(os.DirFS("/"), "VmSize:") + arenaBytes - mib), Max: limit.Max}
 		if err := syscall.Setrlimit(syscall.RLIMIT_AS, &lower); err != nil {
 			t.Fatal(err)
-		}
-		for i := range objects {
-			if i%4 != 0 {
-				objects[i] = ""
-			}
 		}
 		if fits() {
 			t.Errorf("the slice fits between objects of %d bytes", objectBytes)
