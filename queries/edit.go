@@ -94,7 +94,9 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if len(problems) > 0 {
 		return problems.Fault()
 	}
-	if bad := plan.Incompatible(old, next); len(bad) > 0 {
+	// With an interval, rows may begin to wait at any time before the job has stopped.
+	waiting := saved.HoldsChanges() || old.ChangesEveryMs > 0
+	if bad := plan.Incompatible(old, next, waiting); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the state of the query does not fit the new spec because of %s: state=rebuild (leat query edit --rebuild) "+
 				"computes it anew",

@@ -330,3 +330,26 @@ func TestStatefulNodesAreStored(t *testing.T) {
 		}
 	})
 }
+
+// TestEditOfWaitingRows: the first rows of a stream are stored with the fields that the old spec uses. So a member can
+// be computed from another field only if all of them have been emitted.
+func TestEditOfWaitingRows(t *testing.T) {
+	t.Parallel()
+	for emit, accepted := range map[string]bool{"": true, `,"emit":{"changes":{"every":"1h"}}`: false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := querytest.Bus(t, []string{`{"a":3,"c":10,"d":20}`})
+			m := startManager(t, b, "one")
+			defer m.stop()
+			text := named("q", `"with":{"s":{"source":{"topic":"in"},"top":{"by":"a","n":2},"max_state_bytes":1000000,`+
+				`"select":{"a":"a","y":"d + 1"}}},"source":{"query":"s"}`+emit)
+			m.create(text)
+			if _, err := m.edit(strings.Replace(text, "d + 1", "c * 2", 1)); (err == nil) != accepted {
+				t.Fatalf("with %q: error %v", emit, err)
+			}
+			querytest.Append(t, b, 0, `{"a":1,"c":30,"d":40}`)
+			if got := strings.Join(m.tableOf("q"), ""); accepted && got != `{"a":1,"y":60}{"a":3,"y":21}` {
+				t.Errorf("the view has %s", got)
+			}
+		})
+	}
+}

@@ -85,7 +85,7 @@ func (c *Checkpoint) timeLimit() dataflow.Time {
 	switch {
 	case !c.hasPartition(func(p PartitionProgress) bool { return !p.Finished() }): // it is writing its last rows
 		return dataflow.MinTime
-	case c.Now != nil && c.holdsChanges():
+	case c.Now != nil && c.HoldsChanges():
 		return c.Now.Settled
 	case c.Now != nil && c.Now.Due != nil: // a row will enter or leave then
 		return dataflow.Time(*c.Now.Due)
@@ -98,8 +98,8 @@ func (c *Checkpoint) hasPartition(is func(PartitionProgress) bool) bool {
 	return slices.ContainsFunc(c.Sources, func(s SourceProgress) bool { return slices.ContainsFunc(s.Partitions, is) })
 }
 
-// holdsChanges reports whether the results may lack changes that follow from the records which have been read.
-func (c *Checkpoint) holdsChanges() bool {
+// HoldsChanges reports whether the results may lack changes that follow from the records which have been read.
+func (c *Checkpoint) HoldsChanges() bool {
 	return c.hasPartition(func(p PartitionProgress) bool { return p.Emitted != nil })
 }
 
@@ -116,5 +116,5 @@ func (p *PartitionProgress) noteEmitted(held bool) {
 // owesEmitted reports whether a checkpoint has to say that the job holds no changes any more. Readers need that, and
 // so does the age of a result that follows cuts.
 func (j *Job) owesEmitted() bool {
-	return (j.readers.exist || j.catchUp.cuts != nil) && !j.changes.held() && j.store.saved.holdsChanges()
+	return (j.readers.exist || j.catchUp.cuts != nil) && !j.changes.held() && j.store.saved.HoldsChanges()
 }

@@ -9,11 +9,11 @@ import (
 
 // Incompatible returns pointers to the members of a spec that keep a query from continuing with its state. It is empty
 // if every stage can keep its state: the stages are the same, and each either has not changed or has changed only as a
-// query of one stage may.
-func Incompatible(old, next *Plan) (pointers []string) {
+// query of one stage may. waiting says that the state may have rows which have not been emitted yet.
+func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 	alike := slices.EqualFunc(old.stages, next.stages, func(a, b *stage) bool {
 		return a.bound.Spec.Name == b.bound.Spec.Name && a.bound.Spec.Implicit == b.bound.Spec.Implicit &&
-			slices.EqualFunc(a.Sources, b.Sources, convertAlike) && computesAlike(a.bound, b.bound)
+			slices.EqualFunc(a.Sources, b.Sources, convertAlike) && (!waiting || computesAlike(a.bound, b.bound))
 	})
 	var changed []string
 	for _, after := range next.stages {

@@ -98,12 +98,14 @@ func TestEditsOfStoredColumns(t *testing.T) {
 		{ranked, `f == 1`, `f == g`, "/with/s/filter"},
 		{ranked, `"x":"b"`, `"x":"c"`, ""},
 		{ranked, `d + 1`, `d * b`, ""},
-		{ranked, `d + 1`, `c * 2`, "/with/s/select"},
+		{ranked, `d + 1`, `c * 2`, ""},
+		{ranked + `,"select":{"x":"x"}`, `"a","n":2},"max_state_bytes":1000000,"select":{"a"`,
+			`"r","n":2},"max_state_bytes":1000000,"select":{"r"`, ""},
 		{merged, `a == 1`, `a == 2`, ""},
 		{merged, `a == 1`, `d == 1`, "/filter"},
 	} {
 		old, next := compileStateful(t, c.members, nil), compileStateful(t, strings.Replace(c.members, c.old, c.next, 1), nil)
-		if got := strings.Join(Incompatible(old, next), " "); got != c.want {
+		if got := strings.Join(Incompatible(old, next, false), " "); got != c.want {
 			t.Errorf("%s in place of %s: differences %q, want %q", c.next, c.old, got, c.want)
 		}
 	}

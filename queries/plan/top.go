@@ -50,7 +50,7 @@ var topKind = kind{
 			return false
 		}
 		// The first rows of a stream are stored with their ranks, and are never ranked again.
-		return !old.bound.Spec.Rows.RanksStream() || ranksAlike(before, after)
+		return !old.bound.Spec.Rows.RanksStream() || ranksAlike(old.bound.ranked, next.bound.ranked)
 	},
 }
 
@@ -186,15 +186,28 @@ func (r *rankedRows) buildWindows(b *building, ranking top.Config) *top.Windows 
 	return top.NewWindows(c)
 }
 
-// ranksAlike reports whether two stages with "top" compare rows by the same members, within the same rankings.
-func ranksAlike(old, next *spec.Top) bool {
-	sameField := func(a, b spec.Field) bool { return a.Text == b.Text }
-	sameOrder := func(a, b spec.Ranked) bool { return a.Text == b.Text && a.Descending == b.Descending }
-	return slices.EqualFunc(old.By, next.By, sameOrder) && slices.EqualFunc(old.Per, next.Per, sameField)
+// ranksAlike reports whether two steps compare rows in the same way, within the same rankings. A member counts as the
+// same if it keeps its name or its expression.
+func ranksAlike(old, next *rankedRows) bool {
+	before, after := old.Spec.Top, next.Spec.Top
+	if len(before.By) != len(after.By) || len(before.Per) != len(after.Per) {
+		return false
+	}
+	for i, f := range before.By {
+		if f.Descending != after.By[i].Descending || f.Text != after.By[i].Text && old.by[i].String() != next.by[i].String() {
+			return false
+		}
+	}
+	for i, f := range before.Per {
+		if f.Text != after.Per[i].Text && old.per[i].String() != next.per[i].String() {
+			return false
+		}
+	}
+	return true
 }
 
 // computesAlike reports whether the first rows of a stream that an old stage has stored have the fields from which the
-// next one computes its members. Some of these rows may not have been emitted yet.
+// next one computes its members. That matters only for rows that have not been emitted yet.
 func computesAlike(old, next *bound) bool {
 	if !next.Spec.Rows.RanksStream() {
 		return true
