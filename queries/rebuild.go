@@ -27,7 +27,8 @@ import (
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. Calling Rebuild with the spec of the current version cancels a
-// rebuild, unless the tables of a source have changed since. existing is true if there is nothing to do.
+// rebuild, unless the tables of a source have changed since. If there is no rebuild, it starts one only to correct the
+// keys or the arithmetic of release 0.4. existing is true if there is nothing to do.
 //
 // Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "query_has_readers" if the spec would
 // break a query that reads this one.
@@ -45,10 +46,10 @@ func (m *Manager) Rebuild(
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
 		isNext := func(v *catalogue.Query) bool {
-			corrects := next.ExactKeys && (v.KeyWarnings() != nil || !v.ExactKeys && next.DiffersFrom04())
-			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v) && !corrects
+			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v)
 		}
-		runs, builds := isNext(q), q.Rebuild != nil && isNext(q.Rebuild)
+		runs := isNext(q) && (q.Rebuild != nil || !corrects04(next, q))
+		builds := q.Rebuild != nil && isNext(q.Rebuild) && !corrects04(next, q.Rebuild)
 		if existing = runs && q.Rebuild == nil || builds; existing {
 			return putText(t, q, body)
 		}
@@ -75,7 +76,7 @@ func (m *Manager) Rebuild(
 			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err
 			}
-			losses = m.losses().Warnings(q, built)
+			losses = append(m.losses().Warnings(q, built), m.retypedSince04(ctx, q, next)...)
 		}
 		return false, catalogue.Put(t, e)
 	})

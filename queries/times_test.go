@@ -203,6 +203,30 @@ func TestWarningsAboutTimes(t *testing.T) {
 	})
 }
 
+// TestWarningsAboutIntervalKeys: an interval that the output has in another notation than the table gets a warning.
+func TestWarningsAboutIntervalKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newTimesScene(t)
+		for members, warned := range map[string]bool{
+			`"group_by":["span"]`:                      true,
+			`"aggregate":{"x":"mode(span)"}`:           true,
+			`"aggregate":{"x":"top_k(span, 2)"}`:       true,
+			`"aggregate":{"x":"collect_set(span)"}`:    true,
+			`"aggregate":{"x":"count_distinct(span)"}`: false,
+			`"aggregate":{"x":"max(span)"}`:            false,
+			`"group_by":["day"]`:                       false,
+		} {
+			warnings, err := s.Validate(t.Context(), []byte(named("q", `"source":`+timesTable+`,`+members)))
+			if err != nil || strings.Contains(strings.Join(warnings, ""), "use string(span)") != warned {
+				t.Errorf("%s: warnings %q, error %v", members, warnings, err)
+			}
+		}
+		s.create(named("q", `"source":`+timesTable+`,"filter":"id in [2, 3]","group_by":[{"x":"string(span)"}]`))
+		s.wantTable("q", `{"x":"P1D"}`, `{"x":"PT24H"}`)
+	})
+}
+
 // storeAs04 puts a query "q" into the catalogue as release 0.4 does.
 func (s *sourceScene) storeAs04(text string) {
 	s.t.Helper()
@@ -226,6 +250,8 @@ func TestRebuildCorrectsArithmetic(t *testing.T) {
 			`{"x":"2026-01-31T00:00:00.000000ZP1D"}`, `{"x":"2026-02-01T00:00:00.000000Z"}`},
 		{`"aggregate":{"x":"max(span)","n":"count_distinct(span)"}`, `{"x":"PT2H","n":4}`, `{"x":"P1M1DT2H","n":3}`},
 		{`"filter":"id == 1","select":{"x":"decimal(id) / 3000000"}`, `{"x":0}`, `{"x":0.000000333333}`},
+		{`"filter":"id == 1","select":{"x":"day ?? at"}`, `{"x":"2026-01-31"}`, `{"x":"2026-01-31T00:00:00.000000Z"}`},
+		{`"filter":"id == 2","group_by":["span"]`, `{"span":"PT24H"}`, `{"span":"P1D"}`},
 		{`"filter":"id == 1","select":{"x":"id / 4"}`, `{"x":0.25}`, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -239,4 +265,25 @@ func TestRebuildCorrectsArithmetic(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRebuildOfRelease04: a rebuild names the members that get a type, and the stored spec still ends a rebuild.
+func TestRebuildOfRelease04(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newTimesScene(t)
+		text := named("q", `"source":`+timesTable+`,"filter":"id == 1","select":{"x":"day ?? at","day":"day"}`)
+		s.storeAs04(text)
+		s.check(s.Pause(t.Context(), "q")) // so that no rebuild replaces it
+		for x, want := range map[string]int{"day ?? at": 1, "string(day) ?? string(at)": 0} {
+			other := strings.NewReplacer("day ?? at", x, "id == 1", "id == 2").Replace(text)
+			_, warnings, _, err := s.Rebuild(t.Context(), []byte(other))
+			if err != nil || len(warnings) != want || want > 0 && !strings.Contains(warnings[0], `"x" had no type`) {
+				t.Errorf("%s: warnings %q, error %v", x, warnings, err)
+			}
+		}
+		if _, err := s.rebuild(text); err != nil || s.status("q").Rebuild != nil {
+			t.Errorf("the stored spec has not ended the rebuild: error %v", err)
+		}
+	})
 }

@@ -79,7 +79,7 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
 	}
-	return p, compact.Bytes(), w, nil
+	return p, compact.Bytes(), append(w, m.config.noticeArithmetic04(ctx, p)...), nil
 }
 
 // beside03 reports whether the cluster may still have a node of release 0.3.

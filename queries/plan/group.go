@@ -80,6 +80,7 @@ func (b *binder) grouping() {
 	for i := range b.spec.GroupBy {
 		field := &b.spec.GroupBy[i]
 		col, value := b.key(field, &b.bound.computed)
+		b.noticeIntervalKey(value)
 		key := Key{Name: field.Text, Column: col, value: cmp.Or(value, expr.Column(col, field.Text, expr.KindAny))}
 		if value != nil && field.Expr != "" {
 			key.Text = value.String()
@@ -143,6 +144,9 @@ func (b *binder) aggregate(a *spec.Aggregate) {
 	}
 	if notice := bound.Notice(); notice != "" {
 		b.bound.notices = append(b.bound.notices, notice)
+	}
+	if fn := expr.AggregateFunction(bound.Fn); fn != nil && fn.Groups && fn.Sorts { // its result consists of keys
+		b.noticeIntervalKey(bound.Arg)
 	}
 }
 

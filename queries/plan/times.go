@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -21,6 +22,15 @@ func (b *binder) key(f *spec.Field, list *[]computed) (col int, e *expr.Expr) {
 		return convertColumn(col, key, f, b.added, list), key
 	}
 	return col, e
+}
+
+// noticeIntervalKey warns if the output has the keys of intervals in place of their values. A key may be an interval
+// that no row has, and that gives another result when it is added to a date. e may be nil.
+func (b *binder) noticeIntervalKey(e *expr.Expr) {
+	if e.Key() != e && e.Type().Logical == codecs.LogicalInterval {
+		b.noticeOnce(fmt.Sprintf(`equal intervals in %s count as one, and are written in one notation, such as "P1M" for `+
+			`30 days: to keep them as they are, use string(%[1]s)`, e))
+	}
 }
 
 // convertColumn returns a column with the values of e, which converts those of a column that binder.field has just
