@@ -20,8 +20,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// refusalQueries together have every operator. None reads a stage twice, because a batch that one branch has taken
-// cannot be refused by another. The field v of some rows is a text, so that v + 1 gives dead letters.
+// refusalQueries together have every operator. The field v of some rows is a text, so that v + 1 gives dead letters.
 var refusalQueries = map[string]string{
 	"stateless":             `"source":{"topic":"x","event_time":"t"},"lookup":LOOKUP,"filter":"v + 1 > 2","select":{"id":"id","n":"l.n"}`,
 	"unnest":                `"source":STREAM_X,"unnest":{"path":"list","as":"e"},"group_by":["e"],"window":{"tumbling":20},"aggregate":SUM`,
@@ -49,6 +48,20 @@ var refusalQueries = map[string]string{
 	"reader": `"source":{"query":"writer"},"select":{"k":"k","n":"n"}`,
 }
 
+// forkedQueries read a stage twice, so that their graphs have branches.
+var forkedQueries = map[string]string{
+	"branches without state": `"with":{"s":{"source":STREAM_X},"a":{"source":{"query":"s"},"select":{"v":"v + 1"}},` +
+		`"b":{"source":{"query":"s"},"filter":"v + 1 > 2","select":{"v":"v"}}},"source":[{"query":"a"},{"query":"b"}]`,
+	"branches of a stream": `"with":{"s":{"source":STREAM_X},"a":{"source":{"query":"s"},"filter":"v + 1 > 2"},` +
+		`"b":{"source":{"query":"s"},"lag":LAG}},` +
+		`"join":{ON,"window":{"within":6},"left":{"query":"a"},"right":{"query":"b"}},"select":PAIR`,
+	"branches of a table": `"with":{"s":{"source":TABLE_X},"a":{"source":{"query":"s"},"lookup":LOOKUP,"filter":"v + 1 > 2"},` +
+		`"b":{"source":{"query":"s"},"group_by":["k"],"aggregate":{"id":"count()"}}},` +
+		`"join":{"type":"left",ON,"left":{"query":"a"},"right":{"query":"b"}},"select":PAIR`,
+	"branches of groups": `"with":{"s":{"source":TABLE_X,"group_by":["k"],"aggregate":SUM}},` +
+		`"source":[{"query":"s"},{"query":"s","filter":"6 % (n - 1) == 0"}],"group_by":["n"],"aggregate":{"s":"sum(s)"}`,
+}
+
 var refusalParts = strings.NewReplacer(
 	"STREAM_X", `{"topic":"x","event_time":"t"}`, "STREAM_Y", `{"topic":"y","event_time":"t"}`,
 	"TABLE_X", `{"topic":"x","table":{"key":"id"}}`, "TABLE_Y", `{"topic":"y","table":{"key":"id"}}`,
@@ -67,8 +80,13 @@ func TestEveryBatchIsRefusedOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			queries++
 			for _, workers := range []int{1, 3} {
-				withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(members), workers, refused) })
+				withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(members), workers, false, refused) })
 			}
+		})
+	}
+	for name, members := range forkedQueries {
+		t.Run(name, func(t *testing.T) {
+			withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(members), 1, true, refused) })
 		})
 	}
 	for _, op := range operatorTypes(t) {
@@ -101,8 +119,9 @@ func operatorTypes(t *testing.T) (names []string) {
 
 // refuser refuses a batch, takes the next one, and so on.
 type refuser struct {
-	after string // the type of the operator before it
-	job   *Job
+	after  string // the type of the operator before it
+	job    *Job
+	forked bool // the graph has branches, so a batch can be refused only if it can be split
 
 	mu       sync.Mutex
 	refusing map[int]bool // by source: its last batch was refused
@@ -115,6 +134,7 @@ const filler = "filler"
 func (f *refuser) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	f.mu.Lock()
 	refuses := len(b.Selected) > 0 && !f.refusing[b.Source]
+	refuses = refuses && (!f.forked || len(b.Selected) > 1 && !b.Indivisible)
 	if f.refusing[b.Source] = refuses; refuses {
 		f.refusals++
 	}
@@ -122,15 +142,20 @@ func (f *refuser) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	switch {
 	case !refuses:
 		return out.Emit(b)
+	case f.forked && !f.job.stateful:
+		return dataflow.ErrFull // the job undoes what all branches have done
 	case !f.job.draining:
 		return dataflow.ErrManyRows // the kind of ErrFull after which any job reads the records again
 	}
 	f.job.epoch.late.Add(nil, []byte(filler))
+	if f.forked {
+		return dataflow.ErrLargeBatch // another branch may have taken the batch, so only this one gets it again
+	}
 	return dataflow.ErrFull
 }
 
 // compareRefusals runs a query with a refuser after each of its operators in turn, and adds their types to refused.
-func compareRefusals(r *bankRig, members string, workers int, refused map[string]bool) {
+func compareRefusals(r *bankRig, members string, workers int, forked bool, refused map[string]bool) {
 	random, values := rand.New(rand.NewPCG(uint64(workers), 0)), &fakebus.Values{}
 	for k := range 3 {
 		values.Put("names", fmt.Sprint(k), fmt.Sprintf(`{"n":%d}`, k%2))
@@ -154,7 +179,7 @@ func compareRefusals(r *bankRig, members string, workers int, refused map[string
 	var runs []*bankQuery
 	for i, f := range refusers {
 		r.adapt = func(j *Job) {
-			j.values, f.job = values, j
+			j.values, f.job, f.forked = values, j, forked
 			node := -1
 			onceBuilt(j, func(dataflow.Operator) dataflow.Operator {
 				if node++; node != i {
@@ -166,6 +191,8 @@ func compareRefusals(r *bankRig, members string, workers int, refused map[string
 		runs = append(runs, r.query(fmt.Sprint("q", i), members))
 	}
 	sized := !strings.Contains(members, `"lag"`) // it packs its keys into blocks at the end of each epoch
+	// A union without state passes on each batch branch by branch, so the order of its rows depends on the batches.
+	ordered := !forked || refusers[0].job.stateful
 	for round := range 4 {
 		r.SetTime(int64(40*round + 20))
 		for _, topic := range []string{"x", "y"} {
@@ -173,9 +200,9 @@ func compareRefusals(r *bankRig, members string, workers int, refused map[string
 			synctest.Wait()
 		}
 		time.Sleep(maxTimeCheck)
-		want := plain.outcome(sized)
+		want := plain.outcome(sized, ordered)
 		for i, q := range runs {
-			if got := q.outcome(sized); got != want {
+			if got := q.outcome(sized, ordered); got != want {
 				r.t.Fatalf("round %d, with refusals after node %d, %s:\n%s\nwant\n%s", round, i, refusers[i].after, got, want)
 			}
 		}
@@ -216,8 +243,9 @@ func refusalRecords(random *rand.Rand, from int) (b log.Block) {
 }
 
 // outcome describes all that refusals must not change. Of rows that change it has the present ones, because smaller
-// batches may show more states in between. sized says that it includes the size of the state.
-func (q *bankQuery) outcome(sized bool) string {
+// batches may show more states in between. sized says that it includes the size of the state, and ordered that
+// it includes the order of the rows.
+func (q *bankQuery) outcome(sized, ordered bool) string {
 	saved := q.checkpoint()
 	if !sized {
 		saved.StateBytes = 0
@@ -225,6 +253,9 @@ func (q *bankQuery) outcome(sized bool) string {
 	written, err := querytest.WrittenBy(q.Bus, q.name)
 	q.check(err)
 	rows := stringsOf(written.Results)
+	if !ordered {
+		slices.Sort(rows)
+	}
 	if q.plan.Changes {
 		rows, saved.Rows.Out = q.apply(map[string]string{}, 0, log.Offset(saved.Rows.Out)), 0
 	}
