@@ -10,7 +10,7 @@ import (
 // again because of another. So each branch has to end in an operator that keeps its rows, unless the graph has no state
 // at all, in which case the whole operation can be undone.
 
-// Undoer is a Sink that can take back a part of an operation. A graph with branches needs one.
+// Undoer is a Sink that can undo a part of an operation. A graph with branches needs one.
 type Undoer interface {
 	// Savepoint returns a function that undoes what has been counted and rejected since the call.
 	Savepoint() (undo func())

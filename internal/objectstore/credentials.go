@@ -45,7 +45,7 @@ func (r *renewing) RetrieveWithCredContext(cc *credentials.CredContext) (v crede
 	return v, nil
 }
 
-// findCredentials returns the first source that is configured. It does not call it.
+// findCredentials returns the first provider that is configured. It does not call it.
 func (e *environment) findCredentials() (keyProvider, error) {
 	id, secret := e.getenv("AWS_ACCESS_KEY_ID"), e.getenv("AWS_SECRET_ACCESS_KEY")
 	role, hasRole := inProfile("role_arn", e.name), e.profile["role_arn"] != ""
@@ -96,7 +96,7 @@ func exportAdvice(profile string) string {
 	return "select another profile that has credential_process = aws configure export-credentials --profile " + profile
 }
 
-// fixedKeys returns a source of these keys. Those of a file expire at once, so that a change of it takes effect.
+// fixedKeys returns a provider of these keys. Those of a file expire at once, so that a change of it takes effect.
 func fixedKeys(id, secret, token string, ofFile bool) keyProvider {
 	return func(*credentials.CredContext) (credentials.Value, error) {
 		v := credentials.Value{
@@ -229,7 +229,7 @@ func (e *environment) caller(name string, chain []string) (provider keyProvider,
 	return provider, nil
 }
 
-// named returns a source that tries again if it gets no answer, and whose errors say which setting they come from.
+// named returns a provider that tries again if it gets no answer, and whose errors say which setting they come from.
 func named(setting string, provider keyProvider) keyProvider {
 	return func(cc *credentials.CredContext) (v credentials.Value, err error) {
 		retry(contextOf(cc), func() (again bool) {

@@ -15,7 +15,7 @@ import (
 	"leat/internal/usertext"
 )
 
-// processKeys returns a source that runs the command of credential_process. No shell is involved.
+// processKeys returns a provider that runs the command of credential_process. No shell is involved.
 func processKeys(command, home string) keyProvider {
 	return func(cc *credentials.CredContext) (v credentials.Value, err error) {
 		ctx, cancel := context.WithTimeout(contextOf(cc), patience)

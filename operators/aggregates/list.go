@@ -51,7 +51,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		case s.By == nil && fn.Second != nil && !fn.Second.IsNumber():
 			return nil, fmt.Errorf("aggregate %q has no second argument", s.Text)
 		case table && !fn.FollowsTables():
-			return nil, fmt.Errorf("no row can be taken back from aggregate %q", s.Text)
+			return nil, fmt.Errorf("no row can be retracted from aggregate %q", s.Text)
 		}
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,

@@ -24,11 +24,11 @@ func TestSessionsWithdrawTheirStarts(t *testing.T) {
 		rows []sessionRow
 		want []string
 	}{
-		{[]sessionRow{{key: 1, t: 20}, {key: 2, t: 20}}, []string{"put out 1 at 20", "put out 2 at 20"}},
+		{[]sessionRow{{key: 1, t: 20}, {key: 2, t: 20}}, []string{"upsert 1 at 20", "upsert 2 at 20"}},
 		{nil, nil},
-		{[]sessionRow{{key: 1, t: 40}}, []string{"put out 1 at 40"}},
+		{[]sessionRow{{key: 1, t: 40}}, []string{"upsert 1 at 40"}},
 		// It joins the sessions of key 1 that begin at 20 and at 40.
-		{[]sessionRow{{key: 1, t: 11}, {key: 1, t: 29}, {key: 1, t: 35}}, []string{"withdraw 1 at 20", "withdraw 1 at 40", "put out 1 at 11"}},
+		{[]sessionRow{{key: 1, t: 11}, {key: 1, t: 29}, {key: 1, t: 35}}, []string{"withdraw 1 at 20", "withdraw 1 at 40", "upsert 1 at 11"}},
 		{[]sessionRow{{key: 1, t: 12}}, []string{"replace 1 at 11"}},
 	} {
 		for i := range step.rows {

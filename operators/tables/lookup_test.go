@@ -29,8 +29,8 @@ type noRoom struct{ dataflow.Emitter }
 
 func (noRoom) Emit(*dataflow.Batch) error { return dataflow.ErrFull }
 
-// TestLookupTakesBackWhatItAdded also restores the operator after each row, and offers each row twice.
-func TestLookupTakesBackWhatItAdded(t *testing.T) {
+// TestLookupRetractsWhatItAdded also restores the operator after each row, and offers each row twice.
+func TestLookupRetractsWhatItAdded(t *testing.T) {
 	t.Parallel()
 	for _, how := range statetest.Origins() {
 		retractWhatWasAdded(t, how)

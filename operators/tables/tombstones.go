@@ -11,8 +11,8 @@ import (
 // A deleted row stays in the table as a tombstone until its change has been emitted and the watermark has passed it.
 // Until then other partitions may have older records of the row, and Debezium's tombstone record may follow.
 
-// tombstones has the tombstones whose changes have been emitted, by time. The watermark has usually passed a deletion
-// by the time that it is emitted, and then it never gets here.
+// tombstones indexes the deleted rows whose changes have been emitted, by time. The watermark has usually passed a
+// deletion by the time that it is emitted, and then it never gets here.
 type tombstones struct {
 	byTime *keyed.Multimap
 	from   []byte // no member of byTime is less

@@ -269,7 +269,7 @@ func TestChangesOfManyWindows(t *testing.T) {
 	}
 	for start := 1 - windows; start <= 0; start++ {
 		for _, k := range keys {
-			want = append(want, fmt.Sprintf("put out %d at %d", k, start))
+			want = append(want, fmt.Sprintf("upsert %d at %d", k, start))
 		}
 	}
 	feed(0, keys...)
@@ -285,7 +285,7 @@ func TestChangesOfManyWindows(t *testing.T) {
 		}
 	}
 	feed(0, 7)
-	if got := give(); !slices.Equal(got, []string{"put out 7 at -2", "put out 7 at -1", "put out 7 at 0"}) {
+	if got := give(); !slices.Equal(got, []string{"upsert 7 at -2", "upsert 7 at -1", "upsert 7 at 0"}) {
 		t.Errorf("after the others have left: %q", got)
 	}
 }

@@ -73,8 +73,8 @@ const codeGone = "changes_gone"
 // IsGone reports whether an error says that a subscription cannot continue, so that a new one has to begin with all
 // rows.
 func IsGone(err error) bool {
-	s := fault.As(err)
-	return s != nil && s.Code == codeGone
+	f := fault.As(err)
+	return f != nil && f.Code == codeGone
 }
 
 func errGone(name, why string) error {

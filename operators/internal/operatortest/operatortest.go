@@ -113,7 +113,7 @@ func (c *Changelog) Emit(b *dataflow.Batch) error {
 	for _, row := range b.Selected {
 		cell := func(column int) int64 { return int64(b.Columns.Cols[column].Value(int(row)).Num) }
 		op := map[dataflow.UpsertOp]string{
-			dataflow.Upsert: "put out", dataflow.OnlyTry: "try", dataflow.Replace: "replace", dataflow.Withdraw: "withdraw",
+			dataflow.Upsert: "upsert", dataflow.OnlyTry: "try", dataflow.Replace: "replace", dataflow.Withdraw: "withdraw",
 		}[b.UpsertOps[row]]
 		last := len(b.Columns.Cols) - 1
 		c.Lines = append(c.Lines, fmt.Sprintf("%s %d at %d", op, cell(0), cell(last-1)))

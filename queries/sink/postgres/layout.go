@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// MaxColumnName is the number of bytes to which Postgres cuts names.
+	// maxColumnName is the number of bytes to which Postgres cuts names.
 	maxColumnName = 63
 	// maxMembers leaves some of the 1600 columns that a table can have to its owner.
 	maxMembers = 1500

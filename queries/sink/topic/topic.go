@@ -62,8 +62,7 @@ type Topics interface {
 	// Append has no effect if it is repeated with the same idempotency key and block, unless the
 	// partition has forgotten the key.
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
-	// ContinuesSinks reports whether all nodes are known to continue sinks by their positions, see
-	// progress.
+	// ContinuesSinks reports whether all nodes are known to continue sinks by their positions, see progress.
 	ContinuesSinks() bool
 	// CopiesRecords reports whether all nodes support bus.Copy.
 	CopiesRecords(ctx context.Context) bool
@@ -103,8 +102,7 @@ type progress struct {
 	Sealed bool `json:"sealed,omitempty"`
 }
 
-// writer writes to a topic. A withdrawn row becomes a record without a value, if it has a
-// key.
+// writer writes to a topic. A withdrawn row becomes a record without a value, if it has a key.
 type writer struct {
 	sink.Config
 	Driver
