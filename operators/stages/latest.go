@@ -18,6 +18,8 @@ type LatestConfig struct {
 	Columns  []int                // of the rows that it emits; Computed may add them
 	Computed []operators.Computed // if one fails, the row is a dead letter, and the row of its key is retracted
 	Names    []string             // of Columns, for dead letters
+	// Compared is nil, or has for each of Keys an expression whose value is compared in its place. These never fail.
+	Compared []dataflow.Expr
 }
 
 // Latest makes a table of rows that replace or withdraw the previous row of their key, see dataflow.UpsertOp. For each
@@ -86,8 +88,12 @@ func (l *Latest) apply(b *dataflow.Batch) error {
 			return dataflow.ErrLargeBatch
 		}
 		l.key = l.key[:0]
-		for _, c := range l.Keys {
-			l.key = codecs.AppendKey(l.key, b.Columns.Cols[c].Value(int(row)))
+		for i, c := range l.Keys {
+			v := b.Columns.Cols[c].Value(int(row))
+			if l.Compared != nil {
+				v, _ = l.Compared[i].Eval(b, int(row))
+			}
+			l.key = codecs.AppendKey(l.key, v)
 		}
 		exists := op != dataflow.Withdraw
 		if exists {

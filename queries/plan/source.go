@@ -153,11 +153,12 @@ var eventTimeKind = kind{bind: func(b *binder, _ any) {
 
 // source is a topic or the output of stages, with the fields that its stage uses.
 type source struct {
-	stages    *stageScope // nil for a topic
-	index     int         // of a topic in Plan.Sources
-	key       []int       // columns of the key, if the rows of stages are a table
-	unnested  int         // how often the rows of a partition have been unnested, here and in earlier stages
-	awaited   bool        // a step of this stage or a later one waits for its watermark
+	stages    *stageScope  // nil for a topic
+	index     int          // of a topic in Plan.Sources
+	key       []int        // columns of the key, if the rows of stages are a table
+	compared  []*expr.Expr // the values of key, with one notation for equal times
+	unnested  int          // how often the rows of a partition have been unnested, here and in earlier stages
+	awaited   bool         // a step of this stage or a later one waits for its watermark
 	topic     bus.Topic
 	paths     []codecs.Path
 	meta      []dataflow.MetaColumn // columns after those of paths

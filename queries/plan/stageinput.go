@@ -156,8 +156,8 @@ func (b *binder) readStages(i int, outputs map[*Query]*stageRows) {
 func (b *binder) stageKey(i int) {
 	s := &b.bound.sources[i]
 	for _, field := range b.spec.inputs[i].key {
-		column, _ := b.field(&field, &b.sources[i], &s.added, &s.computed) // always a field
-		s.key = append(s.key, column)
+		column, e := b.field(&field, &b.sources[i], &s.added, &s.computed) // always a field
+		s.key, s.compared = append(s.key, column), append(s.compared, e.Key())
 	}
 }
 
@@ -224,6 +224,9 @@ func (s *sourceStep) buildInput(b *building) {
 		c := stages.LatestConfig{Keys: b.layout.all(s.key), Names: names}
 		for column := range names {
 			c.Columns = append(c.Columns, column)
+		}
+		for _, e := range s.compared {
+			c.Compared = append(c.Compared, b.layout.value(e))
 		}
 		b.latest("table", c)
 	}

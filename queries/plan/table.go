@@ -20,8 +20,9 @@ type table struct {
 	number   int // of the source
 	key      []spec.Field
 	keys     []int      // columns of key
+	compared []int      // like keys, with one notation for equal times
 	before   []int      // columns of key in the row before the change; nil if there is none, or if the record has the key
-	computed []computed // columns of keys
+	computed []computed // columns of keys and compared
 }
 
 // table resolves the key of a source that is a table.
@@ -31,6 +32,12 @@ func (b *binder) table(number int) {
 	for i := range t.key {
 		if col, e := b.field(&t.key[i], &b.sources[number], &s.added, &t.computed); e != nil {
 			t.keys = append(t.keys, col)
+			// The database keeps the values of its primary key apart, and the keys of the records spell them.
+			if key := e.Key(); key != e && !hasPrimaryKey(&b.spec.Sources[number]) {
+				col = s.added.next(memberPath(t.key[i].Text), "key of "+e.String())
+				t.computed = append(t.computed, computed{col, key})
+			}
+			t.compared = append(t.compared, col)
 		}
 	}
 	as03 := b.bound.dialect != CurrentDialect || b.bound.beside03
@@ -81,7 +88,7 @@ func (b *binder) identity() (columns []int) {
 func (t *table) build(b *building) error {
 	from := &b.stage.Sources[t.number]
 	c := tables.Config{
-		Keys: b.layout.all(t.keys), Before: b.layout.all(t.before), Computed: b.layout.computed(t.computed),
+		Keys: b.layout.all(t.compared), Before: b.layout.all(t.before), Computed: b.layout.computed(t.computed),
 		First: len(b.Times) - b.lanes[t.number].Count, Partitions: b.lanes[t.number].Count,
 		Records: b.stage.records(t.number), FromRecordKey: t.readsOnlyRecordKey(&b.stage.bound.sources[t.number]),
 		Width: len(from.Paths) + len(from.Meta) + len(t.computed), // other columns are added to the rows that it emits
