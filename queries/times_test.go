@@ -71,6 +71,8 @@ func TestOperationsOnTimes(t *testing.T) {
 		{`id == 1 ? day : local`, `"2026-01-31T00:00:00.000000Z"`},
 		{`max(spans[0], spans[1])`, `"P10D"`},
 		{`sort(spans)`, `["PT2H","P10D","PT240H"]`},
+		{`sum(spans)`, `"P10DT242H"`},
+		{`[sum(spans, # / 2), sum(filter(spans, false)), sum(spans) > "20 days"]`, `["P5DT121H","PT0S",true]`},
 		{`uniq(spans)`, `["P10D","PT2H"]`},
 		{`[spans[0] > spans[1], spans[0] == spans[2], span > "31 days", span > duration("32d")]`, `[true,true,true,false]`},
 		{`[at - local > span, span in ["31 days 2 hours", "1 day"], spans[1] * 120 in filter(spans, # < "P10DT1S")]`,
@@ -172,6 +174,40 @@ func TestStepsOverTimes(t *testing.T) {
 		if got := fmt.Sprintf("%s", page.Rows); err != nil || got != `[{"id":4,"span":"PT2H"} {"id":3,"span":"P1D"}]` {
 			t.Errorf("the view in order has %s, error %v", got, err)
 		}
+	})
+}
+
+// TestTimesAsKeysOfTables: equal times are one key of a table, so a join on that key finds all rows.
+func TestTimesAsKeysOfTables(t *testing.T) {
+	t.Parallel()
+	const bySpan = `"table":{"key":"span"}}`
+	const rows = `"source":{"topic":"shop.t","until":"end"},"select":{"id":"id","span":"span"}`
+	synctest.Test(t, func(t *testing.T) {
+		s := newTimesScene(t)
+		s.create(named("w", rows))
+		sources := map[string][2]string{
+			"topic":  {"", `{"topic":"shop.t",` + bySpan},
+			"stage":  {`"with":{"a":{` + rows + `}},`, `{"query":"a",` + bySpan},
+			"reader": {"", `{"query":"w",` + bySpan},
+		}
+		for name, c := range sources {
+			s.create(named(name, c[0]+`"source":`+c[1]+`,"filter":"span == '1 day'","select":{"id":"id","span":"span"}`))
+			s.create(named(name+"_read", `"source":{"query":"`+name+`"}`))
+			s.create(named(name+"_join", c[0]+`"join":{"left":`+timesTable+`,"right":`+c[1]+`,"on":[["span","span"]]},`+
+				`"filter":"left.span == '1 day'","select":{"a":"left.id","b":"right.id"}`))
+		}
+		want := func(row string, pairs ...string) {
+			for name := range sources {
+				s.wantTable(name, row)
+				s.wantTable(name+"_read", row)
+				s.wantTable(name+"_join", pairs...)
+			}
+		}
+		want(`{"id":3,"span":"P1D"}`, `{"a":2,"b":3}`, `{"a":3,"b":3}`)
+		delete(sources, "stage") // their streams have ended
+		delete(sources, "reader")
+		s.commit(`5={"id":5,"span":"PT24H"}`)
+		want(`{"id":5,"span":"PT24H"}`, `{"a":2,"b":5}`, `{"a":3,"b":5}`, `{"a":5,"b":5}`)
 	})
 }
 

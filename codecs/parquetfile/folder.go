@@ -85,7 +85,8 @@ func GuessType(text string) Type {
 // FromFolder converts the text in the name of a folder to the JSON that a Reader would return for a value of the
 // column, and returns the type of that. A value that does not fit the column stays as it is.
 func (c *Column) FromFolder(text string) (value []byte, of *codecs.Type) {
-	as, looks := scalarType{of: c.Type, precision: c.Precision, scale: c.Scale}, GuessType(text)
+	as := scalarType{of: c.Type, precision: c.Precision, scale: c.Scale, unit: time.Microsecond}
+	looks := GuessType(text)
 	isNumber := looks == Int || looks == Double
 	switch c.Type {
 	case Text, Bytes, UUID:

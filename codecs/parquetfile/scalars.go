@@ -144,6 +144,11 @@ func (t *scalarType) asType() *codecs.Type {
 				text.Logical = codecs.Logical(logical)
 			}
 		}
+		if t.of == Date {
+			text.Fractions = 1
+		} else if t.of != UUID {
+			text.Fractions = 1 << fractionDigits(t.unit)
+		}
 	}
 	return text
 }

@@ -29,22 +29,31 @@ func appendTime(dst []byte, t *scalarType, v parquet.Value) []byte {
 		return time.Unix(signed(v)*daySeconds, 0).UTC().AppendFormat(dst, time.DateOnly)
 	}
 	var at time.Time
-	layout := "2006-01-02T15:04:05.000000000"
 	switch {
 	case v.Kind() == parquet.Int96: // nanoseconds of the day, and the Julian day
 		n := v.Int96()
 		at = time.Unix((int64(int32(n[2]))-julianEpoch)*daySeconds, int64(n[1])<<32|int64(n[0]))
 	case t.unit == time.Millisecond:
-		at, layout = time.UnixMilli(signed(v)), layout[:len(layout)-6]
+		at = time.UnixMilli(signed(v))
 	case t.unit == time.Microsecond:
-		at, layout = time.UnixMicro(signed(v)), layout[:len(layout)-3]
+		at = time.UnixMicro(signed(v))
 	default:
 		at = time.Unix(0, signed(v))
 	}
+	layout := "2006-01-02T15:04:05.000000000"[:len(time.DateTime)+len(".")+fractionDigits(t.unit)]
 	if dst = at.UTC().AppendFormat(dst, layout); t.of == Timestamp {
 		dst = append(dst, 'Z')
 	}
 	return dst
+}
+
+// fractionDigits returns how many digits a time in a unit has after the seconds. The unit of Int96 is 0.
+func fractionDigits(unit time.Duration) int {
+	digits := 9
+	for ; unit > time.Nanosecond; unit /= 10 {
+		digits--
+	}
+	return digits
 }
 
 // infiniteText returns the text of an infinite date or timestamp, and "" for others.
@@ -69,12 +78,9 @@ func infiniteText(t *scalarType, v parquet.Value) string {
 
 // appendClock appends a time of day in a unit. It may be 24:00:00, and one of MySQL may also be greater, or negative.
 func appendClock(dst []byte, n int64, unit time.Duration) []byte {
-	size, perSecond, digits := uint64(n), uint64(time.Second/unit), 9
+	size, perSecond, digits := uint64(n), uint64(time.Second/unit), fractionDigits(unit)
 	if n < 0 {
 		dst, size = append(dst, '-'), -size
-	}
-	for ; unit > time.Nanosecond; unit /= 10 {
-		digits--
 	}
 	seconds := size / perSecond
 	return fmt.Appendf(dst, "%02d:%02d:%02d.%0*d", seconds/3600, seconds/60%60, seconds%60, digits, size%perSecond)

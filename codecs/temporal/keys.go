@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"regexp"
 	"strings"
+	"time"
 
 	"leat/codecs"
 )
@@ -17,7 +18,7 @@ import (
 // only months if the length is a whole number of them, and otherwise days and less than 24 hours.
 func (t Type) Key(v codecs.Value) codecs.Value {
 	if t.Logical != codecs.LogicalInterval {
-		return t.Cast(v)
+		return t.withNanos(t.Cast(v), v)
 	}
 	x, ok := t.Read(v)
 	if !ok {
@@ -49,8 +50,64 @@ const (
 )
 
 // Rank returns a value that codecs.Compare orders as the type orders v. v has to be in the notation of the type, or a
-// number.
-func (t Type) Rank(v codecs.Value) codecs.Value { return t.rank(v, false) }
+// number, unless Nanos is set.
+func (t Type) Rank(v codecs.Value) codecs.Value {
+	if t.Nanos {
+		return t.withNanos(t.rank(t.Cast(v), false), v)
+	}
+	return t.rank(v, false)
+}
+
+// withNanos adds the digits that v has after its microseconds to its key or rank, if Nanos is set. They follow a space,
+// which sorts before the rest of any longer key or rank.
+func (t Type) withNanos(key, v codecs.Value) codecs.Value {
+	const microDigits = 6
+	if !t.Nanos || v.Kind != codecs.String {
+		return key
+	}
+	if from, to := fraction(v.Str); to-from > microDigits {
+		if digits := strings.TrimRight(v.Str[from+microDigits:to], "0"); digits != "" {
+			return codecs.StringValue(key.Str + " " + digits)
+		}
+	}
+	return key
+}
+
+// fraction returns where the digits after the seconds of a time begin and end. Both are 0 if there are none.
+func fraction(text string) (from, to int) {
+	from = strings.IndexByte(text, '.') + 1
+	for to = from; from > 0 && to < len(text) && '0' <= text[to] && text[to] <= '9'; {
+		to++
+	}
+	return from, to
+}
+
+// InFile returns a date or timestamp as a Parquet file has it, with so many digits after the seconds. ok is false if v
+// has more digits or is not in the years 1 to 9999, or if the type has no date.
+func (t Type) InFile(v codecs.Value, digits int) (text codecs.Value, ok bool) {
+	t.Nanos = true
+	key := t.Key(v).Str // it is longer if v has nanoseconds
+	if t.Logical == codecs.LogicalDate {
+		return codecs.StringValue(key), len(key) == len(time.DateOnly)
+	}
+	if !HasDate(t.Logical) || len(key) != len(timestampLayout) || !strings.HasSuffix(key, "Z") {
+		return v, false
+	}
+	all, end := strings.TrimSuffix(key, "Z")+"000", len(time.DateTime)+len(".")+digits
+	if text = codecs.StringValue(all[:end]); t.Logical == codecs.LogicalTimestamp {
+		text = codecs.StringValue(all[:end] + "Z")
+	}
+	return text, strings.Trim(all[end:], "0") == ""
+}
+
+// WithDigits adds zeros to the digits after the seconds of a time until there are so many. It returns other values,
+// and times without such digits, as they are.
+func WithDigits(v codecs.Value, digits int) codecs.Value {
+	if from, to := fraction(v.Str); v.Kind == codecs.String && from > 0 && to-from < digits {
+		return codecs.StringValue(v.Str[:to] + strings.Repeat("0", digits-(to-from)) + v.Str[to:])
+	}
+	return v
+}
 
 // Sortable is like Rank, but Restore can get v back. Equal values with different notations are ordered by their texts.
 func (t Type) Sortable(v codecs.Value) codecs.Value { return t.rank(v, true) }

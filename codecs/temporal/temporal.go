@@ -49,6 +49,8 @@ type Type struct {
 	// Zone is for timestamps with a time zone. It is the zone of the dates and texts that are converted to them, and the
 	// one whose days and months are added to them. nil = UTC.
 	Zone *time.Location
+	// Nanos is for values in any notation, which may have more digits than microseconds. Key and Rank keep these digits.
+	Nanos bool
 }
 
 // Is reports whether a logical type is that of a time or an interval.

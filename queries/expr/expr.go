@@ -52,7 +52,7 @@ type Expr struct {
 	// declared means that operations may be chosen by that type. It is not set for values in an envelope, whose types
 	// may change with each record, nor in the queries of release 0.4.
 	declared bool
-	zone     *time.Location                  // nil unless it is declared, and from a table or an interval
+	zone     *time.Location                  // nil unless it is declared, and from a table or a Parquet file
 	convert  func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
 	apply    applyFunc                       // arithmetic with times; nil for that of numbers and texts
 	as04     bool                            // opDiv: see functions.Div04
@@ -153,11 +153,11 @@ func fieldWithColumn(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 // declare sets the type of a field.
 func (e *Expr) declare(s Scope, t *codecs.Type, c *Changes) {
 	e.of, e.declared = t, !s.As04() && (c == nil || c.OfTables)
-	switch {
+	switch one := cmp.Or(t.Items, t); {
 	case !e.declared:
 	case c != nil:
 		e.zone = cmp.Or(c.Zone, time.UTC)
-	case t.Logical == codecs.LogicalInterval: // of a Parquet file, which has the notation of a source
+	case one.Logical == codecs.LogicalInterval, one.Fractions != 0: // of a Parquet file
 		e.zone = cmp.Or(s.TimeZone(e.path), time.UTC)
 	}
 }

@@ -129,6 +129,33 @@ func (e *Expr) bindSum(a, b operand, t temporal.Type) *Expr {
 	return e.computes(t, apply)
 }
 
+// bindSumOfElements binds sum(list) and sum(list, x) of intervals. It returns nil for other elements.
+func (e *Expr) bindSumOfElements() *Expr {
+	x := e.body.asOperand()
+	if e.body.op == opAs {
+		x = e.body.args[0].asOperand()
+	}
+	if !x.isInterval() || !x.ofTable() {
+		return nil
+	}
+	call, add := *e.call, shifting(intervals, opAdd)
+	call.Eval = functions.Each(func(l functions.List) (codecs.Value, error) {
+		total := intervals.Text(temporal.Value{})
+		for i := range l.Len() {
+			v, err := l.Value(i)
+			if err == nil && !v.IsNull() {
+				total, err = add(total, v)
+			}
+			if err != nil {
+				return total, err
+			}
+		}
+		return total, nil
+	})
+	e.call, e.body, e.kinds = &call, x.Expr, e.args[0].kinds&KindNull
+	return e.typed(x.time())
+}
+
 // computes finishes an operation whose result has a type, or is not known if that has no Logical.
 func (e *Expr) computes(t temporal.Type, apply applyFunc) *Expr {
 	e.apply, e.kinds = apply, (e.args[0].kinds|e.args[len(e.args)-1].kinds)&KindNull

@@ -2,6 +2,7 @@ package expr
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -14,15 +15,21 @@ import (
 // chosen by these types when it is parsed. Most operations then get conversions around their operands, and stay the
 // same themselves. For example, a < b of two intervals compares their ranks. timearith.go has the arithmetic.
 //
+// The times of Parquet files are compared and added in the same way. But they have a notation of their own, with the
+// digits of their unit, and they keep it unless they are computed or meet a time of a table. Their intervals count as
+// those of a table.
+//
 // If an operand has no declared type, the operation is found for each row, see changes.go.
 
 // operand is an expression with what is known of it as a time.
 type operand struct {
 	*Expr
 	logical codecs.Logical // NoLogical if it is not a time
-	table   *time.Location // the zone of the table that it reads; nil if it reads none
+	table   *time.Location // the zone of the table or Parquet file that it reads; nil if it reads none
 	text    bool           // it may be text
 	number  bool           // it may be a number
+
+	fractions uint16 // see codecs.Type.Fractions
 }
 
 // asOperand describes e.
@@ -33,6 +40,7 @@ func (e *Expr) asOperand() operand {
 	}
 	if t := e.declaredType(); temporal.Is(t.Logical) {
 		x.logical, x.text, x.number = t.Logical, t.Kinds.Has(codecs.String), t.Kinds&codecs.AnyInt != 0
+		x.fractions = t.Fractions
 	}
 	return x
 }
@@ -55,8 +63,15 @@ func operandsOf(list ...*Expr) (operands []operand) {
 // ofTable reports whether x is a time in text from a table. The results of date() and rfc3339() are not: they are texts
 // like any other, unless they meet such a time. Their kinds show that they cannot be used as numbers.
 func (x operand) ofTable() bool {
-	return x.logical != codecs.NoLogical && x.table != nil && x.text && (!x.hasDate() || x.kinds&KindNumber != 0)
+	return x.logical != codecs.NoLogical && x.table != nil && x.text && !x.ofFile() &&
+		(!x.hasDate() || x.kinds&KindNumber != 0)
 }
+
+// ofFile reports whether x is a date, a timestamp or a time of day from a Parquet file.
+func (x operand) ofFile() bool { return x.fractions != 0 }
+
+// hasSeveralUnits reports whether x is a time from Parquet files whose equal values may have different digits.
+func (x operand) hasSeveralUnits() bool { return bits.OnesCount16(x.fractions) > 1 }
 
 func (x operand) time() temporal.Type { return temporal.Type{Logical: x.logical, Zone: x.table} }
 
@@ -70,13 +85,14 @@ func (x operand) isNumber() bool { return x.number && !x.text }
 func (x operand) isTextLiteral() bool { return x.op == opLiteral && x.value.Kind == codecs.String }
 
 // commonType returns the type to which operands are converted where they meet. ok is false if none is a time from a
-// table, or if one of them cannot be converted. Operands that are neither times nor literals are ignored.
+// table or a file, or if one of them cannot be converted. Operands that are neither times nor literals are ignored.
 func commonType(operands []operand) (t temporal.Type, ok bool) {
-	at := slices.IndexFunc(operands, operand.ofTable)
+	at := slices.IndexFunc(operands, func(x operand) bool { return x.ofTable() || x.ofFile() })
 	if at < 0 {
 		return t, false
 	}
 	t = operands[at].time()
+	t.Nanos = slices.ContainsFunc(operands, operand.ofFile)
 	for _, x := range operands {
 		switch {
 		case x.hasDate() && !x.text: // milliseconds, which no zone changes
@@ -102,13 +118,13 @@ func (x operand) hasType() bool {
 	return x.logical != codecs.NoLogical || x.isTextLiteral() || x.isNullLiteral()
 }
 
-// comparedType is commonType for operands that are compared. A date or timestamp is compared with a number or with a
-// value of an unknown type as changes.go says.
+// comparedType is commonType for operands that are compared. A date or timestamp of a table is compared with a number
+// or with a value of an unknown type as changes.go says.
 func comparedType(operands []operand) (t temporal.Type, ok bool) {
 	t, ok = commonType(operands)
 	return t, ok && !slices.ContainsFunc(operands, func(x operand) bool {
 		if temporal.HasDate(t.Logical) {
-			return !x.hasType() || x.isNumber()
+			return !x.hasType() || x.isNumber() && !t.Nanos
 		}
 		return !x.hasType() && !x.text && (!x.number || t.Logical != codecs.LogicalInterval)
 	})
@@ -158,10 +174,28 @@ func (x operand) ranked(t temporal.Type) *Expr {
 	if !x.hasType() && !x.isNumber() {
 		kinds |= x.kinds
 	}
-	if t.Logical == codecs.LogicalInterval || x.logical == t.Logical && x.ofTable() && !x.hasDate() {
+	if t.Nanos || x.ofFile() || t.Logical == codecs.LogicalInterval ||
+		x.logical == t.Logical && x.ofTable() && !x.hasDate() {
 		return x.converted(t.Rank, kinds)
 	}
 	return x.converted(func(v codecs.Value) codecs.Value { return t.Rank(t.Cast(v)) }, kinds)
+}
+
+// inNotationOfFile saves converting each value where a date or timestamp of a file is compared with a literal. If it
+// can, it rewrites the literal among two operands as the file would write it, and returns t without Nanos.
+func inNotationOfFile(t temporal.Type, operands []operand) temporal.Type {
+	for i, x := range operands {
+		other := &operands[1-i]
+		if !x.ofFile() || x.hasSeveralUnits() || x.logical != t.Logical || !other.isTextLiteral() {
+			continue
+		}
+		if text, ok := t.InFile(other.value, bits.TrailingZeros16(x.fractions)); ok {
+			other.Expr = other.converted(func(codecs.Value) codecs.Value { return text }, KindText)
+			other.fractions, t.Nanos = x.fractions, false
+			break
+		}
+	}
+	return t
 }
 
 // bindTimes adapts a new operation to the times among its operands. It returns the finished expression if it replaces
@@ -195,6 +229,8 @@ func (e *Expr) bindTimes() *Expr {
 		e.body = e.body.Rank()
 	case name == "uniq":
 		e.body = e.body.Key()
+	case name == "sum":
+		return e.bindSumOfElements()
 	}
 	return nil
 }
@@ -202,6 +238,7 @@ func (e *Expr) bindTimes() *Expr {
 func (e *Expr) bindComparison() {
 	operands := operandsOf(e.args...)
 	if t, ok := comparedType(operands); ok && !slices.ContainsFunc(e.args, (*Expr).isNullLiteral) {
+		t = inNotationOfFile(t, operands)
 		e.args[0], e.args[1] = operands[0].ranked(t), operands[1].ranked(t)
 		return
 	}
@@ -236,7 +273,7 @@ func (e *Expr) bindList() {
 // bindWithin makes x in array compare the keys of times.
 func (e *Expr) bindWithin() {
 	x, array := e.args[0].asOperand(), e.args[1].asOperand()
-	if array.table == nil && !x.ofTable() {
+	if array.table == nil && !x.ofTable() && !x.ofFile() {
 		return
 	}
 	element := &Expr{op: opField, kinds: KindAny, zone: cmp.Or(array.table, x.table), declared: true}
@@ -250,6 +287,7 @@ func (e *Expr) bindWithin() {
 func castAlike(alternatives []*Expr) {
 	operands := operandsOf(alternatives...)
 	t, ok := commonType(operands)
+	ok = ok && slices.ContainsFunc(operands, operand.ofTable)
 	if ok && !slices.ContainsFunc(operands, func(x operand) bool { return !x.hasType() || x.isNumber() }) {
 		for i, x := range operands {
 			alternatives[i] = x.cast(t)
@@ -261,7 +299,8 @@ func castAlike(alternatives []*Expr) {
 func (e *Expr) bindExtreme() *Expr {
 	operands := operandsOf(e.args...)
 	t, ok := comparedType(operands)
-	if !ok || slices.ContainsFunc(operands, func(x operand) bool { return !x.hasType() && !x.isNumber() }) {
+	if !ok || slices.ContainsFunc(operands, func(x operand) bool { return !x.hasType() && !x.isNumber() }) ||
+		!slices.ContainsFunc(operands, operand.ofTable) {
 		return nil
 	}
 	e.kinds = KindText
@@ -277,8 +316,15 @@ func (e *Expr) Key() *Expr {
 	if e == nil {
 		return nil
 	}
-	if x := e.asOperand(); x.ofTable() && (x.isInterval() || x.number) {
+	switch x := e.asOperand(); {
+	case x.ofTable() && (x.isInterval() || x.number):
 		return e.converted(x.time().Key, KindText).typed(x.time())
+	case x.hasSeveralUnits():
+		digits, finest := bits.Len16(x.fractions)-1, *e.Type()
+		key := e.converted(func(v codecs.Value) codecs.Value { return temporal.WithDigits(v, digits) }, e.kinds)
+		finest.Fractions = 1 << digits
+		key.of, key.declared = &finest, true
+		return key
 	}
 	return e
 }
@@ -288,8 +334,11 @@ func (e *Expr) Rank() *Expr {
 	if e == nil {
 		return nil
 	}
-	if x := e.asOperand(); x.ofTable() && x.logical != codecs.LogicalTime {
+	switch x := e.asOperand(); {
+	case x.ofTable() && x.logical != codecs.LogicalTime:
 		return e.converted(x.time().Rank, KindText)
+	case x.hasSeveralUnits():
+		return e.Key()
 	}
 	return e
 }
@@ -301,6 +350,10 @@ func JoinKeys(sides [2]*Expr) (keys [2]*Expr, areTimes bool) {
 	t, ok := commonType(operands)
 	if !ok || operands[0].logical == codecs.NoLogical || operands[1].logical == codecs.NoLogical {
 		return sides, false
+	}
+	if a, b := operands[0], operands[1]; a.ofFile() && !a.hasSeveralUnits() && a.logical == b.logical &&
+		a.fractions == b.fractions {
+		return sides, true
 	}
 	for i, x := range operands {
 		isKey := x.logical == t.Logical && !x.number && !x.isInterval() && (x.ofTable() || t.Logical == codecs.LogicalDate)

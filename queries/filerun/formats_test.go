@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/codecs"
 	"leat/codecs/parquetfile"
 	"leat/codecs/recordfile"
 )
@@ -14,9 +15,14 @@ import (
 func parquetOf(t *testing.T, rows ...string) string {
 	t.Helper()
 	var schema parquetfile.Schema
-	var file bytes.Buffer
 	schema.Learn([]byte(rows[0]))
-	w := parquetfile.NewWriter(&file, &schema, parquetfile.Options{})
+	return parquetWith(t, &schema, rows...)
+}
+
+func parquetWith(t *testing.T, schema *parquetfile.Schema, rows ...string) string {
+	t.Helper()
+	var file bytes.Buffer
+	w := parquetfile.NewWriter(&file, schema, parquetfile.Options{})
 	for _, row := range rows {
 		if err := w.Append([]byte(row)); err != nil {
 			t.Fatal(err)
@@ -66,6 +72,28 @@ func TestEveryFormatAsTable(t *testing.T) {
 					t.Errorf("%s over %s gives %v, want %s: %v", spec, name, got.rows, want, err)
 				}
 			}
+		}
+	}
+}
+
+// TestTimesOfParquet: the times of a file are compared by value, also after a stage and in a join.
+func TestTimesOfParquet(t *testing.T) {
+	t.Parallel()
+	column := func(name string, l codecs.Logical) codecs.TypeField {
+		return codecs.TypeField{Name: name, Type: &codecs.Type{Kinds: codecs.Kinds(codecs.String), Logical: l}}
+	}
+	var schema parquetfile.Schema
+	schema.Declare(&codecs.Type{Fields: []codecs.TypeField{column("day", codecs.LogicalDate), column("at", codecs.LogicalTimestamp)}})
+	content := parquetWith(t, &schema, `{"day":"2026-03-05","at":"2026-03-05T00:00:00Z"}`, `{"day":"2026-03-06","at":"2026-03-05T09:30:00Z"}`)
+	const table, day = `{"topic":"t","table":{"key":"day"}}`, `,"select":{"day":"day"}`
+	for spec, want := range map[string]string{
+		`"source":{"topic":"t"},"filter":"at > '2026-03-05 09:00'"` + day:                                    `{"day":"2026-03-06"}`,
+		`"with":{"a":{"source":{"topic":"t"}}},"source":{"query":"a"},"filter":"day == at"` + day:            `{"day":"2026-03-05"}`,
+		`"join":{"on":[["day","at"]],"left":` + table + `,"right":` + table + `},"select":{"at":"right.at"}`: `{"at":"2026-03-05T00:00:00.000000Z"}`,
+	} {
+		got, err := runOver(t.Context(), `{"name":"q",`+spec+`}`, 1, input("t", content))
+		if err != nil || strings.Join(got.rows, "") != want {
+			t.Errorf("%s gives %v, want %s: %v", spec, got.rows, want, err)
 		}
 	}
 }
