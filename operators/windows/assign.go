@@ -54,12 +54,8 @@ type Hopping struct {
 	size, every int64
 }
 
-// MaxHoppingMs bounds the size of hopping windows: event times plus a size never
-// overflow.
-const MaxHoppingMs = dataflow.MaxEventTime
-
-// NewHopping returns a Hopping for windows of sizeMs, at most MaxHoppingMs, that start every everyMs, which must be
-// positive and at most sizeMs. Without a calendar, windows are in event time.
+// NewHopping returns a Hopping for windows of sizeMs, at most dataflow.MaxEventTime, that start every everyMs, which
+// must be positive and at most sizeMs. Without a calendar, windows are in event time.
 func NewHopping(c *dataflow.Calendar, sizeMs, everyMs int64) *Hopping {
 	return &Hopping{c, sizeMs, everyMs}
 }
