@@ -62,7 +62,7 @@ func (m *Manager) retypedSince04(ctx context.Context, q *catalogue.Query, next *
 		after, err := next.Row.At(codecs.NewPath(codecs.Step{Member: before.Name}))
 		if err == nil && before.Type.Logical == codecs.NoLogical && after.Logical != codecs.NoLogical {
 			warnings = append(warnings, fmt.Sprintf(`the member %q had no type in release 0.4, and gets the type %s by `+
-				`this rebuild, also in sinks: to keep texts, apply string() to its operands`, before.Name, after.Logical))
+				`this rebuild: to keep texts, apply string() to its operands`, before.Name, after.Logical))
 		}
 	}
 	return warnings
