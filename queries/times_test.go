@@ -15,7 +15,10 @@ import (
 
 // The results in this file are those of Postgres, in the notation of a source.
 
-const timesTable = `{"topic":"shop.t","table":true}`
+const (
+	timesTable  = `{"topic":"shop.t","table":true}`
+	berlinTable = `{"topic":"shop.t","table":true,"time_zone":"Europe/Berlin"}`
+)
 
 // newTimesScene returns a scene whose table has a column of each type of times.
 func newTimesScene(t *testing.T) *sourceScene {
@@ -55,6 +58,14 @@ func TestOperationsOnTimes(t *testing.T) {
 		{`-span`, `"P-1M-1DT-2H"`},
 		{`1.5 * span`, `"P1M16DT15H"`},
 		{`span / 7`, `"P4DT10H34M17.118172S"`},
+		{`local + opens`, `"2026-01-31T23:30:00.000000Z"`},
+		{`day - opens`, `"2026-01-30T00:30:00.000000Z"`},
+		{`[day + "09:30", at - "02:00:00"]`, `["2026-01-31T09:30:00.000000Z","2026-03-28T10:00:00.000001Z"]`},
+		{`[opens + "0:45", opens - "09:00", span + "00:30"]`, `["00:15:00","PT14H30M","P1M1DT2H30M"]`},
+		{`day + (id == 1 ? "1mo" : "1 day")`, `"2026-02-28T00:00:00.000000Z"`},
+		{`[at - "2026-03-28", at - day > "56 days", "57 days" < at - day]`, `[43200000,true,false]`},
+		{`[epoch_ms(opens), hour(opens), minute(opens), hour(zoned)]`, `[84600000,23,30,9]`},
+		{`opens + "+02:00"`, `"23:30:00+02:00"`},
 		{`at + (span ?? 0)`, `"2026-04-29T14:00:00.000001Z"`},
 		{`at + (spans[5] ?? "1 hour")`, `"2026-03-28T13:00:00.000001Z"`},
 		{`day + duration("1d") + "1 month"`, `"2026-03-01T00:00:00.000000Z"`},
@@ -156,7 +167,12 @@ func TestStepsOverTimes(t *testing.T) {
 			{`"with":{"a":{` + from + `"select":{"x":"day"}},"b":{` + from + `"select":{"x":"at"}}},` +
 				`"source":[{"query":"a"},{"query":"b"}],"group_by":["x"],"having":"n > 1 and x != nil"` + count,
 				`{"x":"2026-01-31T00:00:00.000000Z","n":2}`},
+			{join(`day + duration("1d")`, `local + "1 day"`), `{"n":1}`},
 			{from + `"filter":"at + span > now()"` + count, `{"n":3}`},
+			{from + `"filter":"day + opens + span > now()"` + count, `{"n":1}`},
+			{from + `"filter":"at > now() + '100 years'"` + count, `{"n":1}`},
+			{`"source":` + berlinTable + `,"filter":"id == 1",` +
+				`"select":{"x":"at - day - duration('56d')"}`, `{"x":46800000}`},
 		}
 		for i, c := range cases {
 			name := fmt.Sprint("q", i)
@@ -211,6 +227,26 @@ func TestTimesAsKeysOfTables(t *testing.T) {
 	})
 }
 
+// TestViewKeysOfTimes: a group of intervals is found by any interval of its length.
+func TestViewKeysOfTimes(t *testing.T) {
+	t.Parallel()
+	const from, count = `"source":` + timesTable + `,`, `,"aggregate":{"n":"count()"}`
+	synctest.Test(t, func(t *testing.T) {
+		s := newTimesScene(t)
+		s.create(named("spans", from+`"group_by":["span"],"select":{"length":"span","n":"n"}`+count))
+		s.create(named("texts", from+`"group_by":[{"x":"lower(span) == 'p1d' ? 'P1D' : ''"}]`+count))
+		settle()
+		for _, key := range []string{"P1D", "PT24H", `"1 day"`} {
+			if row, err := s.View(t.Context(), "spans", []string{key}, nil); string(row) != `{"length":"P1D","n":2}` {
+				t.Errorf("the view has %s for the key %s, error %v", row, key, err)
+			}
+		}
+		if row, err := s.View(t.Context(), "texts", []string{"PT24H"}, nil); err == nil {
+			t.Errorf("a group of texts is found as an interval: %s", row)
+		}
+	})
+}
+
 // TestWarningsAboutTimes: what SQL reads as days gets a warning, and the advice in it does not.
 func TestWarningsAboutTimes(t *testing.T) {
 	t.Parallel()
@@ -223,15 +259,23 @@ func TestWarningsAboutTimes(t *testing.T) {
 			`day + 30 < now()`:               `write duration("30d")`,
 			`day - day > 30`:                 `not days: compare it with duration("30d")`,
 			`span > "long"`:                  `"long" is not an interval`,
+			`at + "1 day ago" != ""`:         `"1 day ago" is not an interval`,
+			`day > "2026-3-5"`:               `"2026-3-5" is not a time like`,
+			`opens > "9:00 PM"`:              `"9:00 PM" is not a time of day`,
+			`append_time() + "1mo" > now()`:  `counts as 30 days`,
+			`day + opens > at`:               `write date_trunc("day", day, "Europe/Berlin")`,
+			`day + opens + span > now()`:     `day + opens + span has no zone`,
 			`at + at != ""`:                  `their texts are joined`,
 			`day + duration("30d") > at`:     "",
 			`day + id * duration("1d") > at`: "",
 			`day + (at - local) > at`:        "",
 			`at + 30 > at`:                   "",
+
+			`date_trunc("day", day, "Europe/Berlin") + span > at`: "",
 		} {
 			text, _ := json.Marshal(filter)
 			_, warnings, problems := s.newNames(t.Context()).Compile(t.Context(),
-				[]byte(named("q", `"source":`+timesTable+`,"filter":`+string(text))))
+				[]byte(named("q", `"source":`+berlinTable+`,"filter":`+string(text))))
 			if got := strings.Join(warnings, "\n"); problems != nil || !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%s: warnings %q, problems %v, want %q", filter, got, problems, want)
 			}
@@ -260,6 +304,22 @@ func TestWarningsAboutIntervalKeys(t *testing.T) {
 		}
 		s.create(named("q", `"source":`+timesTable+`,"filter":"id in [2, 3]","group_by":[{"x":"string(span)"}]`))
 		s.wantTable("q", `{"x":"P1D"}`, `{"x":"PT24H"}`)
+	})
+}
+
+// TestMistakesWithTimes: an operation that has no result fails, and its advice does not take an interval for a price.
+func TestMistakesWithTimes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newTimesScene(t)
+		_, _, problems := s.newNames(t.Context()).Compile(t.Context(),
+			[]byte(named("q", `"source":`+timesTable+`,"select":{"x":"day + id * '1 day'"}`)))
+		if got := fmt.Sprint(problems); !strings.Contains(got, `n * duration("1d")`) {
+			t.Errorf("a product with a literal interval has the problems %s", got)
+		}
+		s.commit(`5={"id":5,"day":"-infinity","local":"2026-01-31T00:00:00.000000Z"}`)
+		s.create(named("q", `"source":`+timesTable+`,"filter":"id == 5","select":{"x":"try(local - day, 'failed')"}`))
+		s.wantTable("q", `{"x":"failed"}`)
 	})
 }
 

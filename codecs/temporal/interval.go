@@ -13,7 +13,7 @@ func unitNamed(name string) (unit Value, ok bool) {
 	switch name {
 	case "y", "yr", "yrs", "year", "years":
 		unit.Months = 12
-	case "mon", "mons", "month", "months":
+	case "mo", "mon", "mons", "month", "months":
 		unit.Months = 1
 	case "w", "week", "weeks":
 		unit.Days = 7
@@ -101,6 +101,9 @@ func (v Value) plusUnits(number, name string) (sum Value, ok bool) {
 		f = -f
 	}
 	part, _ := unit.Times(f) // it is less than one unit
+	if unit.Months > 1 {     // a fraction of a year is rounded to whole months
+		part = Value{Months: int64(math.RoundToEven(f * float64(unit.Months)))}
+	}
 	if !ok || err != nil {
 		return v, false
 	}

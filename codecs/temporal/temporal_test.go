@@ -36,6 +36,9 @@ func TestNotations(t *testing.T) {
 	}{
 		{intervals, "1 year 2 mons -3 days +04:05:06.5", "P1Y2M-3DT4H5M6.5S", "P417DT4H5M6.5S"},
 		{intervals, "1.5 Weeks", "P10DT12H", ""},
+		{intervals, "1.1 years", "P1Y1M", ""},
+		{intervals, "P-1.3Y", "P-1Y-4M", ""},
+		{intervals, "1.5mo", "P1M15D", "P45D"},
 		{intervals, "1h30m", "PT1H30M", ""},
 		{intervals, "PT-0.000001S", "PT-0.000001S", ""},
 		{intervals, "-36:00", "PT-36H", "P-1DT-12H"},

@@ -186,6 +186,8 @@ func (e *Expr) numberHint() string {
 	switch {
 	case e.kinds&^KindNull != KindText:
 		return ""
+	case e.isIntervalLiteral():
+		return `; duration() makes milliseconds of days and shorter units, as in n * duration("1d")`
 	case e.op == opLiteral:
 		return functions.TextHint(e.value)
 	case e.asOperand().isInterval():

@@ -111,7 +111,7 @@ func TestMisplacedNow(t *testing.T) {
 		`(now() > a) == b`: combined, `b ? now() > a : false`: combined, `any(list, # > now())`: combined,
 		`now() < a or now() > b`: "leave and enter again", `not (a < now() < b)`: "leave and enter again",
 		`now() > nil`: "milliseconds or text", `now() > (a > b)`: "milliseconds or text",
-		`a > now() - "15m"`: `a duration is written duration("15m")`, `duration("15") > a`: "has no unit",
+		`a > now() - "soon"`: `a duration is written duration("15m")`, `duration("15") > a`: "has no unit",
 		`duration(a) > 1`:              "one literal string",
 		`a > now() - interval '1 day'`: `write duration("15m")`,
 	} {

@@ -2,8 +2,10 @@ package expr
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -48,7 +50,7 @@ func (e *Expr) bindArithmetic() *Expr {
 	zone := cmp.Or(a.table, b.table)
 	if e.op == opAdd || e.op == opSub {
 		e.warnOfDays(a, b)
-		a, b = a.beside(b), b.beside(a)
+		a, b = a.beside(b, e.op), b.beside(a, e.op)
 	}
 	if zone == nil || !a.text && !b.text {
 		return nil
@@ -67,29 +69,56 @@ func (e *Expr) bindArithmetic() *Expr {
 	return nil
 }
 
-// beside returns x with a type if it is a literal like "2 hours" beside a time, or like "2026-03-05" beside an
-// interval. A literal that looks like a time of day, or begins or ends with a space, is more likely a part of a text.
-func (x operand) beside(other operand) operand {
+// beside returns x with a type if it is a literal that is added to a time or subtracted from it, such as "2 hours" or
+// "09:30". A literal with a space at one end, or one that looks like the offset "+02:00", is more likely a part of a
+// text.
+func (x operand) beside(other operand, op opcode) operand {
 	text := x.value.Str
-	if !x.isTextLiteral() || other.logical == codecs.NoLogical || strings.TrimSpace(text) != text {
-		return x
-	}
-	_, isInterval := intervals.Read(x.value)
-	switch p, isTime := temporal.Parse(text); {
-	case isInterval && strings.Trim(text, "+-.:0123456789") != "":
+	switch {
+	case other.logical == codecs.NoLogical:
+	case x.isIntervalLiteral():
 		x.logical = codecs.LogicalInterval
-	case isTime && other.isInterval() && p.Form == temporal.Instant:
-		x.logical = codecs.LogicalTimestamp
-	case isTime && other.isInterval() && p.Form <= temporal.Local:
-		x.logical = codecs.LogicalLocalTimestamp
+	case x.isTextLiteral():
+		p, isTime := temporal.Parse(text)
+		takesDate := other.isInterval() || other.hasDate() && op == opSub
+		switch {
+		case !isTime:
+		case p.Form == temporal.Clock && text[0] != '-' && other.logical == codecs.LogicalTime && op == opSub:
+			x.logical = codecs.LogicalTime
+		case p.Form == temporal.Clock && text[0] != '-' && other.ofTable():
+			x.logical = codecs.LogicalInterval
+		case p.Form == temporal.Instant && takesDate:
+			x.logical = codecs.LogicalTimestamp
+		case p.Form <= temporal.Local && takesDate:
+			x.logical = codecs.LogicalLocalTimestamp
+		}
 	}
 	return x
 }
 
+// isIntervalLiteral reports whether e is a literal interval with units, like "2 hours", or a choice between such ones.
+func (e *Expr) isIntervalLiteral() bool {
+	if e.op == opIf {
+		return e.args[1].isIntervalLiteral() && e.args[2].isIntervalLiteral()
+	}
+	text := e.value.Str
+	if e.op != opLiteral || e.value.Kind != codecs.String || strings.TrimSpace(text) != text {
+		return false
+	}
+	_, ok := intervals.Read(e.value)
+	return ok && strings.Trim(text, "+-.:0123456789") != ""
+}
+
+// likeInterval matches the texts that are probably meant as intervals.
+var likeInterval = regexp.MustCompile(`^[-+.]?\d.*[A-Za-z]$|^\d+:\d\d`)
+
+// anInterval shows in a message how intervals are written.
+const anInterval = `an interval like "1 day 2 hours" or "P1DT2H"`
+
 // bindSum binds + and -. t is the type of intervals.
 func (e *Expr) bindSum(a, b operand, t temporal.Type) *Expr {
 	isClock := func(x operand) bool { return x.logical == codecs.LogicalTime || x.logical == codecs.LogicalZonedTime }
-	swap := e.op == opAdd && (a.isInterval() && !b.isInterval() || isClock(a) && b.logical == codecs.LogicalDate)
+	swap := e.op == opAdd && (a.isInterval() && !b.isInterval() || isClock(a) && b.hasDate())
 	if swap {
 		a, b = b, a
 	}
@@ -104,7 +133,9 @@ func (e *Expr) bindSum(a, b operand, t temporal.Type) *Expr {
 		apply = combining(a.time(), b.time(), t, func(x, y temporal.Value) (temporal.Value, error) {
 			return temporal.Value{Micros: x.Micros - y.Micros}, nil
 		})
-	case b.isInterval() && a.logical != codecs.NoLogical:
+	case a.hasDate() && b.hasDate() && a.text && b.text && e.op == opSub:
+		return e.bindDifference(a, b)
+	case b.isInterval() && a.logical != codecs.NoLogical, b.logical == codecs.LogicalTime && a.hasDate():
 		if t.Logical = a.logical; a.logical == codecs.LogicalDate {
 			t.Logical = codecs.LogicalLocalTimestamp
 		}
@@ -120,6 +151,8 @@ func (e *Expr) bindSum(a, b operand, t temporal.Type) *Expr {
 	default:
 		if e.op == opAdd && a.ofTable() && b.ofTable() {
 			e.warnings = append(e.warnings, "these times have no sum, so their texts are joined")
+		} else if e.op == opAdd && a.ofTable() && b.isTextLiteral() && likeInterval.MatchString(b.value.Str) {
+			e.warnings = append(e.warnings, b.String()+" is not "+anInterval+", so the texts are joined")
 		}
 		return nil
 	}
@@ -154,6 +187,24 @@ func (e *Expr) bindSumOfElements() *Expr {
 	})
 	e.call, e.body, e.kinds = &call, x.Expr, e.args[0].kinds&KindNull
 	return e.typed(x.time())
+}
+
+// bindDifference binds a - b for two dates or timestamps in text. Each is rounded down to the millisecond.
+func (e *Expr) bindDifference(a, b operand) *Expr {
+	t, ok := commonType([]operand{a, b})
+	if !ok {
+		return nil
+	}
+	e.warnOfZone(t, a, b)
+	e.apply = func(x, y codecs.Value) (codecs.Value, error) {
+		if x, y = t.Milliseconds(x), t.Milliseconds(y); x.Kind != codecs.Int || y.Kind != codecs.Int {
+			return x, errors.New("only finite times have a difference")
+		}
+		return codecs.IntValue(x.Int() - y.Int()), nil
+	}
+	e.kinds = KindInt | KindFloat | (a.kinds|b.kinds)&KindNull
+	e.of = codecs.ScalarType(codecs.Kinds(codecs.Int, codecs.Null))
+	return e
 }
 
 // computes finishes an operation whose result has a type, or is not known if that has no Logical.
@@ -260,12 +311,48 @@ func negatedInterval(a, _ codecs.Value) (codecs.Value, error) {
 
 // milliseconds returns the length of x if it is an interval from a table, and otherwise x itself.
 func (x operand) milliseconds() *Expr {
-	if !x.isInterval() || !x.text || x.table == nil && !x.isTextLiteral() {
+	if !x.isInterval() || !x.text || x.table == nil && !x.isTextLiteral() && !x.isIntervalLiteral() {
 		return x.Expr
 	}
-	ms := x.converted(intervals.Milliseconds, KindInt)
-	ms.of = codecs.ScalarType(ms.kinds.Set())
-	return ms
+	return x.counted(intervals.Milliseconds)
+}
+
+// sinceMidnight returns the milliseconds on the clock of x if it is a time of day from a table, and otherwise x itself.
+func (x operand) sinceMidnight() *Expr {
+	if !x.ofTable() || x.hasDate() || x.isInterval() {
+		return x.Expr
+	}
+	return x.counted(func(v codecs.Value) codecs.Value {
+		if clock, ok := x.time().Read(v); ok {
+			return codecs.IntValue(clock.Micros / 1000)
+		}
+		return v
+	})
+}
+
+// counted is like converted, for a conversion to integers.
+func (e *Expr) counted(convert func(codecs.Value) codecs.Value) *Expr {
+	n := e.converted(convert, KindInt)
+	n.of = codecs.ScalarType(n.kinds.Set())
+	return n
+}
+
+// warnOfZone warns if a sum with a date is converted to a timestamp with a zone other than UTC. The date alone would be
+// in that zone, but the sum is a timestamp without one, and these are in UTC.
+func (e *Expr) warnOfZone(t temporal.Type, operands ...operand) {
+	if t.Logical != codecs.LogicalTimestamp || t.Zone == nil || t.Zone.String() == "UTC" {
+		return
+	}
+	for _, x := range operands {
+		first := x.plain()
+		for first.op == opAdd || first.op == opSub {
+			first = first.args[0].plain()
+		}
+		if x.logical == codecs.LogicalLocalTimestamp && first.asOperand().logical == codecs.LogicalDate {
+			e.warnings = append(e.warnings, fmt.Sprintf(`%s has no zone, so it is taken as UTC; `+
+				`for the "time_zone", write date_trunc("day", %s, %q) in place of the date`, x.Expr, first, t.Zone))
+		}
+	}
 }
 
 // warnOfDays warns if a number is added to a date or subtracted from it, as a number of days is in SQL.
@@ -307,16 +394,29 @@ func (x operand) subtractsDates() bool {
 	return x.op == opSub && isDate(x.args[0]) && isDate(x.args[1])
 }
 
-// bindSummands prepares the summands of a comparison with now(). It adds the intervals to the time among them, because
-// the length of a month depends on that time. The others then are times and milliseconds.
+// subtractsTimes reports whether x is the difference of two dates or timestamps.
+func (x operand) subtractsTimes() bool { return x.op == opSub && x.apply != nil && x.isNumber() }
+
+// bindSummands prepares the summands of a comparison with now(). It adds the intervals and the times of day to the date
+// or timestamp among them, from left to right, because the length of a month depends on that time. The others then are
+// times and milliseconds.
 func (e *Expr) bindSummands() (err error) {
 	operands, b := operandsOf(e.args...), e.bound
 	at := slices.IndexFunc(operands, operand.hasDate)
-	for i := len(operands) - 1; i >= 0 && err == nil; i-- {
-		switch x := operands[i]; {
-		case at < 0:
+	for i := 0; i < len(operands) && err == nil; i++ {
+		x := operands[i]
+		isLiteral := x.op == opLiteral && x.isIntervalLiteral()
+		if isLiteral {
+			x.logical = codecs.LogicalInterval
+		}
+		switch {
+		case at < 0, isLiteral && operands[at].table == nil:
 			e.args[i] = x.milliseconds()
-		case x.isInterval() && x.ofTable():
+			if length, _ := intervals.Read(x.value); isLiteral && length.Months != 0 {
+				e.warnings = append(e.warnings, "a month in "+x.String()+" counts as 30 days, because the time is not "+
+					"one from the table of a source")
+			}
+		case isLiteral, x.ofTable() && (x.isInterval() || x.logical == codecs.LogicalTime):
 			shifted := &Expr{op: opAdd, args: []*Expr{e.args[at], x.Expr}}
 			if b.minus[i] != b.minus[at] {
 				shifted.op = opSub
@@ -327,6 +427,9 @@ func (e *Expr) bindSummands() (err error) {
 			e.warnOfDays(operands[at], x)
 		}
 	}
+	if err != nil {
+		return err
+	}
 	for i := len(e.args) - 1; i >= 0; i-- {
 		if e.args[i] == nil {
 			e.args = slices.Delete(e.args, i, i+1)
@@ -334,7 +437,8 @@ func (e *Expr) bindSummands() (err error) {
 		} else if x := e.args[i].asOperand(); x.hasDate() && x.ofTable() {
 			instants := temporal.Type{Logical: codecs.LogicalTimestamp, Zone: x.table}
 			e.args[i] = x.converted(instants.Milliseconds, KindInt|KindText)
+			e.warnOfZone(instants, x)
 		}
 	}
-	return err
+	return nil
 }

@@ -224,7 +224,9 @@ func (e *Expr) bindTimes() *Expr {
 	case name == "min", name == "max":
 		return e.bindExtreme()
 	case name == "epoch_ms":
-		e.args[0] = e.args[0].asOperand().milliseconds()
+		e.args[0] = e.args[0].asOperand().milliseconds().asOperand().sinceMidnight()
+	case (name == "hour" || name == "minute" || name == "second") && len(e.args) == 1:
+		e.args[0] = e.args[0].asOperand().sinceMidnight()
 	case name == "sort", name == "sortBy":
 		e.body = e.body.Rank()
 	case name == "uniq":
@@ -240,18 +242,31 @@ func (e *Expr) bindComparison() {
 	if t, ok := comparedType(operands); ok && !slices.ContainsFunc(e.args, (*Expr).isNullLiteral) {
 		t = inNotationOfFile(t, operands)
 		e.args[0], e.args[1] = operands[0].ranked(t), operands[1].ranked(t)
+		e.warnOfZone(t, operands...)
 		return
 	}
 	for i, x := range operands {
 		switch other := operands[1-i]; {
-		case x.isInterval() && x.ofTable() && other.isTextLiteral():
-			e.warnings = append(e.warnings, other.String()+` is not an interval like "1 day 2 hours" or "P1DT2H", `+
-				"so the texts are compared")
+		case x.ofTable() && other.isTextLiteral() && other.value.Str != "":
+			e.warnings = append(e.warnings, other.String()+" is not "+x.example()+", so the texts are compared")
+		case x.subtractsTimes() && other.isIntervalLiteral():
+			e.args[1-i] = other.counted(intervals.Milliseconds)
 		case x.subtractsDates() && other.op == opLiteral && other.mayCountDays():
 			e.warnings = append(e.warnings, "the difference of two dates is in milliseconds, not days: compare it with "+
 				inDays(other.Expr))
 		}
 	}
+}
+
+// example shows in a message how a literal with the type of x is written.
+func (x operand) example() string {
+	switch {
+	case x.isInterval():
+		return anInterval
+	case x.hasDate():
+		return `a time like "2026-03-05", "2026-03-05 21:30" or "2026-03-05T21:30:00+01:00"`
+	}
+	return `a time of day like "21:30"`
 }
 
 // bindList makes x in [a, b] compare the keys of times. The values of the list that are not times stay as they are.
@@ -346,7 +361,7 @@ func (e *Expr) Rank() *Expr {
 // JoinKeys returns the expressions that a join compares in place of two others, and reports whether these are times of
 // a common type. An expression that needs no conversion is returned itself.
 func JoinKeys(sides [2]*Expr) (keys [2]*Expr, areTimes bool) {
-	operands := operandsOf(sides[:]...)
+	operands := []operand{sides[0].asSummand(), sides[1].asSummand()}
 	t, ok := commonType(operands)
 	if !ok || operands[0].logical == codecs.NoLogical || operands[1].logical == codecs.NoLogical {
 		return sides, false

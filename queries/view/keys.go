@@ -1,10 +1,14 @@
 package view
 
 import (
+	"context"
 	"slices"
 
 	"leat/codecs"
+	"leat/codecs/temporal"
 	"leat/internal/fault"
+	"leat/queries/catalogue"
+	"leat/queries/plan"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -50,6 +54,43 @@ func keyValues(text string) []codecs.Value {
 	default:
 		return []codecs.Value{v, written}
 	}
+}
+
+// withIntervalKeys returns the parts of a key as they are and, if that differs, with each interval in the notation that
+// its group has. So the group "P1D" is also found as "PT24H".
+func (v *Views) withIntervalKeys(ctx context.Context, q *catalogue.Query, texts []string) ([][]string, error) {
+	intervals, keys := temporal.Type{Logical: codecs.LogicalInterval}, slices.Clone(texts)
+	for i, text := range texts {
+		written := keyValues(text)[0]
+		key := intervals.Key(written)
+		if !q.ExactKeys || written.Kind != codecs.String || key.Str == written.Str {
+			continue
+		}
+		row, err := v.tableType(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		if timeType(row, memberOf(q.Parsed, q.Parsed.Identity()[i])) == codecs.LogicalInterval {
+			keys[i] = key.Str
+		}
+	}
+	if slices.Equal(keys, texts) {
+		return [][]string{texts}, nil
+	}
+	return [][]string{texts, keys}, nil
+}
+
+// memberOf returns the path of the output member that has a column of the identity, nil if there is none.
+func memberOf(q *plan.Query, c relation.Column) []string {
+	if q.Select == nil {
+		return []string{c.Name}
+	}
+	for i, s := range q.Select {
+		if q.Selects(i, c) {
+			return []string{s.Name}
+		}
+	}
+	return nil
 }
 
 // withPresent returns the keys that a request may mean. It may leave out the parts that only tell apart the rows of a

@@ -90,11 +90,17 @@ func (v *Views) View(ctx context.Context, name string, keys []string, windowStar
 		if err := viewable(q.Parsed, len(whole), windowStart != nil); err != nil {
 			return nil, err
 		}
-		more, err := groupKeys(whole)
+		notations, err := v.withIntervalKeys(ctx, q, whole)
 		if err != nil {
 			return nil, err
 		}
-		groups = append(groups, more...)
+		for _, texts := range notations {
+			more, err := groupKeys(texts)
+			if err != nil {
+				return nil, err
+			}
+			groups = append(groups, more...)
+		}
 	}
 	row, empty, err := v.find(ctx, q, groups, windowStart)
 	switch {

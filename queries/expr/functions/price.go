@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/decimal"
+	"leat/codecs/temporal"
 )
 
 // toDecimal converts numbers and texts without rounding. With a decimal mark, "," or ".", texts are read as people
@@ -74,6 +75,9 @@ func IsTimeText(v codecs.Value) bool {
 func decimalHint(text string) string {
 	if _, ok := decimal.Parse(text); ok {
 		return "; decimal(x) makes a number of " + codecs.Excerpt(text)
+	}
+	if _, ok := (temporal.Type{Logical: codecs.LogicalInterval}).Read(codecs.StringValue(text)); ok && text[0] == 'P' {
+		return "; epoch_ms(x) is the length of an interval from a table in milliseconds"
 	}
 	return priceHint(text)
 }
