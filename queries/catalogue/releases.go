@@ -48,5 +48,5 @@ func (q *Query) KeyWarnings() []string {
 	if q.ExactKeys || q.Parsed == nil {
 		return nil
 	}
-	return plan.KeyWarnings(q.Parsed)
+	return q.Parsed.KeyWarnings()
 }

@@ -53,23 +53,23 @@ func (s *elementScope) Around(path codecs.Path) (whole, below codecs.Path, ok bo
 }
 
 // Field implements Scope.
-func (s *elementScope) Field(path codecs.Path) (column int, kinds Kinds, err error) {
-	steps := path.Steps()
+func (s *elementScope) Field(path codecs.Path) (column int, t Type, err error) {
+	steps, t := path.Steps(), s.Type(path)
 	if len(steps) > 0 && steps[0] == elementStep {
 		below := codecs.NewPath(steps[1:]...)
 		if i := slices.IndexFunc(s.paths, below.Equal); i >= 0 {
-			return i, KindAny, nil
+			return i, t, nil
 		}
 		if len(s.paths) == MaxFields {
-			return 0, 0, ErrTooManyFields
+			return 0, t, ErrTooManyFields
 		}
 		s.paths = append(s.paths, below)
-		return len(s.paths) - 1, KindAny, nil
+		return len(s.paths) - 1, t, nil
 	}
-	e, err := &Expr{op: opLiteral, value: codecs.NullValue(), path: path, kinds: KindAny}, error(nil)
+	e := &Expr{op: opLiteral, value: codecs.NullValue(), path: path, kinds: KindAny}
 	if !path.Equal(accumulated) {
 		if e, err = newField(s.Scope, opField, path); err != nil {
-			return 0, 0, err
+			return 0, t, err
 		}
 	}
 	i := slices.IndexFunc(s.taken, func(other *Expr) bool { return other.path.Equal(e.path) })
@@ -77,39 +77,29 @@ func (s *elementScope) Field(path codecs.Path) (column int, kinds Kinds, err err
 		i = len(s.taken)
 		s.taken = append(s.taken, e)
 	}
-	return takenBase + i, e.kinds, nil
+	t.Kinds = e.kinds
+	return takenBase + i, t, nil
 }
 
 // Type implements Scope.
-func (s *elementScope) Type(path codecs.Path) *codecs.Type {
-	switch steps := path.Steps(); {
-	case len(steps) == 0 || steps[0] != elementStep && steps[0] != accumulatedStep:
+func (s *elementScope) Type(path codecs.Path) Type {
+	steps := path.Steps()
+	if len(steps) == 0 || steps[0] != elementStep && steps[0] != accumulatedStep {
 		return s.Scope.Type(path)
-	case steps[0] == elementStep && s.array.mayHaveTimes():
+	}
+	t := s.Scope.Type(codecs.Path{}).Unknown()
+	if steps[0] == accumulatedStep {
+		return t
+	}
+	if t.Zone = s.zone; s.array.mayHaveTimes() {
 		if s.items == nil {
 			s.items = cmp.Or(s.array.declaredType().Items, codecs.UnknownType())
 		}
-		if t, err := s.items.At(codecs.NewPath(steps[1:]...)); err == nil {
-			return t
+		if of, err := s.items.At(codecs.NewPath(steps[1:]...)); err == nil {
+			t.Of = of
 		}
 	}
-	return codecs.UnknownType()
-}
-
-// TimeZone implements Scope.
-func (s *elementScope) TimeZone(of codecs.Path) *time.Location {
-	if steps := of.Steps(); len(steps) > 0 && steps[0] == elementStep {
-		return s.zone
-	}
-	return s.Scope.TimeZone(of)
-}
-
-// Changes implements Scope.
-func (s *elementScope) Changes(of codecs.Path) *Changes {
-	if steps := of.Steps(); len(steps) > 0 && (steps[0] == elementStep || steps[0] == accumulatedStep) {
-		return s.Scope.Changes(codecs.Path{}).Indirect()
-	}
-	return s.Scope.Changes(of)
+	return t
 }
 
 // elementText returns a path that begins at an element as it is written.

@@ -1,8 +1,6 @@
 package expr
 
 import (
-	"slices"
-
 	"leat/codecs"
 	"leat/dataflow"
 )
@@ -21,36 +19,58 @@ func isTime(path codecs.Path) bool { return path.Equal(appendTime) || path.Equal
 // the name is null: produce_time() never is, so such a query expects a field that may be missing. The append time is
 // then not used in its place.
 
-// bareTime returns what a path for which isTime holds stands for in a record without that field.
-func (f *Fields) bareTime(path codecs.Path) dataflow.Meta {
+// ownTime reports whether records may have a field at a path for which isTime holds, and returns its kinds.
+func (f *Fields) ownTime(path codecs.Path) (kinds Kinds, possible bool) {
+	if f.Format == nil {
+		return KindAny, true
+	}
+	t, err := f.Format.TypeAt(path)
+	if err != nil {
+		return 0, false
+	}
+	return f.Envelope.FieldKinds(t), true
+}
+
+// bareTime returns what such a path stands for in a record without that field. If no record can have the field, the
+// name can only mean the time.
+func (f *Fields) bareTime(path codecs.Path, possible bool) dataflow.Meta {
 	switch {
 	case path.Equal(appendTime):
 		return dataflow.AppendTime
-	case f.timeTested:
+	case f.timeTested && possible:
 		return dataflow.GivenTime
 	}
 	return dataflow.ProduceTime
 }
 
-// NoteNullTests looks for tests whether produce_time is null. It has to be called for each expression that reads these
-// records; e may be nil. side is the beginning of the paths of their fields in e, such as left in a join.
-func (f *Fields) NoteNullTests(e *Expr, side ...codecs.Step) {
-	if f.Earlier() {
+// NoteNullTests calls NoteNullTest for the tests in an expression over these records. e may be nil.
+func (f *Fields) NoteNullTests(e *Expr) {
+	for _, path := range e.NullTests() {
+		f.NoteNullTest(path)
+	}
+}
+
+// NoteNullTest has to be called for each field of these records of which an expression tests whether it is null.
+func (f *Fields) NoteNullTest(path codecs.Path) {
+	if f.Earlier() || !path.Equal(produceTime) {
 		return
 	}
-	// Without a decoded field there is a schema that lacks it, so the name can only mean the time.
-	column := slices.IndexFunc(f.Meta, func(m dataflow.MetaColumn) bool {
-		return m.Of == dataflow.ProduceTime && m.Field >= 0
-	})
-	if column < 0 {
-		return
+	f.timeTested = true
+	for i, m := range f.Meta {
+		if m.Of == dataflow.ProduceTime && m.Field >= 0 {
+			f.Meta[i].Of = dataflow.GivenTime
+		}
 	}
-	path := codecs.NewPath(slices.Concat(side, produceTime.Steps())...)
+}
+
+// NullTests returns the fields of which the expression tests whether they are null or missing. e may be nil.
+func (e *Expr) NullTests() (fields []codecs.Path) {
 	e.visit(func(part *Expr) {
-		if x := part.testedForNull(); x != nil && x.path.Equal(path) {
-			f.timeTested, f.Meta[column].Of = true, dataflow.GivenTime
+		if x := part.testedForNull(); x != nil && len(x.path.Steps()) > 0 {
+			fields = append(fields, x.path)
 		}
 	})
+	return fields
 }
 
 // testedForNull returns the operand of which e tests whether it is null or missing, nil if e is no such test.

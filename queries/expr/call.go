@@ -217,11 +217,11 @@ func zoneOf(n ast.Node, in Scope) *time.Location {
 	var names rootNames
 	ast.Walk(&n, &names)
 	if len(names.steps) == 0 {
-		return in.TimeZone(codecs.Path{})
+		return in.Type(codecs.Path{}).Zone
 	}
-	zone := in.TimeZone(codecs.NewPath(names.steps[0]))
+	zone := in.Type(codecs.NewPath(names.steps[0])).Zone
 	for _, step := range names.steps[1:] {
-		if other := in.TimeZone(codecs.NewPath(step)); zone == nil || other == nil || other.String() != zone.String() {
+		if other := in.Type(codecs.NewPath(step)).Zone; zone == nil || other == nil || other.String() != zone.String() {
 			return nil
 		}
 	}

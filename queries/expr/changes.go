@@ -206,7 +206,7 @@ func (w *walker) argument(f *functions.Function, i int, n ast.Node) *Expr {
 	if !ok || IsMeta(path) || slices.ContainsFunc(steps, notAField) {
 		return w.walk(n)
 	}
-	if c := w.scope.Changes(path); c == nil || !c.Direct {
+	if c := w.scope.Type(path).Changes; c == nil || !c.Direct {
 		return w.walk(n)
 	}
 	e, err := newField(w.scope, opField, codecs.NewPath(append(steps, debezium.AsSent)...))

@@ -123,7 +123,9 @@ func (e *Expr) WithColumns(place func(column int) int) *Expr {
 		return nil
 	}
 	moved := *e
-	moved.col = place(e.col)
+	if e.op == opField || e.op == opHas {
+		moved.col = place(e.col)
+	}
 	moved.args = make([]*Expr, len(e.args))
 	for i, a := range e.args {
 		moved.args[i] = a.WithColumns(place)

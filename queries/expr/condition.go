@@ -5,20 +5,18 @@ import "leat/codecs"
 // Field returns the expression that reads a field.
 func Field(names Scope, path codecs.Path) (*Expr, error) { return newField(names, opField, path) }
 
-// FieldColumn is like Field, and always reads the column that Scope.Field returns. It ignores Nested.
-func FieldColumn(names Scope, path codecs.Path) (*Expr, error) {
-	return fieldWithColumn(names, opField, path)
-}
-
 // Column returns the expression that reads the column with the given index. name is its name in messages.
 func Column(column int, name string, kinds Kinds) *Expr {
 	return &Expr{op: opField, name: name, col: column, kinds: kinds}
 }
 
+// Literal returns the expression with a constant value.
+func Literal(v codecs.Value) *Expr { return literal(v) }
+
 // Member is like Column for a column of a scope whose type is known.
-func Member(s Scope, column int, name string, kinds Kinds, of *codecs.Type) *Expr {
-	e := Column(column, name, kinds)
-	e.declare(s, of, s.Changes(codecs.Path{}))
+func Member(s Scope, column int, name string, t Type) *Expr {
+	e := Column(column, name, t.Kinds)
+	e.declare(s, t)
 	return e
 }
 

@@ -123,21 +123,16 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 	if part, err := partOfField(s, op, path); part != nil || err != nil {
 		return part, err
 	}
-	return fieldWithColumn(s, op, path)
-}
-
-// fieldWithColumn is newField for a field that is not a part of another one.
-func fieldWithColumn(s Scope, op opcode, path codecs.Path) (*Expr, error) {
-	col, kinds, err := s.Field(path)
+	col, t, err := s.Field(path)
 	if err != nil {
 		return nil, err
 	}
-	e := &Expr{op: op, path: path, name: FieldText(path), col: col, kinds: kinds}
-	if MetaKinds(path) == 0 {
-		e.changes = s.Changes(path)
+	e := &Expr{op: op, path: path, name: FieldText(path), col: col, kinds: t.Kinds}
+	if MetaKinds(path) != 0 {
+		t.Changes = nil
 	}
-	if op == opField {
-		e.declare(s, s.Type(path), e.changes)
+	if e.changes = t.Changes; op == opField {
+		e.declare(s, t)
 	}
 	if steps := path.Steps(); len(steps) > 0 && steps[0] == elementStep {
 		e.name = elementText(codecs.NewPath(steps[1:]...))
@@ -151,14 +146,15 @@ func fieldWithColumn(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 }
 
 // declare sets the type of a field.
-func (e *Expr) declare(s Scope, t *codecs.Type, c *Changes) {
-	e.of, e.declared = t, !s.As04() && (c == nil || c.OfTables)
-	switch one := cmp.Or(t.Items, t); {
+func (e *Expr) declare(s Scope, t Type) {
+	c := t.Changes
+	e.of, e.declared = t.Of, !s.As04() && (c == nil || c.OfTables)
+	switch one := cmp.Or(t.Of.Items, t.Of); {
 	case !e.declared:
 	case c != nil:
 		e.zone = cmp.Or(c.Zone, time.UTC)
 	case one.Logical == codecs.LogicalInterval, one.Fractions != 0: // of a Parquet file
-		e.zone = cmp.Or(s.TimeZone(e.path), time.UTC)
+		e.zone = cmp.Or(t.Zone, time.UTC)
 	}
 }
 

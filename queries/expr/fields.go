@@ -2,6 +2,7 @@ package expr
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"leat/codecs"
@@ -11,75 +12,76 @@ import (
 
 // Fields is the Scope of records: each field that is used becomes a column.
 type Fields struct {
-	Format codecs.Format    // format with the known fields; nil = all fields are possible
-	Zone   *time.Location   // zone of times in text that name none; nil = none
-	Rules  codecs.ZoneRules // rules of the time zones that expressions name
-	Paths  []codecs.Path    // by column
+	Settings
+	Format codecs.Format  // format with the known fields; nil = all fields are possible
+	Zone   *time.Location // zone of times in text that name none; nil = none
+	Paths  []codecs.Path  // by column
 
 	// WithMeta allows what a record has besides its fields, such as header() and append_time(). These columns are
 	// numbered from MetaBase on.
 	WithMeta bool
 	Meta     []dataflow.MetaColumn
 
-	Release      Release // that stored the query
-	Arithmetic04 bool    // see Scope.As04
-
 	Envelope *Changes // nil unless the values are converted by the types in an envelope
 	// Row is the type of the rows in an envelope, nil if it is unknown. Unlike Format, it does not limit the fields.
 	Row *codecs.Type
 
-	// From is the Scope of the rows of a stage, if they are read instead of records. It numbers the columns, from 0 in
-	// the order of their first use. Nothing but Paths, Rules, Release and Arithmetic04 then has a meaning.
-	From Scope
+	// Unchecked accepts every path, for records of which nothing is known yet.
+	Unchecked bool
 
-	kinds      []Kinds // by column
-	timeTested bool    // see NoteNullTests
+	timeTested bool // see NoteNullTest
 }
 
-// Release is a release of Leat in which some expressions had another meaning.
-type Release uint8
-
-// The releases, newest first.
-const (
-	CurrentRelease Release = iota
-	Release03
-	Release02
-)
-
-// TimeZone implements Scope.
-func (f *Fields) TimeZone(of codecs.Path) *time.Location {
-	if f.From != nil {
-		return f.From.TimeZone(of)
+// Field implements Scope.
+func (f *Fields) Field(path codecs.Path) (col int, t Type, err error) {
+	if t, err = f.At(path); err == nil {
+		col, err = f.Column(path)
 	}
-	return f.Zone
+	return col, t, err
 }
-
-// Zones implements Scope.
-func (f *Fields) Zones() codecs.ZoneRules { return f.Rules }
-
-// Changes implements Scope.
-func (f *Fields) Changes(of codecs.Path) *Changes {
-	if f.From != nil {
-		return f.From.Changes(of)
-	}
-	return f.Envelope
-}
-
-// Earlier implements Scope.
-func (f *Fields) Earlier() bool { return f.Release != CurrentRelease }
-
-// As04 implements Scope.
-func (f *Fields) As04() bool { return f.Arithmetic04 }
 
 // Type implements Scope.
-func (f *Fields) Type(path codecs.Path) *codecs.Type {
-	switch {
-	case f.From != nil:
-		return f.From.Type(path)
-	case f.Envelope != nil && f.Envelope.Direct:
-		return f.changeType(path)
+func (f *Fields) Type(path codecs.Path) Type {
+	t, _ := f.At(path) // the type of a field that does not exist is unknown
+	return t
+}
+
+// At returns the type of a field, or an error if expressions cannot use it. It does not make a column.
+func (f *Fields) At(path codecs.Path) (t Type, err error) {
+	t = Type{Of: codecs.UnknownType(), Kinds: KindAny, Zone: f.Zone, Changes: f.Envelope}
+	if f.Unchecked {
+		return t, nil
 	}
-	return TypeAt(f.Format, path)
+	if err := f.checkChange(path); err != nil {
+		return t, err
+	}
+	switch meta := metaType(path); {
+	case meta != nil && !f.WithMeta:
+		return t, fmt.Errorf("%s is not available here", metaName(path))
+	case meta != nil:
+		t.Of, t.Kinds = meta, KindsOf(meta.Kinds)
+	case f.Format != nil:
+		switch known, err := f.Format.TypeAt(path); {
+		case err == nil:
+			t.Of, t.Kinds = known, f.Envelope.FieldKinds(known)
+		case isTime(path) && f.WithMeta:
+			t.Of, t.Kinds = InstantType(), KindInt
+		default:
+			return t, err
+		}
+	}
+	if f.Envelope != nil && f.Envelope.Direct {
+		t.Of = f.changeType(path)
+	}
+	return t, nil
+}
+
+// Column returns the column of a path that At accepts, or of a part of a change that an operator reads.
+func (f *Fields) Column(path codecs.Path) (int, error) {
+	if f.WithMeta && IsMeta(path) {
+		return f.meta(path)
+	}
+	return f.field(path)
 }
 
 // changeType returns the type of a field of a source with an envelope.
@@ -124,54 +126,15 @@ func InstantType() *codecs.Type {
 	return &codecs.Type{Kinds: codecs.Kinds(codecs.Int), Logical: codecs.LogicalTimestamp}
 }
 
-// Field implements Scope.
-func (f *Fields) Field(path codecs.Path) (col int, kinds Kinds, err error) {
-	if f.From != nil {
-		if col, kinds, err = f.From.Field(path); err == nil && col == len(f.Paths) {
-			f.Paths = append(f.Paths, path)
-		}
-		return col, kinds, err
-	}
-	if err := f.checkChange(path); err != nil {
-		return 0, 0, err
-	}
-	if IsMeta(path) {
-		if f.WithMeta {
-			return f.meta(path)
-		}
-		if !isTime(path) {
-			return 0, 0, fmt.Errorf("%s is not available here", metaName(path))
-		}
-	}
-	return f.field(path)
-}
-
-// Decoded returns the column of a path that an operator reads. Unlike Field, it also accepts the paths of a change that
-// expressions may not use in this scope.
-func (f *Fields) Decoded(path codecs.Path) (col int, err error) {
-	col, _, err = f.field(path)
-	return col, err
-}
-
-func (f *Fields) field(path codecs.Path) (col int, kinds Kinds, err error) {
-	for i, p := range f.Paths {
-		if p.Equal(path) {
-			return i, f.kinds[i], nil
-		}
+func (f *Fields) field(path codecs.Path) (int, error) {
+	if i := slices.IndexFunc(f.Paths, path.Equal); i >= 0 {
+		return i, nil
 	}
 	if len(f.Paths) == MaxFields {
-		return 0, 0, ErrTooManyFields
+		return 0, ErrTooManyFields
 	}
-	kinds = KindAny
-	if f.Format != nil {
-		known, err := f.Format.TypeAt(path)
-		if err != nil {
-			return 0, 0, err
-		}
-		kinds = f.Envelope.FieldKinds(known)
-	}
-	f.Paths, f.kinds = append(f.Paths, path), append(f.kinds, kinds)
-	return len(f.Paths) - 1, kinds, nil
+	f.Paths = append(f.Paths, path)
+	return len(f.Paths) - 1, nil
 }
 
 // MaxFields bounds the different fields in all expressions of a query.

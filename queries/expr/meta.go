@@ -97,33 +97,30 @@ func MetaText(m dataflow.MetaColumn) string {
 }
 
 // meta returns the column of a path for which IsMeta holds.
-func (f *Fields) meta(path codecs.Path) (col int, kinds Kinds, err error) {
-	m, kinds := dataflow.MetaColumn{Field: -1}, MetaKinds(path)
-	steps := path.Steps()
-	last := len(steps) - 1
-	a := attributeAt(steps[last])
-	switch {
+func (f *Fields) meta(path codecs.Path) (col int, err error) {
+	m, last := dataflow.MetaColumn{Field: -1}, path.Steps()[len(path.Steps())-1]
+	switch a := attributeAt(last); {
 	case a != nil:
 		m.Of = a.of
 	case !isTime(path):
-		m.Of, m.Header = dataflow.OfHeader, steps[last].Member
+		m.Of, m.Header = dataflow.OfHeader, last.Member
 	default:
-		m.Of, m.Bare, kinds = f.bareTime(path), true, KindInt
-		if own, known, err := f.field(path); err == nil {
-			if known != KindAny || f.Release == Release02 && path.Equal(produceTime) {
-				return own, known, nil // the schema has a field of that name, or the name has no other meaning
+		if kinds, possible := f.ownTime(path); possible {
+			m.Field, err = f.field(path)
+			if err != nil || kinds != KindAny || f.Release == Release02 && path.Equal(produceTime) {
+				return m.Field, err // the schema has a field of that name, or the name has no other meaning
 			}
-			m.Field, kinds = own, KindAny
 		}
+		m.Of, m.Bare = f.bareTime(path, m.Field >= 0), true
 	}
 	i := slices.Index(f.Meta, m)
 	if i < 0 {
 		if len(f.Meta) == MaxFields {
-			return 0, 0, ErrTooManyFields
+			return 0, ErrTooManyFields
 		}
 		i, f.Meta = len(f.Meta), append(f.Meta, m)
 	}
-	return MetaBase + i, kinds, nil
+	return MetaBase + i, nil
 }
 
 // headerSteps returns the path of header("name"), or of left.header("name") after a join; also that of an attribute.
@@ -145,4 +142,12 @@ func (w *walker) headerSteps(n *ast.CallNode, depth int) (steps []codecs.Step, o
 	}
 	text, ok := args[0].(*ast.StringNode)
 	return append(steps, headerStep, codecs.Step{Member: nameOf(text)}), ok && text.Value != ""
+}
+
+// PathText returns the text of a path, which may lead to a header or an attribute.
+func PathText(path codecs.Path) string {
+	if IsMeta(path) {
+		return FieldText(path)
+	}
+	return path.String()
 }

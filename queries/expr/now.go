@@ -213,15 +213,10 @@ func Calls(text, function string) bool {
 }
 
 // anyFields is the Scope in which every field exists and may have any value.
-type anyFields struct{}
+type anyFields struct{ Settings }
 
-func (anyFields) Field(codecs.Path) (int, Kinds, error) { return 0, KindAny, nil }
-func (anyFields) TimeZone(codecs.Path) *time.Location   { return time.UTC }
-func (anyFields) Zones() codecs.ZoneRules               { return nil }
-func (anyFields) Changes(codecs.Path) *Changes          { return nil }
-func (anyFields) Type(codecs.Path) *codecs.Type         { return codecs.UnknownType() }
-func (anyFields) As04() bool                            { return false }
-func (anyFields) Earlier() bool                         { return false }
+func (f anyFields) Field(path codecs.Path) (int, Type, error) { return 0, f.Type(path), nil }
+func (anyFields) Type(codecs.Path) Type                       { return Type{Zone: time.UTC}.Unknown() }
 
 // onlyField returns the argument of opBound that is not a literal, if there is just one and it is a field.
 func (e *Expr) onlyField() (field *Expr) {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/expr-lang/expr/ast"
 	"github.com/expr-lang/expr/conf"
@@ -14,27 +13,6 @@ import (
 
 	"leat/codecs"
 )
-
-// Scope resolves the names in an expression.
-type Scope interface {
-	// Field returns the column with the values of a field, and their kinds.
-	Field(path codecs.Path) (column int, kinds Kinds, err error)
-	// Type returns the type of a field, as far as it is known. The zero Path stands for the whole row.
-	Type(path codecs.Path) *codecs.Type
-	// TimeZone returns the zone of times in text that name none; nil if there is none. of is the field that has the text,
-	// the zero Path if that is not known.
-	TimeZone(of codecs.Path) *time.Location
-	// Zones returns the rules for zones that an expression names; nil for the current ones.
-	Zones() codecs.ZoneRules
-	// Changes describes the values of a field if they may come from a source with an envelope, and otherwise returns nil.
-	// of is the zero Path if the field is not known.
-	Changes(of codecs.Path) *Changes
-	// Earlier reports whether release 0.3 or an earlier one stored the query, so that functions keep their results.
-	Earlier() bool
-	// As04 reports whether the query keeps the arithmetic of release 0.4. Operations then ignore the types of times, and
-	// small quotients of decimals get no further digits.
-	As04() bool
-}
 
 // Parse parses and checks an expression. Of the syntax that expr-lang's parser accepts, only the parts that walker
 // handles are allowed.

@@ -17,7 +17,7 @@ func TestEarlierReleases(t *testing.T) {
 		`format_time(0, "X", "Asia/Kathmandu")`: {`"+0530"`, `"+0530"`},
 	} {
 		for i, release := range []Release{CurrentRelease, Release03} {
-			e, err := Parse(text, &Fields{Release: release})
+			e, err := Parse(text, &Fields{Settings: Settings{Release: release}})
 			if err != nil {
 				t.Fatalf("%s: %v", text, err)
 			}

@@ -24,7 +24,7 @@ func TestIntervalsOfFiles(t *testing.T) {
 		`span > "PT2H"`: {`true`, `false`},
 	} {
 		for i, as04 := range []bool{false, true} {
-			names := &Fields{Format: format, Arithmetic04: as04}
+			names := &Fields{Format: format, Settings: Settings{Arithmetic04: as04}}
 			e, err := Parse(text, names)
 			if err != nil {
 				t.Fatal(err)

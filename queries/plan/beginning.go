@@ -16,7 +16,7 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 		in, number := p.stageOf(i)
 		s, ttl := &p.Sources[i], in.tableTTL(number)
 		if s.Writer != nil {
-			warnings = append(warnings, s.missingResults(topics, records, in.bound.sources[number].awaited)...)
+			warnings = append(warnings, s.missingResults(topics, records, in.sources[number].awaited)...)
 			continue
 		}
 		if !s.Table && ttl == 0 {
@@ -51,8 +51,8 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 
 // tableTTL returns how long the rows of a table on the right of a stream's join are valid, 0 for other sources.
 func (p *stage) tableTTL(source int) (ms int64) {
-	if source == 0 || p.Tables || !p.bound.join.steps[source-1].spec.Table {
+	if p.Tables || !p.sources[source].versioned {
 		return 0
 	}
-	return p.bound.join.steps[source-1].spec.BeforeMs
+	return p.join.steps[source-1].BeforeMs
 }

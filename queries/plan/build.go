@@ -19,7 +19,7 @@ type building struct {
 	partitions []Partitions // by source of the plan
 	values     KeyValues    // for lookups
 	total      int          // number of the partitions of all sources
-	produced   map[*bound]produced
+	produced   map[*stage]produced
 
 	// Of the current stage.
 	stage  *stage
@@ -74,7 +74,7 @@ type Partitions struct{ Count, Began int }
 
 // Build creates the operators of the plan. partitions are in the order of Sources. values is used by lookups.
 func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error) {
-	b := &building{plan: p, partitions: partitions, values: values, produced: map[*bound]produced{}}
+	b := &building{plan: p, partitions: partitions, values: values, produced: map[*stage]produced{}}
 	inputs := make([]dataflow.Input, len(p.Sources))
 	for i := range p.Sources {
 		s, source := p.stageOf(i)
@@ -100,7 +100,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 // addStage adds the operators of a stage.
 func (b *building) addStage(s *stage) error {
 	b.begin(s)
-	origin := Origin{Grouped: s.bound.Spec.groupedNames(), Stage: s.bound.Spec.PartOf}
+	origin := Origin{Grouped: s.groupedNames(), Stage: s.PartOf}
 	for _, step := range s.steps {
 		nodes := s.nodesOf(step)
 		b.Graph.Begin(nodes[0].ID)
@@ -123,17 +123,17 @@ func (b *building) begin(s *stage) {
 	b.stage, b.lanes, b.ends, b.behind = &current, nil, nil, 0
 	b.tables, b.edits = map[int]*tables.Table{}, map[int]*joins.Edits{}
 	first := len(b.Times)
-	for i := range s.bound.sources {
+	for i, from := range s.sources {
 		var own lanes
-		switch from := &s.bound.sources[i]; {
-		case from.stages == nil:
+		switch {
+		case from.entries == nil:
 			current.Sources[i], own.Partitions = b.plan.Sources[from.index], b.partitions[from.index]
 			for p := range own.Count {
 				own.sources = append(own.sources, first+p)
 			}
 			b.Graph.Shift(from.index, b.behind-first)
 			first += own.Count
-		case s.bound.Spec.inputs[i].rows.Order == relation.Partitioned:
+		case from.rows.Order == relation.Partitioned:
 			own, _ = unite(b.entries(from))
 		}
 		b.lanes, b.behind = append(b.lanes, own), b.behind+own.Count

@@ -8,14 +8,14 @@ const consolidatorNumber = 253
 
 // buildConsolidator adds the operator that keeps transient rows out of the results, if the query can have any.
 func (o *outputRows) buildConsolidator(b *building) {
-	if !o.Spec.Rows.OverTables() || o.Spec.Rows.Consolidated {
+	if !o.rows.OverTables() || o.rows.Consolidated {
 		return
 	}
 	names := b.stage.Sources[0].pathTexts()
 	if o.join != nil {
 		names = o.ungroupedColumns()
 	}
-	c := consolidation.Config{Identity: b.layout.all(o.identity), Names: names, OnlyAdds: b.Graph.OnlyAdds}
+	c := consolidation.Config{Identity: b.layout.all(o.key), Names: names, OnlyAdds: b.Graph.OnlyAdds}
 	b.add("net", "one change for each row", consolidation.New(c))
 	b.Graph.FixNumber(b.last, consolidatorNumber)
 	b.Endless = append(b.Endless, b.last)

@@ -8,14 +8,14 @@ import (
 )
 
 // followed returns the names of the sources whose cuts a source of the plan follows, directly or through a query.
-func (s *Source) followed(from *source) []string {
+func (s *Source) followed() []string {
 	switch {
-	case !s.Table || s.isStage:
+	case !s.Table:
 		return nil
 	case s.Writer != nil:
 		return s.Writer.Sources
-	case from.topic.Owned:
-		return []string{from.topic.Source()}
+	case s.topic.Owned:
+		return []string{s.topic.Source()}
 	}
 	return nil
 }
@@ -24,24 +24,17 @@ func (s *Source) followed(from *source) []string {
 // because each query reads to a cut of its own.
 func (p *Plan) followCuts() (warnings spec.Warnings) {
 	ways := map[string][]string{} // by source
-	number := 0
-	for _, stage := range p.stages {
-		for i := range stage.bound.sources {
-			from := &stage.bound.sources[i]
-			if from.stages != nil {
-				continue
+	for i := range p.Sources {
+		s, way := &p.Sources[i], "directly"
+		if s.Writer != nil {
+			way = fmt.Sprintf("through query %q", s.Writer.Name)
+		}
+		for _, name := range s.followed() {
+			if s.Cuts = true; ways[name] == nil {
+				p.follows = append(p.follows, name)
 			}
-			s, way := &p.Sources[number], "directly"
-			if number++; s.Writer != nil {
-				way = fmt.Sprintf("through query %q", s.Writer.Name)
-			}
-			for _, name := range s.followed(from) {
-				if s.Cuts = true; ways[name] == nil {
-					p.follows = append(p.follows, name)
-				}
-				if !slices.Contains(ways[name], way) {
-					ways[name] = append(ways[name], way)
-				}
+			if !slices.Contains(ways[name], way) {
+				ways[name] = append(ways[name], way)
 			}
 		}
 	}

@@ -12,27 +12,26 @@ import (
 // query of one stage may. waiting says that the state may have rows which have not been emitted yet.
 func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 	alike := slices.EqualFunc(old.stages, next.stages, func(a, b *stage) bool {
-		return a.bound.Spec.Name == b.bound.Spec.Name && a.bound.Spec.Implicit == b.bound.Spec.Implicit &&
-			slices.EqualFunc(a.Sources, b.Sources, convertAlike) && (!waiting || computesAlike(a.bound, b.bound))
+		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, convertAlike) &&
+			(!waiting || computesAlike(a, b))
 	})
 	var changed []string
 	for _, after := range next.stages {
-		q := after.bound.Spec
 		at := slices.IndexFunc(old.stages, func(s *stage) bool {
-			return s.bound.Spec.Name == q.Name && s.isLast() == after.isLast()
+			return s.Name == after.Name && s.Final == after.Final && s.spec != nil
 		})
-		switch {
-		case q.Implicit: // it changes with the stage that it was made for
+		switch q := after.spec; {
+		case after.Implicit: // it changes with the stage that it was made for
 		case at < 0:
 			pointers = append(pointers, q.At.Pointer())
 		default:
 			before := old.stages[at]
-			for _, member := range spec.ChangedButForPace(before.bound.Spec.At, q.At) {
+			for _, member := range spec.ChangedButForPace(before.spec.At, q.At) {
 				pointer := q.At.Pointer() + "/" + member
 				if member == "with" {
 					continue
 				}
-				if changed = append(changed, pointer); !keepsState(member, before, after) {
+				if changed = append(changed, pointer); !keepsState(member, before, after, after.Final && next.hasSchema()) {
 					pointers = append(pointers, pointer)
 				}
 			}
@@ -48,8 +47,9 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 	return changed // they make other stages keep other fields
 }
 
-// keepsState reports whether a stage keeps its state when a member of its spec changes.
-func keepsState(member string, old, next *stage) bool {
+// keepsState reports whether a stage keeps its state when a member of its spec changes. hasSchema says that the
+// schema of a sink may be derived from its rows.
+func keepsState(member string, old, next *stage, hasSchema bool) bool {
 	switch member {
 	case "results", "max_state_bytes", "max_disk_bytes":
 		return true
@@ -61,14 +61,55 @@ func keepsState(member string, old, next *stage) bool {
 	if old.Tables || next.Tables || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
 		return false
 	}
-	i := slices.IndexFunc(kinds, func(k kind) bool { return k.Name == member && k.keeps != nil })
-	return i >= 0 && kinds[i].keeps(old, next)
+	switch member {
+	case "filter":
+		return sameColumns(old, next)
+	case "select":
+		return sameColumns(old, next) && old.rankedWindow() == nil && !hasSchema
+	case "top":
+		// The first rows of a stream are stored with their ranks, and are never ranked again.
+		return old.ranked != nil && next.ranked != nil && old.rankedWindow() == nil &&
+			(!old.rows.RanksStream() || ranksAlike(old.ranked, next.ranked))
+	}
+	return false
 }
 
 // sameColumns reports whether the rows in the state have the columns that the next plan needs.
-func sameColumns(old, next *stage) bool { return slices.Equal(old.bound.stored(), next.bound.stored()) }
+func sameColumns(old, next *stage) bool { return slices.Equal(old.stored(), next.stored()) }
 
 // hasSchema reports whether the schema of a sink may be derived from the output rows.
-func (s *stage) hasSchema() bool {
-	return slices.ContainsFunc(s.bound.sinks, func(to sink.Sink) bool { return to.Format.Name != "" })
+func (p *Plan) hasSchema() bool {
+	return slices.ContainsFunc(p.Sinks, func(to sink.Sink) bool { return to.Format.Name != "" })
+}
+
+// ranksAlike reports whether two steps compare rows in the same way, within the same rankings. A member counts as the
+// same if it keeps its name or its expression.
+func ranksAlike(old, next *rankedRows) bool {
+	if len(old.By) != len(next.By) || len(old.Per) != len(next.Per) {
+		return false
+	}
+	for i, c := range old.By {
+		if c.Descending != next.By[i].Descending || c.Name != next.By[i].Name && old.by[i].String() != next.by[i].String() {
+			return false
+		}
+	}
+	for i, c := range old.Per {
+		if c.Name != next.Per[i].Name && old.per[i].String() != next.per[i].String() {
+			return false
+		}
+	}
+	return true
+}
+
+// computesAlike reports whether the first rows of a stream that an old stage has stored have the fields from which the
+// next one computes its members. That matters only for rows that have not been emitted yet.
+func computesAlike(old, next *stage) bool {
+	if !next.rows.RanksStream() {
+		return true
+	}
+	before, after := old.ungroupedColumns(), next.ungroupedColumns()
+	differs := func(column int) bool { return column >= len(before) || before[column] != after[column] }
+	return !slices.ContainsFunc(next.output.computed, func(d derived) bool {
+		return d.value != nil && slices.ContainsFunc(next.layout.all(d.value.Columns()), differs)
+	})
 }

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"time"
 
@@ -12,40 +11,47 @@ import (
 	"leat/queries/spec"
 )
 
-// envelopeOptions returns how the values of source i are converted, nil if it has no envelope or if the query keeps the
+// envelopeOptions returns how the values of a source are converted, nil if it has no envelope or if the query keeps the
 // meaning that it had in release 0.3.
-func (b *binder) envelopeOptions(i int) *debezium.Options {
-	s := &b.spec.Sources[i]
+func (c *catalog) envelopeOptions(s *spec.Source) *debezium.Options {
 	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
-	if s.Envelope == "" || knownTo03 && b.bound.dialect != CurrentDialect {
+	if s.Envelope == "" || knownTo03 && c.Dialect != CurrentDialect {
 		return nil
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
 	// A query that reads _id["$oid"] converts such values itself.
-	b.query.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
+	c.parsed.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
 	return o
 }
 
-// envelope tells expressions what is known of the converted values of source i, whose format has been resolved.
-func (b *binder) envelope(ctx context.Context, n Names, i int) {
-	s, fields := &b.bound.sources[i], &b.sources[i]
-	if s.options == nil {
+// envelope tells expressions what is known of the converted values of a source whose format has been resolved. last
+// says that the last stage reads it.
+func (c *catalog) envelope(s *topicSource, last bool) {
+	if s.Debezium {
+		s.FormatID += " in debezium"
+	}
+	if s.Options == nil {
 		return
 	}
+	fields := &s.fields
 	fields.Zone = cmp.Or(fields.Zone, time.UTC)
 	fields.Envelope = &expr.Changes{Direct: true, Zone: fields.Zone}
-	if s.format != nil {
-		if record, err := s.format.TypeAt(codecs.Path{}); err == nil {
-			s.options.Pinned = s.options.RowOf(record)
+	if s.Format != nil {
+		if record, err := s.Format.TypeAt(codecs.Path{}); err == nil {
+			s.Options.Pinned = s.Options.RowOf(record)
 		}
 	}
-	if pinned := s.options.Pinned; pinned != nil {
-		fields.Row, fields.Envelope.Milliseconds = s.options.Converted(pinned), debezium.HasAvroTimes(pinned)
+	if pinned := s.Options.Pinned; pinned != nil {
+		fields.Row, fields.Envelope.Milliseconds = s.Options.Converted(pinned), debezium.HasAvroTimes(pinned)
 	}
-	if n.withoutRowTypes && b.spec == b.query {
+	if c.withoutRowTypes && last {
 		fields.Row = nil
-	} else if n.PresentTypes && s.topic.Name != "" {
-		fields.Row = cmp.Or(s.sampled().RowType(ctx, n.reader()), fields.Row)
+	} else if c.PresentTypes && s.topic.Name != "" {
+		fields.Row = cmp.Or(s.sampled().RowType(c.ctx, c.reader()), fields.Row)
+	}
+	c.hasRowTypes = c.hasRowTypes || last && fields.Row != nil
+	if s.FormatID += " " + s.Options.String(); s.spec.EventTime != nil {
+		s.Instants = eventTimes(s.Instants)
 	}
 }
 
@@ -55,46 +61,19 @@ func convertAlike(a, b Source) bool {
 	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept
 }
 
-// rowTypeWithoutEnvelopes returns the type that the output rows have if nothing is known of the rows in envelopes; nil
-// if nothing is known of them anyway.
-func (b *binder) rowTypeWithoutEnvelopes(ctx context.Context, n Names) *codecs.Type {
-	if !slices.ContainsFunc(b.sources, func(f expr.Fields) bool { return f.Row != nil }) {
-		return nil
+// filterChanges makes a stream with an envelope drop the records that are not changes of rows, such as heartbeats. It
+// is called when all fields that the query reads are known. Deletions are rows if the query can tell them from the
+// other changes.
+func (s *source) filterChanges() {
+	if s.from == nil || s.from.Options == nil || !s.from.Options.Stream {
+		return
 	}
-	n.withoutRowTypes = true
-	report := b.query.Reporter()
-	if again := bindStages(ctx, b.query, report, n); report.Found() == 0 {
-		return again[len(again)-1].rowType()
+	f, operations := &changeFilter{about: "inserted and updated rows"}, `["c", "r", "u"]`
+	if slices.ContainsFunc(s.fields.Paths, debezium.Op.Equal) {
+		f.about, operations = "all changes", `["c", "r", "u", "d", "t"]`
 	}
-	return nil
-}
-
-// changeFilters makes the streams with an envelope drop the records that are not changes of rows, such as heartbeats.
-// It is called when all fields that the query reads are known.
-func (b *binder) changeFilters() {
-	for i := range b.bound.sources {
-		s := &b.bound.sources[i]
-		if s.options == nil || !s.options.Stream {
-			continue
-		}
-		f := &changeFilter{about: "inserted and updated rows"}
-		operations := `["c", "r", "u"]`
-		if b.keepsDeletions(i) {
-			f.about, operations = "all changes", `["c", "r", "u", "d", "t"]`
-		}
-		var err error
-		if f.condition, err = expr.Parse("operation() in "+operations, &b.sources[i]); err != nil {
-			b.Invalid(b.spec.Sources[i].At, "%v", err)
-			continue
-		}
-		s.steps = slices.Insert(s.steps, 0, step(f))
-	}
-}
-
-// keepsDeletions reports whether the deletions in the stream of source i are rows. They are if the query can tell them
-// from the other changes.
-func (b *binder) keepsDeletions(i int) bool {
-	return slices.ContainsFunc(b.sources[i].Paths, debezium.Op.Equal)
+	f.condition = s.parse("operation() in " + operations)
+	s.steps = slices.Insert(s.steps, 0, step(f))
 }
 
 // changeFilter is the step that keeps some kinds of changes.

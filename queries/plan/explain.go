@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 
 	"leat/codecs"
-	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/spec"
 )
@@ -30,8 +29,8 @@ func (p *Plan) String() string {
 	line(0, "query %s", p.Name)
 	for _, s := range p.stages {
 		indent := 1
-		if !s.isLast() {
-			line(1, "stage %s", s.bound.Spec.Name)
+		if !s.Final {
+			line(1, "stage %s", s.Name)
 			indent = 2
 		}
 		var ids []string // of the nodes whose figures follow
@@ -112,14 +111,6 @@ func (p *Plan) nodes() []planNode {
 		nodes[i].Figures = p.figuresOf(nodes[i].ID)
 	}
 	return nodes
-}
-
-// pathText returns the text of a path, which may lead to a header.
-func pathText(path codecs.Path) string {
-	if expr.IsMeta(path) {
-		return expr.FieldText(path)
-	}
-	return path.String()
 }
 
 // JSON returns the plan as {"name", "nodes": [{"id", "kind", "text", "inputs", "detail"}]}, each node after its inputs.

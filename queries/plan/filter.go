@@ -3,32 +3,27 @@ package plan
 import (
 	"leat/operators"
 	"leat/queries/expr"
-	"leat/queries/spec"
+	"leat/queries/relation"
 )
 
-// filterKind keeps the rows for which a condition holds.
-var filterKind = kind{
-	Step: spec.Step{
-		Member: spec.Member{
-			Name: "filter", About: "the [rows to keep](expressions.md#filters)",
-			Value: `"${}"`, Offers: []string{"@expression"}, Like: "condition",
-		},
-		Read: func(r *spec.Reader, _ *spec.Query, n *spec.Node) any { return r.Filter(n) },
-	},
-	lower: func(q *Query, read any) {
-		f, _ := read.(*spec.Filter)
-		q.apply(filterOp(f, q.Rows.OverTables(), len(q.Sources) > 0 && q.Sources[0].Rolling))
-	},
-	bind: func(b *binder, read any) {
-		if f, _ := read.(*spec.Filter); f != nil {
-			if s := b.filterStep(f, ofStage); s != nil {
-				b.bound.steps = append(b.bound.steps, s)
-			}
+// ofStage is the source of a filter that belongs to none.
+const ofStage = -1
+
+// filterSteps returns the step of a node that is a filter of the stage or of a source. It returns none for other nodes,
+// for an early filter, and for one that keeps all rows.
+func filterSteps(n *relation.Node, rows *columns, source int) []step {
+	switch op := n.Op.(type) {
+	case relation.Filter:
+		if op.Condition.Tree != nil && !op.Early {
+			return []step{&filter{rows.expr(op.Condition)}}
 		}
-	},
-	keeps: sameColumns,
+	case relation.TemporalFilter:
+		return []step{&timedFilter{condition: rows.expr(op.Condition), source: source, stream: !n.Inputs[0].IsTable()}}
+	}
+	return nil
 }
 
+// filter is the step of a relation.Filter.
 type filter struct{ condition *expr.Expr }
 
 func (f *filter) build(b *building) error {

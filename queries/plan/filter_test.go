@@ -143,7 +143,7 @@ func TestFilterForms(t *testing.T) {
 func conditionOf(p *Plan) dataflow.Expr {
 	for _, s := range p.last().steps {
 		if f, ok := s.(*filter); ok {
-			return p.last().bound.layout.expr(f.condition).Filter()
+			return p.last().layout.expr(f.condition).Filter()
 		}
 	}
 	return nil

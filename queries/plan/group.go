@@ -14,6 +14,7 @@ import (
 	"leat/operators/sessions"
 	"leat/operators/windows"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -23,152 +24,70 @@ type Key struct {
 	Text   string // text of an expression; "" for a path
 	Column int    // of the batches that are grouped
 
-	value *expr.Expr // for its type and its origin
+	value *expr.Expr // for its type
 }
 
-// groupKind aggregates the rows of groups and windows.
-var groupKind = kind{bind: func(b *binder, _ any) {
-	b.bound.groups = &groupedScope{exprSettings: b.settings, bound: b.bound, rows: b.rows}
-	b.grouping()
-	if b.spec.Window == nil {
-		return
-	}
-	if h := b.spec.Having; h != nil {
-		b.bound.having = b.condition(h, b.bound.groups, "having")
-	}
-	b.bound.steps = append(b.bound.steps, &groupedRows{b.bound})
-}}
+// groupedRows is the step of a relation.Aggregate, with the filter after it. The grouped rows have their columns in the
+// order of the node.
+type groupedRows struct {
+	relation.Aggregate
+	names      []string // of the columns of the grouped rows
+	keys       []Key
+	computed   []computed // columns for keys
+	aggregates []expr.Aggregate
+	having     *expr.Expr // nil = every grouped row
+}
 
-// groupedRows is the step of the groups with the condition in "having". The grouped row has the columns: one per key,
-// one per aggregate and, unless the groups are running ones, window_start and window_end, in this order.
-type groupedRows struct{ *bound }
+func (s *stage) layOutGroups(op relation.Aggregate, n *relation.Node) {
+	g := &groupedRows{Aggregate: op, names: n.Members}
+	for _, k := range op.Keys {
+		key := Key{Name: k.Name}
+		key.Column, key.value = s.columns.key(k, &g.computed)
+		if !k.Plain {
+			key.Text = key.value.String()
+		}
+		g.keys = append(g.keys, key)
+	}
+	for _, c := range op.Calls {
+		a, place := c.Function, s.columns.inputs(c.Scope)
+		a.Arg, a.By, a.Filter = a.Arg.WithColumns(place), a.By.WithColumns(place), a.Filter.WithColumns(place)
+		g.aggregates = append(g.aggregates, a)
+	}
+	width := 0
+	s.columns = newColumns(s.columns.failure, func(codecs.Path, string) int {
+		width++
+		return width - 1
+	})
+	for _, c := range n.Columns[:len(g.names)] {
+		s.columns.define(c, c.Name)
+	}
+	if s.Window, s.groups, s.steps = op.Window, g, append(s.steps, g); n.Windowed {
+		s.windowEnd = s.columns.of(op.End.ID)
+	}
+}
+
+// groupedNames returns the names of the columns of grouped rows, nil for a stage without groups.
+func (s *stage) groupedNames() []string {
+	if s.groups == nil {
+		return nil
+	}
+	return s.groups.names
+}
 
 // lengths returns the size of tumbling and hopping windows, and the time between their starts.
-func lengths(w *spec.Window) (size, every int64) {
+func lengths(w *relation.Window) (size, every int64) {
 	if w.HoppingMs > 0 {
 		return w.HoppingMs, w.EveryMs
 	}
 	return w.TumblingMs, w.TumblingMs
 }
 
-// names reports members of a row that have the same name.
-type names struct {
-	*spec.Reporter
-	taken map[string]string // member → what uses it
-}
-
-func (s *names) take(n *spec.Node, name, what string) {
-	switch owner := s.taken[name]; {
-	case name == "":
-		s.Invalid(n, "%s has an empty name", what)
-	case owner == what:
-		s.Invalid(n, "two members of the row are named %q, each %s", name, what)
-	case owner != "":
-		s.Invalid(n, "two members of the row are named %q: %s and %s", name, owner, what)
-	default:
-		s.taken[name] = what
-	}
-}
-
-func (b *binder) grouping() {
-	row := &names{Reporter: b.Reporter, taken: map[string]string{}}
-	if !b.spec.Running() {
-		row.taken[windowStart], row.taken[windowEnd] = "the window's start", "the window's end"
-	}
-	// Different members of a stage share a column if its "select" copies them from one field.
-	overStages := slices.ContainsFunc(b.spec.Sources, func(s spec.Source) bool { return s.From != nil })
-	for i := range b.spec.GroupBy {
-		field := &b.spec.GroupBy[i]
-		col, value := b.key(field, &b.bound.computed)
-		b.noticeIntervalKey(value)
-		key := Key{Name: field.Text, Column: col, value: cmp.Or(value, expr.Column(col, field.Text, expr.KindAny))}
-		if value != nil && field.Expr != "" {
-			key.Text = value.String()
-		}
-		for _, k := range b.bound.keys {
-			if value != nil && !overStages && k.Name != field.Text && k.Column == col {
-				b.Invalid(field.At, "%q and %q are the same field", k.Name, field.Text)
-			}
-		}
-		row.take(field.At, field.Text, `a "group_by" field`)
-		b.bound.keys = append(b.bound.keys, key)
-	}
-	for i := range b.spec.Aggregate {
-		a := &b.spec.Aggregate[i]
-		row.take(a.At, a.Name, "an aggregate")
-		b.aggregate(a)
-	}
-}
-
-func (b *binder) aggregate(a *spec.Aggregate) {
-	bound := expr.Aggregate{Name: a.Name, Fn: a.Fn, Param: a.Param}
-	defer func() { b.bound.aggregates = append(b.bound.aggregates, bound) }() // keeps the name after a problem
-	if a.Filter != nil {
-		bound.Filter = b.condition(a.Filter, b.rows, "a filter")
-	}
-	switch {
-	case a.Fn == "":
-		var err error
-		bound, err = expr.ParseAggregate(a.Expr, b.rows)
-		b.noteAmbiguities(expr.Ambiguities(a.Expr, bound.Arg), b.rows)
-		bound.Name = a.Name
-		if err != nil {
-			b.Invalid(a.At, "%v", err)
-			return
-		}
-		b.examine(bound.Arg, b.rows)
-		b.examine(bound.By, b.rows)
-		if !b.AggregateName(a.At, bound.Fn) {
-			return
-		}
-	case a.Arg != nil:
-		if bound.Arg = b.operand(a.Arg); bound.Arg == nil {
-			return
-		}
-		if a.By == nil {
-			break
-		}
-		if bound.By = b.operand(a.By); bound.By == nil {
-			return
-		}
-	}
-	b.noteArrayCalls(bound.Arg, b.rows, true)
-	b.noteArrayCalls(bound.By, b.rows, true)
-	b.bound.divides = b.bound.divides || bound.Fn == "avg" && bound.Arg.HasDecimals()
-	bound.AdaptToChanges()
-	if err := bound.Check(); err != nil {
-		b.Invalid(a.At, "%v", err)
-	}
-	if b.spec.Rows.OverTables() {
-		b.followsTables(a.At, bound.Fn)
-	}
-	if notice := bound.Notice(); notice != "" {
-		b.bound.notices = append(b.bound.notices, notice)
-	}
-	if fn := expr.AggregateFunction(bound.Fn); fn != nil && fn.Groups && fn.Sorts { // its result consists of keys
-		b.noticeIntervalKey(bound.Arg)
-	}
-}
-
-// operand parses the argument of an aggregate. The result is nil after a problem.
-func (b *binder) operand(o *spec.Operand) *expr.Expr {
-	if o.Expr != "" {
-		return b.expr(o.At, o.Expr, b.rows)
-	}
-	t, err := expr.Field(b.rows, o.Path)
-	if err != nil {
-		b.Invalid(o.At, "%v", err)
-		return nil
-	}
-	return t
-}
-
 func (g *groupedRows) build(b *building) error {
-	w := g.Spec.Window
+	w := g.Window
 	var calendar *dataflow.Calendar
 	text := ""
 	switch {
-	case w.Running && w.TTLMs == 0:
+	case w.Endless():
 	case w.Running:
 		text = fmt.Sprintf("ttl %d ms ", w.TTLMs)
 		b.Graph.SkipNumbers(1)
@@ -201,7 +120,7 @@ func (g *groupedRows) build(b *building) error {
 	if b.add("aggregate", text, op); b.gathersEarly() {
 		b.Gathers = b.last
 	}
-	if w.Running && w.TTLMs == 0 {
+	if w.Endless() {
 		b.Endless = append(b.Endless, b.last)
 	} else if b.writesTopic() {
 		b.Sessions, _ = op.(Sessions)
@@ -210,7 +129,7 @@ func (g *groupedRows) build(b *building) error {
 }
 
 // assignWindows adds the operator that assigns rows to tumbling or hopping windows, and returns their calendar.
-func (b *building) assignWindows(w *spec.Window) *dataflow.Calendar {
+func (b *building) assignWindows(w *relation.Window) *dataflow.Calendar {
 	size, every := lengths(w)
 	calendar := calendarOperator(w.Calendar, every)
 	switch {
@@ -225,7 +144,7 @@ func (b *building) assignWindows(w *spec.Window) *dataflow.Calendar {
 }
 
 // isSession reports whether the rows of a group form sessions, as those of running groups do.
-func isSession(w *spec.Window) bool { return w.SessionMs > 0 || w.Running }
+func isSession(w *relation.Window) bool { return w.SessionMs > 0 || w.Running }
 
 // operator returns the operator that aggregates the rows and keeps the state of the windows.
 func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (dataflow.Operator, error) {
@@ -240,24 +159,24 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 	for i, a := range g.aggregates {
 		a.Arg, a.By, a.Filter = b.layout.expr(a.Arg), b.layout.expr(a.By), b.layout.expr(a.Filter)
 		specs[i] = a.Spec()
-		specs[i].Quotient04 = g.groups.As04()
+		specs[i].Quotient04 = !b.plan.ExactKeys
 	}
 	var having dataflow.Expr
 	if g.having != nil { // it reads grouped rows
 		having = g.having.Filter()
 	}
-	w, computed := g.Spec.Window, b.layout.computed(g.computed)
+	w, computed := g.Window, b.layout.computed(g.computed)
 	switch {
 	case w.Running:
 		return running.New(running.Config{
 			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.stage.Changes, Strict: g.strict, Table: b.stage.Tables,
+			Partitions: b.behind, Changes: b.stage.Changes, Strict: b.stage.names.StrictSessions, Table: b.stage.Tables,
 			Output: b.stage.outputHash(), Starts: b.writesTopic(),
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
 			GapMs: w.SessionMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.stage.Changes, Strict: g.strict,
+			Partitions: b.behind, Changes: b.stage.Changes, Strict: b.stage.names.StrictSessions,
 		})
 	}
 	size, every := lengths(w)
@@ -270,10 +189,10 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 // outputHash identifies what the query makes of a grouped row, as far as an edit can change that.
 func (p *stage) outputHash() uint64 {
 	var text []byte
-	for _, s := range p.bound.selects {
+	for _, s := range p.selects {
 		text = fmt.Appendf(text, "%q = %s\n", s.Name, s.Expr)
 	}
-	if top := p.bound.ranked; top != nil {
+	if top := p.ranked; top != nil {
 		text = append(text, top.title()...)
 	}
 	return codecs.KeyHash(text)
@@ -306,9 +225,9 @@ func (p *stage) runningText() string {
 }
 
 // windowText returns the type and the size of the windows.
-func windowText(w *spec.Window) string {
+func windowText(w *relation.Window) string {
 	switch {
-	case w.Running && w.TTLMs == 0:
+	case w.Endless():
 		return "running groups"
 	case w.Running:
 		return "running groups, each until it has no row for " + spec.FormatDuration(w.TTLMs)
@@ -376,10 +295,10 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 	detail := map[string]any{
 		"allowed_lateness_ms": latenessMs, "group_by": g.keyNames(), "aggregates": aggregates,
 	}
-	w := g.Spec.Window
+	w := g.Window
 	size, every := lengths(w)
 	switch {
-	case w.Running && w.TTLMs == 0:
+	case w.Endless():
 		kind = "running"
 	case w.Running:
 		kind, detail["ttl_ms"] = "running", w.TTLMs
@@ -403,16 +322,14 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 }
 
 // writesTopic reports whether a sink writes the rows of the current stage to a topic.
-func (b *building) writesTopic() bool { return b.stage.isLast() && b.plan.WritesTopic() }
+func (b *building) writesTopic() bool { return b.stage.Final && b.plan.WritesTopic() }
 
 // gathersEarly reports whether the groups can take the rows of tables in whatever order these are read. That is faster
 // than to keep all changes until the tables are complete. It does not hold for joins other than inner ones, which would
 // pass on rows without their partners, nor for stages, where one change may touch all rows of a join.
 func (b *building) gathersEarly() bool {
-	for j := b.stage.bound.Spec.Join; j != nil; j = j.Next {
-		if j.Type != "inner" {
-			return false
-		}
+	if slices.ContainsFunc(b.stage.joins(), func(j *joinStep) bool { return j.Type != relation.Inner }) {
+		return false
 	}
 	return b.stage.Tables && !b.plan.HasStages() && !b.plan.Timed()
 }

@@ -4,7 +4,10 @@ import (
 	"strings"
 
 	"leat/operators"
+	"leat/operators/distinct"
 	"leat/operators/held"
+	"leat/operators/lag"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -17,16 +20,15 @@ type heldRows struct {
 	title    string
 }
 
-// held resolves the members that spec.Reader.ByWithin has read.
-func (b *binder) held(by []spec.Field, withinMs int64) heldRows {
-	h := heldRows{withinMs: withinMs}
+func (s *stage) layOutHeld(op relation.Held) heldRows {
+	h := heldRows{withinMs: op.WithinMs}
 	var names []string
-	for i := range by {
-		column, _ := b.key(&by[i], &h.computed)
-		h.by, names = append(h.by, column), append(names, by[i].Text)
+	for _, by := range op.By {
+		column, _ := s.columns.key(by, &h.computed)
+		h.by, names = append(h.by, column), append(names, by.Name)
 	}
-	h.title = "by " + strings.Join(names, ", ") + " within " + spec.FormatDuration(withinMs)
-	b.bound.storesRows = true
+	h.title = "by " + strings.Join(names, ", ") + " within " + spec.FormatDuration(op.WithinMs)
+	s.storesRows = true
 	return h
 }
 
@@ -38,4 +40,57 @@ func (h *heldRows) prepare(b *building, step, computes string) {
 	if h.computed != nil {
 		b.add(step, computes, operators.NewCompute(b.layout.computed(h.computed)))
 	}
+}
+
+// distinctRows is the step of a relation.Distinct.
+type distinctRows struct{ heldRows }
+
+func (d *distinctRows) build(b *building) error {
+	d.prepare(b, "distinct", "key")
+	b.add("distinct", d.title, distinct.New(distinct.Config{
+		By: b.layout.all(d.by), WithinMs: d.withinMs, Partitions: b.behind, Sources: b.lanes[0].sources,
+	}))
+	return nil
+}
+
+func (d *distinctRows) nodes(*stage) []planNode {
+	return []planNode{{ID: "distinct", Kind: "distinct", Text: d.title}}
+}
+
+func (d *distinctRows) text(p *stage) []string {
+	return []string{"distinct " + d.title + ", judged " + p.closeText()}
+}
+
+// laggedRows is the step of a relation.Lag.
+type laggedRows struct {
+	heldRows
+	values, columns []int    // see lag.Config
+	members         []string // that rows gain, with their expressions
+}
+
+func (s *stage) layOutLag(op relation.Lag) {
+	l := &laggedRows{heldRows: s.layOutHeld(op.Held)}
+	for i, as := range op.As {
+		column, e := s.columns.operand(op.Values[i], &l.computed)
+		l.values, l.columns = append(l.values, column), append(l.columns, s.columns.define(as, "lag "+as.Name))
+		l.members = append(l.members, memberText(as.Name)+" = "+e.String())
+	}
+	s.steps = append(s.steps, l)
+}
+
+func (l *laggedRows) build(b *building) error {
+	l.prepare(b, "lag", "keys and values")
+	b.add("lag", l.title, lag.New(lag.Config{
+		By: b.layout.all(l.by), Values: b.layout.all(l.values), Columns: b.layout.all(l.columns), WithinMs: l.withinMs,
+		Partitions: b.behind, Sources: b.lanes[0].sources,
+	}))
+	return nil
+}
+
+func (l *laggedRows) nodes(*stage) []planNode {
+	return []planNode{{ID: "lag", Kind: "lag", Text: l.title + ": " + strings.Join(l.members, ", ")}}
+}
+
+func (l *laggedRows) text(p *stage) []string {
+	return append([]string{"lag " + l.title + ", ordered " + p.closeText()}, l.members...)
 }

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,12 +11,12 @@ import (
 	"leat/operators/joins"
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
-	"leat/queries/sample"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
-// join has the joins of a query with resolved names. The rows after each join have the same columns. The columns of a
-// source that is joined later are blank.
+// join has the joins of a stage. The rows after each join have the same columns. The columns of a source that is joined
+// later are blank.
 type join struct {
 	steps   []*joinStep
 	columns []joinColumn
@@ -25,14 +24,13 @@ type join struct {
 
 // joinStep is one join. Its left side is the first source, or the output of the previous join.
 type joinStep struct {
+	relation.Join
 	all      *join
-	spec     *spec.Join
-	number   int             // from 0
-	keys     [2][]int        // by side: columns of its batches
-	pairs    [][2]*expr.Expr // the values of the keys, for their types
-	warned   []bool          // by pair of keys: a warning says that they are never equal
-	computed []computed      // computed columns of the left side, if that is the output of a join
-	filter   *expr.Expr      // condition on pairs; nil = every pair
+	as       string     // the name of the right side
+	number   int        // from 0
+	keys     [2][]int   // by side: columns of its batches
+	computed []computed // computed columns of the left side, if that is the output of a join
+	filter   *expr.Expr // condition on pairs; nil = every pair
 }
 
 // joinColumn is a column of the joined rows: a field of a source, a bound of the window, or a column added by an
@@ -50,53 +48,73 @@ const (
 	added         = -2 // by an operator after the join
 )
 
-// joinKind joins the rows of several sources.
-var joinKind = kind{bind: func(b *binder, _ any) {
-	for i, j := 0, b.spec.Join; j != nil; i, j = i+1, j.Next {
-		step := &joinStep{all: b.bound.join, spec: j, number: i}
-		b.bound.join.steps = append(b.bound.join.steps, step)
-		b.bound.steps = append(b.bound.steps, step)
-		for _, pair := range j.On {
-			b.joinPair(step, pair)
+// beginJoins makes the joined rows those of the stage. sources are the nodes of its sources.
+func (s *stage) beginJoins(joins, sources []*relation.Node) {
+	all := &join{}
+	add := func(c joinColumn) int {
+		all.columns = append(all.columns, c)
+		return len(all.columns) - 1
+	}
+	s.join = all
+	s.columns = newColumns(s.columns.failure, func(path codecs.Path, _ string) int {
+		return add(joinColumn{path: path, side: added})
+	})
+	s.columns.other = func(id relation.ColumnID) int {
+		side, within := relation.SourceOf(sources, id)
+		c := joinColumn{path: relation.Concat(relation.MemberPath("left"), within), side: side}
+		if c.column = s.sources[side].columns.of(id); side > 0 {
+			j := joins[side-1]
+			c.path, c.hidden = relation.Concat(relation.MemberPath(rightName(j)), within), j.Op.(relation.Join).Type.Filters()
 		}
-		if j.Filter != nil {
-			step.filter = b.condition(j.Filter, b.pairsOf(i), "a filter")
+		return add(c)
+	}
+	for _, j := range joins {
+		if bounds := j.Op.(relation.Join).Bounds; bounds != nil {
+			for _, c := range []relation.Column{bounds.Start, bounds.End} {
+				s.columns.decoded[c.ID] = func(codecs.Path) int { return add(joinColumn{path: c.Path, side: boundOfWindow}) }
+			}
 		}
 	}
-}}
-
-// joinPair adds a pair in "on" to the keys of a join.
-func (b *binder) joinPair(j *joinStep, pair [2]spec.Field) {
-	to, lists := [2]*addedColumns{b.added}, [2]*[]computed{&j.computed}
-	var columns [2]int
-	var values [2]*expr.Expr
-	for side := range pair {
-		rows := expr.Scope(b.joinedRows(j.number + 1))
-		if source := j.number + side; j.number == 0 || side == joins.Right {
-			s := &b.bound.sources[source]
-			rows, to[side], lists[side] = b.scopes[source], &s.added, &s.computed
-		}
-		columns[side], values[side] = b.field(&pair[side], rows, to[side], lists[side])
-		values[side] = cmp.Or(values[side], expr.Column(0, pair[side].Text, expr.KindAny))
-	}
-	keys, areTimes := expr.JoinKeys(values)
-	for side, key := range keys {
-		if key != values[side] {
-			columns[side] = convertColumn(columns[side], key, &pair[side], to[side], lists[side])
-		}
-		j.keys[side] = append(j.keys[side], columns[side])
-	}
-	j.pairs = append(j.pairs, keys)
-	never := sample.NeverEqual(j.declaredKinds(len(j.pairs) - 1)) // warnKeys says so
-	j.warned = append(j.warned, never || !areTimes && b.warnUnlikeKeys(keys[joins.Left], keys[joins.Right]))
 }
 
-// sideText returns the name, for messages, of a field of a side or of an expression over its rows.
-func sideText(side, text string, isExpr bool) string {
-	if isExpr {
-		return text + " of " + side
+func rightName(join *relation.Node) string { return join.Inputs[1].Op.(relation.Alias).Name }
+
+func (s *stage) layOutJoin(op relation.Join, n *relation.Node) {
+	j := &joinStep{Join: op, all: s.join, as: rightName(n), number: len(s.join.steps)}
+	left, right := s.sources[0], s.sources[j.number+1]
+	rows, lists := [2]*columns{left.columns, right.columns}, [2]*[]computed{&left.computed, &right.computed}
+	if j.number > 0 {
+		rows[joins.Left], lists[joins.Left] = s.columns, &j.computed
 	}
-	return side + "." + text
+	for _, pair := range op.On {
+		var columns [2]int
+		var values [2]*expr.Expr
+		for side := range pair {
+			columns[side], values[side] = rows[side].operand(pair[side], lists[side])
+		}
+		keys, _ := expr.JoinKeys(values)
+		for side, key := range keys {
+			if key != values[side] {
+				columns[side] = rows[side].convert(columns[side], key, pair[side].Name, lists[side])
+			}
+			j.keys[side] = append(j.keys[side], columns[side])
+		}
+	}
+	j.filter = s.columns.expr(op.Condition)
+	s.join.steps, s.steps = append(s.join.steps, j), append(s.steps, j)
+}
+
+// joins returns the joins of a stage, which may have none.
+func (s *stage) joins() []*joinStep {
+	if s.join == nil {
+		return nil
+	}
+	return s.join.steps
+}
+
+// filtersLeft reports whether all joins are semi or anti joins.
+func (j *join) filtersLeft() bool {
+	return !slices.ContainsFunc(j.steps, func(s *joinStep) bool { return !s.Type.Filters() })
 }
 
 func (j *joinStep) build(b *building) error {
@@ -128,7 +146,7 @@ func (c *joinColumn) behind(i, k int, tumbling bool) joins.Column {
 		return joins.Column{Side: joins.Right, Column: c.column, Whole: whole}
 	case c.side == 0 && i == 0:
 		return joins.Column{Side: joins.Left, Column: c.column, Whole: whole}
-	case c.side == boundOfWindow && tumbling && c.path.String() == windowStart:
+	case c.side == boundOfWindow && tumbling && c.path.String() == relation.WindowStart:
 		return joins.Column{Kind: joins.WindowStart}
 	case c.side == boundOfWindow && tumbling:
 		return joins.Column{Kind: joins.WindowEnd}
@@ -148,29 +166,22 @@ func (j *joinStep) id() string {
 
 // label tells a further join from the others. Semi and anti joins need no names of their own.
 func (j *joinStep) label() string {
-	if slices.ContainsFunc(j.all.steps[1:j.number], func(other *joinStep) bool { return other.spec.As == j.spec.As }) {
-		return fmt.Sprintf("%s#%d", j.spec.As, j.number+1)
+	if slices.ContainsFunc(j.all.steps[1:j.number], func(other *joinStep) bool { return other.as == j.as }) {
+		return fmt.Sprintf("%s#%d", j.as, j.number+1)
 	}
-	return j.spec.As
-}
-
-// outer returns, by side, whether the join keeps rows without a match beside its pairs.
-func (j *joinStep) outer() [2]bool {
-	kind := j.spec.Type
-	return [2]bool{kind == "left" || kind == "full", kind == "right" || kind == "full"}
+	return j.as
 }
 
 // operator returns the operator of the join.
 func (j *joinStep) operator(b *building) dataflow.Operator {
-	p, partitions, q, i := b.stage, b.lanes, j.spec, j.number
-	c := joins.Config{Names: p.bound.ungroupedColumns(), Outer: j.outer()}
-	c.Existence = map[string]joins.Existence{"semi": joins.Semi, "anti": joins.Anti}[q.Type]
-	setsBounds := q.TumblingMs > 0 && (!q.Filters() || p.bound.Spec.FiltersLeft())
+	p, partitions, i := b.stage, b.lanes, j.number
+	c := joins.Config{Names: p.ungroupedColumns(), Outer: j.Type.Outer()}
+	c.Existence = map[relation.JoinType]joins.Existence{relation.Semi: joins.Semi, relation.Anti: joins.Anti}[j.Type]
 	for k, column := range arranged(b.layout, 0, j.all.columns) {
 		if column.side >= 0 {
-			column.column = p.bound.sources[column.side].layout.at(column.column)
+			column.column = p.sources[column.side].layout.at(column.column)
 		}
-		c.Columns = append(c.Columns, column.behind(i, k, setsBounds))
+		c.Columns = append(c.Columns, column.behind(i, k, j.Bounds != nil))
 	}
 	if j.filter != nil {
 		c.Condition = b.layout.expr(j.filter).Filter()
@@ -178,7 +189,7 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 	for side := range c.Computed {
 		rows, list := b.layout, b.layout.computed(j.computed)
 		if i == 0 || side == joins.Right {
-			rows, list = p.bound.sources[i+side].layout, p.Sources[i+side].computed(false)
+			rows, list = p.sources[i+side].layout, p.Sources[i+side].computed(false)
 		}
 		if c.Keys[side] = rows.all(j.keys[side]); list != nil {
 			c.Computed[side] = operators.NewCompute(list)
@@ -191,13 +202,13 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		}
 		return tablejoin.New(c, tables)
 	}
-	alone := [2]bool{c.Outer[joins.Left] || q.Filters(), c.Outer[joins.Right]}
-	c.Reach = joins.Interval(q.BeforeMs, q.AfterMs, alone, q.Once)
-	if q.TumblingMs > 0 {
-		c.Reach = joins.Windows(calendarOperator(q.Calendar, q.TumblingMs), q.TumblingMs)
+	alone := [2]bool{c.Outer[joins.Left] || j.Type.Filters(), c.Outer[joins.Right]}
+	c.Reach = joins.Interval(j.BeforeMs, j.AfterMs, alone, j.Once)
+	if j.TumblingMs > 0 {
+		c.Reach = joins.Windows(calendarOperator(j.Calendar, j.TumblingMs), j.TumblingMs)
 	}
 	left, right := partitions[i].Partitions, partitions[i+1].Partitions
-	c.Once, c.Table, c.Behind, c.RightBehind = q.Once, q.Table, i > 0 || left.Count == 0, right.Count == 0
+	c.Once, c.Table, c.Behind, c.RightBehind = j.Once, j.Table, i > 0 || left.Count == 0, right.Count == 0
 	if c.Behind {
 		left, c.First = Partitions{Count: 1, Began: 1}, b.firstLane(i+1)
 	}
@@ -214,9 +225,9 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 // tableOf returns the table of a source, or nil if it is a stage, or if a later step of the source does more than to
 // filter its rows.
 func (b *building) tableOf(source int) tablejoin.Table {
-	for _, s := range b.stage.bound.sources[source].steps {
+	for _, s := range b.stage.sources[source].steps {
 		switch s.(type) {
-		case *filter, *pushedFilter:
+		case *filter, *earlyFilter:
 		default:
 			return nil
 		}
@@ -230,10 +241,10 @@ func (b *building) tableOf(source int) tablejoin.Table {
 // keysOf returns the columns of a source that are compared with those of others.
 func (j *join) keysOf(source int) []int { return j.steps[max(0, source-1)].keys[min(1, source)] }
 
-// names returns the names of the columns of the joined rows, by ID.
+// names returns the names of the columns of the joined rows, by their numbers.
 func (j *join) names() (names []string) {
 	for k := range j.columns {
-		names = append(names, pathText(j.columns[k].path))
+		names = append(names, expr.PathText(j.columns[k].path))
 	}
 	return names
 }
@@ -242,18 +253,18 @@ func (j *join) names() (names []string) {
 func (j *joinStep) keyText(p *stage, side, key int) (text string, isExpr bool) {
 	column := j.keys[side][key]
 	if j.number == 0 || side == joins.Right {
-		return p.Sources[j.number+side].columnText(p.bound.sources[j.number+side].layout.at(column))
+		return p.Sources[j.number+side].columnText(p.sources[j.number+side].layout.at(column))
 	}
 	for _, c := range j.computed {
 		if c.column == column {
 			return c.expr.String(), true
 		}
 	}
-	return pathText(j.all.columns[column].path), false
+	return expr.PathText(j.all.columns[column].path), false
 }
 
 func (j *joinStep) nodes(p *stage) []planNode {
-	q, left := j.spec, p.sourceID(0)
+	left := p.sourceID(0)
 	if j.number > 0 {
 		left = j.all.steps[j.number-1].id()
 	}
@@ -263,23 +274,23 @@ func (j *joinStep) nodes(p *stage) []planNode {
 			on[k][side], _ = j.keyText(p, side, k)
 		}
 	}
-	detail := map[string]any{"type": q.Type, "on": on, "fields": p.bound.ungroupedColumns()}
+	detail := map[string]any{"type": string(j.Type), "on": on, "fields": p.ungroupedColumns()}
 	if !p.Tables {
-		detail["dedupe_once"], detail["allowed_lateness_ms"] = q.Once, p.Sources[0].AllowedLateness
+		detail["dedupe_once"], detail["allowed_lateness_ms"] = j.Once, p.Sources[0].AllowedLateness
 	}
 	if j.filter != nil {
 		detail["filter"] = j.filter.String()
 	}
 	switch {
 	case p.Tables:
-	case q.Calendar != nil:
-		calendarDetail(q.Calendar, detail)
-	case q.TumblingMs > 0:
-		detail["tumbling_ms"] = q.TumblingMs
-	case q.Table:
-		detail["table_ttl_ms"] = q.BeforeMs
+	case j.Calendar != nil:
+		calendarDetail(j.Calendar, detail)
+	case j.TumblingMs > 0:
+		detail["tumbling_ms"] = j.TumblingMs
+	case j.Table:
+		detail["table_ttl_ms"] = j.BeforeMs
 	default:
-		detail["before_ms"], detail["after_ms"] = q.BeforeMs, q.AfterMs
+		detail["before_ms"], detail["after_ms"] = j.BeforeMs, j.AfterMs
 	}
 	return []planNode{{ID: j.id(), Kind: "join", Text: j.title(p), Detail: detail,
 		Inputs: []string{left, p.sourceID(j.number + 1)}}}
@@ -291,34 +302,33 @@ func (j *joinStep) title(p *stage) string {
 	for k := range j.keys[0] {
 		left, isExpr := j.keyText(p, joins.Left, k)
 		if j.number == 0 {
-			left = sideText("left", left, isExpr)
+			left = relation.SideText("left", left, isExpr)
 		}
 		right, isExpr := j.keyText(p, joins.Right, k)
-		on = append(on, left+" = "+sideText(j.spec.As, right, isExpr))
+		on = append(on, left+" = "+relation.SideText(j.as, right, isExpr))
 	}
-	q := j.spec
-	text := q.Type + " join on " + strings.Join(on, " and ")
-	if q.Unkeyed {
-		text = q.Type + " join with a single row"
+	text := string(j.Type) + " join on " + strings.Join(on, " and ")
+	if j.Unkeyed {
+		text = string(j.Type) + " join with a single row"
 	}
 	if j.filter != nil {
 		text += " and " + j.filter.String()
 	}
 	switch {
 	case p.Tables:
-	case q.Calendar != nil:
-		text += ", " + calendarText(q.Calendar)
-	case q.TumblingMs > 0:
-		text += ", tumbling " + spec.FormatDuration(q.TumblingMs)
-	case q.Table:
-		text += ", the latest right row up to " + spec.FormatDuration(q.BeforeMs) + " before left"
-	case q.BeforeMs == q.AfterMs:
-		text += ", within " + spec.FormatDuration(q.BeforeMs)
+	case j.Calendar != nil:
+		text += ", " + calendarText(j.Calendar)
+	case j.TumblingMs > 0:
+		text += ", tumbling " + spec.FormatDuration(j.TumblingMs)
+	case j.Table:
+		text += ", the latest right row up to " + spec.FormatDuration(j.BeforeMs) + " before left"
+	case j.BeforeMs == j.AfterMs:
+		text += ", within " + spec.FormatDuration(j.BeforeMs)
 	default:
-		text += fmt.Sprintf(", right from %s before to %s after left", spec.FormatDuration(q.BeforeMs),
-			spec.FormatDuration(q.AfterMs))
+		text += fmt.Sprintf(", right from %s before to %s after left", spec.FormatDuration(j.BeforeMs),
+			spec.FormatDuration(j.AfterMs))
 	}
-	if q.Once {
+	if j.Once {
 		text += ", each left row once"
 	}
 	return text

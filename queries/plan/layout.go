@@ -3,113 +3,99 @@ package plan
 import (
 	"slices"
 
-	"leat/dataflow"
-	"leat/operators"
-	"leat/queries/expr"
+	"leat/queries/relation"
+	"leat/queries/sink"
 )
 
-// A stage is bound before it is known which fields it and its readers use. So steps and their expressions refer to a
-// column by an ID that never changes. When all stages are bound, layOut gives each ID a position in the batches. Only
-// Source and the operators have positions.
+// Laying out turns the nodes of the tree into steps, and numbers the columns that these use. Stored rows have their
+// columns in the order of first use. So the order in which this file visits nodes, and each step its expressions, must
+// never change.
 
-// layout gives the columns of some rows their positions. In the zero value each ID is the position, as it is in
-// grouped rows.
-type layout struct {
-	// source is set for the rows of a source. They have its fields, then the attributes of its records, and then the
-	// columns that operators add. Within each of these parts, and in joined rows, columns are in the order of their IDs.
-	source *source
-	// moved has the position of each column by its index in that order, if the query has stored rows in another one.
-	moved []int
-}
-
-// layOut sets the layouts of a stage. order has the names of the columns in rows that the query has stored with another
-// spec. It is ignored if that spec used other fields.
-func (b *bound) layOut(order []string) {
-	for i := range b.sources {
-		b.sources[i].layout = layout{source: &b.sources[i]}
-	}
-	if b.join == nil {
-		b.layout = b.sources[0].layout
-	}
-	if names := b.stored(); !slices.Equal(names, order) {
-		b.layout.moved = permutation(names, order)
-	}
-	if b.join == nil {
-		b.sources[0].layout = b.layout
-	}
-}
-
-// permutation returns the index in order of each name, or nil if order does not have the same names.
-func permutation(names, order []string) (places []int) {
-	if len(names) != len(order) {
-		return nil
-	}
-	indexes := make(map[string][]int, len(order))
-	for i, name := range order {
-		indexes[name] = append(indexes[name], i)
-	}
-	for _, name := range names {
-		free := indexes[name]
-		if len(free) == 0 {
-			return nil
+// layOut returns the plan for the stages of a tree. Each relation.Scan is from a *Source.
+func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutFailure) {
+	var stages []*stage
+	failure := &layoutFailure{}
+	for _, root := range tree {
+		s := &stage{
+			Stage: root.Op.(relation.Stage), rows: root, names: &n, whole: -1, windowEnd: -1,
+			Changes: root.IsTable(), Tables: root.OverTables(),
 		}
-		places, indexes[name] = append(places, free[0]), free[1:]
+		s.layOutSources(stages, failure)
+		s.layOutSteps()
+		stages = append(stages, s)
 	}
-	return places
+	// Only now it is known which fields of a stage its readers use.
+	for _, s := range stages {
+		for _, from := range s.sources {
+			from.filterChanges()
+		}
+	}
+	if failure.err != nil {
+		return nil, failure
+	}
+	for _, s := range stages {
+		var order []string // only a query without stages is stored with one
+		if len(stages) == 1 {
+			order = n.Columns
+		}
+		s.position(order)
+		for _, from := range s.sources {
+			s.Sources = append(s.Sources, from.describe())
+		}
+	}
+	return newPlan(stages, sinks), nil
 }
 
-// at returns the position of a column. A negative ID stands for no column, and is returned as it is.
-func (l layout) at(id int) int {
-	switch s := l.source; {
-	case s == nil || id < addedBase:
-	case id >= expr.MetaBase:
-		id += len(s.paths) - expr.MetaBase
-	default:
-		id += len(s.paths) + len(s.meta) - addedBase
+// layOutSources lays out the sources of a stage. earlier are the stages that they may read. Two sources may read the
+// same stage, and its columns are in the order of all their keys and filters first.
+func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
+	joins, sources := s.rows.Joins()
+	for i, n := range sources {
+		from := newSource(n, i, earlier, failure)
+		from.versioned = i > 0 && joins[i-1].Op.(relation.Join).Table
+		from.layOutKeyAndFilter(s.names)
+		s.sources, s.steps = append(s.sources, from), append(s.steps, from)
 	}
-	if id >= 0 && id < len(l.moved) {
-		return l.moved[id]
+	for _, from := range s.sources {
+		if op, n := relation.Find[relation.Unnest](from.rows); n != nil {
+			from.layOutUnnest(op, n)
+			s.unnests = true
+		}
+		if t := from.rows.Op.(relation.Source).EventTime; t.Expr.Tree != nil {
+			from.eventTime, _ = from.columns.operand(t, &from.computed)
+		}
 	}
-	return id
+	if s.columns = s.sources[0].columns; joins != nil {
+		s.beginJoins(joins, sources)
+	}
 }
 
-// all returns the positions of columns.
-func (l layout) all(ids []int) []int {
-	positions := slices.Clone(ids)
-	for i, id := range ids {
-		positions[i] = l.at(id)
+// layOutSteps lays out the nodes of a stage that follow its sources.
+func (s *stage) layOutSteps() {
+	chain := s.rows.Chain()
+	for _, n := range slices.Backward(chain[:slices.IndexFunc(chain, relation.Is[relation.Source])]) {
+		switch op := n.Op.(type) {
+		case relation.Join:
+			s.layOutJoin(op, n)
+		case relation.Lookup:
+			s.layOutLookup(op, n)
+		case relation.Lag:
+			s.layOutLag(op)
+		case relation.Filter, relation.TemporalFilter:
+			if f, is := op.(relation.Filter); is && s.groups != nil {
+				s.groups.having = s.columns.expr(f.Condition)
+			} else {
+				s.steps = append(s.steps, filterSteps(n, s.columns, ofStage)...)
+			}
+		case relation.Distinct:
+			s.steps = append(s.steps, &distinctRows{s.layOutHeld(op.Held)})
+		case relation.Aggregate:
+			s.layOutGroups(op, n)
+		case relation.Project: // with the Windows before it, and the TopN and the Stage after it
+			s.layOutOutput(op)
+		}
 	}
-	return positions
-}
-
-// expr returns an expression that reads batches with this layout; nil for nil.
-func (l layout) expr(e *expr.Expr) *expr.Expr { return e.WithColumns(l.at) }
-
-// value compiles an expression.
-func (l layout) value(e *expr.Expr) dataflow.Expr { return l.expr(e).Value() }
-
-// computed compiles the expressions of columns.
-func (l layout) computed(list []computed) (all []operators.Computed) {
-	for _, c := range list {
-		all = append(all, operators.Computed{Column: l.at(c.column), Expr: l.value(c.expr)})
+	for _, from := range s.sources { // the filter after the joins has numbered the columns of these
+		from.layOutEarlyFilter()
 	}
-	return all
-}
-
-// members compiles the members of a row.
-func (l layout) members(list []Output) (all []operators.Member) {
-	for _, m := range list {
-		all = append(all, operators.Member{Name: m.Name, Expr: l.value(m.Expr)})
-	}
-	return all
-}
-
-// arranged returns a copy of a list in the order of the positions. The list has an element for each column of one or
-// more whole parts of the rows, in the order of the IDs. first is the number of columns before these.
-func arranged[T any](l layout, first int, list []T) []T {
-	sorted := slices.Clone(list)
-	for i := 0; l.moved != nil && i < len(list); i++ {
-		sorted[l.moved[first+i]-first] = list[i]
-	}
-	return sorted
 }

@@ -60,11 +60,11 @@ func TestLookupBound(t *testing.T) {
 		t.Fatal(problems)
 	}
 	fields := len(plan.Sources[0].Paths) // t o x y z w
-	l := plan.last().bound.layout
+	l := plan.last().layout
 	if got := fmt.Sprint(l.all(plan.Lookups[0].columns)); fields != 6 || got != "[6 7 8 9]" {
 		t.Errorf("columns %s behind %d fields", got, fields)
 	}
-	if keys := plan.last().bound.keys; l.at(keys[0].Column) != 7 || l.at(keys[1].Column) != 4 {
+	if keys := plan.last().groups.keys; l.at(keys[0].Column) != 7 || l.at(keys[1].Column) != 4 {
 		t.Errorf("keys are %+v", keys)
 	}
 	if got := string(plan.JSON()); !strings.Contains(got, `{"id":"lookup","kind":"lookup","text":"o in kv airports as airport, inner","inputs":["source"],"detail":{"as":"airport","fields":["airport.size","airport.name","airport.b","airport[\"c d\"]"],"key":"o","kv":"airports","type":"inner"}}`) {

@@ -123,7 +123,7 @@ func TestKeysOfOtherQueries(t *testing.T) {
 			if p == nil {
 				t.Fatalf("%s: %s", c.reader, problems)
 			}
-			if got := rowsText(p.last().bound.Spec.Rows); !strings.Contains(got, "by ["+want+"]") {
+			if got := rowsText(p.query.Rows); !strings.Contains(got, "by ["+want+"]") {
 				t.Errorf("%s over %s with rule %d: %s, want the key %s", c.reader, c.writer, rule, got, want)
 			}
 			if strings.Contains(strings.Join(warnings, ""), "--rebuild") != (want != c.exact) {

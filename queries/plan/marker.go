@@ -16,8 +16,7 @@ const maxAdvisedMembers = 40
 // MarkerWarning returns a warning if the rows have a column with the name of the member that marks withdrawals, and
 // otherwise "". Only whole rows can have one, because that name is refused for the members that a spec defines.
 func (p *Plan) MarkerWarning() string {
-	last := p.last().bound
-	if last.Spec.Rows.Changes != relation.Retract || columnOf(p.Row, operators.WithdrawnMember) == nil {
+	if p.last().rows.Changes != relation.Retract || columnOf(p.Row, operators.WithdrawnMember) == nil {
 		return ""
 	}
 	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+

@@ -16,35 +16,30 @@ import (
 
 func (n Names) reader() sample.Reader { return sample.Reader{Topics: n.Topics, Records: n.Records} }
 
-// sampled describes how the records of a source are decoded.
-func (s *source) sampled() *sample.Source {
-	from := &Source{Format: s.format, Debezium: s.debezium, Options: s.options}
+// sampled describes how the records of a source are decoded, and which of their fields the query reads.
+func (s *Source) sampled() *sample.Source {
 	return &sample.Source{
-		Format: s.format, Envelope: s.debezium, Options: s.options, Topic: s.topic.Name, Paths: s.paths,
-		EventTime: s.eventTime, Decode: from.decode,
+		Format: s.Format, Envelope: s.Debezium, Options: s.Options, Topic: s.Topic, Paths: s.Paths,
+		EventTime: s.EventTime, Unit: s.Instants.Unit, Decode: s.decode,
 		Converter: func(paths []codecs.Path) *debezium.Decoder {
-			return debezium.NewTyped(paths, *cmp.Or(s.options, &debezium.Options{}), from.envelopeDecoder)
+			return debezium.NewTyped(paths, *cmp.Or(s.Options, &debezium.Options{}), s.envelopeDecoder)
 		},
 	}
 }
 
-// sampled describes source i, which reads a topic or another query.
-func (b *bound) sampled(i int) *sample.Source {
-	s := b.sources[i].sampled()
-	s.Topic, s.Unit = b.Spec.Sources[i].Topic, b.Spec.Sources[i].Instants.Unit
-	for _, d := range b.ambiguous[i] {
-		s.Ambiguities = append(s.Ambiguities, sample.Ambiguity{Ambiguity: d, InRecord: b.inRecord(d.Field)})
+// sampled describes source i of a stage; nil if it reads other stages.
+func (p *Plan) sampled(q *Query, i int) *sample.Source {
+	from, _ := q.Inputs[i].From.(*Source)
+	if from == nil {
+		return nil
 	}
-	for _, o := range b.selects {
-		if _, is := o.Expr.IsField(); is && len(o.Expr.Field().Steps()) > 0 {
-			s.Copied = append(s.Copied, b.inRecord(o.Expr.Field()))
-		}
-	}
+	s := p.Sources[from.index].sampled()
+	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
 	// Whole records are those of the first source. If the members are known, checkNeeds has refused other names.
-	for k := 0; k < len(b.sinks) && i == 0 && b.Spec.Rows.Members == nil; k++ {
-		for _, n := range b.sinks[k].Needs {
-			if !slices.ContainsFunc(b.Spec.Added, func(m spec.Field) bool { return m.Text == n.Value.Str }) {
-				s.Needs, s.Members = append(s.Needs, sample.Need{Member: n.Value.Str, Option: needing(n)}), columnNames(b.row)
+	for k := 0; k < len(p.Sinks) && q == p.query && i == 0 && q.Rows.Members == nil; k++ {
+		for _, n := range p.Sinks[k].Needs {
+			if !slices.Contains(q.Rows.Added(), n.Value.Str) {
+				s.Needs, s.Members = append(s.Needs, sample.Need{Member: n.Value.Str, Option: needing(n)}), columnNames(p.Row)
 			}
 		}
 	}
@@ -59,11 +54,13 @@ func needing(n *spec.Node) string {
 	return n.Name
 }
 
-// sampledTopics describes the sources of a stage that read topics, and not stages or other queries.
-func (b *bound) sampledTopics() (list []*sample.Source) {
-	for i := range b.sources {
-		if b.sources[i].stages == nil && b.Spec.Writer() == nil {
-			list = append(list, b.sampled(i))
+// sampledTopics describes the sources of a stage that read topics, and not stages or other queries. Of those that share
+// a topic, only the first one counts.
+func (p *Plan) sampledTopics(q *Query) (list []*sample.Source) {
+	topics := p.query.Topics()
+	for i := range q.Sources {
+		if s := &q.Sources[i]; s.Writer == nil && slices.Contains(topics, s) {
+			list = append(list, p.sampled(q, i))
 		}
 	}
 	return list
@@ -72,15 +69,15 @@ func (b *bound) sampledTopics() (list []*sample.Source) {
 // NoticeMistakes returns the warnings about a new query that does not seem to fit what its topics have. Without
 // n.Records, they follow from the kinds of the topics alone.
 func (n Names) NoticeMistakes(ctx context.Context, p *Plan) (warnings spec.Warnings) {
-	for _, s := range p.stages {
-		if text := s.bound.Spec.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
+	for _, q := range p.query.All {
+		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
 			warnings = append(warnings, text)
 		}
 		if n.Records == nil {
 			continue
 		}
 		var changes spec.Warnings
-		for _, topic := range s.bound.sampledTopics() {
+		for _, topic := range p.sampledTopics(q) {
 			warnings = append(warnings, topic.Mistakes(ctx, n.reader())...)
 			changes = append(changes, topic.Changes(ctx, n.reader(), true)...)
 		}
@@ -96,8 +93,8 @@ func (n Names) NoticeMistakes(ctx context.Context, p *Plan) (warnings spec.Warni
 // NoticeChanges returns the warnings about a running query that come and go as its topics grow: its TableGaps, and
 // those about the newest changes of the sources with an envelope, such as a column that has been renamed.
 func (n Names) NoticeChanges(ctx context.Context, p *Plan) (warnings spec.Warnings) {
-	for _, s := range p.stages {
-		for _, topic := range s.bound.sampledTopics() {
+	for _, q := range p.query.All {
+		for _, topic := range p.sampledTopics(q) {
 			warnings = append(warnings, topic.Changes(ctx, n.reader(), false)...)
 		}
 	}
@@ -112,8 +109,8 @@ func (p *Plan) NoticeNames(ctx context.Context, given func(topic string) []log.R
 		}
 		return values
 	}
-	for _, s := range p.stages {
-		for _, topic := range s.bound.sampledTopics() {
+	for _, q := range p.query.All {
+		for _, topic := range p.sampledTopics(q) {
 			warnings = append(warnings, topic.Names(ctx, records)...)
 		}
 	}
@@ -124,7 +121,7 @@ func (p *Plan) NoticeNames(ctx context.Context, given func(topic string) []log.R
 
 // ExpectsKinds reports whether NoticeValues can have warnings.
 func (p *Plan) ExpectsKinds() bool {
-	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.bound.join != nil || s.bound.arrayCalls != nil })
+	return slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.Join != nil || q.Expected.ArrayCalls != nil })
 }
 
 // NoticeValues returns warnings about the kinds of values in the last records of the sources. Later records may change
@@ -138,13 +135,10 @@ func (p *Plan) noticeValues(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {
 	settled = true
-	for _, s := range p.stages {
-		b := s.bound
-		v := sample.Values{Keys: b.comparedKeys(), ArrayCalls: b.arrayCalls, Equalities: b.equalities}
-		for i := range b.sources {
-			if v.Sources = append(v.Sources, nil); b.sources[i].stages == nil {
-				v.Sources[i] = b.sampled(i)
-			}
+	for _, q := range p.query.All {
+		v := q.Expected
+		for i := range q.Inputs {
+			v.Sources = append(v.Sources, p.sampled(q, i))
 		}
 		more, done := v.Notice(ctx, records, isNew)
 		warnings, settled = append(warnings, more...), settled && done

@@ -56,7 +56,7 @@ func TestRowsAfterNow(t *testing.T) {
 		if len(problems) > 0 {
 			t.Fatalf("%s: %s", c.members, problems)
 		}
-		if rows := p.last().bound.Spec.Rows; rows.HasView() != c.view || (rows.Changes == relation.Retract) != c.view ||
+		if rows := p.query.Rows; rows.HasView() != c.view || (rows.Changes == relation.Retract) != c.view ||
 			p.Needs04() != c.is04 {
 			t.Errorf("%s: view %v, changes %v, needs 0.4 %v", c.members, rows.HasView(), rows.Changes, p.Needs04())
 		}

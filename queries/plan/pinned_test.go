@@ -96,13 +96,23 @@ func (q *pinnedQuery) describe(ctx context.Context) string {
 	if err != nil {
 		return err.Error()
 	}
+	if parsed, _ := n.Parse(q.Spec); rowsText(parsed.Rows) != rowsText(p.last().rows) {
+		return "without types, the rows are " + rowsText(parsed.Rows)
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n%s\nstate numbers %v\nwarnings %q\n", p, built.Graph, built.Graph.StateNumbers(), warnings)
 	for _, s := range p.stages {
-		fmt.Fprintf(&b, "stage %s: stores %q, identity %v, retractions have %v\n", s.bound.Spec.Name, s.bound.stored(),
-			s.bound.layout.all(s.bound.identity), s.Fixed)
+		var identity []int
+		var fixed []bool
+		if s.groups == nil {
+			identity = s.layout.all(s.key)
+		}
+		if results, is := s.steps[len(s.steps)-1].(*outputRows); is {
+			fixed = results.fixed
+		}
+		fmt.Fprintf(&b, "stage %s: stores %q, identity %v, retractions have %v\n", s.Name, s.stored(), identity, fixed)
 	}
-	last, w := p.last().bound.Spec, p.AsWriter()
+	last, w := p.query, p.AsWriter()
 	fmt.Fprintf(&b, "results: key %v, members %q, table %t, partitioned %t, one row %t\nview %t", w.Key, w.Members, w.Table,
 		w.Partitioned, w.OneRow, last.Rows.HasView())
 	for _, f := range last.Identity() {

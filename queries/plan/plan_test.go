@@ -29,8 +29,8 @@ func TestPlanColumns(t *testing.T) {
 	if plan.Sources[0].EventTime != 0 || plan.Sources[0].AllowedLateness != 60_000 {
 		t.Errorf("source is %+v", plan.Sources[0])
 	}
-	w := plan.last().bound
-	if w.keys[0] != (Key{`a["b"]`, "", 1, w.keys[0].value}) || w.keys[1] != (Key{"c", "", 2, w.keys[1].value}) || w.aggregates[0].Arg != nil || w.aggregates[1].String() != "sum(a.b + d)" {
+	w := plan.last()
+	if w.groups.keys[0] != (Key{`a["b"]`, "", 1, w.groups.keys[0].value}) || w.groups.keys[1] != (Key{"c", "", 2, w.groups.keys[1].value}) || w.groups.aggregates[0].Arg != nil || w.groups.aggregates[1].String() != "sum(a.b + d)" {
 		t.Errorf("window is %+v", w)
 	}
 	// The grouped row: a["b"], c, n, s, m, window_start, window_end.
@@ -74,8 +74,8 @@ func FuzzParse(f *testing.F) {
 			last = p
 		}
 		if plan != nil {
-			for _, o := range plan.last().bound.selects {
-				_, _ = plan.last().bound.layout.value(o.Expr).Eval(rowOf(make([]codecs.Path, len(plan.Sources[0].Paths)+300), nil), 0)
+			for _, o := range plan.last().selects {
+				_, _ = plan.last().layout.value(o.Expr).Eval(rowOf(make([]codecs.Path, len(plan.Sources[0].Paths)+300), nil), 0)
 			}
 			if where := conditionOf(plan); where != nil {
 				_, _ = where.Eval(rowOf(make([]codecs.Path, len(plan.Sources[0].Paths)+300), nil), 0)

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +10,9 @@ import (
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/expr"
+	"leat/queries/lower"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -22,25 +23,17 @@ import (
 // members of the identity would not do, because they may all be null, or there may be none.
 const wholeIdentity = "(identity)"
 
-// readQuery resolves source i, which reads the results of another query.
-func (b *binder) readQuery(ctx context.Context, n Names, i int) {
-	s, fields, w := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Writer
-	f := newResultFormat(ctx, w, n)
-	s.eventTime, s.format, fields.Format = -1, f, f
-	if w.Evolves {
-		fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: fields.Zone}
-	}
-	if w.Table {
-		_, _ = fields.Decoded(memberPath(wholeIdentity)) // it is the first field, so there is room for it
-	}
-	if w.Silent {
-		b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of `+
-			`its groups ends: give it "emit": "changes"`, w.Name))
+// readQuery describes a source that reads the results of another query.
+func (c *catalog) readQuery(s *topicSource) {
+	w := s.Writer
+	s.Format = newResultFormat(c.ctx, w, c.Names)
+	if s.fields.Format = s.Format; w.Evolves {
+		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}
 	}
 }
 
 // buildResults adds the operators that turn the records of a result log into the rows of a stream or of a table.
-func (s *sourceStep) buildResults(b *building) error {
+func (s *source) buildResults(b *building) error {
 	from := &b.stage.Sources[s.number]
 	if c := from.resultKeys(); c.Parts != nil || c.Whole >= 0 {
 		b.add("decode", "keys", operators.NewResultKeys(c))
@@ -73,13 +66,13 @@ func (s *Source) resultKeys() operators.ResultKeysConfig {
 		switch name := onlyMember(path); {
 		case name == wholeIdentity && w.Table:
 			c.Whole = column
-		case index(name) >= 0 && name != recordKey:
+		case index(name) >= 0 && name != lower.RecordKey:
 			c.Parts = append(c.Parts, operators.KeyPart{Column: column, Index: index(name)})
 		}
 	}
 	for i, m := range s.Meta {
 		if m.ReadsKeys() {
-			c.Parts = append(c.Parts, operators.KeyPart{Column: len(s.Paths) + i, Index: index(recordKey)})
+			c.Parts = append(c.Parts, operators.KeyPart{Column: len(s.Paths) + i, Index: index(lower.RecordKey)})
 		}
 	}
 	return c
@@ -173,5 +166,6 @@ func (s *Source) resultLines() []string {
 }
 
 func (s *Source) resultFields() []string {
-	return slices.DeleteFunc(s.pathTexts(), func(text string) bool { return text == memberPath(wholeIdentity).String() })
+	hidden := relation.MemberPath(wholeIdentity).String()
+	return slices.DeleteFunc(s.pathTexts(), func(text string) bool { return text == hidden })
 }

@@ -43,7 +43,7 @@ func TestFalseKeys(t *testing.T) {
 			if p == nil {
 				t.Fatalf("%s: %s", text, problems)
 			}
-			if got := (&stageOutput{bound: p.stages[len(p.stages)-2].bound}).title(); got != "a table by "+want {
+			if got := (&stageOutput{stage: p.stages[len(p.stages)-2]}).title(); got != "a table by "+want {
 				t.Errorf("%s with rule %d: %s, want the key %s", text, rule, got, want)
 			}
 			if strings.Contains(strings.Join(warnings, ""), "--rebuild") != (want != c.exact) {

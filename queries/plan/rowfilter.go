@@ -23,7 +23,8 @@ type RowCondition struct {
 // are plain JSON.
 func RowFilter(q *Query, p *Plan, text string) (c RowCondition, err error) {
 	var types *codecs.Type
-	row := &filterScope{outputScope: outputScope{Fields: expr.Fields{Rules: q.Zones}, members: q.Rows.Members}}
+	fields := expr.Fields{Settings: expr.Settings{Rules: q.Zones}}
+	row := &filterScope{outputScope: outputScope{Fields: fields, members: q.Rows.Members}}
 	if topics := q.Topics(); len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone
 	}
@@ -70,22 +71,18 @@ func (s *filterScope) stored(path codecs.Path) codecs.Path {
 }
 
 // Type implements Scope.
-func (s *filterScope) Type(path codecs.Path) *codecs.Type {
+func (s *filterScope) Type(path codecs.Path) expr.Type {
+	t := s.Fields.Type(path)
 	if s.types != nil {
-		if t, err := s.types.At(s.stored(path)); err == nil {
-			return t
+		if of, err := s.types.At(s.stored(path)); err == nil { // whole rows also have the columns that were added later
+			t.Of, t.Kinds = of, s.Envelope.FieldKinds(of)|expr.KindNull
 		}
 	}
-	return codecs.UnknownType()
+	return t
 }
 
 // Field implements Scope.
-func (s *filterScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
-	path = s.stored(path)
-	if col, kinds, err = s.outputScope.Field(path); err == nil && s.types != nil {
-		if t, unknown := s.types.At(path); unknown == nil { // whole rows also have the columns that were added later
-			kinds = s.Envelope.FieldKinds(t) | expr.KindNull
-		}
-	}
-	return col, kinds, err
+func (s *filterScope) Field(path codecs.Path) (col int, t expr.Type, err error) {
+	col, _, err = s.outputScope.Field(s.stored(path))
+	return col, s.Type(path), err
 }

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -18,95 +18,77 @@ type Output struct {
 	Expr *expr.Expr // over the rows of the source, the joined rows or the grouped ones
 }
 
-// selectKind makes the output rows.
-var selectKind = kind{
-	Step: spec.Step{Member: spec.Member{
-		Name: "select", About: "the [members of the output row](expressions.md#the-output-row)", Value: `{ "${}": "" }`,
-	}},
-	bind: func(b *binder, _ any) {
-		scope := b.rows
-		if b.spec.FiltersLeft() && b.spec.Select == nil && b.spec.Window == nil && !b.continuesJoin() {
-			b.joined.beLeftRows()
-		}
-		switch {
-		case b.spec.Window != nil:
-			scope = b.bound.groups
-		case b.spec != b.query: // the readers of a stage say what they need
-		case b.spec.Select == nil && b.spec.Rows.Members != nil:
-			b.wholeRows()
-		case b.spec.Select == nil && len(b.sources) > 0:
-			b.wholeRecords()
-		}
-		for i := range b.spec.Select {
-			s := &b.spec.Select[i]
-			if s.Name == "" {
-				b.Invalid(s.At, `a member of "select" has an empty name`)
-			}
-			if t := b.selected(s, scope); t != nil {
-				b.bound.selects = append(b.bound.selects, Output{s.Name, t})
-			}
-		}
-		if b.spec.Rows.OverTables() && b.spec.Window == nil {
-			b.bound.identity = b.identity()
-		}
-		var last step = &outputRows{b.bound}
-		if b.spec != b.query {
-			b.bound.output = newStageRows(b, scope)
-			last = &stageOutput{b.bound, b.bound.output}
-		}
-		b.bound.steps = append(b.bound.steps, last)
-	},
-	keeps: func(old, next *stage) bool { return sameColumns(old, next) && !old.dropsRows() && !next.hasSchema() },
+// layOutOutput lays out the nodes that make the output rows of a stage. The operator of a relation.TopN comes before
+// that of the relation.Project, which then makes output rows only of the first rows.
+func (s *stage) layOutOutput(op relation.Project) {
+	if top, n := relation.Find[relation.TopN](s.rows); n != nil {
+		s.beginRanking(top)
+	}
+	for _, o := range op.Outputs {
+		s.selects = append(s.selects, Output{o.Name, s.columns.expr(o.Expr)})
+	}
+	switch {
+	case op.Outputs != nil || s.groups != nil || !s.Final: // the readers of a stage say what they need
+	case s.rows.Members != nil:
+		s.selects = s.members(s.rows.Members)
+	case !s.passesRecords():
+		s.whole = s.record()
+		s.with = s.members(s.rows.Added())
+	}
+	if s.groups != nil || s.Tables {
+		s.key = s.columns.all(s.rows.Selected().Key)
+	}
+	var last step = &outputRows{stage: s}
+	if !s.Final {
+		s.output = newStageOutput(s)
+		last = s.output
+	} else if s.rows.Changes == relation.Retract {
+		last = &outputRows{s, s.rows.FixedMembers()}
+	}
+	if s.ranked != nil {
+		s.ranked.layOutOrder()
+		s.steps = append(s.steps, s.ranked)
+	}
+	s.steps = append(s.steps, last)
 }
 
-// wholeRows makes a query return all members of its joined rows, or of the rows of the stages that it reads.
-func (b *binder) wholeRows() {
-	for _, name := range b.spec.Rows.Members {
-		t, err := expr.Field(b.rows, codecs.NewPath(codecs.Step{Member: name}))
-		if err != nil {
-			b.Invalid(cmp.Or(b.spec.At.Member("join"), b.spec.Sources[0].At), "%v", err)
-			continue
-		}
-		b.bound.selects = append(b.bound.selects, Output{name, t})
-	}
+// value returns the expression for a field of the output rows, over the rows before "select".
+func (s *stage) value(path codecs.Path) *expr.Expr {
+	e, err := s.rows.Value(path)
+	s.columns.failure.note(err)
+	return s.columns.expr(e)
 }
 
-// wholeRecords makes a query return whole records, with the values that steps have added as further members.
-func (b *binder) wholeRecords() {
-	plain := b.sources[0].Format == nil && b.sources[0].From == nil && !b.bound.sources[0].debezium
-	if plain && b.spec.Added == nil && !b.spec.Rows.OverTables() && b.records() == expr.Scope(&b.sources[0]) {
-		return // the output is the stored record
+// members returns some members of the output rows.
+func (s *stage) members(names []string) (list []Output) {
+	for _, name := range names {
+		list = append(list, Output{name, s.value(relation.MemberPath(name))})
 	}
-	b.bound.whole, _, _ = b.records().Field(codecs.Path{})
-	for _, m := range b.spec.Added {
-		if e, err := expr.Field(b.rows, codecs.NewPath(codecs.Step{Member: m.Text})); err != nil {
-			b.Invalid(m.At, "%v", err)
-		} else {
-			b.bound.with = append(b.bound.with, Output{m.Text, e})
-		}
-	}
+	return list
 }
 
-// selected parses a member of "select". Members of a grouped row may have names that are not identifiers, such as "avg
-// delay", so the whole text is first looked up as a name.
-func (b *binder) selected(s *spec.Select, names expr.Scope) *expr.Expr {
-	if grouped, ok := names.(*groupedScope); ok {
-		if e := grouped.value(s.Expr); e != nil {
-			return e
-		}
-	}
-	return b.expr(s.At, s.Expr, names)
+// record returns the column with the whole record, for rows whose members are not known.
+func (s *stage) record() int { return s.columns.of(s.rows.Resolve(codecs.Path{})) }
+
+// passesRecords reports whether the whole output rows are the records as the log has them.
+func (s *stage) passesRecords() bool {
+	from := s.sources[0]
+	return from.from != nil && from.fields.Format == nil && !from.from.Debezium && s.join == nil && !s.unnests &&
+		!s.Tables && s.rows.Added() == nil
 }
 
 // outputRows is the step that makes the output rows.
-type outputRows struct{ *bound }
+type outputRows struct {
+	*stage
+	fixed []bool // see relation.Node.FixedMembers; nil if no row is retracted
+}
 
 func (o *outputRows) build(b *building) error {
 	p := b.stage
 	o.buildConsolidator(b)
-	project := operators.NewProject(o.members(b.layout), b.total)
+	project := operators.NewProject(o.resultMembers(b.layout), b.total)
 	// The key of a record begins with the start of the window or with null, see output.GroupOf.
-	switch rows, key := o.Spec.Rows, b.layout.all(o.keyColumns()); {
+	switch rows, key := o.rows, b.layout.all(o.key); {
 	case rows.Windowed:
 		project.KeyBy(slices.Concat(key[len(key)-1:], key[:len(key)-1])...)
 	case rows.Grouped || rows.OverTables():
@@ -116,8 +98,8 @@ func (o *outputRows) build(b *building) error {
 	if p.Changes && p.Window != nil {
 		project.OnlyChanged()
 	}
-	if p.Withdraws {
-		project.Withdraw(p.Fixed)
+	if p.rows.Changes == relation.Retract {
+		project.Withdraw(o.fixed)
 	}
 	if p.Tables {
 		project.WithdrawFirst()
@@ -138,12 +120,12 @@ func (o *outputRows) nodes(p *stage) []planNode {
 
 // selectNodes returns the node of "select", if the stage has one.
 func (p *stage) selectNodes() []planNode {
-	if p.bound.selects == nil {
+	if p.selects == nil {
 		return nil
 	}
-	outputs := make([]map[string]string, len(p.bound.selects))
-	texts := make([]string, len(p.bound.selects))
-	for i, s := range p.bound.selects {
+	outputs := make([]map[string]string, len(p.selects))
+	texts := make([]string, len(p.selects))
+	for i, s := range p.selects {
 		outputs[i] = map[string]string{"as": s.Name, "text": s.Expr.String()}
 		texts[i] = memberText(s.Name) + " = " + s.Expr.String()
 	}
@@ -156,17 +138,17 @@ func (o *outputRows) text(p *stage) []string {
 }
 
 func (p *stage) selectLines() (lines []string) {
-	for _, s := range p.bound.selects {
+	for _, s := range p.selects {
 		lines = append(lines, memberText(s.Name)+" = "+s.Expr.String())
 	}
 	return lines
 }
 
-// members returns the members of the output rows, none for whole records.
-func (o *outputRows) members(l layout) []operators.Member {
+// resultMembers returns the members of the output rows, none for whole records.
+func (o *outputRows) resultMembers(l layout) []operators.Member {
 	list := l.members(o.selects)
 	if list == nil {
-		for i, name := range o.Spec.groupedNames() {
+		for i, name := range o.groupedNames() {
 			list = append(list, operators.Member{Name: name, Expr: dataflow.Column(i)})
 		}
 	}
@@ -174,11 +156,11 @@ func (o *outputRows) members(l layout) []operators.Member {
 }
 
 func (p *stage) selectText() string {
-	if p.bound.selects == nil {
+	if p.selects == nil {
 		return "*"
 	}
-	texts := make([]string, len(p.bound.selects))
-	for i, o := range p.bound.selects {
+	texts := make([]string, len(p.selects))
+	for i, o := range p.selects {
 		texts[i] = o.Name + "=" + o.Expr.String()
 	}
 	return strings.Join(texts, ", ")
@@ -192,31 +174,31 @@ func (p *stage) emitText() string {
 	if p.Window != nil && p.Window.Running {
 		when = "once a group, when it ends"
 	}
-	if p.ChangesEveryMs > 0 {
-		when = "changes every " + spec.FormatDuration(p.ChangesEveryMs) + " and " + when
+	if p.EveryMs > 0 {
+		when = "changes every " + spec.FormatDuration(p.EveryMs) + " and " + when
 	} else if p.Changes {
 		when = "changes and " + when
 	}
-	if top := p.bound.ranked; top != nil && p.Window != nil {
+	if top := p.ranked; top != nil && p.Window != nil {
 		when += ", " + top.title()
 	}
-	if p.Withdraws {
+	if p.rows.Changes == relation.Retract {
 		when += ", and withdraw what no longer holds"
 	}
 	switch {
-	case p.Window != nil && p.bound.selects == nil:
-		return when + ": " + strings.Join(p.bound.Spec.groupedNames(), ", ")
+	case p.Window != nil && p.selects == nil:
+		return when + ": " + strings.Join(p.groupedNames(), ", ")
 	case p.Window != nil:
 		return when
-	case len(p.Sources) > 1 && !p.bound.Spec.FiltersLeft():
+	case p.join != nil && !p.join.filtersLeft():
 		return "each joined row"
-	case p.bound.selects == nil && p.bound.with != nil:
+	case p.selects == nil && p.with != nil:
 		var with []string
-		for _, m := range p.bound.with {
+		for _, m := range p.with {
 			with = append(with, memberText(m.Name))
 		}
 		return "the record with " + strings.Join(with, ", ")
-	case p.bound.selects == nil:
+	case p.selects == nil:
 		return "the record"
 	}
 	return "each row"

@@ -16,28 +16,28 @@ import (
 
 // uniqueKey checks that no two rows over tables can have the same key in the sink: the parts of the key have to include
 // all that tells rows apart.
-func (b *binder) uniqueKey() {
-	i := slices.IndexFunc(b.bound.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
-	if i < 0 || b.bound.sinks[i].Key == nil {
+func (b *sinkBinder) uniqueKey() {
+	i := slices.IndexFunc(b.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
+	if i < 0 || b.sinks[i].Key == nil {
 		return
 	}
-	to, identity := &b.bound.sinks[i], b.spec.Identity()
-	if first := &to.Keys[0]; b.bound.numbered() {
+	to, identity := &b.sinks[i], b.spec.Identity()
+	if first := &to.Keys[0]; b.spec.Rows.Numbered() {
 		b.Invalid(first.At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
 			`others: add "group_by": [%[1]q] and aggregates, or read the source as a table with that key`, first.Text)
 		return
 	}
 	var keys []spec.Field
 	for _, key := range to.Keys {
-		keys = append(keys, b.bound.elementsOf(key)...)
+		keys = append(keys, b.elementsOf(key)...)
 	}
 	needed, first := b.neededParts(), &to.Keys[0]
 	for _, part := range needed {
 		switch {
-		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.bound.names(key, part) }):
+		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.names(key, part) }):
 		case b.acceptedBy04(keys, identity[part]):
 		case identity[part].Name == relation.UnionEntry:
-			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
+			b.warnings = append(b.warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
 		default:
 			b.Invalid(first.At, "several rows of this query may have the same %q, so the key has to have %s too%s",
@@ -48,16 +48,10 @@ func (b *binder) uniqueKey() {
 
 // neededParts returns the indexes of the fields of the identity that tell output rows apart. The others are null in all
 // of them, or only tell apart two rows whose keys are null.
-func (b *binder) neededParts() (parts []int) {
-	var null []int
-	if b.spec.Window == nil {
-		null = b.nullColumns(nil)
-	}
-	for part, field := range b.spec.Identity() {
-		if field.IsPresent() {
-			continue
-		}
-		if null == nil || !slices.Contains(null, b.bound.identity[part]) {
+func (b *sinkBinder) neededParts() (parts []int) {
+	nulls := b.spec.Rows.Nulls()
+	for part, c := range b.spec.Identity() {
+		if !c.IsPresent() && (b.spec.Rows.Grouped || !nulls.Has(c.ID)) {
 			parts = append(parts, part)
 		}
 	}
@@ -65,8 +59,8 @@ func (b *binder) neededParts() (parts []int) {
 }
 
 // elementsOf returns the elements of a part of a sink's key that is an array, such as [id, line], or else that part.
-func (b *bound) elementsOf(key spec.Field) (fields []spec.Field) {
-	if key.Expr == "" || slices.Contains(b.Spec.Rows.Members, key.Text) {
+func (b *sinkBinder) elementsOf(key spec.Field) (fields []spec.Field) {
+	if key.Expr == "" || slices.Contains(b.spec.Rows.Members, key.Text) {
 		return []spec.Field{key}
 	}
 	e, err := expr.Parse(key.Expr, &expr.Fields{})
@@ -84,55 +78,68 @@ func (b *bound) elementsOf(key spec.Field) (fields []spec.Field) {
 }
 
 // isOutsideIdentity reports whether a field of whole joined rows is none of those that tell them apart.
-func (b *bound) isOutsideIdentity(field spec.Field) bool {
-	return !slices.ContainsFunc(b.Spec.Identity(), func(of relation.Column) bool {
+func (b *sinkBinder) isOutsideIdentity(field spec.Field) bool {
+	return !slices.ContainsFunc(b.spec.Identity(), func(of relation.Column) bool {
 		return of.IsField() && field.Expr == "" && of.Path.Equal(field.Path)
 	})
 }
 
 // names reports whether a field of the output row is, or contains, a part of what tells rows over tables apart.
-func (b *bound) names(field spec.Field, part int) bool {
-	if b.Spec.Window == nil && (b.selects == nil || b.wholePairs()) {
-		of := b.Spec.Identity()[part]
-		return field.Expr == "" && of.Path.Equal(field.Path) && b.Spec.passesOn(of)
+func (b *sinkBinder) names(field spec.Field, part int) bool {
+	rows, identity := b.spec.Rows, b.spec.Identity()
+	if rows.Members == nil || rows.WholePairs() {
+		return field.Expr == "" && identity[part].Path.Equal(field.Path) && b.passesOn(identity[part])
 	}
 	name := field.Text
-	if !slices.Contains(b.Spec.Rows.Members, name) { // see bindKey
-		steps := field.Path.Steps()
-		if field.Expr != "" || len(steps) != 1 {
-			return false
-		}
-		name = steps[0].Member
+	if !slices.Contains(rows.Members, name) && field.Expr == "" { // see bindKey
+		name = onlyMember(field.Path)
 	}
-	e := b.outputMember(name)
-	if e == nil {
+	if !slices.Contains(rows.Members, name) {
 		return false
 	}
-	if first, second, is := e.IsEither(); is && b.Spec.selected().EitherKey {
-		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
-		return first != second && slices.Contains(b.identity, first) && slices.Contains(b.identity, second)
+	e, _ := rows.Value(relation.MemberPath(name)) // each member has one
+	has := func(column, part int) bool {
+		return rows.Canonical(e.Inputs[column]) == rows.Canonical(identity[part].ID)
 	}
-	wanted := b.keyColumns()[part]
-	return slices.ContainsFunc(e.Elements(), func(element *expr.Expr) bool {
+	if first, second, is := e.Tree.IsEither(); is && rows.Selected().EitherKey {
+		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
+		return has(first, 0) && has(second, 1) || has(first, 1) && has(second, 0)
+	}
+	return slices.ContainsFunc(e.Tree.Elements(), func(element *expr.Expr) bool {
 		column, is := element.IsField()
-		return is && column == wanted
+		return is && has(column, part)
 	})
 }
 
 // passesOn reports whether whole rows have a column of the identity at its path. A step may have replaced it.
-func (q *Query) passesOn(c relation.Column) bool { return c.IsField() && q.selected().Reaches(c) }
+func (b *sinkBinder) passesOn(c relation.Column) bool {
+	return c.IsField() && b.spec.Rows.Selected().Reaches(c)
+}
+
+// acceptedBy04 reports whether release 0.4 takes the key of a sink for a part of the identity of whole records, because
+// it has the same path. If so, the query gets a warning that a step has replaced the field.
+func (b *sinkBinder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
+	same := func(key spec.Field) bool { return key.Expr == "" && part.IsField() && key.Path.Equal(part.Path) }
+	if b.spec.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
+		return false
+	}
+	b.notices = append(b.notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in the `+
+		`sink, and replace or delete each other there: give the value another name in "as", and run "leat query edit %s `+
+		`--rebuild"`, part.Name, b.spec.Name))
+	return true
+}
 
 // keyAdvice returns the end of the message about a part of the identity that the key of a sink lacks. needed are all
 // parts that it has to have.
-func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
+func (b *sinkBinder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	identity := b.spec.Identity()
 	switch {
-	case identity[part].Name == relation.Position:
+	case identity[part].Name == relation.Rank:
 		return fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
 	case identity[part].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
-	case b.spec.selected().EitherKey:
+	case b.spec.Rows.Selected().EitherKey:
 		return fmt.Sprintf(`, or be that of either side, as with the member "id": "%s ?? %s" in "select"`,
 			identity[0].Name, identity[1].Name)
 	}
@@ -157,7 +164,7 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 }
 
 // readsFirstOfEach reports whether the rows are the first one for each value of "per" in a "top".
-func (b *binder) readsFirstOfEach() bool {
+func (b *sinkBinder) readsFirstOfEach() bool {
 	from := b.spec.Sources[0].From
 	if b.spec.Join != nil || b.spec.Window != nil || len(from) != 1 {
 		return false
@@ -169,14 +176,17 @@ var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 
 // keyMembers returns fields of the output rows that have some parts of the identity, and the members that "select"
 // needs for them.
-func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
+func (b *sinkBinder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
 	identity, members := b.spec.Identity(), b.spec.Rows.Members
 	for _, part := range parts {
-		field := fieldsOf(identity, nil)[part]
-		at := slices.IndexFunc(members, func(name string) bool { return b.bound.names(memberField(name), part) })
+		field := spec.Field{Text: identity[part].Name, Path: identity[part].Path}
+		if !identity[part].IsField() {
+			field.Expr = field.Text
+		}
+		at := slices.IndexFunc(members, func(name string) bool { return b.names(memberField(name), part) })
 		if at >= 0 {
 			field = memberField(members[at])
-		} else if !b.bound.names(field, part) || to.Columns && !isMember(field.Path) {
+		} else if !b.names(field, part) || to.Columns && !isMember(field.Path) {
 			field = spec.Field{}
 		}
 		fields = append(fields, field)
@@ -208,14 +218,16 @@ func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, se
 }
 
 // wholeMembers returns the members of the rows of a query without "select", nil if they are not known.
-func (b *binder) wholeMembers() []string {
+func (b *sinkBinder) wholeMembers() []string {
 	if members := b.spec.Rows.Members; members != nil {
 		return members
 	}
-	return columnNames(b.rowType())
+	return columnNames(b.spec.Rows.RowType())
 }
 
-func memberField(name string) spec.Field { return spec.Field{Text: name, Path: memberPath(name)} }
+func memberField(name string) spec.Field {
+	return spec.Field{Text: name, Path: relation.MemberPath(name)}
+}
 
 // keyText returns the JSON of the "key" of a sink that consists of some fields. That of a topic cannot be a list.
 func keyText(to *sink.Sink, fields []spec.Field) string {
@@ -234,14 +246,12 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 
 // testedSide returns the name of the side of a join that has a part of the identity, if the filter requires one of its
 // fields to be null. That does not prove that the side is missing, but is often meant so. Otherwise it returns "".
-func (b *binder) testedSide(part int) string {
-	if b.bound.join == nil || b.spec.Window != nil || b.spec.FiltersLeft() {
+func (b *sinkBinder) testedSide(part int) string {
+	if b.spec.Join == nil || b.spec.Rows.Grouped || b.spec.FiltersLeft() {
 		return ""
 	}
-	columns := b.bound.join.columns
-	side := columns[b.bound.identity[part]].side
-	if !slices.ContainsFunc(b.nullColumns(nil), func(k int) bool { return columns[k].side == side }) {
-		return ""
+	if side, tested := b.spec.Rows.Nulls().HasFieldBeside(b.spec.Identity()[part].ID); tested {
+		return b.spec.Sides()[side]
 	}
-	return b.spec.Sides()[side]
+	return ""
 }

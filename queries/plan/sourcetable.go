@@ -11,6 +11,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/codecs/temporal"
 	"leat/queries/expr"
+	"leat/queries/lower"
 	"leat/queries/sample"
 	"leat/queries/spec"
 )
@@ -19,29 +20,29 @@ import (
 // table had when its plan was made, see TableChange. A value of another type stays as the record has it.
 
 // SourceTables returns the descriptions of the topics of sources that the query reads; nil if there are none.
-func (p *Plan) SourceTables() spec.PinnedTables { return p.last().bound.Spec.SourceTables }
+func (p *Plan) SourceTables() spec.PinnedTables { return p.query.SourceTables }
 
 // hasPrimaryKey reports whether a source reads the topic of a source as a table with the key of its records.
 func hasPrimaryKey(s *spec.Source) bool {
-	return s.Described != nil && s.Table != nil && len(s.Described.Key) > 0 && slices.EqualFunc(declaredKey(s),
-		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && f.Path.Equal(memberPath(name)) })
+	return s.Described != nil && s.Table != nil && len(s.Described.Key) > 0 && slices.EqualFunc(lower.DeclaredKey(s),
+		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && onlyMember(f.Path) == name })
 }
 
-// readTable resolves the format of source i, which reads the topic of a source.
-func (b *binder) readTable(n Names, i int) {
-	s, fields, table := &b.bound.sources[i], &b.sources[i], b.spec.Sources[i].Described
+// readTable describes a source that reads the topic of a source.
+func (c *catalog) readTable(s *topicSource) {
+	fields, table := &s.fields, s.described
 	f := &tableFormat{name: table.Name, row: table.Row}
-	if n.PresentTypes && n.Tables != nil {
-		if now, err := n.Tables.SourceTable(table.Topic); err != nil {
-			b.addFault(b.spec.Sources[i].At, err)
-		} else if now != nil && b.spec.Sources[i].Table != nil { // a table only has rows that fit the plan
+	if c.PresentTypes && c.Tables != nil {
+		if now, err := c.Tables.SourceTable(table.Topic); err != nil {
+			c.addFault(s.spec.At, err)
+		} else if now != nil && s.spec.Table != nil { // a table only has rows that fit the plan
 			f.present = withDigitsOf(table, now)
 		} else if now != nil {
 			f.present = now.Row
 		}
 	}
 	id, _ := json.Marshal(table.Row.Stored()) // it has only numbers and strings
-	s.format, s.formatID, fields.Format = f, "table "+string(id), f
+	s.Format, s.FormatID, fields.Format = f, "table "+string(id), f
 	if fields.Zone == nil {
 		fields.Zone = time.UTC
 	}

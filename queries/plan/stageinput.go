@@ -1,10 +1,8 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"leat/codecs"
 	"leat/operators/stages"
@@ -12,153 +10,45 @@ import (
 	"leat/queries/relation"
 )
 
-// stageScope is the Scope of the rows of a stage, or of a union of several, in a source that reads them.
-type stageScope struct {
-	exprSettings
-	entries  []*stageRows
-	columns  [][]int // by column of the source, then by entry: the output column
-	numbered bool    // see rowNumber
-}
-
-// Field implements expr.Scope. A field is missing in the rows of an entry that does not have it.
-func (s *stageScope) Field(path codecs.Path) (col int, kinds expr.Kinds, err error) {
-	columns, found := append(s.unionKey(path), s.rowNumber(path)...), false
-	if columns != nil {
-		return s.column(columns, expr.KindAny)
+// readStages prepares a source whose rows come from a relation.Union of earlier stages.
+func (s *source) readStages(earlier []*stage) {
+	union := s.read
+	for _, in := range union.Inputs {
+		s.entries = append(s.entries, earlier[slices.IndexFunc(earlier, func(e *stage) bool { return e.rows == in })])
 	}
-	_, casts := s.types(path)
-	for k, r := range s.entries {
-		column, own, failure := r.field(path)
-		if casts != nil && casts[k] != nil && failure == nil {
-			column, own = r.cast(path, *casts[k])
+	s.columns.decoded[s.record] = func(path codecs.Path) int {
+		origins, err := union.Origins(path)
+		if err != nil {
+			s.columns.failure.note(err)
+			return 0
 		}
-		if err, found = cmp.Or(err, failure), found || failure == nil; failure != nil {
-			column, own = r.missing(), expr.KindNull
-		}
-		columns, kinds = append(columns, column), kinds|own
+		return s.take(path, func(entry int, o *stageOutput) int { return o.column(path, origins[entry]) })
 	}
-	if !found {
-		return 0, 0, err
+	if _, latest := relation.Find[relation.Latest](s.rows); latest != nil {
+		s.read = latest
 	}
-	return s.column(columns, kinds)
+	if !s.read.OverTables() && s.rows.OverTables() { // a filter with now() sets the values of relation.RowNumber
+		number := s.rows.Key[0]
+		s.columns.placed[number.ID] = s.take(number.Path, func(_ int, o *stageOutput) int {
+			return o.pass("row number", derived{name: number.Name})
+		})
+	}
 }
 
-// column returns the column of the source with the given columns of the entries.
-func (s *stageScope) column(columns []int, kinds expr.Kinds) (int, expr.Kinds, error) {
-	at := slices.IndexFunc(s.columns, func(c []int) bool { return slices.Equal(c, columns) })
-	if at >= 0 {
-		return at, kinds, nil
+// take returns the column of the source that has a certain output column of each entry. path is its name if it is new.
+func (s *source) take(path codecs.Path, output func(entry int, o *stageOutput) int) int {
+	var columns []int
+	for k, entry := range s.entries {
+		columns = append(columns, output(k, entry.output))
 	}
-	if len(s.columns) == expr.MaxFields {
-		return 0, 0, expr.ErrTooManyFields
+	if at := slices.IndexFunc(s.taken, func(c []int) bool { return slices.Equal(c, columns) }); at >= 0 {
+		return at
 	}
-	s.columns = append(s.columns, columns)
-	return len(s.columns) - 1, kinds, nil
-}
-
-// unionKey returns the columns of the entries for a hidden member of a union of tables, nil for other paths.
-func (s *stageScope) unionKey(path codecs.Path) (columns []int) {
-	if len(s.entries) == 1 || !s.entries[0].stage.spec.Rows.IsTable() {
-		return nil
+	if len(s.taken) == expr.MaxFields {
+		s.columns.failure.note(expr.ErrTooManyFields)
 	}
-	index := -1
-	for _, r := range s.entries {
-		for i := range r.stage.spec.Rows.Key {
-			if path.Equal(memberPath(relation.UnionKey(i))) {
-				index = i
-			}
-		}
-	}
-	for k, r := range s.entries {
-		switch {
-		case path.Equal(memberPath(relation.UnionEntry)):
-			columns = append(columns, r.constant(k+1))
-		case index >= len(r.stage.spec.Rows.Key):
-			columns = append(columns, r.missing())
-		case index >= 0:
-			columns = append(columns, r.key(index))
-		}
-	}
-	return columns
-}
-
-// TimeZone implements expr.Scope. It is nil if the entries have different zones. An entry without a zone does not count
-// if it has no text in the field.
-func (s *stageScope) TimeZone(of codecs.Path) (zone *time.Location) {
-	var without []*stageRows
-	for _, r := range s.entries {
-		switch own := r.timeZone(of); {
-		case own == nil:
-			without = append(without, r)
-		case zone != nil && own.String() != zone.String():
-			return nil
-		default:
-			zone = own
-		}
-	}
-	if zone == nil || slices.ContainsFunc(without, func(r *stageRows) bool { return r.mayHaveText(of) }) {
-		return nil
-	}
-	return zone
-}
-
-// mayHaveText reports whether an output row may have a text at a path, or inside the value there.
-func (r *stageRows) mayHaveText(path codecs.Path) bool {
-	if r.lacks(path) {
-		return false
-	}
-	kinds := r.typeOf(path).Kinds
-	return kinds.Has(codecs.String) || kinds.Has(codecs.Object) || kinds.Has(codecs.Array)
-}
-
-// Changes implements expr.Scope. It describes the first entry with an envelope.
-func (s *stageScope) Changes(of codecs.Path) *expr.Changes {
-	for _, r := range s.entries {
-		if c := r.converted(of); c != nil {
-			return c
-		}
-	}
-	return nil
-}
-
-// Type implements expr.Scope.
-func (s *stageScope) Type(path codecs.Path) *codecs.Type {
-	t, _ := s.types(path)
-	return t
-}
-
-// lacks reports whether it is known that no output row has a value at a path.
-func (r *stageRows) lacks(path codecs.Path) bool {
-	steps := path.Steps()
-	if len(steps) == 0 || expr.IsMeta(path) || r.hidden(path) >= 0 || slices.Contains(r.members, path.String()) {
-		return false
-	}
-	return !r.rowType().Leads(codecs.NewPath(steps[0]))
-}
-
-// readStages makes source i read the output of earlier stages.
-func (b *binder) readStages(i int, outputs map[*Query]*stageRows) {
-	scope := &stageScope{exprSettings: b.settings, numbered: b.spec.Sources[i].Rolling}
-	s := &b.bound.sources[i]
-	for _, from := range b.spec.inputs[i].from {
-		r := outputs[from]
-		scope.entries = append(scope.entries, r)
-		for _, before := range r.stage.bound.sources {
-			if from.Rows.Order == relation.Partitioned {
-				s.unnested = max(s.unnested, before.unnested)
-			}
-		}
-	}
-	b.sources[i].From, s.stages, s.eventTime = scope, scope, -1
-}
-
-// stageKey resolves the key of a source whose rows are those of a stage that is read as a table.
-func (b *binder) stageKey(i int) {
-	s := &b.bound.sources[i]
-	for _, field := range b.spec.inputs[i].key {
-		column, e := b.field(&field, &b.sources[i], &s.added, &s.computed) // always a field
-		s.key, s.compared = append(s.key, column), append(s.compared, e.Key())
-	}
+	s.taken, s.fields.Paths = append(s.taken, columns), append(s.fields.Paths, path)
+	return len(s.taken) - 1
 }
 
 // lanes are the source partitions whose rows reach a source of a stage, see dataflow.Batch.Lane. There are none after
@@ -193,34 +83,34 @@ func unite(entries []produced) (all lanes, places [][]int) {
 
 // entries returns the outputs of the stages that a source reads.
 func (b *building) entries(s *source) (list []produced) {
-	for _, r := range s.stages.entries {
-		list = append(list, b.produced[r.stage.bound])
+	for _, entry := range s.entries {
+		list = append(list, b.produced[entry])
 	}
 	return list
 }
 
 // buildInput adds the operators that bring the rows of other stages to a source.
-func (s *sourceStep) buildInput(b *building) {
-	q, entries, names := &b.stage.bound.Spec.Sources[s.number], b.entries(s.source), b.stage.Sources[s.number].pathTexts()
+func (s *source) buildInput(b *building) {
+	entries, names := b.entries(s), b.stage.Sources[s.number].pathTexts()
 	_, places := unite(entries)
 	var inputs []int
 	for k, e := range entries {
 		c := stages.InputConfig{Names: names, Sources: b.total}
-		for _, columns := range s.stages.columns {
+		for _, columns := range s.taken {
 			c.Columns = append(c.Columns, e.columns[columns[k]])
 		}
 		for _, lane := range places[k] {
 			c.Lanes = append(c.Lanes, b.firstLane(s.number)+lane)
 		}
-		inputs = append(inputs, b.Graph.Add("source", "stage "+q.From[k].Name, stages.NewInput(c), e.node))
+		inputs = append(inputs, b.Graph.Add("source", "stage "+s.entries[k].Name, stages.NewInput(c), e.node))
 	}
 	switch b.last = inputs[0]; {
-	case b.stage.bound.Spec.inputs[s.number].read.Merges():
+	case s.read.Merges():
 		b.last = b.Graph.Add("union", "in the order of event times", stages.NewMerge(names), inputs...)
 	case len(inputs) > 1:
 		b.last = b.Graph.Add("union", "", stages.Union{}, inputs...)
 	}
-	if q.Newest {
+	if relation.Is[relation.Latest](s.read) {
 		c := stages.LatestConfig{Keys: b.layout.all(s.key), Names: names}
 		for column := range names {
 			c.Columns = append(c.Columns, column)
@@ -233,31 +123,30 @@ func (s *sourceStep) buildInput(b *building) {
 }
 
 // stageNames returns what a source reads, for plans.
-func (q *Query) stageNames(source int) string {
+func (s *source) stageNames() string {
 	var names []string
-	for _, from := range q.inputs[source].from {
-		names = append(names, from.Name)
+	for _, entry := range s.entries {
+		names = append(names, entry.Name)
 	}
 	text := "stage " + names[0]
 	if len(names) > 1 {
 		text = "the union of " + strings.Join(names, ", ")
 	}
-	if q.Sources[source].Newest {
-		text += ", " + (&table{key: q.inputs[source].key}).title()
+	if relation.Is[relation.Latest](s.read) {
+		text += ", " + newestText(s.read.Key)
 	}
 	return text
 }
 
-// inputNode returns the step of a source that reads stages.
-func (s *stage) inputNode(source int) planNode {
-	q := s.bound.Spec
-	n := planNode{ID: s.sourceID(source), Kind: "input", Text: q.stageNames(source), Inputs: []string{},
-		Detail: map[string]any{"fields": s.Sources[source].pathTexts()}}
-	if len(q.inputs[source].from) > 1 {
+// inputNode describes a source of a stage that reads other stages.
+func (s *source) inputNode(p *stage) planNode {
+	n := planNode{ID: p.sourceID(s.number), Kind: "input", Text: s.stageNames(), Inputs: []string{},
+		Detail: map[string]any{"fields": p.Sources[s.number].pathTexts()}}
+	if len(s.entries) > 1 {
 		n.Kind = "union"
 	}
-	for _, from := range q.inputs[source].from {
-		n.stages = append(n.stages, stepID(from, stepRows))
+	for _, entry := range s.entries {
+		n.stages = append(n.stages, entry.id(stepRows))
 	}
 	return n
 }

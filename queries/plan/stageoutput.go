@@ -1,20 +1,159 @@
 package plan
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
+	"leat/codecs"
+	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/stages"
+	"leat/queries/expr"
 	"leat/queries/relation"
 )
 
 // stepRows is the ID of the last step of a stage that others read.
 const stepRows = "rows"
 
-// stageOutput is the step that passes the rows of a stage to its readers.
+// stageOutput is the step that passes the rows of a stage to its readers. Its columns are the fields that these readers
+// use. So a stage without "select" and groups decodes and keeps only those fields.
 type stageOutput struct {
-	*bound
-	*stageRows
+	*stage
+	passed   []int          // columns of the batches of the stage, by output column
+	computed []derived      // those of the batches' columns that the stage adds last
+	named    map[string]int // columns of computed, by what they stand for
+}
+
+// derived is a column of a stage's batches with one value that is computed, or with a whole row.
+type derived struct {
+	column  int
+	name    string     // of the member, for messages
+	value   *expr.Expr // for a whole row, its record if the members are added to one; nil = missing
+	members []Output   // of a whole row
+}
+
+// newStageOutput returns the output of a stage. All members of "select" are computed, so that whether a row fails does
+// not depend on its readers.
+func newStageOutput(s *stage) *stageOutput {
+	o := &stageOutput{stage: s, named: map[string]int{}}
+	for _, m := range s.selects {
+		o.compute(relation.MemberPath(m.Name).String(), derived{name: m.Name, value: m.Expr})
+	}
+	return o
+}
+
+// compute returns the column of the batches that has a value. what tells it from the others.
+func (o *stageOutput) compute(what string, d derived) int {
+	if d.value != nil && d.members == nil {
+		if column, is := d.value.IsField(); is {
+			return column
+		}
+	}
+	if column, known := o.named[what]; known {
+		return column
+	}
+	d.column = o.columns.add(relation.MemberPath(d.name), "output "+what)
+	o.named[what], o.computed = d.column, append(o.computed, d)
+	return d.column
+}
+
+// pass is like compute, and returns the output column.
+func (o *stageOutput) pass(what string, d derived) int { return o.passColumn(o.compute(what, d)) }
+
+// passColumn returns the output column for a column of the batches.
+func (o *stageOutput) passColumn(column int) int {
+	at := slices.Index(o.passed, column)
+	if at < 0 {
+		at, o.passed = len(o.passed), append(o.passed, column)
+	}
+	return at
+}
+
+// column returns the output column with the field that a reader has at a path.
+func (o *stageOutput) column(path codecs.Path, from relation.Origin) int {
+	switch from.Kind {
+	case relation.FromKey:
+		if id, is := from.Value.Column(); is {
+			return o.passColumn(o.columns.of(id))
+		}
+		return o.passColumn(o.key[from.Index])
+	case relation.FromNumber:
+		number := expr.Literal(codecs.IntValue(int64(from.Index)))
+		return o.pass("number "+number.String(), derived{name: relation.UnionEntry, value: number})
+	case relation.FromRow:
+		return o.pass("row", o.wholeRow())
+	case relation.FromNothing:
+		return o.missing()
+	case relation.FromError:
+		return o.lacking(path)
+	}
+	what, name := path.String(), expr.PathText(path)
+	if from.Cast != codecs.NoLogical {
+		name += " as " + from.Cast.String()
+		what = name
+	}
+	return o.pass(what, derived{name: name, value: o.columns.expr(from.Value)})
+}
+
+// missing returns the output column that has no value in any row.
+func (o *stageOutput) missing() int { return o.pass("missing", derived{name: "(missing)"}) }
+
+// lacking returns the output column for a field that the stage cannot have. If it passes on the rows of other stages,
+// these get such a column too. Nothing reads it there, but the rows that release 0.4 has stored include it.
+func (o *stageOutput) lacking(path codecs.Path) int {
+	record, within := o.rows.Resolve(path).Split()
+	for _, from := range o.sources {
+		for i := 0; from.record == record && i < len(from.entries); i++ {
+			from.entries[i].output.lacking(within)
+		}
+	}
+	return o.missing()
+}
+
+// wholeRow returns how a whole output row is put together.
+func (o *stageOutput) wholeRow() derived {
+	if o.rows.Members != nil {
+		return derived{name: "(row)", members: o.members(o.rows.Members)}
+	}
+	record := expr.Column(o.record(), "the row", expr.KindOther)
+	return derived{name: "(row)", value: record, members: o.members(o.rows.Added())}
+}
+
+// storedNames returns a name for each output column, which stays the same as long as the column means the same. The
+// first rows of a stream are stored without names, so only the positions of their fields count. After an edit that puts
+// another field there, old rows keep the values that the old spec gave them.
+func (o *stageOutput) storedNames() (names []string) {
+	before, l := o.groupedNames(), layout{}
+	if o.groups == nil {
+		before, l = o.ungroupedColumns(), o.layout
+	}
+	for _, column := range o.passed {
+		if i := slices.IndexFunc(o.computed, func(d derived) bool { return d.column == column }); i >= 0 {
+			names = append(names, o.computed[i].name)
+		} else if o.rows.RanksStream() {
+			names = append(names, fmt.Sprint("column ", l.at(column)))
+		} else {
+			names = append(names, before[l.at(column)])
+		}
+	}
+	return names
+}
+
+// operator returns the column as operators compute it.
+func (d *derived) operator(l layout) operators.Computed {
+	var value dataflow.Expr = stages.Missing{}
+	if d.value != nil {
+		value = stages.Member{Name: d.name, Expr: l.value(d.value)}
+	}
+	if d.members == nil {
+		return operators.Computed{Column: l.at(d.column), Expr: value}
+	}
+	whole := stages.Object{Members: l.members(d.members)}
+	if d.value != nil {
+		whole.Record = value
+	}
+	return operators.Computed{Column: l.at(d.column), Expr: whole}
 }
 
 // produced is the output of a stage in a graph.
@@ -26,28 +165,28 @@ type produced struct {
 
 func (o *stageOutput) build(b *building) error {
 	var computed []operators.Computed
-	for i := range o.stageRows.computed {
-		computed = append(computed, o.stageRows.computed[i].operator(b.layout))
+	for i := range o.computed {
+		computed = append(computed, o.computed[i].operator(b.layout))
 	}
-	q, out := o.Spec, produced{columns: b.layout.all(o.columns)}
-	if q.Rows.IsTable() && (o.grouped || q.Top != nil) { // the rows have upsert operations
-		keys := b.layout.all(o.keyColumns())
+	out := produced{columns: b.layout.all(o.passed)}
+	if o.rows.IsTable() && (o.groups != nil || o.ranked != nil) { // the rows have upsert operations
+		keys := b.layout.all(o.key)
 		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: out.columns, Computed: computed})
 		out.node = b.last
-		b.produced[o.bound] = out
+		b.produced[o.stage] = out
 		return nil
 	}
 	b.add("select", b.stage.selectText(), operators.NewCompute(computed))
 	switch {
-	case q.Rows.Order == relation.Partitioned:
+	case o.rows.Order == relation.Partitioned:
 		out.lanes = b.lanes[0]
-	case o.windowEnd() >= 0:
-		b.add("select", "with the times of their windows", stages.NewOrdered(b.layout.at(o.windowEnd())))
-	case !q.Rows.IsTable():
+	case o.windowEnd >= 0:
+		b.add("select", "with the times of their windows", stages.NewOrdered(b.layout.at(o.windowEnd)))
+	case !o.rows.IsTable():
 		b.add("select", "in order", stages.NewOrdered(stages.OwnTimes))
 	}
 	out.node = b.last
-	b.produced[o.bound] = out
+	b.produced[o.stage] = out
 	return nil
 }
 
@@ -62,8 +201,8 @@ func (b *building) latest(name string, c stages.LatestConfig) (places []int) {
 }
 
 func (o *stageOutput) nodes(s *stage) []planNode {
-	rows := planNode{ID: stepRows, Kind: "stage", Text: "stage " + o.Spec.Name + ": " + o.title(),
-		Detail: map[string]any{"stage": o.Spec.Name, "table": o.Spec.Rows.IsTable()}}
+	rows := planNode{ID: stepRows, Kind: "stage", Text: "stage " + o.Name + ": " + o.title(),
+		Detail: map[string]any{"stage": o.Name, "table": o.rows.IsTable()}}
 	return append(s.selectNodes(), rows)
 }
 
@@ -73,15 +212,14 @@ func (o *stageOutput) text(s *stage) []string {
 
 // title says what kind of rows the readers get.
 func (o *stageOutput) title() string {
-	q := o.Spec
 	var key []string
-	for _, f := range q.Rows.Key {
+	for _, f := range o.rows.Key {
 		key = append(key, f.Name)
 	}
 	text := "a stream"
-	if q.Rows.IsTable() && key == nil {
+	if o.rows.IsTable() && key == nil {
 		text = "a table of one row"
-	} else if q.Rows.IsTable() {
+	} else if o.rows.IsTable() {
 		text = "a table by " + strings.Join(key, ", ")
 	}
 	return text

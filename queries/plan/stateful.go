@@ -33,24 +33,24 @@ func (n StatefulNode) fits(other StatefulNode) bool {
 
 // statefulNode describes the operators with state that a step may have, except for their numbers.
 func (s *stage) statefulNode(of step) StatefulNode {
-	b, n := s.bound, StatefulNode{ID: s.nodesOf(of)[0].ID}
+	n := StatefulNode{ID: s.nodesOf(of)[0].ID}
 	switch of := of.(type) {
-	case *sourceStep:
+	case *source:
 		n.Columns = arranged(of.layout, 0, of.decodedColumns())
 	case *joinStep:
-		n.Columns, n.Filters = b.stored(), b.pushedBelow(of)
+		n.Columns, n.Filters = s.stored(), s.pushedBelow(of)
 	case *groupedRows:
-		n.Columns = b.Spec.groupedNames()
+		n.Columns = s.groupedNames()
 	case *stageOutput:
-		n.ID, n.Columns = s.id(stepRows), of.stageRows.names()
+		n.ID, n.Columns = s.id(stepRows), of.storedNames()
 	case *rankedRows:
-		if n.Columns = b.ungroupedColumns(); b.Spec.Rows.Grouped {
-			n.Columns = b.Spec.groupedNames()
-		} else if b.Spec.Rows.RanksStream() {
-			n.Columns = b.stored() // see stageRows.names and computesAlike for the others
+		if n.Columns = s.ungroupedColumns(); s.rows.Grouped {
+			n.Columns = s.groupedNames()
+		} else if s.rows.RanksStream() {
+			n.Columns = s.stored() // see stageOutput.storedNames and computesAlike for the others
 		}
 	default:
-		n.Columns = b.ungroupedColumns()
+		n.Columns = s.ungroupedColumns()
 	}
 	return n
 }
@@ -134,7 +134,7 @@ func (p *Plan) checkSize() spec.Problems {
 	if len(nodes) <= maxStateful {
 		return nil
 	}
-	q := p.last().bound.Spec
+	q := p.query
 	r := q.Reporter()
 	r.Invalid(cmp.Or(q.At.Member("with"), q.At), `the query has %d tables, joins and other steps with state, more than `+
 		`%d: make some stages a query of their own, and read that with {"query": NAME}`, len(nodes), maxStateful)

@@ -7,9 +7,9 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/operators"
-	"leat/operators/aggregates"
 	"leat/operators/tables"
 	"leat/queries/expr"
+	"leat/queries/lower"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -18,71 +18,42 @@ import (
 // that are added and retracted.
 type table struct {
 	number   int // of the source
-	key      []spec.Field
+	key      []relation.Column
 	keys     []int      // columns of key
 	compared []int      // like keys, with one notation for equal times
 	before   []int      // columns of key in the row before the change; nil if there is none, or if the record has the key
 	computed []computed // columns of keys and compared
 }
 
-// table resolves the key of a source that is a table.
-func (b *binder) table(number int) {
-	s := &b.bound.sources[number]
-	t := &table{number: number, key: b.spec.inputs[number].key}
-	for i := range t.key {
-		if col, e := b.field(&t.key[i], &b.sources[number], &s.added, &t.computed); e != nil {
-			t.keys = append(t.keys, col)
-			// The database keeps the values of its primary key apart, and the keys of the records spell them.
-			if key := e.Key(); key != e && !hasPrimaryKey(&b.spec.Sources[number]) {
-				col = s.added.next(memberPath(t.key[i].Text), "key of "+e.String())
-				t.computed = append(t.computed, computed{col, key})
-			}
-			t.compared = append(t.compared, col)
-		}
+// layOutTable lays out a relation.Scan of a table. as03 says that release 0.3 may read the state, or has written it.
+func (s *source) layOutTable(as03 bool) {
+	t := &table{number: s.number, key: s.read.Key}
+	if s.from.Writer != nil {
+		s.field(relation.MemberPath(wholeIdentity))
 	}
-	as03 := b.bound.dialect != CurrentDialect || b.bound.beside03
-	if key := t.key; as03 && !s.debezium && len(key) == 1 && key[0].Expr == "" {
+	for _, c := range t.key {
+		column, e := s.columns.operand(relation.Output{Column: c, Expr: s.read.KeyValue(c)}, &t.computed)
+		s.columns.placed[c.ID], t.keys = column, append(t.keys, column)
+		// The database keeps the values of its primary key apart, and the keys of the records spell them.
+		if key := e.Key(); key != e && !s.from.byPrimaryKey {
+			column = s.columns.add(relation.MemberPath(c.Name), "key of "+e.String())
+			t.computed = append(t.computed, computed{column, key})
+		}
+		t.compared = append(t.compared, column)
+	}
+	if as03 && !s.from.Debezium && len(t.key) == 1 && t.key[0].IsField() {
 		// Nothing reads this column, but release 0.3 writes it to the state, and cannot restore rows without it.
-		b.field(&spec.Field{Text: "key()", Expr: "key()", At: key[0].At}, &b.sources[number], &s.added, &t.computed)
+		s.parse(lower.RecordKey)
 	}
-	if s.debezium {
-		column := func(steps ...codecs.Step) int {
-			col, err := b.sources[number].Decoded(codecs.NewPath(steps...))
-			if err != nil {
-				b.Invalid(b.spec.Sources[number].Table.At, "%v", err)
-			}
-			return col
-		}
-		column(debezium.Op.Steps()...) // see stage.records
-		for _, key := range t.key {
-			if key.Expr == "" {
-				t.before = append(t.before, column(append([]codecs.Step{debezium.Before}, key.Path.Steps()...)...))
+	if s.from.Debezium {
+		s.field(debezium.Op) // see stage.records
+		for _, c := range t.key {
+			if c.IsField() {
+				t.before = append(t.before, s.field(relation.Concat(codecs.NewPath(debezium.Before), c.Path)))
 			}
 		}
 	}
 	s.table = t
-}
-
-// identity returns the columns that tell the rows of tables apart before they are grouped.
-func (b *binder) identity() (columns []int) {
-	if b.spec.Join == nil {
-		if s := &b.bound.sources[0]; s.stages != nil {
-			return slices.Clone(s.key)
-		}
-		return slices.Clone(b.bound.sources[0].table.keys)
-	}
-	rows, key := b.joinedRows(len(b.sources)), b.spec.joined.Key
-	if b.spec.FiltersLeft() { // the name of the side keeps a field apart from one that is called "left"
-		key = relation.New(relation.Alias{Name: "left"}, b.spec.joined).Key
-	}
-	for _, field := range fieldsOf(key, b.spec.At.Member("join")) {
-		col := 0
-		if b.Found() == 0 && !b.spec.Flawed { // otherwise its source may have reported it
-			col, _ = b.field(&field, rows, b.added, nil) // always a field
-		}
-		columns = append(columns, col)
-	}
-	return columns
 }
 
 func (t *table) build(b *building) error {
@@ -90,7 +61,7 @@ func (t *table) build(b *building) error {
 	c := tables.Config{
 		Keys: b.layout.all(t.compared), Before: b.layout.all(t.before), Computed: b.layout.computed(t.computed),
 		First: len(b.Times) - b.lanes[t.number].Count, Partitions: b.lanes[t.number].Count,
-		Records: b.stage.records(t.number), FromRecordKey: t.readsOnlyRecordKey(&b.stage.bound.sources[t.number]),
+		Records: b.stage.records(t.number), FromRecordKey: t.readsOnlyRecordKey(b.stage.sources[t.number]),
 		Width: len(from.Paths) + len(from.Meta) + len(t.computed), // other columns are added to the rows that it emits
 	}
 	c.KeyPaths, c.Names = from.pathsAt(c.Keys), from.columnTexts(c.Width)
@@ -125,7 +96,7 @@ func (t *table) readsOnlyRecordKey(from *source) bool {
 		read = append(slices.DeleteFunc(read, func(column int) bool { return column == c.column }), c.expr.Columns()...)
 	}
 	return !slices.ContainsFunc(read, func(column int) bool {
-		return column < expr.MetaBase || !from.meta[column-expr.MetaBase].ReadsKeys()
+		return column < expr.MetaBase || !from.fields.Meta[column-expr.MetaBase].ReadsKeys()
 	})
 }
 
@@ -133,31 +104,26 @@ func (t *table) nodes(*stage) []planNode {
 	return []planNode{{ID: "table", Kind: "table", Text: t.title()}}
 }
 
-func (t *table) text(*stage) []string { return nil } // see sourceStep.text
+func (t *table) text(*stage) []string { return nil } // see source.text
 
-func (t *table) title() string {
-	keys := make([]string, len(t.key))
-	for i, k := range t.key {
-		keys[i] = k.Text
-	}
-	return "the newest row of each " + strings.Join(keys, ", ")
-}
+func (t *table) title() string { return newestText(t.key) }
 
-// followsTables refuses an aggregate from which rows cannot be retracted.
-func (b *binder) followsTables(at *spec.Node, fn string) {
-	if f := aggregates.Named(fn); f != nil && !f.FollowsTables() {
-		b.Invalid(at, `%s cannot follow a table, whose rows change: write %s`, fn, f.Instead)
+func newestText(key []relation.Column) string {
+	names := make([]string, len(key))
+	for i, c := range key {
+		names[i] = c.Name
 	}
+	return "the newest row of each " + strings.Join(names, ", ")
 }
 
 // changesText describes what a query over tables emits.
 func (p *stage) changesText() string {
 	text := "the rows that are new, and withdraw those that are gone"
-	if top := p.bound.ranked; top != nil {
+	if top := p.ranked; top != nil {
 		text += ", of " + top.title()
 	}
-	if p.ChangesEveryMs > 0 {
-		text += ", every " + spec.FormatDuration(p.ChangesEveryMs)
+	if p.EveryMs > 0 {
+		text += ", every " + spec.FormatDuration(p.EveryMs)
 	}
 	return text
 }

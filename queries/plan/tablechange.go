@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/temporal"
 	"leat/queries/expr"
+	"leat/queries/relation"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -105,7 +106,7 @@ func RenamedText(t *spec.SourceTable, former string) string {
 		columnText(t.NewNames[former]))
 }
 
-func columnText(name string) string { return expr.FieldText(memberPath(name)) }
+func columnText(name string) string { return expr.FieldText(relation.MemberPath(name)) }
 
 func keyNames(t *spec.SourceTable) string {
 	if len(t.Key) == 0 {

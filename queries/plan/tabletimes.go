@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
+	"leat/queries/relation"
 	"leat/queries/sample"
 	"leat/queries/spec"
 )
@@ -29,16 +30,16 @@ func gapWarnings(gaps []sample.TableGap) (warnings spec.Warnings) {
 // tableGaps compares the sides of each join of a stream with a table. isNew says that the query has yet to read them.
 func (p *Plan) tableGaps(ctx context.Context, records func(string) []log.Record, isNew bool) (gaps []sample.TableGap) {
 	for _, s := range p.stages {
-		for i := range s.bound.sources {
+		for i := range s.sources {
 			ttl := s.tableTTL(i)
 			if ttl == 0 {
 				continue
 			}
-			left, table := p.sideTimes(ctx, s.bound, 0, records), p.sideTimes(ctx, s.bound, i, records)
-			left.Delay = dataflow.Time(joinSpan(s.bound.Spec)).Plus(int64(left.Delay))
+			left, table := p.sideTimes(ctx, s.sources[0], records), p.sideTimes(ctx, s.sources[i], records)
+			left.Delay = dataflow.Time(s.joinSpan()).Plus(int64(left.Delay))
 			if gap, found := table.Gap(&left, ttl, isNew); found {
-				kind := s.bound.join.steps[i-1].spec.Type
-				gap.DropsAll = gap.DropsAll && (kind == "inner" || kind == "semi")
+				kind := s.join.steps[i-1].Type
+				gap.DropsAll = gap.DropsAll && (kind == relation.Inner || kind == relation.Semi)
 				gaps = append(gaps, gap)
 			}
 		}
@@ -46,12 +47,12 @@ func (p *Plan) tableGaps(ctx context.Context, records func(string) []log.Record,
 	return gaps
 }
 
-// sideTimes returns the times of source i of a stage.
-func (p *Plan) sideTimes(ctx context.Context, b *bound, i int, records func(string) []log.Record) (t sample.SideTimes) {
-	seen := map[*bound]bool{}
-	for pending := []*source{&b.sources[i]}; len(pending) > 0; pending = pending[1:] {
+// sideTimes returns the times of a side of a join.
+func (p *Plan) sideTimes(ctx context.Context, of *source, records func(string) []log.Record) (t sample.SideTimes) {
+	seen := map[*stage]bool{}
+	for pending := []*source{of}; len(pending) > 0; pending = pending[1:] {
 		from := pending[0]
-		if from.stages == nil {
+		if from.entries == nil {
 			s := &p.Sources[from.index]
 			read := slices.DeleteFunc(slices.Clone(records(s.Topic)), s.maySkip)
 			t.Add(&sample.TimedSource{
@@ -59,13 +60,12 @@ func (p *Plan) sideTimes(ctx context.Context, b *bound, i int, records func(stri
 			}, read, s.eventTimes(ctx, from, read))
 			continue
 		}
-		for _, r := range from.stages.entries {
-			before := r.stage.bound
+		for _, before := range from.entries {
 			if seen[before] {
 				continue
 			}
 			seen[before], t.Delay = true, t.Delay.Plus(before.span())
-			pending = append(pending, &before.sources[0])
+			pending = append(pending, before.sources[0])
 		}
 	}
 	return t

@@ -23,10 +23,10 @@ func (p *Plan) timeOrigin(source int) timeOrigin {
 		return timeOrigin{fields: []codecs.Path{s.Paths[s.EventTime]}}
 	}
 	in, number := p.stageOf(source)
-	from := &in.bound.sources[number]
+	from := in.sources[number]
 	for _, c := range from.computed {
 		if c.column == from.eventTime {
-			return computedTime(c.expr, from.paths)
+			return computedTime(c.expr, from.fields.Paths)
 		}
 	}
 	return timeOrigin{}
@@ -49,7 +49,7 @@ func computedTime(e *expr.Expr, fields []codecs.Path) (o timeOrigin) {
 // before takes an origin in the output rows of a query, and returns it in the rows before the "select" of that query.
 // It can follow one expression in a chain; a time that is computed twice is unknown.
 func (o timeOrigin) before(writer *stage) timeOrigin {
-	if writer.bound.selects == nil {
+	if writer.selects == nil {
 		return o
 	}
 	earlier := timeOrigin{expr: o.expr}
@@ -61,7 +61,7 @@ func (o timeOrigin) before(writer *stage) timeOrigin {
 		}
 		if _, isField := e.IsField(); !isField {
 			if o.expr == nil && len(steps) == 1 && writer.Window == nil && len(writer.Sources) == 1 {
-				return computedTime(e, writer.bound.sources[0].paths)
+				return computedTime(e, writer.sources[0].fields.Paths)
 			}
 			return timeOrigin{}
 		}
@@ -76,7 +76,7 @@ func (o timeOrigin) before(writer *stage) timeOrigin {
 
 // selected returns the expression in "select" for the member with which a path begins; nil if there is none.
 func (p *stage) selected(path []codecs.Step) *expr.Expr {
-	for _, o := range p.bound.selects {
+	for _, o := range p.selects {
 		if len(path) > 0 && o.Name == path[0].Member {
 			return o.Expr
 		}

@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/windows"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 )
 
@@ -67,9 +68,9 @@ func newUpstream(s *Source, time timeOrigin, writer *Plan, to *sink.Sink) Upstre
 		u.Unordered = true
 	case writer.Window != nil:
 		u.ofGroups(origin)
-	case len(writer.Sources) > 1 || writer.HasStages() || writer.last().bound.ranked != nil:
+	case len(writer.Sources) > 1 || writer.HasStages() || writer.last().ranked != nil:
 		u.Unordered, u.bound = true, ownWatermark
-	case writer.last().bound.storesRows: // it releases its rows in the order of their event times
+	case writer.last().storesRows: // it releases its rows in the order of their event times
 		u.bound = ownWatermark
 	default:
 		u.ByPartition, u.Unordered, u.time = true, writer.Sources[0].WatermarkDelay() > 0, origin
@@ -92,16 +93,16 @@ func (u *Upstream) ofGroups(origin timeOrigin) {
 	if origin.expr == nil && origin.fields != nil && len(origin.fields[0].Steps()) == 1 {
 		name = origin.fields[0].Steps()[0].Member
 	}
-	for _, a := range u.writer.last().bound.aggregates {
+	for _, a := range u.writer.last().groups.aggregates {
 		if a.Name == name {
 			fn = a.Fn
 		}
 	}
 	latest := slices.Contains([]string{"max", "last", "last_value"}, fn)
 	switch {
-	case !u.writer.Changes && (name == windowEnd || name == windowStart && !isSession(w)):
+	case !u.writer.Changes && (name == relation.WindowEnd || name == relation.WindowStart && !isSession(w)):
 		return // windows are written in the order of their ends
-	case name == windowEnd, w.Running && w.TTLMs == 0:
+	case name == relation.WindowEnd, w.Endless():
 		u.bound = ownWatermark
 	case latest && isSession(w):
 		u.bound = lastInGroup
@@ -132,10 +133,10 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 		watermark = calendar.Begin(start)
 	}
 	for _, s := range u.writer.stages { // a member may have the time of any row that went into it
-		watermark = watermark.Minus(joinSpan(s.bound.Spec))
+		watermark = watermark.Minus(s.joinSpan())
 		if w := s.Window; w != nil && s != u.writer.last() {
 			watermark = watermark.Minus(max(w.LongestMs(), w.TTLMs))
-		} else if w := s.bound.Spec.RankedWindow(); w != nil {
+		} else if w := s.rankedWindow(); w != nil {
 			watermark = watermark.Minus(w.LongestMs())
 		}
 	}

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"context"
 	"slices"
 
 	"leat/codecs"
@@ -12,28 +11,12 @@ import (
 	"leat/operators/tables"
 )
 
-// keyFormat resolves the format of the record keys of source i, if it is a table of either kind.
-func (b *binder) keyFormat(ctx context.Context, n Names, i int) {
-	s, bound := &b.spec.Sources[i], &b.bound.sources[i]
-	if n.Formats == nil || bound.format == nil || s.Table == nil && !b.spec.IsVersioned(i) {
-		return
-	}
-	// Without a schema of its own, the format reads each key with the schema that its frame identifies.
-	f, err := n.Formats.Source(ctx, codecs.FormatSpec{
-		Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: n.SchemasOf, Keys: true,
-	})
-	if err != nil {
-		b.noFormat(s, err)
-	}
-	bound.keyFormat = f
-}
-
 // records describes the records of a source that is a table of either kind.
 func (p *stage) records(source int) tables.Records {
 	from := &p.Sources[source]
 	r := tables.Records{
 		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.envelopeDecoder,
-		KeyFormat: p.bound.sources[source].keyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
+		KeyFormat: from.keyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
 	}
 	if r.OfSource = from.described != nil; r.OfSource {
 		return r
@@ -71,8 +54,8 @@ func (s *Source) areAppendTimes(columns []int) bool {
 }
 
 // buildVersions adds the operator that reads the records of the table in a stream's join.
-func (s *sourceStep) buildVersions(b *building, first int) {
-	from, keys := &b.stage.Sources[s.number], s.layout.all(b.stage.bound.join.keysOf(s.number))
+func (s *source) buildVersions(b *building, first int) {
+	from, keys := &b.stage.Sources[s.number], s.layout.all(b.stage.join.keysOf(s.number))
 	c := tables.VersionsConfig{
 		Records: b.stage.records(s.number), Keys: keys, KeyPaths: from.pathsAt(keys),
 		HasEventTime: from.EventTime >= 0, Partitions: b.lanes[s.number].Count, First: first,

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"leat/dataflow"
-	"leat/log/bus"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -19,17 +18,16 @@ type WriterCheck interface {
 }
 
 // waits reports whether rows wait in a step until the watermark has passed them.
-func (b *bound) waits() bool {
-	q := b.Spec
-	return q.Rows.Grouped && !q.spans(relation.Endless) || q.Join != nil && !q.Rows.OverTables() || b.storesRows ||
-		slices.ContainsFunc(q.inputs, func(in input) bool { return in.read.Merges() })
+func (s *stage) waits() bool {
+	return s.Window != nil && !s.Window.Endless() || s.join != nil && !s.Tables || s.storesRows ||
+		slices.ContainsFunc(s.sources, func(from *source) bool { return from.read.Merges() })
 }
 
 // Waits reports whether rows wait for the watermark, and by how much at most it has to move on after a row, in ms.
 func (p *Plan) Waits() (waits bool, spanMs int64) {
 	var span dataflow.Time
 	for _, s := range p.stages {
-		waits, span = waits || s.bound.waits(), span.Plus(s.bound.span())
+		waits, span = waits || s.waits(), span.Plus(s.span())
 	}
 	var delay int64
 	for i := range p.Sources {
@@ -39,11 +37,11 @@ func (p *Plan) Waits() (waits bool, spanMs int64) {
 }
 
 // span returns how far event time has to move on after a row until the joins and windows of a stage release it, in ms.
-func (b *bound) span() int64 {
-	span := dataflow.Time(joinSpan(b.Spec))
-	if w := b.Spec.Window; w != nil {
+func (s *stage) span() int64 {
+	span := dataflow.Time(s.joinSpan())
+	if w := s.Window; w != nil {
 		span = span.Plus(max(w.LongestMs(), w.TTLMs))
-	} else if w := b.Spec.RankedWindow(); w != nil {
+	} else if w := s.rankedWindow(); w != nil {
 		span = span.Plus(w.LongestMs())
 	}
 	return int64(span)
@@ -55,58 +53,56 @@ func (p *Plan) EmitsEarly() bool { return p.Changes && len(p.Sources) == 1 && !p
 
 // joinSpan returns how far apart the event times of the rows that form a joined row can be, in ms. The rows of a table
 // on the right do not count, because they have no part in the event time of the joined row.
-func joinSpan(q *Query) int64 {
+func (s *stage) joinSpan() int64 {
 	var span dataflow.Time
-	for j := q.Join; j != nil; j = j.Next {
+	for _, j := range s.joins() {
 		if !j.Table {
-			window := spec.Window{TumblingMs: j.TumblingMs, Calendar: j.Calendar}
+			window := relation.Window{TumblingMs: j.TumblingMs, Calendar: j.Calendar}
 			span = span.Plus(max(j.BeforeMs, j.AfterMs, window.LongestMs()))
 		}
 	}
 	return int64(span)
 }
 
-// warnWatermarks warns about sources whose watermark would not move, or would move too far.
-func (b *binder) warnWatermarks(ctx context.Context, n Names) {
-	for i := range b.spec.Sources {
-		s := sourceOf(&b.spec.Sources[i])
-		if s.isStage || !b.bound.sources[i].awaited {
+// watermarkWarnings warns about sources of a stage whose watermark would not move, or would move too far.
+func (n Names) watermarkWarnings(ctx context.Context, in *stage) (warnings spec.Warnings) {
+	for i := range in.Sources {
+		s := &in.Sources[i]
+		if s.isStage || !in.sources[i].awaited {
 			continue
 		}
-		if !s.UntilEnd && s.IdleTimeout == 0 {
-			b.warnEmpty(n.Topics, b.bound.sources[i].topic, func(p int32) bool {
-				return n.Writers != nil && n.Writers.Passes(ctx, s.Topic, p, b.spec.Sources[i].EventTime == nil)
-			})
+		// An empty partition holds back every window, unless the query passes it.
+		var empty []string
+		for p := int32(0); p < s.topic.Partitions && !s.UntilEnd && s.IdleTimeout == 0; p++ {
+			if part, err := n.Topics.Partition(s.Topic, p); err == nil && part.Next == part.First &&
+				(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p, s.EventTime < 0)) {
+				empty = append(empty, fmt.Sprint(p))
+			}
 		}
-		if s.MaxAhead > s.WatermarkDelay() && b.spec.Sources[i].EventTime != nil {
-			b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(`"max_ahead" does not protect against a clock that is `+
-				`less than %s ahead: such a record of topic %q moves the watermark, and records with the right time can then `+
-				`be late; "max_out_of_orderness": %[1]q prevents that`, spec.FormatDuration(s.MaxAhead), s.Topic))
+		if empty != nil {
+			warnings = append(warnings, in.emptyWarning(s.Topic, empty))
+		}
+		if s.MaxAhead > s.WatermarkDelay() && s.EventTime >= 0 {
+			warnings = append(warnings, fmt.Sprintf(`"max_ahead" does not protect against a clock that is less than %s `+
+				`ahead: such a record of topic %q moves the watermark, and records with the right time can then be late; `+
+				`"max_out_of_orderness": %[1]q prevents that`, spec.FormatDuration(s.MaxAhead), s.Topic))
 		}
 	}
+	return warnings
 }
 
-// warnEmpty warns about empty partitions, because they hold back every window, except those that the query passes.
-func (b *binder) warnEmpty(topics Topics, topic bus.Topic, passes func(partition int32) bool) {
-	var empty []string
-	for p := range topic.Partitions {
-		if part, err := topics.Partition(topic.Name, p); err == nil && part.Next == part.First && !passes(p) {
-			empty = append(empty, fmt.Sprint(p))
-		}
+// emptyWarning describes the effect that some empty partitions of a topic have on a stage.
+func (s *stage) emptyWarning(topic string, partitions []string) string {
+	noun, some := "partition", "it has one"
+	if len(partitions) > 1 {
+		noun, some = "partitions", "each has one"
 	}
-	if len(empty) > 0 {
-		noun, some := "partition", "it has one"
-		if len(empty) > 1 {
-			noun, some = "partitions", "each has one"
-		}
-		waits := "window closes"
-		if b.spec.Running() {
-			waits = "group ends"
-		} else if b.spec.Window == nil && b.spec.RankedWindow() == nil && b.bound.storesRows {
-			waits = "row is written"
-		}
-		b.bound.Warnings = append(b.bound.Warnings, fmt.Sprintf(
-			`topic %q has no records in %s %s, so no %s until %s; "idle_timeout" in the source limits the wait`,
-			topic.Name, noun, strings.Join(empty, ", "), waits, some))
+	waits := "window closes"
+	if s.Window != nil && s.Window.Running {
+		waits = "group ends"
+	} else if s.Window == nil && s.rankedWindow() == nil && s.storesRows {
+		waits = "row is written"
 	}
+	return fmt.Sprintf(`topic %q has no records in %s %s, so no %s until %s; "idle_timeout" in the source limits the wait`,
+		topic, noun, strings.Join(partitions, ", "), waits, some)
 }

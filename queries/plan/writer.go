@@ -5,27 +5,28 @@ import (
 	"slices"
 
 	"leat/operators"
+	"leat/queries/lower"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
 // Reads returns the other queries that the query reads; nil if there are none.
-func (p *Plan) Reads() spec.Pinned { return p.last().bound.Spec.Reads }
+func (p *Plan) Reads() spec.Pinned { return p.query.Reads }
 
 // Partitioned reports whether the results are a stream whose rows belong to partitions.
-func (p *Plan) Partitioned() bool { return p.last().bound.Spec.Rows.Order == relation.Partitioned }
+func (p *Plan) Partitioned() bool { return p.last().rows.Order == relation.Partitioned }
 
 // AsWriter describes the results for a query that reads them, except for what only the catalogue knows.
 func (p *Plan) AsWriter() spec.Writer {
-	q := p.last().bound.Spec
-	rows, endless := q.Rows, slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.UntilEnd })
+	s := p.last()
+	rows, endless := s.rows, slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.UntilEnd })
 	w := spec.Writer{
-		Name: q.Name, Table: !hasFinalRows(q), Partitioned: p.Partitioned(), OneRow: rows.OneRow, Grouped: rows.Grouped,
-		Windowed: rows.Windowed, WindowMs: fixedLength(q), Members: rows.Members, Row: p.Row.Stored(),
-		Silent: !rows.IsTable() && !hasFinalRows(q) && endless, Sources: p.follows,
+		Name: s.Name, Table: !s.hasFinalRows(), Partitioned: p.Partitioned(), OneRow: rows.OneRow, Grouped: rows.Grouped,
+		Windowed: rows.Windowed, WindowMs: s.fixedLength(), Members: rows.Members, Row: p.Row.Stored(),
+		Silent: !rows.IsTable() && !s.hasFinalRows() && endless, Sources: p.follows,
 	}
 	if w.Table || w.Grouped {
-		w.Key, w.ExactKey, w.NullableKey = keyMembersOf(rows.Key), keyMembersOf(q.exactKey), w.Table && rows.NullableKey
+		w.Key, w.ExactKey, w.NullableKey = keyMembersOf(rows.Key), keyMembersOf(p.query.ExactKey), w.Table && rows.NullableKey
 	}
 	var zones []string
 	for i := range p.Sources {
@@ -51,7 +52,7 @@ func (p *Plan) AsWriter() spec.Writer {
 func keyMembersOf(key []relation.Column) (members []spec.KeyMember) {
 	for _, c := range key {
 		switch {
-		case c.Hidden || !c.IsField() && c.Name == recordKey:
+		case c.Hidden || !c.IsField() && c.Name == lower.RecordKey:
 			members = append(members, spec.KeyMember{Name: c.Name})
 		case !c.IsField():
 			members = append(members, spec.KeyMember{Name: "(" + c.Name + ")"})
@@ -63,23 +64,22 @@ func keyMembersOf(key []relation.Column) (members []spec.KeyMember) {
 }
 
 // hasFinalRows reports whether the results of a query are a stream. Groups without an end have no final rows.
-func hasFinalRows(q *Query) bool { return !q.Rows.IsTable() && !q.spans(relation.Endless) }
+func (s *stage) hasFinalRows() bool { return !s.rows.IsTable() && !s.Window.Endless() }
 
 // fixedLength returns spec.Writer.WindowMs.
-func fixedLength(q *Query) int64 {
-	if w := q.Window; w != nil && w.Calendar == nil && !q.Rows.IsTable() {
+func (s *stage) fixedLength() int64 {
+	if w := s.Window; w != nil && w.Calendar == nil && !s.rows.IsTable() {
 		return cmp.Or(w.TumblingMs, w.HoppingMs)
 	}
 	return 0
 }
 
 // stampResults makes the results keep their event times, if a reader could not tell them from the keys.
-func (b *bound) stampResults(project *operators.Project, l layout) {
-	q := b.Spec
-	if !hasFinalRows(q) || fixedLength(q) > 0 {
+func (s *stage) stampResults(project *operators.Project, l layout) {
+	if !s.hasFinalRows() || s.fixedLength() > 0 {
 		return
 	}
-	project.Stamp(operators.Stamping{End: l.at(b.windowEnd()), Partitioned: q.Rows.Order == relation.Partitioned})
+	project.Stamp(operators.Stamping{End: l.at(s.windowEnd), Partitioned: s.rows.Order == relation.Partitioned})
 }
 
 // ReadsAlike reports whether the state of a query still fits after the queries that it reads were edited. old is its

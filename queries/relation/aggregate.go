@@ -1,42 +1,87 @@
 package relation
 
-import "slices"
+import (
+	"slices"
 
-// Span says which rows with the same keys form a group.
-type Span uint8
-
-// The spans of groups.
-const (
-	Endless      Span = iota // all of them
-	Expiring                 // all of them, until there has been none for some time
-	FixedWindows             // those in a tumbling or hopping window
-	Sessions                 // those that are close in time; a late row may merge two sessions
+	"leat/codecs"
+	"leat/queries/expr"
 )
 
-// Aggregate makes one row of each group.
+// Aggregate makes one row of each group. Its columns are the keys, the calls and, unless the groups are running ones,
+// the bounds of the window.
 type Aggregate struct {
-	Keys, Values []Column
-	Span         Span
-	Start, End   Column // of the window; unused for Endless and Expiring
+	Keys   []Output
+	Calls  []Call
+	Window *Window
+	Bounds
 	// Early emits a row whenever its group changes, and not only when it is final. Groups over tables always do that.
 	Early bool
+}
+
+// Call is a column with the result of an aggregate function.
+type Call struct {
+	Column
+	Function expr.Aggregate
+	Scope    Expr // has no tree, but the Inputs of all expressions in Function
 }
 
 func (a Aggregate) derive(inputs []*Node) Properties {
 	in := inputs[0]
 	p := Properties{
-		Columns: slices.Concat(a.Keys, a.Values), Key: a.Keys, Grouped: true, Windowed: a.Span >= FixedWindows,
-		Order: in.Order.released(), Consolidated: in.OverTables() || a.Span == Endless,
+		Grouped: true, Windowed: !a.Window.Running, NullableKey: a.Window.Running,
+		Order: in.Order.released(), Consolidated: in.OverTables() || a.Window.Endless(), context: in.context,
 	}
-	if p.NullableKey = !p.Windowed; p.Windowed {
-		p.Columns, p.Key = append(p.Columns, a.Start, a.End), append(slices.Clip(a.Keys), a.Start)
+	p.grouped = &in.Properties
+	add := func(c Column, v computedValues) {
+		v.Changes = in.other.Changes
+		p.Columns = append(p.Columns, c.with(v))
 	}
+	for _, k := range a.Keys {
+		add(k.Column, in.valuesOf(k.Expr.Tree.Key()))
+	}
+	p.Key = slices.Clone(p.Columns)
+	for _, c := range a.Calls {
+		add(c.Column, in.computed(c.Function.Type(), c.Function.Kinds(), c.Function.Arg.Field()))
+	}
+	if p.Windowed {
+		add(a.Start, in.instants())
+		add(a.End, in.instants())
+		p.Key = append(p.Key, a.Start)
+	}
+	p.Columns = append(p.Columns, spellingsOf(p.Columns)...)
 	switch {
-	case in.OverTables(), a.Early && a.Span == Sessions:
+	case in.OverTables(), a.Early && a.Window.SessionMs > 0:
 		p.Changes = Retract
 	case a.Early:
 		p.Changes = Upsert
 	}
 	p.OneRow = len(a.Keys) == 0 && (!p.Windowed || !p.IsTable())
 	return p
+}
+
+// spellingsOf returns further labels for the columns of grouped rows. A column with the name "a.b" can be read both as
+// a member with that name and by the path a.b. The path wins if another column has it too.
+func spellingsOf(columns []Column) (synonyms []Column) {
+	for _, c := range columns {
+		if member := MemberPath(c.Name); !member.Equal(c.Path) {
+			synonyms = append(synonyms, c.at(member))
+		}
+	}
+	for _, c := range columns {
+		if path, err := codecs.ParsePath(c.Name); err == nil && path.String() == c.Name && !path.Equal(MemberPath(c.Name)) {
+			synonyms = append(synonyms, c.at(path))
+		}
+	}
+	return synonyms
+}
+
+// Origin returns the field of the input that a column of the grouped rows is computed from; the zero Path for none.
+func (a Aggregate) Origin(id ColumnID) codecs.Path {
+	if i := slices.IndexFunc(a.Keys, func(k Output) bool { return k.ID == id }); i >= 0 {
+		return a.Keys[i].Expr.Tree.Field()
+	}
+	if i := slices.IndexFunc(a.Calls, func(c Call) bool { return c.ID == id }); i >= 0 {
+		return a.Calls[i].Function.Arg.Field()
+	}
+	return codecs.Path{}
 }

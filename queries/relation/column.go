@@ -7,24 +7,7 @@ import (
 	"leat/queries/expr"
 )
 
-// ColumnID identifies the values of a column, whatever its name is. IDs are compared with ==. The zero value stands for
-// a name that could not be resolved.
-type ColumnID struct {
-	origin *byte  // its address is unique to the column that a node has defined
-	field  string // the steps from that column to one of its fields
-}
-
-func newID() ColumnID { return ColumnID{origin: new(byte)} }
-
-// Field returns the ID of the field at some steps below the column.
-func (id ColumnID) Field(steps ...codecs.Step) ColumnID {
-	for _, step := range steps {
-		id.field += "/" + codecs.NewPath(step).String()
-	}
-	return id
-}
-
-// Column is a column with the labels that it has in the output of one node.
+// Column is a column with the labels and the type that it has in the output of one node.
 type Column struct {
 	ID ColumnID
 	// Name is what messages and stored descriptions call the column, such as "left.id" or "key()".
@@ -38,11 +21,30 @@ type Column struct {
 	Hidden bool
 	// Value is the expression of a key that is computed. It is zero for other columns.
 	Value Expr
+
+	values   values // set by the node that defines the column
+	nullable bool   // it may also be null, whatever values says
+	// decoded means that each field below the column is a column itself, because a decoder extracts it. Otherwise an
+	// expression takes the field from the value of the column.
+	decoded bool
+	whole   bool // it has a whole row, or had one before an Alias
+	exact   bool // Path leads to the column, but longer paths do not lead into it
+	synonym bool // it only gives another column a further name
 }
+
+// values describes the values of a column.
+type values interface {
+	// At returns the type of the field at a path below the column, or that of the column for the zero Path. With an
+	// error, it returns the type that a field would have.
+	At(below codecs.Path) (expr.Type, error)
+}
+
+// MemberPath returns the path of a member of the row.
+func MemberPath(name string) codecs.Path { return codecs.NewPath(codecs.Step{Member: name}) }
 
 // NewColumn returns a column with a new ID that is a member of the row.
 func NewColumn(name string) Column {
-	return Column{ID: newID(), Name: name, Path: codecs.NewPath(codecs.Step{Member: name}), Member: name}
+	return Column{ID: newID(), Name: name, Path: MemberPath(name), Member: name}
 }
 
 // NewHidden returns a hidden column with a new ID.
@@ -51,9 +53,6 @@ func NewHidden(name string) Column {
 	c.Hidden = true
 	return c
 }
-
-// NewRecord returns a column with a new ID whose fields are the members of the row.
-func NewRecord() Column { return Column{ID: newID()} }
 
 // NewComputed returns a column of a key with the values of an expression.
 func NewComputed(name string, value Expr) Column {
@@ -69,38 +68,38 @@ func (c *Column) IsField() bool { return len(c.Path.Steps()) > 0 && expr.MetaKin
 // In returns the column of a row that has become the member of another row.
 func (c Column) In(member string) Column {
 	if c.Member = member; c.Name == "" || len(c.Path.Steps()) > 0 { // a computed key has no path
-		c.Path = codecs.NewPath(append([]codecs.Step{{Member: member}}, c.Path.Steps()...)...)
+		c.Path = Concat(MemberPath(member), c.Path)
 	}
 	c.Name = member + "." + c.Name
 	return c
 }
 
-// of returns the column as a field of a record.
-func (c Column) of(record Column) Column {
-	c.ID = record.ID.Field(c.Path.Steps()...)
+// Concat returns the path that leads to a value, and from there to a field below it.
+func Concat(path, below codecs.Path) codecs.Path {
+	return codecs.NewPath(slices.Concat(path.Steps(), below.Steps())...)
+}
+
+// with returns the column with a description of its values.
+func (c Column) with(v values) Column {
+	c.values = v
 	return c
 }
 
-// Resolve returns the ID of the values at a path. A column hides an earlier one with the same path, and the field of a
-// record.
-func (p *Properties) Resolve(path codecs.Path) (id ColumnID) {
-	steps, longest := path.Steps(), -1
-	var found *Column
-	for i := range p.Columns {
-		own := p.Columns[i].Path.Steps()
-		if n := len(own); n >= longest && n <= len(steps) && slices.Equal(own, steps[:n]) {
-			found, longest = &p.Columns[i], n
-		}
+// of returns the column as a field of a record.
+func (c Column) of(record Column) Column {
+	return Column{
+		ID: record.ID.Field(c.Path), Name: c.Name, Path: c.Path, Member: c.Member, Hidden: c.Hidden,
+		values: fieldValues{record.values, c.Path}, decoded: true,
 	}
-	if found == nil {
-		return id
-	}
-	return found.ID.Field(steps[longest:]...)
 }
 
-// Reaches reports whether the path of a column of the key still leads to it, and not to a column that hides it.
-func (p *Properties) Reaches(c Column) bool {
-	return len(c.Path.Steps()) > 0 && p.Resolve(c.Path) == c.ID
+// recordWith returns the columns of a row that is a record. members is nil if they are not known.
+func recordWith(id ColumnID, v values, members []string) []Column {
+	columns := []Column{{ID: id, Hidden: members != nil, values: v, decoded: true, whole: true}}
+	for _, name := range members {
+		columns = append(columns, NewColumn(name).of(columns[0]))
+	}
+	return columns
 }
 
 // membersOf returns Properties.Members.
@@ -118,28 +117,25 @@ func membersOf(columns []Column) (members []string) {
 	return slices.Clip(members)
 }
 
-// Expr is an expression over column IDs. The zero value stands for one that could not be parsed.
-type Expr struct {
-	Tree   *expr.Expr
-	Inputs []ColumnID // by the column numbers in Tree
+// Added returns the members that nodes have added to the record of a row whose other members are not known.
+func (p *Properties) Added() []string { return membersOf(p.afterRecord()) }
+
+// afterRecord returns the columns that follow the last one with a whole record.
+func (p *Properties) afterRecord() []Column {
+	for i, c := range slices.Backward(p.Columns) {
+		if len(c.Path.Steps()) == 0 {
+			return p.Columns[i+1:]
+		}
+	}
+	return nil
 }
 
-// Column reports whether the expression only reads a column, and returns its ID.
-func (e Expr) Column() (id ColumnID, is bool) {
-	if e.Tree == nil {
-		return id, false
+// PathOf returns the path at which the rows have a column that one of their nodes has defined, or a field below it. ok
+// is false for the columns of other rows.
+func (p *Properties) PathOf(id ColumnID) (path codecs.Path, ok bool) {
+	column, below := id.Split()
+	if i := slices.IndexFunc(p.Columns, func(c Column) bool { return c.ID == column && !c.synonym }); i >= 0 {
+		return Concat(p.Columns[i].Path, below), true
 	}
-	if column, is := e.Tree.IsField(); is {
-		return e.Inputs[column], true
-	}
-	return id, false
-}
-
-// Yields reports whether the expression has the values of a column.
-func (e Expr) Yields(c Column) bool {
-	if id, is := e.Column(); is {
-		return id == c.ID
-	}
-	return e.Tree != nil && c.Value.Tree != nil && slices.Equal(e.Inputs, c.Value.Inputs) &&
-		e.Tree.String() == c.Value.Tree.String()
+	return path, false
 }

@@ -3,6 +3,8 @@ package relation
 import (
 	"slices"
 	"strings"
+
+	"leat/codecs"
 )
 
 // Project makes the output rows of a query or of a stage. They keep their key: a part of it that no output has becomes
@@ -12,20 +14,14 @@ type Project struct {
 	Outputs []Output
 }
 
-// Output is a column that a Project computes.
-type Output struct {
-	Column
-	Expr Expr
-}
-
 func (pr Project) derive(inputs []*Node) Properties {
 	in := inputs[0]
 	p := in.Properties
 	if p.Key, p.EitherKey = nil, false; pr.Outputs != nil {
-		p.Columns = nil
+		p.Columns, p.grouped = nil, nil
 	}
 	for _, o := range pr.Outputs {
-		p.Columns = append(p.Columns, o.Column)
+		p.Columns = append(p.Columns, o.with(in.valuesOf(o.Expr.Tree)))
 	}
 	for _, part := range in.Key {
 		switch at := slices.IndexFunc(pr.Outputs, func(o Output) bool { return o.Expr.Yields(part) }); {
@@ -37,6 +33,30 @@ func (pr Project) derive(inputs []*Node) Properties {
 		p.Key = append(p.Key, part)
 	}
 	return p
+}
+
+// Value returns the expression that computes a field of the output of a stage from the rows before its Project. n is
+// that Project, or a later node of its stage.
+func (n *Node) Value(path codecs.Path) (Expr, error) {
+	pr, project := Find[Project](n)
+	if pr.Outputs == nil {
+		return project.Inputs[0].Read(path)
+	}
+	if _, err := project.field(path); err != nil {
+		return Expr{}, err
+	}
+	c, below := project.find(path)
+	e := pr.Outputs[slices.IndexFunc(pr.Outputs, func(o Output) bool { return o.ID == c.ID })].Expr
+	if len(below.Steps()) > 0 && e.Tree != nil {
+		e.Tree = e.Tree.Part(below)
+	}
+	return e, nil
+}
+
+// Selected returns the rows that the Project of a stage reads. n is that Project, or a later node of its stage.
+func (n *Node) Selected() *Node {
+	_, project := Find[Project](n)
+	return project.Inputs[0]
 }
 
 // HasHidden reports whether a key has a hidden column with the path of c.

@@ -1,11 +1,26 @@
 // Package relation is the relational tree of a query. Each node derives the properties of its rows from those of its
-// inputs: their columns, their key, how they change, and their order. Whatever needs one of these facts asks the tree.
+// inputs: their columns with their types, their key, how they change, and their order. Whatever needs one of these
+// facts asks the tree.
 //
 // The package knows neither the syntax of queries nor the operators that run them. It needs no schemas either: a record
 // is one column, and each of its fields has an ID that follows from the ID of the record.
+//
+// A query is a list of stages, each after those that it reads. The nodes of a stage are in this order, and those in
+// brackets are optional:
+//
+//	each source   Scan or Union [Latest] [Filter or TemporalFilter] [Unnest] Source
+//	then          [Join…] [Lookup, Lag, Filter, TemporalFilter, Distinct…] [Aggregate [Filter] or Windows]
+//	finally       Project [TopN] Stage
+//
+// Alias and Labels only change names, and may stand anywhere after a Source. Any other order takes several stages.
 package relation
 
-import "slices"
+import (
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/expr"
+)
 
 // Node is an operation with its inputs. Several nodes may share an input. It is immutable once the tree is complete.
 type Node struct {
@@ -25,6 +40,31 @@ func New(op Op, inputs ...*Node) *Node {
 	n := &Node{Op: op, Inputs: inputs, Properties: op.derive(inputs)}
 	n.Members = membersOf(n.Columns)
 	return n
+}
+
+// Chain returns n and the nodes below it in its stage, along the first inputs. The last one is a Scan or a Union.
+func (n *Node) Chain() []*Node {
+	chain := []*Node{n}
+	for !Is[Union](n) && n.Inputs != nil {
+		n = n.Inputs[0]
+		chain = append(chain, n)
+	}
+	return chain
+}
+
+// Is reports whether a node has an operation of a type.
+func Is[T Op](n *Node) bool {
+	_, is := n.Op.(T)
+	return is
+}
+
+// Find returns the first node in the Chain of n that has an operation of a type. The node is nil if there is none.
+func Find[T Op](n *Node) (op T, found *Node) {
+	chain := n.Chain()
+	if i := slices.IndexFunc(chain, Is[T]); i >= 0 {
+		return chain[i].Op.(T), chain[i]
+	}
+	return op, nil
 }
 
 // Properties describe the output rows of a node.
@@ -49,6 +89,19 @@ type Properties struct {
 	Order   Order
 	// Consolidated means that a round has at most one change for each key, so that no transient row appears.
 	Consolidated bool
+
+	context
+}
+
+// context is what expressions need besides the columns.
+type context struct {
+	settings expr.Settings
+	// other is the type of a value that is computed from the rows, if it is not known from which of their columns.
+	other expr.Type
+	// grouped are the rows that the groups were made of; nil if the rows are not grouped.
+	grouped *Properties
+	// row is the type of the whole rows of a Stage. It is kept because each reader would otherwise ask all earlier stages.
+	row *codecs.Type
 }
 
 // ChangeKind says what may happen to a row after it has appeared.
@@ -93,7 +146,8 @@ func (p *Properties) Identity() []Column {
 	return p.Key
 }
 
-// adding returns the properties with more columns.
+// adding returns the properties with more columns. Such a column hides an earlier one with the same path. If that is a
+// part of the key, it remains one under its own ID.
 func (p *Properties) adding(columns ...Column) Properties {
 	more := *p
 	more.Columns = slices.Concat(p.Columns, columns)

@@ -1,26 +1,34 @@
 package relation
 
-// TopN keeps the first N rows for each combination of the values in Per.
+// TopN keeps the first N rows for each combination of the values in Per. It follows a Project, and its columns are
+// outputs of that, or fields below these.
 type TopN struct {
 	N   int
+	By  []Ordering
 	Per []Column
 	// PerWindow ranks the rows of each tumbling or hopping window by themselves.
 	PerWindow bool
-	// Position is the hidden column that tells the first rows of a stream apart, if N is more than 1.
-	Position Column
+	// TTLMs drops the first rows of a stream for some values of Per when there has been no such row for so long; 0 =
+	// never.
+	TTLMs int64
+	// Rank is the hidden column that tells the first rows of a stream apart, if N is more than 1.
+	Rank Column
 }
 
-// Position is the usual name of TopN.Position.
-const Position = "(position)"
+// Ordering is a column by which rows are sorted.
+type Ordering struct {
+	Column
+	Descending bool
+}
 
-// RanksStream reports whether the node is a TopN that keeps the first rows so far of a stream without groups or
-// windows. It defines the key of these rows. n may be nil.
+// Rank is the usual name of TopN.Rank.
+const Rank = "(position)"
+
+// RanksStream reports whether the rows come from a TopN in the same stage that keeps the first rows so far of a stream
+// without groups or windows. That node defines their key.
 func (n *Node) RanksStream() bool {
-	if n == nil {
-		return false
-	}
-	t, is := n.Op.(TopN)
-	return is && t.ranksStream(n.Inputs[0])
+	t, top := Find[TopN](n)
+	return top != nil && t.ranksStream(top.Inputs[0])
 }
 
 func (t TopN) ranksStream(in *Node) bool { return !t.PerWindow && !in.Grouped && !in.IsTable() }
@@ -39,7 +47,7 @@ func (t TopN) derive(inputs []*Node) Properties {
 	case t.N == 1:
 		p.Key, p.NullableKey, p.OneRow = t.Per, true, single
 	default:
-		p.Key, p.OneRow = []Column{t.Position}, false
+		p.Key, p.OneRow = []Column{t.Rank}, false
 	}
 	return p
 }

@@ -1,13 +1,20 @@
 package relation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+
+	"leat/codecs"
 )
 
 // Union has the rows of all inputs, which are either streams or tables. It matches their columns by name and gives them
-// new IDs. So a Union with one input is how a query reads a stage, and a stage can be joined with itself.
-type Union struct{}
+// new IDs. Each input is a Stage. So a Union with one input is how a query reads a stage, and a stage can be joined
+// with itself.
+type Union struct {
+	// record is the ID of the record whose fields are the members of the rows; zero for a new one.
+	record ColumnID
+}
 
 // UnionEntry is the hidden column with the number of the input that a row of several tables comes from, from 1.
 const UnionEntry = "(source)"
@@ -15,7 +22,7 @@ const UnionEntry = "(source)"
 // UnionKey returns the hidden column with a part of the key of each input, for tables with different keys.
 func UnionKey(part int) string { return fmt.Sprintf("(key %d)", part+1) }
 
-func (Union) derive(inputs []*Node) (p Properties) {
+func (u Union) derive(inputs []*Node) (p Properties) {
 	var members []string
 	known, seen := true, map[string]bool{}
 	for _, in := range inputs {
@@ -29,8 +36,9 @@ func (Union) derive(inputs []*Node) (p Properties) {
 	if !known {
 		members = nil
 	}
-	first, record, single := inputs[0], NewRecord(), len(inputs) == 1
-	p.Columns, p.OneRow = recordWith(record, members), single && first.OneRow
+	first, v, single := inputs[0], &unionValues{inputs}, len(inputs) == 1
+	p.Columns = recordWith(cmp.Or(u.record, newID()), v, members)
+	p.settings, p.other, p.OneRow = first.settings, p.Type(codecs.Path{}).Unknown(), single && first.OneRow
 	if !first.IsTable() {
 		return p
 	}
@@ -40,7 +48,7 @@ func (Union) derive(inputs []*Node) (p Properties) {
 	}
 	p.NullableKey, p.Consolidated = single && first.NullableKey, single && first.Consolidated
 	for _, c := range keyOfUnion(inputs) {
-		p.Key = append(p.Key, c.of(record))
+		p.Key = append(p.Key, c.of(p.Columns[0]))
 	}
 	p.OneRow = p.OneRow || len(p.Key) == 0
 	return p
@@ -74,7 +82,7 @@ type Latest struct{ Key []Column }
 func (l Latest) derive(inputs []*Node) Properties {
 	return Properties{
 		Columns: inputs[0].Columns, Key: l.Key, NullableKey: true, OneRow: len(l.Key) == 0,
-		Changes: Retract, Order: Unordered,
+		Changes: Retract, Order: Unordered, context: inputs[0].context,
 	}
 }
 

@@ -16,7 +16,7 @@ func (s *Source) changeStream() *Source {
 		return nil
 	}
 	if s.From == nil && s.At.Member("table") == nil && (s.Described != nil || s.Envelope == EnvelopeDebezium) {
-		return new(*s) // shareTopics may replace s
+		return s
 	}
 	for _, from := range s.From {
 		if from.changeStream != nil {

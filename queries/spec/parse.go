@@ -389,7 +389,7 @@ func (p *Reader) Field(n *Node) (Field, bool) {
 	return Field{Text: fieldName(text, path), Path: path, At: n}, true
 }
 
-// FieldOrExpr reads a field path. Any other text is an expression, which package plan parses.
+// FieldOrExpr reads a field path. Any other text is an expression, which package lower parses.
 func (p *Reader) FieldOrExpr(n *Node) (Field, bool) {
 	text, ok := p.Text(n)
 	if !ok {

@@ -2,9 +2,8 @@ package spec
 
 import "slices"
 
-// shareTopics makes the stages that read a topic in the same way read one implicit stage instead. So its records are
-// decoded once, a table is kept once, and all of these stages have seen the same records at any time.
-func (g *graph) shareTopics() {
+// findSharedTopics sets Source.Shared. In a query of a single stage, each side of a join reads its topic by itself.
+func (g *graph) findSharedTopics() {
 	if len(g.root.Stages) == 0 || g.found > 0 {
 		return
 	}
@@ -16,36 +15,17 @@ func (g *graph) shareTopics() {
 			}
 		}
 	}
-	var shared []*Query
 	for i, first := range sources {
-		if first.From != nil { // it is shared already
-			continue
-		}
-		same := slices.DeleteFunc(slices.Clone(sources[i:]), func(s *Source) bool {
-			return s.From != nil || !s.readsLike(first)
-		})
-		if len(same) > 1 {
-			shared = append(shared, g.share(same))
+		for _, other := range sources[i+1:] {
+			if other.Shared != "" || !other.readsLike(first) {
+				continue
+			}
+			if first.Shared == "" {
+				first.Shared = g.unusedName(first.Topic)
+			}
+			other.Shared = first.Shared
 		}
 	}
-	g.root.Stages = append(shared, g.root.Stages...)
-}
-
-// share returns the stage that reads a topic for several sources, and makes these read the stage.
-func (g *graph) share(sources []*Source) *Query {
-	read := *sources[0]
-	if read.Table != nil { // its filter and its steps come after the table, so each reader keeps its own
-		read.Filter, read.Steps = nil, nil
-	}
-	q := g.implicitStage(read.Topic, read)
-	for _, s := range sources {
-		reader := Source{From: []*Query{q}, LatenessMs: s.LatenessMs, At: s.At}
-		if s.Table != nil {
-			reader.Table, reader.Filter, reader.Steps = s.Table, s.Filter, s.Steps
-		}
-		*s = reader
-	}
-	return q
 }
 
 // shareable reports whether a source is a topic whose rows do not depend on who reads them. Those of a stream with an

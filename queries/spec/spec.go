@@ -1,13 +1,12 @@
 // Package spec parses the JSON of queries. Parse finds every problem at once, each with its JSON
-// pointer, line and column. Package plan lowers the result to a relational tree, and checks topics, fields and types.
+// pointer, line and column. Package lower turns the result into a relational tree, and checks fields and types.
 package spec
 
 import (
-	"time"
-
 	"leat/codecs"
 	"leat/log/bus"
 	"leat/queries/expr"
+	"leat/queries/relation"
 )
 
 // Query is a query as written in the spec. Its syntax has been checked and defaults are set, but names are not resolved
@@ -41,10 +40,10 @@ type Query struct {
 	Reads Pinned // the other queries that the spec names
 	// SourceTables describes the topics of sources that the stages read. Only the whole query has them.
 	SourceTables PinnedTables
-	Implicit     bool // the stage is not in "with": it reads an entry of a union, or a topic for several stages
+	Implicit     bool // the stage is not in "with": it is an entry of a union, or a part of a stage that is split
 	Needs04      bool // release 0.3 cannot parse the spec
 	// PartOf is the member of "with" whose spec has the steps of this stage. It is "" for the query itself and its
-	// implicit stages, and for a topic that stages share.
+	// implicit stages.
 	PartOf string
 
 	At       *Node    // the whole text, or the member of "with"
@@ -65,6 +64,8 @@ type Source struct {
 	// Writer is set if Topic has the results of another query. Such a source is the only one of an implicit stage.
 	Writer    *Writer
 	Described *SourceTable // nil unless a source owns the topic
+	// Shared is a name that is the same for all sources that read a topic in the same way; "" if no other one does.
+	Shared string
 	// From has the stage that is read, or the entries of a union; nil for a topic. If it is set, only Filter, Steps, Table
 	// and Newest say more about the rows.
 	From              []*Query
@@ -102,13 +103,7 @@ type Join struct {
 	Unkeyed bool
 	// Filter is a further condition for a pair of rows; nil = none.
 	Filter *Filter
-	Once   bool // a left row matches at most one right row
-	// If TumblingMs > 0, rows of the same window are joined. Otherwise a left row is joined to the right rows from
-	// BeforeMs before it to AfterMs after it.
-	TumblingMs, BeforeMs, AfterMs int64
-	Calendar                      *Calendar // aligns the windows; nil = aligned with the epoch in UTC
-	// Table joins a left row to the latest right row up to its event time, which may be at most BeforeMs older.
-	Table bool
+	relation.Reach
 }
 
 // Distinct is the member "distinct": a row is dropped if another row with the same key has passed less than WithinMs
@@ -172,35 +167,10 @@ type Operand struct {
 }
 
 // Window is the member "window". A query that aggregates without it has running groups.
-type Window struct {
-	TumblingMs int64     // > 0, or 0 for others
-	HoppingMs  int64     // > 0 for hopping windows: their length
-	EveryMs    int64     // time between the starts of hopping windows: 1 to HoppingMs
-	SessionMs  int64     // > 0 for session windows: the gap
-	Calendar   *Calendar // aligns tumbling and hopping windows; nil = aligned with the epoch in UTC
-	Running    bool      // groups have no windows
-	TTLMs      int64     // running groups: time after its last row at which a group ends; 0 = never
-}
+type Window = relation.Window
 
-// Calendar aligns windows with local time. If Months is set, a month counts as dataflow.MonthMs in TumblingMs,
-// HoppingMs and EveryMs.
-type Calendar struct {
-	Zone     *time.Location // nil = UTC
-	OffsetMs int64          // shifts the starts of windows to a later time
-	Months   bool           // lengths are in months
-	Weeks    bool           // windows begin on Mondays
-	// Size and Every are the lengths as written in the spec. Every is "" for tumbling windows.
-	Size, Every string
-}
-
-// LongestMs returns an upper bound on the length of a window, or of a session with a single row.
-func (w *Window) LongestMs() int64 {
-	longest := max(w.TumblingMs, w.HoppingMs, w.SessionMs)
-	if w.Calendar != nil {
-		longest += 2 * msPerDay // a window is longer when clocks are set back
-	}
-	return longest
-}
+// Calendar has the members of a window that align it with local time.
+type Calendar = relation.Calendar
 
 // Running reports whether the query has groups without windows.
 func (q *Query) Running() bool { return q.Window != nil && q.Window.Running }

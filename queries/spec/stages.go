@@ -33,16 +33,22 @@ type graph struct {
 // AllStages returns the stages of a query and then the query itself, each after those that it reads.
 func (q *Query) AllStages() []*Query { return append(slices.Clip(q.Stages), q) }
 
-// Topics returns the sources of all stages that are topics. Their order is that of checkpoints.
-func (q *Query) Topics() (topics []*Source) {
+// Topics returns the sources of all stages that are topics. Their order is that of checkpoints: it begins with the
+// first source of each Source.Shared, and lacks the other sources that have one.
+func (q *Query) Topics() []*Source {
+	var shared, others []*Source
 	for _, stage := range q.AllStages() {
 		for i := range stage.Sources {
-			if s := &stage.Sources[i]; s.From == nil {
-				topics = append(topics, s)
+			switch s := &stage.Sources[i]; {
+			case s.From != nil:
+			case s.Shared == "":
+				others = append(others, s)
+			case !slices.ContainsFunc(shared, func(first *Source) bool { return first.Shared == s.Shared }):
+				shared = append(shared, s)
 			}
 		}
 	}
-	return topics
+	return append(shared, others...)
 }
 
 // parseQuery parses the whole query.
@@ -56,7 +62,7 @@ func (g *graph) parseQuery() {
 	g.checkUnused()
 	g.root.Needs04 = g.root.Needs04 || g.needs04
 	g.passLatenessBack()
-	g.shareTopics()
+	g.findSharedTopics()
 	for _, stage := range g.root.Stages {
 		g.root.Namespaces = append(g.root.Namespaces, stage.Namespaces...)
 	}

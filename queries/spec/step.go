@@ -1,9 +1,9 @@
 package spec
 
-// Step describes a member of a query that says what to do with its rows. Package plan has the steps.
+// Step describes a member of a query that says what to do with its rows. Package lower has the steps.
 type Step struct {
 	Member
-	// Read reads the member at n. Query.Steps keeps the result for package plan. The members of the query that have
+	// Read reads the member at n. Query.Steps keeps the result for package lower. The members of the query that have
 	// fields of their own have been read.
 	Read func(r *Reader, q *Query, n *Node) any
 	// Waits says that rows wait in the state until the watermark has passed them, so that "allowed_lateness" and
@@ -28,7 +28,7 @@ type Member struct {
 	Item   string   // what completion inserts for a further element if the value may be a list; "" = it may not
 }
 
-// steps reads the members that package plan describes.
+// steps reads the members that package lower describes.
 func (p *parser) steps() {
 	p.spec.Steps = map[string]any{}
 	for _, s := range p.env.Steps {

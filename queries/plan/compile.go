@@ -1,0 +1,100 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"leat/queries/expr"
+	"leat/queries/lower"
+	"leat/queries/relation"
+	"leat/queries/spec"
+)
+
+// Compile compiles the text of a query to a plan, or returns all of its problems.
+func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, spec.Problems) {
+	q, problems := n.Parse(body)
+	p, warnings, problems := n.compileParsed(ctx, q, problems)
+	if p != nil || q == nil || n.Keys != BestKeys || q.KeyWarnings() == nil {
+		return p, warnings, problems
+	}
+	n.Keys = Keys04
+	if p, warnings, _ = n.Compile(ctx, body); p == nil {
+		return nil, nil, problems
+	}
+	return p, warnings, nil
+}
+
+// compileParsed compiles the results of Names.Parse.
+func (n Names) compileParsed(
+	ctx context.Context, q *Query, problems spec.Problems,
+) (*Plan, spec.Warnings, spec.Problems) {
+	switch {
+	case q == nil:
+		return nil, nil, problems
+	case len(problems) > 0: // a plan needs what the spec lacks
+		return nil, nil, problems.And(n.bind(ctx, q).Problems())
+	}
+	return n.CompileSpec(ctx, q)
+}
+
+// CompileSpec is like Compile, for a query that was parsed without problems.
+func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings, spec.Problems) {
+	b := n.bind(ctx, q)
+	if b.Found() > 0 || q.Flawed {
+		return nil, nil, b.Problems()
+	}
+	p, failure := n.layOut(n.rewrite(b.spec), b.sinks)
+	if failure != nil {
+		at, _ := failure.at.(*spec.Node)
+		b.Invalid(cmp.Or(at, q.At), "%v", failure.err)
+		return nil, nil, b.Problems()
+	}
+	p.describe(b)
+	if problems := p.checkSize(); problems != nil {
+		return nil, nil, problems
+	}
+	p.stored = n.StatefulNodes
+	return p, n.warnings(ctx, p, b), nil
+}
+
+// bind lowers a query with the types of its topics, and checks its sinks. It also finds further problems in a spec that
+// has some already.
+func (n Names) bind(ctx context.Context, q *Query) *sinkBinder {
+	b := &sinkBinder{catalog: &catalog{Names: n, Reporter: q.Reporter(), ctx: ctx, parsed: q}}
+	b.spec = b.withTypes()
+	b.bindSinks()
+	b.checkRetractions()
+	return b
+}
+
+// withTypes returns the query with the types of its topics.
+func (c *catalog) withTypes() *Query {
+	c.zones, c.topics, c.described = maps.Clone(c.parsed.Zones), c.parsed.Topics(), map[int]*topicSource{}
+	settings := expr.Settings{Rules: c.zones, Release: c.Dialect.release(), Arithmetic04: c.Keys == Keys04}
+	return c.parsed.WithTypes(lower.Options{Settings: settings, Catalog: c, Existing: c.Existing}, c.Reporter)
+}
+
+// rewrite returns the stages of a query after the passes that apply to it.
+func (n Names) rewrite(q *Query) []*relation.Node {
+	stages := q.Tree()
+	// An edit of a query that is read can change the kinds of its fields, and so what could be pushed.
+	if !n.KeepsFilters && q.Reads == nil && n.Dialect == CurrentDialect {
+		stages = relation.PushFilters(stages)
+	}
+	return relation.ShareScans(stages)
+}
+
+// describe adds to a plan what its spec says besides the tree.
+func (p *Plan) describe(b *sinkBinder) {
+	q := b.spec
+	p.query, p.zones, p.sinkRows = q, b.zones, b.sinkRows
+	p.StopOnError, p.MaxStateBytes, p.MaxDiskBytes = q.StopOnError, q.MaxStateBytes, q.MaxDiskBytes
+	p.Notices = slices.Clone(q.Warnings)
+	for i, stage := range q.All {
+		p.stages[len(p.stages)-len(q.All)+i].spec = stage // ShareScans has put its stages first
+		p.Notices = append(p.Notices, stage.Notices...)
+	}
+	p.Notices = slices.Concat(p.Notices, b.notices, p.followCuts())
+}

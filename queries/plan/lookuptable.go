@@ -1,0 +1,130 @@
+package plan
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"leat/codecs"
+	"leat/codecs/jsoncodec"
+	"leat/operators"
+	"leat/queries/relation"
+)
+
+// KeyValues are the key-value namespaces that lookups read.
+type KeyValues interface {
+	// Value returns the value of a key, which must not be modified. version is different for every value that the key
+	// ever had, and 0 if the key does not exist or has expired.
+	Value(namespace, key string) (value []byte, version uint64, err error)
+}
+
+// lookupTable reads and decodes values, and caches them by their versions.
+type lookupTable struct {
+	values    KeyValues
+	namespace string
+	objects   *jsoncodec.Decoder // for values that are objects
+	others    *jsoncodec.Decoder // for other values, which are wrapped in an object
+	columns   codecs.Columns
+	record    [1][]byte
+	wrapped   []byte
+
+	known map[string]*lookedUpValue
+	batch uint64
+	bytes int // memory of known
+	added int // part of it that the current batch has allocated
+	most  int
+}
+
+// lookedUpValue is a cached value.
+type lookedUpValue struct {
+	batch   uint64 // batch in which the value was last checked
+	version uint64 // version of the value; 0 = the key has no value
+	cells   []codecs.Value
+	err     error
+}
+
+func newLookupTable(p *Lookup, values KeyValues, most int) *lookupTable {
+	within := make([]codecs.Path, len(p.paths))
+	for i, path := range p.paths {
+		within[i] = relation.Concat(relation.MemberPath("v"), path)
+	}
+	return &lookupTable{
+		values: values, namespace: p.KV, objects: jsoncodec.New(p.paths), others: jsoncodec.New(within),
+		known: map[string]*lookedUpValue{}, most: most,
+	}
+}
+
+// End implements operators.LookupTable.
+func (t *lookupTable) End() {
+	t.batch++
+	if t.bytes > t.most {
+		clear(t.known)
+		t.bytes, t.wrapped = 0, nil
+	}
+	t.added = 0
+}
+
+// Added implements operators.LookupTable.
+func (t *lookupTable) Added() int { return t.added }
+
+// Find implements operators.LookupTable.
+func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
+	e := t.known[string(key)]
+	if e != nil && e.batch == t.batch {
+		return e.cells, e.err
+	}
+	value, version, err := t.values.Value(t.namespace, string(key))
+	if err != nil {
+		return nil, fmt.Errorf("%w in namespace %q: %w", operators.ErrLookupFailed, t.namespace, err)
+	}
+	if e == nil {
+		e = &lookedUpValue{}
+		t.known[string(key)] = e
+		t.bytes += len(key) + 160
+		t.added += len(key) + 160
+	}
+	e.batch = t.batch
+	if e.version != version {
+		t.bytes -= e.size()
+		e.version, e.cells, e.err = version, nil, nil
+		if version != 0 {
+			e.cells, e.err = t.decode(key, value)
+		}
+		t.bytes += e.size()
+		t.added += e.size()
+	}
+	return e.cells, e.err
+}
+
+func (e *lookedUpValue) size() (n int) {
+	for i := range e.cells {
+		n += len(e.cells[i].Str) + 32
+	}
+	return n
+}
+
+// decode decodes a value like a record without a schema, except that it can be any JSON.
+func (t *lookupTable) decode(key, value []byte) ([]codecs.Value, error) {
+	value = bytes.TrimPrefix(value, []byte("\ufeff")) // of a file that was put there
+	decoder, record := t.objects, value
+	if !bytes.HasPrefix(bytes.TrimLeft(value, " \t\r\n"), []byte("{")) {
+		if wrong := (*jsoncodec.SyntaxError)(nil); errors.As(jsoncodec.Valid(value), &wrong) {
+			return nil, t.unreadable(key, fmt.Sprintf("not valid JSON at offset %d: %s", wrong.Offset, wrong.Reason))
+		}
+		t.wrapped = append(append(append(t.wrapped[:0], `{"v":`...), value...), '}')
+		decoder, record = t.others, t.wrapped
+	}
+	t.record[0] = record
+	if bad := decoder.Decode(t.record[:], &t.columns); len(bad) > 0 {
+		return nil, t.unreadable(key, bad[0].Reason)
+	}
+	cells := make([]codecs.Value, len(t.columns.Cols))
+	for i := range cells {
+		cells[i] = t.columns.Cols[i].Value(0).Clone()
+	}
+	return cells, nil
+}
+
+func (t *lookupTable) unreadable(key []byte, reason string) error {
+	return fmt.Errorf("the value of key %.64q in namespace %q: %s", key, t.namespace, reason)
+}

@@ -1,0 +1,74 @@
+package plan
+
+import (
+	"context"
+
+	"leat/codecs"
+	"leat/queries/output"
+	"leat/queries/sample"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// Topics is the table of topics that specs are checked against.
+type Topics = sample.Topics
+
+// Formats finds the formats of records. Errors are faults, Invalid if the spec is wrong.
+type Formats interface {
+	Source(ctx context.Context, q codecs.FormatSpec) (codecs.Format, error)
+	// Sink returns the format for writing rows of a type. The type is ignored for a pinned format.
+	Sink(ctx context.Context, q codecs.FormatSpec, row *codecs.Type) (codecs.RowFormat, error)
+}
+
+// Names resolves the names in a spec.
+type Names struct {
+	Topics  Topics
+	Formats Formats // nil: all records are JSON, without frames
+	// Records is used to sample records for warnings; nil: there are no such warnings.
+	Records output.Reader
+	// PresentTypes takes the types of the rows in envelopes from the newest Records, for Plan.Row. Then there are no
+	// warnings about records.
+	PresentTypes bool
+	// Pins is the result of Plan.Pins from the creation of the query. It selects the same formats, even if other
+	// schemas have been registered since. nil selects the current ones.
+	Pins []string
+	// Zones is the result of Plan.Zones from the creation of the query; nil selects the current rules.
+	Zones codecs.ZoneRules
+	// Columns is the result of Plan.Columns or Plan.Order for an earlier spec of the query, whose state it has.
+	Columns []string
+	// StatefulNodes is the result of Plan.StatefulNodes from the creation of the query. The operators get these numbers,
+	// and Plan.Build fails if they would store other rows. With nil, they are numbered by their places in the graph.
+	StatefulNodes []StatefulNode
+	// SchemasOf limits the schemas of all formats: see codecs.FormatSpec.
+	SchemasOf []string
+	// Sinks checks the targets of new queries; nil: they are not checked.
+	Sinks SinkCheck
+	// Writers spares warnings about topics that queries write; nil: there are none.
+	Writers WriterCheck
+	// Others are the queries that a spec may read; nil: there are none. PresentRows may be nil too.
+	Others      spec.Others
+	PresentRows PresentRows
+	// Tables describes the topics of sources; nil: they are read like other topics. A spec that has been parsed has its
+	// own descriptions, and only PresentTypes looks at these.
+	Tables spec.SourceTables
+	// Dialect is that of the stored query.
+	Dialect Dialect
+	// Keys is the rule by which the stored query finds its keys.
+	Keys KeyRule
+	// KeepsFilters is set for a stored query whose joins have all rows of their tables; see Plan.PushesFilters.
+	KeepsFilters bool
+	// Beside03 is set for a stored query whose state a node of release 0.3 may have to continue, or has written.
+	Beside03 bool
+	// StrictSessions makes each row late that is older than its watermark, even within an open session. Release 0.2
+	// does so, and its queries keep this rule: their results must not depend on the version of the node that runs them.
+	StrictSessions bool
+	// Existing is for a stored query. An older release may have accepted what is now refused, such as a filter that never
+	// holds.
+	Existing bool
+}
+
+// SinkCheck decides where a query may write.
+type SinkCheck interface {
+	// Check returns an error if this node would not write the rows of a query to a target.
+	Check(query string, to sink.Target) error
+}

@@ -1,0 +1,171 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/operators"
+	"leat/queries/relation"
+	"leat/queries/sink"
+	"leat/queries/spec"
+)
+
+// sinkFormat resolves the format of a sink.
+func (b *sinkBinder) sinkFormat(s *sink.Sink) {
+	if s.Format.Name == "" {
+		return
+	}
+	if b.Formats == nil {
+		b.Add(b.spec.Sink.Member("format"), fault.Unprocessable, spec.CodeUnsupported,
+			"format %q is not available in this version", s.Format.Name)
+		return
+	}
+	if at := len(b.spec.Topics()); at < len(b.Pins) {
+		s.Format.Pin = b.Pins[at]
+	}
+	s.Format.SchemasOf = b.SchemasOf
+	row := codecs.UnknownType()
+	if b.Found() == 0 && !b.spec.Flawed {
+		row = b.spec.Rows.RowType()
+	} else if s.Format.Schema == "" {
+		return // the schema may be derived from the rows, whose type is unknown because of a problem
+	}
+	at := cmp.Or(b.spec.Sink.Member("schema"), b.spec.Sink.Member("format"))
+	f, err := b.formatFor(s, row)
+	var member *codecs.MemberError
+	switch {
+	case errors.As(err, &member):
+		b.noPlace(at, s.Format.Name, member)
+		return
+	case err != nil:
+		b.addFault(at, err)
+		return
+	}
+	b.sinkRows = f
+	if notice := f.Notice(); notice != "" {
+		b.warnings = append(b.warnings, notice)
+	}
+}
+
+// formatFor returns the format in which a sink writes rows of a type. The types in envelopes are used only if there is
+// no format without them: they change with the table, and a schema that exists must not be refused for them.
+func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowFormat, err error) {
+	types := []*codecs.Type{row}
+	if b.Found() == 0 && !b.spec.Flawed {
+		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
+			types = []*codecs.Type{unknown, row}
+		}
+		for i := range types {
+			if b.spec.Rows.Changes == relation.Retract && s.Key == nil {
+				types[i] = withdrawable(types[i])
+			}
+		}
+	}
+	for _, t := range types {
+		if f, err = b.Formats.Sink(b.ctx, s.Format, t); err == nil {
+			break
+		}
+	}
+	return f, err
+}
+
+// noPlace reports a member of the output row that the schema of the sink has no field for.
+func (b *sinkBinder) noPlace(at *spec.Node, format string, err *codecs.MemberError) {
+	if n := b.memberNode(err.Path); n != nil {
+		at = n
+	}
+	kind, hint := fault.Unprocessable, ""
+	if err.NoField {
+		kind = fault.Invalid
+	}
+	if err.Unknown {
+		hint = `; the schema of the sink is made from the types of the output row: convert the value in "select", as ` +
+			`with string(x), int(x) or float(x), map(list, int(#) ?? 0), {a: int(x.a)} or toJSON(x), or register a ` +
+			`schema for the topic that is read`
+	}
+	b.Add(at, kind, spec.CodeInvalid, "the sink in %s: %v%s", format, err, hint)
+}
+
+// rowTypeWithoutEnvelopes returns the type that the output rows have if nothing is known of the rows in envelopes; nil
+// if nothing is known of them anyway.
+func (b *sinkBinder) rowTypeWithoutEnvelopes() *codecs.Type {
+	if !b.hasRowTypes {
+		return nil
+	}
+	again := &catalog{Names: b.Names, Reporter: b.parsed.Reporter(), ctx: b.ctx, parsed: b.parsed, withoutRowTypes: true}
+	if q := again.withTypes(); again.Found() == 0 {
+		return q.Rows.RowType()
+	}
+	return nil
+}
+
+// withdrawable returns the type of output rows that may also be withdrawals.
+func withdrawable(row *codecs.Type) *codecs.Type {
+	more := *row
+	more.Fields = nil
+	for _, f := range row.Fields {
+		more.Fields = append(more.Fields, codecs.TypeField{Name: f.Name, Type: f.Type.With(codecs.Kinds(codecs.Null))})
+	}
+	more.Fields = append(more.Fields,
+		codecs.TypeField{Name: operators.WithdrawnMember, Type: codecs.ScalarType(codecs.Kinds(codecs.Bool, codecs.Missing))})
+	return &more
+}
+
+// memberNode returns the node of the spec that defines the member of the output row at a path, nil if there is none.
+func (b *sinkBinder) memberNode(path string) *spec.Node {
+	is := func(name string) bool {
+		rest, ok := strings.CutPrefix(path, codecs.NewPath(codecs.Step{Member: codecs.FieldName(name)}).String())
+		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
+	}
+	for i := range b.spec.Select {
+		if is(b.spec.Select[i].Name) {
+			return b.spec.Select[i].At
+		}
+	}
+	if b.spec.Window == nil || b.spec.Select != nil {
+		return nil
+	}
+	for _, f := range b.spec.GroupBy {
+		if is(f.Text) {
+			return f.At
+		}
+	}
+	for i := range b.spec.Aggregate {
+		if is(b.spec.Aggregate[i].Name) {
+			return b.spec.Aggregate[i].At
+		}
+	}
+	return nil
+}
+
+// Pins returns texts that select the formats of the sources, and after them that of the sink, again later, see Names.
+// It registers a schema that was derived for the sink.
+func (p *Plan) Pins(ctx context.Context) ([]string, error) {
+	var pins []string
+	for i := range p.Sources {
+		if f := p.Sources[i].Format; f != nil {
+			pins = append(pins, f.Pin())
+		}
+	}
+	if p.sinkRows == nil {
+		return pins, nil
+	}
+	pin, err := p.sinkRows.Register(ctx)
+	if err != nil {
+		return nil, noRegistration(err)
+	}
+	return append(pins, pin), nil
+}
+
+// noRegistration explains why the schema of the sink cannot be registered.
+func noRegistration(err error) error {
+	f := fault.As(err)
+	if f == nil || f.Kind != fault.Unprocessable && f.Kind != fault.Invalid {
+		return err
+	}
+	return fault.New(fault.Unprocessable, spec.CodeInvalid, "%w", err).With("pointer", "/sink/format")
+}

@@ -1,0 +1,52 @@
+package plan
+
+import (
+	"slices"
+
+	"leat/queries/expr"
+	"leat/queries/relation"
+	"leat/queries/sink"
+)
+
+// rowIdentity returns how a reader of the output rows can tell them apart. The rows change.
+func (b *sinkBinder) rowIdentity() *sink.Identity {
+	id, members := &sink.Identity{}, b.spec.Rows.Members
+	whole := members == nil || b.spec.Rows.WholePairs()
+	find := func(is func(name string) bool) {
+		if at := slices.IndexFunc(members, is); at >= 0 {
+			id.Paths = append(id.Paths, relation.MemberPath(members[at]))
+		} else {
+			id.Partial = true
+		}
+	}
+	if b.spec.Rows.Windowed {
+		find(b.isWindowBound)
+	}
+	for _, part := range b.neededParts() {
+		switch c := b.spec.Identity()[part]; {
+		case !whole:
+			find(func(name string) bool { return b.names(memberField(name), part) })
+		case c.Hidden || expr.IsMeta(c.Path) || !b.passesOn(c):
+			id.Partial = true
+		default:
+			id.Paths = append(id.Paths, c.Path)
+		}
+	}
+	if !whole {
+		id.InDeletions = []string{}
+		for i, fixed := range b.spec.Rows.FixedMembers() {
+			if fixed {
+				id.InDeletions = append(id.InDeletions, members[i])
+			}
+		}
+	}
+	return id
+}
+
+// isWindowBound reports whether a member of the output row is a bound of the window that does not change.
+func (b *sinkBinder) isWindowBound(name string) bool {
+	groups, _ := relation.Find[relation.Aggregate](b.spec.Rows)
+	e, _ := b.spec.Rows.Value(relation.MemberPath(name)) // each member has one
+	id, is := e.Column()
+	return is && (id == groups.Start.ID || id == groups.End.ID && groups.Window.Fixed())
+}

@@ -1,0 +1,61 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"leat/operators"
+	"leat/queries/output"
+	"leat/queries/relation"
+	"leat/queries/sink"
+)
+
+// A row of changes becomes invalid when its session is merged into another one, or when "having" no longer holds for
+// its group. It is then withdrawn by a record in the result log that its key marks as a withdrawal. The record has the
+// members that are known without the aggregates, and the member "withdrawn". In a sink topic, the withdrawal is a
+// record with the same key and no value. In a namespace, the key is deleted. A view skips the withdrawn row. So the
+// group and the window alone must identify a row.
+
+// checkRetractions checks that rows can be withdrawn.
+func (b *sinkBinder) checkRetractions() {
+	if b.spec.Rows.Changes != relation.Retract || b.spec.Flawed || b.Found() > 0 {
+		return
+	}
+	if b.spec.Rows.OverTables() {
+		b.uniqueKey()
+	}
+	members, fixed := b.spec.Rows.Members, b.spec.Rows.FixedMembers()
+	known := map[string]bool{}
+	for i, name := range members {
+		known[name] = fixed[i]
+		if name == operators.WithdrawnMember {
+			n := b.spec.At.Member("aggregate")
+			n = cmp.Or(b.spec.At.Member("select"), n, b.spec.Sources[0].At)
+			b.Invalid(n, "%q marks withdrawn rows: give this member another name", name)
+		}
+	}
+	if b.spec.Sink == nil {
+		return
+	}
+	i := slices.IndexFunc(b.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
+	if b.sinks[i].Columns && b.sinks[i].Key == nil {
+		b.Invalid(b.spec.Sink, `rows of this query may be withdrawn, and are then deleted from the table by their "key", `+
+			`which is missing`)
+	}
+	if members == nil {
+		return
+	}
+	for k, part := range b.sinks[i].Key {
+		key := &b.sinks[i].Keys[k]
+		if b.spec.Rows.WholePairs() && slices.ContainsFunc(b.elementsOf(*key), b.isOutsideIdentity) {
+			b.Invalid(key.At, `rows of this query may be withdrawn, so a key may only use what tells them apart, and %q `+
+				`is something else`, key.Text)
+			continue
+		}
+		if !slices.ContainsFunc(part.Members, func(name string) bool { return !known[name] }) {
+			continue
+		}
+		b.Invalid(key.At, "rows of this query may be withdrawn, so a key may only use \"group_by\" fields and "+
+			"the start of the window, and %q uses others", key.Text)
+	}
+}

@@ -1,0 +1,233 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/operators"
+	"leat/queries/expr"
+	"leat/queries/relation"
+	"leat/queries/spec"
+)
+
+// source is the step that reads a topic or the output of stages, with the fields that its stage uses.
+type source struct {
+	rows   *relation.Node    // the relation.Source
+	read   *relation.Node    // the rows that it gets: a relation.Scan, Union or Latest
+	record relation.ColumnID // of these rows
+	number int               // in its stage
+
+	from      *Source // without columns; nil if it reads stages
+	index     int     // in Plan.Sources
+	versioned bool    // it is the table on the right side of a stream's join
+
+	entries  []*stage     // that it reads; nil for a topic
+	taken    [][]int      // by column, then by entry: the output column
+	compared []*expr.Expr // the values of the key of a relation.Latest, with one notation for equal times
+	key      []int        // columns of the key, if the rows of stages are a table
+
+	columns   *columns
+	fields    expr.Fields // has the paths and the attributes that are read
+	added     []string    // the names of the columns that operators add, see stage.stored
+	table     *table      // nil = a stream
+	steps     []step      // what it does with its records before they have event times, or with its rows
+	eventTime int         // column of the event time, -1 = append time
+	computed  []computed  // columns for the event time and the join keys
+	awaited   bool        // a step of this stage or a later one waits for its watermark
+	layout    layout
+}
+
+// newSource returns the step of a relation.Source, without any columns. earlier are the stages that it may read.
+func newSource(rows *relation.Node, number int, earlier []*stage, failure *layoutFailure) *source {
+	chain := rows.Chain()
+	s := &source{rows: rows, read: chain[len(chain)-1], number: number, eventTime: -1}
+	s.record = s.read.Resolve(codecs.Path{})
+	s.columns = newColumns(failure, func(_ codecs.Path, name string) int {
+		s.added = append(s.added, name)
+		return addedBase + len(s.added) - 1
+	})
+	if scan, is := s.read.Op.(relation.Scan); is {
+		s.from, s.fields, s.columns.decoded[s.record] = scan.From.(*Source), *scan.Fields, s.field
+	} else {
+		s.readStages(earlier)
+	}
+	return s
+}
+
+// field returns the column with a field of the records.
+func (s *source) field(path codecs.Path) int {
+	column, err := s.fields.Column(path)
+	s.columns.failure.note(err)
+	return column
+}
+
+// parse returns an expression over the records that the plan adds itself.
+func (s *source) parse(text string) *expr.Expr {
+	e, err := expr.Parse(text, &s.fields)
+	s.columns.failure.note(err)
+	return e
+}
+
+// layOutKeyAndFilter lays out the nodes of the source that come before a relation.Unnest.
+func (s *source) layOutKeyAndFilter(names *Names) {
+	switch {
+	case s.entries != nil && s.rows.OverTables():
+		s.key = s.columns.all(s.rows.Key)
+		for i := 0; relation.Is[relation.Latest](s.read) && i < len(s.key); i++ {
+			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).Key())
+		}
+	case s.read.OverTables():
+		s.layOutTable(names.Dialect != CurrentDialect || names.Beside03)
+	}
+	for _, n := range slices.Backward(s.rows.Chain()) {
+		s.steps = append(s.steps, filterSteps(n, s.columns, s.number)...)
+	}
+}
+
+// describe returns the source with the positions of its columns.
+func (s *source) describe() Source {
+	d, l := Source{isStage: true, AllowedLateness: s.rows.Op.(relation.Source).LatenessMs}, s.layout
+	if s.from != nil {
+		d = *s.from
+	}
+	d.Paths, d.Meta = arranged(l, 0, s.fields.Paths), arranged(l, len(s.fields.Paths), s.fields.Meta)
+	d.EventTime, d.isTable, d.gained = l.at(s.eventTime), s.table != nil || s.versioned, map[int]string{}
+	for i := range d.Meta {
+		d.Meta[i].Field = l.at(d.Meta[i].Field)
+	}
+	for i, c := range l.computed(s.computed) {
+		d.Computed = append(d.Computed, Computed{c, s.computed[i].expr.String()})
+	}
+	for _, own := range s.ownSteps() {
+		switch own := own.(type) {
+		case *table:
+			for _, c := range own.computed {
+				d.gained[l.at(c.column)] = c.expr.String()
+			}
+		case *unnest:
+			d.gained[l.at(own.whole)] = "the row"
+			for i, column := range own.columns {
+				d.gained[l.at(column)] = relation.Concat(own.As.Path, own.paths[i]).String()
+			}
+		}
+	}
+	return d
+}
+
+// ownSteps returns the steps of the source with that of its table.
+func (s *source) ownSteps() []step {
+	if s.table == nil {
+		return s.steps
+	}
+	return append([]step{s.table}, s.steps...)
+}
+
+// sourceID returns the ID of the step that reads a source.
+func (p *stage) sourceID(source int) string {
+	switch {
+	case len(p.Sources) == 1:
+		return "source"
+	case source < 2:
+		return [...]string{"left", "right"}[source]
+	}
+	return "source_" + p.join.steps[source-1].label()
+}
+
+func (s *source) build(b *building) (err error) {
+	if b.layout = s.layout; s.entries == nil {
+		err = s.buildTopic(b)
+	} else {
+		s.buildInput(b)
+		err = s.buildOwn(b)
+	}
+	b.ends = append(b.ends, b.last)
+	b.last, b.layout = b.ends[0], b.stage.layout
+	return err
+}
+
+func (s *source) buildOwn(b *building) error {
+	for _, own := range s.ownSteps() {
+		if err := own.build(b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buildTopic adds the operators that turn the records of the source into rows with event times. Its partitions are
+// numbered after those of the earlier sources.
+func (s *source) buildTopic(b *building) error {
+	from, first, partitions := &b.stage.Sources[s.number], len(b.Times), b.lanes[s.number].Count
+	decoders := make([]codecs.Decoder, b.total)
+	for i := range partitions {
+		decoder, prepare := from.Decoder()
+		decoders[first+i] = decoder
+		b.Decoders = append(b.Decoders, prepare)
+	}
+	b.last = s.index // the input of the graph
+	decode := operators.NewDecode(decoders, from.Meta)
+	b.add("decode", from.formatText()+": "+strings.Join(from.pathTexts(), " "), decode)
+	if from.Writer != nil {
+		return s.buildResults(b)
+	}
+	if from.isTable {
+		decode.KeepTombstones(debezium.IsTombstone)
+	}
+	if s.table != nil { // its rows have no event time, but their records have an order
+		from.buildTimes(b, partitions)
+	} else if from.isTable {
+		s.buildVersions(b, first)
+	}
+	err := s.buildOwn(b)
+	if s.table == nil {
+		from.buildTimes(b, partitions)
+	}
+	return err
+}
+
+func (s *source) text(p *stage) []string {
+	from := &p.Sources[s.number]
+	if from.Writer != nil {
+		return from.resultLines()
+	}
+	lines := []string{"read topic " + from.Topic + " from " + from.Start.String() + from.untilText()}
+	if s.entries != nil {
+		lines[0] = "read " + s.stageNames()
+	}
+	if from.Format != nil {
+		lines = append(lines, "format: "+from.Format.String())
+	}
+	for _, own := range s.ownSteps() {
+		for _, n := range own.nodes(p) {
+			lines = append(lines, n.ID+": "+n.Text)
+		}
+	}
+	if s.entries == nil {
+		lines = append(lines, "event time: "+from.timeText())
+	}
+	if from.IdleTimeout > 0 {
+		lines = append(lines, "ignore a partition that is idle for "+spec.FormatDuration(from.IdleTimeout))
+	}
+	if from.IdleAdvance {
+		lines = append(lines, "advance with the clock while all are idle")
+	}
+	if len(from.pathTexts()) > 0 {
+		lines = append(lines, "fields: "+strings.Join(from.pathTexts(), ", "))
+	}
+	return lines
+}
+
+func (s *source) nodes(p *stage) []planNode {
+	node := p.Sources[s.number].node(p.sourceID(s.number))
+	if s.entries != nil {
+		node = s.inputNode(p)
+	}
+	for _, own := range s.ownSteps() {
+		for _, n := range own.nodes(p) {
+			node.Detail[n.ID] = n.Text
+		}
+	}
+	return []planNode{node}
+}

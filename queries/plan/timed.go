@@ -1,0 +1,62 @@
+package plan
+
+import (
+	"slices"
+
+	"leat/operators/timed"
+	"leat/queries/expr"
+)
+
+// Timed reports whether the query uses now().
+func (p *Plan) Timed() bool {
+	return slices.ContainsFunc(p.stages, func(s *stage) bool {
+		return hasStep[*timedFilter](s.steps) || slices.ContainsFunc(s.sources, func(from *source) bool {
+			return hasStep[*timedFilter](from.steps)
+		})
+	})
+}
+
+// timedFilter is the step of a filter with now().
+type timedFilter struct {
+	condition *expr.Expr
+	source    int  // whose filter it is, or ofStage
+	stream    bool // its input is a stream, whose rows it numbers
+}
+
+func (f *timedFilter) build(b *building) error {
+	c, p := timed.Config{Period: b.layout.expr(f.condition).Period()}, b.stage
+	if f.source == ofStage && p.join != nil {
+		c.Names = p.ungroupedColumns()
+		for column, of := range p.join.columns {
+			sets := func(l *Lookup) bool { return slices.Contains(l.columns, column) }
+			if of.side != added || slices.ContainsFunc(p.lookups, sets) {
+				c.Kept = append(c.Kept, b.layout.at(column)) // later steps fill the others
+			}
+		}
+		slices.Sort(c.Kept)
+	} else {
+		f.keepSource(p, &c)
+	}
+	b.add("filter", f.condition.String(), timed.New(c))
+	b.Endless = append(b.Endless, b.last)
+	return nil
+}
+
+// keepSource sets the columns for the rows of a source.
+func (f *timedFilter) keepSource(p *stage, c *timed.Config) {
+	source := max(0, f.source)
+	from := p.sources[source]
+	c.Names = p.Sources[source].columnTexts(len(from.fields.Paths) + len(from.fields.Meta) + len(from.added))
+	for column := range c.Names {
+		c.Kept = append(c.Kept, column)
+	}
+	if c.Stream = f.stream; c.Stream {
+		c.Number = from.layout.at(from.key[0])
+	}
+}
+
+func (f *timedFilter) nodes(*stage) []planNode {
+	return []planNode{{ID: "filter", Kind: "filter", Text: f.condition.String()}}
+}
+
+func (f *timedFilter) text(*stage) []string { return []string{"filter " + f.condition.String()} }

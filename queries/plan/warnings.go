@@ -1,0 +1,81 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/queries/spec"
+)
+
+// warnings returns the warnings about a new plan: valid behaviour that may be unexpected.
+func (n Names) warnings(ctx context.Context, p *Plan, b *sinkBinder) spec.Warnings {
+	warnings := slices.Clone(p.Notices)
+	if !p.ExactKeys {
+		warnings = append(warnings, b.parsed.KeyWarnings()...)
+	}
+	if text := p.MarkerWarning(); text != "" {
+		warnings = append(warnings, text)
+	}
+	for _, s := range p.stages {
+		if s.Final {
+			warnings = append(warnings, b.warnings...)
+		}
+		if s.spec != nil {
+			warnings = slices.Concat(warnings, s.spec.Unequal, sourceWarnings(s.spec))
+		}
+		if s.Final {
+			warnings = append(warnings, idleWarnings(p.query)...)
+		}
+		warnings = append(warnings, n.watermarkWarnings(ctx, s)...)
+	}
+	warnings = append(warnings, silenceWarnings(p.query)...)
+	if !n.PresentTypes {
+		warnings = append(warnings, n.NoticeMistakes(ctx, p)...)
+	}
+	if n.Records != nil && !n.PresentTypes {
+		warnings = append(warnings, p.MissingBeginnings(n.Topics, n.Records)...)
+	}
+	return warnings
+}
+
+// sourceWarnings warns about sources of a stage whose rows may not come.
+func sourceWarnings(q *Query) (warnings spec.Warnings) {
+	if w := q.Writer(); w != nil && w.Silent {
+		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+
+			`give it "emit": "changes"`, w.Name))
+	}
+	for i := range q.Sources {
+		if s := &q.Sources[i]; q.IsVersioned(i) && s.From == nil && !s.UntilEnd && s.IdleTimeout == 0 {
+			warnings = append(warnings, fmt.Sprintf(`a left row waits until topic %q has a later record; "idle_timeout" in `+
+				`"right" limits the wait`, s.Topic))
+		}
+	}
+	return warnings
+}
+
+// idleWarnings warns if only some topics of a query have "idle_advance".
+func idleWarnings(q *Query) spec.Warnings {
+	advances := func(s *spec.Source) bool { return s.IdleAdvance }
+	if s := q.Topics(); !slices.ContainsFunc(s, advances) || len(slices.DeleteFunc(s, advances)) == 0 {
+		return nil
+	}
+	all := "all sides of the join"
+	if q.Stages != nil {
+		all = "all topics of the query"
+	}
+	return spec.Warnings{`"idle_advance" has no effect unless ` + all + ` have it`}
+}
+
+// silenceWarnings warns about running groups that are written late, or never.
+func silenceWarnings(q *Query) spec.Warnings {
+	const changesToSee = `"emit": "changes" writes the current rows`
+	switch {
+	case !q.Running() || q.Rows.IsTable() || q.Topics()[0].UntilEnd:
+		return nil
+	case q.Window.TTLMs > 0:
+		return spec.Warnings{fmt.Sprintf("a group is written only when it has had no record for %s; %s",
+			spec.FormatDuration(q.Window.TTLMs), changesToSee)}
+	}
+	return spec.Warnings{`without "ttl" no group ends, so no row is written; ` + changesToSee}
+}

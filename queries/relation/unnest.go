@@ -1,0 +1,65 @@
+package relation
+
+import (
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/expr"
+)
+
+// Unnest makes a row of each element of an array. Over a table, Key is then that of the row which had the array. It is
+// not unique, so an Aggregate has to follow.
+type Unnest struct {
+	Array     Expr        // reads a column
+	Path      codecs.Path // of that column
+	As        Column      // has the element
+	KeepEmpty bool        // a row without elements passes once, too
+	// Checked refuses a field that the type of the elements lacks. Otherwise such a field is missing.
+	Checked bool
+	// Plain treats all values as plain JSON, although they may have been converted. Release 0.4 does so for stages.
+	Plain bool
+}
+
+func (u Unnest) derive(inputs []*Node) Properties {
+	in := inputs[0]
+	first := Concat(u.Path, codecs.NewPath(codecs.Step{IsIndex: true}))
+	element := u.As.with(elementValues{&in.Properties, first, u.Checked})
+	element.decoded = true
+	whole := in.other
+	whole.Kinds = expr.KindOther
+	p := in.adding(element, Column{ID: newID(), Hidden: true, values: sameValues(whole), whole: true, exact: true})
+	if p.OneRow = false; u.Plain {
+		p.Columns, p.other.Changes = slices.Clone(p.Columns), nil
+		for i, c := range p.Columns {
+			p.Columns[i].values = plainValues{c.values}
+		}
+	}
+	return p
+}
+
+// elementValues describes the elements of an array.
+type elementValues struct {
+	rows    *Properties
+	first   codecs.Path // of the first element in these rows
+	checked bool
+}
+
+// At implements values. Expressions accept any kinds for an element, see expr.Type.Kinds.
+func (v elementValues) At(below codecs.Path) (expr.Type, error) {
+	known, err := v.rows.Field(Concat(v.first, below))
+	t := v.rows.other
+	if t.Of = known.Of; !v.checked {
+		err = nil
+	}
+	return t.OrNull(), err
+}
+
+// plainValues describes values without their expr.Type.Changes.
+type plainValues struct{ values }
+
+// At implements values.
+func (v plainValues) At(below codecs.Path) (expr.Type, error) {
+	t, err := v.values.At(below)
+	t.Changes = nil
+	return t, err
+}
