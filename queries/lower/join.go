@@ -70,9 +70,11 @@ func (b *binder) namesBounds() bool {
 }
 
 func hiddenSide(name string) relation.UnknownName {
-	return relation.UnknownName(fmt.Sprintf(`%q is the right row of a semi or an anti join, and only the "on" and the `+
-		`"filter" of that join can use it: move the condition to that "filter", or use "type": "inner" or "left" to get the `+
-		`fields of the row`, name))
+	return func() string {
+		return fmt.Sprintf(`%q is the right row of a semi or an anti join, and only the "on" and the "filter" of that `+
+			`join can use it: move the condition to that "filter", or use "type": "inner" or "left" to get the fields of `+
+			`the row`, name)
+	}
 }
 
 // join returns the operation that joins some rows with a source, without its condition and its bounds.

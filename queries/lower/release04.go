@@ -26,9 +26,14 @@ type mistakes04 struct {
 // nameKey04 finds the key that release 0.4 gives the output of "select", and uses it if the query has these keys.
 func (b *binder) nameKey04() {
 	q, in, project := b.stage, b.rows.Inputs[0], b.rows.Op.(relation.Project)
+	var written []spec.Field // the expressions of "select", with their paths if they are fields
+	for i := 0; in.Key != nil && i < len(q.Select); i++ {
+		path, _ := expr.ParsePath(q.Select[i].Expr)
+		written = append(written, spec.Field{Text: q.Select[i].Expr, Path: path})
+	}
 	var key []relation.Column
 	for _, part := range in.Key {
-		switch at := slices.IndexFunc(q.Select, func(s spec.Select) bool { return q.spells04(s.Expr, part) }); {
+		switch at := q.spelling04(written, part); {
 		case at >= 0:
 			if value := project.Outputs[at].Expr; value.Tree != nil && !value.Yields(part) {
 				q.falseKeys = append(q.falseKeys, q.Select[at].Name)
@@ -50,11 +55,13 @@ func (b *binder) nameKey04() {
 	b.rows.Key = key
 }
 
-// spells04 reports whether an expression of "select" is spelled like a column.
-func (q *Query) spells04(text string, c relation.Column) bool {
-	path, err := expr.ParsePath(text)
-	is := func(c relation.Column) bool { return text == c.Name || c.IsField() && err == nil && path.Equal(c.Path) }
-	return is(c) || q.FiltersLeft() && q.Window == nil && is(c.In("left"))
+// spelling04 returns the index of the first field that is spelled like a column, or -1.
+func (q *Query) spelling04(fields []spec.Field, c relation.Column) int {
+	is := func(f spec.Field, c *relation.Column) bool {
+		return f.Text == c.Name || f.Path.Equal(c.Path) && c.IsField()
+	}
+	inLeft, hasLeft := c.In("left"), q.FiltersLeft() && q.Window == nil
+	return slices.IndexFunc(fields, func(f spec.Field) bool { return is(f, &c) || hasLeft && is(f, &inLeft) })
 }
 
 // operand04 returns the column of the key that one side of a pair in "on" is spelled like, or else the zero ID.

@@ -29,7 +29,7 @@ var topKind = kind{
 			return
 		}
 		op := relation.TopN{
-			N: t.N, TTLMs: t.TTLMs, PerWindow: t.Window != nil || q.Window.Fixed(),
+			N: t.N, TTLMs: t.TTLMs, PerWindow: t.Window != nil || q.Window.Fixed(), At: t.At,
 			Rank: b.rows.Op.(relation.Project).Hide(relation.Rank, nil),
 		}
 		for i := range t.By {

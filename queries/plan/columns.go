@@ -74,7 +74,7 @@ func (c *columns) inputs(e relation.Expr) func(int) int {
 	for i, id := range e.Inputs {
 		numbers[i] = c.of(id)
 	}
-	if !failed && c.failure.err != nil {
+	if !failed && c.failure.err != nil && e.At != nil {
 		c.failure.at = e.At
 	}
 	return func(input int) int { return numbers[input] }

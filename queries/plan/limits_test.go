@@ -65,3 +65,31 @@ func TestSpecLimits(t *testing.T) {
 		}
 	}
 }
+
+// TestTooManyFieldsPosition: the problem points at the member that names the first field beyond the limit.
+func TestTooManyFieldsPosition(t *testing.T) {
+	t.Parallel()
+	var arrays []string
+	for i := range 4 {
+		arrays = append(arrays, `"x0 in [`+repeated(256, fmt.Sprintf("x%d%%d", i))+`]"`)
+	}
+	// x0 and all but the last of the others fill the 1,024 columns.
+	source := `{"topic":"flights","filter":[` + strings.Replace(strings.Join(arrays, ","), ",x3255", "", 1) + `]}`
+	const window = `,"window":{"tumbling":"1h"}`
+	for members, want := range map[string]string{
+		`"source":%s,"filter":"more > 1"`:                                                  "/filter",
+		`"source":%s,"lookup":{"kv":"ns","key":"more","as":"v"}`:                           "/lookup/key",
+		`"source":%s,"group_by":["x0","more"]` + window:                                    "/group_by/1",
+		`"source":%s,"aggregate":{"n":"sum(more)"}` + window:                               "/aggregate/n",
+		`"source":%s,"select":{"a":"x0","b":"more"}`:                                       "/select/b",
+		`"with":{"s":{"source":%s,"top":{"by":"more","n":1}}},"source":{"query":"s"}`:      "/with/s/top",
+		`"with":{"s":{"source":%s}},"source":{"query":"s"},"filter":"more > 1"`:            "/filter",
+		`"join":{"left":%s,"right":{"topic":"flights"},"on":[["more","a"]]` + window + `}`: "/join/on/0/0",
+	} {
+		body := `{"name":"q",` + fmt.Sprintf(members, source) + "}"
+		_, _, problems := Names{Topics: specTopics{}}.Compile(t.Context(), []byte(body))
+		if len(problems) != 1 || problems[0].Pointer != want || !strings.Contains(problems[0].Message, "different fields") {
+			t.Errorf("%s: want a problem at %s, got %s", members, want, problems)
+		}
+	}
+}

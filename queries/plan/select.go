@@ -52,17 +52,19 @@ func (s *stage) layOutOutput(op relation.Project) {
 	s.steps = append(s.steps, last)
 }
 
-// value returns the expression for a field of the output rows, over the rows before "select".
-func (s *stage) value(path codecs.Path) *expr.Expr {
+// value returns the expression for a field of the output rows, over the rows before "select". at is the
+// place in the query that names the field, or nil.
+func (s *stage) value(path codecs.Path, at relation.Position) *expr.Expr {
 	e, err := s.rows.Value(path)
 	s.columns.failure.note(err)
+	e.At = at
 	return s.columns.expr(e)
 }
 
 // members returns some members of the output rows.
 func (s *stage) members(names []string) (list []Output) {
 	for _, name := range names {
-		list = append(list, Output{name, s.value(relation.MemberPath(name))})
+		list = append(list, Output{name, s.value(relation.MemberPath(name), nil)})
 	}
 	return list
 }

@@ -42,10 +42,10 @@ func (s *stage) beginRanking(op relation.TopN) {
 // layOutOrder finds the values by which rows are ranked, in the rows before "select".
 func (r *rankedRows) layOutOrder() {
 	for _, c := range r.By {
-		r.by = append(r.by, r.value(c.Path).Rank())
+		r.by = append(r.by, r.value(c.Path, r.At).Rank())
 	}
 	for _, c := range r.Per {
-		r.per = append(r.per, r.value(c.Path).Key())
+		r.per = append(r.per, r.value(c.Path, r.At).Key())
 	}
 }
 

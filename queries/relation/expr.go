@@ -56,7 +56,10 @@ func (e Expr) ids(columns []int) (ids []ColumnID) {
 // With returns an expression with another tree, which reads some of the same columns. It has only these as Inputs.
 func (e Expr) With(tree *expr.Expr) Expr {
 	used := slices.Compact(slices.Sorted(slices.Values(tree.Columns())))
-	tree = tree.WithColumns(func(column int) int { return slices.Index(used, column) })
+	tree = tree.WithColumns(func(column int) int {
+		at, _ := slices.BinarySearch(used, column)
+		return at
+	})
 	return Expr{Tree: tree, Inputs: e.ids(used), At: e.At}
 }
 

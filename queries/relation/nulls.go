@@ -89,6 +89,9 @@ func (s *Nulls) isUnmatched(j Join, i int) bool {
 
 // Has reports whether a column is null in all rows.
 func (s *Nulls) Has(id ColumnID) bool {
+	if s.before != nil { // it also knows which fields are copies of one column
+		return slices.Contains(s.known, id) || slices.ContainsFunc(s.inStage(id), s.before.Has)
+	}
 	rows := s.rows
 	if source, _ := SourceOf(s.sources, id); source >= 0 && s.absent[source] {
 		return true
@@ -96,8 +99,7 @@ func (s *Nulls) Has(id ColumnID) bool {
 		rows = s.sources[source]
 	}
 	same := rows.Canonical(id)
-	return slices.ContainsFunc(s.known, func(known ColumnID) bool { return rows.Canonical(known) == same }) ||
-		s.before != nil && slices.ContainsFunc(s.inStage(id), s.before.Has)
+	return slices.ContainsFunc(s.known, func(known ColumnID) bool { return rows.Canonical(known) == same })
 }
 
 // HasFieldBeside reports whether a field is null that comes from the same side of a join as a column. It also returns

@@ -45,8 +45,8 @@ func (n *Node) Value(path codecs.Path) (Expr, error) {
 	if _, err := project.field(path); err != nil {
 		return Expr{}, err
 	}
-	c, below := project.find(path)
-	e := pr.Outputs[slices.IndexFunc(pr.Outputs, func(o Output) bool { return o.ID == c.ID })].Expr
+	i, below := project.find(path)
+	e := pr.Outputs[i].Expr
 	if len(below.Steps()) > 0 && e.Tree != nil {
 		e.Tree = e.Tree.Part(below)
 	}

@@ -31,26 +31,35 @@ type Node struct {
 
 // Op is a relational operation, such as a Filter or a Join.
 type Op interface {
-	// derive returns the properties of the output, except for Members. It must not modify the slices of the inputs.
+	// derive returns the properties of the output, except for Members and index. It must not modify the slices of the
+	// inputs.
 	derive(inputs []*Node) Properties
 }
 
 // New returns the node that applies an operation to its inputs.
 func New(op Op, inputs ...*Node) *Node {
 	n := &Node{Op: op, Inputs: inputs, Properties: op.derive(inputs)}
-	n.Members = membersOf(n.Columns)
+	if len(inputs) > 0 && sameSlice(n.Columns, inputs[0].Columns) {
+		n.Members, n.index = inputs[0].Members, inputs[0].index
+	} else {
+		n.Members, n.index = membersOf(n.Columns), indexOf(n.Columns)
+	}
 	return n
 }
+
+func sameSlice(a, b []Column) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }
 
 // Chain returns n and the nodes below it in its stage, along the first inputs. The last one is a Scan or a Union.
 func (n *Node) Chain() []*Node {
 	chain := []*Node{n}
-	for !Is[Union](n) && n.Inputs != nil {
+	for !n.beginsChain() {
 		n = n.Inputs[0]
 		chain = append(chain, n)
 	}
 	return chain
 }
+
+func (n *Node) beginsChain() bool { return Is[Scan](n) || Is[Union](n) }
 
 // Is reports whether a node has an operation of a type.
 func Is[T Op](n *Node) bool {
@@ -60,11 +69,12 @@ func Is[T Op](n *Node) bool {
 
 // Find returns the first node in the Chain of n that has an operation of a type. The node is nil if there is none.
 func Find[T Op](n *Node) (op T, found *Node) {
-	chain := n.Chain()
-	if i := slices.IndexFunc(chain, Is[T]); i >= 0 {
-		return chain[i].Op.(T), chain[i]
+	for ; !Is[T](n); n = n.Inputs[0] {
+		if n.beginsChain() {
+			return op, nil
+		}
 	}
-	return op, nil
+	return n.Op.(T), n
 }
 
 // Properties describe the output rows of a node.
@@ -72,6 +82,7 @@ type Properties struct {
 	Columns []Column
 	// Members are the names of the members of a whole row. It is nil if the row has a record with unknown members.
 	Members []string
+	index   map[pathEnd][]int // of Columns, by their paths
 
 	// Key tells apart the rows of a table, or those of groups. The rows of other streams have none. Its columns need not
 	// be among Columns, because they may be fields of a record, or hidden. Stored state depends on their order.

@@ -11,29 +11,53 @@ import (
 	"leat/queries/expr"
 )
 
-// UnknownName is the error for a name that rows with known members lack.
-type UnknownName string
+// UnknownName is the error for a name that rows with known members lack. It makes its message on demand, because the
+// search for a similar name is slow, and a Union ignores the error if another input has the name.
+type UnknownName func() string
 
-func (e UnknownName) Error() string { return string(e) }
+func (e UnknownName) Error() string { return e() }
 
-// find returns the column that has the field at a path, and the rest of the path. The column with the longest path
-// wins, so a member hides the field of a record. Among equal paths, the later column wins.
-func (p *Properties) find(path codecs.Path) (found *Column, below codecs.Path) {
-	steps, longest := path.Steps(), 0
-	for i := range p.Columns {
-		c := &p.Columns[i]
-		own := c.Path.Steps()
-		if n := len(own); n >= longest && n <= len(steps) && (!c.exact || n == len(steps)) && slices.Equal(own, steps[:n]) {
-			found, longest = c, n
+// pathEnd is the length and the last step of a path. Few columns of a row have the same one.
+type pathEnd struct {
+	length int
+	last   codecs.Step
+}
+
+func endOf(steps []codecs.Step) pathEnd {
+	if len(steps) == 0 {
+		return pathEnd{}
+	}
+	return pathEnd{len(steps), steps[len(steps)-1]}
+}
+
+// indexOf returns Properties.index.
+func indexOf(columns []Column) map[pathEnd][]int {
+	index := make(map[pathEnd][]int, len(columns))
+	for i := range columns {
+		end := endOf(columns[i].Path.Steps())
+		index[end] = append(index[end], i)
+	}
+	return index
+}
+
+// find returns the index of the column that has the field at a path, or -1, and the rest of the path. The column with
+// the longest path wins, so a member hides the field of a record. Among equal paths, the later column wins.
+func (p *Properties) find(path codecs.Path) (column int, below codecs.Path) {
+	steps := path.Steps()
+	for n := len(steps); n >= 0; n-- {
+		for _, i := range slices.Backward(p.index[endOf(steps[:n])]) {
+			if c := &p.Columns[i]; (!c.exact || n == len(steps)) && slices.Equal(c.Path.Steps(), steps[:n]) {
+				return i, codecs.NewPath(steps[n:]...)
+			}
 		}
 	}
-	return found, codecs.NewPath(steps[longest:]...)
+	return -1, path
 }
 
 // Resolve returns the ID of the values at a path.
 func (p *Properties) Resolve(path codecs.Path) ColumnID {
-	if c, below := p.find(path); c != nil {
-		return c.ID.Field(below)
+	if i, below := p.find(path); i >= 0 {
+		return p.Columns[i].ID.Field(below)
 	}
 	return ColumnID{}
 }
@@ -51,13 +75,14 @@ func (p *Properties) Type(path codecs.Path) expr.Type {
 
 // field returns the type of the values at a path.
 func (p *Properties) field(path codecs.Path) (t expr.Type, err error) {
-	c, below := p.find(path)
-	if c == nil {
+	i, below := p.find(path)
+	if i < 0 {
 		if t = p.other; p.grouped != nil { // it may be the side of a join that a key comes from
 			t.Zone = p.grouped.Type(path).Zone
 		}
 		return t, errNoFields
 	}
+	c := &p.Columns[i]
 	if t, err = c.values.At(below); c.nullable {
 		t = t.OrNull()
 	}
@@ -77,8 +102,10 @@ func (p *Properties) Field(path codecs.Path) (expr.Type, error) {
 	if steps := path.Steps(); !p.Grouped && len(steps) > 0 {
 		name, meant, what = steps[0].Member, steps[0].Member, "joined row"
 	}
-	return t, UnknownName(fmt.Sprintf("%q is not a member of the %s, which has %s%s", name, what,
-		strings.Join(p.Members, ", "), suggest.DidYouMean(meant, p.Members)))
+	return t, UnknownName(func() string {
+		return fmt.Sprintf("%q is not a member of the %s, which has %s%s", name, what, strings.Join(p.Members, ", "),
+			suggest.DidYouMean(meant, p.Members))
+	})
 }
 
 // Scope is the expr.Scope of the rows of a node. It numbers the columns that are used, and so it serves one Expr.
@@ -87,12 +114,15 @@ type Scope struct {
 	// Lenient accepts an UnknownName. The text of a query with other problems may define it in a part that was not read.
 	Lenient bool
 
-	rows   *Properties
-	inputs []ColumnID
+	rows    *Properties
+	inputs  []ColumnID
+	numbers map[ColumnID]int // the indexes in inputs
 }
 
 // Scope returns a new Scope of the rows.
-func (p *Properties) Scope() *Scope { return &Scope{Settings: p.settings, rows: p} }
+func (p *Properties) Scope() *Scope {
+	return &Scope{Settings: p.settings, rows: p, numbers: map[ColumnID]int{}}
+}
 
 // Field implements expr.Scope.
 func (s *Scope) Field(path codecs.Path) (column int, t expr.Type, err error) {
@@ -101,10 +131,10 @@ func (s *Scope) Field(path codecs.Path) (column int, t expr.Type, err error) {
 		return 0, t, err
 	}
 	id := s.rows.Resolve(path)
-	if column = slices.Index(s.inputs, id); column < 0 {
-		column, s.inputs = len(s.inputs), append(s.inputs, id)
+	if _, known := s.numbers[id]; !known {
+		s.numbers[id], s.inputs = len(s.inputs), append(s.inputs, id)
 	}
-	return column, t, nil
+	return s.numbers[id], t, nil
 }
 
 // Type implements expr.Scope.
@@ -112,12 +142,12 @@ func (s *Scope) Type(path codecs.Path) expr.Type { return s.rows.Type(path) }
 
 // Around implements expr.Nested.
 func (s *Scope) Around(path codecs.Path) (whole, below codecs.Path, ok bool) {
-	c, below := s.rows.find(path)
-	if c == nil || c.decoded || len(below.Steps()) == 0 {
+	i, below := s.rows.find(path)
+	if i < 0 || s.rows.Columns[i].decoded || len(below.Steps()) == 0 {
 		return whole, below, false
 	}
-	_, err := c.values.At(below)
-	return c.Path, below, err == nil
+	_, err := s.rows.Columns[i].values.At(below)
+	return s.rows.Columns[i].Path, below, err == nil
 }
 
 // Expr returns an expression that was made with this scope. tree may be nil.

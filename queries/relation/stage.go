@@ -71,8 +71,10 @@ func (n *Node) member(path codecs.Path) (t expr.Type, err error) {
 	case slices.Contains(n.Members, name):
 		err = fmt.Errorf("%q of stage %q is %s, and has no fields", name, stage.Name, n.Type(MemberPath(name)).Kinds)
 	default:
-		err = UnknownName(fmt.Sprintf("%q is not a member of the rows of stage %q, which have %s%s", expr.PathText(path),
-			stage.Name, strings.Join(n.Members, ", "), suggest.DidYouMean(name, n.Members)))
+		err = UnknownName(func() string {
+			return fmt.Sprintf("%q is not a member of the rows of stage %q, which have %s%s", expr.PathText(path),
+				stage.Name, strings.Join(n.Members, ", "), suggest.DidYouMean(name, n.Members))
+		})
 	}
 	return t, err
 }

@@ -13,6 +13,7 @@ type TopN struct {
 	TTLMs int64
 	// Rank is the hidden column that tells the first rows of a stream apart, if N is more than 1.
 	Rank Column
+	At   Position // for messages
 }
 
 // Ordering is a column by which rows are sorted.

@@ -36,9 +36,9 @@ func (u Union) derive(inputs []*Node) (p Properties) {
 	if !known {
 		members = nil
 	}
-	first, v, single := inputs[0], &unionValues{inputs}, len(inputs) == 1
+	first, v, single := inputs[0], &unionValues{stages: inputs}, len(inputs) == 1
 	p.Columns = recordWith(cmp.Or(u.record, newID()), v, members)
-	p.settings, p.other, p.OneRow = first.settings, p.Type(codecs.Path{}).Unknown(), single && first.OneRow
+	p.settings, p.other, p.OneRow = first.settings, v.field(codecs.Path{}).Unknown(), single && first.OneRow
 	if !first.IsTable() {
 		return p
 	}

@@ -3,6 +3,7 @@ package relation
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"leat/codecs"
@@ -11,7 +12,12 @@ import (
 )
 
 // unionValues describes the record of a Union. A field is missing in the rows of a stage that does not have it.
-type unionValues struct{ stages []*Node }
+type unionValues struct {
+	stages []*Node
+	// fields has each unionField that has been asked for, by its path as an ID. Without it, each later stage would ask all
+	// earlier ones again, once for each way through their unions. Several goroutines may use the tree of a stored query.
+	fields sync.Map
+}
 
 // Origin says where the rows of one input of a Union have the values of a field.
 type Origin struct {
@@ -38,11 +44,8 @@ const (
 )
 
 // Origins returns the origin of a field for each input of a Union.
-func (n *Node) Origins(path codecs.Path) ([]Origin, error) {
-	return (&unionValues{n.Inputs}).origins(path)
-}
-
-func (v *unionValues) origins(path codecs.Path) (origins []Origin, _ error) {
+func (n *Node) Origins(path codecs.Path) (origins []Origin, _ error) {
+	v := n.Columns[0].values.(*unionValues)
 	if origins = v.keyOrigins(path); origins != nil {
 		return origins, nil
 	}
@@ -50,7 +53,7 @@ func (v *unionValues) origins(path codecs.Path) (origins []Origin, _ error) {
 	if f.err != nil {
 		return nil, f.err
 	}
-	for k, stage := range v.stages {
+	for k, stage := range n.Inputs {
 		o := Origin{Kind: FromError}
 		if f.found[k] {
 			var err error
@@ -109,8 +112,12 @@ type unionField struct {
 	casts []*temporal.Type // by stage: the type that its texts are converted to; nil if none is
 }
 
-// field asks each stage only once. Otherwise the time would double with each stage that reads another one.
+// field returns the field at a path.
 func (v *unionValues) field(path codecs.Path) (f unionField) {
+	key := ColumnID{}.Field(path)
+	if known, ok := v.fields.Load(key); ok {
+		return known.(unionField)
+	}
 	own := make([]expr.Type, len(v.stages))
 	for k, stage := range v.stages {
 		t, err := stage.member(path)
@@ -131,6 +138,7 @@ func (v *unionValues) field(path codecs.Path) (f unionField) {
 	if !v.stages[0].settings.As04() {
 		f.castTimes(own)
 	}
+	v.fields.Store(key, f)
 	return f
 }
 
