@@ -14,7 +14,6 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
@@ -365,19 +364,19 @@ func (w *worker) rejectRecord(r *partitionReader, reason string) error {
 // refreshValues makes later lookups see everything that has been acknowledged by now, so a value
 // is never older than the rows that it is joined with.
 func (j *Job) refreshValues(ctx context.Context) error {
-	if j.plan.Lookups == nil {
+	if j.plan.Namespaces == nil {
 		return nil
 	}
 	if j.values == nil {
 		return fault.New(fault.Unprocessable, spec.CodeUnsupported,
 			"there are no key-value namespaces here to look up in")
 	}
-	for i, l := range j.plan.Lookups {
-		if slices.ContainsFunc(j.plan.Lookups[:i], func(before *plan.Lookup) bool { return before.KV == l.KV }) {
+	for i, namespace := range j.plan.Namespaces {
+		if slices.Contains(j.plan.Namespaces[:i], namespace) {
 			continue
 		}
-		if err := j.values.Fresh(ctx, l.KV); err != nil {
-			return fmt.Errorf("look up in namespace %q: %w", l.KV, err)
+		if err := j.values.Fresh(ctx, namespace); err != nil {
+			return fmt.Errorf("look up in namespace %q: %w", namespace, err)
 		}
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/usertext"
 	"leat/queries/engine"
+	"leat/queries/plan"
 	"leat/queries/spec"
 )
 
@@ -189,7 +190,7 @@ func readJSON(file string) ([]byte, error) {
 }
 
 // now returns the value of now() for a query that uses it, and otherwise nil.
-func (c *Case) now(q *spec.Query) (*int64, error) {
+func (c *Case) now(q *plan.Query) (*int64, error) {
 	if !q.Timed() || c.NowMs != nil {
 		return c.NowMs, nil
 	}

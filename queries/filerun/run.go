@@ -63,15 +63,15 @@ const CodeInvalidInput = "invalid_input"
 const MaxPartitions = 256
 
 // parse parses a spec as far as possible. Its problems are reported when it is compiled.
-func parse(text []byte) *spec.Query {
+func parse(text []byte) *plan.Query {
 	if q, _ := plan.Parse(text, nil); q != nil {
-		return q.Query
+		return q
 	}
-	return &spec.Query{}
+	return &plan.Query{Query: &spec.Query{}}
 }
 
 // topicsOf returns the topics that a query reads, with duplicates if it joins a topic with itself.
-func topicsOf(q *spec.Query) (names []string) {
+func topicsOf(q *plan.Query) (names []string) {
 	for _, s := range q.Topics() {
 		if s.Topic != "" {
 			names = append(names, s.Topic)
@@ -120,7 +120,7 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 		return none, fault.New(fault.Invalid, CodeInvalidInput, "%w", err)
 	}
 	written := fileFormats{library: formats.New(nil), fileTopics: sources}
-	if err := within(ctx, func() error { return sources.alignKeys(ctx, q, written) }); err != nil {
+	if err := within(ctx, func() error { return sources.alignKeys(ctx, q.Query, written) }); err != nil {
 		return none, err
 	}
 	names := plan.Names{Topics: sources, Formats: written}
@@ -161,7 +161,7 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 
 // openInput opens the file or files of a topic, and returns the function that closes them.
 func (f *fileTopic) openInput(
-	ctx context.Context, q *spec.Query, input *Input, hints recordfile.Hints,
+	ctx context.Context, q *plan.Query, input *Input, hints recordfile.Hints,
 ) (func(), error) {
 	o := recordfile.Options{Name: input.Name, Path: input.Path, Hints: hints, Types: true}
 	for _, source := range q.Topics() {
@@ -188,7 +188,7 @@ func (f *fileTopic) openInput(
 }
 
 // setNow sets NowMs and AppendMs for a query with now().
-func (c *Config) setNow(q *spec.Query) {
+func (c *Config) setNow(q *plan.Query) {
 	if !q.Timed() {
 		return
 	}
@@ -200,7 +200,7 @@ func (c *Config) setNow(q *spec.Query) {
 
 // kindOf returns how the records of an input are written: as bytes if the spec has a binary
 // format for its topic.
-func kindOf(q *spec.Query, input *Input) recordKind {
+func kindOf(q *plan.Query, input *Input) recordKind {
 	if input.Base64 {
 		return base64Lines
 	}

@@ -22,7 +22,7 @@ func (b *binder) expr(rows *relation.Node, n *spec.Node, text string) relation.E
 	return s.Expr(b.parse(rows, s, n, text), n)
 }
 
-// parse is like expr, with a scope of the rows that other expressions use too.
+// parse is like expr, but uses a given scope of the rows, which several expressions may share.
 func (b *binder) parse(rows *relation.Node, s expr.Scope, n *spec.Node, text string) *expr.Expr {
 	e, err := expr.Parse(text, s)
 	if err != nil {
@@ -66,7 +66,7 @@ func (b *binder) condition(rows *relation.Node, f *spec.Filter, what string) rel
 	return s.Expr(b.parseCondition(rows, s, f, what), f.At)
 }
 
-// parseCondition is like condition, with a scope of the rows that other expressions use too.
+// parseCondition is like condition, but uses a given scope of the rows, which several expressions may share.
 func (b *binder) parseCondition(rows *relation.Node, s expr.Scope, f *spec.Filter, what string) *expr.Expr {
 	e := f.Parse(b.Reporter, s, what)
 	if e != nil {

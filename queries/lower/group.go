@@ -130,7 +130,7 @@ func (b *binder) arguments(a *spec.Aggregate, s expr.Scope) (bound expr.Aggregat
 }
 
 // operand parses an argument of an aggregate in the list form. The result is nil after a problem.
-func (b *binder) operand(o *spec.Operand, s expr.Scope) *expr.Expr {
+func (b *binder) operand(o *spec.Field, s expr.Scope) *expr.Expr {
 	if o.Expr != "" {
 		return b.parse(b.rows, s, o.At, o.Expr)
 	}

@@ -29,7 +29,7 @@ func (b *binder) joins() {
 			left = withBounds(b.rows)
 		}
 		op := b.join(left, i, j)
-		if j.TumblingMs > 0 && (!j.Filters() || plain) {
+		if j.TumblingMs > 0 && (!j.Type.Filters() || plain) {
 			op.Bounds = &bounds
 		}
 		right := relation.New(relation.Alias{Name: j.As, Nullable: !plain}, q.Inputs[i].rows)
@@ -40,7 +40,7 @@ func (b *binder) joins() {
 			op.Condition = b.condition(withBounds(pairs), j.Filter, "a filter")
 		}
 		b.rows = relation.New(op, b.rows, right)
-		if j.Filters() && !slices.Contains(q.VisibleSides()[:i], j.As) {
+		if j.Type.Filters() && !slices.Contains(q.VisibleSides()[:i], j.As) {
 			b.apply(relation.Labels{Add: []relation.Column{b.rows.Unavailable(j.As, hiddenSide(j.As))}})
 		}
 	}
@@ -79,7 +79,7 @@ func hiddenSide(name string) relation.UnknownName {
 
 // join returns the operation that joins some rows with a source, without its condition and its bounds.
 func (b *binder) join(left *relation.Node, source int, j *spec.Join) relation.Join {
-	op := relation.Join{Type: relation.JoinType(j.Type), Unkeyed: j.Unkeyed, Filtered: j.Filter != nil, Reach: j.Reach}
+	op := relation.Join{Type: j.Type, Unkeyed: j.Unkeyed, Filtered: j.Filter != nil, Reach: j.Reach}
 	sides := [2]*relation.Node{left, b.stage.Inputs[source].rows}
 	for _, pair := range j.On {
 		var values [2]relation.Output

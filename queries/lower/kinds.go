@@ -1,8 +1,6 @@
 package lower
 
-import (
-	"leat/queries/spec"
-)
+import "leat/queries/spec"
 
 // kinds lists what a query can do with its rows, in the order in which rows pass the steps. Each kind is a value in a
 // file of its own.
@@ -10,8 +8,8 @@ var kinds = []kind{unnestKind, lookupKind, lagKind, filterKind, distinctKind, gr
 
 // kind is a kind of step.
 type kind struct {
-	// Step describes the member of the query, and reads it. If other packages also need what the member has, Read is nil,
-	// and package spec reads it into a field of spec.Query. If there are several members, Step is empty.
+	// Step describes the member of the query, and reads it. Read is nil for a member that package spec reads into a field
+	// of spec.Query, because other packages need it too. Step is empty for a step with several members, such as groups.
 	spec.Step
 	// lower adds the nodes of the step to binder.rows. It does nothing for a stage without such a step. read is what
 	// Step.Read has returned, or nil. For a step of a source, binder.rows are those of that source.
@@ -19,7 +17,7 @@ type kind struct {
 }
 
 // Members returns the members of queries that steps describe, in the order in which rows pass the steps. It leaves out
-// those that a source may have, too.
+// the steps of a source.
 func Members() (list []spec.Member) {
 	for _, k := range kinds {
 		if k.Name != "" && !k.OfSource {

@@ -1,6 +1,7 @@
 package lower
 
 import (
+	"slices"
 	"strings"
 
 	"leat/codecs"
@@ -65,10 +66,8 @@ func readLag(r *spec.Reader, q *spec.Query, n *spec.Node) *lagMember {
 		return l
 	}
 	for _, m := range values.Children {
-		for _, other := range q.Added {
-			if other.Text == m.Name {
-				r.Invalid(m, "another step adds a member %q", m.Name)
-			}
+		if slices.Contains(q.Added, m.Name) {
+			r.Invalid(m, "another step adds a member %q", m.Name)
 		}
 		text, ok := r.Text(m)
 		switch {
@@ -79,7 +78,7 @@ func readLag(r *spec.Reader, q *spec.Query, n *spec.Node) *lagMember {
 		case ok:
 			l.values = append(l.values, spec.Select{Name: m.Name, Expr: text, At: m})
 		}
-		q.Added = append(q.Added, spec.Field{Text: m.Name, At: m})
+		q.Added = append(q.Added, m.Name)
 	}
 	return l
 }

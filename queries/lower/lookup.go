@@ -66,7 +66,7 @@ func readLookups(r *spec.Reader, q *spec.Query, n *spec.Node) (list []lookup) {
 				q.Namespaces = append(q.Namespaces, l.kv)
 			}
 			if l.as != "" {
-				q.Added = append(q.Added, spec.Field{Text: l.as, At: element})
+				q.Added = append(q.Added, l.as)
 			}
 		}
 	}

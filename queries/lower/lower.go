@@ -26,7 +26,7 @@ type Query struct {
 	Inputs   []*Input      // by source
 	Notices  spec.Warnings // about expressions that have another meaning in other languages
 	Unequal  spec.Warnings // about pairs in "on" that are never equal
-	Expected sample.Values // without Sources
+	Expected sample.Values // its Sources are not set
 	Divides  bool          // the stage has a quotient or an average of decimals
 
 	keyTooBig bool
@@ -45,7 +45,7 @@ type Options struct {
 	// Settings with Arithmetic04 also select the keys of release 0.4, see release04.go.
 	Settings expr.Settings
 	Catalog  Catalog // nil if nothing is known about records
-	// Existing is for a stored query. An older release may have accepted what is now refused.
+	// Existing is set for a stored query. An older release may have accepted what is now refused.
 	Existing bool
 }
 
@@ -89,6 +89,9 @@ func (q *Query) Tree() (stages []*relation.Node) {
 	}
 	return stages
 }
+
+// Timed reports whether a filter of the query, of one of its stages or of a source uses now().
+func (q *Query) Timed() bool { return slices.ContainsFunc(q.Tree(), (*relation.Node).Timed) }
 
 // Stage returns the stage with a name, nil if there is none.
 func (q *Query) Stage(name string) *Query {

@@ -29,8 +29,9 @@ var selectKind = kind{
 	},
 }
 
-// continuesJoin reports whether the reader of a stage names fields as the steps after its joins do, "left.id" included.
-// That holds if the stage is the part of a spec before its filter with now(). A member "left" of the rows comes first.
+// continuesJoin reports whether the reader of a stage can write "left.id" for the field "id", as the steps after a semi
+// join can. It can if the stage is the part of a spec before its filter with now(), unless the rows have a member
+// "left".
 func (b *binder) continuesJoin() bool {
 	isLeft := func(member string) bool { return member == "left" || strings.HasPrefix(member, "left.") }
 	return b.stage.Implicit && b.stage.Top == nil && !slices.ContainsFunc(b.stage.Inputs[0].rows.Members, isLeft)

@@ -18,8 +18,8 @@ type Input struct {
 
 	rows   *relation.Node // the relation.Source
 	record relation.ColumnID
-	// fields describes the records of a topic. It is nil for the steps that follow stages or a shared topic, because
-	// stored queries have been accepted without the checks that need it.
+	// fields describes the records of a topic, for some checks of the steps. It is nil if the source reads stages, and is
+	// set to nil where the rows of a shared topic begin. Stored queries have been accepted without these checks there.
 	fields    *expr.Fields
 	enveloped bool // its values are converted by the types in an envelope
 	unnested  int  // how often the rows of a partition have been unnested, here and in earlier stages

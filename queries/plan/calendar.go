@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/dataflow"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -12,7 +13,7 @@ const hourMs = 60 * 60 * 1000
 
 // calendarOperator returns the calendar for windows that start every everyMs, nil if c is nil. Windows that start at
 // least once an hour all have the same length.
-func calendarOperator(c *spec.Calendar, everyMs int64) *dataflow.Calendar {
+func calendarOperator(c *relation.Calendar, everyMs int64) *dataflow.Calendar {
 	if c == nil {
 		return nil
 	}
@@ -27,7 +28,7 @@ func calendarOperator(c *spec.Calendar, everyMs int64) *dataflow.Calendar {
 }
 
 // calendarText describes windows that are aligned with a calendar.
-func calendarText(c *spec.Calendar) string {
+func calendarText(c *relation.Calendar) string {
 	text := "tumbling " + c.Size
 	if c.Every != "" {
 		text = "hopping " + c.Size + " every " + c.Every
@@ -42,7 +43,7 @@ func calendarText(c *spec.Calendar) string {
 }
 
 // calendarDetail adds the description of such windows to the JSON of a plan.
-func calendarDetail(c *spec.Calendar, detail map[string]any) {
+func calendarDetail(c *relation.Calendar, detail map[string]any) {
 	detail["size"] = c.Size
 	if c.Every != "" {
 		detail["every"] = c.Every

@@ -12,7 +12,7 @@ import (
 type columns struct {
 	failure *layoutFailure
 	placed  map[relation.ColumnID]int
-	// decoded makes a column for a field below a column of the tree, by the ID of that one.
+	// decoded has a function for each column of the tree whose fields a decoder extracts. It makes a column for a field.
 	decoded map[relation.ColumnID]func(below codecs.Path) int
 	// other makes a column for any other ID. Only joined rows have such columns.
 	other func(relation.ColumnID) int

@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -66,7 +67,7 @@ func (p *Plan) String() string {
 
 // memberText quotes the name of a member if it could be taken for something else.
 func memberText(name string) string {
-	if path := codecs.NewPath(codecs.Step{Member: name}).String(); path == name {
+	if path := relation.MemberPath(name).String(); path == name {
 		return name
 	}
 	return strconv.Quote(name)

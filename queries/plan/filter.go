@@ -18,7 +18,7 @@ func filterSteps(n *relation.Node, rows *columns, source int) []step {
 			return []step{&filter{rows.expr(op.Condition)}}
 		}
 	case relation.TemporalFilter:
-		return []step{&timedFilter{condition: rows.expr(op.Condition), source: source, stream: !n.Inputs[0].IsTable()}}
+		return []step{&timedFilter{filter: filter{rows.expr(op.Condition)}, source: source, stream: !n.Inputs[0].IsTable()}}
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 
 	"leat/codecs"
@@ -105,6 +106,21 @@ func (s *Source) envelopeDecoder(paths []codecs.Path) (codecs.Decoder, codecs.Fr
 	}
 	d := s.Format.Decoder(paths)
 	return d, d
+}
+
+// decode decodes fields from records of the source. It returns nil if there is nothing to decode, or a schema is
+// missing.
+func (s *Source) decode(ctx context.Context, paths []codecs.Path, records [][]byte) *codecs.Columns {
+	if len(paths) == 0 || len(records) == 0 {
+		return nil
+	}
+	decoder, framed := s.DecoderOf(paths)
+	if framed != nil && framed.Prepare(ctx, records) != nil {
+		return nil
+	}
+	columns := &codecs.Columns{}
+	decoder.Decode(records, columns)
+	return columns
 }
 
 // formatText returns the name of the format of the source's records.

@@ -24,7 +24,7 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 		s.layOutSteps()
 		stages = append(stages, s)
 	}
-	// Only now it is known which fields of a stage its readers use.
+	// Only now is it known which fields of a stage its readers use.
 	for _, s := range stages {
 		for _, from := range s.sources {
 			from.filterChanges()
@@ -46,8 +46,8 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 	return newPlan(stages, sinks), nil
 }
 
-// layOutSources lays out the sources of a stage. earlier are the stages that they may read. Two sources may read the
-// same stage, and its columns are in the order of all their keys and filters first.
+// layOutSources lays out the sources of a stage. earlier are the stages that they may read. The keys and filters of
+// all sources come first. That decides the order of the columns of a stage which two of them read.
 func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 	joins, sources := s.rows.Joins()
 	for i, n := range sources {
@@ -95,7 +95,7 @@ func (s *stage) layOutSteps() {
 			s.layOutOutput(op)
 		}
 	}
-	for _, from := range s.sources { // the filter after the joins has numbered the columns of these
+	for _, from := range s.sources { // last, so that pushing a filter does not change the order of the columns
 		from.layOutEarlyFilter()
 	}
 }

@@ -4,13 +4,17 @@ import (
 	"fmt"
 
 	"leat/operators"
+	"leat/operators/lookupcache"
 	"leat/operators/tables"
 	"leat/queries/expr"
 	"leat/queries/relation"
 )
 
-// Lookup is the step of a relation.Lookup.
-type Lookup struct {
+// KeyValues are the key-value namespaces that lookups read.
+type KeyValues = lookupcache.Store
+
+// lookup is the step of a relation.Lookup.
+type lookup struct {
 	relation.Lookup
 	memberFields
 	key      *expr.Expr // over the rows before the lookup
@@ -19,7 +23,7 @@ type Lookup struct {
 }
 
 func (s *stage) layOutLookup(op relation.Lookup, n *relation.Node) {
-	l := &Lookup{Lookup: op, number: len(s.lookups) + 1}
+	l := &lookup{Lookup: op, number: len(s.lookups) + 1}
 	if n.OverTables() {
 		l.identity = s.columns.all(n.Key)
 	}
@@ -28,11 +32,11 @@ func (s *stage) layOutLookup(op relation.Lookup, n *relation.Node) {
 	s.steps, s.lookups = append(s.steps, l), append(s.lookups, l)
 }
 
-func (p *Lookup) build(b *building) error {
+func (p *lookup) build(b *building) error {
 	c := operators.LookupConfig{Key: b.layout.value(p.key), Inner: !p.Left, Columns: b.layout.all(p.columns)}
-	cached := lookupBytes / len(b.plan.Lookups) / (b.total + 1)
+	cached := lookupBytes / len(b.plan.Namespaces) / (b.total + 1)
 	for range b.total + 1 {
-		c.Tables = append(c.Tables, newLookupTable(p, b.values, cached))
+		c.Tables = append(c.Tables, lookupcache.New(b.values, p.KV, p.paths, cached))
 	}
 	if !b.stage.Tables {
 		b.add("lookup", p.title(), operators.NewLookup(c))
@@ -43,20 +47,20 @@ func (p *Lookup) build(b *building) error {
 	return nil
 }
 
-func (p *Lookup) text(*stage) []string { return []string{"look up " + p.title()} }
+func (p *lookup) text(*stage) []string { return []string{"look up " + p.title()} }
 
-func (p *Lookup) kind() string {
+func (p *lookup) kind() string {
 	if p.Left {
 		return "left"
 	}
 	return "inner"
 }
 
-func (p *Lookup) title() string {
+func (p *lookup) title() string {
 	return fmt.Sprintf("%s in kv %s as %s, %s", p.key.String(), p.KV, memberText(p.As.Name), p.kind())
 }
 
-func (p *Lookup) nodes(*stage) []planNode {
+func (p *lookup) nodes(*stage) []planNode {
 	id := "lookup"
 	if p.number > 1 {
 		id += fmt.Sprint(p.number)

@@ -19,10 +19,11 @@ import (
 type Plan struct {
 	Name    string
 	Sources []Source         // the topics of all stages, see spec.Query.Topics
-	Lookups []*Lookup        // of all stages
 	Window  *relation.Window // of the last stage; nil = no groups
 	Row     *codecs.Type     // type of the output rows as far as it is known; without Fields, their members are unknown
 	Sinks   []sink.Sink      // copy the query's own logs
+	// Namespaces has the key-value namespace of each lookup, in all stages.
+	Namespaces []string
 	// Unnests says that a source may return several rows for one record.
 	Unnests bool
 	// StopOnError makes the query fail instead of writing a dead letter.
@@ -87,7 +88,10 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 	markAwaited(stages)
 	waits, sinkDigits := slices.ContainsFunc(stages, (*stage).waits), p.SinkDigits()
 	for _, s := range stages {
-		p.Lookups, p.Unnests = append(p.Lookups, s.lookups...), p.Unnests || s.unnests
+		p.Unnests = p.Unnests || s.unnests
+		for _, l := range s.lookups {
+			p.Namespaces = append(p.Namespaces, l.KV)
+		}
 		for i, from := range s.sources {
 			s.Sources[i].sinkDigits = sinkDigits
 			if s.Sources[i].Apart = waits && !from.awaited; from.entries == nil {

@@ -8,8 +8,8 @@ import (
 	"leat/queries/expr"
 )
 
-// layout gives the columns of some rows their positions, by the numbers that type columns has given them. Only Source
-// and the operators have positions. In the zero value each number is the position, as it is in grouped rows.
+// layout turns the numbers of columns (see type columns) into their positions in batches. Steps keep numbers, and only
+// Source and the operators get positions. In the zero value each number is the position, as it is in grouped rows.
 type layout struct {
 	// source is set for the rows of a source. They have its fields, then the attributes of its records, and then the
 	// columns that operators add. Within each of these parts, and in joined rows, columns are in the order of their

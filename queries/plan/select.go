@@ -126,12 +126,10 @@ func (p *stage) selectNodes() []planNode {
 		return nil
 	}
 	outputs := make([]map[string]string, len(p.selects))
-	texts := make([]string, len(p.selects))
 	for i, s := range p.selects {
 		outputs[i] = map[string]string{"as": s.Name, "text": s.Expr.String()}
-		texts[i] = memberText(s.Name) + " = " + s.Expr.String()
 	}
-	return []planNode{{ID: "select", Kind: "project", Text: strings.Join(texts, ", "),
+	return []planNode{{ID: "select", Kind: "project", Text: strings.Join(p.selectLines(), ", "),
 		Detail: map[string]any{"members": outputs}}}
 }
 

@@ -74,7 +74,7 @@ func checkNeeds(s *sink.Sink, r *spec.Reader) {
 // bindKey resolves the key of the rows.
 func bindKey(q *Query, d Dialect, keys KeyRule, s *sink.Sink, r *spec.Reader) {
 	settings := expr.Settings{Release: d.release(), Arithmetic04: keys == Keys04}
-	row := &outputScope{Fields: expr.Fields{Settings: settings}, members: s.Members}
+	row := &OutputScope{Fields: expr.Fields{Settings: settings}, Members: s.Members}
 	topics := q.Topics()
 	if len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone
@@ -94,7 +94,7 @@ func bindKey(q *Query, d Dialect, keys KeyRule, s *sink.Sink, r *spec.Reader) {
 					`"select"`, key.Text)
 			}
 		case s.Columns, slices.Contains(s.Members, key.Text): // even if the name is not an identifier
-			e, err = expr.Field(row, codecs.NewPath(codecs.Step{Member: key.Text}))
+			e, err = expr.Field(row, relation.MemberPath(key.Text))
 		case key.Expr != "":
 			e, err = expr.Parse(key.Expr, row)
 		default:
@@ -121,17 +121,17 @@ func isMember(path codecs.Path) bool {
 	return len(steps) == 1 && steps[0].Member != "" && steps[0] == codecs.Step{Member: steps[0].Member}
 }
 
-// outputScope is the Scope of output rows.
-type outputScope struct {
+// OutputScope is the expr.Scope of the JSON of output rows, which sinks and views read.
+type OutputScope struct {
 	expr.Fields
-	members []string // nil if they are not known
+	Members []string // nil if they are not known
 }
 
-// Field implements Scope.
-func (s *outputScope) Field(path codecs.Path) (col int, t expr.Type, err error) {
-	if steps := path.Steps(); s.members != nil && len(steps) > 0 && !slices.Contains(s.members, steps[0].Member) {
+// Field implements expr.Scope.
+func (s *OutputScope) Field(path codecs.Path) (col int, t expr.Type, err error) {
+	if steps := path.Steps(); s.Members != nil && len(steps) > 0 && !slices.Contains(s.Members, steps[0].Member) {
 		return 0, t, fmt.Errorf("the output row has no member %q%s", steps[0].Member,
-			suggest.OneOf(steps[0].Member, s.members))
+			suggest.OneOf(steps[0].Member, s.Members))
 	}
 	return s.Fields.Field(path)
 }

@@ -29,13 +29,14 @@ type source struct {
 	key      []int        // columns of the key, if the rows of stages are a table
 
 	columns   *columns
-	fields    expr.Fields // has the paths and the attributes that are read
-	added     []string    // the names of the columns that operators add, see stage.stored
-	table     *table      // nil = a stream
-	steps     []step      // what it does with its records before they have event times, or with its rows
-	eventTime int         // column of the event time, -1 = append time
-	computed  []computed  // columns for the event time and the join keys
-	awaited   bool        // a step of this stage or a later one waits for its watermark
+	fields    expr.Fields  // has the paths and the attributes that are read
+	added     []string     // the names of the columns that operators add, see stage.stored
+	table     *table       // nil = a stream
+	steps     []step       // what it does with its records before they have event times, or with its rows
+	early     *earlyFilter // the last of steps; nil if there is none
+	eventTime int          // column of the event time, -1 = append time
+	computed  []computed   // columns for the event time and the join keys
+	awaited   bool         // a step of this stage or a later one waits for its watermark
 	layout    layout
 }
 

@@ -22,7 +22,7 @@ type stage struct {
 	steps   []step // all that it does with the rows, in this order
 	sources []*source
 	join    *join // nil = there is one source
-	lookups []*Lookup
+	lookups []*lookup
 	groups  *groupedRows // nil without groups
 	ranked  *rankedRows  // nil without a relation.TopN
 	output  *stageOutput // nil for the last stage

@@ -35,7 +35,8 @@ func (s *source) readStages(earlier []*stage) {
 	}
 }
 
-// take returns the column of the source that has a certain output column of each entry. path is its name if it is new.
+// take returns the column of the source that reads one output column of each entry. output chooses these. If the source
+// has no such column yet, it gets one with the name path.
 func (s *source) take(path codecs.Path, output func(entry int, o *stageOutput) int) int {
 	var columns []int
 	for k, entry := range s.entries {

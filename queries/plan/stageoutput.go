@@ -21,7 +21,7 @@ const stepRows = "rows"
 type stageOutput struct {
 	*stage
 	passed   []int          // columns of the batches of the stage, by output column
-	computed []derived      // those of the batches' columns that the stage adds last
+	computed []derived      // columns that the stage adds to its batches at the end
 	named    map[string]int // columns of computed, by what they stand for
 }
 
@@ -29,7 +29,7 @@ type stageOutput struct {
 type derived struct {
 	column  int
 	name    string     // of the member, for messages
-	value   *expr.Expr // for a whole row, its record if the members are added to one; nil = missing
+	value   *expr.Expr // nil = missing; in a whole row, the record to which members are added
 	members []Output   // of a whole row
 }
 
@@ -43,7 +43,7 @@ func newStageOutput(s *stage) *stageOutput {
 	return o
 }
 
-// compute returns the column of the batches that has a value. what tells it from the others.
+// compute returns the column of the batches with the values of d. Calls with the same what get the same column.
 func (o *stageOutput) compute(what string, d derived) int {
 	if d.value != nil && d.members == nil {
 		if column, is := d.value.IsField(); is {

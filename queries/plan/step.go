@@ -1,8 +1,6 @@
 package plan
 
-import (
-	"slices"
-)
+import "slices"
 
 // step is a node of the tree, or several of them, with the numbers of its columns.
 type step interface {
@@ -13,11 +11,6 @@ type step interface {
 	// text describes the step in the text form of the plan: a line, and further lines below it. It returns nil if the
 	// text of the next step includes this one.
 	text(s *stage) []string
-}
-
-// hasStep reports whether a list has a step of a type.
-func hasStep[T step](steps []step) bool {
-	return slices.ContainsFunc(steps, func(s step) bool { _, is := s.(T); return is })
 }
 
 // stepNodes returns the nodes of all steps, each after its inputs.

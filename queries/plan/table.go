@@ -66,7 +66,7 @@ func (t *table) build(b *building) error {
 	}
 	c.KeyPaths, c.Names = from.pathsAt(c.Keys), from.columnTexts(c.Width)
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
-	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.NewPath(codecs.Step{Member: operators.WithdrawnMember}).Equal)
+	c.Withdrawable = !slices.ContainsFunc(from.Paths, relation.MemberPath(operators.WithdrawnMember).Equal)
 	if c.OfSource {
 		if c.Withdrawable = false; !from.byPrimaryKey { // a key may look like that of its record by chance
 			c.KeyPaths = nil

@@ -4,23 +4,18 @@ import (
 	"slices"
 
 	"leat/operators/timed"
-	"leat/queries/expr"
 )
 
 // Timed reports whether the query uses now().
 func (p *Plan) Timed() bool {
-	return slices.ContainsFunc(p.stages, func(s *stage) bool {
-		return hasStep[*timedFilter](s.steps) || slices.ContainsFunc(s.sources, func(from *source) bool {
-			return hasStep[*timedFilter](from.steps)
-		})
-	})
+	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.rows.Timed() })
 }
 
 // timedFilter is the step of a filter with now().
 type timedFilter struct {
-	condition *expr.Expr
-	source    int  // whose filter it is, or ofStage
-	stream    bool // its input is a stream, whose rows it numbers
+	filter
+	source int  // whose filter it is, or ofStage
+	stream bool // its input is a stream, whose rows it numbers
 }
 
 func (f *timedFilter) build(b *building) error {
@@ -28,7 +23,7 @@ func (f *timedFilter) build(b *building) error {
 	if f.source == ofStage && p.join != nil {
 		c.Names = p.ungroupedColumns()
 		for column, of := range p.join.columns {
-			sets := func(l *Lookup) bool { return slices.Contains(l.columns, column) }
+			sets := func(l *lookup) bool { return slices.Contains(l.columns, column) }
 			if of.side != added || slices.ContainsFunc(p.lookups, sets) {
 				c.Kept = append(c.Kept, b.layout.at(column)) // later steps fill the others
 			}
@@ -54,9 +49,3 @@ func (f *timedFilter) keepSource(p *stage, c *timed.Config) {
 		c.Number = from.layout.at(from.key[0])
 	}
 }
-
-func (f *timedFilter) nodes(*stage) []planNode {
-	return []planNode{{ID: "filter", Kind: "filter", Text: f.condition.String()}}
-}
-
-func (f *timedFilter) text(*stage) []string { return []string{"filter " + f.condition.String()} }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/windows"
 	"leat/queries/output"
@@ -133,11 +132,10 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 		watermark = calendar.Begin(start)
 	}
 	for _, s := range u.writer.stages { // a member may have the time of any row that went into it
-		watermark = watermark.Minus(s.joinSpan())
-		if w := s.Window; w != nil && s != u.writer.last() {
-			watermark = watermark.Minus(max(w.LongestMs(), w.TTLMs))
-		} else if w := s.rankedWindow(); w != nil {
-			watermark = watermark.Minus(w.LongestMs())
+		if s.Final && s.Window != nil { // its groups have been allowed for
+			watermark = watermark.Minus(s.joinSpan())
+		} else {
+			watermark = watermark.Minus(s.span())
 		}
 	}
 	return watermark
@@ -161,19 +159,4 @@ func (u *Upstream) After(ctx context.Context, records [][]byte) (w dataflow.Time
 		disorder = max(disorder, int64(highest-t))
 	}
 	return min(slices.Min(times[max(0, len(times)-2):]).Minus(delay), highest.Minus(disorder)), true
-}
-
-// decode decodes fields from records of the source. It returns nil if there is nothing to decode, or a schema is
-// missing.
-func (s *Source) decode(ctx context.Context, paths []codecs.Path, records [][]byte) *codecs.Columns {
-	if len(paths) == 0 || len(records) == 0 {
-		return nil
-	}
-	decoder, framed := s.DecoderOf(paths)
-	if framed != nil && framed.Prepare(ctx, records) != nil {
-		return nil
-	}
-	columns := &codecs.Columns{}
-	decoder.Decode(records, columns)
-	return columns
 }

@@ -22,7 +22,7 @@ type Expr struct {
 type Output struct {
 	Column
 	Expr Expr
-	// Plain means that the query has only written the path of a field, which is then the name of the column too.
+	// Plain means that the query gives only the path of a field, and no name. The path is then the name of the column.
 	Plain bool
 }
 

@@ -1,5 +1,7 @@
 package relation
 
+import "slices"
+
 // Filter keeps the rows for which a condition holds.
 type Filter struct {
 	Condition Expr // without a tree, all rows pass
@@ -24,6 +26,11 @@ type TemporalFilter struct {
 	Leaves bool
 	// Immutable means that rows of the input enter and leave, but are never updated.
 	Immutable bool
+}
+
+// Timed reports whether the stage of n has a TemporalFilter, in a source or after them.
+func (n *Node) Timed() bool {
+	return Is[TemporalFilter](n) || !n.beginsChain() && slices.ContainsFunc(n.Inputs, (*Node).Timed)
 }
 
 // RowNumber is the hidden column that tells the rows of a stream apart after a TemporalFilter.

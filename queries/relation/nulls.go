@@ -16,7 +16,7 @@ type Nulls struct {
 // Nulls returns the columns that are null in all rows that the filters of a stage keep, before they are grouped.
 func (n *Node) Nulls() *Nulls { return n.nulls(nil) }
 
-// nulls is like Nulls. known are columns of which a reader of the stage requires that they are null.
+// nulls is like Nulls. known are further columns that the filters of a reader of the stage require to be null.
 func (n *Node) nulls(known []ColumnID) *Nulls {
 	s := &Nulls{rows: n, known: known}
 	for _, step := range n.Chain() {

@@ -6,15 +6,16 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/queries/relation"
 )
 
 // calendar reads "time_zone" and "offset" of windows; nil if there is neither.
-func (p *parser) calendar(n *Node) *Calendar {
+func (p *parser) calendar(n *Node) *relation.Calendar {
 	zone, offset := n.Member("time_zone"), n.Member("offset")
 	if zone == nil && offset == nil {
 		return nil
 	}
-	c := &Calendar{Zone: p.zone(zone), OffsetMs: p.duration(offset)}
+	c := &relation.Calendar{Zone: p.zone(zone), OffsetMs: p.duration(offset)}
 	for _, m := range []struct {
 		name string
 		into *string
@@ -43,7 +44,7 @@ func inMonths(n *Node) bool {
 }
 
 // windowLength reads the length of a window, which may be in weeks, months or years.
-func (p *parser) windowLength(n *Node, c *Calendar) int64 {
+func (p *parser) windowLength(n *Node, c *relation.Calendar) int64 {
 	parts := calendarLength.FindStringSubmatch(n.Value.Str)
 	if parts == nil {
 		return p.length(n)

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/suggest"
 	"leat/queries/expr"
+	"leat/queries/relation"
 )
 
 var (
@@ -109,7 +110,7 @@ func (p *Reader) listedAggregate(n *Node) (a Aggregate, ok bool) {
 // PathAggregate reads an aggregate of a one-shot query. Its arguments are paths or numbers.
 func (p *Reader) PathAggregate(n *Node) (a Aggregate, ok bool) {
 	a, ok = p.listedAggregate(n)
-	for _, x := range []*Operand{a.Arg, a.By} {
+	for _, x := range []*Field{a.Arg, a.By} {
 		if ok && x != nil && x.Expr != "" {
 			_, ok = p.Field(x.At) // Field reports the problem with the path
 		}
@@ -117,8 +118,8 @@ func (p *Reader) PathAggregate(n *Node) (a Aggregate, ok bool) {
 	return a, ok
 }
 
-// operand reads a field path. Any other text is an expression, which package plan parses.
-func (p *Reader) operand(n *Node) *Operand {
+// operand reads a field path. Any other text is an expression, which package lower parses.
+func (p *Reader) operand(n *Node) *Field {
 	text, ok := p.Text(n)
 	if !ok {
 		return nil
@@ -126,12 +127,12 @@ func (p *Reader) operand(n *Node) *Operand {
 	path, err := codecs.ParsePath(text)
 	switch {
 	case err == nil:
-		return &Operand{Text: fieldName(text, path), Path: path, At: n}
+		return &Field{Text: fieldName(text, path), Path: path, At: n}
 	case strings.TrimSpace(text) == "":
 		p.Invalid(n, "%v", err)
 		return nil
 	}
-	return &Operand{Text: text, Expr: text, At: n}
+	return &Field{Text: text, Expr: text, At: n}
 }
 
 // aggregateOf reads {"fn", "field", "as"}. The caller reads the members in extra.
@@ -211,7 +212,7 @@ func (p *parser) window(n *Node) {
 	case tumbling != nil && (hopping != nil || every != nil):
 		p.Invalid(n, `a window is either {"tumbling": D} or {"hopping": D, "every": D}`)
 	case tumbling != nil:
-		p.spec.Window = &Window{TumblingMs: p.windowLength(tumbling, calendar), Calendar: calendar}
+		p.spec.Window = &relation.Window{TumblingMs: p.windowLength(tumbling, calendar), Calendar: calendar}
 	case hopping != nil && every != nil:
 		p.hopping(hopping, every, calendar)
 	case hopping != nil:
@@ -236,7 +237,7 @@ func (p *parser) window(n *Node) {
 
 // session reads the gap of session windows.
 func (p *parser) session(n *Node) {
-	w := &Window{SessionMs: p.length(n)}
+	w := &relation.Window{SessionMs: p.length(n)}
 	p.spec.Window = w
 	if w.SessionMs > dataflow.MaxEventTime {
 		p.Invalid(n, "a session gap is at most %s", FormatDuration(dataflow.MaxEventTime))
@@ -251,9 +252,9 @@ func (p *Reader) length(n *Node) int64 {
 // maxOverlap is the maximum number of windows that contain a row.
 const maxOverlap = 10_000
 
-func (p *parser) hopping(hopping, every *Node, calendar *Calendar) {
+func (p *parser) hopping(hopping, every *Node, calendar *relation.Calendar) {
 	before := p.found
-	w := &Window{
+	w := &relation.Window{
 		HoppingMs: p.windowLength(hopping, calendar), EveryMs: p.windowLength(every, calendar), Calendar: calendar,
 	}
 	p.spec.Window = w

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/suggest"
+	"leat/queries/relation"
 )
 
 var (
@@ -20,14 +21,11 @@ var (
 // maxJoins is the maximum number of joins in a query.
 const maxJoins = 8
 
-// Filters reports whether it is a semi or an anti join, which keeps some of its left rows and adds nothing to them.
-func (j *Join) Filters() bool { return j.Type == "semi" || j.Type == "anti" }
-
 // FiltersLeft reports whether the query has joins, and all of them are semi or anti joins. Its rows are then those of
 // its first source.
 func (q *Query) FiltersLeft() bool {
 	j := q.Join
-	for j != nil && j.Filters() {
+	for j != nil && j.Type.Filters() {
 		j = j.Next
 	}
 	return q.Join != nil && j == nil
@@ -37,7 +35,7 @@ func (q *Query) FiltersLeft() bool {
 func (q *Query) VisibleSides() []string {
 	names := q.Sides()
 	for i, j := 1, q.Join; j != nil; i, j = i+1, j.Next {
-		if j.Filters() {
+		if j.Type.Filters() {
 			names[i] = ""
 		}
 	}
@@ -65,7 +63,7 @@ func (p *parser) joins(n *Node) {
 // join reads a join of two sources. It always sets Query.Join and two sources, even if members are missing.
 func (p *parser) join(n *Node) {
 	s := p.spec
-	s.Join, s.Sources = &Join{Type: "inner", As: "right"}, make([]Source, 2)
+	s.Join, s.Sources = &Join{Type: relation.Inner, As: "right"}, make([]Source, 2)
 	if !p.Object(n, `"join" has to be an object with "left", "right", "on" and "window"`, joinMembers...) {
 		return
 	}
@@ -93,7 +91,7 @@ func (p *parser) join(n *Node) {
 func (p *parser) nextJoin(n *Node) *Join {
 	const form = `a further join is an object like {"as": "price", "right": {"topic": "prices"}, "on": [["left.item", "item"]], ` +
 		`"window": {"within": "1h"}}`
-	j := &Join{Type: "inner"}
+	j := &Join{Type: relation.Inner}
 	var source Source
 	defer func() { p.spec.Sources = append(p.spec.Sources, source) }()
 	if n.Kind != codecs.Object {
@@ -110,13 +108,13 @@ func (p *parser) nextJoin(n *Node) *Join {
 		source = p.source(m)
 	}
 	p.joinType(n, j)
-	if m := n.Member("as"); m == nil && j.Filters() {
+	if m := n.Member("as"); m == nil && j.Type.Filters() {
 		j.As = "right"
 	} else if m == nil {
 		p.Invalid(n, `member "as" is missing, the name of the rows of "right": %s`, form)
 	} else if text, ok := p.Text(m); ok {
 		taken := slices.DeleteFunc(p.spec.VisibleSides(), func(name string) bool { return name == "" })
-		taken = append(taken, "window_start", "window_end")
+		taken = append(taken, relation.WindowStart, relation.WindowEnd)
 		if j.As = text; text == "" || slices.Contains(taken, text) {
 			p.Invalid(m, `"as" has to be a new name, not %q: the joined row has %s`, text, strings.Join(taken, ", "))
 		}
@@ -161,7 +159,7 @@ func (p *parser) matching(n *Node, j *Join, right *Source) {
 		p.Invalid(n, `member "window" is missing in "join": %s`, p.spec.orTable(`how near in time rows have to be, `+
 			joinWindowForms+`; or the right side has a "table"`))
 	}
-	if j.Once = p.Flag(n.Member("dedupe_once")); j.Once && j.Filters() && table == nil {
+	if j.Once = p.Flag(n.Member("dedupe_once")); j.Once && j.Type.Filters() && table == nil {
 		p.Invalid(n.Member("dedupe_once"), `"dedupe_once" has no meaning with "type": %q, which keeps each left row at `+
 			`most once`, j.Type)
 	}
@@ -201,7 +199,7 @@ func (p *parser) joinTable(join, n *Node, j *Join) {
 	if m := join.Member("dedupe_once"); m != nil {
 		p.Invalid(m, `"dedupe_once" has no meaning with a table: each left row gets one row of it`)
 	}
-	if j.Type == "right" || j.Type == "full" {
+	if j.Type == relation.Right || j.Type == relation.Full {
 		p.Invalid(join.Member("type"), `the "type" of a join with a table is "inner", "left", "semi" or "anti", not %q`,
 			j.Type)
 	}
@@ -218,8 +216,8 @@ func (p *parser) joinType(join *Node, j *Join) {
 		return
 	}
 	if slices.Contains(joinTypes, text) {
-		j.Type = text
-		p.root.Needs04 = p.root.Needs04 || j.Filters()
+		j.Type = relation.JoinType(text)
+		p.root.Needs04 = p.root.Needs04 || j.Type.Filters()
 		return
 	}
 	hint := suggest.DidYouMean(text, joinTypes)

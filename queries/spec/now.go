@@ -37,15 +37,6 @@ func isTimed(n *Node) bool {
 	return n != nil && expr.Calls(expressionOf(n), "now")
 }
 
-// Timed reports whether a filter of the query, of one of its stages or of a source uses now().
-func (q *Query) Timed() bool {
-	return slices.ContainsFunc(q.AllStages(), func(stage *Query) bool {
-		f, _ := stage.Steps["filter"].(*Filter)
-		return f.Timing().Timed() ||
-			slices.ContainsFunc(stage.Sources, func(s Source) bool { return s.Filter.Timing().Timed() })
-	})
-}
-
 // rolls reports whether the rows are those of a stream, and a table only because of a filter with now().
 func (s *Source) rolls() bool {
 	return s.Rolling || len(s.From) == 1 && !s.Newest && s.From[0].rolls()

@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/suggest"
 	"leat/queries/expr"
+	"leat/queries/relation"
 )
 
 // The members of a query and of a source.
@@ -281,7 +282,7 @@ func (p *parser) running(n *Node) {
 	at := &p.at
 	at.ttl, at.ttlMs = n, p.positive(n, `"ttl" is at least 1ms`)
 	if at.window == nil && at.grouped() && (n != nil || p.limited() || p.spec.overTables()) {
-		p.spec.Window = &Window{Running: true, TTLMs: at.ttlMs}
+		p.spec.Window = &relation.Window{Running: true, TTLMs: at.ttlMs}
 	}
 }
 
@@ -320,8 +321,6 @@ func (p *parser) changes(n *Node) {
 	}
 }
 
-// The following methods return the zero value if n is nil, which means that the member is missing.
-
 // Object reports whether n is an object, and reports its unknown members as problems. form describes the expected form,
 // for messages.
 func (p *Reader) Object(n *Node, form string, members ...string) bool {
@@ -333,7 +332,7 @@ func (p *Reader) Object(n *Node, form string, members ...string) bool {
 	return true
 }
 
-// Flag reads a member that is true or false.
+// Flag reads a member that is true or false. It returns false if n is nil.
 func (p *Reader) Flag(n *Node) bool {
 	if n != nil && n.Kind != codecs.Bool {
 		p.Invalid(n, "%s has to be true or false, not %s", describe(n), Article(n.Kind))
@@ -351,6 +350,7 @@ func (p *Reader) Text(n *Node) (string, bool) {
 	return n.Value.Str, true
 }
 
+// duration reads a duration in ms. It returns 0 if n is nil.
 func (p *Reader) duration(n *Node) int64 {
 	if n == nil {
 		return 0
@@ -376,6 +376,7 @@ func (p *Reader) positive(n *Node, message string) int64 {
 	return ms
 }
 
+// Field reads a field path.
 func (p *Reader) Field(n *Node) (Field, bool) {
 	text, ok := p.Text(n)
 	if !ok {

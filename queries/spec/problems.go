@@ -33,8 +33,8 @@ type Problem struct {
 	offset int // byte offset of Line and Column, by which problems are sorted
 }
 
-// Problems are all problems with a spec in the order of the text, up to 100 each from this
-// package and from package plan. An empty list means that the spec is valid.
+// Problems are all problems with a spec in the order of the text, up to 100 each from parsing
+// and from compiling. An empty list means that the spec is valid.
 type Problems []Problem
 
 // Fault returns the error for the list, nil for an empty list. The first problem decides kind, code, message and

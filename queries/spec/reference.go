@@ -13,7 +13,7 @@ const maxUnion = 64
 // maxPaths bounds Query.paths, which doubles with each union of a stage with itself.
 const maxPaths = 256
 
-// paths returns the number of ways on which a record reaches a source, up to maxPaths+1.
+// paths returns the number of ways by which a record reaches a source, up to maxPaths+1.
 func (s *Source) paths() (sum int) {
 	for _, from := range s.From {
 		sum = min(sum+from.paths, maxPaths+1)

@@ -18,10 +18,10 @@ type Query struct {
 	Join            *Join          // nil = there is one source
 	Steps           map[string]any // by member: what Step.Read has returned
 	Namespaces      []string       // key-value namespaces that steps read
-	Added           []Field        // members that steps add to the rows: Text is their name
+	Added           []string       // members that steps add to the rows
 	GroupBy         []Field
 	Aggregate       []Aggregate      // as written
-	Window          *Window          // nil = no groups
+	Window          *relation.Window // nil = no groups; without "window", they are running ones
 	Having          *Filter          // condition on grouped rows; nil = every row
 	Select          []Select         // as written; nil = there is no "select"
 	Top             *Top             // nil = all rows
@@ -51,7 +51,7 @@ type Query struct {
 	Warnings Warnings // about numbers that seem to be in another unit
 
 	doc          *document
-	paths        int     // the most ways on which a record reaches the stage through unions
+	paths        int     // the largest number of ways by which a record reaches the stage through unions
 	changeStream *Source // the rows are still the changes in this topic, see Source.changeStream; nil if they are not
 }
 
@@ -95,9 +95,9 @@ type Source struct {
 
 // Join is the member "join", or an element of its list. Its sides are in Query.Sources.
 type Join struct {
-	As   string     // the member of the joined row that has the right row
-	Next *Join      // joins the joined rows with the next source; nil = none
-	Type string     // inner, left, right, full, semi or anti
+	As   string // the member of the joined row that has the right row
+	Next *Join  // joins the joined rows with the next source; nil = none
+	Type relation.JoinType
 	On   [][2]Field // left and right field or expression of each pair that has to be equal
 	// Unkeyed means that "on" is left out, because a side has at most one row. On then compares two constants.
 	Unkeyed bool
@@ -146,31 +146,16 @@ type Condition struct {
 // Aggregate is one aggregate in either form.
 type Aggregate struct {
 	Name string
-	Fn   string   // "" until Expr has been parsed
-	Expr string   // of the map form: "fn(expr)"
-	Arg  *Operand // list form: the argument; nil to count rows
-	By   *Operand // list form of min_by and max_by: the value that is compared
+	Fn   string // "" until Expr has been parsed
+	Expr string // of the map form: "fn(expr)"
+	Arg  *Field // list form: the argument; nil to count rows
+	By   *Field // list form of min_by and max_by: the value that is compared
 	// Param is the parameter in the list form of percentile, in thousandths of a percent, and of top_k.
 	Param  int64
 	Filter *Filter // list form: condition on the rows to aggregate; nil = all rows
 
 	At *Node
 }
-
-// Operand is the input of an aggregate in the list form.
-type Operand struct {
-	Text string
-	Expr string      // "" if Text is a path
-	Path codecs.Path // where Expr is ""
-
-	At *Node
-}
-
-// Window is the member "window". A query that aggregates without it has running groups.
-type Window = relation.Window
-
-// Calendar has the members of a window that align it with local time.
-type Calendar = relation.Calendar
 
 // Running reports whether the query has groups without windows.
 func (q *Query) Running() bool { return q.Window != nil && q.Window.Running }
@@ -207,7 +192,7 @@ func (q *Query) Sides() (members []string) {
 // TumblingJoin reports whether the joined rows have the bounds of a window.
 func (q *Query) TumblingJoin() bool {
 	for j := q.Join; j != nil; j = j.Next {
-		if j.TumblingMs > 0 && !j.Filters() {
+		if j.TumblingMs > 0 && !j.Type.Filters() {
 			return true
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"leat/internal/fault"
 )
 
-// MaxStages is the maximum number of members of "with".
-const MaxStages = 64
+// maxStages is the maximum number of members of "with".
+const maxStages = 64
 
 // queryMembers are the members that concern a whole query, which a stage does not have.
 var queryMembers = []string{"name", "with", "sink", "late", "on_error", "results"}
@@ -79,9 +79,9 @@ func (g *graph) readWith(n *Node) {
 	case n.Kind != codecs.Object:
 		g.Invalid(n, `"with" is an object with a spec for each stage, like {"big": {"source": {"topic": "orders"}, `+
 			`"filter": "amount > 100"}}, not %s`, Article(n.Kind))
-	case len(n.given()) > MaxStages:
-		g.AddName(n.given()[MaxStages], fault.Invalid, CodeInvalid, `"with" has %d stages, more than %d: make some `+
-			`of them a query of their own, and read that with {"query": NAME}`, len(n.given()), MaxStages)
+	case len(n.given()) > maxStages:
+		g.AddName(n.given()[maxStages], fault.Invalid, CodeInvalid, `"with" has %d stages, more than %d: make some `+
+			`of them a query of their own, and read that with {"query": NAME}`, len(n.given()), maxStages)
 		fallthrough
 	default:
 		g.with = n
@@ -109,7 +109,7 @@ func (g *graph) stage(reference *Node, name string) *Query {
 	switch {
 	case n == nil:
 		return g.unknownStage(reference, name)
-	case len(g.parsed)+len(g.reading) >= MaxStages: // reported by readWith
+	case len(g.parsed)+len(g.reading) >= maxStages: // reported by readWith
 		return nil
 	case g.refuseSQL(n):
 		g.parsed[name] = nil
@@ -144,7 +144,7 @@ func (g *graph) checkUnused() {
 	if g.with == nil {
 		return
 	}
-	for _, m := range g.with.given()[:min(len(g.with.given()), MaxStages)] {
+	for _, m := range g.with.given()[:min(len(g.with.given()), maxStages)] {
 		if q := g.stage(m, m.Name); q != nil && !slices.Contains(g.root.Stages, q) {
 			g.warnings = append(g.warnings, fmt.Sprintf(`stage %q does not run, because the query does not read it with `+
 				`{"query": %[1]q}`, m.Name))

@@ -2,12 +2,11 @@ package spec
 
 import "leat/codecs"
 
-// Table is the member "table" of a source whose records are rows that change: each replaces the one before of its key.
+// Table is the member "table" of a source whose rows change: each record replaces the previous one with its key.
 type Table struct {
 	// Key is "key" as written. Without it, the rows have the key of the stage, of the source's table, or of the records.
-	Key      []Field
-	Debezium bool // the source has an envelope
-	At       *Node
+	Key []Field
+	At  *Node
 }
 
 // overTables reports whether the first source is read as a table. That decides which members the query may have.
@@ -17,7 +16,6 @@ func (q *Query) overTables() bool { return len(q.Sources) > 0 && q.Sources[0].Ta
 func (p *parser) table(n *Node) *Table {
 	const form = `"table" is true, or an object like {"key": "id"}`
 	t := &Table{At: n}
-	t.Debezium = n.Member("envelope") != nil || n.Parent.Member("envelope") != nil
 	if n.Kind == codecs.Bool {
 		if !n.Value.Bool() {
 			return nil
@@ -42,9 +40,10 @@ func (p *parser) table(n *Node) *Table {
 			return t
 		}
 	}
+	enveloped := n.Member("envelope") != nil || n.Parent.Member("envelope") != nil
 	for _, e := range list {
 		field, ok := p.FieldOrExpr(e)
-		if ok && t.Debezium && field.Expr != "" {
+		if ok && enveloped && field.Expr != "" {
 			p.Invalid(e, `with "envelope" a key is a path, so that it can also be read from the row before a change`)
 		}
 		if ok {

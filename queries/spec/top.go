@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/expr"
+	"leat/queries/relation"
 )
 
 // Top is the member "top". Its fields name members of the output rows, or fields below these. Their Path is empty if
@@ -16,7 +17,7 @@ type Top struct {
 	N   int
 	Per []Field // the first N rows of each combination of their values
 	// Window and TTLMs are "window" and "ttl" if the rows are not grouped.
-	Window *Window
+	Window *relation.Window
 	TTLMs  int64
 
 	At *Node
@@ -32,7 +33,7 @@ type Ranked struct {
 const maxTop = 10_000
 
 // RankedWindow returns the windows of which the query keeps the first rows without grouping them; nil if it does not.
-func (q *Query) RankedWindow() *Window {
+func (q *Query) RankedWindow() *relation.Window {
 	if q.Top == nil {
 		return nil
 	}
@@ -105,7 +106,7 @@ func (p *parser) topPer(n *Node) {
 
 // outputField returns the field of the output rows with a name. Package lower reports unknown ones.
 func (p *parser) outputField(name string, n *Node) Field {
-	f := Field{Text: name, Path: codecs.NewPath(codecs.Step{Member: name}), At: n}
+	f := Field{Text: name, Path: relation.MemberPath(name), At: n}
 	if !slices.ContainsFunc(p.spec.Select, func(s Select) bool { return s.Name == name }) {
 		f.Path, _ = expr.ParsePath(name)
 	}
@@ -120,11 +121,10 @@ func (p *parser) rankedRows() {
 		return
 	}
 	w := s.Window
-	ofWindows := w != nil && !w.Running && w.SessionMs == 0
-	p.root.Needs04 = p.root.Needs04 || w == nil || !s.overTables() && (s.Changes || !ofWindows)
+	p.root.Needs04 = p.root.Needs04 || w == nil || !s.overTables() && (s.Changes || !w.Fixed())
 	emit := at.root.Member("emit")
 	switch {
-	case s.overTables(), ofWindows, at.grouped() && w == nil: // the last has been reported
+	case s.overTables(), w.Fixed(), at.grouped() && w == nil: // the last has been reported
 	case at.window != nil && w == nil:
 		p.rankedWindows(emit)
 	case emit != nil && emit.Value.Str == "final":
@@ -136,7 +136,7 @@ func (p *parser) rankedRows() {
 	}
 }
 
-// rankedWindows checks the windows of rows that are not grouped, and adds their bounds to the rows.
+// rankedWindows checks the windows of rows that are not grouped.
 func (p *parser) rankedWindows(emit *Node) {
 	s := p.spec
 	switch w := s.Top.Window; {
@@ -148,11 +148,6 @@ func (p *parser) rankedWindows(emit *Node) {
 			`"window" out for the first rows so far`)
 	}
 	s.Changes = false
-	for _, name := range []string{"window_start", "window_end"} {
-		if !s.TumblingJoin() && !slices.ContainsFunc(s.Added, func(f Field) bool { return f.Text == name }) {
-			s.Added = append(s.Added, Field{Text: name, At: p.at.window})
-		}
-	}
 }
 
 // boundRankings checks that something limits the state for the first rows of a stream, of sessions or of running

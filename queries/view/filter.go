@@ -9,12 +9,11 @@ import (
 	"leat/dataflow"
 	"leat/queries/catalogue"
 	"leat/queries/output"
-	"leat/queries/plan"
 )
 
 // filter is a condition on rows. A nil filter holds for all. It is not safe for concurrent use.
 type filter struct {
-	condition plan.RowCondition
+	condition condition
 	failure   error // of the first row for which the condition has failed
 	decoder   codecs.Decoder
 	batch     dataflow.Batch
@@ -30,7 +29,7 @@ func (v *Views) newFilter(ctx context.Context, q *catalogue.Query, text string) 
 	if err != nil {
 		return nil, err
 	}
-	condition, err := plan.RowFilter(q.Parsed, p, text)
+	condition, err := compileCondition(q.Parsed, p, text)
 	if err != nil {
 		return nil, invalid("filter", `Parameter "filter": %v`, err)
 	}

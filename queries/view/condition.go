@@ -1,4 +1,4 @@
-package plan
+package view
 
 import (
 	"cmp"
@@ -9,22 +9,23 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/queries/expr"
+	"leat/queries/plan"
 )
 
-// RowCondition is a compiled condition on the output rows of a query.
-type RowCondition struct {
+// condition is a compiled condition on the output rows of a query.
+type condition struct {
 	Filter   dataflow.Expr
 	Paths    []codecs.Path // the columns of the batches over which it is evaluated
 	Warnings []string      // about parts that are probably mistakes
 }
 
-// RowFilter compiles a condition on the output rows of a query. With the plan of the query, values mean what they do in
-// a query that reads this one, and a time in milliseconds may also be compared with a written time. If p is nil, they
-// are plain JSON.
-func RowFilter(q *Query, p *Plan, text string) (c RowCondition, err error) {
+// compileCondition compiles a condition on the output rows of a query. With the plan of the query, values mean what
+// they do in a query that reads this one, and a time in milliseconds may also be compared with a written time. If p is
+// nil, they are plain JSON.
+func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, err error) {
 	var types *codecs.Type
 	fields := expr.Fields{Settings: expr.Settings{Rules: q.Zones}}
-	row := &filterScope{outputScope: outputScope{Fields: fields, members: q.Rows.Members}}
+	row := &filterScope{OutputScope: plan.OutputScope{Fields: fields, Members: q.Rows.Members}}
 	if topics := q.Topics(); len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone
 	}
@@ -55,7 +56,7 @@ func RowFilter(q *Query, p *Plan, text string) (c RowCondition, err error) {
 
 // filterScope also finds members that are named after a path, as a group by "user.city" is.
 type filterScope struct {
-	outputScope
+	plan.OutputScope
 	types *codecs.Type // of rows from the tables of sources, whose texts must not be taken for times; otherwise nil
 }
 
@@ -63,14 +64,14 @@ type filterScope struct {
 func (s *filterScope) stored(path codecs.Path) codecs.Path {
 	steps := path.Steps()
 	for n := len(steps); n > 1; n-- {
-		if name := expr.FieldText(codecs.NewPath(steps[:n]...)); slices.Contains(s.members, name) {
+		if name := expr.FieldText(codecs.NewPath(steps[:n]...)); slices.Contains(s.Members, name) {
 			return codecs.NewPath(append([]codecs.Step{{Member: name}}, steps[n:]...)...)
 		}
 	}
 	return path
 }
 
-// Type implements Scope.
+// Type implements expr.Scope.
 func (s *filterScope) Type(path codecs.Path) expr.Type {
 	t := s.Fields.Type(path)
 	if s.types != nil {
@@ -81,8 +82,8 @@ func (s *filterScope) Type(path codecs.Path) expr.Type {
 	return t
 }
 
-// Field implements Scope.
+// Field implements expr.Scope.
 func (s *filterScope) Field(path codecs.Path) (col int, t expr.Type, err error) {
-	col, _, err = s.outputScope.Field(s.stored(path))
+	col, _, err = s.OutputScope.Field(s.stored(path))
 	return col, s.Type(path), err
 }

@@ -1,4 +1,6 @@
-package plan
+// Package lookupcache gives operators.Lookup the values of a key-value namespace. It decodes each version of a value
+// once.
+package lookupcache
 
 import (
 	"bytes"
@@ -8,19 +10,18 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/operators"
-	"leat/queries/relation"
 )
 
-// KeyValues are the key-value namespaces that lookups read.
-type KeyValues interface {
+// Store has the key-value namespaces that lookups read.
+type Store interface {
 	// Value returns the value of a key, which must not be modified. version is different for every value that the key
 	// ever had, and 0 if the key does not exist or has expired.
 	Value(namespace, key string) (value []byte, version uint64, err error)
 }
 
-// lookupTable reads and decodes values, and caches them by their versions.
-type lookupTable struct {
-	values    KeyValues
+// Cache implements operators.LookupTable.
+type Cache struct {
+	values    Store
 	namespace string
 	objects   *jsoncodec.Decoder // for values that are objects
 	others    *jsoncodec.Decoder // for other values, which are wrapped in an object
@@ -28,34 +29,36 @@ type lookupTable struct {
 	record    [1][]byte
 	wrapped   []byte
 
-	known map[string]*lookedUpValue
+	known map[string]*entry
 	batch uint64
 	bytes int // memory of known
 	added int // part of it that the current batch has allocated
 	most  int
 }
 
-// lookedUpValue is a cached value.
-type lookedUpValue struct {
+// entry is a cached value.
+type entry struct {
 	batch   uint64 // batch in which the value was last checked
 	version uint64 // version of the value; 0 = the key has no value
 	cells   []codecs.Value
 	err     error
 }
 
-func newLookupTable(p *Lookup, values KeyValues, most int) *lookupTable {
-	within := make([]codecs.Path, len(p.paths))
-	for i, path := range p.paths {
-		within[i] = relation.Concat(relation.MemberPath("v"), path)
+// New returns a cache for some fields of the values in a namespace. most limits the bytes that it keeps between
+// batches.
+func New(values Store, namespace string, fields []codecs.Path, most int) *Cache {
+	within := make([]codecs.Path, len(fields))
+	for i, path := range fields {
+		within[i] = codecs.NewPath(append([]codecs.Step{{Member: "v"}}, path.Steps()...)...)
 	}
-	return &lookupTable{
-		values: values, namespace: p.KV, objects: jsoncodec.New(p.paths), others: jsoncodec.New(within),
-		known: map[string]*lookedUpValue{}, most: most,
+	return &Cache{
+		values: values, namespace: namespace, objects: jsoncodec.New(fields), others: jsoncodec.New(within),
+		known: map[string]*entry{}, most: most,
 	}
 }
 
 // End implements operators.LookupTable.
-func (t *lookupTable) End() {
+func (t *Cache) End() {
 	t.batch++
 	if t.bytes > t.most {
 		clear(t.known)
@@ -65,10 +68,10 @@ func (t *lookupTable) End() {
 }
 
 // Added implements operators.LookupTable.
-func (t *lookupTable) Added() int { return t.added }
+func (t *Cache) Added() int { return t.added }
 
 // Find implements operators.LookupTable.
-func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
+func (t *Cache) Find(key []byte) ([]codecs.Value, error) {
 	e := t.known[string(key)]
 	if e != nil && e.batch == t.batch {
 		return e.cells, e.err
@@ -78,7 +81,7 @@ func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
 		return nil, fmt.Errorf("%w in namespace %q: %w", operators.ErrLookupFailed, t.namespace, err)
 	}
 	if e == nil {
-		e = &lookedUpValue{}
+		e = &entry{}
 		t.known[string(key)] = e
 		t.bytes += len(key) + 160
 		t.added += len(key) + 160
@@ -96,7 +99,7 @@ func (t *lookupTable) Find(key []byte) ([]codecs.Value, error) {
 	return e.cells, e.err
 }
 
-func (e *lookedUpValue) size() (n int) {
+func (e *entry) size() (n int) {
 	for i := range e.cells {
 		n += len(e.cells[i].Str) + 32
 	}
@@ -104,7 +107,7 @@ func (e *lookedUpValue) size() (n int) {
 }
 
 // decode decodes a value like a record without a schema, except that it can be any JSON.
-func (t *lookupTable) decode(key, value []byte) ([]codecs.Value, error) {
+func (t *Cache) decode(key, value []byte) ([]codecs.Value, error) {
 	value = bytes.TrimPrefix(value, []byte("\ufeff")) // of a file that was put there
 	decoder, record := t.objects, value
 	if !bytes.HasPrefix(bytes.TrimLeft(value, " \t\r\n"), []byte("{")) {
@@ -125,6 +128,6 @@ func (t *lookupTable) decode(key, value []byte) ([]codecs.Value, error) {
 	return cells, nil
 }
 
-func (t *lookupTable) unreadable(key []byte, reason string) error {
+func (t *Cache) unreadable(key []byte, reason string) error {
 	return fmt.Errorf("the value of key %.64q in namespace %q: %s", key, t.namespace, reason)
 }
