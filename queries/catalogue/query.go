@@ -137,7 +137,7 @@ func (c *Catalogue) RowType(ctx context.Context, q *Query) (*codecs.Type, error)
 	return p.Row, nil
 }
 
-// PresentRow implements plan.PresentRows.
+// PresentRow implements rowformat.PresentRows.
 func (c *Catalogue) PresentRow(ctx context.Context, w *spec.Writer) (*codecs.Type, error) {
 	q, err := c.Find(w.Name)
 	if err != nil {

@@ -43,11 +43,10 @@ func (s *stage) pushedBelow(j *joinStep) (texts []string) {
 func (f *earlyFilter) build(b *building) error {
 	condition := b.layout.expr(f.condition).NotFalse()
 	var keys []dataflow.Expr
-	list := b.stage.sources[f.source].computed
 	for _, column := range b.stage.join.keysOf(f.source) {
 		var key dataflow.Expr = dataflow.Column(b.layout.at(column))
-		if i := slices.IndexFunc(list, func(c computed) bool { return c.column == column }); i >= 0 {
-			key = b.layout.value(list[i].expr)
+		if c := b.stage.sources[f.source].computedAt(column); c != nil {
+			key = b.layout.value(c.expr)
 		}
 		keys = append(keys, key)
 	}

@@ -187,12 +187,12 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		c.Condition = b.layout.expr(j.filter).Filter()
 	}
 	for side := range c.Computed {
-		rows, list := b.layout, b.layout.computed(j.computed)
+		rows, list := b.layout, j.computed
 		if i == 0 || side == joins.Right {
-			rows, list = p.sources[i+side].layout, p.Sources[i+side].computed(false)
+			rows, list = p.sources[i+side].layout, p.sources[i+side].computedKeys()
 		}
-		if c.Keys[side] = rows.all(j.keys[side]); list != nil {
-			c.Computed[side] = operators.NewCompute(list)
+		if c.Keys[side] = rows.all(j.keys[side]); len(list) > 0 {
+			c.Computed[side] = operators.NewCompute(rows.computed(list))
 		}
 	}
 	if p.Tables {

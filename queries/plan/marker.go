@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/operators"
 	"leat/queries/relation"
+	"leat/queries/rowformat"
 )
 
 // maxAdvisedMembers limits the members that a warning lists for "select".
@@ -16,12 +17,12 @@ const maxAdvisedMembers = 40
 // MarkerWarning returns a warning if the rows have a column with the name of the member that marks withdrawals, and
 // otherwise "". Only whole rows can have one, because that name is refused for the members that a spec defines.
 func (p *Plan) MarkerWarning() string {
-	if p.last().rows.Changes != relation.Retract || columnOf(p.Row, operators.WithdrawnMember) == nil {
+	if p.last().rows.Changes != relation.Retract || rowformat.Column(p.Row, operators.WithdrawnMember) == nil {
 		return ""
 	}
 	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+
 		`results may take a row for deleted; rename the column with %s, and run "leat query edit %s --rebuild"`,
-		operators.WithdrawnMember, selectText(columnNames(p.Row), nil), p.Name)
+		operators.WithdrawnMember, selectText(rowformat.ColumnNames(p.Row), nil), p.Name)
 }
 
 // selectText returns advice for a "select" that keeps the members of whole rows, and has some more. names is nil if the

@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/queries/output"
+	"leat/queries/rowformat"
 	"leat/queries/sample"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -47,7 +48,7 @@ type Names struct {
 	Writers WriterCheck
 	// Others are the queries that a spec may read; nil: there are none. PresentRows may be nil too.
 	Others      spec.Others
-	PresentRows PresentRows
+	PresentRows rowformat.PresentRows
 	// Tables describes the topics of sources; nil: they are read like other topics. A spec that has been parsed has its
 	// own descriptions, and only PresentTypes looks at these.
 	Tables spec.SourceTables

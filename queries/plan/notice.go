@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/log"
+	"leat/queries/rowformat"
 	"leat/queries/sample"
 	"leat/queries/spec"
 )
@@ -39,7 +40,8 @@ func (p *Plan) sampled(q *Query, i int) *sample.Source {
 	for k := 0; k < len(p.Sinks) && q == p.query && i == 0 && q.Rows.Members == nil; k++ {
 		for _, n := range p.Sinks[k].Needs {
 			if !slices.Contains(q.Rows.Added(), n.Value.Str) {
-				s.Needs, s.Members = append(s.Needs, sample.Need{Member: n.Value.Str, Option: needing(n)}), columnNames(p.Row)
+				s.Needs = append(s.Needs, sample.Need{Member: n.Value.Str, Option: needing(n)})
+				s.Members = rowformat.ColumnNames(p.Row)
 			}
 		}
 	}

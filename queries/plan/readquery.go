@@ -13,20 +13,17 @@ import (
 	"leat/queries/lower"
 	"leat/queries/output"
 	"leat/queries/relation"
+	"leat/queries/rowformat"
 	"leat/queries/spec"
 )
 
 // The source of the stage that stands for another query reads the result log of that query, see spec.Writer. The value
 // of a record has the members of a row. Its key has the identity of the row, and its stamp the event time.
 
-// wholeIdentity is the hidden member with all of the identity of a row, by which the table of the reader keeps it. The
-// members of the identity would not do, because they may all be null, or there may be none.
-const wholeIdentity = "(identity)"
-
 // readQuery describes a source that reads the results of another query.
 func (c *catalog) readQuery(s *topicSource) {
 	w := s.Writer
-	s.Format = newResultFormat(c.ctx, w, c.Names)
+	s.Format = rowformat.Results(c.ctx, w, c.PresentRows, c.PresentTypes)
 	if s.fields.Format = s.Format; w.Evolves {
 		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}
 	}
@@ -64,7 +61,7 @@ func (s *Source) resultKeys() operators.ResultKeysConfig {
 	}
 	for column, path := range s.Paths {
 		switch name := onlyMember(path); {
-		case name == wholeIdentity && w.Table:
+		case name == rowformat.WholeIdentity && w.Table:
 			c.Whole = column
 		case index(name) >= 0 && name != lower.RecordKey:
 			c.Parts = append(c.Parts, operators.KeyPart{Column: column, Index: index(name)})
@@ -166,6 +163,6 @@ func (s *Source) resultLines() []string {
 }
 
 func (s *Source) resultFields() []string {
-	hidden := relation.MemberPath(wholeIdentity).String()
+	hidden := relation.MemberPath(rowformat.WholeIdentity).String()
 	return slices.DeleteFunc(s.pathTexts(), func(text string) bool { return text == hidden })
 }

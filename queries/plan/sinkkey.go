@@ -10,6 +10,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/relation"
+	"leat/queries/rowformat"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -222,7 +223,7 @@ func (b *sinkBinder) wholeMembers() []string {
 	if members := b.spec.Rows.Members; members != nil {
 		return members
 	}
-	return columnNames(b.spec.Rows.RowType())
+	return rowformat.ColumnNames(b.spec.Rows.RowType())
 }
 
 func memberField(name string) spec.Field {

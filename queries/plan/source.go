@@ -2,14 +2,12 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/dataflow"
 	"leat/log/bus"
-	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/spec"
 )
@@ -21,14 +19,13 @@ type Source struct {
 	// Paths are the fields that the decoder reads from a record: column i of a source batch has the field Paths[i].
 	Paths             []codecs.Path
 	Meta              []dataflow.MetaColumn // columns after those of Paths
-	Computed          []Computed            // columns after those of Meta
 	Start             spec.Start
 	Format            codecs.Format     // nil = JSON without frames
 	FormatID          string            // sources of a topic with the same one decode its records alike
 	Debezium          bool              // the records have an envelope
 	Options           *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
 	UntilEnd          bool              // bounded run: it ends at the end that the partitions had when it began
-	EventTime         int               // column, -1 = append time
+	EventTime         int               // column, or operators.AppendTime
 	Instants          codecs.Instants   // format of event times
 	MaxOutOfOrderness int64
 	MaxAhead          int64 // how far past its append time a record may be and still move the watermark; 0 = no limit
@@ -55,6 +52,7 @@ type Source struct {
 	isStage      bool              // it reads stages instead of a topic
 	isTable      bool              // of either kind: keys and headers of records say which rows they replace or delete
 	gained       map[int]string    // by column: the text of what its steps have added
+	computed     map[int]string    // by column: the expression of the event time or of a key of a join
 }
 
 // ReadsHeaders reports whether the query uses headers of the records.
@@ -85,43 +83,6 @@ func sourceOf(s *spec.Source) Source {
 	}
 }
 
-// Computed is a column with the values of an expression.
-type Computed struct {
-	operators.Computed
-	Text string
-}
-
-// buildTimes adds the operators that give the rows their event times.
-func (s *Source) buildTimes(b *building, partitions int) {
-	column, text := operators.AppendTime, "append time"
-	if s.EventTime >= 0 {
-		column = s.EventTime
-		text, _ = s.columnText(column)
-	}
-	if list := s.computed(true); list != nil {
-		b.add("event_time", text, operators.NewCompute(list))
-	}
-	delay := s.WatermarkDelay()
-	times := operators.NewEventTime(operators.EventTimeConfig{
-		Column: column, Instants: s.Instants, DelayMs: delay, MaxAheadMs: s.MaxAhead, Partitions: b.total,
-		CapsAhead: b.stage.names.Dialect != CurrentDialect,
-	})
-	for range partitions {
-		b.Times = append(b.Times, times)
-	}
-	b.add("event_time", fmt.Sprintf("%s, watermark %d ms behind", text, delay), times)
-}
-
-// computed returns the computed columns for the event time, or those for the join keys.
-func (s *Source) computed(forTime bool) (list []operators.Computed) {
-	for _, c := range s.Computed {
-		if (c.Column == s.EventTime) == forTime {
-			list = append(list, c.Computed)
-		}
-	}
-	return list
-}
-
 // WatermarkDelay returns the distance from the highest event time to the watermark, in ms.
 func (s *Source) WatermarkDelay() int64 {
 	return int64(dataflow.Time(s.MaxOutOfOrderness).Plus(s.AllowedLateness))
@@ -136,9 +97,12 @@ func (s *Source) node(id string) planNode {
 		ID: id, Kind: "source", Text: "topic " + s.Topic, Inputs: []string{},
 		Detail: map[string]any{
 			"topic": s.Topic, "start": s.Start.String(), "bounded": s.UntilEnd,
-			"event_time": s.timeField(), "max_out_of_orderness_ms": s.MaxOutOfOrderness,
+			"event_time": nil, "max_out_of_orderness_ms": s.MaxOutOfOrderness,
 			"fields": s.pathTexts(),
 		},
+	}
+	if s.EventTime >= 0 {
+		n.Detail["event_time"] = s.timeName()
 	}
 	if s.Format != nil {
 		n.Detail["format"] = s.Format.String()
@@ -168,10 +132,7 @@ func (s *Source) untilText() string {
 }
 
 func (s *Source) timeText() string {
-	text := "append time"
-	if s.EventTime >= 0 {
-		text, _ = s.columnText(s.EventTime)
-	}
+	text := s.timeName()
 	if u := s.Instants.Unit; u != codecs.UnstatedUnit {
 		text += " in " + u.String()
 	}
@@ -212,10 +173,8 @@ func (s *Source) columnText(column int) (text string, isExpr bool) {
 	if meta := column - len(s.Paths); meta < len(s.Meta) {
 		return expr.MetaText(s.Meta[meta]), false
 	}
-	for _, c := range s.Computed {
-		if c.Column == column {
-			return c.Text, true
-		}
+	if text, is := s.computed[column]; is {
+		return text, true
 	}
 	return s.gained[column], false
 }
@@ -229,10 +188,10 @@ func (s *Source) columnTexts(width int) (names []string) {
 	return names
 }
 
-// timeField returns the path or the expression of the event time, nil for the append time.
-func (s *Source) timeField() any {
+// timeName returns the path or the expression of the event time.
+func (s *Source) timeName() string {
 	if s.EventTime < 0 {
-		return nil
+		return "append time"
 	}
 	text, _ := s.columnText(s.EventTime)
 	return text

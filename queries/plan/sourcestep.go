@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -98,8 +99,9 @@ func (s *source) describe() Source {
 	for i := range d.Meta {
 		d.Meta[i].Field = l.at(d.Meta[i].Field)
 	}
-	for i, c := range l.computed(s.computed) {
-		d.Computed = append(d.Computed, Computed{c, s.computed[i].expr.String()})
+	d.computed = map[int]string{}
+	for _, c := range s.computed {
+		d.computed[l.at(c.column)] = c.expr.String()
 	}
 	for _, own := range s.ownSteps() {
 		switch own := own.(type) {
@@ -177,15 +179,43 @@ func (s *source) buildTopic(b *building) error {
 		decode.KeepTombstones(debezium.IsTombstone)
 	}
 	if s.table != nil { // its rows have no event time, but their records have an order
-		from.buildTimes(b, partitions)
+		s.buildTimes(b, partitions)
 	} else if from.isTable {
 		s.buildVersions(b, first)
 	}
 	err := s.buildOwn(b)
 	if s.table == nil {
-		from.buildTimes(b, partitions)
+		s.buildTimes(b, partitions)
 	}
 	return err
+}
+
+// buildTimes adds the operators that give the rows their event times.
+func (s *source) buildTimes(b *building, partitions int) {
+	from := &b.stage.Sources[s.number]
+	if t := s.computedAt(s.eventTime); t != nil {
+		b.add("event_time", from.timeName(), operators.NewCompute(s.layout.computed([]computed{*t})))
+	}
+	c := operators.EventTimeConfig{
+		Column: from.EventTime, Instants: from.Instants, DelayMs: from.WatermarkDelay(), MaxAheadMs: from.MaxAhead,
+		Partitions: b.total, CapsAhead: b.stage.names.Dialect != CurrentDialect,
+	}
+	times := operators.NewEventTime(c)
+	b.Times = append(b.Times, slices.Repeat([]*operators.EventTime{times}, partitions)...)
+	b.add("event_time", fmt.Sprintf("%s, watermark %d ms behind", from.timeName(), c.DelayMs), times)
+}
+
+// computedAt returns the computed column with a number, nil if that column is something else.
+func (s *source) computedAt(column int) *computed {
+	if i := slices.IndexFunc(s.computed, func(c computed) bool { return c.column == column }); i >= 0 {
+		return &s.computed[i]
+	}
+	return nil
+}
+
+// computedKeys returns the computed columns that a join compares.
+func (s *source) computedKeys() []computed {
+	return slices.DeleteFunc(slices.Clone(s.computed), func(c computed) bool { return c.column == s.eventTime })
 }
 
 func (s *source) text(p *stage) []string {

@@ -11,6 +11,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/lower"
 	"leat/queries/relation"
+	"leat/queries/rowformat"
 	"leat/queries/spec"
 )
 
@@ -29,7 +30,7 @@ type table struct {
 func (s *source) layOutTable(as03 bool) {
 	t := &table{number: s.number, key: s.read.Key}
 	if s.from.Writer != nil {
-		s.field(relation.MemberPath(wholeIdentity))
+		s.field(relation.MemberPath(rowformat.WholeIdentity))
 	}
 	for _, c := range t.key {
 		column, e := s.columns.operand(relation.Output{Column: c, Expr: s.read.KeyValue(c)}, &t.computed)
@@ -72,7 +73,7 @@ func (t *table) build(b *building) error {
 			c.KeyPaths = nil
 		}
 		for _, path := range c.KeyPaths {
-			c.KeyKinds = append(c.KeyKinds, columnOf(from.described.Row, onlyMember(path)).Kinds)
+			c.KeyKinds = append(c.KeyKinds, rowformat.Column(from.described.Row, onlyMember(path)).Kinds)
 		}
 	}
 	if from.Writer != nil {

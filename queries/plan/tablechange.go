@@ -9,6 +9,7 @@ import (
 	"leat/codecs/temporal"
 	"leat/queries/expr"
 	"leat/queries/relation"
+	"leat/queries/rowformat"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -71,7 +72,7 @@ func (c *TableChange) Compare(s *Source, now *spec.SourceTable) {
 	if !s.passesRows() {
 		return
 	}
-	for _, name := range slices.Concat(columnNames(s.described.Row), columnNames(now.Row)) {
+	for _, name := range slices.Concat(rowformat.ColumnNames(s.described.Row), rowformat.ColumnNames(now.Row)) {
 		c.compareColumn(s, now, name, was, is, false)
 	}
 }

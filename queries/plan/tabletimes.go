@@ -97,8 +97,8 @@ func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Rec
 		return b.Times
 	}
 	value, reads := dataflow.Expr(dataflow.Column(s.EventTime)), []int{s.EventTime}
-	if at := slices.IndexFunc(from.computed, func(c computed) bool { return c.column == from.eventTime }); at >= 0 {
-		e := from.layout.expr(from.computed[at].expr)
+	if c := from.computedAt(from.eventTime); c != nil {
+		e := from.layout.expr(c.expr)
 		value, reads = e.Value(), e.Columns()
 	}
 	columns := s.decode(ctx, s.Paths, b.Values)

@@ -24,10 +24,8 @@ func (p *Plan) timeOrigin(source int) timeOrigin {
 	}
 	in, number := p.stageOf(source)
 	from := in.sources[number]
-	for _, c := range from.computed {
-		if c.column == from.eventTime {
-			return computedTime(c.expr, from.fields.Paths)
-		}
+	if c := from.computedAt(from.eventTime); c != nil {
+		return computedTime(c.expr, from.fields.Paths)
 	}
 	return timeOrigin{}
 }

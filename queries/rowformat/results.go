@@ -1,4 +1,4 @@
-package plan
+package rowformat
 
 import (
 	"context"
@@ -15,9 +15,13 @@ import (
 	"leat/queries/spec"
 )
 
+// WholeIdentity is the hidden member of results with all of the identity of a row, by which the table of the reader
+// keeps it. The members of the identity would not do, because they may all be null, or there may be none.
+const WholeIdentity = "(identity)"
+
 // PresentRows knows the types in the envelopes that other queries read.
 type PresentRows interface {
-	// PresentRow returns Plan.Row of a query with Names.PresentTypes. It fails if the query has another version now.
+	// PresentRow returns the present type of the rows of a query. It fails if the query has another version now.
 	PresentRow(ctx context.Context, w *spec.Writer) (*codecs.Type, error)
 }
 
@@ -31,12 +35,14 @@ type resultFormat struct {
 	present atomic.Pointer[codecs.Type]
 }
 
-func newResultFormat(ctx context.Context, w *spec.Writer, n Names) *resultFormat {
+// Results returns the format of the results of a query. rows may be nil. If present is set, rows is asked at once, and
+// not only when records are decoded.
+func Results(ctx context.Context, w *spec.Writer, rows PresentRows, present bool) codecs.Format {
 	f := &resultFormat{writer: w, row: w.Row.Type()}
 	if w.Evolves {
-		f.rows = n.PresentRows
+		f.rows = rows
 	}
-	if n.PresentTypes {
+	if present {
 		_ = f.lookUp(ctx) // without them, the types are those that were known when the reader was created
 	}
 	return f
@@ -74,8 +80,11 @@ func (f *resultFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
 }
 
 func (f *resultFormat) typeIn(row *codecs.Type, path codecs.Path) (*codecs.Type, error) {
-	w, name := f.writer, onlyMember(path)
-	if name == wholeIdentity && w.Table || slices.Contains(w.Key, spec.KeyMember{Name: name}) {
+	w, name := f.writer, ""
+	if steps := path.Steps(); len(steps) == 1 {
+		name = steps[0].Member
+	}
+	if name == WholeIdentity && w.Table || slices.Contains(w.Key, spec.KeyMember{Name: name}) {
 		return codecs.UnknownType(), nil
 	}
 	t, err := row.At(f.stored(path))
