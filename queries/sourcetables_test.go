@@ -30,6 +30,7 @@ func (s *sourceScene) check(err error) {
 func newSourceScene(t *testing.T, key []string, columns ...store.Column) *sourceScene {
 	b := fakebus.New()
 	s := &sourceScene{managed: startManager(t, b, "one", func(c *ManagerConfig) {
+		c.Spaces = &fakebus.Spaces{}
 		c.SourceProgress = func(name string) (source.Progress, error) { // the source is up to date
 			cut, err := store.LoadCut(b, fakebus.DataShard, name)
 			now := time.Now().UnixMilli()

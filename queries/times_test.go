@@ -150,8 +150,8 @@ func TestStepsOverTimes(t *testing.T) {
 			{aggregate("mode(span)"), `{"x":"P1D"}`},
 			{aggregate("top_k(span, 1)"), `{"x":[{"value":"P1D","count":2}]}`},
 			{aggregate("collect(span)"), `{"x":["PT2H","P1D","PT24H","P1M1DT2H"]}`},
-			{aggregate("collect_set(span)"), `{"x":["PT2H","P1D","P31DT2H"]}`},
-			{from + `"group_by":["span"]` + count, `{"span":"P1D","n":2}{"span":"P31DT2H","n":1}{"span":"PT2H","n":1}`},
+			{aggregate("collect_set(span)"), `{"x":["PT2H","P1D","P1M1DT2H"]}`},
+			{from + `"group_by":["span"]` + count, `{"span":"P1D","n":2}{"span":"P1M1DT2H","n":1}{"span":"PT2H","n":1}`},
 			{from + `"group_by":[{"x":"span * 2"}],"having":"n > 1"` + count, `{"x":"P2D","n":2}`},
 			{from + `"select":{"id":"id","span":"span"},"top":{"by":["span","-id"],"n":2}`,
 				`{"id":3,"span":"P1D"}{"id":4,"span":"PT2H"}`},
@@ -283,30 +283,6 @@ func TestWarningsAboutTimes(t *testing.T) {
 	})
 }
 
-// TestWarningsAboutIntervalKeys: an interval that the output has in another notation than the table gets a warning.
-func TestWarningsAboutIntervalKeys(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s := newTimesScene(t)
-		for members, warned := range map[string]bool{
-			`"group_by":["span"]`:                      true,
-			`"aggregate":{"x":"mode(span)"}`:           true,
-			`"aggregate":{"x":"top_k(span, 2)"}`:       true,
-			`"aggregate":{"x":"collect_set(span)"}`:    true,
-			`"aggregate":{"x":"count_distinct(span)"}`: false,
-			`"aggregate":{"x":"max(span)"}`:            false,
-			`"group_by":["day"]`:                       false,
-		} {
-			warnings, err := s.Validate(t.Context(), []byte(named("q", `"source":`+timesTable+`,`+members)))
-			if err != nil || strings.Contains(strings.Join(warnings, ""), "use string(span)") != warned {
-				t.Errorf("%s: warnings %q, error %v", members, warnings, err)
-			}
-		}
-		s.create(named("q", `"source":`+timesTable+`,"filter":"id in [2, 3]","group_by":[{"x":"string(span)"}]`))
-		s.wantTable("q", `{"x":"P1D"}`, `{"x":"PT24H"}`)
-	})
-}
-
 // TestMistakesWithTimes: an operation that has no result fails, and its advice does not take an interval for a price.
 func TestMistakesWithTimes(t *testing.T) {
 	t.Parallel()
@@ -347,13 +323,13 @@ func TestRebuildCorrectsArithmetic(t *testing.T) {
 		{`"aggregate":{"x":"max(span)","n":"count_distinct(span)"}`, `{"x":"PT2H","n":4}`, `{"x":"P1M1DT2H","n":3}`},
 		{`"filter":"id == 1","select":{"x":"decimal(id) / 3000000"}`, `{"x":0}`, `{"x":0.000000333333}`},
 		{`"filter":"id == 1","select":{"x":"day ?? at"}`, `{"x":"2026-01-31"}`, `{"x":"2026-01-31T00:00:00.000000Z"}`},
-		{`"filter":"id == 2","group_by":["span"]`, `{"span":"PT24H"}`, `{"span":"P1D"}`},
+		{`"group_by":["span"],"aggregate":{"n":"count()"},"having":"n > 1"`, "", `{"span":"P1D","n":2}`},
 		{`"filter":"id == 1","select":{"x":"id / 4"}`, `{"x":0.25}`, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, text := newTimesScene(t), named("q", `"source":`+timesTable+`,`+c.members)
 			s.storeAs04(text)
-			s.wantTable("q", c.of04)
+			s.wantTable("q", strings.Fields(c.of04)...)
 			if existing, err := s.rebuild(text); err != nil || existing != (c.corrected == "") {
 				t.Fatalf("%s: existing %t, error %v", c.members, existing, err)
 			} else if !existing {

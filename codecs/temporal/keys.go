@@ -3,7 +3,9 @@ package temporal
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +41,30 @@ func (t Type) Key(v codecs.Value) codecs.Value {
 		key.Months, key.Days = key.Months+key.Days/daysPerMonth, key.Days%daysPerMonth
 	}
 	return t.Text(key)
+}
+
+// Notations returns the usual other texts of the intervals that are equal to v: with the same units, and with months,
+// days or hours as the largest one. It returns nil if v is not an interval.
+func Notations(v codecs.Value) (texts []string) {
+	t := Type{Logical: codecs.LogicalInterval}
+	x, ok := t.Read(v)
+	if !ok {
+		return nil
+	}
+	key, _ := t.Read(t.Key(v))
+	days := key.Months*daysPerMonth + key.Days
+	all := []Value{x, {Months: days / daysPerMonth, Days: days % daysPerMonth, Micros: key.Micros},
+		{Days: days, Micros: key.Micros}}
+	if most := int64(math.MaxInt64/microsPerDay - 1); -most < days && days < most {
+		all = append(all, Value{Micros: days*microsPerDay + key.Micros})
+	}
+	for _, other := range all {
+		other.Infinite = x.Infinite
+		if text := t.Text(other).Str; text != v.Str && !slices.Contains(texts, text) {
+			texts = append(texts, text)
+		}
+	}
+	return texts
 }
 
 // Most dates, timestamps and times of day sort correctly as text, and so do "-infinity" and "infinity". These are their

@@ -26,6 +26,13 @@ type Spec struct {
 	Hint func(codecs.Value) string
 	// Result converts the result of the function, if Arg converts its values. It is optional.
 	Result func(codecs.Value) (codecs.Value, error)
+	// Notations is for a function with Sorts and Groups whose equal values can be written in several ways. Arg then
+	// returns a text that all equal values have, and Notations that text followed by the value as the row has it. Of the
+	// latter, the result has the least one for each of its values. It is optional.
+	Notations dataflow.Expr
+	// OfKey is 1 + the index of the group key that the result is written in place of, unless it is null. Such aggregates
+	// follow all others, which have 0.
+	OfKey int
 	// Quotient04 makes an average of decimals what it is in releases up to 0.4, see decimal.Number.Quo04.
 	Quotient04 bool
 }
@@ -90,6 +97,10 @@ type accumulator struct {
 
 	convert    func(codecs.Value) (codecs.Value, error) // Spec.Result
 	quotient04 bool
+
+	ofKey     int                      // Spec.OfKey
+	notations int                      // index of the accumulator for Spec.Notations; 0 if there is none
+	written   func(from []byte) []byte // set during a result with notations, see leastFrom
 
 	retracts bool  // the rows are those of a table
 	sets     *sets // nil unless the list is Stored

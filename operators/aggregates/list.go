@@ -20,6 +20,8 @@ type List struct {
 	size  layout
 	table bool // the last aggregate counts the rows of a group, and has no result
 
+	results int // see Len
+
 	readsColumns   bool // see takeColumns
 	operandColumns int  // width of Prepared.own
 
@@ -34,13 +36,24 @@ type List struct {
 func Compile(specs []Spec) (*List, error) { return compile(specs, false) }
 
 // CompileTable is like Compile, for rows that can be retracted. It also fails if an aggregate cannot follow that.
-func CompileTable(specs []Spec) (*List, error) {
-	return compile(append(slices.Clip(specs), Spec{Fn: count.Name}), true)
-}
+func CompileTable(specs []Spec) (*List, error) { return compile(specs, true) }
 
 func compile(specs []Spec, table bool) (*List, error) {
+	given, results := len(specs), 0
+	specs = slices.Clip(specs)
+	for _, s := range specs[:given] {
+		if s.OfKey == 0 {
+			results++
+		}
+		if s.Notations != nil {
+			specs = append(specs, notationsOf(s))
+		}
+	}
+	if table {
+		specs = append(specs, Spec{Fn: count.Name})
+	}
 	list := make([]accumulator, len(specs))
-	size, columns := layout{}, 0
+	size, columns, notations := layout{}, 0, given
 	for i, s := range specs {
 		fn := Named(s.Fn)
 		switch {
@@ -56,7 +69,11 @@ func compile(specs []Spec, table bool) (*List, error) {
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
 			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, retracts: table,
-			convert: s.Result, quotient04: s.Quotient04,
+			convert: s.Result, quotient04: s.Quotient04, ofKey: s.OfKey,
+		}
+		if s.Notations != nil {
+			a.notations = notations
+			notations++
 		}
 		if table && fn.ofTables != nil {
 			a.words, a.bag = fn.ofTables, nil
@@ -79,7 +96,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 	findShared(list, specs)
 	findFamilies(list)
 	return &List{
-		all: list, size: size, table: table, readsColumns: readsColumns(list), operandColumns: columns,
+		all: list, size: size, table: table, results: results, readsColumns: readsColumns(list), operandColumns: columns,
 		distinct: slices.ContainsFunc(list, func(a accumulator) bool { return a.isDistinct() }),
 	}, nil
 }
@@ -97,16 +114,11 @@ func (l *List) Fork() *List {
 	return &fork
 }
 
-// Len returns the number of aggregates.
-func (l *List) Len() int {
-	if l.table {
-		return len(l.all) - 1
-	}
-	return len(l.all)
-}
+// Len returns the number of aggregates without Spec.OfKey.
+func (l *List) Len() int { return l.results }
 
 // IsEmpty reports whether all rows of a group have been retracted. The result of Compile never says so.
-func (l *List) IsEmpty(p Partial) bool { return l.table && p.words(&l.all[l.Len()])[0] == 0 }
+func (l *List) IsEmpty(p Partial) bool { return l.table && p.words(&l.all[len(l.all)-1])[0] == 0 }
 
 // InAnyOrder reports whether the order in which rows are added never changes a result.
 func (l *List) InAnyOrder() bool {
@@ -245,6 +257,10 @@ func (p Partial) bag(a *accumulator) *bag { return p.Groups.bag(p.Slot, a.bagAt)
 // does not fit, there is an error besides the exact decimal or the nearest float.
 func (l *List) Result(i int, parts []Partial) (codecs.Value, error) {
 	a := &l.all[i]
+	if a.notations > 0 {
+		a.written = l.all[a.notations].leastFrom(parts)
+		defer func() { a.written = nil }()
+	}
 	v, err := a.result(parts)
 	if err != nil || a.convert == nil {
 		return v, err

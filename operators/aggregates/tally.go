@@ -76,13 +76,18 @@ func (t tallies) result(a *accumulator, parts []Partial) codecs.Value {
 	}
 	r := a.read(parts)
 	result := t.of(a, r)
+	r.finish(a, parts)
+	return result
+}
+
+// finish ends the use of a reading for one result.
+func (r *reading) finish(a *accumulator, parts []Partial) {
 	if r.kept() {
 		r.total.Dirty.Clear()
 	}
 	if a.repeated {
 		r.measure(a, parts)
 	}
-	return result
 }
 
 // tally counts the values of a group by their canonical keys. A value has a slot with one word, its count.
@@ -324,6 +329,9 @@ func (r *reading) mostFrequent(n int64) []uint32 {
 
 // keyValue returns the value of a canonical key that AppendKey made.
 func (a *accumulator) keyValue(key []byte) codecs.Value {
+	if a.written != nil {
+		key = a.written(key)
+	}
 	v, _, err := codecs.DecodeKey(key)
 	if err != nil {
 		panic("undecodable key: " + err.Error())

@@ -8,11 +8,8 @@ import (
 
 // takesIntervals reports whether the aggregate is a function of numbers that has a meaning for its intervals.
 func (a *Aggregate) takesIntervals() bool {
-	if fn := aggregates.Named(a.Fn); fn == nil || !fn.Intervals || a.Arg == nil {
-		return false
-	}
-	x := a.Arg.asOperand()
-	return x.isInterval() && x.ofTable()
+	fn := aggregates.Named(a.Fn)
+	return fn != nil && fn.Intervals && a.Arg.HasNotations()
 }
 
 // Spec compiles the aggregate. The functions know nothing of times: they get keys, ranks or summands in their place,
@@ -32,7 +29,7 @@ func (a *Aggregate) Spec() aggregates.Spec {
 	if t := arg.Type(); t.HasDecimals() {
 		s.Type = t
 	}
-	if fn.Groups {
+	if fn.Groups && (!fn.Sorts || !arg.HasNotations()) {
 		arg = arg.Key()
 	}
 	switch x := arg.asOperand(); {
@@ -43,9 +40,21 @@ func (a *Aggregate) Spec() aggregates.Spec {
 	case a.takesIntervals():
 		arg, s.Result = arg.converted(temporal.Length, KindInt), temporal.OfLength
 	case fn.Sorts && x.ofTable() && x.logical != codecs.LogicalTime:
-		arg = arg.converted(x.time().Sortable, KindText)
+		if arg = arg.converted(x.time().Sortable, KindText); fn.Groups && x.isInterval() {
+			arg, s.Notations = x.Rank(), arg.Value()
+		}
 		s.Result = func(v codecs.Value) (codecs.Value, error) { return temporal.Restore(v), nil }
 	}
 	s.Arg = arg.Value()
 	return s
+}
+
+// HasNotations reports whether equal values of e may have different meanings, so that Key must not be written in their
+// place. For example, 30 days equal a month, but not when they are added to a date. e may be nil.
+func (e *Expr) HasNotations() bool {
+	if e == nil {
+		return false
+	}
+	x := e.asOperand()
+	return x.ofTable() && x.isInterval()
 }

@@ -60,7 +60,6 @@ func (s *names) take(n *spec.Node, name, what string) {
 // groupKey binds a member of "group_by".
 func (b *binder) groupKey(f *spec.Field, earlier []relation.Output) relation.Output {
 	key := b.field(b.rows, f)
-	b.noticeIntervalKey(key.Expr.Tree)
 	if f.Expr == "" && len(f.Path.Steps()) > 0 {
 		key.Path = f.Path
 	}
@@ -96,9 +95,6 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope) expr.Aggregate {
 	}
 	if notice := bound.Notice(); notice != "" {
 		b.stage.Notices = append(b.stage.Notices, notice)
-	}
-	if f != nil && f.Groups && f.Sorts { // its result consists of keys
-		b.noticeIntervalKey(bound.Arg)
 	}
 	return bound
 }

@@ -62,12 +62,3 @@ func (b *binder) warnPadded(operand *expr.Expr) {
 			"comparison: write rtrim(%[1]s)", operand, width))
 	}
 }
-
-// noticeIntervalKey warns if the output has the keys of intervals in place of their values. A key may be an interval
-// that no row has, and that gives another result when it is added to a date. e may be nil.
-func (b *binder) noticeIntervalKey(e *expr.Expr) {
-	if e.Key() != e && e.Type().Logical == codecs.LogicalInterval {
-		b.noticeOnce(fmt.Sprintf(`equal intervals in %s count as one, and are written in one notation, such as "P1M" for `+
-			`30 days: to keep them as they are, use string(%[1]s)`, e))
-	}
-}

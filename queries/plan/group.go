@@ -24,7 +24,8 @@ type Key struct {
 	Text   string // text of an expression; "" for a path
 	Column int    // of the batches that are grouped
 
-	value *expr.Expr // for its type
+	value   *expr.Expr // for its type
+	written *expr.Expr // the values that the output has in its place; nil unless it has notations
 }
 
 // groupedRows is the step of a relation.Aggregate, with the filter after it. The grouped rows have their columns in the
@@ -43,6 +44,9 @@ func (s *stage) layOutGroups(op relation.Aggregate, n *relation.Node) {
 	for _, k := range op.Keys {
 		key := Key{Name: k.Name}
 		key.Column, key.value = s.columns.key(k, &g.computed)
+		if k.Expr.Tree.HasNotations() {
+			key.written = s.columns.expr(k.Expr)
+		}
 		if !k.Plain {
 			key.Text = key.value.String()
 		}
@@ -125,6 +129,7 @@ func (g *groupedRows) build(b *building) error {
 	} else if b.writesTopic() {
 		b.Sessions, _ = op.(Sessions)
 	}
+	g.buildNotations(b)
 	return nil
 }
 
@@ -161,6 +166,7 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 		specs[i] = a.Spec()
 		specs[i].Quotient04 = !b.plan.ExactKeys
 	}
+	specs = append(specs, g.writtenKeys(b.layout)...)
 	var having dataflow.Expr
 	if g.having != nil { // it reads grouped rows
 		having = g.having.Filter()

@@ -56,28 +56,33 @@ func keyValues(text string) []codecs.Value {
 	}
 }
 
-// withIntervalKeys returns the parts of a key as they are and, if that differs, with each interval in the notation that
-// its group has. So the group "P1D" is also found as "PT24H".
+// withIntervalKeys returns the parts of a key as they are, and with the intervals in their other usual notations. So
+// the group "P1D" is also found as "PT24H".
 func (v *Views) withIntervalKeys(ctx context.Context, q *catalogue.Query, texts []string) ([][]string, error) {
-	intervals, keys := temporal.Type{Logical: codecs.LogicalInterval}, slices.Clone(texts)
+	keys := [][]string{texts}
 	for i, text := range texts {
 		written := keyValues(text)[0]
-		key := intervals.Key(written)
-		if !q.ExactKeys || written.Kind != codecs.String || key.Str == written.Str {
+		if !q.ExactKeys || written.Kind != codecs.String {
+			continue
+		}
+		notations := temporal.Notations(written)
+		if notations == nil {
 			continue
 		}
 		row, err := v.tableType(ctx, q)
 		if err != nil {
 			return nil, err
 		}
-		if timeType(row, memberOf(q.Parsed, q.Parsed.Identity()[i])) == codecs.LogicalInterval {
-			keys[i] = key.Str
+		if timeType(row, memberOf(q.Parsed, q.Parsed.Identity()[i])) != codecs.LogicalInterval {
+			continue
+		}
+		for _, key := range keys[:min(len(keys), 1<<maxAmbiguousKeys)] {
+			for _, other := range notations {
+				keys = append(keys, slices.Replace(slices.Clone(key), i, i+1, other))
+			}
 		}
 	}
-	if slices.Equal(keys, texts) {
-		return [][]string{texts}, nil
-	}
-	return [][]string{texts, keys}, nil
+	return keys, nil
 }
 
 // memberOf returns the path of the output member that has a column of the identity, nil if there is none.

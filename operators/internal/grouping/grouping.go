@@ -208,6 +208,7 @@ func (g *Grouper) fillGroup(
 ) verdict {
 	cols := to.Columns.Cols
 	g.fillKey(cols, row, key)
+	list.WriteKeys(cols, row, parts)
 	size, reason := 0, ""
 	for i := range list.Len() {
 		v, err := list.Result(i, parts)
