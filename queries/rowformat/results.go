@@ -107,6 +107,12 @@ func (f *resultFormat) stored(path codecs.Path) codecs.Path {
 			return codecs.NewPath(append([]codecs.Step{{Member: f.writer.Key[i].Name}}, steps[n:]...)...)
 		}
 	}
+	// Such a member is also in the rows that pass on those of a stage, and where it is no longer a part of the key.
+	for n := len(steps); n > 1 && !slices.Contains(f.writer.Members, steps[0].Member); n-- {
+		if text := codecs.NewPath(steps[:n]...).String(); slices.Contains(f.writer.Members, text) {
+			return codecs.NewPath(append([]codecs.Step{{Member: text}}, steps[n:]...)...)
+		}
+	}
 	return path
 }
 
