@@ -48,9 +48,12 @@ func (m *Manager) Rebuild(
 		isNext := func(v *catalogue.Query) bool {
 			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v)
 		}
-		runs := isNext(q) && (q.Rebuild != nil || !corrects04(next, q))
-		builds := q.Rebuild != nil && isNext(q.Rebuild) && !corrects04(next, q.Rebuild)
+		runs := isNext(q) && (q.Rebuild != nil || !corrects04(ctx, next, q))
+		builds := q.Rebuild != nil && isNext(q.Rebuild) && !corrects04(ctx, next, q.Rebuild)
 		if existing = runs && q.Rebuild == nil || builds; existing {
+			if !builds && dependsOn04(ctx, next, q) {
+				losses = spec.Warnings{notCorrected04}
+			}
 			return putText(t, q, body)
 		}
 		e, err := m.withoutRebuild(t, q)

@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/catalogue"
+	"leat/queries/lower"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -32,26 +33,68 @@ func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
 	return nil
 }
 
-// noticeArithmetic04 returns a warning if a new plan gets the arithmetic of release 0.4 because of a node of it.
-func (c *ManagerConfig) noticeArithmetic04(ctx context.Context, p *plan.Plan) spec.Warnings {
-	if p.ExactKeys || !p.DiffersFrom04() || !c.beside04(ctx) {
-		return nil
+// notice04 returns the warnings about results that are those of release 0.4, as far as they need types or the queries
+// that a plan reads. The others are in catalogue.Query.KeyWarnings.
+func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (warnings spec.Warnings) {
+	warn := func(query, format string, args ...any) {
+		warnings = append(warnings, "as in release 0.4, "+fmt.Sprintf(format, args...)+": "+lower.Advice04(query))
 	}
-	return spec.Warnings{fmt.Sprintf(`not all nodes are known to have a release after 0.4, so the query computes with `+
-		`times, intervals and small quotients as that release does: after the upgrade, "leat query edit %s --rebuild" `+
-		`corrects that`, p.Name)}
+	if !p.ExactKeys {
+		if d := p.DiffersFrom04(ctx); d.Times != "" {
+			warn(p.Name, "the query treats the times in %s as texts", d.Times)
+		} else if d.Divides {
+			warn(p.Name, "a small quotient or average of decimals loses significant digits")
+		}
+		for _, w := range p.Reads() { // that release has not stored Writer.ExactKey
+			v, err := queries.Find(w.Name)
+			if err == nil && w.Key != nil && w.ExactKey == nil && v.ID == w.ID && v.Parsed != nil && v.Parsed.ExactKey != nil {
+				warn(p.Name, "the query takes a member for the key of query %q, although it has other values than the key, "+
+					"so rows with the same one may replace each other", w.Name)
+			}
+		}
+	}
+	seen := map[string]bool{}
+	for pending := slices.Clone(p.Reads()); len(pending) > 0; pending = pending[1:] {
+		w := pending[0]
+		v, err := queries.Find(w.Name)
+		if err != nil || !w.OfTables || seen[w.Name] {
+			continue
+		}
+		if seen[w.Name], pending = true, append(pending, v.Reads...); v.ExactKeys {
+			continue
+		}
+		writer, err := queries.Compile(ctx, v)
+		if err != nil { // its own status says so
+			continue
+		}
+		if d := writer.DiffersFrom04(ctx); d.Times != "" {
+			warn(w.Name, "query %q, whose results this one depends on, treats the times in %s as texts", w.Name, d.Times)
+		}
+	}
+	return warnings
 }
 
-// corrects04 reports whether a plan may have other results than a version with its spec, because that version has the
-// keys and the arithmetic of release 0.4.
-func corrects04(next *plan.Plan, v *catalogue.Query) bool {
-	return next.ExactKeys && !v.ExactKeys && (v.KeyWarnings() != nil || next.DiffersFrom04())
+// dependsOn04 reports whether the results of a version depend on the keys or the arithmetic of release 0.4, which it
+// has. next is a new plan for its spec.
+func dependsOn04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
+	hasFalseKey := func(w spec.Writer) bool { return w.ExactKey != nil }
+	return !v.ExactKeys && (v.KeyWarnings() != nil || slices.ContainsFunc(next.Reads(), hasFalseKey) ||
+		next.DiffersFrom04(ctx) != plan.Difference04{})
 }
+
+// corrects04 reports whether a plan has other results than a version with its spec, see dependsOn04.
+func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
+	return next.ExactKeys && dependsOn04(ctx, next, v)
+}
+
+// notCorrected04 is the warning for a rebuild with the same spec whose plan would be that of release 0.4 again.
+const notCorrected04 = "nothing is rebuilt, because the query would get the keys and the arithmetic of release 0.4 " +
+	"again: either not all nodes are known to have a later release, or the spec relies on such a key"
 
 // retypedSince04 returns a warning for each member that has no type of times with the arithmetic of release 0.4, and
 // gets one by a rebuild. The readers of the results may not expect that from a spec in which the member is unchanged.
 func (m *Manager) retypedSince04(ctx context.Context, q *catalogue.Query, next *plan.Plan) (warnings spec.Warnings) {
-	if !corrects04(next, q) {
+	if !corrects04(ctx, next, q) {
 		return nil
 	}
 	old, err := m.catalogue.Compile(ctx, q)

@@ -3,6 +3,7 @@ package queries
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -299,16 +300,24 @@ func TestMistakesWithTimes(t *testing.T) {
 	})
 }
 
-// storeAs04 puts a query "q" into the catalogue as release 0.4 does.
+// storeAs04 puts a query into the catalogue as release 0.4 does.
 func (s *sourceScene) storeAs04(text string) {
 	s.t.Helper()
 	p, _, problems := s.newNames(s.t.Context()).Compile(s.t.Context(), []byte(text))
 	if problems != nil {
 		s.t.Fatal(problems)
 	}
+	reads := slices.Clone(p.Reads())
+	for i := range reads {
+		if w, err := s.catalogue.Find(reads[i].Name); err == nil && reads[i].ExactKey != nil {
+			described, _, err := s.Manager.describe(s.t.Context(), w)
+			s.check(err)
+			reads[i].Key, reads[i].ExactKey = described.Key, nil
+		}
+	}
 	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		return false, catalogue.Put(t, catalogue.Entry{Name: "q", Version: catalogue.Version{
-			ID: ids.Next(), Spec: json.RawMessage(text), Shard: s.bus.NewShard(""), Tables: p.SourceTables(),
+		return false, catalogue.Put(t, catalogue.Entry{Name: p.Name, Version: catalogue.Version{
+			ID: ids.Next(), Spec: json.RawMessage(text), Shard: s.bus.NewShard(""), Tables: p.SourceTables(), Reads: reads,
 			Release: catalogue.CurrentRelease, Sessions: catalogue.CurrentSessions,
 		}})
 	}))

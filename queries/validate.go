@@ -42,14 +42,14 @@ func (m sinkCheck) Check(query string, to sink.Target) error {
 // Validate checks a spec like Create, and fails with an error of the same kind. The code is
 // always "invalid_query".
 func (m *Manager) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
-	_, warnings, problems := m.newNames(ctx).Compile(ctx, body)
+	p, warnings, problems := m.newNames(ctx).Compile(ctx, body)
 	if len(problems) > 0 {
 		f := *problems.Fault()
 		f.Code = spec.CodeInvalid
 		_, warnings, _, err := m.sentAgain(ctx, resendCreate, body, &f)
 		return warnings, err
 	}
-	return warnings, nil
+	return append(warnings, notice04(ctx, m.catalogue, p)...), nil
 }
 
 // compileLatest is like compile, with all topics, schemas and records that any node has acknowledged before the call. A
@@ -79,7 +79,7 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
 	}
-	return p, compact.Bytes(), append(w, m.config.noticeArithmetic04(ctx, p)...), nil
+	return p, compact.Bytes(), append(w, notice04(ctx, m.catalogue, p)...), nil
 }
 
 // beside03 reports whether the cluster may still have a node of release 0.3.

@@ -55,7 +55,7 @@ type Expr struct {
 	zone     *time.Location                  // nil unless it is declared, and from a table or a Parquet file
 	convert  func(codecs.Value) codecs.Value // opConvert; opIn, opWithin: for the elements, nil = none
 	apply    applyFunc                       // arithmetic with times; nil for that of numbers and texts
-	as04     bool                            // opDiv: see functions.Div04
+	as04     bool                            // opDiv: see functions.Div04; opField: of a table, with As04
 }
 
 // opcode is the operation of an Expr.
@@ -149,6 +149,7 @@ func newField(s Scope, op opcode, path codecs.Path) (*Expr, error) {
 func (e *Expr) declare(s Scope, t Type) {
 	c := t.Changes
 	e.of, e.declared = t.Of, !s.As04() && (c == nil || c.OfTables)
+	e.as04 = s.As04() && c != nil && c.OfTables
 	switch one := cmp.Or(t.Of.Items, t.Of); {
 	case !e.declared:
 	case c != nil:

@@ -57,6 +57,7 @@ func (b *binder) field(rows *relation.Node, f *spec.Field) relation.Output {
 	default:
 		o.Expr = b.read(rows, f.At, b.path04(rows, f))
 	}
+	b.noteTimes(o.Expr.Tree.Key())
 	return o
 }
 
@@ -82,6 +83,7 @@ func (b *binder) examine(rows *relation.Node, e *expr.Expr) {
 		b.noticeOnce(text)
 	}
 	b.stage.Divides = b.stage.Divides || e.DividesDecimals()
+	b.noteTimes(e)
 	for _, path := range e.NullTests() {
 		if f, ok := b.inRecord(ungrouped(rows), path); ok && b.stage.Inputs[f.Source].fields != nil {
 			b.stage.Inputs[f.Source].fields.NoteNullTest(f.Path)

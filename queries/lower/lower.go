@@ -28,6 +28,7 @@ type Query struct {
 	Unequal  spec.Warnings // about pairs in "on" that are never equal
 	Expected sample.Values // its Sources are not set
 	Divides  bool          // the stage has a quotient or an average of decimals
+	ByValue  string        // its first expression in which release 0.4 treats times differently; "" if there is none
 
 	keyTooBig bool
 	mistakes04

@@ -70,6 +70,7 @@ func (b *binder) readStages(s *spec.Source, in *Input) *relation.Node {
 		}
 	}
 	rows := relation.New(relation.Union{}, entries...)
+	b.noteUnitedTimes(rows)
 	if in.record = rows.Resolve(codecs.Path{}); !s.Newest {
 		return rows
 	}

@@ -2,24 +2,28 @@ package plan
 
 import (
 	"cmp"
+	"context"
 	"slices"
-
-	"leat/codecs"
-	"leat/codecs/temporal"
-	"leat/queries/expr"
 )
 
-// DiffersFrom04 reports whether the query may have other results with the arithmetic of release 0.4. It does if it
-// divides decimals, or reads a time from the table of a source.
-func (p *Plan) DiffersFrom04() bool {
-	if slices.ContainsFunc(p.query.All, func(q *Query) bool { return q.Divides }) {
-		return true
+// Difference04 says where the results of a query depend on whether it has the arithmetic of release 0.4. It is the zero
+// value if they do not.
+type Difference04 struct {
+	Times   string // the first expression whose times that release treats as texts
+	Divides bool   // it divides decimals
+}
+
+// DiffersFrom04 returns the operations of the query that have other results with the arithmetic of release 0.4.
+func (p *Plan) DiffersFrom04(ctx context.Context) (d Difference04) {
+	q := p.query
+	readsTable := func(s Source) bool { return s.described != nil || s.Writer != nil && s.Writer.OfTables }
+	if !p.ExactKeys && slices.ContainsFunc(p.Sources, readsTable) { // its expressions do not know their times
+		c := &catalog{Names: *p.last().names, Reporter: q.Reporter(), ctx: ctx, parsed: q}
+		c.Keys = ExactKeys
+		q = c.withTypes()
 	}
-	return slices.ContainsFunc(p.Sources, func(s Source) bool {
-		isTime := func(path codecs.Path) bool {
-			t := expr.TypeAt(s.Format, path)
-			return temporal.Is(cmp.Or(t.Items, t).Logical)
-		}
-		return (s.described != nil || s.Writer != nil && s.Writer.OfTables) && slices.ContainsFunc(s.Paths, isTime)
-	})
+	for _, stage := range q.All {
+		d.Times, d.Divides = cmp.Or(d.Times, stage.ByValue), d.Divides || stage.Divides
+	}
+	return d
 }
