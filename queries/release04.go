@@ -8,7 +8,6 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/catalogue"
-	"leat/queries/lower"
 	"leat/queries/plan"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -33,11 +32,15 @@ func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
 	return nil
 }
 
+// afterUpgrade ends the advice to rebuild a query that has the keys or the arithmetic of release 0.4.
+const afterUpgrade = "; all nodes need a later release first"
+
 // notice04 returns the warnings about results that are those of release 0.4, as far as they need types or the queries
 // that a plan reads. The others are in catalogue.Query.KeyWarnings.
 func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (warnings spec.Warnings) {
 	warn := func(query, format string, args ...any) {
-		warnings = append(warnings, "as in release 0.4, "+fmt.Sprintf(format, args...)+": "+lower.Advice04(query))
+		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: "leat query edit %s --rebuild" corrects that%s`,
+			fmt.Sprintf(format, args...), query, afterUpgrade))
 	}
 	if !p.ExactKeys {
 		if d := p.DiffersFrom04(ctx); d.Times != "" {
@@ -45,22 +48,23 @@ func notice04(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (
 		} else if d.Divides {
 			warn(p.Name, "a small quotient or average of decimals loses significant digits")
 		}
-		for _, w := range p.Reads() { // that release has not stored Writer.ExactKey
-			v, err := queries.Find(w.Name)
-			if err == nil && w.Key != nil && w.ExactKey == nil && v.ID == w.ID && v.Parsed != nil && v.Parsed.ExactKey != nil {
-				warn(p.Name, "the query takes a member for the key of query %q, although it has other values than the key, "+
-					"so rows with the same one may replace each other", w.Name)
-			}
-		}
 	}
 	seen := map[string]bool{}
 	for pending := slices.Clone(p.Reads()); len(pending) > 0; pending = pending[1:] {
 		w := pending[0]
 		v, err := queries.Find(w.Name)
-		if err != nil || !w.OfTables || seen[w.Name] {
+		if err != nil || seen[w.Name] {
 			continue
 		}
 		if seen[w.Name], pending = true, append(pending, v.Reads...); v.ExactKeys {
+			continue
+		}
+		// A description with ExactKey corrects the mistake, or else the reader has it among its own key warnings.
+		if w.ExactKey == nil && v.KeyWarnings() != nil {
+			warn(w.Name, "query %q, whose results this one depends on, has a mistake in its keys, so rows may be "+
+				"missing", w.Name)
+		}
+		if !w.OfTables {
 			continue
 		}
 		writer, err := queries.Compile(ctx, v)

@@ -27,7 +27,7 @@ func TestRebuildCorrectsFalseKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			s, err := m.Manager.status(newest(q), false)
-			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), "edit q --rebuild") != warned {
+			if err != nil || strings.Contains(strings.Join(s.Warnings, ""), `edit q --rebuild" corrects that`+afterUpgrade) != warned {
 				t.Errorf("warnings %q, error %v", s.Warnings, err)
 			}
 			if w, _, err := m.describe(t.Context(), newest(q)); err != nil || w.Key[0].Name != key {

@@ -91,7 +91,7 @@ func TestReadersOfRelease04(t *testing.T) {
 			`"source":{"query":"a"},"select":{"x":"(id)"}`))
 		reader := named("old", `"source":{"query":"keys"}`)
 		s.storeAs04(reader)
-		s.wantWarnings("old", `for the key of query "keys"`)
+		s.wantWarnings("old", `"leat query edit keys --rebuild"`)
 		if existing, err := s.rebuild(reader); err != nil || existing {
 			t.Errorf("existing %t, error %v", existing, err)
 		}
@@ -122,7 +122,7 @@ func TestNewQueriesWithArithmetic04(t *testing.T) {
 		s.create(text)
 		_, warnings, _, err = s.Rebuild(t.Context(), []byte(text))
 		want("nothing is rebuilt", warnings, err)
-		s.wantWarnings("q", "once all nodes have a later release")
+		s.wantWarnings("q", afterUpgrade)
 		warnings, err = s.Validate(t.Context(), []byte(strings.Replace(text, "max(span)", "sum(span)", 1)))
 		want("span is a text in release 0.4", warnings, err)
 	})

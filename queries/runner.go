@@ -149,12 +149,12 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	if err != nil {
 		return err
 	}
+	r.monitor.Warn(notice04(r.Context(), u.catalogue, p))
 	topics, writers, err := u.openSources(r, p, saved.Generation == 0)
 	if err != nil {
 		return err
 	}
 	r.monitor.WatchRecords(u.Topics, catalogue.SourceTables{Topics: u.Topics, Docs: u.Docs}, p)
-	r.monitor.Warn(notice04(r.Context(), u.catalogue, p))
 	var holdCopy func() engine.Copy
 	if u.HoldCopy != nil {
 		holdCopy = func() engine.Copy { return u.HoldCopy(r.query.ID) }

@@ -253,7 +253,9 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 	if err := m.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
 	}
-	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
+	for _, text := range q.KeyWarnings() {
+		s.Warnings = append(slices.Clip(s.Warnings), text+afterUpgrade)
+	}
 	if err = m.addReads(&s, q); ages && q.Role == catalogue.Current {
 		m.addStale(&s, q)
 	}

@@ -79,6 +79,9 @@ func (m *Manager) compile(ctx context.Context, body []byte) (p *plan.Plan, text 
 	if err := json.Compact(&compact, body); err != nil {
 		return nil, nil, nil, fault.New(fault.Invalid, spec.CodeInvalid, "the spec is not JSON: %w", err)
 	}
+	if p.KeepsKeys04() && m.config.beside04(ctx) {
+		w = append(w, "a rebuild cannot correct the keys of release 0.4 yet"+afterUpgrade)
+	}
 	return p, compact.Bytes(), append(w, notice04(ctx, m.catalogue, p)...), nil
 }
 
