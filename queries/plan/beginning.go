@@ -51,7 +51,7 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 
 // tableTTL returns how long the rows of a table on the right of a stream's join are valid, 0 for other sources.
 func (p *stage) tableTTL(source int) (ms int64) {
-	if p.Tables || !p.sources[source].versioned {
+	if p.rows.OverTables() || !p.sources[source].versioned {
 		return 0
 	}
 	return p.join.steps[source-1].BeforeMs

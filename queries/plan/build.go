@@ -116,10 +116,11 @@ func (b *building) addStage(s *stage) error {
 	return nil
 }
 
-// begin makes a stage the current one. It gets the settings that callers may have changed in their copy of the plan.
+// begin makes a stage the current one. Its sources get the settings that callers may have changed in their copy of the
+// plan.
 func (b *building) begin(s *stage) {
 	current := *s
-	current.Sources, current.Changes = slices.Clone(s.Sources), s.Changes && b.plan.Changes
+	current.Sources = slices.Clone(s.Sources)
 	b.stage, b.lanes, b.ends, b.behind = &current, nil, nil, 0
 	b.tables, b.edits = map[int]*tables.Table{}, map[int]*joins.Edits{}
 	first := len(b.Times)
@@ -139,6 +140,9 @@ func (b *building) begin(s *stage) {
 		b.lanes, b.behind = append(b.lanes, own), b.behind+own.Count
 	}
 }
+
+// emitsChanges reports whether the current stage also emits rows that are not final, see Plan.Changes.
+func (b *building) emitsChanges() bool { return b.plan.Changes && b.stage.rows.IsTable() }
 
 // firstLane returns the lane of the first partition of a source.
 func (b *building) firstLane(source int) (lane int) {

@@ -54,11 +54,11 @@ func keepsState(member string, old, next *stage, hasSchema bool) bool {
 	case "results", "max_state_bytes", "max_disk_bytes":
 		return true
 	case "emit": // only the interval between changes may differ
-		return old.Changes == next.Changes
+		return old.rows.IsTable() == next.rows.IsTable()
 	case "having":
-		return !old.Changes // with changes, the state also has the rows that may have to be withdrawn
+		return !old.rows.IsTable() // with changes, the state also has the rows that may have to be withdrawn
 	}
-	if old.Tables || next.Tables || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
+	if old.rows.OverTables() || next.rows.OverTables() || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
 		return false
 	}
 	switch member {

@@ -18,8 +18,8 @@ import (
 	"leat/queries/spec"
 )
 
-// Key is one member of "group_by".
-type Key struct {
+// groupKey is one member of "group_by".
+type groupKey struct {
 	Name   string // member name in the grouped row: the path as in the spec
 	Text   string // text of an expression; "" for a path
 	Column int    // of the batches that are grouped
@@ -33,7 +33,7 @@ type Key struct {
 type groupedRows struct {
 	relation.Aggregate
 	names      []string // of the columns of the grouped rows
-	keys       []Key
+	keys       []groupKey
 	computed   []computed // columns for keys
 	aggregates []expr.Aggregate
 	having     *expr.Expr // nil = every grouped row
@@ -42,7 +42,7 @@ type groupedRows struct {
 func (s *stage) layOutGroups(op relation.Aggregate, n *relation.Node) {
 	g := &groupedRows{Aggregate: op, names: n.Members}
 	for _, k := range op.Keys {
-		key := Key{Name: k.Name}
+		key := groupKey{Name: k.Name}
 		key.Column, key.value = s.columns.key(k, &g.computed)
 		if k.Expr.Tree.HasNotations() {
 			key.written = s.columns.expr(k.Expr)
@@ -176,19 +176,19 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 	case w.Running:
 		return running.New(running.Config{
 			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.stage.Changes, Strict: b.stage.names.StrictSessions, Table: b.stage.Tables,
-			Output: b.stage.outputHash(), Starts: b.writesTopic(),
+			Partitions: b.behind, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
+			Table: b.stage.rows.OverTables(), Output: b.stage.outputHash(), Starts: b.writesTopic(),
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
 			GapMs: w.SessionMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.stage.Changes, Strict: b.stage.names.StrictSessions,
+			Partitions: b.behind, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
 		})
 	}
 	size, every := lengths(w)
 	return windows.New(windows.Config{
 		SizeMs: size, EveryMs: every, Calendar: calendar, Keys: keys, Types: types, Aggregates: specs,
-		Having: having, Partitions: b.behind, Changes: b.stage.Changes,
+		Having: having, Partitions: b.behind, Changes: b.emitsChanges(),
 	})
 }
 
@@ -222,7 +222,7 @@ func (g *groupedRows) text(p *stage) []string {
 // runningText describes when running groups end.
 func (p *stage) runningText() string {
 	switch {
-	case p.Tables:
+	case p.rows.OverTables():
 		return "groups of the rows that exist"
 	case p.Window.TTLMs == 0:
 		return "running groups, without end"
@@ -337,5 +337,5 @@ func (b *building) gathersEarly() bool {
 	if slices.ContainsFunc(b.stage.joins(), func(j *joinStep) bool { return j.Type != relation.Inner }) {
 		return false
 	}
-	return b.stage.Tables && !b.plan.HasStages() && !b.plan.Timed()
+	return b.stage.rows.OverTables() && !b.plan.HasStages() && !b.plan.Timed()
 }

@@ -119,7 +119,7 @@ func (j *join) filtersLeft() bool {
 
 func (j *joinStep) build(b *building) error {
 	b.last = b.Graph.Add("join", j.title(b.stage), j.operator(b), b.last, b.ends[j.number+1])
-	if b.stage.Tables {
+	if b.stage.rows.OverTables() {
 		b.Endless = append(b.Endless, b.last)
 	}
 	b.behind = 0
@@ -128,7 +128,7 @@ func (j *joinStep) build(b *building) error {
 
 func (j *joinStep) text(p *stage) []string {
 	text := j.title(p)
-	if !p.Tables {
+	if !p.rows.OverTables() {
 		text += ", closed " + p.closeText()
 	}
 	return []string{text}
@@ -195,7 +195,7 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 			c.Computed[side] = operators.NewCompute(rows.computed(list))
 		}
 	}
-	if p.Tables {
+	if p.rows.OverTables() {
 		var tables [2]tablejoin.Table
 		if tables[joins.Right] = b.tableOf(i + 1); i == 0 {
 			tables[joins.Left] = b.tableOf(0)
@@ -275,14 +275,14 @@ func (j *joinStep) nodes(p *stage) []planNode {
 		}
 	}
 	detail := map[string]any{"type": string(j.Type), "on": on, "fields": p.ungroupedColumns()}
-	if !p.Tables {
+	if !p.rows.OverTables() {
 		detail["dedupe_once"], detail["allowed_lateness_ms"] = j.Once, p.Sources[0].AllowedLateness
 	}
 	if j.filter != nil {
 		detail["filter"] = j.filter.String()
 	}
 	switch {
-	case p.Tables:
+	case p.rows.OverTables():
 	case j.Calendar != nil:
 		calendarDetail(j.Calendar, detail)
 	case j.TumblingMs > 0:
@@ -315,7 +315,7 @@ func (j *joinStep) title(p *stage) string {
 		text += " and " + j.filter.String()
 	}
 	switch {
-	case p.Tables:
+	case p.rows.OverTables():
 	case j.Calendar != nil:
 		text += ", " + calendarText(j.Calendar)
 	case j.TumblingMs > 0:

@@ -16,10 +16,7 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 	var stages []*stage
 	failure := &layoutFailure{}
 	for _, root := range tree {
-		s := &stage{
-			Stage: root.Op.(relation.Stage), rows: root, names: &n, whole: -1, windowEnd: -1,
-			Changes: root.IsTable(), Tables: root.OverTables(),
-		}
+		s := &stage{Stage: root.Op.(relation.Stage), rows: root, names: &n, whole: -1, windowEnd: -1}
 		s.layOutSources(stages, failure)
 		s.layOutSteps()
 		stages = append(stages, s)

@@ -38,7 +38,7 @@ func (p *lookup) build(b *building) error {
 	for range b.total + 1 {
 		c.Tables = append(c.Tables, lookupcache.New(b.values, p.KV, p.paths, cached))
 	}
-	if !b.stage.Tables {
+	if !b.stage.rows.OverTables() {
 		b.add("lookup", p.title(), operators.NewLookup(c))
 		return nil
 	}

@@ -26,7 +26,9 @@ func (g *groupedRows) writtenKeys(l layout) (specs []aggregates.Spec) {
 // buildNotations adds the operator that remembers the emitted keys. It is also there if only final rows are emitted,
 // because an edit may change that.
 func (g *groupedRows) buildNotations(b *building) {
-	c := stages.NotationsConfig{Compared: temporal.Type{Logical: codecs.LogicalInterval}.Key, Follows: b.stage.Tables}
+	c := stages.NotationsConfig{
+		Compared: temporal.Type{Logical: codecs.LogicalInterval}.Key, Follows: b.stage.rows.OverTables(),
+	}
 	for i, k := range g.keys {
 		if c.Keys = append(c.Keys, i); k.written != nil {
 			c.Varying = append(c.Varying, i)

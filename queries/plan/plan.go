@@ -83,7 +83,8 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 	last := stages[len(stages)-1]
 	p := &Plan{
 		Name: last.Name, Window: last.Window, Row: last.rows.RowType(), Sinks: sinks, stages: stages,
-		Changes: last.Changes, ChangesEveryMs: last.EveryMs, Tables: last.Tables, ExactKeys: last.names.Keys != Keys04,
+		Changes: last.rows.IsTable(), ChangesEveryMs: last.EveryMs, Tables: last.rows.OverTables(),
+		ExactKeys: last.names.Keys != Keys04,
 	}
 	markAwaited(stages)
 	waits, sinkDigits := slices.ContainsFunc(stages, (*stage).waits), p.SinkDigits()

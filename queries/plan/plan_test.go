@@ -30,7 +30,7 @@ func TestPlanColumns(t *testing.T) {
 		t.Errorf("source is %+v", plan.Sources[0])
 	}
 	w := plan.last()
-	if w.groups.keys[0] != (Key{`a["b"]`, "", 1, w.groups.keys[0].value, nil}) || w.groups.keys[1] != (Key{"c", "", 2, w.groups.keys[1].value, nil}) || w.groups.aggregates[0].Arg != nil || w.groups.aggregates[1].String() != "sum(a.b + d)" {
+	if w.groups.keys[0] != (groupKey{`a["b"]`, "", 1, w.groups.keys[0].value, nil}) || w.groups.keys[1] != (groupKey{"c", "", 2, w.groups.keys[1].value, nil}) || w.groups.aggregates[0].Arg != nil || w.groups.aggregates[1].String() != "sum(a.b + d)" {
 		t.Errorf("window is %+v", w)
 	}
 	// The grouped row: a["b"], c, n, s, m, window_start, window_end.

@@ -126,7 +126,7 @@ func (l layout) computed(list []computed) (all []operators.Computed) {
 }
 
 // members compiles the members of a row.
-func (l layout) members(list []Output) (all []operators.Member) {
+func (l layout) members(list []member) (all []operators.Member) {
 	for _, m := range list {
 		all = append(all, operators.Member{Name: m.Name, Expr: l.value(m.Expr)})
 	}

@@ -12,8 +12,8 @@ import (
 	"leat/queries/spec"
 )
 
-// Output is one member of an output row.
-type Output struct {
+// member is one member of an output row.
+type member struct {
 	Name string
 	Expr *expr.Expr // over the rows of the source, the joined rows or the grouped ones
 }
@@ -25,7 +25,7 @@ func (s *stage) layOutOutput(op relation.Project) {
 		s.beginRanking(top)
 	}
 	for _, o := range op.Outputs {
-		s.selects = append(s.selects, Output{o.Name, s.columns.expr(o.Expr)})
+		s.selects = append(s.selects, member{o.Name, s.columns.expr(o.Expr)})
 	}
 	switch {
 	case op.Outputs != nil || s.groups != nil || !s.Final: // the readers of a stage say what they need
@@ -35,7 +35,7 @@ func (s *stage) layOutOutput(op relation.Project) {
 		s.whole = s.record()
 		s.with = s.members(s.rows.Added())
 	}
-	if s.groups != nil || s.Tables {
+	if s.groups != nil || s.rows.OverTables() {
 		s.key = s.columns.all(s.rows.Selected().Key)
 	}
 	var last step = &outputRows{stage: s}
@@ -62,9 +62,9 @@ func (s *stage) value(path codecs.Path, at relation.Position) *expr.Expr {
 }
 
 // members returns some members of the output rows.
-func (s *stage) members(names []string) (list []Output) {
+func (s *stage) members(names []string) (list []member) {
 	for _, name := range names {
-		list = append(list, Output{name, s.value(relation.MemberPath(name), nil)})
+		list = append(list, member{name, s.value(relation.MemberPath(name), nil)})
 	}
 	return list
 }
@@ -76,7 +76,7 @@ func (s *stage) record() int { return s.columns.of(s.rows.Resolve(codecs.Path{})
 func (s *stage) passesRecords() bool {
 	from := s.sources[0]
 	return from.from != nil && from.fields.Format == nil && !from.from.Debezium && s.join == nil && !s.unnests &&
-		!s.Tables && s.rows.Added() == nil
+		!s.rows.OverTables() && s.rows.Added() == nil
 }
 
 // outputRows is the step that makes the output rows.
@@ -97,13 +97,13 @@ func (o *outputRows) build(b *building) error {
 		project.KeyBy(append([]int{-1}, key...)...)
 	}
 	o.stampResults(project, b.layout)
-	if p.Changes && p.Window != nil {
+	if b.emitsChanges() && p.Window != nil {
 		project.OnlyChanged()
 	}
 	if p.rows.Changes == relation.Retract {
 		project.Withdraw(o.fixed)
 	}
-	if p.Tables {
+	if p.rows.OverTables() {
 		project.WithdrawFirst()
 	}
 	if o.whole >= 0 {
@@ -167,7 +167,7 @@ func (p *stage) selectText() string {
 }
 
 func (p *stage) emitText() string {
-	if p.Tables {
+	if p.rows.OverTables() {
 		return p.changesText()
 	}
 	when := "once a window"
@@ -176,7 +176,7 @@ func (p *stage) emitText() string {
 	}
 	if p.EveryMs > 0 {
 		when = "changes every " + spec.FormatDuration(p.EveryMs) + " and " + when
-	} else if p.Changes {
+	} else if p.rows.IsTable() {
 		when = "changes and " + when
 	}
 	if top := p.ranked; top != nil && p.Window != nil {

@@ -12,8 +12,6 @@ type stage struct {
 	relation.Stage
 	Sources []Source         // those that read stages have no Topic
 	Window  *relation.Window // nil = no groups
-	Changes bool             // it also emits the current rows of open windows
-	Tables  bool             // the rows are those of tables, which change
 
 	rows  *relation.Node // the root of its tree
 	names *Names         // with which it has been compiled
@@ -32,8 +30,8 @@ type stage struct {
 
 	columns   *columns // of the rows after the steps that have been laid out
 	layout    layout   // of the joined rows, or of those of the only source
-	selects   []Output // nil for whole records and whole grouped rows
-	with      []Output // members that whole records gain
+	selects   []member // nil for whole records and whole grouped rows
+	with      []member // members that whole records gain
 	key       []int    // columns that tell groups, the rows of tables or the first rows of a stream apart
 	whole     int      // column of the whole record, -1 if it is not needed
 	windowEnd int      // column with the end of the window, -1 if the rows have none
@@ -88,7 +86,7 @@ func markAwaited(stages []*stage) {
 	for _, s := range slices.Backward(stages) {
 		for _, from := range s.sources {
 			// Of the sides of a join of tables, only a stream that is made a table waits.
-			from.awaited = awaited[s] || s.waits() && (!s.Tables || from.read.Merges())
+			from.awaited = awaited[s] || s.waits() && (!s.rows.OverTables() || from.read.Merges())
 			for _, entry := range from.entries {
 				awaited[entry] = awaited[entry] || from.awaited && !entry.rows.IsTable()
 			}

@@ -30,7 +30,7 @@ type derived struct {
 	column  int
 	name    string     // of the member, for messages
 	value   *expr.Expr // nil = missing; in a whole row, the record to which members are added
-	members []Output   // of a whole row
+	members []member   // of a whole row
 }
 
 // newStageOutput returns the output of a stage. All members of "select" are computed, so that whether a row fails does

@@ -32,7 +32,7 @@ func (u *unnest) build(b *building) error {
 	c := operators.UnnestConfig{
 		Array: b.layout.at(u.array), Columns: b.layout.all(u.columns), Record: b.layout.at(u.record),
 		Whole: b.layout.at(u.whole), As: u.As.Name, KeepEmpty: u.KeepEmpty,
-		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.Tables && u.source.entries != nil,
+		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.rows.OverTables() && u.source.entries != nil,
 	}
 	sources := b.lanes[u.source.number].sources
 	if u.source.rows.Order != relation.Partitioned {

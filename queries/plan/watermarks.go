@@ -19,7 +19,7 @@ type WriterCheck interface {
 
 // waits reports whether rows wait in a step until the watermark has passed them.
 func (s *stage) waits() bool {
-	return s.Window != nil && !s.Window.Endless() || s.join != nil && !s.Tables || s.storesRows ||
+	return s.Window != nil && !s.Window.Endless() || s.join != nil && !s.rows.OverTables() || s.storesRows ||
 		slices.ContainsFunc(s.sources, func(from *source) bool { return from.read.Merges() })
 }
 
