@@ -10,6 +10,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/tablechange"
 )
 
 // Edit replaces the spec of a query, which continues with its state, results and sinks: rows after its last epoch are
@@ -89,7 +90,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	names.Zones, names.Columns, names.StrictSessions = q.Zones, old.Columns(), q.Sessions == 0
 	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, others{m, ctx}}
 	names.KeepsFilters, names.Beside03, names.Keys = !q.PushesFilters, q.Beside03, q.KeyRule()
-	names.Tables = plan.EditedTables{Pinned: q.Tables, Present: names.Tables}
+	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()

@@ -15,6 +15,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/sink"
+	"leat/queries/tablechange"
 )
 
 // A job stops before a cut at which a table no longer fits its plan, so the query keeps its last result. The node that
@@ -77,7 +78,7 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obst
 		return "", err
 	}
 	change, err := old.ChangeOfTables(present)
-	if err != nil || change.Effect == plan.Unaffected { // it has been undone
+	if err != nil || change.Effect == tablechange.Unaffected { // it has been undone
 		return "", err
 	}
 	dependents, err := m.catalogue.Dependents(q.Name)
@@ -85,7 +86,7 @@ func (m *Manager) followChange(ctx context.Context, q, v *catalogue.Query) (obst
 		return "", err
 	}
 	needsTypes := dependents != nil || slices.ContainsFunc(v.Sinks, func(s sink.Sink) bool { return s.HasTypes() })
-	if change.Effect == plan.Reshaped || change.Effect == plan.Retyped && !needsTypes {
+	if change.Effect == tablechange.Reshaped || change.Effect == tablechange.Retyped && !needsTypes {
 		if err = m.adoptColumns(ctx, q, old, change.Effect); !isRefusal(err) { // refused if a reader needs a missing column
 			return "", err
 		}
@@ -118,7 +119,7 @@ func isRefusal(err error) bool {
 
 // adoptColumns gives the newest version of a query the present columns of its whole rows. p is its plan. It does
 // nothing if the tables have changed once more, with a greater effect than the one that the caller has found.
-func (m *Manager) adoptColumns(ctx context.Context, q *catalogue.Query, p *plan.Plan, found plan.Effect) error {
+func (m *Manager) adoptColumns(ctx context.Context, q *catalogue.Query, p *plan.Plan, found tablechange.Effect) error {
 	tables, err := p.WithPresentColumns(m.config.names(ctx, nil, nil).Tables)
 	if err != nil {
 		return err
@@ -177,7 +178,7 @@ func (m *Manager) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.P
 }
 
 // lossByRebuild returns the reason why a rebuild may not lead to the results that a version would have had, or "".
-func lossByRebuild(v *catalogue.Query, change plan.TableChange) string {
+func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 	if v.Parsed == nil {
 		return "" // it does not run
 	}
@@ -214,7 +215,7 @@ func (c *ManagerConfig) misfitCause(reader string, writer *catalogue.Query, prob
 		}
 		for _, former := range slices.Sorted(maps.Keys(now.NewNames)) {
 			if strings.Contains(problem, former) {
-				renames = append(renames, plan.RenamedText(now, former))
+				renames = append(renames, tablechange.RenamedText(now, former))
 			}
 		}
 	}

@@ -73,7 +73,7 @@ type CutWait struct {
 	End    log.Offset
 	// PendingColumns lists the columns that the query waits for although State is store.Following, see bus.TopicCut.
 	PendingColumns string
-	// Change says how the tables differ from those of the plan, see plan.TableChange. If it is set, State is not.
+	// Change says how the tables differ from those of the plan, see tablechange.Change. If it is set, State is not.
 	Change string
 }
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"leat/log/bus"
-	"leat/queries/plan"
 	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
+	"leat/queries/tablechange"
 )
 
 // A plan is made for the key and the columns that its tables had at some time. A cut counts only if the tables still
@@ -26,7 +26,7 @@ type describedTable struct {
 
 // checkTables compares the plan with the tables of a source as of the job's cut, and sets o.wait if they differ.
 func (c *cuts) checkTables(o *cutOrigin) error {
-	var change plan.TableChange
+	var change tablechange.Change
 	o.unsure = false
 	for i := range o.members {
 		m := &o.members[i]
@@ -41,7 +41,7 @@ func (c *cuts) checkTables(o *cutOrigin) error {
 		unsure := at.Whole && at.SchemaVersion != 0 && at.SchemaVersion != m.table.schemaVersion
 		m.table.held, o.unsure = unsure || m.table.changed, unsure || o.unsure
 		if m.table.changed && !m.table.stopped {
-			change.Compare(m.source, m.table.present)
+			change.Compare(m.source.Expects(), m.table.present)
 			o.wait = CutWait{Source: o.source, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
 		}
 	}
@@ -63,9 +63,9 @@ func (c *cuts) describe(o *cutOrigin, m *cutMember) error {
 		version: doc.Version, schemaVersion: t.SchemaVersion, stopped: t.State == tablestore.Stopped,
 		present: DescribeTable(m.topic, &t),
 	}
-	var change plan.TableChange
-	change.Compare(m.source, m.table.present)
-	m.table.changed = change.Effect != plan.Unaffected
+	var change tablechange.Change
+	change.Compare(m.source.Expects(), m.table.present)
+	m.table.changed = change.Effect != tablechange.Unaffected
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/operators"
+	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/rowformat"
 )
@@ -40,8 +41,9 @@ func selectText(names, more []string) string {
 		} else if i >= maxAdvisedMembers {
 			continue
 		}
+		value := expr.FieldText(relation.MemberPath(name))
 		members = append(members,
-			fmt.Sprintf("%s: %s", codecs.AppendJSONString(nil, as), codecs.AppendJSONString(nil, columnText(name))))
+			fmt.Sprintf("%s: %s", codecs.AppendJSONString(nil, as), codecs.AppendJSONString(nil, value)))
 	}
 	text := `"select": {` + strings.Join(append(members, more...), ", ")
 	if names == nil || len(members) < len(names) {

@@ -10,10 +10,11 @@ import (
 	"leat/queries/lower"
 	"leat/queries/rowformat"
 	"leat/queries/spec"
+	"leat/queries/tablechange"
 )
 
 // The topic of a source has the rows of a table, see spec.SourceTable. A query decodes them with the types that the
-// table had when its plan was made, see TableChange. A value of another type stays as the record has it.
+// table had when its plan was made, see package tablechange. A value of another type stays as the record has it.
 
 // SourceTables returns the descriptions of the topics of sources that the query reads; nil if there are none.
 func (p *Plan) SourceTables() spec.PinnedTables { return p.query.SourceTables }
@@ -32,7 +33,7 @@ func (c *catalog) readTable(s *topicSource) {
 		if now, err := c.Tables.SourceTable(table.Topic); err != nil {
 			c.addFault(s.spec.At, err)
 		} else if now != nil && s.spec.Table != nil { // a table only has rows that fit the plan
-			present = withDigitsOf(table, now)
+			present = tablechange.WithDigitsOf(table, now)
 		} else if now != nil {
 			present = now.Row
 		}
@@ -44,38 +45,4 @@ func (c *catalog) readTable(s *topicSource) {
 		fields.Zone = time.UTC
 	}
 	fields.Envelope = &expr.Changes{OfSource: true, OfTables: true, Milliseconds: true, Zone: fields.Zone}
-}
-
-// copyOfRow returns a copy of the type of rows whose list of columns may be changed.
-func copyOfRow(row *codecs.Type) *codecs.Type {
-	own := *row
-	own.Fields = slices.Clone(row.Fields)
-	return &own
-}
-
-// EditedTables implements spec.SourceTables for an edit. The query keeps the keys and the types that its state was
-// computed with, and learns the columns that have been added since.
-type EditedTables struct {
-	Pinned  spec.PinnedTables
-	Present spec.SourceTables
-}
-
-// SourceTable implements spec.SourceTables.
-func (e EditedTables) SourceTable(topic string) (*spec.SourceTable, error) {
-	now, err := e.Present.SourceTable(topic)
-	pinned, _ := e.Pinned.SourceTable(topic)
-	if pinned == nil || err != nil {
-		return now, err
-	}
-	if now == nil {
-		return pinned, nil
-	}
-	both := *pinned
-	both.Row = copyOfRow(pinned.Row)
-	for _, f := range now.Row.Fields {
-		if rowformat.Column(both.Row, f.Name) == nil {
-			both.Row.Fields = append(both.Row.Fields, f)
-		}
-	}
-	return &both, nil
 }
