@@ -74,6 +74,10 @@ var ownTables = []script{
 		write(`{"id":2,"t":"-838:59:58.500000"}`), write(`{"id":3,"t":"24:00:01.000000"}`, `{"id":4,"t":"00:00:01.000000"}`),
 		columns("id bigint,t interval"), has("1|14:07:00; 2|-838:59:58.5; 3|24:00:01; 4|00:00:01"),
 	}},
+	{"a key is replaced by an equal interval", wholeRows, []step{
+		sql("create table out (id interval primary key, n int)"), write(`{"id":"P1M","n":1}`),
+		write(`-{"id":"P1M","n":null}`, `{"id":"P30D","n":2}`), has("30 days|2"),
+	}},
 	{"names", keyed("id", long+"ä1", long+"ä2", "xmin", `a"b'c\`, "n", "gone"), []step{
 		write(`{"id":1,"` + long + `ä1":1,"` + long + `ä2":2,"xmin":3,"a\"b'c\\":4,"n":5,"gone":6}`), reopen,
 		write(`{"id":2,"` + long + `ä1":7,"` + long + `ä2":8,"xmin":9,"a\"b'c\\":1.5,"n":2,"gone":3}`),

@@ -103,11 +103,12 @@ func (l *tableLayout) insertion(kept []string) string {
 		strings.Join(values, ", ") + " from r"
 }
 
-// assignments returns the list after "set" that changes a row, "" if it has nothing but its key.
+// assignments returns the list after "set" that changes a row, "" if it has nothing but its key. It includes the
+// intervals in the key, because equal ones may differ, as a month and 30 days do.
 func (l *tableLayout) assignments(value func(m *rowMember) string) string {
 	var list []string
 	for _, m := range l.written() {
-		if !m.isKey && !m.column.Identity { // such a column cannot be updated
+		if (!m.isKey || m.column.Scalar == sqlInterval) && !m.column.Identity { // an identity cannot be updated
 			list = append(list, quoted(m.columnName)+" = "+value(m))
 		}
 	}
