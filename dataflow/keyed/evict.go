@@ -7,7 +7,7 @@ import (
 
 func (p *Part) setPartial(partial bool) {
 	if p.partial != partial {
-		p.partial, p.filter = partial, filter{}
+		p.partial, p.filters = partial, filters{}
 		p.era++
 	}
 }
@@ -69,15 +69,16 @@ func (p *Part) evict(n int, bytes int64) (freed int64) {
 		default:
 			p.setPartial(true)
 			p.filled = nil
-			if p.filter.words != nil && p.marks[row]&deleted == 0 {
+			if p.marks[row]&deleted == 0 {
 				name, _ := p.entry(row)
-				p.addToFilter(name)
+				p.addToFilter(&p.filters.keys, name)
+				p.addToFilter(&p.filters.members, name)
 			}
 			p.drop(row, true)
 		}
 	}
-	if freed = before - p.memory; p.filter.bytes() > p.memory {
-		freed, p.filter = freed+p.filter.bytes(), filter{}
+	if freed = before - p.memory; p.filters.bytes() > p.memory {
+		freed, p.filters = freed+p.filters.bytes(), filters{}
 	}
 	return freed
 }

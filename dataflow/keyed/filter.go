@@ -12,6 +12,9 @@ import (
 // It is not stored. A part builds one by reading its keys, a few at a time, once the lookups of absent keys have
 // cost about as much as that will. So the work is in proportion to what it saves, and causes no pause. In the same way
 // it replaces a filter that has become too full.
+//
+// A Multimap has a second filter with whole names, for the new members of keys that exist. The filters of the disk do
+// not help with those, because they have only keys, see PrefixLen.
 type filter struct {
 	words  []uint64 // a key sets four bits of one word; nil if there is no filter
 	ready  bool     // all keys on disk have been added
@@ -34,36 +37,44 @@ const (
 
 func (f *filter) bytes() int64 { return 8 * int64(len(f.words)) }
 
-// place returns the word and the bits of a name's key. It does not use the bits of the key group.
-func (p *Part) place(name []byte) (word *uint64, mask uint64) {
-	if p.lists != nil {
+// filters are those of a part. A Map does not use members.
+type filters struct{ keys, members filter }
+
+func (f *filters) bytes() int64 { return f.keys.bytes() + f.members.bytes() }
+
+// place returns the word and the bits of a name in a filter of the part. It does not use the bits of the key group.
+func (p *Part) place(f *filter, name []byte) (word *uint64, mask uint64) {
+	if p.lists != nil && f == &p.filters.keys {
 		name = prefixOf(name)
 	}
 	h := codecs.KeyHash(name)
-	at, _ := bits.Mul64(h, uint64(len(p.filter.words)))
-	return &p.filter.words[at], 1<<(h>>8&63) | 1<<(h>>14&63) | 1<<(h>>20&63) | 1<<(h>>26&63)
+	at, _ := bits.Mul64(h, uint64(len(f.words)))
+	return &f.words[at], 1<<(h>>8&63) | 1<<(h>>14&63) | 1<<(h>>20&63) | 1<<(h>>26&63)
 }
 
-// addToFilter is called for an entry that is only on disk. There has to be a filter.
-func (p *Part) addToFilter(name []byte) {
-	if word, mask := p.place(name); *word&mask != mask {
+// addToFilter is called for an entry that is only on disk.
+func (p *Part) addToFilter(f *filter, name []byte) {
+	if f.words == nil {
+		return
+	}
+	if word, mask := p.place(f, name); *word&mask != mask {
 		*word |= mask
-		p.filter.keys++
+		f.keys++
 	}
 }
 
-// mayBeOnDisk reports whether the key of a name may have entries that are not in memory.
-func (p *Part) mayBeOnDisk(name []byte) bool {
-	if !p.filter.ready {
+// mayBeOnDisk reports whether the key of a name may have entries that are not in memory. With the filter of members, it
+// reports whether that name may be among them.
+func (p *Part) mayBeOnDisk(f *filter, name []byte) bool {
+	if !f.ready {
 		return p.partial
 	}
-	word, mask := p.place(name)
+	word, mask := p.place(f, name)
 	return *word&mask == mask
 }
 
-// noteAbsentKey is called when the disk has had no entry of a key. The cursor of the part must not be in use.
-func (p *Part) noteAbsentKey() {
-	f := &p.filter
+// noteAbsent is called when the disk has not had a key or a member. The cursor of the part must not be in use.
+func (p *Part) noteAbsent(f *filter) {
 	if f.absent++; f.absent%filterSearches != 0 {
 		return
 	}
@@ -78,7 +89,7 @@ func (p *Part) noteAbsentKey() {
 	}
 	n := filterKeys
 	f.after = p.readDisk(f.after, func(name, value []byte) bool {
-		p.addToFilter(name)
+		p.addToFilter(f, name)
 		n -= 1 + (len(name)+len(value))>>8
 		return n > 0
 	})

@@ -44,3 +44,41 @@ func TestNewKeysSeldomReadTheDisk(t *testing.T) {
 		t.Errorf("%d of %d searches for new keys have read the disk", missesOfNew, 2*keys)
 	}
 }
+
+// TestNewMembersSeldomReadTheDisk is the same for the members of one key. Remove never reads the disk.
+func TestNewMembersSeldomReadTheDisk(t *testing.T) {
+	t.Parallel()
+	const members = 8000
+	r, key, value := newRig(t, 1), []byte("k"), []byte("v")
+	var missesOfNew int64
+	for n := range members {
+		before := r.store.Usage().Misses
+		if !r.lists.Add(key, fmt.Append(nil, n), value) {
+			t.Fatalf("member %d exists before it is added", n)
+		}
+		missesOfNew += r.store.Usage().Misses - before
+		if r.lists.Add(key, fmt.Append(nil, r.random.IntN(n+1)), value) {
+			t.Fatalf("after %d members an old one is missing", n)
+		}
+		switch {
+		case n == members/2:
+			r.restart(true)
+		case n%100 == 0:
+			r.snapshot()
+			r.copyLog(len(r.log))
+			r.store.Evict(&r.disk, r.store.Usage().Bytes/4)
+		}
+	}
+	if missesOfNew > members/8 {
+		t.Errorf("%d of %d new members have read the disk", missesOfNew, members)
+	}
+	before := r.store.Usage().Misses
+	for n := range members {
+		r.lists.Remove(key, fmt.Append(nil, n), value)
+	}
+	r.snapshot()
+	r.copyLog(len(r.log))
+	if u := r.store.Usage(); u.Misses != before || u.Bytes != 0 || r.disk.Len() != 0 {
+		t.Errorf("after %d reads, %d bytes and %d entries on disk are left", u.Misses-before, u.Bytes, r.disk.Len())
+	}
+}

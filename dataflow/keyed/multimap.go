@@ -61,6 +61,19 @@ func (m *Multimap) Delete(key, member []byte) (found bool) {
 	return p.delete(p.nameOf(key, member))
 }
 
+// Remove is like Delete for a member that is known to have a value, as after a scan. It never reads the disk.
+func (m *Multimap) Remove(key, member, value []byte) {
+	p := m.partOf(key)
+	name := p.nameOf(key, member)
+	if p.partial {
+		hash := hashOf(name)
+		if _, cached := p.find(hash, name); !cached {
+			p.last = p.add(hash, name, value, 0)
+		}
+	}
+	p.delete(name)
+}
+
 // Scan returns the members of a key that are not less than from, in order, with their values. The owner of the key must
 // not use the Multimap in any other way until the loop has ended.
 //
@@ -74,7 +87,7 @@ func (p *Part) scan(key, from []byte, yield func(member, value []byte) bool) {
 	p.prefix = appendName(p.prefix[:0], key, from)
 	start, prefix := p.prefix, p.prefix[:len(p.prefix)-len(from)]
 	first, found := p.firstOf(prefix)
-	whole := found && p.marks[first]&incomplete == 0 || !p.mayBeOnDisk(prefix)
+	whole := found && p.marks[first]&incomplete == 0 || !p.mayBeOnDisk(&p.filters.keys, prefix)
 	if !whole {
 		p.misses++
 		if len(from) == 0 {
@@ -132,7 +145,7 @@ func (p *Part) loadMembers(prefix []byte) (whole bool) {
 		}
 	}
 	if p.returnCursor(c); none {
-		p.noteAbsentKey()
+		p.noteAbsent(&p.filters.keys)
 	}
 	if first, found := p.firstOf(prefix); found && !more {
 		p.marks[first] &^= incomplete

@@ -34,12 +34,12 @@ type Part struct {
 	misses   int64
 	hashes   []uint32 // buffer for Prefetch
 	partial  bool
-	era      int    // grows whenever partial changes
-	shrinks  int    // how often the rows have got new numbers
-	last     uint32 // the row that get or walk has returned last; it may be gone
-	hand     uint32 // the next row that evict looks at
-	filled   []byte // the key on disk up to which fill has read; nil at its beginning
-	filter   filter // none unless the part is partial
+	era      int     // grows whenever partial changes
+	shrinks  int     // how often the rows have got new numbers
+	last     uint32  // the row that get or walk has returned last; it may be gone
+	hand     uint32  // the next row that evict looks at
+	filled   []byte  // the key on disk up to which fill has read; nil at its beginning
+	filters  filters // none unless the part is partial
 	disk     Disk
 	cursor   Cursor // open and not in use; nil if there is none
 	seek     []byte // buffer for a key on disk
@@ -133,8 +133,14 @@ func (p *Part) find(hash uint32, name []byte) (row uint32, found bool) {
 
 // load is like find, but looks on the disk too. It caches what it learns there, also that the entry does not exist.
 func (p *Part) load(hash uint32, name []byte) (row uint32, found bool) {
-	if row, found = p.find(hash, name); found || !p.mayBeOnDisk(name) || p.lists != nil && p.hasAllMembers(name) {
+	if row, found = p.find(hash, name); found || !p.mayBeOnDisk(&p.filters.keys, name) {
 		return row, found
+	}
+	f := &p.filters.keys
+	if p.lists != nil {
+		if f = &p.filters.members; !p.mayBeOnDisk(f, name) || p.hasAllMembers(name) {
+			return row, false
+		}
 	}
 	c := p.takeCursor()
 	p.seek = p.appendKey(p.seek[:0], name)
@@ -144,8 +150,8 @@ func (p *Part) load(hash uint32, name []byte) (row uint32, found bool) {
 		row = p.add(hash, name, nil, deleted)
 	}
 	p.misses++
-	if p.returnCursor(c); !found && p.lists == nil {
-		p.noteAbsentKey()
+	if p.returnCursor(c); !found {
+		p.noteAbsent(f)
 	}
 	return row, true
 }

@@ -36,7 +36,7 @@ func (st *Store) Usage() (u Usage) {
 	for _, s := range st.spaces {
 		size, partial := s.unplaced, false
 		for p := range s.eachPart {
-			u.Memory, u.Changed, u.Misses = u.Memory+p.memory+p.filter.bytes(), u.Changed+p.changed, u.Misses+p.misses
+			u.Memory, u.Changed, u.Misses = u.Memory+p.memory+p.filters.bytes(), u.Changed+p.changed, u.Misses+p.misses
 			size, partial = size.plus(p.size), partial || p.partial
 		}
 		u.Bytes, u.Encoded = u.Bytes+size.Encoded+size.Entries*s.overhead(), u.Encoded+size.Encoded
@@ -72,7 +72,7 @@ func (st *Store) Attach(d Disk, sizes map[ID]Size) {
 func (s *Space) attach(d Disk, size Size) {
 	for owner := range max(1, len(s.parts)) {
 		p := s.Part(owner)
-		p.disk, p.filter, p.uncounted = d, filter{}, len(s.parts) > 1
+		p.disk, p.filters, p.uncounted = d, filters{}, len(s.parts) > 1
 		p.setPartial(true)
 	}
 	if s.only != nil {
