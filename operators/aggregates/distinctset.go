@@ -1,6 +1,9 @@
 package aggregates
 
 import (
+	"bytes"
+	"slices"
+
 	"leat/codecs"
 	"leat/dataflow/keyed"
 	"leat/internal/headroom"
@@ -9,7 +12,8 @@ import (
 // The set of uniques has a member for each value on side 0: its canonical key, with a count that has no meaning.
 //
 // Once a group has a set, its values go straight there instead of through its uniques. They wait in a short list, so
-// that the processor can fetch their places in the set together.
+// that the processor can fetch their places in the set together. If the sets are partly on disk, the values stay in
+// the uniques until the group is settled, see sets.onDisk.
 
 // waitingValues are values that have not been added to their sets yet.
 type waitingValues struct {
@@ -60,17 +64,43 @@ func (s *sets) addWaiting() {
 func (distincts) store(a *accumulator, s *set, b *bag) {
 	in, u, fresh := a.sets, b.uniques, s.members == 0
 	var stored headroom.Meter
-	for at := 0; at < len(u.list); {
-		var x unique
-		x, at = u.at(at)
-		stored.Add(storedCopies * len(x.key))
-		if key, member := in.key(s, 0), x.canonical(&in.member); fresh {
+	add := func(member []byte) {
+		stored.Add(storedCopies * len(member))
+		if key := in.key(s, 0); fresh {
 			in.members.Insert(key, member, in.number(1))
 		} else if !in.members.Add(key, member, in.number(1)) {
-			continue
+			return
 		}
 		s.members++
 	}
+	if !fresh && in.onDisk() {
+		for _, member := range u.sortedKeys() {
+			add(member)
+		}
+		return
+	}
+	for at := 0; at < len(u.list); {
+		var x unique
+		x, at = u.at(at)
+		add(x.canonical(&in.member))
+	}
+}
+
+// sortedKeys returns the canonical keys of the values in order.
+func (u *uniques) sortedKeys() [][]byte {
+	keys := headroom.Make[[]byte](int(u.n))
+	var ints, buffer []byte
+	for at := 0; at < len(u.list); {
+		var x unique
+		if x, at = u.at(at); x.key == nil {
+			key := x.canonical(&buffer)
+			ints = append(headroom.Grow(ints, len(key)), key...)
+			x.key = ints[len(ints)-len(key):]
+		}
+		keys = append(keys, x.key)
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	return keys
 }
 
 func (distincts) load(a *accumulator, s *set, b *bag) {

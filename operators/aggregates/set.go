@@ -122,6 +122,10 @@ func (s *sets) key(of *set, side uint64) []byte {
 	return s.keyText
 }
 
+// onDisk reports whether some of the owner's members are only on disk. The values of a bag are then stored in the order
+// of their keys, because neighbours share the blocks that have to be read for them.
+func (s *sets) onDisk() bool { return !s.members.Part(s.owner).InMemory() }
+
 // parseSetKey is the reverse of sets.key.
 func parseSetKey(key []byte) (id, side uint64) {
 	n := numberOf(key[1:])
@@ -162,7 +166,7 @@ func (s *sets) discard(b *bag) {
 // sets have been discarded, and that some owner still has values.
 func (s *Stored) Reclaim(n int, all bool) {
 	if in := s.sets; all { // unlike a scan, a walk does not have to sort the members
-		in.members.Part(in.owner).Walk(&in.inMembers, n, func(e keyed.Entry) { in.members.Delete(e.Key, e.Member) })
+		in.members.Part(in.owner).Walk(&in.inMembers, n, func(e keyed.Entry) { in.members.Remove(e.Key, e.Member, e.Value) })
 	} else {
 		in.reclaim(n)
 	}
@@ -190,14 +194,15 @@ func (s *sets) reclaim(n int) {
 			}
 			continue
 		}
-		var members [][]byte
+		var members [][2][]byte
 		for member, value := range s.members.Scan(s.reclaiming, s.reclaimed) {
-			if members, n = append(members, member), n-keyed.Weight(member, value); n <= 0 {
+			if members, n = append(members, [2][]byte{member, value}), n-keyed.Weight(member, value); n <= 0 {
 				break
 			}
 		}
-		for _, s.reclaimed = range members {
-			s.members.Delete(s.reclaiming, s.reclaimed)
+		for _, m := range members {
+			s.members.Remove(s.reclaiming, m[0], m[1])
+			s.reclaimed = m[0]
 		}
 		if n > 0 {
 			s.unused.Delete(s.reclaiming)

@@ -88,7 +88,8 @@ func (s *Stored) AddTo(common, ordered Partial, in Operands) {
 		switch a, in := &s.all[i], &in[i]; {
 		case !a.common:
 			a.add(ordered.Groups, ordered.Slot, in)
-		case a.straight && common.bag(a).set != nil && !a.skips(in) && len(in.v.Str) <= maxWaitingBytes:
+		case a.straight && common.bag(a).set != nil && !a.skips(in) && len(in.v.Str) <= maxWaitingBytes &&
+			!s.sets.onDisk():
 			s.sets.addToSet(common.bag(a).set, in.v)
 		default:
 			a.add(common.Groups, common.Slot, in)

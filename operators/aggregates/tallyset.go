@@ -3,6 +3,7 @@ package aggregates
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 	"math"
 	"slices"
 
@@ -76,7 +77,7 @@ func (t tallies) keyOfMember(side uint64, member []byte) []byte {
 func (t tallies) store(a *accumulator, s *set, b *bag) {
 	in, fresh, lostFirst := a.sets, s.members == 0, false
 	var stored headroom.Meter
-	for slot := range uint32(b.tally.Len()) {
+	for slot := range b.tally.allSlots(!fresh && in.onDisk()) {
 		key, more := b.tally.Key(slot), b.tally.words[slot] // more may be negative
 		if more == 0 {
 			continue
@@ -123,6 +124,18 @@ func (t tallies) store(a *accumulator, s *set, b *bag) {
 	}
 }
 
+// allSlots iterates over the slots, whatever their counts. With sorted, they are in the order of their keys.
+func (t *tally) allSlots(sorted bool) iter.Seq[uint32] {
+	all := func(yield func(uint32) bool) {
+		for slot := uint32(0); int(slot) < t.Len() && yield(slot); slot++ {
+		}
+	}
+	if !sorted {
+		return all
+	}
+	return slices.Values(slices.SortedFunc(all, func(x, y uint32) int { return bytes.Compare(t.Key(x), t.Key(y)) }))
+}
+
 func (s *sets) setCount(of *set, side uint64, member []byte, before, after uint64) {
 	switch key := s.key(of, side); {
 	case before == 0:
@@ -140,7 +153,7 @@ func (s *sets) setFrequency(of *set, key []byte, before, after uint64) {
 	s.member = append(binary.BigEndian.AppendUint64(s.member[:0], ^before), key...)
 	isKept := func() bool { return len(of.summary) == 0 || bytes.Compare(s.member, of.summary) <= 0 }
 	if before > 0 && isKept() {
-		s.members.Delete(s.key(of, 1), s.member)
+		s.members.Remove(s.key(of, 1), s.member, nil)
 		of.below--
 	}
 	if binary.BigEndian.PutUint64(s.member, ^after); after > 0 && isKept() {
@@ -158,7 +171,7 @@ func (s *sets) keepMostFrequent(of *set, k uint64) {
 		}
 	}
 	for _, member := range members[k:] {
-		s.members.Delete(s.key(of, 1), member)
+		s.members.Remove(s.key(of, 1), member, nil)
 	}
 	of.summary, of.below = bytes.Clone(members[k-1]), k
 }
@@ -179,7 +192,7 @@ func (s *sets) balance(of *set, rank uint64) {
 		}
 		for _, m := range moved {
 			of.summary, _ = cutReversed(m[0])
-			s.members.Delete(s.key(of, 1), m[0])
+			s.members.Remove(s.key(of, 1), m[0], m[1])
 			s.members.Insert(s.key(of, 0), of.summary, m[1])
 		}
 		return
@@ -196,7 +209,7 @@ func (s *sets) balance(of *set, rank uint64) {
 		moved = append(moved, [2][]byte{member, count})
 	}
 	for _, m := range slices.Backward(moved) {
-		s.members.Delete(s.key(of, 0), m[0])
+		s.members.Remove(s.key(of, 0), m[0], m[1])
 		s.member = appendReversed(s.member[:0], m[0])
 		s.members.Insert(s.key(of, 1), s.member, m[1])
 	}
