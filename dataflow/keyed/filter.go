@@ -89,7 +89,10 @@ func (p *Part) noteAbsent(f *filter) {
 	}
 	n := filterKeys
 	f.after = p.readDisk(f.after, func(name, value []byte) bool {
-		p.addToFilter(f, name)
+		// Entries whose deletions the disk does not have yet would fill the filter, and it would be built again and again.
+		if _, cached := p.find(hashOf(name), name); !cached {
+			p.addToFilter(f, name)
+		}
 		n -= 1 + (len(name)+len(value))>>8
 		return n > 0
 	})

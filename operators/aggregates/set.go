@@ -162,12 +162,16 @@ func (s *sets) discard(b *bag) {
 	}
 }
 
-// Reclaim deletes about n values of the owner's discarded sets, or fewer long ones, see keyed.Weight. all says that all
-// sets have been discarded, and that some owner still has values.
-func (s *Stored) Reclaim(n int, all bool) {
-	if in := s.sets; all { // unlike a scan, a walk does not have to sort the members
+// Reclaim deletes about n values of the owner's discarded sets, or fewer long ones, see keyed.Weight. values is the
+// result of Unreclaimed, and all says that all sets have been discarded.
+func (s *Stored) Reclaim(n int, values int64, all bool) {
+	switch in := s.sets; {
+	case values == 0: // scans would pass over the deleted members on disk
+		in.unused.Part(in.owner).Walk(&in.inUnused, n, func(e keyed.Entry) { in.unused.Delete(e.Key) })
+		in.reclaiming, in.reclaimed = nil, nil
+	case all: // unlike a scan, a walk does not have to sort the members
 		in.members.Part(in.owner).Walk(&in.inMembers, n, func(e keyed.Entry) { in.members.Remove(e.Key, e.Member, e.Value) })
-	} else {
+	default:
 		in.reclaim(n)
 	}
 }

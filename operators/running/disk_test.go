@@ -34,6 +34,18 @@ func (c seekingCursor) SeekPrefixGE(key []byte) bool {
 	return c.Cursor.SeekPrefixGE(key)
 }
 
+// TestEndOfManySetsOnDisk: the sets are not searched again after their values have been deleted.
+func TestEndOfManySetsOnDisk(t *testing.T) {
+	t.Parallel()
+	const groups = 100
+	x := newRig(t, Config{Aggregates: calls("count_distinct")}, nil)
+	x.process(0, numbered(40*groups, func(i int64) row { return row{key: i % groups, x: codecs.IntValue(i)} }))
+	x.evict()
+	if x.finish(); x.store.Usage().Misses > 2*groups { // for each group its entry, and the counter of its key group
+		t.Errorf("%d reads for %d groups", x.store.Usage().Misses, groups)
+	}
+}
+
 // TestLargeGroupOnDisk: most new values do not read the disk, and repeated ones read it in the order of its keys. When
 // the group ends, its values are deleted without being looked up.
 func TestLargeGroupOnDisk(t *testing.T) {

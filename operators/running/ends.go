@@ -95,7 +95,7 @@ func (a *Aggregate) reclaim(out dataflow.Emitter) (done bool, err error) {
 	sides, values := a.root.Unreclaimed()
 	noGroups := a.entries.Len() == 0 && !a.hasUnflushed()
 	if sides > 0 {
-		a.all(int(min(values, reclaimedValues)), func(o *owner) { o.stored.Reclaim(reclaimedValues, noGroups && values > 0) })
+		a.all(int(min(values, reclaimedValues)), func(o *owner) { o.stored.Reclaim(reclaimedValues, values, noGroups) })
 		dataflow.Worked(out)
 	} else if noGroups {
 		a.root.ResetNumbers()
