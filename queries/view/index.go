@@ -36,25 +36,35 @@ func (h *header) indexFor(by ordering) *index {
 	return nil
 }
 
-// buildIndex adds the next batch of rows to the index for an ordering, which it creates if necessary.
-func (t *table) buildIndex(ctx context.Context, by ordering, now time.Time, batchBytes int) error {
+// decodedRows is the number of rows whose values buildIndex decodes at once.
+const decodedRows = 1024
+
+// buildIndex creates the index for an ordering, or adds the next run of rows to it.
+//
+// The rows of a run are spread over the whole index, so a store on disk has to merge it with the earlier ones. That is
+// most of the work unless the runs are few. A run is stored before the header that counts it. After a crash in between,
+// its rows are added once more.
+func (t *table) buildIndex(ctx context.Context, by ordering, now time.Time, runBytes int) error {
 	return t.update(ctx, func(e *edit) error {
 		ix := e.indexFor(by)
-		if ix == nil {
-			ix = t.addIndex(e, by)
+		if ix == nil { // changes have to be applied to it before it has any rows
+			t.addIndex(e, by).used = now
+			return nil
 		}
 		var rows []record
 		c, prefix, size := e.before, t.prefix(latestSpace), 0
 		ok := c.SeekGE(ix.Missing)
-		for ix.Missing, ix.used = nil, now; ok && bytes.HasPrefix(c.Key(), prefix); ok = c.Next() {
-			if size >= batchBytes {
+		for ix.Missing = nil; ok && bytes.HasPrefix(c.Key(), prefix); ok = c.Next() {
+			if size >= runBytes {
 				ix.Missing = bytes.Clone(c.Key())
 				break
 			}
 			value := bytes.Clone(c.Value())
-			rows, size = append(rows, decodeRecord(value)), size+len(value)+rowOverhead
+			if rows, size = append(rows, decodeRecord(value)), size+len(value)+rowOverhead; len(rows) == decodedRows {
+				e.run, rows = t.index(e.run, *ix, rows), rows[:0]
+			}
 		}
-		t.index(e, *ix, rows)
+		e.run = t.index(e.run, *ix, rows)
 		return nil
 	})
 }
@@ -82,8 +92,8 @@ func (t *table) dropIndexes(e *edit, drop func(index) bool) {
 	})
 }
 
-// index adds rows to an index, and removes those that have no encoding.
-func (t *table) index(e *edit, ix index, rows []record) {
+// index appends the changes that add rows to an index, and remove those that have no encoding.
+func (t *table) index(changes []change, ix index, rows []record) []change {
 	texts := make([][]byte, len(rows))
 	for i := range rows {
 		texts[i] = output.Readable(rows[i].row)
@@ -107,6 +117,7 @@ func (t *table) index(e *edit, ix index, rows []record) {
 				break
 			}
 		}
-		e.put(append(key, r.group...), r.encoded)
+		changes = append(changes, change{key: append(key, r.group...), value: r.encoded})
 	}
+	return changes
 }

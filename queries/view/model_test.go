@@ -37,7 +37,7 @@ const (
 
 // rig has the views of a node, and a model of the one query: all records that its result log has ever had.
 type rig struct {
-	*testing.T
+	testing.TB
 	*fakebus.Bus
 	*Views
 	random *rand.Rand
@@ -67,9 +67,9 @@ func (r modelRow) text(at int) string {
 }
 
 // newRig returns a node whose views are all on disk, or all in memory.
-func newRig(t *testing.T, spec string, disk bool) *rig {
+func newRig(t testing.TB, spec string, disk bool) *rig {
 	t.Helper()
-	r := &rig{T: t, Bus: fakebus.New(), random: testenv.Rand(t), now: time.UnixMilli(1e12)}
+	r := &rig{TB: t, Bus: fakebus.New(), random: testenv.Rand(t), now: time.UnixMilli(1e12)}
 	e := catalogue.Entry{Name: "q", Version: catalogue.Version{ID: "1", Shard: fakebus.DataShard, Spec: []byte(spec)}}
 	r.query = catalogue.Parse(e)
 	r.check(r.query.Unreadable)
@@ -314,4 +314,5 @@ func (r *rig) disturb() {
 		}
 	}
 	r.batchBytes, r.planGroups = 1000<<r.random.IntN(6), 1<<r.random.IntN(10)
+	r.runBytes = 2 * r.batchBytes
 }

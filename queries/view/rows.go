@@ -236,7 +236,12 @@ func (v *Views) step(ctx context.Context, t *table, l *logs, want *request) (*Ro
 	case want.by.Path == nil:
 		ix = &index{Space: latestSpace}
 	case ix == nil || ix.Missing != nil:
-		return nil, t.buildIndex(ctx, want.by, now, v.batchBytes)
+		size := v.batchBytes
+		if t.name.Disk && v.longRun.TryLock() {
+			defer v.longRun.Unlock()
+			size = v.runBytes
+		}
+		return nil, t.buildIndex(ctx, want.by, now, size)
 	}
 	rows := &Rows{
 		Offset: h.Next, table: t, index: *ix, from: want.from, filter: want.filter, keepsWindows: l.keepsWindows(),

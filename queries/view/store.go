@@ -2,7 +2,11 @@ package view
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/binary"
+	"iter"
+	"slices"
 	"sync/atomic"
 
 	"github.com/tidwall/btree"
@@ -16,6 +20,9 @@ type store interface {
 	cursor(from, to []byte) (cursor, error)
 	// write applies all changes or none, in their order. It may keep their keys and values.
 	write(ctx context.Context, changes []change) error
+	// load is like write for many entries, which come in the order of their keys, each once. A store on disk does not
+	// lose the earlier writes in a crash if it keeps this one.
+	load(ctx context.Context, entries iter.Seq[*change]) error
 }
 
 // cursor is like localstore.Cursor. A failure looks like the end of the entries, until Error or Close reports it.
@@ -30,6 +37,34 @@ type cursor interface {
 
 // change sets the value of a key. Without a value it deletes the key, or all keys from it up to end.
 type change struct{ key, value, end []byte }
+
+// byKey returns changes of one space in the order of their keys. They are sorted by the first bytes of the keys as far
+// as possible, because the keys themselves are not in the cache of the processor.
+func byKey(changes []change) iter.Seq[*change] {
+	type head struct {
+		high, low uint64
+		of        *change
+	}
+	heads := make([]head, len(changes))
+	for i := range changes {
+		var first [16]byte
+		copy(first[:], changes[i].key[prefixLen:])
+		heads[i] = head{binary.BigEndian.Uint64(first[:]), binary.BigEndian.Uint64(first[8:]), &changes[i]}
+	}
+	slices.SortFunc(heads, func(a, b head) int {
+		switch {
+		case a.high != b.high:
+			return cmp.Compare(a.high, b.high)
+		case a.low != b.low:
+			return cmp.Compare(a.low, b.low)
+		}
+		return bytes.Compare(a.of.key, b.of.key)
+	})
+	return func(yield func(*change) bool) {
+		for i := 0; i < len(heads) && yield(heads[i].of); i++ {
+		}
+	}
+}
 
 // diskError is an error of the store on disk.
 type diskError struct{ error }
@@ -74,6 +109,14 @@ func (s *diskStore) write(ctx context.Context, changes []change) error {
 	return onDisk(batch.Commit(ctx, nil)) // each table has its position in its header
 }
 
+func (s *diskStore) load(ctx context.Context, entries iter.Seq[*change]) error {
+	return onDisk(s.Ingest(ctx, nil, func(t *localstore.Table) {
+		for e := range entries {
+			t.Put(e.key, e.value)
+		}
+	}))
+}
+
 // memoryStore has one table, whose lock guards it.
 type memoryStore struct {
 	tree  *btree.BTreeG[entry]
@@ -115,6 +158,13 @@ func (s *memoryStore) write(_ context.Context, changes []change) error {
 		}
 	}
 	return nil
+}
+
+func (s *memoryStore) load(ctx context.Context, entries iter.Seq[*change]) (err error) {
+	for e := range entries {
+		err = cmp.Or(err, s.write(ctx, []change{*e}))
+	}
+	return err
 }
 
 type memoryCursor struct{ btree.IterG[entry] }

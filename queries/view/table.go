@@ -91,6 +91,7 @@ type edit struct {
 	header
 	before  cursor // the table before the edit
 	changes []change
+	run     []change // new entries of an index, which are stored first, see buildIndex
 }
 
 // put sets the value of a key, or deletes the key if the value is nil. If an edit does both, the value stays.
@@ -118,7 +119,12 @@ func (t *table) update(ctx context.Context, prepare func(*edit) error) (err erro
 	slices.SortFunc(e.changes, func(a, b change) int { // stores take sorted keys faster
 		return cmp.Or(bytes.Compare(a.key, b.key), len(a.value)-len(b.value))
 	})
-	err = t.store.write(ctx, e.changes)
+	if len(e.run) > 0 {
+		err = t.store.load(ctx, byKey(e.run))
+	}
+	if err == nil {
+		err = t.store.write(ctx, e.changes)
+	}
 	if t.refused = err != nil; err == nil {
 		t.header = e.header
 	}
@@ -223,6 +229,6 @@ func (t *table) apply(e *edit, batch []record, keepsWindows bool) {
 		}
 	}
 	for _, ix := range e.Indexes {
-		t.index(e, ix, append(gone, come...))
+		e.changes = t.index(e.changes, ix, append(gone, come...))
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -32,6 +33,9 @@ const (
 	maxViewBytes = 1 << 30
 )
 
+// maxRunBytes limits Views.runBytes, because other requests for a view wait for a run.
+const maxRunBytes = 64 << 20
+
 // Config has what Views need.
 type Config struct {
 	supervisor.Node
@@ -49,9 +53,12 @@ type Config struct {
 type Views struct {
 	config Config
 	tables tables
+	// longRun is held for a run of runBytes, so that only one is in memory. Others have batchBytes meanwhile.
+	longRun sync.Mutex
 	// These are smaller in tests.
 	largeBytes int64 // size of the logs from which a view is kept on disk
 	batchBytes int   // size of the rows that are written to a table at once
+	runBytes   int   // size of the rows that are added to a new index on disk at once, see table.buildIndex
 	planGroups int   // number of groups at which a table stops reading ahead, see table.plan
 }
 
@@ -63,7 +70,7 @@ func New(c Config) *Views {
 	}
 	return &Views{
 		config: c, tables: tables{folder: c.Folder, clock: c.Clock, memory: memory, all: map[tableName]*table{}},
-		largeBytes: 8 << 20, batchBytes: 4 << 20, planGroups: int(memory / 128),
+		largeBytes: 8 << 20, batchBytes: 4 << 20, runBytes: int(min(memory/4, maxRunBytes)), planGroups: int(memory / 128),
 	}
 }
 
