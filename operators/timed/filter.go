@@ -79,8 +79,14 @@ func (f *Filter) Due() dataflow.Time { return min(f.waiting.due(), f.passing.due
 // Backlogged implements dataflow.Queuer. While the time moves, rows wait for it to be known.
 func (f *Filter) Backlogged() bool { return f.now.Fixed && f.waiting.Len() > 0 }
 
-// OnlyAdds implements dataflow.Adder, as long as the time stays the same.
-func (f *Filter) OnlyAdds() bool { return f.passing.due() > f.now.Time }
+var _ dataflow.Adder = (*Filter)(nil)
+
+// OnlyAdds implements dataflow.Adder, as long as the time stays the same. If it is fixed, rows are also emitted while
+// the sources are still being read, see Backlogged. They are not final then.
+func (f *Filter) OnlyAdds() bool { return !f.now.Fixed && f.passing.due() > f.now.Time }
+
+// Drained implements dataflow.Adder, as long as the time stays the same.
+func (f *Filter) Drained() bool { return f.Due() > f.now.Time }
 
 // Process implements dataflow.Operator.
 func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {

@@ -13,6 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/fakebus"
+	"leat/queries/output"
 	"leat/queries/querytest"
 )
 
@@ -233,6 +234,60 @@ func TestRollingResult(t *testing.T) {
 				t.Errorf("%d bytes of state, rows %+v", c.StateBytes, c.Rows)
 			}
 		})
+	}
+}
+
+func firstIDs(n int) (ids []int) {
+	for id := range n {
+		ids = append(ids, id)
+	}
+	return ids
+}
+
+// TestFirstRowsOfTimedQueriesAreFinal: the rows of a first load do not wait in the state to be consolidated.
+func TestFirstRowsOfTimedQueriesAreFinal(t *testing.T) {
+	t.Parallel()
+	const rows, recent, consolidator = 2500, `"filter":"t > now() - duration('1h')"`, 253
+	for _, members := range append([]string{`"source":` + ordersTable + `},` + recent}, unpaidSpecs...) {
+		withTimedRig(t, members, func(r *timedRig) {
+			var waited atomic.Int64
+			r.Watch(func(txn bus.Txn) {
+				for _, a := range txn.Appends {
+					records := a.Block.Records(0, 0)
+					for e, ok := records.Next(); ok && a.Topic == output.Keyed.Topic("q1"); e, ok = records.Next() {
+						if len(e.Key) > 1 && e.Key[1] == consolidator {
+							waited.Add(1)
+						}
+					}
+				}
+			})
+			r.add("orders", firstIDs(rows)...)
+			r.at(30)
+			r.options.EpochBytes = 1 << 10
+			r.start()
+			if out := r.checkpoint().Rows.Out; out != rows || waited.Load() > 0 {
+				t.Errorf("%s: %d rows, and %d entries for those that have waited", members, out, waited.Load())
+			}
+		})
+	}
+}
+
+// TestRowsAreNotFinalBeforeTheirTime: a row is not written if the time retracts it in the same round.
+func TestRowsAreNotFinalBeforeTheirTime(t *testing.T) {
+	t.Parallel()
+	for kind, filter := range map[string]string{"anti": ">=", "semi": "<"} {
+		withTimedRig(t, `"join":{"type":"`+kind+`","on":[["id","id"]],"left":`+ordersTable+`},
+			"right":{"topic":"payments","table":{"key":"id"},"filter":"now() - t `+filter+` duration('15m')"}}`,
+			func(r *timedRig) {
+				ids := firstIDs(5000) // so many that the join emits before the time has passed
+				r.add("payments", ids...)
+				r.start()
+				r.stop()
+				r.add("orders", ids...)
+				r.at(30)
+				r.start()
+				r.want()
+			})
 	}
 }
 
