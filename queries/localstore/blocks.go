@@ -3,8 +3,6 @@ package localstore
 import (
 	"errors"
 	"math/bits"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // The index of a table has an entry for each block: as much of a key as is needed to tell it from the next one. If keys
@@ -61,9 +59,9 @@ func (s *Store) reopen() (err error) {
 		return nil
 	}
 	db := s.db
-	s.db, s.options = nil, s.pebbleOptions(s.described)
+	s.db = nil
 	if err = db.Close(); err == nil {
-		s.db, err = pebble.Open(s.folder.path(s.name), s.options)
+		err = s.openPebble()
 	}
 	if err != nil {
 		s.Fail(err) // also if the disk is full, because there is no database to continue with

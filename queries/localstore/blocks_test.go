@@ -32,7 +32,7 @@ func TestIndexesOfLongKeysAreSmall(t *testing.T) {
 			must(t, err)
 			for _, tables := range levels {
 				for _, table := range tables {
-					if p := table.Properties; p.IndexSize > p.DataSize/indexShare {
+					if p := table.Properties; p.IndexSize > p.DataSize/indexShare && p.NumEntries > 1 { // not just the position
 						t.Errorf("%s, after %s: an index of %d bytes for %d", c.name, after, p.IndexSize, p.DataSize)
 					}
 				}

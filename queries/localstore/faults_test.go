@@ -52,7 +52,7 @@ func writeRounds(t *testing.T, f *Folder) error {
 		if err := writeRound(t.Context(), s, round); err != nil {
 			return err
 		}
-		for s.Err() == nil && s.refused.Load() == nil && s.db.Metrics().Compact.NumInProgress > 0 {
+		for s.Err() == nil && s.refused.Load() == nil && compacts(s) {
 			runtime.Gosched()
 		}
 		if err := checkRound(t, s); err != nil {
@@ -60,6 +60,12 @@ func writeRounds(t *testing.T, f *Folder) error {
 		}
 	}
 	return nil
+}
+
+// compacts reports whether a compaction is running or about to begin, in a store that postpones none.
+func compacts(s *Store) bool {
+	waiting, _ := s.db.GetWaitingCompaction()
+	return waiting || s.db.Metrics().Compact.NumInProgress > 0
 }
 
 // checkRound fails the test if the entries of a store can be read and are not those of its position.

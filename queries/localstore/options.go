@@ -33,11 +33,8 @@ const (
 	// The filter of a table is read and cached as a whole, and has about a fiftieth of its size. With larger tables a few
 	// filters fill a shard of the cache, and are read again for each key.
 	tableBytes = 4 << 20
-	// New tables are compacted when so many overlap. More make writes cheaper, and reads dearer.
-	batchOverlap  = 4
-	ingestOverlap = 8
-	// Each of these compactions rewrites the whole first level. So that level is in proportion to the new tables, whose
-	// size follows from the node's memory.
+	// Each compaction of new tables rewrites the whole first level. So that level is in proportion to the new tables,
+	// whose size follows from the node's memory.
 	minFirstLevel = 16 << 20
 	maxFirstLevel = 512 << 20
 )
@@ -48,14 +45,10 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	if options.PrefixLen != nil {
 		comparer.Split = options.PrefixLen
 	}
-	overlap := batchOverlap
-	if options.FewBatches {
-		overlap = ingestOverlap
-	}
 	o := &pebble.Options{
 		FS: s.files, Cache: s.folder.cache, FileCache: s.folder.tables, Comparer: &comparer, Logger: logger{s},
 		FormatMajorVersion: pebble.FormatColumnarBlocks, DisableWAL: true,
-		L0CompactionThreshold: 2 * overlap, // Pebble begins at half of it
+		L0CompactionThreshold: 2 * int(s.scheduler.overlap), // Pebble begins at half of it
 		LBaseMaxBytes:         min(max(4*s.folder.config.MemoryBytes, minFirstLevel), maxFirstLevel),
 		MemTableSize:          uint64(s.memtable), MaxManifestFileSize: 1 << 20,
 		// A write that Pebble has stalled cannot be interrupted, so Store.throttle does the waiting.
@@ -64,6 +57,7 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 			BackgroundError: s.backgroundError,
 			DataCorruption:  func(info pebble.DataCorruptionInfo) { s.Fail(info.Details) },
 			FlushEnd:        func(info pebble.FlushInfo) { s.notify(info.Err) },
+			CompactionBegin: s.scheduler.noteCompaction,
 			CompactionEnd:   func(info pebble.CompactionInfo) { s.notify(info.Err) },
 		},
 	}
@@ -84,9 +78,7 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	o.Experimental.SpanPolicyFunc = func([]byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{DisableValueSeparationBySuffix: true}, nil, nil
 	}
-	// The default scheduler has a goroutine that wakes ten times a second, and never ends if Open fails. It is only
-	// needed if the number of concurrent compactions can change.
-	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	o.Experimental.CompactionScheduler = s.scheduler
 	o.EnsureDefaults()
 	return o
 }

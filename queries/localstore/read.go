@@ -27,6 +27,7 @@ func (s *Store) reader(of *pebble.Snapshot) pebble.Reader {
 
 func (s *Store) get(of *pebble.Snapshot, dst, key []byte) (value []byte, found bool, err error) {
 	err = s.use(func() (err error) {
+		s.scheduler.noteSeek(1)
 		value, found, err = get(s.reader(of), dst, key)
 		return err
 	})
@@ -135,27 +136,33 @@ func (c *Cursor) move(to func(*pebble.Iterator) bool) (valid bool) {
 	return valid && err == nil
 }
 
+// seek is like move. probes is what it costs in each table, see scheduler.noteSeek.
+func (c *Cursor) seek(probes int64, to func(*pebble.Iterator) bool) bool {
+	c.store.scheduler.noteSeek(probes)
+	return c.move(to)
+}
+
 // SeekGE moves to the first key that is not less than the given one.
 func (c *Cursor) SeekGE(key []byte) bool {
-	return c.move(func(i *pebble.Iterator) bool { return i.SeekGE(key) })
+	return c.seek(seekProbes, func(i *pebble.Iterator) bool { return i.SeekGE(key) })
 }
 
 // SeekPrefixGE is like SeekGE, but until the next seek the cursor only sees keys with the same prefix, and cannot move
 // backwards. It uses the Bloom filters.
 func (c *Cursor) SeekPrefixGE(key []byte) bool {
-	return c.move(func(i *pebble.Iterator) bool { return i.SeekPrefixGE(key) })
+	return c.seek(1, func(i *pebble.Iterator) bool { return i.SeekPrefixGE(key) })
 }
 
 // SeekLT moves to the last key that is less than the given one.
 func (c *Cursor) SeekLT(key []byte) bool {
-	return c.move(func(i *pebble.Iterator) bool { return i.SeekLT(key) })
+	return c.seek(seekProbes, func(i *pebble.Iterator) bool { return i.SeekLT(key) })
 }
 
 // First moves to the first key.
-func (c *Cursor) First() bool { return c.move((*pebble.Iterator).First) }
+func (c *Cursor) First() bool { return c.seek(seekProbes, (*pebble.Iterator).First) }
 
 // Last moves to the last key.
-func (c *Cursor) Last() bool { return c.move((*pebble.Iterator).Last) }
+func (c *Cursor) Last() bool { return c.seek(seekProbes, (*pebble.Iterator).Last) }
 
 // Next moves to the next key.
 func (c *Cursor) Next() bool { return c.move((*pebble.Iterator).Next) }

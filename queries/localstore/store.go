@@ -31,9 +31,10 @@ type Store struct {
 	files     *files
 	memtable  int64 // size of a memtable in bytes
 	described Options
-	// These two are replaced by reopen, which holds writing and mu, and is the only user at that time.
-	options *pebble.Options
-	db      *pebble.DB
+	// These three are replaced by reopen, which holds writing and mu, and is the only user at that time.
+	options   *pebble.Options
+	db        *pebble.DB
+	scheduler *scheduler
 	// blockBytes is the size of the blocks in new tables, see blocks.go. It is guarded by writing.
 	blockBytes int
 
@@ -44,6 +45,7 @@ type Store struct {
 	progress chan struct{}               // has an element after a flush or compaction
 	writing  sync.Mutex                  // held during a write
 	batched  bool                        // there has been a batch since the last Ingest; guarded by writing
+	written  bool                        // there has been a write, perhaps before the store was opened; guarded by writing
 
 	mu       sync.Mutex
 	users    int           // calls, cursors and snapshots that use db, and 1 until Close
@@ -64,13 +66,23 @@ func newStore(f *Folder, name string) *Store {
 
 func (s *Store) open(options Options) error {
 	return s.use(func() (err error) {
-		s.described, s.options = options, s.pebbleOptions(options)
-		if s.db, err = pebble.Open(s.folder.path(s.name), s.options); err != nil {
+		s.described = options
+		if err = s.openPebble(); err != nil {
 			return err
 		}
-		s.position, _, err = get(s.db, nil, []byte(KeyLimit))
+		s.position, s.written, err = get(s.db, nil, []byte(KeyLimit))
 		return err
 	})
+}
+
+// openPebble sets options, scheduler and db.
+func (s *Store) openPebble() (err error) {
+	s.scheduler = newScheduler(s, s.described)
+	s.options = s.pebbleOptions(s.described)
+	if s.db, err = pebble.Open(s.folder.path(s.name), s.options); err == nil {
+		s.scheduler.start(s.db)
+	}
+	return err
 }
 
 // Err returns nil until the store has failed or has been closed.

@@ -12,24 +12,28 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// maxOverlap is the number of overlapping new tables at which writes wait for compactions. A read looks at each.
-const maxOverlap = 20
-
 // Batch collects changes in memory. It is not safe for concurrent use. Its methods copy their arguments. Keys must not
 // be empty, and have to be less than KeyLimit. Of two changes of a key, the later one counts.
 type Batch struct {
-	store *Store
-	batch pebble.Batch
+	store  *Store
+	batch  pebble.Batch
+	sample sample
 }
 
 // NewBatch returns an empty batch. It need not be closed.
 func (s *Store) NewBatch() *Batch { return &Batch{store: s} }
 
 // Put sets the value of a key.
-func (b *Batch) Put(key, value []byte) { _ = b.batch.Set(key, value, nil) } // only an indexed batch has errors
+func (b *Batch) Put(key, value []byte) {
+	b.sample.add(key, value)
+	_ = b.batch.Set(key, value, nil) // only an indexed batch has errors
+}
 
 // Delete removes a key.
-func (b *Batch) Delete(key []byte) { _ = b.batch.Delete(key, nil) }
+func (b *Batch) Delete(key []byte) {
+	b.sample.add(key, nil)
+	_ = b.batch.Delete(key, nil)
+}
 
 // DeleteRange removes the keys that are not less than from, and less than to.
 func (b *Batch) DeleteRange(from, to []byte) { _ = b.batch.DeleteRange(from, to, nil) }
@@ -40,13 +44,23 @@ func (b *Batch) Bytes() int { return b.batch.Len() }
 // Commit applies all changes and sets the position, or does nothing. In both cases the batch is empty afterwards. New
 // cursors and snapshots see the changes at once. It waits if flushes or compactions are behind.
 func (b *Batch) Commit(ctx context.Context, position []byte) error {
+	b.store.writing.Lock()
+	defer b.store.writing.Unlock()
+	return b.commit(ctx, position)
+}
+
+// commit is Commit for a caller that holds writing.
+func (b *Batch) commit(ctx context.Context, position []byte) error {
 	s := b.store
-	defer func() { b.batch = pebble.Batch{} }() // Pebble may keep the memory
+	defer func() { b.batch, b.sample = pebble.Batch{}, nil }() // Pebble may keep the memory
 	b.Put([]byte(KeyLimit), position)
-	s.writing.Lock()
-	defer s.writing.Unlock()
 	s.batched = true
-	return s.write(ctx, position, func() error { return s.db.Apply(&b.batch, pebble.NoSync) })
+	return s.write(ctx, position, func() error {
+		if err := s.scheduler.noteWrite(s.db, b.sample); err != nil {
+			return err
+		}
+		return s.db.Apply(&b.batch, pebble.NoSync)
+	})
 }
 
 // write calls a function that changes the entries and the position. The caller holds writing.
@@ -56,6 +70,7 @@ func (s *Store) write(ctx context.Context, position []byte, apply func() error) 
 	}
 	err := s.use(apply)
 	if err == nil {
+		s.written = true
 		s.setPosition(position)
 	}
 	return err
@@ -83,6 +98,11 @@ func (s *Store) notify(err error) {
 		return
 	}
 	s.refused.Store(nil)
+	s.wakeWriter()
+}
+
+// wakeWriter makes throttle look at the store again.
+func (s *Store) wakeWriter() {
 	select {
 	case s.progress <- struct{}{}:
 	default:
@@ -95,7 +115,7 @@ func (s *Store) throttle(ctx context.Context) error {
 		behind := false
 		err := s.use(func() error {
 			m := s.db.Metrics()
-			behind = int64(m.MemTable.Size) > 2*s.memtable || m.Levels[0].Sublevels >= maxOverlap
+			behind = int64(m.MemTable.Size) > 2*s.memtable || m.Levels[0].Sublevels >= s.scheduler.stallAt.Load()
 			return s.folder.config.Admit(0)
 		})
 		if err != nil || !behind {
@@ -142,6 +162,7 @@ func (s *Store) Flush(ctx context.Context) error {
 type Table struct {
 	writer *sstable.Writer
 	index  indexEstimate
+	sample sample
 	err    error
 }
 
@@ -162,6 +183,7 @@ func (t *Table) Delete(key []byte) {
 // admits reports whether the table is still being written.
 func (t *Table) admits(key, value []byte) bool {
 	if t.err == nil {
+		t.sample.add(key, value)
 		t.err = t.index.add(key, value)
 	}
 	return t.err == nil
@@ -172,6 +194,13 @@ func (t *Table) admits(key, value []byte) bool {
 func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
+	// Pebble would put the first table in the last level, because it overlaps nothing. The later ones would then reach
+	// that level in two compactions instead of one. So an empty batch comes first, whose position every table overlaps.
+	if !s.written {
+		if err := s.NewBatch().commit(ctx, nil); err != nil {
+			return err
+		}
+	}
 	if s.batched { // Pebble would wait for that flush itself, and for ever if it fails
 		if err := s.Flush(ctx); err != nil {
 			return err
@@ -180,15 +209,19 @@ func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) 
 	}
 	return s.write(ctx, position, func() error {
 		path := s.files.PathJoin(s.folder.path(s.name), "new.sst")
-		err := s.writeTable(path, position, fill)
+		written, err := s.writeTable(path, position, fill)
 		for errors.Is(err, errSmallBlocks) {
-			err = s.writeTable(path, position, fill)
+			written, err = s.writeTable(path, position, fill)
 		}
 		if err == nil {
 			err = s.reopen()
 		}
 		if err == nil {
+			err = s.scheduler.noteWrite(s.db, written)
+		}
+		if err == nil {
 			err = s.db.Ingest(context.WithoutCancel(ctx), []string{path})
+			s.scheduler.wake()
 		}
 		if err != nil {
 			_ = s.files.Remove(path) // the next call would replace it
@@ -198,10 +231,10 @@ func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) 
 }
 
 // writeTable writes the file for Ingest. After errSmallBlocks, it has raised s.blockBytes.
-func (s *Store) writeTable(path string, position []byte, fill func(*Table)) error {
+func (s *Store) writeTable(path string, position []byte, fill func(*Table)) (sample, error) {
 	file, err := s.files.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	options := s.options.MakeWriterOptions(0, s.db.TableFormat())
 	options.DisableValueBlocks = true // see pebbleOptions
@@ -213,5 +246,5 @@ func (s *Store) writeTable(path string, position []byte, fill func(*Table)) erro
 	fill(&t)
 	t.Put([]byte(KeyLimit), position)
 	s.blockBytes = t.index.blockBytes
-	return cmp.Or(t.err, t.writer.Close())
+	return t.sample, cmp.Or(t.err, t.writer.Close())
 }

@@ -1,0 +1,185 @@
+package localstore
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Each write adds a new table, which usually spans all keys. A compaction of the new tables rewrites the whole first
+// level, and so costs far less for each of 64 tables than for each of 8. But each seek has to look at all of them. So a
+// store postpones that compaction for as long as it is seldom read: until the seeks have cost as much as the compaction
+// will, or until the new tables take too much memory or disk space.
+
+const (
+	// Pebble asks for a compaction when so many new tables overlap.
+	batchOverlap  = 4
+	ingestOverlap = 8
+	// No compaction is postponed beyond this overlap.
+	postponedOverlap = 64
+	// Writes wait at an overlap of stallOverlap, or of stallMargin more than when a compaction was last postponed.
+	stallOverlap = 20
+	stallMargin  = 12
+
+	// Asking the Bloom filter of a table takes about as long as compacting probeBytes, and reading its blocks as long as
+	// seekProbes of these probes.
+	probeBytes = 100
+	seekProbes = 32
+	// laterRewrites is about how many bytes the lower levels rewrite for each byte that a large store gets.
+	laterRewrites = 8
+	// reviewProbes is the number of probes after which a postponed compaction is considered again.
+	reviewProbes = 4096
+)
+
+// backlog describes the new tables of a store.
+type backlog struct {
+	overlap int32
+	// bytes is their size, firstLevel that of the level below them, and all that of the store.
+	bytes, firstLevel, all int64
+	// The rest counts from when the last compaction of new tables began: the entries that have been written, the size of
+	// the entries that have become obsolete, and the probes of each table.
+	entries, obsolete, probes int64
+}
+
+// isDue reports whether the new tables should be compacted now.
+func (b *backlog) isDue(c *Config) bool {
+	// The overlap has grown steadily, so the average probe has met half of it.
+	readCost := b.probes * int64(b.overlap) / 2 * probeBytes
+	return readCost >= min(b.all, b.firstLevel+laterRewrites*b.bytes) ||
+		b.obsolete >= b.all/3 ||
+		int(b.overlap) >= min(postponedOverlap, c.OpenFiles/4) || // a cursor keeps each table open
+		b.bytes > b.entries*minBlockBytes || // it also holds a block of each, and these are large
+		b.entries*bloomBitsPerKey/8 >= c.MemoryBytes/4 // the filters have to stay in the cache
+}
+
+// scheduler starts the compactions of one pebble.DB, one at a time. It implements pebble.CompactionScheduler and
+// pebble.CompactionGrantHandle. Pebble calls those methods with its own locks, so a goroutine makes the decisions.
+type scheduler struct {
+	store   *Store
+	overlap int32 // at which Pebble asks for a compaction of the new tables
+
+	woken, stopped chan struct{}
+	running        sync.WaitGroup
+	compacting     atomic.Bool
+
+	entries, obsolete, probes atomic.Int64 // see backlog
+	stallAt                   atomic.Int32 // the overlap at which writes wait
+}
+
+func newScheduler(s *Store, options Options) *scheduler {
+	c := &scheduler{store: s, overlap: batchOverlap, woken: make(chan struct{}, 1), stopped: make(chan struct{})}
+	if options.FewBatches {
+		c.overlap = ingestOverlap
+	}
+	c.stallAt.Store(stallOverlap)
+	return c
+}
+
+// start starts the goroutine, which ends when db is closed.
+func (c *scheduler) start(db *pebble.DB) {
+	c.running.Go(func() {
+		defer c.store.survive(nil)
+		for {
+			select {
+			case <-c.stopped:
+				return
+			case <-c.woken:
+				c.review(db)
+			}
+		}
+	})
+}
+
+func (c *scheduler) wake() {
+	select {
+	case c.woken <- struct{}{}:
+	default:
+	}
+}
+
+// review starts the compaction that Pebble is waiting for, unless that is postponed.
+func (c *scheduler) review(db *pebble.DB) {
+	if c.compacting.Load() || c.store.Err() != nil {
+		return
+	}
+	if waiting, _ := db.GetWaitingCompaction(); !waiting {
+		c.stallAt.Store(stallOverlap)
+		return
+	}
+	// Pebble does not say which level it has chosen. Below its threshold, it is not that of the new tables.
+	switch b := c.measure(db); {
+	case b.overlap < c.overlap:
+		c.stallAt.Store(stallOverlap)
+	case !b.isDue(&c.store.folder.config):
+		c.stallAt.Store(max(stallOverlap, b.overlap+stallMargin))
+		c.store.wakeWriter()
+		return
+	}
+	if c.compacting.Store(true); !db.Schedule(c) {
+		c.compacting.Store(false)
+	}
+}
+
+func (c *scheduler) measure(db *pebble.DB) backlog {
+	m := db.Metrics()
+	b := backlog{
+		overlap: m.Levels[0].Sublevels, bytes: m.Levels[0].TablesSize, entries: c.entries.Load(), probes: c.probes.Load(),
+		obsolete: c.obsolete.Load() + int64(m.Table.Garbage.RangeDeletionsBytesEstimate),
+	}
+	for level := range m.Levels {
+		if b.all += m.Levels[level].TablesSize; b.firstLevel == 0 {
+			b.firstLevel = b.all - b.bytes
+		}
+	}
+	return b
+}
+
+// noteWrite is called before a write is applied.
+func (c *scheduler) noteWrite(db *pebble.DB, written sample) error {
+	entries, replaced, err := written.measure(db)
+	c.entries.Add(entries)
+	c.obsolete.Add(replaced)
+	return err
+}
+
+// noteSeek is called for each seek, with what it costs in each table.
+func (c *scheduler) noteSeek(probes int64) {
+	if c.probes.Add(probes)%reviewProbes < probes {
+		c.wake()
+	}
+}
+
+// noteCompaction is called when a compaction begins.
+func (c *scheduler) noteCompaction(info pebble.CompactionInfo) {
+	if len(info.Input) > 0 && info.Input[0].Level == 0 {
+		c.entries.Store(0)
+		c.obsolete.Store(0)
+		c.probes.Store(0)
+	}
+}
+
+// Register does not start the goroutine, because Pebble does not call Unregister if it then fails to open.
+func (*scheduler) Register(int, pebble.DBForCompaction) {}
+
+func (c *scheduler) Unregister() {
+	close(c.stopped)
+	c.running.Wait()
+}
+
+func (c *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+	c.wake()
+	return false, nil
+}
+
+// UpdateGetAllowedWithoutPermission is called after a flush.
+func (c *scheduler) UpdateGetAllowedWithoutPermission() { c.wake() }
+
+func (c *scheduler) Done() {
+	c.compacting.Store(false)
+	c.wake()
+}
+
+func (*scheduler) Started()                                          {}
+func (*scheduler) MeasureCPU(pebble.CompactionGoroutineKind)         {}
+func (*scheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
