@@ -8,6 +8,7 @@ N       ?= 3
 SECONDS ?= 300
 MIGRATIONS ?= 1000
 CASES   ?= 100000
+LEVEL   ?= 1h
 FUZZ    ?= 30s
 
 # As released. Tests build the program too; with the same value they use the packages compiled for the tests.
@@ -96,16 +97,21 @@ race: ## the tests under the race detector (needs a C compiler)
 IN_PAUSES = nice -n 10
 
 .PHONY: faults
-faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; KILLS=200 of nodes that follow Postgres; make migrations; the oracle with 4000 seeds and CASES=100000 graphs (needs root, strace and iptables)
+faults: ## SIGKILL under load, ROUNDS=50 times and for SECONDS=300; of nodes and clusters, failed syncs, full disks, broken networks, 50 rounds each; KILLS=200 of nodes that follow Postgres; make migrations; make level; the oracle with 4000 seeds and CASES=100000 graphs (needs root, strace and iptables)
 	@log=$$(mktemp); export LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) LEAT_SOURCE_KILLS=$(KILLS); \
 	run() { "$$@" -count=1 -timeout 3h -v || echo "make faults: failed"; }; \
 	{ LEAT_ORACLE_CASES=4000 run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables)$$'; \
 	  LEAT_TPCH_SCALE=10 run $(IN_PAUSES) $(GO) test ./examples/tpch; \
 	  LEAT_ORACLE_CASES=$(CASES) run $(IN_PAUSES) $(GO) test ./tests/oracle -run '^TestGraphs$$'; } >$$log.oracle 2>&1 | \
+	{ $(IN_PAUSES) $(MAKE) --no-print-directory level || echo "make faults: failed"; } >$$log.level 2>&1 | \
 	{ run $(GO) test ./cmd/leat -run Faults; run $(GO) test ./tests/torture -parallel 3; \
 	  $(MAKE) --no-print-directory migrations || echo "make faults: failed"; } 2>&1 | tee $$log; \
-	tee -a $$log <$$log.oracle; printf '\nSummary\n'; sed -n 's/^.*summary: //p' $$log | sort; \
-	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.oracle; exit $$failed
+	cat $$log.oracle $$log.level | tee -a $$log; printf '\nSummary\n'; sed -n 's/^.*summary: //p; /^| disk use/p' $$log | sort; \
+	! grep '^make faults: failed' $$log; failed=$$?; rm $$log $$log.oracle $$log.level; exit $$failed
+
+.PHONY: level
+level: ## replace the rows of a table under a query for LEVEL=1h, and check that the use of the disk levels off
+	$(GO) run ./tests/bench -rows level -level $(LEVEL)
 
 # The oldest and the newest version of Postgres that sources support.
 POSTGRES_VERSIONS ?= 14 18

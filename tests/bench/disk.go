@@ -37,19 +37,18 @@ func syncLoop(dir string, size int, run time.Duration) (out outcome, err error) 
 	return out, nil
 }
 
-// diskBytes returns the disk space that the files below dir occupy.
+// diskBytes returns the disk space that the files below dir occupy. Files may be deleted meanwhile.
 func diskBytes(dir string) (int64, error) {
 	total := int64(0)
 	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
 		var s syscall.Stat_t
-		if err := syscall.Stat(path, &s); err != nil {
-			return err
+		if err == nil && !d.IsDir() {
+			err = syscall.Stat(path, &s)
 		}
-		total += s.Blocks * 512
-		return nil
+		if total += s.Blocks * 512; errors.Is(err, os.ErrNotExist) && path != dir {
+			return nil
+		}
+		return err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("measure %s: %w", dir, err)

@@ -58,11 +58,16 @@ func (b *bench) groups() []group {
 		{"release-nodes", b.besideRelease},
 		{"release-source", e.releaseBenchmarks},
 		{"state-disk", e.onDisk},
+		{"state-written-now", e.writtenByTimeFilter},
+		{"state-written-postgres", b.withPostgres((*sourceBench).writtenByTransaction, b.wideMemory()...)},
 		{"state-start", e.startWithState},
 		{"state-failover", c.failoverWithState},
 	}
 	if b.long {
 		groups = append(groups, group{"restart", b.restart}, group{"behind", c.behind})
+	}
+	if b.level > 0 {
+		groups = append(groups, group{"level", e.levelsOff})
 	}
 	return groups
 }

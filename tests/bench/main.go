@@ -41,6 +41,7 @@ type options struct {
 	records  int
 	release  string
 	scale    float64
+	level    time.Duration
 }
 
 func command(ctx context.Context, args []string, out io.Writer) error {
@@ -61,6 +62,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&o.release, "release", "", "program of "+releaseName+" (default: built from its commit)")
 	flags.Float64Var(&o.scale, "scale", 1,
 		"factor for the data of the rows of nexmark, cores, release, state, postgres and kafka, to try them quickly")
+	flags.DurationVar(&o.level, "level", 0, "also check for so long that the use of the disk levels off, as the row level")
 	flags.BoolVar(&noop, "serve-noop", false, "be the server that does nothing")
 	if err := flags.Parse(args); err != nil {
 		return err

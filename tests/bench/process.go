@@ -52,9 +52,10 @@ func build(ctx context.Context, dir string) (string, error) {
 	return path, nil
 }
 
-// startLeat starts a node and returns once it is ready.
-func startLeat(ctx context.Context, binary, dir string) (*server, error) {
-	return start(ctx, "leat ready http://", binary, "serve", "--port", "0", "--data-dir", dir)
+// startLeat starts a node, perhaps with further flags, and returns once it is ready.
+func startLeat(ctx context.Context, binary, dir string, flags ...string) (*server, error) {
+	args := append([]string{"serve", "--port", "0", "--data-dir", dir}, flags...)
+	return start(ctx, "leat ready http://", binary, args...)
 }
 
 // startOnOneCore starts a node that is bound to one processor.
@@ -225,13 +226,21 @@ func (s *server) residentBytes() (int64, error) {
 
 // peakBytes returns the highest resident memory that the process has had.
 func (s *server) peakBytes() (int64, error) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(s.cmd.Process.Pid) + "/status")
-	var kibibytes int64
-	if _, rest, _ := strings.Cut(string(text), "VmHWM:"); err == nil {
-		_, err = fmt.Sscan(rest, &kibibytes)
+	kibibytes, err := s.figure("status", "VmHWM")
+	return kibibytes << 10, err
+}
+
+// writtenBytes returns the bytes that the process has written to files, in whole pages. It is 0 for files in memory.
+func (s *server) writtenBytes() (int64, error) { return s.figure("io", "write_bytes") }
+
+// figure returns a number from a file of the process in /proc.
+func (s *server) figure(file, name string) (n int64, err error) {
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(s.cmd.Process.Pid) + "/" + file)
+	if _, rest, _ := strings.Cut(string(text), "\n"+name+":"); err == nil {
+		_, err = fmt.Sscan(rest, &n)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read memory: %w", err)
+		return 0, fmt.Errorf("read %s of a process: %w", name, err)
 	}
-	return kibibytes << 10, nil
+	return n, nil
 }

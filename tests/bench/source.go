@@ -26,16 +26,17 @@ type sourceBench struct {
 	others []string // the tables that a source follows besides orders
 }
 
-// withPostgres returns a function that measures with a new database and a new node. Without Postgres there are no rows.
-func (b *bench) withPostgres(measure func(*sourceBench) error) func() error {
+// withPostgres returns a function that measures with a new database and a new node, which may have further flags.
+// Without Postgres there are no rows.
+func (b *bench) withPostgres(measure func(*sourceBench) error, flags ...string) func() error {
 	return func() error {
 		db, err := b.startPostgres()
 		if db == nil {
 			return err
 		}
 		defer db.stop()
-		node, err := start(b.ctx, "leat ready http://", b.binary, "serve", "--port", "0", "--postgres", "db="+db.address(),
-			"--data-dir", filepath.Join(b.data, filepath.Base(db.dir)))
+		node, err := startLeat(b.ctx, b.binary, filepath.Join(b.data, filepath.Base(db.dir)),
+			append([]string{"--postgres", "db=" + db.address()}, flags...)...)
 		if err != nil {
 			return err
 		}

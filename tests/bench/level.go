@@ -1,0 +1,112 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"leat/client"
+)
+
+const (
+	// Of a table of levelRows, levelChanges are replaced in each levelStep.
+	levelRows    = 20_000
+	levelChanges = 1000
+	levelStep    = 500 * time.Millisecond
+	// Rows stay in the result for 15 seconds, so about a fifth of them leave it before they are replaced.
+	levelQuery = `{"name":"all","source":{"topic":"orders","table":true},"filter":"at > now() - duration('15s')",
+		"results":{"max_bytes":8388608}}`
+	// levelGrowth allows for the logs, whose files are deleted at different times.
+	levelGrowth = 1.2
+)
+
+// levelsOff keeps replacing the rows of a table under a query whose state is on disk, for the time of the flag -level.
+// It fails if the node's directory keeps growing. That has the compacted topic, the raft log, the keyed log, the
+// results, and the local copies of the state and of the view.
+func (e *engineBench) levelsOff() error {
+	dir := filepath.Join(e.data, "level")
+	defer os.RemoveAll(dir)
+	node, err := startLeat(e.ctx, e.binary, dir, "--max-state-bytes", "8MiB")
+	if err != nil {
+		return err
+	}
+	defer node.kill()
+	_, err = node.client.Call(e.ctx, client.Request{
+		Method: http.MethodPost, Path: "/broker/topics", Body: []byte(`{"name":"orders","partitions":1,"compact":true}`),
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := node.client.Queries().Create(e.ctx, []byte(levelQuery)); err != nil {
+		return err
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	var sizes []int64
+	for began := time.Now(); time.Since(began) < e.level; {
+		next := time.Now().Add(levelStep)
+		if err := e.replaceRows(node.client, random); err != nil {
+			return err
+		}
+		size, err := diskBytes(dir)
+		if err != nil {
+			return err
+		}
+		sizes = append(sizes, size)
+		time.Sleep(time.Until(next))
+	}
+	q, err := node.client.Queries().Get(e.ctx, "all")
+	if err != nil {
+		return err
+	}
+	if q.StateMisses == 0 {
+		return fmt.Errorf("in %v the query has not read its state from disk", e.level)
+	}
+	peaks, err := peaksOfThirds(sizes)
+	e.report.add(row{
+		what: "disk use with a table of constant size", rate: fmt.Sprintf("%d MiB", peaks[2]>>20), detail: true,
+		against: fmt.Sprintf("at most, in the last third of %v; %d and %d MiB in the others; each row changed %d times",
+			e.level, peaks[0]>>20, peaks[1]>>20, len(sizes)*levelChanges/levelRows),
+	})
+	return err
+}
+
+// replaceRows replaces some random rows, and waits until the query is not far behind.
+func (e *engineBench) replaceRows(c *client.Client, random *rand.Rand) error {
+	var body []byte
+	for range levelChanges {
+		i := random.IntN(levelRows)
+		body = fmt.Appendf(body, `{"key":"%d","value":`, i)
+		body = append(appendWideRow(body, i, time.Now().UnixMilli(), random), "}\n"...)
+	}
+	if _, err := c.ProduceLines(e.ctx, "orders", body, client.ProduceOptions{Envelope: true}); err != nil {
+		return err
+	}
+	return until(e.ctx, 50*time.Millisecond, func() (bool, error) {
+		q, err := c.Queries().Get(e.ctx, "all")
+		if err == nil && q.State != "running" {
+			err = fmt.Errorf("the query is %s: %v", q.State, q.Error)
+		}
+		return q.Lag() <= 4*levelChanges, err
+	})
+}
+
+// peaksOfThirds returns the highest size in each third of a run, and an error unless the sizes have levelled off.
+func peaksOfThirds(sizes []int64) (peaks [3]int64, err error) {
+	n := len(sizes)
+	if n < len(peaks) {
+		return peaks, fmt.Errorf("the disk use was measured only %d times", n)
+	}
+	for i := range peaks {
+		peaks[i] = slices.Max(sizes[i*n/3 : (i+1)*n/3])
+	}
+	if earlier := max(peaks[0], peaks[1]); float64(peaks[2]) > levelGrowth*float64(earlier) {
+		err = fmt.Errorf("the disk use has grown from %d to %d MiB in the last third of the time", earlier>>20, peaks[2]>>20)
+	}
+	return peaks, err
+}
