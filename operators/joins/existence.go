@@ -24,8 +24,14 @@ func (o *owner) decide(left int64) {
 	} else if slot = o.latest(l.key, l.t); slot >= 0 && o.isDeleted(slot, l.t) {
 		slot = -1
 	}
-	found, failed := false, int64(-1)
-	for ; slot >= 0 && right.row(slot).t <= to && !found; slot = right.row(slot).next {
+	found, failed, first := false, int64(-1), slot
+	for n := 0; slot >= 0 && right.row(slot).t <= to && !found; n, slot = n+1, right.row(slot).next {
+		if n == fewPartners && o.comparison != nil && !o.table {
+			var known bool
+			if found, known = o.compareRanks(left, first, from, to); known {
+				break
+			}
+		}
 		holds, err := o.test(left, slot)
 		if found = holds && err == nil; err != nil && failed < 0 {
 			failed = slot

@@ -29,6 +29,8 @@ type Config struct {
 	// Condition is a further condition for joined rows, a Bool over the columns; nil = none. If it fails for a pair,
 	// the pair becomes a dead letter, and both rows count as matched.
 	Condition dataflow.Expr
+	// Comparison is the Condition in parts, if it has that form; otherwise nil. Only semi and anti joins use it.
+	Comparison *Comparison
 	// Table joins each left row to the latest right row up to its event time. Only left rows may be emitted unmatched.
 	Table bool
 	Edits *Edits // of the table; nil = its rows are never deleted
@@ -133,6 +135,8 @@ type settings struct {
 	existence Existence
 	condition dataflow.Expr // nil = every pair of equal keys in reach
 
+	comparison *Comparison // nil = the condition is tested for each pair
+
 	columns []Column
 	filled  [2][]int // by side: the columns with its cells
 
@@ -172,6 +176,7 @@ func New(c Config) *Join {
 			reach: c.Reach, bucket: c.Reach.bucket(), keys: c.Keys, compute: c.Computed, outer: c.Outer, once: c.Once,
 			existence: c.Existence, condition: c.Condition, columns: c.Columns, table: c.Table,
 			behind: [2]bool{c.Behind, c.RightBehind}, source0: c.First, bySource: make(map[uint32]int),
+			comparison: c.Comparison,
 		},
 		workers: dataflow.Alone{}, final: dataflow.MinTime,
 		progress: progress{t: dataflow.MinTime},

@@ -69,9 +69,10 @@ const noKey = ^uint32(0)
 
 // keyIndex finds the lists of a key.
 type keyIndex struct {
-	places rows.Index // indexes in keys
-	keys   []keyLists
-	unused []uint32
+	places  rows.Index // indexes in keys
+	keys    []keyLists
+	unused  []uint32
+	reached map[uint32]*reached // by index in keys, for the hot keys of a semi or an anti join
 }
 
 var seed = maphash.MakeSeed()
@@ -90,7 +91,7 @@ var noLists = keyLists{first: [2]int64{-1, -1}, last: [2]int64{-1, -1}, cursor: 
 
 func (x *keyIndex) clear() {
 	x.places.Clear()
-	x.keys, x.unused = x.keys[:0], x.unused[:0]
+	x.keys, x.unused, x.reached = x.keys[:0], x.unused[:0], nil
 }
 
 func (x *keyIndex) len() int { return len(x.keys) - len(x.unused) }
@@ -140,6 +141,7 @@ func (l *lists) find(key []byte, hash uint32) uint32 {
 func (x *keyIndex) remove(id uint32) {
 	x.places.Remove(x.keys[id].hash, id)
 	x.unused = append(x.unused, id)
+	delete(x.reached, id)
 }
 
 // appendAll appends rows in their order. They have mostly left the processor's cache while they waited. So it first

@@ -21,6 +21,7 @@ type owner struct {
 	queue  queue
 	tested dataflow.Batch // the pair that the condition is evaluated for
 	failed bool           // the condition has failed for a pair since the last call of forget
+	rank   []byte         // of rankOf
 
 	replaced int64    // table: slot after the last row whose predecessors have been dropped
 	deletes  bool     // table: the lists have had a deletion

@@ -11,18 +11,39 @@ import (
 //
 // Without a condition the right rows have no cells. A join key then has a single entry on that side, and its left rows
 // are visited only when the entry appears or disappears. With a condition, the entry of each left row has the number of
-// its partners, see stored.matches.
+// its partners, see stored.matches. So each pair is tested, unless the condition is a comparison, see ranks.go.
 
 // applyExistence is like apply for a semi or an anti join.
 func (j *joiner) applyExistence(c *change) (done bool) {
-	if c.side == joins.Left {
-		return j.changeLeft(c)
+	if j.Comparison != nil && len(c.key) > 0 {
+		j.rankRows(c)
 	}
-	return j.changeRight(c)
+	if c.side == joins.Left {
+		done = j.changeLeft(c)
+	} else {
+		done = j.changeRight(c)
+	}
+	if done && c.ranking != nil {
+		j.sides[joins.Right].setSummary(c.key, &c.ranking.after)
+	}
+	return done
 }
 
-// keeps reports whether a left row with this number of partners is in the result.
-func (j *joiner) keeps(partners uint64) bool { return partners > 0 == (j.Existence == joins.Semi) }
+// begin replaces the rows of a change in their side, unless it is being continued, and finds the partners to read.
+func (j *joiner) begin(c *change) {
+	if !j.at.begun {
+		j.replace(c)
+	}
+	if j.Comparison != nil && len(c.key) > 0 {
+		j.summarize(c)
+	}
+}
+
+// keeps reports whether a row of the change of a left row is in the result, if it has this number of counted partners.
+func (j *joiner) keeps(c *change, r *row, partners uint64) bool {
+	byRank, _ := j.matchesByRank(c, r.rank)
+	return (partners > 0 || byRank) == (j.Existence == joins.Semi)
+}
 
 // rightRows returns the number of right rows with a join key. The join must have no condition.
 func (j *joiner) rightRows(key []byte) uint64 {
@@ -55,16 +76,18 @@ func (j *joiner) changeLeft(c *change) (done bool) {
 		} else if c.old.cells != nil {
 			before = max(1, lefts.get(c.old.kind(), &c.old).matches) - 1
 		}
-		j.replace(c)
+		j.begin(c)
 		if c.old.cells != nil && c.new.cells != nil && bytes.Equal(c.old.cells, c.new.cells) { // only the ids differ
 			if counted {
 				lefts.setMatches(&c.new, before)
 			}
 			return true
 		}
-		if c.old.cells != nil && j.keeps(before) {
+		if c.old.cells != nil && j.keeps(c, &c.old, before) {
 			j.make(joins.Left, c.old.cells, nil, true)
 		}
+	} else {
+		j.begin(c)
 	}
 	if c.new.cells == nil {
 		return true
@@ -75,7 +98,7 @@ func (j *joiner) changeLeft(c *change) (done bool) {
 		}
 		lefts.setMatches(&c.new, at.matches)
 	}
-	if j.keeps(at.matches) {
+	if j.keeps(c, &c.new, at.matches) {
 		j.make(joins.Left, c.new.cells, nil, false)
 	}
 	return true
@@ -102,13 +125,10 @@ func (j *joiner) countPartners(c *change) (done bool) {
 
 // changeRight applies the change of a right row.
 func (j *joiner) changeRight(c *change) (done bool) {
-	at := &j.at
-	if !at.begun {
-		j.replace(c)
-		if j.Condition == nil {
-			if rows := j.rightRows(c.key); rows > 1 || rows == 1 && c.old.cells != nil {
-				return true // the key had a row before, and still has one
-			}
+	at, begins := &j.at, !j.at.begun
+	if j.begin(c); begins && j.Condition == nil {
+		if rows := j.rightRows(c.key); rows > 1 || rows == 1 && c.old.cells != nil {
+			return true // the key had a row before, and still has one
 		}
 	}
 	for e := j.partner(c); e != nil; e = j.partner(c) {
@@ -132,31 +152,41 @@ func (j *joiner) revise(c *change, e *stored) (finished bool) {
 	if j.size += 1 + len(c.key) + read + c.size(); left == nil {
 		return true
 	}
-	lost, _ := j.counts(left, c.old.cells)
-	gained, failed := j.counts(left, c.new.cells)
+	rank, _ := splitMember(e.member)
+	lost, _ := j.counts(left, c.old.testedWith(rank))
+	gained, failed := j.counts(left, c.new.testedWith(rank))
+	had, has := j.matchesByRank(c, rank)
 	if failed && j.at.copy == 0 {
 		j.make(joins.Left, left, c.new.cells, false) // a dead letter
 	}
-	if lost == gained {
+	if lost == gained && had == has {
 		return true
 	}
 	others := max(1, e.matches) - 1 // partners besides the rows of the change
 	if lost && others > 0 {
 		others--
 	}
-	if others == 0 {
-		j.make(joins.Left, left, nil, gained == (j.Existence == joins.Anti))
+	if others == 0 && (lost || had) != (gained || has) {
+		j.make(joins.Left, left, nil, (gained || has) == (j.Existence == joins.Anti))
 		if j.at.copy+1 < e.copies {
 			return false // each row needs the count from before the change
 		}
 	}
-	if j.Condition != nil {
+	if j.Condition != nil && lost != gained {
 		if e.matches = 1 + others; gained {
 			e.matches++
 		}
 		lefts.put(c.key, e)
 	}
 	return true
+}
+
+// testedWith returns the cells of a row if its pair with a row of a rank has to be tested, and otherwise nil.
+func (r *row) testedWith(rank []byte) (cells []byte) {
+	if joins.NeedsTest(class(r.rank), class(rank)) {
+		return r.cells
+	}
+	return nil
 }
 
 // setMatches stores the number of partners in the entry of a row.

@@ -64,8 +64,9 @@ type limits struct {
 // maxBytes is roughly the size of the rows in a batch, in a page, and in the queue. A stored position depends on it.
 const maxBytes = 256 << 10
 
-// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Existence, Condition and Names of the
-// Config. The table of a side is nil if its rows come from another join.
+// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Existence, Condition, Comparison and
+// Names of the Config. The table of a side is nil if its rows come from another join. Release 0.4 would misread the
+// state of a join with a Comparison.
 func New(c joins.Config, tables [2]Table) *Join {
 	return newJoin(c, tables, limits{batch: 1024, page: 1024, few: 32, queue: 4096, copied: 32})
 }
@@ -80,6 +81,9 @@ func newJoin(c joins.Config, tables [2]Table, l limits) *Join {
 	}
 	if c.Existence != joins.Pairs {
 		j.sides[joins.Right] = side{rows: newEntries(c.Condition == nil)}
+	}
+	if c.Existence == joins.Pairs || j.sides[joins.Left].unique { // one left row for each key makes few pairs
+		j.Comparison = nil
 	}
 	for i := range j.sides {
 		j.sides[i].held, j.sides[i].scope = make([]heldRows, 1), j.sides[i].rows.Space

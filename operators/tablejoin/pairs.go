@@ -30,6 +30,8 @@ type joiner struct {
 	page   page     // the partners that begin at at.from
 	peers  page     // the first rows with the same join key on the side of that change
 
+	ranking ranking // of that change
+
 	pairs []pair // for the current batch
 	size  int    // bytes that were read for them
 	room  extent // from which no pair is begun
@@ -140,6 +142,8 @@ func (j *joiner) replace(c *change) {
 func (j *joiner) partner(c *change) *stored {
 	for at, p := &j.at, &j.page; ; {
 		switch {
+		case !p.read && c.ranking != nil:
+			j.sides[1-c.side].readRanges(p, c.key, at.from, j.limits.page, c.ranking.ranges)
 		case !p.read:
 			j.sides[1-c.side].read(p, c.key, at.from, j.limits.page)
 		case at.entry < len(p.entries):

@@ -11,6 +11,7 @@ type row struct {
 	id    []byte // its key in the table of the side; empty if that is not known
 	key   []byte // its join key; empty if it matches nothing
 	cells []byte // the columns that joined rows need, as package entry writes them; not nil
+	rank  []byte // see ranks.go; empty if it has none
 }
 
 // encoded is a row as its id and its join key, each after its size, and its cells. nil stands for none.
@@ -29,6 +30,7 @@ type change struct {
 	side     int
 	key      []byte
 	old, new row
+	ranking  *ranking // nil unless the rows of its key have ranks
 }
 
 // queued is a change in the queue.

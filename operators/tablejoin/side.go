@@ -1,6 +1,7 @@
 package tablejoin
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
@@ -45,6 +46,8 @@ const (
 	passedMember  = iota // like countedMember, and sorted before it: see Join.restoreRows
 	countedMember        // equal rows without an id
 	idMember             // one row with an id
+	rankedMember         // followed by a rank, a member of one of the kinds above, and the length of the rank
+	summaryMember        // see summary
 )
 
 // stored is an entry of a side.
@@ -55,7 +58,8 @@ type stored struct {
 	copies uint64 // how many rows it stands for
 	// matches is 1 more than the number of rows on the other side that the row matches, or 0 if that is not known. An
 	// outer join counts them if the other side has many entries with the join key, so that it need not search those at
-	// each change. A semi or an anti join with a condition counts them for all left rows.
+	// each change. A semi or an anti join with a condition counts them for all left rows,
+	// but only among the pairs that it tests, see ranks.go.
 	matches uint64
 }
 
@@ -63,9 +67,25 @@ func readStored(member, value []byte) stored {
 	r := entry.Reader{Src: value}
 	e := stored{member: member, number: r.Uvarint(), copies: r.Uvarint(), matches: r.Uvarint()}
 	if e.cells = r.Src; e.isSpelled() {
-		e.cells = member[1:]
+		e.cells = e.name()[1:]
 	}
 	return e
+}
+
+// splitMember returns the rank in a member, which may be empty, and the member without it.
+func splitMember(member []byte) (rank, name []byte) {
+	if len(member) == 0 || member[0] != rankedMember {
+		return nil, member
+	}
+	last := len(member) - 1
+	end := 1 + int(member[last])
+	return member[1:end], member[end:last]
+}
+
+// name returns the member without its rank.
+func (e *stored) name() []byte {
+	_, name := splitMember(e.member)
+	return name
 }
 
 const (
@@ -75,7 +95,8 @@ const (
 
 // isSpelled reports whether the member has the cells.
 func (e *stored) isSpelled() bool {
-	return len(e.member) > 0 && e.member[0] != idMember && (len(e.member) == 1 || e.member[1] != digestMark)
+	name := e.name()
+	return len(name) > 0 && name[0] < idMember && (len(name) == 1 || name[1] != digestMark)
 }
 
 func (s *side) valueOf(e *stored) []byte {
@@ -88,7 +109,10 @@ func (s *side) valueOf(e *stored) []byte {
 
 // memberOf returns the member of a kind for a row. It is valid until the next call.
 func (s *side) memberOf(kind byte, r *row) []byte {
-	switch s.member = append(s.member[:0], kind); {
+	if s.member = s.member[:0]; len(r.rank) > 0 {
+		s.member = append(append(s.member, rankedMember), r.rank...)
+	}
+	switch s.member = append(s.member, kind); {
 	case kind == idMember:
 		s.member = append(s.member, r.id...)
 	case len(r.cells) <= maxSpelled:
@@ -96,6 +120,9 @@ func (s *side) memberOf(kind byte, r *row) []byte {
 	default:
 		digest := sha256.Sum256(r.cells)
 		s.member = append(append(s.member, digestMark), digest[:16]...)
+	}
+	if len(r.rank) > 0 {
+		s.member = append(s.member, byte(len(r.rank)))
 	}
 	return s.member
 }
@@ -209,7 +236,7 @@ func (s *side) cellsOf(key []byte, e *stored, a *arena) (cells []byte, read int)
 	}
 	id := key
 	if !s.unique {
-		id = e.member[1:]
+		id = e.name()[1:]
 	}
 	if list := (*s.heldWith(key))[string(id)]; list != nil {
 		return list[0], len(list[0])
@@ -241,18 +268,35 @@ type page struct {
 
 // read fills a page with at most n entries, beginning with the member from.
 func (s *side) read(p *page, key, from []byte, n int) {
+	s.readRanges(p, key, from, n, []memberRange{{}})
+}
+
+// readRanges is like read for the members in some ranges, which are in order. A range without to has no end.
+func (s *side) readRanges(p *page, key, from []byte, n int, ranges []memberRange) {
 	if *p = (page{entries: p.entries[:0], read: true}); len(key) == 0 || s.scope.Len() == 0 {
 		return
 	}
 	size := 0
-	s.rows.scan(key, from, func(e stored) bool {
-		if len(p.entries) == n || size >= maxBytes {
-			p.next = e.member
-			return false
+	for i := 0; i < len(ranges) && p.next == nil; i++ {
+		to := ranges[i].to
+		if bytes.Compare(from, ranges[i].from) < 0 {
+			from = ranges[i].from
 		}
-		p.entries, size = append(p.entries, e), size+len(e.member)+len(e.cells)
-		return true
-	})
+		if to != nil && bytes.Compare(from, to) >= 0 {
+			continue
+		}
+		s.rows.scan(key, from, func(e stored) bool {
+			if to != nil && bytes.Compare(e.member, to) >= 0 {
+				return false
+			}
+			if len(p.entries) == n || size >= maxBytes {
+				p.next = e.member
+				return false
+			}
+			p.entries, size = append(p.entries, e), size+len(e.member)+len(e.cells)
+			return true
+		})
+	}
 	if len(p.entries) > 1 {
 		slices.SortFunc(p.entries, func(x, y stored) int { return cmp.Compare(x.number, y.number) })
 	}

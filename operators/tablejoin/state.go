@@ -18,6 +18,9 @@ import (
 //	01 | cells                            equal rows without such a key; the value has no cells
 //	01 | FF | 16 bytes of their SHA-256   the same, if the cells have more than 32 bytes
 //	00 | ...                              like 01
+//	03 | rank | a member as above | u8    a row with a rank, whose length is the last byte; see ranks.go
+//	04                                    the summary of the join key, on the right side only. Its cells are the number
+//	                                      of rows for each side and class, and then each deciding rank as a text.
 //
 // If the join key of a side is the key of its table, the space is a Map instead, with the values of the first kind. The
 // right side of a semi or an anti join without a condition is a Map too, with values of the second kind.
@@ -30,6 +33,7 @@ import (
 //	         value  retracted u8 | cells of all columns
 //	progress key    'p'
 //	         value  number of the next row | first change | changes | first joined | joined | position
+//	ranked   key    'r'; it exists together with the progress if rows have ranks
 //
 // Changes are those in the queue. Their rows are as in type encoded, or empty for none. Joined are rows that have been
 // made and not yet emitted. The position is missing unless the first change has been begun. It is: from, a text |
@@ -39,6 +43,7 @@ const (
 	changeEntry   = 'c'
 	joinedEntry   = 'o'
 	progressEntry = 'p'
+	rankedEntry   = 'r'
 )
 
 // backlog has the sequence numbers of a list in memory that Flush copies to a space. Most elements leave the list
@@ -117,7 +122,11 @@ func (j *Join) Flush() {
 	})
 	if len(q.changes)+len(j.made) == 0 && j.sides[joins.Left].rows.Len()+j.sides[joins.Right].rows.Len() == 0 {
 		j.pending.Delete([]byte{progressEntry})
+		j.pending.Delete([]byte{rankedEntry})
 		return
+	}
+	if j.Comparison != nil {
+		j.pending.Put([]byte{rankedEntry}, nil)
 	}
 	value = appendNumbers(value[:0], j.next, q.first, uint64(len(q.changes)), j.madeAt.first, uint64(len(j.made)))
 	if at := &j.at; at.begun {
@@ -142,6 +151,11 @@ func (j *Join) Open() error {
 	value, found := j.pending.Get([]byte{progressEntry})
 	if !found {
 		return nil
+	}
+	if _, ranked := j.pending.Get([]byte{rankedEntry}); !ranked {
+		j.Comparison = nil // the rows were stored without ranks
+	} else if j.Comparison == nil {
+		return entry.ErrDamaged
 	}
 	r := entry.Reader{Src: value}
 	var changes, made uint64

@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"leat/log/bus"
 	"leat/queries/fakebus"
+	"leat/queries/output"
+	"leat/queries/plan"
 	"leat/queries/querytest"
 )
 
@@ -64,6 +67,41 @@ func TestSemiAndAntiJoins(t *testing.T) {
 			if text != want || len(got.DeadLetters) != c.dead {
 				t.Errorf("%s: rows %q and %d dead letters, want %q and %d", query, text, len(got.DeadLetters), want, c.dead)
 			}
+		}
+	}
+}
+
+// TestHotKeyOfASemiJoin: a new right row does not write the left rows again, unless release 0.4 may run the query.
+func TestHotKeyOfASemiJoin(t *testing.T) {
+	t.Parallel()
+	const query = `{"name":"q","join":{"type":"semi","on":[["k","k"]],"filter":"right.t > left.t","left":OTABLE,
+		"right":OTABLE},"select":{"id":"id"}}`
+	rows := make([]string, 1000)
+	for i := range rows {
+		rows[i] = fmt.Sprintf(`{"id":%d,"k":1,"t":%[1]d}`, i)
+	}
+	for keys, isLinear := range map[plan.KeyRule]bool{plan.ExactKeys: true, plan.Keys04: false} {
+		topics, written := querytest.Bus(t, rows), 0
+		p, _, problems := plan.Names{Topics: topics, Keys: keys}.Compile(t.Context(), []byte(semiSources.Replace(query)))
+		if len(problems) > 0 {
+			t.Fatal(problems)
+		}
+		topics.Watch(func(txn bus.Txn) {
+			for _, a := range txn.Appends {
+				if a.Topic == output.Keyed.Topic("q1") {
+					written += len(a.Block.Bytes)
+				}
+			}
+		})
+		if err := NewJob(trialConfig(topics, p, Options{BatchRows: 50, EpochBytes: 1000, FixedEpochs: true})).Run(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		got, err := querytest.Collect(topics, output.Results.Topic("q1"))
+		if err != nil || len(got) != len(rows)-1 {
+			t.Fatalf("%d rows, %v", len(got), err)
+		}
+		if written < 1000*len(rows) != isLinear {
+			t.Errorf("key rule %d: %d bytes of state for %d rows", keys, written, len(rows))
 		}
 	}
 }

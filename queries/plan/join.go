@@ -184,7 +184,11 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 		c.Columns = append(c.Columns, column.behind(i, k, j.Bounds != nil))
 	}
 	if j.filter != nil {
-		c.Condition = b.layout.expr(j.filter).Filter()
+		filter := b.layout.expr(j.filter)
+		// Release 0.4 may run a plan without ExactKeys, and would misread the rows of tables that have ranks.
+		if c.Condition = filter.Filter(); j.Type.Filters() && (b.plan.ExactKeys || !p.rows.OverTables()) {
+			c.Comparison = comparisonOf(filter, c.Columns)
+		}
 	}
 	for side := range c.Computed {
 		rows, list := b.layout, j.computed
@@ -220,6 +224,16 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 	}
 	c.Partitions, c.Began = [2]int{left.Count, right.Count}, [2]int{left.Began, right.Began}
 	return joins.New(c)
+}
+
+// comparisonOf returns the filter of a join in parts, or nil if it does not have that form.
+func comparisonOf(filter *expr.Expr, columns []joins.Column) *joins.Comparison {
+	return (*joins.Comparison)(filter.Sides(func(column int) int {
+		if columns[column].Kind != joins.Cell {
+			return -1
+		}
+		return columns[column].Side
+	}))
 }
 
 // tableOf returns the table of a source, or nil if it is a stage, or if a later step of the source does more than to
