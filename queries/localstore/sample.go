@@ -1,6 +1,7 @@
 package localstore
 
 import (
+	"bytes"
 	"errors"
 	"math/rand/v2"
 
@@ -17,22 +18,36 @@ const (
 // finds out by compacting.
 type sample []stretch
 
-// stretch has one key of some consecutive changes. Each of them is equally likely to be chosen.
+// stretch has one key of some consecutive changes. Each of them is equally likely to be chosen. A deleted range is a
+// stretch of its own, from key to end.
 type stretch struct {
-	key            []byte
+	key, end       []byte
 	changes, bytes int64
+	largeBytes     int64   // the part of bytes in entries that are larger than a block
 	keptUntil      float64 // the number of changes up to which key stays chosen
 }
 
 func (s *sample) add(key, value []byte) {
-	if n := len(*s); n == 0 || (*s)[n-1].changes == stretchChanges || (*s)[n-1].bytes >= stretchBytes {
+	if n := len(*s); n == 0 || (*s)[n-1].isComplete() {
 		*s = append(*s, stretch{})
 	}
-	last := &(*s)[len(*s)-1]
-	last.changes, last.bytes = last.changes+1, last.bytes+int64(len(key)+len(value))
+	last, size := &(*s)[len(*s)-1], int64(len(key)+len(value))
+	if last.changes, last.bytes = last.changes+1, last.bytes+size; size > minBlockBytes {
+		last.largeBytes += size
+	}
 	// In a reservoir of one, change n is still chosen after m changes with the probability n/m.
 	if n := float64(last.changes); n > last.keptUntil {
 		last.key, last.keptUntil = append(last.key[:0], key...), n/(1-rand.Float64())
+	}
+}
+
+func (s *stretch) isComplete() bool {
+	return s.changes == stretchChanges || s.bytes >= stretchBytes || s.end != nil
+}
+
+func (s *sample) addRange(from, to []byte) {
+	if bytes.Compare(from, to) < 0 {
+		*s = append(*s, stretch{key: bytes.Clone(from), end: bytes.Clone(to)})
 	}
 }
 
@@ -40,10 +55,19 @@ func (s *sample) add(key, value []byte) {
 // be called before they are applied.
 func (s sample) measure(db *pebble.DB) (changes, replacedBytes int64, err error) {
 	for _, some := range s {
+		if some.end != nil { // Pebble's own estimate for deleted ranges leaves out the new tables
+			size, err := db.EstimateDiskUsage(some.key, some.end)
+			if err != nil {
+				return 0, 0, err
+			}
+			replacedBytes += int64(size)
+			continue
+		}
 		if changes += some.changes; some.bytes > some.changes*minBlockBytes {
 			replacedBytes += some.bytes // assume the worst, because a lookup among large entries is slow
 			continue
 		}
+		replacedBytes += some.largeBytes // a few large entries among many small ones are seldom chosen
 		old, closer, err := db.Get(some.key)
 		if err == nil {
 			replacedBytes += some.changes * int64(len(some.key)+len(old))

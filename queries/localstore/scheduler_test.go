@@ -13,6 +13,7 @@ type load struct {
 	batches              bool // it is written with Batch.Commit and Flush, and not with Ingest
 	writes, keys, values int  // each write has so many keys, with values of so many bytes
 	replaces             bool // all writes have the same keys
+	hotBytes             int  // each write also replaces one value of this size
 	seeks                int  // after each write
 }
 
@@ -33,6 +34,9 @@ func (l load) run(t *testing.T) (overlap int32, written float64) {
 					key = append(key, byte(write))
 				}
 				put(key, value)
+			}
+			if l.hotBytes > 0 {
+				put([]byte("hot"), make([]byte, l.hotBytes))
 			}
 		}
 		if b := s.NewBatch(); l.batches {
@@ -83,6 +87,7 @@ func TestReasonsToCompact(t *testing.T) {
 		"reads":            {config: ample, writes: writes, keys: 50, values: 200, seeks: reviewProbes / seekProbes},
 		"replaced entries": {config: ample, writes: writes, keys: 50, values: 200, replaces: true},
 		"replaced batches": {config: ample, writes: writes, keys: 50, values: 200, replaces: true, batches: true},
+		"one hot entry":    {config: ample, writes: writes, keys: 2000, hotBytes: 100 << 10},
 		"few open files":   {writes: writes, keys: 50, values: 200},
 		"large entries":    {config: ample, writes: writes, keys: 5, values: 2 * minBlockBytes},
 		"large filters":    {config: ample, writes: writes, keys: minMemory / 4 / ingestOverlap},
@@ -116,4 +121,28 @@ func TestReadsAloneEndAPostponement(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestADeletedRangeEndsAPostponement: the space of a deleted range is freed, also if only new tables have its entries.
+func TestADeletedRangeEndsAPostponement(t *testing.T) {
+	for to, freed := range map[string]bool{"b": false, "z": true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, NewFolder(ample), Options{Format: "test"})
+			for write := range 4 * batchOverlap {
+				must(t, s.Ingest(t.Context(), nil, func(table *Table) {
+					for k := byte('a'); k < 'z'; k++ {
+						table.Put([]byte{k, byte(write)}, make([]byte, 2000))
+					}
+				}))
+			}
+			before, b := s.DiskBytes(), s.NewBatch()
+			b.DeleteRange([]byte("a"), []byte(to))
+			must(t, b.Commit(t.Context(), nil))
+			must(t, s.Flush(t.Context()))
+			synctest.Wait()
+			if after := s.DiskBytes(); freed && after > before/10 || !freed && after < before {
+				t.Errorf("up to %q: %d of %d bytes are left", to, after, before)
+			}
+		})
+	}
 }

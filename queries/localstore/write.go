@@ -36,7 +36,10 @@ func (b *Batch) Delete(key []byte) {
 }
 
 // DeleteRange removes the keys that are not less than from, and less than to.
-func (b *Batch) DeleteRange(from, to []byte) { _ = b.batch.DeleteRange(from, to, nil) }
+func (b *Batch) DeleteRange(from, to []byte) {
+	b.sample.addRange(from, to)
+	_ = b.batch.DeleteRange(from, to, nil)
+}
 
 // Bytes returns the size of the changes.
 func (b *Batch) Bytes() int { return b.batch.Len() }
