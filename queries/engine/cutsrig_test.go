@@ -33,11 +33,12 @@ const bankShard = fakebus.DataShard + 1
 type bankRig struct {
 	*fakebus.Bus
 	*bankSource
-	t       *testing.T
-	options Options
-	feeds   *feeds.Cache
-	writers spec.Pinned // the queries so far
-	adapt   func(*Job)  // called with each job that is started from now on; may be nil
+	t         *testing.T
+	options   Options
+	feeds     *feeds.Cache
+	writers   spec.Pinned       // the queries so far
+	described spec.PinnedTables // topics whose records have the types of a table
+	adapt     func(*Job)        // called with each job that is started from now on; may be nil
 
 	onRead atomic.Pointer[func()] // called once, before the next read of a table
 	moved  atomic.Bool            // the topics of the source seem to be in the next shard
@@ -185,7 +186,7 @@ func (r *bankRig) noteCheckpoint(t bus.Txn) {
 func (r *bankRig) query(name, members string) *bankQuery {
 	r.t.Helper()
 	body := fmt.Appendf(nil, `{"name":%q,%s}`, name, members)
-	p, _, problems := plan.Names{Topics: r, Others: r.writers}.Compile(r.t.Context(), body)
+	p, _, problems := plan.Names{Topics: r, Others: r.writers, Tables: r.described}.Compile(r.t.Context(), body)
 	if len(problems) > 0 {
 		r.t.Fatal(problems)
 	}

@@ -14,10 +14,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
+	"leat/queries/spec"
 )
 
 // refusalQueries together have every operator. The field v of some rows is a text, so that v + 1 gives dead letters.
@@ -38,8 +40,11 @@ var refusalQueries = map[string]string{
 	"join with versions":    `"join":{"type":"left",ON,"left":STREAM_X,"right":{"topic":"y","event_time":"t","table":{"ttl":30}}},"select":PAIR`,
 	"join of tables":        `"join":{"type":"left",ON,"left":TABLE_X,"right":TABLE_Y},"select":PAIR`,
 	"groups of a table":     `"source":TABLE_X,"lookup":LOOKUP,"filter":"v + 1 > 2","group_by":["l.n"],"aggregate":SUM`,
-	"now() in a table":      `"source":TABLE_X,"filter":"t < now() and now() < t + 50","select":{"id":"id","t":"t"}`,
-	"now() in a stream":     `"source":STREAM_X,"filter":"t < now() and now() < t + 50","select":{"id":"id","t":"t"}`,
+	"intervals of a table":  `"source":{"topic":"spans","table":true},"group_by":["span"],"aggregate":{"n":"count()"}`,
+	"intervals of a stream": `"source":{"topic":"spans","event_time":"t"},"group_by":["span"],"window":{"tumbling":20},` +
+		`"aggregate":{"n":"count()"}`,
+	"now() in a table":  `"source":TABLE_X,"filter":"t < now() and now() < t + 50","select":{"id":"id","t":"t"}`,
+	"now() in a stream": `"source":STREAM_X,"filter":"t < now() and now() < t + 50","select":{"id":"id","t":"t"}`,
 	"stage of groups": `"with":{"s":{"source":TABLE_X,"group_by":["k"],"aggregate":SUM,"select":{"n":"n","v":"6 % (n - 1)"}}},` +
 		`"source":{"query":"s"},"group_by":["n"],"aggregate":{"s":"sum(v)"}`,
 	"stage of windows": `"with":{"s":{"source":STREAM_X,"group_by":["k"],"window":{"tumbling":5},"aggregate":{"v":"count()"}}},` +
@@ -160,8 +165,17 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	for k := range 3 {
 		values.Put("names", fmt.Sprint(k), fmt.Sprintf(`{"n":%d}`, k%2))
 	}
-	r.check(r.CreateTopic("x", 1))
-	r.check(r.CreateTopic("y", 1))
+	topics := []string{"x", "y", "spans"}
+	for _, topic := range topics {
+		r.check(r.CreateTopic(topic, 1))
+	}
+	number := codecs.ScalarType(codecs.Kinds(codecs.Int))
+	r.described = spec.PinnedTables{{Topic: "spans", Name: "spans", Key: []string{"id"}, Row: &codecs.Type{
+		Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{
+			{Name: "id", Type: number}, {Name: "t", Type: number},
+			{Name: "span", Type: &codecs.Type{Kinds: codecs.Kinds(codecs.String), Logical: codecs.LogicalInterval}},
+		},
+	}}}
 	// Changes are emitted only when nothing is left to read, so that all runs see the same states of their tables.
 	r.options = Options{Workers: workers, SharedRows: 1, EpochInterval: time.Hour}
 	if strings.Contains(members, `"writer"`) {
@@ -195,7 +209,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	ordered := !forked || refusers[0].job.stateful
 	for round := range 4 {
 		r.SetTime(int64(40*round + 20))
-		for _, topic := range []string{"x", "y"} {
+		for _, topic := range topics {
 			r.check(r.AppendBlock(topic, 0, refusalRecords(random, 40*round)))
 			synctest.Wait()
 		}
@@ -237,7 +251,9 @@ func refusalRecords(random *rand.Rand, from int) (b log.Block) {
 		case 6:
 			v = `"text"`
 		}
-		b.Add(fmt.Append(nil, id), fmt.Appendf(nil, `{"id":%d,"k":%d,"t":%d,"v":%s,"list":[1,%[1]d]}`, id, random.IntN(4), t, v))
+		k := random.IntN(4)
+		span := []string{"P1M", "P30D", "PT720H", "P1D"}[k] // the first three are equal
+		b.Add(fmt.Append(nil, id), fmt.Appendf(nil, `{"id":%d,"k":%d,"t":%d,"v":%s,"span":%q,"list":[1,%[1]d]}`, id, k, t, v, span))
 	}
 	return b
 }
