@@ -2,6 +2,7 @@ package localstore
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -28,11 +29,15 @@ func TestIndexesOfLongKeysAreSmall(t *testing.T) {
 			}))
 		}
 		checkIndexes := func(after string) {
-			levels, err := s.db.SSTables(pebble.WithProperties())
+			// The first Ingest also flushes a table that has only the position, which is stored at KeyLimit.
+			levels, err := s.db.SSTables(pebble.WithProperties(), pebble.WithKeyRangeFilter([]byte("k"), []byte("l")))
 			must(t, err)
+			if len(slices.Concat(levels...)) == 0 {
+				t.Errorf("%s, after %s: no table has the keys", c.name, after)
+			}
 			for _, tables := range levels {
 				for _, table := range tables {
-					if p := table.Properties; p.IndexSize > p.DataSize/indexShare && p.NumEntries > 1 { // not just the position
+					if p := table.Properties; p.IndexSize > p.DataSize/indexShare {
 						t.Errorf("%s, after %s: an index of %d bytes for %d", c.name, after, p.IndexSize, p.DataSize)
 					}
 				}
