@@ -1,6 +1,7 @@
 package expr
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -100,25 +101,7 @@ func (f *Fields) changeType(path codecs.Path) *codecs.Type {
 			return t
 		}
 	}
-	return TypeAt(nil, path)
-}
-
-// TypeAt returns the type of a field of records in a format, which is nil for plain JSON.
-func TypeAt(format codecs.Format, path codecs.Path) *codecs.Type {
-	if t := metaType(path); t != nil {
-		return t
-	}
-	if format == nil {
-		return codecs.UnknownType()
-	}
-	t, err := format.TypeAt(path)
-	if err != nil && IsMeta(path) { // the append time
-		return InstantType()
-	}
-	if err != nil {
-		return codecs.UnknownType() // a problem already
-	}
-	return t
+	return cmp.Or(metaType(path), codecs.UnknownType())
 }
 
 // InstantType returns the type of milliseconds since 1970, such as the bounds of a window.
