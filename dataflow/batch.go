@@ -64,6 +64,14 @@ type Batch struct {
 	account Account // of the graph; nil = none
 }
 
+// OpAt returns what to do with a row of a group, see UpsertOps.
+func (b *Batch) OpAt(row int) UpsertOp {
+	if b.UpsertOps == nil {
+		return Upsert
+	}
+	return b.UpsertOps[row]
+}
+
 // Lane returns the number of the source partition in the current stage of the query, or -1 after an exchange. A stage
 // numbers the partitions that reach it from 0, as if it were a query of its own. A partition that reaches it on two
 // paths, as in a union, has two lanes. Operators that keep state for each partition keep it by lane.

@@ -147,10 +147,7 @@ func (o *projection) begin(most int) {
 // ErrFull.
 func (o *projection) encode(p *Project, b *dataflow.Batch, keep func(latestNote) bool) error {
 	for _, row := range b.Selected {
-		op := dataflow.Upsert
-		if b.UpsertOps != nil {
-			op = b.UpsertOps[row]
-		}
+		op := b.OpAt(int(row))
 		from := len(o.text)
 		op = o.write(p, b, int(row), op)
 		if b.UpsertOps != nil && !b.Final {

@@ -77,10 +77,7 @@ func (l *Latest) apply(b *dataflow.Batch) error {
 	l.compute.Widen(b)
 	size := 0
 	for _, row := range b.Selected {
-		op := dataflow.Upsert
-		if b.UpsertOps != nil {
-			op = b.UpsertOps[row]
-		}
+		op := b.OpAt(int(row))
 		if op == dataflow.OnlyTry {
 			continue
 		}

@@ -46,8 +46,8 @@ func (n *Notations) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	n.former = n.former[:0]
 	for _, row := range b.Selected {
 		switch old, found := n.find(b, int(row)); {
-		case !found || bytes.Equal(old, n.written) || opOf(b, row) == dataflow.OnlyTry:
-		case n.Follows && opOf(b, row) != dataflow.Withdraw:
+		case !found || bytes.Equal(old, n.written) || b.OpAt(int(row)) == dataflow.OnlyTry:
+		case n.Follows && b.OpAt(int(row)) != dataflow.Withdraw:
 			n.former = append(n.former, row)
 		default:
 			n.write(b, int(row), old)
@@ -61,20 +61,13 @@ func (n *Notations) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) erro
 	}
 	for _, row := range b.Selected {
 		switch _, found := n.find(b, int(row)); {
-		case b.Final || opOf(b, row) == dataflow.Withdraw:
+		case b.Final || b.OpAt(int(row)) == dataflow.Withdraw:
 			n.rows.Delete(n.key)
-		case !found && b.UpsertOps != nil && opOf(b, row) != dataflow.OnlyTry:
+		case !found && b.UpsertOps != nil && b.OpAt(int(row)) != dataflow.OnlyTry:
 			n.rows.Put(n.key, n.written)
 		}
 	}
 	return b.Charge(int(n.rows.Bytes() - before))
-}
-
-func opOf(b *dataflow.Batch, row int32) dataflow.UpsertOp {
-	if b.UpsertOps == nil {
-		return dataflow.Upsert
-	}
-	return b.UpsertOps[row]
 }
 
 // withdrawFormer emits a withdrawal with the stored notation for each row in n.former.

@@ -76,10 +76,10 @@ func (t *Table) change(b *dataflow.Batch, row int) error {
 		t.key = codecs.AppendKey(t.key, b.Columns.Cols[c].Value(row))
 	}
 	switch {
-	case b.Retracted != nil && b.Retracted[row], b.UpsertOps != nil && b.UpsertOps[row] == dataflow.Withdraw:
+	case b.Retracted != nil && b.Retracted[row], b.OpAt(row) == dataflow.Withdraw:
 		t.remove(t.key)
 		return nil
-	case b.UpsertOps != nil && b.UpsertOps[row] == dataflow.OnlyTry: // a later row of the group has come before
+	case b.OpAt(row) == dataflow.OnlyTry: // a later row of the group has come before
 		return nil
 	}
 	final := t.rows.Sessions && b.Final
