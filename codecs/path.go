@@ -37,6 +37,12 @@ type Path struct {
 // NewPath returns the path with the given steps.
 func NewPath(steps ...Step) Path { return Path{steps: slices.Clone(steps)} }
 
+// MemberPath returns the path of a member of the row.
+func MemberPath(name string) Path { return Path{steps: []Step{{Member: name}}} }
+
+// Concat returns the path of the field that is at below within the value at p.
+func (p Path) Concat(below Path) Path { return Path{steps: slices.Concat(p.steps, below.steps)} }
+
 // Steps returns the steps of p, starting at the row. Callers must not modify them.
 func (p Path) Steps() []Step { return p.steps }
 

@@ -106,7 +106,7 @@ func (m *Manager) retypedSince04(ctx context.Context, q *catalogue.Query, next *
 		return nil // the rebuild may be the remedy
 	}
 	for _, before := range old.Row.Fields {
-		after, err := next.Row.At(codecs.NewPath(codecs.Step{Member: before.Name}))
+		after, err := next.Row.At(codecs.MemberPath(before.Name))
 		if err == nil && before.Type.Logical == codecs.NoLogical && after.Logical != codecs.NoLogical {
 			warnings = append(warnings, fmt.Sprintf(`the member %q had no type in release 0.4, and gets the type %s by `+
 				`this rebuild: to keep texts, apply string() to its operands`, before.Name, after.Logical))

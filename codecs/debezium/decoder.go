@@ -67,12 +67,12 @@ type rows struct {
 func New(paths []codecs.Path, decoderOf func([]codecs.Path) (codecs.Decoder, codecs.FramedDecoder)) *Decoder {
 	var envelope []codecs.Path
 	for _, name := range members {
-		envelope = append(envelope, codecs.NewPath(codecs.Step{Member: name}))
+		envelope = append(envelope, codecs.MemberPath(name))
 	}
 	for _, name := range members {
 		envelope = append(envelope, codecs.NewPath(codecs.Step{Member: "payload"}, codecs.Step{Member: name}))
 	}
-	envelope = append(envelope, codecs.NewPath(codecs.Step{Member: "schema"}))
+	envelope = append(envelope, codecs.MemberPath("schema"))
 	d := &Decoder{width: len(paths)}
 	inner, framed := decoderOf(envelope)
 	d.envelope, d.framed = &shortened{inner: inner, column: schema}, framed

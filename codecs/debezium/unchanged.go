@@ -82,7 +82,7 @@ func Unchanged(row codecs.Value) (columns []codecs.Path) {
 		switch {
 		case isUnchanged([]byte(value)):
 			columns = append(columns, codecs.NewPath(step))
-		case name == "payload" && columnText(row, codecs.NewPath(codecs.Step{Member: "schema"})) != "":
+		case name == "payload" && columnText(row, codecs.MemberPath("schema")) != "":
 			for _, inner := range Unchanged(codecs.ObjectValue(value)) {
 				columns = append(columns, codecs.NewPath(append([]codecs.Step{step}, inner.Steps()...)...))
 			}

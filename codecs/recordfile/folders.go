@@ -108,7 +108,7 @@ func (all folderTypes) valuesOf(
 		c := parquetfile.Column{Type: all[in.column]}
 		at := slices.IndexFunc(declared, func(c parquetfile.Column) bool { return c.Name == in.column })
 		switch {
-		case at < 0 && declared != nil, own != nil && own.Leads(codecs.NewPath(codecs.Step{Member: in.column})):
+		case at < 0 && declared != nil, own != nil && own.Leads(codecs.MemberPath(in.column)):
 			continue
 		case o.Fits != nil && !o.Fits(in.column):
 			notes = append(notes, fmt.Sprintf("the column %q of the folders is left out, because the schema lacks it", in.column))

@@ -49,7 +49,7 @@ type entry struct {
 func New(values Store, namespace string, fields []codecs.Path, most int) *Cache {
 	within := make([]codecs.Path, len(fields))
 	for i, path := range fields {
-		within[i] = codecs.NewPath(append([]codecs.Step{{Member: "v"}}, path.Steps()...)...)
+		within[i] = codecs.MemberPath("v").Concat(path)
 	}
 	return &Cache{
 		values: values, namespace: namespace, objects: jsoncodec.New(fields), others: jsoncodec.New(within),

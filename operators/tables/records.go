@@ -138,7 +138,7 @@ func (r *reader) isRewritten(record []byte) bool {
 		member := codecs.Step{Member: debezium.DeletedMember}
 		r.deleted.decoder, r.deleted.framed = r.Rows([]codecs.Path{
 			codecs.NewPath(member), codecs.NewPath(codecs.Step{Member: "payload"}, member),
-			codecs.NewPath(codecs.Step{Member: "schema"}),
+			codecs.MemberPath("schema"),
 		})
 	}
 	cells := r.decode(&r.deleted, record).Cols

@@ -51,7 +51,7 @@ func ambiguousNames(text string) (found []Ambiguity) {
 			if end == i {
 				ends := tokens[i+1].kind == tokenEnd || tokens[i+1].is("and", "or", "&&", "||", ")")
 				if ends && i > 0 && tokens[i-1].is("==", "!=", "=", "<>") && !t.is("true", "false", "null", "nil") {
-					field := codecs.NewPath(codecs.Step{Member: t.text})
+					field := codecs.MemberPath(t.text)
 					found = append(found, Ambiguity{Field: field, Text: t.text, Constant: true})
 				}
 				continue
@@ -82,7 +82,7 @@ func ambiguousNames(text string) (found []Ambiguity) {
 			if path, err := codecs.ParsePath(name); err == nil {
 				found = append(found, Ambiguity{Field: path, Text: t.text, Meaning: "a string"})
 			} else if name != "" && len(name) < codecs.MaxPathBytes {
-				found = append(found, Ambiguity{Field: codecs.NewPath(codecs.Step{Member: name}), Text: t.text,
+				found = append(found, Ambiguity{Field: codecs.MemberPath(name), Text: t.text,
 					Meaning: "a string"})
 			}
 		}

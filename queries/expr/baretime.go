@@ -8,8 +8,8 @@ import (
 // append_time and produce_time are the only built-in names that also work without parentheses. They then stand for the
 // field of that name if the record has one. No others may be added, because they would change existing queries.
 var (
-	appendTime  = codecs.NewPath(codecs.Step{Member: "append_time"})
-	produceTime = codecs.NewPath(codecs.Step{Member: "produce_time"})
+	appendTime  = codecs.MemberPath("append_time")
+	produceTime = codecs.MemberPath("produce_time")
 )
 
 func isTime(path codecs.Path) bool { return path.Equal(appendTime) || path.Equal(produceTime) }

@@ -234,7 +234,7 @@ func nameHint(text string) string {
 		!odd && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz") != "" {
 		return ""
 	}
-	return "; if that is the name of a field, it is written " + FieldText(codecs.NewPath(codecs.Step{Member: name}))
+	return "; if that is the name of a field, it is written " + FieldText(codecs.MemberPath(name))
 }
 
 var pointDigit = regexp.MustCompile(`\.[0-9]`)

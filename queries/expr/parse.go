@@ -46,7 +46,7 @@ func ParsePath(text string) (codecs.Path, error) {
 	if err == nil {
 		return path, nil
 	}
-	whole := codecs.NewPath(codecs.Step{Member: text})
+	whole := codecs.MemberPath(text)
 	if rewritten, _, failure := rewrite(text); failure == nil && rewritten == whole.String() {
 		return whole, nil
 	}

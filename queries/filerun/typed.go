@@ -20,13 +20,11 @@ func (typedRows) Pin() string { return "" }
 // TypeAt implements codecs.Format.
 func (f typedRows) TypeAt(path codecs.Path) (*codecs.Type, error) {
 	t, err := f.row.At(path)
-	if err != nil && path.Equal(member(debezium.DeletedMember)) && f.row.Leads(member("_op")) {
+	if err != nil && path.Equal(codecs.MemberPath(debezium.DeletedMember)) && f.row.Leads(codecs.MemberPath("_op")) {
 		return codecs.ScalarType(codecs.Kinds(codecs.String, codecs.Missing)), nil // see recordfile.Options.MarkDeletions
 	}
 	return t, err
 }
-
-func member(name string) codecs.Path { return codecs.NewPath(codecs.Step{Member: name}) }
 
 // Decoder implements codecs.Format.
 func (f typedRows) Decoder(paths []codecs.Path) codecs.FramedDecoder {

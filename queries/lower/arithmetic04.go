@@ -1,6 +1,7 @@
 package lower
 
 import (
+	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/relation"
 )
@@ -18,7 +19,7 @@ func (b *binder) noteUnitedTimes(union *relation.Node) {
 		return
 	}
 	for _, member := range union.Inputs[0].RowType().Fields {
-		origins, _ := union.Origins(relation.MemberPath(member.Name)) // whoever reads the member reports a problem
+		origins, _ := union.Origins(codecs.MemberPath(member.Name)) // whoever reads the member reports a problem
 		for _, o := range origins {
 			b.noteTimes(o.Value.Tree)
 		}

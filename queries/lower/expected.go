@@ -38,7 +38,7 @@ func (b *binder) noteAmbiguities(rows *relation.Node, found []expr.Ambiguity) {
 			continue
 		}
 		if b.stage.Join != nil {
-			d.Field = relation.Concat(relation.MemberPath(b.stage.Sides()[f.Source]), f.Path)
+			d.Field = codecs.MemberPath(b.stage.Sides()[f.Source]).Concat(f.Path)
 		}
 		in := b.stage.Inputs[f.Source]
 		in.Ambiguities = append(in.Ambiguities, sample.Ambiguity{Ambiguity: d, InRecord: f.Path})

@@ -142,7 +142,7 @@ func (b *binder) newField(n *spec.Node, source int, name string) {
 	if fields == nil || fields.Format == nil {
 		return
 	}
-	if t, err := fields.Format.TypeAt(relation.MemberPath(name)); err == nil && t.Possible() != codecs.AnyKind {
+	if t, err := fields.Format.TypeAt(codecs.MemberPath(name)); err == nil && t.Possible() != codecs.AnyKind {
 		b.Add(n, fault.Unprocessable, spec.CodeInvalid,
 			"the records of topic %q have a field %q of their own: take another name", b.stage.Sources[source].Topic, name)
 	}

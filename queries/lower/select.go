@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/spec"
@@ -46,7 +47,7 @@ func (b *binder) output(s *spec.Select) relation.Output {
 	}
 	if b.rows.Grouped && slices.Contains(b.rows.Members, s.Expr) {
 		scope := b.scope(b.rows)
-		column, t, _ := scope.Field(relation.MemberPath(s.Expr)) // the rows have it
+		column, t, _ := scope.Field(codecs.MemberPath(s.Expr)) // the rows have it
 		o.Expr = scope.Expr(expr.Member(scope, column, s.Expr, t), s.At)
 		return o
 	}

@@ -120,7 +120,7 @@ func DeclaredKey(s *spec.Source) (key []spec.Field) {
 		return []spec.Field{{Text: RecordKey, Expr: RecordKey, At: s.Table.At}}
 	}
 	for _, name := range s.Described.Key {
-		key = append(key, spec.Field{Text: name, Path: relation.MemberPath(name), At: s.Table.At})
+		key = append(key, spec.Field{Text: name, Path: codecs.MemberPath(name), At: s.Table.At})
 	}
 	return key
 }
@@ -145,7 +145,7 @@ func (b *binder) key(rows *relation.Node, fields []spec.Field) (key []relation.C
 // keyOfWriter returns the key of the results of another query.
 func (b *binder) keyOfWriter(rows *relation.Node, w *spec.Writer) (key []relation.Column) {
 	for _, k := range w.Key {
-		c := relation.Column{Name: k.Name, Path: relation.MemberPath(k.Name), Hidden: k.Path == "" && k.Name != RecordKey}
+		c := relation.Column{Name: k.Name, Path: codecs.MemberPath(k.Name), Hidden: k.Path == "" && k.Name != RecordKey}
 		if path, err := codecs.ParsePath(k.Path); err == nil {
 			c.Path = path
 		} else if k.Name == RecordKey {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/codecs"
 	"leat/internal/suggest"
 	"leat/queries/relation"
 	"leat/queries/spec"
@@ -47,7 +48,7 @@ func (b *binder) ranked(f *spec.Field) relation.Column {
 	path, members := f.Path, b.rows.Members
 	switch named := b.stage.Select != nil || b.rows.Grouped; {
 	case named && slices.Contains(members, f.Text):
-		path = relation.MemberPath(f.Text)
+		path = codecs.MemberPath(f.Text)
 	case named:
 		if _, err := b.rows.Value(path); err != nil && !b.stage.Flawed {
 			b.Invalid(f.At, "%q is not a member of the output rows, which have %s%s", f.Text, strings.Join(members, ", "),

@@ -95,7 +95,7 @@ func (c *columns) operand(o relation.Output, list *[]computed) (column int, e *e
 	e = c.expr(o.Expr)
 	column, is := e.IsField()
 	if !is {
-		column = c.add(relation.MemberPath(o.Name), "computed "+e.String())
+		column = c.add(codecs.MemberPath(o.Name), "computed "+e.String())
 		*list = append(*list, computed{column, e})
 	}
 	return column, e
@@ -118,7 +118,7 @@ func (c *columns) convert(column int, e *expr.Expr, name string, list *[]compute
 		(*list)[last].expr = e
 		return column
 	}
-	column = c.add(relation.MemberPath(name), "key of "+e.String())
+	column = c.add(codecs.MemberPath(name), "key of "+e.String())
 	*list = append(*list, computed{column, e})
 	return column
 }
@@ -135,7 +135,7 @@ func (c *columns) decode(member relation.Column, prefix string, m *memberFields)
 		if len(m.paths) == expr.MaxFields {
 			c.failure.note(expr.ErrTooManyFields)
 		}
-		column := c.add(relation.Concat(member.Path, below), prefix+" "+below.String())
+		column := c.add(member.Path.Concat(below), prefix+" "+below.String())
 		m.paths, m.columns = append(m.paths, below), append(m.columns, column)
 		return column
 	}

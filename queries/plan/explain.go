@@ -9,7 +9,6 @@ import (
 
 	"leat/codecs"
 	"leat/queries/output"
-	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -67,7 +66,7 @@ func (p *Plan) String() string {
 
 // memberText quotes the name of a member if it could be taken for something else.
 func memberText(name string) string {
-	if path := relation.MemberPath(name).String(); path == name {
+	if path := codecs.MemberPath(name).String(); path == name {
 		return name
 	}
 	return strconv.Quote(name)

@@ -61,10 +61,10 @@ func (s *stage) beginJoins(joins, sources []*relation.Node) {
 	})
 	s.columns.other = func(id relation.ColumnID) int {
 		side, within := relation.SourceOf(sources, id)
-		c := joinColumn{path: relation.Concat(relation.MemberPath("left"), within), side: side}
+		c := joinColumn{path: codecs.MemberPath("left").Concat(within), side: side}
 		if c.column = s.sources[side].columns.of(id); side > 0 {
 			j := joins[side-1]
-			c.path, c.hidden = relation.Concat(relation.MemberPath(rightName(j)), within), j.Op.(relation.Join).Type.Filters()
+			c.path, c.hidden = codecs.MemberPath(rightName(j)).Concat(within), j.Op.(relation.Join).Type.Filters()
 		}
 		return add(c)
 	}

@@ -67,7 +67,7 @@ func (p *lookup) nodes(*stage) []planNode {
 	}
 	fields := make([]string, len(p.paths))
 	for i, path := range p.paths {
-		fields[i] = relation.Concat(p.As.Path, path).String()
+		fields[i] = p.As.Path.Concat(path).String()
 	}
 	return []planNode{{ID: id, Kind: "lookup", Text: p.title(), Detail: map[string]any{
 		"kv": p.KV, "key": p.key.String(), "as": p.As.Name, "type": p.kind(), "fields": fields,

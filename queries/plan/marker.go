@@ -41,7 +41,7 @@ func selectText(names, more []string) string {
 		} else if i >= maxAdvisedMembers {
 			continue
 		}
-		value := expr.FieldText(relation.MemberPath(name))
+		value := expr.FieldText(codecs.MemberPath(name))
 		members = append(members,
 			fmt.Sprintf("%s: %s", codecs.AppendJSONString(nil, as), codecs.AppendJSONString(nil, value)))
 	}

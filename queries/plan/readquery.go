@@ -12,7 +12,6 @@ import (
 	"leat/queries/expr"
 	"leat/queries/lower"
 	"leat/queries/output"
-	"leat/queries/relation"
 	"leat/queries/rowformat"
 	"leat/queries/spec"
 )
@@ -163,6 +162,6 @@ func (s *Source) resultLines() []string {
 }
 
 func (s *Source) resultFields() []string {
-	hidden := relation.MemberPath(rowformat.WholeIdentity).String()
+	hidden := codecs.MemberPath(rowformat.WholeIdentity).String()
 	return slices.DeleteFunc(s.pathTexts(), func(text string) bool { return text == hidden })
 }

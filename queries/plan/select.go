@@ -64,7 +64,7 @@ func (s *stage) value(path codecs.Path, at relation.Position) *expr.Expr {
 // members returns some members of the output rows.
 func (s *stage) members(names []string) (list []member) {
 	for _, name := range names {
-		list = append(list, member{name, s.value(relation.MemberPath(name), nil)})
+		list = append(list, member{name, s.value(codecs.MemberPath(name), nil)})
 	}
 	return list
 }

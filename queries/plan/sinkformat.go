@@ -118,7 +118,7 @@ func withdrawable(row *codecs.Type) *codecs.Type {
 // memberNode returns the node of the spec that defines the member of the output row at a path, nil if there is none.
 func (b *sinkBinder) memberNode(path string) *spec.Node {
 	is := func(name string) bool {
-		rest, ok := strings.CutPrefix(path, relation.MemberPath(codecs.FieldName(name)).String())
+		rest, ok := strings.CutPrefix(path, codecs.MemberPath(codecs.FieldName(name)).String())
 		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 	}
 	for i := range b.spec.Select {

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/relation"
 	"leat/queries/sink"
@@ -14,7 +15,7 @@ func (b *sinkBinder) rowIdentity() *sink.Identity {
 	whole := members == nil || b.spec.Rows.WholePairs()
 	find := func(is func(name string) bool) {
 		if at := slices.IndexFunc(members, is); at >= 0 {
-			id.Paths = append(id.Paths, relation.MemberPath(members[at]))
+			id.Paths = append(id.Paths, codecs.MemberPath(members[at]))
 		} else {
 			id.Partial = true
 		}
@@ -46,7 +47,7 @@ func (b *sinkBinder) rowIdentity() *sink.Identity {
 // isWindowBound reports whether a member of the output row is a bound of the window that does not change.
 func (b *sinkBinder) isWindowBound(name string) bool {
 	groups, _ := relation.Find[relation.Aggregate](b.spec.Rows)
-	e, _ := b.spec.Rows.Value(relation.MemberPath(name)) // each member has one
+	e, _ := b.spec.Rows.Value(codecs.MemberPath(name)) // each member has one
 	id, is := e.Column()
 	return is && (id == groups.Start.ID || id == groups.End.ID && groups.Window.Fixed())
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/output"
 	"leat/queries/relation"
@@ -98,7 +99,7 @@ func (b *sinkBinder) names(field spec.Field, part int) bool {
 	if !slices.Contains(rows.Members, name) {
 		return false
 	}
-	e, _ := rows.Value(relation.MemberPath(name)) // each member has one
+	e, _ := rows.Value(codecs.MemberPath(name)) // each member has one
 	has := func(column, part int) bool {
 		return rows.Canonical(e.Inputs[column]) == rows.Canonical(identity[part].ID)
 	}
@@ -227,7 +228,7 @@ func (b *sinkBinder) wholeMembers() []string {
 }
 
 func memberField(name string) spec.Field {
-	return spec.Field{Text: name, Path: relation.MemberPath(name)}
+	return spec.Field{Text: name, Path: codecs.MemberPath(name)}
 }
 
 // keyText returns the JSON of the "key" of a sink that consists of some fields. That of a topic cannot be a list.

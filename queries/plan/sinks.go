@@ -94,7 +94,7 @@ func bindKey(q *Query, d Dialect, keys KeyRule, s *sink.Sink, r *spec.Reader) {
 					`"select"`, key.Text)
 			}
 		case s.Columns, slices.Contains(s.Members, key.Text): // even if the name is not an identifier
-			e, err = expr.Field(row, relation.MemberPath(key.Text))
+			e, err = expr.Field(row, codecs.MemberPath(key.Text))
 		case key.Expr != "":
 			e, err = expr.Parse(key.Expr, row)
 		default:

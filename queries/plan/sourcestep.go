@@ -112,7 +112,7 @@ func (s *source) describe() Source {
 		case *unnest:
 			d.gained[l.at(own.whole)] = "the row"
 			for i, column := range own.columns {
-				d.gained[l.at(column)] = relation.Concat(own.As.Path, own.paths[i]).String()
+				d.gained[l.at(column)] = own.As.Path.Concat(own.paths[i]).String()
 			}
 		}
 	}

@@ -38,7 +38,7 @@ type derived struct {
 func newStageOutput(s *stage) *stageOutput {
 	o := &stageOutput{stage: s, named: map[string]int{}}
 	for _, m := range s.selects {
-		o.compute(relation.MemberPath(m.Name).String(), derived{name: m.Name, value: m.Expr})
+		o.compute(codecs.MemberPath(m.Name).String(), derived{name: m.Name, value: m.Expr})
 	}
 	return o
 }
@@ -53,7 +53,7 @@ func (o *stageOutput) compute(what string, d derived) int {
 	if column, known := o.named[what]; known {
 		return column
 	}
-	d.column = o.columns.add(relation.MemberPath(d.name), "output "+what)
+	d.column = o.columns.add(codecs.MemberPath(d.name), "output "+what)
 	o.named[what], o.computed = d.column, append(o.computed, d)
 	return d.column
 }

@@ -30,14 +30,14 @@ type table struct {
 func (s *source) layOutTable(as03 bool) {
 	t := &table{number: s.number, key: s.read.Key}
 	if s.from.Writer != nil {
-		s.field(relation.MemberPath(rowformat.WholeIdentity))
+		s.field(codecs.MemberPath(rowformat.WholeIdentity))
 	}
 	for _, c := range t.key {
 		column, e := s.columns.operand(relation.Output{Column: c, Expr: s.read.KeyValue(c)}, &t.computed)
 		s.columns.placed[c.ID], t.keys = column, append(t.keys, column)
 		// The database keeps the values of its primary key apart, and the keys of the records spell them.
 		if key := e.Key(); key != e && !s.from.byPrimaryKey {
-			column = s.columns.add(relation.MemberPath(c.Name), "key of "+e.String())
+			column = s.columns.add(codecs.MemberPath(c.Name), "key of "+e.String())
 			t.computed = append(t.computed, computed{column, key})
 		}
 		t.compared = append(t.compared, column)
@@ -50,7 +50,7 @@ func (s *source) layOutTable(as03 bool) {
 		s.field(debezium.Op) // see stage.records
 		for _, c := range t.key {
 			if c.IsField() {
-				t.before = append(t.before, s.field(relation.Concat(codecs.NewPath(debezium.Before), c.Path)))
+				t.before = append(t.before, s.field(codecs.NewPath(debezium.Before).Concat(c.Path)))
 			}
 		}
 	}
@@ -67,7 +67,7 @@ func (t *table) build(b *building) error {
 	}
 	c.KeyPaths, c.Names = from.pathsAt(c.Keys), from.columnTexts(c.Width)
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil
-	c.Withdrawable = !slices.ContainsFunc(from.Paths, relation.MemberPath(operators.WithdrawnMember).Equal)
+	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.MemberPath(operators.WithdrawnMember).Equal)
 	if c.OfSource {
 		if c.Withdrawable = false; !from.byPrimaryKey { // a key may look like that of its record by chance
 			c.KeyPaths = nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators/stages"
 	"leat/operators/top"
@@ -33,7 +34,7 @@ func (s *stage) beginRanking(op relation.TopN) {
 		s.windowEnd = r.added[1]
 	case s.rows.RanksStream():
 		for _, c := range s.rows.Key {
-			r.added = append(r.added, s.columns.add(relation.MemberPath("key "+c.Name), "key "+c.Name))
+			r.added = append(r.added, s.columns.add(codecs.MemberPath("key "+c.Name), "key "+c.Name))
 		}
 		s.key = r.added
 	}

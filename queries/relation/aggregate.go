@@ -63,12 +63,13 @@ func (a Aggregate) derive(inputs []*Node) Properties {
 // a member with that name and by the path a.b. The path wins if another column has it too.
 func spellingsOf(columns []Column) (synonyms []Column) {
 	for _, c := range columns {
-		if member := MemberPath(c.Name); !member.Equal(c.Path) {
+		if member := codecs.MemberPath(c.Name); !member.Equal(c.Path) {
 			synonyms = append(synonyms, c.at(member))
 		}
 	}
 	for _, c := range columns {
-		if path, err := codecs.ParsePath(c.Name); err == nil && path.String() == c.Name && !path.Equal(MemberPath(c.Name)) {
+		path, err := codecs.ParsePath(c.Name)
+		if err == nil && path.String() == c.Name && !path.Equal(codecs.MemberPath(c.Name)) {
 			synonyms = append(synonyms, c.at(path))
 		}
 	}

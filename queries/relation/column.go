@@ -39,12 +39,9 @@ type values interface {
 	At(below codecs.Path) (expr.Type, error)
 }
 
-// MemberPath returns the path of a member of the row.
-func MemberPath(name string) codecs.Path { return codecs.NewPath(codecs.Step{Member: name}) }
-
 // NewColumn returns a column with a new ID that is a member of the row.
 func NewColumn(name string) Column {
-	return Column{ID: newID(), Name: name, Path: MemberPath(name), Member: name}
+	return Column{ID: newID(), Name: name, Path: codecs.MemberPath(name), Member: name}
 }
 
 // NewHidden returns a hidden column with a new ID.
@@ -68,15 +65,10 @@ func (c *Column) IsField() bool { return len(c.Path.Steps()) > 0 && expr.MetaKin
 // In returns the column of a row that has become the member of another row.
 func (c Column) In(member string) Column {
 	if c.Member = member; c.Name == "" || len(c.Path.Steps()) > 0 { // a computed key has no path
-		c.Path = Concat(MemberPath(member), c.Path)
+		c.Path = codecs.MemberPath(member).Concat(c.Path)
 	}
 	c.Name = member + "." + c.Name
 	return c
-}
-
-// Concat returns the path that leads to a value, and from there to a field below it.
-func Concat(path, below codecs.Path) codecs.Path {
-	return codecs.NewPath(slices.Concat(path.Steps(), below.Steps())...)
 }
 
 // with returns the column with a description of its values.
@@ -135,7 +127,7 @@ func (p *Properties) afterRecord() []Column {
 func (p *Properties) PathOf(id ColumnID) (path codecs.Path, ok bool) {
 	column, below := id.Split()
 	if i := slices.IndexFunc(p.Columns, func(c Column) bool { return c.ID == column && !c.synonym }); i >= 0 {
-		return Concat(p.Columns[i].Path, below), true
+		return p.Columns[i].Path.Concat(below), true
 	}
 	return path, false
 }

@@ -1,6 +1,10 @@
 package relation
 
-import "slices"
+import (
+	"slices"
+
+	"leat/codecs"
+)
 
 // A retraction has the members of its row that are computed from the key alone. The functions in this file are called
 // for a Stage, or for the node before it.
@@ -22,7 +26,7 @@ func (n *Node) FixedMembers() (fixed []bool) {
 	all, columns := n.WholePairs() || n.Numbered(), n.fixedColumns()
 	changes := func(id ColumnID) bool { return !slices.Contains(columns, n.Canonical(id)) }
 	for _, name := range n.Members {
-		e, _ := n.Value(MemberPath(name)) // each member has one
+		e, _ := n.Value(codecs.MemberPath(name)) // each member has one
 		fixed = append(fixed, all || !slices.ContainsFunc(e.Reads(), changes))
 	}
 	return fixed

@@ -27,7 +27,7 @@ func (Stage) derive(inputs []*Node) Properties {
 	p := inputs[0].Properties
 	p.row = &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
 	for _, name := range p.Members {
-		p.row.Fields = append(p.row.Fields, codecs.TypeField{Name: name, Type: p.Type(MemberPath(name)).Of})
+		p.row.Fields = append(p.row.Fields, codecs.TypeField{Name: name, Type: p.Type(codecs.MemberPath(name)).Of})
 	}
 	looksUp := slices.ContainsFunc(p.afterRecord(), func(c Column) bool { return c.decoded && !c.synonym })
 	if p.Members == nil && looksUp {
@@ -50,7 +50,7 @@ func (p *Properties) hidden(path codecs.Path) int {
 func (n *Node) member(path codecs.Path) (t expr.Type, err error) {
 	stage, steps := n.Op.(Stage), path.Steps()
 	switch t = n.other; {
-	case n.hidden(path) >= 0 || path.Equal(MemberPath(Present)):
+	case n.hidden(path) >= 0 || path.Equal(codecs.MemberPath(Present)):
 		return t, nil
 	case len(steps) == 0:
 		t.Of, t.Kinds = n.row, expr.KindOther
@@ -69,7 +69,7 @@ func (n *Node) member(path codecs.Path) (t expr.Type, err error) {
 			`give it a name there`, expr.PathText(path), stage.Name)
 	case !errors.Is(err, errNoFields):
 	case slices.Contains(n.Members, name):
-		err = fmt.Errorf("%q of stage %q is %s, and has no fields", name, stage.Name, n.Type(MemberPath(name)).Kinds)
+		err = fmt.Errorf("%q of stage %q is %s, and has no fields", name, stage.Name, n.Type(codecs.MemberPath(name)).Kinds)
 	default:
 		err = UnknownName(func() string {
 			return fmt.Sprintf("%q is not a member of the rows of stage %q, which have %s%s", expr.PathText(path),
@@ -99,7 +99,7 @@ func (n *Node) origin(path codecs.Path) (o Origin, err error) {
 	switch part := n.hidden(path); {
 	case part >= 0:
 		return n.keyOrigin(part), nil
-	case path.Equal(MemberPath(Present)):
+	case path.Equal(codecs.MemberPath(Present)):
 		return Origin{Kind: FromNumber, Index: 1}, nil
 	case len(path.Steps()) == 0:
 		return Origin{Kind: FromRow}, nil

@@ -26,7 +26,7 @@ type fieldValues struct {
 
 // At implements values.
 func (v fieldValues) At(below codecs.Path) (expr.Type, error) {
-	return v.record.At(Concat(v.path, below))
+	return v.record.At(v.path.Concat(below))
 }
 
 // computedValues describes a column with the values of an expression or an aggregate.

@@ -32,7 +32,7 @@ func TestUnionsAskOnce(t *testing.T) {
 	}
 	format.asked = 0
 	for _, union := range unions {
-		if origins, err := union.Origins(MemberPath("a")); err != nil || len(origins) != 2 {
+		if origins, err := union.Origins(codecs.MemberPath("a")); err != nil || len(origins) != 2 {
 			t.Fatalf("origins %v, error %v", origins, err)
 		}
 	}

@@ -77,14 +77,14 @@ func (v *unionValues) keyOrigins(path codecs.Path) (origins []Origin) {
 	part := -1
 	for _, stage := range v.stages {
 		for i := range stage.Key {
-			if path.Equal(MemberPath(UnionKey(i))) {
+			if path.Equal(codecs.MemberPath(UnionKey(i))) {
 				part = i
 			}
 		}
 	}
 	for k, stage := range v.stages {
 		switch {
-		case path.Equal(MemberPath(UnionEntry)):
+		case path.Equal(codecs.MemberPath(UnionEntry)):
 			origins = append(origins, Origin{Kind: FromNumber, Index: k + 1})
 		case part >= len(stage.Key):
 			origins = append(origins, Origin{Kind: FromNothing})

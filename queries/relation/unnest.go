@@ -22,7 +22,7 @@ type Unnest struct {
 
 func (u Unnest) derive(inputs []*Node) Properties {
 	in := inputs[0]
-	first := Concat(u.Path, codecs.NewPath(codecs.Step{IsIndex: true}))
+	first := u.Path.Concat(codecs.NewPath(codecs.Step{IsIndex: true}))
 	element := u.As.with(elementValues{&in.Properties, first, u.Checked})
 	element.decoded = true
 	whole := in.other
@@ -46,7 +46,7 @@ type elementValues struct {
 
 // At implements values. Expressions accept any kinds for an element, see expr.Type.Kinds.
 func (v elementValues) At(below codecs.Path) (expr.Type, error) {
-	known, err := v.rows.Field(Concat(v.first, below))
+	known, err := v.rows.Field(v.first.Concat(below))
 	t := v.rows.other
 	if t.Of = known.Of; !v.checked {
 		err = nil

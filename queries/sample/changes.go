@@ -122,7 +122,7 @@ func (c changes) names() []string {
 	}
 	names := membersOf(rows, 0)
 	for _, f := range cmp.Or(c.about[0].Row, &codecs.Type{}).Fields {
-		if name := expr.FieldText(codecs.NewPath(codecs.Step{Member: f.Name})); !slices.Contains(names, name) {
+		if name := expr.FieldText(codecs.MemberPath(f.Name)); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

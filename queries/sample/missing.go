@@ -98,7 +98,7 @@ func membersOf(columns *codecs.Columns, column int) (names []string) {
 	}
 	slices.Sort(names)
 	for i, name := range names {
-		names[i] = expr.FieldText(codecs.NewPath(codecs.Step{Member: name}))
+		names[i] = expr.FieldText(codecs.MemberPath(name))
 	}
 	return names
 }
@@ -117,7 +117,7 @@ func listWith(columns *codecs.Columns, column int, path codecs.Path) string {
 		for _, name := range slices.Sorted(maps.Keys(record)) {
 			var list []map[string]json.RawMessage
 			if json.Unmarshal(record[name], &list) == nil && len(list) > 0 && list[0][path.Steps()[0].Member] != nil {
-				return expr.FieldText(codecs.NewPath(codecs.Step{Member: name}))
+				return expr.FieldText(codecs.MemberPath(name))
 			}
 		}
 	}

@@ -90,13 +90,13 @@ func (s *Source) Names(ctx context.Context, records func(topic string) [][]byte)
 func (s *Source) noticeNeeds(sample sampler) (warnings spec.Warnings) {
 	var members []string
 	for _, name := range s.Members {
-		members = append(members, expr.FieldText(codecs.NewPath(codecs.Step{Member: name})))
+		members = append(members, expr.FieldText(codecs.MemberPath(name)))
 	}
 	if members == nil && !s.Envelope && s.Needs != nil {
 		members = membersOf(sample([]codecs.Path{codecs.NewPath()}), 0)
 	}
 	for _, n := range s.Needs {
-		path := codecs.NewPath(codecs.Step{Member: n.Member})
+		path := codecs.MemberPath(n.Member)
 		if members == nil || slices.Contains(members, expr.FieldText(path)) {
 			continue
 		}

@@ -106,7 +106,7 @@ func (p *parser) topPer(n *Node) {
 
 // outputField returns the field of the output rows with a name. Package lower reports unknown ones.
 func (p *parser) outputField(name string, n *Node) Field {
-	f := Field{Text: name, Path: relation.MemberPath(name), At: n}
+	f := Field{Text: name, Path: codecs.MemberPath(name), At: n}
 	if !slices.ContainsFunc(p.spec.Select, func(s Select) bool { return s.Name == name }) {
 		f.Path, _ = expr.ParsePath(name)
 	}

@@ -121,7 +121,7 @@ func RenamedText(t *spec.SourceTable, former string) string {
 		columnText(t.NewNames[former]))
 }
 
-func columnText(name string) string { return expr.FieldText(codecs.NewPath(codecs.Step{Member: name})) }
+func columnText(name string) string { return expr.FieldText(codecs.MemberPath(name)) }
 
 // KeyText returns the key of a table for messages.
 func KeyText(t *spec.SourceTable) string {

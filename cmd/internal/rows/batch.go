@@ -43,7 +43,7 @@ func (f *Format) FileOptions(name string, hints recordfile.Hints) recordfile.Opt
 	o := recordfile.Options{Name: name, Rows: f != nil, Hints: hints}
 	if f != nil && f.row != nil {
 		o.Texts = f.texts
-		o.Fits = func(member string) bool { return f.row.Leads(codecs.NewPath(codecs.Step{Member: member})) }
+		o.Fits = func(member string) bool { return f.row.Leads(codecs.MemberPath(member)) }
 	}
 	return o
 }

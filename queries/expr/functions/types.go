@@ -167,7 +167,7 @@ func typeFromPairs(args []Operand) *codecs.Type {
 func typeOfGet(args []Operand) *codecs.Type {
 	of, key := args[0], args[1]
 	if key.Literal.Kind == codecs.String {
-		t, err := of.At(codecs.NewPath(codecs.Step{Member: key.Literal.Str}))
+		t, err := of.At(codecs.MemberPath(key.Literal.Str))
 		if err != nil {
 			return codecs.ScalarType(null)
 		}
