@@ -36,8 +36,7 @@ func (e *engineBench) startShop(name string, stateBytes int64) (*shopNode, error
 // start kills the node if it runs, and starts it with a value of --max-state-bytes.
 func (n *shopNode) start(memory int64) (err error) {
 	n.kill()
-	n.node, err = start(n.ctx, "leat ready http://", n.binary, "serve", "--port", "0", "--data-dir", n.dir,
-		"--max-state-bytes", strconv.FormatInt(memory, 10))
+	n.node, err = startLeat(n.ctx, n.binary, n.dir, "--max-state-bytes", strconv.FormatInt(memory, 10))
 	if err == nil {
 		n.client = n.node.client
 	}
