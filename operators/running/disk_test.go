@@ -8,7 +8,8 @@ import (
 	"leat/dataflow/keyed"
 )
 
-// seekingDisk counts the seeks of its cursors, and those that go back to a lower key. It is for one owner.
+// seekingDisk counts the seeks of its cursors. back counts those to a lower key than the previous seek. It is not safe
+// for concurrent use.
 type seekingDisk struct {
 	keyed.Disk
 	seeks, back int

@@ -58,8 +58,8 @@ type stored struct {
 	copies uint64 // how many rows it stands for
 	// matches is 1 more than the number of rows on the other side that the row matches, or 0 if that is not known. An
 	// outer join counts them if the other side has many entries with the join key, so that it need not search those at
-	// each change. A semi or an anti join with a condition counts them for all left rows,
-	// but only among the pairs that it tests, see ranks.go.
+	// each change. A semi or an anti join with a condition counts them for all left rows, but only among the pairs that it
+	// tests, see ranks.go.
 	matches uint64
 }
 

@@ -102,8 +102,8 @@ func TestReasonsToCompact(t *testing.T) {
 	}
 }
 
-// TestReadsAloneEndAPostponement: a store that is no longer written is compacted when it is read.
-func TestReadsAloneEndAPostponement(t *testing.T) {
+// TestReadsTriggerCompaction checks that reads start a postponed compaction, without any further write.
+func TestReadsTriggerCompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, NewFolder(ample), Options{Format: "test"})
 		for write := range 2 * batchOverlap {
@@ -123,8 +123,8 @@ func TestReadsAloneEndAPostponement(t *testing.T) {
 	})
 }
 
-// TestADeletedRangeEndsAPostponement: the space of a deleted range is freed, also if only new tables have its entries.
-func TestADeletedRangeEndsAPostponement(t *testing.T) {
+// TestDeleteRangeTriggersCompaction: the space of a deleted range is freed, also if only new tables have its entries.
+func TestDeleteRangeTriggersCompaction(t *testing.T) {
 	for to, freed := range map[string]bool{"b": false, "z": true} {
 		synctest.Test(t, func(t *testing.T) {
 			s := open(t, NewFolder(ample), Options{Format: "test"})

@@ -17,8 +17,8 @@ import (
 // maxExpected limits each list of what is checked in records.
 const maxExpected = 50
 
-// inRecord returns the field of the records of a source that a path leads to. ok is false for other values, such as
-// those that steps have added.
+// inRecord resolves a path to a field in the records of a source. ok is false if the path names something else, such
+// as a column that a lookup or "lag" adds.
 func (b *binder) inRecord(rows *relation.Node, path codecs.Path) (f sample.Field, ok bool) {
 	return b.recordField(rows.Resolve(path))
 }

@@ -17,7 +17,7 @@ type Difference04 struct {
 func (p *Plan) DiffersFrom04(ctx context.Context) (d Difference04) {
 	q := p.query
 	readsTable := func(s Source) bool { return s.described != nil || s.Writer != nil && s.Writer.OfTables }
-	if !p.ExactKeys && slices.ContainsFunc(p.Sources, readsTable) { // its expressions do not know their times
+	if !p.ExactKeys && slices.ContainsFunc(p.Sources, readsTable) { // it was lowered without the types of its times
 		c := &catalog{Names: *p.last().names, Reporter: q.Reporter(), ctx: ctx, parsed: q}
 		c.Keys = ExactKeys
 		q = c.withTypes()

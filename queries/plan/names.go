@@ -25,7 +25,8 @@ type Formats interface {
 type Names struct {
 	Topics  Topics
 	Formats Formats // nil: all records are JSON, without frames
-	// Records is used to sample records for warnings; nil: there are no such warnings.
+	// Records reads sample records, against which the query is checked for warnings. If it is nil, these checks are
+	// skipped.
 	Records output.Reader
 	// PresentTypes takes the types of the rows in envelopes from the newest Records, for Plan.Row. Then there are no
 	// warnings about records.

@@ -56,8 +56,8 @@ func needing(n *spec.Node) string {
 	return n.Name
 }
 
-// sampledTopics describes the sources of a stage that read topics, and not stages or other queries. Of those that share
-// a topic, only the first one counts.
+// sampledTopics returns the sources of a stage that read a topic directly. A topic that several sources share is
+// returned only for the first of them, so that it is sampled once.
 func (p *Plan) sampledTopics(q *Query) (list []*sample.Source) {
 	topics := p.query.Topics()
 	for i := range q.Sources {

@@ -16,7 +16,7 @@ type Unnest struct {
 	KeepEmpty bool        // a row without elements passes once, too
 	// Checked refuses a field that the type of the elements lacks. Otherwise such a field is missing.
 	Checked bool
-	// Plain treats all values as plain JSON, although they may have been converted. Release 0.4 does so for stages.
+	// Plain treats all values as plain JSON, even those that an envelope converts. Release 0.4 does so for stages.
 	Plain bool
 }
 
