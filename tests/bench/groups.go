@@ -49,6 +49,7 @@ func (b *bench) groups() []group {
 		{"growth", c.growth},
 		{"moves", c.moves},
 		{"nexmark-flink", e.nexmark},
+		{"nexmark-backlog", e.nexmarkBacklog},
 		{"kafka", b.kafka},
 		{"postgres-changes", b.withPostgres((*sourceBench).changes)},
 		{"postgres-copy", b.withPostgres((*sourceBench).firstCopy)},

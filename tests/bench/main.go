@@ -35,6 +35,7 @@ type options struct {
 	binary   string
 	rows     string
 	queries  string
+	alone    bool
 	rounds   int
 	run      time.Duration
 	long     bool
@@ -55,6 +56,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&o.rows, "rows", "",
 		"only the groups of rows whose name contains one of these, separated by commas")
 	flags.StringVar(&o.queries, "queries", "", "only these queries of Nexmark, like q5,q9")
+	flags.BoolVar(&o.alone, "alone", false, "measure the queries of Nexmark without Flink, to compare two programs")
 	flags.IntVar(&o.rounds, "rounds", 3, "how often each is measured, in turn")
 	flags.DurationVar(&o.run, "run", 1500*time.Millisecond, "how long each is measured in a round")
 	flags.BoolVar(&o.long, "long", false, "also fill nodes, kill and restart them, and let Flink with RocksDB finish")
@@ -73,8 +75,8 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	if o.scale <= 0 || o.scale != 1 && o.document != "" {
 		return errors.New("-scale has to be above 0, and 1 with -write")
 	}
-	if o.queries != "" && o.document != "" {
-		return errors.New("-write needs all queries; leave out -queries")
+	if (o.queries != "" || o.alone) && o.document != "" {
+		return errors.New("-write needs all queries beside Flink; leave out -queries and -alone")
 	}
 	return measure(ctx, o, out)
 }

@@ -24,7 +24,7 @@ import (
 // nexmarkBench has both engines, and the events that they read.
 type nexmarkBench struct {
 	*engineBench
-	flink *flinkProgram
+	flink *flinkProgram // nil if only Leat is measured
 	// checked are the events over which the rows of the engines are compared.
 	checked nexmarkEvents
 	// all are the measured events. The queries without bids would have too few of them, and read withoutBids.
@@ -45,25 +45,71 @@ const (
 type nexmarkResult struct {
 	name        string
 	leat, flink float64
+	cost        queryCost // in Leat
 }
 
 func (r nexmarkResult) ratio() float64 { return r.leat / r.flink }
 
-// nexmark compares the rows of each query with those of Flink, which also warms up Java. Then it measures each once.
-func (e *engineBench) nexmark() (err error) {
-	specs, err := nexmarkSpecs(e.queries)
-	if err != nil {
-		return err
-	}
+// withNexmarkNode calls measure with a node of its own, and removes its data afterwards.
+func (e *engineBench) withNexmarkNode(measure func(*nexmarkBench) error) (err error) {
 	own := *e
 	n := &nexmarkBench{engineBench: &own}
 	n.data = filepath.Join(e.data, "nexmark")
 	defer os.RemoveAll(n.data)
-	if n.leat, err = startLeat(e.ctx, e.binary, n.data+"/node"); err != nil {
+	if n.leat, err = startLeat(e.ctx, e.binary, n.nodeDir()); err != nil {
 		return err
 	}
 	defer n.leat.kill()
-	if err := n.start(); n.flink == nil {
+	return measure(n)
+}
+
+func (n *nexmarkBench) nodeDir() string { return filepath.Join(n.data, "node") }
+
+// nexmark measures the queries that the flag -queries selects.
+func (e *engineBench) nexmark() error {
+	specs, err := nexmarkSpecs(e.queries)
+	if err != nil {
+		return err
+	}
+	return e.withNexmarkNode(func(n *nexmarkBench) error {
+		side, err := n.writeSideInput()
+		if err != nil {
+			return err
+		}
+		if n.alone {
+			return n.withoutFlink(specs)
+		}
+		return n.besideFlink(specs, side)
+	})
+}
+
+// withoutFlink reports the medians of the rounds for each query.
+func (n *nexmarkBench) withoutFlink(specs []nexmark.Spec) (err error) {
+	if err := n.writeEvents(specs); err != nil {
+		return err
+	}
+	for _, spec := range specs {
+		events, runs := &n.eventsOf(spec).whole, make([]queryCost, n.rounds)
+		for i := range runs {
+			if runs[i], err = n.runLeat(spec, events, func(*client.Query) error { return nil }); err != nil {
+				return fmt.Errorf("measure %s: %w", spec.Name, err)
+			}
+		}
+		cost := medianCost(runs...)
+		n.report.add(row{what: "Nexmark " + spec.Name, detail: true, against: cost.String(),
+			rate: amount(float64(events.readBy(spec))/cost.took.Seconds()) + " events/s"})
+	}
+	return nil
+}
+
+// besideFlink compares the rows of each query with those of Flink, which also warms up Java. Then it measures each
+// once. side is the file with the side input of q13.
+func (n *nexmarkBench) besideFlink(specs []nexmark.Spec, side string) error {
+	source, err := n.testdata("flink")
+	if err == nil {
+		n.flink, err = n.startFlink("Nexmark", "Parallel", filepath.Join(source, "nexmark.sql"), side)
+	}
+	if n.flink == nil {
 		return err
 	}
 	defer n.flink.stop()
@@ -85,11 +131,11 @@ func (e *engineBench) nexmark() (err error) {
 			return fmt.Errorf("measure %s: %w", spec.Name, err)
 		}
 	}
-	e.report.add(row{what: "Nexmark beside Flink, all cores", against: summary(results)})
-	if e.document == "" {
+	n.report.add(row{what: "Nexmark beside Flink, all cores", against: summary(results)})
+	if n.document == "" {
 		return nil
 	}
-	return writeChart(e.document, results)
+	return writeChart(n.document, results)
 }
 
 // nexmarkSpecs returns the queries with the given names, separated by commas, or all for "". They count exactly.
@@ -112,30 +158,20 @@ func nexmarkSpecs(names string) ([]nexmark.Spec, error) {
 	return chosen, nil
 }
 
-// start gives the side input of q13 to the node, and starts Flink with it.
-func (n *nexmarkBench) start() error {
-	side, err := n.writeSideInput()
-	if err != nil {
-		return err
+// writeEvents writes the events that the queries read, and those that only a comparison with Flink needs if it runs.
+func (n *nexmarkBench) writeEvents(specs []nexmark.Spec) (err error) {
+	files := 0
+	if n.flink != nil {
+		// Each checked event has a time of its own, so that both engines agree on the first and the last of a group. Flink
+		// gets them in one file, because a subtask that is done with a small file may take a second, whose events are late.
+		n.checked = nexmarkEvents{name: "checked", number: checkedEvents, rate: 1000, files: 1, onNode: true}
+		files, err = runtime.NumCPU(), n.write(&n.checked)
 	}
-	source, err := n.testdata("flink")
-	if err == nil {
-		n.flink, err = n.startFlink("Nexmark", "Parallel", filepath.Join(source, "nexmark.sql"), side)
-	}
-	return err
-}
-
-// writeEvents writes the events that the queries read.
-func (n *nexmarkBench) writeEvents(specs []nexmark.Spec) error {
-	// Each checked event has a time of its own, so that both engines agree on the first and the last of a group. Flink
-	// gets them in one file, because a subtask that is done with a small file may take a second, whose events are late.
-	n.checked = nexmarkEvents{name: "checked", number: checkedEvents, rate: 1000, files: 1, onNode: true}
-	err := n.write(&n.checked)
 	measured := func(m *measuredEvents, name string, number int, noBids bool) {
-		m.whole = nexmarkEvents{name: name, number: n.scaled(number), noBids: noBids, files: runtime.NumCPU()}
+		m.whole = nexmarkEvents{name: name, number: n.scaled(number), noBids: noBids, files: files}
 		m.start = m.whole
 		m.start.name, m.start.number, m.whole.onNode = name+"-start", m.whole.number/startShare, true
-		if slices.ContainsFunc(specs, func(s nexmark.Spec) bool { return s.Reads(nexmark.Bid) != noBids }) {
+		if slices.ContainsFunc(specs, func(s nexmark.Spec) bool { return n.eventsOf(s) == m }) {
 			err = errors.Join(err, n.write(&m.whole), n.write(&m.start))
 		}
 	}
@@ -143,6 +179,14 @@ func (n *nexmarkBench) writeEvents(specs []nexmark.Spec) error {
 	measured(&n.withoutBids, "without-bids", 8*measuredNexmark, true)
 	syscall.Sync() // otherwise the first queries would share the disk with these events
 	return err
+}
+
+// eventsOf returns the events over which a query is measured.
+func (n *nexmarkBench) eventsOf(spec nexmark.Spec) *measuredEvents {
+	if spec.Reads(nexmark.Bid) {
+		return &n.all
+	}
+	return &n.withoutBids
 }
 
 // check runs a query in both engines, and returns an error unless their rows are the same.
@@ -164,10 +208,7 @@ func (n *nexmarkBench) check(spec nexmark.Spec) error {
 
 // measure runs a query in Flink, and in Leat before and after that, because the speed of the machine drifts.
 func (n *nexmarkBench) measure(spec nexmark.Spec) (r nexmarkResult, err error) {
-	events := &n.all
-	if !spec.Reads(nexmark.Bid) {
-		events = &n.withoutBids
-	}
+	events := n.eventsOf(spec)
 	var ourRows, theirRows int64
 	count := func(q *client.Query) error { ourRows = q.Rows.Out; return nil }
 	before, err1 := n.runLeat(spec, &events.whole, count)
@@ -177,39 +218,34 @@ func (n *nexmarkBench) measure(spec nexmark.Spec) (r nexmarkResult, err error) {
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return r, err
 	}
-	read := float64(events.whole.readBy(spec))
-	r = nexmarkResult{name: spec.Name, leat: 2 * read / (before + after).Seconds(), flink: read / whole.Seconds()}
+	read, cost := float64(events.whole.readBy(spec)), medianCost(before, after)
+	r = nexmarkResult{name: spec.Name, leat: read / cost.took.Seconds(), flink: read / whole.Seconds(), cost: cost}
 	if whole > start { // with a small -scale, the difference is only noise
 		r.flink = max(r.flink, (read-float64(events.start.readBy(spec)))/(whole-start).Seconds())
 	}
 	n.report.add(row{what: "Nexmark " + r.name, rate: amount(r.leat) + " events/s", detail: true,
-		against: fmt.Sprintf("%.1f of Flink SQL, %s events/s (%s, less %s); %d rows, and %d from Flink", r.ratio(),
-			amount(r.flink), latency(whole), latency(start), ourRows, theirRows)})
+		against: fmt.Sprintf("%.1f of Flink SQL, %s events/s (%s, less %s); %d rows, and %d from Flink; %v", r.ratio(),
+			amount(r.flink), latency(whole), latency(start), ourRows, theirRows, cost)})
 	return r, nil
 }
 
-// runLeat returns the time from the creation of a query to its completion. It calls inspect before it deletes it.
+// runLeat runs a query to its completion. It calls inspect before it deletes the query.
 func (n *nexmarkBench) runLeat(spec nexmark.Spec, events *nexmarkEvents, inspect func(*client.Query) error) (
-	time.Duration, error) {
-	name, queries := "nexmark_"+spec.Name, n.leat.client.Queries()
+	queryCost, error) {
+	name := "nexmark_" + spec.Name
 	text := bytes.ReplaceAll(spec.Bounded(), []byte(`"topic": "`), []byte(`"topic": "`+events.name+"-"))
-	began := time.Now()
-	if _, err := queries.Create(n.ctx, text); err != nil {
-		return 0, err
-	}
-	q, err := n.await(n.leat, name, func(q *client.Query) bool { return done(q, "") })
-	took := time.Since(began)
+	cost, q, err := n.costOf(n.leat, n.nodeDir(), name, text)
 	if err != nil {
-		return 0, err
+		return cost, err
 	}
 	if want := int64(events.readBy(spec)); q.Rows.In != want || q.Rows.Used+q.Rows.Filtered != want {
-		return 0, fmt.Errorf("the query has not used or filtered all %d events: %+v", want, q.Rows)
+		return cost, fmt.Errorf("the query has not used or filtered all %d events: %+v", want, q.Rows)
 	}
 	if err := inspect(&q); err != nil {
-		return 0, err
+		return cost, err
 	}
-	_, err = queries.Delete(n.ctx, name)
-	return took, err
+	_, err = n.leat.client.Queries().Delete(n.ctx, name)
+	return cost, err
 }
 
 // runFlink returns the time of a job, and calls each with the rows that it has committed.

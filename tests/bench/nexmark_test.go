@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestSameResults(t *testing.T) {
@@ -74,11 +75,19 @@ func TestChart(t *testing.T) {
 	if err := os.WriteFile(document, []byte("a\n"+chartBegin+"old\n"+chartEnd+"b\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeChart(document, []nexmarkResult{{"q0", 8e6, 1e6}, {"q9", 1e3, 2e3}}); err != nil {
+	copies := queryCost{took: 2 * time.Second, cpu: 3 * time.Second, written: 900e6, results: 450e6}
+	joins := queryCost{took: time.Second, cpu: 2 * time.Second, written: 50e6, results: 100, state: 24e6}
+	if err := writeChart(document, []nexmarkResult{{"q0", 8e6, 1e6, copies}, {"q9", 1e3, 2e3, joins}}); err != nil {
 		t.Fatal(err)
 	}
 	const image = "![Leat reaches 2.0 of Flink SQL in the geometric mean of 2 queries, at least 0.5 (q9)](images/nexmark.svg)\n"
-	if text, err := os.ReadFile(document); string(text) != "a\n"+chartBegin+image+chartEnd+"b\n" {
+	const table = `
+| query | times Flink | busy cores | written | for a byte of results | state written |
+|---|---|---|---|---|---|
+| q0 | 8.0 | 1.50 | 900 MB | 2.0 | 0.00 MB |
+| q9 | 0.5 | 2.00 | 50.0 MB |  | 24.0 MB |
+`
+	if text, err := os.ReadFile(document); string(text) != "a\n"+chartBegin+image+table+chartEnd+"b\n" {
 		t.Errorf("%q, %v", text, err)
 	}
 	var svg struct {

@@ -22,7 +22,7 @@ type nexmarkEvents struct {
 	number int
 	rate   int64 // see nexmark.Generator
 	noBids bool  // leave them out
-	files  int   // of each kind
+	files  int   // of each kind; 0 if Flink does not read them
 	onNode bool  // false if only Flink reads them
 
 	written [nexmark.Bid + 1]int // by kind
@@ -79,7 +79,10 @@ func (n *nexmarkBench) writeKind(e *nexmarkEvents, kind nexmark.Kind, dir string
 				e.written[kind]++
 			}
 		}
-		if _, err = files[block%e.files].Write(lines); err == nil && e.onNode && len(lines) > 0 {
+		if e.files > 0 {
+			_, err = files[block%e.files].Write(lines)
+		}
+		if err == nil && e.onNode && len(lines) > 0 {
 			_, err = n.leat.client.ProduceLines(n.ctx, topic, lines, client.ProduceOptions{Partition: new(block % partitions)})
 		}
 	}
