@@ -130,6 +130,9 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	w := &wire.Reader{Rest: r.Body}
 	switch r.Code {
 	case proposal.Fenced:
+		if t.Follows != nil {
+			return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "document %q has another value", t.Follows.Key)
+		}
 		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced",
 			"document %q has version %d, not %d", t.Fence.Key, w.Uint(), t.Fence.Version)
 	case proposal.Keyless:
@@ -170,6 +173,10 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 	if t.Fence != nil {
 		c.Fence = &proposal.Fence{Key: t.Fence.Key, Version: t.Fence.Version}
 		size += len(t.Fence.Key)
+	}
+	if t.Follows != nil {
+		c.Follows = proposal.NewValueFence(t.Follows.Key, t.Follows.Value)
+		size += len(c.Follows.Key) + len(c.Follows.Digest)
 	}
 	for i := range t.Appends {
 		a := &t.Appends[i]

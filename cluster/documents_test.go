@@ -113,6 +113,24 @@ func TestDocumentPagesAndDeletes(t *testing.T) {
 	kind(t, err, fault.Conflict, "fenced")
 }
 
+// TestFollows: a transaction can be fenced by the value of a document.
+func TestFollows(t *testing.T) {
+	t.Parallel()
+	r := start(t, Config{Dir: t.TempDir()})
+	ctx, shard := within(t, 60*time.Second), r.DataShard("any")
+	put := func(value string, follows *bus.Doc) error {
+		_, err := r.Transact(ctx, bus.Txn{Shard: shard, Follows: follows, Puts: []bus.Doc{{Key: "a", Value: []byte(value)}}})
+		return err
+	}
+	kind(t, put("1", &bus.Doc{Key: "a"}), fault.Conflict, "fenced") // a missing document is not an empty one
+	must(t, put("1", nil))
+	must(t, put("2", &bus.Doc{Key: "a", Value: []byte("1")}))
+	kind(t, put("3", &bus.Doc{Key: "a", Value: []byte("1")}), fault.Conflict, "fenced")
+	if d, err := r.Doc(shard, "a"); err != nil || string(d.Value) != "2" {
+		t.Errorf("the document has %q, %v", d.Value, err)
+	}
+}
+
 // TestSlowWatchers: a watcher that falls behind is told so, and not given a part of the changes.
 func TestSlowWatchers(t *testing.T) {
 	t.Parallel()

@@ -144,7 +144,7 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		if c := proposal.DecodeProduce(r, kind); r.Err == nil {
 			code, body = a.append(index, &c)
 		}
-	case proposal.KindTxn, proposal.KindCopy, proposal.KindSwitch:
+	case proposal.KindTxn, proposal.KindCopy, proposal.KindSwitch, proposal.KindFollowing:
 		if c := proposal.DecodeTxn(r, kind); r.Err == nil {
 			code, body, err = a.transact(index, &c)
 		}

@@ -72,6 +72,11 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 			return code, body, nil
 		}
 	}
+	if c.Follows != nil {
+		if have := a.store.state.Doc(c.Follows.Key); have.Version == 0 || !c.Follows.Holds(have.Value) {
+			return proposal.Fenced, wire.AppendUint(nil, have.Version), nil
+		}
+	}
 	if c.Copy != nil {
 		if code, err := a.resolve(c); code != proposal.OK || err != nil {
 			return code, nil, err

@@ -1,6 +1,8 @@
 package proposal
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 
 	"leat/cluster/internal/wire"
@@ -73,9 +75,12 @@ const (
 	KindPackedBatches Kind = 37
 	// KindAfter04 is never proposed. A node that supports it has a release after 0.4.
 	KindAfter04 Kind = 38
+	// KindFollowing has a document and the SHA-256 of a value, and continues as KindTxn. It is refused if the document has
+	// another value.
+	KindFollowing Kind = 39
 
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindAfter04
+	LastKind = KindFollowing
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.
@@ -188,6 +193,8 @@ type Txn struct {
 	Trims   []state.Trim
 	// Reassign is applied with the rest, nil = none. It does not go with Copy.
 	Reassign *Reassign
+	// Follows is a further condition, nil = none. It does not go with Copy or Reassign.
+	Follows *ValueFence
 }
 
 // Copy appends records with the values of other records of the shard.
@@ -201,6 +208,24 @@ type Copy struct {
 type Fence struct {
 	Key     string
 	Version uint64
+}
+
+// ValueFence is the condition that the value of a document has this SHA-256. Otherwise the command is refused.
+type ValueFence struct {
+	Key    string
+	Digest []byte
+}
+
+// NewValueFence returns the condition that a document has a value.
+func NewValueFence(key string, value []byte) *ValueFence {
+	digest := sha256.Sum256(value)
+	return &ValueFence{Key: key, Digest: digest[:]}
+}
+
+// Holds reports whether a value is the expected one.
+func (f *ValueFence) Holds(value []byte) bool {
+	digest := sha256.Sum256(value)
+	return bytes.Equal(digest[:], f.Digest)
 }
 
 // Put writes a document. It expires after TTLMs milliseconds of log time, or never if TTLMs is 0.
@@ -218,6 +243,8 @@ func (c *Txn) Encode(dst []byte) []byte {
 		dst = c.Reassign.encodeBody(begin(dst, KindSwitch))
 	case c.Copy != nil:
 		dst = begin(dst, KindCopy)
+	case c.Follows != nil:
+		dst = wire.AppendBytes(wire.AppendBytes(begin(dst, KindFollowing), c.Follows.Key), c.Follows.Digest)
 	default:
 		dst = begin(dst, KindTxn)
 	}
@@ -265,11 +292,14 @@ func decodeCopy(r *wire.Reader) *Copy {
 	return c
 }
 
-// DecodeTxn reads the body of a KindTxn, KindCopy or KindSwitch. The values of its documents are copies.
+// DecodeTxn reads the body of a KindTxn, KindCopy, KindSwitch or KindFollowing. The values of its documents are copies.
 func DecodeTxn(r *wire.Reader, kind Kind) Txn {
 	var c Txn
-	if kind == KindSwitch {
+	switch kind {
+	case KindSwitch:
 		c.Reassign = new(DecodeReassign(r))
+	case KindFollowing:
+		c.Follows = &ValueFence{Key: r.String(), Digest: r.Bytes()}
 	}
 	if r.Bool() {
 		c.Fence = &Fence{Key: r.String(), Version: r.Uint()}

@@ -24,6 +24,7 @@ func TestFormat(t *testing.T) {
 		Deletes: []string{"d"}, Trims: []state.Trim{{ID: id, First: 9}},
 	}
 	copying := Txn{Copy: &Copy{Source: state.PartitionID{Topic: 5}, From: 300, To: 302, Appends: []Append{plain}}}
+	following := Txn{Follows: NewValueFence("f", []byte("abc"))}
 	group := state.GroupID{PartitionID: id, Group: "g"}
 	for _, c := range []struct {
 		name    string
@@ -44,6 +45,11 @@ func TestFormat(t *testing.T) {
 		{
 			"copy", copying.Encode(nil), "1116000000" + "0000000000" + "0500" + "ac02ae02" + "01" + "ac020200010402016b76",
 			func(r *wire.Reader) any { return DecodeTxn(r, KindCopy) }, copying,
+		},
+		{
+			"transaction that follows a value", following.Encode(nil),
+			"2728000000" + "0166" + "20" + "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" + "0000000000",
+			func(r *wire.Reader) any { return DecodeTxn(r, KindFollowing) }, following,
 		},
 		{"empty transaction", (&Txn{}).Encode(nil), "07050000000000000000", func(r *wire.Reader) any { return DecodeTxn(r, KindTxn) }, Txn{}},
 		{

@@ -49,6 +49,15 @@ type Partition struct {
 	Moved     bool       // it was created in another shard
 }
 
+// OffsetRange is the offsets from one up to but not including another.
+type OffsetRange struct{ From, To log.Offset }
+
+// TopicPartition names a partition.
+type TopicPartition struct {
+	Topic     string
+	Partition int32
+}
+
 // PartitionTime says up to which time a partition is complete.
 type PartitionTime struct {
 	End     log.Offset // no record from here on has an append time before LogMs
@@ -199,6 +208,10 @@ type Txn struct {
 	Puts    []Doc    // Version is ignored on input
 	Deletes []string // document keys
 	Trims   []Trim   // logical truncations
+	// Follows, if not nil, refuses the transaction like a Fence unless the document with this key has this value. So a
+	// writer can send a transaction before it knows the version that its previous one has given the document. It does not
+	// go with Fence, Copy or Reassign, and nodes of release 0.4 do not support it.
+	Follows *Doc
 	// Reassign goes with a transaction of the metadata shard, nil = none.
 	Reassign *Reassign
 	// Frees admits the transaction even if the disk is almost full, because it belongs to an operation that frees more

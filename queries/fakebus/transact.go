@@ -1,6 +1,7 @@
 package fakebus
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -143,6 +144,9 @@ func (b *Bus) copied(c *bus.Copy) ([]bus.Append, error) {
 func (b *Bus) apply(t bus.Txn) (bus.TxnResult, error) {
 	if f := t.Fence; f != nil && b.docs[docKey{t.Shard, f.Key}].Version != f.Version {
 		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "document %q has changed", f.Key)
+	}
+	if f := t.Follows; f != nil && !bytes.Equal(b.docs[docKey{t.Shard, f.Key}].Value, f.Value) {
+		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced", "document %q has another value", f.Key)
 	}
 	if t.Copy != nil {
 		copied, err := b.copied(t.Copy)
