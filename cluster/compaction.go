@@ -96,7 +96,11 @@ func (s *Storage) compactPartition(
 	case !rules.on || !c.Active():
 		return nil
 	}
-	if err := shard.compactFiles(ctx, id, rules, cut.End, deletions); err != nil || !shard.leads() {
+	// A query saves its state when it finds the partition compacted, so only the beginning of compaction has to wait.
+	isReplayed := func() bool {
+		return !t.Owned && s.replayed(ctx, t.Name)[bus.TopicPartition{Topic: t.Name, Partition: id.Partition}] != nil
+	}
+	if err := shard.compactFiles(ctx, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.leads() {
 		return err
 	}
 	// The replicas may remove deletions once everybody has had time to read them. That time begins when the records that
@@ -236,10 +240,11 @@ func (s *localShard) lagOffsets(p *log.Partition, rules compactionRules) (young,
 }
 
 // compactFiles compacts the files of a partition if that is worth it or due, up to cut at most. deletions has, for each
-// partition, the value that state.Compaction.Deletions had at the last call.
+// partition, the value that state.Compaction.Deletions had at the last call. It removes nothing while isReplayed is
+// true.
 func (s *localShard) compactFiles(
 	ctx context.Context, id state.PartitionID, rules compactionRules, cut log.Offset,
-	deletions map[state.PartitionID]log.Offset,
+	deletions map[state.PartitionID]log.Offset, isReplayed func() bool,
 ) error {
 	c, p, until, m := s.store.Compaction(id)
 	if p == nil {
@@ -274,6 +279,9 @@ func (s *localShard) compactFiles(
 	due := sealed.Compact < overdue || sealed.Compact < c.Through && c.Through <= young
 	if (fresh == 0 || fresh < worth && !due) && (!known || last == c.Deletions) {
 		deletions[id] = c.Deletions
+		return nil
+	}
+	if isReplayed() {
 		return nil
 	}
 	began, done := time.Now(), int64(0)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,7 @@ type Storage struct {
 	peers     *peers
 	disk      *disk.Space
 	commands  *commands
+	replays   Replays // may be nil
 }
 
 func retentionKey(t *state.Topic, partition int32) string {
@@ -132,7 +134,7 @@ func (s *Storage) trimAll(ctx context.Context) error {
 	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
 		return err // the policies on this node may be stale
 	}
-	due, err := s.dueTrims()
+	due, err := s.dueTrims(ctx)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
 		_, failed := s.documents.router.call(ctx, s.shards.of(shard), 64+32*len(trims), c.Encode)
@@ -143,8 +145,9 @@ func (s *Storage) trimAll(ctx context.Context) error {
 
 // dueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
 // be read, for example because a file is damaged, it returns the first such error and the trims of the others.
-func (s *Storage) dueTrims() (due map[uint64][]state.Trim, err error) {
+func (s *Storage) dueTrims(ctx context.Context) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
+	names := make(map[uint64]string) // of the topics with trims, by ID
 	for _, t := range s.shards.meta().store.Topics() {
 		if t.Internal || t.Owned {
 			continue
@@ -156,8 +159,15 @@ func (s *Storage) dueTrims() (due map[uint64][]state.Trim, err error) {
 			trim, failed := s.dueTrim(t, int32(partition))
 			err = cmp.Or(err, failed)
 			if trim.First > 0 {
-				due[shard] = append(due[shard], trim)
+				due[shard], names[t.ID] = append(due[shard], trim), t.Name
 			}
+		}
+	}
+	replays := s.replayed(ctx, slices.Collect(maps.Values(names))...)
+	for _, trims := range due {
+		for i, t := range trims {
+			at := bus.TopicPartition{Topic: names[t.ID.Topic], Partition: t.ID.Partition}
+			trims[i].First = beforeReplays(t.First, replays[at])
 		}
 	}
 	return due, err
@@ -259,6 +269,7 @@ func (s *Storage) deleteBefore(
 	if err != nil {
 		return 0, 0, err
 	}
+	s.awaitReplays(ctx, bus.TopicPartition{Topic: topic, Partition: partition}, min(before, old.Next))
 	trim := bus.Trim{Topic: topic, Partition: partition, Before: before}
 	done, err := s.documents.Transact(ctx, bus.Txn{Shard: old.Shard, Trims: []bus.Trim{trim}})
 	if err != nil {

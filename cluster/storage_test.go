@@ -91,7 +91,7 @@ func TestRetentionBesideADamagedPartition(t *testing.T) {
 	must(t, err)
 	must(t, p.Close())
 	s := &Storage{shards: both, documents: &Documents{shards: both}}
-	due, err := s.dueTrims()
+	due, err := s.dueTrims(t.Context())
 	want := []state.Trim{{ID: whole, First: 1}}
 	if err == nil || !slices.Equal(due[firstDataShard], want) {
 		t.Errorf("%v, %v, want %v and an error", due, err, want)
