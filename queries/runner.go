@@ -159,13 +159,23 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	if u.HoldCopy != nil {
 		holdCopy = func() engine.Copy { return u.HoldCopy(r.query.ID) }
 	}
-	return engine.NewJob(engine.Config{
+	config := engine.Config{
 		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
-		StateNumbers: r.query.StateNumbers, Tables: tablesOf(r.query),
+		StateNumbers: r.query.StateNumbers, Tables: tablesOf(r.query), Origin: originOf(&r.query.Version),
 		SkipDeleted: failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:        p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
 		Options: u.Options, Report: u.reporter(r),
-		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded,
+		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded, Overlaps: u.OverlapsCommits,
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
-	}).Run(r.Context())
+	}
+	before := config
+	before.Plan, before.StateNumbers, err = u.planBeforeEdit(r.Context(), r.query, p, &saved)
+	if before.Plan != nil {
+		before.Origin = saved.Deferred.Origin
+		err = engine.NewJob(before).SaveDeferred(r.Context())
+	}
+	if err != nil {
+		return err
+	}
+	return engine.NewJob(config).Run(r.Context())
 }

@@ -48,8 +48,9 @@ func (j *Job) flush(ctx context.Context) error {
 		return nil
 	}
 	err := j.endEpoch(ctx)
-	if j.store.pending != nil && !j.changes.held() { // an epoch with idle markers is not pending, and may close windows
-		j.settled.expect(j.store.pending.next.Epoch)
+	// An epoch with idle markers is not pending, and may close windows.
+	if len(j.store.pending) > 0 && !j.changes.held() {
+		j.settled.expect(j.store.latest().Epoch)
 	}
 	return err
 }

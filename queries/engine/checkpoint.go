@@ -27,6 +27,10 @@ type Checkpoint struct {
 	StateLogBytes int64 `json:"state_log_bytes"`
 	// Keyed is absent if the query has no keyed state, or has it in the state log.
 	Keyed *KeyedProgress `json:"keyed,omitempty"`
+	// Deferred is present if the logs of the state are those of an earlier epoch. Release 0.4 would ignore a new member,
+	// and continue with the old state. So its name differs from that of StateFrom only in case: that release tries to
+	// decode it as an offset, and refuses the query.
+	Deferred *DeferredState `json:"STATE_FROM,omitempty"`
 	// StateBytes is the memory that the state takes if none of it is on disk.
 	StateBytes int64 `json:"state_bytes"`
 	Completed  bool  `json:"completed,omitempty"` // a bounded run has ended

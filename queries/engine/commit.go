@@ -8,7 +8,6 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/log"
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/sample"
@@ -16,18 +15,24 @@ import (
 )
 
 // commit ends the epoch: its output, the changes of state and the checkpoint become durable together, while the job
-// processes the next epoch. It first waits for the commit of the previous epoch. It waits for its own commit only if
+// processes the next epochs. It first waits until few enough commits are pending. It waits for its own commit only if
 // this is the last epoch, or if the epoch has idle markers, which take effect when they are durable.
 func (j *Job) commit(ctx context.Context, completed bool) error {
-	if j.store.pending != nil {
-		j.aheads.help(j.store.pending.done)
-	}
-	began := j.clock.Now()
-	if err := j.finishCommit(); err != nil {
-		return err
-	}
 	markers, err := j.newMarkers(ctx)
 	if err != nil {
+		return err
+	}
+	j.endRecomputation()
+	defers := !completed && markers == nil && j.defers()
+	saves, pending := j.stateful && !defers, 0
+	if !saves && j.overlaps && (j.draining || j.hasBacklog()) {
+		pending = j.options.Commits - 1
+	}
+	if over := len(j.store.pending) - pending; over > 0 {
+		j.aheads.help(j.store.pending[over-1].done)
+	}
+	began := j.clock.Now()
+	if err := j.finishCommits(pending); err != nil {
 		return err
 	}
 	if err := j.store.checkReplaced(j.plan); err != nil {
@@ -52,50 +57,44 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 		next.CatchUp = nil
 	}
 	j.rounds.commit(&next)
-	encoding := j.clock.Now()
-	txn, err := j.snapshot(ctx, &next)
-	if err != nil {
-		return err
-	}
-	j.noteSnapshot(j.clock.Now().Sub(encoding))
-	if j.plan.Partitioned() {
-		output.SetWatermark(j.epoch.results, j.store.saved.outputWatermark())
-	}
-	id := j.store.id
-	for _, own := range []struct {
-		topic string
-		block log.Block
-	}{
-		{output.Results.Topic(id), j.epoch.results},
-		{output.Late.Topic(id), j.epoch.late},
-		{output.Dead.Topic(id), j.epoch.dead},
-	} {
-		if own.block.Count > 0 {
-			txn.Appends = append(txn.Appends, bus.Append{Topic: own.topic, Block: own.block})
+	var txn bus.Txn
+	if next.Deferred, j.deferral.owed = nil, false; defers {
+		next.Deferred = j.deferState()
+	} else if saves {
+		encoding := j.clock.Now()
+		if txn, err = j.snapshot(ctx, &next); err != nil {
+			return err
 		}
+		j.noteSnapshot(j.clock.Now().Sub(encoding))
 	}
+	if j.plan.Partitioned() {
+		output.SetWatermark(j.epoch.results, j.store.latest().outputWatermark())
+	}
+	txn.Appends = append(txn.Appends, j.epoch.appends(j.store.id)...)
 	j.store.begin(ctx, next, txn)
 	j.quiet.unsaved = nil
 	if completed || markers != nil {
-		if err := j.finishCommit(); err != nil {
+		if err := j.finishCommits(0); err != nil {
 			return err
 		}
 		j.sources.applyIdleMarkers()
 	}
-	j.epoch.next()
+	j.epoch.next(len(j.store.pending))
 	j.lastCommit = j.clock.Now()
 	j.epoch.steps.busy[len(j.epoch.steps.busy)-1] += j.lastCommit.Sub(began) // time of the results step
 	return nil
 }
 
-// finishCommit waits until the commit of an epoch is durable, if one is in progress.
-func (j *Job) finishCommit() error {
-	pending := j.store.pending != nil
-	err := j.store.finish()
-	if pending && err == nil {
+// finishCommits waits until at most so many commits are pending. It also takes note of the others that are durable.
+func (j *Job) finishCommits(most int) error {
+	for s := &j.store; len(s.pending) > most || len(s.pending) > 0 && isClosed(s.pending[0].done); {
+		if err := s.finishOldest(); err != nil {
+			return err
+		}
+		j.deferral.unsaved.Store(s.saved.Deferred != nil || s.latest().Deferred != nil)
 		j.report(Committed)
 	}
-	return err
+	return nil
 }
 
 // nextCheckpoint returns the checkpoint of the next epoch, without the position in the state log.
@@ -181,7 +180,7 @@ func (j *Job) withPending(lasting spec.Warnings, pending []string) (all, added s
 	behind := j.sources.hasBacklog()
 	for _, text := range pending {
 		text = output.Truncate(text, maxWarningBytes)
-		if !slices.Contains(lasting, text) && (!behind || slices.Contains(j.store.saved.Pending, text)) {
+		if !slices.Contains(lasting, text) && (!behind || slices.Contains(j.store.latest().Pending, text)) {
 			all, added = withWarning(all, text), withWarning(added, text)
 		}
 	}
@@ -191,11 +190,11 @@ func (j *Job) withPending(lasting spec.Warnings, pending []string) (all, added s
 // warnings returns the lasting warnings of the last checkpoint, of the plan, of the operators, and of the decoders
 // since then, sorted by text.
 func (j *Job) warnings(ofOperators []string) spec.Warnings {
-	all := slices.DeleteFunc(slices.Clone(j.store.saved.Warnings), func(text string) bool {
-		return slices.Contains(j.store.saved.Pending, text)
+	all := slices.DeleteFunc(slices.Clone(j.store.latest().Warnings), func(text string) bool {
+		return slices.Contains(j.store.latest().Pending, text)
 	})
 	add := func(text string) { all = withWarning(all, text) }
-	for _, text := range slices.Concat(j.plan.Notices, ofOperators) {
+	for _, text := range slices.Concat(j.plan.Notices, j.notices, ofOperators) {
 		add(text)
 	}
 	for i, d := range j.decoders {

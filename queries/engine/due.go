@@ -24,8 +24,14 @@ const (
 // due reports whether to commit the epoch. The answer does not affect results.
 func (j *Job) due() bool {
 	o := &j.options
+	if j.epoch.read >= o.EpochRows || j.epoch.bytes() >= o.EpochBytes || j.isCramped() {
+		return true
+	}
+	if j.mayDefer() {
+		return !o.FixedEpochs && j.clock.Now().Sub(j.lastCommit) >= o.EpochInterval
+	}
 	keyed := j.changedKeyedBytes() * int64(o.EpochBytes) / j.mostKeyedBytes() // as a share of EpochBytes
-	if j.epoch.read >= o.EpochRows || j.epoch.bytes() >= o.EpochBytes || keyed >= int64(o.EpochBytes) || j.isCramped() {
+	if keyed >= int64(o.EpochBytes) || j.isDeferring() {
 		return true
 	}
 	changed := keyed+j.graph.ChangedBytes()/residentFactor >= int64(o.EpochBytes)

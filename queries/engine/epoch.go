@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"leat/log"
+	"leat/log/bus"
+	"leat/queries/output"
 )
 
 // RowCounts count the rows of a query. At every checkpoint, In = Used + Filtered + Late + DeadLettered. LateWindows
@@ -53,11 +55,11 @@ const (
 // epochOutput has the records that the current epoch will append to the logs of the query.
 type epochOutput struct {
 	results, late, dead log.Block
-	committed           [3]log.Block // buffers of the previous epoch, which may still be in use
-	rows                RowCounts    // totals of the query, including this epoch
-	read                int          // rows since the last epoch
-	counted             bool         // rows has changed since the last epoch
-	steps               stepWork     // since the last epoch
+	committed           [][3]log.Block // buffers of earlier epochs, the oldest first; the last ones may be in use
+	rows                RowCounts      // totals of the query, including this epoch
+	read                int            // rows since the last epoch
+	counted             bool           // rows has changed since the last epoch
+	steps               stepWork       // since the last epoch
 }
 
 func (e *epochOutput) bytes() int {
@@ -90,12 +92,35 @@ func (e *epochOutput) take(o *outputBuffer) {
 	o.reset()
 }
 
-// next starts the next epoch. It reuses the buffers of the epoch before the current one.
-func (e *epochOutput) next() {
+// appends returns the records of the epoch for the logs of a query.
+func (e *epochOutput) appends(id string) (list []bus.Append) {
+	for i, block := range [...]log.Block{e.results, e.late, e.dead} {
+		if block.Count > 0 {
+			list = append(list, bus.Append{Topic: [...]output.Log{output.Results, output.Late, output.Dead}[i].Topic(id),
+				Block: block})
+		}
+	}
+	return list
+}
+
+// next starts the next epoch. The buffers of the last epochs, including the current one, are in use by so many pending
+// commits. It reuses an older one if there is any.
+func (e *epochOutput) next(pending int) {
+	e.committed = append(e.committed, [3]log.Block{e.results, e.late, e.dead})
+	var free [3]log.Block
+	if len(e.committed) > pending {
+		free = e.committed[0]
+		e.committed = slices.Delete(e.committed, 0, 1)
+	}
 	for i, b := range []*log.Block{&e.results, &e.late, &e.dead} {
-		e.committed[i], *b = *b, e.committed[i]
+		*b = free[i]
 		b.Reset()
 	}
 	e.read, e.counted = 0, false
 	e.steps.reset()
+}
+
+// shrink frees the buffers that only overlapping commits need. No commit may be pending.
+func (e *epochOutput) shrink() {
+	e.committed = slices.Delete(e.committed, min(1, len(e.committed)), len(e.committed))
 }

@@ -44,7 +44,7 @@ func (g *growth) found() bool {
 
 // grow commits the epoch and restarts the job from that checkpoint with the new partitions.
 func (j *Job) grow(ctx context.Context) error {
-	if err := j.commit(ctx, false); err != nil {
+	if err := j.saveState(ctx); err != nil {
 		return err
 	}
 	if err := j.store.finish(); err != nil {
@@ -58,6 +58,9 @@ func (j *Job) grow(ctx context.Context) error {
 // withNewPartitions adds the new partitions to the progress of the sources.
 func (g *growth) withNewPartitions() ([]SourceProgress, error) {
 	all := slices.Clone(g.store.saved.Sources)
+	if g.store.saved.Deferred != nil { // the job finds them when it has saved its state
+		return all, nil
+	}
 	for i := range all {
 		s, w := &all[i], g.store.saved.watermark(g.plan, g.plan.Sources[i].Apart)
 		for range g.newPartitions(i) {

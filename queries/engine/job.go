@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -56,6 +57,10 @@ type Config struct {
 	HoldCopy func() Copy
 	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
 	Upgraded func(context.Context) bool
+	// Overlaps reports whether all nodes support overlapping commits and Checkpoint.Deferred; nil = they do.
+	Overlaps func(context.Context) bool
+	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
+	Origin json.RawMessage
 	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.
 	Transient bool
 	// NowMs is the value of now() for RunScratch; nil = the time of Clock at the start.
@@ -86,6 +91,9 @@ type Job struct {
 	upgraded  func(context.Context) bool // Config.Upgraded
 	transient bool                       // Config.Transient
 
+	mayOverlap func(context.Context) bool // Config.Overlaps
+	overlaps   bool                       // its answer when the job began; false for a transient job
+
 	graph     *dataflow.Graph
 	decoders  []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
 	deletions []log.Offset           // by source: Partition.Deletions when the job began; nil for streams
@@ -115,6 +123,10 @@ type Job struct {
 	growth  growth
 	settled settledEpochs
 
+	deferral      deferral
+	recomputation *recomputation // nil unless the operators are behind the checkpoint
+	notices       []string       // lasting warnings of the job itself
+
 	output        outputBuffer // output caused by watermarks
 	epoch         epochOutput
 	advanced      dataflow.Time // the watermark that the operators have fully acted on
@@ -138,7 +150,8 @@ func NewJob(c Config) *Job {
 			logger: c.Options.Logger,
 		},
 		reports: c.Report, writers: c.Writers, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
-		tables: c.Tables,
+		tables: c.Tables, mayOverlap: c.Overlaps,
+		deferral: deferral{origin: c.Origin, stopped: func() error { return nil }},
 	}
 	if c.Plan.Needs04() { // it was created after the last node had been upgraded
 		j.upgraded = nil
@@ -159,6 +172,17 @@ func NewJob(c Config) *Job {
 // source topic is gone. The caller decides by the kind whether to start another job from the
 // checkpoint.
 func (j *Job) Run(ctx context.Context) error {
+	return j.runUntil(ctx, func() error { return context.Cause(ctx) })
+}
+
+// runUntil is Run for a job that also ends with the error of stopped, once its state has been saved.
+func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
+	work := ctx
+	if j.deferral.stopped = stopped; j.isDeferrable() {
+		var release func()
+		work, release = j.deferral.outlast(ctx)
+		defer release()
+	}
 	defer j.account.budget.release()
 	defer j.closeKeyed()
 	defer func() { j.sources.leave() }()
@@ -176,7 +200,7 @@ func (j *Job) Run(ctx context.Context) error {
 	}
 	j.lastCommit = j.clock.Now()
 	j.measured = j.lastCommit
-	err := j.run(ctx)
+	err := j.run(work)
 	if ctx.Err() != nil {
 		j.saveQuietEpochs(ctx)
 	}
@@ -195,8 +219,8 @@ func (j *Job) run(ctx context.Context) (err error) {
 		return err
 	}
 	for {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
+		if err := j.stopIfAsked(ctx); err != nil {
+			return err
 		}
 		if j.growth.found() {
 			if err := j.grow(ctx); err != nil || j.store.saved.Completed { // see Retire
@@ -224,6 +248,8 @@ func (j *Job) run(ctx context.Context) (err error) {
 			err = j.advanceAll(ctx)
 		case j.sources.finished():
 			return j.finish(ctx)
+		case j.isDeferring():
+			err = j.saveState(ctx)
 		case !j.options.FixedEpochs && (!j.epoch.empty() || j.changes.due()):
 			err = j.flush(ctx)
 		default:
@@ -344,7 +370,7 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 		}
 	}
 	j.changes.pending = j.changes.pending || o.rows.Used > 0
-	j.epoch.take(o)
+	j.takeOutput(o)
 	j.sources.cover(source)
 	ended, err := j.sources.endReadAgain(source)
 	j.changes.pending = ended || j.changes.pending
@@ -383,7 +409,7 @@ func (j *Job) advance(ctx context.Context) error {
 // advanceAll is advance without postponing results.
 func (j *Job) advanceAll(ctx context.Context) error {
 	for {
-		w, apart := j.sources.watermark(), max(j.advancedApart, j.sources.watermarkApart())
+		w, apart := min(j.sources.watermark(), j.watermarkCeiling()), max(j.advancedApart, j.sources.watermarkApart())
 		if w <= j.advanced && apart == j.advancedApart {
 			break
 		}
@@ -431,19 +457,23 @@ func (j *Job) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved b
 			return err
 		}
 		progress := moved || len(j.output.rejects) > 0 || j.output.pending.Out > 0 || j.changedKeyedBytes() != changed
+		j.deferral.owed = j.deferral.owed || len(j.output.rejects) > 0 // their order depends on the epochs
 		j.output.end()
-		j.epoch.take(&j.output)
+		j.takeOutput(&j.output)
 		switch {
 		case done:
 			return nil
 		case j.epoch.bytes() >= j.drainedBytes() || !progress && j.epoch.bytes() > 0,
-			j.changedKeyedBytes() >= 2*j.mostKeyedBytes():
+			j.changedKeyedBytes() >= 2*j.mostKeyedBytes() && j.recomputation == nil && !j.mayDefer():
 			if err := j.commit(ctx, false); err != nil {
 				return err
 			}
 		case !progress:
 			return fault.New(fault.Unprocessable, "row_failed",
 				"query %q cannot put out a row: the rows of one change take too much memory", j.plan.Name)
+		}
+		if err := j.stopIfAsked(ctx); err != nil {
+			return err
 		}
 		if err := j.account.correct(j.residentBytes()); err != nil { // an operator may keep the output of another
 			return err
@@ -532,6 +562,7 @@ func (j *Job) wait(ctx context.Context) error {
 	}
 	j.aheads.shrink()
 	j.store.chunks.spare = nil
+	j.epoch.shrink()
 	j.report(Resting)
 	defer j.report(Working)
 	select {

@@ -18,6 +18,9 @@ type Options struct {
 	EpochBytes    int           // most bytes of its output or changed state: 1 MiB
 	EpochInterval time.Duration // or so much time: 200 ms
 
+	// Commits is how many epochs may be on their way to the log during a backlog, if they write no state. Default: 4.
+	Commits int
+
 	// Workers is how many processors the job uses at most, and the number of owners among which operators divide their
 	// state. Default: the number of processors, or GOMAXPROCS or 16 if that is less.
 	Workers int
@@ -43,6 +46,9 @@ type Options struct {
 	// RewriteBytes, if not 0, makes the job rewrite the state log all the time, with so many bytes in each epoch.
 	RewriteBytes int64
 
+	// SaveInterval is how long a job with a backlog may commit its results without its state, if its plan is repeatable.
+	// 0 saves the state with each epoch.
+	SaveInterval time.Duration
 	// QuietInterval is the average time between the commits of epochs without output and without changes of the state.
 	// 0 commits each of them.
 	QuietInterval time.Duration
@@ -78,6 +84,7 @@ func (o Options) withDefaults(partitions int) Options {
 		o.EpochInterval = 200 * time.Millisecond
 	}
 	setDefault(&o.Workers, min(runtime.NumCPU(), runtime.GOMAXPROCS(0), 16))
+	setDefault(&o.Commits, 4)
 	setDefault(&o.SharedRows, 256)
 	setDefault(&o.Backlog, 16<<10)
 	setDefault(&o.LeadBytes, 64<<20)

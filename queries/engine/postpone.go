@@ -12,6 +12,8 @@ import (
 // So during a backlog, only the operators up to the last join follow the watermark. The others get it when the epoch is
 // due, and then emit their results in several epochs in a row, of which only the first has rows of the join to write.
 // For those operators it is the same as a watermark that jumps, so the results do not change.
+//
+// A job that can defer its state does not need this, and its recomputation relies on one watermark for all operators.
 
 // Results are postponed once the unsaved rows take postponeFactor times Options.EpochBytes, and the epoch has
 // 1/postponeShare of that much output. Few results do not end epochs, and are best made while other workers decode.
@@ -20,7 +22,7 @@ const postponeFactor, postponeShare = 2, 8
 // postponesResults reports whether the operators after the last join should wait for the watermark.
 func (j *Job) postponesResults() bool {
 	most := j.options.EpochBytes
-	return j.epoch.bytes() >= most/postponeShare && j.graph.ActsAfterHolders() &&
+	return !j.deferral.enabled && j.epoch.bytes() >= most/postponeShare && j.graph.ActsAfterHolders() &&
 		j.graph.ChangedBytes() >= int64(postponeFactor*most) && j.hasBacklog() && j.hasRoom() &&
 		j.sources.watermark() < dataflow.MaxTime && j.sources.watermarkApart() <= j.advancedApart
 }

@@ -33,7 +33,7 @@ func (j *Job) latest() *Checkpoint {
 	if j.quiet.unsaved != nil {
 		return j.quiet.unsaved
 	}
-	return &j.store.saved
+	return j.store.latest()
 }
 
 // quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn
@@ -48,10 +48,10 @@ func (j *Job) quietInterval() time.Duration {
 // endEpoch commits the epoch, unless it is quiet and that would be too soon.
 func (j *Job) endEpoch(ctx context.Context) error {
 	if j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.graph.ChangedBytes()+j.changedKeyedBytes() > 0 ||
-		j.owesWhole() {
+		j.owesWhole() || j.isDeferring() {
 		return j.commit(ctx, false)
 	}
-	if err := j.finishCommit(); err != nil {
+	if err := j.finishCommits(0); err != nil {
 		return err
 	}
 	saved, rows := &j.store.saved, &j.epoch.rows
@@ -74,7 +74,7 @@ func (j *Job) endEpoch(ctx context.Context) error {
 	}
 	next.Epoch = saved.Epoch
 	j.quiet.unsaved, j.lastCommit = &next, j.clock.Now()
-	j.epoch.next()
+	j.epoch.next(0)
 	j.report(Working)
 	return nil
 }

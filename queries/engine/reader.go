@@ -18,14 +18,16 @@ type partitionReader struct {
 	input     int // index of source in Plan.Sources
 	topic     string
 	partition int32
-	next      log.Offset // offset of the next record to process
-	stop      log.Offset // where a bounded run ends, -1 for a continuous one
-	limit     log.Offset // where the current round ends, -1 if the reader follows no cuts
-	gap       bool       // it has passed offsets without records since limit was set
-	end       log.Offset // end of the partition at the last check
-	cursor    log.Cursor // unprocessed records that have been read, from next on
-	headers   bool       // record headers are needed, too
-	keys      bool       // record keys are needed, too
+	next      log.Offset  // offset of the next record to process
+	stop      log.Offset  // where a bounded run ends, -1 for a continuous one
+	limit     log.Offset  // where the current round ends, -1 if the reader follows no cuts
+	until     *log.Offset // where a recomputation ends; nil if there is none
+	compacted bool        // bus.Partition.Compacted at the last check
+	gap       bool        // it has passed offsets without records since limit was set
+	end       log.Offset  // end of the partition at the last check
+	cursor    log.Cursor  // unprocessed records that have been read, from next on
+	headers   bool        // record headers are needed, too
+	keys      bool        // record keys are needed, too
 	buf       []byte
 	chunk     *feeds.Chunk  // the shared chunk that is being processed; nil for none
 	feed      *feeds.Reader // nil if nothing is shared
@@ -84,6 +86,9 @@ func (r *partitionReader) bound() log.Offset {
 	if r.limit >= 0 {
 		bound = min(bound, r.limit)
 	}
+	if r.until != nil {
+		bound = min(bound, *r.until)
+	}
 	return bound
 }
 
@@ -106,7 +111,7 @@ func (r *partitionReader) hasRows(topics Topics) (bool, error) {
 	if p.Sealed {
 		r.stop = p.Next
 	}
-	r.end = p.Next
+	r.end, r.compacted = p.Next, p.Compacted
 	return r.backlog() > 0, nil
 }
 

@@ -8,11 +8,9 @@ import (
 	"leat/internal/fault"
 	"leat/internal/headroom"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/output"
 )
-
-// offsetRange is the offsets from one up to but not including another.
-type offsetRange struct{ from, to log.Offset }
 
 // replay applies the committed entries of the state log to the operators.
 func (j *Job) replay(ctx context.Context) error {
@@ -50,9 +48,9 @@ func (j *Job) restoreRecord(r *log.Record) error {
 
 // findEpochs returns the parts of the state log that belong to committed epochs, and the size of the records after
 // them.
-func (j *Job) findEpochs(ctx context.Context) (committed []offsetRange, rest int64, err error) {
+func (j *Job) findEpochs(ctx context.Context) (committed []bus.OffsetRange, rest int64, err error) {
 	begin := j.store.saved.StateFrom // of the epoch that is being read
-	err = j.readState(ctx, offsetRange{begin, j.store.stateNext}, func(r *log.Record) error {
+	err = j.readState(ctx, bus.OffsetRange{From: begin, To: j.store.stateNext}, func(r *log.Record) error {
 		rest += int64(len(r.Key) + len(r.Value))
 		switch string(r.Key) {
 		case epochBegin:
@@ -62,10 +60,10 @@ func (j *Job) findEpochs(ctx context.Context) (committed []offsetRange, rest int
 			}
 			begin = log.Offset(at)
 		case epochEnd:
-			if last := len(committed) - 1; last >= 0 && committed[last].to == begin {
-				committed[last].to = r.Offset + 1
+			if last := len(committed) - 1; last >= 0 && committed[last].To == begin {
+				committed[last].To = r.Offset + 1
 			} else {
-				committed = append(committed, offsetRange{begin, r.Offset + 1})
+				committed = append(committed, bus.OffsetRange{From: begin, To: r.Offset + 1})
 			}
 			begin, rest = r.Offset+1, 0
 		}
@@ -75,11 +73,11 @@ func (j *Job) findEpochs(ctx context.Context) (committed []offsetRange, rest int
 }
 
 // readState calls visit for each record in a part of the state log.
-func (j *Job) readState(ctx context.Context, part offsetRange, visit func(*log.Record) error) error {
+func (j *Job) readState(ctx context.Context, part bus.OffsetRange, visit func(*log.Record) error) error {
 	topic := output.State.Topic(j.store.id)
 	var buf []byte
 	var r log.Record
-	for at := part.from; at < part.to; {
+	for at := part.From; at < part.To; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -88,13 +86,13 @@ func (j *Job) readState(ctx context.Context, part offsetRange, visit func(*log.R
 			return fmt.Errorf("read the state log from offset %d: %w", at, err)
 		}
 		if frames.Empty() {
-			return fault.New(fault.Corrupt, "corrupt_record", "the state log ends at offset %d, before %d", at, part.to)
+			return fault.New(fault.Corrupt, "corrupt_record", "the state log ends at offset %d, before %d", at, part.To)
 		}
 		buf = frames.Bytes()
 		cursor := frames.Records(at)
 		for {
 			var ok bool
-			if r, ok = cursor.Next(); !ok || r.Offset >= part.to {
+			if r, ok = cursor.Next(); !ok || r.Offset >= part.To {
 				break
 			}
 			if err := visit(&r); err != nil {

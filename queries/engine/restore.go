@@ -52,7 +52,7 @@ func (j *Job) claim(ctx context.Context) error {
 	if err != nil || j.store.saved.Completed {
 		return err
 	}
-	if err := j.checkTopics(); err != nil {
+	if err := cmp.Or(j.checkTopics(), j.checkOrigin()); err != nil {
 		return err
 	}
 	next := j.store.saved
@@ -89,24 +89,34 @@ func (c *Checkpoint) readsAgain() bool {
 }
 
 // skipDeleted moves the sources past deleted records, with a warning for each partition.
-func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) error {
-	for i := range c.Sources {
-		list := slices.Clone(c.Sources[i].Partitions)
-		for number := range list {
-			topic := of.Sources[i].Topic
-			p, err := topics.Partition(topic, int32(number))
-			if err != nil {
-				return err
+func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) (err error) {
+	skip := func(sources []SourceProgress, when string) ([]SourceProgress, error) {
+		sources = slices.Clone(sources)
+		for i := range sources {
+			list, topic := slices.Clone(sources[i].Partitions), of.Sources[i].Topic
+			for number := range list {
+				p, err := topics.Partition(topic, int32(number))
+				if err != nil {
+					return nil, err
+				}
+				if lost := p.First - list[number].Offset; lost > 0 {
+					c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
+						"deleted before the query %s", lost, topic, number, list[number].Offset, when))
+					list[number].Offset = p.First
+				}
 			}
-			if lost := p.First - list[number].Offset; lost > 0 {
-				c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
-					"deleted before the query read them", lost, topic, number, list[number].Offset))
-				list[number].Offset = p.First
-			}
+			sources[i].Partitions = list
 		}
-		c.Sources[i].Partitions = list
+		return sources, nil
 	}
-	return nil
+	if c.Deferred != nil {
+		c.Deferred = new(*c.Deferred)
+		if c.Deferred.Sources, err = skip(c.Deferred.Sources, "had saved its state after them"); err != nil {
+			return err
+		}
+	}
+	c.Sources, err = skip(c.Sources, "read them")
+	return err
 }
 
 // checkTopics returns an error if a source topic does not exist, or is another one.
@@ -148,6 +158,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.beginRounds(); err != nil {
 		return err
 	}
+	j.overlaps = !j.transient && (j.mayOverlap == nil || j.mayOverlap(ctx))
 	j.report(Restoring)
 	if err := j.replay(ctx); err != nil {
 		return err
@@ -167,14 +178,18 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.graph.Open(); err != nil {
 		return err
 	}
-	j.expired = max(0, j.graph.StateBytes()-j.store.saved.StateBytes)
+	j.expired = max(0, j.graph.StateBytes()-j.store.saved.savedEpoch().StateBytes)
+	j.enableDeferral()
+	if err := j.recompute(ctx); err != nil {
+		return err
+	}
 	j.report(Working)
 	return j.resumeTime(ctx)
 }
 
 // build makes the operators and readers as the checkpoint describes them.
 func (j *Job) build(ctx context.Context) error {
-	saved := &j.store.saved
+	saved := j.store.saved.savedEpoch()
 	built, err := j.plan.Build(saved.partitions(), j.values)
 	if err != nil {
 		return err

@@ -121,9 +121,4 @@ func (j *Job) followCuts(ctx context.Context) error {
 }
 
 // owesWhole reports whether a round has ended after the last epoch.
-func (j *Job) owesWhole() bool {
-	if j.store.pending != nil {
-		return j.rounds.endedAfter(&j.store.pending.next)
-	}
-	return j.rounds.endedAfter(&j.store.saved)
-}
+func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.latest()) }

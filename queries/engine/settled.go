@@ -1,5 +1,7 @@
 package engine
 
+import "slices"
+
 // settledEpochs finds Activity.Settled, for which a sweep waits before it takes the results for complete.
 //
 // Invariants:
@@ -7,16 +9,17 @@ package engine
 //  1. An epoch is settled only if it is durable, and the operators held back no output after it.
 //  2. The value that last points to never changes, because other goroutines read it.
 type settledEpochs struct {
-	last     *uint64 // nil before the first
-	expected uint64  // an epoch that is settled once it is durable; 0 = none
+	last     *uint64  // nil before the first
+	expected []uint64 // epochs that are settled once they are durable, ascending
 }
 
 // expect is called with an epoch that is being committed, after which the operators hold back no output.
-func (s *settledEpochs) expect(epoch uint64) { s.expected = epoch }
+func (s *settledEpochs) expect(epoch uint64) { s.expected = append(s.expected, epoch) }
 
 // update is called with the last durable epoch. idle says that the job has nothing to read and nothing to emit.
 func (s *settledEpochs) update(durable uint64, idle bool) {
-	if idle || s.expected != 0 && durable >= s.expected {
-		s.last, s.expected = &durable, 0
+	reached, _ := slices.BinarySearch(s.expected, durable+1)
+	if idle || reached > 0 {
+		s.last, s.expected = &durable, slices.Delete(s.expected, 0, reached)
 	}
 }

@@ -111,6 +111,11 @@ func (s *sources) finished() bool {
 	return true
 }
 
+// bounded reports whether the run has an end.
+func (s *sources) bounded() bool {
+	return !slices.ContainsFunc(s.readers, func(r *partitionReader) bool { return r.stop < 0 })
+}
+
 // applyIdleMarkers applies the markers of the last committed epoch to the watermarks.
 func (s *sources) applyIdleMarkers() {
 	for i, r := range s.readers {

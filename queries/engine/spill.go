@@ -65,16 +65,16 @@ func (j *Job) isCramped() bool {
 
 // fitState evicts keyed state if it takes more memory than it may. The epoch ends if it has changed the state.
 func (j *Job) fitState(ctx context.Context) error {
-	if !j.isCramped() {
+	if j.recomputation != nil || !j.isCramped() { // nothing can be committed during a recomputation
 		return nil
 	}
 	k := &j.keyed
-	if k.cramped = true; j.changedKeyedBytes() > 0 || !k.logged {
-		if err := j.commit(ctx, false); err != nil {
+	if k.cramped = true; j.changedKeyedBytes() > 0 || !k.logged || j.isDeferring() {
+		if err := j.saveState(ctx); err != nil {
 			return err
 		}
 	}
-	if err := j.finishCommit(); err != nil {
+	if err := j.finishCommits(0); err != nil {
 		return err
 	}
 	if err := k.copy.Advance(ctx, j.store.keyedEnd); err != nil {

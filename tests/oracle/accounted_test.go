@@ -28,25 +28,17 @@ import (
 // A job that was killed may have been in the middle of emitting changes. Its state may then be larger than the restored one.
 func (e *caseRun) checkAccounted(killed bool) error {
 	saved, version, err := engine.LoadCheckpoint(e.Bus, fakebus.DataShard, queryID)
-	if err != nil || version == 0 || saved.Completed {
+	if err != nil || version == 0 || saved.Completed || saved.Deferred != nil {
 		return err
 	}
-	var partitions []plan.Partitions
-	watermark, advanced := dataflow.MaxTime, dataflow.MinTime
-	for i, s := range saved.Sources {
-		partitions = append(partitions, plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))})
-		for _, p := range s.Partitions {
-			if !p.Finished() {
-				watermark = min(watermark, p.Watermark(e.plan.Sources[i].WatermarkDelay()))
-			}
-		}
-	}
-	if saved.Advanced != nil {
-		advanced = dataflow.Time(*saved.Advanced)
-	}
-	if advanced != watermark {
+	if !hasActedOnWatermark(&saved, e.plan) {
 		return nil // windows were being closed
 	}
+	var partitions []plan.Partitions
+	for _, s := range saved.Sources {
+		partitions = append(partitions, plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))})
+	}
+	advanced := advancedOf(&saved)
 	if slices.ContainsFunc(e.plan.Sources, func(s plan.Source) bool { return s.Apart }) {
 		return nil // the checkpoint does not say up to which watermark of these sources the state has expired
 	}
@@ -77,6 +69,27 @@ func (e *caseRun) checkAccounted(killed bool) error {
 		return fmt.Errorf("epoch %d has %d bytes of state, which are restored as %d", saved.Epoch, saved.StateBytes, got)
 	}
 	return nil
+}
+
+// advancedOf returns the watermark on which the operators had fully acted at a checkpoint.
+func advancedOf(saved *engine.Checkpoint) dataflow.Time {
+	if saved.Advanced == nil {
+		return dataflow.MinTime
+	}
+	return dataflow.Time(*saved.Advanced)
+}
+
+// hasActedOnWatermark reports whether that is the watermark of the sources.
+func hasActedOnWatermark(saved *engine.Checkpoint, of *plan.Plan) bool {
+	watermark := dataflow.MaxTime
+	for i, s := range saved.Sources {
+		for _, p := range s.Partitions {
+			if !p.Finished() {
+				watermark = min(watermark, p.Watermark(of.Sources[i].WatermarkDelay()))
+			}
+		}
+	}
+	return advancedOf(saved) == watermark
 }
 
 // restore applies the committed entries of the state log from an offset on, and then those of the keyed log.

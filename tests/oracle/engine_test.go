@@ -32,11 +32,13 @@ func TestOracle(t *testing.T) {
 	var refused, untyped atomic.Uint64
 	var passedOver, tooLate, retracted atomic.Uint64
 	var keyed keyedTally
+	var recomputed recomputedTally
 	cases := eachCase(t, defaultCases, func(seed uint64) error {
 		c := Generate(seed)
 		with, got, err := checkBoth(t.Context(), c)
 		if got != nil {
 			keyed.add(got.keyed)
+			recomputed.add(got.recomputed)
 		}
 		if got != nil && slices.ContainsFunc(got.keys, isWithdrawal) {
 			retracted.Add(1)
@@ -69,6 +71,7 @@ func TestOracle(t *testing.T) {
 		t.Error("rows were withdrawn in no case")
 	}
 	keyed.check(t, cases >= defaultCases)
+	recomputed.check(t, cases >= defaultCases)
 	t.Logf("idle marks closed windows in %d cases and made rows late in %d; rows were withdrawn in %d; %d were refused over a schema",
 		passedOver.Load(), tooLate.Load(), retracted.Load(), untyped.Load())
 }

@@ -124,6 +124,7 @@ func checkGraph(ctx context.Context, g *Graph, tally *graphTally) (err error) {
 		return fmt.Errorf("%w: %w", errRefused, err)
 	}
 	e.plan = compiled
+	e.s.favourDeferral(compiled)
 	e.Interfere(e.judge())
 	feed := e.newFeed()
 	written := 0

@@ -29,6 +29,7 @@ type observed struct {
 	stateBytes       int64
 	marks            []Mark
 	keyed            keyedEvents
+	recomputed       recomputations
 }
 
 // schedule is one way to run a case. None of it may show in what is observed.
@@ -71,6 +72,7 @@ func newSchedule(c *Case) *schedule {
 	}
 	s.options.RewriteBytes = pick[int64](newGenerator(c.Seed, 44, leaves{}), 0, 0, 100, 1000)
 	s.chooseKeyed(c.Seed)
+	s.chooseDeferral(c)
 	return s
 }
 
@@ -87,8 +89,9 @@ type caseRun struct {
 	plan *plan.Plan
 	held *fakebus.Values
 
-	started atomic.Int64 // jobs
-	keyed   keyedRun
+	started    atomic.Int64 // jobs
+	keyed      keyedRun
+	recomputed recomputations
 
 	mu     sync.Mutex
 	at     []log.Offset // where each lane of a live query waits
@@ -144,6 +147,7 @@ func runEngine(ctx context.Context, c *Case, s *schedule) (*observed, error) {
 		return nil, fmt.Errorf("%w: %w", errRefused, err)
 	}
 	e.plan = plan
+	s.favourDeferral(plan)
 	register()
 	e.marks = watchMarks(e.Bus, c)
 	feed := e.newFeed()
@@ -278,7 +282,7 @@ func (e *caseRun) run(ctx context.Context, feed *feeding) error {
 	for n := range 60 {
 		err := e.jobs(ctx, n)
 		ended := err == nil || live && errors.Is(err, context.Canceled)
-		if err := e.checkAccounted(!ended); err != nil {
+		if err := errors.Join(e.checkAccounted(!ended), e.checkDeferred(ended)); err != nil {
 			return err
 		}
 		switch {
@@ -417,6 +421,7 @@ func (e *caseRun) observe() (*observed, error) {
 	if o.keyed, err = e.keyedEvents(); err != nil {
 		return nil, err
 	}
+	o.recomputed = e.recomputed
 	if e.marks != nil {
 		o.marks, err = e.marks.marks, e.marks.err
 	}

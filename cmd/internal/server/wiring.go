@@ -66,15 +66,19 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
 		Formats: newSchemaFormats(subjects), Clock: WallClock{}, Leaders: e.node.Leaders, Owner: rand.Text(),
-		Logger:     logger.With("component", "queries"),
-		Options:    engine.Options{GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second},
+		Logger: logger.With("component", "queries"),
+		Options: engine.Options{
+			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second,
+		},
 		StateBytes: c.StateBytes, Storage: own.Storage, Results: c.Results, Outside: c.outside,
 		Crashes: e.crashes, Upgraded: own.Topics.ReadsKeyedLogs, HoldCopy: e.copies.Hold,
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
 		Stores:       e.stores, After04: own.Topics.After04, HasReplica: own.Topics.HasReplica,
-		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
+		OverlapsCommits: own.Topics.OverlapsCommits,
+		SourceProgress:  func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Filler.MoveQueries(e.manager.Mover())
+	e.node.KeepForReplays(e.manager.Replayed)
 	e.wireSources(c, logger.With("component", "sources"))
 	limits := c.Limits
 	limits.Drain = drainTime

@@ -1,0 +1,199 @@
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"hash/crc32"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"leat/log"
+	"leat/log/bus"
+)
+
+// During a backlog, most of the state that an epoch would write is gone or replaced a few seconds later. So a job with
+// a repeatable plan defers it: the epoch commits its results and offsets, and the state is saved only once in
+// Options.SaveInterval. A job that starts from such a checkpoint restores the saved state and processes the records
+// after it again, see recompute.go.
+//
+// Invariants:
+//
+//  1. A checkpoint has a Deferred if and only if the logs of the state are behind it.
+//  2. What has happened since the last save follows from the records alone. So the state is saved together with new
+//     idle markers, and with rejected rows that a second run might order or judge differently.
+//  3. The state is saved before the job rests, evicts keyed state or ends, and if possible when it is stopped.
+
+// DeferredState describes the last epoch whose state has been saved, in the checkpoint of a later one.
+type DeferredState struct {
+	// These four are the members of that epoch's checkpoint.
+	Sources    []SourceProgress        `json:"sources"`
+	Rows       RowCounts               `json:"rows"`
+	StateBytes int64                   `json:"state_bytes"`
+	Steps      map[string]StepProgress `json:"steps,omitempty"`
+	// Checksum is the CRC-32C of the values of all results since then.
+	Checksum uint32 `json:"checksum"`
+	// Origin is Config.Origin of the job that has written them.
+	Origin json.RawMessage `json:"origin,omitempty"`
+}
+
+// Replayed returns, by partition, the records of a source that a job would read again if it started from the
+// checkpoint.
+func (c *Checkpoint) Replayed(source int) map[int32]bus.OffsetRange {
+	if c.Deferred == nil || source >= len(c.Sources) {
+		return nil
+	}
+	ranges := map[int32]bus.OffsetRange{}
+	for number, saved := range c.Deferred.Sources[source].Partitions {
+		if to := c.Sources[source].Partitions[number].Offset; saved.Offset < to {
+			ranges[int32(number)] = bus.OffsetRange{From: saved.Offset, To: to}
+		}
+	}
+	return ranges
+}
+
+// addValues continues a CRC-32C with the values of the first records of a block.
+func addValues(checksum uint32, of log.Block, records int) uint32 {
+	table, cursor := crc32.MakeTable(crc32.Castagnoli), of.Records(0, 0)
+	for range records {
+		_, _, value, _ := cursor.NextValue()
+		checksum = crc32.Update(checksum, table, value)
+	}
+	return checksum
+}
+
+// deferral decides which commits of a job leave out the state.
+type deferral struct {
+	enabled bool
+	origin  json.RawMessage // Config.Origin
+	since   time.Time       // when the work began whose state has not been saved
+	owed    bool            // the next commit has to save the state
+
+	// unsaved is true from before a commit without the state until the next save is durable. Another goroutine reads it
+	// when the job is stopped.
+	unsaved atomic.Bool
+	stopped func() error // returns the reason why the job should end once it has saved its state, or nil
+}
+
+const (
+	// Deferring begins with an epoch whose changes and output take at least 1/deferShare of Options.EpochBytes. Smaller
+	// epochs gain little from it, and are quicker to continue with their state.
+	deferShare = 4
+	// maxSaveTime limits how long a job that is being stopped tries to save its state.
+	maxSaveTime = 3 * time.Second
+)
+
+// isDeferrable reports whether the job may ever leave out the state.
+func (j *Job) isDeferrable() bool {
+	// With "on_error": "stop", a row could fail during the recomputation, and no edit could help.
+	return j.options.SaveInterval > 0 && !j.transient && !j.plan.StopOnError && j.plan.Repeatable()
+}
+
+// enableDeferral is called when the operators have been restored.
+func (j *Job) enableDeferral() {
+	// When a guided source stops being guided depends on timing, and it changes which rows are late.
+	guided := j.store.saved.hasPartition(func(p PartitionProgress) bool { return p.Guided })
+	j.deferral.enabled = j.stateful && j.overlaps && !guided && j.isDeferrable()
+}
+
+// isDeferring reports whether the last commit has left out the state.
+func (j *Job) isDeferring() bool { return j.latest().Deferred != nil }
+
+// mayDefer reports whether the job is working off a backlog, and need not save its state yet.
+func (j *Job) mayDefer() bool {
+	d := &j.deferral
+	switch {
+	case !d.enabled || d.owed || d.stopped() != nil:
+		return false
+	case j.isDeferring() && j.clock.Now().Sub(d.since) >= j.options.SaveInterval:
+		return false
+	case j.epoch.dead.Count > 0 && j.hasUnstableDeadLetters():
+		return false
+	}
+	// Compaction removes other records on each replica.
+	return (j.hasBacklog() || j.sources.bounded()) &&
+		!slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.compacted })
+}
+
+// hasUnstableDeadLetters reports whether a record might be a dead letter in one run and not in another, because its
+// schema is registered in between or because the limits of unnest depend on the batch.
+func (j *Job) hasUnstableDeadLetters() bool {
+	for _, d := range j.decoders {
+		if d != nil {
+			return true
+		}
+	}
+	return j.plan.Unnests
+}
+
+// defers reports whether the commit of the current epoch should leave out the state.
+func (j *Job) defers() bool {
+	size := j.graph.ChangedBytes() + j.changedKeyedBytes() + int64(j.epoch.bytes())
+	return (j.isDeferring() || size*deferShare >= int64(j.options.EpochBytes)) && j.mayDefer()
+}
+
+// deferState returns Checkpoint.Deferred for the current epoch.
+func (j *Job) deferState() *DeferredState {
+	last := j.latest()
+	d := DeferredState{
+		Sources: last.Sources, Rows: last.Rows, StateBytes: last.StateBytes, Steps: last.Steps, Origin: j.deferral.origin,
+	}
+	if last.Deferred != nil {
+		d = *last.Deferred
+	} else {
+		j.deferral.since = j.lastCommit
+		j.deferral.unsaved.Store(true)
+	}
+	d.Checksum = addValues(d.Checksum, j.epoch.results, j.epoch.results.Count)
+	return &d
+}
+
+// saveState commits the epoch together with the state.
+func (j *Job) saveState(ctx context.Context) error {
+	j.deferral.owed = true
+	return j.commit(ctx, false)
+}
+
+// outlast returns the context for the work of a job. It ends with ctx, unless the job has state to save: the operators
+// cannot be saved once they have been interrupted. The job then has maxSaveTime to find out from stopped that it should
+// end. Call release when it has.
+func (d *deferral) outlast(ctx context.Context) (work context.Context, release func()) {
+	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
+	done := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(done)
+		if d.unsaved.Load() {
+			saving, cancel := context.WithTimeout(work, maxSaveTime)
+			<-saving.Done()
+			cancel()
+		}
+		abort(context.Cause(ctx))
+	})
+	return work, func() {
+		if abort(nil); !stop() {
+			<-done
+		}
+	}
+}
+
+// stopIfAsked ends a job that has been stopped, and first saves its state if that is behind.
+func (j *Job) stopIfAsked(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	reason := j.deferral.stopped()
+	if reason == nil || j.recomputation != nil {
+		return nil
+	}
+	if j.isDeferring() {
+		if err := j.saveState(ctx); err != nil {
+			return err
+		}
+	}
+	if j.deferral.unsaved.Load() {
+		if err := j.finishCommits(0); err != nil {
+			return err
+		}
+	}
+	return reason
+}

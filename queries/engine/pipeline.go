@@ -1,0 +1,203 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+)
+
+// The commits of several epochs may be in progress at once, so that the log can sync one of them while it replicates
+// the next. A commit is usually fenced by the version of the previous checkpoint. If that checkpoint is still on its
+// way, its version is not known, and the commit is fenced by its value instead. No two checkpoints have the same value,
+// because each has its owner and its epoch.
+//
+// An overlapping attempt may fail for harmless reasons, for example because it has overtaken the previous commit. So
+// its error is never reported. The commit then waits for the previous one, and is repeated with the version as its
+// fence.
+//
+// Invariants:
+//
+//  1. An epoch is applied at most once, and only directly after the epoch before it.
+//  2. So if the stored checkpoint is that of some epoch of this job, all earlier epochs have been applied.
+//  3. Commits end in the order of their epochs. Once one has failed, all later ones fail.
+//  4. State is written only while no commit is pending, because it needs the present ends of its logs.
+
+// pendingCommit is a commit in progress. The data of its transaction must not change until it is done.
+type pendingCommit struct {
+	next  Checkpoint
+	value []byte // next, encoded
+	txn   bus.Txn
+
+	sent      chan struct{} // closed before the first attempt, or before done if there is none
+	disturbed atomic.Bool   // an attempt has failed, so one of the next commit would probably fail too
+	done      chan struct{} // closed when the following fields are set
+
+	version uint64       // of the checkpoint; it may be that of a later one if an outcome was unknown
+	bases   []log.Offset // nil if the commit was found to be applied after an error
+	err     error
+	panic   any
+}
+
+// latest returns the checkpoint of the last commit that has been begun.
+func (s *store) latest() *Checkpoint {
+	if n := len(s.pending); n > 0 {
+		return &s.pending[n-1].next
+	}
+	return &s.saved
+}
+
+// begin starts to write next as the checkpoint, in one transaction with txn and the chunks that have been gathered.
+func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
+	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
+	var before *pendingCommit
+	if n := len(s.pending); n > 0 {
+		before = s.pending[n-1]
+	}
+	s.pending = append(s.pending, p)
+	s.writeGathered(ctx)
+	lastChunk, version := s.chunks.last(), s.version
+	go func() { // finishOldest waits for done
+		defer close(p.done)
+		defer p.markSent()
+		defer func() {
+			if p.panic = recover(); fault.LogPanic(s.logger, "committing an epoch", p.panic) {
+				p.err = fault.New(fault.Internal, "internal", "commit an epoch: %v", p.panic)
+			}
+		}()
+		p.value = bus.EncodeDoc(next)
+		p.txn.Shard, p.txn.Puts = s.shard, []bus.Doc{{Key: CheckpointKey(s.id), Value: p.value}}
+		if before != nil {
+			p.err = s.writeAfter(ctx, p, before)
+		} else if p.err = lastChunk.wait(); p.err == nil {
+			p.err = s.write(ctx, p, version, false)
+		}
+	}()
+}
+
+// markSent closes sent if it is still open. Only the goroutine of the commit calls it.
+func (p *pendingCommit) markSent() {
+	if !isClosed(p.sent) {
+		close(p.sent)
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// writeAfter writes a commit that was begun while the one before it was pending.
+func (s *store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
+	<-before.sent
+	overlaps := !isClosed(before.done) && !before.disturbed.Load()
+	if overlaps {
+		txn := p.txn
+		txn.Follows = &bus.Doc{Key: CheckpointKey(s.id), Value: before.value}
+		if s.attempt(ctx, p, txn) == nil {
+			<-before.done
+			return before.err
+		}
+	}
+	if <-before.done; before.err != nil {
+		return before.err
+	}
+	return s.write(ctx, p, before.version, overlaps)
+}
+
+// attempt sends the transaction of a commit once.
+func (s *store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) error {
+	p.markSent()
+	result, err := s.docs.Transact(ctx, txn)
+	if err != nil {
+		p.disturbed.Store(true)
+		return err
+	}
+	p.version, p.bases = result.Versions[0], result.Bases
+	return nil
+}
+
+// write tries a commit until its outcome is known. version is that of the previous checkpoint. unknown says that an
+// earlier attempt may have been applied, or may still be.
+func (s *store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
+	txn := p.txn
+	txn.Fence = &bus.Fence{Key: CheckpointKey(s.id), Version: version}
+	return s.retry(ctx, func() error {
+		if unknown {
+			if applied, err := s.applied(ctx, p, version); err != nil || applied {
+				return err
+			}
+		}
+		err := s.attempt(ctx, p, txn)
+		if fault.KindOf(err) == fault.Conflict && unknown {
+			// An earlier attempt may have been applied: then the new version of the checkpoint makes this one fail.
+			if applied, err := s.applied(ctx, p, version); err != nil || applied {
+				return err
+			}
+		}
+		unknown = true
+		return err
+	})
+}
+
+// applied reports whether a commit has been applied, and then sets its version. before is the version of the previous
+// checkpoint.
+func (s *store) applied(ctx context.Context, p *pendingCommit, before uint64) (bool, error) {
+	if err := s.barrier(ctx); err != nil {
+		return false, err
+	}
+	stored, version, err := LoadCheckpoint(s.docs, s.shard, s.id)
+	switch {
+	case err != nil || version == 0:
+		return false, err
+	case stored.Generation == p.next.Generation && stored.Owner == p.next.Owner && stored.Epoch >= p.next.Epoch:
+		p.version = version
+		return true, nil
+	case version == before:
+		return false, nil
+	}
+	return false, fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.query)
+}
+
+// finishOldest waits until the oldest pending commit is durable. If it has failed, no commit is pending afterwards.
+func (s *store) finishOldest() error {
+	p := s.pending[0]
+	<-p.done
+	if p.err != nil {
+		<-s.pending[len(s.pending)-1].done
+		s.pending = s.pending[:1]
+	}
+	s.pending[0], s.pending = nil, s.pending[1:]
+	_ = s.chunks.shorten(0) // p has the error
+	if p.panic != nil {
+		panic(p.panic) // where the owner of the job can recover it
+	}
+	if p.err != nil {
+		return fmt.Errorf("commit epoch %d of query %q: %w", p.next.Epoch, s.query, p.err)
+	}
+	s.saved, s.version = p.next, p.version
+	return s.followState(p.txn, p.bases)
+}
+
+// finish waits until all pending commits are durable.
+func (s *store) finish() error {
+	for len(s.pending) > 0 {
+		if err := s.finishOldest(); err != nil {
+			return err
+		}
+	}
+	s.chunks.gathered = nil // there are chunks if a snapshot has failed
+	return s.chunks.shorten(0)
+}
+
+func (s *store) commit(ctx context.Context, next Checkpoint, txn bus.Txn) error {
+	s.begin(ctx, next, txn)
+	return s.finish()
+}
