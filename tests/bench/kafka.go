@@ -38,50 +38,70 @@ func (l kafkaLoad) String() string {
 	return fmt.Sprintf("%s, %d B, %s", sending, l.bytes, plural(l.partitions, "partition"))
 }
 
-// kafka compares the node with Apache Kafka by the same clients. Without Java and Maven there are no rows.
-func (b *bench) kafka() error {
-	jars, err := b.kafkaJars()
-	if jars == "" {
+// kafkaBench compares a node with Apache Kafka by the same clients.
+type kafkaBench struct {
+	*bench
+	jars    string    // folder with Kafka's
+	brokers [2]broker // the node and Apache Kafka
+}
+
+// broker is a server of Kafka's protocol.
+type broker struct {
+	name, address string
+	process       *server
+	start         time.Duration // until it was ready
+	topics        string        // folder with all topics, without the logs of raft
+}
+
+// withKafka returns a function that starts both brokers and calls measure. Without Java and Maven there are no rows.
+func (b *bench) withKafka(measure func(*kafkaBench) error) func() error {
+	return func() error {
+		own := *b
+		own.data = filepath.Join(b.data, "brokers")
+		defer os.RemoveAll(own.data)
+		jars, err := own.kafkaJars()
+		if jars == "" {
+			return err
+		}
+		began := time.Now()
+		leat, port, err := own.startWithKafkaPort("leat")
+		if err != nil {
+			return err
+		}
+		defer leat.kill()
+		ours := broker{"leat", "127.0.0.1:" + strconv.Itoa(port), leat, time.Since(began), own.data + "/leat/shards"}
+		config, port, err := own.configureKafka(jars)
+		if err != nil {
+			return err
+		}
+		began = time.Now()
+		kafka, err := startAt(b.ctx, port, "java", "-Xmx1G", "-Xms1G", "-cp", filepath.Join(jars, "*"), "kafka.Kafka",
+			config) // with the memory that Kafka's own script gives it
+		if err != nil {
+			return err
+		}
+		defer kafka.kill()
+		theirs := broker{"kafka", kafka.address, kafka, time.Since(began), own.data + "/kafka"}
+		return measure(&kafkaBench{&own, jars, [2]broker{ours, theirs}})
+	}
+}
+
+// producers adds the rows for producing with franz-go and with Kafka's client, and those for the memory and the start.
+func (k *kafkaBench) producers() error {
+	leat, kafka, franz := k.brokers[0], k.brokers[1], franzLoads{k, kafkaValues()}
+	if err := errors.Join(franz.producing(1), franz.producing(4)); err != nil {
 		return err
 	}
-	began := time.Now()
-	leat, port, err := b.startWithKafkaPort("with-kafka-port")
-	if err != nil {
+	if err := k.sendByKafka(k.jars, leat.address, kafka.address); err != nil {
 		return err
 	}
-	defer leat.kill()
-	leatStart := time.Since(began)
-	config, kafkaPort, err := b.configureKafka(jars)
-	if err != nil {
-		return err
-	}
-	began = time.Now()
-	kafka, err := startAt(b.ctx, kafkaPort, "java", "-Xmx1G", "-Xms1G", "-cp", filepath.Join(jars, "*"), "kafka.Kafka",
-		config) // with the memory that Kafka's own script gives it
-	if err != nil {
-		return err
-	}
-	defer kafka.kill()
-	kafkaStart := time.Since(began)
-	sizeOf := func(dir string) func() (int64, error) {
-		return func() (int64, error) { return diskBytes(filepath.Join(b.data, dir)) }
-	}
-	address := "127.0.0.1:" + strconv.Itoa(port)
-	err = b.sendByFranz(broker{"leat", address, sizeOf("with-kafka-port/shards")},
-		broker{"kafka", kafka.address, sizeOf("kafka")})
-	if err == nil {
-		err = b.sendByKafka(jars, address, kafka.address)
-	}
-	if err != nil {
-		return err
-	}
-	own, err1 := leat.residentBytes()
-	others, err2 := kafka.residentBytes()
-	b.report.add(
+	own, err1 := leat.process.residentBytes()
+	others, err2 := kafka.process.residentBytes()
+	k.report.add(
 		row{what: "memory after the loads of Kafka's client", rate: fmt.Sprintf("%d MiB", own>>20),
 			against: fmt.Sprintf("%.2f of Apache Kafka", float64(own)/float64(others))},
-		row{what: "start of an empty node", rate: latency(leatStart),
-			against: fmt.Sprintf("%.2f of Apache Kafka", float64(leatStart)/float64(kafkaStart))})
+		row{what: "start of an empty node", rate: latency(leat.start),
+			against: fmt.Sprintf("%.2f of Apache Kafka", float64(leat.start)/float64(kafka.start))})
 	return errors.Join(err1, err2)
 }
 

@@ -21,34 +21,26 @@ const (
 	kafkaRecordBytes = 1000
 	// kafkaConsumed is how many records a topic for consumers has.
 	kafkaConsumed = 400_000
+	// consumerPasses is how often a topic is read in each round. A single pass takes less than a second, and can be
+	// off by a fifth.
+	consumerPasses = 5
 	// kafkaUnanswered is how many records a producer has sent without an answer at most: four batches of 1 MB.
 	kafkaUnanswered = 4000
 )
 
-// broker is a server of Kafka's protocol.
-type broker struct {
-	name, address string
-	// topicBytes returns the disk space of all topics, without the logs of raft.
-	topicBytes func() (int64, error)
-}
-
 // franzLoads measures brokers with the client franz-go, which takes less of the machine than Java's.
 type franzLoads struct {
-	*bench
-	brokers [2]broker // the node and Apache Kafka
-	values  [][]byte
+	*kafkaBench
+	values [][]byte
 }
 
-// sendByFranz adds the rows for producing, consuming and disk space.
-func (b *bench) sendByFranz(leat, kafka broker) error {
-	l := franzLoads{b, [2]broker{leat, kafka}, kafkaValues()}
-	if err := l.consuming("zstd", kgo.ZstdCompression()); err != nil {
+// consumers adds the rows for consuming and disk space.
+func (k *kafkaBench) consumers() error {
+	l := franzLoads{k, kafkaValues()}
+	if err := l.consuming(4, "zstd", kgo.ZstdCompression()); err != nil {
 		return err
 	}
-	if err := l.consuming("", kgo.NoCompression()); err != nil {
-		return err
-	}
-	return errors.Join(l.producing(1), l.producing(4))
+	return errors.Join(l.consuming(1, "", kgo.NoCompression()), l.consuming(4, "", kgo.NoCompression()))
 }
 
 // kafkaValues returns JSON texts that compress to about a quarter. A batch has none of them twice.
@@ -159,19 +151,18 @@ func (l *franzLoads) producing(partitions int) error {
 
 // consuming adds the row for a consumer that reads a topic from its beginning. If the topic is compressed, it also adds
 // the row for its disk space.
-func (l *franzLoads) consuming(compression string, codec kgo.CompressionCodec) error {
-	const partitions = 4
-	topic, records := "consumed-"+compression+"records", l.scaled(kafkaConsumed)
+func (l *franzLoads) consuming(partitions int, compression string, codec kgo.CompressionCodec) error {
+	topic, records := fmt.Sprint("consumed-", compression, partitions), l.scaled(kafkaConsumed)
 	var contestants []contestant
 	var stored [2]int64
 	for i, at := range l.brokers {
 		if err := l.create(at, topic, partitions, false); err != nil {
 			return err
 		}
-		before, err1 := at.topicBytes()
+		before, err1 := diskBytes(at.topics)
 		err2 := l.produce(at, topic, codec, func(sent int) bool { return sent < records }, func(time.Time) {})
 		syscall.Sync()
-		after, err3 := at.topicBytes()
+		after, err3 := diskBytes(at.topics)
 		_, err4 := l.consume(at, topic, records) // Java compiles the broker meanwhile
 		if err := errors.Join(err1, err2, err3, err4); err != nil {
 			return err
@@ -181,12 +172,17 @@ func (l *franzLoads) consuming(compression string, codec kgo.CompressionCodec) e
 			return l.consume(at, topic, records)
 		}})
 	}
-	all, err := alternate(l.rounds, contestants...)
-	if err != nil {
+	before, err1 := l.cpu()
+	all, err2 := alternate(consumerPasses*l.rounds, contestants...)
+	after, err3 := l.cpu()
+	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
+	ratios := all[0].ratios(all[1])
 	what := "franz-go: consuming, 1000 B, " + plural(partitions, "partition")
-	against := fmt.Sprintf("%.2f of Apache Kafka", all[0].ratio(all[1]))
+	against := fmt.Sprintf("%.2f of Apache Kafka, half of the passes %.2f to %.2f; %.2f of its processor time",
+		median(ratios), ratios[len(ratios)/4], ratios[len(ratios)*3/4],
+		float64(after[0]-before[0])/float64(after[1]-before[1]))
 	if compression == "" {
 		l.report.add(rowOf(what, "records/s", 1, all[0], against))
 		return nil
@@ -196,6 +192,13 @@ func (l *franzLoads) consuming(compression string, codec kgo.CompressionCodec) e
 		against: fmt.Sprintf("%.2f of Apache Kafka", float64(stored[0])/float64(stored[1])),
 	})
 	return nil
+}
+
+// cpu returns the processor time that each broker has used.
+func (l *franzLoads) cpu() ([2]time.Duration, error) {
+	leat, err1 := l.brokers[0].process.cpu()
+	kafka, err2 := l.brokers[1].process.cpu()
+	return [2]time.Duration{leat, kafka}, errors.Join(err1, err2)
 }
 
 // consume reads all records of a topic with a new client.

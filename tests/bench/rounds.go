@@ -61,12 +61,16 @@ func (s series) quantile(q float64) time.Duration {
 }
 
 // ratio returns the median over the rounds of the rate of s divided by the rate of other.
-func (s series) ratio(other series) float64 {
+func (s series) ratio(other series) float64 { return median(s.ratios(other)) }
+
+// ratios returns the rate of s divided by the rate of other for each round, in ascending order.
+func (s series) ratios(other series) []float64 {
 	values := make([]float64, len(s))
 	for i := range s {
 		values[i] = s[i].perSecond / other[i].perSecond
 	}
-	return median(values)
+	slices.Sort(values)
+	return values
 }
 
 // slower returns the median over the rounds of the median latency of s divided by the sum of the others' median
