@@ -62,11 +62,12 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	defer table.End()
 	kept, dropped, repeated := b.Selected[:0], 0, 0
 	var dead []Rejected
+	var recent recentKeys
 	for _, row := range b.Selected {
 		if err := b.CheckSize(max(table.Added(), repeated)); err != nil {
 			return err
 		}
-		cells, err := l.find(table, b, int(row))
+		cells, err := l.find(table, &recent, b, int(row))
 		switch {
 		case errors.Is(err, ErrLookupFailed):
 			return err
@@ -95,12 +96,33 @@ func (l *Lookup) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	return nil
 }
 
-func (l *Lookup) find(table LookupTable, b *dataflow.Batch, row int) (cells []codecs.Value, err error) {
-	key, ok, err := l.AppendKey(l.keys[b.Source+1], b, row)
-	if l.keys[b.Source+1] = Reusable(key); !ok {
+// recentKeys has the results for some integer keys of one batch, each at the index given by its lowest bits. Rows that
+// repeat such a key need neither its text nor the table.
+type recentKeys [256]struct {
+	key   uint64
+	known bool
+	cells []codecs.Value
+}
+
+func (l *Lookup) find(table LookupTable, recent *recentKeys, b *dataflow.Batch, row int) ([]codecs.Value, error) {
+	b.BeginRow()
+	v, err := l.Key.Eval(b, row)
+	if err != nil || v.IsNull() {
 		return nil, err
 	}
-	return table.Find(key)
+	r := &recent[v.Num%uint64(len(recent))]
+	if v.Kind == codecs.Int && r.known && r.key == v.Num {
+		return r.cells, nil
+	}
+	key, err := AppendLookupKey(l.keys[b.Source+1], v)
+	if l.keys[b.Source+1] = Reusable(key); err != nil {
+		return nil, err
+	}
+	cells, err := table.Find(key)
+	if v.Kind == codecs.Int && err == nil {
+		r.key, r.known, r.cells = v.Num, true, cells
+	}
+	return cells, err
 }
 
 // AppendKey appends the text of the key that a row looks up. ok is false if it is null, or after an error.

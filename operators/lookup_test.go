@@ -2,6 +2,7 @@ package operators
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"leat/codecs"
@@ -88,4 +89,33 @@ func TestLookupFillsColumns(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestLookupOfRepeatedKeys: rows with the same integer key share a result, but only within a batch, and not with other
+// keys that have the same lowest bits.
+func TestLookupOfRepeatedKeys(t *testing.T) {
+	t.Parallel()
+	text := func(s string) []codecs.Value { return []codecs.Value{codecs.StringValue(s)} }
+	values := &table{cells: map[string][]codecs.Value{"0": text("zero"), "1": text("one"), "257": text("other"),
+		"true": text("yes"), "k": text("text")}}
+	l := NewLookup(LookupConfig{Key: dataflow.Column(0), Columns: []int{1}, Tables: []LookupTable{nil, values}})
+	check := func(want string, keys ...codecs.Value) {
+		t.Helper()
+		b := &dataflow.Batch{Rows: len(keys)}
+		b.Columns.Reset(len(keys), 1)
+		for i, k := range keys {
+			b.Columns.Cols[0].Set(i, k)
+			b.Selected = append(b.Selected, int32(i))
+		}
+		err := l.Process(0, b, &operatortest.Collector{})
+		if got := strings.Join(b.Columns.Cols[1].Strs, ","); got != want || err != nil {
+			t.Errorf("%v: %q, %v, want %q", keys, got, err, want)
+		}
+	}
+	zero, one, two := codecs.IntValue(0), codecs.IntValue(1), codecs.IntValue(2)
+	check("zero,one,one,other,one,,", zero, one, one, codecs.IntValue(257), one, two, two)
+	check("text,zero,text,yes,one,yes", codecs.StringValue("k"), zero, codecs.StringValue("k"), codecs.BoolValue(true), one,
+		codecs.BoolValue(true))
+	values.cells["1"] = text("new")
+	check("new", one)
 }
