@@ -76,7 +76,7 @@ func compileComparison(e *Expr) testFunc {
 	case a.op == opLiteral && b.op == opField:
 		return compareColumn(e, mirrored(e.op), b.col, a.value)
 	case b.op == opLiteral:
-		return compareResult(e, compileValue(a), b.value)
+		return compareLowered(e, compareResult(e, compileValue(a), b.value))
 	}
 	op, set, x, y := e.op, outcomesOf(e.op), compileValue(a), compileValue(b)
 	return func(b *dataflow.Batch, row int) (truth, error) {
