@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -23,18 +24,22 @@ import (
 // rounds is enough for a compaction.
 const rounds = 6
 
-// writeRound gives some keys the number of a round as their value, and makes that durable.
+// padding makes a value go to a blob file.
+var padding = strings.Repeat(".", largeValueBytes)
+
+// writeRound gives some keys the number of a round as their value, and makes that durable. One value is large.
 func writeRound(ctx context.Context, s *Store, round int) error {
 	value := fmt.Append(nil, round)
+	large := fmt.Append(nil, round, padding)
 	if round%2 == 0 {
 		return s.Ingest(ctx, value, func(t *Table) {
 			t.Put([]byte("a"), value)
-			t.Put([]byte("b"), value)
+			t.Put([]byte("b"), large)
 		})
 	}
 	b := s.NewBatch()
 	b.Put([]byte("a"), value)
-	b.Put([]byte("b"), value)
+	b.Put([]byte("b"), large)
 	if err := b.Commit(ctx, value); err != nil {
 		return err
 	}
@@ -72,7 +77,7 @@ func compacts(s *Store) bool {
 func checkRound(t *testing.T, s *Store) error {
 	t.Helper()
 	got, err := contents(s)
-	if want := fmt.Sprintf("%s: a=%[1]s b=%[1]s", s.Position()); err == nil && got != want && got != ":" {
+	if want := fmt.Sprintf("%s: a=%[1]s b=%[1]s%s", s.Position(), padding); err == nil && got != want && got != ":" {
 		t.Fatalf("the store has %q, want %q", got, want)
 	}
 	return err
@@ -168,7 +173,14 @@ func TestAFullDiskKeepsTheStore(t *testing.T) {
 		if writeRound(t.Context(), s, 4) != nil { // it may still report the last attempt of a flush
 			must(t, writeRound(t.Context(), s, 4))
 		}
-		expect(t, s, "4: a=4 b=4")
+		expect(t, s, "4: a=4 b=4"+padding)
+		synctest.Wait()
+		names, err := s.files.List(s.folder.path("s"))
+		must(t, err)
+		blobs := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".blob") })
+		if used := s.db.Metrics().BlobFiles.LiveCount; len(blobs) != int(used) {
+			t.Errorf("%d of the files %q are in use", used, blobs)
+		}
 	})
 }
 

@@ -51,6 +51,9 @@ func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	if err != nil {
 		return nil, f.writeFailed(err)
 	}
+	if strings.HasSuffix(name, ".blob") {
+		return &blobFile{file{File: created, files: f}}, nil
+	}
 	return &file{File: created, files: f, isTable: strings.HasSuffix(name, ".sst")}, nil
 }
 
@@ -123,3 +126,23 @@ func (f *file) synced(err error) error {
 
 func (f *file) Sync() error     { return f.synced(f.File.Sync()) }
 func (f *file) SyncData() error { return f.synced(f.File.SyncData()) }
+
+// blobFile is a blob file that is being written. It returns no errors: after one, Pebble would leave the file behind,
+// and may panic. So it is completed even if Config.Admit refuses that. The flush or compaction then fails at the table
+// that belongs to it, and deletes both. If the disk is really full, a write waits. Other errors make the store fail.
+type blobFile struct{ file }
+
+func (f *blobFile) Write(p []byte) (int, error) {
+	s := f.files.store
+	_ = s.folder.config.Admit(len(p)) // it also counts the bytes
+	// If the store has ended, the file stays incomplete. Pebble can no longer add it to the manifest.
+	for rest := p; len(rest) > 0 && s.Err() == nil; {
+		n, err := f.File.Write(rest)
+		if rest = rest[n:]; err != nil {
+			s.backgroundError(f.files.writeFailed(err))
+		}
+	}
+	return len(p), nil
+}
+
+func (f *blobFile) Close() error { return f.synced(f.File.Close()) }

@@ -47,7 +47,7 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	}
 	o := &pebble.Options{
 		FS: s.files, Cache: s.folder.cache, FileCache: s.folder.tables, Comparer: &comparer, Logger: logger{s},
-		FormatMajorVersion: pebble.FormatColumnarBlocks, DisableWAL: true,
+		FormatMajorVersion: pebble.FormatValueSeparation, DisableWAL: true,
 		L0CompactionThreshold: 2 * int(s.scheduler.overlap), // Pebble begins at half of it
 		LBaseMaxBytes:         min(max(4*s.folder.config.MemoryBytes, minFirstLevel), maxFirstLevel),
 		MemTableSize:          uint64(s.memtable), MaxManifestFileSize: 1 << 20,
@@ -78,6 +78,7 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 	o.Experimental.SpanPolicyFunc = func([]byte) (pebble.SpanPolicy, []byte, error) {
 		return pebble.SpanPolicy{DisableValueSeparationBySuffix: true}, nil, nil
 	}
+	o.Experimental.ValueSeparationPolicy = s.scheduler.valueSeparation
 	o.Experimental.CompactionScheduler = s.scheduler
 	o.EnsureDefaults()
 	return o

@@ -35,11 +35,15 @@ const (
 // backlog describes the new tables of a store.
 type backlog struct {
 	overlap int32
-	// bytes is their size, firstLevel that of the level below them, and all that of the store.
-	bytes, firstLevel, all int64
+	// bytes is their size, firstLevel that of the level below them, and all that of all tables. The blob files are
+	// counted apart, because a compaction does not usually rewrite them.
+	bytes, firstLevel, all, blobs int64
 	// The rest counts from when the last compaction of new tables began: the entries that have been written, the size of
 	// the entries that have become obsolete, and the probes of each table.
 	entries, obsolete, probes int64
+	// garbage is the size of the unreferenced values in blob files, and pinned what it was after values were last moved.
+	// That much is in files that rarely changed tables refer to, so another compaction would not free it.
+	garbage, pinned int64
 }
 
 // isDue reports whether the new tables should be compacted now.
@@ -47,7 +51,7 @@ func (b *backlog) isDue(c *Config) bool {
 	// The overlap has grown steadily, so the average probe has met half of it.
 	readCost := b.probes * int64(b.overlap) / 2 * probeBytes
 	return readCost >= min(b.all, b.firstLevel+laterRewrites*b.bytes) ||
-		b.obsolete >= b.all/3 ||
+		b.obsolete+max(0, b.garbage-b.pinned) >= (b.all+b.blobs)/3 ||
 		int(b.overlap) >= min(postponedOverlap, c.OpenFiles/4) || // a cursor keeps each table open
 		b.bytes > b.entries*minBlockBytes || // it also holds a block of each, and these are large
 		b.entries*bloomBitsPerKey/8 >= c.MemoryBytes/4 // the filters have to stay in the cache
@@ -62,6 +66,8 @@ type scheduler struct {
 	woken, stopped chan struct{}
 	running        sync.WaitGroup
 	compacting     atomic.Bool
+	movesValues    atomic.Bool // the current or the last compaction writes its large values again
+	pinned         int64       // see backlog; only the goroutine uses it
 
 	entries, obsolete, probes atomic.Int64 // see backlog
 	stallAt                   atomic.Int32 // the overlap at which writes wait
@@ -108,7 +114,8 @@ func (c *scheduler) review(db *pebble.DB) {
 		return
 	}
 	// Pebble does not say which level it has chosen. Below its threshold, it is not that of the new tables.
-	switch b := c.measure(db); {
+	b := c.measure(db)
+	switch {
 	case b.overlap < c.overlap:
 		c.stallAt.Store(stallOverlap)
 	case !b.isDue(&c.store.folder.config):
@@ -116,6 +123,7 @@ func (c *scheduler) review(db *pebble.DB) {
 		c.store.wakeWriter()
 		return
 	}
+	c.movesValues.Store(b.garbage > b.blobs/2)
 	if c.compacting.Store(true); !db.Schedule(c) {
 		c.compacting.Store(false)
 	}
@@ -132,6 +140,11 @@ func (c *scheduler) measure(db *pebble.DB) backlog {
 			b.firstLevel = b.all - b.bytes
 		}
 	}
+	b.blobs, b.garbage = int64(m.BlobFiles.LiveSize), int64(m.BlobFiles.ValueSize-m.BlobFiles.ReferencedValueSize)
+	if c.movesValues.Load() {
+		c.pinned = b.garbage
+	}
+	b.pinned = c.pinned
 	return b
 }
 

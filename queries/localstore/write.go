@@ -54,9 +54,14 @@ func (b *Batch) Commit(ctx context.Context, position []byte) error {
 
 // commit is Commit for a caller that holds writing.
 func (b *Batch) commit(ctx context.Context, position []byte) error {
+	b.Put([]byte(KeyLimit), position)
+	return b.apply(ctx, position)
+}
+
+// apply applies the changes, after which the store has the given position. The caller holds writing.
+func (b *Batch) apply(ctx context.Context, position []byte) error {
 	s := b.store
 	defer func() { b.batch, b.sample = pebble.Batch{}, nil }() // Pebble may keep the memory
-	b.Put([]byte(KeyLimit), position)
 	s.batched = true
 	return s.write(ctx, position, func() error {
 		if err := s.scheduler.noteWrite(s.db, b.sample); err != nil {

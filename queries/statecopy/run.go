@@ -19,6 +19,7 @@ type run struct {
 	text    []byte
 	groups  [256][]change // by the first byte of the key
 	changes int
+	sizes   localstore.Sizes
 }
 
 // change is the index entry of a change. Most comparisons need only its first two fields.
@@ -61,6 +62,7 @@ func (r *run) add(key, value []byte, deleted bool) {
 	r.groups[head[0]] = append(r.groups[head[0]],
 		change{binary.BigEndian.Uint64(head[1:]), binary.BigEndian.Uint64(head[9:]), len(r.text)})
 	r.changes++
+	r.sizes.Add(key, value)
 	length := uint64(len(value) + 1)
 	if deleted {
 		length, value = 0, nil
@@ -107,14 +109,19 @@ func (r *run) writeTo(w keyed.Writer) {
 	}
 }
 
-// write writes the changes and a position to a store, atomically.
+// write writes the changes and then a position to a store. If it is interrupted, the store may have some of the changes
+// with its old position. They are then applied again, which does no harm.
 func (r *run) write(ctx context.Context, store *localstore.Store, at position) error {
-	if len(r.text) > maxBatchBytes {
+	switch {
+	case len(r.text) <= maxBatchBytes:
+		batch := store.NewBatch()
+		r.writeTo(batch)
+		return batch.Commit(ctx, at.encode())
+	case r.sizes.PreferLoad():
+		return store.Load(ctx, at.encode(), func(l *localstore.Loader) { r.writeTo(l) })
+	default:
 		return store.Ingest(ctx, at.encode(), func(t *localstore.Table) { r.writeTo(t) })
 	}
-	batch := store.NewBatch()
-	r.writeTo(batch)
-	return batch.Commit(ctx, at.encode())
 }
 
 // reset removes the changes. It keeps their memory, except that of a group that had far more than its share.
@@ -124,5 +131,5 @@ func (r *run) reset() {
 			r.groups[i] = nil
 		}
 	}
-	r.text, r.changes = r.text[:0], 0
+	r.text, r.changes, r.sizes = r.text[:0], 0, localstore.Sizes{}
 }
