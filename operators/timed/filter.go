@@ -22,12 +22,15 @@ type Config struct {
 	// in the column Number. Its output is a table in either case.
 	Stream bool
 	Number int
+	// Table is the operator whose rows the Filter gets, if there is one. Kept must then be all columns, in their order.
+	Table Table
 }
 
 // Filter passes each row on when now() enters its interval, and retracts it when now() leaves the interval. A row
 // whose interval has ended before it could be emitted never appears.
 //
-// It keeps the rows that wait, and those that will leave. The rows of a stream all wait at least until OnChanges.
+// It keeps the rows that wait, and those that will leave, or their keys if a Table has them. The rows of a stream all
+// wait at least until OnChanges.
 type Filter struct {
 	dataflow.NoRelease03
 	Config
@@ -37,6 +40,7 @@ type Filter struct {
 
 	out           dataflow.Batch
 	list          []queued // the entries of out
+	loaded        [][]byte // the cells of list, see load
 	applied       []change // by the current call of Process
 	member, cells []byte   // buffers
 }
@@ -157,11 +161,14 @@ func (f *Filter) retract(b *dataflow.Batch, row int, in dataflow.Interval) (pass
 	return !leaves || f.apply(&f.passing, f.member[timeBytes:], -1)
 }
 
-// name sets f.cells to those of a table's row, and f.member to its member in f.waiting.
+// name sets f.cells to those of a table's row or to a reference to them, and f.member to its member in f.waiting.
 func (f *Filter) name(b *dataflow.Batch, row int, in dataflow.Interval) {
 	f.encode(b, row, in)
 	sum := sha256.Sum256(f.cells)
 	f.member = append(f.member, sum[:16]...)
+	if f.Table != nil && len(f.cells) > maxCopiedBytes {
+		f.cells = f.Table.AppendKey(append(f.cells[:0], referenceByte), &b.Columns, row)
+	}
 }
 
 // encode sets f.cells to those of a row, and f.member to its interval.
@@ -264,11 +271,12 @@ func (f *Filter) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, 
 
 // release emits one batch of the rows of a queue that are due up to a time. It is done if there are none.
 func (f *Filter) release(q *queue, until dataflow.Time, out dataflow.Emitter) (done bool, err error) {
-	defer func() { clear(f.list) }()
+	defer func() { clear(f.list); clear(f.loaded) }()
 	for limit := maxRows; limit > 0; {
 		if f.list = q.first(f.list[:0], limit, func(e *queued) bool { return e.due() <= until }); len(f.list) == 0 {
 			return true, nil
 		}
+		f.load()
 		sent, fewer := true, 0
 		if f.fill(q, limit); f.out.Rows == 0 {
 			dataflow.Worked(out)
@@ -296,11 +304,11 @@ func (f *Filter) fill(q *queue, limit int) {
 	for i := range f.list {
 		e := &f.list[i]
 		count := min(e.count, limit)
-		if limit -= count; q == &f.waiting && f.ended(e) {
+		if limit -= count; q == &f.waiting && f.ended(e) || f.loaded[i] == nil {
 			continue
 		}
 		for range count {
-			row, cells := len(o.Selected), entry.Reader{Src: e.cells}
+			row, cells := len(o.Selected), entry.Reader{Src: f.loaded[i]}
 			for _, c := range f.Kept {
 				o.Columns.Cols[c].Set(row, cells.Value())
 			}

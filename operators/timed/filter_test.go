@@ -2,13 +2,16 @@ package timed
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/internal/entry"
 	"leat/operators/internal/operatortest"
 	"leat/operators/internal/statetest"
 )
@@ -153,6 +156,106 @@ func check(t *testing.T, f *Filter, input []dataflow.Interval, out *result) {
 	if !maps.Equal(out.rows, want) || f.Due() != due || f.waiting.Len()+f.passing.Len() > stored {
 		t.Fatalf("at %d: %v, due at %d, %d stored; want %v, %d, %d", out.now, out.rows, f.Due(),
 			f.waiting.Len()+f.passing.Len(), want, due, stored)
+	}
+}
+
+// notes is a Table whose rows have an interval, a key and a note.
+type notes map[string][]byte
+
+func (notes) AppendKey(dst []byte, columns *codecs.Columns, row int) []byte {
+	return codecs.AppendKey(dst, columns.Cols[2].Value(row))
+}
+
+func (n notes) Emitted(key []byte) []byte { return n[string(key)] }
+
+// noted is the table that the emitted notes add up to, by key.
+type noted struct {
+	operatortest.Collector
+	t    *testing.T
+	rows map[int64]string
+}
+
+func (n *noted) Emit(b *dataflow.Batch) error {
+	if err := n.Collector.Emit(b); err != nil {
+		return err
+	}
+	size := 0
+	for _, row := range b.Selected {
+		if size >= maxBytes && b.Source < 0 {
+			n.t.Fatalf("a batch has more than %d bytes", size)
+		}
+		key, note := b.Columns.Cols[2].Value(int(row)).Int(), b.Columns.Cols[3].Value(int(row)).Str
+		if before, known := n.rows[key]; known != b.Retracted[row] || known && before != note {
+			n.t.Fatalf("row %d has had %.20q, and now has %.20q; retracted: %v", key, before, note, b.Retracted[row])
+		}
+		if n.rows[key], size = strings.Clone(note), size+len(note); b.Retracted[row] {
+			delete(n.rows, key)
+		}
+	}
+	return nil
+}
+
+// TestRowsOfATable: wide rows enter and leave with their own cells, although the filter stores only their keys. It
+// begins without its table, so that it also has copies of some of them.
+func TestRowsOfATable(t *testing.T) {
+	t.Parallel()
+	type row struct {
+		dataflow.Interval
+		note string
+	}
+	const keys = 30
+	random, table, rows := rand.New(rand.NewPCG(1, 2)), notes{}, map[int64]row{}
+	c := Config{Period: columns{}, Names: []string{"from", "until", "key", "note"}, Kept: []int{0, 1, 2, 3}}
+	rig, out := statetest.New(t, func() *Filter { return New(c) }), &noted{t: t, rows: map[int64]string{}}
+	change := func(key int64, r row, retracted bool) {
+		b := &dataflow.Batch{Rows: 1, Selected: []int32{0}, Retracted: []bool{retracted}}
+		b.Columns.Reset(1, 4)
+		var cells []byte
+		for i, v := range []codecs.Value{
+			codecs.IntValue(int64(r.From)), codecs.IntValue(int64(r.Until)), codecs.IntValue(key), codecs.StringValue(r.note),
+		} {
+			b.Columns.Cols[i].Set(0, v)
+			cells = entry.AppendValue(cells, v)
+		}
+		if err := rig.Op.Process(0, b, out); err != nil {
+			t.Fatal(err)
+		}
+		table[string(table.AppendKey(nil, &b.Columns, 0))] = cells
+	}
+	for step := range dataflow.Time(60) {
+		if step == 10 {
+			c.Table = table
+			rig.Resume(statetest.FromLog)
+		}
+		now := dataflow.Now{Time: 4 * step, Settled: 4*step - 4}
+		rig.Op.SetNow(now)
+		for range keys / 2 {
+			key := random.Int64N(keys)
+			if old, known := rows[key]; known {
+				change(key, old, true)
+			}
+			note := strings.Repeat(fmt.Sprint(random.IntN(10)), 1+random.IntN(2)*maxBytes/2)
+			rows[key] = row{randomInterval(random, now.Time), note}
+			change(key, rows[key], false)
+		}
+		for done := false; !done; {
+			rig.Disturb(random)
+			rig.Op.SetNow(now)
+			done, _ = rig.Op.OnTime(out)
+		}
+		want := map[int64]string{}
+		for key, r := range rows {
+			if r.From <= now.Time && now.Time < r.Until {
+				want[key] = r.note
+			}
+		}
+		if !maps.Equal(out.rows, want) {
+			t.Fatalf("at %d the rows %v pass, want %v", now.Time, slices.Sorted(maps.Keys(out.rows)),
+				slices.Sorted(maps.Keys(want)))
+		}
+		if size := rig.Bytes(); step > 20 && size > keys*300 {
+			t.Fatalf("at %d the state has %d bytes", now.Time, size)
+		}
 	}
 }
 

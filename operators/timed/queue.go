@@ -17,7 +17,7 @@ import (
 //
 // Times and cells are as package entry writes them, and count is a uvarint. The id of a stream's row is its number, 8
 // bytes, big endian, and its count is 1. The id of a table's row is the first 16 bytes of the SHA-256 of its cells, and
-// count is the number of equal rows.
+// count is the number of equal rows. In place of its cells, a table's row may have a reference, see table.go.
 
 const timeBytes = 8
 

@@ -272,6 +272,40 @@ func TestFirstRowsOfTimedQueriesAreFinal(t *testing.T) {
 	}
 }
 
+// TestWideRowsAreStoredOnce: a filter with now() finds the rows of a table in that table, also after a restart.
+func TestWideRowsAreStoredOnce(t *testing.T) {
+	t.Parallel()
+	const span, noteBytes = `"filter":"t > now() - duration('1h') and t < now() - duration('10m')"`, 2000
+	row := func(id, minute int) string {
+		return fmt.Sprintf(`{"id":%d,"t":%d,"note":"%s"}`, id, minute*60_000, strings.Repeat(fmt.Sprint(minute%10), noteBytes))
+	}
+	withdrawn := func(row string) string { return row[:len(row)-1] + `,"withdrawn":true}` }
+	for _, source := range []string{`},` + span, `,` + span + `}`, `,"filter":"id > 0"},` + span} {
+		withTimedRig(t, `"source":`+ordersTable+source, func(r *timedRig) {
+			put := func(id, minute int) {
+				if err := r.Append("orders", 0, []byte(row(id, minute))); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+			}
+			r.at(100)
+			r.start()
+			put(1, 81)
+			put(2, 95)
+			put(2, 96)
+			r.want(row(1, 81))
+			if size := r.checkpoint().StateBytes; size > 3*noteBytes {
+				t.Errorf("%s: two rows take %d bytes of state", source, size)
+			}
+			r.start()
+			r.at(110)
+			r.want(row(2, 96))
+			r.at(200)
+			r.want(withdrawn(row(1, 81)), withdrawn(row(2, 96)))
+		})
+	}
+}
+
 // TestRowsAreNotFinalBeforeTheirTime: a row is not written if the time retracts it in the same round.
 func TestRowsAreNotFinalBeforeTheirTime(t *testing.T) {
 	t.Parallel()

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"leat/operators/tables"
 	"leat/operators/timed"
 )
 
@@ -31,9 +32,29 @@ func (f *timedFilter) build(b *building) error {
 		slices.Sort(c.Kept)
 	} else {
 		f.keepSource(p, &c)
+		if t := f.tableBefore(b); t != nil && b.plan.ExactKeys { // release 0.4 would misread references to its rows
+			c.Table = t
+		}
 	}
 	b.add("filter", f.condition.String(), timed.New(c))
 	b.Endless = append(b.Endless, b.last)
+	return nil
+}
+
+// tableBefore returns the table of the filter's source, or nil if there is none or if a step between them does more
+// than to filter its rows.
+func (f *timedFilter) tableBefore(b *building) *tables.Table {
+	number := max(0, f.source)
+	for _, s := range slices.Concat(b.stage.sources[number].steps, b.stage.steps) {
+		if s == step(f) {
+			return b.tables[number]
+		}
+		switch s.(type) {
+		case *filter, *source:
+		default:
+			return nil
+		}
+	}
 	return nil
 }
 
