@@ -48,16 +48,18 @@ func (e *engineBench) levelsOff() error {
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	var sizes []int64
+	var input int64
 	for began := time.Now(); time.Since(began) < e.level; {
 		next := time.Now().Add(levelStep)
-		if err := e.replaceRows(node.client, random); err != nil {
+		body := randomRows(random)
+		if err := e.replaceRows(node.client, body); err != nil {
 			return err
 		}
 		size, err := diskBytes(dir)
 		if err != nil {
 			return err
 		}
-		sizes = append(sizes, size)
+		sizes, input = append(sizes, size), input+int64(len(body))
 		time.Sleep(time.Until(next))
 	}
 	q, err := node.client.Queries().Get(e.ctx, "all")
@@ -67,7 +69,7 @@ func (e *engineBench) levelsOff() error {
 	if q.StateMisses == 0 {
 		return fmt.Errorf("in %v the query has not read its state from disk", e.level)
 	}
-	peaks, err := peaksOfThirds(sizes)
+	peaks, err := peaksOfThirds(sizes, input)
 	e.report.add(row{
 		what: "disk use with a table of constant size", rate: fmt.Sprintf("%d MiB", peaks[2]>>20), detail: true,
 		against: fmt.Sprintf("at most, in the last third of %v; %d and %d MiB in the others; each row changed %d times",
@@ -76,14 +78,18 @@ func (e *engineBench) levelsOff() error {
 	return err
 }
 
-// replaceRows replaces some random rows, and waits until the query is not far behind.
-func (e *engineBench) replaceRows(c *client.Client, random *rand.Rand) error {
-	var body []byte
+// randomRows returns the records that replace some rows.
+func randomRows(random *rand.Rand) (body []byte) {
 	for range levelChanges {
 		i := random.IntN(levelRows)
 		body = fmt.Appendf(body, `{"key":"%d","value":`, i)
 		body = append(appendWideRow(body, i, time.Now().UnixMilli(), random), "}\n"...)
 	}
+	return body
+}
+
+// replaceRows produces some records, and waits until the query is not far behind.
+func (e *engineBench) replaceRows(c *client.Client, body []byte) error {
 	if _, err := c.ProduceLines(e.ctx, "orders", body, client.ProduceOptions{Envelope: true}); err != nil {
 		return err
 	}
@@ -97,7 +103,8 @@ func (e *engineBench) replaceRows(c *client.Client, random *rand.Rand) error {
 }
 
 // peaksOfThirds returns the highest size in each third of a run, and an error unless the sizes have levelled off.
-func peaksOfThirds(sizes []int64) (peaks [3]int64, err error) {
+// input is the size of all records. With too few of them, even a log that is never trimmed would stay within the limit.
+func peaksOfThirds(sizes []int64, input int64) (peaks [3]int64, err error) {
 	n := len(sizes)
 	if n < len(peaks) {
 		return peaks, fmt.Errorf("the disk use was measured only %d times", n)
@@ -105,8 +112,13 @@ func peaksOfThirds(sizes []int64) (peaks [3]int64, err error) {
 	for i := range peaks {
 		peaks[i] = slices.Max(sizes[i*n/3 : (i+1)*n/3])
 	}
-	if earlier := max(peaks[0], peaks[1]); float64(peaks[2]) > levelGrowth*float64(earlier) {
+	earlier := max(peaks[0], peaks[1])
+	switch allowed := int64((levelGrowth - 1) * float64(earlier)); {
+	case peaks[2] > earlier+allowed:
 		err = fmt.Errorf("the disk use has grown from %d to %d MiB in the last third of the time", earlier>>20, peaks[2]>>20)
+	case input/3 <= allowed:
+		err = fmt.Errorf("the run is too short: a third of it has %d MiB of records, and the disk use may grow by %d MiB",
+			input/3>>20, allowed>>20)
 	}
 	return peaks, err
 }
