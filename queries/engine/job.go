@@ -132,6 +132,7 @@ type Job struct {
 	advanced      dataflow.Time // the watermark that the operators have fully acted on
 	advancedApart dataflow.Time // the same for the sources with plan.Source.Apart
 	joined        dataflow.Time // if it is later than advanced, the joins have acted on it; see postpone.go
+	gathered      gatheredSteps // since the operators last got a watermark
 	draining      bool          // drain is running, so more epochs follow at once
 	lastCommit    time.Time
 	snapshotTime  time.Duration // see noteSnapshot
@@ -232,7 +233,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		}
 		j.noticeReaders()
 		j.upstream.check(ctx, j.large)
-		if err := j.advance(ctx); err != nil {
+		if err := j.advanceIfDue(ctx); err != nil {
 			return err
 		}
 		if err := j.followCuts(ctx); err != nil {
@@ -324,10 +325,12 @@ func releasableBytes(g *dataflow.Graph, endless []int) int64 {
 
 // step processes some batches of each source, and then the watermark that all sources have reached.
 func (j *Job) step(ctx context.Context, sources []int) error {
+	before := j.epoch.rows.In
 	if err := j.process(ctx, sources); err != nil {
 		return err
 	}
-	if err := j.advance(ctx); err != nil {
+	j.gathered.add(j.epoch.rows.In - before)
+	if err := j.advanceIfDue(ctx); err != nil {
 		return err
 	}
 	if err := j.checkStateLimit(); err != nil {
@@ -408,6 +411,7 @@ func (j *Job) advance(ctx context.Context) error {
 
 // advanceAll is advance without postponing results.
 func (j *Job) advanceAll(ctx context.Context) error {
+	j.gathered = gatheredSteps{}
 	for {
 		w, apart := min(j.sources.watermark(), j.watermarkCeiling()), max(j.advancedApart, j.sources.watermarkApart())
 		if w <= j.advanced && apart == j.advancedApart {

@@ -29,6 +29,7 @@ func (j *Job) postponesResults() bool {
 
 // advanceJoins passes the watermark to the operators up to the last join.
 func (j *Job) advanceJoins(ctx context.Context) error {
+	j.gathered = gatheredSteps{}
 	for w := j.sources.watermark(); w > max(j.joined, j.advanced); w = j.sources.watermark() {
 		err := j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = j.graph.AdvanceHolders(w, sink)
@@ -43,5 +44,5 @@ func (j *Job) advanceJoins(ctx context.Context) error {
 	return nil
 }
 
-// hasPostponed reports whether the joins have acted on a watermark that the operators after them have not got.
-func (j *Job) hasPostponed() bool { return j.joined > j.advanced }
+// hasPostponed reports whether some operators may not have got the watermark of the sources.
+func (j *Job) hasPostponed() bool { return j.joined > j.advanced || j.gathered.steps > 0 }
