@@ -38,8 +38,8 @@ func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicP
 }
 
 // beforeReplays lowers the offset before which records are to be deleted, so that the replays keep theirs. It ignores a
-// replay if records after it are to be deleted too. That query loses records in any case, so a query that does not run
-// cannot hold back retention for long.
+// replay if records after it are to be deleted too. That query loses records in any case, and saves its state when it
+// finds out. So a query that is always behind cannot hold back retention.
 func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
 	kept := before
 	for _, r := range replays {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"time"
 
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -18,11 +19,9 @@ import (
 // A job saves the state when it is stopped. If it crashes instead, the next job needs the records since the last save,
 // and the spec with which they were processed.
 
-// originOf returns engine.Config.Origin for a version. It has the members that an edit may change.
-func originOf(v *catalogue.Version) json.RawMessage {
-	return bus.EncodeDoc(catalogue.Version{
-		Spec: v.Spec, StateNumbers: v.StateNumbers, Columns: v.Columns, Zones: v.Zones, Reads: v.Reads, Tables: v.Tables,
-	})
+// originOf returns engine.Config.Origin for a version.
+func originOf(q *catalogue.Query) json.RawMessage {
+	return bus.EncodeDoc(catalogue.Version{}.WithSpecOf(&q.Version))
 }
 
 // planBeforeEdit returns the plan and the numbers of the state with which the deferred state of a checkpoint has to be
@@ -31,26 +30,27 @@ func originOf(v *catalogue.Version) json.RawMessage {
 func (u *runner) planBeforeEdit(
 	ctx context.Context, q *catalogue.Query, present *plan.Plan, saved *engine.Checkpoint,
 ) (*plan.Plan, []int, error) {
-	if saved.Deferred == nil || bytes.Equal(saved.Deferred.Origin, originOf(&q.Version)) {
+	if saved.Deferred == nil || bytes.Equal(saved.Deferred.Origin, originOf(q)) {
 		return nil, nil, nil
 	}
 	var then catalogue.Version
 	if err := json.Unmarshal(saved.Deferred.Origin, &then); err != nil {
 		return nil, nil, fault.New(fault.Corrupt, "corrupt_record", "the checkpoint of query %q: %w", q.Name, err)
 	}
-	v := q.Version
-	v.Spec, v.StateNumbers, v.Columns, v.Zones = then.Spec, then.StateNumbers, then.Columns, then.Zones
-	v.Reads, v.Tables = then.Reads, then.Tables
-	p, err := u.catalogue.Compile(ctx, q.WithVersion(v, q.Role))
+	p, err := u.catalogue.Compile(ctx, q.WithVersion(q.WithSpecOf(&then), q.Role))
 	if err != nil {
 		return nil, nil, err
 	}
 	p.MaxStateBytes, p.MaxDiskBytes = present.MaxStateBytes, present.MaxDiskBytes
-	return p, v.StateNumbers, nil
+	return p, then.StateNumbers, nil
 }
 
+// maxReplayAge is how long the records for a recomputation are kept after the last commit of a query, or after the
+// start of this node if that is later. A query that takes longer to continue has failed or is paused.
+const maxReplayAge = 5 * time.Minute
+
 // Replayed returns the records of some topics that queries would have to read again if they crashed now. It leaves out
-// the queries whose checkpoint cannot be read, so that a shard which is down does not keep records from being deleted.
+// the queries whose checkpoint is old or cannot be read, so that these do not keep records from being deleted.
 func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
 	all, _ := m.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
@@ -69,10 +69,14 @@ func (m *Manager) Replayed(ctx context.Context, topics []string) map[bus.TopicPa
 	ranges := map[bus.TopicPartition][]bus.OffsetRange{}
 	for _, v := range readers {
 		saved, _, err := engine.LoadCheckpoint(m.config.Docs, v.Shard, v.ID)
-		if err != nil || saved.Completed {
+		idle := m.config.Clock.Now().Sub(time.UnixMilli(max(saved.MeasuredMs, m.progress.began.UnixMilli())))
+		if err != nil || saved.Completed || saved.Deferred == nil || idle > maxReplayAge {
 			continue
 		}
 		for i, source := range v.Parsed.Topics() {
+			if topic, ok := m.config.Topics.Topic(source.Topic); !ok || topic.ID != saved.Sources[i].TopicID {
+				continue
+			}
 			for partition, records := range saved.Replayed(i) {
 				at := bus.TopicPartition{Topic: source.Topic, Partition: partition}
 				ranges[at] = append(ranges[at], records)

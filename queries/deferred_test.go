@@ -71,8 +71,8 @@ func TestEditAfterACrashInABacklog(t *testing.T) {
 	})
 }
 
-// TestDeferredStateFromOutside: the records since the last save are protected, and the open windows include them. A
-// query that has caught up has saved its state.
+// TestDeferredStateFromOutside: the records since the last save are protected for some minutes, and the open windows
+// are those of that save. A query that has caught up has saved its state, and stops at once.
 func TestDeferredStateFromOutside(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -85,11 +85,18 @@ func TestDeferredStateFromOutside(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		querytest.WantRows(t, "open windows", open.Rows, windowRow(30, 5))
+		querytest.WantRows(t, "open windows", open.Rows)
+		time.Sleep(maxReplayAge + time.Second)
+		if got := m.Replayed(t.Context(), []string{"in"}); len(got) > 0 {
+			t.Errorf("a query that does not run still keeps %v", got)
+		}
 		m = restart()
-		defer m.stop()
 		if s, got := m.status("q"), m.Replayed(t.Context(), []string{"in"}); s.Rows.In != 60 || len(got) > 0 {
 			t.Errorf("after %d records, the query would read %v again", s.Rows.In, got)
+		}
+		began := time.Now()
+		if m.stop(); time.Since(began) > 0 {
+			t.Errorf("it takes %v to stop", time.Since(began))
 		}
 	})
 }

@@ -71,7 +71,7 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error)
 	return false, catalogue.Put(t, e)
 }
 
-// edit changes the spec in the entry of a query.
+// edit changes the spec in the entry of a query. catalogue.Version.WithSpecOf has to know the members that it sets.
 func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
 	saved, _, err := engine.LoadCheckpoint(m.config.Docs, q.Shard, q.ID)
 	if err != nil {

@@ -58,8 +58,6 @@ type ManagerConfig struct {
 	Upgraded func(context.Context) bool
 	// After04 reports whether all nodes have a release after 0.4; nil = they have.
 	After04 func(context.Context) bool
-	// OverlapsCommits is passed on as engine.Config.Overlaps.
-	OverlapsCommits func(context.Context) bool
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
 	SourceProgress func(name string) (source.Progress, error)
 	// Options apply to all jobs. They may be zero.

@@ -19,14 +19,14 @@ import (
 // maxOpenBytes is the largest state from which OpenWindows reads, because it restores a copy of it.
 const maxOpenBytes = 64 << 20
 
-// OpenRows are the rows that the open windows of a query would give if its sources ended at its last checkpoint.
+// OpenRows are the rows that the open windows of a query would give if its sources ended where it last saved its state.
 type OpenRows struct {
 	Rows      []json.RawMessage // by window, the oldest first
 	Truncated bool              // there are more
 	Watermark *int64            // windows that end at or before it are closed; nil before the first event time
 }
 
-// OpenWindows returns up to limit rows of windows that are still open. It restores the state of the last checkpoint
+// OpenWindows returns up to limit rows of windows that are still open. It restores the state that was last saved
 // into a run that stores nothing and closes every window, so it works on every node that has a copy of the state.
 //
 // Errors are faults: NotFound "unknown_query"; Unprocessable "not_grouped" for a query without windows, and
@@ -48,6 +48,7 @@ func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (Open
 		if err != nil || version == 0 || at.Completed {
 			return OpenRows{Watermark: at.Advanced}, err
 		}
+		at = *at.SavedEpoch()
 		if at.StateBytes > maxOpenBytes {
 			return OpenRows{}, fault.New(fault.Unprocessable, "state_too_large",
 				"query %q has %d bytes of state, too many to look into its open windows", name, at.StateBytes)

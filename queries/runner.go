@@ -161,17 +161,17 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 	}
 	config := engine.Config{
 		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
-		StateNumbers: r.query.StateNumbers, Tables: tablesOf(r.query), Origin: originOf(&r.query.Version),
+		StateNumbers: r.query.StateNumbers, Tables: tablesOf(r.query), Origin: originOf(r.query),
 		SkipDeleted: failure.Deleted && failure.Resumes < r.query.Resumes,
 		Plan:        p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
 		Options: u.Options, Report: u.reporter(r),
-		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded, Overlaps: u.OverlapsCommits,
+		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded, After04: u.After04,
 		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
 	}
 	before := config
 	before.Plan, before.StateNumbers, err = u.planBeforeEdit(r.Context(), r.query, p, &saved)
 	if before.Plan != nil {
-		before.Origin = saved.Deferred.Origin
+		before.Owner, before.Origin = config.Owner+"-before-edit", saved.Deferred.Origin
 		err = engine.NewJob(before).SaveDeferred(r.Context())
 	}
 	if err != nil {

@@ -91,6 +91,13 @@ type Version struct {
 	Sweep SweepState `json:"sweep,omitempty"`
 }
 
+// WithSpecOf returns the version with the members that an edit changes taken from another one.
+func (v Version) WithSpecOf(other *Version) Version {
+	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
+	v.Reads, v.Tables = other.Reads, other.Tables
+	return v
+}
+
 // Crashes is the part of a query's entry that counts the crashes since the query last caught up.
 type Crashes struct {
 	Count int    `json:"count"`

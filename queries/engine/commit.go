@@ -58,7 +58,8 @@ func (j *Job) commit(ctx context.Context, completed bool) error {
 	}
 	j.rounds.commit(&next)
 	var txn bus.Txn
-	if next.Deferred, j.deferral.owed = nil, false; defers {
+	next.Deferred, j.deferral.owed = nil, false
+	if defers {
 		next.Deferred = j.deferState()
 	} else if saves {
 		encoding := j.clock.Now()
@@ -91,7 +92,7 @@ func (j *Job) finishCommits(most int) error {
 		if err := s.finishOldest(); err != nil {
 			return err
 		}
-		j.deferral.unsaved.Store(s.saved.Deferred != nil || s.latest().Deferred != nil)
+		j.noteSaves()
 		j.report(Committed)
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -22,15 +23,19 @@ import (
 //  1. A checkpoint has a Deferred if and only if the logs of the state are behind it.
 //  2. What has happened since the last save follows from the records alone. So the state is saved together with new
 //     idle markers, and with rejected rows that a second run might order or judge differently.
-//  3. The state is saved before the job rests, evicts keyed state or ends, and if possible when it is stopped.
+//  3. The state is saved before the job rests, evicts keyed state or completes. It is also saved when the job is
+//     stopped, and before it fails because records have been deleted. After other failures it is computed again.
 
 // DeferredState describes the last epoch whose state has been saved, in the checkpoint of a later one.
 type DeferredState struct {
-	// These four are the members of that epoch's checkpoint.
+	// These five are the members of that epoch's checkpoint.
 	Sources    []SourceProgress        `json:"sources"`
 	Rows       RowCounts               `json:"rows"`
 	StateBytes int64                   `json:"state_bytes"`
 	Steps      map[string]StepProgress `json:"steps,omitempty"`
+	Advanced   *int64                  `json:"advanced,omitempty"`
+	// Incomplete means that some of the records since then have been deleted, and Sources has been moved past them.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Checksum is the CRC-32C of the values of all results since then.
 	Checksum uint32 `json:"checksum"`
 	// Origin is Config.Origin of the job that has written them.
@@ -136,7 +141,8 @@ func (j *Job) defers() bool {
 func (j *Job) deferState() *DeferredState {
 	last := j.latest()
 	d := DeferredState{
-		Sources: last.Sources, Rows: last.Rows, StateBytes: last.StateBytes, Steps: last.Steps, Origin: j.deferral.origin,
+		Sources: last.Sources, Rows: last.Rows, StateBytes: last.StateBytes, Steps: last.Steps, Advanced: last.Advanced,
+		Origin: j.deferral.origin,
 	}
 	if last.Deferred != nil {
 		d = *last.Deferred
@@ -152,6 +158,26 @@ func (j *Job) deferState() *DeferredState {
 func (j *Job) saveState(ctx context.Context) error {
 	j.deferral.owed = true
 	return j.commit(ctx, false)
+}
+
+// noteSaves is called when commits have become durable.
+func (j *Job) noteSaves() { j.deferral.unsaved.Store(j.store.saved.Deferred != nil || j.isDeferring()) }
+
+// saveBeforeLoss is called when a step has failed. If that is only because its next records have been deleted, the
+// operators are intact, and the records that a recomputation would need are gone too. So it commits what the workers
+// have done, together with the state.
+func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
+	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
+	if !j.isDeferring() || j.recomputation != nil || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
+		return nil
+	}
+	if err := j.takeAll(ctx, sources); err != nil {
+		return err
+	}
+	if err := j.saveState(ctx); err != nil {
+		return err
+	}
+	return j.finishCommits(0)
 }
 
 // outlast returns the context for the work of a job. It ends with ctx, unless the job has state to save: the operators

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
@@ -23,6 +24,7 @@ const (
 	sideOfJoin = `{"topic":"in","event_time":"t","max_out_of_orderness":20,"until":"end"}`
 	joinSpec   = `{"name":"q","join":{"left":` + sideOfJoin + `,"right":{"topic":"clean","event_time":"t","until":"end"}` +
 		`,"on":[["k","k"]],"window":{"within":15}},"select":{"a":"left.t","b":"right.t"}}`
+	windowsSpec      = `{"name":"q","source":` + sideOfJoin + `,"group_by":["k"],"window":{"tumbling":30},"aggregate":{"n":"count()"}}`
 	distinctSpec     = `{"name":"q","source":` + sideOfJoin + `,"distinct":{"by":["x"],"within":100}}`
 	endingGroupsSpec = `{"name":"q","source":` + sideOfJoin + `,"group_by":["x"],"ttl":400,"aggregate":{"at":"last(t)"}}`
 )
@@ -172,7 +174,7 @@ func TestWhatIsDeferred(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		"release 0.4": {joinSpec, func(_ *fakebus.Bus, c *Config) { c.Overlaps = func(context.Context) bool { return false } }},
+		"release 0.4": {joinSpec, func(_ *fakebus.Bus, c *Config) { c.After04 = func(context.Context) bool { return false } }},
 		"lookup": {
 			with(randomSpec, `"lookup":{"kv":"names","key":"k","as":"name","type":"left"}`),
 			func(_ *fakebus.Bus, c *Config) { c.Values = &fakebus.Values{} },
@@ -224,28 +226,81 @@ func killWhileDeferring(t *testing.T, b *fakebus.Bus, config Config) Checkpoint 
 	return storedCheckpoint(t, b)
 }
 
-// TestRecomputationWithoutRecords: if the records since the last save are gone, the query fails. When it continues
-// without them, it warns, and its count of results is still the end of their log.
+// wantEachWindowOnce fails if two results of windowsSpec have the same group and window, or if they are miscounted.
+func wantEachWindowOnce(t *testing.T, got Trial) {
+	t.Helper()
+	seen := map[string]bool{}
+	for _, text := range got.Results {
+		var row map[string]any
+		if err := json.Unmarshal(text, &row); err != nil {
+			t.Fatal(err)
+		}
+		window := fmt.Sprint(row["k"], " ", row["window_start"])
+		if seen[window] {
+			t.Errorf("the window %s is written twice", window)
+		}
+		seen[window] = true
+	}
+	if got.Rows.Out != int64(len(got.Results)) {
+		t.Errorf("%d results are counted as %d", len(got.Results), got.Rows.Out)
+	}
+}
+
+// TestRecomputationWithoutRecords: if records since the last save are gone, the query fails. When it continues without
+// them, it warns, and neither repeats a window nor loses its counts.
 func TestRecomputationWithoutRecords(t *testing.T) {
 	t.Parallel()
-	b := randomBus(t)
-	config := trialConfig(b, querytest.Plan(t, b, joinSpec), deferring())
-	c := killWhileDeferring(t, b, config)
-	if err := b.Trim("in", 0, c.Replayed(0)[0].To); err != nil {
-		t.Fatal(err)
+	for _, kept := range []log.Offset{0, 20} {
+		b := randomBus(t)
+		config := trialConfig(b, querytest.Plan(t, b, windowsSpec), deferring())
+		c := killWhileDeferring(t, b, config)
+		if err := b.Trim("in", 0, c.Replayed(0)[0].To-kept); err != nil {
+			t.Fatal(err)
+		}
+		if err := NewJob(config).Run(t.Context()); fault.KindOf(err) != fault.OutOfRange {
+			t.Fatalf("without the records: %v", err)
+		}
+		config.SkipDeleted = true
+		got, err := RunTrial(t.Context(), config, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEachWindowOnce(t, got)
+		if warnings := fmt.Sprint(storedCheckpoint(t, b).Warnings); !strings.Contains(warnings, RecomputedWarning) ||
+			got.Rows.In != 350 {
+			t.Errorf("%d of 350 records are counted, with the warnings %s", got.Rows.In, warnings)
+		}
 	}
-	if err := NewJob(config).Run(t.Context()); err == nil || !strings.Contains(err.Error(), "were deleted") {
-		t.Fatalf("without the records: %v", err)
+}
+
+// overtakingBus deletes the first 160 records of the first partition when the job is about to read offset 120 or later.
+type overtakingBus struct{ *fakebus.Bus }
+
+func (b overtakingBus) Read(topic string, p int32, from log.Offset, most int, buf []byte) (log.Frames, error) {
+	if topic == "in" && p == 0 && from >= 120 {
+		if err := b.Trim(topic, p, 160); err != nil {
+			return log.Frames{}, err
+		}
 	}
-	config.SkipDeleted = true
-	got, err := RunTrial(t.Context(), config, nil)
-	if err != nil {
-		t.Fatal(err)
+	return b.Bus.Read(topic, p, from, most, buf)
+}
+
+// TestOvertakenByRetention: a job whose next records have been deleted saves its state before it fails.
+func TestOvertakenByRetention(t *testing.T) {
+	t.Parallel()
+	b := querytest.Bus(t, nil)
+	for row := range slices.Chunk(randomRows(rand.New(rand.NewPCG(5, 9)), 200), 10) {
+		querytest.Append(t, b, 0, row...)
 	}
-	warnings := fmt.Sprint(storedCheckpoint(t, b).Warnings)
-	if !strings.Contains(warnings, RecomputedWarning) || !strings.Contains(warnings, "had saved its state") ||
-		got.Rows.Out != int64(len(got.Results)) {
-		t.Errorf("%d results are counted as %d, with the warnings %s", len(got.Results), got.Rows.Out, warnings)
+	o := deferring()
+	o.ReadBytes = 1
+	config, deferred := trialConfig(b, querytest.Plan(t, b, windowsSpec), o), false
+	config.Topics = overtakingBus{b}
+	watchCheckpoints(b, func(c Checkpoint, _ int) { deferred = deferred || c.Deferred != nil })
+	err := NewJob(config).Run(t.Context())
+	if c := storedCheckpoint(t, b); fault.KindOf(err) != fault.OutOfRange || !deferred || c.Deferred != nil ||
+		c.Rows.In != 120 {
+		t.Errorf("%v after %+v", err, c)
 	}
 }
 
@@ -264,7 +319,8 @@ func TestRecomputationWithOtherRows(t *testing.T) {
 	}
 }
 
-// TestRelease04RefusesDeferredState: that release cannot decode the checkpoint, so it cannot continue with an old state.
+// TestRelease04RefusesDeferredState: that release cannot decode the checkpoint, so it cannot continue with an old
+// state.
 func TestRelease04RefusesDeferredState(t *testing.T) {
 	t.Parallel()
 	var old struct {

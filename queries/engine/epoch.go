@@ -94,12 +94,14 @@ func (e *epochOutput) take(o *outputBuffer) {
 
 // appends returns the records of the epoch for the logs of a query.
 func (e *epochOutput) appends(id string) (list []bus.Append) {
-	for i, block := range [...]log.Block{e.results, e.late, e.dead} {
+	add := func(to output.Log, block log.Block) {
 		if block.Count > 0 {
-			list = append(list, bus.Append{Topic: [...]output.Log{output.Results, output.Late, output.Dead}[i].Topic(id),
-				Block: block})
+			list = append(list, bus.Append{Topic: to.Topic(id), Block: block})
 		}
 	}
+	add(output.Results, e.results)
+	add(output.Late, e.late)
+	add(output.Dead, e.dead)
 	return list
 }
 

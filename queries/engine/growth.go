@@ -47,7 +47,7 @@ func (j *Job) grow(ctx context.Context) error {
 	if err := j.saveState(ctx); err != nil {
 		return err
 	}
-	if err := j.store.finish(); err != nil {
+	if err := j.finishCommits(0); err != nil {
 		return err
 	}
 	j.stopWorkers()

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -57,8 +58,9 @@ type Config struct {
 	HoldCopy func() Copy
 	// Upgraded reports whether all nodes can read the keyed log; nil = they can.
 	Upgraded func(context.Context) bool
-	// Overlaps reports whether all nodes support overlapping commits and Checkpoint.Deferred; nil = they do.
-	Overlaps func(context.Context) bool
+	// After04 reports whether all nodes have a release after 0.4; nil = they have. Otherwise commits do not overlap, and
+	// the state is not deferred. It is asked when the job begins.
+	After04 func(context.Context) bool
 	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
 	Origin json.RawMessage
 	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.
@@ -91,8 +93,8 @@ type Job struct {
 	upgraded  func(context.Context) bool // Config.Upgraded
 	transient bool                       // Config.Transient
 
-	mayOverlap func(context.Context) bool // Config.Overlaps
-	overlaps   bool                       // its answer when the job began; false for a transient job
+	after04  func(context.Context) bool // Config.After04
+	overlaps bool                       // its answer when the job began; false for a transient job
 
 	graph     *dataflow.Graph
 	decoders  []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
@@ -151,7 +153,7 @@ func NewJob(c Config) *Job {
 			logger: c.Options.Logger,
 		},
 		reports: c.Report, writers: c.Writers, holdCopy: c.HoldCopy, upgraded: c.Upgraded, transient: c.Transient,
-		tables: c.Tables, mayOverlap: c.Overlaps,
+		tables: c.Tables, after04: c.After04,
 		deferral: deferral{origin: c.Origin, stopped: func() error { return nil }},
 	}
 	if c.Plan.Needs04() { // it was created after the last node had been upgraded
@@ -354,8 +356,13 @@ func (j *Job) process(ctx context.Context, sources []int) error {
 		sources = sources[:1]
 	}
 	if err := j.runWorkers(ctx, sources); err != nil {
-		return err
+		return cmp.Or(j.saveBeforeLoss(ctx, sources), err)
 	}
+	return j.takeAll(ctx, sources)
+}
+
+// takeAll adds the output of the workers of a step to the epoch.
+func (j *Job) takeAll(ctx context.Context, sources []int) error {
 	for i, source := range sources {
 		if err := j.take(ctx, source, &j.workers[i].output); err != nil {
 			return err
@@ -509,6 +516,7 @@ func (j *Job) rest(ctx context.Context) error {
 	if err := j.store.finish(); err != nil {
 		return err
 	}
+	j.noteSaves()
 	if due, err := j.time.await(ctx); err == nil && due && j.changes.due() {
 		return j.flush(ctx)
 	} else if err != nil {

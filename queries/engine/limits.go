@@ -66,7 +66,7 @@ func (j *Job) setLimits() {
 // expired, because the state log does not record that. They do not count, and the first watermark removes them.
 func (j *Job) stateBytes() int64 {
 	held := j.graph.StateBytes()
-	return max(held-j.expired, min(held, j.store.saved.savedEpoch().StateBytes))
+	return max(held-j.expired, min(held, j.store.saved.SavedEpoch().StateBytes))
 }
 
 // residentBytes returns the size of the state that cannot be moved to disk.

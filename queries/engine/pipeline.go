@@ -13,7 +13,7 @@ import (
 // The commits of several epochs may be in progress at once, so that the log can sync one of them while it replicates
 // the next. A commit is usually fenced by the version of the previous checkpoint. If that checkpoint is still on its
 // way, its version is not known, and the commit is fenced by its value instead. No two checkpoints have the same value,
-// because each has its owner and its epoch.
+// because each has its generation and its epoch.
 //
 // An overlapping attempt may fail for harmless reasons, for example because it has overtaken the previous commit. So
 // its error is never reported. The commit then waits for the previous one, and is repeated with the version as its

@@ -84,7 +84,7 @@ func TestOverlappingCommits(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				h, rows, ended := startHeld(t, func(config *Config) {
-					config.Overlaps = func(context.Context) bool { return !c.oldNodes }
+					config.After04 = func(context.Context) bool { return !c.oldNodes }
 				})
 				if got := h.inFlight(); got != c.want {
 					t.Errorf("%d commits are in flight, want %d", got, c.want)

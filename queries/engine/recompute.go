@@ -16,11 +16,14 @@ import (
 // anything, in two phases:
 //
 //  1. It reads each partition from the offset of the save to that of the checkpoint, and lets the watermark rise to
-//     Checkpoint.Advanced. All output of that has been committed, in whatever order, and is dropped.
+//     Checkpoint.Advanced. All output of that has been committed, and is dropped.
 //  2. The checkpoint may be from the middle of the output of the next watermark. So the job passes that watermark too,
 //     and drops as many results as are still missing from the count of the checkpoint. No row was rejected among them.
 //
 // Then it saves the state, so that a series of crashes makes progress.
+//
+// If records since the save have been deleted, the results cannot be matched by their number. Then phase 1 drops the
+// output of the whole watermark of the checkpoint. So rows may be missing or incomplete, but none is written twice.
 
 // recomputation is the progress of these phases.
 type recomputation struct {
@@ -32,15 +35,26 @@ type recomputation struct {
 	differs  bool          // other rows were rejected than in the first run
 }
 
-// savedEpoch returns the checkpoint at which the logs of the state are, as far as the operators depend on it.
-func (c *Checkpoint) savedEpoch() *Checkpoint {
+// SavedEpoch returns the checkpoint at which the logs of the state are, as far as the operators depend on it.
+func (c *Checkpoint) SavedEpoch() *Checkpoint {
 	d := c.Deferred
 	if d == nil {
 		return c
 	}
 	at := *c
 	at.Sources, at.Rows, at.StateBytes, at.Steps, at.Deferred = d.Sources, d.Rows, d.StateBytes, d.Steps, nil
+	at.Advanced = d.Advanced
 	return &at
+}
+
+// skipDeleted moves a source partition to its first offset. read is its offset in the checkpoint. d may be nil.
+func (d *DeferredState) skipDeleted(source, partition int, read, first log.Offset) {
+	if d == nil || d.Sources[source].Partitions[partition].Offset >= first {
+		return
+	}
+	list := slices.Clone(d.Sources[source].Partitions)
+	d.Incomplete = d.Incomplete || list[partition].Offset < read
+	list[partition].Offset, d.Sources[source].Partitions = first, list
 }
 
 // errSaved ends the run of Job.SaveDeferred.
@@ -58,7 +72,7 @@ func (j *Job) SaveDeferred(ctx context.Context) error {
 // checkOrigin returns an error if the state has been deferred with another plan. That can happen to a caller who has
 // looked at the checkpoint while an earlier job was still committing, and who should then try again.
 func (j *Job) checkOrigin() error {
-	if d := j.store.saved.Deferred; d != nil && !j.transient && !bytes.Equal(d.Origin, j.deferral.origin) {
+	if d := j.store.saved.Deferred; d != nil && !bytes.Equal(d.Origin, j.deferral.origin) {
 		return fault.New(fault.Unavailable, "not_ready", "the state of query %q from before its edit has not been saved yet",
 			j.plan.Name)
 	}
@@ -83,15 +97,22 @@ func (j *Job) recompute(ctx context.Context) error {
 	if err := j.readAgainTo(ctx, &target); err != nil {
 		return err
 	}
+	if target.Deferred.Incomplete {
+		if err := j.skipToWatermark(ctx, &target); err != nil {
+			return err
+		}
+	}
 	rows := &j.epoch.rows
 	r.differs = rows.Late != target.Rows.Late || rows.DeadLettered != target.Rows.DeadLettered ||
 		rows.FailedPanes != target.Rows.FailedPanes
-	if r.reading, r.ceiling = false, dataflow.MaxTime; r.missing() > 0 {
+	r.reading, r.ceiling = false, dataflow.MaxTime
+	if r.missing() > 0 {
 		if err := j.advanceAll(ctx); err != nil {
 			return err
 		}
 	}
-	if j.endRecomputation(); j.isDeferring() && j.deferral.owed {
+	j.endRecomputation()
+	if j.isDeferring() && j.deferral.owed { // otherwise phase 2 has saved the state
 		return j.commit(ctx, false)
 	}
 	return nil
@@ -101,12 +122,9 @@ func (j *Job) recompute(ctx context.Context) error {
 func (j *Job) readAgainTo(ctx context.Context, target *Checkpoint) error {
 	readers := j.sources.readers
 	for _, r := range readers {
-		at := &target.Sources[r.input].Partitions[r.partition]
-		if r.until = new(at.Offset); at.Stop != nil {
-			r.stop = *at.Stop
-		}
+		r.until = new(target.Sources[r.input].Partitions[r.partition].Offset)
 	}
-	// Without records, the operators may be in the middle of the output of a watermark that is above the ceiling.
+	// If there is nothing to read, it does not advance: the saved state may be partway through a higher watermark.
 	isBehind := func(r *partitionReader) bool { return r.next < *r.until }
 	for more := slices.ContainsFunc(readers, isBehind); more; {
 		if err := j.advanceAll(ctx); err != nil {
@@ -129,6 +147,24 @@ func (j *Job) readAgainTo(ctx context.Context, target *Checkpoint) error {
 		}
 		r.until = nil
 	}
+	return nil
+}
+
+// skipToWatermark completes phase 1 if records are missing. It takes the event times and the counters from the
+// checkpoint, because they cannot be computed.
+func (j *Job) skipToWatermark(ctx context.Context, target *Checkpoint) error {
+	for source, r := range j.sources.readers {
+		j.sources.setTimes(source, &target.Sources[r.input].Partitions[r.partition])
+	}
+	r := j.recomputation
+	r.ceiling = dataflow.MaxTime
+	if err := j.advanceAll(ctx); err != nil {
+		return err
+	}
+	waiting := j.epoch.rows.Waiting
+	j.epoch.rows, r.dropped = target.Rows, r.dropped+r.missing()
+	j.epoch.rows.Waiting = waiting
+	j.epoch.steps.reset()
 	return nil
 }
 
@@ -167,8 +203,8 @@ func (j *Job) takeOutput(o *outputBuffer) {
 	}
 }
 
-// endRecomputation lets the job commit again. If the results were not the committed ones, it adds a warning. That can
-// only be if records or schemas were deleted meanwhile, or if another release computes other rows.
+// endRecomputation lets the job commit again. It adds a warning if the results were not the committed ones. That
+// happens if records or schemas were deleted meanwhile, or if another release computes other rows.
 func (j *Job) endRecomputation() {
 	r := j.recomputation
 	if r == nil {
@@ -176,14 +212,17 @@ func (j *Job) endRecomputation() {
 	}
 	j.recomputation = nil
 	j.deferral.unsaved.Store(true)
-	if r.differs || r.missing() != 0 || r.checksum != r.target.Deferred.Checksum {
-		j.notices = append(j.notices, fmt.Sprintf("%s%d to %d were computed again after a crash, and came out "+
-			"differently, so rows near them may be missing or repeated; a rebuild corrects that", RecomputedWarning,
-			r.target.Deferred.Rows.Out, r.target.Rows.Out))
+	switch d, end := r.target.Deferred, r.target.Rows.Out; {
+	case d.Incomplete:
+		j.notices = append(j.notices, fmt.Sprintf("%s because records had been deleted, so the results from offset %d on "+
+			"lack what these records had added", RecomputedWarning, end))
+	case r.differs || r.missing() != 0 || r.checksum != d.Checksum:
+		j.notices = append(j.notices, fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
+			"a rebuild corrects that", RecomputedWarning, end))
 	}
 	j.epoch.rows.Out += r.missing() // it is the end of the log of results
 	j.report(Working)
 }
 
-// RecomputedWarning begins the warning that a query has not repeated its results.
-const RecomputedWarning = "the results from offset "
+// RecomputedWarning begins the warning that a recomputation has not given the committed results.
+const RecomputedWarning = "the query was interrupted before it had saved its state, and could not compute it again"

@@ -30,7 +30,10 @@ func (j *Job) open(ctx context.Context) error {
 		case err == nil && j.store.saved.Completed:
 			return nil
 		case err == nil:
-			return j.store.unlessFenced(j.restore(ctx))
+			if err := j.restore(ctx); err != nil {
+				return j.store.unlessFenced(err)
+			}
+			return j.recompute(ctx)
 		case fault.KindOf(err) != fault.Conflict || tries == maxClaims:
 			return err
 		}
@@ -89,34 +92,29 @@ func (c *Checkpoint) readsAgain() bool {
 }
 
 // skipDeleted moves the sources past deleted records, with a warning for each partition.
-func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) (err error) {
-	skip := func(sources []SourceProgress, when string) ([]SourceProgress, error) {
-		sources = slices.Clone(sources)
-		for i := range sources {
-			list, topic := slices.Clone(sources[i].Partitions), of.Sources[i].Topic
-			for number := range list {
-				p, err := topics.Partition(topic, int32(number))
-				if err != nil {
-					return nil, err
-				}
-				if lost := p.First - list[number].Offset; lost > 0 {
-					c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
-						"deleted before the query %s", lost, topic, number, list[number].Offset, when))
-					list[number].Offset = p.First
-				}
-			}
-			sources[i].Partitions = list
-		}
-		return sources, nil
-	}
+func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) error {
 	if c.Deferred != nil {
 		c.Deferred = new(*c.Deferred)
-		if c.Deferred.Sources, err = skip(c.Deferred.Sources, "had saved its state after them"); err != nil {
-			return err
-		}
+		c.Deferred.Sources = slices.Clone(c.Deferred.Sources)
 	}
-	c.Sources, err = skip(c.Sources, "read them")
-	return err
+	for i := range c.Sources {
+		list := slices.Clone(c.Sources[i].Partitions)
+		for number := range list {
+			topic := of.Sources[i].Topic
+			p, err := topics.Partition(topic, int32(number))
+			if err != nil {
+				return err
+			}
+			c.Deferred.skipDeleted(i, number, list[number].Offset, p.First)
+			if lost := p.First - list[number].Offset; lost > 0 {
+				c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
+					"deleted before the query read them", lost, topic, number, list[number].Offset))
+				list[number].Offset = p.First
+			}
+		}
+		c.Sources[i].Partitions = list
+	}
+	return nil
 }
 
 // checkTopics returns an error if a source topic does not exist, or is another one.
@@ -158,7 +156,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.beginRounds(); err != nil {
 		return err
 	}
-	j.overlaps = !j.transient && (j.mayOverlap == nil || j.mayOverlap(ctx))
+	j.overlaps = !j.transient && (j.after04 == nil || j.after04(ctx))
 	j.report(Restoring)
 	if err := j.replay(ctx); err != nil {
 		return err
@@ -178,18 +176,17 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.graph.Open(); err != nil {
 		return err
 	}
-	j.expired = max(0, j.graph.StateBytes()-j.store.saved.savedEpoch().StateBytes)
+	j.expired = max(0, j.graph.StateBytes()-j.store.saved.SavedEpoch().StateBytes)
 	j.enableDeferral()
-	if err := j.recompute(ctx); err != nil {
-		return err
+	if j.store.saved.Deferred == nil {
+		j.report(Working)
 	}
-	j.report(Working)
 	return j.resumeTime(ctx)
 }
 
 // build makes the operators and readers as the checkpoint describes them.
 func (j *Job) build(ctx context.Context) error {
-	saved := j.store.saved.savedEpoch()
+	saved := j.store.saved.SavedEpoch()
 	built, err := j.plan.Build(saved.partitions(), j.values)
 	if err != nil {
 		return err

@@ -40,17 +40,23 @@ func (s *sources) add(r *partitionReader, at PartitionProgress) {
 	if at.Stop != nil {
 		r.stop = *at.Stop
 	}
+	r.guided = at.Guided
+	s.readers = append(s.readers, r)
+	s.setTimes(len(s.readers)-1, &at)
+	s.times[len(s.readers)-1].SetGuided(at.Guided)
+}
+
+// setTimes sets the event times of a source to those of a checkpoint.
+func (s *sources) setTimes(source int, at *PartitionProgress) {
+	r := s.readers[source]
 	if at.Highest != nil {
 		r.highest = dataflow.Time(*at.Highest)
-		s.times[len(s.readers)].SetHighest(len(s.readers), r.highest)
+		s.times[source].SetHighest(source, r.highest)
 	}
 	if r.aheadSince = dataflow.MinTime; at.AheadSince != nil {
 		r.aheadSince = dataflow.Time(*at.AheadSince)
-		s.times[len(s.readers)].SetAheadSince(len(s.readers), r.aheadSince)
+		s.times[source].SetAheadSince(source, r.aheadSince)
 	}
-	r.guided = at.Guided
-	s.times[len(s.readers)].SetGuided(at.Guided)
-	s.readers = append(s.readers, r)
 }
 
 // watermark returns the minimum over the partitions that may still have rows, without those that are apart.

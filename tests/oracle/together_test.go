@@ -198,6 +198,9 @@ func (s *sharedTopic) newQuery(of *generator, number int) *sharing {
 	one.options.ReadBytes = pick(&g, 200, 1000, 5000, 20_000)
 	one.options.GrowthCheck, one.options.FixedEpochs = time.Millisecond, false
 	one.options.EpochInterval = pick(&g, time.Microsecond, time.Millisecond, time.Second)
+	if s.deletes && (one.fails > 0 || s.s.trouble > 0) { // a job that dies needs the records since its last save
+		one.options.SaveInterval = 0
+	}
 	return one
 }
 
