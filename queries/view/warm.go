@@ -93,7 +93,8 @@ func (v *Views) warmOne(ctx context.Context, q *catalogue.Query, jobs []*catalog
 	return err
 }
 
-// hasBacklog reports whether the job of a version is running and has many records left to read.
+// hasBacklog reports whether the job of a version is running, and has many records left to read or is still writing
+// their results.
 func (v *Views) hasBacklog(q *catalogue.Query) bool {
 	saved, _, err := engine.LoadCheckpoint(v.config.Docs, q.Shard, q.ID)
 	if err != nil || v.config.Clock.Now().Sub(time.UnixMilli(saved.MeasuredMs)) > 2*warmEvery {
@@ -108,5 +109,5 @@ func (v *Views) hasBacklog(q *catalogue.Query) bool {
 			}
 		}
 	}
-	return left > manyRecords
+	return left > manyRecords || saved.Deferred != nil
 }
