@@ -140,7 +140,7 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	case proposal.NotOpen:
 		return bus.TxnResult{}, fault.New(fault.NotFound, codeUnknownTopic, "a topic of the transaction was deleted")
 	}
-	var result bus.TxnResult
+	result := bus.TxnResult{Entry: r.Outcome.Index}
 	for i := range c.Appends {
 		if base := log.Offset(w.Uint()); i < len(t.Appends) { // see guardSource for the others
 			result.Bases = append(result.Bases, base)

@@ -256,6 +256,7 @@ type TxnResult struct {
 	Versions []uint64
 	Deleted  []bool
 	Trimmed  []int64
+	Entry    uint64 // number of the raft entry that has the transaction; it grows with every write of the shard
 }
 
 // NoBound in a Retention keeps records for ever, whatever a more general policy says.

@@ -18,7 +18,7 @@ type Options struct {
 	EpochBytes    int           // most bytes of its output or changed state: 1 MiB
 	EpochInterval time.Duration // or so much time: 200 ms
 
-	// Commits is how many epochs may be on their way to the log during a backlog, if they write no state. Default: 4.
+	// Commits is how many epochs may wait for the log during a backlog, if they write no state. Default: 4.
 	Commits int
 
 	// Workers is how many processors the job uses at most, and the number of owners among which operators divide their

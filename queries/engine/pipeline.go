@@ -15,6 +15,9 @@ import (
 // way, its version is not known, and the commit is fenced by its value instead. No two checkpoints have the same value,
 // because each has its generation and its epoch.
 //
+// Other writes of the shard wait behind the commits that are in flight. So while there are any, the job sends one
+// commit at a time, and the further ones wait in its memory.
+//
 // An overlapping attempt may fail for harmless reasons, for example because it has overtaken the previous commit. So
 // its error is never reported. The commit then waits for the previous one, and is repeated with the version as its
 // fence.
@@ -25,6 +28,13 @@ import (
 //  2. So if the stored checkpoint is that of some epoch of this job, all earlier epochs have been applied.
 //  3. Commits end in the order of their epochs. Once one has failed, all later ones fail.
 //  4. State is written only while no commit is pending, because it needs the present ends of its logs.
+
+const (
+	// maxInFlight is how many of the pending commits are sent at once. More gain little, because the disk is busy.
+	maxInFlight = 2
+	// politeCommits is how many commits are sent one at a time after another write of the shard.
+	politeCommits = 32
+)
 
 // pendingCommit is a commit in progress. The data of its transaction must not change until it is done.
 type pendingCommit struct {
@@ -38,24 +48,33 @@ type pendingCommit struct {
 
 	version uint64       // of the checkpoint; it may be that of a later one if an outcome was unknown
 	bases   []log.Offset // nil if the commit was found to be applied after an error
+	entry   uint64       // bus.TxnResult.Entry; 0 in that case
 	err     error
 	panic   any
 }
 
 // latest returns the checkpoint of the last commit that has been begun.
 func (s *store) latest() *Checkpoint {
-	if n := len(s.pending); n > 0 {
-		return &s.pending[n-1].next
+	if last := s.pendingAt(1); last != nil {
+		return &last.next
 	}
 	return &s.saved
+}
+
+// pendingAt returns the nth pending commit from the end, or nil.
+func (s *store) pendingAt(n int) *pendingCommit {
+	if n > len(s.pending) {
+		return nil
+	}
+	return s.pending[len(s.pending)-n]
 }
 
 // begin starts to write next as the checkpoint, in one transaction with txn and the chunks that have been gathered.
 func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
-	var before *pendingCommit
-	if n := len(s.pending); n > 0 {
-		before = s.pending[n-1]
+	before, turn := s.pendingAt(1), s.pendingAt(maxInFlight) // p is sent when turn is done
+	if s.polite > 0 {
+		turn = before
 	}
 	s.pending = append(s.pending, p)
 	s.writeGathered(ctx)
@@ -70,6 +89,9 @@ func (s *store) begin(ctx context.Context, next Checkpoint, txn bus.Txn) {
 		}()
 		p.value = bus.EncodeDoc(next)
 		p.txn.Shard, p.txn.Puts = s.shard, []bus.Doc{{Key: CheckpointKey(s.id), Value: p.value}}
+		if turn != nil {
+			<-turn.done
+		}
 		if before != nil {
 			p.err = s.writeAfter(ctx, p, before)
 		} else if p.err = lastChunk.wait(); p.err == nil {
@@ -120,7 +142,7 @@ func (s *store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 		p.disturbed.Store(true)
 		return err
 	}
-	p.version, p.bases = result.Versions[0], result.Bases
+	p.version, p.bases, p.entry = result.Versions[0], result.Bases, result.Entry
 	return nil
 }
 
@@ -182,7 +204,11 @@ func (s *store) finishOldest() error {
 	if p.err != nil {
 		return fmt.Errorf("commit epoch %d of query %q: %w", p.next.Epoch, s.query, p.err)
 	}
-	s.saved, s.version = p.next, p.version
+	s.polite = max(0, s.polite-1)
+	if s.entry != 0 && p.entry > s.entry+1 {
+		s.polite = politeCommits
+	}
+	s.saved, s.version, s.entry = p.next, p.version, p.entry
 	return s.followState(p.txn, p.bases)
 }
 

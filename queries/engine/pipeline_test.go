@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -20,6 +21,7 @@ type heldCommits struct {
 	*fakebus.Bus
 	mu      sync.Mutex
 	waiting []chan struct{} // in the order of their arrival
+	entries atomic.Uint64   // writes of the shard
 }
 
 func (h *heldCommits) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
@@ -30,7 +32,9 @@ func (h *heldCommits) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, e
 		h.mu.Unlock()
 		<-pass
 	}
-	return h.Bus.Transact(ctx, t)
+	result, err := h.Bus.Transact(ctx, t)
+	result.Entry = h.entries.Add(1)
+	return result, err
 }
 
 // inFlight returns the number of waiting transactions, once the job can do nothing else.
@@ -73,11 +77,11 @@ func TestOverlappingCommits(t *testing.T) {
 		oldNodes bool
 		want     int // transactions in flight at first
 	}{
-		"in order":        {next: oldest, want: 4},
-		"reversed":        {next: newest, want: 4},
-		"applied unknown": {next: oldest, outcome: fakebus.AppliedUnknown, want: 4},
-		"lost":            {next: oldest, outcome: fakebus.LostUnknown, want: 4},
-		"delayed":         {next: newest, outcome: fakebus.DelayedUnknown, want: 4},
+		"in order":        {next: oldest, want: maxInFlight},
+		"reversed":        {next: newest, want: maxInFlight},
+		"applied unknown": {next: oldest, outcome: fakebus.AppliedUnknown, want: maxInFlight},
+		"lost":            {next: oldest, outcome: fakebus.LostUnknown, want: maxInFlight},
+		"delayed":         {next: newest, outcome: fakebus.DelayedUnknown, want: maxInFlight},
 		"release 0.4":     {next: oldest, oldNodes: true, want: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -127,5 +131,23 @@ func TestOverlappingCommitsAreFenced(t *testing.T) {
 		}
 		got, _ := querytest.Collect(h, output.Results.Topic("q1"))
 		querytest.WantRows(t, "results", got, rows[0])
+	})
+}
+
+// TestCommitsYieldToOtherWriters: after another write of the shard, the job sends one commit at a time.
+func TestCommitsYieldToOtherWriters(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		h, _, ended := startHeld(t, func(*Config) {})
+		var inFlight []int
+		for n := h.inFlight(); n > 0; n = h.inFlight() {
+			if inFlight = append(inFlight, n); len(inFlight) == 3 {
+				h.entries.Add(1)
+			}
+			h.pass(0)
+		}
+		if err := <-ended; err != nil || slices.Min(inFlight[:3]) != maxInFlight || slices.Max(inFlight[8:]) != 1 {
+			t.Errorf("commits in flight: %v, %v", inFlight, err)
+		}
 	})
 }

@@ -31,6 +31,8 @@ type store struct {
 	// keyedEnd is the end of the last epoch in the keyed log, and keyedNext the end of that log.
 	keyedEnd, keyedNext log.Offset
 	pending             []*pendingCommit // the oldest first
+	entry               uint64           // bus.TxnResult.Entry of saved; 0 if it is not known
+	polite              int              // further commits that are sent one at a time, see politeCommits
 	chunks              chunkQueue
 }
 
