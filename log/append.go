@@ -18,6 +18,10 @@ type Batch struct {
 	TimeMs    int64
 	Blocks    []Block
 	Gap       Offset // number of offsets before the first record that have no records, because they were compacted
+	// Stored may say where a payload file in the directory StoredIn has the blocks already. If it has exactly their bytes,
+	// the segment refers to that file instead of getting a copy.
+	Stored   *Payload
+	StoredIn string
 }
 
 // Append writes a batch and returns the offset of its first record. When it returns, readers see the records; a later
@@ -48,7 +52,7 @@ func (p *Partition) Append(b Batch) (Offset, error) {
 			return 0, p.fail(err)
 		}
 	}
-	if err := p.write(f, b.Blocks); err != nil {
+	if err := p.write(f, &b); err != nil {
 		return 0, p.fail(err)
 	}
 	p.writeBehind(f.size)
@@ -94,20 +98,32 @@ func (f *frame) measure(b Batch, lastRaftIndex RaftIndex) error {
 	return nil
 }
 
+// put writes or links a frame at the end of the active segment s.
+func (p *Partition) put(s *segment, f frame, b *Batch) error {
+	file := p.layout.active.file
+	putFrameHeader(&p.out.header, f, b.Blocks)
+	if b.Stored != nil && !s.rewritten && b.Stored.equals(b.Blocks) {
+		if linked, err := file.link(s.sizeBytes, &p.out.header, b.StoredIn, b.Stored); linked || err != nil {
+			return err
+		}
+	}
+	p.out.begin(file, s.sizeBytes)
+	p.out.put(p.out.header[:])
+	for i := range b.Blocks {
+		p.out.put(b.Blocks[i].Bytes)
+	}
+	return p.out.flush()
+}
+
 // write appends a frame to the active segment and makes it visible to readers.
-func (p *Partition) write(f frame, blocks []Block) error {
+func (p *Partition) write(f frame, b *Batch) error {
 	p.layout.mu.Lock()
 	s := p.layout.segments[len(p.layout.segments)-1]
 	p.layout.mu.Unlock()
-	p.out.begin(p.layout.active.file, s.sizeBytes)
-	putFrameHeader(&p.out.header, f, blocks)
-	p.out.put(p.out.header[:])
-	for i := range blocks {
-		p.out.put(blocks[i].Bytes)
-	}
-	if err := p.out.flush(); err != nil {
+	if err := p.put(&s, f, b); err != nil {
 		return diskError(err, "append to", segmentName(p.dir, s.base))
 	}
+	p.out.pos = s.sizeBytes + int64(f.size)
 	x := p.layout.active.index
 	indexed := x.wants(s.sizeBytes)
 	entry := indexEntry{uint32(f.base - s.base), uint32(s.sizeBytes), s.maxTimeMs, p.layout.raftIndex}

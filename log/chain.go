@@ -45,7 +45,7 @@ func (r *recovery) sealed(s, next *foundSegment) (segment, error) {
 // scanSealed reads all frames of a segment, and returns what it finds and the offset after the last one.
 func (r *recovery) scanSealed(s *foundSegment) (whole segment, end Offset, err error) {
 	name := segmentName(r.p.dir, s.base)
-	f, err := r.files.Open(name)
+	f, err := openSegment(r.files, name)
 	if err != nil {
 		return whole, 0, diskError(err, "open", name)
 	}
@@ -99,7 +99,7 @@ func (r *recovery) restoreHeader(i int) error {
 }
 
 // recognizeRewritten changes the restored header of segment i to that of a rewritten one, unless the next segment
-// describes it as it is.
+// describes it as it is or it has linked frames.
 func (r *recovery) recognizeRewritten(i int, h *segmentHeader) error {
 	if i+1 >= len(r.found) || r.found[i+1].broken != nil {
 		return nil
@@ -107,6 +107,10 @@ func (r *recovery) recognizeRewritten(i int, h *segmentHeader) error {
 	s, next := &r.found[i], &r.found[i+1]
 	if next.header.rewritten == nil && next.header.beforeBase == s.base && next.header.beforeBytes == s.sizeBytes {
 		return nil
+	}
+	// A rewritten segment has no linked frames, and with its header they would be ignored.
+	if table, err := readLinkTable(r.files, linksName(segmentName(r.p.dir, s.base))); err != nil || table.nextSlot > 0 {
+		return err
 	}
 	whole, end, err := r.scanSealed(s)
 	if err != nil {

@@ -192,16 +192,13 @@ func (p *Partition) fill(d *Damage, frames []byte) error {
 	return nil
 }
 
-// overwrite repairs a part of a file, durably.
+// overwrite repairs a part of a segment, durably.
 func overwrite(files FS, name string, data []byte, pos int64) error {
-	f, err := files.Open(name)
+	f, err := openSegment(files, name)
 	if err != nil {
 		return diskError(err, "open", name)
 	}
-	if _, err = f.WriteAt(data, pos); err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err = errors.Join(f.overwrite(data, pos), f.Close()); err != nil {
 		return diskError(err, "repair", name)
 	}
 	return nil

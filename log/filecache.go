@@ -190,7 +190,7 @@ func (c *FileCache) leave(f *cachedFile, listed bool) {
 type cachedFile struct {
 	cache *FileCache
 	name  string
-	hint  bool // its contents may be lost, so it is closed without a sync
+	hint  bool // an index and not a segment: its contents may be lost, so it is closed without a sync
 
 	use    sync.RWMutex // read-locked while file is used, write-locked to open or close it
 	file   File         // nil while it is closed
@@ -224,11 +224,21 @@ func (f *cachedFile) create() error {
 		f.cache.leave(f, false)
 		return err
 	}
+	if !f.hint {
+		file = &segmentFile{File: file, files: f.cache, name: f.name}
+	}
 	f.use.Lock()
 	defer f.use.Unlock()
 	f.file = file
 	f.cache.enter(f)
 	return nil
+}
+
+func (f *cachedFile) open() (File, error) {
+	if f.hint {
+		return f.cache.Open(f.name)
+	}
+	return openSegment(f.cache, f.name)
 }
 
 // hold returns the file, which it opens if necessary. The file stays open until release.
@@ -261,7 +271,7 @@ func (f *cachedFile) reopen() error {
 		}
 		return nil
 	}
-	file, err := f.cache.Open(f.name)
+	file, err := f.open()
 	if err != nil {
 		f.cache.leave(f, false)
 		return err
@@ -295,12 +305,25 @@ func (f *cachedFile) WriteAt(b []byte, off int64) (int, error) {
 	return n, err
 }
 
-// startWriting is Advised.StartWriting, if the file is open and takes advice.
+// link is segmentFile.link. The file must be a segment.
+func (f *cachedFile) link(pos int64, header *[frameHeaderBytes]byte, dir string, p *Payload) (bool, error) {
+	file, err := f.holdToWrite()
+	if err != nil {
+		return false, err
+	}
+	defer f.release()
+	defer f.soil()
+	return file.(*segmentFile).link(pos, header, dir, p)
+}
+
+// startWriting is Advised.StartWriting, if the file is an open segment and takes advice.
 func (f *cachedFile) startWriting(off, n int64) {
 	f.use.RLock()
 	defer f.use.RUnlock()
-	if file, ok := f.file.(Advised); ok {
-		file.StartWriting(off, n)
+	if segment, open := f.file.(*segmentFile); open {
+		if file, ok := segment.File.(Advised); ok {
+			file.StartWriting(off, n)
+		}
 	}
 }
 

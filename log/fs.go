@@ -41,6 +41,8 @@ type FS interface {
 	Open(name string) (File, error)
 	// Rename replaces newName atomically.
 	Rename(oldName, newName string) error
+	// Link gives a file a further name. It fails with fs.ErrExist if that name exists. Not every file system can do it.
+	Link(oldName, newName string) error
 	// Remove removes a file or an empty directory.
 	Remove(name string) error
 	// List returns the names of the entries of dir, sorted and without the directory.

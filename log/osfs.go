@@ -23,6 +23,8 @@ func (osFS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 
 func (osFS) Rename(oldName, newName string) error { return os.Rename(oldName, newName) }
 
+func (osFS) Link(oldName, newName string) error { return os.Link(oldName, newName) }
+
 func (osFS) Remove(name string) error { return os.Remove(name) }
 
 func (osFS) List(dir string) ([]string, error) {

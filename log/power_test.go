@@ -3,6 +3,7 @@ package log_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"leat/log"
@@ -15,9 +16,10 @@ import (
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
 	for _, seed := range seeds(t, 8) {
-		disk := crashfs.New(seed)
-		if err := powerCuts(disk, seed); err != nil {
-			t.Fatalf("%v\n%s", err, rerun(t, seed))
+		for _, links := range []bool{false, true} {
+			if err := powerCuts(crashfs.New(seed), seed, links); err != nil {
+				t.Fatalf("with linked frames: %t: %v\n%s", links, err, rerun(t, seed))
+			}
 		}
 	}
 }
@@ -29,7 +31,7 @@ func TestPowerCutNeedsSync(t *testing.T) {
 	for seed := range uint64(20) {
 		disk := crashfs.New(seed)
 		disk.IgnoreSyncs()
-		if powerCuts(disk, seed) == nil {
+		if powerCuts(disk, seed, seed%4 > 1) == nil {
 			t.Errorf("seed %d: without a sync nothing was lost", seed)
 		}
 	}
@@ -37,26 +39,31 @@ func TestPowerCutNeedsSync(t *testing.T) {
 
 // electric is a run of a partition on a disk that loses power all the time.
 type electric struct {
-	rng     *rand.Rand
-	disk    *crashfs.Disk
-	options log.Options
-	p       *log.Partition
-	history               // with the batch that is being appended
-	point   log.SyncPoint // the last one returned
-	trimmed log.Offset
-	lost    error
+	rng      *rand.Rand
+	disk     *crashfs.Disk
+	options  log.Options
+	p        *log.Partition
+	history                // with the batch that is being appended
+	point    log.SyncPoint // the last one returned
+	trimmed  log.Offset
+	lost     error
+	payloads *payloadWriter // nil if no frames are linked
 }
 
-func powerCuts(disk *crashfs.Disk, seed uint64) error {
+func powerCuts(disk *crashfs.Disk, seed uint64, links bool) error {
 	e := electric{rng: rand.New(rand.NewPCG(seed, 4)), disk: disk}
+	depth := 2
+	if links {
+		e.payloads, depth = &payloadWriter{files: disk, dir: "/raft"}, 1 // their recovery has many more steps
+	}
 	e.options = log.Options{
 		FS: sometimesCached(disk, seed), Root: "/",
 		SegmentBytes: int64(150 + e.rng.IntN(800)),
 		IndexBytes:   1 + e.rng.IntN(300),
 	}
 	disk.Before(func(op crashfs.Op) {
-		if e.lost == nil {
-			e.lost = e.check(disk.Crash(), 2)
+		if e.lost == nil && !strings.HasPrefix(op.Name, "/raft") {
+			e.lost = e.check(disk.Crash(), depth)
 			if e.lost != nil {
 				e.lost = fmt.Errorf("power cut before %v: %w", op, e.lost)
 			}
@@ -111,7 +118,13 @@ func (e *electric) step() error {
 		e.p.Trim(e.trimmed)
 		return err
 	default:
-		_, err := e.p.Append(e.grow(e.rng))
+		b, err := e.grow(e.rng), error(nil)
+		if e.payloads != nil && e.rng.IntN(2) == 0 {
+			b, err = e.payloads.store(b)
+		}
+		if err == nil {
+			_, err = e.p.Append(b)
+		}
 		return err
 	}
 }

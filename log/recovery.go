@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -52,6 +53,8 @@ type recovery struct {
 	// cutFrom is the first segment to be cut, at cutPos; -1 for none.
 	cutFrom int
 	cutPos  int64
+	// linked has the bases in the names of the directories of links.
+	linked []Offset
 }
 
 type foundSegment struct {
@@ -84,6 +87,9 @@ func (r *recovery) run() error {
 	if err := r.cut(); err != nil {
 		return err
 	}
+	if err := r.removeStrayLinks(); err != nil {
+		return err
+	}
 	return r.finish()
 }
 
@@ -97,6 +103,9 @@ func (r *recovery) list() error {
 		return diskError(err, "list", r.p.dir)
 	}
 	for _, name := range names {
+		if base, ok := parseName(name, linksSuffix); ok {
+			r.linked = append(r.linked, base)
+		}
 		if base, ok := parseName(name, segmentSuffix); ok {
 			if err := r.inspect(base); err != nil {
 				return err
@@ -130,6 +139,25 @@ func (r *recovery) removeReplaced() error {
 				return err
 			}
 			r.found = slices.Delete(r.found, i+1, i+2)
+		}
+	}
+	return nil
+}
+
+// removeStrayLinks removes the links of segments that were removed or replaced before a crash.
+func (r *recovery) removeStrayLinks() error {
+	for _, base := range r.linked {
+		i, found := slices.BinarySearchFunc(r.found, base, func(s foundSegment, base Offset) int {
+			return cmp.Compare(s.base, base)
+		})
+		if found && r.found[i].header.rewritten == nil {
+			continue
+		}
+		if err := r.files.SyncDir(r.p.dir); err != nil { // the segment must not come back
+			return diskError(err, "sync", r.p.dir)
+		}
+		if err := Remove(r.files, linksName(segmentName(r.p.dir, base))); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -230,7 +258,7 @@ func (r *recovery) scan(i int) error {
 		return nil
 	}
 	name := segmentName(r.p.dir, s.base)
-	f, err := r.files.Open(name)
+	f, err := openSegment(r.files, name)
 	if err != nil {
 		return diskError(err, "open", name)
 	}
@@ -240,7 +268,8 @@ func (r *recovery) scan(i int) error {
 	}
 	done, err := r.scanFrames(f, s, vouched)
 	if err == nil {
-		if err = Rewrite(f, vouched, done.sizeBytes); err != nil {
+		// A crash may have kept the entry of a linked frame without the new length of the file.
+		if err = errors.Join(f.rewrite(vouched, done.sizeBytes), f.dropLinksAfter(s.sizeBytes)); err != nil {
 			err = diskError(err, "write", name)
 		}
 	}
@@ -382,7 +411,7 @@ func (r *recovery) cut() error {
 	}
 	r.found = r.found[:r.cutFrom+1]
 	name := segmentName(r.p.dir, torn.base)
-	f, err := r.files.Open(name)
+	f, err := openSegment(r.files, name)
 	if err != nil {
 		return diskError(err, "open", name)
 	}

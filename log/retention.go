@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"leat/internal/fault"
 )
@@ -83,7 +84,7 @@ func (p *Partition) sealTrimmed() error {
 	return nil
 }
 
-// removeSegment removes a segment and its index, durably.
+// removeSegment removes a segment, its index and then its links, durably.
 func removeSegment(files FS, dir string, base Offset) error {
 	for _, name := range []string{indexName(dir, base), segmentName(dir, base)} {
 		if err := files.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -93,7 +94,7 @@ func removeSegment(files FS, dir string, base Offset) error {
 	if err := files.SyncDir(dir); err != nil {
 		return diskError(err, "sync", dir)
 	}
-	return nil
+	return Remove(files, linksName(segmentName(dir, base)))
 }
 
 // CutAfter removes every frame with a raft index above m, durably. The writer calls it for recovery. SyncPoints after
@@ -250,8 +251,14 @@ func Remove(files FS, dir string) error {
 		return diskError(err, "list", dir)
 	}
 	for _, name := range names {
-		if err := files.Remove(filepath.Join(dir, name)); err != nil {
-			return diskError(err, "remove", filepath.Join(dir, name))
+		name = filepath.Join(dir, name)
+		if strings.HasSuffix(name, linksSuffix) {
+			err = Remove(files, name)
+		} else if err = files.Remove(name); err != nil {
+			err = diskError(err, "remove", name)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if err := files.Remove(dir); err != nil {

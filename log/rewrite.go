@@ -302,6 +302,9 @@ func (r *replacement) commit(sources []segment, follows Offset) error {
 	if err := errors.Join(r.file.Close(), p.options.FS.SyncDir(p.dir)); err != nil {
 		return p.fail(diskError(err, "sync", name))
 	}
+	if err := Remove(p.options.FS, linksName(name)); err != nil {
+		return err
+	}
 	for _, s := range sources[1:] {
 		err := removeSegment(p.options.FS, p.dir, s.base)
 		if p.handles.drop(s.base); err != nil {

@@ -132,6 +132,7 @@ func (s *Snapshot) scan(pos int64, base Offset, chunk int, visit func(f frame, p
 			if err := s.handles.mend(s.segments[0].base, pos, err, &repairs); err != nil {
 				return err
 			}
+			file.close() // the repair may have replaced linked frames
 			scan.buf, scan.at = scan.buf[:0], 0
 			continue
 		}

@@ -58,5 +58,6 @@ func (f *snapshotFile) hasMoved() bool { return f.dir != f.handles.dir }
 func (f *snapshotFile) close() {
 	if f.file != nil {
 		_ = f.file.Close() // only read
+		f.file = nil
 	}
 }

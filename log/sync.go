@@ -96,7 +96,7 @@ func (p *Partition) syncSegment(s segment) error {
 		}
 		return nil
 	}
-	f, err := p.options.FS.Open(name)
+	f, err := openSegment(p.options.FS, name)
 	if err != nil {
 		return diskError(err, "open", name)
 	}

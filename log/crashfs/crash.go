@@ -35,11 +35,17 @@ func (d *Disk) Crash() *Disk {
 		d.pending[i].apply(names)
 	}
 	after := New(rng.Uint64())
+	// All names of a file keep referring to one file.
+	crashed := make(map[*node]*node)
 	for _, name := range slices.Sorted(maps.Keys(names)) { // the random numbers must not depend on the map
 		if !reachable(names, name) {
 			continue
 		}
-		n := names[name].crash(rng)
+		n := crashed[names[name]]
+		if n == nil {
+			n = names[name].crash(rng)
+			crashed[names[name]] = n
+		}
 		after.entries[name], after.durable[name] = n, n
 	}
 	return after

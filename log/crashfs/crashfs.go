@@ -25,7 +25,7 @@ var ErrInjected = errors.New("injected failure")
 
 // Op is an operation that changes the possible contents of the disk after a power cut.
 type Op struct {
-	Kind string // "create", "write", "truncate", "sync", "rename", "remove", "mkdir" or "syncdir"
+	Kind string // "create", "write", "truncate", "sync", "rename", "link", "remove", "mkdir" or "syncdir"
 	Name string
 }
 
@@ -185,6 +185,23 @@ func (d *Disk) Rename(oldName, newName string) error {
 	delete(d.entries, oldName)
 	d.entries[newName] = n
 	d.pending = append(d.pending, nameOp{name: newName, node: n, gone: oldName})
+	return nil
+}
+
+// Link implements log.FS.
+func (d *Disk) Link(oldName, newName string) error {
+	oldName, newName = filepath.Clean(oldName), filepath.Clean(newName)
+	d.step("link", newName)
+	defer d.mu.Unlock()
+	n, parent := d.entries[oldName], d.entries[filepath.Dir(newName)]
+	switch {
+	case n == nil || n.dir || parent == nil || !parent.dir:
+		return missing("link", oldName)
+	case d.entries[newName] != nil:
+		return &fs.PathError{Op: "link", Path: newName, Err: fs.ErrExist}
+	}
+	d.entries[newName] = n
+	d.pending = append(d.pending, nameOp{name: newName, node: n})
 	return nil
 }
 

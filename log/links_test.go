@@ -1,0 +1,423 @@
+package log_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/crashfs"
+)
+
+// payloadWriter puts batches into payload files, as the raft log does.
+type payloadWriter struct {
+	files  log.FS
+	dir    string
+	number uint64
+	end    int64
+}
+
+// store writes the records of a batch durably, and returns the batch with their place.
+func (w *payloadWriter) store(b log.Batch) (log.Batch, error) {
+	var data []byte
+	for _, block := range b.Blocks {
+		data = append(data, block.Bytes...)
+	}
+	open := w.files.Open
+	if w.number == 0 || w.end > 400 {
+		w.number, w.end, open = w.number+1, 0, w.files.Create
+	}
+	if err := w.files.MkdirAll(w.dir); err != nil {
+		return b, err
+	}
+	f, err := open(log.PayloadName(w.dir, w.number))
+	if err != nil {
+		return b, err
+	}
+	_, err = f.WriteAt(data, w.end)
+	b.StoredIn, b.Stored = w.dir, &log.Payload{
+		File: w.number, Offset: w.end, Bytes: int64(len(data)),
+		Checksum: crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)),
+	}
+	w.end += int64(len(data))
+	return b, errors.Join(err, f.Sync(), f.Close())
+}
+
+func (w *payloadWriter) mustStore(t *testing.T, b log.Batch) log.Batch {
+	t.Helper()
+	b, err := w.store(b)
+	check(t, err)
+	return b
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// writtenWithLinks is like written with seed 5 and 12 synced batches, but three of four frames are linked. Only the
+// segments have names for the payload files.
+func writtenWithLinks(t *testing.T) (*crashfs.Disk, *history, *log.SyncPoint) {
+	t.Helper()
+	rng, disk, h := rand.New(rand.NewPCG(5, 2)), crashfs.New(5), &history{}
+	p, w := mustOpen(t, disk, small()), payloadWriter{files: disk, dir: "/raft"}
+	for i := range 12 {
+		b := h.grow(rng)
+		if i%4 != 2 {
+			b = w.mustStore(t, b)
+		}
+		mustAppend(t, p, b)
+	}
+	point := mustSync(t, p)
+	mustClose(t, p)
+	check(t, log.Remove(disk, "/raft"))
+	return disk, h, point
+}
+
+// linkFiles returns the files in the directories of links.
+func linkFiles(t *testing.T, files log.FS) (all []string) {
+	t.Helper()
+	for _, links := range listing(t, files, ".links") {
+		names, err := files.List(links)
+		check(t, err)
+		for _, name := range names {
+			all = append(all, filepath.Join(links, name))
+		}
+	}
+	return all
+}
+
+// storedBytes returns all frames of a log.
+func storedBytes(t *testing.T, p *log.Partition) (all []byte) {
+	t.Helper()
+	for at := p.First(); at < p.Next(); {
+		frames, err := p.ReadStored(at, 300, nil)
+		check(t, err)
+		all, at = append(all, frames.Stored()...), frames.Next()
+	}
+	return all
+}
+
+// TestLinkedFramesReadLikeOthers: readers and other replicas cannot tell linked frames from written ones.
+func TestLinkedFramesReadLikeOthers(t *testing.T) {
+	t.Parallel()
+	disk, h, point := writtenWithLinks(t)
+	plainDisk, _, plainPoint := written(t, 5, small(), 100, 12)
+	p, plain := mustOpen(t, disk.Crash(), small()), mustOpen(t, plainDisk, small())
+	if *point != *plainPoint || p.SizeBytes() != plain.SizeBytes() || !bytes.Equal(storedBytes(t, p), storedBytes(t, plain)) {
+		t.Errorf("the log ends at %v with links, at %v without, or their frames differ", point, plainPoint)
+	}
+	for from := range h.next {
+		for _, maxBytes := range []int{1, 41, 170, 5000} {
+			check(t, h.compare(p, from, maxBytes))
+		}
+	}
+}
+
+// unlinkable is a file system without hard links.
+type unlinkable struct{ log.FS }
+
+func (unlinkable) Link(string, string) error { return syscall.EPERM }
+
+// TestLinkOrCopy: a segment gets a copy unless it can refer to exactly the same bytes.
+func TestLinkOrCopy(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		change         func(*log.Batch)
+		noLinks, links bool
+	}{
+		"the same bytes": {change: func(*log.Batch) {}, links: true},
+		"other bytes":    {change: func(b *log.Batch) { b.Stored.Checksum++ }},
+		"more bytes":     {change: func(b *log.Batch) { b.Stored.Bytes++ }},
+		"no such file":   {change: func(b *log.Batch) { b.Stored.File++ }},
+		"no hard links":  {change: func(*log.Batch) {}, noLinks: true},
+	} {
+		var files log.FS = crashfs.New(1)
+		if c.noLinks {
+			files = unlinkable{files}
+		}
+		p, w := mustOpen(t, files, small()), payloadWriter{files: files, dir: "/raft"}
+		b := w.mustStore(t, one(1, "the record"))
+		c.change(&b)
+		mustAppend(t, p, b)
+		if copied := bytes.Contains(content(t, files, listing(t, files, ".seg")[0]), []byte("the record")); copied == c.links {
+			t.Errorf("%s: the segment has a copy: %t", name, copied)
+		}
+		if !bytes.HasSuffix(storedBytes(t, p), []byte("the record")) {
+			t.Errorf("%s: the record cannot be read", name)
+		}
+	}
+}
+
+// TestGoldenLinkTable pins the format of the table.
+func TestGoldenLinkTable(t *testing.T) {
+	t.Parallel()
+	disk := crashfs.New(1)
+	w := payloadWriter{files: disk, dir: "/raft"}
+	w.mustStore(t, one(1, "before"))
+	mustAppend(t, mustOpen(t, disk, small()), w.mustStore(t, one(7, "linked")))
+	links := dir + "/00000000000000000000.links/"
+	const want = "3800000000000000" + "0100000000000000" + "08000000" +
+		"c88794644c4601000800000001000000070000000000000000000000000000000000000000000000" + "5bec9204"
+	if got := hex.EncodeToString(content(t, disk, links+"table")); got != want {
+		t.Errorf("the table is now %s", got)
+	}
+	if got := linkFiles(t, disk); !slices.Equal(got, []string{links + "0000000000000001.payload", links + "table"}) {
+		t.Errorf("the files are %v", got)
+	}
+}
+
+// eachDamageOfLinks calls visit with copies of the disk on which a table or a payload file has a flipped bit, has lost
+// its end, or is missing.
+func eachDamageOfLinks(t *testing.T, disk *crashfs.Disk, visit func(what string, files *crashfs.Disk)) {
+	for _, name := range linkFiles(t, disk) {
+		good := content(t, disk, name)
+		for at := 0; at < len(good); at += 11 {
+			bad := slices.Clone(good)
+			bad[at] ^= 1 << (at % 8)
+			for what, data := range map[string][]byte{"is flipped": bad, "is its end": good[:at]} {
+				files := disk.Crash()
+				overwrite(t, files, name, data)
+				f, err := files.Open(name)
+				check(t, errors.Join(err, f.Sync()))
+				visit(fmt.Sprintf("byte %d of %s %s", at, name, what), files)
+			}
+		}
+		files := disk.Crash()
+		check(t, files.Remove(name))
+		visit(name+" is missing", files)
+	}
+}
+
+// TestRepairLinkedFrames: another replica repairs any damage of links, durably, and payload files do not change.
+func TestRepairLinkedFrames(t *testing.T) {
+	t.Parallel()
+	disk, h, point := writtenWithLinks(t)
+	for _, replica := range []*log.Partition{mustOpen(t, disk.Crash(), small()), joined(t, h)} {
+		repairs := 0
+		eachDamageOfLinks(t, disk, func(what string, files *crashfs.Disk) {
+			o := small()
+			o.Synced, o.Repair = point, func(d log.Damage, fill func([]byte) error) error {
+				repairs++
+				return from(replica)(d, fill)
+			}
+			files.Before(func(op crashfs.Op) {
+				if strings.HasSuffix(op.Name, ".payload") && op.Kind != "remove" {
+					t.Errorf("%s: %v", what, op)
+				}
+			})
+			p, next := mustOpen(t, files, o), log.Offset(0)
+			err := p.Snapshot(0).Read(func(base log.Offset, _ int64, b log.Block) error {
+				next = base + log.Offset(b.Count)
+				return nil
+			})
+			if err = errors.Join(err, h.compare(p, 0, 100)); err != nil || next != h.next {
+				t.Fatalf("%s: a snapshot ends at %d of %d: %v", what, next, h.next, err)
+			}
+			o.Synced, o.Repair = mustSync(t, p), nil
+			if err := h.compare(mustOpen(t, files.Crash(), o), 0, 100); err != nil {
+				t.Fatalf("%s, after a power cut: %v", what, err)
+			}
+		})
+		if repairs < 100 {
+			t.Errorf("only %d repairs", repairs)
+		}
+	}
+}
+
+// TestDamagedLinksWithoutReplica: no wrong record is read, nothing synced is cut, and reads say where to continue.
+func TestDamagedLinksWithoutReplica(t *testing.T) {
+	t.Parallel()
+	disk, h, point := writtenWithLinks(t)
+	eachDamageOfLinks(t, disk, func(what string, files *crashfs.Disk) {
+		o := small()
+		o.Synced = point
+		p := mustOpen(t, files, o)
+		if p.Next() != h.next {
+			t.Fatalf("%s: the log ends at %d, not %d", what, p.Next(), h.next)
+		}
+		now := history{batches: slices.Clone(h.batches), next: h.next, raftIndex: h.raftIndex, timeMs: h.timeMs}
+		mustAppend(t, p, now.grow(rand.New(rand.NewPCG(1, 1))))
+		for at := log.Offset(0); ; {
+			err := now.compare(p, at, 100)
+			if err == nil {
+				break
+			}
+			if !isCorrupt(err) {
+				t.Fatalf("%s: %v", what, err)
+			}
+			resume, _ := fault.As(err).Detail["resume_offset"].(int64)
+			if log.Offset(resume) <= at || log.Offset(resume) > h.next {
+				t.Fatalf("%s: from offset %d: %v", what, at, err)
+			}
+			at = log.Offset(resume)
+		}
+	})
+}
+
+// TestLinksGoWithTheirSegments: retention and compaction free the payload files, also if the power is cut at any step.
+func TestLinksGoWithTheirSegments(t *testing.T) {
+	t.Parallel()
+	for name, free := range map[string]func(*log.Partition) error{
+		"retention": func(p *log.Partition) error {
+			p.Trim(p.Next())
+			_, err := p.DropTrimmed(p.Next())
+			return err
+		},
+		"compaction": func(p *log.Partition) error {
+			_, err := p.Rewrite(log.Rewriting{
+				End: p.Next(), Pace: func(int) error { return nil }, Drop: func(r *log.Record) bool { return r.Offset == 0 },
+			})
+			return err
+		},
+	} {
+		disk, h, _ := writtenWithLinks(t)
+		o := small()
+		p := mustOpen(t, disk, o)
+		check(t, p.Seal())
+		o.Synced = mustSync(t, p)
+		disk.Before(func(op crashfs.Op) {
+			if op.Kind == "remove" && strings.Contains(op.Name, ".links") { // its segment is gone or replaced
+				check(t, h.compare(p, max(1, p.First()), 100))
+			}
+			for range 4 {
+				files := disk.Crash()
+				after := mustOpen(t, files, o)
+				if err := h.compare(after, max(1, after.First()), 100); err != nil {
+					t.Fatalf("%s, power cut before %v: %v", name, op, err)
+				}
+				for _, links := range listing(t, files, ".links") {
+					const version = 7
+					if content(t, files, strings.TrimSuffix(links, "links")+"seg")[version] != 1 {
+						t.Fatalf("%s, power cut before %v: %s is left", name, op, links)
+					}
+				}
+			}
+		})
+		check(t, free(p))
+		if left := listing(t, disk, ".links"); len(left) > 0 {
+			t.Errorf("%s has left %v", name, left)
+		}
+	}
+	disk, _, _ := writtenWithLinks(t)
+	check(t, log.Remove(disk, dir))
+	if names, err := disk.List(dir); err == nil {
+		t.Errorf("a removed partition has %v", names)
+	}
+}
+
+// TestHeaderOfALinkedSegmentBeforeARewrittenOne: such a damaged header is not restored as that of a rewritten segment,
+// whose links would be removed.
+func TestHeaderOfALinkedSegmentBeforeARewrittenOne(t *testing.T) {
+	t.Parallel()
+	disk, h, point := writtenWithLinks(t)
+	segments := listing(t, disk, ".seg")
+	// After records that do not fit into the place of the damage, the next repair replaces the whole second segment.
+	replica, attempts := mustOpen(t, disk.Crash(), small()), 0
+	o := small()
+	o.Synced, o.Repair = point, func(d log.Damage, fill func([]byte) error) error {
+		if attempts++; attempts > 1 {
+			return from(replica)(d, fill)
+		}
+		var tooLarge log.Block
+		for range d.To - d.From {
+			tooLarge.Add(nil, make([]byte, 2000))
+		}
+		return fill(log.MemoryFrames(nil, d.From, 0, tooLarge).Stored())
+	}
+	check(t, disk.Remove(strings.TrimSuffix(segments[1], "seg")+"links/table"))
+	p := mustOpen(t, disk, o)
+	_ = h.compare(p, 0, 100) // the first attempt only finds that they do not fit
+	check(t, h.compare(p, 0, 100))
+	if version := content(t, disk, segments[1])[7]; version != 2 {
+		t.Fatalf("the second segment has version %d", version)
+	}
+	first := content(t, disk, segments[0])
+	first[20] ^= 1
+	overwrite(t, disk, segments[0], first)
+	o.Repair = nil
+	for range 2 {
+		check(t, h.compare(mustOpen(t, disk, o), 0, 100))
+	}
+}
+
+// TestLinksAfterFailedSync is like TestPowerCutAfterFailedSync, for the table and the length of the segment.
+func TestLinksAfterFailedSync(t *testing.T) {
+	t.Parallel()
+	for _, failing := range []string{"/table", ".seg"} {
+		disk, h, rng := crashfs.New(1), &history{}, rand.New(rand.NewPCG(1, 1))
+		files := &failingSync{FS: disk, disk: disk}
+		o, w := log.Options{Root: "/"}, payloadWriter{files: disk, dir: "/raft"}
+		p := mustOpen(t, files, o)
+		mustAppend(t, p, w.mustStore(t, h.grow(rng)))
+		o.Synced = mustSync(t, p)
+		mustAppend(t, p, w.mustStore(t, h.grow(rng)))
+		files.suffix = failing
+		if _, err := p.Sync(); err == nil {
+			t.Fatalf("%s: the sync did not fail", failing)
+		}
+		o.Synced = mustSync(t, mustOpen(t, disk, o))
+		if p = mustOpen(t, disk.Crash(), o); p.Next() != h.next {
+			t.Errorf("%s: the log ends at %d, not %d", failing, p.Next(), h.next)
+		}
+		check(t, h.compare(p, 0, 100))
+	}
+}
+
+// failingSync makes the syncs of the files with a suffix fail.
+type failingSync struct {
+	log.FS
+	disk   *crashfs.Disk
+	suffix string
+}
+
+type failingFile struct {
+	log.File
+	files *failingSync
+	name  string
+}
+
+func (s *failingSync) Create(name string) (log.File, error) {
+	f, err := s.FS.Create(name)
+	return failingFile{f, s, name}, err
+}
+
+func (s *failingSync) Open(name string) (log.File, error) {
+	f, err := s.FS.Open(name)
+	return failingFile{f, s, name}, err
+}
+
+func (f failingFile) Sync() error {
+	if f.files.suffix != "" && strings.HasSuffix(f.name, f.files.suffix) {
+		f.files.disk.FailSync(1)
+	}
+	return f.File.Sync()
+}
+
+// TestSnapshotOfMovedLinks uses the file system of the machine, whose links move with their directory.
+func TestSnapshotOfMovedLinks(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	p, err := log.Open(filepath.Join(root, "p"), log.Options{})
+	check(t, err)
+	w := payloadWriter{files: log.OS(), dir: filepath.Join(root, "raft")}
+	mustAppend(t, p, w.mustStore(t, one(1, "the record")))
+	snapshot := p.Snapshot(0)
+	check(t, errors.Join(p.Close(), log.Remove(w.files, w.dir), snapshot.MoveFiles(filepath.Join(root, "moved"))))
+	var read []byte
+	check(t, snapshot.Read(func(_ log.Offset, _ int64, b log.Block) error { read = slices.Clone(b.Bytes); return nil }))
+	if !bytes.HasSuffix(read, []byte("the record")) {
+		t.Errorf("the snapshot has %q", read)
+	}
+}
