@@ -22,13 +22,15 @@ type batch struct {
 	buf     []byte
 	headers []header
 	offsets []int
+	linked  bool         // a record refers to payload files
+	pieces  *payloadSync // makes the pieces of its records durable; nil if they are already
 }
 
 func (b *batch) reset() {
 	if cap(b.buf) > maxKeptBuffer {
 		b.buf = nil
 	}
-	b.buf, b.headers, b.offsets = b.buf[:0], b.headers[:0], b.offsets[:0]
+	*b = batch{buf: b.buf[:0], headers: b.headers[:0], offsets: b.offsets[:0]}
 }
 
 func (b *batch) empty() bool { return len(b.headers) == 0 }
@@ -56,6 +58,7 @@ func (b *batch) finish(start int, h header) error {
 		binary.LittleEndian.PutUint32(b.buf[size-4:], endMark)
 	}
 	h.put(b.buf[start:])
+	b.linked = b.linked || h.flags&flagLinked != 0 || h.kind == typePieces
 	b.headers = append(b.headers, h)
 	b.offsets = append(b.offsets, start)
 	return nil

@@ -38,18 +38,28 @@
 //	1 checkpoint  replicas     –           –          –   begins the first batch of a file; the rest of the batch
 //	                                                      repeats the metadata (records 3–6) of every replica
 //	2 entries     first index  last index  (CRC)      entries, back to back; flag 2 "copied": from an older file,
-//	                                                      replaces no later entries
+//	                                                      replaces no later entries; flag 8 "linked": see below
 //	3 state       term         vote        commit     –
 //	4 snapshot    index        term        (CRC)      raftpb.Snapshot (protobuf); flag 4 "installed": received from
 //	                                                      another node, replaces the entries above a
 //	5 compacted   index        –           –          –   entries up to a are removed
 //	6 bootstrap   –            –           (CRC)      raftpb.Bootstrap (protobuf), or none when empty
 //	7 removal     –            –           –          –   everything about the replica is removed
-//	8, 9          only in the index file, see indexfile.go
+//	8 to 10       only in the index file, see indexfile.go
 //
 //	entry := uvarint term, u8 type, uvarint key, uvarint client, uvarint series,
 //	         uvarint responded, uvarint length, command bytes
 //	         The first entry has index a, the last one b.
+//
+// # Linked records
+//
+// The large blocks of an entry may be in payload files, "%016x.payload", which the state machine can use instead of
+// writing the same bytes again. Such an entry has a record of its own, and only a segment of version 2 has one. All
+// numbers are uvarints.
+//
+//	linked := number of pieces, piece…, number of cutouts, cutout…, entry whose command lacks the cutouts
+//	piece  := stream (two numbers), number of the file, offset, length, CRC32C
+//	cutout := bytes of the command since the cutout before, length, index of the piece whose next bytes it is
 package raftlog
 
 import (
@@ -59,7 +69,8 @@ import (
 )
 
 const (
-	formatVersion = 1
+	plainVersion  = 1
+	formatVersion = 2 // of the segments from the first one with a linked record on, and of an index file with pieces
 
 	recordAlign = 64  // records start and end at multiples of it
 	sectorSize  = 512 // the smallest unit that a disk writes
@@ -84,13 +95,15 @@ const (
 	typeRemoval
 	typePosition
 	typeSpans
+	typePieces
 )
 
 const (
 	flagMore      = 1
 	flagCopied    = 2
 	flagInstalled = 4
-	flagsKnown    = flagMore | flagCopied | flagInstalled
+	flagLinked    = 8
+	flagsKnown    = flagMore | flagCopied | flagInstalled | flagLinked
 )
 
 // header is a record's header without its checksum.
@@ -190,13 +203,17 @@ type fileHeader struct {
 	sequence uint64
 	base     uint64
 	salt     [16]byte
+	linked   bool // the version is formatVersion, not plainVersion
 }
 
 func (h *fileHeader) put(p []byte, id string) {
 	clear(p[:headerSize])
 	le := binary.LittleEndian
 	copy(p, id)
-	le.PutUint32(p[8:], formatVersion)
+	le.PutUint32(p[8:], plainVersion)
+	if h.linked {
+		le.PutUint32(p[8:], formatVersion)
+	}
 	le.PutUint64(p[16:], h.sequence)
 	le.PutUint64(p[24:], h.base)
 	copy(p[32:48], h.salt[:])

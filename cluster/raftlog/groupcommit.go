@@ -88,12 +88,17 @@ func (j *journal) syncActive() (uint64, error) {
 		defer j.mu.Unlock()
 		return 0, j.failed
 	}
-	seg, end := j.active(), j.end().lsn()
+	seg, end, pieces := j.active(), j.end().lsn(), j.pieces
 	uncache := j.uncached && j.large
 	seg.acquire()
 	j.mu.Unlock()
 
-	err := seg.sync()
+	err := syncWith(seg, pieces)
+	if err == nil && len(pieces) > 0 {
+		j.mu.Lock()
+		j.pieces = j.pieces[len(pieces):] // only one call runs at a time, and nothing else removes any
+		j.mu.Unlock()
+	}
 	if err == nil && uncache {
 		seg.uncache(int64(end - seg.base))
 	}
@@ -106,4 +111,13 @@ func (j *journal) syncActive() (uint64, error) {
 		err = j.fail(err)
 	}
 	return end, err
+}
+
+// syncWith syncs a segment, and waits for the pieces that its batches refer to.
+func syncWith(seg *segment, pieces []*payloadSync) error {
+	err := seg.sync()
+	for i := 0; i < len(pieces) && err == nil; i++ {
+		err = pieces[i].wait()
+	}
+	return err
 }

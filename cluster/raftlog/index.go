@@ -8,6 +8,8 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/log"
 )
 
 // index keeps the metadata of each replica in memory, and the positions of its entries in the log.
@@ -64,10 +66,14 @@ func (x *index) apply(h *header, body []byte, seg *segment, pos int64) {
 	r := x.replica(id)
 	switch h.kind {
 	case typeEntries:
+		s := span{first: h.a, last: h.b, seg: seg, pos: pos, size: h.size()}
+		if h.flags&flagLinked != 0 {
+			s.pieces, _ = readPieces(body)
+		}
 		if h.flags&flagCopied != 0 {
-			r.move(h.a, h.b, seg, pos, h.size())
+			r.move(s)
 		} else {
-			r.add(h.a, h.b, seg, pos, h.size())
+			r.add(s)
 		}
 	case typeState:
 		r.state = pb.State{Term: h.a, Vote: h.b, Commit: h.c}
@@ -212,13 +218,57 @@ func (x *index) liveSpans(seg *segment) (out []liveSpan) {
 	return out
 }
 
+// payload implements DB.Payload.
+func (x *index) payload(id raftio.NodeInfo, index uint64, stream Stream) *log.Payload {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r := x.replicas[id]
+	if r == nil || index > r.durable {
+		return nil
+	}
+	if at := r.find(index); at >= 0 {
+		for _, c := range r.spans[at].pieces {
+			if c.stream == stream {
+				return new(c.Payload)
+			}
+		}
+	}
+	return nil
+}
+
+// eachPiece calls visit for the pieces of all live entries.
+func (x *index) eachPiece(visit func(*piece)) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, r := range x.replicas {
+		for i := range r.spans {
+			for k := range r.spans[i].pieces {
+				visit(&r.spans[i].pieces[k])
+			}
+		}
+	}
+}
+
+// payloadFiles returns the numbers of the payload files that live entries refer to.
+func (x *index) payloadFiles() map[uint64]bool {
+	used := map[uint64]bool{}
+	x.eachPiece(func(c *piece) { used[c.File] = true })
+	return used
+}
+
+// payloadBytes returns how many bytes live entries have in payload files.
+func (x *index) payloadBytes() (n int64) {
+	x.eachPiece(func(c *piece) { n += c.Bytes })
+	return n
+}
+
 // entriesWithin returns how many of the newest entries of a replica take at most so many bytes together.
 func (x *index) entriesWithin(shardID, replicaID uint64, bytes int64) (n uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if r := x.replicas[raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}]; r != nil {
 		for _, s := range slices.Backward(r.spans) {
-			if bytes -= s.size; bytes < 0 {
+			if bytes -= s.bytes(); bytes < 0 {
 				break
 			}
 			n += s.last - s.first + 1
@@ -237,7 +287,7 @@ func (x *index) bytesAfter(shardID, replicaID, index uint64) (n int64) {
 			if s.last <= max(index, r.snapIndex) {
 				break
 			}
-			n += s.size
+			n += s.bytes()
 		}
 	}
 	return max(0, n-mergeBytes)
@@ -250,7 +300,7 @@ func (x *index) bytesAfterSnapshots() (n int64) {
 	for _, r := range x.replicas {
 		for i := range r.spans {
 			if r.spans[i].last > r.snapIndex {
-				n += r.spans[i].size
+				n += r.spans[i].bytes()
 			}
 		}
 	}

@@ -19,13 +19,15 @@ import (
 //	file    := header record…    one batch of records as in a segment, see format.go
 //	header     as of a segment, with "LEATRIDX", the sequence and the base LSN of the segment with the position, and a
 //	           salt of zeros
-//	record  := position, then for every replica its metadata (records 3–6) and its spans
+//	record  := position, then for every replica its metadata (records 3–6), its spans and their pieces
 //
 //	type        a         b         c             payload
 //	8 position  replicas  position  segment seed  –     Everything before this position of the segment has been synced
 //	                                                    and is covered by the index. The seed starts the checksums of
 //	                                                    that segment.
 //	9 spans     number    –         (CRC)         span, back to back, in the order of their indexes
+//	10 pieces   index     –         (CRC)         the pieces of a linked entry, as they begin its record. A file with
+//	                                                    such a record has version 2.
 //
 //	span    := uvarint first index less the last of the previous span (or 0), number of entries less 1, sequence of
 //	           the segment, position / 64, size / 64
@@ -65,6 +67,14 @@ func (x *index) encode(b *batch, end position) error {
 		if err := b.add(h, payload); err != nil {
 			return err
 		}
+		for i := range r.spans {
+			if s := &r.spans[i]; s.pieces != nil {
+				h := header{kind: typePieces, shard: id.ShardID, replica: id.ReplicaID, a: s.first}
+				if err := b.add(h, appendPieces(nil, s.pieces)); err != nil {
+					return err
+				}
+			}
+		}
 	}
 	return nil
 }
@@ -93,7 +103,7 @@ func (f *indexFile) save(b *batch, end position) error {
 	if f.discarded {
 		return nil
 	}
-	fh := fileHeader{sequence: end.sequence, base: end.base}
+	fh := fileHeader{sequence: end.sequence, base: end.base, linked: b.linked}
 	data := make([]byte, headerSize, headerSize+len(b.buf))
 	fh.put(data, indexID)
 	b.seal(end.lsn(), fh.seed(), headerSize)
@@ -201,6 +211,10 @@ func (r *recovery) restoreIndex(saved *savedIndex) error {
 			if !r.restoreSpans(rec) {
 				return corrupt(name, rec.pos, "the places of entries are invalid")
 			}
+		case typePieces:
+			if !r.restorePieces(rec) {
+				return corrupt(name, rec.pos, "the pieces of an entry are invalid")
+			}
 		case typeState, typeSnapshot, typeCompacted, typeBootstrap:
 			r.index.apply(&rec.header, rec.body, nil, 0)
 		default:
@@ -216,12 +230,9 @@ func (r *recovery) restoreSpans(rec *record) bool {
 	p, last := rec.body, uint64(0)
 	for range rec.a {
 		var v [5]uint64
-		for i := range v {
-			x, n := binary.Uvarint(p)
-			if n <= 0 {
-				return false
-			}
-			v[i], p = x, p[n:]
+		var ok bool
+		if p, ok = readUvarints(p, v[:]); !ok {
+			return false
 		}
 		s := span{seg: r.segmentOf(v[2]), pos: int64(v[3] * recordAlign), size: int64(v[4] * recordAlign), closed: true}
 		s.first = last + v[0]
@@ -233,6 +244,16 @@ func (r *recovery) restoreSpans(rec *record) bool {
 		rep.spans, last = append(rep.spans, s), s.last
 	}
 	return len(p) == 0
+}
+
+func (r *recovery) restorePieces(rec *record) bool {
+	rep := r.index.replica(raftio.NodeInfo{ShardID: rec.shard, ReplicaID: rec.replica})
+	at := rep.find(rec.a)
+	if at < 0 || rep.spans[at].first != rep.spans[at].last {
+		return false
+	}
+	rep.spans[at].pieces, _ = readPieces(rec.body)
+	return rep.spans[at].pieces != nil
 }
 
 // segmentOf returns the segment with a sequence number: without a file if it was removed, nil if it never

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	pb "github.com/lni/dragonboat/v4/raftpb"
+
 	"leat/internal/fault"
 	"leat/log"
 )
@@ -22,6 +24,9 @@ const (
 	// aheadLimit is the largest batch that zeros are written for: for larger ones, writing the same bytes twice costs
 	// more than the file system's journal.
 	aheadLimit = 128 << 10
+	// zerosBytes of the zeros are written with one call. Linux caches a large write in large pages, and each small batch
+	// would then make a whole one dirty.
+	zerosBytes = 16 << 10
 )
 
 // journal writes batches to the segment files, syncs and removes them. It adds every record that it writes to the
@@ -31,6 +36,7 @@ type journal struct {
 	fs           log.FS
 	segmentBytes int64
 	index        *index
+	payloads     *payloads
 	uncached     bool // Options.Uncached
 
 	reclaiming sync.Mutex     // held while segments are removed; taken before mu
@@ -40,8 +46,10 @@ type journal struct {
 	segments  []*segment // oldest first, the last one is active
 	watermark watermarkFile
 	zeros     []byte
-	large     bool  // the last batch was too large for zeros
-	failed    error // the first failed write or sync, or that the log is closed: nothing is written after it
+	large     bool           // the last batch was too large for zeros
+	linked    bool           // the active segment has version 2, and so will all later ones
+	pieces    []*payloadSync // of the batches that may not be durable, in their order
+	failed    error          // the first failed write or sync, or that the log is closed: nothing is written after it
 	closed    bool
 
 	commit groupCommit
@@ -51,6 +59,7 @@ type journal struct {
 func newJournal(dir string, o Options, x *index) *journal {
 	j := &journal{dir: dir, fs: o.FS, segmentBytes: o.SegmentBytes, index: x, uncached: o.Uncached}
 	j.watermark = watermarkFile{dir: dir, fs: o.FS}
+	j.payloads = newPayloads(dir, o)
 	j.commit.init()
 	return j
 }
@@ -89,6 +98,17 @@ func (j *journal) fail(err error) error {
 	return j.failed
 }
 
+// writePayloads is payloads.write. After an error, the log refuses every write.
+func (j *journal) writePayloads(updates []pb.Update) (placement, error) {
+	placed, err := j.payloads.write(updates)
+	if err != nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		err = j.fail(err)
+	}
+	return placed, err
+}
+
 // append writes a batch and empties it. With sync it returns once the batch is durable. rolled reports whether a new
 // segment was created.
 func (j *journal) append(b *batch, sync bool) (rolled bool, err error) {
@@ -112,7 +132,8 @@ func (j *journal) write(b *batch) (rolled bool, err error) {
 		return false, j.failed
 	}
 	seg := j.active()
-	if seg.end+int64(len(b.buf)) > j.segmentBytes && seg.end > headerSize*2 {
+	if seg.end+int64(len(b.buf)) > j.segmentBytes && seg.end > headerSize*2 || b.linked && !j.linked {
+		j.linked = j.linked || b.linked
 		if err := j.roll(); err != nil {
 			return false, j.fail(err)
 		}
@@ -123,7 +144,10 @@ func (j *journal) write(b *batch) (rolled bool, err error) {
 	}
 	b.seal(j.commit.durable.Load(), seg.seed, seg.end)
 	if _, err := seg.file.WriteAt(b.buf, seg.end); err != nil {
-		return rolled, j.fail(writeError(seg, err))
+		return rolled, j.fail(writeError(seg.name, err))
+	}
+	if b.pieces != nil {
+		j.pieces = append(j.pieces, b.pieces)
 	}
 	j.index.applyBatch(b, seg)
 	seg.end += int64(len(b.buf))
@@ -140,12 +164,14 @@ func (j *journal) zeroAhead(seg *segment, n int64) error {
 		return nil
 	}
 	if len(j.zeros) == 0 {
-		j.zeros = make([]byte, aheadBytes)
+		j.zeros = make([]byte, zerosBytes)
 	}
 	from := seg.zeroed
 	size := min(int64(aheadBytes), max(j.segmentBytes-from, n))
-	if _, err := seg.file.WriteAt(j.zeros[:size], from); err != nil {
-		return writeError(seg, err)
+	for done := int64(0); done < size; done += zerosBytes {
+		if _, err := seg.file.WriteAt(j.zeros[:min(zerosBytes, size-done)], from+done); err != nil {
+			return writeError(seg.name, err)
+		}
 	}
 	seg.zeroed = from + size
 	return nil
@@ -161,7 +187,7 @@ func (j *journal) roll() error {
 		}
 		old.zeroed = old.end
 	}
-	if err := old.sync(); err != nil {
+	if err := syncWith(old, j.pieces); err != nil {
 		return err
 	}
 	if err := j.createSegment(old.sequence+1, j.end().lsn()); err != nil {
@@ -175,7 +201,7 @@ func (j *journal) roll() error {
 // createSegment creates a segment with its checkpoint, durably, and makes it the active one. Everything before base has
 // been synced. It needs mu.
 func (j *journal) createSegment(sequence, base uint64) error {
-	h := fileHeader{sequence: sequence, base: base}
+	h := fileHeader{sequence: sequence, base: base, linked: j.linked}
 	if _, err := rand.Read(h.salt[:]); err != nil {
 		return fmt.Errorf("draw the salt of a raft log segment: %w", err)
 	}
@@ -237,7 +263,7 @@ func (j *journal) close(saveIndex func(end position) error) error {
 	var err error
 	if j.failed == nil {
 		end := j.end()
-		if err = j.active().sync(); err == nil {
+		if err = syncWith(j.active(), j.pieces); err == nil {
 			j.commit.advance(end.lsn())
 			err = j.watermark.save(j.segments[0].sequence, end.lsn())
 		}
@@ -267,9 +293,9 @@ func removeFile(files log.FS, name string) error {
 	return nil
 }
 
-func writeError(seg *segment, err error) error {
+func writeError(name string, err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
-		return fault.New(fault.DiskFull, "disk_full", "write raft log %s: %w", seg.name, err)
+		return fault.New(fault.DiskFull, "disk_full", "write raft log %s: %w", name, err)
 	}
-	return fmt.Errorf("write raft log %s: %w", seg.name, err)
+	return fmt.Errorf("write raft log %s: %w", name, err)
 }

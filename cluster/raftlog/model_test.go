@@ -264,7 +264,10 @@ func TestModel(t *testing.T) {
 			t.Parallel()
 			rng := testenv.Rand(t)
 			dir := t.TempDir()
-			options := Options{SegmentBytes: size, FS: unsynced{log.OS()}}
+			options := withPayloads(unsynced{log.OS()}, size)
+			if size == 20_000 {
+				options.Blocks = nil
+			}
 			db := open(t, dir, options)
 			m := model{}
 			for i := range 400 {
@@ -278,6 +281,7 @@ func TestModel(t *testing.T) {
 					shut(t, db)
 					db = open(t, dir, options)
 				case 1: // the process died
+					db.journal.closing.Wait()
 					if err := db.journal.closeFiles(); err != nil {
 						t.Fatal(err)
 					}
@@ -290,6 +294,7 @@ func TestModel(t *testing.T) {
 				}
 			}
 			checkIndex(t, db)
+			checkPayloads(t, db)
 			shut(t, db)
 		})
 	}
@@ -307,7 +312,7 @@ func checkIndex(t *testing.T, db *DB) {
 			}
 		}
 	}
-	bytes := int64(0)
+	bytes := db.index.payloadBytes()
 	for _, seg := range db.journal.segments {
 		if seg.spans != count[seg] || seg.users.Load() != 1 {
 			t.Errorf("segment %d counts %d spans and %d readers, has %d and none", seg.sequence, seg.spans, seg.users.Load()-1, count[seg])

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
@@ -58,6 +59,17 @@ func powerCuts(t *testing.T, seed uint64, calls int, ignoreSyncs bool) (cuts int
 	var h history
 	m := model{}
 	h.push(m, true)
+	options := withPayloads(disk, 2500)
+	if seed%2 == 0 {
+		options.Blocks = nil
+	}
+	// mu guards all of the above while the log runs, which syncs and removes payload files in other goroutines.
+	var mu sync.Mutex
+	unlocked := func(call func()) {
+		mu.Unlock()
+		defer mu.Lock()
+		call()
+	}
 	cut := func(when string) {
 		if wrong == nil {
 			cuts++
@@ -67,34 +79,41 @@ func powerCuts(t *testing.T, seed uint64, calls int, ignoreSyncs bool) (cuts int
 		}
 	}
 	disk.Before(func(o crashfs.Op) {
+		mu.Lock()
+		defer mu.Unlock()
 		if rng.IntN(3) == 0 {
 			cut(fmt.Sprintf("before %s of %s", o.Kind, o.Name))
 		}
 	})
-	db := open(t, "/raft", Options{FS: disk.FS(), SegmentBytes: 2500})
+	db := open(t, "/raft", options)
+	mu.Lock()
+	defer mu.Unlock()
 	for i := 0; i < calls && wrong == nil; i++ {
 		o := randomOp(rng, m)
 		o.model(m)
 		h.push(m, false) // in flight: may be there or not
-		if err := o.invoke(db); err != nil {
-			t.Fatalf("%s: %v", o.name, err)
-		}
+		unlocked(func() {
+			if err := o.invoke(db); err != nil {
+				t.Fatalf("%s: %v", o.name, err)
+			}
+		})
 		if o.sync {
 			h.promised = len(h.states) - 1
 		}
 		cut("after " + o.name)
 		if rng.IntN(15) == 0 {
-			if rng.IntN(2) == 0 {
-				shut(t, db) // else the process was killed
-			}
-			db = open(t, "/raft", Options{FS: disk.FS(), SegmentBytes: 2500})
+			killed := rng.IntN(2) == 0
+			unlocked(func() {
+				if db.journal.closing.Wait(); !killed {
+					shut(t, db)
+				}
+				db = open(t, "/raft", options)
+			})
 			h.promised = len(h.states) - 1 // raft relies on what it reads
 			cut("after a restart")
 		}
 	}
-	if wrong == nil {
-		shut(t, db)
-	}
+	unlocked(func() { shut(t, db) })
 	return cuts, wrong
 }
 

@@ -21,7 +21,7 @@ func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, 
 	capped := maxSize != 0 && limit != 0 && maxSize > limit
 	r := entryReader{
 		id: raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}, next: low, end: high,
-		entries: entries, size: size, maxSize: maxSize,
+		entries: entries, size: size, maxSize: maxSize, payloads: db.journal.payloads,
 	}
 	if capped {
 		r.maxSize = limit
@@ -44,6 +44,8 @@ func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, 
 }
 
 func (db *DB) readEntries(r *entryReader) error {
+	r.payloads.reading.RLock()
+	defer r.payloads.reading.RUnlock()
 	var few [8]span
 	spans, err := db.index.acquire(few[:0], r.id, r.next, r.end)
 	if err != nil {
@@ -72,8 +74,9 @@ type entryReader struct {
 	id        raftio.NodeInfo
 	next, end uint64 // indexes of the next entry to read and of the first one not to read
 	entries   []pb.Entry
-	size      uint64 // sum of the upper size limits of the entries
-	maxSize   uint64 // reading stops once size is above it
+	size      uint64    // sum of the upper size limits of the entries
+	maxSize   uint64    // reading stops once size is above it
+	payloads  *payloads // if it is nil, linked entries get no commands
 }
 
 // read appends the wanted entries of one span. buf has the size of the span.
@@ -93,6 +96,9 @@ func (r *entryReader) read(s *span, buf []byte) error {
 			if !ok {
 				return corrupt(s.seg.name, s.pos+at, "the payload of a record is damaged")
 			}
+			if h.flags&flagLinked != 0 {
+				return r.readLinked(s, body)
+			}
 			if index, ok := r.decode(body, h.a, min(h.b+1, end)); !ok {
 				return corrupt(s.seg.name, s.pos+at, "entry %d cannot be decoded", index)
 			}
@@ -103,6 +109,29 @@ func (r *entryReader) read(s *span, buf []byte) error {
 		return corrupt(s.seg.name, s.pos, "entry %d is missing here", r.next)
 	}
 	return nil
+}
+
+// readLinked appends the entry of a span with a linked record.
+func (r *entryReader) readLinked(s *span, body []byte) (err error) {
+	e, l, ok := readLinked(body)
+	if !ok {
+		return corrupt(s.seg.name, s.pos, "entry %d cannot be decoded", r.next)
+	}
+	if r.payloads == nil {
+		e.Cmd = nil
+	} else if e.Cmd, err = l.assemble(r.payloads.fs, r.payloads.dir, e.Cmd); err != nil {
+		return err
+	}
+	r.add(e)
+	return nil
+}
+
+// add appends the next entry.
+func (r *entryReader) add(e pb.Entry) {
+	e.Index = r.next
+	r.entries = append(r.entries, e)
+	r.size += uint64(e.SizeUpperLimit())
+	r.next++
 }
 
 // decode appends the wanted entries of a record, which begins with the entry first. It returns false with the index of
@@ -117,13 +146,10 @@ func (r *entryReader) decode(body []byte, first, end uint64) (index uint64, ok b
 		if index < r.next {
 			continue
 		}
-		e.Index = index
 		if e.Cmd != nil {
 			e.Cmd = append([]byte(nil), e.Cmd...)
 		}
-		r.entries = append(r.entries, e)
-		r.size += uint64(e.SizeUpperLimit())
-		r.next++
+		r.add(e)
 	}
 	return 0, true
 }

@@ -16,13 +16,16 @@ const (
 )
 
 // freeSegments removes the oldest segments as long as they hold no live entry, after copying a few that are live. It
-// removes only from the beginning of the log, because a start takes a gap between segments for damage. It returns at
-// once if another goroutine is doing the same.
+// removes only from the beginning of the log, because a start takes a gap between segments for damage. It also
+// removes the payload files that are no longer needed. It returns at once if another goroutine is doing the same.
 func (j *journal) freeSegments() error {
 	if !j.reclaiming.TryLock() {
 		return nil
 	}
 	defer j.reclaiming.Unlock()
+	if err := j.freePayloads(); err != nil {
+		return err
+	}
 	// Segments that the copying creates are left for the next call.
 	j.mu.Lock()
 	before := j.active().sequence
@@ -40,6 +43,31 @@ func (j *journal) freeSegments() error {
 			return err
 		}
 	}
+}
+
+// freePayloads removes the log's names of the payload files that no live entry refers to. It needs reclaiming. The
+// removal need not be durable, because each start does the same.
+func (j *journal) freePayloads() error {
+	names := j.payloads.takeUnused(j.index)
+	if len(names) == 0 {
+		return nil
+	}
+	j.mu.Lock()
+	end, err := j.end().lsn(), j.failed
+	j.mu.Unlock()
+	if err == nil {
+		err = j.syncTo(end) // the records that replace or remove the entries
+	}
+	if err != nil {
+		return err
+	}
+	// If no segment of a partition has a link to a file, removing it frees its blocks, and raft must not wait for that.
+	j.closing.Go(func() {
+		for _, name := range names {
+			_ = removeFile(j.fs, name) // the next start tries again
+		}
+	})
+	return nil
 }
 
 // findUnused returns the number of segments at the beginning of the log without live entries, and where the log ends:
@@ -83,11 +111,29 @@ type liveSpan struct {
 
 // copyTo appends copies of the entries to a batch.
 func (s *liveSpan) copyTo(b *batch) error {
+	if s.pieces != nil {
+		return s.copyLinked(b)
+	}
 	r := entryReader{id: s.id, next: s.first, end: s.last + 1, maxSize: ^uint64(0)}
 	if err := r.read(&s.span, make([]byte, s.size)); err != nil {
 		return fmt.Errorf("copy entries of shard %d replica %d: %w", s.id.ShardID, s.id.ReplicaID, err)
 	}
 	return b.addEntries(s.id.ShardID, s.id.ReplicaID, r.entries, flagCopied)
+}
+
+// copyLinked appends a copy of a linked record, which refers to the same pieces.
+func (s *liveSpan) copyLinked(b *batch) error {
+	buf := make([]byte, s.size)
+	if err := readFull(s.seg.file, buf, s.pos); err != nil {
+		return fmt.Errorf("read %s: %w", s.seg.name, err)
+	}
+	h, valid := parseHeader(buf, s.seg.seed, s.pos)
+	body, whole := h.payload(buf)
+	if !valid || !whole {
+		return corrupt(s.seg.name, s.pos, "the record is damaged")
+	}
+	h.flags = flagLinked | flagCopied
+	return b.add(h, body)
 }
 
 // removeFirst removes the n oldest segments, after writing the watermark that excludes them.

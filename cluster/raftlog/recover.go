@@ -48,10 +48,13 @@ func (r *recovery) run() error {
 	if err := r.verifyNeeded(saved.end); err != nil {
 		return err
 	}
-	return r.makeDurable()
+	if err := r.makeDurable(); err != nil {
+		return err
+	}
+	return j.freePayloads()
 }
 
-// list finds the segment files.
+// list finds the segments and the payload files.
 func (r *recovery) list() error {
 	names, err := r.journal.fs.List(r.journal.dir)
 	if err != nil {
@@ -60,6 +63,9 @@ func (r *recovery) list() error {
 	for _, name := range names {
 		if n, ok := parseSegmentName(name); ok {
 			r.segments = append(r.segments, n)
+		}
+		if n, ok := log.ParsePayloadName(name); ok {
+			r.journal.payloads.files[n] = &payloadFile{number: n}
 		}
 	}
 	slices.Sort(r.segments)
@@ -126,6 +132,7 @@ func (r *recovery) readSegments(saved *savedIndex) error {
 		}
 		if valid {
 			j.bytes.Add(seg.end)
+			j.linked = s.linked
 			continue
 		}
 		// A crash interrupted the creation of the segment, so nothing else was written to it.
@@ -194,7 +201,7 @@ func (r *recovery) rewrite(seg *segment) error {
 		pos = int64(known - seg.base)
 	}
 	if err := log.Rewrite(seg.file, pos, seg.end); err != nil {
-		return writeError(seg, err)
+		return writeError(seg.name, err)
 	}
 	return seg.sync()
 }

@@ -17,8 +17,12 @@ type span struct {
 	first, last uint64
 	pos, size   int64
 	seg         *segment
-	closed      bool // takes no more records
+	closed      bool    // takes no more records
+	pieces      []piece // of a linked record, which is alone in its span; never changed
 }
+
+// bytes returns the size of the entries, including what is in payload files.
+func (s *span) bytes() int64 { return s.size + pieceBytes(s.pieces) }
 
 // metadata is everything that is known of a replica except its entries.
 type metadata struct {
@@ -48,18 +52,19 @@ func (r *replica) lastIndex() uint64 {
 	return last
 }
 
-// add adds the entries first to last, which are in the record at pos. They replace every entry from first on.
-func (r *replica) add(first, last uint64, seg *segment, pos, size int64) {
-	r.dropFrom(first)
-	if n := len(r.spans); n > 0 {
+// add adds the entries of a record. They replace every entry from their first one on.
+func (r *replica) add(s span) {
+	r.dropFrom(s.first)
+	s.closed = s.pieces != nil
+	if n := len(r.spans); n > 0 && !s.closed {
 		tail := &r.spans[n-1]
-		if !tail.closed && tail.seg == seg && tail.last+1 == first && pos+size-tail.pos <= mergeBytes {
-			tail.last, tail.size = last, pos+size-tail.pos
+		if !tail.closed && tail.seg == s.seg && tail.last+1 == s.first && s.pos+s.size-tail.pos <= mergeBytes {
+			tail.last, tail.size = s.last, s.pos+s.size-tail.pos
 			return
 		}
 	}
-	r.spans = append(r.spans, span{first: first, last: last, pos: pos, size: size, seg: seg})
-	seg.spans++
+	r.spans = append(r.spans, s)
+	s.seg.spans++
 }
 
 // dropFrom removes the entries from first on.
@@ -82,8 +87,9 @@ func (r *replica) dropFrom(first uint64) {
 	r.durable = min(r.durable, first-1)
 }
 
-// move replaces the place of the entries first to last, which have been copied to the record at pos.
-func (r *replica) move(first, last uint64, seg *segment, pos, size int64) {
+// move replaces the place of entries that have been copied to a record.
+func (r *replica) move(to span) {
+	first, last := to.first, to.last
 	out := make([]span, 0, len(r.spans)+2)
 	for _, s := range r.spans {
 		if s.last < first || s.first > last {
@@ -110,8 +116,9 @@ func (r *replica) move(first, last uint64, seg *segment, pos, size int64) {
 		}
 		return 1
 	})
-	r.spans = slices.Insert(out, at, span{first: first, last: last, pos: pos, size: size, seg: seg, closed: true})
-	seg.spans++
+	to.closed = true
+	r.spans = slices.Insert(out, at, to)
+	to.seg.spans++
 }
 
 // dropTo removes the entries up to index.

@@ -12,10 +12,16 @@ import (
 func (db *DB) SaveRaftState(updates []pb.Update, _ uint64) error {
 	b := db.buffers.batch()
 	defer db.buffers.putBatch(b)
-	sync, err := db.encode(b, updates)
+	placed, err := db.journal.writePayloads(updates)
+	defer db.journal.payloads.release(&placed)
 	if err != nil {
 		return fmt.Errorf("save raft state: %w", err)
 	}
+	sync, err := db.encode(b, updates, &placed)
+	if err != nil {
+		return fmt.Errorf("save raft state: %w", err)
+	}
+	b.pieces = placed.sync
 	rolled, err := db.journal.append(b, sync)
 	if err != nil {
 		return fmt.Errorf("save raft state: %w", err)
@@ -33,7 +39,7 @@ func (db *DB) SaveRaftState(updates []pb.Update, _ uint64) error {
 
 // encode appends the records of the updates. sync reports whether raft needs them to be durable: everything except a
 // change of the commit index alone.
-func (db *DB) encode(b *batch, updates []pb.Update) (sync bool, err error) {
+func (db *DB) encode(b *batch, updates []pb.Update, placed *placement) (sync bool, err error) {
 	for i := range updates {
 		u := &updates[i]
 		// Only the calling worker saves this replica, so this cannot change before the batch is written.
@@ -46,7 +52,7 @@ func (db *DB) encode(b *batch, updates []pb.Update) (sync bool, err error) {
 		}
 		if len(u.EntriesToSave) > 0 {
 			sync = true
-			if err := b.addEntries(u.ShardID, u.ReplicaID, u.EntriesToSave, 0); err != nil {
+			if err := b.addPlaced(u.ShardID, u.ReplicaID, u.EntriesToSave, placed); err != nil {
 				return false, err
 			}
 		}

@@ -13,6 +13,9 @@ type scan struct {
 	file     segmentReader
 	last     bool // the last segment of the log, the only one that may end with a torn write
 
+	linked bool        // the segment has version 2; set by run
+	held   []heldBatch // see take
+
 	covered bool        // the index file covers the whole segment
 	index   *savedIndex // the index file, if its position is in this segment
 }
@@ -38,7 +41,7 @@ func (s *scan) run() (valid bool, err error) {
 	if err := s.checkHeader(&fh); err != nil {
 		return false, err
 	}
-	s.seg.base, s.seg.seed = fh.base, fh.seed()
+	s.seg.base, s.seg.seed, s.linked = fh.base, fh.seed(), version == formatVersion
 	if s.covered {
 		return true, s.skip()
 	}
@@ -57,10 +60,12 @@ func (s *scan) run() (valid bool, err error) {
 	if end == headerSize {
 		return false, s.checkIncomplete(max(bad, headerSize))
 	}
-	if bad < 0 {
-		return true, nil
+	if bad >= 0 {
+		if err := s.cutTorn(end, bad); err != nil {
+			return true, err
+		}
 	}
-	return true, s.cutTorn(end, bad)
+	return true, s.settleHeld()
 }
 
 // previous returns the segment before this one, nil for the first.
@@ -121,7 +126,7 @@ func (s *scan) resume() error {
 	return s.recovery.restoreIndex(s.index)
 }
 
-// batches applies every complete batch from pos on and returns the end of the last one. bad is the position of bytes
+// batches takes every complete batch from pos on and returns the end of the last one. bad is the position of bytes
 // after it that are neither a record nor only zeros, -1 for none.
 func (s *scan) batches(pos int64) (end, bad int64, err error) {
 	end = pos
@@ -143,10 +148,10 @@ func (s *scan) batches(pos int64) (end, bad int64, err error) {
 		if !ok {
 			break
 		}
-		if err := s.checkType(&h, pos); err != nil {
+		if err := s.checkType(&h, body, pos); err != nil {
 			return 0, 0, err
 		}
-		if h.kind == typeSnapshot || h.kind == typeBootstrap {
+		if h.kind == typeSnapshot || h.kind == typeBootstrap || h.flags&flagLinked != 0 {
 			body = slices.Clone(body)
 		} else {
 			body = nil
@@ -155,11 +160,8 @@ func (s *scan) batches(pos int64) (end, bad int64, err error) {
 		pos += h.size()
 		if h.flags&flagMore == 0 {
 			s.recovery.journal.commit.advance(h.durable)
-			for i := range pending {
-				r := &pending[i]
-				s.recovery.index.apply(&r.header, r.body, s.seg, r.pos)
-			}
-			pending, end = pending[:0], pos
+			s.take(heldBatch{pending, end, pos})
+			pending, end = nil, pos
 		}
 	}
 	if pos == end {
@@ -172,8 +174,12 @@ func (s *scan) batches(pos int64) (end, bad int64, err error) {
 }
 
 // checkType refuses records with a valid checksum that this version of the format does not have.
-func (s *scan) checkType(h *header, pos int64) error {
+func (s *scan) checkType(h *header, body []byte, pos int64) error {
 	known := h.kind >= typeCheckpoint && h.kind <= typeRemoval && h.flags&^flagsKnown == 0
+	if h.flags&flagLinked != 0 {
+		_, _, valid := readLinked(body)
+		known = known && valid && s.linked && h.kind == typeEntries && h.a == h.b
+	}
 	if !known || (h.kind == typeCheckpoint) != (pos == headerSize) || h.kind == typeEntries && h.a > h.b {
 		return corrupt(s.seg.name, pos, "a record of type %d with flags %d is not allowed here", h.kind, h.flags)
 	}

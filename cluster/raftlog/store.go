@@ -8,6 +8,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
+	pb "github.com/lni/dragonboat/v4/raftpb"
 
 	"leat/log"
 )
@@ -30,6 +31,11 @@ type Options struct {
 	// Uncached frees the page cache of large writes once they are synced. That suits a log without followers, which is
 	// hardly ever read: the next writes reuse the memory.
 	Uncached bool
+	// Blocks returns the blocks of an entry, in the order of its command and without overlaps. Large ones are written to
+	// payload files, see DB.Payload. With nil, or if it returns none, entries are written whole.
+	Blocks func(*pb.Entry) []Block
+
+	least sizes // if not leastSizes, so that tests need no large entries
 }
 
 // Factory opens the log for a dragonboat node host. It implements config.LogDBFactory.
@@ -93,6 +99,9 @@ func Open(dir string, o Options) (*DB, error) {
 	if o.SegmentBytes <= 0 {
 		o.SegmentBytes = defaultSegmentBytes
 	}
+	if o.Blocks == nil {
+		o.Blocks = func(*pb.Entry) []Block { return nil }
+	}
 	x := newIndex()
 	r := recovery{
 		journal: newJournal(dir, o, x), index: x, indexFile: &indexFile{dir: dir, fs: o.FS},
@@ -109,11 +118,20 @@ func Open(dir string, o Options) (*DB, error) {
 // Name returns the constant Name.
 func (db *DB) Name() string { return Name }
 
-// BinaryFormat returns the version of the format, which dragonboat compares with the one that it recorded.
-func (db *DB) BinaryFormat() uint32 { return formatVersion }
+// BinaryFormat returns a constant, which dragonboat compares with the one that it recorded. Each file has its own
+// version.
+func (db *DB) BinaryFormat() uint32 { return plainVersion }
 
-// SizeBytes returns the length of the segment files without the zeros at their ends.
-func (db *DB) SizeBytes() int64 { return db.journal.bytes.Load() }
+// SizeBytes returns the length of the segment files without the zeros at their ends, plus the bytes that live entries
+// have in payload files.
+func (db *DB) SizeBytes() int64 { return db.journal.bytes.Load() + db.index.payloadBytes() }
+
+// Payload returns where a payload file in the directory of the log has all blocks of an entry for a stream, back to
+// back. It returns nil if they are in none, or not durable yet. The file keeps its name until the entry is removed or
+// replaced.
+func (db *DB) Payload(shardID, replicaID, index uint64, stream Stream) *log.Payload {
+	return db.index.payload(raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}, index, stream)
+}
 
 // DurableIndex returns the last index of a replica that this node has synced, 0 for none. It falls when a new leader
 // replaces entries.

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // part is a piece of a segment that Open did not read, because the index file covers it.
@@ -12,8 +13,9 @@ type part struct {
 }
 
 // verifyNeeded verifies the entries that raft is about to read, those after a replica's last snapshot, if the index
-// file covers them. The others are verified when they are read or by VerifyNext.
+// file covers them, and their pieces. The others are verified when they are read, and their records by VerifyNext.
 func (r *recovery) verifyNeeded(covered position) error {
+	var buf []byte
 	for _, id := range r.index.sortedIDs() {
 		rep := r.index.replicas[id]
 		for i := range rep.spans {
@@ -22,7 +24,16 @@ func (r *recovery) verifyNeeded(covered position) error {
 				return truncated(s.seg.name, s.pos, "the segment with the entries %d to %d is missing", s.first, s.last)
 			}
 			unread := s.seg.sequence < covered.sequence || s.seg.sequence == covered.sequence && s.pos < covered.pos
-			if !unread || s.last <= max(rep.snapIndex, rep.compacted) {
+			if s.last <= max(rep.snapIndex, rep.compacted) {
+				continue
+			}
+			for _, c := range s.pieces {
+				buf = slices.Grow(buf[:0], int(c.Bytes))[:c.Bytes]
+				if err := c.read(r.journal.fs, r.journal.dir, buf); err != nil {
+					return err
+				}
+			}
+			if !unread {
 				continue
 			}
 			if _, err := verifyRecords(s.seg, s.pos, s.pos+s.size, s.size); err != nil {

@@ -37,7 +37,7 @@ func (w watermark) put(p []byte) {
 	clear(p[:sectorSize])
 	le := binary.LittleEndian
 	copy(p, watermarkID)
-	le.PutUint32(p[8:], formatVersion)
+	le.PutUint32(p[8:], plainVersion)
 	le.PutUint64(p[16:], w.write)
 	le.PutUint64(p[24:], w.first)
 	le.PutUint64(p[32:], w.end)
@@ -82,7 +82,7 @@ func (w *watermarkFile) load() (found bool, err error) {
 	valid := false
 	for slot := range 2 {
 		mark, version := parseWatermark(p[slot*sectorSize:])
-		if version > formatVersion {
+		if version > plainVersion {
 			return false, unknownVersion(name, version)
 		}
 		if version != 0 && (!valid || mark.write > w.last.write) {

@@ -1,0 +1,215 @@
+package raftlog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+
+	"github.com/lni/dragonboat/v4/raftio"
+	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/log"
+)
+
+const (
+	// A payload file takes no more pieces once it has a segment's size divided by payloadShare. The segments of a
+	// partition keep a whole file for as long as they need any of it.
+	payloadShare = 8
+	// pageBytes aligns the writes of different saves, so that none rewrites a page that the one before has synced.
+	pageBytes = 4 << 10
+)
+
+// payloads writes the payload files in the directory of the log, see log.Payload, and knows which of them exist. These
+// invariants hold at every moment, and so after a crash:
+//
+//   - A piece is written before the record that refers to it. The log counts as synced beyond that record only when the
+//     piece and the name of its file are durable too.
+//   - A piece never changes. A file takes no more pieces after a restart, so a torn end is never in the way.
+//   - The name of a file is only removed when the records that made its entries obsolete are durable.
+//
+// No file stays open between saves, so the number of streams does not matter.
+type payloads struct {
+	dir       string
+	fs        log.FS
+	fileBytes int64
+	blocks    func(*pb.Entry) []Block // Options.Blocks
+	least     sizes
+
+	reading sync.RWMutex // read-locked from before spans are acquired until their pieces are read
+
+	mu      sync.Mutex // taken before index.mu
+	files   map[uint64]*payloadFile
+	current map[streamID]*payloadFile // where the next pieces go
+	last    uint64                    // number of the newest file. It begins at random, so that none is used again
+}
+
+type streamID struct {
+	replica raftio.NodeInfo
+	stream  Stream
+}
+
+type payloadFile struct {
+	number uint64
+	end    int64 // where the next piece goes; belongs to the worker that saves the replica
+	saving bool  // the index does not have its newest pieces yet; guarded by payloads.mu
+}
+
+func newPayloads(dir string, o Options) *payloads {
+	return &payloads{
+		dir: dir, fs: o.FS, fileBytes: o.SegmentBytes / payloadShare, last: rand.Uint64(),
+		blocks: o.Blocks, least: cmp.Or(o.least, leastSizes()),
+		files: map[uint64]*payloadFile{}, current: map[streamID]*payloadFile{},
+	}
+}
+
+// placement is what one save has written to payload files.
+type placement struct {
+	layouts map[*pb.Entry]*layout
+	files   []*payloadFile
+	sync    *payloadSync // nil if nothing was written
+}
+
+// payloadSync is the sync of the payload files of one save, which runs beside that of the segment.
+type payloadSync struct {
+	running sync.WaitGroup
+	errs    []error
+}
+
+func startSync(calls []func() error) *payloadSync {
+	s := &payloadSync{errs: make([]error, len(calls))}
+	for i, call := range calls {
+		s.running.Go(func() { s.errs[i] = call() })
+	}
+	return s
+}
+
+func (s *payloadSync) wait() error {
+	s.running.Wait()
+	return errors.Join(s.errs...)
+}
+
+// write writes the large blocks of the updates to payload files, and begins to sync them. Whatever it returns, the
+// caller has to call release, but only when the index has the entries.
+func (p *payloads) write(updates []pb.Update) (placed placement, err error) {
+	var syncs []func() error
+	created := false
+	for i := range updates {
+		u := &updates[i]
+		for _, s := range p.least.divide(u.EntriesToSave, p.blocks) {
+			f, file := p.open(streamID{raftio.NodeInfo{ShardID: u.ShardID, ReplicaID: u.ReplicaID}, s.stream})
+			placed.files = append(placed.files, f)
+			if file == nil {
+				continue // the blocks stay in their entries
+			}
+			created = created || f.end == 0
+			name := log.PayloadName(p.dir, f.number)
+			if failed := placed.add(f, file, u.EntriesToSave, &s); failed != nil {
+				err = errors.Join(err, writeError(name, failed))
+			}
+			syncs = append(syncs, func() error {
+				if err := errors.Join(file.Sync(), file.Close()); err != nil {
+					return fmt.Errorf("sync raft log %s: %w", name, err)
+				}
+				return nil
+			})
+		}
+	}
+	if created {
+		syncs = append(syncs, func() error { return p.fs.SyncDir(p.dir) })
+	}
+	if len(syncs) > 0 {
+		placed.sync = startSync(syncs)
+	}
+	return placed, err
+}
+
+// open opens or creates the file for the next pieces of a stream. If that fails, for example because the process has no
+// descriptor left, it returns no log.File, and the next save begins another file.
+func (p *payloads) open(id streamID) (*payloadFile, log.File) {
+	p.mu.Lock()
+	f, open := p.current[id], p.fs.Open
+	if f == nil || f.end >= p.fileBytes {
+		p.last++
+		f, open = &payloadFile{number: p.last}, p.fs.Create
+		p.files[f.number], p.current[id] = f, f
+	}
+	f.saving = true
+	p.mu.Unlock()
+	file, err := open(log.PayloadName(p.dir, f.number))
+	if err != nil {
+		f.end = p.fileBytes
+		return f, nil
+	}
+	return f, file
+}
+
+// add appends the shares of a stream to its file, each as one piece.
+func (placed *placement) add(f *payloadFile, file log.File, entries []pb.Entry, s *streamShares) error {
+	if placed.layouts == nil {
+		placed.layouts = map[*pb.Entry]*layout{}
+	}
+	for _, share := range s.shares {
+		e := &entries[share.entry]
+		l := placed.layouts[e]
+		if l == nil {
+			l = new(layout)
+			placed.layouts[e] = l
+		}
+		c := piece{s.stream, log.Payload{File: f.number, Offset: f.end, Bytes: int64(share.bytes)}}
+		for _, b := range share.blocks {
+			if _, err := file.WriteAt(e.Cmd[b.Start:b.End], f.end); err != nil {
+				return err
+			}
+			f.end += int64(b.End - b.Start)
+			c.Checksum = checksum(c.Checksum, e.Cmd[b.Start:b.End])
+			l.cutouts = append(l.cutouts, cutout{b.Start, b.End, len(l.pieces)})
+		}
+		l.pieces = append(l.pieces, c)
+		slices.SortFunc(l.cutouts, func(a, b cutout) int { return a.start - b.start })
+	}
+	if advised, ok := file.(log.Advised); ok { // the goroutine that syncs may have to wait for a processor
+		advised.StartWriting(f.end-int64(s.bytes), int64(s.bytes))
+	}
+	f.end = (f.end + pageBytes - 1) / pageBytes * pageBytes
+	return nil
+}
+
+// release allows the files of a placement to be removed.
+func (p *payloads) release(placed *placement) {
+	if len(placed.files) == 0 {
+		return
+	}
+	if placed.sync != nil {
+		_ = placed.sync.wait() // it can only be running if the save has failed
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, f := range placed.files {
+		f.saving = false
+	}
+}
+
+// takeUnused forgets the files that no live entry refers to, and returns their names once nobody reads them.
+func (p *payloads) takeUnused(x *index) (names []string) {
+	p.mu.Lock()
+	if len(p.files) > 0 {
+		used := x.payloadFiles()
+		for _, number := range slices.Sorted(maps.Keys(p.files)) {
+			if !used[number] && !p.files[number].saving {
+				delete(p.files, number)
+				names = append(names, log.PayloadName(p.dir, number))
+			}
+		}
+		maps.DeleteFunc(p.current, func(_ streamID, f *payloadFile) bool { return p.files[f.number] == nil })
+	}
+	p.mu.Unlock()
+	if len(names) > 0 {
+		p.reading.Lock()
+		p.reading.Unlock() //lint:ignore SA2001 this only waits for the readers
+	}
+	return names
+}
