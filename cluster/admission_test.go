@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"leat/internal/fault"
@@ -28,6 +29,7 @@ type smallDisk struct {
 	capacity atomic.Int64
 	least    atomic.Int64 // free bytes at the fullest measurement
 	applying sync.RWMutex // large writes to the files of shards wait while it is locked
+	noLinks  bool         // so large appends are written twice
 }
 
 func newSmallDisk(capacity int64) *smallDisk {
@@ -40,6 +42,7 @@ func newSmallDisk(capacity int64) *smallDisk {
 func (d *smallDisk) Space(dir string) (free, total int64, err error) {
 	total = d.capacity.Load()
 	free = total
+	counted := map[uint64]bool{}
 	err = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
@@ -49,7 +52,9 @@ func (d *smallDisk) Space(dir string) (free, total int64, err error) {
 			return nil
 		}
 		if err == nil && !entry.IsDir() {
-			free -= info.Size()
+			if s := info.Sys().(*syscall.Stat_t); !counted[s.Ino] { // files have holes, and several names
+				free, counted[s.Ino] = free-min(info.Size(), s.Blocks*512), true
+			}
 		}
 		return err
 	})
@@ -57,6 +62,13 @@ func (d *smallDisk) Space(dir string) (free, total int64, err error) {
 		least = d.least.Load()
 	}
 	return free, total, err
+}
+
+func (d *smallDisk) Link(oldName, newName string) error {
+	if d.noLinks {
+		return errors.ErrUnsupported
+	}
+	return d.FS.Link(oldName, newName)
 }
 
 func (d *smallDisk) Create(name string) (log.File, error) { return d.gated(name, d.FS.Create) }
@@ -152,6 +164,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			small := newSmallDisk(reserve + 4<<20)
+			small.noLinks = true
 			g := startGroup(t, 3, func(c *Config) {
 				if c.DataShards, c.RaftLogBytes = 1, raftLogBytes; c.NodeID == "c" {
 					c.FS = small

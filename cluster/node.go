@@ -141,6 +141,9 @@ func newNode(config *Config, lock *os.File) *Node {
 		config: config, shards: n.shards, disk: n.disk, peers: n.peers, topics: n.Topics, raftLog: n.raftLog,
 		backlog: unwritten,
 	}
+	if !config.clustered() {
+		n.raftLog.AllowPayloads()
+	}
 	return n
 }
 

@@ -10,3 +10,11 @@ import (
 func (t *Topics) After04(ctx context.Context) bool {
 	return t.commands.everywhere(ctx, proposal.KindFollowing) == nil // the last command that came after 0.4
 }
+
+// allowPayloads lets the raft log write payload files once all members have a release after 0.4. Other nodes never see
+// these files, but until then an upgraded node can still return to release 0.4, which cannot read them.
+func (m *maintenance) allowPayloads() {
+	if known := m.topics.commands; known.recorded(proposal.KindAfter04) || known.lowest() >= proposal.KindAfter04 {
+		m.raftLog.AllowPayloads()
+	}
+}

@@ -22,7 +22,7 @@ func flip(t testing.TB, dir, value string) (file string) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "shards", "2", "p", "*", "*.seg"))
 	must(t, err)
-	for _, name := range names {
+	for _, name := range append(names, payloadFiles(filepath.Join(dir, "shards", "2"))...) {
 		f, err := os.OpenFile(name, os.O_RDWR, 0) // once, because compaction may replace the file
 		must(t, err)
 		defer f.Close()

@@ -172,6 +172,7 @@ func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer) *fsm.Mac
 		Shard: shard, Dir: n.replicaDir(shard, replica),
 		FS: n.files, SegmentBytes: disk.SegmentBytes(n.config.FS, n.config.Dir),
 		BootID: n.config.BootID, Throttle: host.Throttle, Repairer: repairer, Unpacker: n.config.Unpacker,
+		Stored: n.raftLog.Stored(shard, replica),
 	})
 }
 

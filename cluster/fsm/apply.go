@@ -20,6 +20,7 @@ type applier struct {
 	dir     *directory
 	store   *Store
 	digests *digests
+	stored  func(uint64, state.PartitionID) (*log.Payload, string) // Config.Stored
 
 	ops    []byte                           // encoded operations of the Update, for the state log
 	frames map[state.PartitionID]*openFrame // records that the current entry appends
@@ -73,6 +74,9 @@ func (a *applier) writeFrames(index uint64) error {
 			continue
 		}
 		f.batch.RaftIndex, f.batch.TimeMs = log.RaftIndex(index), a.store.state.LogTimeMs()
+		if a.stored != nil {
+			f.batch.Stored, f.batch.StoredIn = a.stored(index, f.id)
+		}
 		base, err := f.log.Append(f.batch)
 		if err != nil {
 			return fmt.Errorf("append to partition %v: %w", f.id, err)

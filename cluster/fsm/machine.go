@@ -35,6 +35,9 @@ type Config struct {
 	// disk. applied returns how many bytes of entries the shard has applied. A write fails with an error once done is
 	// closed. nil = no limit.
 	Throttle func(to io.Writer, done <-chan struct{}, applied func() uint64) io.Writer
+	// Stored returns where a payload file in dir has the blocks that a raft entry proposes for a partition, or nil. It
+	// saves writing them again, and changes no result. If Stored is nil, all records are written.
+	Stored func(index uint64, id state.PartitionID) (at *log.Payload, dir string)
 }
 
 // Repairer gets damaged records from the other replicas of the shard.
@@ -86,6 +89,7 @@ func New(c Config) *Machine {
 	m.images.dir = m.dir
 	m.checkpoints = checkpointer{dir: m.dir, store: m.store, images: &m.images, boot: c.BootID}
 	m.apply = applier{dir: m.dir, store: m.store, digests: &m.digests, frames: make(map[state.PartitionID]*openFrame)}
+	m.apply.stored = c.Stored
 	return m
 }
 

@@ -31,14 +31,19 @@ type RaftLog struct {
 	options raftlog.Options
 	factory *raftlog.Factory
 	db      atomic.Pointer[raftlog.DB]
+
+	payloads atomic.Bool // see AllowPayloads
 }
 
 // NewRaftLog returns the raft log below a data directory. It is not open yet. followers says whether other nodes
 // fetch entries from it.
 func NewRaftLog(dataDir string, files log.FS, segmentBytes int64, followers bool) *RaftLog {
-	dir := filepath.Join(dataDir, "raft")
-	options := raftlog.Options{FS: files, SegmentBytes: segmentBytes, ReadBytes: readBytes, Uncached: !followers}
-	return &RaftLog{dir: dir, options: options, factory: raftlog.NewFactory(dir, options)}
+	s := &RaftLog{dir: filepath.Join(dataDir, "raft")}
+	s.options = raftlog.Options{
+		FS: files, SegmentBytes: segmentBytes, ReadBytes: readBytes, Uncached: !followers, Blocks: s.blocks,
+	}
+	s.factory = raftlog.NewFactory(s.dir, s.options)
+	return s
 }
 
 // DB returns the log, nil before dragonboat has opened it.

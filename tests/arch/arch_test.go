@@ -127,7 +127,7 @@ var layers = map[string][]string{
 	"cluster/membership":         {"cluster/internal/durable", "cluster/peer", "internal/fault", "log", "log/bus"},
 	"cluster/backup":             {"internal/objectstore", "log/bus", "cluster/internal/durable", "cluster/split", "cluster/state", "cluster/fsm", "cluster/membership", "cluster/raftlog", "internal/fault", "internal/tick"},
 	"cluster/disk":               {"cluster/fsm", "log/bus", "internal/fault", "log"},
-	"cluster/host":               {"cluster/disk", "cluster/internal/raftfault", "cluster/raftlog", "internal/fault", "log"},
+	"cluster/host":               {"cluster/disk", "cluster/internal/raftfault", "cluster/proposal", "cluster/raftlog", "cluster/state", "internal/fault", "log"},
 	"cluster/placement":          {},
 	"cluster/control":            {"cluster/internal/raftfault", "internal/tick", "cluster/membership", "cluster/peer", "cluster/placement", "log/bus", "internal/fault"},
 	"cluster/reads":              {"cluster/fsm", "cluster/internal/raftfault", "cluster/state", "log/bus", "internal/fault", "internal/tick", "log"},

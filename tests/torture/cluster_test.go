@@ -215,7 +215,7 @@ func TestClusterKill(t *testing.T) {
 	f.level(t, "events")
 	for w.round = range rounds * len(hurts()) {
 		before := w.answered.Load()
-		stop := w.loadCluster(t, f, r)
+		stop := w.loadCluster(t, f, r, w.large())
 		w.going(t, before+200)
 		<-time.After(time.Duration(r.Int64N(int64(time.Second))))
 		h := hurts()[w.round%len(hurts())]
@@ -304,10 +304,11 @@ func (w *world) decide(t *testing.T, f *fleet, last bool) {
 // loadCluster is load with clients that go on when they have no answer, and look at
 // records no more than settleCluster does: a node reads what it has. They keep their full
 // speed only if LEAT_FAULT_ROUNDS is set.
-func (w *world) loadCluster(t *testing.T, f *fleet, r *rand.Rand) (stop func()) {
+func (w *world) loadCluster(t *testing.T, f *fleet, r *rand.Rand, more ...worker) (stop func()) {
 	ctx, end := context.WithCancel(t.Context())
 	all := []worker{w.single(w.plain), w.single(w.plain), w.lines(w.mixed, 20, 300), w.touch, w.touch,
 		w.paced(5*time.Millisecond, w.commitOnly), w.paced(5*time.Millisecond, w.commitOnly)}
+	all = append(all, more...)
 	for i := range w.retries {
 		all = append(all, w.repeat(i))
 	}

@@ -59,7 +59,7 @@ func TestDamagedFiles(t *testing.T) {
 		c := cases[w.round%len(cases)]
 		kind, how := damagedKinds[c%len(damagedKinds)], damagedHow[c/len(damagedKinds)]
 		before := w.answered.Load()
-		stop := w.loadCluster(t, f, r)
+		stop := w.loadCluster(t, f, r, w.large())
 		w.going(t, before+200)
 		victim := r.IntN(len(f.nodes))
 		f.kill(victim)

@@ -33,7 +33,7 @@ func TestFlippedBytes(t *testing.T) {
 	f.level(t, "events")
 	for w.round = range rounds {
 		before := w.answered.Load()
-		stop := w.loadCluster(t, f, r)
+		stop := w.loadCluster(t, f, r, w.large())
 		w.going(t, before+200)
 		victim := r.IntN(len(f.nodes))
 		file, at := f.flip(t, victim, r)
@@ -56,7 +56,8 @@ func TestFlippedBytes(t *testing.T) {
 		if became == tells {
 			t.Errorf("with byte %d of %s flipped, node %d does not get its records from the others", at, file, victim)
 		}
-		if became != whole || strings.HasSuffix(file, ".wal") { // the raft log is verified later, too
+		// The raft log is verified later, too.
+		if became != whole || strings.HasSuffix(file, ".wal") || strings.HasSuffix(file, ".payload") {
 			f.rejoin(t, victim)
 		}
 		w.decide(t, f, w.round == rounds-1)

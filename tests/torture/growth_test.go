@@ -128,12 +128,12 @@ func (f *fleet) shared(t *testing.T) {
 	t.Logf("summary: R15 %2d nodes lead a shard each, and have %s of 3/N of the records", len(f.nodes), shares)
 }
 
-// recordBytes returns the size of the files of a node's partitions, with the logs of queries.
+// recordBytes returns the size of the segments of a node's partitions, with the logs of queries.
 func (f *fleet) recordBytes(i int) (bytes int64) {
 	dirs, _ := filepath.Glob(filepath.Join(f.dir, fmt.Sprintf("n%d", i), "shards", "*", "p"))
 	for _, dir := range dirs {
 		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
-			if file, err := os.Stat(path); err == nil && !file.IsDir() { // the node may just have removed it
+			if file, err := os.Stat(path); err == nil && filepath.Ext(path) == ".seg" { // the node may just have removed it
 				bytes += file.Size()
 			}
 			return nil

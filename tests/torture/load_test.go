@@ -197,6 +197,9 @@ func (w *world) lines(p *partition, most, size int) worker {
 	}
 }
 
+// large appends batches that are often large enough for a payload file of the raft log.
+func (w *world) large() worker { return w.paced(150*time.Millisecond, w.lines(w.mixed, 4, maxPayload)) }
+
 // repeat appends with an idempotency key until that is acknowledged, over as many
 // kills as it takes, and now and then once more.
 func (w *world) repeat(i int) worker {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	bin "encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"os"
 	"path/filepath"
@@ -79,11 +80,37 @@ func (f *fleet) segments(t *testing.T, i int) map[string][]byte {
 	for _, name := range names {
 		replica, rest, _ := strings.Cut(strings.TrimPrefix(name, root+"/"), "/")
 		shard, _, _ := strings.Cut(replica, "-")
-		if found[shard+"/"+rest], err = os.ReadFile(name); err != nil {
+		if found[shard+"/"+rest], err = readSegment(name); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return found
+}
+
+// readSegment reads a segment, and puts its linked frames into their holes. See log/links.go.
+func readSegment(name string) ([]byte, error) {
+	segment, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	links := strings.TrimSuffix(name, ".seg") + ".links"
+	table, err := os.ReadFile(filepath.Join(links, "table"))
+	if os.IsNotExist(err) || len(segment) > 7 && segment[7] == 2 {
+		return segment, nil
+	}
+	for ; err == nil && len(table) >= 64; table = table[64:] {
+		if crc32.Checksum(table[:60], crc32.MakeTable(crc32.Castagnoli)) != bin.LittleEndian.Uint32(table[60:]) {
+			continue // a repair has replaced the frame
+		}
+		frame := segment[bin.LittleEndian.Uint64(table):]
+		copy(frame, table[20:60])
+		var file *os.File
+		if file, err = os.Open(fmt.Sprintf("%s/%016x.payload", links, bin.LittleEndian.Uint64(table[8:]))); err == nil {
+			_, err = file.ReadAt(frame[frameHead:][:bin.LittleEndian.Uint32(frame[8:])], int64(bin.LittleEndian.Uint32(table[16:])))
+			file.Close()
+		}
+	}
+	return segment, err
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -45,7 +46,7 @@ func TestSnapshots(t *testing.T) {
 	f.level(t, "events", "bulk")
 	for w.round = range rounds {
 		before := w.answered.Load()
-		stop := w.loadCluster(t, f, r)
+		stop := w.loadCluster(t, f, r, w.large())
 		w.going(t, before+100)
 		keys := w.keyed(t, f, 20)
 		victim := (f.leader(t, w.bulk.place) + 1 + r.IntN(2)) % 3
@@ -95,6 +96,7 @@ func (w *world) keyed(t *testing.T, f *fleet, n int) (keys []*retry) {
 func (w *world) outgrow(t *testing.T, f *fleet, without int) {
 	t.Helper()
 	c := f.dialBut(t, without)
+	early := make([]string, len(f.nodes)) // of each node, the first payload file of its raft log with a batch
 	for sent := 0; sent < compactedBytes; sent += 60 * bulkBytes {
 		ids := w.ids(60)
 		w.bulk.send(ids, true)
@@ -102,12 +104,19 @@ func (w *world) outgrow(t *testing.T, f *fleet, without int) {
 		testenv.Succeeds(t, "a batch is stored", func() error {
 			return not(w.append(t.Context(), c, w.bulk, ids, bulkBytes, key) == done, "not acknowledged")
 		})
+		for i := range f.nodes {
+			names, _ := filepath.Glob(filepath.Join(f.dir, fmt.Sprintf("n%d", i), "raft", "*.payload"))
+			for _, name := range names {
+				if info, err := os.Stat(name); early[i] == "" && err == nil && info.Size() >= 60*bulkBytes {
+					early[i] = name
+				}
+			}
+		}
 	}
 	testenv.Succeeds(t, "the others drop the beginning of their raft logs", func() error {
-		for i := range f.nodes {
-			names, err := filepath.Glob(filepath.Join(f.dir, fmt.Sprintf("n%d", i), "raft", "00000000000000000001.wal"))
-			if i != without && (err != nil || len(names) > 0) {
-				return fmt.Errorf("node %d: %v, %w", i, names, err)
+		for i, name := range early {
+			if _, err := os.Stat(name); i != without && (name == "" || err == nil) {
+				return fmt.Errorf("node %d has %q", i, name)
 			}
 		}
 		return nil

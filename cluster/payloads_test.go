@@ -1,0 +1,217 @@
+package cluster
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/cluster/host"
+	"leat/cluster/proposal"
+	"leat/cluster/raftlog"
+	"leat/internal/testenv"
+	"leat/log"
+	"leat/log/bus"
+	"leat/log/crashfs"
+)
+
+// largeValue is large enough for a payload file.
+func largeValue(i int) string { return fmt.Sprintf("record %d ", i) + strings.Repeat("x", 100<<10) }
+
+// countingFS counts the bytes that are written, except zeros ahead of the raft log.
+type countingFS struct {
+	log.FS
+	written atomic.Int64
+}
+
+type countingFile struct {
+	log.File
+	written *atomic.Int64
+}
+
+func (c *countingFS) Create(name string) (log.File, error) {
+	f, err := c.FS.Create(name)
+	return countingFile{f, &c.written}, err
+}
+
+func (c *countingFS) Open(name string) (log.File, error) {
+	f, err := c.FS.Open(name)
+	return countingFile{f, &c.written}, err
+}
+
+func (f countingFile) WriteAt(p []byte, off int64) (int, error) {
+	if slices.ContainsFunc(p, func(b byte) bool { return b != 0 }) {
+		f.written.Add(int64(len(p)))
+	}
+	return f.File.WriteAt(p, off)
+}
+
+// payloadFiles returns the names of the payload files below a directory.
+func payloadFiles(dir string) (names []string) {
+	_ = filepath.WalkDir(dir, func(name string, _ fs.DirEntry, _ error) error {
+		if strings.HasSuffix(name, ".payload") {
+			names = append(names, name)
+		}
+		return nil
+	})
+	return names
+}
+
+// TestLargeAppendsAreWrittenOnce appends in each way. The records outlast their raft entries, and their files are freed
+// with their topic.
+func TestLargeAppendsAreWrittenOnce(t *testing.T) {
+	t.Parallel()
+	files := &countingFS{FS: log.OS()}
+	c := Config{Dir: t.TempDir(), FS: files, CheckpointEvery: 20 * time.Millisecond}
+	r, ctx := start(t, c), within(t, testenv.Patience)
+	_, err := r.CreateTopic(ctx, "orders", 1)
+	must(t, err)
+	p, err := r.Partition("orders", 0)
+	must(t, err)
+	var want []string
+	for name, write := range map[string]func(bus.Append) error{
+		"plain": func(a bus.Append) error { _, err := r.Append(ctx, a); return err },
+		"twice with an idempotency key": func(a bus.Append) error {
+			a.IdempotencyKey = "key"
+			_, err := r.Append(ctx, a)
+			files.written.Store(0) // the duplicate is written once too, and must not be appended
+			if err == nil {
+				_, err = r.Append(ctx, a)
+			}
+			return err
+		},
+		"by a producer": func(a bus.Append) error {
+			a.Producer = &bus.Producer{ID: 1}
+			_, err := r.Append(ctx, a)
+			return err
+		},
+		"in a transaction that follows another": func(a bus.Append) error {
+			doc := bus.Doc{Key: "epoch", Value: []byte("1")}
+			_, err := r.Transact(ctx, bus.Txn{Shard: p.Shard, Puts: []bus.Doc{doc}})
+			if err == nil {
+				_, err = r.Transact(ctx, bus.Txn{Shard: p.Shard, Appends: []bus.Append{a}, Follows: &doc})
+			}
+			return err
+		},
+		"in a transaction": func(a bus.Append) error {
+			_, err := r.Transact(ctx, bus.Txn{Shard: p.Shard, Appends: []bus.Append{a}})
+			return err
+		},
+	} {
+		value := largeValue(len(want))
+		want = append(want, value)
+		files.written.Store(0)
+		must(t, write(bus.Append{Topic: "orders", Block: block(value)}))
+		if written := files.written.Load(); written > int64(len(value))*13/10 {
+			t.Errorf("%s: %d bytes were written for %d", name, written, len(value))
+		}
+	}
+	// A compaction keeps the last hundred entries.
+	for range 101 {
+		_, err := r.Append(ctx, bus.Append{Topic: "orders", Block: block("small")})
+		want = append(want, "small")
+		must(t, err)
+	}
+	testenv.Eventually(t, "the raft log has no payload files", func() bool {
+		r.maintenance.compact(ctx)
+		return len(payloadFiles(filepath.Join(c.Dir, "raft"))) == 0
+	})
+	must(t, r.stop())
+	if r = start(t, c); !slices.Equal(r.values(t, "orders", 0), want) || len(payloadFiles(c.Dir)) == 0 {
+		t.Error("the records differ, or are in no payload file")
+	}
+	must(t, r.DeleteTopic(ctx, "orders"))
+	testenv.Eventually(t, "the payload files are removed", func() bool { return len(payloadFiles(c.Dir)) == 0 })
+}
+
+// TestPowerCutKeepsLargeAppends cuts the power after appends, between which the node writes checkpoints. The start
+// that follows applies entries again whose frames are lost, or partly lost.
+func TestPowerCutKeepsLargeAppends(t *testing.T) {
+	t.Parallel()
+	disk := crashfs.New(testenv.Seed(t))
+	c := Config{Dir: t.TempDir(), FS: disk, BootID: "first", CheckpointEvery: time.Hour}
+	r, ctx := start(t, c), within(t, testenv.Patience)
+	_, err := r.CreateTopic(ctx, "orders", 1)
+	must(t, err)
+	var want []string
+	for i := range 9 {
+		for _, value := range []string{largeValue(i), "small"} {
+			_, err := r.Append(ctx, bus.Append{Topic: "orders", Block: block(value)})
+			want = append(want, value)
+			must(t, err)
+		}
+		if i%3 == 0 {
+			must(t, r.maintenance.checkpoint())
+			continue
+		}
+		disk = disk.Crash()
+		_ = r.stop() // what it still writes goes to the disk that lost the power
+		c.FS, c.BootID = disk, fmt.Sprint("boot ", i)
+		if r = start(t, c); !slices.Equal(r.values(t, "orders", 0), want) {
+			t.Fatalf("the records differ after %d large ones", i+1)
+		}
+	}
+}
+
+// TestPayloadsInACluster: a node that was down gets entries that the leader reads from payload files, and a node whose
+// only copy of a record is damaged gets it from another one.
+func TestPayloadsInACluster(t *testing.T) {
+	t.Parallel()
+	g := startGroup(t, 3, func(c *Config) { c.DataShards, c.CheckpointEvery = 1, 20*time.Millisecond })
+	g.createTopic("orders", 1)
+	var want []string
+	write := func() {
+		want = append(want, largeValue(len(want)))
+		g.append("orders", 0, want[len(want)-1])
+	}
+	testenv.Eventually(t, "all nodes write payload files", func() bool {
+		write()
+		return !slices.ContainsFunc(g.configs, func(c Config) bool { return len(payloadFiles(c.Dir)) == 0 })
+	})
+	down := g.follower(firstDataShard)
+	g.stop(down)
+	write()
+	write()
+	g.restart(down)
+	for i := range g.nodes {
+		g.wantValues(i, "orders", 0, want)
+	}
+	damaged := g.follower(firstDataShard)
+	if damaged == down {
+		damaged = 3 - down - g.leader(firstDataShard)
+	}
+	if file := flip(t, g.configs[damaged].Dir, fmt.Sprintf("record %d ", len(want)-1)); !strings.HasSuffix(file, ".payload") {
+		t.Fatalf("the last record is in %s", file)
+	}
+	g.wantValues(damaged, "orders", 0, want)
+	if left, repaired := g.nodes[damaged].repairs(); left != 0 || repaired != 1 {
+		t.Errorf("the node has %d damaged places, and %d repaired ones", left, repaired)
+	}
+}
+
+// TestNoPayloadsBesideRelease04: a node can return to release 0.4 for as long as another one still has it.
+func TestNoPayloadsBesideRelease04(t *testing.T) {
+	t.Parallel()
+	other, others := &remote{}, &peers{}
+	others.current.Store(&members{others: map[uint64]*remote{2: other}})
+	known := &commands{shards: start(t, Config{Dir: t.TempDir()}).shards, follow: &router{peers: others}}
+	m := &maintenance{topics: &Topics{commands: known}, raftLog: host.NewRaftLog("/data", crashfs.New(1), 0, true)}
+	db, err := m.raftLog.Open()
+	must(t, err)
+	write := proposal.Append{Block: block(largeValue(0))}
+	for i, kind := range []proposal.Kind{0, proposal.KindAfter04 - 1, proposal.KindAfter04} {
+		other.commands.Store(uint32(kind))
+		m.allowPayloads()
+		e := pb.Entry{Index: uint64(i + 1), Type: pb.EncodedEntry, Cmd: write.Encode(proposal.Begin([]byte{0}))}
+		must(t, db.SaveRaftState([]pb.Update{{ShardID: 1, ReplicaID: 1, EntriesToSave: []pb.Entry{e}}}, 1))
+		if stored := db.Payload(1, 1, e.Index, raftlog.Stream{}) != nil; stored != (kind == proposal.KindAfter04) {
+			t.Errorf("beside a node with commands up to %d, the records are in a payload file: %t", kind, stored)
+		}
+	}
+}
