@@ -37,15 +37,19 @@ func syncLoop(dir string, size int, run time.Duration) (out outcome, err error) 
 	return out, nil
 }
 
-// diskBytes returns the disk space that the files below dir occupy. Files may be deleted meanwhile.
+// diskBytes returns the disk space that the files below dir occupy. A file with several names counts once. Files may
+// be deleted meanwhile.
 func diskBytes(dir string) (int64, error) {
-	total := int64(0)
+	total, counted := int64(0), map[uint64]bool{}
 	err := filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
 		var s syscall.Stat_t
 		if err == nil && !d.IsDir() {
 			err = syscall.Stat(path, &s)
 		}
-		if total += s.Blocks * 512; errors.Is(err, os.ErrNotExist) && path != dir {
+		if !counted[s.Ino] {
+			total, counted[s.Ino] = total+s.Blocks*512, true
+		}
+		if errors.Is(err, os.ErrNotExist) && path != dir {
 			return nil
 		}
 		return err

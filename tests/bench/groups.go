@@ -26,6 +26,7 @@ func (b *bench) groups() []group {
 		{"produce-64", func() error { return b.produce(64) }},
 		{"produce-1", b.produceAlone},
 		{"ndjson", b.ndjson},
+		{"appends-written", b.writtenByAppends},
 		{"backup", b.backup},
 		{"work-queue", b.workQueue},
 		{"consume", b.consume},
