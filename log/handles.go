@@ -9,8 +9,8 @@ import (
 	"leat/internal/fault"
 )
 
-// handle is an open segment file with its index. It stays usable until all holders have released it, even after the
-// file is removed.
+// handle is an open segment file with its index. It stays open until all holders have released it, even after the
+// file is removed. Reads of linked frames then fail with fs.ErrNotExist.
 type handle struct {
 	base  Offset
 	file  *cachedFile

@@ -421,3 +421,25 @@ func TestSnapshotOfMovedLinks(t *testing.T) {
 		t.Errorf("the snapshot has %q", read)
 	}
 }
+
+// TestSyncOfKnownLinks: a sync touches directories only if a frame has been linked to another payload file.
+func TestSyncOfKnownLinks(t *testing.T) {
+	t.Parallel()
+	disk := crashfs.New(1)
+	p, w := mustOpen(t, disk, small()), payloadWriter{files: disk, dir: "raft"}
+	var block log.Block
+	block.Add(nil, []byte("value"))
+	for index, newFile := range []bool{true, false, true} {
+		if newFile {
+			w.end = 1000
+		}
+		_, err := p.Append(w.mustStore(t, log.Batch{RaftIndex: log.RaftIndex(index + 1), Blocks: []log.Block{block}}))
+		check(t, err)
+		synced := false
+		disk.Before(func(op crashfs.Op) { synced = synced || strings.HasSuffix(op.Name, ".links") })
+		mustSync(t, p)
+		if disk.Before(nil); synced != newFile {
+			t.Errorf("after batch %d, the directory of links is synced: %t", index, synced)
+		}
+	}
+}

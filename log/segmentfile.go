@@ -23,7 +23,8 @@ type segmentFile struct {
 	mu sync.RWMutex
 	linkTable
 	table    File // open from a write until the next Sync, otherwise nil
-	unsynced bool // the table or the names of links may not be durable
+	unsynced bool // the table may not be durable
+	newNames bool // neither may the names in the directory of links, or the name of that directory
 }
 
 // openSegment opens a segment file.
@@ -47,7 +48,7 @@ func openSegment(files FS, name string) (*segmentFile, error) {
 		return nil, errors.Join(err, file.Close())
 	}
 	if h.rewritten == nil {
-		f.linkTable, f.unsynced = table, true
+		f.linkTable, f.unsynced, f.newNames = table, true, true
 	}
 	return f, nil
 }
@@ -86,7 +87,7 @@ func (f *segmentFile) ReadAt(b []byte, off int64) (n int, err error) {
 }
 
 // readLinked reads a part of a linked frame. It keeps no payload file open: opening one costs little beside reading a
-// large frame, and so a segment needs only one descriptor.
+// large frame, and a segment may have many of them.
 func (f *segmentFile) readLinked(l *link, b []byte, within int64) (n int, err error) {
 	if within < frameHeaderBytes {
 		n = copy(b, l.header[within:])
@@ -131,6 +132,7 @@ func (f *segmentFile) link(pos int64, header *[frameHeaderBytes]byte, dir string
 	if _, err := f.table.WriteAt(l.encode(), l.slot); err != nil {
 		return false, err
 	}
+	f.newNames = f.newNames || len(f.links) == 0 || f.links[len(f.links)-1].file != p.File
 	f.links, f.nextSlot = append(f.links, l), l.slot+linkBytes
 	return true, f.File.Truncate(l.end())
 }
@@ -158,12 +160,14 @@ func (f *segmentFile) Sync() error {
 	if f.unsynced {
 		err = f.openTable()
 	}
-	table := f.table
-	f.table, f.unsynced = nil, false
+	table, newNames := f.table, f.newNames
+	f.table, f.unsynced, f.newNames = nil, false, false
 	f.mu.Unlock()
 	if table != nil {
-		err = errors.Join(table.Sync(), table.Close(), f.files.SyncDir(linksName(f.name)),
-			f.files.SyncDir(filepath.Dir(f.name)))
+		err = errors.Join(table.Sync(), table.Close())
+	}
+	if newNames && err == nil {
+		err = errors.Join(f.files.SyncDir(linksName(f.name)), f.files.SyncDir(filepath.Dir(f.name)))
 	}
 	if err != nil {
 		return err
