@@ -22,8 +22,12 @@ func (s *RaftLog) blocks(e *pb.Entry) (blocks []raftlog.Block) {
 		return nil
 	}
 	proposal.Appends(e.Cmd[1:], func(a *proposal.Append) {
-		if b := a.Block.Bytes; len(b) > 0 { // a view of the command
-			start := int(uintptr(unsafe.Pointer(&b[0])) - uintptr(unsafe.Pointer(&e.Cmd[0])))
+		b := a.Block.Bytes
+		if len(b) == 0 {
+			return
+		}
+		start := int(uintptr(unsafe.Pointer(&b[0])) - uintptr(unsafe.Pointer(&e.Cmd[0])))
+		if start >= 0 && start+len(b) <= len(e.Cmd) { // the block is a view of the command
 			blocks = append(blocks, raftlog.Block{Stream: streamOf(a.Partition), Start: start, End: start + len(b)})
 		}
 	})

@@ -59,7 +59,8 @@
 //
 //	linked := number of pieces, piece…, number of cutouts, cutout…, entry whose command lacks the cutouts
 //	piece  := stream (two numbers), number of the file, offset, length, CRC32C
-//	cutout := bytes of the command since the cutout before, length, index of the piece whose next bytes it is
+//	cutout := bytes of the command since the cutout before, length, index of the piece whose next bytes it is,
+//	          number of zeros at its end
 package raftlog
 
 import (

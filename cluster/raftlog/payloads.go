@@ -166,7 +166,7 @@ func (placed *placement) add(f *payloadFile, file log.File, entries []pb.Entry, 
 			}
 			f.end += int64(b.End - b.Start)
 			c.Checksum = checksum(c.Checksum, e.Cmd[b.Start:b.End])
-			l.cutouts = append(l.cutouts, cutout{b.Start, b.End, len(l.pieces)})
+			l.cutouts = append(l.cutouts, cutout{b.Start, b.End, len(l.pieces), trailingZeros(e.Cmd[b.Start:b.End])})
 		}
 		l.pieces = append(l.pieces, c)
 		slices.SortFunc(l.cutouts, func(a, b cutout) int { return a.start - b.start })

@@ -164,7 +164,7 @@ func TestGoldenLinkedRecord(t *testing.T) {
 			{Stream{7, 1}, log.Payload{File: 0xabcdef, Offset: 4096, Bytes: 9, Checksum: checksum(0, []byte("BLOCKMORE"))}},
 			{Stream{7, 2}, log.Payload{File: 0xabcdf0, Bytes: 5, Checksum: checksum(0, []byte("OTHER"))}},
 		},
-		cutouts: []cutout{{2, 7, 0}, {10, 15, 1}, {18, 22, 0}},
+		cutouts: []cutout{{2, 7, 0, 0}, {10, 15, 1, 0}, {18, 22, 0, 0}},
 	}
 	if err := b.addLinked(7, 1, &e, &l); err != nil {
 		t.Fatal(err)
@@ -197,7 +197,9 @@ func TestDamagedPayload(t *testing.T) {
 			o := withPayloads(disk, 0)
 			db := open(t, damagedDir, o)
 			save(t, db, update(1, 1, pb.State{Term: 1}, entries(1, 1, 1, 0)))
-			save(t, db, update(1, 1, pb.State{Term: 1}, entries(1, 2, 2, 4000)))
+			large := entries(1, 2, 2, 4000)
+			clear(large[0].Cmd[3990:]) // a block may end with zeros, as most batches of Kafka's producers do
+			save(t, db, update(1, 1, pb.State{Term: 1}, large))
 			file := log.PayloadName("", db.Payload(1, 1, 2, Stream{1}).File)
 			if end == "followed" {
 				save(t, db, update(1, 1, pb.State{Term: 1, Commit: 2}, nil))

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -33,7 +34,10 @@ type piece struct {
 type cutout struct {
 	start, end int
 	piece      int // the piece whose next bytes it is
+	zeros      int // at its end, which do not show that a write was interrupted
 }
+
+func trailingZeros(b []byte) int { return len(b) - len(bytes.TrimRight(b, "\x00")) }
 
 // layout says which bytes of an entry are in payload files. The zero value has none.
 type layout struct {
@@ -106,7 +110,7 @@ func (b *batch) addLinked(shard, replica uint64, e *pb.Entry, l *layout) error {
 	rest, end := *e, 0
 	rest.Cmd = nil
 	for _, c := range l.cutouts {
-		b.buf = appendUvarints(b.buf, uint64(c.start-end), uint64(c.end-c.start), uint64(c.piece))
+		b.buf = appendUvarints(b.buf, uint64(c.start-end), uint64(c.end-c.start), uint64(c.piece), uint64(c.zeros))
 		rest.Cmd, end = append(rest.Cmd, e.Cmd[end:c.start]...), c.end
 	}
 	rest.Cmd = append(rest.Cmd, e.Cmd[end:]...)
@@ -127,10 +131,10 @@ func readLinked(body []byte) (e pb.Entry, l layout, ok bool) {
 	end, between := 0, uint64(0)
 	body, ok = readUvarints(body, count[:])
 	for i := uint64(0); ok && i < count[0]; i++ {
-		var v [3]uint64
+		var v [4]uint64
 		body, ok = readUvarints(body, v[:])
-		if ok = ok && v[0] <= uint64(len(body)) && v[2] < uint64(len(left)) && v[1] <= left[v[2]]; ok {
-			c := cutout{start: end + int(v[0]), end: end + int(v[0]+v[1]), piece: int(v[2])}
+		if ok = ok && v[0] <= uint64(len(body)) && v[2] < uint64(len(left)) && v[1] <= left[v[2]] && v[3] <= v[1]; ok {
+			c := cutout{start: end + int(v[0]), end: end + int(v[0]+v[1]), piece: int(v[2]), zeros: int(v[3])}
 			l.cutouts, end, between = append(l.cutouts, c), c.end, between+v[0]
 			left[c.piece] -= v[1]
 		}

@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -113,16 +112,17 @@ func (l *layout) lacksSector(k int, data []byte) bool {
 			continue
 		}
 		block := data[:c.end-c.start]
-		if data = data[len(block):]; bytes.HasSuffix(block, []byte{0}) {
+		if data = data[len(block):]; trailingZeros(block) > c.zeros {
 			return true
 		}
-		for len(block) > 0 {
+		for block = block[:len(block)-c.zeros]; len(block) > 0; {
 			n := min(int64(len(block)), sectorSize-at%sectorSize)
 			if allZero(block[:n]) {
 				return true
 			}
 			block, at = block[n:], at+n
 		}
+		at += int64(c.zeros)
 	}
 	return false
 }
