@@ -50,7 +50,7 @@ func metricTable() []metric {
 		{"leat_produce_total_seconds", "histogram", nil, "From request to answer."},
 		{"leat_queries", "gauge", nil, "Number of queries."},
 	}, queryMetrics(), []metric{
-		{"leat_raft_log_bytes", "gauge", nil, "Size of the raft log on disk."},
+		{"leat_raft_log_bytes", "gauge", nil, "Size of the raft log on disk, with the bytes that partitions share."},
 		{"leat_ready", "gauge", nil, "1 if the node can serve."},
 		{"leat_shard_applied_index", "gauge", shard, "Last raft index applied."},
 		{"leat_shard_checkpointed_index", "gauge", shard, "Raft index up to which the state survives a power cut."},

@@ -40,6 +40,7 @@ type maintenance struct {
 	topics  *Topics
 	raftLog *host.RaftLog
 	host    *dragonboat.NodeHost // set once raft runs
+	damage  int                  // places that were damaged or repaired at the last call of foundDamage
 }
 
 // run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
@@ -54,7 +55,7 @@ func (m *maintenance) run(ctx context.Context) error {
 		}
 		m.allowPayloads()
 		m.topics.shared.forgetTurns(m.shards.meta().store.Topics())
-		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
+		if m.foundDamage() || m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
 			m.compact(ctx)
 		}
 		if err := m.raftLog.Tend(); err != nil {
@@ -62,6 +63,18 @@ func (m *maintenance) run(ctx context.Context) error {
 		}
 	}
 	return m.checkpoint()
+}
+
+// foundDamage reports whether damaged records have been found or repaired since the last call. The raft log may share
+// their bytes, see raftlog.Block. A start would refuse these, unless the entries are before a snapshot.
+func (m *maintenance) foundDamage() bool {
+	before := m.damage
+	m.damage = 0
+	for _, s := range m.shards.here() {
+		damaged, repaired := s.repairs.Damaged()
+		m.damage += len(damaged) + 2*repaired // a repair counts although it takes a place off the list
+	}
+	return m.damage > before
 }
 
 // checkpoint writes a checkpoint of every shard that has changed since its last one.

@@ -20,6 +20,7 @@ import (
 var damagedKinds = []string{
 	"shards/*/p/*/*.seg", "shards/*/p/*/*.idx", "shards/*/state/*.seg", "shards/*/state/*.idx", "shards/*/checkpoint",
 	"raft/*.wal", "raft/watermark", "raft/index", "identity.json", "peers.json", "nodehost/dragonboat.ds", "nodehost/NODEHOST.ID",
+	"raft/*.payload", "shards/*/p/*/*.links/*.payload", "shards/*/p/*/*.links/table",
 }
 
 // damagedHow are the ways to damage a file. The function returns what is left of it.
@@ -67,7 +68,7 @@ func TestDamagedFiles(t *testing.T) {
 		file := f.damage(t, victim, kind, how.do, r)
 		became := w.restartDamaged(t, f, victim, file)
 		stop()
-		if became != whole || strings.HasPrefix(kind, "raft/") { // the raft log is verified later, too
+		if became != whole || strings.HasPrefix(kind, "raft/") || f.isPayloadOfRaftLog(victim, file) { // the raft log is verified later, too
 			f.rejoin(t, victim)
 		}
 		w.decide(t, f, w.round == rounds-1)
@@ -83,7 +84,8 @@ func (f *fleet) damage(t *testing.T, i int, kind string, how func([]byte, *rand.
 	t.Helper()
 	dir := filepath.Join(f.dir, fmt.Sprintf("n%d", i))
 	names, err := filepath.Glob(filepath.Join(dir, kind))
-	if kind == "raft/index" && len(names) == 0 { // it is written now and then
+	// The index is written now and then, and the others exist once the node has stored a large append.
+	if (kind == "raft/index" || strings.HasSuffix(kind, ".payload") || strings.HasSuffix(kind, "/table")) && len(names) == 0 {
 		return f.damage(t, i, "raft/*.wal", how, r)
 	}
 	if err != nil || len(names) == 0 {
