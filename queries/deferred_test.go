@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -98,5 +99,27 @@ func TestDeferredStateFromOutside(t *testing.T) {
 		if m.stop(); time.Since(began) > 0 {
 			t.Errorf("it takes %v to stop", time.Since(began))
 		}
+	})
+}
+
+// TestPauseAfterACrashInABacklog: a query that is paused before it has recovered saves its state nevertheless. So the
+// records that it has read can be deleted.
+func TestPauseAfterACrashInABacklog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m, restart := crashedInBacklog(t)
+		if err := m.Pause(t.Context(), "q"); err != nil {
+			t.Fatal(err)
+		}
+		m = restart()
+		defer m.stop()
+		if s, got := m.status("q"), m.Replayed(t.Context(), []string{"in"}); s.State != statePaused || s.Rows.In != 35 ||
+			len(got) > 0 {
+			t.Errorf("the query is %s after %d records, and would read %v again", s.State, s.Rows.In, got)
+		}
+		if err := errors.Join(m.bus.Trim("in", 0, 35), m.Resume(t.Context(), "q")); err != nil {
+			t.Fatal(err)
+		}
+		m.wantResults(windowRow(0, 10), windowRow(10, 10), windowRow(20, 10), windowRow(30, 10), windowRow(40, 10))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 
 	"golang.org/x/sync/semaphore"
 
@@ -139,6 +140,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	background.Go(m.history.run)
 	background.Go(m.runStrays)
 	background.Go(m.runner.guard.countCrash)
+	defer m.runner.saves.Apply(ctx, nil)
 	m.runner.runs.Run(ctx, m.catalogue.Changed, "queries: the catalogue could not be followed", m.reconcile)
 	return nil
 }
@@ -163,18 +165,24 @@ func (m *Manager) reconcile(ctx context.Context) error {
 	m.viewAges.keep(list)
 	wanted := map[string]bool{}
 	var tasks []supervisor.Task[*queryRun]
+	var saves []supervisor.Task[struct{}]
 	for _, q := range list {
 		for _, v := range q.WithDiscarded() {
 			wanted[v.ID] = true
 		}
-		if q.Paused {
-			continue
-		}
 		for _, v := range q.Jobs() {
-			tasks = append(tasks, m.runner.task(v))
+			if q.Paused {
+				saves = append(saves, m.runner.saveTask(v))
+			} else {
+				tasks = append(tasks, m.runner.task(v))
+			}
 		}
 	}
+	// A version has a run or a save, never both. So saves end before runs start, and start after runs have ended.
+	hasRun := func(t supervisor.Task[struct{}]) bool { return m.runner.runs.Find(t.ID) != nil }
+	m.runner.saves.Apply(ctx, slices.DeleteFunc(slices.Clone(saves), hasRun))
 	m.runner.runs.Apply(ctx, tasks)
+	m.runner.saves.Apply(ctx, saves)
 	if err := m.cleanUp(ctx, wanted); err != nil {
 		failed = err
 	}

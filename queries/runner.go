@@ -1,6 +1,7 @@
 package queries
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/feeds"
 	"leat/queries/monitor"
+	"leat/queries/plan"
 	"leat/queries/supervisor"
 	"leat/queries/writers"
 )
@@ -26,6 +28,7 @@ type runner struct {
 	catalogue *catalogue.Catalogue
 	writers   *writers.Index
 	runs      *supervisor.Supervisor[*queryRun]
+	saves     *supervisor.Supervisor[struct{}]                                            // see saveTask
 	preview   func(ctx context.Context, body []byte, records, limit int) (Preview, error) // Manager.Preview
 	// tablesChanged signals that a job has found a change of its tables, see followTables.
 	tablesChanged chan struct{}
@@ -38,7 +41,8 @@ func newRunner(c ManagerConfig, budget *engine.Budget, queries *catalogue.Catalo
 	return &runner{
 		ManagerConfig: c, budget: budget, feeds: feeds.New(feedBytes), guard: newCrashGuard(c, queries),
 		catalogue: queries, writers: writers.New(c.Topics, c.Docs, c.Spaces, queries),
-		runs: supervisor.New[*queryRun](c.node()), tablesChanged: make(chan struct{}, 1),
+		runs: supervisor.New[*queryRun](c.node()), saves: supervisor.New[struct{}](c.node()),
+		tablesChanged: make(chan struct{}, 1),
 	}
 }
 
@@ -155,27 +159,27 @@ func (u *runner) runJob(r *queryRun, attempt int) error {
 		return err
 	}
 	r.monitor.WatchRecords(u.Topics, catalogue.SourceTables{Topics: u.Topics, Docs: u.Docs}, p)
-	var holdCopy func() engine.Copy
-	if u.HoldCopy != nil {
-		holdCopy = func() engine.Copy { return u.HoldCopy(r.query.ID) }
-	}
-	config := engine.Config{
-		ID: r.query.ID, Owner: u.ownerOf(r.query.ID) + strconv.Itoa(attempt), Shard: r.query.Shard,
-		StateNumbers: r.query.StateNumbers, Tables: tablesOf(r.query), Origin: originOf(r.query),
-		SkipDeleted: failure.Deleted && failure.Resumes < r.query.Resumes,
-		Plan:        p, Topics: topics, Docs: u.Docs, Values: valuesUntil(r.Context(), u.Values), Clock: u.Clock,
-		Options: u.Options, Report: u.reporter(r),
-		Writers: writers, Read: r.read, HoldCopy: holdCopy, Upgraded: u.Upgraded, After04: u.After04,
-		Budget: u.budget, Feeds: u.feeds, Yields: func() bool { return !r.current.Load() },
-	}
-	before := config
-	before.Plan, before.StateNumbers, err = u.planBeforeEdit(r.Context(), r.query, p, &saved)
-	if before.Plan != nil {
-		before.Owner, before.Origin = config.Owner+"-before-edit", saved.Deferred.Origin
-		err = engine.NewJob(before).SaveDeferred(r.Context())
-	}
-	if err != nil {
-		return err
+	config := u.jobConfig(r.query, p, attempt)
+	config.Topics, config.Writers, config.Values = topics, writers, valuesUntil(r.Context(), u.Values)
+	config.SkipDeleted = failure.Deleted && failure.Resumes < r.query.Resumes
+	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
+	if saved.Deferred != nil && !bytes.Equal(saved.Deferred.Origin, config.Origin) { // the query has been edited
+		if err := u.saveDeferred(r.Context(), r.query, config, saved.Deferred.Origin); err != nil {
+			return err
+		}
 	}
 	return engine.NewJob(config).Run(r.Context())
+}
+
+// jobConfig returns the part of the configuration of a job that does not depend on a run.
+func (u *runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine.Config {
+	c := engine.Config{
+		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
+		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.Topics, Docs: u.Docs, Clock: u.Clock,
+		Options: u.Options, Upgraded: u.Upgraded, After04: u.After04, Budget: u.budget, Feeds: u.feeds,
+	}
+	if u.HoldCopy != nil {
+		c.HoldCopy = func() engine.Copy { return u.HoldCopy(q.ID) }
+	}
+	return c
 }
