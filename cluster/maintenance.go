@@ -45,6 +45,10 @@ type maintenance struct {
 
 // run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
 func (m *maintenance) run(ctx context.Context) error {
+	if torn := m.raftLog.DB().Torn(); torn != "" {
+		m.config.Logger.Warn("an incomplete write was cut off the raft log: this is normal after a power cut, and "+
+			"otherwise the disk may have lost the last records", "file", torn)
+	}
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		if err := m.checkpoint(); err != nil {
 			return err

@@ -36,6 +36,7 @@ type journal struct {
 	fs           log.FS
 	segmentBytes int64
 	index        *index
+	torn         string // see DB.Torn
 	payloads     *payloads
 	uncached     bool // Options.Uncached
 

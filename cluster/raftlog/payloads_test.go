@@ -219,7 +219,8 @@ func TestDamagedPayload(t *testing.T) {
 				if f := wantCode(t, err, c.code); f.Detail["file"] != filepath.Join(damagedDir, file) {
 					t.Errorf("%s, %s: %v", name, end, err)
 				}
-			} else if err != nil || len(iterate(t, db, 1, 1, 1, 3, noLimit)) != 1 || len(payloadNames(t, db)) > 0 {
+			} else if err != nil || len(iterate(t, db, 1, 1, 1, 3, noLimit)) != 1 || len(payloadNames(t, db)) > 0 ||
+				db.Torn() == "" {
 				t.Errorf("%s: the entry was not cut off: %v", name, err)
 			}
 		}

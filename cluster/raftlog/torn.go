@@ -121,6 +121,7 @@ func (s *scan) cut(pos, end int64) error {
 		if err := s.copyTorn(pos, end); err != nil {
 			return fmt.Errorf("copy the torn end of %s: %w", s.seg.name, err)
 		}
+		s.recovery.journal.torn = s.seg.name + tornSuffix
 	}
 	err := s.seg.file.Truncate(pos)
 	if err == nil {
@@ -144,3 +145,6 @@ func (s *scan) copyTorn(pos, end int64) error {
 	}
 	return errors.Join(err, file.Close())
 }
+
+// Torn returns the file with the records that Open has cut off as an interrupted write; "" if there were none.
+func (db *DB) Torn() string { return db.journal.torn }
