@@ -8,7 +8,7 @@
 // A query is a list of stages, each after those that it reads. The nodes of a stage are in this order, and those in
 // brackets are optional:
 //
-//	each source   Scan or Union [Latest] [Filter or TemporalFilter] [Unnest] Source
+//	each source   Scan, Values or Union [Latest or AsTable] [Filter or TemporalFilter] [Unnest or Expand] Source
 //	then          [Join…] [Lookup, Lag, Filter, TemporalFilter, Distinct…] [Aggregate [Filter] or Windows]
 //	finally       Project [TopN] Stage
 //
@@ -49,7 +49,7 @@ func New(op Op, inputs ...*Node) *Node {
 
 func sameSlice(a, b []Column) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }
 
-// Chain returns n and the nodes below it in its stage, along the first inputs. The last one is a Scan or a Union.
+// Chain returns n and the nodes below it in its stage, along the first inputs. The last is a Scan, Values or Union.
 func (n *Node) Chain() []*Node {
 	chain := []*Node{n}
 	for !n.beginsChain() {
@@ -59,7 +59,7 @@ func (n *Node) Chain() []*Node {
 	return chain
 }
 
-func (n *Node) beginsChain() bool { return Is[Scan](n) || Is[Union](n) }
+func (n *Node) beginsChain() bool { return Is[Scan](n) || Is[Union](n) || Is[Values](n) }
 
 // Is reports whether a node has an operation of a type.
 func Is[T Op](n *Node) bool {
