@@ -297,3 +297,20 @@ func FromDigits(digits []byte, exponent int) (n Number, ok bool) {
 
 // Ceil returns the smallest whole number that is not less than n.
 func (n Number) Ceil() Number { return n.Neg().Floor().Neg() }
+
+// Exponent returns the power of ten of the first digit that is not 0, such as -2 for 0.05. n must not be 0.
+func (n Number) Exponent() int {
+	return len(strings.TrimPrefix(n.integer().String(), "-")) - 1 - n.scale
+}
+
+// Shift returns n * 10^places.
+func (n Number) Shift(places int) Number {
+	return Number{n.unscaled, n.scale - places}.Round(max(n.scale-places, 0))
+}
+
+// QuoTrunc returns n / m with the given scale, rounded towards 0. m must not be 0.
+func (n Number) QuoTrunc(m Number, scale int) Number {
+	x, y, _ := align(n, m)
+	digits := new(big.Int).Mul(x, powerOfTen(scale))
+	return Number{digits.Quo(digits, y), scale}
+}

@@ -85,6 +85,8 @@ var layers = map[string][]string{
 	"operators/tables":           {"operators", "operators/internal/entry", "dataflow/rows", "dataflow/keyed", "dataflow", "codecs", "codecs/debezium", "codecs/recordkey", "log"},
 	"operators/timed":            {"operators", "operators/internal/entry", "dataflow/keyed", "dataflow", "codecs"},
 	"operators/top":              {"operators", "operators/windows", "operators/internal/sorted", "operators/internal/journal", "operators/internal/entry", "dataflow", "dataflow/keyed", "dataflow/rows", "codecs"},
+	"queries/sql/sqlstate":       {},
+	"queries/sql/sqltype":        {"queries/sql/sqlstate", "codecs", "codecs/decimal", "codecs/temporal", "codecs/jsoncodec"},
 	"queries/expr/pattern":       {"dataflow"},
 	"queries/expr":               {"codecs/temporal", "queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
 	"queries/expr/timepattern":   {"codecs"},
