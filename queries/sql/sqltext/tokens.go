@@ -1,0 +1,135 @@
+// Package sqltext examines the text of SQL without parsing it. It splits scripts into statements, refuses statements
+// that would take the parser too long, and recognizes the syntax of other dialects.
+package sqltext
+
+import (
+	"iter"
+	"strings"
+)
+
+// Token is a word, a quoted string or name with its quotes, a run of digits, or any other single byte.
+type Token struct {
+	Text   string
+	Offset int // of its first byte
+}
+
+// End returns the offset after the token.
+func (t Token) End() int { return t.Offset + len(t.Text) }
+
+// Is reports whether the token is one of the words, in any case.
+func (t Token) Is(words ...string) bool {
+	for _, word := range words {
+		if len(word) == len(t.Text) && strings.EqualFold(word, t.Text) {
+			return true
+		}
+	}
+	return false
+}
+
+// Tokens returns the tokens of text from an offset on, without comments. Strings and comments end where they do for
+// Postgres. One that is not closed is a token that ends with the text, so that the parser reports it.
+func Tokens(text string, offset int) iter.Seq[Token] {
+	return func(yield func(Token) bool) {
+		for at := skipSpace(text, offset); at < len(text); {
+			end := at + tokenLength(text[at:])
+			if !yield(Token{text[at:end], at}) {
+				return
+			}
+			at = skipSpace(text, end)
+		}
+	}
+}
+
+func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
+func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c >= 0x80 }
+
+// skipSpace returns the offset after the white space and the comments that begin at an offset.
+func skipSpace(text string, at int) int {
+	for at < len(text) {
+		switch rest := text[at:]; {
+		case rest[0] == ' ' || '\t' <= rest[0] && rest[0] <= '\r':
+			at++
+		case strings.HasPrefix(rest, "--"):
+			at += span(rest, 2, func(c byte) bool { return c != '\n' && c != '\r' })
+		case strings.HasPrefix(rest, "/*"):
+			length, closed := commentLength(rest)
+			if !closed {
+				return at
+			}
+			at += length
+		default:
+			return at
+		}
+	}
+	return at
+}
+
+// commentLength measures a block comment, which may contain others.
+func commentLength(text string) (length int, closed bool) {
+	for depth := 0; length+1 < len(text); length++ {
+		switch text[length : length+2] {
+		case "/*":
+			depth++
+			length++
+		case "*/":
+			if depth--; depth == 0 {
+				return length + 2, true
+			}
+			length++
+		}
+	}
+	return 0, false
+}
+
+func span(text string, at int, belongs func(byte) bool) int {
+	for at < len(text) && belongs(text[at]) {
+		at++
+	}
+	return at
+}
+
+func tokenLength(text string) int {
+	switch c := text[0]; {
+	case c == '\'' || c == '"':
+		return quotedLength(text, false)
+	case c|0x20 == 'e' && strings.HasPrefix(text[1:], "'"):
+		return 1 + quotedLength(text[1:], true)
+	case isLetter(c):
+		return span(text, 1, func(c byte) bool { return isLetter(c) || isDigit(c) || c == '$' })
+	case isDigit(c) || c == '$' && len(text) > 1 && isDigit(text[1]):
+		return span(text, 1, isDigit)
+	case c == '$':
+		tag := span(text, 1, func(c byte) bool { return isLetter(c) || isDigit(c) }) + 1
+		if tag > len(text) || text[tag-1] != '$' {
+			return 1
+		}
+		if body := strings.Index(text[tag:], text[:tag]); body >= 0 {
+			return body + 2*tag
+		}
+		return len(text)
+	case strings.HasPrefix(text, "/*"):
+		return len(text)
+	}
+	return 1
+}
+
+// quotedLength measures the string or name that text begins with. A string with backslash escapes continues with the
+// string that follows it, in which backslashes are then escapes too.
+func quotedLength(text string, escapes bool) int {
+	quote := text[0]
+	for at := 1; at < len(text); at++ {
+		if escapes && text[at] == '\\' {
+			at++
+		} else if text[at] == quote {
+			next := at + 1
+			if escapes {
+				next = skipSpace(text, next)
+			}
+			if next == len(text) || text[next] != quote {
+				return at + 1
+			}
+			at = next
+		}
+	}
+	return len(text)
+}
