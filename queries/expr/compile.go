@@ -80,6 +80,14 @@ func (e *Expr) Kinds() Kinds { return e.kinds }
 // IsField reports whether the expression is nothing but a field, and returns its column.
 func (e *Expr) IsField() (column int, is bool) { return e.col, e.op == opField }
 
+// IsLiteral reports whether the expression is a constant, and returns its value. e may be nil.
+func (e *Expr) IsLiteral() (v codecs.Value, is bool) {
+	if e == nil {
+		return v, false
+	}
+	return e.value, e.op == opLiteral
+}
+
 // IsEither reports whether the expression is a ?? b of two fields, and returns their columns.
 func (e *Expr) IsEither() (a, b int, is bool) {
 	if e.op != opCoalesce {

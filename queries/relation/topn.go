@@ -4,8 +4,12 @@ package relation
 // outputs of that, or fields below these.
 type TopN struct {
 	N   int
-	By  []Ordering
+	By  []Ordering // may be empty over tables and groups, whose keys break ties
 	Per []Column
+	// Offset is the number of rows that are skipped before the N. Ties also keeps the rows that are equal in By to the
+	// last of the N. Both are only for tables and groups.
+	Offset int
+	Ties   bool
 	// PerWindow ranks the rows of each tumbling or hopping window by themselves.
 	PerWindow bool
 	// TTLMs drops the first rows of a stream for some values of Per when there has been no such row for so long; 0 =
@@ -41,7 +45,7 @@ func (t TopN) derive(inputs []*Node) Properties {
 	if !t.PerWindow || in.IsTable() { // a later row may displace one of the first
 		p.Changes = Retract
 	}
-	single := t.N == 1 && len(t.Per) == 0
+	single := t.N == 1 && len(t.Per) == 0 && !t.Ties
 	switch {
 	case !t.ranksStream(in): // a table has the rows of all windows at once
 		p.OneRow = p.OneRow || single && !(t.PerWindow && in.IsTable())
