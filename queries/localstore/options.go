@@ -56,7 +56,11 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 		EventListener: &pebble.EventListener{
 			BackgroundError: s.backgroundError,
 			DataCorruption:  func(info pebble.DataCorruptionInfo) { s.Fail(info.Details) },
-			FlushEnd:        func(info pebble.FlushInfo) { s.notify(info.Err) },
+			FlushBegin:      s.scheduler.noteFlushBegin,
+			FlushEnd: func(info pebble.FlushInfo) {
+				s.scheduler.noteFlushEnd(info)
+				s.notify(info.Err)
+			},
 			CompactionBegin: s.scheduler.noteCompaction,
 			CompactionEnd:   func(info pebble.CompactionInfo) { s.notify(info.Err) },
 		},

@@ -69,9 +69,24 @@ type scheduler struct {
 	movesValues    atomic.Bool // the current or the last compaction writes its large values again
 	pinned         int64       // see backlog; only the goroutine uses it
 
-	entries, obsolete, probes atomic.Int64 // see backlog
-	stallAt                   atomic.Int32 // the overlap at which writes wait
+	// A write counts for the backlog only once it is in a table. Otherwise a deletion could start a compaction that does
+	// not include it, and which would free nothing but reset the counts.
+	inMemory, inFlush, inTables tally
+
+	probes  atomic.Int64 // see backlog
+	stallAt atomic.Int32 // the overlap at which writes wait
 }
+
+// tally counts the entries of some writes, and the bytes that they make obsolete.
+type tally struct{ entries, obsolete atomic.Int64 }
+
+func (t *tally) add(entries, obsolete int64) {
+	t.entries.Add(entries)
+	t.obsolete.Add(obsolete)
+}
+
+// take returns the counts and resets them.
+func (t *tally) take() (entries, obsolete int64) { return t.entries.Swap(0), t.obsolete.Swap(0) }
 
 func newScheduler(s *Store, options Options) *scheduler {
 	c := &scheduler{store: s, overlap: batchOverlap, woken: make(chan struct{}, 1), stopped: make(chan struct{})}
@@ -132,8 +147,9 @@ func (c *scheduler) review(db *pebble.DB) {
 func (c *scheduler) measure(db *pebble.DB) backlog {
 	m := db.Metrics()
 	b := backlog{
-		overlap: m.Levels[0].Sublevels, bytes: m.Levels[0].TablesSize, entries: c.entries.Load(), probes: c.probes.Load(),
-		obsolete: c.obsolete.Load() + int64(m.Table.Garbage.RangeDeletionsBytesEstimate),
+		overlap: m.Levels[0].Sublevels, bytes: m.Levels[0].TablesSize, probes: c.probes.Load(),
+		entries:  c.inTables.entries.Load(),
+		obsolete: c.inTables.obsolete.Load() + int64(m.Table.Garbage.RangeDeletionsBytesEstimate),
 	}
 	for level := range m.Levels {
 		if b.all += m.Levels[level].TablesSize; b.firstLevel == 0 {
@@ -148,12 +164,21 @@ func (c *scheduler) measure(db *pebble.DB) backlog {
 	return b
 }
 
-// noteWrite is called before a write is applied.
-func (c *scheduler) noteWrite(db *pebble.DB, written sample) error {
-	entries, replaced, err := written.measure(db)
-	c.entries.Add(entries)
-	c.obsolete.Add(replaced)
-	return err
+// noteBatch is called before a batch is applied.
+func (c *scheduler) noteBatch(entries, obsolete int64) { c.inMemory.add(entries, obsolete) }
+
+func (c *scheduler) noteFlushBegin(pebble.FlushInfo) { c.inFlush.add(c.inMemory.take()) }
+
+func (c *scheduler) noteFlushEnd(info pebble.FlushInfo) {
+	if info.Err == nil {
+		c.noteTable(c.inFlush.take())
+	}
+}
+
+// noteTable is called after a new table has become part of the store.
+func (c *scheduler) noteTable(entries, obsolete int64) {
+	c.inTables.add(entries, obsolete)
+	c.wake()
 }
 
 // noteSeek is called for each seek, with what it costs in each table.
@@ -166,8 +191,7 @@ func (c *scheduler) noteSeek(probes int64) {
 // noteCompaction is called when a compaction begins.
 func (c *scheduler) noteCompaction(info pebble.CompactionInfo) {
 	if len(info.Input) > 0 && info.Input[0].Level == 0 {
-		c.entries.Store(0)
-		c.obsolete.Store(0)
+		c.inTables.take()
 		c.probes.Store(0)
 	}
 }

@@ -138,6 +138,8 @@ func TestDeleteRangeTriggersCompaction(t *testing.T) {
 			before, b := s.DiskBytes(), s.NewBatch()
 			b.DeleteRange([]byte("a"), []byte(to))
 			must(t, b.Commit(t.Context(), nil))
+			s.scheduler.wake() // as reads do; a compaction at this time would not include the deletion
+			synctest.Wait()
 			must(t, s.Flush(t.Context()))
 			synctest.Wait()
 			if after := s.DiskBytes(); freed && after > before/10 || !freed && after < before {

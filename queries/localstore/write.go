@@ -64,9 +64,11 @@ func (b *Batch) apply(ctx context.Context, position []byte) error {
 	defer func() { b.batch, b.sample = pebble.Batch{}, nil }() // Pebble may keep the memory
 	s.batched = true
 	return s.write(ctx, position, func() error {
-		if err := s.scheduler.noteWrite(s.db, b.sample); err != nil {
+		entries, obsolete, err := b.sample.measure(s.db)
+		if err != nil {
 			return err
 		}
+		s.scheduler.noteBatch(entries, obsolete)
 		return s.db.Apply(&b.batch, pebble.NoSync)
 	})
 }
@@ -225,17 +227,26 @@ func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) 
 			err = s.reopen()
 		}
 		if err == nil {
-			err = s.scheduler.noteWrite(s.db, written)
-		}
-		if err == nil {
-			err = s.db.Ingest(context.WithoutCancel(ctx), []string{path})
-			s.scheduler.wake()
+			err = s.addTable(ctx, path, written)
 		}
 		if err != nil {
 			_ = s.files.Remove(path) // the next call would replace it
 		}
 		return err
 	})
+}
+
+// addTable makes the file of Ingest a part of the store.
+func (s *Store) addTable(ctx context.Context, path string, written sample) error {
+	entries, obsolete, err := written.measure(s.db)
+	if err != nil {
+		return err
+	}
+	if err := s.db.Ingest(context.WithoutCancel(ctx), []string{path}); err != nil {
+		return err
+	}
+	s.scheduler.noteTable(entries, obsolete)
+	return nil
 }
 
 // writeTable writes the file for Ingest. After errSmallBlocks, it has raised s.blockBytes.
