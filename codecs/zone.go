@@ -73,7 +73,7 @@ func (r ZoneRules) Zone(name string) (*time.Location, error) {
 	data, err := fs.ReadFile(zoneFiles(), name)
 	if err != nil {
 		return nil, fmt.Errorf("there is no time zone %q: it is a name like \"Europe/Berlin\" or an offset like \"+05:30\"%s",
-			name, Meant(name, zoneNames()))
+			name, Meant(name, ZoneNames()))
 	}
 	if r != nil {
 		r[name] = data
@@ -81,8 +81,8 @@ func (r ZoneRules) Zone(name string) (*time.Location, error) {
 	return zoneFrom(name, data)
 }
 
-// zoneNames returns the names of all time zones.
-func zoneNames() (names []string) {
+// ZoneNames returns the names of all time zones.
+func ZoneNames() (names []string) {
 	_ = fs.WalkDir(zoneFiles(), ".", func(name string, entry fs.DirEntry, err error) error { // only for a message
 		if err == nil && !entry.IsDir() {
 			names = append(names, name)

@@ -16,8 +16,8 @@ var (
 	errDivision  = errors.New("division by zero")
 )
 
-// The range of timestamps in Postgres, in days since 1970: from 4714 BC to 294276.
-const firstDay, lastDay = -2_440_588, 106_762_939
+// FirstDay and LastDay are the range of timestamps in Postgres, in days since 1970: from 4714 BC to 294276.
+const FirstDay, LastDay = -2_440_588, 106_762_939
 
 // plus adds two finite intervals. ok is false if a part of the result is out of range.
 func (v Value) plus(w Value) (sum Value, ok bool) {
@@ -66,7 +66,7 @@ func (t Type) Add(x, interval Value) (Value, error) {
 	}
 	days, rest := floorDiv(seconds+interval.Micros/microsPerSecond, secondsPerDay)
 	x = Value{Days: days, Micros: rest*microsPerSecond + x.Micros%microsPerSecond + interval.Micros%microsPerSecond}
-	if x.Days, x.Micros = x.span(); x.Days < firstDay || x.Days > lastDay {
+	if x.Days, x.Micros = x.span(); x.Days < FirstDay || x.Days > LastDay {
 		return x, failure
 	}
 	return x, nil

@@ -84,13 +84,20 @@ func cutNumber(text string) (number, rest string) {
 	return text[:end], text[end:]
 }
 
-// plusUnits adds a decimal number of units to an interval.
+// plusUnits is PlusUnits for a unit with a name.
 func (v Value) plusUnits(number, name string) (sum Value, ok bool) {
-	unit, known := unitNamed(name)
+	if unit, known := unitNamed(name); known {
+		return v.PlusUnits(number, unit)
+	}
+	return v, false
+}
+
+// PlusUnits adds a decimal number of units to an interval. The number has a digit before its point.
+func (v Value) PlusUnits(number string, unit Value) (sum Value, ok bool) {
 	whole, fraction, _ := strings.Cut(number, ".")
 	n, err := strconv.ParseInt(whole, 10, 64)
 	most := math.MaxInt64 / max(unit.Micros, 100*unit.Days, 100*unit.Months, 1)
-	if !known || err != nil || n > most || n < -most {
+	if err != nil || n > most || n < -most {
 		return v, false
 	}
 	if sum, ok = v.plus(Value{Months: n * unit.Months, Days: n * unit.Days, Micros: n * unit.Micros}); fraction == "" {

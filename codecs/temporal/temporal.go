@@ -144,6 +144,27 @@ func (t Type) instantOf(clock int64) int64 {
 	return clock - t.offsetAt(clock-secondsPerDay)
 }
 
+// Local returns what the clocks of the type show at a finite instant.
+func (t Type) Local(x Value) Value {
+	x.Micros += t.offsetAt(x.Days*secondsPerDay+x.Micros/microsPerSecond) * microsPerSecond
+	x.Days, x.Micros = x.span()
+	return x
+}
+
+// Instant reverses Local.
+func (t Type) Instant(local Value) Value {
+	days, seconds := floorDiv(t.instantOf(local.Days*secondsPerDay+local.Micros/microsPerSecond), secondsPerDay)
+	return Value{Days: days, Micros: seconds*microsPerSecond + local.Micros%microsPerSecond}
+}
+
+// Compare orders two values of the same type.
+func Compare(a, b Value) int {
+	daysA, microsA := a.span()
+	daysB, microsB := b.span()
+	return cmp.Or(cmp.Compare(a.Infinite, b.Infinite), cmp.Compare(daysA, daysB), cmp.Compare(microsA, microsB),
+		cmp.Compare(b.Offset, a.Offset))
+}
+
 // Text returns a value in the notation in which a source writes it.
 func (t Type) Text(x Value) codecs.Value {
 	var buffer [48]byte

@@ -7,7 +7,9 @@ import (
 	"unicode/utf8"
 
 	"leat/codecs"
+	"leat/queries/sql/jsonb"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltime"
 )
 
 // Spaces are the characters that may surround the text of a value.
@@ -28,6 +30,12 @@ func (t Type) Parse(text string) (codecs.Value, error) {
 		return parseBytea(text)
 	case t.Is(UUID):
 		return parseUUID(text)
+	case t.IsTime():
+		return t.parseTime(text)
+	case t.Is(JSONB):
+		return jsonb.Parse(text)
+	case t.Array:
+		return t.parseArray(text)
 	}
 	if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
 		return codecs.Value{}, sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "UTF8"`)
@@ -46,6 +54,12 @@ func (t Type) Format(v codecs.Value) string {
 		return t.formatNumber(v)
 	case t.Is(Bytea):
 		return `\x` + hex.EncodeToString([]byte(v.Str))
+	case t.IsTime():
+		return sqltime.Format(t.Base.Logical(), v)
+	case t.Is(JSONB):
+		return jsonb.Format(v)
+	case t.Array:
+		return t.formatArray(v)
 	}
 	return v.Str
 }
