@@ -52,6 +52,17 @@ func compare(op opcode, set outcomes, a, b codecs.Value) (truth, error) {
 	return set.has(codecs.Compare(a, b)), nil
 }
 
+// compare is the function compare for specs. For SQL, the result is null with null, and all values have an order.
+func (e *Expr) compare(op opcode, set outcomes, a, b codecs.Value) (truth, error) {
+	switch {
+	case e.sql == nil:
+		return compare(op, set, a, b)
+	case a.IsNull() || b.IsNull():
+		return unknown, nil
+	}
+	return set.has(codecs.Compare(a, b)), nil
+}
+
 // mirrored returns the operation with its operands swapped.
 func mirrored(op opcode) opcode {
 	switch op {
@@ -91,7 +102,7 @@ func compileComparison(e *Expr) testFunc {
 		if e.changes != nil {
 			v, w = e.changes.comparable(v, w)
 		}
-		c, err := compare(op, set, v, w)
+		c, err := e.compare(op, set, v, w)
 		if err == nil {
 			err = b.Spend(len(v.Str) + len(w.Str))
 		}
@@ -119,7 +130,7 @@ func compareResult(e *Expr, x valueFunc, constant codecs.Value) testFunc {
 		case equality && v.Kind == codecs.String:
 			c = truthOf((v.Str == constant.Str) == (op == opEq))
 		default:
-			c, err = compare(op, set, v, constant)
+			c, err = e.compare(op, set, v, constant)
 		}
 		if err == nil {
 			err = b.Spend(len(v.Str) + len(constant.Str))
@@ -136,7 +147,7 @@ func compareResult(e *Expr, x valueFunc, constant codecs.Value) testFunc {
 func compareColumn(e *Expr, op opcode, col int, constant codecs.Value) testFunc {
 	set := outcomesOf(op)
 	slow := func(v codecs.Value) (truth, error) {
-		c, err := compare(op, set, v, constant)
+		c, err := e.compare(op, set, v, constant)
 		if err != nil {
 			return no, e.at(err)
 		}
@@ -260,6 +271,9 @@ func compileIn(e *Expr) testFunc {
 		list[i] = e.convert(list[i])
 	}
 	set := newValueSet(list)
+	if e.sql != nil {
+		return compileTypedIn(e, set)
+	}
 	if e.changes != nil {
 		return compileConvertedIn(e, set)
 	}

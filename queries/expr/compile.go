@@ -189,20 +189,7 @@ func compileValue(e *Expr) valueFunc {
 	case opAdd, opSub, opMul, opDiv, opMod, opPow:
 		return compileArithmetic(e)
 	case opNeg:
-		if e.apply != nil {
-			return compileApplied(e)
-		}
-		x := compileValue(e.args[0])
-		return func(b *dataflow.Batch, row int) (codecs.Value, error) {
-			v, err := x(b, row)
-			if err != nil || v.IsNull() {
-				return v, err
-			}
-			if v, err = functions.Negative(v); err != nil {
-				return v, e.at(err)
-			}
-			return v, nil
-		}
+		return compileNegation(e)
 	case opIf:
 		test, then, otherwise := compileTest(e.args[0]), compileValue(e.args[1]), compileValue(e.args[2])
 		return func(b *dataflow.Batch, row int) (codecs.Value, error) {
@@ -241,6 +228,8 @@ func compileValue(e *Expr) valueFunc {
 		return compileAs(e)
 	case opConvert:
 		return compileConversion(e)
+	case opTyped:
+		return e.sql.compile(e.args)
 	}
 	test := compileTest(e)
 	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
@@ -249,6 +238,23 @@ func compileValue(e *Expr) valueFunc {
 			return codecs.Value{}, err
 		}
 		return c.value(), nil
+	}
+}
+
+func compileNegation(e *Expr) valueFunc {
+	if e.apply != nil {
+		return compileApplied(e)
+	}
+	x := compileValue(e.args[0])
+	return func(b *dataflow.Batch, row int) (codecs.Value, error) {
+		v, err := x(b, row)
+		if err != nil || v.IsNull() {
+			return v, err
+		}
+		if v, err = functions.Negative(v); err != nil {
+			return v, e.at(err)
+		}
+		return v, nil
 	}
 }
 

@@ -23,6 +23,8 @@ func (e *Expr) ValueCanFail() bool {
 		return !slices.ContainsFunc(e.args, func(a *Expr) bool { return a.kinds&^(k|KindNull) != 0 })
 	}
 	switch {
+	case e.sql != nil:
+		return e.sql.CanFail
 	case slices.ContainsFunc(e.args, (*Expr).ValueCanFail):
 		return true
 	case e.op.orders():

@@ -46,6 +46,7 @@ type Expr struct {
 	changes  *Changes         // nil unless a field, or an operand, may come from a source with an envelope
 	need     need             // opAs
 	bound    *bound           // opBound
+	sql      *Typed           // nil unless the expression is of SQL
 
 	// of is the type of a field in its scope, and of a result that times.go has typed; otherwise nil.
 	of *codecs.Type
@@ -99,6 +100,7 @@ const (
 	opAs      // a converted value as an operation needs it, see changes.go
 	opConvert // a time as its type, its key or its rank, see times.go
 	opBound   // a comparison of now() with the sum of the arguments, see now.go
+	opTyped   // an operation of SQL with its own closure, see typed.go
 )
 
 // parseError is a problem at a position in an expression.

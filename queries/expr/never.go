@@ -53,6 +53,7 @@ func (e *Expr) visit(f func(part *Expr)) {
 // futility describes e if it is one of FutileComparisons, and returns "" otherwise.
 func (e *Expr) futility() string {
 	switch {
+	case e.sql != nil:
 	case e.op >= opLt && e.op <= opGe && (e.args[0].isList() || e.args[1].isList()):
 		return fmt.Sprintf("%s compares arrays, which have no order", e)
 	case e.op == opEq || e.op == opNe:

@@ -23,6 +23,7 @@ type columnTest struct {
 	whole  int64
 	float  float64 // the constant as a float
 	set    outcomes
+	only   *Range // the cells that need no conversion before they are compared; nil = all
 }
 
 // newSelector returns the selector for a condition, nil if the condition has another form.
@@ -40,10 +41,14 @@ func newSelector(e *Expr) *selector {
 		if field.op == opLiteral {
 			op, field, constant = mirrored(op), constant, field
 		}
+		var only *Range
+		if field.op == opTyped && field.sql.Keeps.Kinds != 0 {
+			field, only = field.args[0], &field.sql.Keeps
+		}
 		if field.op != opField || constant.op != opLiteral {
 			return nil
 		}
-		t := columnTest{col: field.col, set: outcomesOf(op), equal: op == opEq}
+		t := columnTest{col: field.col, set: outcomesOf(op), equal: op == opEq, only: only}
 		switch v := constant.value; {
 		case v.Kind == codecs.String && !op.orders():
 			t.isText, t.text = true, v.Str
@@ -62,6 +67,9 @@ func (s *selector) Select(b *dataflow.Batch, rows, kept []int32) (n int, ok bool
 	for i := range s.tests {
 		t := &s.tests[i]
 		column := &b.Columns.Cols[t.col]
+		if t.only != nil && !t.only.hasAll(column, rows) {
+			return 0, false
+		}
 		if t.isText {
 			n, ok = t.texts(column, rows, kept)
 		} else {
@@ -73,6 +81,15 @@ func (s *selector) Select(b *dataflow.Batch, rows, kept []int32) (n int, ok bool
 		rows = kept[:n]
 	}
 	return n, true
+}
+
+func (r Range) hasAll(c *codecs.Column, rows []int32) bool {
+	for _, row := range rows {
+		if kind := c.Kinds[row]; kind > codecs.Null && !r.Has(kind, c.Nums[row]) {
+			return false
+		}
+	}
+	return true
 }
 
 func (t *columnTest) texts(c *codecs.Column, rows, kept []int32) (n int, ok bool) {

@@ -57,7 +57,7 @@ func (e *Expr) precedence() int {
 			return precNeg
 		}
 		return precAtom
-	case opField, opHas, opPart, opHasPart, opTry:
+	case opField, opHas, opPart, opHasPart, opTry, opTyped:
 		return precAtom
 	case opBound:
 		return precCompare
@@ -70,6 +70,10 @@ func (e *Expr) write(b *strings.Builder, place int) {
 	if e = e.plain(); e.precedence() < place {
 		b.WriteByte('(')
 		defer b.WriteByte(')')
+	}
+	if e.sql != nil {
+		b.WriteString(e.sql.Text.String())
+		return
 	}
 	s := symbol{}
 	if int(e.op) < len(symbols) {

@@ -63,8 +63,9 @@ func (e Expr) With(tree *expr.Expr) Expr {
 	return Expr{Tree: tree, Inputs: e.ids(used), At: e.At}
 }
 
-// Yields reports whether the expression has the values of a column.
+// Yields reports whether the expression has the values of a column, possibly in another notation.
 func (e Expr) Yields(c Column) bool {
+	e.Tree, c.Value.Tree = e.Tree.Underlying(), c.Value.Tree.Underlying()
 	if id, is := e.Column(); is {
 		return id == c.ID
 	}

@@ -1,0 +1,124 @@
+package scalar
+
+import (
+	"encoding/base64"
+	"strconv"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/queries/expr"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+)
+
+// A cell is a value as a decoder reads it from a record, or as it is written to one.
+
+// Decode converts the cells of e, which have the type stored, to values of the type of e. It returns e itself if they
+// are such values already. stored is nil for the elements of an array.
+func Decode(e *Expr, stored *codecs.Type) *Expr {
+	t := e.Type
+	declared := stored == nil || declares(stored, t)
+	if stored != nil && declared && stored.Possible().Values() == t.Codec().Kinds.Values() &&
+		(t.Is(sqltype.Bool) || t.IsInteger() || t.IsText() || t.Is(sqltype.Bytea)) {
+		return e
+	}
+	f := function{name: "decoded", hidden: true, safe: declared, notation: declared, keeps: keptCells(t)}
+	f.eval = decoding(decoderOf(t), f.keeps, t)
+	return newCall(f, t, e)
+}
+
+// declares reports whether a schema says that its cells stand for values of type t.
+func declares(stored *codecs.Type, t sqltype.Type) bool {
+	own := sqltype.FromCodec(stored)
+	return own == t || own.Plain() == t || own.Is(sqltype.Text) && t == sqltype.Of(sqltype.Varchar)
+}
+
+// keptCells returns the cells that are equal to their values of type t.
+func keptCells(t sqltype.Type) expr.Range {
+	const exactBits = 53
+	switch {
+	case t.IsInteger():
+		return expr.Range{Kinds: codecs.Kinds(codecs.Int), Bits: t.Bits()}
+	case t.Is(sqltype.Float8):
+		return expr.Range{Kinds: codecs.Kinds(codecs.Int, codecs.Float), Bits: exactBits}
+	case t.Is(sqltype.Bool), t.Is(sqltype.Bytea), (t.IsText() || t.Is(sqltype.Numeric)) && !t.Sized:
+		return expr.Range{Kinds: t.Codec().Kinds.Values()}
+	}
+	return expr.Range{}
+}
+
+// decoding returns the evaluator of Decode. Nearly every column is read through it, so it calls nothing for a cell that
+// is a value already.
+func decoding(decode unary, kept expr.Range, t sqltype.Type) direct {
+	kept.Kinds &= t.Codec().Kinds
+	return func(args []*expr.Expr) expr.Func {
+		general := new(function).ofOne(args, decode)
+		column, isField := args[0].IsField()
+		if !isField || kept.Kinds == 0 {
+			return general
+		}
+		return func(b *dataflow.Batch, row int) (codecs.Value, error) {
+			if v := b.Columns.Cols[column].Value(row); kept.Has(v.Kind, v.Num) {
+				return v.Plain(), nil
+			}
+			return general(b, row)
+		}
+	}
+}
+
+// decoderOf returns the function that converts any cell but null to a value of a type. In general, it reads the text of
+// the cell as a literal.
+func decoderOf(t sqltype.Type) unary {
+	toNumber, _ := conversion(sqltype.Of(sqltype.Numeric), t, assignment)
+	return func(v codecs.Value) (codecs.Value, error) {
+		switch {
+		case v.Kind == codecs.String && t.IsText():
+			return t.FitText(v.Str, false)
+		case v.Kind == codecs.String && t.Is(sqltype.Bytea):
+			return fromBase64(v.Str)
+		case v.Kind == codecs.String:
+			return t.Parse(v.Str)
+		case v.Kind == codecs.Bool && t.Is(sqltype.Bool), v.Kind == codecs.Bytes && t.Is(sqltype.Bytea):
+			return v, nil
+		case v.IsNumber() && t.Is(sqltype.Numeric):
+			return t.FitNumeric(v)
+		case v.IsNumber() && t.IsNumber():
+			if n, err := toNumber.convert(v); err != nil || t.IsFloat() || codecs.Compare(n, v) == 0 {
+				return n, err
+			}
+		case v.Kind == codecs.Bytes:
+			return t.Parse(v.Str)
+		}
+		return t.Parse(string(codecs.AppendJSON(nil, v)))
+	}
+}
+
+func fromBase64(text string) (codecs.Value, error) {
+	data, err := base64.StdEncoding.DecodeString(text)
+	if err != nil {
+		return codecs.Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid base64: %q", codecs.Excerpt(text))
+	}
+	return codecs.BytesValue(string(data)), nil
+}
+
+// Encode converts the values of e to cells for the JSON of a result. It returns e itself for most types.
+func Encode(e *Expr) *Expr { return renotated("encoded", e, encoderOf(e.Type)) }
+
+// encoderOf returns the function that converts a value other than null to its cell, nil if they are the same.
+func encoderOf(t sqltype.Type) unary {
+	if !t.IsNumber() || t.IsInteger() {
+		return nil
+	}
+	return func(v codecs.Value) (codecs.Value, error) {
+		switch {
+		case !v.IsFinite():
+			return codecs.StringValue(t.Format(v)), nil
+		case t.Base == sqltype.Numeric:
+			return t.FitNumeric(v)
+		case t.Base == sqltype.Float4: // with its shortest digits
+			f, err := strconv.ParseFloat(t.Format(v), 64)
+			return codecs.FloatValue(f), err
+		}
+		return codecs.FloatValue(v.AsFloat()), nil
+	}
+}

@@ -1,0 +1,95 @@
+package scalar
+
+import (
+	"strings"
+
+	"leat/codecs"
+	"leat/codecs/temporal"
+	"leat/queries/sql/sqltype"
+)
+
+// Operators know nothing of the types of SQL. Where a type has its own equality or order, they get a key or a rank in
+// place of a value. Keys and ranks are stored in the state of queries, so their notation must not change.
+
+// keyOf returns the function that gives equal values of a type the same key, nil if expr.Expr.Key is enough.
+func keyOf(t sqltype.Type) unary {
+	if t.Is(sqltype.Char) && !t.Sized {
+		return unpadded
+	}
+	return nil
+}
+
+// equalityOf is like keyOf, and includes what expr.Expr.Key does.
+func equalityOf(t sqltype.Type) unary {
+	if t.Is(sqltype.Interval) {
+		return infallible(temporal.Type{Logical: codecs.LogicalInterval}.Key)
+	}
+	return keyOf(t)
+}
+
+// rankOf returns the function whose results codecs.Compare orders as Postgres orders a type, nil if none is needed.
+func rankOf(t sqltype.Type) unary {
+	switch {
+	case t.Is(sqltype.Char):
+		return unpadded
+	case t.IsTime() && t.Base != sqltype.Time:
+		return infallible(temporal.Type{Logical: t.Base.Logical()}.Rank)
+	}
+	return nil
+}
+
+func unpadded(v codecs.Value) (codecs.Value, error) {
+	return codecs.StringValue(strings.TrimRight(v.Str, " ")), nil
+}
+
+func infallible(f func(codecs.Value) codecs.Value) unary {
+	return func(v codecs.Value) (codecs.Value, error) { return f(v), nil }
+}
+
+// standIn applies a function that users do not see. It returns e itself if the function is nil.
+func standIn(name string, e *Expr, convert unary, t sqltype.Type) *Expr {
+	if convert == nil {
+		return e
+	}
+	return newCall(function{name: name, eval: convert, safe: true, hidden: true}, t, e)
+}
+
+// Key returns the expression by which rows are grouped or joined in place of e, after expr.Expr.Key has been applied to
+// it. It is e itself for nearly all types.
+func Key(e *Expr) *Expr { return standIn("key of", e, keyOf(e.Type), e.Type) }
+
+// equated returns an expression whose values are equal for codecs.Compare exactly if those of e are equal.
+func equated(e *Expr) *Expr { return standIn("key of", e, equalityOf(e.Type), e.Type) }
+
+// NullKey is like Key, and has a key for null that no value has.
+func NullKey(e *Expr) *Expr {
+	mixed, null := sqltype.Of(sqltype.JSONB), codecs.BytesValue("")
+	if e.Type.Is(sqltype.Bytea) {
+		null = codecs.StringValue("")
+	}
+	return newCall(function{name: "null_key", nulls: true, safe: true, eval: infallible(func(v codecs.Value) codecs.Value {
+		if v.IsNull() {
+			return null
+		}
+		return v
+	})}, mixed, equated(e))
+}
+
+// Rank returns an expression whose values codecs.Compare orders as Postgres orders those of e. Null stays null.
+func Rank(e *Expr) *Expr { return standIn("rank of", e, rankOf(e.Type), sqltype.Of(sqltype.Text)) }
+
+// FromKey restores the scale of a numeric that an operator has rebuilt from its key.
+func FromKey(e *Expr) *Expr {
+	if !e.Type.Is(sqltype.Numeric) {
+		return e
+	}
+	return renotated("from key", e, e.Type.FitNumeric)
+}
+
+// renotated applies a function that only changes the notation of values. It returns e itself if the function is nil.
+func renotated(name string, e *Expr, convert unary) *Expr {
+	if convert == nil {
+		return e
+	}
+	return newCall(function{name: name, eval: convert, safe: true, hidden: true, notation: true}, e.Type, e)
+}
