@@ -19,6 +19,7 @@ type Spec struct {
 	FilterText string
 	Text       string // name in dead letters, such as "sum(x)"
 	Param      int64  // the second argument, if it is a number, see Second.Param
+	Separator  string // the second argument, if it is a string
 	// Type is that of Arg if its values may contain decimals, else nil. Functions that keep values as canonical keys need
 	// it.
 	Type *codecs.Type
@@ -41,7 +42,7 @@ type Spec struct {
 // these words as w, a part of Groups.words that is initially zero. A word can be the position of a text in Groups.text.
 //
 // Only functions with Nulls receive a value that is null, NaN or infinite. No function receives a row whose second
-// argument is such a value.
+// argument is such a value. As an exception, functions that are ForSQL receive all numbers.
 type words interface {
 	// layout returns the number of words, and which of them are positions of texts.
 	layout() (n int, places []int)
@@ -97,6 +98,7 @@ type accumulator struct {
 
 	convert    func(codecs.Value) (codecs.Value, error) // Spec.Result
 	quotient04 bool
+	separator  string
 
 	ofKey     int                      // Spec.OfKey
 	notations int                      // index of the accumulator for Spec.Notations; 0 if there is none
@@ -139,7 +141,7 @@ func (a *accumulator) evaluate(in *operand, b *dataflow.Batch, row int) (reason 
 			return failed(a.text, err)
 		}
 	}
-	if !in.v.IsFinite() || a.by != nil && !in.by.IsFinite() {
+	if (!in.v.IsFinite() || a.by != nil && !in.by.IsFinite()) && !a.ForSQL {
 		in.v = codecs.NullValue()
 	}
 	return a.accepts(in)
@@ -153,6 +155,11 @@ func (a *accumulator) accepts(in *operand) string {
 		return a.notANumber(in.v)
 	case a.Numbers && in.by.Kind > codecs.Null && !in.by.IsNumber():
 		return a.notANumber(in.by)
+	case a.Only != codecs.Missing && in.v.Kind > codecs.Null && asInteger(in.v).Kind != a.Only:
+		if in.v.Kind == codecs.Uint && a.Only == codecs.Int {
+			return "integer overflow in " + a.text
+		}
+		return fmt.Sprintf("%s takes %ss, not %s", a.text, a.Only, in.v.Kind)
 	case n > a.longest && !a.Numbers && !a.AnyLength:
 		return fmt.Sprintf("%s: a value of %d bytes is longer than %d", a.text, n, a.longest)
 	}

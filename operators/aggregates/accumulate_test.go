@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/big"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"leat/codecs"
@@ -17,10 +18,13 @@ type oneRow struct{ v *codecs.Value }
 
 func (o oneRow) Eval(*dataflow.Batch, int) (codecs.Value, error) { return *o.v, nil }
 
+// allFunctions are the functions that have one accumulator.
+var allFunctions = slices.DeleteFunc(slices.Concat(Functions, sqlFunctions), func(f *Function) bool { return f.notated })
+
 // callOf is a call with the arguments that a function takes.
 func callOf(fn string, param int64) Spec {
 	spec := Spec{Fn: fn, Arg: oneRow{}, Param: param, Text: fn + "(x)"}
-	if second := Named(fn).Second; second != nil && !second.IsNumber() {
+	if second := Named(fn).Second; second != nil && second.IsExpr() {
 		spec.By = oneRow{}
 	}
 	return spec

@@ -84,7 +84,7 @@ func (items) result(a *accumulator, parts []Partial) codecs.Value {
 		}
 		return x.value - y.value
 	})
-	return arrayValue(len(order), func(i int) codecs.Value { return values[order[i].value] })
+	return a.listed(len(order), func(i int) codecs.Value { return values[order[i].value] })
 }
 
 // arrayValue returns an array of n elements.

@@ -41,7 +41,13 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 		case counts:
 			a.addCounts(&r)
 		case sums:
-			a.addSums(&r)
+			a.addSums(&r, true)
+		case typedSums:
+			if a.retracts {
+				a.addEach(&r, b.Times)
+			} else {
+				a.addSums(&r, w.kind == codecs.Float)
+			}
 		case extremes:
 			a.addExtremes(&r, w)
 		case kept:
@@ -99,7 +105,8 @@ func (a *accumulator) addCounts(r *run) {
 	}
 }
 
-func (a *accumulator) addSums(r *run) {
+// addSums is for words that begin with those of sums. floats says that a finite float is added as it is.
+func (a *accumulator) addSums(r *run, floats bool) {
 	p, kinds, nums := r.Groups, r.values.Kinds, r.values.Nums
 	words, width := p.words[a.at:], p.width
 	for _, k := range r.picked {
@@ -108,12 +115,12 @@ func (a *accumulator) addSums(r *run) {
 		case kind == codecs.Int && w[3] == noFloat:
 			w[1], w[2] = add128(w[1], w[2], uint64(int64(n)>>63), n)
 			w[0]++
-		case kind == codecs.Float:
+		case kind == codecs.Float && floats && n&exponentBits != exponentBits:
 			p.addFloat(w[:], n)
 			w[0]++
 		case kind > codecs.Null:
 			a.operand.v = r.values.Value(int(row))
-			sums{}.add(p, w[:], &a.operand)
+			a.words.add(p, a.of(p, r.Slots[k]), &a.operand)
 		}
 	}
 }
@@ -131,7 +138,7 @@ func (a *accumulator) addExtremes(r *run, e extremes) {
 		case kind == codecs.Int && plain:
 			w[1] = uint64(min(int64(w[1]), int64(n)))
 		case kind == codecs.Float && plain:
-			if next, old := math.Float64frombits(n), math.Float64frombits(w[1]); next != old && (next > old) == e.greatest {
+			if c := codecs.CompareFloats(math.Float64frombits(n), math.Float64frombits(w[1])); c != 0 && c > 0 == e.greatest {
 				w[1] = n
 			}
 		case kind > codecs.Null:

@@ -60,9 +60,9 @@ func randomOperands(r *rand.Rand) *dataflow.Batch {
 func TestAddRows(t *testing.T) {
 	t.Parallel()
 	r, direct := testenv.Rand(t), 0
-	for _, f := range Functions {
+	for _, f := range allFunctions {
 		all := Spec{Fn: f.Name, Arg: dataflow.Column(0), Param: 1}
-		if f.Second != nil && !f.Second.IsNumber() {
+		if f.Second != nil && f.Second.IsExpr() {
 			all.By = dataflow.Column(1)
 		}
 		some := all

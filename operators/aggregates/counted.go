@@ -72,6 +72,6 @@ func countedRanks(greatest bool, lists listing) *tallies {
 				values = append(headroom.Grow(values, 1), a.keyValue(r.total.Key(slot)))
 			}
 		}
-		return arrayValue(len(values), func(i int) codecs.Value { return values[i] })
+		return a.listed(len(values), func(i int) codecs.Value { return values[i] })
 	}}
 }

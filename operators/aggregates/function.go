@@ -9,11 +9,12 @@ import (
 	"leat/codecs"
 )
 
-// Functions has all aggregate functions, in the order of the manual.
+// Functions has the aggregate functions of specs, in the order of the manual.
 var Functions = []*Function{
 	&count, &sum, &average, &least, &greatest, &leastK, &greatestK, &deviation, &correlation,
 	&first, &last, &firstValue, &lastValue, &leastBy, &greatestBy,
-	&countDistinct, &approxCountDistinct, &percentile, &approxPercentile, &mode, &topK, &collect, &collectSet,
+	&countDistinct, &approxCountDistinct, &percentile, &continuousPercentile, &approxPercentile, &mode, &topK,
+	&collect, &collectSet, &stringAgg, &boolAnd, &boolOr, &bitAnd, &bitOr, &bitXor,
 }
 
 // Function describes an aggregate function. The parser and the binder of queries, the groups, the state log, the manual
@@ -29,6 +30,11 @@ type Function struct {
 	AnyLength  bool // it keeps no texts, so they can be longer than MaxTextBytes
 	InAnyOrder bool // the order in which values are added never changes the result
 	rounds     bool // the result depends on how the values were divided among partials
+	ForSQL     bool // see sqlFunctions
+	notated    bool // the second argument is Spec.Notations
+
+	// Only is the kind that all values must have, or Missing for any. A number that equals an Int counts as one.
+	Only codecs.Kind
 
 	// What the function does with the values of its first argument. The caller converts those that codecs.Compare would
 	// not compare by value, such as intervals, and sets Spec.Result.
@@ -65,9 +71,11 @@ func (f *Function) tableBag() *tallies {
 
 // Named returns the function with a name, nil if there is none.
 func Named(name string) *Function {
-	for _, f := range Functions {
-		if f.Name == name {
-			return f
+	for _, list := range [...][]*Function{Functions, sqlFunctions} {
+		for _, f := range list {
+			if f.Name == name {
+				return f
+			}
 		}
 	}
 	return nil
@@ -81,13 +89,14 @@ type Argument struct {
 	Type *codecs.Type
 }
 
-// Second describes the second argument of a function: an expression, or a number that is the same for all rows.
+// Second describes the second argument of a function: an expression, or a constant number or string.
 type Second struct {
 	Name    string // of the member in the list form of aggregates
 	Meaning string // for error messages; %s is the name of the function
 	// The bounds of a number, and how many digits it has at most after the decimal point. Max is 0 for an expression.
 	Min, Max int64
 	Digits   int
+	IsText   bool // it is a string, see Spec.Separator
 }
 
 // SecondNames returns the names of all second arguments.
@@ -102,6 +111,19 @@ func SecondNames() (names []string) {
 
 // IsNumber reports whether the argument is a number and not an expression.
 func (s *Second) IsNumber() bool { return s.Max > 0 }
+
+// IsExpr reports whether the argument may differ from row to row.
+func (s *Second) IsExpr() bool { return !s.IsNumber() && !s.IsText }
+
+// Constant returns Spec.Param and Spec.Separator for an argument that is not an expression. ok is false if the function
+// does not accept it.
+func (s *Second) Constant(v codecs.Value) (param int64, separator string, ok bool) {
+	if s.IsText {
+		return 0, v.Str, v.Kind == codecs.String && len(v.Str) <= maxSeparatorBytes
+	}
+	param, ok = s.Param(v)
+	return param, "", ok
+}
 
 // Param returns a number as an integer, in units of its last digit. ok is false if the function does not accept it.
 func (s *Second) Param(v codecs.Value) (param int64, ok bool) {
@@ -123,7 +145,7 @@ func (f *Function) Arguments() string {
 	switch {
 	case f.Second == nil:
 		return "(x)"
-	case f.Second.IsNumber():
+	case !f.Second.IsExpr():
 		return "(x, " + f.Second.Name + ")"
 	}
 	return "(x, y)"
@@ -137,6 +159,11 @@ func (f *Function) SecondMeaning() string { return fmt.Sprintf(f.Second.Meaning,
 func anInteger(Argument) *codecs.Type { return codecs.ScalarType(codecs.Kinds(codecs.Int)) }
 
 func aFloat(Argument) *codecs.Type { return codecs.ScalarType(codecs.Kinds(codecs.Null, codecs.Float)) }
+
+// aScalar returns the type of a result that has one kind, or is null.
+func aScalar(kind codecs.Kind) func(Argument) *codecs.Type {
+	return func(Argument) *codecs.Type { return codecs.ScalarType(codecs.Kinds(codecs.Null, kind)) }
+}
 
 // oneOfThem is the type of a result that is one of the values, or null.
 func oneOfThem(x Argument) *codecs.Type { return x.Type.With(codecs.Kinds(codecs.Null)) }

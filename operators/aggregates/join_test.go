@@ -15,7 +15,7 @@ func TestJoinIsMerge(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 79))
-		for _, f := range Functions {
+		for _, f := range allFunctions {
 			fn := f.Name
 			value := func() codecs.Value { return codecstest.RandomValue(r) }
 			if f.Numbers {
@@ -36,7 +36,7 @@ func TestJoinIsMerge(t *testing.T) {
 				p.AddSlot(1)
 				apart.AddSlot(1)
 				for range r.IntN(6) {
-					v := value()
+					v := codecstest.AsKind(value(), f.Only)
 					in := &operand{v: v, by: v, t: dataflow.Time(100*slot) + dataflow.Time(r.IntN(50))}
 					list.all[0].add(p, slot, in)
 					list.all[0].add(apart, slot, in)

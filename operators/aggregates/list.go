@@ -40,15 +40,12 @@ func CompileTable(specs []Spec) (*List, error) { return compile(specs, true) }
 
 func compile(specs []Spec, table bool) (*List, error) {
 	given, results := len(specs), 0
-	specs = slices.Clip(specs)
-	for _, s := range specs[:given] {
+	for _, s := range specs {
 		if s.OfKey == 0 {
 			results++
 		}
-		if s.Notations != nil {
-			specs = append(specs, notationsOf(s))
-		}
 	}
+	specs = withNotations(specs)
 	if table {
 		specs = append(specs, Spec{Fn: count.Name})
 	}
@@ -61,7 +58,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 			return nil, fmt.Errorf("unknown aggregate %q", s.Fn)
 		case s.Arg == nil && !fn.CountsRows:
 			return nil, fmt.Errorf("aggregate %q has no argument", s.Text)
-		case s.By == nil && fn.Second != nil && !fn.Second.IsNumber():
+		case s.By == nil && fn.Second != nil && fn.Second.IsExpr() && s.Notations == nil:
 			return nil, fmt.Errorf("aggregate %q has no second argument", s.Text)
 		case table && !fn.FollowsTables():
 			return nil, fmt.Errorf("no row can be retracted from aggregate %q", s.Text)
@@ -69,7 +66,7 @@ func compile(specs []Spec, table bool) (*List, error) {
 		a := accumulator{
 			Function: fn, words: fn.words, bag: fn.bag, at: size.words, bagAt: size.bags, arg: s.Arg, by: s.By, filter: s.Filter,
 			param: s.Param, text: s.Text, hint: s.Hint, typ: s.Type, longest: MaxTextBytes, retracts: table,
-			convert: s.Result, quotient04: s.Quotient04, ofKey: s.OfKey,
+			convert: s.Result, quotient04: s.Quotient04, ofKey: s.OfKey, separator: s.Separator,
 		}
 		if s.Notations != nil {
 			a.notations = notations

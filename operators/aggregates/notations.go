@@ -2,6 +2,7 @@ package aggregates
 
 import (
 	"bytes"
+	"slices"
 
 	"leat/codecs"
 )
@@ -13,6 +14,20 @@ import (
 // notationsOf returns the aggregate that keeps the values of Spec.Notations. Its own result is never computed.
 func notationsOf(s Spec) Spec {
 	return Spec{Fn: collectSet.Name, Arg: s.Notations, Filter: s.Filter, FilterText: s.FilterText, Text: s.Text}
+}
+
+// withNotations returns a copy of specs that is followed by the aggregates for their notations.
+func withNotations(specs []Spec) []Spec {
+	all := slices.Clone(specs)
+	for i, s := range specs {
+		if fn := Named(s.Fn); fn != nil && fn.notated {
+			all[i].Notations, all[i].By = s.By, nil
+		}
+		if all[i].Notations != nil {
+			all = append(all, notationsOf(all[i]))
+		}
+	}
+	return all
 }
 
 // leastFrom returns a function that finds the least value of an aggregate of notationsOf that is not below a key. There

@@ -81,18 +81,8 @@ func (o *order) split(at int) {
 	o.blocks = slices.Insert(o.blocks, at+1, upper)
 }
 
-// allThousandths is 100 percent in thousandths of a percent.
-const allThousandths = 100_000
-
-// rankOf returns the nearest rank of a percentile of n values, from 1.
-func rankOf(n uint64, thousandths int64) uint64 {
-	// This cannot overflow: n counts records and is far below 2^47.
-	return max(1, (n*uint64(thousandths)+allThousandths-1)/allThousandths)
-}
-
-// percentile returns the key of the value, nil if there are no values.
-func (o *order) percentile(t *tally, thousandths int64) []byte {
-	rank := rankOf(o.count, thousandths)
+// at returns the key of the value with a rank, from 1.
+func (o *order) at(t *tally, rank uint64) []byte {
 	for i := range o.blocks {
 		if b := &o.blocks[i]; rank > b.count {
 			rank -= b.count

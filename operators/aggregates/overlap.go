@@ -167,7 +167,5 @@ func (t tallies) percentileOf(a *accumulator, all []*tally) codecs.Value {
 		ranges[i] = o.order.whole(part)
 		count += o.order.count
 	}
-	key, only := selectRank(ranges, rankOf(count, a.param)), newTally()
-	only.add(codecs.KeyHash(key), key, 1)
-	return t.of(a, &reading{total: only})
+	return t.ranking.result(a, count, func(rank uint64) []byte { return selectRank(slices.Clone(ranges), rank) })
 }

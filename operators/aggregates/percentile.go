@@ -16,12 +16,15 @@ var percentile = Function{
 		"with up to 3 decimals",
 	Numbers: true, Intervals: true, InAnyOrder: true, Type: oneOfThem,
 	Notice: func(x Argument, param int64) string { return noticeOfPercent("percentile", x, param) },
-	bag: tallies{arranged: byRank, of: func(a *accumulator, r *reading) codecs.Value {
-		if key := r.sorted().percentile(r.total, a.param); key != nil {
-			return a.keyValue(key)
-		}
-		return codecs.NullValue()
-	}},
+	bag:    tallies{arranged: byRank, ranking: ranking{nearestRank, firstOfRanks}},
+}
+
+var continuousPercentile = Function{
+	Name: "percentile_cont", Second: &percent,
+	Doc:     "a percentile as a float, interpolated between the two nearest values; with p = 50, the median",
+	Numbers: true, InAnyOrder: true, Type: aFloat,
+	Notice: func(x Argument, param int64) string { return noticeOfPercent("percentile_cont", x, param) },
+	bag:    tallies{arranged: byRank, ranking: ranking{surroundingRanks, betweenRanks}},
 }
 
 var approxPercentile = Function{
@@ -34,13 +37,67 @@ var approxPercentile = Function{
 		return oneOfThem(x)
 	},
 	Notice: func(x Argument, param int64) string { return noticeOfPercent("approx_percentile", x, param) },
-	bag: tallies{coarse: coarse, arranged: byRank, of: func(a *accumulator, r *reading) codecs.Value {
-		v := codecs.NullValue()
-		if key := r.sorted().percentile(r.total, a.param); key != nil {
-			v, _, _ = codecs.DecodeKey(key) // a float, whatever the type of the values
-		}
-		return v
-	}},
+	bag: tallies{coarse: coarse, arranged: byRank, ranking: ranking{nearestRank,
+		func(_ *accumulator, key, _ []byte, _ float64) codecs.Value {
+			v, _, _ := codecs.DecodeKey(key) // a float, whatever the type of the values
+			return v
+		}}},
+}
+
+// ranks are the positions, from 1 in ascending order, of the one or two neighbouring values on which a percentile
+// depends. share says how far it is on the way from the first to the second.
+type ranks struct {
+	first, second uint64
+	share         float64
+}
+
+// ranking defines a kind of percentile.
+type ranking struct {
+	ranks func(n uint64, param int64) ranks // among n > 0 values
+	of    func(a *accumulator, first, second []byte, share float64) codecs.Value
+}
+
+// result returns the percentile of n values. at returns the key of the value with a rank.
+func (k ranking) result(a *accumulator, n uint64, at func(rank uint64) []byte) codecs.Value {
+	if n == 0 {
+		return codecs.NullValue()
+	}
+	r := k.ranks(n, a.param)
+	first := at(r.first)
+	if r.second == r.first {
+		return k.of(a, first, first, 0)
+	}
+	return k.of(a, first, at(r.second), r.share)
+}
+
+// allThousandths is 100 percent in thousandths of a percent. Its product with a number of records cannot overflow,
+// because that is far below 2^47.
+const allThousandths = 100_000
+
+func nearestRank(n uint64, thousandths int64) ranks {
+	rank := max(1, (n*uint64(thousandths)+allThousandths-1)/allThousandths)
+	return ranks{first: rank, second: rank}
+}
+
+func surroundingRanks(n uint64, thousandths int64) ranks {
+	position := (n - 1) * uint64(thousandths)
+	return ranksAfter(position/allThousandths, float64(position%allThousandths)/allThousandths)
+}
+
+// ranksAfter returns the ranks for the position whole + share, where 0 is that of the smallest value.
+func ranksAfter(whole uint64, share float64) ranks {
+	return ranks{whole + 1, whole + 1 + uint64(math.Ceil(share)), share}
+}
+
+func firstOfRanks(a *accumulator, first, _ []byte, _ float64) codecs.Value { return a.keyValue(first) }
+
+// betweenRanks rounds products before it adds them, so that no processor fuses the two.
+func betweenRanks(a *accumulator, first, second []byte, share float64) codecs.Value {
+	low, high := a.keyValue(first).AsFloat(), a.keyValue(second).AsFloat()
+	if math.IsInf(high-low, 0) {
+		return codecs.FloatValue(float64(low*(1-share)) + float64(high*share))
+	}
+	return codecs.FloatValue(low + float64(share*(high-low)))
 }
 
 var percent = Second{

@@ -147,6 +147,7 @@ func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
 		}
 		c := &p.inputs[a.sameColumn].cells
 		if bytes += c.bytes; c.infinite || c.longest > a.longest || bytes > maxPreparedBytes ||
+			a.Only != codecs.Missing && c.kinds.Values()&^codecs.Kinds(a.Only) != 0 ||
 			a.Numbers && c.kinds.Values()&^(codecs.AnyInt|codecs.Kinds(codecs.Float, codecs.Decimal)) != 0 {
 			return false
 		}
@@ -175,12 +176,14 @@ func readsColumns(all []accumulator) bool {
 	})
 }
 
+// exponentBits are all set in NaN and the infinities.
+const exponentBits = 0x7FF << 52
+
 func cellsOf(c *codecs.Column, rows []int32) (all cells) {
-	const exponent = 0x7FF << 52 // all of its bits are set in NaN and the infinities
 	kinds, nums, strs := c.Kinds, c.Nums, c.Strs
 	for _, row := range rows {
 		all.kinds |= 1 << (kinds[row] & 15)
-		if nums[row]&exponent == exponent && kinds[row] == codecs.Float {
+		if nums[row]&exponentBits == exponentBits && kinds[row] == codecs.Float {
 			all.infinite = true
 		}
 		n := len(strs[row])

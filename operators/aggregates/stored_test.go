@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leat/codecs"
+	"leat/codecs/codecstest"
 	"leat/dataflow"
 )
 
@@ -33,7 +34,7 @@ func TestStoredStateGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	var lines []string
-	for _, f := range Functions {
+	for _, f := range allFunctions {
 		fn := f.Name
 		for _, name := range []string{"nothing", "integers", "floats", "decimals", "anything"} {
 			a := compileOne(t, fn)
@@ -45,7 +46,7 @@ func TestStoredStateGolden(t *testing.T) {
 			p := list.NewGroups()
 			slot := p.Find(1, []byte("k"))
 			for n, v := range groups[name] {
-				list.Add(p, slot, Operands{{v: v, by: groups[name][len(groups[name])-1-n], t: dataflow.Time(1000 - n%3)}})
+				list.Add(p, slot, Operands{{v: codecstest.AsKind(v, f.Only), by: groups[name][len(groups[name])-1-n], t: dataflow.Time(1000 - n%3)}})
 			}
 			lines = append(lines, fmt.Sprintf("%s of %s %x\n", fn, name, list.Append(nil, p, slot)))
 		}

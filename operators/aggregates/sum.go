@@ -46,7 +46,10 @@ var average = Function{
 // among them, both are floats: the exact result, rounded once. So the order in which values and partials are added
 // never changes a result.
 
-type sums struct{ average bool }
+type sums struct {
+	average bool
+	wide    codecs.Kind // of a sum of integers that is no Int; Missing = it is a Uint or an error
+}
 
 const (
 	sumWords  = 6
@@ -151,10 +154,14 @@ func (s sums) of(a *accumulator, p *Groups, w []uint64) (codecs.Value, error) {
 		return codecs.FloatValue(total), nil
 	case digits != "":
 		return s.ofDecimals(a, w, digits)
+	case int64(w[1]) == int64(w[2])>>63:
+		return codecs.IntValue(int64(w[2])), nil
+	case s.wide == codecs.Decimal:
+		return s.ofDecimals(a, w, "0")
+	case s.wide == codecs.Float:
+		return codecs.FloatValue(p.nearestSum(w)), nil
 	case w[1] == 0:
 		return codecs.UintValue(w[2]), nil
-	case int64(w[1]) == -1 && int64(w[2]) < 0:
-		return codecs.IntValue(int64(w[2])), nil
 	}
 	return codecs.FloatValue(p.nearestSum(w)), errors.New("integer overflow in " + a.text)
 }
@@ -182,8 +189,7 @@ func (p *Groups) nearestSum(w []uint64) float64 {
 	case wide == "" && digits == "":
 		return math.Ldexp(float128(w[1], w[2]), exponentOf(w[3]))
 	}
-	exact := signed128(w[1], w[2])
-	exact.Lsh(exact, uint(exponentOf(w[3])-minExponent)).Add(exact, wideInteger(wide))
+	exact := p.exactSum(w)
 	if digits == "" {
 		total := new(big.Float).SetInt(exact)
 		f, _ := total.SetMantExp(total, minExponent).Float64()
@@ -193,6 +199,12 @@ func (p *Groups) nearestSum(w []uint64) float64 {
 	total.Add(total, new(big.Rat).SetFrac(exact, new(big.Int).Lsh(big.NewInt(1), -minExponent)))
 	f, _ := total.Float64()
 	return f
+}
+
+// exactSum returns the sum of the integers and floats in units of 2^minExponent.
+func (p *Groups) exactSum(w []uint64) *big.Int {
+	exact := signed128(w[1], w[2])
+	return exact.Lsh(exact, uint(exponentOf(w[3])-minExponent)).Add(exact, wideInteger(p.textAt(w[sumWide])))
 }
 
 // float128 returns the float64 nearest to the two's complement number high:low.

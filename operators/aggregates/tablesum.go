@@ -108,8 +108,7 @@ func (p *Groups) rescale(w []uint64) {
 func (p *Groups) settleUnit(w []uint64) {
 	switch {
 	case w[sumFloats] == 0 && w[3] != noFloat:
-		exact := signed128(w[1], w[2])
-		exact.Lsh(exact, uint(exponentOf(w[3])-minExponent)).Add(exact, wideInteger(p.textAt(w[sumWide])))
+		exact := p.exactSum(w)
 		exact.Rsh(exact, -minExponent)
 		w[1], w[2] = words128(exact)
 		w[3] = noFloat

@@ -1,11 +1,13 @@
 package aggregates
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
 
 	"leat/codecs"
+	"leat/codecs/codecstest"
 	"leat/internal/testenv"
 )
 
@@ -21,13 +23,19 @@ func TestRetract(t *testing.T) {
 		i(0), i(5), i(-7), i(math.MaxInt64), i(math.MinInt64), codecs.UintValue(math.MaxUint64), f(0), negative, f(0.1), f(2.5),
 		f(1e300), f(-1e300), f(5e-324), d("0.10"), d("2"), d("-1.125"), d("99999999999999999999"), codecs.NullValue(),
 	}
-	for _, fn := range Functions {
+	for _, fn := range allFunctions {
 		if !fn.FollowsTables() {
 			continue
 		}
 		pool := slices.Clone(numbers)
 		if !fn.Numbers {
 			pool = append(pool, texts...)
+		}
+		if fn.ForSQL {
+			pool = append(pool, f(math.NaN()), f(math.Inf(1)), f(math.Inf(-1)))
+		}
+		for k, v := range pool {
+			pool[k] = codecstest.AsKind(v, fn.Only)
 		}
 		list, err := CompileTable([]Spec{callOf(fn.Name, 2)})
 		if err != nil {
@@ -37,6 +45,9 @@ func TestRetract(t *testing.T) {
 			v, err := list.Result(0, []Partial{p.Partial(0, 0)})
 			if err != nil {
 				return err.Error()
+			}
+			if !v.IsFinite() {
+				return fmt.Sprint(v.Float())
 			}
 			return string(codecs.AppendJSON(nil, v))
 		}
@@ -80,7 +91,7 @@ func TestRetract(t *testing.T) {
 // TestInstead: each function follows tables, or says what does.
 func TestInstead(t *testing.T) {
 	t.Parallel()
-	for _, fn := range Functions {
+	for _, fn := range allFunctions {
 		if fn.FollowsTables() == (fn.Instead != "") {
 			t.Errorf("%s: %q", fn.Name, fn.Instead)
 		}

@@ -14,7 +14,8 @@ import (
 // tallies counts the occurrences of each distinct value of a group. Equal values such as 1 and 1.0 are the same value,
 // and appear in results in the form of group keys. All results are exact.
 type tallies struct {
-	of func(a *accumulator, r *reading) codecs.Value // the result
+	of      func(a *accumulator, r *reading) codecs.Value // the result, unless the values are arranged byRank
+	ranking ranking                                       // the result if they are
 	// coarse rounds numbers before they are counted; nil = all values are counted as they are.
 	coarse func(float64) float64
 	by     bool // the values are pairs: the second argument, then the first one
@@ -75,9 +76,12 @@ func (t tallies) result(a *accumulator, parts []Partial) codecs.Value {
 		}
 	}
 	r := a.read(parts)
-	result := t.of(a, r)
-	r.finish(a, parts)
-	return result
+	defer r.finish(a, parts)
+	if t.arranged != byRank {
+		return t.of(a, r)
+	}
+	sorted := r.sorted()
+	return t.ranking.result(a, sorted.count, func(rank uint64) []byte { return sorted.at(r.total, rank) })
 }
 
 // finish ends the use of a reading for one result.

@@ -28,7 +28,8 @@ const (
 	byFrequency
 	// byRank is for percentiles. The summary is the key of the result. Smaller values are reversed on side 1 instead of
 	// side 0, and set.below is the sum of their counts. So the neighbours of the result come first on both sides, and a
-	// change moves at most one value to the other side.
+	// change moves at most one value to the other side. If the result lies between two values, the summary is the
+	// smaller one.
 	byRank
 )
 
@@ -118,7 +119,8 @@ func (t tallies) store(a *accumulator, s *set, b *bag) {
 	}
 	switch k := uint64(max(1, a.param)); {
 	case t.arranged == byRank:
-		in.balance(s, rankOf(s.total, a.param))
+		r := t.ranking.ranks(max(1, s.total), a.param)
+		in.balance(s, min(r.first, r.second))
 	case t.arranged == byFrequency && !a.retracts && s.below > 2*k:
 		in.keepMostFrequent(s, k)
 	}
@@ -215,6 +217,17 @@ func (s *sets) balance(of *set, rank uint64) {
 	}
 }
 
+// at returns the key of the value with a rank that is on side 0 of a balanced set.
+func (s *sets) at(of *set, rank uint64) []byte {
+	upTo := of.below
+	for member, count := range s.members.Scan(s.key(of, 0), of.summary) {
+		if upTo += numberOf(count); upTo >= rank {
+			return bytes.Clone(member)
+		}
+	}
+	return nil
+}
+
 func (t tallies) load(a *accumulator, s *set, b *bag) {
 	t.loadFirst(a, s, 0, math.MaxUint64, b)
 	if t.arranged == byRank {
@@ -243,6 +256,15 @@ func (t tallies) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, er
 	if t.arranged == onlyCounted {
 		return codecs.IntValue(int64(s.members)), nil
 	}
+	if t.arranged == byRank {
+		r := t.ranking.ranks(max(1, s.total), a.param)
+		return t.ranking.result(a, s.total, func(rank uint64) []byte {
+			if rank == min(r.first, r.second) {
+				return s.summary
+			}
+			return a.sets.at(s, rank)
+		}), nil
+	}
 	some, k := bag{tally: newTally()}, max(1, a.param)
 	switch {
 	case s.members == 0:
@@ -258,7 +280,7 @@ func (t tallies) resultOfSets(a *accumulator, parts []Partial) (codecs.Value, er
 				break
 			}
 		}
-	case t.arranged == byRank || k == 1:
+	case k == 1:
 		key := t.keyOfMember(0, s.summary)
 		some.count(codecs.KeyHash(key), key, 1)
 	default:

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"leat/codecs"
+	"leat/codecs/codecstest"
 	"leat/dataflow"
 	"leat/internal/testenv"
 )
@@ -145,7 +146,7 @@ func TestWrittenBytesDoNotDependOnTheSize(t *testing.T) {
 			var written []int
 			for from, to := 0, size; to < size+10; from, to = to, to+1 {
 				for _, v := range numbers(from, to) {
-					list.Add(p, 0, Operands{{v: v, by: v}})
+					list.Add(p, 0, Operands{{v: codecstest.AsKind(v, f.Only), by: v}})
 				}
 				log.snapshot(p, false)
 				written = append(written, log.written)

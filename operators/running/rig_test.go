@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"leat/codecs"
+	"leat/codecs/codecstest"
 	"leat/dataflow"
 	"leat/dataflow/crew"
 	"leat/dataflow/keyed"
@@ -42,8 +43,13 @@ func calls(fns ...string) []aggregates.Spec {
 	specs := []aggregates.Spec{{Fn: "count", Text: "count()"}}
 	for _, fn := range fns {
 		s := aggregates.Spec{Fn: fn, Arg: dataflow.Column(1), Text: fn}
+		if kind := aggregates.Named(fn).Only; kind != codecs.Missing {
+			s.Arg = asKind(kind)
+		}
 		switch second := aggregates.Named(fn).Second; {
 		case second == nil:
+		case second.IsText:
+			s.Separator = ", "
 		case second.Digits > 0:
 			s.Param = 37_000
 		case second.IsNumber():
@@ -54,6 +60,13 @@ func calls(fns ...string) []aggregates.Spec {
 		specs = append(specs, s)
 	}
 	return specs
+}
+
+// asKind is the column x, converted for a function that takes only one kind.
+type asKind codecs.Kind
+
+func (k asKind) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
+	return codecstest.AsKind(b.Columns.Cols[1].Value(row), codecs.Kind(k)), nil
 }
 
 // oddCount is true for grouped rows whose first aggregate is odd.

@@ -228,7 +228,7 @@ func TestCostOfAChange(t *testing.T) {
 			if c.Aggregates = calls(f.Name); c.Table && !f.FollowsTables() {
 				continue
 			}
-			c.Changes = !strings.HasPrefix(f.Name, "collect") // their results have all values
+			c.Changes = !strings.HasPrefix(f.Name, "collect") && f.Name != "string_agg" // their results have all values
 			x, size := newRig(t, c, nil), int64(0)
 			value := func(i int64) row { return row{x: codecs.IntValue(i * 7919 % 100_003), y: codecs.IntValue(i)} }
 			for _, next := range []int64{30, 250, 2100} {

@@ -21,8 +21,13 @@ var aggregateNames = func() (names []string) {
 // AggregateNames are the names of all aggregate functions.
 func AggregateNames() []string { return aggregateNames }
 
-// AggregateFunction returns the aggregate function with a name, nil if there is none.
-func AggregateFunction(name string) *aggregates.Function { return aggregates.Named(name) }
+// AggregateFunction returns the aggregate function that specs call by a name, nil if there is none.
+func AggregateFunction(name string) *aggregates.Function {
+	if fn := aggregates.Named(name); fn != nil && !fn.ForSQL {
+		return fn
+	}
+	return nil
+}
 
 // SecondArgumentNames returns the names that the second arguments of aggregate functions have.
 func SecondArgumentNames() []string { return aggregates.SecondNames() }
@@ -41,6 +46,8 @@ type Aggregate struct {
 	By     *Expr // the second argument, if it is an expression
 	Param  int64 // the second argument, if it is a number, see aggregates.Second.Param
 	Filter *Expr // which rows are taken; nil = every row
+
+	Separator string // the second argument, if it is a string
 }
 
 // ParseAggregate parses fn(expr), fn(expr, x) or fn(). An unknown function is not an error: then only Fn is set.
@@ -50,7 +57,7 @@ func ParseAggregate(text string, names Scope) (a Aggregate, err error) {
 		return a, failure
 	}
 	name, args, ok := calledFunction(root)
-	fn := aggregates.Named(name)
+	fn := AggregateFunction(name)
 	if !ok || IsFunction(name) && (fn == nil || fn.Second == nil && len(args) > 1) {
 		if instead := splitFormula(text); instead != "" {
 			return a, &parseError{at: -1, message: "an aggregate is a single call, so " + instead}
@@ -84,19 +91,24 @@ func ParseAggregate(text string, names Scope) (a Aggregate, err error) {
 
 func (a *Aggregate) parseSecond(w *walker, n ast.Node, fn *aggregates.Function) {
 	e := w.walk(n)
-	if !fn.Second.IsNumber() {
+	if fn.Second.IsExpr() {
 		a.By = e
 		return
 	}
 	var fits bool
-	if a.Param, fits = fn.Second.Param(e.value); (e.op != opLiteral || !fits) && w.failure == nil {
+	if a.Param, a.Separator, fits = fn.Second.Constant(e.value); (e.op != opLiteral || !fits) && w.failure == nil {
 		w.fail(n, "%s", fn.SecondMeaning())
 	}
 }
 
 // Check returns an error if the function accepts none of the kinds that an argument can have.
 func (a *Aggregate) Check() error {
-	if fn := aggregates.Named(a.Fn); fn == nil || !fn.Numbers || a.takesIntervals() {
+	fn := aggregates.Named(a.Fn)
+	if fn != nil && !fn.Numbers && fn.Only != codecs.Missing && a.Arg != nil &&
+		a.Arg.kinds.Excludes(KindsOf(codecs.Kinds(fn.Only))) {
+		return fmt.Errorf("%s() takes %ss, not %s", a.Fn, fn.Only, a.Arg.kinds)
+	}
+	if fn == nil || !fn.Numbers || a.takesIntervals() {
 		return nil
 	}
 	for _, x := range []*Expr{a.Arg, a.By} {
@@ -177,6 +189,8 @@ func (a *Aggregate) String() string {
 		text += ", " + a.By.String()
 	case second != nil && second.IsNumber():
 		text += ", " + second.Text(a.Param)
+	case second != nil && second.IsText:
+		text += ", " + literal(codecs.StringValue(a.Separator)).String()
 	}
 	return text + ")"
 }

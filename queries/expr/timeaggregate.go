@@ -15,7 +15,7 @@ func (a *Aggregate) takesIntervals() bool {
 // Spec compiles the aggregate. The functions know nothing of times: they get keys, ranks or summands in their place,
 // and Spec.Result converts the result back.
 func (a *Aggregate) Spec() aggregates.Spec {
-	s := aggregates.Spec{Fn: a.Fn, Param: a.Param, Text: a.String(), Hint: TextHint}
+	s := aggregates.Spec{Fn: a.Fn, Param: a.Param, Separator: a.Separator, Text: a.String(), Hint: TextHint}
 	if a.By != nil {
 		s.By = a.By.Rank().Value()
 	}

@@ -114,7 +114,7 @@ func (b *binder) arguments(a *spec.Aggregate, s expr.Scope) (bound expr.Aggregat
 		b.examine(b.rows, bound.By)
 		return bound, b.AggregateName(a.At, bound.Fn)
 	}
-	bound = expr.Aggregate{Fn: a.Fn, Param: a.Param}
+	bound = expr.Aggregate{Fn: a.Fn, Param: a.Param, Separator: a.Separator}
 	if a.Filter != nil {
 		bound.Filter = b.parseCondition(b.rows, s, a.Filter, "a filter")
 	}

@@ -195,7 +195,7 @@ func (p parser) aggregates(q *Query, list *spec.Node, names *expr.Fields) {
 			continue
 		}
 		taken[a.Name] = true
-		call := aggregates.Spec{Fn: a.Fn, Param: a.Param, Text: a.Name}
+		call := aggregates.Spec{Fn: a.Fn, Param: a.Param, Separator: a.Separator, Text: a.Name}
 		of := func(x *spec.Field) dataflow.Expr {
 			column := p.column(names, spec.Field{Path: x.Path, At: n})
 			return argument{dataflow.Column(column), aggregates.Named(a.Fn).Numbers}

@@ -96,9 +96,9 @@ func (p *Reader) listedAggregate(n *Node) (a Aggregate, ok bool) {
 	switch m := n.Member(second.Name); {
 	case m == nil:
 		p.Invalid(n, `member %q is missing: %s`, second.Name, fn.SecondMeaning())
-	case second.IsNumber():
+	case !second.IsExpr():
 		var fits bool
-		if a.Param, fits = second.Param(m.Value); !fits {
+		if a.Param, a.Separator, fits = second.Constant(m.Value); !fits {
 			p.Invalid(m, "%s", fn.SecondMeaning())
 		}
 	default:

@@ -151,8 +151,9 @@ type Aggregate struct {
 	Arg  *Field // list form: the argument; nil to count rows
 	By   *Field // list form of min_by and max_by: the value that is compared
 	// Param is the parameter in the list form of percentile, in thousandths of a percent, and of top_k.
-	Param  int64
-	Filter *Filter // list form: condition on the rows to aggregate; nil = all rows
+	Param     int64
+	Separator string  // list form of string_agg
+	Filter    *Filter // list form: condition on the rows to aggregate; nil = all rows
 
 	At *Node
 }

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -10,8 +11,9 @@ import (
 type function struct {
 	name    string
 	numbers bool    // a row becomes a dead letter if a value is not a number
+	only    kind    // likewise if it has another kind; missing = any
 	nulls   bool    // rows without a value count too
-	second  string  // member for the second argument in the list form: "by", "p" or "k"; "" = there is none
+	second  string  // member for the second argument in the list form: "by", "p", "k" or "separator"; "" = none
 	params  []int64 // values of "k", or of "p" in thousandths, to try
 	empty   string  // the result without values, as JSON; "" = null
 	// fold returns the result over at least one value, a missing value if it does not exist.
@@ -78,6 +80,53 @@ var functions = []function{
 	}},
 	{name: "corr", numbers: true, second: "by", fold: func(in input) value { return correlation(in.parts) }},
 	{name: "mode", fold: func(in input) value { return parse([]byte(byFrequency(tally(in.all))[0])) }},
+	{name: "percentile_cont", numbers: true, second: "p", params: []int64{0, 50_000, 99_900, 100_000, 12_345, 1},
+		fold: interpolated},
+	{name: "string_agg", only: text, second: "separator", fold: func(in input) value { return separated(inTime(in.all)) }},
+	{name: "bool_and", only: boolean, fold: combining(func(a, b value) value { return ofBool(a.b && b.b) })},
+	{name: "bool_or", only: boolean, fold: combining(func(a, b value) value { return ofBool(a.b || b.b) })},
+	{name: "bit_and", numbers: true, only: integer, fold: combining(func(a, b value) value { return ofInt(a.i & b.i) })},
+	{name: "bit_or", numbers: true, only: integer, fold: combining(func(a, b value) value { return ofInt(a.i | b.i) })},
+	{name: "bit_xor", numbers: true, only: integer, fold: combining(func(a, b value) value { return ofInt(a.i ^ b.i) })},
+}
+
+// refuses reports whether an argument makes its row a dead letter.
+func (f *function) refuses(v value) bool {
+	return !v.none() && (f.numbers && !v.number() || f.only != missing && v.common().kind != f.only)
+}
+
+func combining(combine func(a, b value) value) func(input) value {
+	return func(in input) value {
+		total := in.all[0].v.common()
+		for _, c := range in.all[1:] {
+			total = combine(total, c.v.common())
+		}
+		return total
+	}
+}
+
+const separator = "; "
+
+func separated(all []cell) value {
+	var texts []string
+	for _, c := range all {
+		texts = append(texts, c.v.s)
+	}
+	return ofText(strings.Join(texts, separator))
+}
+
+func interpolated(in input) value {
+	var sorted []float64
+	for _, c := range in.all {
+		sorted = append(sorted, c.v.common().float())
+	}
+	slices.Sort(sorted)
+	position := int64(len(sorted)-1) * in.param
+	low, high, share := sorted[position/100_000], sorted[(position+99_999)/100_000], float64(position%100_000)/100_000
+	if math.IsInf(high-low, 0) {
+		return ofFloat(float64(low*(1-share)) + float64(high*share))
+	}
+	return ofFloat(low + float64(share*(high-low)))
 }
 
 func orNull(v value) value {
@@ -118,7 +167,7 @@ func addAggregates(c *Case) {
 		f := functions[g.IntN(len(functions))]
 		a := Aggregate{Name: fmt.Sprint("more", i), Fn: f.name, Arg: g.leafFor(f.name)}
 		switch f.second {
-		case "":
+		case "", "separator":
 		case "by":
 			a.By = g.leafFor(f.name)
 		default:

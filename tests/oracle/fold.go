@@ -352,6 +352,7 @@ var ofTables = map[string]func(all []cell) value{
 		}
 		return arrayOf(elements)
 	},
+	"string_agg":            separated,
 	"approx_count_distinct": func(all []cell) value { return ofInt(int64(len(tally(all)))) },
 	"stddev": func(all []cell) value {
 		if len(all) < 2 {

@@ -289,7 +289,12 @@ func (g *generator) grouping(q *Query) {
 }
 
 func (g *generator) leafFor(fn string) *Expr {
-	if (&Aggregate{Fn: fn}).function().numbers {
+	switch f := (&Aggregate{Fn: fn}).function(); {
+	case f.only == boolean:
+		return pick(g, g.leaf.bools...)
+	case f.only == text:
+		return pick(g, g.leaf.texts...)
+	case f.numbers:
 		return g.leaf.numbers[g.IntN(len(g.leaf.numbers))]
 	}
 	return g.leaf.all[g.IntN(len(g.leaf.all))]

@@ -444,14 +444,14 @@ func (e *evaluation) windowed(p int, record value, t int64, ends []int64, missed
 		}
 		if a.Arg != nil {
 			var err error
-			if v, err = a.Arg.eval(record.field); err != nil || a.function().numbers && !v.none() && !v.number() {
+			if v, err = a.Arg.eval(record.field); err != nil || a.function().refuses(v) {
 				dead("aggregate")
 				return
 			}
 		}
 		if a.By != nil {
 			var err error
-			if by, err = a.By.eval(record.field); err != nil || a.function().numbers && !by.none() && !by.number() {
+			if by, err = a.By.eval(record.field); err != nil || a.function().refuses(by) {
 				dead("aggregate")
 				return
 			}

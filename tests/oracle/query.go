@@ -246,6 +246,8 @@ func (a *Aggregate) json(inList bool) string {
 		param = strconv.FormatFloat(float64(a.Param)/1000, 'f', -1, 64)
 	case "by":
 		param = a.By.String()
+	case "separator":
+		param = quote(separator)
 	}
 	if !inList {
 		var args []string
