@@ -20,8 +20,12 @@ type Negator interface {
 }
 
 // OnlyAdds reports whether no operator will retract a row before the graph gets the next source batch. Operators may
-// call it while they process rows that Changes or Advance have caused.
+// call it while they process rows that Changes or Advance have caused. During Relieve, the next source batches belong
+// to the same changes, so it cannot tell.
 func (g *Graph) OnlyAdds() bool {
+	if g.onlyFinal || g.early {
+		return g.onlyFinal
+	}
 	for _, n := range g.nodes {
 		if !n.holds(Adder.OnlyAdds) {
 			return false

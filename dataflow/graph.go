@@ -32,6 +32,9 @@ type Graph struct {
 	shifts  []int // by input, see Shift
 	apart   Time  // see SetApart
 
+	onlyFinal bool // see OnlyFinal
+	early     bool // Relieve is running, so the sources may not belong together
+
 	exchange Exchange // nil if the graph has not been divided
 	front    *Front   // to which this graph belongs as a copy; nil for the graph of a job
 }
@@ -50,7 +53,7 @@ type node struct {
 	op         Operator
 	can        capabilities
 	inputs     []int
-	entries    []int // the inputs of the graph that lead to it
+	entries    []int // the nodes without inputs that lead to it
 	negated    []int // the nodes that lead to the negated input of a Negator
 	outputs    []edge
 	ports      []port // by source + 1
@@ -90,6 +93,9 @@ func (g *Graph) Add(name, text string, op Operator, from ...int) int {
 		g.nodes[n].inputs = append(g.nodes[n].inputs, f)
 		g.nodes[f].outputs = append(g.nodes[f].outputs, edge{n, input})
 		g.nodes[n].entries = append(g.nodes[n].entries, g.nodes[f].entries...)
+	}
+	if len(from) == 0 {
+		g.nodes[n].entries = []int{n}
 	}
 	g.nodes[n].entries = slices.Compact(slices.Sorted(slices.Values(g.nodes[n].entries)))
 	g.orderNegated(g.nodes[n])
@@ -202,9 +208,10 @@ func (g *Graph) advance(order []int, w Time, sink Sink) (done, moved bool, err e
 	for _, i := range order {
 		n := g.nodes[i]
 		switch {
-		case i >= len(g.inputs):
+		case n.inputs != nil:
 			n.mark = MaxTime
-		case g.inputs[i].Apart:
+		case i >= len(g.inputs) && w == MaxTime, // constant rows end when all inputs have
+			i < len(g.inputs) && g.inputs[i].Apart:
 			n.mark = g.apart
 		default:
 			n.mark = w
@@ -224,6 +231,9 @@ func (g *Graph) advance(order []int, w Time, sink Sink) (done, moved bool, err e
 		}
 		if n.can.holder != nil {
 			n.mark = n.can.holder.Behind(n.mark)
+		}
+		if g.onlyFinal && n.mark == MaxTime {
+			g.end(n)
 		}
 	}
 	return true, true, nil
@@ -271,24 +281,34 @@ func (g *Graph) ChangesBefore(node int, sink Sink) (done, moved bool, err error)
 	return true, true, nil
 }
 
-// Relieve is the part of Changes that keeps the queues of the operators short. The results are those of Advance.
-func (g *Graph) Relieve(sink Sink) (done, moved bool, err error) {
+// Relieve is the part of Changes that keeps the queues of the operators short. It also lets some further nodes
+// emit all of their changes. The results are those of Advance.
+func (g *Graph) Relieve(sink Sink, further ...int) (done, moved bool, err error) {
 	defer keyed.Recover(&err)
-	g.sinks[0] = sink
-	return g.relieve(sink)
+	g.sinks[0], g.early = sink, true
+	defer func() { g.early = false }()
+	done, moved, err = g.relieve(sink)
+	for i := 0; done && i < len(further); i++ {
+		done, moved, err = g.nodes[further[i]].emitChanges(sink)
+	}
+	return done, moved, err
 }
 
 // relieve lets the last operator that is backlogged emit. It is done if there is none. So no such operator gets a batch
 // while its queue is long.
 //
-// Earlier operators whose rows come from other inputs still emit before it. For example, a second join gets the rows of
-// its table before those of the first join, which would otherwise find no partners and be retracted.
+// Earlier operators whose rows come from other inputs still emit before a join. For example, a second join gets the
+// rows of its table before those of the first join, which would otherwise find no partners and be retracted.
 func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
 	for at, n := range slices.Backward(g.nodes) {
 		if n.can.queue == nil || !n.can.queue.Backlogged() {
 			continue
 		}
-		for _, from := range g.order[:slices.Index(g.order, at)] {
+		var before []int
+		if _, timed := n.op.(Timed); !g.onlyFinal && (len(n.inputs) > 1 || timed) {
+			before = g.order[:slices.Index(g.order, at)]
+		}
+		for _, from := range before {
 			earlier := g.nodes[from]
 			if earlier.can.change == nil || !g.independent(from, at) {
 				continue

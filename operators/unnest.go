@@ -43,6 +43,33 @@ type UnnestConfig struct {
 	// Elements decode the element itself and then the values for Columns: the first for rows after an exchange, then one
 	// for each source partition. Those of other inputs are nil.
 	Elements []Elements
+
+	Index      *UnnestIndex // nil = the rows are not numbered
+	Counts     bool         // the column Array has numbers, each of which stands for an array of so many nulls
+	DropsArray bool         // the rows lack that column, so that later operators do not store it with each of them
+}
+
+// UnnestIndex is the column that numbers the rows of each record.
+type UnnestIndex struct{ Column, First int }
+
+// ArrayText returns the text of an array that is unnested. Null has no elements.
+func ArrayText(v codecs.Value) (string, error) {
+	if v.IsNull() {
+		return "[]", nil
+	} else if v.Kind != codecs.Array {
+		return "", fmt.Errorf("%s where an array is needed", v.Kind)
+	}
+	return v.Str, nil
+}
+
+// RowCount returns the number of rows that a value asks for. Null and negative numbers ask for none.
+func RowCount(v codecs.Value) (int64, error) {
+	if v.IsNull() {
+		return 0, nil
+	} else if v.Kind != codecs.Int {
+		return 0, fmt.Errorf("%s where a number of rows is needed", v.Kind)
+	}
+	return max(0, v.Int()), nil
 }
 
 // Unnest returns a row for each element of an array, with the fields of its record. A record without elements counts as
@@ -96,7 +123,9 @@ func (u *Unnest) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 	if total > b.MaxRows || whole > most {
 		return dataflow.ErrManyRows
 	}
-	s.fill(u, b, ends, total)
+	if s.fill(u, b, ends, total); u.Index != nil {
+		s.number(u, b)
+	}
 	if err := out.Emit(&s.out); err != nil {
 		return err // rows of tables are offered again
 	}
@@ -157,22 +186,35 @@ func (s *unnested) collect(u *Unnest, b *dataflow.Batch) (size int) {
 	clear(s.arrays)
 	s.arrays, s.records, s.dead = s.arrays[:0], s.records[:0], s.dead[:0]
 	for _, row := range b.Selected {
-		v := b.Columns.Cols[u.Array].Value(int(row))
-		text := v.Str
-		switch {
-		case v.IsNull():
-			text = "[]"
-		case v.Kind != codecs.Array:
-			s.dead = append(s.dead, Rejected{Row: int(row), Reason: v.Kind.String() + " where an array is needed"})
+		text, err := u.arrayOf(b.Columns.Cols[u.Array].Value(int(row)))
+		if err != nil {
+			s.dead = append(s.dead, Rejected{Row: int(row), Reason: err.Error()})
 			continue
 		}
-		if u.KeepEmpty && strings.TrimSpace(text[1:len(text)-1]) == "" {
+		if u.KeepEmpty && isEmptyArray(text) {
 			text = "[null]"
 		}
 		s.arrays, s.records = append(s.arrays, text), append(s.records, row)
 		size += len(text)
 	}
 	return size
+}
+
+func isEmptyArray(text string) bool { return strings.TrimSpace(text[1:len(text)-1]) == "" }
+
+// arrayOf returns the array that a cell stands for.
+func (u *Unnest) arrayOf(v codecs.Value) (string, error) {
+	if !u.Counts {
+		return ArrayText(v)
+	}
+	switch n, err := RowCount(v); {
+	case n == 0:
+		return "[]", err
+	case n > MaxElements:
+		return "", fmt.Errorf("%d rows for one record of a stream, more than %d", n, MaxElements)
+	default:
+		return "[" + strings.Repeat("null,", int(n)-1) + "null]", nil
+	}
 }
 
 // count returns the total number of rows, the number of records with rows, the number of empty records, and the size of
@@ -223,7 +265,9 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 	for k, record := range s.records {
 		for i := range s.rows[k] {
 			for c := range width {
-				o.Columns.Cols[c].Set(at, b.Columns.Cols[c].Value(int(record)))
+				if c != u.Array || !u.DropsArray {
+					o.Columns.Cols[c].Set(at, b.Columns.Cols[c].Value(int(record)))
+				}
 			}
 			for c, column := range u.Columns {
 				o.Columns.Cols[column].Set(at, s.cells.Cols[1+c].Value(first+i))
@@ -246,6 +290,22 @@ func (s *unnested) fill(u *Unnest, b *dataflow.Batch, ends []int, total int) {
 			at++
 		}
 		first = ends[k]
+	}
+}
+
+// number sets the index of each row. The row that KeepEmpty makes has null.
+func (s *unnested) number(u *Unnest, b *dataflow.Batch) {
+	s.out.Columns.Widen(u.Index.Column + 1)
+	column, at := &s.out.Columns.Cols[u.Index.Column], 0
+	for k, rows := range s.rows {
+		for i := range rows {
+			column.Set(at+i, codecs.IntValue(int64(u.Index.First+i)))
+		}
+		if v := b.Columns.Cols[u.Array].Value(int(s.records[k])); u.KeepEmpty && rows > 0 &&
+			(v.IsNull() || isEmptyArray(v.Str)) {
+			column.Set(at, codecs.NullValue())
+		}
+		at += rows
 	}
 }
 

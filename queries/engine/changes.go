@@ -63,6 +63,16 @@ func (j *Job) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
 	return j.graph.Relieve(sink)
 }
 
+// passEager passes on the rows of streams that are read as tables, unless the next flush will.
+func (j *Job) passEager(ctx context.Context) error {
+	if j.eager == nil || j.changes.due() {
+		return nil
+	}
+	return j.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
+		return j.graph.Relieve(sink, j.eager...)
+	})
+}
+
 // withoutDead is a sink that drops dead rows.
 type withoutDead struct{ dataflow.Sink }
 

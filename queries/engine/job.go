@@ -103,6 +103,7 @@ type Job struct {
 	origins   map[string]plan.Origin // see plan.Pipeline
 	branches  bool                   // see plan.Plan.Branches
 	gathers   int                    // see plan.Pipeline
+	eager     []int                  // see plan.Pipeline
 	stateful  bool                   // an operator keeps state
 	parallel  int                    // maximum number of sources in a step
 	sources   *sources
@@ -333,6 +334,9 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	}
 	j.gathered.add(j.epoch.rows.In - before)
 	if err := j.advanceIfDue(ctx); err != nil {
+		return err
+	}
+	if err := j.passEager(ctx); err != nil {
 		return err
 	}
 	if err := j.checkStateLimit(); err != nil {

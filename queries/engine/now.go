@@ -73,6 +73,9 @@ func (j *Job) fixedTime(ctx context.Context) (*NowProgress, error) {
 		return nil, nil
 	}
 	now := dataflow.MinTime
+	if len(j.plan.Sources) == 0 {
+		now = dataflow.Time(j.clock.Now().UnixMilli())
+	}
 	for _, topic := range j.plan.Topics() {
 		times, err := j.topics.LogTimes(ctx, topic, int64(dataflow.MinTime))
 		if err != nil {

@@ -51,7 +51,11 @@ func (e *rejectEncoder) dead(b *dataflow.Batch, row int, in plan.Origin, operato
 func (e *rejectEncoder) head(b *dataflow.Batch, row int) {
 	e.buf = append(e.buf[:0], `{"topic":`...)
 	if b.Source < 0 {
-		e.buf = codecs.AppendJSONString(e.buf, e.readers[0].topic)
+		topic := "" // a query over constants has none
+		if len(e.readers) > 0 {
+			topic = e.readers[0].topic
+		}
+		e.buf = codecs.AppendJSONString(e.buf, topic)
 		e.buf = append(e.buf, `,"partition":null,"offset":null`...)
 		return
 	}

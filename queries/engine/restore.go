@@ -205,7 +205,7 @@ func (j *Job) build(ctx context.Context) error {
 	built.Graph.ChargeTo(&j.account)
 	j.graph, j.decoders, j.endless = built.Graph, built.Decoders, built.Endless
 	j.stateful, j.origins, j.branches = j.graph.Stateful(), built.Origins, j.plan.Branches()
-	j.gathers = built.Gathers
+	j.gathers, j.eager = built.Gathers, built.Eager
 	j.closeKeyed()
 	if j.keyed.store = j.graph.Store(); j.keyed.store != nil && j.holdCopy != nil && !j.transient {
 		j.keyed.copy = j.ownCopy(j.holdCopy())

@@ -50,6 +50,8 @@ type Pipeline struct {
 	Sessions Sessions
 	// Gathers is the node of the groups if changes should be passed on to it while the query catches up; otherwise 0.
 	Gathers int
+	// Eager are the nodes whose changes should be passed on at once, so that they do not have to be stored.
+	Eager []int
 	// Origins says where the steps of the graph belong, by their names.
 	Origins map[string]Origin
 
@@ -83,6 +85,9 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 		b.total += partitions[i].Count
 	}
 	b.Graph, b.Origins, b.Tables = dataflow.NewGraph(inputs...), map[string]Origin{}, make([]*tables.Table, b.total)
+	if p.once {
+		b.Graph.OnlyFinal()
+	}
 	for _, s := range p.stages {
 		if err := b.addStage(s); err != nil {
 			return Pipeline{}, fmt.Errorf("build query %q: %w", p.Name, err)
@@ -127,7 +132,7 @@ func (b *building) begin(s *stage) {
 	for i, from := range s.sources {
 		var own lanes
 		switch {
-		case from.entries == nil:
+		case from.from != nil:
 			current.Sources[i], own.Partitions = b.plan.Sources[from.index], b.partitions[from.index]
 			for p := range own.Count {
 				own.sources = append(own.sources, first+p)

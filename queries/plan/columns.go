@@ -14,10 +14,12 @@ type columns struct {
 	placed  map[relation.ColumnID]int
 	// decoded has a function for each column of the tree whose fields a decoder extracts. It makes a column for a field.
 	decoded map[relation.ColumnID]func(below codecs.Path) int
-	// other makes a column for any other ID. Only joined rows have such columns.
+	// other makes a column for any other ID. Only joined rows and constants have such columns.
 	other func(relation.ColumnID) int
 	// add makes a column that an operator sets. path is its name in joined rows, and name that in other rows.
 	add func(path codecs.Path, name string) int
+	// uses has the result of each call of the method of, see source.usedLater.
+	uses []int
 }
 
 // layoutFailure is the first limit that a query exceeds while it is laid out.
@@ -41,6 +43,12 @@ func newColumns(failure *layoutFailure, add func(codecs.Path, string) int) *colu
 
 // of returns the number of a column.
 func (c *columns) of(id relation.ColumnID) int {
+	n := c.place(id)
+	c.uses = append(c.uses, n)
+	return n
+}
+
+func (c *columns) place(id relation.ColumnID) int {
 	n, placed := c.placed[id]
 	if placed || c.failure.err != nil {
 		return n

@@ -178,6 +178,7 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
 			Partitions: b.behind, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
 			Table: b.stage.rows.OverTables(), Output: b.stage.outputHash(), Starts: b.writesTopic(),
+			OnlyAdds: b.plan.once,
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
@@ -337,5 +338,5 @@ func (b *building) gathersEarly() bool {
 	if slices.ContainsFunc(b.stage.joins(), func(j *joinStep) bool { return j.Type != relation.Inner }) {
 		return false
 	}
-	return b.stage.rows.OverTables() && !b.plan.HasStages() && !b.plan.Timed()
+	return b.stage.rows.OverTables() && !b.plan.HasStages() && !b.plan.Timed() && !b.plan.once
 }

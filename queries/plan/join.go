@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/dataflow"
 	"leat/operators"
+	"leat/operators/hashjoin"
 	"leat/operators/joins"
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
@@ -199,7 +200,9 @@ func (j *joinStep) operator(b *building) dataflow.Operator {
 			c.Computed[side] = operators.NewCompute(rows.computed(list))
 		}
 	}
-	if p.rows.OverTables() {
+	if p.rows.OverTables() && b.plan.once {
+		return hashjoin.New(c)
+	} else if p.rows.OverTables() {
 		var tables [2]tablejoin.Table
 		if tables[joins.Right] = b.tableOf(i + 1); i == 0 {
 			tables[joins.Left] = b.tableOf(0)

@@ -58,6 +58,10 @@ func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 			from.layOutUnnest(op, n)
 			s.unnests = true
 		}
+		if op, n := relation.Find[relation.Expand](from.rows); n != nil {
+			from.layOutExpand(op)
+			s.unnests = s.unnests || !n.OverTables()
+		}
 		if t := from.rows.Op.(relation.Source).EventTime; t.Expr.Tree != nil {
 			from.eventTime, _ = from.columns.operand(t, &from.computed)
 		}

@@ -40,6 +40,7 @@ type Plan struct {
 	// ExactKeys is false if the plan was made with Keys04.
 	ExactKeys bool
 
+	once    bool               // see Once
 	stages  []*stage           // each after those that it reads
 	stored  []StatefulNode     // see Names.StatefulNodes
 	follows []string           // the sources whose cuts it follows, also through other queries
@@ -95,7 +96,7 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 		}
 		for i, from := range s.sources {
 			s.Sources[i].sinkDigits = sinkDigits
-			if s.Sources[i].Apart = waits && !from.awaited; from.entries == nil {
+			if s.Sources[i].Apart = waits && !from.awaited; from.from != nil {
 				from.index, p.Sources = len(p.Sources), append(p.Sources, s.Sources[i])
 			}
 		}

@@ -16,15 +16,17 @@ import (
 // source is the step that reads a topic or the output of stages, with the fields that its stage uses.
 type source struct {
 	rows   *relation.Node    // the relation.Source
-	read   *relation.Node    // the rows that it gets: a relation.Scan, Union or Latest
+	read   *relation.Node    // the rows that it gets: a relation.Scan, Values, Union or Latest
 	record relation.ColumnID // of these rows
 	number int               // in its stage
 
-	from      *Source // without columns; nil if it reads stages
+	from      *Source // without columns; nil if it reads stages or constants
 	index     int     // in Plan.Sources
 	versioned bool    // it is the table on the right side of a stream's join
 
-	entries  []*stage     // that it reads; nil for a topic
+	values *constants // nil unless it reads them
+
+	entries  []*stage     // that it reads; nil for a topic and for constants
 	taken    [][]int      // by column, then by entry: the output column
 	compared []*expr.Expr // the values of the key of a relation.Latest, with one notation for equal times
 	key      []int        // columns of the key, if the rows of stages are a table
@@ -52,6 +54,8 @@ func newSource(rows *relation.Node, number int, earlier []*stage, failure *layou
 	})
 	if scan, is := s.read.Op.(relation.Scan); is {
 		s.from, s.fields, s.columns.decoded[s.record] = scan.From.(*Source), *scan.Fields, s.field
+	} else if values, is := s.read.Op.(relation.Values); is {
+		s.readValues(values)
 	} else {
 		s.readStages(earlier)
 	}
@@ -74,16 +78,22 @@ func (s *source) parse(text string) *expr.Expr {
 
 // layOutKeyAndFilter lays out the nodes of the source that come before a relation.Unnest.
 func (s *source) layOutKeyAndFilter(names *Names) {
+	rest, keyed := s.layOutAsTable(), s.rows
+	for _, n := range rest {
+		if relation.Is[relation.Unnest](n) || relation.Is[relation.Expand](n) {
+			keyed = n.Inputs[0]
+		}
+	}
 	switch {
-	case s.entries != nil && s.rows.OverTables():
-		s.key = s.columns.all(s.rows.Key)
+	case s.from == nil && s.rows.OverTables():
+		s.key = s.columns.all(keyed.Key)
 		for i := 0; relation.Is[relation.Latest](s.read) && i < len(s.key); i++ {
 			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).Key())
 		}
 	case s.read.OverTables():
 		s.layOutTable(names.Dialect != CurrentDialect || names.Beside03)
 	}
-	for _, n := range slices.Backward(s.rows.Chain()) {
+	for _, n := range slices.Backward(rest) {
 		s.steps = append(s.steps, filterSteps(n, s.columns, s.number)...)
 	}
 }
@@ -103,13 +113,26 @@ func (s *source) describe() Source {
 	for _, c := range s.computed {
 		d.computed[l.at(c.column)] = c.expr.String()
 	}
+	if s.values != nil {
+		d.gained[l.at(s.values.serial)] = relation.Serial
+	}
 	for _, own := range s.ownSteps() {
 		switch own := own.(type) {
 		case *table:
 			for _, c := range own.computed {
 				d.gained[l.at(c.column)] = c.expr.String()
 			}
+		case *asTable:
+			d.gained[l.at(own.serial)] = relation.Serial
+		case *expand:
+			d.gained[l.at(own.operand)], d.gained[l.at(own.ordinal)] = own.value.String(), "ordinal"
+			for _, column := range own.columns {
+				d.gained[l.at(column)] = "element"
+			}
 		case *unnest:
+			if own.Index != nil {
+				d.gained[l.at(own.index)] = own.Index.Name
+			}
 			d.gained[l.at(own.whole)] = "the row"
 			for i, column := range own.columns {
 				d.gained[l.at(column)] = own.As.Path.Concat(own.paths[i]).String()
@@ -139,9 +162,13 @@ func (p *stage) sourceID(source int) string {
 }
 
 func (s *source) build(b *building) (err error) {
-	if b.layout = s.layout; s.entries == nil {
+	switch b.layout = s.layout; {
+	case s.from != nil:
 		err = s.buildTopic(b)
-	} else {
+	case s.values != nil:
+		s.buildValues(b)
+		err = s.buildOwn(b)
+	default:
 		s.buildInput(b)
 		err = s.buildOwn(b)
 	}
@@ -224,7 +251,7 @@ func (s *source) text(p *stage) []string {
 		return from.resultLines()
 	}
 	lines := []string{"read topic " + from.Topic + " from " + from.Start.String() + from.untilText()}
-	if s.entries != nil {
+	if s.from == nil {
 		lines[0] = "read " + s.stageNames()
 	}
 	if from.Format != nil {
@@ -235,7 +262,7 @@ func (s *source) text(p *stage) []string {
 			lines = append(lines, n.ID+": "+n.Text)
 		}
 	}
-	if s.entries == nil {
+	if s.from != nil {
 		lines = append(lines, "event time: "+from.timeText())
 	}
 	if from.IdleTimeout > 0 {
@@ -252,7 +279,7 @@ func (s *source) text(p *stage) []string {
 
 func (s *source) nodes(p *stage) []planNode {
 	node := p.Sources[s.number].node(p.sourceID(s.number))
-	if s.entries != nil {
+	if s.from == nil {
 		node = s.inputNode(p)
 	}
 	for _, own := range s.ownSteps() {

@@ -46,7 +46,7 @@ func (p *Plan) HasStages() bool { return len(p.stages) > 1 }
 // stageOf returns the stage that reads a topic of Plan.Sources, and the number of that source in the stage.
 func (p *Plan) stageOf(topic int) (*stage, int) {
 	for _, s := range p.stages {
-		reads := func(from *source) bool { return from.entries == nil && from.index == topic }
+		reads := func(from *source) bool { return from.from != nil && from.index == topic }
 		if i := slices.IndexFunc(s.sources, reads); i >= 0 {
 			return s, i
 		}

@@ -27,8 +27,8 @@ func (s *source) readStages(earlier []*stage) {
 	if _, latest := relation.Find[relation.Latest](s.rows); latest != nil {
 		s.read = latest
 	}
-	if !s.read.OverTables() && s.rows.OverTables() { // a filter with now() sets the values of relation.RowNumber
-		number := s.rows.Key[0]
+	if _, timed := relation.Find[relation.TemporalFilter](s.rows); timed != nil && !timed.Inputs[0].IsTable() {
+		number := timed.Key[0] // the filter sets the values of relation.RowNumber
 		s.columns.placed[number.ID] = s.take(number.Path, func(_ int, o *stageOutput) int {
 			return o.pass("row number", derived{name: number.Name})
 		})
@@ -125,6 +125,9 @@ func (s *source) buildInput(b *building) {
 
 // stageNames returns what a source reads, for plans.
 func (s *source) stageNames() string {
+	if s.values != nil {
+		return s.values.title()
+	}
 	var names []string
 	for _, entry := range s.entries {
 		names = append(names, entry.Name)

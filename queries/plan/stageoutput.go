@@ -169,7 +169,10 @@ func (o *stageOutput) build(b *building) error {
 		computed = append(computed, o.computed[i].operator(b.layout))
 	}
 	out := produced{columns: b.layout.all(o.passed)}
-	if o.rows.IsTable() && (o.groups != nil || o.ranked != nil) { // the rows have upsert operations
+	upserts := o.rows.IsTable() && (o.groups != nil || o.ranked != nil) // the rows have upsert operations
+	if upserts && b.emitsKeysOnce() {
+		b.add("select", "the final rows", &stages.Final{})
+	} else if upserts {
 		keys := b.layout.all(o.key)
 		out.columns = b.latest("select", stages.LatestConfig{Keys: keys, Columns: out.columns, Computed: computed})
 		out.node = b.last
@@ -197,6 +200,7 @@ func (b *building) latest(name string, c stages.LatestConfig) (places []int) {
 	for i := range c.Columns {
 		places = append(places, i)
 	}
+	b.holdUntilEnd(places, c.Names)
 	return places
 }
 

@@ -37,6 +37,7 @@ func (s *stage) statefulNode(of step) StatefulNode {
 	switch of := of.(type) {
 	case *source:
 		n.Columns = arranged(of.layout, 0, of.decodedColumns())
+		n.Columns = append(n.Columns, of.queuedColumns()...)
 	case *joinStep:
 		n.Columns, n.Filters = s.stored(), s.pushedBelow(of)
 	case *groupedRows:

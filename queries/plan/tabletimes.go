@@ -52,7 +52,7 @@ func (p *Plan) sideTimes(ctx context.Context, of *source, records func(string) [
 	seen := map[*stage]bool{}
 	for pending := []*source{of}; len(pending) > 0; pending = pending[1:] {
 		from := pending[0]
-		if from.entries == nil {
+		if from.from != nil {
 			s := &p.Sources[from.index]
 			read := slices.DeleteFunc(slices.Clone(records(s.Topic)), s.maySkip)
 			t.Add(&sample.TimedSource{

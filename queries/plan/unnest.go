@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/operators"
@@ -14,11 +16,16 @@ type unnest struct {
 	source        *source
 	array         int // column of the arrays
 	record, whole int // columns of the whole record and the whole row; -1 if they are not used
+	index         int // column; -1 = none
+	kept          func() []int
 }
 
 func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
-	u, row := &unnest{Unnest: op, source: s, record: -1, whole: -1}, codecs.Path{}
+	u, row := &unnest{Unnest: op, source: s, record: -1, whole: -1, index: -1}, codecs.Path{}
 	u.array, _ = s.columns.expr(op.Array).IsField()
+	if u.kept = s.usedLater(); op.Index != nil {
+		u.index = s.columns.define(*op.Index, "index")
+	}
 	s.columns.decode(op.As, "unnest", &u.memberFields)
 	s.columns.decoded[n.Resolve(row)] = func(codecs.Path) int {
 		u.record = s.columns.of(n.Inputs[0].Resolve(row))
@@ -29,24 +36,36 @@ func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
 }
 
 func (u *unnest) build(b *building) error {
-	c := operators.UnnestConfig{
-		Array: b.layout.at(u.array), Columns: b.layout.all(u.columns), Record: b.layout.at(u.record),
-		Whole: b.layout.at(u.whole), As: u.As.Name, KeepEmpty: u.KeepEmpty,
-		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.rows.OverTables() && u.source.entries != nil,
-	}
-	sources := b.lanes[u.source.number].sources
-	if u.source.rows.Order != relation.Partitioned {
-		sources = []int{-1}
-	}
-	for _, source := range sources {
-		c.Elements[source+1] = jsoncodec.New(append([]codecs.Path{{}}, u.paths...))
+	c := u.source.unnestConfig(b, &u.memberFields)
+	c.Array, c.Record, c.Whole = b.layout.at(u.array), b.layout.at(u.record), b.layout.at(u.whole)
+	if c.As, c.KeepEmpty = u.As.Name, u.KeepEmpty; u.Index != nil { // the rows that older queries have stored have the array
+		c.Index, c.DropsArray = &operators.UnnestIndex{Column: b.layout.at(u.index)}, !slices.Contains(u.kept(), u.array)
 	}
 	b.add("unnest", u.title(), operators.NewUnnest(c))
 	return nil
 }
 
+// unnestConfig returns the settings for decoding some fields of the elements of arrays.
+func (s *source) unnestConfig(b *building, element *memberFields) operators.UnnestConfig {
+	c := operators.UnnestConfig{
+		Columns: b.layout.all(element.columns), Record: -1, Whole: -1,
+		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.rows.OverTables() && s.entries != nil,
+	}
+	sources := b.lanes[s.number].sources
+	if s.rows.Order != relation.Partitioned {
+		sources = []int{-1}
+	}
+	for _, source := range sources {
+		c.Elements[source+1] = jsoncodec.New(append([]codecs.Path{{}}, element.paths...))
+	}
+	return c
+}
+
 func (u *unnest) title() string {
 	text := u.Path.String() + " as " + memberText(u.As.Name)
+	if u.Index != nil && !u.Index.Hidden {
+		text += ", index " + memberText(u.Index.Name)
+	}
 	if u.KeepEmpty {
 		text += ", keep empty"
 	}

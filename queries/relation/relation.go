@@ -100,6 +100,7 @@ type Properties struct {
 	Order   Order
 	// Consolidated means that a round has at most one change for each key, so that no transient row appears.
 	Consolidated bool
+	viewed       bool // the rows have a view even if they never change
 
 	context
 }
@@ -147,7 +148,7 @@ func (p *Properties) OverTables() bool { return p.Order == Unordered }
 func (p *Properties) IsTable() bool { return p.Changes != AppendOnly || p.OverTables() }
 
 // HasView reports whether the latest rows can be read by their keys.
-func (p *Properties) HasView() bool { return p.Grouped || p.Changes != AppendOnly }
+func (p *Properties) HasView() bool { return p.Grouped || p.Changes != AppendOnly || p.viewed }
 
 // Identity returns Key without the start of the window.
 func (p *Properties) Identity() []Column {

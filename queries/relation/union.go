@@ -47,6 +47,7 @@ func (u Union) derive(inputs []*Node) (p Properties) {
 		p.Changes = Retract
 	}
 	p.NullableKey, p.Consolidated = single && first.NullableKey, single && first.Consolidated
+	p.viewed = first.viewed
 	for _, c := range keyOfUnion(inputs) {
 		p.Key = append(p.Key, c.of(p.Columns[0]))
 	}

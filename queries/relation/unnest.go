@@ -7,12 +7,13 @@ import (
 	"leat/queries/expr"
 )
 
-// Unnest makes a row of each element of an array. Over a table, Key is then that of the row which had the array. It is
-// not unique, so an Aggregate has to follow.
+// Unnest makes a row of each element of an array. Over a table, Index becomes a part of the key. Without one, the key
+// is not unique, so an Aggregate has to follow.
 type Unnest struct {
 	Array     Expr        // reads a column
 	Path      codecs.Path // of that column
 	As        Column      // has the element
+	Index     *Column     // has the position of the element, from 0; may be nil
 	KeepEmpty bool        // a row without elements passes once, too
 	// Checked refuses a field that the type of the elements lacks. Otherwise such a field is missing.
 	Checked bool
@@ -28,6 +29,9 @@ func (u Unnest) derive(inputs []*Node) Properties {
 	whole := in.other
 	whole.Kinds = expr.KindOther
 	p := in.adding(element, Column{ID: newID(), Hidden: true, values: sameValues(whole), whole: true, exact: true})
+	if u.Index != nil {
+		p = p.indexed(*u.Index, u.KeepEmpty)
+	}
 	if p.OneRow = false; u.Plain {
 		p.Columns, p.other.Changes = slices.Clone(p.Columns), nil
 		for i, c := range p.Columns {

@@ -19,10 +19,10 @@ type Values struct {
 }
 
 func (v Values) derive([]*Node) Properties {
-	p := Properties{Order: Unordered, Consolidated: true}
+	p := Properties{Order: Unordered, Consolidated: true, viewed: true}
 	p.settings, p.other = v.Settings, expr.Type{}.Unknown()
 	for i, c := range v.Columns {
-		p.Columns = append(p.Columns, c.with(p.computed(v.Types[i], expr.KindAny, codecs.Path{})))
+		p.Columns = append(p.Columns, c.with(p.computed(v.Types[i], expr.KindsOf(v.Types[i].Kinds), codecs.Path{})))
 	}
 	if len(v.Rows) <= 1 {
 		p.OneRow, p.NullableKey = true, true
@@ -36,7 +36,8 @@ func (v Values) derive([]*Node) Properties {
 type AsTable struct{}
 
 func (AsTable) derive(inputs []*Node) Properties {
-	p := Properties{Columns: inputs[0].Columns, Order: Unordered, Consolidated: true, context: inputs[0].context}
+	in := inputs[0]
+	p := Properties{Columns: in.Columns, Order: Unordered, Consolidated: true, viewed: true, context: in.context}
 	return p.withSerial()
 }
 
@@ -58,15 +59,21 @@ type Expand struct {
 }
 
 func (e Expand) derive(inputs []*Node) Properties {
-	in := inputs[0]
-	ordinal := e.Ordinal.with(in.computed(codecs.ScalarType(codecs.Kinds(codecs.Int)), expr.KindInt, codecs.Path{}))
-	p := in.adding(ordinal)
+	p := inputs[0].Properties
 	if e.Element.ID != (ColumnID{}) {
-		p = in.adding(e.Element.with(computedValues{Type: in.other, anyFields: true}), ordinal)
+		p = p.adding(e.Element.with(computedValues{Type: p.other, anyFields: true}))
 	}
-	if p.OneRow = false; in.IsTable() {
-		p.Key, p.NullableKey, p.EitherKey = append(slices.Clip(in.Key), ordinal), false, false
-		p.Consolidated = in.Consolidated && in.Changes == AppendOnly // the versions of a row are not next to each other
+	return p.indexed(e.Ordinal, false)
+}
+
+// indexed returns the properties after each row has become several, which a new column of integers tells apart.
+func (p *Properties) indexed(index Column, nullable bool) Properties {
+	index = index.with(p.computed(codecs.ScalarType(codecs.Kinds(codecs.Int)), expr.KindInt, codecs.Path{}))
+	index.nullable = nullable
+	more := p.adding(index)
+	if more.OneRow = false; p.IsTable() {
+		more.Key, more.NullableKey, more.EitherKey = append(slices.Clip(p.Key), index), p.NullableKey && nullable, false
+		more.Consolidated = p.Consolidated && p.Changes == AppendOnly // the versions of a row are no longer adjacent
 	}
-	return p
+	return more
 }

@@ -32,7 +32,7 @@ func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, er
 	if p != nil {
 		w := p.AsWriter()
 		types = p.Row
-		if w.Zone != "" { // all sources have this zone
+		if w.Zone != "" && len(p.Sources) > 0 { // all sources have this zone
 			row.Zone = cmp.Or(p.Sources[0].Instants.Zone, time.UTC)
 		}
 		if w.Evolves {

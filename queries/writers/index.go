@@ -149,10 +149,10 @@ func (j *jobWriters) Writer(ctx context.Context, source int) (engine.Writer, err
 	}
 	j.known[source] = first
 	for w, n := first, 1; w != nil && n < maxChain; w, n = w.relay.writer, n+1 {
-		from := &w.plan.Sources[0]
-		if !w.order.ByPartition || from.IdleTimeout > 0 {
+		if !w.order.ByPartition || w.plan.Sources[0].IdleTimeout > 0 {
 			break
 		}
+		from := &w.plan.Sources[0]
 		earlier, err := j.index.writerOf(ctx, from.Topic, w.relay.writer, w.order.Through)
 		if err != nil {
 			return nil, err

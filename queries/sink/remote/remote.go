@@ -130,6 +130,10 @@ func (t *Writer) Store(ctx context.Context, next Progress, letters log.Block) er
 // AddLetter adds a refused row to a block for the dead-letter log. Like other rows that the query has made, it has no
 // partition and offset.
 func (t *Writer) AddLetter(letters *log.Block, route, value []byte, reason string) {
+	topic := "" // a query over constants has none
+	if len(t.Sources) > 0 {
+		topic = t.Sources[0]
+	}
 	letter, err := json.Marshal(struct {
 		Topic     string `json:"topic"`
 		Partition *int32 `json:"partition"`
@@ -137,7 +141,7 @@ func (t *Writer) AddLetter(letters *log.Block, route, value []byte, reason strin
 		Operator  string `json:"operator"`
 		Reason    string `json:"reason"`
 		Value     []byte `json:"value_b64"`
-	}{Topic: t.Sources[0], Operator: t.Sink.Kind, Reason: reason, Value: value})
+	}{Topic: topic, Operator: t.Sink.Kind, Reason: reason, Value: value})
 	if err == nil { // strings and bytes can always be encoded
 		letters.Add(route, letter)
 	}

@@ -1,0 +1,88 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/operators/tablerows"
+	"leat/queries/relation"
+)
+
+// asTable is the step of a relation.AsTable.
+type asTable struct {
+	source *source
+	serial int // column
+	kept   func() []int
+}
+
+// layOutAsTable lays out the relation.AsTable of a source, if it has one. It returns the nodes that are left to lay
+// out. The filter after that node runs before its operator, which then queues fewer rows and columns.
+func (s *source) layOutAsTable() (rest []*relation.Node) {
+	chain := s.rows.Chain()
+	at := slices.IndexFunc(chain, relation.Is[relation.AsTable])
+	if at < 0 {
+		return chain
+	}
+	serial := chain[at].Key[0]
+	if f, is := chain[at-1].Op.(relation.Filter); is && !slices.Contains(f.Condition.Inputs, serial.ID) {
+		at--
+		s.steps = append(s.steps, filterSteps(chain[at], s.columns, s.number)...)
+	}
+	s.steps = append(s.steps, &asTable{source: s, kept: s.usedLater(), serial: s.columns.define(serial, serial.Name)})
+	return chain[:at]
+}
+
+// usedLater returns a function that lists the columns which the rows have at the present step, and which later steps
+// use. Call that when all stages have been laid out.
+func (s *source) usedLater() func() []int {
+	uses, added := len(s.columns.uses), addedBase+len(s.added)
+	return func() []int {
+		columns := slices.Compact(slices.Sorted(slices.Values(s.columns.uses[uses:])))
+		return slices.DeleteFunc(columns, func(c int) bool { return c >= added && c < addedBase+len(s.added) })
+	}
+}
+
+func (t *asTable) build(b *building) error {
+	b.add("table", "each row", tablerows.NewStream(t.source.shape(b, t.serial, t.kept())))
+	if b.Endless = append(b.Endless, b.last); b.plan.once || !b.plan.joinsRowsOf(b.stage.rows) {
+		b.Eager = append(b.Eager, b.last)
+	}
+	return nil
+}
+
+// joinsRowsOf reports whether a join gets the rows that a stage reads, before they are grouped or ranked. During a
+// backlog such rows wait for those of the other side, as the rows of other tables do.
+func (p *Plan) joinsRowsOf(root *relation.Node) bool {
+	passes := map[*stage]bool{}
+	reads := func(from *source) bool {
+		return slices.ContainsFunc(from.entries, func(entry *stage) bool { return passes[entry] })
+	}
+	for _, s := range p.stages {
+		if s.rows != root && !slices.ContainsFunc(s.sources, reads) {
+			continue
+		}
+		if passes[s] = s.groups == nil && s.ranked == nil; s.join != nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (*asTable) nodes(*stage) []planNode {
+	return []planNode{{ID: "table", Kind: "table", Text: "each row of the stream"}}
+}
+
+func (*asTable) text(*stage) []string { return nil } // see source.text
+
+// queuedColumns describes which columns the operators of package tablerows store for a source.
+func (s *source) queuedColumns() (texts []string) {
+	for _, own := range s.steps {
+		switch own := own.(type) {
+		case *asTable:
+			texts = append(texts, fmt.Sprint("table ", s.layout.all(own.kept())))
+		case *expand:
+			texts = append(texts, fmt.Sprint("unnest ", s.layout.all(own.kept()), own.paths))
+		}
+	}
+	return texts
+}

@@ -1,0 +1,38 @@
+package plan
+
+import (
+	"slices"
+
+	"leat/operators/consolidation"
+	"leat/queries/relation"
+)
+
+// Once returns a copy of the plan that reads what its topics have, and computes only the final rows of each step. So a
+// row that a continuous query would retract later cannot become a dead letter. The state of such a plan cannot be saved,
+// so it is for engine.RunScratch. It has no limit of its own on its memory.
+func (p *Plan) Once() *Plan {
+	once := *p
+	once.once, once.Changes, once.MaxStateBytes, once.stored = true, false, 0, nil
+	once.Sources = slices.Clone(p.Sources)
+	for i := range once.Sources {
+		once.Sources[i].UntilEnd = true
+	}
+	return &once
+}
+
+// emitsKeysOnce reports whether the groups or the top of the current stage emit at most one row for each key. A group
+// with a time to live may begin again.
+func (b *building) emitsKeysOnce() bool {
+	groups, n := relation.Find[relation.Aggregate](b.stage.rows)
+	return b.plan.once && (n == nil || groups.Window.TTLMs == 0)
+}
+
+// holdUntilEnd adds an operator that passes on only the rows that are not retracted, if the plan runs once. The columns
+// have to include the key.
+func (b *building) holdUntilEnd(columns []int, names []string) {
+	if b.plan.once {
+		c := consolidation.Config{Identity: columns, Names: names, OnlyAdds: func() bool { return false }}
+		b.add("net", "the last row of each key", consolidation.New(c))
+		b.Endless = append(b.Endless, b.last)
+	}
+}
