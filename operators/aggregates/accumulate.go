@@ -157,7 +157,7 @@ func (a *accumulator) accepts(in *operand) string {
 		return a.notANumber(in.by)
 	case a.Only != codecs.Missing && in.v.Kind > codecs.Null && asInteger(in.v).Kind != a.Only:
 		if in.v.Kind == codecs.Uint && a.Only == codecs.Int {
-			return "integer overflow in " + a.text
+			return a.overflow("integer").Error()
 		}
 		return fmt.Sprintf("%s takes %ss, not %s", a.text, a.Only, in.v.Kind)
 	case n > a.longest && !a.Numbers && !a.AnyLength:
@@ -172,6 +172,14 @@ func (a *accumulator) notANumber(v codecs.Value) string {
 		reason += a.hint(v)
 	}
 	return reason
+}
+
+// overflow returns the error for a result that is out of the range of a kind. SQL finds its code in the text.
+func (a *accumulator) overflow(kind string) error {
+	if a.ForSQL {
+		kind = "SQLSTATE 22003: " + kind
+	}
+	return fmt.Errorf("%s overflow in %s", kind, a.text)
 }
 
 // add adds an accepted operand to the accumulator of a slot, unless the aggregate does not take the row.

@@ -41,12 +41,12 @@ func (l *List) AddRows(in *Prepared, b *dataflow.Batch, rows []int32, words, bag
 		case counts:
 			a.addCounts(&r)
 		case sums:
-			a.addSums(&r, true)
+			a.addSums(&r, true, true)
 		case typedSums:
 			if a.retracts {
 				a.addEach(&r, b.Times)
 			} else {
-				a.addSums(&r, w.kind == codecs.Float)
+				a.addSums(&r, w.kind != codecs.Float, w.kind == codecs.Float)
 			}
 		case extremes:
 			a.addExtremes(&r, w)
@@ -105,14 +105,14 @@ func (a *accumulator) addCounts(r *run) {
 	}
 }
 
-// addSums is for words that begin with those of sums. floats says that a finite float is added as it is.
-func (a *accumulator) addSums(r *run, floats bool) {
+// addSums is for words that begin with those of sums. The flags say which finite numbers are added as they are.
+func (a *accumulator) addSums(r *run, integers, floats bool) {
 	p, kinds, nums := r.Groups, r.values.Kinds, r.values.Nums
 	words, width := p.words[a.at:], p.width
 	for _, k := range r.picked {
 		row, w := r.rows[k], (*[sumWords]uint64)(words[int(r.Slots[k])*width:])
 		switch kind, n := kinds[row], nums[row]; {
-		case kind == codecs.Int && w[3] == noFloat:
+		case kind == codecs.Int && integers && w[3] == noFloat:
 			w[1], w[2] = add128(w[1], w[2], uint64(int64(n)>>63), n)
 			w[0]++
 		case kind == codecs.Float && floats && n&exponentBits != exponentBits:

@@ -1,7 +1,6 @@
 package aggregates
 
 import (
-	"errors"
 	"math"
 	"math/big"
 
@@ -71,7 +70,7 @@ func (c comoments) result(a *accumulator, parts []Partial) (codecs.Value, error)
 	case w[comomentRows+1] > 0:
 		return codecs.FloatValue(math.NaN()), nil
 	case w[comomentRows+2] > 0:
-		return codecs.NullValue(), errors.New("float overflow in " + a.text)
+		return codecs.NullValue(), a.overflow("float")
 	case w[comomentRows] == 0:
 		return codecs.NullValue(), nil
 	}
@@ -81,7 +80,7 @@ func (c comoments) result(a *accumulator, parts []Partial) (codecs.Value, error)
 	quotient := new(big.Float).SetPrec(53).Quo(new(big.Float).SetInt(products), new(big.Float).SetInt(n))
 	f, _ := quotient.SetMantExp(quotient, 2*minExponent).Float64()
 	if math.IsInf(f, 0) {
-		return codecs.NullValue(), errors.New("float overflow in " + a.text)
+		return codecs.NullValue(), a.overflow("float")
 	}
 	return codecs.FloatValue(f), nil
 }

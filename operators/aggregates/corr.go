@@ -1,7 +1,6 @@
 package aggregates
 
 import (
-	"errors"
 	"math"
 
 	"leat/codecs"
@@ -80,7 +79,7 @@ func (correlations) result(a *accumulator, parts []Partial) (codecs.Value, error
 	}
 	r := total.products / math.Sqrt(total.x.squares) / math.Sqrt(total.y.squares)
 	if math.IsNaN(r) || math.IsInf(total.x.squares+total.y.squares, 0) {
-		return codecs.NullValue(), errors.New("float overflow in " + a.text)
+		return codecs.NullValue(), a.overflow("float")
 	}
 	return codecs.FloatValue(max(-1, min(1, r))), nil
 }

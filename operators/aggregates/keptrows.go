@@ -24,8 +24,8 @@ func (a *accumulator) choosesLike(other *accumulator) bool {
 	if !keeps || other.words != words(k) || a.sameFilter != other.sameFilter {
 		return false
 	}
-	by, direct := a.by.(dataflow.Column)
-	otherBy, otherDirect := other.by.(dataflow.Column)
+	by, direct := columnOf(a.by)
+	otherBy, otherDirect := columnOf(other.by)
 	return !k.by || direct && otherDirect && by == otherBy
 }
 

@@ -63,7 +63,7 @@ func (p *Prepared) Release() {
 func findShared(all []accumulator, specs []Spec) {
 	for i := range all {
 		a := &all[i]
-		column, direct := a.arg.(dataflow.Column)
+		column, direct := columnOf(a.arg)
 		a.sameFilter, a.sameColumn, a.sameHashes = i, i, i
 		for k := i - 1; k >= 0; k-- {
 			other := &all[k]
@@ -71,7 +71,7 @@ func findShared(all []accumulator, specs []Spec) {
 				text != "" && text == specs[k].FilterText {
 				a.sameFilter = k
 			}
-			if c, ok := other.arg.(dataflow.Column); direct && ok && c == column {
+			if c, ok := columnOf(other.arg); direct && ok && c == column {
 				if a.sameColumn = k; other.Function == a.Function {
 					a.sameHashes = k
 				}
@@ -142,8 +142,11 @@ func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
 		if a.arg == nil {
 			continue
 		}
+		if changesCells(b, a.arg) || changesCells(b, a.by) {
+			return false
+		}
 		if a.sameColumn == i {
-			in.cells = cellsOf(&b.Columns.Cols[a.arg.(dataflow.Column)], b.Selected)
+			in.cells = cellsOf(cellsIn(b, a.arg), b.Selected)
 		}
 		c := &p.inputs[a.sameColumn].cells
 		if bytes += c.bytes; c.infinite || c.longest > a.longest || bytes > maxPreparedBytes ||
@@ -155,7 +158,7 @@ func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
 			continue
 		}
 		if a.sameChoice == i {
-			in.by = cellsOf(&b.Columns.Cols[a.by.(dataflow.Column)], b.Selected)
+			in.by = cellsOf(cellsIn(b, a.by), b.Selected)
 		}
 		by := &p.inputs[a.sameChoice].by
 		if bytes += by.bytes; by.infinite || by.longest > a.longest || bytes > maxPreparedBytes {
@@ -168,10 +171,10 @@ func (l *List) takeColumns(p *Prepared, b *dataflow.Batch) bool {
 // readsColumns reports whether takeColumns can succeed.
 func readsColumns(all []accumulator) bool {
 	return !slices.ContainsFunc(all, func(a accumulator) bool {
-		_, direct := a.arg.(dataflow.Column)
+		_, direct := columnOf(a.arg)
 		_, selects := a.filter.(dataflow.Selector)
 		_, keeps := a.words.(kept)
-		_, directBy := a.by.(dataflow.Column)
+		_, directBy := columnOf(a.by)
 		return a.by != nil && !(keeps && directBy) || a.arg != nil && !direct || a.filter != nil && !selects
 	})
 }
@@ -256,9 +259,9 @@ func (p *Prepared) columns(a *accumulator, b *dataflow.Batch) (values, by *codec
 	case a.arg == nil:
 		return nil, nil
 	case !p.evaluated && a.by != nil:
-		return &b.Columns.Cols[a.arg.(dataflow.Column)], &b.Columns.Cols[a.by.(dataflow.Column)]
+		return cellsIn(b, a.arg), cellsIn(b, a.by)
 	case !p.evaluated:
-		return &b.Columns.Cols[a.arg.(dataflow.Column)], nil
+		return cellsIn(b, a.arg), nil
 	case a.by == nil:
 		return &p.own.Cols[a.column], nil
 	}

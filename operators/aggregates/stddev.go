@@ -2,7 +2,6 @@ package aggregates
 
 import (
 	"encoding/binary"
-	"errors"
 	"math"
 	"math/big"
 	"math/bits"
@@ -138,7 +137,7 @@ func (spreads) result(a *accumulator, parts []Partial) (codecs.Value, error) {
 		variance = total.squares / (total.n - 1)
 	}
 	if math.IsInf(variance, 0) || math.IsNaN(variance) {
-		return codecs.NullValue(), errors.New("float overflow in " + a.text)
+		return codecs.NullValue(), a.overflow("float")
 	}
 	return codecs.FloatValue(math.Sqrt(variance)), nil
 }

@@ -2,7 +2,6 @@ package aggregates
 
 import (
 	"encoding/binary"
-	"errors"
 	"math"
 	"math/big"
 	"math/bits"
@@ -48,7 +47,7 @@ var average = Function{
 
 type sums struct {
 	average bool
-	wide    codecs.Kind // of a sum of integers that is no Int; Missing = it is a Uint or an error
+	wide    bool // a sum of integers that is no Int is a decimal
 }
 
 const (
@@ -149,21 +148,19 @@ func (s sums) of(a *accumulator, p *Groups, w []uint64) (codecs.Value, error) {
 			total /= float64(w[0])
 		}
 		if math.IsInf(total, 0) {
-			return codecs.NullValue(), errors.New("float overflow in " + a.text)
+			return codecs.NullValue(), a.overflow("float")
 		}
 		return codecs.FloatValue(total), nil
 	case digits != "":
 		return s.ofDecimals(a, w, digits)
 	case int64(w[1]) == int64(w[2])>>63:
 		return codecs.IntValue(int64(w[2])), nil
-	case s.wide == codecs.Decimal:
+	case s.wide:
 		return s.ofDecimals(a, w, "0")
-	case s.wide == codecs.Float:
-		return codecs.FloatValue(p.nearestSum(w)), nil
 	case w[1] == 0:
 		return codecs.UintValue(w[2]), nil
 	}
-	return codecs.FloatValue(p.nearestSum(w)), errors.New("integer overflow in " + a.text)
+	return codecs.FloatValue(p.nearestSum(w)), a.overflow("integer")
 }
 
 func (s sums) ofDecimals(a *accumulator, w []uint64, digits string) (codecs.Value, error) {
@@ -175,7 +172,7 @@ func (s sums) ofDecimals(a *accumulator, w []uint64, digits string) (codecs.Valu
 		total = total.Quo(decimal.FromUint(w[0]))
 	}
 	if !total.Fits() {
-		return codecs.DecimalValue(total), errors.New("decimal overflow in " + a.text)
+		return codecs.DecimalValue(total), a.overflow("decimal")
 	}
 	return codecs.DecimalValue(total), nil
 }

@@ -2,7 +2,6 @@ package aggregates
 
 import (
 	"encoding/binary"
-	"errors"
 	"math"
 	"math/big"
 	"strings"
@@ -131,7 +130,7 @@ func (e exactTotals) result(a *accumulator, parts []Partial) (codecs.Value, erro
 	}
 	f, _ := square.Float64()
 	if math.IsInf(f, 0) {
-		return codecs.NullValue(), errors.New("float overflow in " + a.text)
+		return codecs.NullValue(), a.overflow("float")
 	}
 	return codecs.FloatValue(float64(sign) * math.Sqrt(f)), nil
 }

@@ -52,7 +52,11 @@ func TestRetract(t *testing.T) {
 			return string(codecs.AppendJSON(nil, v))
 		}
 		operandsOf := func(row [2]codecs.Value) Operands { return Operands{{v: row[0], by: row[1]}, {}} }
-		for range 300 {
+		rounds := 300
+		if fn.ForSQL || fn.Only != codecs.Missing { // they share most of their code with others
+			rounds = 30
+		}
+		for range rounds {
 			r.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
 			few := pool[:1+r.IntN(4)]
 			p, left := list.NewGroups(), [][2]codecs.Value(nil)

@@ -7,9 +7,9 @@ import (
 )
 
 // typedSum returns the sum of numbers that all count as decimals, or all as floats, whatever their kinds are. A sum of
-// integers that does not fit in 64 bits is no error, but has that kind.
+// integers that does not fit in 64 bits is no error, but a decimal.
 func typedSum(kind codecs.Kind) Function {
-	plain := sums{wide: kind}
+	plain := sums{wide: true}
 	return Function{
 		Numbers: true, InAnyOrder: true,
 		Type: func(Argument) *codecs.Type {
@@ -39,7 +39,7 @@ func (s typedSums) layout() (n int, places []int) {
 // admit converts a finite operand to the kind of the sum. For any other, it adds n to its counter and returns false.
 func (s typedSums) admit(w []uint64, in *operand, n uint64) (finite bool) {
 	switch v := in.v; {
-	case v.Kind == codecs.Decimal && s.kind == codecs.Float:
+	case v.Kind != codecs.Float && s.kind == codecs.Float:
 		in.v = codecs.FloatValue(v.AsFloat())
 	case v.Kind == codecs.Float && s.kind == codecs.Decimal && v.IsFinite():
 		digits, _ := v.Digits()
@@ -83,11 +83,7 @@ func (s typedSums) result(a *accumulator, parts []Partial) (codecs.Value, error)
 	case n[2] > 0:
 		return codecs.FloatValue(math.Inf(-1)), nil
 	}
-	v, err := s.finite.result(a, parts)
-	if v.Kind == codecs.Int && s.kind == codecs.Float {
-		v = codecs.FloatValue(v.AsFloat())
-	}
-	return v, err
+	return s.finite.result(a, parts)
 }
 
 func (s typedSums) append(dst []byte, p *Groups, w []uint64) []byte {

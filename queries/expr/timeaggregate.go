@@ -1,8 +1,11 @@
 package expr
 
 import (
+	"fmt"
+
 	"leat/codecs"
 	"leat/codecs/temporal"
+	"leat/dataflow"
 	"leat/operators/aggregates"
 )
 
@@ -17,10 +20,10 @@ func (a *Aggregate) takesIntervals() bool {
 func (a *Aggregate) Spec() aggregates.Spec {
 	s := aggregates.Spec{Fn: a.Fn, Param: a.Param, Separator: a.Separator, Text: a.String(), Hint: TextHint}
 	if a.By != nil {
-		s.By = a.By.Rank().Value()
+		s.By = a.By.Rank().argument()
 	}
 	if a.Filter != nil {
-		s.Filter, s.FilterText = a.Filter.Filter(), a.Filter.String()
+		s.Filter, s.FilterText = a.Filter.Filter(), a.Filter.identity()
 	}
 	if a.Arg == nil {
 		return s
@@ -45,8 +48,26 @@ func (a *Aggregate) Spec() aggregates.Spec {
 		}
 		s.Result = func(v codecs.Value) (codecs.Value, error) { return temporal.Restore(v), nil }
 	}
-	s.Arg = arg.Value()
+	s.Arg = arg.argument()
 	return s
+}
+
+// argument is like Value, and lets an aggregate see through a conversion that keeps most cells of a column.
+func (e *Expr) argument() dataflow.Expr {
+	if e.op != opTyped || e.sql.Keeps.Kinds == 0 || e.args[0].op != opField {
+		return e.Value()
+	}
+	return &aggregates.Converted{Expr: e.Value(), Column: dataflow.Column(e.args[0].col), Keeps: e.sql.Keeps.hasAll}
+}
+
+// identity returns a text that only equal expressions have. In SQL, different columns may have the same name.
+func (e *Expr) identity() string {
+	var columns []int
+	e.WithColumns(func(column int) int {
+		columns = append(columns, column)
+		return column
+	})
+	return fmt.Sprint(e, columns)
 }
 
 // HasNotations reports whether equal values of e may have different meanings, so that Key must not be written in their
