@@ -119,6 +119,11 @@ func compareExact(a, b Value) int {
 	case !b.IsFinite():
 		return -infinityRank(b)
 	}
+	x, smallA := a.Small()
+	y, smallB := b.Small()
+	if difference, ok := x.Sub(y); ok && smallA && smallB {
+		return cmp.Compare(difference.Unscaled, 0)
+	}
 	return valueOf(a).Cmp(valueOf(b))
 }
 

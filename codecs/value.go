@@ -197,6 +197,17 @@ func (v Value) Digits() (n decimal.Number, ok bool) {
 	return decimal.Parse(v.Str)
 }
 
+// Small returns an Int or a Decimal with few digits. ok is false for all other values.
+func (v Value) Small() (s decimal.Small, ok bool) {
+	switch v.Kind {
+	case Int:
+		return decimal.SmallOf(v.Int())
+	case Decimal:
+		return decimal.ParseSmall(v.Str)
+	}
+	return s, false
+}
+
 // AsFloat returns a number as the nearest float64, and 0 for all other kinds.
 func (v Value) AsFloat() float64 {
 	switch v.Kind {

@@ -226,8 +226,12 @@ func (n Number) Rem(m Number) Number {
 // Neg returns -n.
 func (n Number) Neg() Number { return Number{new(big.Int).Neg(n.integer()), n.scale} }
 
-// Round returns n with the given scale. It rounds half away from 0.
+// Round returns n with the given scale. It rounds half away from 0. With a negative scale, the result is a whole
+// number that ends with so many zeros.
 func (n Number) Round(scale int) Number {
+	if scale < 0 {
+		return n.Shift(scale).Round(0).Shift(-scale)
+	}
 	if scale >= n.scale {
 		return Number{new(big.Int).Mul(n.integer(), powerOfTen(scale-n.scale)), scale}
 	}

@@ -11,31 +11,32 @@ import (
 
 // volatile says what to write for the functions whose results do not follow from their arguments. A query has to give
 // the same rows when it reads its input again.
-var volatile = map[string]string{
-	"random random_normal setseed":                   "For a sample or a shuffle, use a hash of a column, as in md5(id::text) < '1'.",
-	"gen_random_uuid uuid_generate_v4 uuidv4 uuidv7": "Derive the value from a key, as in md5(id::text)::uuid.",
-	"clock_timestamp timeofday":                      "Use now().",
-	"nextval currval setval lastval":                 "Number rows with row_number() OVER (ORDER BY …).",
-	"pg_sleep":                                       "Wait in the client.",
+var volatile = [][2]string{
+	{"random random_normal setseed", "For a sample or a shuffle, use a hash of a column, as in md5(id::text) < '1'."},
+	{"gen_random_uuid uuid_generate_v4 uuidv4 uuidv7", "Derive the value from a key, as in md5(id::text)::uuid."},
+	{"clock_timestamp timeofday", "Use now()."},
+	{"nextval currval setval lastval", "Number rows with row_number() OVER (ORDER BY …)."},
+	{"pg_sleep", "Wait in the client."},
 }
 
 // equivalents says what to write for the functions and operators of other dialects.
-var equivalents = map[string]string{
-	"ifnull nvl isnull": "coalesce(a, b)", "if iif iff": "CASE WHEN … THEN … ELSE … END", "len": "length(text)",
-	"instr locate charindex contains": "strpos(text, part)", "==": "=", "**": "^", "<=>": "IS NOT DISTINCT FROM",
-	"regexp_extract": "substring(text FROM pattern)", "split": "string_to_array(text, separator)",
-	"date_format strftime": "to_char(time, format)", "year month day hour minute second": "extract(hour FROM time)",
-	"datediff date_diff dateadd timestampdiff": "+ and - with intervals", "from_unixtime": "to_timestamp(seconds)",
-	"json_extract get_json_object": "-> and ->>", "ends_with": "LIKE '%end'", "log2": "log(2, x)",
-}
-
-func adviceFor(table map[string]string, name string) string {
-	for names, advice := range table {
-		if slices.Contains(strings.Fields(names), name) {
-			return advice
-		}
-	}
-	return ""
+var equivalents = [][2]string{
+	{"ifnull nvl isnull", "coalesce(a, b)"},
+	{"if iif iff", "CASE WHEN … THEN … ELSE … END"},
+	{"len", "length(text)"},
+	{"instr locate charindex contains", "strpos(text, part)"},
+	{"==", "="},
+	{"**", "^"},
+	{"<=>", "IS NOT DISTINCT FROM"},
+	{"regexp_extract", "substring(text FROM pattern)"},
+	{"split", "string_to_array(text, separator)"},
+	{"date_format strftime", "to_char(time, format)"},
+	{"year month day hour minute second", "extract(hour FROM time)"},
+	{"datediff date_diff dateadd timestampdiff", "+ and - with intervals"},
+	{"from_unixtime", "to_timestamp(seconds)"},
+	{"json_extract get_json_object", "-> and ->>"},
+	{"ends_with", "LIKE '%end'"},
+	{"log2", "log(2, x)"},
 }
 
 // unresolved returns the error for a call that fits no signature, or several.
@@ -71,11 +72,11 @@ func explained(err error, name string, candidates []*signature) error {
 			forms = append(forms, s.text(name))
 		}
 		return e.WithHint("%s There is %s.", e.Hint, strings.Join(forms, "; "))
-	case adviceFor(volatile, name) != "":
+	case suggest.Instead(volatile, name) != "":
 		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s() is not supported, because results must be repeatable",
-			name).WithHint("%s", adviceFor(volatile, name))
-	case adviceFor(equivalents, name) != "":
-		return e.WithHint("Use %s.", adviceFor(equivalents, name))
+			name).WithHint("%s", suggest.Instead(volatile, name))
+	case suggest.Instead(equivalents, name) != "":
+		return e.WithHint("Use %s.", suggest.Instead(equivalents, name))
 	}
 	if meant := suggest.DidYouMean(name, slices.Sorted(maps.Keys(overloads()))); meant != "" && !isOperator(name) {
 		return e.WithHint("No function has this name%s", meant)

@@ -17,6 +17,9 @@ type section struct {
 func sections() []section {
 	return []section{
 		{"Comparisons", comparisonFunctions},
+		{"Numbers", numberFunctions},
+		{"Texts", textFunctions},
+		{"Bytes", byteaFunctions},
 	}
 }
 

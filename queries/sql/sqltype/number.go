@@ -106,7 +106,7 @@ func (t Type) FitNumeric(v codecs.Value) (codecs.Value, error) {
 	}
 	n, ok := v.Digits()
 	if t.Sized {
-		if n = n.Round(t.Scale).Round(max(t.Scale, 0)); n.Sign() != 0 && n.Exponent() >= t.Size-t.Scale {
+		if n = n.Round(t.Scale); n.Sign() != 0 && n.Exponent() >= t.Size-t.Scale {
 			return v, t.fieldOverflow()
 		}
 	}
