@@ -66,7 +66,7 @@ func (t Type) Add(x, interval Value) (Value, error) {
 	}
 	days, rest := floorDiv(seconds+interval.Micros/microsPerSecond, secondsPerDay)
 	x = Value{Days: days, Micros: rest*microsPerSecond + x.Micros%microsPerSecond + interval.Micros%microsPerSecond}
-	if x.Days, x.Micros = x.span(); x.Days < FirstDay || x.Days > LastDay {
+	if x.Days, x.Micros = x.Span(); x.Days < FirstDay || x.Days > LastDay {
 		return x, failure
 	}
 	return x, nil

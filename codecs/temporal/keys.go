@@ -31,7 +31,7 @@ func (t Type) Key(v codecs.Value) codecs.Value {
 		x = x.Negated()
 	}
 	key := Value{Infinite: x.Infinite}
-	if key.Days, key.Micros = x.span(); key.Micros == 0 && key.Days%daysPerMonth == 0 {
+	if key.Days, key.Micros = x.Span(); key.Micros == 0 && key.Days%daysPerMonth == 0 {
 		key.Months, key.Days = key.Days/daysPerMonth, 0
 	}
 	if negative {
@@ -152,7 +152,7 @@ func (t Type) rank(v codecs.Value, withText bool) codecs.Value {
 	if !ok || x.Infinite != 0 {
 		return v
 	}
-	days, micros := x.span()
+	days, micros := x.Span()
 	var number [16]byte
 	binary.BigEndian.PutUint64(number[:], uint64(days)^1<<63)
 	binary.BigEndian.PutUint64(number[8:], uint64(micros<<20+1<<19-x.Offset)) // of equal times, the eastern one is first

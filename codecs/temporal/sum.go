@@ -80,7 +80,7 @@ func total(summands codecs.Value, mean bool) (v codecs.Value, err error) {
 // or is too long, which is more than 290,000 years.
 func Length(v codecs.Value) codecs.Value {
 	x, ok := Type{Logical: codecs.LogicalInterval}.Read(v)
-	if days, micros := x.span(); ok && x.Infinite == 0 && max(days, -days) < math.MaxInt64/microsPerDay {
+	if days, micros := x.Span(); ok && x.Infinite == 0 && max(days, -days) < math.MaxInt64/microsPerDay {
 		return codecs.IntValue(days*microsPerDay + micros)
 	}
 	return v

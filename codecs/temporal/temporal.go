@@ -30,8 +30,8 @@ type Value struct {
 	Infinite             int   // -1, 0 or 1; the other fields are 0 unless it is 0
 }
 
-// span returns the value as days and the microseconds of less than a day.
-func (v Value) span() (days, micros int64) {
+// Span returns the value as days and the microseconds of less than a day.
+func (v Value) Span() (days, micros int64) {
 	days, micros = floorDiv(v.Micros-v.Offset*microsPerSecond, microsPerDay)
 	return v.Months*daysPerMonth + v.Days + days, micros
 }
@@ -92,7 +92,7 @@ func (t Type) Read(v codecs.Value) (x Value, ok bool) {
 		x.Micros = int64(math.RoundToEven(v.AsFloat() * 1000))
 	}
 	if HasDate(t.Logical) {
-		x.Days, x.Micros = x.span()
+		x.Days, x.Micros = x.Span()
 	}
 	return x, true
 }
@@ -147,7 +147,7 @@ func (t Type) instantOf(clock int64) int64 {
 // Local returns what the clocks of the type show at a finite instant.
 func (t Type) Local(x Value) Value {
 	x.Micros += t.offsetAt(x.Days*secondsPerDay+x.Micros/microsPerSecond) * microsPerSecond
-	x.Days, x.Micros = x.span()
+	x.Days, x.Micros = x.Span()
 	return x
 }
 
@@ -159,8 +159,8 @@ func (t Type) Instant(local Value) Value {
 
 // Compare orders two values of the same type.
 func Compare(a, b Value) int {
-	daysA, microsA := a.span()
-	daysB, microsB := b.span()
+	daysA, microsA := a.Span()
+	daysB, microsB := b.Span()
 	return cmp.Or(cmp.Compare(a.Infinite, b.Infinite), cmp.Compare(daysA, daysB), cmp.Compare(microsA, microsB),
 		cmp.Compare(b.Offset, a.Offset))
 }
@@ -265,11 +265,11 @@ func (t Type) Milliseconds(v codecs.Value) codecs.Value {
 	if !ok || x.Infinite != 0 {
 		return v
 	}
-	days, micros := x.span()
+	days, micros := x.Span()
 	return codecs.IntValue(days*(microsPerDay/1000) + micros/1000)
 }
 
 func (v Value) sign() int {
-	days, micros := v.span()
+	days, micros := v.Span()
 	return cmp.Or(v.Infinite, cmp.Compare(days, 0), cmp.Compare(micros, 0))
 }

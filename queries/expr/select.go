@@ -3,6 +3,7 @@ package expr
 import (
 	"cmp"
 	"math"
+	"strings"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -20,10 +21,11 @@ type columnTest struct {
 	isText bool
 	text   string
 	equal  bool // true: the column must equal text; false: it must differ
+	orders bool // text is compared by set, not by equal
 	whole  int64
 	float  float64 // the constant as a float
 	set    outcomes
-	only   *Range // the cells that need no conversion before they are compared; nil = all
+	only   []Range // for each conversion of the column, the cells that it leaves as they are
 }
 
 // newSelector returns the selector for a condition, nil if the condition has another form.
@@ -41,17 +43,17 @@ func newSelector(e *Expr) *selector {
 		if field.op == opLiteral {
 			op, field, constant = mirrored(op), constant, field
 		}
-		var only *Range
-		if field.op == opTyped && field.sql.Keeps.Kinds != 0 {
-			field, only = field.args[0], &field.sql.Keeps
+		var only []Range
+		for field.op == opTyped && field.sql.Keeps.Kinds != 0 {
+			field, only = field.args[0], append(only, field.sql.Keeps)
 		}
 		if field.op != opField || constant.op != opLiteral {
 			return nil
 		}
 		t := columnTest{col: field.col, set: outcomesOf(op), equal: op == opEq, only: only}
 		switch v := constant.value; {
-		case v.Kind == codecs.String && !op.orders():
-			t.isText, t.text = true, v.Str
+		case v.Kind == codecs.String && (!op.orders() || c.sql != nil):
+			t.isText, t.text, t.orders = true, v.Str, op.orders()
 		case v.Kind == codecs.Int && v.Int() > -1<<53 && v.Int() < 1<<53:
 			t.whole, t.float = v.Int(), float64(v.Int())
 		default:
@@ -67,8 +69,10 @@ func (s *selector) Select(b *dataflow.Batch, rows, kept []int32) (n int, ok bool
 	for i := range s.tests {
 		t := &s.tests[i]
 		column := &b.Columns.Cols[t.col]
-		if t.only != nil && !t.only.hasAll(column, rows) {
-			return 0, false
+		for _, r := range t.only {
+			if !r.hasAll(column, rows) {
+				return 0, false
+			}
 		}
 		if t.isText {
 			n, ok = t.texts(column, rows, kept)
@@ -85,7 +89,8 @@ func (s *selector) Select(b *dataflow.Batch, rows, kept []int32) (n int, ok bool
 
 func (r Range) hasAll(c *codecs.Column, rows []int32) bool {
 	for _, row := range rows {
-		if kind := c.Kinds[row]; kind > codecs.Null && !r.Has(kind, c.Nums[row]) {
+		if kind := c.Kinds[row]; kind > codecs.Null && !r.Has(kind, c.Nums[row]) ||
+			kind == codecs.String && r.Text != nil && !r.Text(c.Strs[row]) {
 			return false
 		}
 	}
@@ -96,6 +101,8 @@ func (t *columnTest) texts(c *codecs.Column, rows, kept []int32) (n int, ok bool
 	for _, row := range rows {
 		kept[n] = row
 		switch kind := c.Kinds[row]; {
+		case kind == codecs.String && t.orders:
+			n += int(t.set.has(strings.Compare(c.Strs[row], t.text)))
 		case kind == codecs.String:
 			if (c.Strs[row] == t.text) == t.equal {
 				n++

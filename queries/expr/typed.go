@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/temporal"
 	"leat/dataflow"
+	"leat/queries/expr/functions"
 )
 
 // The expressions of SQL are checked and typed before they get here. Their columns, constants, comparisons and logic
@@ -36,6 +37,7 @@ type Typed struct {
 type Range struct {
 	Kinds codecs.KindSet
 	Bits  int
+	Text  func(string) bool // the Strings that it has, which Has does not check; nil = all
 }
 
 // Has reports whether the range has the value with a Kind and a Num.
@@ -85,6 +87,22 @@ var typedOperations = map[string]opcode{
 // A comparison is null if an operand is, and otherwise follows codecs.Compare.
 func (t Typed) Operation(name string, args ...*Expr) *Expr {
 	return t.describe(&Expr{op: typedOperations[name], args: args})
+}
+
+// Bound returns the condition that now() has reached a time in milliseconds if enters is set, and otherwise that it has
+// not. Both are false for null, so they must not be negated.
+func (t Typed) Bound(limit *Expr, enters bool) *Expr {
+	b := &bound{op: opLt, minus: []bool{false}, read: []functions.Prepared{nil}}
+	if enters {
+		b.op = opGe
+	}
+	return t.describe(&Expr{op: opBound, args: []*Expr{limit}, bound: b})
+}
+
+// HasOnePeriod reports whether the bounds in a condition let each row pass during one interval, as Period requires.
+func (e *Expr) HasOnePeriod() bool {
+	_, problem := e.timing(false)
+	return problem == ""
 }
 
 // Underlying returns e without the operations around it that only change the notation. e may be nil.

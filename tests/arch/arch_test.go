@@ -93,7 +93,7 @@ var layers = map[string][]string{
 	"queries/sql/jsonb":          {"queries/sql/sqlstate", "codecs"},
 	"queries/sql/tochar":         {"queries/sql/sqlstate", "queries/sql/sqltime", "codecs", "codecs/decimal", "codecs/temporal"},
 	"queries/sql/sqltype":        {"queries/sql/sqlstate", "queries/sql/sqltime", "queries/sql/jsonb", "codecs", "codecs/decimal", "codecs/temporal"},
-	"queries/sql/scalar":         {"queries/sql/jsonb", "operators/aggregates", "queries/sql/sqlstate", "queries/sql/sqltype", "queries/sql/pgpattern", "queries/expr", "dataflow", "codecs", "codecs/decimal", "codecs/temporal", "codecs/jsoncodec", "internal/suggest"},
+	"queries/sql/scalar":         {"queries/sql/jsonb", "queries/sql/sqltime", "queries/sql/tochar", "queries/sql/jsonb", "operators/aggregates", "queries/sql/sqlstate", "queries/sql/sqltype", "queries/sql/pgpattern", "queries/expr", "dataflow", "codecs", "codecs/decimal", "codecs/temporal", "codecs/jsoncodec", "internal/suggest"},
 	"queries/expr/pattern":       {"dataflow"},
 	"queries/expr":               {"codecs/temporal", "queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
 	"queries/expr/timepattern":   {"codecs"},

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/queries/sql/sqlstate"
 )
 
 // Member returns a member of an object, or SQL's null.
@@ -104,29 +103,30 @@ func Has(v codecs.Value, keys []codecs.Value, all bool) bool {
 	return all && len(missing) == 0 || !all && len(missing) < wanted
 }
 
-// maxSearch limits the steps of Contains, which has to try each object of one array with each of the other.
-const maxSearch = 1 << 26
-
-// Contains is the operator @>.
-func Contains(a, b codecs.Value) (bool, error) {
+// Contains is the operator @>. It has to try each object of one array with each of the other, so it counts its work
+// with spend, and ends with the first error of that.
+func Contains(a, b codecs.Value, spend func(steps int) error) (bool, error) {
 	whole, part := treeOf(a), treeOf(b)
 	if a.Kind == codecs.Array && isScalar(b) {
 		part = codecs.Tree{Value: whole.Value, Parts: []codecs.Tree{part}}
 	}
-	var s search
-	if found := s.contains(&whole, &part); s.steps <= maxSearch {
-		return found, nil
-	}
-	return false, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the arrays in jsonb are too large for @>").
-		WithHint("Join the results of jsonb_array_elements.")
+	s := search{count: spend}
+	found := s.contains(&whole, &part)
+	return found, s.err
 }
 
-type search struct{ steps int }
+type search struct {
+	count func(steps int) error
+	err   error
+}
 
 // spend counts a look at a part, and reports whether the search may go on.
 func (s *search) spend(t *codecs.Tree) bool {
-	s.steps += 8 + (len(t.Name)+len(t.Str))/4
-	return s.steps <= maxSearch
+	const partWork = 32
+	if s.err == nil {
+		s.err = s.count(partWork + len(t.Name) + len(t.Str))
+	}
+	return s.err == nil
 }
 
 func (s *search) contains(a, b *codecs.Tree) bool {

@@ -53,7 +53,7 @@ func converted(e *Expr, to sqltype.Type, context castContext) (*Expr, error) {
 	case ok:
 		f := &function{eval: c.convert, safe: c.safe}
 		if to.Array || e.Type.Array || to.Base == sqltype.JSONB || e.Type.Base == sqltype.JSONB {
-			f.work = callWork
+			f.work = partsWork
 		}
 		return (&Expr{Op: OpCast, Type: to, Args: []*Expr{e}, fn: f}).prepared()
 	case context == explicit:
@@ -101,6 +101,12 @@ func plainCast(from, to sqltype.Type) (c cast, ok bool) {
 		return cast{convert: parse}, true
 	case from.IsNumber() && to.IsNumber():
 		return numberCast(from, to), true
+	case from.IsTime() && to.IsTime():
+		return timeCast(from, to)
+	case from.Array && to.Array:
+		return arrayCast(from, to)
+	case from.Is(sqltype.JSONB) && (to.IsNumber() || to.Is(sqltype.Bool)):
+		return jsonbCast(to), true
 	case from.Is(sqltype.Char) && to.IsText():
 		return cast{convert: unpadded, safe: true}, true
 	case from.IsText() && to.IsText():
@@ -130,6 +136,10 @@ func plainCast(from, to sqltype.Type) (c cast, ok bool) {
 func fitting(t sqltype.Type, context castContext) unary {
 	switch {
 	case t == t.Plain():
+	case t.Array:
+		return eachElement(t.Plain(), t, fitting(t.Element(), context))
+	case t.IsTime():
+		return fitTime(t)
 	case t.Is(sqltype.Numeric):
 		return t.FitNumeric
 	case t.IsText():

@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/expr"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltime"
 	"leat/queries/sql/sqltype"
 )
 
@@ -39,6 +40,12 @@ func keptCells(t sqltype.Type) expr.Range {
 	switch {
 	case t.IsInteger():
 		return expr.Range{Kinds: codecs.Kinds(codecs.Int), Bits: t.Bits()}
+	case t.Is(sqltype.Date):
+		return expr.Range{Kinds: codecs.Kinds(codecs.String), Text: sqltime.IsOrdinaryDate}
+	case hasDate(t) && !t.Sized:
+		return expr.Range{Kinds: codecs.Kinds(codecs.String), Text: sqltime.IsOrdinaryTimestamp}
+	case t.Is(sqltype.JSONB):
+		return expr.Range{Kinds: codecs.Kinds(codecs.Object, codecs.Array, codecs.String)}
 	case t.Is(sqltype.Float8):
 		return expr.Range{Kinds: codecs.Kinds(codecs.Int, codecs.Float), Bits: exactBits}
 	case t.Is(sqltype.Bool), t.Is(sqltype.Bytea), (t.IsText() || t.Is(sqltype.Numeric)) && !t.Sized:
@@ -58,7 +65,8 @@ func decoding(decode unary, kept expr.Range, t sqltype.Type) direct {
 			return general
 		}
 		return func(b *dataflow.Batch, row int) (codecs.Value, error) {
-			if v := b.Columns.Cols[column].Value(row); kept.Has(v.Kind, v.Num) {
+			v := b.Columns.Cols[column].Value(row)
+			if kept.Has(v.Kind, v.Num) && (kept.Text == nil || kept.Text(v.Str)) {
 				return v.Plain(), nil
 			}
 			return general(b, row)
@@ -69,6 +77,14 @@ func decoding(decode unary, kept expr.Range, t sqltype.Type) direct {
 // decoderOf returns the function that converts any cell but null to a value of a type. In general, it reads the text of
 // the cell as a literal.
 func decoderOf(t sqltype.Type) unary {
+	switch {
+	case t.Array:
+		return arrayDecoder(t)
+	case t.IsTime():
+		return timeDecoder(t)
+	case t.Is(sqltype.JSONB):
+		return decodeJSONB
+	}
 	toNumber, _ := conversion(sqltype.Of(sqltype.Numeric), t, assignment)
 	return func(v codecs.Value) (codecs.Value, error) {
 		switch {
@@ -102,10 +118,21 @@ func fromBase64(text string) (codecs.Value, error) {
 }
 
 // Encode converts the values of e to cells for the JSON of a result. It returns e itself for most types.
-func Encode(e *Expr) *Expr { return renotated("encoded", e, encoderOf(e.Type)) }
+func Encode(e *Expr) *Expr {
+	switch {
+	case !e.Type.Is(sqltype.JSONB):
+		return renotated("encoded", e, encoderOf(e.Type))
+	case e.Op == OpCall && e.Name == "decoded": // no cell stands for JSON's null
+		return e
+	}
+	return standIn("encoded", e, encoderOf(e.Type), e.Type) // more than a notation, because the two nulls become one
+}
 
 // encoderOf returns the function that converts a value other than null to its cell, nil if they are the same.
 func encoderOf(t sqltype.Type) unary {
+	if t.Is(sqltype.JSONB) {
+		return infallible(t.ToCell)
+	}
 	if !t.IsNumber() || t.IsInteger() {
 		return nil
 	}

@@ -30,6 +30,9 @@ var opposites = map[string]string{"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">
 func (e *Expr) isComparison() bool { return e.Op == OpCall && opposites[e.Name] != "" }
 
 func compared(call *Expr) (*Expr, error) {
+	if e := comparedAsDates(call.Name, call.Args[0], call.Args[1]); e != nil {
+		return e, nil
+	}
 	a, b := paddedAlike(call.Args[0], call.Args[1])
 	return comparison(call.Name, a, b), nil
 }
@@ -144,7 +147,7 @@ func Quantified(op string, all bool, x, array *Expr) (*Expr, error) {
 	if array, err = Coerce(array, element.ArrayOf()); err != nil {
 		return nil, err
 	}
-	if array.Op == OpConstant && !array.isNull() {
+	if array = flattened(array); array.Op == OpConstant && !array.isNull() {
 		return quantifiedConstants(op, all, x, array)
 	}
 	test, err := Call(op, Column(0, "", x.Type), Decode(Column(1, "", element), nil))

@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/temporal"
+	"leat/queries/sql/jsonb"
 	"leat/queries/sql/sqltype"
 )
 
@@ -13,6 +14,9 @@ import (
 
 // keyOf returns the function that gives equal values of a type the same key, nil if expr.Expr.Key is enough.
 func keyOf(t sqltype.Type) unary {
+	if t.Array {
+		return eachElement(t, t, equalityOf(t.Element()))
+	}
 	if t.Is(sqltype.Char) && !t.Sized {
 		return unpadded
 	}
@@ -32,6 +36,10 @@ func rankOf(t sqltype.Type) unary {
 	switch {
 	case t.Is(sqltype.Char):
 		return unpadded
+	case t.Array:
+		return arrayRank(t)
+	case t.Is(sqltype.JSONB):
+		return infallible(jsonb.Rank)
 	case t.IsTime() && t.Base != sqltype.Time:
 		return infallible(temporal.Type{Logical: t.Base.Logical()}.Rank)
 	}
@@ -76,7 +84,16 @@ func NullKey(e *Expr) *Expr {
 }
 
 // Rank returns an expression whose values codecs.Compare orders as Postgres orders those of e. Null stays null.
-func Rank(e *Expr) *Expr { return standIn("rank of", e, rankOf(e.Type), sqltype.Of(sqltype.Text)) }
+func Rank(e *Expr) *Expr {
+	switch {
+	case hasDate(e.Type):
+		return dateRank(e)
+	case e.Type.Array || e.Type.Is(sqltype.JSONB):
+		f := function{name: "rank of", eval: rankOf(e.Type), work: partsWork, safe: true, hidden: true}
+		return newCall(f, sqltype.Of(sqltype.Bytea), e)
+	}
+	return standIn("rank of", e, rankOf(e.Type), sqltype.Of(sqltype.Text))
+}
 
 // FromKey restores the scale of a numeric that an operator has rebuilt from its key.
 func FromKey(e *Expr) *Expr {

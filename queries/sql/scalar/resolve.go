@@ -13,6 +13,13 @@ func Call(name string, args ...*Expr) (*Expr, error) {
 	switch name {
 	case "coalesce", "greatest", "least":
 		return pick(name, args)
+	case "array[]":
+		return arrayOf(args)
+	case "[]", "[:]":
+		var err error
+		if args, err = subscripted(name, args); err != nil {
+			return nil, err
+		}
 	case "nullif":
 		if len(args) == 2 {
 			return nullIf(args[0], args[1])

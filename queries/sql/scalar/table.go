@@ -20,6 +20,10 @@ func sections() []section {
 		{"Numbers", numberFunctions},
 		{"Texts", textFunctions},
 		{"Bytes", byteaFunctions},
+		{"Times", timeFunctions},
+		{"Templates", templateFunctions},
+		{"jsonb", jsonbFunctions},
+		{"Arrays", arrayFunctions},
 	}
 }
 

@@ -105,12 +105,6 @@ func UnitOf(l codecs.Logical, name string) (Field, error) {
 	}
 }
 
-// IsOrdinary reports whether a date or timestamp in the notation of package temporal is in the years 1 to 9999. Its
-// fields then have fixed positions.
-func IsOrdinary(text string) bool {
-	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[len(text)-1] != 'C'
-}
-
 // Position returns where an ordinary date or timestamp has the digits of the field. to is 0 if it has none.
 func (f Field) Position() (from, to int) {
 	switch f {
