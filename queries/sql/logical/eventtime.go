@@ -1,0 +1,211 @@
+package logical
+
+import (
+	"maps"
+	"slices"
+
+	"leat/queries/expr"
+	"leat/queries/relation"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltype"
+)
+
+// mark says how a column of a stream follows from the event time of its row. The zero value is the event time itself.
+// Otherwise the column is a bound of the window that ends at the next multiple of everyMs.
+type mark struct {
+	sizeMs, everyMs int64
+	isEnd           bool
+}
+
+// marks has the marked columns of a node. A node that has any is a stream.
+type marks map[scalar.ColumnID]mark
+
+func (m marks) isTime(e *scalar.Expr) bool {
+	k, marked := m[columnOf(e)]
+	return marked && k == mark{}
+}
+
+// bound returns the mark of the first expression that is the bound of a window, and otherwise the zero value.
+func (m marks) bound(list ...*scalar.Expr) mark {
+	for _, e := range list {
+		if k := m[columnOf(e)]; k.everyMs > 0 {
+			return k
+		}
+	}
+	return mark{}
+}
+
+// ofWindows returns the marks that still hold when a row gets another event time within its window.
+func (m marks) ofWindows(everyMs int64) marks {
+	kept := marks{}
+	for id, k := range m {
+		if k.everyMs == everyMs {
+			kept[id] = k
+		}
+	}
+	return kept
+}
+
+// Timing says how a tree is run.
+type Timing struct {
+	// Continuous lets operations on event times follow the watermark, which bounds their state but drops late rows.
+	Continuous bool
+	Early      bool // windows emit their rows before they are final
+}
+
+// UseEventTime finds the groups, joins and rankings of an optimized tree that can work in event time. The result has no
+// Windows. The warnings are about those that cannot follow the watermark.
+func (p *Planner) UseEventTime(root *Node, timing Timing) (_ *Node, warnings []string) {
+	t := &timer{Planner: p, Timing: timing, marks: map[*Node]marks{}, windows: map[*Node]*Node{}}
+	return p.transform(root, func(_, n *Node) *Node {
+		rows, m := t.visit(n)
+		t.marks[rows] = m
+		return rows
+	}), t.warnings
+}
+
+type timer struct {
+	*Planner
+	Timing
+	marks    map[*Node]marks
+	windows  map[*Node]*Node // the Windows in event time, by the nodes that have replaced them
+	warnings []string
+}
+
+func (t *timer) warn(text string) {
+	if t.Continuous && !slices.Contains(t.warnings, text) {
+		t.warnings = append(t.warnings, text)
+	}
+}
+
+// visit returns the node that replaces n, and its marks.
+func (t *timer) visit(n *Node) (*Node, marks) {
+	in, out := marks{}, marks{}
+	if len(n.Inputs) > 0 {
+		in = t.marks[n.Inputs[0]]
+	}
+	switch op := n.Op.(type) {
+	case Scan:
+		for i, c := range op.Table.Columns {
+			if c.Name == op.Table.EventTime && !op.Table.Changes {
+				out[op.Columns[i].Column] = mark{}
+			}
+		}
+	case Share, Expand:
+		out = in
+	case Filter:
+		if !slices.ContainsFunc(op.Conditions, UsesNow) {
+			out = in
+		}
+	case Project:
+		for _, o := range op.Outputs {
+			if k, marked := in[columnOf(o.Expr)]; marked {
+				out[o.Column.Column] = k
+			}
+		}
+	case Union:
+		return t.union(op, n.Inputs)
+	case Windows:
+		return t.assign(op, n)
+	case Aggregate:
+		return t.aggregate(op, n)
+	case Join:
+		return t.join(op, n.Inputs[0], n.Inputs[1])
+	case TopN:
+		if op.WindowMs = in.bound(op.Partition...).everyMs; op.WindowMs > 0 && !t.Early && !op.Ties && op.Offset == 0 {
+			_, op.Partition = divide(op.Partition, func(e *scalar.Expr) bool { return in.bound(e).everyMs == op.WindowMs })
+			return t.New(op, n.Inputs...), in.ofWindows(op.WindowMs)
+		}
+	case Over:
+		op.InEventTime = t.Continuous && len(op.Order) == 1 && in.isTime(op.Order[0].Expr) && !op.Order[0].Descending
+		return t.New(op, n.Inputs...), nil
+	}
+	return n, out
+}
+
+func (t *timer) union(op Union, inputs []*Node) (*Node, marks) {
+	out := marks{}
+	for i, c := range op.Columns {
+		first := t.marks[inputs[0]][inputs[0].Columns[i].Column]
+		if !slices.ContainsFunc(inputs, func(in *Node) bool {
+			k, marked := t.marks[in][in.Columns[i].Column]
+			return !marked || k != first
+		}) {
+			out[c.Column], op.InEventTime = first, true
+		}
+	}
+	return t.New(op, inputs...), out
+}
+
+// assign replaces Windows. If groups in event time follow, they use their own windows instead.
+func (t *timer) assign(op Windows, n *Node) (*Node, marks) {
+	rows, out := t.computeWindows(op, n.Inputs[0]), maps.Clone(t.marks[n.Inputs[0]])
+	if !out.isTime(op.Time) {
+		t.warn("the windows over " + op.Time.String() + " never close, because that is not the event time of a stream: " +
+			"the query keeps all of them and emits their changes; CREATE TABLE … WITH (event_time = …) declares one")
+	} else if t.Continuous {
+		t.windows[rows] = n
+		if ms := op.Window.TumblingMs; ms > 0 {
+			out[op.Start.Column], out[op.End.Column] = mark{ms, ms, false}, mark{ms, ms, true}
+		}
+	}
+	if op.Window.SessionMs > 0 {
+		return rows, nil
+	}
+	return rows, out
+}
+
+// windowsOf returns the windows in event time whose bounds are among the keys of an Aggregate, the rows that they are
+// assigned to, and the bounds. The windows are nil if there are none.
+func (t *timer) windowsOf(op Aggregate, in *Node) (*relation.Window, *Node, marks) {
+	if n := t.windows[in]; n != nil {
+		w := n.Op.(Windows)
+		bounds, rest := Reads(w.Start, w.End), op
+		_, rest.Keys = divide(op.Keys, func(k Output) bool { return bounds.Contains(columnOf(k.Expr)) })
+		if size, every := lengthsOf(&w.Window); len(rest.Keys) < len(op.Keys) && !reads(rest).Meets(bounds) {
+			return &w.Window, n.Inputs[0], marks{w.Start.Column: {size, every, false}, w.End.Column: {size, every, true}}
+		}
+	}
+	if ms := t.marks[in].bound(valuesOf(op.Keys)...).everyMs; ms > 0 {
+		return &relation.Window{TumblingMs: ms}, in, t.marks[in].ofWindows(ms)
+	}
+	return nil, nil, nil
+}
+
+func (t *timer) aggregate(op Aggregate, n *Node) (*Node, marks) {
+	window, in, bounds := t.windowsOf(op, n.Inputs[0])
+	if window == nil {
+		return n, nil
+	}
+	bigint := sqltype.Of(sqltype.Int8)
+	start, end := t.Column(relation.WindowStart, bigint), t.Column(relation.WindowEnd, bigint)
+	size, _ := lengthsOf(window)
+	keys, out := op.Keys, marks{}
+	op.Keys, op.Window, op.Bounds = nil, window, []*scalar.Expr{start, end}
+	var outputs []Output
+	for _, key := range keys {
+		k, isBound := bounds[columnOf(key.Expr)]
+		if !isBound {
+			op.Keys = append(op.Keys, key)
+			continue
+		}
+		value := timeAt(start, key.Column.Type)
+		if k.isEnd {
+			value = timeAt(end, key.Column.Type)
+		} else if k.sizeMs != size {
+			value = call("-", value, length(value, k.sizeMs-size))
+		}
+		if outputs = append(outputs, Output{key.Column, value}); !t.Early && k.everyMs > 0 && k.sizeMs%k.everyMs == 0 {
+			out[key.Column.Column] = k
+		}
+	}
+	return t.Extend(t.New(op, in), outputs...), out
+}
+
+// timeAt converts a column of milliseconds to a type of times.
+func timeAt(ms *scalar.Expr, t sqltype.Type) *scalar.Expr {
+	if IsInteger(t) {
+		return ms
+	}
+	return scalar.Decode(scalar.Column(ms.Column, ms.Name, t), expr.InstantType())
+}

@@ -1,0 +1,48 @@
+package logical
+
+import (
+	"leat/codecs"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltype"
+)
+
+// Table describes what a name in FROM stands for.
+type Table struct {
+	Name    string
+	Columns []TableColumn
+	Key     []int // the indexes of columns that are unique together; nil if none are known
+	Changes bool  // rows may be replaced or deleted; otherwise they are a stream
+	// EventTime is the name of the column with the event time of a stream, as a timestamp or in milliseconds. It is "" if
+	// there is none.
+	EventTime string
+	Rows      int64 // an estimate by which joins are ordered; 0 if there is none
+	// View is the SELECT of a view. Columns then only rename its first columns.
+	View string
+	// Namespace is set if the rows are looked up in a key-value namespace. The columns are then the key and the value.
+	Namespace string
+}
+
+// TableColumn is a column of a Table.
+type TableColumn struct {
+	Name    string
+	Type    sqltype.Type
+	NotNull bool
+	Path    codecs.Path  // in a record; the zero Path stands for the member Name
+	Stored  *codecs.Type // of the cells that the decoder gives, see scalar.Decode; nil if they are values of Type
+}
+
+// Use is a way in which a statement reads a table.
+type Use struct {
+	Table *Table
+	// Versioned means that a stream is joined to the rows that the table had at its event times.
+	Versioned bool
+}
+
+// Value returns the value of the column, if the column with a given ID has its cells.
+func (c *TableColumn) Value(cells scalar.ColumnID) *scalar.Expr {
+	e := scalar.Column(cells, c.Name, c.Type)
+	if c.Stored == nil {
+		return e
+	}
+	return scalar.Decode(e, c.Stored)
+}

@@ -1,0 +1,90 @@
+package logical
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"leat/dataflow"
+	"leat/queries/relation"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqltype"
+)
+
+// Milliseconds returns the length of a constant that is an interval, or an integer of milliseconds. ok is false for
+// other expressions, and for an interval with months or with fractions of a millisecond.
+func Milliseconds(e *scalar.Expr) (ms int64, ok bool) {
+	if e.Op != scalar.OpConstant || e.Value.IsNull() {
+		return 0, false
+	}
+	length := e
+	if e.Type.Plain() == sqltype.Of(sqltype.Interval) {
+		part := func(name string) *scalar.Expr { return call("extract", scalar.Text(name), e) }
+		if Must(part("month").Eval()).AsFloat() != 0 || Must(part("year").Eval()).AsFloat() != 0 {
+			return 0, false
+		}
+		length = call("*", part("epoch"), scalar.Int(1000))
+	} else if !IsInteger(e.Type) {
+		return 0, false
+	}
+	f := Must(length.Eval()).AsFloat()
+	return int64(f), f == math.Trunc(f) && math.Abs(f) <= dataflow.MaxEventTime
+}
+
+// length returns a length of time that can be added to a time.
+func length(time *scalar.Expr, ms int64) *scalar.Expr {
+	if IsInteger(time.Type) {
+		return scalar.Int(ms)
+	}
+	return cast(scalar.Text(fmt.Sprint(ms, " milliseconds")), sqltype.Interval)
+}
+
+// floor rounds a time down to a multiple of a length since 1970.
+func floor(time *scalar.Expr, ms int64) *scalar.Expr {
+	step := length(time, ms)
+	if IsInteger(time.Type) {
+		return call("-", time, call("%", call("+", call("%", time, step), step), step))
+	}
+	return call("date_bin", step, time, cast(scalar.Text("1970-01-01"), time.Type.Base))
+}
+
+// computeWindows returns the output of Windows by ordinary operations, which need no watermark.
+func (p *Planner) computeWindows(w Windows, in *Node) *Node {
+	if w.Window.SessionMs > 0 {
+		return p.computeSessions(w, in)
+	}
+	size, every := lengthsOf(&w.Window)
+	start := floor(w.Time, every)
+	if size != every {
+		var ordinal *scalar.Expr
+		in, ordinal = p.Repeat(in, scalar.Int((size+every-1)/every))
+		start = call("-", start, call("*", length(w.Time, every), call("-", ordinal, scalar.Int(1))))
+		in = p.Filter(in, call("<", w.Time, call("+", start, length(w.Time, size))))
+	}
+	return p.Extend(in, Output{w.Start, start}, Output{w.End, call("+", start, length(w.Time, size))})
+}
+
+// lengthsOf returns the size of tumbling or hopping windows, and the time between their starts.
+func lengthsOf(w *relation.Window) (size, every int64) {
+	return cmp.Or(w.TumblingMs, w.HoppingMs), cmp.Or(w.TumblingMs, w.EveryMs)
+}
+
+// computeSessions finds the rows that follow a gap. The last of these up to a row is the start of its session.
+func (p *Planner) computeSessions(w Windows, in *Node) *Node {
+	greatest := func(s Sorting, e *scalar.Expr) *scalar.Expr {
+		var calls []Call
+		result := p.AddCall(&calls, "max", e)
+		in = p.Over(in, Over{Sorting: s, Calls: each(calls, func(c Call) OverCall {
+			return OverCall{Call: c, Frame: DefaultFrame()}
+		})})
+		return result
+	}
+	byTime, gap := Sorting{w.Partition, []scalar.SortKey{{Expr: w.Time}}}, length(w.Time, w.Window.SessionMs)
+	previous := OverCall{Function: "lag", Args: []*scalar.Expr{w.Time}, Frame: DefaultFrame()}
+	previous.Column = p.Column("previous", w.Time.Type)
+	in = p.Over(p.Filter(in, scalar.Not(scalar.IsNull(w.Time))), Over{Sorting: byTime, Calls: []OverCall{previous}})
+	start := greatest(byTime, When(call("<", w.Time, call("+", previous.Column, gap)), scalar.Null(w.Time.Type), w.Time))
+	last := greatest(Sorting{Partition: append(slices.Clip(w.Partition), start)}, w.Time)
+	return p.Extend(in, Output{w.Start, start}, Output{w.End, call("+", last, gap)})
+}

@@ -1,0 +1,210 @@
+// Package sql parses statements in the dialect of Postgres, and binds a SELECT: it resolves its names, gives its
+// expressions their types, and makes a tree of package logical. It is the only package that knows the parse tree.
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/codecs"
+	"leat/queries/relation"
+	"leat/queries/sql/logical"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+	"leat/queries/sql/staging"
+)
+
+// PlannerVersion is stored with a query, whose state fits only the plan that it was created with. A change that gives a
+// statement other operators with state needs a new version, and must not apply to the queries of earlier ones.
+const PlannerVersion = 1
+
+// Name is the name of a table as the parser has folded it. Schema is "" if it is absent or "public".
+type Name struct{ Schema, Table string }
+
+// Catalog resolves the names of tables.
+type Catalog interface {
+	// Table returns the same pointer each time for the same table.
+	Table(Name) (*Table, error)
+}
+
+// The descriptions of tables, and the options of Query.Stages.
+type (
+	Table        = logical.Table
+	Column       = logical.TableColumn
+	Use          = logical.Use
+	StageOptions = staging.Options
+)
+
+// Options say how a SELECT is bound.
+type Options struct {
+	Catalog Catalog
+	Params  []*scalar.Expr // constants for $1, $2 and so on
+	// Once means that the statement is answered a single time, with Now as the value of now(). Otherwise it runs
+	// continuously.
+	Once bool
+	Now  time.Time
+	// Assign has the types of the columns in which the first outputs are stored.
+	Assign []sqltype.Type
+}
+
+// Query is a SELECT that has been bound and optimized. It is immutable.
+type Query struct {
+	Columns []Output
+	// Order has further members of the rows, by which the caller has to sort them. It is only set with Options.Once.
+	Order []Order
+	// Limit is the number of rows after which the caller has to stop, or -1. Other limits are a part of the plan.
+	Limit      int64
+	Uses       []Use    // the tables that are read
+	Namespaces []string // those in which keys are looked up
+	Warnings   []string
+
+	planner logical.Planner
+	root    *logical.Node // a Project with a column for each member of the rows
+	timed   *logical.Node // root after UseEventTime, without Early
+	staging staging.Statement
+}
+
+// Output is a column of the result. Its Name may repeat with Options.Once, but Member is unique in the JSON of a row.
+type Output struct {
+	Name, Member string
+	Type         sqltype.Type
+}
+
+// Order is a member of the rows with values of scalar.Rank.
+type Order struct {
+	Member                 string
+	Type                   sqltype.Type
+	Descending, NullsFirst bool
+}
+
+// Bind resolves the names in a SELECT, and plans it. The same statement and tables always give the same plan. Errors
+// are those of the catalog, or a *sqlstate.Error.
+func Bind(s *Select, o Options) (_ *Query, err error) {
+	defer logical.Recover(&err)
+	q := &Query{Limit: -1}
+	b := &binder{Planner: &q.planner, Options: o, statement: s.node, views: map[*Table]*named{}, nowAt: -1}
+	r := b.query(s.node, nil)
+	if top, is := r.rows.Op.(logical.TopN); is && o.Once && len(top.Order)+len(top.Partition)+len(r.order) == 0 &&
+		top.Offset == 0 {
+		r.rows, q.Limit = r.rows.Inputs[0], top.Limit
+	}
+	q.root = b.Optimize(b.New(logical.Project{Outputs: q.outputs(b, r)}, r.rows), !o.Once)
+	q.timed, q.Warnings = b.UseEventTime(q.root, logical.Timing{Continuous: !o.Once})
+	q.staging = staging.Statement{Once: o.Once, NowAt: b.nowAt}
+	if !o.Once && s.node.SortClause != nil && s.node.LimitCount == nil && s.node.LimitOffset == nil &&
+		s.node.DistinctClause == nil {
+		q.Warnings = append(q.Warnings, "ORDER BY without LIMIT has no effect on a continuous query: sort its rows in the "+
+			"SELECT that reads them")
+	}
+	for _, n := range q.root.Nodes() {
+		switch scan, is := n.Op.(logical.Scan); {
+		case !is:
+		case scan.Table.Namespace != "":
+			q.Namespaces = append(q.Namespaces, scan.Table.Namespace)
+		case !slices.Contains(q.Uses, scan.Use):
+			q.Uses = append(q.Uses, scan.Use)
+		}
+	}
+	return q, nil
+}
+
+// outputs sets Columns and Order, and returns the members of the rows.
+func (q *Query) outputs(b *binder, r result) (outputs []logical.Output) {
+	taken := map[string]bool{staging.Reserved: b.Once}
+	add := func(name string, value *scalar.Expr) string {
+		for taken[name] {
+			name = fmt.Sprintf("%s#%d", name, len(outputs)+1)
+		}
+		taken[name], outputs = true, append(outputs, logical.Output{Column: b.Column(name, value.Type), Expr: value})
+		return name
+	}
+	for i, f := range r.fields {
+		if taken[f.name] && !b.Once {
+			f.at.refuse(sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q specified more than once", f.name).
+				WithHint("Give each column a name of its own with AS."))
+		}
+		if i < len(b.Assign) {
+			f.value = f.at.check(scalar.Assign(f.value, b.Assign[i]))
+		}
+		value := typed(f.value)
+		q.Columns = append(q.Columns, Output{Name: f.name, Member: add(f.name, value), Type: value.Type})
+	}
+	for i := 0; b.Once && i < len(r.order); i++ {
+		k, rank := r.order[i], scalar.Rank(r.order[i].Expr)
+		q.Order = append(q.Order, Order{add("(order)", rank), rank.Type, k.Descending, k.NullsFirst})
+	}
+	return outputs
+}
+
+// Stages returns the stages that compute the rows, and the tables that they read in the order of their sources.
+func (q *Query) Stages(o StageOptions) (stages []*relation.Node, read []Use, err error) {
+	defer logical.Recover(&err)
+	planner, root := q.planner, q.timed
+	if o.Early {
+		root, _ = planner.UseEventTime(q.root, logical.Timing{Continuous: !q.staging.Once, Early: true})
+	}
+	stages, read = staging.Stages(&planner, root, q.staging, o)
+	return stages, read, nil
+}
+
+// Explain describes the plan, with a line for each operation.
+func (q *Query) Explain() string { return logical.Explain(q.timed) }
+
+// Equalities returns, by the index of a column of a table, the only values that the statement needs. It lacks the
+// columns for which these are not known. A list may have duplicates and nulls.
+func (q *Query) Equalities(t *Table) map[int][]codecs.Value { return logical.Equalities(q.root, t) }
+
+// Simple is a statement that only filters and projects the rows of a table. In its expressions, the ID of a column is
+// its index in the table, and the cells are as a decoder gives them.
+type Simple struct {
+	Table   *Table         // nil for one row without columns
+	Filter  *scalar.Expr   // nil if all rows pass
+	Outputs []*scalar.Expr // the encoded values for Query.Columns, and then those for Query.Order
+}
+
+// Simple returns nil if the statement does more than that.
+func (q *Query) Simple() *Simple {
+	s, cells, n := &Simple{}, logical.Substitution{}, q.root.Inputs[0]
+	if filter, is := n.Op.(logical.Filter); is {
+		s.Filter, n = scalar.And(filter.Conditions...), n.Inputs[0]
+	}
+	scan, is := n.Op.(logical.Scan)
+	if s.Table = scan.Table; !is && !n.IsUnit() || n.IsProbed() {
+		return nil
+	}
+	for i, c := range scan.Columns {
+		cells[c.Column] = scan.Table.Columns[i].Value(scalar.ColumnID(i))
+	}
+	if s.Filter != nil {
+		s.Filter = cells.In(s.Filter)
+	}
+	for _, o := range q.root.Op.(logical.Project).Outputs {
+		s.Outputs = append(s.Outputs, scalar.Encode(cells.In(o.Expr)))
+	}
+	return s
+}
+
+// Constants returns the encoded rows of a statement that is nothing but VALUES with constants.
+func (q *Query) Constants() (rows [][]codecs.Value, ok bool) {
+	values, is := q.root.Inputs[0].Op.(logical.Values)
+	if !is || q.Order != nil || q.Limit >= 0 {
+		return nil, false
+	}
+	cells := logical.Substitution{}
+	for _, row := range values.Rows {
+		for i, c := range values.Columns {
+			cells[c.Column] = scalar.Constant(row[i], c.Type)
+		}
+		encoded := make([]codecs.Value, len(q.Columns))
+		for i, o := range q.root.Op.(logical.Project).Outputs {
+			var err error
+			if encoded[i], err = scalar.Encode(cells.In(o.Expr)).Eval(); err != nil {
+				return nil, false
+			}
+		}
+		rows = append(rows, encoded)
+	}
+	return rows, true
+}

@@ -1,0 +1,137 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"leat/queries/relation"
+	"leat/queries/sql/logical"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+)
+
+const (
+	// maxOverlap is the number of hopping windows that a row may be in, as in specs.
+	maxOverlap = 10_000
+	// foreverMs is how long a version of as_of() is valid by default: a hundred years.
+	foreverMs = 36500 * 24 * int64(time.Hour/time.Millisecond)
+)
+
+// streamUsage shows how a function that takes a table is called. It returns "" for other names.
+func streamUsage(name string) string {
+	switch name {
+	case "tumble":
+		return "Write FROM tumble(orders, at, INTERVAL '1 hour') GROUP BY window_start."
+	case "hop":
+		return "Write FROM hop(orders, at, INTERVAL '5 minutes', INTERVAL '1 hour') GROUP BY window_start, with the " +
+			"time between windows before their length."
+	case "session":
+		return "Write FROM session(clicks, at, INTERVAL '30 minutes') GROUP BY visitor, window_start, window_end."
+	case "as_of":
+		return "Write FROM orders o JOIN as_of(prices, o.at) p ON p.article = o.article."
+	}
+	return ""
+}
+
+func isStreamFunction(name string) bool { return streamUsage(name) != "" }
+
+func (p place) misused(function, format string, args ...any) {
+	p.refuse(sqlstate.Errorf(sqlstate.InvalidParameterValue, format, args...).WithHint("%s", streamUsage(function)))
+}
+
+// streamFunction binds tumble(), hop(), session() or as_of().
+func (l *level) streamFunction(name string, f *ast.FuncCall) from {
+	at, args := place(f.Location), f.Args
+	if n := len(args); n != 3 && name != "hop" && (name != "as_of" || n != 2) || n != 4 && name == "hop" {
+		at.misused(name, "%s() does not take %d arguments", name, n)
+	}
+	var lengths []int64
+	for _, n := range args[2:] {
+		ms, ok := logical.Milliseconds(placeOf(n).check(scalar.Coerce(l.constant(n, name+"()"), sqltype.Of(sqltype.Interval))))
+		if !ok || ms <= 0 {
+			placeOf(n).unsupported("a length that is not a positive number of milliseconds",
+				"For months and years, write GROUP BY date_trunc('month', at).")
+		}
+		lengths = append(lengths, ms)
+	}
+	table := l.tableArgument(name, args[0])
+	switch name {
+	case "tumble":
+		return l.withWindows(name, table, args[1], relation.Window{TumblingMs: lengths[0]})
+	case "session":
+		return l.withWindows(name, table, args[1], relation.Window{SessionMs: lengths[0]})
+	case "hop":
+		if every, size := lengths[0], lengths[1]; every > size || (size-1)/every >= maxOverlap {
+			at.misused(name, "a row must be in 1 to %d windows", maxOverlap)
+		}
+		return l.withWindows(name, table, args[1], relation.Window{EveryMs: lengths[0], HoppingMs: lengths[1]})
+	}
+	scan, is := table.rows.Op.(logical.Scan)
+	if !is || table.rows.IsProbed() {
+		placeOf(args[0]).misused(name, "as_of() takes a topic or the table of a source")
+	}
+	scan.Versioned, scan.AsOf, scan.TTLMs = true, l.expr(args[1]), append(lengths, foreverMs)[0]
+	table.rows, table.items[0].key = l.New(scan), nil
+	return table
+}
+
+// tableArgument binds an argument that is the name of a table, or a subquery.
+func (l *level) tableArgument(function string, n *ast.Node) from {
+	if link := n.GetSubLink(); link.GetSubLinkType() == ast.SubLinkType_EXPR_SUBLINK {
+		return l.projected(l.query(link.Subselect.GetSelectStmt(), l)).item(function)
+	}
+	path := identifiers(n.GetColumnRef().GetFields())
+	if path == nil {
+		placeOf(n).misused(function, "the first argument of %s() must be the name of a table", function)
+	}
+	last := len(path) - 1
+	return l.table(&ast.RangeVar{Schemaname: strings.Join(path[:last], "."), Relname: path[last], Location: int32(placeOf(n))})
+}
+
+// withWindows adds the bounds of windows to a table. They hide columns with the same names.
+func (l *level) withWindows(function string, table from, column *ast.Node, w relation.Window) from {
+	l.names, l.rows = table.names, table.rows
+	t, at := l.resolve(l.expr(column)), placeOf(column)
+	switch base := t.Type.Base; {
+	case logical.IsInteger(t.Type):
+		t = at.check(scalar.Cast(t, sqltype.Of(sqltype.Int8)))
+	case base == sqltype.Date:
+		t = at.check(scalar.Cast(t, sqltype.Of(sqltype.Timestamp)))
+	case t.Type.Array || base != sqltype.Timestamp && base != sqltype.TimestampTZ:
+		at.misused(function, "the time must be a timestamp or an integer of milliseconds, not type %s", t.Type)
+	}
+	op := logical.Windows{Window: w, Time: t}
+	op.Start, op.End = l.Column(relation.WindowStart, t.Type.Plain()), l.Column(relation.WindowEnd, t.Type.Plain())
+	if w.SessionMs == 0 {
+		l.rows = l.New(op, l.rows)
+	} else if l.grouping.session == nil {
+		l.grouping.session, l.grouping.sessionAt = &op, at
+	} else {
+		at.unsupported("a second session() in FROM", "Group each of them in a subquery.")
+	}
+	fields := slices.DeleteFunc(slices.Clone(table.fields), func(f field) bool {
+		return f.name == relation.WindowStart || f.name == relation.WindowEnd
+	})
+	fields = append(fields, field{name: op.Start.Name, value: op.Start}, field{name: op.End.Name, value: op.End})
+	return result{rows: l.rows, fields: fields}.item(table.items[0].name)
+}
+
+// assignSessions adds the bounds of sessions to the rows that are about to be grouped. Each combination of the other
+// keys has sessions of its own.
+func (l *level) assignSessions(keys []logical.Output, sets int) {
+	op := *l.grouping.session
+	bounds := logical.Reads(op.Start, op.End)
+	for _, k := range keys {
+		if !logical.Reads(k.Expr).Meets(bounds) {
+			op.Partition = append(op.Partition, k.Expr)
+		}
+	}
+	if len(op.Partition) == len(keys) || sets > 1 || l.rows.Free.Meets(bounds) {
+		l.grouping.sessionAt.misused("session", "the bounds of sessions must be in GROUP BY, and cannot be used before it")
+	}
+	l.rows = l.New(op, l.rows)
+}
