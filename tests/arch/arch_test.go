@@ -96,6 +96,7 @@ var layers = map[string][]string{
 	"queries/sql/scalar":         {"queries/sql/jsonb", "queries/sql/sqltime", "queries/sql/tochar", "queries/sql/jsonb", "operators/aggregates", "queries/sql/sqlstate", "queries/sql/sqltype", "queries/sql/pgpattern", "queries/expr", "dataflow", "codecs", "codecs/decimal", "codecs/temporal", "codecs/jsoncodec", "internal/suggest"},
 	"queries/expr/pattern":       {"dataflow"},
 	"queries/expr":               {"codecs/temporal", "queries/expr/functions", "queries/expr/pattern", "operators/aggregates", "dataflow", "codecs", "codecs/debezium", "codecs/jsoncodec", "internal/suggest"},
+	"queries/sql/pgpattern":      {"queries/sql/sqlstate", "queries/expr/pattern", "dataflow", "codecs"},
 	"queries/expr/timepattern":   {"codecs"},
 	"queries/expr/functions":     {"codecs/temporal", "queries/expr/timepattern", "queries/expr/pattern", "dataflow", "codecs", "codecs/jsoncodec", "codecs/decimal"},
 	"queries/spec":               {"queries/relation", "internal/usertext", "queries/expr", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/suggest"},

@@ -46,7 +46,7 @@ func sha(call *Expr) (evaluator, error) {
 }
 
 func unknownEncoding(name string) error {
-	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized encoding: %q", codecs.Excerpt(name)).
+	return sqlstate.Errorf(sqlstate.InvalidParameterValue, "unrecognized encoding: %s", codecs.Excerpt(name)).
 		WithHint("Use hex, base64 or escape.")
 }
 
@@ -91,7 +91,7 @@ func decodeBytea(v, format codecs.Value) (codecs.Value, error) {
 func convertEncoding(v, encoding codecs.Value) (codecs.Value, error) {
 	switch name := encoding.Str; {
 	case !strings.EqualFold(name, "utf8") && !strings.EqualFold(name, "utf-8"):
-		return v, sqlstate.Errorf(sqlstate.FeatureNotSupported, "encoding %q is not supported", codecs.Excerpt(name)).
+		return v, sqlstate.Errorf(sqlstate.FeatureNotSupported, "encoding %s is not supported", codecs.Excerpt(name)).
 			WithHint("Use UTF8.")
 	case v.Kind == codecs.String:
 		return codecs.BytesValue(v.Str), nil

@@ -112,7 +112,7 @@ func decoderOf(t sqltype.Type) unary {
 func fromBase64(text string) (codecs.Value, error) {
 	data, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return codecs.Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid base64: %q", codecs.Excerpt(text))
+		return codecs.Value{}, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid base64: %s", codecs.Excerpt(text))
 	}
 	return codecs.BytesValue(string(data)), nil
 }

@@ -19,6 +19,7 @@ func sections() []section {
 		{"Comparisons", comparisonFunctions},
 		{"Numbers", numberFunctions},
 		{"Texts", textFunctions},
+		{"Patterns", patternFunctions},
 		{"Bytes", byteaFunctions},
 		{"Times", timeFunctions},
 		{"Templates", templateFunctions},

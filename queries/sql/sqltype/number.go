@@ -44,7 +44,7 @@ func Digits(v codecs.Value) decimal.Number {
 }
 
 func (t Type) textOutOfRange(text string) error {
-	return sqlstate.Errorf(sqlstate.NumericValueOutOfRange, `value "%s" is out of range for type %s`,
+	return sqlstate.Errorf(sqlstate.NumericValueOutOfRange, `value %s is out of range for type %s`,
 		codecs.Excerpt(text), t)
 }
 

@@ -65,7 +65,7 @@ func (t Type) Format(v codecs.Value) string {
 }
 
 func (t Type) invalidText(text string) error {
-	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `invalid input syntax for type %s: "%s"`, t.Plain(),
+	return sqlstate.Errorf(sqlstate.InvalidTextRepresentation, `invalid input syntax for type %s: %s`, t.Plain(),
 		codecs.Excerpt(text))
 }
 
@@ -113,7 +113,7 @@ func ParseHex(text string) (v codecs.Value, err error) {
 	var data []byte
 	for pairs := range strings.FieldsSeq(text) {
 		if data, err = hex.AppendDecode(data, []byte(pairs)); err != nil {
-			return v, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid hexadecimal data: %q", codecs.Excerpt(text))
+			return v, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid hexadecimal data: %s", codecs.Excerpt(text))
 		}
 	}
 	return codecs.BytesValue(string(data)), nil

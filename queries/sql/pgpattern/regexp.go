@@ -1,0 +1,156 @@
+package pgpattern
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/queries/expr/pattern"
+	"leat/queries/sql/sqlstate"
+)
+
+// Regexp is a regular expression of Postgres. It is safe for concurrent use.
+//
+// RE2 agrees with Postgres on whether a text matches, but chooses another match for patterns like a|ab. So it only
+// answers where both are known to agree, and an automaton with the rules of Postgres does the rest.
+type Regexp struct {
+	Groups int  // the number of capturing parentheses
+	Global bool // it has the flag g
+	Work   int  // about the steps that Compile has taken
+
+	root       *fragment
+	runs       sync.Pool
+	re2        *pattern.Pattern // nil if RE2 lacks something
+	sameGroups bool             // re2 finds the same match and groups
+}
+
+// Span has the bounds of a group in bytes. They are -1 if the group has no part in the match.
+type Span struct{ Begin, End int }
+
+// Match has the span of the whole match, and then those of the groups.
+type Match []Span
+
+// In returns the part of a text, or null.
+func (s Span) In(text string) codecs.Value {
+	if s.Begin < 0 {
+		return codecs.NullValue()
+	}
+	return codecs.StringValue(text[s.Begin:s.End])
+}
+
+// Compile reads a pattern with the flags of functions like regexp_replace.
+func Compile(text, flags string) (*Regexp, error) {
+	p := &parser{rest: text}
+	if !p.setOptions(strings.ReplaceAll(flags, "g", "")) {
+		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid regular expression option in %s",
+			codecs.Excerpt(flags))
+	}
+	tooComplex := sqlstate.Errorf(sqlstate.InvalidRegularExpression, "regular expression is too complex").
+		WithHint(`A pattern has at most %d bytes, and fewer with \W or counts like {100}.`, maxBytes)
+	if len(text)+strings.Count(text, `\W`)*complementBytes > maxBytes {
+		return nil, tooComplex
+	}
+	parsed := p.pattern()
+	if p.err != nil {
+		return nil, p.err
+	}
+	a := &automaton{classes: map[string]*characters{}}
+	re := &Regexp{Groups: p.groups, Global: strings.Contains(flags, "g"), root: a.build(parsed)}
+	if len(a.states) > maxStates {
+		return nil, tooComplex
+	}
+	re.Work = compileWork * (len(a.states) + len(parsed.re2))
+	re.runs.New = func() any { return &run{automaton: a, seen: make([]int, len(a.states))} }
+	re.re2, _ = pattern.Compile(parsed.re2)
+	re.sameGroups = re.re2 != nil && parsed.isOrderly()
+	return re, nil
+}
+
+const (
+	compileWork     = 1 << 9
+	complementBytes = 128 // as which \W counts, because it becomes hundreds of ranges
+)
+
+// isOrderly reports whether each part of a pattern tries its longer matches first, and can end no earlier if it begins
+// later. The first match that RE2 finds then has every part end as late as possible, as that of Postgres does.
+func (n *node) isOrderly() bool {
+	switch n.op {
+	case repetition:
+		return n.prefers != shortest && n.parts[0].op == character
+	case choice:
+		var widths []int
+		for _, branch := range slices.Backward(n.parts) {
+			width := 0
+			for _, part := range branch.parts {
+				if part.op == character {
+					width++
+				} else if part.op != constraint {
+					return false
+				}
+			}
+			widths = append(widths, width)
+		}
+		return slices.IsSorted(widths) && widths[len(widths)-1] <= widths[0]+1
+	}
+	return !slices.ContainsFunc(n.parts, func(part *node) bool { return !part.isOrderly() })
+}
+
+// Matches reports whether a part of a text matches.
+func (re *Regexp) Matches(b *dataflow.Batch, text string) (bool, error) {
+	if re.re2 != nil {
+		return re.re2.Matches(b, text)
+	}
+	v, err := re.Find(b, text, 0)
+	return !v.IsNull(), err
+}
+
+// Find returns a group of the first match, or null. Group 0 is the whole match.
+func (re *Regexp) Find(b *dataflow.Batch, text string, group int) (v codecs.Value, err error) {
+	if re.sameGroups {
+		part, found, err := re.re2.Find(b, text, group)
+		if !found {
+			return codecs.NullValue(), err
+		}
+		return codecs.StringValue(part), err
+	}
+	v = codecs.NullValue()
+	err = re.Each(b, text, 0, group > 0, func(m Match) bool {
+		v = m[group].In(text)
+		return false
+	})
+	return v, err
+}
+
+// Each calls visit for the matches from a byte offset on, until it returns false. A match is only valid during the
+// call, and only has its groups if they are asked for.
+func (re *Regexp) Each(b *dataflow.Batch, text string, from int, groups bool, visit func(Match) bool) error {
+	r := re.runs.Get().(*run)
+	r.batch, r.text, r.err, r.visits = b, text, nil, 0
+	defer func() {
+		r.batch, r.text = nil, ""
+		re.runs.Put(r)
+	}()
+	for m := make(Match, 1+re.Groups); from <= len(text); {
+		begin, end := r.search(re.root, from)
+		if begin < 0 {
+			break
+		}
+		for i := range m {
+			m[i] = Span{-1, -1}
+		}
+		if m[0], r.visits = (Span{begin, end}), r.visits+len(m); groups {
+			r.divide(re.root, begin, end, m)
+		}
+		if r.err != nil || !visit(m) {
+			break
+		}
+		if from = end; begin == end {
+			_, size := utf8.DecodeRuneInString(text[end:])
+			from += max(size, 1)
+		}
+	}
+	return r.err
+}
