@@ -80,6 +80,9 @@ func (e *Expr) Kinds() Kinds { return e.kinds }
 // IsField reports whether the expression is nothing but a field, and returns its column.
 func (e *Expr) IsField() (column int, is bool) { return e.col, e.op == opField }
 
+// NullTest returns the condition that e is null.
+func (e *Expr) NullTest() *Expr { return &Expr{op: opIsNull, args: []*Expr{e}, kinds: KindBool} }
+
 // IsLiteral reports whether the expression is a constant, and returns its value. e may be nil.
 func (e *Expr) IsLiteral() (v codecs.Value, is bool) {
 	if e == nil {

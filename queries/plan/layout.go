@@ -80,6 +80,8 @@ func (s *stage) layOutSteps() {
 			s.layOutJoin(op, n)
 		case relation.Lookup:
 			s.layOutLookup(op, n)
+		case relation.Over:
+			s.layOutOver(op, n)
 		case relation.Lag:
 			s.layOutLag(op)
 		case relation.Filter, relation.TemporalFilter:

@@ -21,6 +21,7 @@ type stage struct {
 	sources []*source
 	join    *join // nil = there is one source
 	lookups []*lookup
+	overs   []*overRows
 	groups  *groupedRows // nil without groups
 	ranked  *rankedRows  // nil without a relation.TopN
 	output  *stageOutput // nil for the last stage

@@ -40,6 +40,8 @@ func (s *stage) statefulNode(of step) StatefulNode {
 		n.Columns = append(n.Columns, of.queuedColumns()...)
 	case *joinStep:
 		n.Columns, n.Filters = s.stored(), s.pushedBelow(of)
+	case *overRows:
+		n.Columns = s.ungroupedColumns()[:len(of.inputNames(s))+len(of.calls)]
 	case *groupedRows:
 		n.Columns = s.groupedNames()
 	case *stageOutput:

@@ -39,6 +39,9 @@ func (p *Plan) Waits() (waits bool, spanMs int64) {
 // span returns how far event time has to move on after a row until the joins and windows of a stage release it, in ms.
 func (s *stage) span() int64 {
 	span := dataflow.Time(s.joinSpan())
+	for _, o := range s.overs {
+		span = span.Plus(o.aheadMs())
+	}
 	if w := s.Window; w != nil {
 		span = span.Plus(max(w.LongestMs(), w.TTLMs))
 	} else if w := s.rankedWindow(); w != nil {

@@ -1,0 +1,23 @@
+package entry
+
+import "leat/codecs"
+
+// AppendRank appends bytes that sort as the values do, with null last. No rank is the beginning of another one.
+func AppendRank(dst []byte, v codecs.Value, descending bool) []byte {
+	if v.IsNull() {
+		return append(dst, 0xFF) // neither a key nor an inverted key begins with it
+	}
+	from := len(dst)
+	dst = append(codecs.AppendKey(dst, v), 0) // the key of a number may be the beginning of a greater one
+	if descending {
+		Invert(dst[from:])
+	}
+	return dst
+}
+
+// Invert reverses the order of texts of which none is the beginning of another one.
+func Invert(text []byte) {
+	for i := range text {
+		text[i] = ^text[i]
+	}
+}
