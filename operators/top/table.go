@@ -14,6 +14,8 @@ type Rows struct {
 	Identity []int // columns that tell them apart
 	// Windowed gives each window its own rankings, see tablewindows.go. The last column has the end of the window.
 	Windowed bool
+	// OnlyFinal emits the first rows of a window only when it closes.
+	OnlyFinal bool
 	// Sessions says that no row follows with the identity of one in a batch that is Final, see finals.go.
 	Sessions bool
 	Names    []string // of the columns, see dataflow.Batch
@@ -30,6 +32,7 @@ type Table struct {
 	rows                                Rows
 	groups, version, counts             keyed.Map
 	order, written, dirty, finals, open *keyed.Multimap
+	many                                *boundSpaces // nil unless it stores bounds, see bounds.go
 
 	spec     uint32     // hash of the spec that ranks the groups
 	outdated bool       // some groups were ranked by another spec
@@ -46,11 +49,15 @@ type Table struct {
 // NewTable makes a Table without rows. spec is a text that changes whenever an edit of the query may change the ranks
 // or the output rows. It must not change if the Table has dropped final rows.
 func NewTable(c Config, rows Rows, spec string) *Table {
-	return &Table{
+	t := &Table{
 		Config: c, rows: rows, order: keyed.NewMultimap(), written: keyed.NewMultimap(), dirty: keyed.NewMultimap(),
 		finals: keyed.NewMultimap(), open: keyed.NewMultimap(), spec: uint32(codecs.KeyHash([]byte(spec))),
 		due: dataflow.MinTime,
 	}
+	if !rows.Windowed && (c.Ties || c.end() > maxScanned) {
+		t.many = &boundSpaces{backward: keyed.NewMultimap(), pending: keyed.NewMultimap()}
+	}
+	return t
 }
 
 // Process implements dataflow.Operator.
@@ -82,7 +89,7 @@ func (t *Table) change(b *dataflow.Batch, row int) error {
 	case b.OpAt(row) == dataflow.OnlyTry: // a later row of the group has come before
 		return nil
 	}
-	final := t.rows.Sessions && b.Final
+	final := t.rows.Sessions && b.Final && !t.Ties
 	if err := t.evaluate(b, row); err != nil || final && !t.admits(t.key) {
 		t.remove(t.key)
 		return err
@@ -147,7 +154,12 @@ func (t *Table) move(key []byte, old group, found bool, next group) {
 		t.noteOpen(next.per)
 	}
 	next.spec = t.spec
-	t.putGroup(key, next)
+	if t.putGroup(key, next); t.many != nil {
+		if found {
+			t.count(key, old, -1)
+		}
+		t.count(key, next, 1)
+	}
 }
 
 // Open implements dataflow.Opener.

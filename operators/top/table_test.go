@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/operators/internal/entry"
 	"leat/operators/internal/statetest"
 )
 
@@ -59,23 +61,27 @@ func (r *results) Dead(*dataflow.Batch, int, string)                       { r.t
 // evicted or restored in between, and if the query is edited at a restart.
 func TestTable(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(100) {
+	for seed := range uint64(150) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		var config Config
 		rig := statetest.New(t, func() *Table {
-			if config.N == 0 || random.IntN(4) == 0 {
+			if config.N == 0 || config.IsPlain() && random.IntN(4) == 0 {
 				config = Config{By: by(1, random.IntN(2) == 0), N: 1 + random.IntN(5), Keys: 1}
 				config.Per = []dataflow.Expr{dataflow.Column(2)}[:random.IntN(2)]
+				if seed >= 100 {
+					config.Offset, config.Ties = int(seed%4), seed%4 == 0 || random.IntN(2) == 0
+					config.N = []int{config.N, config.N, math.MaxInt}[seed%3]
+				}
 			}
 			return NewTable(config, byFirstColumn, fmt.Sprint(config))
 		})
-		rig.Release03 = random.IntN(2) == 0
+		rig.Release03 = random.IntN(2) == 0 && config.IsPlain()
 		out, groups := &results{t: t, rows: map[int64]int64{}}, map[int64]int64{}
 		for round := range 31 {
 			for range random.IntN(20) {
 				key := random.Int64N(40)
 				if delete(groups, key); random.IntN(3) > 0 {
-					groups[key] = random.Int64N(100)
+					groups[key] = random.Int64N(map[bool]int64{false: 100, true: 12}[config.Ties])
 				}
 				change(t, rig.Op, out, key, groups)
 			}
@@ -134,10 +140,15 @@ func firstOf(groups map[int64]int64, c Config) map[int64]int64 {
 	keys := slices.SortedFunc(maps.Keys(groups), func(a, b int64) int {
 		return cmp.Or(compareRanked(codecs.IntValue(groups[a]), codecs.IntValue(groups[b]), c.By[0].Descending), cmp.Compare(a, b))
 	})
-	first, taken := map[int64]int64{}, map[int64]int{}
+	first, taken, last := map[int64]int64{}, map[int64]int{}, map[int64]int64{}
 	for _, key := range keys {
 		per := groups[key] % 2 * int64(len(c.Per))
-		if taken[per]++; taken[per] <= c.N && groups[key] != unwritable {
+		taken[per]++
+		place := taken[per] - c.Offset
+		if place <= c.N {
+			last[per] = groups[key]
+		}
+		if place > 0 && (place <= c.N || c.Ties && groups[key] == last[per]) && groups[key] != unwritable {
 			first[key] = groups[key]
 		}
 	}
@@ -203,7 +214,7 @@ func TestRanks(t *testing.T) {
 	for _, descending := range []bool{false, true} {
 		for _, a := range values {
 			for _, b := range values {
-				x, y := appendRank(nil, a, descending), appendRank(nil, b, descending)
+				x, y := entry.AppendRank(nil, a, descending), entry.AppendRank(nil, b, descending)
 				want := compareRanked(a, b, descending)
 				if bytes.Compare(x, y) != want || want != 0 && bytes.HasPrefix(x, y) {
 					t.Errorf("%v and %v have the ranks %x and %x", a, b, x, y)

@@ -2,6 +2,7 @@ package top
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"leat/dataflow"
@@ -14,6 +15,10 @@ type emitting struct {
 	rankings [][]byte  // that agree with the results after these operations
 	from     []byte    // no dirty ranking is before it
 	final    bool      // instead of dirty rankings, these are those of windows that have closed
+
+	// These replace rankings and from for the pending rows of bounds.go.
+	decided     [][2][]byte
+	pendingFrom []byte
 
 	out    dataflow.Batch
 	groups []group  // by row of out
@@ -29,7 +34,9 @@ type groupOp struct {
 // maxDecided is the number of groups after which no further rankings are compared with the results in one go.
 const maxDecided = 1 << 14
 
-func (e *emitting) forget() { e.ops, e.rankings, e.from, e.final = nil, nil, nil, false }
+func (e *emitting) forget() {
+	e.ops, e.rankings, e.from, e.final, e.decided, e.pendingFrom = nil, nil, nil, false, nil, nil
+}
 
 // OnWatermark implements dataflow.WatermarkHandler. At the end of a bounded run it emits the first groups.
 func (t *Table) OnWatermark(w dataflow.Time, out dataflow.Emitter) (done bool, err error) {
@@ -49,10 +56,14 @@ func (t *Table) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		e.forget()
 	}
 	switch {
+	case t.rows.OnlyFinal:
+		return true, nil
 	case t.outdated:
 		t.rerank()
 		dataflow.Worked(out)
 		return false, nil
+	case t.many != nil:
+		return t.changeMany(out)
 	case len(e.ops) == 0:
 		if t.decide(); len(e.ops) == 0 && len(e.rankings) == 0 {
 			return true, nil
@@ -87,7 +98,7 @@ func (t *Table) decide() {
 		e.from = per
 		before := len(rows)
 		var seen int
-		rows, seen = t.compareFirst(rows, per, t.N)
+		rows, seen = t.compareFirst(rows, per, nil)
 		if !t.compareWritten(per) {
 			rows = rows[:before]
 			break
@@ -100,15 +111,25 @@ func (t *Table) decide() {
 	e.ops = append(e.ops, rows...)
 }
 
-// compareFirst appends the operations for the first n groups of a ranking, and returns how many groups these are. It
-// sets stay to the keys of those whose rows are in the results.
-func (t *Table) compareFirst(rows []groupOp, per []byte, n int) (_ []groupOp, seen int) {
+// compareFirst appends the operations for the first groups of a ranking, and returns how many groups it has read. It
+// sets stay to the keys of those whose rows are in the results. open is the ranking's value in Table.open, or nil.
+func (t *Table) compareFirst(rows []groupOp, per, open []byte) (_ []groupOp, seen int) {
 	e := &t.emitting
 	e.stay = e.stay[:0]
-	if n == 0 {
+	emitted, size := binary.Uvarint(open)
+	left, last := t.N-int(emitted), open[size:]
+	if t.N == 0 || left <= 0 && !t.Ties {
 		return rows, 0
 	}
 	for member, value := range t.order.Scan(per, nil) {
+		if seen++; seen <= t.Offset {
+			continue
+		}
+		if left > 0 {
+			last = rankOf(member, value)
+		} else if !bytes.HasPrefix(member, last) {
+			break
+		}
 		key, f := decodePlace(member, value)
 		op := dataflow.Upsert
 		if f&written != 0 {
@@ -117,7 +138,7 @@ func (t *Table) compareFirst(rows []groupOp, per []byte, n int) (_ []groupOp, se
 		if f&settled == 0 || e.final {
 			rows = append(rows, groupOp{key, op})
 		}
-		if seen++; seen == n {
+		if left--; left == 0 && !t.Ties {
 			break
 		}
 	}

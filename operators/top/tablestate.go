@@ -24,14 +24,21 @@ import (
 // The cells are the columns of the row, as package entry writes them. spec is Table.spec at the time when per
 // and rank were computed from them.
 //
-// A Stream has four more spaces: Stream.sequence, with a uvarint under the empty key, and those of expiry.go.
+// With Config.Ties, the number in open is followed by the rank of the last of these rows.
+//
+// The spaces of bounds.go may follow. Then a Stream has four more: Stream.sequence, with a uvarint under the empty key,
+// and those of expiry.go.
 
 // Spaces implements dataflow.Keyed.
 func (t *Table) Spaces() []*keyed.Space {
-	return []*keyed.Space{
+	spaces := []*keyed.Space{
 		&t.groups.Space, &t.order.Space, &t.written.Space, &t.dirty.Space, &t.version.Space,
 		&t.finals.Space, &t.counts.Space, &t.open.Space,
 	}
+	if m := t.many; m != nil {
+		spaces = append(spaces, &m.bounds.Space, &m.backward.Space, &m.pending.Space)
+	}
+	return spaces
 }
 
 type flags byte
@@ -97,6 +104,12 @@ func (t *Table) placeOf(g group, isSettled bool) []byte {
 func decodePlace(member, value []byte) (key []byte, f flags) {
 	n, _ := binary.Uvarint(value[1:])
 	return member[n:], flags(value[0])
+}
+
+// rankOf returns the rank in an entry of Table.order.
+func rankOf(member, value []byte) []byte {
+	key, _ := decodePlace(member, value)
+	return member[:len(member)-len(key)]
 }
 
 func (t *Table) versionText() []byte { return binary.BigEndian.AppendUint32(nil, t.spec) }

@@ -66,9 +66,8 @@ func (t *Table) decideClosed(w dataflow.Time) {
 			break
 		}
 		e.final, e.from = true, per
-		emitted, _ := binary.Uvarint(value)
 		before, seen := len(rows), 0
-		if rows, seen = t.compareFirst(rows, per, t.N-int(emitted)); !t.compareWritten(per) {
+		if rows, seen = t.compareFirst(rows, per, value); !t.compareWritten(per) {
 			rows = rows[:before]
 			break
 		}
@@ -94,7 +93,9 @@ func (t *Table) emittedFinal(key []byte, g group) {
 	}
 	value, _ := t.open.Get(nil, g.per)
 	emitted, _ := binary.Uvarint(value)
-	t.value = binary.AppendUvarint(t.value[:0], emitted+1)
+	if t.value = binary.AppendUvarint(t.value[:0], emitted+1); t.Ties {
+		t.value = append(t.value, g.rank...)
+	}
 	t.open.Put(nil, g.per, t.value)
 }
 

@@ -16,9 +16,14 @@ import (
 // Config says how rows are ranked.
 type Config struct {
 	By   []Order         // a later one decides between rows that are equal in the earlier ones
-	N    int             // at least 1
+	N    int             // number of rows that are kept
 	Per  []dataflow.Expr // keep N rows for each combination of these values
 	Keys int             // for Top: number of leading columns with the group key; the last two are the window
+
+	// Offset is the number of rows that are skipped before the N. Ties also keeps the rows that are equal in By to the
+	// last of the N. See IsPlain.
+	Offset int
+	Ties   bool
 }
 
 // Top keeps the first rows of each window, ordered by the values of expressions. Rows with equal values are ordered by

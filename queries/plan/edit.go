@@ -69,6 +69,7 @@ func keepsState(member string, old, next *stage, hasSchema bool) bool {
 	case "top":
 		// The first rows of a stream are stored with their ranks, and are never ranked again.
 		return old.ranked != nil && next.ranked != nil && old.rankedWindow() == nil &&
+			old.ranked.extent().IsPlain() && next.ranked.extent().IsPlain() &&
 			(!old.rows.RanksStream() || ranksAlike(old.ranked, next.ranked))
 	}
 	return false

@@ -70,7 +70,16 @@ func (r *rankedRows) title() string {
 	for _, f := range r.Per {
 		per = append(per, memberText(f.Name))
 	}
-	text := fmt.Sprintf("the first %d by %s", r.N, strings.Join(by, ", "))
+	text := fmt.Sprint("the first ", r.N)
+	if r.Offset > 0 {
+		text += fmt.Sprint(" after ", r.Offset)
+	}
+	if r.Ties {
+		text += " with ties"
+	}
+	if by != nil {
+		text += " by " + strings.Join(by, ", ")
+	}
 	if per != nil {
 		text += " per " + strings.Join(per, ", ")
 	}
@@ -82,9 +91,12 @@ func (r *rankedRows) title() string {
 	return text
 }
 
+// extent says which rows of a ranking are kept.
+func (r *rankedRows) extent() *top.Config { return &top.Config{N: r.N, Offset: r.Offset, Ties: r.Ties} }
+
 func (r *rankedRows) build(b *building) error {
 	added := b.layout.all(r.added)
-	c := top.Config{N: r.N}
+	c := *r.extent()
 	if r.groups != nil {
 		c.Keys = len(r.groups.keys)
 	}
@@ -104,9 +116,9 @@ func (r *rankedRows) build(b *building) error {
 			b.add("top", "in the order of event times", stages.NewMerge(r.ungroupedColumns()[:added[0]]))
 		}
 		op = top.NewStream(top.StreamConfig{Config: c, Identity: added, TTLMs: r.TTLMs, Names: r.ungroupedColumns()})
-	case r.rows.IsTable():
+	case r.rows.IsTable() || !c.IsPlain():
 		rows := top.Rows{Sessions: r.Window != nil && r.Window.SessionMs > 0, Windowed: r.Window.Fixed()}
-		if rows.Identity = b.layout.all(r.key); !r.rows.Grouped {
+		if rows.Identity, rows.OnlyFinal = b.layout.all(r.key), !r.rows.IsTable(); !r.rows.Grouped {
 			rows.Names = r.ungroupedColumns()
 		}
 		op, endless = top.NewTable(c, rows, r.title()+": "+b.stage.selectText()), !rows.Windowed

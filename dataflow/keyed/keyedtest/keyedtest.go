@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tidwall/btree"
 
@@ -14,9 +15,10 @@ import (
 // Disk has the entries that snapshots have written. It implements keyed.Writer and keyed.Disk. The zero value is empty.
 type Disk struct {
 	entries btree.Map[string, []byte]
-	copying sync.Mutex // a copy changes entries, and owners open their cursors at the same time
-	Written int        // bytes of the keys and values that were written
-	Err     error      // if set, NewCursor returns it
+	copying sync.Mutex   // a copy changes entries, and owners open their cursors at the same time
+	Written int          // bytes of the keys and values that were written
+	Read    atomic.Int64 // number of entries that cursors have visited
+	Err     error        // if set, NewCursor returns it
 }
 
 // Put implements keyed.Writer.
@@ -38,7 +40,7 @@ func (d *Disk) Len() int { return d.entries.Len() }
 func (d *Disk) NewCursor() (keyed.Cursor, error) {
 	d.copying.Lock()
 	defer d.copying.Unlock()
-	return NewCursor(d.entries.Copy()), d.Err
+	return &cursor{at: d.entries.Copy().Iter(), read: &d.Read}, d.Err
 }
 
 // Restore puts all entries in the memory of an empty store.
@@ -58,6 +60,7 @@ type cursor struct {
 	at         btree.MapIter[string, []byte]
 	prefix     string // "" = any
 	key, value []byte
+	read       *atomic.Int64 // nil = not counted
 }
 
 func (c *cursor) SeekGE(key []byte) bool {
@@ -76,6 +79,9 @@ func (c *cursor) moved(ok bool) bool {
 	clear(c.key)
 	if clear(c.value); !ok {
 		return false
+	}
+	if c.read != nil {
+		c.read.Add(1)
 	}
 	c.key, c.value = append(c.key[:0], c.at.Key()...), append(c.value[:0], c.at.Value()...)
 	return c.prefix == "" || keyed.PrefixLen(c.key) == len(c.prefix) && strings.HasPrefix(c.at.Key(), c.prefix)
