@@ -267,10 +267,29 @@ func (l *level) function(f *ast.FuncCall) *scalar.Expr {
 		return l.now(at)
 	case name == "age" && len(f.Args) == 1:
 		return at.call(name, at.check(scalar.Cast(l.now(at), sqltype.Of(sqltype.Date))), l.expr(f.Args[0]))
+	case name == "make_interval":
+		return at.call(name, l.intervalFields(f.Args)...)
 	default:
 		return at.call(name, l.exprs(f.Args)...)
 	}
 	return nil
+}
+
+// intervalFields returns the arguments of make_interval, which are usually given by name.
+func (l *level) intervalFields(nodes []*ast.Node) []*scalar.Expr {
+	names, zero := []string{"years", "months", "weeks", "days", "hours", "mins", "secs"}, scalar.Text("0")
+	args := slices.Repeat([]*scalar.Expr{zero}, len(names))
+	for i, n := range nodes {
+		at := placeOf(n)
+		if named := n.GetNamedArgExpr(); named != nil {
+			i, n = slices.Index(names, named.Name), named.Arg
+		}
+		if i < 0 || i >= len(args) || args[i] != zero {
+			at.fail(sqlstate.UndefinedFunction, "make_interval takes %s, each at most once", listOf(names))
+		}
+		args[i] = l.expr(n)
+	}
+	return args
 }
 
 func (b *binder) now(at place) *scalar.Expr {

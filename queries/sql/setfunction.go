@@ -52,7 +52,8 @@ func (l *level) tableFunction(f *ast.RangeFunction) from {
 	if f.Ordinality {
 		fields = append(fields, field{name: "ordinality", value: ordinal})
 	}
-	return l.projected(result{l.rows, fields, []scalar.SortKey{{Expr: ordinal}}}).item(calls[0].name).as(f.Alias, calls[0].at)
+	r := l.projected(result{l.rows, fields, []scalar.SortKey{{Expr: ordinal}}})
+	return r.item(calls[0].name).as(f.Alias, calls[0].at)
 }
 
 // zip joins l.rows to the rows of some functions, which stand side by side. It returns their columns, and the number of

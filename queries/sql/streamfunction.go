@@ -51,7 +51,8 @@ func (l *level) streamFunction(name string, f *ast.FuncCall) from {
 	}
 	var lengths []int64
 	for _, n := range args[2:] {
-		ms, ok := logical.Milliseconds(placeOf(n).check(scalar.Coerce(l.constant(n, name+"()"), sqltype.Of(sqltype.Interval))))
+		length := placeOf(n).check(scalar.Coerce(l.constant(n, name+"()"), sqltype.Of(sqltype.Interval)))
+		ms, ok := logical.Milliseconds(length)
 		if !ok || ms <= 0 {
 			placeOf(n).unsupported("a length that is not a positive number of milliseconds",
 				"For months and years, write GROUP BY date_trunc('month', at).")
@@ -89,7 +90,9 @@ func (l *level) tableArgument(function string, n *ast.Node) from {
 		placeOf(n).misused(function, "the first argument of %s() must be the name of a table", function)
 	}
 	last := len(path) - 1
-	return l.table(&ast.RangeVar{Schemaname: strings.Join(path[:last], "."), Relname: path[last], Location: int32(placeOf(n))})
+	return l.table(&ast.RangeVar{
+		Schemaname: strings.Join(path[:last], "."), Relname: path[last], Location: int32(placeOf(n)),
+	})
 }
 
 // withWindows adds the bounds of windows to a table. They hide columns with the same names.

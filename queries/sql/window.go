@@ -58,9 +58,10 @@ func (w *windows) complete(def *ast.WindowDef) *ast.WindowDef {
 		return def
 	}
 	base := w.find(def.Refname, place(def.Location))
-	if def.PartitionClause != nil || def.OrderClause != nil && base.OrderClause != nil || base.FrameOptions&frameGiven != 0 {
-		place(def.Location).fail(sqlstate.WindowingError, "cannot override the partitions, the order or the frame of window %q",
-			def.Refname)
+	if def.PartitionClause != nil || def.OrderClause != nil && base.OrderClause != nil ||
+		base.FrameOptions&frameGiven != 0 {
+		place(def.Location).fail(sqlstate.WindowingError,
+			"cannot override the partitions, the order or the frame of window %q", def.Refname)
 	}
 	return &ast.WindowDef{
 		PartitionClause: base.PartitionClause, OrderClause: slices.Concat(base.OrderClause, def.OrderClause),
@@ -228,8 +229,8 @@ func boundKind(options int32) relation.BoundKind {
 }
 
 // rangeBound returns the value at which a RANGE with an offset ends. It converts the sort key in place to a type in
-// which adding the offset neither overflows nor wraps around.
-func (l *level) rangeBound(bound *relation.FrameBound, n *ast.Node, order []scalar.SortKey) (_ *scalar.Expr, given bool) {
+// which adding the offset neither overflows nor wraps around. It reports false for a null offset.
+func (l *level) rangeBound(bound *relation.FrameBound, n *ast.Node, order []scalar.SortKey) (*scalar.Expr, bool) {
 	at, offset := placeOf(n), l.constant(n, "the offset of a frame")
 	if len(order) != 1 {
 		at.fail(sqlstate.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column")

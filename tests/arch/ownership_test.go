@@ -8,12 +8,13 @@ import (
 
 // exceptions has the files that may break a rule of TestOwnership, with the reason.
 var exceptions = map[string]string{
-	"recover in codecs/parquetfile/reader.go":  "the library panics on damaged files, which are the user's input",
-	"recover in cluster/peer/checks.go":        "dragonboat reports an invalid message by a panic, which becomes an error",
-	"recover in dataflow/keyed/disk.go":        "a failure of the disk becomes an error, and other panics continue",
-	"recover in internal/headroom/headroom.go": "a refused allocation becomes an error, and other panics continue",
-	"recover in cluster/start.go":              "dragonboat reports a damaged file by a panic, which becomes an error",
-	"time.Sleep in api/transport/listener.go":  "polls connections for a fixed time after the server's context has ended",
+	"recover in codecs/parquetfile/reader.go":   "the library panics on damaged files, which are the user's input",
+	"recover in cluster/peer/checks.go":         "dragonboat reports an invalid message by a panic, which becomes an error",
+	"recover in dataflow/keyed/disk.go":         "a failure of the disk becomes an error, and other panics continue",
+	"recover in internal/headroom/headroom.go":  "a refused allocation becomes an error, and other panics continue",
+	"recover in queries/sql/logical/planner.go": "receives only its own refusals, and lets other panics continue",
+	"recover in cluster/start.go":               "dragonboat reports a damaged file by a panic, which becomes an error",
+	"time.Sleep in api/transport/listener.go":   "polls connections for a fixed time after the server's context has ended",
 }
 
 // TestOwnership checks three rules in the product:

@@ -144,13 +144,9 @@ func (p *Planner) Repeat(in *Node, count *scalar.Expr) (rows *Node, ordinal *sca
 
 // AddAggregate adds the parts of an aggregate that a list of calls lacks, and returns its result.
 func (p *Planner) AddAggregate(calls *[]Call, a *scalar.Aggregate) *scalar.Expr {
-	same := func(a, b *scalar.Expr) bool { return a == b || a != nil && b != nil && a.Equal(b) }
 	return a.Result(each(a.Parts, func(part scalar.Part) *scalar.Expr {
 		p.Spend(len(*calls))
-		at := slices.IndexFunc(*calls, func(c Call) bool {
-			return c.Fn == part.Fn && c.Param == part.Param && c.Type == part.Type && same(c.Arg, part.Arg) &&
-				same(c.By, part.By) && same(c.Filter, part.Filter)
-		})
+		at := slices.IndexFunc(*calls, func(c Call) bool { return c.Equal(part) })
 		if at < 0 {
 			at, *calls = len(*calls), append(*calls, Call{p.Column(part.Fn, part.Type), part})
 		}
@@ -160,7 +156,8 @@ func (p *Planner) AddAggregate(calls *[]Call, a *scalar.Aggregate) *scalar.Expr 
 
 // AddCall is like AddAggregate for a function without options. Without arguments it is called with *.
 func (p *Planner) AddCall(calls *[]Call, name string, args ...*scalar.Expr) *scalar.Expr {
-	return p.AddAggregate(calls, Must(scalar.CallAggregate(scalar.AggregateCall{Name: name, Args: args, Star: args == nil})))
+	c := scalar.AggregateCall{Name: name, Args: args, Star: args == nil}
+	return p.AddAggregate(calls, Must(scalar.CallAggregate(c)))
 }
 
 // Over adds the results of window functions. Calls with the same sorting share a node.

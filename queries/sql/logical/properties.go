@@ -30,7 +30,9 @@ func (n *Node) uniqueBy(columns Set) bool {
 			return true
 		}
 	case Project:
-		copied, _ := divide(op.Outputs, func(o Output) bool { return columns.Contains(o.Column.Column) && columnOf(o.Expr) != 0 })
+		copied, _ := divide(op.Outputs, func(o Output) bool {
+			return columns.Contains(o.Column.Column) && columnOf(o.Expr) != 0
+		})
 		columns = Reads(valuesOf(copied)...)
 	case Filter:
 		for _, c := range op.Conditions {

@@ -72,7 +72,8 @@ func (s *stager) top(op logical.TopN, n *logical.Node, r rows) rows {
 	case op.WindowMs > 0:
 		r = s.upTo(filtered, r)
 		requireStream(r)
-		r = r.then(relation.Windows{Window: &relation.Window{TumblingMs: op.WindowMs}, Bounds: relation.NewBounds()}, complete)
+		w = &relation.Window{TumblingMs: op.WindowMs}
+		r = r.then(relation.Windows{Window: w, Bounds: relation.NewBounds()}, complete)
 	case w.Endless():
 	case op.Ties || op.Offset > 0 || len(op.Order) == 0:
 		r = s.asTable(s.upTo(filtered, r))

@@ -119,8 +119,9 @@ func (s *stager) lookUp(op logical.Join, r rows, n *logical.Node) rows {
 	}
 	r = s.upTo(lookedUp, r)
 	lookup := relation.Lookup{
-		KV: scan.Table.Namespace, Key: s.compile(r.values.In(key)), Left: op.Type == relation.Left || op.Type == relation.Anti,
-		As: relation.NewColumn(fmt.Sprintf("(value %d)", len(r.node.Chain()))),
+		KV: scan.Table.Namespace, Key: s.compile(r.values.In(key)),
+		Left: op.Type == relation.Left || op.Type == relation.Anti,
+		As:   relation.NewColumn(fmt.Sprintf("(value %d)", len(r.node.Chain()))),
 	}
 	cell := s.cell(lookup.As.ID, valueColumn)
 	r = r.then(lookup, lookedUp)
@@ -144,7 +145,8 @@ func (s *stager) lookUp(op logical.Join, r rows, n *logical.Node) rows {
 
 // refuseProbed refuses a table that can only be read by key where that is not possible.
 func refuseProbed(scan logical.Scan) {
-	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "a continuous query can only look up keys in %s", scan.Table.Name).
+	err := sqlstate.Errorf(sqlstate.FeatureNotSupported, "a continuous query can only look up keys in %s",
+		scan.Table.Name).
 		WithHint("Write FROM orders o JOIN kv.%s k ON k.key = o.id::text, or LEFT JOIN.", scan.Table.Namespace)
 	if scan.Versioned {
 		err = sqlstate.Errorf(sqlstate.FeatureNotSupported, "as_of(%s) can only be the right side of one JOIN or LEFT JOIN",

@@ -103,7 +103,7 @@ func Stages(p *logical.Planner, root *logical.Node, of Statement, o Options) (_ 
 	var outputs []relation.Output
 	for _, c := range root.Columns {
 		if c.Name == Reserved && r.node.Changes == relation.Retract {
-			logical.Refuse(sqlstate.Errorf(sqlstate.FeatureNotSupported, "the name %q marks deleted rows in the results", c.Name).
+			logical.Refuse(sqlstate.Errorf(sqlstate.FeatureNotSupported, "the name %q marks deleted rows in results", c.Name).
 				WithHint("Give the column another name with AS."))
 		}
 		outputs = append(outputs, s.output(c.Name, scalar.Encode(r.values[c.Column])))
