@@ -179,7 +179,8 @@ func (l *level) table(v *ast.RangeVar) from {
 		for _, c := range t.Columns {
 			r.fields = append(r.fields, field{name: c.Name, value: l.Column(c.Name, c.Type), folds: true})
 		}
-		r.rows = l.New(logical.Scan{Use: Use{Table: t}, Columns: valuesOf(r.fields), At: int(at)})
+		alias := cmp.Or(v.Alias.GetAliasname(), name.Table)
+		r.rows = l.New(logical.Scan{Use: Use{Table: t}, Alias: alias, Columns: valuesOf(r.fields), At: int(at)})
 	}
 	f := r.item(name.Table)
 	f.items[0].schema = cmp.Or(name.Schema, "public")

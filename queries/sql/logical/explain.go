@@ -11,10 +11,14 @@ import (
 // depend on.
 func Explain(root *Node) string {
 	var b strings.Builder
-	needs, shared := Needs(root), map[*Node]int{}
+	needs, shared, names := Needs(root), map[*Node]int{}, qualified(root)
 	var write func(n *Node, indent string)
 	write = func(n *Node, indent string) {
-		text := describe(Needed(n.Op, needs[n]), needs[n])
+		op := Needed(n.Op, needs[n])
+		if Is[Join](n) {
+			op = op.rewrite(names.In)
+		}
+		text := describe(op, needs[n])
 		if number := shared[n]; number > 0 {
 			fmt.Fprintf(&b, "%sshared rows %d, as above\n", indent, number)
 			return
@@ -32,6 +36,18 @@ func Explain(root *Node) string {
 	}
 	write(root, "")
 	return b.String()
+}
+
+// qualified returns the columns of all tables with names like o.id.
+func qualified(root *Node) Substitution {
+	names := Substitution{}
+	for _, n := range root.Nodes() {
+		scan, _ := n.Op.(Scan)
+		for _, c := range scan.Columns {
+			names[c.Column] = scalar.Column(c.Column, scan.Alias+"."+c.Name, c.Type)
+		}
+	}
+	return names
 }
 
 // describe returns the line of an operation, or "" if it does nothing.
@@ -64,7 +80,7 @@ func describe(op Op, needed Set) string {
 		}
 		return text + inEventTime(op.WindowMs > 0) + op.describe()
 	case Over:
-		return listed("window functions ", op.Calls) + op.describe()
+		return listed("window functions ", op.Calls) + inEventTime(op.InEventTime) + op.describe()
 	case Expand:
 		if op.Array == nil {
 			return fmt.Sprintf("repeat %s times", op.Count)

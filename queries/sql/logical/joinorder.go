@@ -45,6 +45,10 @@ func (o *optimizer) orderJoins(n *Node, conditions []*scalar.Expr) *Node {
 	for _, in := range best[1:] {
 		var own []*scalar.Expr
 		own, g.conditions = divide(g.conditions, within(rows.Has.with(in.Has)))
+		// The join of a single SELECT stores only its right side.
+		if !o.continuous && !written && own != nil && o.sizeOf(rows).rows < o.sizeOf(in).rows {
+			rows, in = in, rows
+		}
 		rows = o.New(Join{Type: relation.Inner, Conditions: own}, rows, in)
 	}
 	return o.Filter(rows, after...)

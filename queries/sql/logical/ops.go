@@ -27,6 +27,7 @@ func valuesOf(list []Output) []*scalar.Expr {
 // Scan reads a table.
 type Scan struct {
 	Use
+	Alias   string         // its name in the statement
 	Columns []*scalar.Expr // by column of the table
 	// AsOf is the time in the left row of the join that reads a Versioned table. A version is valid for at most TTLMs.
 	AsOf  *scalar.Expr

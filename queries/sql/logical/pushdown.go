@@ -136,6 +136,11 @@ func (o *optimizer) pushIntoJoin(op Join, left, right *Node, conditions []*scala
 	if op.Type == relation.Left && anyRejectsNulls(conditions, right.Has) {
 		op.Type = relation.Inner
 	}
+	if op.Type == relation.Semi && !right.IsProbed() && !o.sizeOf(left).timed {
+		if n := o.reduceEarly(op, left, right, false); n != nil {
+			return o.push(n, conditions)
+		}
+	}
 	var ofLeft, ofRight []*scalar.Expr
 	switch {
 	case op.Type == relation.Inner:
@@ -149,6 +154,25 @@ func (o *optimizer) pushIntoJoin(op Join, left, right *Node, conditions []*scala
 		ofRight = slices.Concat(transferred(op.Conditions, ofLeft, right.Has), ofRight)
 	}
 	return o.Filter(o.New(op, o.push(left, ofLeft), o.push(right, ofRight)), conditions...)
+}
+
+// reduceEarly moves a semi join with few right rows below the inner joins of its left side, to the one input that it
+// reads. It returns nil if there is no such input. passed says that an inner join has been passed.
+func (o *optimizer) reduceEarly(semi Join, left, right *Node, passed bool) *Node {
+	j, _ := left.Op.(Join)
+	if j.Type != relation.Inner && !Is[Filter](left) {
+		if !passed || left.IsProbed() || 2*o.sizeOf(right).rows > o.sizeOf(left).rows {
+			return nil
+		}
+		return o.New(semi, left, right)
+	}
+	read, inputs := reads(semi).without(right.Has), slices.Clone(left.Inputs)
+	if i := slices.IndexFunc(inputs, func(in *Node) bool { return read.Within(in.Has) }); i >= 0 {
+		if inputs[i] = o.reduceEarly(semi, inputs[i], right, passed || Is[Join](left)); inputs[i] != nil {
+			return o.New(left.Op, inputs...)
+		}
+	}
+	return nil
 }
 
 // MaxLimit is the largest Limit and Offset of a TopN.
