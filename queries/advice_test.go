@@ -375,7 +375,7 @@ func TestAdviceForSQL(t *testing.T) {
 			`{"sql":` + statement + `}`, named("q", `"query":`+statement), named("q", `"source":`+statement),
 			named("q", `"source":{"query":`+statement+`}`), named("q", `"with":{"w":`+statement+`},`+fromW),
 		} {
-			example = remedyIn(t, m.said(text), `no SQL: .*? like (\{.*)`)[0]
+			example = remedyIn(t, m.said(text), `SQL once, .*? like (\{.*)`)[0]
 		}
 		if !json.Valid([]byte(example)) {
 			t.Fatalf("the example is %s", example)
@@ -384,7 +384,7 @@ func TestAdviceForSQL(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		querytest.WantRows(t, "the example", preview.Rows, `{"customer":"ada","total":20,"window_start":0,"window_end":3600000}`)
+		querytest.WantRows(t, "the example", preview.Rows, `{"customer":"ada","total":25}`)
 		for _, text := range []string{"selection", "name: q", `{"name":`, "without"} {
 			if said := m.said(text); strings.Contains(said, "SQL") {
 				t.Errorf("%s gets %s", text, said)

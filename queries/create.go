@@ -62,7 +62,7 @@ func (m *Manager) Create(
 			Version: catalogue.Version{ID: id, Spec: text, Text: writtenText(body), Shard: m.config.Docs.NewShard(id),
 				Formats: pins, Zones: plan.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: plan.Reads(), Tables: plan.SourceTables(), PushesFilters: pushes,
-				Beside03: beside03, ExactKeys: plan.ExactKeys, StatefulNodes: statefulNodes(plan, beside03)},
+				Beside03: beside03, ExactKeys: plan.ExactKeys, StatefulNodes: statefulNodes(plan, beside03), SQL: plan.SQLPins()},
 		})
 	})
 	if err != nil {

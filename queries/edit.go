@@ -91,6 +91,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	names.Dialect, names.Others = q.Dialect(), editedReads{q.Reads, others{m, ctx}}
 	names.KeepsFilters, names.Beside03, names.Keys = !q.PushesFilters, q.Beside03, q.KeyRule()
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
+	names.SQLTables = m.editedTables(ctx, names, q, text)
 	next, _, problems := names.Compile(ctx, text)
 	if len(problems) > 0 {
 		return problems.Fault()
@@ -106,7 +107,7 @@ func (m *Manager) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if err := m.checkRebuildsOfWriters(ctx, next, text); err != nil {
 		return err
 	}
-	e.Spec, e.Resumes, e.Zones, e.Columns = text, e.Resumes+1, next.Zones(), next.Order()
+	e.Spec, e.Resumes, e.Zones, e.Columns, e.SQL = text, e.Resumes+1, next.Zones(), next.Order(), next.SQLPins()
 	if e.Reads, e.Tables = next.Reads(), next.SourceTables(); e.StateNumbers == nil && e.StatefulNodes == nil {
 		e.StateNumbers, err = old.StateNumbers()
 	}

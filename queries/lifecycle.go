@@ -103,13 +103,20 @@ func (m *Manager) pinAgain(ctx context.Context, q *catalogue.Query, next *catalo
 	names.Existing, names.Dialect, names.Keys, names.Others = true, q.Dialect(), q.KeyRule(), next.Reads
 	names.KeepsFilters, names.Beside03 = !next.PushesFilters, next.Beside03
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
-	if parsed, _ := names.Parse(q.Spec); parsed != nil {
+	names.SQLTables = q.SQL.Renewed(m.tables.Resolver(ctx, names))
+	if q.SQL != nil { // if the statement no longer binds, the version keeps its tables, and its job finds the change
+		next.Tables, next.SQL = q.Tables, q.SQL
+		for i := range next.Reads {
+			next.SQL = next.SQL.WithWriter(&next.Reads[i])
+		}
+	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
 		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
 	}
 	plan, _, problems := names.Compile(ctx, q.Spec)
 	switch refusal := problems.Fault(); {
 	case refusal == nil:
 		next.Zones, next.Tables, next.StatefulNodes = plan.Zones(), plan.SourceTables(), plan.StatefulNodes()
+		next.SQL = plan.SQLPins()
 		next.Formats, err = plan.Pins(ctx)
 	case refusal.Kind == fault.Unavailable || refusal.Kind == fault.Timeout:
 		return refusal

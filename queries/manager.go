@@ -20,6 +20,7 @@ import (
 	"leat/queries/sink/targets"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
+	"leat/queries/sqlcatalog"
 	"leat/queries/supervisor"
 	"leat/queries/view"
 )
@@ -44,6 +45,8 @@ type ManagerConfig struct {
 	Owner string
 	// Storage enforces the retention of the logs of queries; nil keeps everything.
 	Storage retention.Storage
+	// Settings returns the settings of a topic, see sqlcatalog.Config. It may be nil.
+	Settings func(topic string) (bus.TopicSettings, error)
 	// Results is the retention of a query's logs if its spec has none.
 	Results bus.Retention
 	// Crashes tells whether the node crashed, so that a query that causes crashes is paused. It may be nil.
@@ -92,6 +95,7 @@ type Manager struct {
 	config    ManagerConfig
 	budget    *engine.Budget // nil if there is no common limit
 	catalogue *catalogue.Catalogue
+	tables    *sqlcatalog.Catalog
 	runner    *runner
 	history   *history
 	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
@@ -107,7 +111,7 @@ func NewManager(c ManagerConfig) *Manager {
 	c.Options.Logger = c.Logger
 	m := &Manager{config: c, catalogue: catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats)}
 	m.progress = progressReader{topics: c.Topics, clock: c.Clock, began: c.Clock.Now()}
-	m.logs = semaphore.NewWeighted(1)
+	m.logs, m.tables = semaphore.NewWeighted(1), m.newSQLCatalog()
 	m.Views = view.New(view.Config{
 		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
 		Folder: c.Stores, StateBytes: c.StateBytes,

@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/relation"
 )
 
 // maxOpenBytes is the largest state from which OpenWindows reads, because it restores a copy of it.
@@ -67,7 +68,11 @@ func (m *Manager) OpenWindows(ctx context.Context, name string, limit int) (Open
 
 // hasWindows reports whether the rows of a query are those of windows.
 func hasWindows(q *catalogue.Query) bool {
-	return (q.Parsed.Window != nil || q.Parsed.RankedWindow() != nil) && !q.Parsed.Running()
+	rows := q.Parsed.Tree()
+	if q.Parsed.SQL == nil || q.Parsed.Rows.IsTable() { // the planner of SQL may put stages after that of the windows
+		rows = rows[len(rows)-1:]
+	}
+	return slices.ContainsFunc(rows, func(n *relation.Node) bool { return n.Windowed || relation.Has[relation.Windows](n) })
 }
 
 // errEnoughRows ends a run whose further rows are not needed.

@@ -5,12 +5,12 @@ import (
 
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/sqlcatalog"
 )
 
 // Topics is the replicated log. Errors are faults.
 type Topics interface {
-	engine.Topics
-	DeleteTopic(ctx context.Context, name string) error
+	sqlcatalog.Topics
 	// InternalTopics returns the shard of each topic that CreateInternal has created, by name.
 	InternalTopics() map[string]uint64
 }

@@ -12,6 +12,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/output"
 	"leat/queries/plan"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -48,8 +49,9 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 	if q.Paused && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
 	}
-	if (q.Parsed.Window != nil || q.Parsed.Join != nil || q.Parsed.Stages != nil || q.Parsed.Top != nil) &&
-		!saved.Completed {
+	rows := q.Parsed.Rows
+	combines := rows.Grouped || q.Parsed.HasStages() || relation.Has[relation.Join](rows) || relation.Has[relation.TopN](rows)
+	if combines && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
 	}
 }

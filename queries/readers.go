@@ -57,7 +57,7 @@ func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 	next.Reads = slices.Clone(next.Reads)
 	for i := range next.Reads {
 		if w := r[next.Reads[i].Name]; w != nil && (!sameID || w.ID == next.Reads[i].ID) && !sameJSON(w, &next.Reads[i]) {
-			next.Reads[i], changed = *w, true
+			next.Reads[i], next.SQL, changed = *w, next.SQL.WithWriter(w), true
 		}
 	}
 	if !changed {

@@ -116,6 +116,7 @@ func (m *Manager) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body
 		}
 		names := m.config.names(ctx, nil, schemasOf(ctx))
 		names.Others = spec.Pinned(slices.Replace(slices.Clone(p.Reads()), i, i+1, *next))
+		names.SQLTables = p.SQLPins().WithWriter(next)
 		if _, _, problems := names.Compile(ctx, body); len(problems) > 0 {
 			for k := range problems {
 				problems[k].Message += `; that holds for the new spec with which query "` + w.Name + `" is being rebuilt`

@@ -46,7 +46,7 @@ func (m *Manager) Rebuild(
 	err = m.catalogue.Alter(ctx, "rebuild", name, func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		losses = nil
 		isNext := func(v *catalogue.Query) bool {
-			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v)
+			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v, next)
 		}
 		runs := isNext(q) && (q.Rebuild != nil || !corrects04(ctx, next, q))
 		builds := q.Rebuild != nil && isNext(q.Rebuild) && !corrects04(ctx, next, q.Rebuild)
@@ -74,7 +74,7 @@ func (m *Manager) Rebuild(
 			e.Rebuild = &catalogue.Version{ID: ids.Next(), Spec: text, Text: writtenText(body), Shard: q.Shard,
 				Formats: pins, Zones: next.Zones(), Sessions: catalogue.CurrentSessions, Release: catalogue.CurrentRelease,
 				SchemasOf: schemasOf(ctx), Reads: next.Reads(), Tables: next.SourceTables(), PushesFilters: pushes,
-				Beside03: beside03, ExactKeys: next.ExactKeys, StatefulNodes: statefulNodes(next, beside03)}
+				Beside03: beside03, ExactKeys: next.ExactKeys, StatefulNodes: statefulNodes(next, beside03), SQL: next.SQLPins()}
 			built := q.WithVersion(*e.Rebuild, catalogue.Building)
 			if err := m.checkReadersFit(ctx, built); err != nil {
 				return true, err

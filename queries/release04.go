@@ -20,6 +20,9 @@ func (c *ManagerConfig) beside04(ctx context.Context) bool {
 
 // checkBeside04 returns an error if a node of release 0.4 may have to run a plan, and could not.
 func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
+	if p.SQLPins() != nil && (!p.ExactKeys || c.beside04(ctx)) {
+		return errSQLBeside04()
+	}
 	if slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.NeedsAfter04 }) && c.beside04(ctx) {
 		return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot run this sink, and not all nodes are known "+
 			"to have a later one: finish the upgrade of the cluster first")
@@ -30,6 +33,11 @@ func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
 			"nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
 	return nil
+}
+
+func errSQLBeside04() error {
+	return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot run SQL, and not all nodes are known to have a "+
+		"later one: finish the upgrade of the cluster first")
 }
 
 // afterUpgrade ends the advice to rebuild a query that has the keys or the arithmetic of release 0.4.

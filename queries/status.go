@@ -49,6 +49,7 @@ type Status struct {
 	Warnings   spec.Warnings    `json:"warnings,omitempty"`
 	CreatedMs  int64            `json:"created_ms"`
 	Spec       json.RawMessage  `json:"spec"`
+	SQL        *SQLStatus       `json:"sql,omitempty"` // absent unless the spec has "sql"
 	// Table says that the results are a table: rows replace and withdraw each other, and the view has the present ones.
 	Table bool `json:"table,omitempty"`
 	// Changes says that a result may replace or withdraw an earlier one, as in a table or with "emit": "changes".
@@ -210,7 +211,7 @@ func (m *Manager) status(q *catalogue.Query, ages bool) (Status, error) {
 		Text:    q.Text,
 	}
 	if q.Unreadable == nil {
-		s.Touched = touched(q)
+		s.Touched, s.SQL = touched(q), sqlStatus(q.Parsed)
 	}
 	r := m.runner.runs.Find(q.ID)
 	if r != nil {

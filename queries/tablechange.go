@@ -157,6 +157,7 @@ func (m *Manager) adoptColumns(ctx context.Context, q *catalogue.Query, p *plan.
 func (m *Manager) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
 	names := m.config.names(ctx, nil, v.SchemasOf)
 	names.Dialect, names.Keys, names.Others = v.Dialect(), v.KeyRule(), v.Reads
+	names.SQLTables = v.SQL.Renewed(m.tables.Resolver(ctx, names))
 	next, warnings, problems := names.Compile(ctx, v.Spec)
 	if len(problems) > 0 {
 		if refusal := problems.Fault(); fault.Retryable(refusal) {
@@ -167,7 +168,7 @@ func (m *Manager) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.P
 	if text := next.LostKey(old); text != "" {
 		return text, nil
 	}
-	names.Tables = v.Tables
+	names.Tables, names.SQLTables = v.Tables, v.SQL
 	_, before, _ := names.Compile(ctx, v.Spec)
 	for _, w := range warnings {
 		if !slices.Contains(before, w) && w != next.MarkerWarning() {
@@ -196,13 +197,14 @@ func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 	return ""
 }
 
-// isOutdated reports whether a rebuild would give a version other keys or types, although its spec stays the same.
-func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query) bool {
-	if v.Tables == nil {
+// isOutdated reports whether a rebuild would give a version other keys or types, although its spec stays the same. next
+// is a new plan for that spec.
+func (m *Manager) isOutdated(ctx context.Context, v *catalogue.Query, next *plan.Plan) bool {
+	if v.Tables == nil && v.SQL == nil {
 		return false
 	}
 	p, err := m.catalogue.Compile(ctx, v)
-	return err == nil && p.IsOutdated(m.config.names(ctx, nil, nil).Tables)
+	return err == nil && (p.IsOutdated(m.config.names(ctx, nil, nil).Tables) || p.TablesDiffer(next))
 }
 
 // misfitCause describes a reader that cannot be rebuilt for the new version of its writer.

@@ -7,22 +7,26 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 )
 
 // Touched has the names of all topics and schema subjects that a query reads or writes.
 type Touched struct {
 	Topics   []string // topics and key-value namespaces, including those of lookups and sinks, and the paths of files
 	Subjects []string // of the registered schemas that it reads and writes with
-	// Queries is set by TouchedBy if a spec reads other queries. What these touch is checked later, see WithAccess.
+	// Queries is set by TouchedBy if a spec reads other queries or has "sql". What it reads by these is checked later, see
+	// WithAccess.
 	Queries bool
+	// Table means that this is not a query, but a topic, a namespace or a view that SQL names.
+	Table bool
 }
 
 // TouchedBy returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects that
 // are known only after schemas have been resolved.
 func TouchedBy(body []byte) Touched {
-	q, _ := plan.Names{Others: anyQuery{}}.Parse(body)
+	q, _ := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}}.Parse(body)
 	t := touchedBy(q)
-	t.Queries = q != nil && q.Reads != nil
+	t.Queries = q != nil && (q.Reads != nil || q.SQL != nil)
 	return t
 }
 
@@ -110,7 +114,7 @@ func schemasOf(ctx context.Context) []string {
 
 type accessKey struct{}
 
-// WithAccess returns a context in which specs may only read the queries for which check returns no error.
+// WithAccess returns a context in which specs may only read the queries and tables for which check returns no error.
 func WithAccess(ctx context.Context, check func(name string, t Touched) error) context.Context {
 	return context.WithValue(ctx, accessKey{}, check)
 }

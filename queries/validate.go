@@ -17,9 +17,8 @@ import (
 // newNames returns the names for checking a new spec. The names include the last records of the sources, which may show
 // that the spec does not mean what its author intends.
 func (m *Manager) newNames(ctx context.Context) plan.Names {
-	names := m.config.names(ctx, nil, schemasOf(ctx))
+	names := m.presentNames(ctx)
 	names.Records, names.Sinks, names.Writers = m.config.Topics, sinkCheck{m}, m.runner.writers
-	names.Others, names.PresentRows = others{m, ctx}, m.catalogue
 	if m.config.beside04(ctx) {
 		names.Keys = plan.Keys04
 	}

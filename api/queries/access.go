@@ -113,10 +113,13 @@ func withSchemas(ctx context.Context, req *transport.Request) context.Context {
 func withLimits(ctx context.Context, req *transport.Request) context.Context {
 	grants := req.Grants
 	return queries.WithAccess(withSchemas(ctx, req), func(name string, t queries.Touched) error {
-		if !coversQuery(grants, t) {
-			return errForeignQuery(name)
+		switch {
+		case coversQuery(grants, t):
+			return nil
+		case t.Table:
+			return access.Forbidden(access.Query, name)
 		}
-		return nil
+		return errForeignQuery(name)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 )
@@ -31,11 +32,14 @@ func TestSQLOnTheCommandLine(t *testing.T) {
 	defer server.Close()
 	for _, args := range [][]string{
 		{statement}, {"query", statement}, {"query", "create", statement}, {"query", "create", "-f", statement},
-		{"query", "run", statement, "--input", "-"}, {"query", "run", "-", "--input", "unread.ndjson"},
+		{"query", "run", statement, "--input", "-"},
 	} {
 		got := leat(t.Context(), statement, map[string]string{"LEAT_SERVER": server.URL}, args...)
-		if !strings.Contains(got.err, "Leat takes no SQL") {
+		if !strings.Contains(got.err, "to run SQL once") {
 			t.Errorf("%q: %+v", args, got)
 		}
+	}
+	if got := leat(t.Context(), statement, nil, "query", "run", "-", "--input", os.DevNull); got.out != "{\"count\":0}\n" {
+		t.Errorf("a run of a statement: %+v", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -237,9 +238,22 @@ func (r fileRun) config(s *session) (filerun.Config, error) {
 	if err := checkPipes(files, s.path); err != nil {
 		return c, err
 	}
-	spec, err := s.readSpec(r.spec)
-	c.Spec = usertext.PlainJSON(spec)
+	text, err := s.readSpec(r.spec)
+	c.Spec = usertext.PlainJSON(wrapSQL(text))
 	return c, err
+}
+
+// wrapSQL returns the spec for a text that is an SQL statement, and any other text as it is. The lines keep their
+// numbers.
+func wrapSQL(text []byte) []byte {
+	if !spec.IsSQL(string(text)) {
+		return text
+	}
+	wrapped, separator := []byte(`{"sql":`), "["
+	for line := range strings.SplitSeq(string(text), "\n") {
+		wrapped, separator = codecs.AppendJSONString(append(wrapped, separator...), line), ",\n"
+	}
+	return append(wrapped, `], "name": "sql"}`...)
 }
 
 // opener returns a function that opens a file.

@@ -172,7 +172,7 @@ func checkArguments(c *cobra.Command, args []string) error {
 // refuseSQL returns an error if one of some arguments that a command cannot use is an SQL statement.
 func refuseSQL(args ...string) error {
 	if slices.ContainsFunc(args, spec.IsSQL) {
-		return usage("%s", spec.NoSQL)
+		return usage("%s", spec.SQLAdvice)
 	}
 	return nil
 }

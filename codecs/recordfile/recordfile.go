@@ -8,6 +8,7 @@ package recordfile
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -72,7 +73,8 @@ func (o *Options) isText(column string) bool {
 type Reader struct {
 	records records
 	schema  string
-	notes   []string // about a text that is not read as a table, and about folders
+	notes   []string    // about a text that is not read as a table, and about folders
+	pauses  func() bool // see Pauses; nil if the input never does
 
 	completion    *completion   // nil for several files, each of which has its own
 	folderColumns []string      // that the rows get
@@ -138,8 +140,10 @@ func open(in io.Reader, o Options) (*Reader, error) {
 		table, err := openSinkTable(text)
 		return &Reader{records: table}, err
 	}
+	var pauses func() bool
 	if wait := o.Pauses; wait != nil {
 		o.Pauses = func() bool { return raw == r && r.Buffered() == 0 && wait() }
+		pauses = func() bool { return text.err == nil && len(bytes.TrimSpace(text.ahead())) == 0 && o.Pauses() }
 	}
 	if !o.Lines {
 		table, err := openTable(text, o)
@@ -147,10 +151,10 @@ func open(in io.Reader, o Options) (*Reader, error) {
 			return nil, err
 		}
 		if table != nil {
-			return &Reader{records: table}, nil
+			return &Reader{records: table, pauses: pauses}, nil
 		}
 	}
-	file := &Reader{records: &textRecords{in: text, options: o}}
+	file := &Reader{records: &textRecords{in: text, options: o}, pauses: pauses}
 	if c, _, _ := text.peekText(0); !o.Lines && c != '{' && c != '[' {
 		file.notes = doubtLines(text, &o.Hints)
 	}
@@ -169,6 +173,9 @@ func (r *Reader) Next() ([]byte, error) {
 	}
 	return r.completion.apply(record), nil
 }
+
+// Pauses reports whether all text has been read that has come so far, and Options.Pauses has waited for more in vain.
+func (r *Reader) Pauses() bool { return r.pauses != nil && r.pauses() }
 
 // Close closes the file that a Reader of OpenAll has open. It does nothing for a Reader of Open.
 func (r *Reader) Close() {

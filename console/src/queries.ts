@@ -10,7 +10,11 @@ export type Trouble = { level: 'red' | 'amber'; text: string; brief: string; rem
 const text = (value: Json | undefined): string => (typeof value === 'string' ? value : '')
 export const capital = (words: string): string => words.charAt(0).toUpperCase() + words.slice(1)
 
-export const specOf = (q: QueryStatus): JsonObject => (isObject(q.spec) ? q.spec : {})
+/** The spec of a query. One with SQL also gets a source with what its statement reads. */
+export function specOf({ spec, sql }: QueryStatus): JsonObject {
+  if (!isObject(spec)) return {}
+  return sql ? { ...spec, source: [...(sql.topics ?? []).map((topic) => ({ topic })), ...(sql.queries ?? []).map((query) => ({ query }))] } : spec
+}
 
 /** The topics that a query reads. */
 export const sourcesOf = (spec: JsonObject): string[] => [...new Set(inputsOf(spec).map((input) => text(input['topic'])).filter(Boolean))]
@@ -27,6 +31,7 @@ export function sinksOf(q: QueryStatus): Sink[] {
 
 /** Whether event time matters to a query. It does not if it only follows tables, or has neither times nor joins of streams: no row is late, and none waits. */
 export function hasEventTime(q: QueryStatus): boolean {
+  if (q.sql) return q.sql.waits === true
   const spec = specOf(q)
   const ofTables = (stage: JsonObject) => q.table === true && inputsOf(stage).every((input) => input['table'] || 'query' in input)
   const joinsStreams = ({ join }: JsonObject) => join !== undefined && (!ofTables({ join }) || [join].flat().some((one) => isObject(one) && 'window' in one))
@@ -35,7 +40,7 @@ export function hasEventTime(q: QueryStatus): boolean {
 }
 
 /** Whether rows wait for event time to pass. */
-export const isWindowed = (q: QueryStatus): boolean => hasEventTime(q) && stagesOf(specOf(q)).some((stage) => 'window' in stage || 'join' in stage || 'ttl' in stage)
+export const isWindowed = (q: QueryStatus): boolean => hasEventTime(q) && stagesOf(specOf(q)).some((stage) => 'sql' in stage || 'window' in stage || 'join' in stage || 'ttl' in stage)
 
 export const lagOf = (q: QueryStatus): number => q.partitions.reduce((sum, p) => sum + p.lag, 0)
 export const lagMsOf = (q: QueryStatus): number => Math.max(0, ...q.partitions.map((p) => p.lag_ms ?? 0))
@@ -90,7 +95,7 @@ export function troublesOf(q: QueryStatus): Trouble[] {
   }
   for (const { reason, message, advice } of q.waiting ?? []) {
     if (stale && (reason === 'source' || message === stale.message)) continue
-    const fix = reason === 'partition' && advice.includes('add "idle_timeout"') ? { fix: 'idle_timeout' as const } : {}
+    const fix = reason === 'partition' && !q.sql && advice.includes('add "idle_timeout"') ? { fix: 'idle_timeout' as const } : {}
     found.push({ level: 'amber', text: capital(message), brief: reason === 'sink' ? 'its sink waits' : message, remedy: `${capital(advice)}.`, ...fix })
   }
   if ((q.state === 'running' || q.state === 'completed') && allFail(q.rows)) {
@@ -106,7 +111,7 @@ export function troublesOf(q: QueryStatus): Trouble[] {
       held.holds.watermark === null
         ? `Windows wait for ${named(held.holds)}${more}: no records, so no event time.`
         : `Windows after ${localTime(held.holds.watermark)} wait for ${named(held.holds)}: it is ${duration(held.aheadMs)} behind the furthest and has no more records.`
-    found.push({ level: 'amber', text: why, brief, remedy: 'Add "idle_timeout" to the source to pass over silent partitions.', fix: 'idle_timeout' })
+    found.push({ level: 'amber', text: why, brief, remedy: `Add "idle_timeout" to the ${q.sql ? 'table in "tables"' : 'source'} to pass over silent partitions.`, ...(q.sql ? {} : { fix: 'idle_timeout' as const }) })
   }
   if (q.state === 'running' && q.rows.late >= manyLate.rows && q.rows.late >= manyLate.share * q.rows.in) {
     const remedy = 'A larger "max_out_of_orderness" in the source lets the query wait for them.'

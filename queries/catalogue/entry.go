@@ -10,6 +10,7 @@ import (
 	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 )
 
 // Entry is the document of a query. Paused, Resumes and Crashes may change, and an edit changes Spec too. A restart
@@ -68,6 +69,8 @@ type Version struct {
 	// Tables describes the topics of sources that the spec reads, as they were when the version was created. An edit adds
 	// the columns that are new, and the columns of whole rows follow the tables.
 	Tables spec.PinnedTables `json:"tables,omitempty"`
+	// SQL describes the tables that the member "sql" names, as they were when the version was created.
+	SQL *sqltable.Pins `json:"sql,omitempty"`
 	// Sessions selects the rule for a row that is behind the watermark but within an open session. With 0, as in
 	// releases 0.1 and 0.2, the row is late. With 1 it is added to the session.
 	Sessions int `json:"sessions,omitempty"`
@@ -94,7 +97,7 @@ type Version struct {
 // WithSpecOf returns the version with the members that an edit changes taken from another one.
 func (v Version) WithSpecOf(other *Version) Version {
 	v.Spec, v.StateNumbers, v.Columns, v.Zones = other.Spec, other.StateNumbers, other.Columns, other.Zones
-	v.Reads, v.Tables = other.Reads, other.Tables
+	v.Reads, v.Tables, v.SQL = other.Reads, other.Tables, other.SQL
 	return v
 }
 

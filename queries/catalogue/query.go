@@ -77,7 +77,8 @@ func (q *Query) WithVersion(v Version, r Role) *Query {
 // Parse returns the Query for the current version of an entry. If the spec is invalid, it sets Query.Unreadable.
 func Parse(e Entry) *Query {
 	q := &Query{Entry: e}
-	parsed, problems := plan.Names{Zones: e.Zones, Others: e.Reads, Tables: e.Tables, Keys: e.KeyRule()}.Parse(e.Spec)
+	names := plan.Names{Zones: e.Zones, Others: e.Reads, Tables: e.Tables, SQLTables: e.SQL, Keys: e.KeyRule()}
+	parsed, problems := names.Parse(e.Spec)
 	var sinks []sink.Sink
 	if len(problems) == 0 {
 		sinks, problems = plan.SinksOf(parsed, e.Dialect(), e.KeyRule())

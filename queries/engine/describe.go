@@ -11,13 +11,13 @@ func DescribeTable(topic string, t *tablestore.Table) *spec.SourceTable {
 	if len(t.Columns) == 0 { // the source has yet to describe it
 		return nil
 	}
-	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
+	row, declared := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}, map[string]string{}
 	for _, c := range t.Columns {
 		of := columnType(c)
-		of.Width = c.Width
+		of.Width, declared[c.Name] = c.Width, c.Declared
 		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Name, Type: of})
 	}
-	return &spec.SourceTable{Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames}
+	return &spec.SourceTable{Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames, Declared: declared}
 }
 
 // columnType returns the type that a column has in queries. Any column may be null, because constraints can be dropped.

@@ -104,7 +104,7 @@ func (s *rewriter) foreignWord(t token) string {
 	case t.is("interval") && next.kind == tokenText:
 		return `interval is not available in expressions; write duration("15m"), which is a number of milliseconds`
 	case t.is("select") && before.kind == tokenEnd && next.text == "*":
-		return "a query is no SQL statement: an expression is only a condition or a value, like amount > 10"
+		return `an expression is no SQL statement, but a condition or a value like amount > 10: a statement goes in "sql"`
 	}
 	return ""
 }

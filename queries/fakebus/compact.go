@@ -1,9 +1,11 @@
 package fakebus
 
 import (
+	"context"
 	"math"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/log/compaction"
 )
 
@@ -26,4 +28,17 @@ func (b *Bus) CompactDeletions(name string, before log.Offset) error {
 		Until: log.Offset(math.MaxInt64), RaftIndex: b.mark, Deletions: before, Pace: func(int) error { return nil },
 	})
 	return err
+}
+
+// CreateTopicWith is like CreateTopic. Of the settings it only notes whether the topic is compacted.
+func (b *Bus) CreateTopicWith(
+	_ context.Context, name string, partitions int32, _ bus.KeyHash, settings bus.TopicSettings,
+) (bus.Topic, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t, err := b.create(name, partitions, bus.MetaShard, false)
+	if err == nil {
+		b.topics[name].compacted = settings.Retention.Cleanup.Compacts()
+	}
+	return t, err
 }

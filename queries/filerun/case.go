@@ -148,7 +148,11 @@ func (c *Case) run(
 	if err != nil {
 		return engine.RowCounts{}, err
 	}
-	q := parse(spec)
+	tables := &inputTables{ctx: ctx, config: &Config{Spec: spec, Hints: c.Hints, Clock: clock}, find: c.inputFor}
+	q, err := tables.parse()
+	if tables.close(); err != nil {
+		return engine.RowCounts{}, err
+	}
 	inputs, namespaces, err := c.inputs(unique(topicsOf(q)), unique(q.Namespaces))
 	if err != nil {
 		return engine.RowCounts{}, err
@@ -248,6 +252,15 @@ func (c *Case) inputs(topics, names []string) (inputs []Input, namespaces []Name
 		namespaces = append(namespaces, Namespace{Name: name, File: file, Open: opens(file), Files: several})
 	}
 	return inputs, namespaces, nil
+}
+
+// inputFor finds the file of a table that a statement names.
+func (c *Case) inputFor(name string) (Input, error) {
+	inputs, _, err := c.inputs([]string{name}, nil)
+	if err != nil {
+		return Input{}, err
+	}
+	return inputs[0], nil
 }
 
 func opens(file string) func() (io.ReadCloser, error) {

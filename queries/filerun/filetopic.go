@@ -13,6 +13,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/sqltable"
 )
 
 const (
@@ -60,13 +61,22 @@ type filePartition struct {
 
 // newFileTopic returns a fileTopic for a number of readers, which each read all partitions.
 func newFileTopic(topic bus.Topic, readers int) *fileTopic {
-	f := &fileTopic{topic: topic, parts: make([]filePartition, topic.Partitions), ended: make(chan struct{})}
+	f := &fileTopic{topic: topic, ended: make(chan struct{})}
+	f.moved.L = &f.mu
+	f.divide(readers)
+	return f
+}
+
+// divide makes the partitions of the topic. It is called before run.
+func (f *fileTopic) divide(readers int) {
+	f.parts = make([]filePartition, f.topic.Partitions)
 	for i := range f.parts {
 		f.parts[i].readers = make([]log.Offset, readers)
 	}
-	f.moved.L = &f.mu
-	return f
 }
+
+// sample returns the first records, which run reads again.
+func (f *fileTopic) sample() [][]byte { return f.in.readAhead(sqltable.SampleRows) }
 
 var errStopped = errors.New("stopped")
 

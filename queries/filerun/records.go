@@ -17,8 +17,8 @@ type records struct {
 	base64 bool // records are in base64, with = for an empty record
 	text   []byte
 	raw    []byte
-	// Result of peek, which next will return; nil if there is none.
-	peeked []byte
+	// The records that have been read ahead, and the error after them. next returns them first.
+	ahead  [][]byte
 	failed error
 }
 
@@ -55,11 +55,25 @@ func (kind recordKind) records(file *recordfile.Reader, err error) (*records, er
 
 // peek returns the record that next will return. It returns nil if there is none, and next will return the reason.
 func (r *records) peek() []byte {
-	if r.peeked == nil && r.failed == nil {
-		record, err := r.next()
-		r.peeked, r.failed = bytes.Clone(record), err
+	if first := r.readAhead(1); len(first) > 0 {
+		return first[0]
 	}
-	return r.peeked
+	return nil
+}
+
+// readAhead returns about so many of the records that next will return. It returns fewer if they are large, or if a pipe
+// pauses after the first.
+func (r *records) readAhead(most int) [][]byte {
+	for size := 0; len(r.ahead) < most && r.failed == nil && size < heldBytes; {
+		if len(r.ahead) > 0 && r.file.Pauses() {
+			break
+		}
+		var record []byte
+		if record, r.failed = r.read(); r.failed == nil {
+			r.ahead, size = append(r.ahead, bytes.Clone(record)), size+len(record)
+		}
+	}
+	return r.ahead
 }
 
 // schema returns the Avro schema that the file has; "" if it has none.
@@ -67,10 +81,18 @@ func (r *records) schema() string { return r.file.Schema() }
 
 // next returns the next record, which is valid until the next call; io.EOF at the end.
 func (r *records) next() ([]byte, error) {
-	if peeked, err := r.peeked, r.failed; peeked != nil || err != nil {
-		r.peeked, r.failed = nil, nil
-		return peeked, err
+	if len(r.ahead) > 0 {
+		record := r.ahead[0]
+		r.ahead = r.ahead[1:]
+		return record, nil
 	}
+	if r.failed != nil {
+		return nil, r.failed
+	}
+	return r.read()
+}
+
+func (r *records) read() ([]byte, error) {
 	record, err := r.file.Next()
 	if err != nil || r.schema() != "" {
 		return record, err

@@ -5,16 +5,13 @@ package filerun
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"leat/codecs"
-	"leat/codecs/formats"
 	"leat/codecs/recordfile"
 	"leat/internal/fault"
-	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
 	"leat/queries/spec"
@@ -99,9 +96,14 @@ func unique(names []string) (list []string) {
 // errors of files and of Output are returned as they are.
 func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 	var none engine.RowCounts
-	q := parse(c.Spec)
+	tables := &inputTables{ctx: ctx, config: &c, find: c.inputFor}
+	defer tables.close()
+	q, err := tables.parse()
+	if err != nil {
+		return none, err
+	}
 	c.setNow(q)
-	sources, inputs, err := c.sources(topicsOf(q))
+	inputs, err := c.inputs(topicsOf(q), tables.opened)
 	if err != nil {
 		return none, err
 	}
@@ -109,21 +111,11 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 	if err != nil {
 		return none, err
 	}
-	for topic, input := range inputs {
-		closeInput, err := sources[topic].openInput(ctx, q, &input, c.Hints)
-		if err != nil {
-			return none, fmt.Errorf("open the input of topic %q: %w", topic, err)
-		}
-		defer closeInput()
-	}
-	if err := sources.check(&c.Hints); err != nil {
-		return none, fault.New(fault.Invalid, CodeInvalidInput, "%w", err)
-	}
-	written := fileFormats{library: formats.New(nil), fileTopics: sources}
-	if err := within(ctx, func() error { return sources.alignKeys(ctx, q.Query, written) }); err != nil {
+	sources, err := tables.sources(q, inputs)
+	if err != nil {
 		return none, err
 	}
-	names := plan.Names{Topics: sources, Formats: written}
+	names := plan.Names{Topics: sources, Formats: tables.formats(), SQLTables: q.SQLPins()}
 	plan, _, problems := names.Compile(ctx, c.Spec)
 	if len(problems) > 0 {
 		return none, problems.Fault()
@@ -214,45 +206,64 @@ func kindOf(q *plan.Query, input *Input) recordKind {
 	return rows
 }
 
-// sources returns the topics of the inputs. read has those of the query, which must be the same.
-func (c *Config) sources(read []string) (fileTopics, map[string]Input, error) {
-	partitions := max(c.Partitions, 1)
-	if partitions > MaxPartitions {
-		return nil, nil, fault.New(fault.Invalid, CodeInvalidInput, "there can be %d partitions, not %d", MaxPartitions,
-			partitions)
+// inputs returns the inputs by their topics. read has the topics of the query, which must be the same, except for those
+// that a statement has named and does not need.
+func (c *Config) inputs(read []string, named fileTopics) (map[string]Input, error) {
+	if c.Partitions > MaxPartitions {
+		return nil, fault.New(fault.Invalid, CodeInvalidInput, "there can be %d partitions, not %d", MaxPartitions,
+			c.Partitions)
 	}
-	sources, inputs := fileTopics{}, map[string]Input{}
+	inputs := map[string]Input{}
 	if read == nil {
-		return sources, inputs, nil // the problems of the spec explain more
+		return inputs, nil // the problems of the spec explain more
 	}
 	for _, input := range c.Inputs {
 		if input.Topic == "" {
 			if n := len(unique(read)); n > 1 {
-				return nil, nil, fault.New(fault.Invalid, CodeInvalidInput,
+				return nil, fault.New(fault.Invalid, CodeInvalidInput,
 					"the query reads %d topics: say which one each input is of", n)
 			}
 			input.Topic = read[0]
 		}
-		switch {
-		case !slices.Contains(read, input.Topic):
-			return nil, nil, fault.New(fault.Invalid, CodeInvalidInput,
+		switch _, twice := inputs[input.Topic]; {
+		case twice:
+			return nil, fault.New(fault.Invalid, CodeInvalidInput, "topic %q has two inputs", input.Topic)
+		case slices.Contains(read, input.Topic):
+			inputs[input.Topic] = input
+		case named[input.Topic] == nil:
+			return nil, fault.New(fault.Invalid, CodeInvalidInput,
 				"there is an input for topic %q, which the query does not read", input.Topic)
-		case sources[input.Topic] != nil:
-			return nil, nil, fault.New(fault.Invalid, CodeInvalidInput, "topic %q has two inputs", input.Topic)
 		}
-		readers := len(slices.DeleteFunc(slices.Clone(read), func(topic string) bool { return topic != input.Topic }))
-		sources[input.Topic] = newFileTopic(bus.Topic{
-			ID: uint64(len(sources) + 1), Name: input.Topic, Partitions: partitions, CreatedMs: c.AppendMs,
-		}, readers)
-		inputs[input.Topic] = input
 	}
 	for _, topic := range read {
-		if sources[topic] == nil {
-			return nil, nil, fault.New(fault.Invalid, CodeInvalidInput,
+		if _, ok := inputs[topic]; !ok {
+			return nil, fault.New(fault.Invalid, CodeInvalidInput,
 				"there is no input for topic %q, which the query reads", topic)
 		}
 	}
-	return sources, inputs, nil
+	return inputs, nil
+}
+
+// sources opens the inputs that are not open yet, and returns the topics of all of them.
+func (t *inputTables) sources(q *plan.Query, inputs map[string]Input) (fileTopics, error) {
+	sources, read := fileTopics{}, topicsOf(q)
+	for _, topic := range unique(read) {
+		f, err := t.open(q, inputs[topic])
+		if err != nil {
+			return nil, err
+		}
+		f.topic.Partitions, f.topic.CreatedMs, sources[topic] = max(t.config.Partitions, 1), t.config.AppendMs, f
+		f.divide(count(read, topic))
+	}
+	if err := sources.check(&t.config.Hints); err != nil {
+		return nil, fault.New(fault.Invalid, CodeInvalidInput, "%w", err)
+	}
+	return sources, within(t.ctx, func() error { return sources.alignKeys(t.ctx, q.Query, t.formats()) })
+}
+
+// count returns how often a list has a name.
+func count(names []string, name string) int {
+	return len(slices.DeleteFunc(slices.Clone(names), func(other string) bool { return other != name }))
 }
 
 // Problems returns the problems of a spec from an error of Run.

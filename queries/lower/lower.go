@@ -12,6 +12,7 @@ import (
 	"leat/queries/relation"
 	"leat/queries/sample"
 	"leat/queries/spec"
+	"leat/queries/sql"
 )
 
 // Query is a parsed query, or one of its stages, with its relational tree. It is immutable.
@@ -21,6 +22,8 @@ type Query struct {
 	Rows *relation.Node
 	// All has the stages in the order of spec.Query.AllStages. Only the whole query has them.
 	All []*Query
+	// Statement is nil unless the query has "sql", and that could be bound.
+	Statement *Statement
 
 	// The remaining fields are for warnings. They are complete only in a result of WithTypes.
 	Inputs   []*Input      // by source
@@ -29,6 +32,10 @@ type Query struct {
 	Expected sample.Values // its Sources are not set
 	Divides  bool          // the stage has a quotient or an average of decimals
 	ByValue  string        // its first expression in which release 0.4 treats times differently; "" if there is none
+
+	planned   []*relation.Node // the stages of Statement before Rows
+	read      []sql.Use        // its tables, in the order of these stages
+	unplanned error            // why it has no stages
 
 	keyTooBig bool
 	mistakes04
@@ -50,19 +57,29 @@ type Options struct {
 	Existing bool
 }
 
-// Parse parses the text of a query, and lowers it without types. It sets the Steps and the Rows of env. The query is
+// Parse parses the text of a query, and lowers it without types. It sets Steps, Rows and SQL of env. The query is
 // nil only if the text is SQL or not a JSON object.
-func Parse(text []byte, env spec.Environment, as04 bool) (*Query, spec.Problems) {
+func Parse(text []byte, env spec.Environment, bind Binder, as04 bool) (*Query, spec.Problems) {
 	o := Options{Settings: expr.Settings{Arithmetic04: as04}}
 	if env.Steps, env.Rows = readHere(), newLowering(o, nil); env.Others != nil && !as04 {
 		env.Others = exactWriters{env.Others}
+	}
+	l := newLowering(o, nil)
+	env.SQL = func(s *spec.Statement) {
+		l.bound = bind(s)
+		l.bound.addSources(s)
 	}
 	parsed, problems := spec.Parse(text, env)
 	if parsed == nil {
 		return nil, problems
 	}
-	q, report := newLowering(o, nil).query(parsed), parsed.Reporter()
-	if as04 {
+	q, report := l.query(parsed), parsed.Reporter()
+	switch {
+	case q.unplanned != nil:
+		report.AddSQL(q.SQL, q.unplanned)
+	case q.SQL != nil && !q.Flawed:
+		q.orderSources()
+	case as04:
 		q.findLostRows04()
 	}
 	for _, stage := range q.All {
@@ -80,19 +97,36 @@ func Parse(text []byte, env spec.Environment, as04 bool) (*Query, spec.Problems)
 // WithTypes lowers the query again, and reports the problems with its names and expressions. It also accepts a query
 // that has problems already, so that all of them can be reported at once.
 func (q *Query) WithTypes(o Options, report *spec.Reporter) *Query {
-	return newLowering(o, report).query(q.Query)
+	l := newLowering(o, report)
+	l.bound = q.Statement
+	return l.query(q.Query)
 }
 
 // Tree returns the roots of all stages.
 func (q *Query) Tree() (stages []*relation.Node) {
 	for _, stage := range q.All {
-		stages = append(stages, stage.Rows)
+		stages = append(append(stages, stage.planned...), stage.Rows)
 	}
 	return stages
 }
 
 // Timed reports whether a filter of the query, of one of its stages or of a source uses now().
 func (q *Query) Timed() bool { return slices.ContainsFunc(q.Tree(), (*relation.Node).Timed) }
+
+// HasStages reports whether the query has more than one stage.
+func (q *Query) HasStages() bool { return len(q.Stages)+len(q.planned) > 0 }
+
+// Groups returns the window of the groups in the last stage, nil if it has no groups.
+func (q *Query) Groups() *relation.Window {
+	groups, _ := relation.Find[relation.Aggregate](q.Rows)
+	return groups.Window
+}
+
+// Outputs returns the members that the last stage selects, nil if it passes on whole rows.
+func (q *Query) Outputs() []relation.Output {
+	project, _ := relation.Find[relation.Project](q.Rows)
+	return project.Outputs
+}
 
 // Stage returns the stage with a name, nil if there is none.
 func (q *Query) Stage(name string) *Query {
@@ -108,8 +142,7 @@ func (q *Query) Identity() []relation.Column { return q.Rows.Selected().Identity
 
 // Selects reports whether a member of "select" has the values of a column of Identity.
 func (q *Query) Selects(member int, c relation.Column) bool {
-	project, _ := relation.Find[relation.Project](q.Rows)
-	return project.Outputs[member].Expr.Yields(c)
+	return q.Outputs()[member].Expr.Yields(c)
 }
 
 // maxKeyColumns bounds the key of a stage, which may double with each join of a stage with itself.
@@ -120,6 +153,7 @@ type lowering struct {
 	Options
 	report *spec.Reporter // nil if problems are ignored
 	root   *spec.Query    // nil while the query is being parsed
+	bound  *Statement     // of root; nil if it has none
 	done   map[*spec.Query]*Query
 }
 
@@ -182,7 +216,10 @@ func (l *lowering) stage(s *spec.Query) *Query {
 		b.source(i)
 	}
 	switch {
-	case len(s.Sources) == 0: // that has been reported
+	case s.SQL != nil && b.statement():
+		l.done[s] = b.stage
+		return b.stage
+	case s.SQL != nil, len(s.Sources) == 0: // that has been reported
 		b.rows = relation.New(relation.NewScan(&expr.Fields{Settings: l.Settings}))
 	case s.Join != nil:
 		b.joins()

@@ -46,7 +46,11 @@ func (c *catalog) Describe(stage *spec.Query, source int, fields *expr.Fields) a
 		return &s.Source
 	}
 	s := &topicSource{Source: sourceOf(from), spec: from, fields: *fields}
+	if from.SQLName != "" {
+		s.sqlTable = c.parsed.Statement.Tables.Named(from.SQLName)
+	}
 	switch s.index = index; {
+	case s.sqlTable != nil && s.sqlTable.IsServed():
 	case from.Writer != nil:
 		c.readQuery(s)
 	case from.Described != nil:
@@ -58,7 +62,10 @@ func (c *catalog) Describe(stage *spec.Query, source int, fields *expr.Fields) a
 		if from.Table != nil || stage.IsVersioned(source) {
 			c.keyFormat(s)
 		}
-		c.envelope(s, stage == c.parsed.Query && from.Shared == "")
+		c.envelope(s, stage == c.parsed.Query && from.Shared == "" && stage.SQL == nil)
+	}
+	if s.convertsColumns() {
+		s.typeColumns()
 	}
 	c.described[index], *fields = s, s.fields
 	return &s.Source

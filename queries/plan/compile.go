@@ -16,7 +16,7 @@ import (
 func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, spec.Problems) {
 	q, problems := n.Parse(body)
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
-	if p != nil || q == nil || n.Keys != BestKeys || q.KeyWarnings() == nil {
+	if p != nil || q == nil || n.Keys != BestKeys || q.SQL != nil || q.KeyWarnings() == nil {
 		return p, warnings, problems
 	}
 	n.Keys = Keys04
@@ -48,7 +48,7 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 	p, failure := n.layOut(n.rewrite(b.spec), b.sinks)
 	if failure != nil {
 		at, _ := failure.at.(*spec.Node)
-		b.Invalid(cmp.Or(at, q.At), "%v", failure.err)
+		b.Invalid(cmp.Or(at, q.SQL, q.At), "%v", failure.err)
 		return nil, nil, b.Problems()
 	}
 	p.describe(b)
@@ -79,8 +79,9 @@ func (c *catalog) withTypes() *Query {
 // rewrite returns the stages of a query after the passes that apply to it.
 func (n Names) rewrite(q *Query) []*relation.Node {
 	stages := q.Tree()
-	// An edit of a query that is read can change the kinds of its fields, and so what could be pushed.
-	if !n.KeepsFilters && q.Reads == nil && n.Dialect == CurrentDialect {
+	// An edit of a query that is read can change the kinds of its fields, and so what could be pushed. The planner of
+	// SQL pushes filters itself.
+	if !n.KeepsFilters && q.SQL == nil && q.Reads == nil && n.Dialect == CurrentDialect {
 		stages = relation.PushFilters(stages)
 	}
 	return relation.ShareScans(stages)
@@ -91,9 +92,12 @@ func (p *Plan) describe(b *sinkBinder) {
 	q := b.spec
 	p.query, p.zones, p.sinkRows = q, b.zones, b.sinkRows
 	p.StopOnError, p.MaxStateBytes, p.MaxDiskBytes = q.StopOnError, q.MaxStateBytes, q.MaxDiskBytes
-	p.Notices = slices.Clone(q.Warnings)
-	for i, stage := range q.All {
-		p.stages[len(p.stages)-len(q.All)+i].spec = stage // ShareScans has put its stages first
+	if p.Notices = slices.Clone(q.Warnings); q.Statement != nil {
+		p.Row = rowTypeOf(q)
+	}
+	tree := q.Tree()
+	for _, stage := range q.All {
+		p.stages[len(p.stages)-len(tree)+slices.Index(tree, stage.Rows)].spec = stage // ShareScans has put its stages first
 		p.Notices = append(p.Notices, stage.Notices...)
 	}
 	p.Notices = slices.Concat(p.Notices, b.notices, p.followCuts())

@@ -21,7 +21,7 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 			return s.Name == after.Name && s.Final == after.Final && s.spec != nil
 		})
 		switch q := after.spec; {
-		case after.Implicit: // it changes with the stage that it was made for
+		case after.Implicit, q == nil: // it changes with the stage that it was made for
 		case at < 0:
 			pointers = append(pointers, q.At.Pointer())
 		default:
@@ -31,7 +31,9 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 				if member == "with" {
 					continue
 				}
-				if changed = append(changed, pointer); !keepsState(member, before, after, after.Final && next.hasSchema()) {
+				keeps := member == "sql" && next.continuesStatement(old) ||
+					keepsState(member, before, after, after.Final && next.hasSchema())
+				if changed = append(changed, pointer); !keeps {
 					pointers = append(pointers, pointer)
 				}
 			}

@@ -89,6 +89,17 @@ func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) { return s.Dec
 
 // DecoderOf makes a decoder for other members of the records.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
+	d, framed := s.rowDecoder(paths)
+	if !s.convertsColumns() {
+		return d, framed
+	}
+	if d = s.sqlTable.Converting(d, paths, s.columnZone); framed == nil {
+		return d, nil
+	}
+	return d, convertedDecoder{framed, d}
+}
+
+func (s *Source) rowDecoder(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	if s.Options != nil {
 		d := debezium.NewTyped(paths, *s.Options, s.envelopeDecoder)
 		return d, d

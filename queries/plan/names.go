@@ -9,6 +9,7 @@ import (
 	"leat/queries/sample"
 	"leat/queries/sink"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 )
 
 // Topics is the table of topics that specs are checked against.
@@ -53,6 +54,8 @@ type Names struct {
 	// Tables describes the topics of sources; nil: they are read like other topics. A spec that has been parsed has its
 	// own descriptions, and only PresentTypes looks at these.
 	Tables spec.SourceTables
+	// SQLTables finds the tables that "sql" names; nil: there are only the topics in the member "tables".
+	SQLTables sqltable.Resolver
 	// Dialect is that of the stored query.
 	Dialect Dialect
 	// Keys is the rule by which the stored query finds its keys.

@@ -30,7 +30,7 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink) {
 	s.Format.SchemasOf = b.SchemasOf
 	row := codecs.UnknownType()
 	if b.Found() == 0 && !b.spec.Flawed {
-		row = b.spec.Rows.RowType()
+		row = rowTypeOf(b.spec)
 	} else if s.Format.Schema == "" {
 		return // the schema may be derived from the rows, whose type is unknown because of a problem
 	}

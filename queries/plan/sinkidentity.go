@@ -48,6 +48,5 @@ func (b *sinkBinder) rowIdentity() *sink.Identity {
 func (b *sinkBinder) isWindowBound(name string) bool {
 	groups, _ := relation.Find[relation.Aggregate](b.spec.Rows)
 	e, _ := b.spec.Rows.Value(codecs.MemberPath(name)) // each member has one
-	id, is := e.Column()
-	return is && (id == groups.Start.ID || id == groups.End.ID && groups.Window.Fixed())
+	return e.Yields(groups.Start) || e.Yields(groups.End) && groups.Window.Fixed()
 }

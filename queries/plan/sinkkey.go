@@ -24,7 +24,7 @@ func (b *sinkBinder) uniqueKey() {
 		return
 	}
 	to, identity := &b.sinks[i], b.spec.Identity()
-	if first := &to.Keys[0]; b.spec.Rows.Numbered() {
+	if first := &to.Keys[0]; b.spec.Rows.Numbered() && b.spec.SQL == nil {
 		b.Invalid(first.At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
 			`others: add "group_by": [%[1]q] and aggregates, or read the source as a table with that key`, first.Text)
 		return
@@ -41,6 +41,9 @@ func (b *sinkBinder) uniqueKey() {
 		case identity[part].Name == relation.UnionEntry:
 			b.warnings = append(b.warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
+		case b.spec.SQL != nil:
+			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text, b.sqlKeyAdvice(to, needed))
+			return
 		default:
 			b.Invalid(first.At, "several rows of this query may have the same %q, so the key has to have %s too%s",
 				first.Text, identity[part].Name, b.keyAdvice(to, needed, part))
@@ -107,7 +110,7 @@ func (b *sinkBinder) names(field spec.Field, part int) bool {
 		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
 		return has(first, 0) && has(second, 1) || has(first, 1) && has(second, 0)
 	}
-	return slices.ContainsFunc(e.Tree.Elements(), func(element *expr.Expr) bool {
+	return slices.ContainsFunc(e.Tree.Underlying().Elements(), func(element *expr.Expr) bool {
 		column, is := element.IsField()
 		return is && has(column, part)
 	})
@@ -163,6 +166,14 @@ func (b *sinkBinder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 			`"newest": "max_by(id, created)"`
 	}
 	return text
+}
+
+// sqlKeyAdvice is like keyAdvice for a query with "sql".
+func (b *sinkBinder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
+	if fields, selects := b.keyMembers(to, needed); selects == nil {
+		return `write "key": ` + keyText(to, fields)
+	}
+	return `SELECT the keys of its tables or all that it groups by, and name them in "key"; or GROUP BY the key of the sink`
 }
 
 // readsFirstOfEach reports whether the rows are the first one for each value of "per" in a "top".

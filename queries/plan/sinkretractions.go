@@ -29,8 +29,10 @@ func (b *sinkBinder) checkRetractions() {
 	for i, name := range members {
 		known[name] = fixed[i]
 		if name == operators.WithdrawnMember {
-			n := b.spec.At.Member("aggregate")
-			n = cmp.Or(b.spec.At.Member("select"), n, b.spec.Sources[0].At)
+			n := cmp.Or(b.spec.SQL, b.spec.At.Member("select"), b.spec.At.Member("aggregate"))
+			if n == nil {
+				n = b.spec.Sources[0].At
+			}
 			b.Invalid(n, "%q marks withdrawn rows: give this member another name", name)
 		}
 	}

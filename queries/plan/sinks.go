@@ -138,7 +138,8 @@ func (s *OutputScope) Field(path codecs.Path) (col int, t expr.Type, err error) 
 
 // followsPartitions reports whether each result row comes from one partition of the only source.
 func followsPartitions(q *Query) bool {
-	return !q.Rows.HasView() && !q.Rows.OverTables() && q.Join == nil && q.Stages == nil && q.Top == nil
+	return !q.Rows.HasView() && !q.Rows.OverTables() && !q.HasStages() && !relation.Has[relation.Join](q.Rows) &&
+		!relation.Has[relation.TopN](q.Rows)
 }
 
 // sinkBinder checks the sinks of a query against its tree.

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
@@ -10,6 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/expr"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 )
 
 // Source is a topic to read, with the settings for its event time.
@@ -43,16 +45,18 @@ type Source struct {
 
 	index        int // in Plan.Sources
 	topic        bus.Topic
-	keyFormat    codecs.Format     // of the record keys of a table; nil = they are text
-	described    *spec.SourceTable // nil unless a source owns the topic
-	byPrimaryKey bool              // it is read as a table whose key is that of described
-	namesKey     bool              // its "table" has a "key"
-	sinkDigits   int               // the least precision with which a sink stores a decimal; 0 if none has a limit
-	readerDigits func() int        // the same for the sinks of the queries that read the results; may be nil
-	isStage      bool              // it reads stages instead of a topic
-	isTable      bool              // of either kind: keys and headers of records say which rows they replace or delete
-	gained       map[int]string    // by column: the text of what its steps have added
-	computed     map[int]string    // by column: the expression of the event time or of a key of a join
+	keyFormat    codecs.Format        // of the record keys of a table; nil = they are text
+	described    *spec.SourceTable    // nil unless a source owns the topic
+	sqlTable     *sqltable.Definition // nil unless "sql" reads it
+	columnZone   *time.Location       // of the times in the columns of sqlTable that name none; nil = UTC
+	byPrimaryKey bool                 // it is read as a table whose key is that of described
+	namesKey     bool                 // its "table" has a "key"
+	sinkDigits   int                  // the least precision with which a sink stores a decimal; 0 if none has a limit
+	readerDigits func() int           // the same for the sinks of the queries that read the results; may be nil
+	isStage      bool                 // it reads stages instead of a topic
+	isTable      bool                 // of either kind: keys and headers of records say which rows they replace or delete
+	gained       map[int]string       // by column: the text of what its steps have added
+	computed     map[int]string       // by column: the expression of the event time or of a key of a join
 }
 
 // ReadsHeaders reports whether the query uses headers of the records.

@@ -105,6 +105,9 @@ func (s *source) describe() Source {
 		d = *s.from
 	}
 	d.Paths, d.Meta = arranged(l, 0, s.fields.Paths), arranged(l, len(s.fields.Paths), s.fields.Meta)
+	if d.convertsColumns() { // which records are refused depends on the columns that are read
+		d.FormatID += " as " + d.sqlTable.Signature(d.Paths)
+	}
 	d.EventTime, d.isTable, d.gained = l.at(s.eventTime), s.table != nil || s.versioned, map[int]string{}
 	for i := range d.Meta {
 		d.Meta[i].Field = l.at(d.Meta[i].Field)

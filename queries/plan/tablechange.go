@@ -13,7 +13,7 @@ import (
 func (s *Source) Expects() tablechange.Expected {
 	return tablechange.Expected{
 		Table: s.described, ByPrimaryKey: s.byPrimaryKey, Paths: s.Paths, SinkDigits: s.sinkDigits,
-		ReaderDigits: s.readerDigits,
+		ReaderDigits: s.readerDigits, SQL: s.sqlTable,
 	}
 }
 

@@ -61,7 +61,7 @@ func idleWarnings(q *Query) spec.Warnings {
 		return nil
 	}
 	all := "all sides of the join"
-	if q.Stages != nil {
+	if q.HasStages() {
 		all = "all topics of the query"
 	}
 	return spec.Warnings{`"idle_advance" has no effect unless ` + all + ` have it`}

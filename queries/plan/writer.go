@@ -3,7 +3,9 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"time"
 
+	"leat/codecs"
 	"leat/operators"
 	"leat/queries/lower"
 	"leat/queries/relation"
@@ -45,7 +47,40 @@ func (p *Plan) AsWriter() spec.Writer {
 	if len(slices.Compact(zones)) == 1 {
 		w.Zone = zones[0]
 	}
+	if bound := p.query.Statement; bound != nil { // its values have the notation of the tables of sources
+		w.Evolves, w.OfTables, w.Zone = true, true, "UTC"
+		for _, c := range bound.Columns {
+			w.SQLTypes = append(w.SQLTypes, c.Type)
+		}
+	}
+	w.EventTime = timeMember(rows)
 	return w
+}
+
+// timeMember returns the member in which a stage passes on the event time of a stream, "" if there is none.
+func timeMember(rows *relation.Node) string {
+	source, read := relation.Find[relation.Source](rows)
+	if rows.Order != relation.Partitioned {
+		return ""
+	}
+	name := ""
+	if scan, n := relation.Find[relation.Scan](read); n != nil {
+		from := scan.From.(*Source)
+		if _, isField := source.EventTime.Expr.Column(); from.Writer != nil {
+			name = from.Writer.EventTime
+		} else if isField && from.Instants.Unit == codecs.UnstatedUnit && cmp.Or(from.Instants.Zone, time.UTC) == time.UTC {
+			name = onlyMember(source.EventTime.Expr.Tree.Field())
+		}
+	} else if _, union := relation.Find[relation.Union](read); union != nil && len(union.Inputs) == 1 {
+		name = timeMember(union.Inputs[0])
+	}
+	for _, member := range append([]string{name}, rows.Members...) {
+		e, err := rows.Value(codecs.MemberPath(member))
+		if name != "" && err == nil && e.Yields(relation.Column{ID: read.Resolve(codecs.MemberPath(name))}) {
+			return member
+		}
+	}
+	return ""
 }
 
 // keyMembersOf returns a key as readers store it.
@@ -90,6 +125,7 @@ func (p *Plan) ReadsAlike(old *Plan) bool {
 	}
 	return p.storesAlike(old) && slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
 		return a.Table == b.Table && slices.Equal(a.pathTexts(), b.pathTexts()) && slices.Equal(a.Meta, b.Meta) &&
+			typedAlike(a, b) &&
 			(a.Writer == nil || a.Writer.Partitioned == b.Writer.Partitioned && a.Writer.WindowMs == b.Writer.WindowMs)
 	})
 }

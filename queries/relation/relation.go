@@ -67,6 +67,12 @@ func Is[T Op](n *Node) bool {
 	return is
 }
 
+// Has reports whether the Chain of n has an operation of a type.
+func Has[T Op](n *Node) bool {
+	_, found := Find[T](n)
+	return found != nil
+}
+
 // Find returns the first node in the Chain of n that has an operation of a type. The node is nil if there is none.
 func Find[T Op](n *Node) (op T, found *Node) {
 	for ; !Is[T](n); n = n.Inputs[0] {

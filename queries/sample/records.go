@@ -75,6 +75,14 @@ func LastRecords(topics Topics, name string, records int64) (map[int32]log.Offse
 	return start, nil
 }
 
+// Newest returns about so many of the last records of a topic, the same number from each partition. It returns fewer if
+// they are large.
+func (n Reader) Newest(name string, records int) [][]byte {
+	topic, _ := n.Topics.Topic(name)
+	values, _ := n.newestValues(name, log.Offset(max(records/int(max(topic.Partitions, 1)), 10)))
+	return values
+}
+
 // newestValues returns up to so many of the last records of each partition, in the order of their append times. all
 // means that there are no others, or that no more can be read.
 func (n Reader) newestValues(name string, each log.Offset) (values [][]byte, all bool) {

@@ -40,13 +40,13 @@ var batchMembers = []string{"every", "max_bytes"}
 
 func changedMembers(left, right *Node, anyPace bool) (names []string) {
 	for _, m := range left.Children {
-		d := differences{anyPace: anyPace && (m.Name == "source" || m.Name == "join" || m.Name == "sink")}
+		d := differences{anyPace: anyPace && slices.Contains([]string{"source", "join", "tables", "sink"}, m.Name)}
 		if d.compare(m, right.Member(m.Name)); d.pointers != nil {
 			names = append(names, m.Name)
 		}
 	}
 	for _, m := range right.Children {
-		if m.Kind != codecs.Null && left.written(m.Name) == nil {
+		if m.Kind != codecs.Null && left.written(m.Name) == nil && !(anyPace && m.onlyPace()) {
 			names = append(names, m.Name)
 		}
 	}
@@ -59,6 +59,9 @@ type differences struct {
 }
 
 func (d *differences) add(n *Node) {
+	if d.anyPace && n.onlyPace() {
+		return
+	}
 	if d.anyPace && (slices.Contains(paceMembers, n.Name) && n.Parent.Member("topic") != nil ||
 		slices.Contains(batchMembers, n.Name) && n.Parent.Name == "sink" && n.Parent.Parent.isSpec() &&
 			n.Parent.Member("files") != nil) {
@@ -110,7 +113,8 @@ func (d *differences) members(a, b *Node) {
 			d.add(m)
 		}
 	}
-	ordered := a.Parent != nil && a.Parent.isSpec() && (a.Name == "select" || a.Name == "aggregate")
+	ordered := a.Parent != nil && a.Parent.isSpec() && (a.Name == "select" || a.Name == "aggregate") ||
+		a.Name == "columns" && a.Parent.isTable()
 	sameName := func(x, y *Node) bool { return x.Name == y.Name }
 	if ordered && len(d.pointers) == before && !slices.EqualFunc(a.Children, b.Children, sameName) {
 		d.add(a)
@@ -121,4 +125,15 @@ func (d *differences) members(a, b *Node) {
 func (n *Node) isSpec() bool {
 	with := n.Parent
 	return with == nil || with.Name == "with" && with.Parent != nil && with.Parent.Parent == nil
+}
+
+// isTable reports whether a node is a member of "tables".
+func (n *Node) isTable() bool { return n.Parent != nil && n.Parent.Pointer() == "/tables" }
+
+// onlyPace reports whether a node is "tables", or a part of it, and has nothing but paceMembers.
+func (n *Node) onlyPace() bool {
+	if n.isTable() || n.Pointer() == "/tables" {
+		return !slices.ContainsFunc(n.given(), func(m *Node) bool { return !m.onlyPace() })
+	}
+	return n.Parent != nil && n.Parent.isTable() && slices.Contains(paceMembers, n.Name)
 }

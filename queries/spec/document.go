@@ -34,6 +34,7 @@ type Node struct {
 	index     int    // of an element
 	start     int    // offset of the value
 	nameStart int    // offset of the member's name, or of the value if it has none
+	proxy     *Node  // the node of the text at which its problems are reported; nil if it is in the text itself
 }
 
 // Member returns the member of an object, nil if there is none. A member that is null counts as missing, because many
@@ -65,6 +66,9 @@ func (n *Node) written(name string) *Node {
 
 // Pointer returns the RFC 6901 pointer of n.
 func (n *Node) Pointer() string {
+	if n.proxy != nil {
+		return n.proxy.Pointer()
+	}
 	if n.Parent == nil {
 		return ""
 	}
@@ -109,7 +113,7 @@ func readDocument(text []byte) (*document, *Reporter) {
 			problem.Line, problem.Column, problem.offset = syntax.Line, syntax.Column, syntax.Offset
 		}
 		if IsSQL(string(text)) {
-			problem.Message = NoSQL
+			problem.Message = SQLAdvice
 		}
 		report.problems = Problems{problem}
 		return doc, report

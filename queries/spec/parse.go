@@ -17,7 +17,7 @@ import (
 var (
 	specMembers = []string{"name", "source", "join", "group_by", "window", "aggregate", "having",
 		"select", "emit", "allowed_lateness", "sink", "late", "on_error", "ttl", "max_state_bytes", "max_disk_bytes",
-		"results", "with", "top"}
+		"results", "with", "top", "sql", "tables"}
 	sourceMembers = []string{"topic", "start", "until", "filter", "event_time", "event_time_unit", "time_zone",
 		"max_out_of_orderness", "max_ahead",
 		"idle_timeout", "idle_advance", "format", "schema", "envelope"}
@@ -30,6 +30,7 @@ type Environment struct {
 	Others Others           // nil if no other query can be read
 	Tables SourceTables     // nil if there are none
 	Rows   Describer        // needed only for queries with stages
+	SQL    func(*Statement) // binds the member "sql"; needed only for queries that have it
 }
 
 // Describer tells the parser about the rows of the stages that it has parsed, where these decide which members a
@@ -47,7 +48,7 @@ type Describer interface {
 // not be run. The query is nil only if the text is SQL or not a JSON object.
 func Parse(text []byte, env Environment) (*Query, Problems) {
 	doc, report := readDocument(text)
-	if doc.root == nil || report.RefuseWrappedSQL(doc.root) {
+	if doc.root == nil || doc.root.Member("sql") == nil && report.RefuseWrappedSQL(doc.root) {
 		return nil, report.problems
 	}
 	if doc.root.Kind != codecs.Object {
@@ -96,6 +97,18 @@ func nodesOf(root, join *Node) specNodes {
 
 func (p *parser) parse() {
 	root, known := p.spec.At, slices.Clone(specMembers)
+	switch statement, tables := root.Member("sql"), root.Member("tables"); {
+	case statement != nil && p.spec == p.root:
+		p.parseStatement(statement)
+		return
+	case statement != nil:
+		p.AddName(statement, fault.Invalid, CodeInvalid, `only the whole query has "sql": write WITH %s AS (…) there, or `+
+			`make this stage a query of its own`, p.spec.Name)
+		p.spec.Sources = []Source{{At: root, unknown: true}}
+		return
+	case tables != nil:
+		p.AddName(tables, fault.Invalid, CodeInvalid, `"tables" declares the tables of "sql", and has no meaning without it`)
+	}
 	for _, s := range p.env.Steps {
 		known = append(known, s.Name)
 	}
@@ -196,6 +209,10 @@ func memberElsewhere(name string, known []string) string {
 
 func (p *parser) name(root *Node) {
 	n := root.Member("name")
+	if n == nil && p.spec.SQL != nil {
+		p.Invalid(root, `member "name" is missing: %s`, SQLAdvice)
+		return
+	}
 	if n == nil {
 		p.Invalid(root, `member "name" is missing`)
 		return
@@ -303,6 +320,7 @@ func (p *parser) emit(n *Node) {
 	}
 	at := &p.at
 	switch {
+	case s.SQL != nil:
 	case at.window == nil && s.Window == nil && at.grouped():
 		// reported by shape
 	case at.window == nil && s.Window == nil && !s.overTables() && s.Top == nil && !s.readsUnknown():

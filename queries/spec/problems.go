@@ -23,12 +23,13 @@ const (
 // there, of the object if a member is missing. Line and Column say where the value begins, or the
 // name of a member that should not be there. Both count from 1, Column in characters.
 type Problem struct {
-	Pointer string     `json:"pointer"`
-	Message string     `json:"message"`
-	Line    int        `json:"line"`
-	Column  int        `json:"column"`
-	Code    string     `json:"-"`
-	Kind    fault.Kind `json:"-"`
+	Pointer string      `json:"pointer"`
+	Message string      `json:"message"`
+	Line    int         `json:"line"`
+	Column  int         `json:"column"`
+	SQL     *SQLProblem `json:"sql,omitempty"`
+	Code    string      `json:"-"`
+	Kind    fault.Kind  `json:"-"`
 
 	offset int // byte offset of Line and Column, by which problems are sorted
 }

@@ -33,17 +33,20 @@ func (g *graph) otherQuery(reference *Node, name string) *Query {
 			`topic with {"topic": %[1]q}`, name, similar(name, append(slices.Sorted(maps.Keys(g.names)), known...)))
 		return nil
 	}
+	if !slices.Contains(g.root.Reads.Names(), name) {
+		g.root.Reads = append(g.root.Reads, *w)
+	}
 	q := g.stageOf(w, reference)
-	g.root.Reads, g.read[name], g.stages = append(g.root.Reads, *w), q, append(g.stages, q)
+	g.stages = append(g.stages, q)
 	return q
 }
 
 // addError reports the error of a lookup as a problem.
-func (g *graph) addError(at *Node, err error) {
+func (r *Reporter) addError(at *Node, err error) {
 	if f := fault.As(err); f != nil {
-		g.Add(at, f.Kind, f.Code, "%v", err)
+		r.Add(at, f.Kind, f.Code, "%v", err)
 	} else {
-		g.Add(at, fault.KindOf(err), CodeInvalid, "%v", err)
+		r.Add(at, fault.KindOf(err), CodeInvalid, "%v", err)
 	}
 }
 

@@ -32,7 +32,7 @@ func (g *graph) findSharedTopics() {
 // envelope do: they include deletions only if the reader calls operation().
 func (s *Source) shareable() bool {
 	switch {
-	case s.From != nil, s.Writer != nil:
+	case s.From != nil, s.Writer != nil, s.SQLName != "":
 		return false
 	case s.Table == nil:
 		return s.Envelope == "" && len(s.Steps) == 0
@@ -57,6 +57,9 @@ func (s *Source) readsLike(other *Source) bool {
 
 // IsVersioned reports whether a source is the table on the right side of a stream's join.
 func (q *Query) IsVersioned(source int) bool {
+	if q.SQL != nil {
+		return q.Sources[source].Versioned
+	}
 	j := q.Join
 	for ; j != nil && source > 1; source-- {
 		j = j.Next

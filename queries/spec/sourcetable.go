@@ -16,6 +16,8 @@ type SourceTable struct {
 	Row   *codecs.Type
 	// NewNames has the present names of renamed columns by their former ones, for messages. It is not stored.
 	NewNames map[string]string
+	// Declared has the types of the columns as the database writes them, by their names. It is not stored either.
+	Declared map[string]string
 }
 
 // storedTable is the stored form of a SourceTable.

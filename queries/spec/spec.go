@@ -15,6 +15,7 @@ type Query struct {
 	Name            string
 	Stages          []*Query       // those that the query reads, directly or not, each after the ones that it reads
 	Sources         []Source       // one source, or those of the joins, the left side first; see also Topics
+	SQL             *Node          // the member "sql", which takes the place of all steps; nil if there is none
 	Join            *Join          // nil = there is one source
 	Steps           map[string]any // by member: what Step.Read has returned
 	Namespaces      []string       // key-value namespaces that steps read
@@ -87,6 +88,11 @@ type Source struct {
 	Envelope          string          // EnvelopeDebezium or EnvelopeConnect; "" = none
 
 	Table *Table // nil = a stream
+
+	// SQLName is the name by which the member "sql" reads the rows; "" if it does not. Versioned says that it does so
+	// with as_of.
+	SQLName   string
+	Versioned bool
 
 	At *Node // nil if this side of the join is missing
 

@@ -6,10 +6,9 @@ import (
 	"leat/codecs"
 )
 
-// NoSQL is the message for an SQL statement in place of a query.
-const NoSQL = `Leat takes no SQL: a query is a JSON object like {"name": "totals", "source": {"topic": "orders"}, ` +
-	`"filter": "amount > 10", "group_by": ["customer"], "window": {"tumbling": "1h"}, ` +
-	`"aggregate": {"total": "sum(amount)"}}`
+// SQLAdvice is the message for an SQL statement in place of a query.
+const SQLAdvice = `to run SQL once, use "leat sql" or POST /sql; a query that keeps running has it in a spec like ` +
+	`{"name": "totals", "sql": "SELECT customer, sum(amount) AS total FROM orders GROUP BY customer"}`
 
 // sqlStart matches the beginning of a statement, after any comments.
 var sqlStart = regexp.MustCompile(`(?is)^(\s|\(|--[^\n]*\n|/\*.*?\*/)*(select[\s*(]|with\s+\S+.*\bas\s*\(|from\s|` +
@@ -24,7 +23,7 @@ func IsSQL(text string) bool {
 // refuseSQL reports a problem if the value of a node, which may be nil, is an SQL statement.
 func (r *Reporter) refuseSQL(n *Node) (refused bool) {
 	if refused = n != nil && n.Kind == codecs.String && IsSQL(n.Value.Str); refused {
-		r.Invalid(n, "%s", NoSQL)
+		r.Invalid(n, "%s", SQLAdvice)
 	}
 	return refused
 }

@@ -133,10 +133,10 @@ func (g *graph) unknownStage(reference *Node, name string) *Query {
 	if g.with == nil && g.root.At.Member("with") != nil {
 		return nil // the problem has been reported
 	}
-	if q := g.read[name]; q != nil {
-		return q
+	if g.read[name] == nil {
+		g.read[name] = g.otherQuery(reference, name)
 	}
-	return g.otherQuery(reference, name)
+	return g.read[name]
 }
 
 // checkUnused parses the stages that the query does not read, for their problems.

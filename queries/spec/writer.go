@@ -1,6 +1,9 @@
 package spec
 
-import "leat/codecs"
+import (
+	"leat/codecs"
+	"leat/queries/sql/sqltype"
+)
 
 // Writer describes the results of another query for a query that reads them. The catalogue stores it with the reader,
 // whose spec can then be parsed and compiled without that of the writer. It is immutable.
@@ -24,6 +27,10 @@ type Writer struct {
 	WindowMs int64             `json:"window_ms,omitempty"`
 	Members  []string          `json:"members,omitempty"` // of the rows; nil if they are whole records
 	Row      codecs.StoredType `json:"row"`
+	// SQLTypes has the type of each member if the query has "sql".
+	SQLTypes []sqltype.Type `json:"sql_types,omitempty"`
+	// EventTime is a member with the event time of the rows, if that is known. Release 0.4 does not write it.
+	EventTime string `json:"event_time,omitempty"`
 	// Silent means that the query writes no rows, because its groups never end.
 	Silent bool `json:"silent,omitempty"`
 	// Evolves means that members come from envelopes, so that their types are only known from the records.

@@ -10,6 +10,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/output"
+	"leat/queries/relation"
 	"leat/queries/sink"
 )
 
@@ -68,7 +69,8 @@ const writerPatience = 10 * time.Second
 // markerPatience implements run.
 func (r currentRun) markerPatience(saved *engine.Checkpoint) (patience time.Duration) {
 	p := r.q.Parsed
-	if p.Stages == nil && (p.Rows.OverTables() || p.Rows.IsTable() && p.Join == nil && saved.Rows.Waiting == 0) {
+	joins := relation.Has[relation.Join](p.Rows)
+	if !p.HasStages() && (p.Rows.OverTables() || p.Rows.IsTable() && !joins && saved.Rows.Waiting == 0) {
 		return 0 // no row waits for them
 	}
 	list, _ := r.Catalogue.All() // a query that cannot be read writes nothing

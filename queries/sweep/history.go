@@ -10,6 +10,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/relation"
 	"leat/queries/spec"
 )
 
@@ -46,7 +47,8 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 				return 0, err
 			case start == 0 || progress.Highest == nil:
 				continue
-			case earlier.Parsed.Join != nil || earlier.Parsed.Steps["lag"] != nil || earlier.Parsed.Stages != nil:
+			case earlier.Parsed.HasStages(), relation.Has[relation.Join](earlier.Parsed.Rows),
+				relation.Has[relation.Lag](earlier.Parsed.Rows), relation.Has[relation.Over](earlier.Parsed.Rows):
 				return math.MaxInt64, nil // a record also affects later windows
 			case p == nil:
 				if p, err = s.Catalogue.Compile(ctx, earlier); err != nil {
@@ -68,7 +70,7 @@ func (s *Sweeper) endOfHistory(ctx context.Context, earlier, q *catalogue.Query)
 
 // keepsHistory reports whether the sweep by q keeps the rows of an earlier version whose records have expired.
 func keepsHistory(earlier, q *catalogue.Query) bool {
-	return earlier.HasHistory() && (q.HasHistory() || earlier.Parsed.Window != nil)
+	return earlier.HasHistory() && (q.HasHistory() || earlier.Parsed.Rows.Grouped)
 }
 
 // recomputed reports whether q reads a later version of a writer, which has computed all rows again: it uses the same

@@ -10,6 +10,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/rowformat"
 	"leat/queries/spec"
+	"leat/queries/sqltable"
 )
 
 // Effect says how much of a query a change of a table invalidates. A greater one includes the lesser ones.
@@ -58,6 +59,8 @@ type Expected struct {
 	Table        *spec.SourceTable // as it was when the query was planned; nil if the topic is not that of a source
 	ByPrimaryKey bool              // the query tells rows apart by Table.Key
 	Paths        []codecs.Path     // the fields that it reads; an empty path is the whole row
+	// SQL has the types with which a statement reads the table; nil if a spec reads it.
+	SQL *sqltable.Definition
 	// SinkDigits is the least precision with which a sink stores a decimal; 0 if none has a limit.
 	SinkDigits int
 	// ReaderDigits returns the same for the sinks of the queries that read the results. It may be nil.
@@ -83,11 +86,26 @@ func (c *Change) Compare(s Expected, now *spec.SourceTable) {
 			c.compareColumn(s, now, steps[0].Member, was, is, true)
 		}
 	}
+	if s.SQL != nil && now.Declared != nil {
+		c.compareSQLTypes(s, now)
+	}
 	if !s.PassesRows() {
 		return
 	}
 	for _, name := range slices.Concat(rowformat.ColumnNames(s.Table.Row), rowformat.ColumnNames(now.Row)) {
 		c.compareColumn(s, now, name, was, is, false)
+	}
+}
+
+// compareSQLTypes adds the changes that matter only to SQL, such as that from integer to bigint.
+func (c *Change) compareSQLTypes(s Expected, now *spec.SourceTable) {
+	present, was, is := sqltable.OfSource(now), columnTypes(s.Table), columnTypes(now)
+	for _, path := range s.Paths {
+		before, after := s.SQL.ColumnAt(path), present.ColumnAt(path)
+		if before != nil && after != nil && before.Type != after.Type && alike(was[before.Name], is[before.Name]) {
+			c.add(Outdated, "column %s of table %s has changed from %s to %s", columnText(before.Name), now.Name, before.Type,
+				after.Type)
+		}
 	}
 }
 

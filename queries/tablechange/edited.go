@@ -33,7 +33,7 @@ func (e Edited) SourceTable(topic string) (*spec.SourceTable, error) {
 		return pinned, nil
 	}
 	both := *pinned
-	both.Row = copyOfRow(pinned.Row)
+	both.Row, both.Declared = copyOfRow(pinned.Row), now.Declared
 	for _, f := range now.Row.Fields {
 		if rowformat.Column(both.Row, f.Name) == nil {
 			both.Row.Fields = append(both.Row.Fields, f)

@@ -32,7 +32,9 @@ func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, er
 	if p != nil {
 		w := p.AsWriter()
 		types = p.Row
-		if w.Zone != "" && len(p.Sources) > 0 { // all sources have this zone
+		if q.SQL != nil {
+			row.Zone = time.UTC
+		} else if w.Zone != "" && len(p.Sources) > 0 { // all sources have this zone
 			row.Zone = cmp.Or(p.Sources[0].Instants.Zone, time.UTC)
 		}
 		if w.Evolves {

@@ -87,10 +87,10 @@ func (v *Views) withIntervalKeys(ctx context.Context, q *catalogue.Query, texts 
 
 // memberOf returns the path of the output member that has a column of the identity, nil if there is none.
 func memberOf(q *plan.Query, c relation.Column) []string {
-	if q.Select == nil {
+	if q.Outputs() == nil {
 		return []string{c.Name}
 	}
-	for i, s := range q.Select {
+	for i, s := range q.Outputs() {
 		if q.Selects(i, c) {
 			return []string{s.Name}
 		}

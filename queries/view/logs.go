@@ -93,7 +93,7 @@ func (l *logs) load() (err error) {
 		if err != nil {
 			return err
 		}
-		l.closed = saved.ClosedBefore(q.Parsed.Window.LongestMs())
+		l.closed = saved.ClosedBefore(q.Parsed.Groups().LongestMs())
 	}
 	if l.copy, _, err = ReadCopy(l.docs, q.Shard, q.ID); err != nil {
 		return err

@@ -108,12 +108,12 @@ func newScrape(q *plan.Query, name string) *scrape {
 	labels := names{"query": true, duplicateLabel: true}
 	for i, part := range q.Identity() {
 		label := part.Name
-		if q.Select == nil && !q.Rows.Key[i].Hidden {
+		if q.Outputs() == nil && !q.Rows.Key[i].Hidden {
 			s.isKey[label] = true
 		}
 		// A member that spells the key in another way remains a gauge, so that existing series keep their names.
-		for k, member := range slices.Backward(q.Select) {
-			if q.Selects(k, part) && member.Expr == part.Name {
+		for k, member := range slices.Backward(q.Outputs()) {
+			if q.Selects(k, part) && (q.SQL != nil || q.Select[k].Expr == part.Name) {
 				label, s.isKey[member.Name] = member.Name, true
 			}
 		}

@@ -1,3 +1,4 @@
+import type { QueryStatus } from '../api/client'
 import { isObject, type Json, type JsonObject } from '../api/json'
 
 /** How the values of several groups become one line. */
@@ -48,5 +49,20 @@ export function shapeOf(spec: JsonObject, isTable: boolean): Shape | undefined {
     sessions: isObject(spec['window']) && 'session' in spec['window'],
     together: (member) => together[functionOf(member)] ?? 'median',
     zero: (member) => whole && /^count(_if)?$/.test(functionOf(member)),
+  }
+}
+
+/** Like shapeOf, for a query with SQL. The node says what each column is. */
+export function shapeOfSql({ columns, window }: NonNullable<QueryStatus['sql']>, changes: boolean): Shape | undefined {
+  if (!columns.some(({ role }) => role)) return shapeOf({}, changes)
+  const having = (role: string): string[] => columns.filter((column) => column.role === role).map(({ name }) => name)
+  return {
+    start: having('window_start')[0] ?? '',
+    end: having('window_end')[0] ?? '',
+    groups: having('group'),
+    aggregates: columns.filter(({ role = '' }) => !/^(group|window_)/.test(role)).map(({ name }) => name),
+    sessions: window === 'session',
+    together: (member) => together[columns.find(({ name }) => name === member)?.role ?? ''] ?? 'median',
+    zero: () => false, // HAVING may have left the row out
   }
 }

@@ -53,6 +53,8 @@ export const grammar: Record<string, Member[]> = {
   '': [
     m('name', 'of the query', '"${}"'),
     m('source', 'the topic to read', '{ "topic": "${}" }', { inside: 'source', item: '{ "topic": "${}" }' }),
+    m('sql', 'a SELECT, in place of the source and the steps', '"SELECT ${*} FROM ${}"'),
+    m('tables', 'columns, keys and event times of the tables of "sql"', '{ "${topic}": { "event_time": "${}" } }'),
     m('with', 'stages, for questions of several steps', '{ "${stage}": { "source": { "topic": "${}" } } }'),
     m('join', 'two topics or more instead of one', '{ "on": [["${key}", "${key}"]], "window": { "within": "${15m}" },\n    "left": { "topic": "${}" }, "right": { "topic": "${}" } }', {
       inside: 'join',
@@ -122,7 +124,7 @@ export const grammar: Record<string, Member[]> = {
 }
 
 /** Members that a stage does not have. */
-export const ofWholeQuery = new Set(['name', 'with', 'sink', 'late', 'on_error', 'results'])
+export const ofWholeQuery = new Set(['name', 'sql', 'tables', 'with', 'sink', 'late', 'on_error', 'results'])
 
 /** Members whose own members have names of the reader's choice, each with an expression. */
 export const named = new Set(['aggregate', 'select', 'group_by'])

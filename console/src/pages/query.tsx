@@ -5,7 +5,7 @@ import { isObject, prettyJson, type Json, type JsonObject } from '../api/json'
 import { deadOf, numberMember, payloadOf, resultPages, tailOf, textMember, type LogName, type Tail } from '../api/logs'
 import { Answer } from '../answer/answer'
 import { ExportButtons } from '../answer/exportbuttons'
-import { shapeOf } from '../answer/shape'
+import { shapeOf, shapeOfSql } from '../answer/shape'
 import { useLive } from '../live'
 import { hasEventTime, holdingBack, isWindowed, lagMsOf, lagOf, shownState, specOf, troublesOf, type Trouble } from '../queries'
 import { go, link, route, setParams } from '../route'
@@ -40,7 +40,7 @@ export function Query({ name }: { name: string }) {
   if (live.data) kept.current = live.data.query
   const query = kept.current
   if (!query) return live.error === undefined ? <p class="empty">Loading {name}…</p> : <Missing name={name} error={live.error} />
-  const shape = shapeOf(specOf(query), query.table === true)
+  const shape = query.sql ? shapeOfSql(query.sql, query.changes === true) : shapeOf(specOf(query), query.table === true)
   const marked = isWindowed(query) && query.partitions.length > 1 && query.state !== 'completed'
   const rows = (
     <section class="panel">

@@ -1,0 +1,95 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"leat/codecs"
+	"leat/queries/expr"
+	"leat/queries/lower"
+	"leat/queries/spec"
+	"leat/queries/sql"
+	"leat/queries/sqltable"
+)
+
+// CompileSQL returns the plan of a statement that has been bound to the tables of a catalog. Errors are faults, or have
+// a SQLSTATE.
+func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *sql.Query) (*Plan, error) {
+	q, problems := n.parse([]byte(`{"name":"statement","sql":""}`), func(s *spec.Statement) *lower.Statement {
+		s.Query().Name = "(statement)" // no query has this name, so any can be read
+		return &lower.Statement{Query: bound, Tables: tables}
+	})
+	p, _, problems := n.compileParsed(ctx, q, problems)
+	if len(problems) > 0 {
+		return nil, sqltable.ErrorOf(problems.Fault())
+	}
+	return p, nil
+}
+
+// SQLPins returns the tables that the member "sql" names, nil if the spec has no such member. With them as
+// Names.SQLTables, the spec gets the same plan again.
+func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
+
+// convertsColumns reports whether the decoder gives the values the types of SQL.
+func (s *Source) convertsColumns() bool { return s.sqlTable != nil && s.described == nil }
+
+// typeColumns tells expressions the types that the decoder gives to the columns of a table of SQL.
+func (s *topicSource) typeColumns() {
+	d, fields := s.sqlTable, &s.fields
+	s.columnZone, fields.Zone = s.spec.Instants.Zone, cmp.Or(fields.Zone, time.UTC)
+	if c := d.TimeColumn(); c != nil && c.Type.IsTime() { // the decoder has applied the unit and the zone
+		s.Instants = codecs.Instants{Zone: time.UTC}
+	}
+	if s.Options != nil {
+		fields.Row = d.RowType()
+		return
+	}
+	fields.Format = columnFormat{fields.Format, d}
+	fields.Envelope = &expr.Changes{OfTables: true, Milliseconds: true, Zone: fields.Zone}
+}
+
+// columnFormat has the types of the columns of a table in place of those of its records. Expressions call only TypeAt.
+type columnFormat struct {
+	codecs.Format // nil for JSON
+	table         *sqltable.Definition
+}
+
+// TypeAt implements codecs.Format.
+func (f columnFormat) TypeAt(path codecs.Path) (t *codecs.Type, err error) {
+	if t = codecs.UnknownType(); f.Format != nil {
+		t, err = f.Format.TypeAt(path)
+	}
+	if c := f.table.ColumnAt(path); c != nil && err == nil {
+		t = f.table.CellType(c).WithExtra(codecs.Kinds(codecs.Missing))
+	}
+	return t, err
+}
+
+// convertedDecoder is a codecs.FramedDecoder whose cells are converted.
+type convertedDecoder struct {
+	codecs.FramedDecoder
+	converting codecs.Decoder
+}
+
+// Decode implements codecs.Decoder.
+func (d convertedDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
+	return d.converting.Decode(values, into)
+}
+
+// sqlRow returns the type of the results of a statement. Sinks and readers choose their types by it.
+func sqlRow(q *sql.Query) *codecs.Type {
+	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{}}
+	for _, c := range q.Columns {
+		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Member, Type: c.Type.Codec()})
+	}
+	return row
+}
+
+// rowTypeOf returns the type of the results of a query with types.
+func rowTypeOf(q *Query) *codecs.Type {
+	if q.Statement != nil {
+		return sqlRow(q.Statement.Query)
+	}
+	return q.Rows.RowType()
+}

@@ -1,0 +1,82 @@
+package plan
+
+import (
+	"reflect"
+	"slices"
+
+	"leat/queries/sqltable"
+)
+
+// SameStatement reports whether two plans compute the same from the same tables, as far as that depends on "sql". The
+// texts of the statements may differ.
+func (p *Plan) SameStatement(other *Plan) bool {
+	a, b := p.query.Statement, other.query.Statement
+	if a == nil || b == nil {
+		return a == b
+	}
+	return slices.Equal(a.Columns, b.Columns) && a.Explain() == b.Explain() && p.readsSameTables(other) &&
+		p.sameSteps(other)
+}
+
+// TablesDiffer reports whether another plan of the same spec would give other results because of what the tables of its
+// statement were: a view has been replaced, for example, or another type has been inferred.
+func (p *Plan) TablesDiffer(other *Plan) bool {
+	a, b := p.query.Statement, other.query.Statement
+	if a == nil || b == nil {
+		return false
+	}
+	retyped := func(s Source) bool { // other estimates may have led to another order of the sources
+		return !slices.ContainsFunc(other.Sources, func(o Source) bool { return o.Topic == s.Topic && typedAlike(s, o) })
+	}
+	return !slices.Equal(a.Columns, b.Columns) || !p.SQLPins().ReadAlike(other.SQLPins()) ||
+		slices.ContainsFunc(p.Sources, retyped)
+}
+
+func (p *Plan) readsSameTables(other *Plan) bool {
+	return p.SQLPins().ReadAlike(other.SQLPins()) && slices.EqualFunc(p.Sources, other.Sources, func(a, b Source) bool {
+		return a.Topic == b.Topic && a.Table == b.Table && typedAlike(a, b)
+	})
+}
+
+// typedAlike reports whether the columns that the first source reads have the same types of SQL in the second.
+func typedAlike(a, b Source) bool {
+	if a.sqlTable == nil || b.sqlTable == nil {
+		return a.sqlTable == b.sqlTable
+	}
+	return sqltable.TypedAlike(a.sqlTable, b.sqlTable, a.Paths)
+}
+
+// sameSteps reports whether the statements of two plans have the same steps, apart from sources and from the steps with
+// some IDs.
+func (p *Plan) sameSteps(other *Plan, except ...string) bool {
+	nodes := func(p *Plan) (list []planNode) {
+		for _, s := range p.stages {
+			for i := 0; i < len(s.steps) && (s.Final || s.spec == nil); i++ {
+				list = append(list, s.nodesOf(s.steps[i])...)
+			}
+		}
+		return slices.DeleteFunc(list, func(n planNode) bool { return n.Kind == "source" || slices.Contains(except, n.ID) })
+	}
+	return reflect.DeepEqual(nodes(p), nodes(other))
+}
+
+// continuesStatement reports whether a query keeps its state when "sql" changes. As in a spec, the filter and the output
+// of a stream may change, and so may HAVING unless rows have to be withdrawn.
+func (p *Plan) continuesStatement(old *Plan) bool {
+	if p.query.Statement == nil || old.query.Statement == nil {
+		return false
+	}
+	if p.SameStatement(old) {
+		return true
+	}
+	before, after := old.last(), p.last()
+	except := []string{"filter"}
+	for _, member := range []string{"select", "having"} {
+		if keepsState(member, before, after, p.hasSchema()) {
+			except = append(except, member)
+		}
+	}
+	return p.query.IsOneStage() && old.query.IsOneStage() && before.ranked == nil && before.join == nil &&
+		before.rows.Changes == after.rows.Changes && keepsState("filter", before, after, false) &&
+		old.readsSameTables(p) && p.sameSteps(old, except...)
+}

@@ -1,0 +1,99 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sqltable"
+)
+
+// The columns of a topic or a stage are found by compiling a query that only reads it. So formats, schemas and
+// envelopes mean for SQL what they mean in a spec.
+
+// ReaderOf returns a spec that passes on the rows of a table.
+func ReaderOf(r spec.Reading) []byte {
+	return fmt.Appendf(nil, `{"name":"table","source":%s}`, r.Source())
+}
+
+// compileReader compiles a spec that only reads the table with a name.
+func (n Names) compileReader(ctx context.Context, name string, text []byte) (*Plan, error) {
+	p, _, problems := n.Compile(ctx, text)
+	switch f := problems.Fault(); {
+	case f == nil:
+		return p, nil
+	case fault.Retryable(f) || f.Kind == fault.Forbidden:
+		return nil, fault.New(f.Kind, f.Code, "%s", f.Message)
+	default:
+		return nil, sqlstate.Errorf(sqlstate.InvalidTableDefinition, "%q cannot be read: %s", name, f.Message)
+	}
+}
+
+// DescribeTopic gives the table of a topic the columns of its schema, or else those of some records. given has the
+// options with which it is read, and may be nil.
+func (n Names) DescribeTopic(ctx context.Context, d, given *sqltable.Definition, records func() [][]byte) error {
+	p, err := n.compileReader(ctx, d.Name, ReaderOf(spec.Reading{Topic: d.Topic, Options: given.FormatOptions()}))
+	if err != nil {
+		return err
+	}
+	d.SetColumns(p.Row)
+	if d.HasSchema = !d.Sampled; d.HasSchema {
+		return nil
+	}
+	var rows [][]byte
+	decoded := cmp.Or(p.Sources[0].decode(ctx, []codecs.Path{{}}, records()), &codecs.Columns{})
+	for i := range decoded.Rows {
+		rows = append(rows, codecs.AppendJSON(nil, decoded.Cols[0].Value(i)))
+	}
+	d.Infer(rows)
+	return nil
+}
+
+// StageTable returns the table for a request of the kind sqltable.Stage. sample returns results of the plan of its
+// spec, and is called only if their types are not known.
+func (n Names) StageTable(
+	ctx context.Context, r sqltable.Request, sample func(*Plan) ([][]byte, error),
+) (*sqltable.Definition, error) {
+	p, err := n.compileReader(ctx, r.Name, r.Spec)
+	if err != nil {
+		return nil, err
+	}
+	d := sqltable.OfResults(sqltable.Stage, new(p.AsWriter()))
+	if d.Name = r.Name; d.NeedsSample() {
+		rows, err := sample(p)
+		if err != nil {
+			return nil, err
+		}
+		d.Infer(rows)
+	}
+	return d, nil
+}
+
+// CheckTable returns an error if a query could not read a declared table. Its topic need not exist yet.
+func (n Names) CheckTable(ctx context.Context, d *sqltable.Definition) error {
+	n.Topics = assumedTopics{n.Topics}
+	for _, versioned := range []bool{false, true} { // a table with a key has event times only as a versioned one
+		p, err := n.compileReader(ctx, d.Name, ReaderOf(d.Reading(versioned)))
+		if err != nil {
+			return err
+		}
+		d.HasSchema = p.Row.Fields != nil
+		if err := d.CheckRows(p.Row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// assumedTopics has a topic of each name.
+type assumedTopics struct{ Topics }
+
+func (a assumedTopics) Topic(name string) (bus.Topic, bool) {
+	topic, _ := a.Topics.Topic(name)
+	return cmp.Or(topic, bus.Topic{Name: name, Partitions: 1}), true
+}

@@ -1,0 +1,200 @@
+package sqltable
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/queries/spec"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+)
+
+// Request asks for a table.
+type Request struct {
+	Name string
+	// Kind is set if Name is known to be exactly that of a Stage, a Query or a Namespace, or of a topic for Topic.
+	Kind Kind
+	// Reader is the name of the query that reads the table, "" for a statement that runs once.
+	Reader string
+	// Given has what the member "tables" of the spec says about the table; nil if it says nothing.
+	Given *Definition
+	// Spec is a query whose results are the rows of a Stage.
+	Spec []byte
+}
+
+// Resolver finds tables.
+type Resolver interface {
+	// Resolve returns a table without what Request.Given adds to it. The error is that of Unknown if there is none.
+	Resolve(Request) (*Definition, error)
+}
+
+// Catalog implements sql.Catalog for one statement. It asks its Resolver once for each name. Not safe for concurrent
+// use until the statement has been bound.
+type Catalog struct {
+	resolver Resolver
+	once     bool
+	spec     *spec.Statement        // nil unless the statement is that of a spec
+	given    map[string]*Definition // by the members of "tables"
+
+	entries map[string]*entry // by the names in the statement; several of them may share one
+	failure error             // of the resolver, if it has no SQLSTATE
+}
+
+// entry is a table that the statement names.
+type entry struct {
+	name  string      // the first one by which it was asked for
+	given string      // its member of "tables"; "" if it has none
+	found *Definition // by the resolver
+	whole *Definition // with what the spec adds
+	table *sql.Table
+}
+
+// NewCatalog returns the catalog for a statement. once is sql.Options.Once.
+func NewCatalog(r Resolver, once bool) *Catalog {
+	return &Catalog{resolver: r, once: once, entries: map[string]*entry{}}
+}
+
+// Table implements sql.Catalog.
+func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
+	name := NameOf(n)
+	if e := c.entries[name]; e != nil {
+		return e.table, nil
+	}
+	e := &entry{name: name}
+	e.given, _ = Match(name, slices.Collect(maps.Keys(c.given)))
+	r := Request{Name: name, Given: c.given[e.given]}
+	if c.spec != nil {
+		r.Reader = c.spec.Query().Name
+		if stage, ok := Match(name, c.spec.StageNames()); ok {
+			r.Kind, r.Name, r.Spec = Stage, stage, c.spec.StageSpec(stage)
+		}
+	}
+	var err error
+	if e.found, err = c.resolver.Resolve(r); err == nil {
+		e.whole, err = e.found.With(r.Given)
+	}
+	if err != nil {
+		if sqlstate.As(err) == nil {
+			c.failure, err = err, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "%v", err)
+		}
+		return nil, err
+	}
+	if w := e.whole.Writer; c.once && w != nil && w.Table && !w.Windowed {
+		served := *e.whole
+		served.Topic, served.Changes, e.whole = ViewPrefix+w.Name, false, &served
+	}
+	e.table = e.whole.table(c.once)
+	for _, other := range c.entries {
+		if other.found.Kind == e.found.Kind && other.found.Name == e.found.Name && other.given == e.given {
+			e = other
+		}
+	}
+	c.entries[name] = e
+	return e.table, nil
+}
+
+func (c *Catalog) entryOf(t *sql.Table) *entry {
+	for _, e := range c.entries {
+		if e.table == t {
+			return e
+		}
+	}
+	return &entry{}
+}
+
+// Definition returns the definition of a result of Table, nil for a table of another catalog.
+func (c *Catalog) Definition(t *sql.Table) *Definition { return c.entryOf(t).whole }
+
+// Named returns the definition for spec.Source.SQLName.
+func (c *Catalog) Named(name string) *Definition { return c.entries[name].whole }
+
+// Readings returns how a statement reads its tables. One that runs once needs event times only for as_of.
+func (c *Catalog) Readings(uses []sql.Use) (list []spec.Reading) {
+	timeless := c.once && !slices.ContainsFunc(uses, func(u sql.Use) bool { return u.Versioned })
+	for _, u := range uses {
+		e := c.entryOf(u.Table)
+		r := e.whole.Reading(u.Versioned)
+		r.SQLName, r.Given, r.Timeless = e.name, e.given, timeless
+		list = append(list, r)
+	}
+	return list
+}
+
+// Advise improves an error of sql.Bind with what the catalog knows. If a table could not be looked up, for example
+// because the token does not cover it, it returns that fault.
+func (c *Catalog) Advise(err error) error {
+	e := sqlstate.As(err)
+	if err != nil && c.failure != nil {
+		return c.failure
+	}
+	if e == nil || e.Code != sqlstate.UndefinedColumn {
+		return err
+	}
+	remedy := "with CREATE TABLE"
+	if c.spec != nil {
+		remedy = `in the spec, as "tables": {"NAME": {"columns": {"id": "bigint"}}}`
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.entries)) {
+		switch d, remedy := c.entries[name].whole, strings.Replace(remedy, "NAME", name, 1); {
+		case !d.Sampled, c.spec == nil && d.Kind != Topic:
+		case len(d.Columns) == 0:
+			return e.WithHint("%q has no JSON objects yet that show its columns. Declare them %s.", name, remedy)
+		default:
+			return e.WithHint("%s", strings.TrimSpace(e.Hint+` The columns of "`+name+`" are inferred from a sample of its `+
+				`records. To read others, declare them `+remedy+"."))
+		}
+	}
+	return err
+}
+
+// ErrorOf returns the error of the statement if err is about the member "sql" of a spec, and otherwise err itself.
+func ErrorOf(err error) error {
+	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]spec.Problem)
+	for _, p := range problems {
+		if s := p.SQL; s != nil {
+			return &sqlstate.Error{Code: s.State, Message: s.Message, Hint: s.Hint, Position: s.Position}
+		}
+	}
+	return err
+}
+
+// table returns the table as the binder sees it.
+func (d *Definition) table(once bool) *sql.Table {
+	t := &sql.Table{Name: d.Name, Changes: d.Changes, Rows: d.Rows, View: d.Select}
+	if d.Kind == Namespace && !once {
+		t.Namespace = d.Name
+	}
+	if c := d.TimeColumn(); c != nil && d.isExactTime(c) {
+		t.EventTime = c.Name
+	}
+	for _, name := range d.Key {
+		t.Key = append(t.Key, d.index(name))
+	}
+	milliseconds := d.millisecondColumn()
+	for i := range d.Columns {
+		c := &d.Columns[i]
+		column := sql.Column{Name: c.Name, Type: c.Type, NotNull: d.refusesNull(c)}
+		if c.Member != "" {
+			column.Path = codecs.MemberPath(c.Member)
+		}
+		// A source writes NaN as a text. Its earlier changes may have had any type.
+		raw := d.Kind == Source && (!d.Changes || c.Type.Array || c.Type.IsNumber() && !c.Type.IsInteger())
+		if raw || d.Kind == Stage || c == milliseconds || c.Type.Base == sqltype.JSONB {
+			column.Stored = d.CellType(c)
+		}
+		t.Columns = append(t.Columns, column)
+	}
+	return t
+}
+
+// isExactTime reports whether the values of TimeColumn are the event times without any conversion.
+func (d *Definition) isExactTime(c *Column) bool {
+	unit, _ := codecs.ParseTimeUnit(d.Option("event_time_unit"))
+	return c.Type.Is(sqltype.TimestampTZ) || c.Type.Is(sqltype.Timestamp) ||
+		c.Type.IsInteger() && (unit == codecs.UnstatedUnit || unit == codecs.Milliseconds)
+}

@@ -1,0 +1,160 @@
+package sqltable
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/codecs/jsoncodec"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+)
+
+// The decoder of a table checks and converts each column of a batch, so that expressions read plain fields. The table
+// of a source needs none, because its records have the notation of SQL already.
+
+// refusesNull reports whether no row has null in a column. A change in an envelope may lack any column.
+func (d *Definition) refusesNull(c *Column) bool {
+	isKey := (d.Kind == Declared || d.Kind == Topic) && slices.Contains(d.Key, c.Name)
+	return (c.NotNull || isKey) && d.Options["envelope"] == nil && d.Kind != Query && d.Kind != Stage
+}
+
+// millisecondColumn returns the column in which numbers remain milliseconds, or nil. It is that of the event time,
+// because most queries need only the number.
+func (d *Definition) millisecondColumn() *Column {
+	c := d.TimeColumn()
+	if c == nil || d.Kind == Source || slices.Contains(d.Key, c.Name) ||
+		c.Type != sqltype.Of(sqltype.TimestampTZ) && c.Type != sqltype.Of(sqltype.Timestamp) {
+		return nil
+	}
+	return c
+}
+
+// CellType returns the type of the cells of a column, as expressions get them.
+func (d *Definition) CellType(c *Column) *codecs.Type {
+	switch {
+	case d.Kind == Stage:
+		return c.Cells.Type()
+	case c.Type.IsTime() && c == d.millisecondColumn():
+		return c.Type.Codec().With(codecs.Kinds(codecs.Int))
+	}
+	return c.Type.Codec()
+}
+
+// RowType returns the type of rows whose members have CellType.
+func (d *Definition) RowType() *codecs.Type {
+	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
+	for i := range d.Columns {
+		row.Fields = append(row.Fields, codecs.TypeField{Name: d.Columns[i].member(), Type: d.CellType(&d.Columns[i])})
+	}
+	return row
+}
+
+// Decoder returns a decoder for rows of the table in plain JSON.
+func (d *Definition) Decoder(paths []codecs.Path) codecs.Decoder {
+	if d.Described != nil {
+		return jsoncodec.NewTyped(paths, d.Described.Row)
+	}
+	zone := time.UTC
+	if name := d.Option("time_zone"); name != "" {
+		zone, _ = codecs.ParseZone(name) // it has been checked with the declaration
+	}
+	return d.Converting(jsoncodec.New(paths), paths, zone)
+}
+
+// Converting returns a decoder that gives the cells of another one the types of their columns. A record is refused if a
+// value at one of the paths does not fit. zone is that of times which name none; nil = UTC.
+func (d *Definition) Converting(plain codecs.Decoder, paths []codecs.Path, zone *time.Location) codecs.Decoder {
+	dec := &decoder{plain: plain, table: d}
+	for i, path := range paths {
+		within, _ := debezium.Column(path)
+		c := d.ColumnAt(within)
+		if c == nil || slices.Contains(path.Steps(), debezium.AsSent) {
+			continue
+		}
+		to := conversion{Column: c, cells: i, notNull: d.refusesNull(c), keepsNumbers: c == d.millisecondColumn()}
+		if to.zone = cmp.Or(zone, time.UTC); c == d.TimeColumn() {
+			to.unit, _ = codecs.ParseTimeUnit(d.Option("event_time_unit"))
+		}
+		dec.columns = append(dec.columns, to)
+	}
+	return dec
+}
+
+// Signature returns a text that is equal for two tables if their decoders convert and refuse the same values.
+func (d *Definition) Signature(paths []codecs.Path) string {
+	var parts []string
+	for _, c := range d.Converting(nil, paths, nil).(*decoder).columns {
+		parts = append(parts, fmt.Sprintf("%q %s %t %t %t %d", paths[c.cells], c.Type, c.Inferred, c.notNull, c.keepsNumbers,
+			c.unit))
+	}
+	slices.Sort(parts)
+	return fmt.Sprintf("%q %q %s", d.Name, d.Option("time_zone"), strings.Join(parts, ", "))
+}
+
+// decoder implements codecs.Decoder.
+type decoder struct {
+	plain   codecs.Decoder
+	table   *Definition
+	columns []conversion
+	bad     []codecs.RowError
+}
+
+// Decode implements codecs.Decoder.
+func (d *decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
+	undecoded := d.plain.Decode(values, into)
+	d.bad = append(d.bad[:0], undecoded...)
+	for i := range d.columns {
+		d.convert(&d.columns[i], &into.Cols[d.columns[i].cells], undecoded)
+	}
+	if len(d.bad) == len(undecoded) {
+		return d.bad
+	}
+	// The reason is part of the order, so that it does not depend on the order of the paths.
+	slices.SortFunc(d.bad, func(a, b codecs.RowError) int { return cmp.Or(a.Row-b.Row, cmp.Compare(a.Reason, b.Reason)) })
+	d.bad = slices.CompactFunc(d.bad, func(a, b codecs.RowError) bool { return a.Row == b.Row })
+	for _, e := range d.bad {
+		into.ClearRow(e.Row)
+	}
+	return d.bad
+}
+
+// convert converts the cells of one column, except in the rows that could not be decoded.
+func (d *decoder) convert(c *conversion, cells *codecs.Column, undecoded []codecs.RowError) {
+	c.texts = c.texts[:0]
+	usual, half := c.usual()
+	for row, kind := range cells.Kinds {
+		if usual.Has(kind) && (half == 0 || cells.Nums[row]+half < 2*half) {
+			if kind < codecs.String && cells.Strs[row] != "" && c.Type.Base != sqltype.JSONB {
+				cells.Strs[row] = "" // the notation of a number
+			}
+			continue
+		}
+		for len(undecoded) > 0 && undecoded[0].Row < row {
+			undecoded = undecoded[1:]
+		}
+		if len(undecoded) > 0 && undecoded[0].Row == row {
+			continue
+		}
+		v := cells.Value(row)
+		if converted, err := c.value(v); err == nil {
+			cells.Set(row, converted)
+		} else if !d.table.Changes || !debezium.IsUnchanged(v) { // the table replaces that placeholder
+			d.bad = append(d.bad, codecs.RowError{Row: row, Reason: d.misfit(c.Column, err).Error()})
+		}
+	}
+}
+
+// misfit adds the column to the error about a value.
+func (d *decoder) misfit(c *Column, cause error) error {
+	inner := cmp.Or(sqlstate.As(cause), sqlstate.Errorf(sqlstate.DataException, "%v", cause))
+	err := sqlstate.Errorf(inner.Code, "column %q of %q: %s", c.Name, d.table.Name, inner.Message)
+	if !c.Inferred {
+		return err
+	}
+	return err.WithHint(`The type was inferred from other records. Declare it with CREATE TABLE, or in "tables" of a spec.`)
+}

@@ -1,0 +1,97 @@
+package sqltable
+
+import (
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/codecs/jsoncodec"
+	"leat/codecs/temporal"
+	"leat/operators"
+	"leat/queries/sql/sqltype"
+)
+
+// SampleRows is the number of records from which columns are inferred.
+const SampleRows = 1000
+
+// NeedsSample reports whether the names or the types of some columns can only be known from the rows.
+func (d *Definition) NeedsSample() bool {
+	return d.Sampled || slices.ContainsFunc(d.Columns, func(c Column) bool { return c.Inferred })
+}
+
+// Infer completes the columns from a sample of rows in JSON. A column whose values are mixed, nested or all null is
+// jsonb.
+func (d *Definition) Infer(rows [][]byte) {
+	bases := map[string]sqltype.Base{}
+	var visitor jsoncodec.Visitor
+	note := func(name string, v codecs.Value) error {
+		before, known := bases[name]
+		marks := d.Changes && (name == debezium.DeletedMember || d.Kind != Topic && name == operators.WithdrawnMember)
+		if !known && (len(bases) == MaxColumns || name == "" || marks) {
+			return nil
+		}
+		if both := widened(before, baseOf(v)); !known || both != before {
+			name = strings.Clone(name)
+			bases[name] = both
+		}
+		if !known && d.Sampled {
+			d.Columns = append(d.Columns, Column{Name: name, Type: sqltype.Of(sqltype.JSONB), Inferred: true})
+		}
+		return nil
+	}
+	for _, row := range rows {
+		_ = visitor.Each(row, note) // the query reports a record that is not an object
+	}
+	for i, c := range d.Columns {
+		if base := bases[c.Name]; c.Inferred && base != sqltype.Unknown {
+			d.Columns[i].Type = sqltype.Of(base)
+		}
+	}
+}
+
+// baseOf returns the narrowest type that is inferred for a value of JSON, Unknown for null.
+func baseOf(v codecs.Value) sqltype.Base {
+	switch v.Kind {
+	case codecs.Missing, codecs.Null:
+		return sqltype.Unknown
+	case codecs.Bool:
+		return sqltype.Bool
+	case codecs.Int:
+		return sqltype.Int8
+	case codecs.Float:
+		return sqltype.Float8
+	case codecs.Uint, codecs.Decimal:
+		return sqltype.Numeric
+	case codecs.String:
+		if t, ok := parseTime(v.Str); ok {
+			return [...]sqltype.Base{sqltype.Date, sqltype.Timestamp, sqltype.TimestampTZ}[t.Form]
+		}
+		return sqltype.Text
+	}
+	return sqltype.JSONB
+}
+
+// parseTime reads a date or a timestamp in ISO 8601.
+func parseTime(text string) (t temporal.Parsed, ok bool) {
+	if len(text) < len("2026-03-05") || text[4] != '-' {
+		return t, false
+	}
+	t, ok = temporal.Parse(text)
+	return t, ok && t.Form <= temporal.Instant && !t.Far
+}
+
+// widened returns the type for the values of two results of baseOf.
+func widened(a, b sqltype.Base) sqltype.Base {
+	if a == b || min(a, b) == sqltype.Unknown {
+		return max(a, b)
+	}
+	for _, chain := range [...][]sqltype.Base{
+		{sqltype.Int8, sqltype.Float8, sqltype.Numeric}, {sqltype.Date, sqltype.Timestamp, sqltype.TimestampTZ, sqltype.Text},
+	} {
+		if i, k := slices.Index(chain, a), slices.Index(chain, b); min(i, k) >= 0 {
+			return chain[max(i, k)]
+		}
+	}
+	return sqltype.JSONB
+}

@@ -1,0 +1,166 @@
+package sqltable
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"leat/queries/spec"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
+)
+
+// Pins has all that the plan of a statement depends on besides its spec. The catalogue stores it with a query. It is
+// immutable.
+type Pins struct {
+	Planner int                    `json:"planner"`          // sql.PlannerVersion
+	Tables  map[string]*Definition `json:"tables,omitempty"` // by Request.Name
+}
+
+// Pins returns the tables that have been looked up.
+func (c *Catalog) Pins() *Pins {
+	p := &Pins{Planner: sql.PlannerVersion, Tables: map[string]*Definition{}}
+	for name, e := range c.entries {
+		stored := *e.found
+		if stored.Writer, stored.Described = nil, nil; stored.Kind == Stage {
+			name = stored.Name
+		}
+		p.Tables[name] = &stored
+	}
+	return p
+}
+
+// find returns the pinned table for a request, or nil. p may be nil.
+func (p *Pins) find(r Request) *Definition {
+	if p == nil {
+		return nil
+	}
+	if d := p.Tables[r.Name]; d != nil && (d.Kind == Stage) == (r.Kind == Stage) {
+		return d
+	}
+	return nil
+}
+
+// Resolve implements Resolver. A nil p has no tables.
+func (p *Pins) Resolve(r Request) (*Definition, error) {
+	switch d := p.find(r); {
+	case d == nil:
+		return nil, Unknown(r.Name, nil)
+	case p.Planner > sql.PlannerVersion:
+		return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "the query has been planned by a later release").
+			WithHint("Upgrade this node.")
+	default:
+		return d, nil
+	}
+}
+
+// ResolverFunc implements Resolver with a function.
+type ResolverFunc func(Request) (*Definition, error)
+
+// Resolve implements Resolver.
+func (f ResolverFunc) Resolve(r Request) (*Definition, error) { return f(r) }
+
+// Renewed returns the tables for a query that is computed again with the same spec. It follows the types that
+// databases and other queries have now. Declarations, views and inferred types stay as they are.
+func (p *Pins) Renewed(present Resolver) Resolver {
+	return ResolverFunc(func(r Request) (*Definition, error) {
+		d := p.find(r)
+		if d == nil {
+			return present.Resolve(r)
+		}
+		if d.Kind != Source && d.Kind != Query && d.Kind != Stage {
+			return d, nil
+		}
+		now, err := present.Resolve(d.again(r))
+		if err != nil {
+			return nil, err
+		}
+		return now.withInferredOf(d), nil
+	})
+}
+
+// Extended returns the tables for a statement that has been edited. The query keeps the types that its state was
+// computed with, and learns the columns and the tables that it did not have.
+func (p *Pins) Extended(present Resolver) Resolver {
+	return ResolverFunc(func(r Request) (*Definition, error) {
+		d := p.find(r)
+		switch {
+		case d == nil || d.Kind == Stage:
+			return p.Renewed(present).Resolve(r)
+		case d.Kind == Declared || d.Kind == View:
+			return d, nil
+		}
+		now, err := present.Resolve(d.again(r))
+		if err != nil {
+			return nil, err
+		}
+		both := d.clone()
+		both.addColumns(now)
+		return both, nil
+	})
+}
+
+// again returns the request for the same table, even if its name has another meaning by now.
+func (d *Definition) again(r Request) Request {
+	if r.Name, r.Kind = d.Name, d.Kind; d.Kind == Source {
+		r.Kind = Topic
+	}
+	return r
+}
+
+// addColumns adds the columns that only another definition has.
+func (d *Definition) addColumns(other *Definition) {
+	for _, c := range other.Columns {
+		if d.index(c.Name) < 0 && len(d.Columns) < MaxColumns {
+			d.Columns = append(d.Columns, c)
+		}
+	}
+}
+
+// withInferredOf returns d with what an earlier definition has, wherever d depends on a sample.
+func (d *Definition) withInferredOf(earlier *Definition) *Definition {
+	both := d.clone()
+	if both.Rows = earlier.Rows; d.Sampled {
+		both.Columns = slices.Clone(earlier.Columns)
+	}
+	for i, c := range both.Columns {
+		if at := earlier.index(c.Name); at >= 0 && c.Inferred {
+			both.Columns[i].Type = earlier.Columns[at].Type
+		}
+	}
+	both.dropUnknownKey()
+	return both
+}
+
+// WithWriter returns the pins of a reader after a query that it reads has changed. The reader gets no new columns, so
+// that SELECT * keeps its meaning. p may be nil.
+func (p *Pins) WithWriter(w *spec.Writer) *Pins {
+	if p == nil {
+		return nil
+	}
+	next := &Pins{Planner: p.Planner, Tables: maps.Clone(p.Tables)}
+	for name, d := range p.Tables {
+		if d.Kind != Query || d.Name != w.Name {
+			continue
+		}
+		now, kept := OfResults(Query, w).withInferredOf(d), []Column(nil)
+		for _, c := range d.Columns {
+			if at := now.index(c.Name); at >= 0 {
+				kept = append(kept, now.Columns[at])
+			}
+		}
+		now.Columns, now.Writer, next.Tables[name] = kept, nil, now
+		now.dropUnknownKey()
+	}
+	return next
+}
+
+// ReadAlike reports whether two versions of a query read the same tables in the same way, apart from their columns.
+func (p *Pins) ReadAlike(other *Pins) bool {
+	sameOption := func(a, b json.RawMessage) bool { return bytes.Equal(a, b) }
+	return p.Planner == other.Planner && maps.EqualFunc(p.Tables, other.Tables, func(a, b *Definition) bool {
+		return a.Name == b.Name && a.Topic == b.Topic && a.Changes == b.Changes && slices.Equal(a.Key, b.Key) &&
+			a.Select == b.Select && maps.EqualFunc(a.Options, b.Options, sameOption)
+	})
+}

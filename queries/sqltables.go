@@ -1,0 +1,118 @@
+package queries
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/queries/catalogue"
+	"leat/queries/plan"
+	"leat/queries/spec"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sqlcatalog"
+	"leat/queries/sqltable"
+)
+
+// The calls in this file apply the limits of WithAccess and WithSchemasOf. Their errors are faults, or have a SQLSTATE.
+
+func (m *Manager) newSQLCatalog() *sqlcatalog.Catalog {
+	c := &m.config
+	return sqlcatalog.New(sqlcatalog.Config{
+		Topics: c.Topics, Docs: c.Docs, Queries: m.catalogue, Clock: c.Clock, Settings: c.Settings, Preview: m.sampleOf,
+		Allow: func(ctx context.Context, name string) error {
+			return checkAccess(ctx, name, Touched{Topics: []string{name}, Table: true})
+		},
+		AllowQuery: func(ctx context.Context, q *catalogue.Query) error { return checkAccess(ctx, q.Name, touched(q)) },
+	})
+}
+
+// sampleOf returns rows of a spec, from which the types of their members are inferred.
+func (m *Manager) sampleOf(ctx context.Context, body []byte) (rows [][]byte, err error) {
+	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
+	preview, err := m.Preview(ctx, body, MaxPreviewRecords, sqltable.SampleRows)
+	for _, row := range preview.Rows {
+		rows = append(rows, row)
+	}
+	return rows, err
+}
+
+// presentNames returns the names with which a spec or a statement reads the present queries and tables.
+func (m *Manager) presentNames(ctx context.Context) plan.Names {
+	names := m.config.names(ctx, nil, schemasOf(ctx))
+	names.Others, names.PresentRows = others{m, ctx}, m.catalogue
+	names.SQLTables = m.tables.Resolver(ctx, names)
+	return names
+}
+
+// editedTables returns the tables for the new spec of a query that keeps its state.
+func (m *Manager) editedTables(ctx context.Context, names plan.Names, q *catalogue.Query, text []byte) sqltable.Resolver {
+	if slices.ContainsFunc(spec.ChangedMembers(q.Spec, text), func(m string) bool { return m == "sql" || m == "with" }) {
+		return q.SQL.Extended(m.tables.Resolver(ctx, names))
+	}
+	return q.SQL
+}
+
+// Tables returns the catalog for one statement. once is sql.Options.Once.
+func (m *Manager) Tables(ctx context.Context, once bool) *sqltable.Catalog {
+	return sqltable.NewCatalog(m.presentNames(ctx).SQLTables, once)
+}
+
+// TableNames returns the sorted names of the topics, queries and declarations.
+func (m *Manager) TableNames(ctx context.Context) []string { return m.tables.TableNames(ctx) }
+
+// CompileSQL returns the plan of a statement that has been bound to a result of Tables.
+func (m *Manager) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q *sql.Query) (*plan.Plan, error) {
+	return m.presentNames(ctx).CompileSQL(ctx, tables, q)
+}
+
+// Declare stores a table or a view, see sqlcatalog.Catalog.Declare.
+func (m *Manager) Declare(ctx context.Context, d sqltable.Definition, replace bool) error {
+	if m.config.beside04(ctx) {
+		return errSQLBeside04()
+	}
+	return m.tables.Declare(ctx, m.presentNames(ctx), &d, replace)
+}
+
+// Declaration returns the declared table or view with a name, nil if there is none.
+func (m *Manager) Declaration(ctx context.Context, name string) (*sqltable.Definition, error) {
+	return m.tables.Declaration(ctx, name)
+}
+
+// Declarations returns the declared tables and views, sorted by name.
+func (m *Manager) Declarations(ctx context.Context) ([]*sqltable.Definition, error) {
+	return m.tables.Declarations(ctx)
+}
+
+// Undeclare removes a table or a view. It deletes a topic that was created with the table, and fails if a query reads
+// that topic.
+func (m *Manager) Undeclare(ctx context.Context, name string) error {
+	return m.tables.Undeclare(ctx, name, func(topic string) error {
+		readers, err := m.TopicReaders([]string{topic})
+		if readers == nil {
+			return err
+		}
+		return sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot drop table %s because other objects depend on it",
+			name).WithHint(`Drop the queries that read it first: "%s".`, strings.Join(readers, `", "`))
+	})
+}
+
+// QueriesNaming returns the queries whose SQL names a table, a view or a query, also through a view.
+func (m *Manager) QueriesNaming(name string) (names []string) {
+	is := func(d *sqltable.Definition) bool {
+		return d.Name == name && d.Kind != sqltable.Stage && d.Kind != sqltable.Namespace
+	}
+	has := func(v *catalogue.Query) bool {
+		return v.SQL != nil && slices.ContainsFunc(slices.Collect(maps.Values(v.SQL.Tables)), is)
+	}
+	all, _ := m.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
+	for _, q := range all {
+		if slices.ContainsFunc(q.Jobs(), has) {
+			names = append(names, q.Name)
+		}
+	}
+	return names
+}
