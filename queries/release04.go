@@ -32,6 +32,10 @@ func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
 		return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot read a table without a key, and not all "+
 			"nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
+	if name := p.AggregateAfter04(); name != "" && c.beside04(ctx) {
+		return fault.New(fault.Unavailable, "not_ready", "release 0.4 has no %s(), and not all nodes are known to have a "+
+			"later one: finish the upgrade of the cluster first", name)
+	}
 	return nil
 }
 
