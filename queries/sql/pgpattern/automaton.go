@@ -102,6 +102,7 @@ type run struct {
 	*automaton
 	batch *dataflow.Batch
 	text  string
+	match Match
 	err   error
 
 	direction     direction

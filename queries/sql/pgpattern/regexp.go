@@ -1,6 +1,7 @@
 package pgpattern
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +25,7 @@ type Regexp struct {
 	root       *fragment
 	runs       sync.Pool
 	re2        *pattern.Pattern // nil if RE2 lacks something
+	literal    string           // the only text that matches; "" if there may be others
 	sameGroups bool             // re2 finds the same match and groups
 }
 
@@ -63,9 +65,14 @@ func Compile(text, flags string) (*Regexp, error) {
 		return nil, tooComplex
 	}
 	re.Work = compileWork * (len(a.states) + len(parsed.re2))
-	re.runs.New = func() any { return &run{automaton: a, seen: make([]int, len(a.states))} }
+	re.runs.New = func() any {
+		return &run{automaton: a, seen: make([]int, len(a.states)), match: make(Match, 1+re.Groups)}
+	}
 	re.re2, _ = pattern.Compile(parsed.re2)
 	re.sameGroups = re.re2 != nil && parsed.isOrderly()
+	if !p.fold && !p.expanded && regexp.QuoteMeta(text) == text {
+		re.literal = text
+	}
 	return re, nil
 }
 
@@ -124,6 +131,17 @@ func (re *Regexp) Find(b *dataflow.Batch, text string, group int) (v codecs.Valu
 	return v, err
 }
 
+func (re *Regexp) search(r *run, from int) (begin, end int) {
+	if re.literal == "" {
+		return r.search(re.root, from)
+	}
+	skipped, _, found := strings.Cut(r.text[from:], re.literal)
+	if r.err = r.batch.Spend(visitWork + len(skipped)); !found {
+		return -1, -1
+	}
+	return from + len(skipped), from + len(skipped) + len(re.literal)
+}
+
 // Each calls visit for the matches from a byte offset on, until it returns false. A match is only valid during the
 // call, and only has its groups if they are asked for.
 func (re *Regexp) Each(b *dataflow.Batch, text string, from int, groups bool, visit func(Match) bool) error {
@@ -133,8 +151,8 @@ func (re *Regexp) Each(b *dataflow.Batch, text string, from int, groups bool, vi
 		r.batch, r.text = nil, ""
 		re.runs.Put(r)
 	}()
-	for m := make(Match, 1+re.Groups); from <= len(text); {
-		begin, end := r.search(re.root, from)
+	for m := r.match; from <= len(text); {
+		begin, end := re.search(r, from)
 		if begin < 0 {
 			break
 		}

@@ -12,7 +12,7 @@ func Compile(e *Expr, number func(ColumnID) int) *expr.Expr {
 		return nil
 	}
 	typed := expr.Typed{Type: e.Type.Codec(), Text: e, CanFail: e.canFail}
-	switch {
+	switch e = e.shortcut(); {
 	case e.Op == OpColumn:
 		return typed.As(expr.Column(number(e.Column), e.Name, expr.KindAny))
 	case e.Op == OpConstant:

@@ -284,3 +284,19 @@ func appendReplacement(out []byte, template, text string, m pgpattern.Match) []b
 	}
 	return out
 }
+
+// matchSet returns the rows of regexp_matches.
+func matchSet(call *Expr) (*Set, error) {
+	all := withRegexp(2, func(b *dataflow.Batch, re *pgpattern.Regexp, args []codecs.Value) (codecs.Value, error) {
+		var rows textArray
+		err := re.Each(b, args[0].Str, 0, true, func(m pgpattern.Match) bool {
+			return rows.add(groupsOf(m, args[0].Str)) && re.Global
+		})
+		return rows.value(), err
+	})
+	array := *call
+	array.fn = &function{eval: all}
+	rows, err := array.prepared()
+	return &Set{Array: rows, Element: call.Type, Names: []string{""},
+		Columns: func(element, _ *Expr) []*Expr { return []*Expr{element} }}, err
+}

@@ -107,8 +107,14 @@ func callPunctuation(name string, n int) []string {
 	switch {
 	case name == "array[]":
 		return separated("ARRAY[", ", ", "]", n)
-	case n > 1 && (name == "[]" || name == "[:]"):
+	case n > 1 && name == "[]":
+		return append([]string{""}, separated("[", "][", "]", n-1)...)
+	case n > 1 && name == "[:]":
 		return append([]string{""}, separated("[", ":", "]", n-1)...)
+	case name == "extract" && n == 2:
+		return separated("extract(", " FROM ", ")", n)
+	case name == "position": // the keyword takes its arguments in the other order
+		return separated("pg_catalog.position(", ", ", ")", n)
 	case !isOperator(name):
 		return separated(name+"(", ", ", ")", n)
 	case n == 1:

@@ -207,7 +207,8 @@ func bestForLiterals(candidates []*signature, types []sqltype.Type) []*signature
 	return best
 }
 
-// categoryOf returns the preferred type among those that are related to t. That of arrays is not a real type.
+// categoryOf returns the preferred type among those that are related to t. For arrays, and for bytea, uuid and
+// jsonb, none is preferred, and the result is not a real type.
 func categoryOf(t sqltype.Type) sqltype.Type {
 	switch {
 	case t.Array:
@@ -218,6 +219,8 @@ func categoryOf(t sqltype.Type) sqltype.Type {
 		return sqltype.Of(sqltype.Text)
 	case t.IsTime() && t.Base != sqltype.Interval:
 		return sqltype.Of(sqltype.TimestampTZ)
+	case t.Base == sqltype.Bytea, t.Base == sqltype.UUID, t.Base == sqltype.JSONB:
+		return sqltype.Type{Sized: true}
 	}
 	return t.Plain()
 }

@@ -39,6 +39,8 @@ func setFunctions() []function {
 		{name: "string_to_table", takes: "text text text?", gives: "text", eval: unnesting("string_to_array"),
 			doc: "The parts of a text between separators."},
 		{name: "regexp_split_to_table", takes: "text text text?", gives: "text", eval: unnesting("regexp_split_to_array")},
+		{name: "regexp_matches", takes: "text text text?", gives: "text[]", eval: expansion(matchSet),
+			doc: "The groups of the first match, or of each with the flag `g`."},
 		{name: "jsonb_array_elements", takes: "jsonb", gives: "jsonb", eval: expansion(jsonbElements),
 			doc: "The elements of an array, in the column `value`."},
 		{name: "jsonb_array_elements_text", takes: "jsonb", gives: "text", eval: expansion(jsonbElements)},

@@ -47,7 +47,7 @@ var textFunctions = []function{
 	{name: "overlay", takes: "T T int4 int4?", gives: "T", each: textOrBytea, eval: many(overlay),
 		doc: "Replaces a part. Also `overlay(x PLACING y FROM 2 FOR 3)`."},
 	{name: "strpos", takes: "text text", gives: "int4", eval: binary(findPart), safe: true,
-		doc: "Where the second argument begins in the first, or 0. `position` is written `position(part IN x)`."},
+		doc: "Where the second argument begins in the first, or 0. Also `position(part IN x)`."},
 	{name: "position", takes: "T T", gives: "int4", each: textOrBytea, eval: binary(findPart), safe: true},
 	{name: "starts_with ^@", takes: "text text", gives: "bool", safe: true, doc: "Whether a text begins with another.",
 		eval: binary(func(v, prefix codecs.Value) (codecs.Value, error) {

@@ -98,9 +98,20 @@ func (t Type) FitNumeric(v codecs.Value) (codecs.Value, error) {
 		}
 		return v, nil
 	}
+	if v.Kind != codecs.Decimal && v.AsFloat() != 0 { // zero may have a sign
+		if text := string(codecs.AppendJSON(make([]byte, 0, 32), v)); codecs.IsDecimalText(text) {
+			v = codecs.Value{Kind: codecs.Decimal, Str: text}
+		}
+	}
 	if v.Kind == codecs.Decimal {
-		whole, fraction, _ := strings.Cut(v.Str, ".")
-		if !t.Sized || len(fraction) == t.Scale && len(whole) <= t.Size-t.Scale {
+		switch whole, fraction, _ := strings.Cut(v.Str, "."); {
+		case !t.Sized:
+			return v, nil
+		case len(whole) > t.Size-t.Scale || len(fraction) > t.Scale:
+		case len(fraction) == t.Scale:
+			return v, nil
+		default:
+			v.Str = whole + "." + fraction + strings.Repeat("0", t.Scale-len(fraction))
 			return v, nil
 		}
 	}

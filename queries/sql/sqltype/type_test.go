@@ -1,0 +1,31 @@
+package sqltype
+
+import "testing"
+
+func TestTypesKeepTheirNames(t *testing.T) {
+	for _, name := range []string{"bigint", "double precision[]", "numeric(5,-2)", "character", "character varying(7)[]",
+		"timestamp(0) with time zone", "time without time zone", "interval(3)", "interval day to second(2)", "interval year"} {
+		var typ Type
+		if err := typ.UnmarshalText([]byte(name)); err != nil || typ.String() != name {
+			t.Errorf("%s: got %s, %v", name, typ, err)
+		}
+	}
+	for _, name := range []string{"", "money", "text(3)", "varchar(0)", "varchar(1,2)", "numeric(1001)", "interval week"} {
+		if err := new(Type).UnmarshalText([]byte(name)); err == nil {
+			t.Errorf("%q is accepted", name)
+		}
+	}
+}
+
+func TestSchemasKeepTypes(t *testing.T) {
+	wider := map[Base]Base{Int2: Int8, Int4: Int8, Float4: Float8, Varchar: Text, Char: Text}
+	for base := Bool; base <= JSONB; base++ {
+		want := Of(base)
+		if other, ok := wider[base]; ok {
+			want = Of(other)
+		}
+		if one, array := FromCodec(Of(base).Codec()), FromCodec(Of(base).ArrayOf().Codec()); one != want || array != want.ArrayOf() {
+			t.Errorf("%s becomes %s, and its array %s", Of(base), one, array)
+		}
+	}
+}
