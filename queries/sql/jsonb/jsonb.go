@@ -1,6 +1,6 @@
 // Package jsonb has the operations on the values of SQL's type jsonb.
 //
-// Such a value is the codecs.Value that a decoder of JSON gives, except that JSON's null, which is not SQL's, is Null().
+// A value is the codecs.Value that a decoder of JSON gives, except that JSON's null, which is not SQL's, is Null().
 // Since values come from records unchanged, members may be in any order, of several with one name the last counts, and
 // numbers may have any notation. Errors have a SQLSTATE.
 package jsonb

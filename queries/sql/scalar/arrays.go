@@ -139,14 +139,12 @@ func stacked(t sqltype.Type, rows []codecs.Value) (codecs.Value, error) {
 	return t.Pack(all), t.CheckDimensions(len(all.Lengths))
 }
 
-// subscripted converts the subscripts of an array to integers. A subscript of an element is one more of its array.
+// subscripted converts the subscripts of an array to integers. An element has one for each dimension.
 func subscripted(name string, args []*Expr) (_ []*Expr, err error) {
 	if len(args) < 2 {
 		return args, nil
 	}
 	switch of := args[0]; {
-	case of.Op == OpCall && of.Name == "[]" && name == "[]" && !of.Type.Is(sqltype.JSONB):
-		args = slices.Concat(of.Args, args[1:])
 	case of.Type.Array:
 		args = slices.Clone(args)
 	case of.Type.Is(sqltype.JSONB) && name == "[]":
@@ -191,7 +189,8 @@ func arraysShare(c arrayCall) (codecs.Value, error) {
 	for _, v := range have {
 		set[c.key(v)] = !v.IsNull()
 	}
-	return codecs.BoolValue(all != slices.ContainsFunc(want, func(v codecs.Value) bool { return set[c.key(v)] != all })), nil
+	decided := slices.ContainsFunc(want, func(v codecs.Value) bool { return set[c.key(v)] != all })
+	return codecs.BoolValue(all != decided), nil
 }
 
 // arrayCat joins arrays along their first dimension. One with a dimension fewer than the other is a row.
@@ -289,6 +288,9 @@ func arrayFill(c arrayCall) (v codecs.Value, err error) {
 	if c.args[1].IsNull() || slices.ContainsFunc(c.Elements, codecs.Value.IsNull) {
 		return v, sqlstate.Errorf(sqlstate.NullValueNotAllowed, "dimension values cannot be null")
 	}
+	if err = c.requireList(sqlstate.ArraySubscriptError); err != nil {
+		return v, err
+	}
 	var a sqltype.Array
 	count := min(len(c.Elements), 1)
 	for _, length := range c.Elements {
@@ -318,7 +320,8 @@ func arrayToString(c arrayCall) (codecs.Value, error) {
 			texts, size = append(texts, c.args[2].Str), size+len(c.args[2].Str)
 		}
 	}
-	if err := spendBytes(c.batch, size+len(texts)*len(separator)); err != nil || c.args[0].IsNull() || c.args[1].IsNull() {
+	size += len(texts) * len(separator)
+	if err := spendBytes(c.batch, size); err != nil || c.args[0].IsNull() || c.args[1].IsNull() {
 		return codecs.NullValue(), err
 	}
 	return codecs.StringValue(strings.Join(texts, separator)), nil

@@ -25,7 +25,8 @@ var timeFunctions = []function{
 	{name: "-", takes: "date date", gives: "int4", eval: ofTwoTimes(sqltime.Difference)},
 	{name: "+ -", takes: "T interval", gives: "T", each: "time timetz timestamp timestamptz interval",
 		eval: prepare(timeSum), doc: "A month after 31 January is the last day of February. A time of day wraps around."},
-	{name: "+", takes: "interval T", gives: "T", each: "time timetz " + timestamps, eval: prepare(timeSum), internal: true},
+	{name: "+", takes: "interval T", gives: "T", each: "time timetz " + timestamps, eval: prepare(timeSum),
+		internal: true},
 	{name: "+ -", takes: "date interval", gives: "timestamp", eval: prepare(timeSum)},
 	{name: "+", takes: "date time", gives: "timestamp", eval: prepare(timeSum)},
 	{name: "+", takes: "interval date | time date", gives: "timestamp", eval: prepare(timeSum), internal: true},
@@ -34,8 +35,7 @@ var timeFunctions = []function{
 		doc: "The difference in days and hours."},
 	{name: "-", takes: "time time", gives: "interval", eval: prepare(timeSum)},
 	{name: "age", takes: "T T", gives: "interval", each: timestamps, eval: ofTwoTimes(sqltime.Age),
-		doc: "The difference in years, months, days and hours."},
-	{name: "age", takes: "T", gives: "interval", each: timestamps, eval: prepare(refuseAge), internal: true},
+		doc: "The difference in years, months, days and hours. `age(t)` is `age(current_date, t)`."},
 	{name: "* /", takes: "interval float8", gives: "interval", eval: prepare(scaledInterval),
 		doc: "A fraction of a month becomes days, and that of a day becomes hours."},
 	{name: "*", takes: "float8 interval", gives: "interval", eval: prepare(scaledInterval), internal: true},
@@ -127,11 +127,6 @@ func timeSum(call *Expr) (evaluator, error) {
 	}), nil
 }
 
-func refuseAge(*Expr) (evaluator, error) {
-	return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "age() with one argument is not supported").
-		WithHint("Write age(current_date, t).")
-}
-
 func scaledInterval(call *Expr) (evaluator, error) {
 	scale, at := sqltime.Times, 0
 	if call.Name == "/" {
@@ -216,8 +211,12 @@ func zoneArgument(e *Expr) (func(string) (*time.Location, error), error) {
 	}
 	return parsedOnce(e, func(text string) (*time.Location, error) {
 		x, _ := sqltype.Interval.Temporal().Read(codecs.StringValue(text))
-		if x != (temporal.Value{Micros: x.Micros % sqltime.Day}) {
-			return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "an interval as a time zone must be less than a day")
+		switch {
+		case x != temporal.Value{Micros: x.Micros}:
+			return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "a time zone must not include months or days")
+		case x.Micros/sqltime.Day != 0:
+			return nil, sqlstate.Errorf(sqlstate.FeatureNotSupported, "a time zone must be less than 24 hours").
+				WithHint("Add the interval to the time.")
 		}
 		return time.FixedZone("", int(x.Micros/sqltime.Second)), nil
 	})

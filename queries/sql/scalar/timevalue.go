@@ -97,10 +97,12 @@ func fitTime(t sqltype.Type) unary {
 func timeDecoder(t sqltype.Type) unary {
 	write, kept := timeWriter(t), keptCells(t)
 	return func(v codecs.Value) (codecs.Value, error) {
-		switch {
-		case v.Kind == codecs.String && kept.Text != nil && kept.Text(v.Str):
-			return v, nil
-		case !v.IsNumber():
+		if v.Kind == codecs.String && kept.Text != nil {
+			if text := withMicros(v.Str); kept.Text(text) {
+				return codecs.StringValue(text), nil
+			}
+		}
+		if !v.IsNumber() {
 			return t.Parse(string(codecs.AppendKeyText(nil, v)))
 		}
 		switch x, ok := t.Base.Temporal().Read(v); {
@@ -111,6 +113,14 @@ func timeDecoder(t sqltype.Type) unary {
 		}
 		return v, sqltime.OutOfRange(shortName(t))
 	}
+}
+
+// withMicros fills up the fraction of a timestamp such as 2026-01-05T09:00:00.25Z, which is how most records have it.
+func withMicros(text string) string {
+	if last := len(text) - 1; last >= len(time.DateTime) && len(text) < len(firstTimestamp) && text[last] == 'Z' {
+		return text[:last] + firstTimestamp[last:]
+	}
+	return text
 }
 
 // dateRank is Rank for dates and timestamps, nearly all of which are their own ranks.

@@ -46,8 +46,14 @@ func timeFromChar(call *Expr) (evaluator, error) {
 }
 
 func numberToChar(call *Expr) (evaluator, error) {
-	floatDigits := map[sqltype.Base]int{sqltype.Float4: 6, sqltype.Float8: 15}[call.Args[0].Type.Base]
 	return byTemplate(call, tochar.CompileNumber, func(t *tochar.Number, v codecs.Value) (codecs.Value, error) {
+		floatDigits := 0
+		switch base := call.Args[0].Type.Base; {
+		case base == sqltype.Float4:
+			floatDigits = 6
+		case base == sqltype.Float8, base == sqltype.Int4 && t.IsScientific(): // Postgres then rounds it as a float
+			floatDigits = 15
+		}
 		return codecs.StringValue(t.Format(v, floatDigits)), nil
 	})
 }

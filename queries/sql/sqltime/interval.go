@@ -41,7 +41,7 @@ func ParseInterval(text string, unit Field, short bool) (Value, error) {
 		r.read(token)
 	}
 	switch {
-	case r.malformed || r.named || r.seen == 0 || strings.Trim(rest, spaces) != "":
+	case r.malformed || r.named || r.seen == 0 || strings.Trim(rest, spaces+"@,") != "":
 		return Value{}, badSyntax(codecs.LogicalInterval, text)
 	case r.overflow:
 		return Value{}, sqlstate.Errorf(sqlstate.IntervalFieldOverflow, "interval field value out of range: %s",

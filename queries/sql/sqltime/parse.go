@@ -110,6 +110,7 @@ func (r *reader) numeric() {
 	case startsWith(r.rest, ":"):
 		r.setClock(n + r.take(digits+":."))
 	case r.hasDate() || !temporal.HasDate(r.logical) && !beginsDate:
+		r.require(r.hasDate() == temporal.HasDate(r.logical))
 		if r.require(len(n) == len("hhmm") || len(n) == len("hhmmss")); r.err == nil {
 			r.setClock(n[:2] + ":" + n[2:4] + ":0" + n[4:] + r.take(digits+"."))
 		}
@@ -141,7 +142,7 @@ func (r *reader) word() {
 		r.require(r.era == "")
 		r.era = word
 	case "am", "pm":
-		r.require(r.half == "")
+		r.require(r.half == "" && !startsWith(r.rest, "-"))
 		r.half = word
 	case "allballs":
 		r.setClock("0:0")

@@ -72,6 +72,8 @@ func (t Type) FromCell(v codecs.Value) codecs.Value {
 		v, _ = t.Parse(v.Str)
 	case t.Base == Numeric:
 		v, _ = t.FitNumeric(v)
+	case t.IsFloat() && v.Str == "-0": // JSON reads it as an integer
+		v, _ = t.Parse(v.Str)
 	case t.Base == Float4:
 		return codecs.FloatValue(float64(float32(v.AsFloat())))
 	case t.Base == Float8:

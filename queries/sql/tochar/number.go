@@ -60,12 +60,13 @@ func CompileNumber(template string) (*Number, error) {
 
 // Format writes a number. A float has no more than so many digits if it has a fraction; for other types that is 0.
 func (t *Number) Format(v codecs.Value, floatDigits int) string {
-	if t.has["EEEE"] {
+	if t.IsScientific() {
 		return t.scientific(v, floatDigits > 0)
 	}
 	number, negative := strings.CutPrefix(t.rounded(v, floatDigits), "-")
 	cells := t.cells(number)
 	before, after := t.signs(negative)
+	cut := len(cells) < len(t.places) && (!t.has["FM"] || !v.IsFinite())
 	var out strings.Builder
 	shown := false // the last place has a digit
 	for _, it := range t.items {
@@ -73,7 +74,7 @@ func (t *Number) Format(v codecs.Value, floatDigits int) string {
 		case !startsWith(it.key, "90."):
 			out.WriteString(t.symbol(&it, number, negative, shown))
 			continue
-		case cells == "" && !t.has["FM"]: // Postgres ends the text where the digits of a float end
+		case cells == "" && cut: // Postgres ends the text where NaN or the digits of a float end
 			return out.String()
 		case cells == "":
 			shown = false
@@ -84,12 +85,15 @@ func (t *Number) Format(v codecs.Value, floatDigits int) string {
 			out.WriteString(before + cells[:1])
 			before, shown = "", cells[0] != '.'
 		}
-		if cells = cells[1:]; cells == "" {
+		if cells = cells[1:]; cells == "" && !cut {
 			out.WriteString(after)
 		}
 	}
 	return out.String()
 }
+
+// IsScientific reports whether the template writes an exponent.
+func (t *Number) IsScientific() bool { return t.has["EEEE"] }
 
 func (t *Number) blank() string {
 	if t.has["FM"] {
@@ -100,6 +104,10 @@ func (t *Number) blank() string {
 
 func powerOfTen(n int) *big.Int { return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil) }
 
+func fixed(f float64, scale int) string {
+	return strings.Replace(strings.TrimPrefix(strconv.FormatFloat(f, 'f', scale, 64), "+"), "Inf", "Infinity", 1)
+}
+
 // rounded returns the digits of a number, or # in all places if they do not fit.
 func (t *Number) rounded(v codecs.Value, floatDigits int) (text string) {
 	scale := t.scale
@@ -109,9 +117,9 @@ func (t *Number) rounded(v codecs.Value, floatDigits int) (text string) {
 	} else {
 		f := v.AsFloat() * math.Pow10(t.shift)
 		if floatDigits > 0 {
-			scale = max(0, min(scale, floatDigits-len(strconv.FormatFloat(math.Abs(f), 'f', 0, 64))))
+			scale = max(0, min(scale, floatDigits-len(fixed(math.Abs(f), 0))))
 		}
-		text = strings.Replace(strings.TrimPrefix(strconv.FormatFloat(f, 'f', scale, 64), "+"), "Inf", "Infinity", 1)
+		text = fixed(f, scale)
 	}
 	unsigned := strings.TrimPrefix(text, "-")
 	if whole, _, _ := strings.Cut(unsigned, "."); len(whole) > t.whole && !t.has["RN"] {
