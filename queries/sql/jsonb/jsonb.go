@@ -8,6 +8,7 @@ package jsonb
 import (
 	"cmp"
 	"encoding/binary"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -162,9 +163,15 @@ func Build(kind codecs.Kind, parts []codecs.Tree) (codecs.Value, error) {
 	return valueOf(t)
 }
 
+var errBeyondRecord = sqlstate.Errorf(sqlstate.FeatureNotSupported, "this JSON is not supported as jsonb").
+	WithHint("Its numbers must fit a numeric, its strings be valid Unicode, and it may be nested %d deep.", maxDepth)
+
 // Parse reads JSON text. Numbers keep all their digits.
 func Parse(text string) (v codecs.Value, err error) {
 	t, ok := codecs.ParseTree(text)
+	if !ok && json.Valid([]byte(text)) {
+		return v, errBeyondRecord
+	}
 	if !ok {
 		return v, sqlstate.Errorf(sqlstate.InvalidTextRepresentation, "invalid input syntax for type json: %s",
 			codecs.Excerpt(text))
@@ -176,7 +183,7 @@ func Parse(text string) (v codecs.Value, err error) {
 		case t.IsNumber() && t.Str != "":
 			n, ok := t.Digits()
 			if t.Value = codecs.DecimalValue(n); !ok {
-				err = sqlstate.Errorf(sqlstate.NumericValueOutOfRange, "a number in jsonb has too many digits")
+				err = errBeyondRecord
 			}
 		}
 	})

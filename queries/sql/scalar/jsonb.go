@@ -168,12 +168,16 @@ func toJSONB(t sqltype.Type) unary {
 	}
 }
 
+var errObjectKey = sqlstate.Errorf(sqlstate.InvalidParameterValue, "a key must not be null, an array or jsonb")
+
 // jsonbBuilder converts all arguments to jsonb before it builds a value of them.
 func jsonbBuilder(build func([]codecs.Value) (codecs.Value, error)) prepare {
 	return func(call *Expr) (evaluator, error) {
 		converters := make([]unary, len(call.Args))
 		for i, a := range call.Args {
-			converters[i] = toJSONB(a.Type)
+			if converters[i] = toJSONB(a.Type); call.Name == "jsonb_build_object" && i%2 == 0 && a.Type.Is(sqltype.JSONB) {
+				return nil, errObjectKey.WithHint("Get a text with ->>.")
+			}
 		}
 		return many(func(_ *dataflow.Batch, args []codecs.Value) (v codecs.Value, err error) {
 			for i, a := range args {
@@ -206,7 +210,7 @@ func jsonbObject(list []codecs.Value) (v codecs.Value, err error) {
 		case len(pair) < 2:
 			return v, sqlstate.Errorf(sqlstate.InvalidParameterValue, "argument list must have even number of elements")
 		case name.IsNull() || pair[0].Kind == codecs.Array || pair[0].Kind == codecs.Object:
-			return v, sqlstate.Errorf(sqlstate.InvalidParameterValue, "a key must be a scalar, and not null")
+			return v, errObjectKey
 		}
 		members = append(members, codecs.Tree{Name: name.Str, Value: pair[1]})
 	}

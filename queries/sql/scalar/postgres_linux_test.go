@@ -34,7 +34,8 @@ func TestExpressionsAgainstPostgres(t *testing.T) {
 	}
 	for name, add := range map[string]func(*probes){
 		"signatures": (*probes).signatures, "casts": (*probes).casts, "overloads": (*probes).overloads,
-		"constructs": (*probes).constructs, "patterns": (*probes).patterns,
+		"constructs": (*probes).constructs, "patterns": (*probes).patterns, "times": (*probes).times,
+		"templates": (*probes).templates, "documents": (*probes).documents, "sets": (*probes).sets,
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := &probes{Rand: rand.New(rand.NewPCG(1, uint64(calls))), calls: calls, seen: map[string]bool{}}
@@ -142,6 +143,7 @@ func (p probe) differsAsDocumented(got, want string) bool {
 		return len(got) == len(sqlstate.DataException) && (strings.Contains(p.sql, "infinity") || strings.Contains(p.sql, ", ('x'"))
 	}
 	isBigint := func(s sample) bool { return s.typ == "int8" }
-	return name == "pg_typeof" && got == strings.Replace(want, "regtype", "text", 1) ||
+	return p.differsInTimesOrJSONB(name, got, want) ||
+		name == "pg_typeof" && got == strings.Replace(want, "regtype", "text", 1) ||
 		(want == sqlstate.UndefinedFunction || want == sqlstate.CannotCoerce) && slices.ContainsFunc(p.args, isBigint)
 }

@@ -152,9 +152,6 @@ func (p *probes) call(name string, args ...sample) {
 func (p *probes) signatures() {
 	for _, name := range slices.Sorted(maps.Keys(overloads())) {
 		for _, s := range overloads()[name] {
-			if name == "age" && len(s.params) == 1 {
-				continue // it depends on the day
-			}
 			for range p.calls {
 				p.call(name, p.arguments(name, s)...)
 			}

@@ -35,6 +35,9 @@ func ParseInterval(text string, unit Field, short bool) (Value, error) {
 	var tokens []string
 	for m := intervalToken.FindStringSubmatch(rest); m != nil; m = intervalToken.FindStringSubmatch(rest) {
 		tokens, rest = append(tokens, m[1]+m[2]+m[3]), rest[len(m[0]):]
+		if startsWith(rest, "-.") { // as in a date
+			break
+		}
 	}
 	r := intervalReader{unit: unit, short: short}
 	for _, token := range slices.Backward(tokens) { // a unit follows its number

@@ -200,6 +200,9 @@ func (r *reader) value() (x Value, err error) {
 	micros, ok := r.clock.length()
 	if x.Micros = micros; ok && r.hasDate() {
 		x.Days, ok = r.days()
+	} else if ok && r.month == 0 && len(r.date) > 0 && len(r.date[0]) <= 2 {
+		month, _ := number(r.date[0])
+		ok = IsDate(1, month, 1)
 	}
 	switch dated := temporal.HasDate(r.logical); {
 	case !ok || !valid || micros > Day:

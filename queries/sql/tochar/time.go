@@ -147,6 +147,8 @@ func (m *moment) text(it *item) (text string, ok bool) {
 	case it.key == "Y,YYY":
 		text = fmt.Sprintf("%d,%03d", n/1000, n%1000)
 	case it.key == "SSSS", it.fill && !it.isFraction():
+	case it.key == "HH" && n == 12 && m.micros <= -sqltime.Hour: // Postgres leaves room for the sign
+		text = "0" + text
 	case n >= 0:
 		text = padding("0", text, it.width()) + text
 	case it.isFraction() || it.key[0] == 'D' || it.key[0] == 'W': // the sign counts as a digit
