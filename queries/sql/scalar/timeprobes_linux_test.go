@@ -53,6 +53,13 @@ func (p *probes) literal(typ, text string) {
 }
 
 func (p *probes) times() {
+	for op := range mirrors {
+		for _, at := range []string{"2026-01-04 12:00", "2026-01-05", "2026-01-05 12:00"} {
+			operands := []sample{{typ: "date", text: "2026-01-05"}, {typ: "timestamp", text: at}}
+			p.call(op, operands...)
+			p.add("%[2]s "+op+" %[1]s", operands, func(a []*Expr) (*Expr, error) { return Call(op, a[1], a[0]) })
+		}
+	}
 	for range 10 * p.calls {
 		clock := p.oneOf(sampleClocks) + p.oneOf(sampleOffsets)
 		p.literal(p.oneOf("date;timestamp;timestamptz;timestamptz(2)"), p.oneOf(sampleDates)+" "+clock)
@@ -67,7 +74,6 @@ func (p *probes) times() {
 		other, length := p.sample(moment.typ, sampleMoments), p.sample("interval", sampleLengths)
 		p.call(p.oneOf("extract;date_trunc"), p.sample("text", sampleFields), []sample{moment, length}[p.IntN(2)])
 		p.call(p.oneOf("age;-"), moment, other)
-		p.call(p.oneOf("<;<=;=;>"), p.sample("date", "2026-01-0#"), p.sample(moment.typ, "2026-01-0#;2026-01-0# 12:00"))
 		p.call("date_bin", p.sample("interval", "1# min;# days 1 s"), moment, other)
 		p.call(p.oneOf("justify_hours;justify_days;justify_interval"), length)
 		p.call("timezone", p.sample("text", "europe/BERLIN;Europe/Berlin;CET;pdt;UTC+3;-05:30;Etc/GMT+2"), moment)
