@@ -52,10 +52,18 @@ func benchBus(b *testing.B) (bus *fakebus.Bus, events map[Kind]int) {
 // BenchmarkQueries runs each query from its source topics to its results, exactly once,
 // over a log in memory: reading, decoding, operators, encoding, commits. Events are those of the topics that are
 // read; the rate per core is that in a second of processor time of the whole process.
-func BenchmarkQueries(b *testing.B) {
+func BenchmarkQueries(b *testing.B) { benchAll(b, func(s Spec) Spec { return s }) }
+
+// BenchmarkStatements is BenchmarkQueries in SQL.
+func BenchmarkStatements(b *testing.B) { benchAll(b, Spec.InSQL) }
+
+func benchAll(b *testing.B, form func(Spec) Spec) {
 	specs, err := Specs()
 	if err != nil {
 		b.Fatal(err)
+	}
+	for i := range specs {
+		specs[i] = form(specs[i])
 	}
 	bus, topics := benchBus(b)
 	values := sideInput()
@@ -83,7 +91,7 @@ func BenchmarkQueries(b *testing.B) {
 
 func benchJob(b *testing.B, bus *fakebus.Bus, values *fakebus.Values, id string, spec Spec) {
 	b.Helper()
-	plan, _, problems := plan.Names{Topics: bus}.Compile(context.Background(), spec.Bounded())
+	plan, _, problems := plan.Names{Topics: bus, SQLTables: tables{}}.Compile(context.Background(), spec.Bounded())
 	if len(problems) > 0 {
 		b.Fatal(problems)
 	}

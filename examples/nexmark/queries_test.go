@@ -15,6 +15,7 @@ import (
 	"leat/queries/fakebus"
 	"leat/queries/plan"
 	"leat/queries/querytest"
+	"leat/queries/sqltable"
 )
 
 // stream is events over several partitions, around a midnight and out of order by up to
@@ -97,7 +98,7 @@ func (wallClock) After(d time.Duration) <-chan time.Time { return time.After(d) 
 // run runs a spec over all there is. No row may be late or dead.
 func (s *stream) run(t testing.TB, id string, body []byte) []string {
 	t.Helper()
-	plan, _, problems := plan.Names{Topics: s}.Compile(t.Context(), body)
+	plan, _, problems := plan.Names{Topics: s, SQLTables: tables{}}.Compile(t.Context(), body)
 	if len(problems) > 0 {
 		t.Fatalf("%s: %v", body, problems)
 	}
@@ -126,6 +127,30 @@ func (s *stream) run(t testing.TB, id string, body []byte) []string {
 	return rows
 }
 
+// tables has a topic or a namespace for each name in a statement.
+type tables struct{}
+
+func (tables) Resolve(r sqltable.Request) (*sqltable.Definition, error) {
+	if name, is := strings.CutPrefix(r.Name, "kv."); is {
+		return sqltable.OfNamespace(name), nil
+	}
+	return &sqltable.Definition{Name: r.Name, Kind: sqltable.Topic, Topic: r.Name}, nil
+}
+
+// runSQL runs the statement for a query. A price that is a numeric loses the zeros at its end, which a float lacks.
+func (s *stream) runSQL(t testing.TB, name string) []string {
+	t.Helper()
+	q := spec(t, name).InSQL()
+	rows := s.run(t, q.Name, q.Bounded())
+	for i, row := range rows {
+		before, rest, _ := strings.Cut(row, `"price":`)
+		if price, after, _ := strings.Cut(rest, ","); strings.Contains(price, ".") {
+			rows[i] = before + `"price":` + strings.TrimSuffix(strings.TrimRight(price, "0"), ".") + "," + after
+		}
+	}
+	return rows
+}
+
 // sideInput is what q13 looks up.
 func sideInput() *fakebus.Values {
 	v := &fakebus.Values{}
@@ -135,7 +160,7 @@ func sideInput() *fakebus.Values {
 	return v
 }
 
-// TestAgainstSQL runs the queries and compares with what their SQL says.
+// TestAgainstSQL runs the queries, as specs and as statements, and compares with what their SQL says.
 func TestAgainstSQL(t *testing.T) {
 	t.Parallel()
 	s := newStream(t)
@@ -170,6 +195,16 @@ func TestAgainstSQL(t *testing.T) {
 				t.Errorf("%d rows", len(rows))
 			}
 			c.check(t, rows)
+			rows = s.runSQL(t, c.name)
+			if c.name != "q12" {
+				c.check(t, rows)
+				return
+			}
+			var times []int64 // see statements.sql
+			for _, b := range s.bids {
+				times = append(times, b.DateTime)
+			}
+			sameRows(t, sqlQ12(s.bids, times), rows)
 		})
 	}
 }
@@ -183,6 +218,7 @@ func TestDistinct(t *testing.T) {
 		approximate := spec(t, name).Bounded()
 		exact := bytes.ReplaceAll(approximate, []byte("approx_count_distinct"), []byte("count_distinct"))
 		sameRows(t, want, s.run(t, name+"_exact", exact))
+		sameRows(t, want, s.runSQL(t, name))
 		near(t, want, s.run(t, name, approximate))
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
-	"os"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,10 +22,7 @@ import (
 	"leat/queries/view"
 )
 
-const (
-	questions  = 22
-	partitions = 3
-)
+const partitions = 3
 
 // node runs live queries over topics in memory. It has to be used inside of synctest.Test.
 type node struct {
@@ -78,15 +76,10 @@ func (n *node) start() {
 	}
 }
 
-// create starts the query for a question, and returns its name.
-func (n *node) create(question int) string {
+func (n *node) create(q Query) {
 	n.t.Helper()
-	spec, err := os.ReadFile(fmt.Sprintf("q%d.json", question))
+	_, _, _, err := n.Create(n.t.Context(), q.JSON)
 	n.check(err)
-	if _, _, _, err := n.Create(n.t.Context(), spec); err != nil {
-		n.t.Fatal(err)
-	}
-	return fmt.Sprint("tpch_q", question)
 }
 
 // appends are blocks of records for partitions.
@@ -142,6 +135,9 @@ func (n *node) await(name string) queries.Status {
 	n.check(err)
 	dead, err := n.DeadLetters(name, 0, 1)
 	n.check(err)
+	if strings.Contains(name, "published") { // these statements sort their answers
+		s.Warnings = slices.DeleteFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, "ORDER BY without LIMIT") })
+	}
 	if s.State != "running" || len(s.Warnings) > 0 || len(dead.Rows) > 0 {
 		n.t.Fatalf("state %s, error %q, warnings %q, dead letters %s", s.State, s.Error, s.Warnings, dead.Rows)
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -17,31 +16,15 @@ import (
 // database is a Postgres with the tables, and with a view for each question.
 type database struct{ *testenv.Postgres }
 
-func startDatabase(t *testing.T) database {
+func startDatabase(t *testing.T, views string) database {
 	t.Helper()
 	db := database{testenv.StartPostgres(t, "jit=off", "autovacuum=off", "max_parallel_workers_per_gather=0")}
 	var script strings.Builder
 	for _, table := range Tables() {
-		fmt.Fprintf(&script, "create table %s (", table.Name)
-		for _, c := range table.Columns {
-			fmt.Fprintf(&script, "%s %s not null, ", c.Name, c.Type)
-		}
-		fmt.Fprintf(&script, "primary key (%s));\n", keyColumns(table))
+		script.WriteString(table.Declaration())
 	}
-	views, err := os.ReadFile("questions.sql")
-	if err != nil {
-		t.Fatal(err)
-	}
-	db.Query(t, script.String()+string(views))
+	db.Query(t, script.String()+views)
 	return db
-}
-
-func keyColumns(table Table) string {
-	var names []string
-	for _, c := range table.Columns[:table.KeySize] {
-		names = append(names, c.Name)
-	}
-	return strings.Join(names, ", ")
 }
 
 // apply makes the changes to a table.
@@ -58,7 +41,7 @@ func (db database) apply(t *testing.T, table Table, changes []Change) {
 				rows = append(rows, "('"+strings.Join(r, "','")+"')")
 			}
 		}
-		script := fmt.Sprintf("delete from %s where (%s) in (values %s);", table.Name, keyColumns(table),
+		script := fmt.Sprintf("delete from %s where (%s) in (values %s);", table.Name, table.key(),
 			strings.Join(keys, ","))
 		if rows != nil {
 			script += fmt.Sprintf("insert into %s values %s;", table.Name, strings.Join(rows, ","))
@@ -68,10 +51,10 @@ func (db database) apply(t *testing.T, table Table, changes []Change) {
 }
 
 // answers returns the rows of each question.
-func (db database) answers(t *testing.T) (all [questions][]json.RawMessage) {
+func (db database) answers(t *testing.T) (all [Questions][]json.RawMessage) {
 	t.Helper()
 	var views []string
-	for i := range questions {
+	for i := range Questions {
 		views = append(views, fmt.Sprintf("(select json_agg(q) from q%d q)", i+1))
 	}
 	text := db.Query(t, "analyze "+tableNames()+"; select json_build_array("+strings.Join(views, ", ")+")")

@@ -24,38 +24,75 @@ import (
 type round struct {
 	appends
 	records int
-	answers [questions][]json.RawMessage // of Postgres, after the round
+	answers [Questions][]json.RawMessage // of Postgres, after the round
 }
 
 const rounds = 5
 
 // TestAgainstPostgres compares the view of each query with the rows of Postgres after each round. By default the data
-// is small and always the same. With LEAT_TPCH_SCALE it has that scale, and a random seed or LEAT_SEED.
+// is small and always the same, and the statements in SQL only follow the first two rounds. With LEAT_TPCH_SCALE the
+// data has that scale, and a random seed or LEAT_SEED.
 func TestAgainstPostgres(t *testing.T) {
-	seed, scale, fixed := uint64(1), 1, true
-	if text := os.Getenv("LEAT_TPCH_SCALE"); text != "" {
-		var err error
-		if scale, err = strconv.Atoi(text); err != nil || scale < 1 {
-			t.Fatalf("LEAT_TPCH_SCALE is %q, want a number from 1", text)
-		}
-		seed, fixed = testenv.Seed(t), false
+	views, err := os.ReadFile("questions.sql")
+	if err != nil {
+		t.Fatal(err)
 	}
-	history := makeHistory(t, NewGenerator(seed, scale))
-	for i := range questions {
+	seed, scale, fixed := chosenData(t)
+	history := makeHistory(t, NewGenerator(seed, scale), string(views))
+	ofSQL := history
+	if fixed {
+		ofSQL = history[:2]
+	}
+	for i := range Questions {
 		t.Run(fmt.Sprint("q", i+1), func(t *testing.T) {
 			if fixed { // other data may by chance have no answer to a question
 				wantVariety(t, history, i)
 			}
-			synctest.Test(t, func(t *testing.T) { follow(t, history, i) })
+			synctest.Test(t, func(t *testing.T) { follow(t, history, i, Spec(i+1)) })
+			synctest.Test(t, func(t *testing.T) { follow(t, ofSQL, i, SQL(i+1)) })
 		})
 	}
+	if folder := os.Getenv(PublishedVariable); folder != "" {
+		followPublished(t, folder, NewGenerator(seed, scale))
+	}
 	if !t.Failed() {
-		t.Logf("summary: TPC-H: %d questions equal Postgres at scale %d with seed %d", questions, scale, seed)
+		t.Logf("summary: TPC-H: %d questions equal Postgres at scale %d with seed %d", Questions, scale, seed)
 	}
 }
 
-func makeHistory(t *testing.T, g *Generator) []round {
-	db, history, next := startDatabase(t), make([]round, rounds), g.Load
+func chosenData(t *testing.T) (seed uint64, scale int, fixed bool) {
+	text := os.Getenv("LEAT_TPCH_SCALE")
+	if text == "" {
+		return 1, 1, true
+	}
+	scale, err := strconv.Atoi(text)
+	if err != nil || scale < 1 {
+		t.Fatalf("LEAT_TPCH_SCALE is %q, want a number from 1", text)
+	}
+	return testenv.Seed(t), scale, false
+}
+
+// followPublished gives the TPC's own statements to Postgres and to a node.
+func followPublished(t *testing.T, folder string, g *Generator) {
+	var all []Query
+	views := "create index on lineitem (l_partkey);" // for the correlated subqueries
+	for i := range Questions {
+		q, statement, err := Published(folder, i+1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, views = append(all, q), views+fmt.Sprintf("create view q%d as %s;", i+1, statement)
+	}
+	history := makeHistory(t, g, views)
+	for i, q := range all {
+		t.Run(fmt.Sprint("published q", i+1), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { follow(t, history, i, q) })
+		})
+	}
+}
+
+func makeHistory(t *testing.T, g *Generator, views string) []round {
+	db, history, next := startDatabase(t, views), make([]round, rounds), g.Load
 	for i := range history {
 		r := &history[i]
 		for _, table := range Tables() {
@@ -83,9 +120,8 @@ func wantVariety(t *testing.T, history []round, question int) {
 
 // follow runs the query for a question through all rounds. It restarts the node twice: between two rounds, and while
 // the query is reading one.
-func follow(t *testing.T, history []round, question int) {
-	n := startNode(t)
-	var name string
+func follow(t *testing.T, history []round, question int, q Query) {
+	n, name := startNode(t), q.Name
 	var spent [rounds]time.Duration
 	var state int64
 	for i, r := range history {
@@ -96,18 +132,21 @@ func follow(t *testing.T, history []round, question int) {
 		}
 		switch n.append(r.appends); i {
 		case 0:
-			name = n.create(question + 1)
+			n.create(q)
 		case 3:
 			n.stop()
 			n.start()
 		}
 		state, spent[i] = n.await(name).StateBytes, processorTime(t)-began
 		if d := difference(sortedRows(t, n.view(name)), sortedRows(t, r.answers[question])); d != "" {
-			t.Fatalf("round %d: %s", i, d)
+			t.Fatalf("%s, round %d: %s", name, i, d)
 		}
 	}
-	t.Logf("%d rows, %d bytes of state; processor time per record of all tables: %v in the load, %v in changes",
-		len(history[rounds-1].answers[question]), state, spent[0]/time.Duration(history[0].records),
+	if len(history) < rounds {
+		return
+	}
+	t.Logf("%s: %d rows, %d bytes of state; processor time per record of all tables: %v in the load, %v in changes",
+		name, len(history[rounds-1].answers[question]), state, spent[0]/time.Duration(history[0].records),
 		(spent[1]+spent[4])/time.Duration(history[1].records+history[4].records))
 }
 

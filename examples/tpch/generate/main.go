@@ -30,7 +30,9 @@ func write(folder string, g *tpch.Generator) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
 	}
+	var declarations []byte
 	for _, t := range tpch.Tables() {
+		declarations = append(declarations, t.Declaration()...)
 		var lines []byte
 		for _, c := range g.Load(t) {
 			lines = append(append(lines, t.JSON(c.Row)...), '\n')
@@ -41,5 +43,5 @@ func write(folder string, g *tpch.Generator) error {
 			return err
 		}
 	}
-	return nil
+	return os.WriteFile(filepath.Join(folder, "tables.sql"), declarations, 0o644)
 }
