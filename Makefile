@@ -134,6 +134,7 @@ kafka: ## make clients, the other tests of Kafka's protocol, and those of franz-
 .PHONY: fuzz
 fuzz: ## CASES=100000 random queries against the oracle, then every fuzz target for FUZZ=30s
 	LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -count=1 -timeout 4h -v
+	LEAT_SQL_CALLS=300 $(GO) test ./queries/sql/scalar -count=1 -timeout 1h -run TestExpressionsAgainstPostgres
 	@for pkg in $$($(GO) list ./...); do \
 	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
 	    echo "$$pkg $$target"; \

@@ -86,6 +86,8 @@ func compileComparison(e *Expr) testFunc {
 		return compareColumn(e, e.op, a.col, b.value)
 	case a.op == opLiteral && b.op == opField:
 		return compareColumn(e, mirrored(e.op), b.col, a.value)
+	case b.op == opLiteral && e.sql != nil:
+		return compareConverted(e, compareResult(e, compileValue(a), b.value))
 	case b.op == opLiteral:
 		return compareLowered(e, compareResult(e, compileValue(a), b.value))
 	}

@@ -43,10 +43,7 @@ func newSelector(e *Expr) *selector {
 		if field.op == opLiteral {
 			op, field, constant = mirrored(op), constant, field
 		}
-		var only []Range
-		for field.op == opTyped && field.sql.Keeps.Kinds != 0 {
-			field, only = field.args[0], append(only, field.sql.Keeps)
-		}
+		field, only := field.unconverted()
 		if field.op != opField || constant.op != opLiteral {
 			return nil
 		}

@@ -113,6 +113,30 @@ func (e *Expr) Underlying() *Expr {
 	return e
 }
 
+// unconverted returns e without the conversions around it, and the values that each of these keeps.
+func (e *Expr) unconverted() (inner *Expr, kept []Range) {
+	for e.op == opTyped && e.sql.Keeps.Kinds != 0 {
+		e, kept = e.args[0], append(kept, e.sql.Keeps)
+	}
+	return e, kept
+}
+
+// compareConverted compares the cells of a converted column with a constant directly, if the conversion keeps them.
+// general is the same comparison for any cell; it is returned if e has another form.
+func compareConverted(e *Expr, general testFunc) testFunc {
+	field, ranges := e.args[0].unconverted()
+	if field.op != opField || len(ranges) != 1 || ranges[0].Text != nil {
+		return general
+	}
+	col, kept, direct := field.col, ranges[0], compareColumn(e, e.op, field.col, e.args[1].value)
+	return func(b *dataflow.Batch, row int) (truth, error) {
+		if c := &b.Columns.Cols[col]; kept.Has(c.Kinds[row], c.Nums[row]) {
+			return direct(b, row)
+		}
+		return general(b, row)
+	}
+}
+
 // compileTypedIn compiles the result of Typed.In.
 func compileTypedIn(e *Expr, set *valueSet) testFunc {
 	x := compileValue(e.args[0])

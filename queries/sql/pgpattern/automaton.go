@@ -40,7 +40,7 @@ func (a *automaton) connect(from int, e edge) {
 	a.states[e.to][backward] = append(a.states[e.to][backward], edge{from, e.reads, e.constraint})
 }
 
-// build adds the states for a node. It adds few more once there are maxStates.
+// build adds the states for a node.
 func (a *automaton) build(n *node) *fragment {
 	if n.op == repetition && n.captures && n.least > 0 { // the last round has the groups, and the others choose first
 		earlier, whole := *n, *n
@@ -50,7 +50,6 @@ func (a *automaton) build(n *node) *fragment {
 	}
 	f := &fragment{node: n, entry: len(a.states), exit: len(a.states) + 1}
 	switch a.states = append(a.states, [2][]edge{}, [2][]edge{}); {
-	case len(a.states) > maxStates:
 	case n.op == character:
 		if a.classes[n.re2] == nil {
 			a.classes[n.re2] = newCharacters(n.re2)

@@ -11,21 +11,26 @@ import (
 
 // namedClasses has the contents of brackets for package regexp. Letters are those of Unicode, as in a locale of UTF-8.
 var namedClasses = map[string]string{
-	"alpha": `\pL`, "alnum": `\pL\d`, "word": `\pL\d_`, "digit": `\d`, "upper": `\p{Lu}`, "lower": `\p{Ll}`,
+	"alpha": `\pL`, "alnum": `\pL\p{Nd}`, "word": `\pL\p{Nd}_`, "digit": `\d`, "upper": `\p{Lu}`,
 	"space": `\t-\r \x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{2028}\x{2029}\x{205f}\x{3000}`, "blank": ` \t`,
 	"punct": `\pP\pS`, "graph": `\pL\pM\pN\pP\pS`, "print": `\pL\pM\pN\pP\pS\p{Zs}`, "cntrl": `\p{Cc}`,
-	"xdigit": `[:xdigit:]`, "ascii": `[:ascii:]`,
+	"lower": `\p{Ll}`, "xdigit": `[:xdigit:]`, "ascii": `[:ascii:]`,
 }
 
 var (
-	classEscapes     = map[rune]string{'d': "digit", 's': "space", 'w': "word"}
+	classEscapes = map[rune]string{
+		'd': `\d`, 'D': `\D`, 's': namedClasses["space"], 'w': namedClasses["word"],
+		'S': `\0-\x08\x0e-\x1f!-\x{167f}\x{1681}-\x{1fff}\x{2007}\x{200b}-\x{2027}\x{202a}-\x{205e}\x{2060}-\x{2fff}` +
+			`\x{3001}-\x{10ffff}`,
+		'W': `\pM\pS\pZ\pC\p{Nl}\p{No}\p{Pd}\p{Ps}\p{Pe}\p{Pi}\p{Pf}\p{Po}\x{203f}-\x{2054}\x{fe33}-\x{fe4f}\x{ff3f}`,
+	}
 	characterEscapes = map[rune]rune{
 		'a': '\a', 'b': '\b', 'B': '\\', 'e': 0x1b, 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v',
 	}
 	codeEscape = regexp.MustCompile(`^(x[[:xdigit:]]+|u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|0[0-7]{0,2})`)
 )
 
-func isWord(r rune) bool { return r == '_' || '0' <= r && r <= '9' || unicode.IsLetter(r) }
+func isWord(r rune) bool { return r == '_' || unicode.IsDigit(r) || unicode.IsLetter(r) }
 
 // class reads an atom that matches one character, and returns it for package regexp.
 func (p *parser) class() string {
@@ -80,23 +85,12 @@ func (p *parser) member() (text string, r rune) {
 		return namedClasses[text], -1
 	case !p.take(`\`):
 		r = p.next()
-	case p.rest != "" && strings.Contains("dsw", p.rest[:1]):
-		return namedClasses[classEscapes[p.next()]], -1
-	case p.rest != "" && strings.Contains("DSW", p.rest[:1]):
-		return complement(namedClasses[classEscapes[unicode.ToLower(p.next())]]), -1
+	case p.rest != "" && classEscapes[rune(p.rest[0])] != "":
+		return classEscapes[p.next()], -1
 	default:
 		r = p.escaped()
 	}
 	return fmt.Sprintf(`\x{%x}`, r), r
-}
-
-func complement(content string) string {
-	parsed, _ := syntax.Parse("[^"+content+"]", syntax.Perl) // namedClasses are valid
-	var ranges []byte
-	for i := 0; i < len(parsed.Rune); i += 2 {
-		ranges = fmt.Appendf(ranges, `\x{%x}-\x{%x}`, parsed.Rune[i], parsed.Rune[i+1])
-	}
-	return string(ranges)
 }
 
 // escaped reads the character after a backslash.

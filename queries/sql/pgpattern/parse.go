@@ -36,7 +36,7 @@ const (
 	maxBytes  = 8 << 10
 	maxDepth  = 100
 	maxRepeat = 255
-	maxStates = 40_000
+	maxNodes  = 20_000 // where a part counts for each round of a repetition
 	unbounded = -1
 )
 
@@ -47,6 +47,7 @@ type node struct {
 	re2         string // the same in the syntax of package regexp, except for the constraints on words, which it lacks
 	least, most int    // repetition
 	group       int    // capture
+	below       int    // about how many nodes its parts have, as maxNodes counts them
 	prefers     preference
 	within      preference // all that it and its parts have
 	captures    bool       // it or one of its parts does
@@ -58,7 +59,13 @@ func combined(n node) *node {
 	for _, part := range n.parts {
 		n.prefers, n.within = cmp.Or(n.prefers, part.prefers), n.within|part.within
 		n.captures = n.captures || part.captures
+		n.below += 1 + part.below
 	}
+	rounds := max(n.most, 1)
+	if n.most == unbounded {
+		rounds = n.least + 1
+	}
+	n.below = min(n.below*rounds, maxNodes)
 	return &n
 }
 

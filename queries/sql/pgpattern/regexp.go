@@ -20,8 +20,10 @@ import (
 type Regexp struct {
 	Groups int  // the number of capturing parentheses
 	Global bool // it has the flag g
-	Work   int  // about the steps that Compile has taken
 
+	parsed     *node
+	work       int // about the steps that build takes
+	built      sync.Once
 	root       *fragment
 	runs       sync.Pool
 	re2        *pattern.Pattern // nil if RE2 lacks something
@@ -50,36 +52,47 @@ func Compile(text, flags string) (*Regexp, error) {
 		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid regular expression option in %s",
 			codecs.Excerpt(flags))
 	}
-	tooComplex := sqlstate.Errorf(sqlstate.InvalidRegularExpression, "regular expression is too complex").
-		WithHint(`A pattern has at most %d bytes, and fewer with \W or counts like {100}.`, maxBytes)
-	if len(text)+strings.Count(text, `\W`)*complementBytes > maxBytes {
-		return nil, tooComplex
+	if len(text) > maxBytes {
+		return nil, errTooComplex
 	}
 	parsed := p.pattern()
 	if p.err != nil {
 		return nil, p.err
 	}
-	a := &automaton{classes: map[string]*characters{}}
-	re := &Regexp{Groups: p.groups, Global: strings.Contains(flags, "g"), root: a.build(parsed)}
-	if len(a.states) > maxStates {
-		return nil, tooComplex
+	if parsed.below >= maxNodes {
+		return nil, errTooComplex
 	}
-	re.Work = compileWork * (len(a.states) + len(parsed.re2))
-	re.runs.New = func() any {
-		return &run{automaton: a, seen: make([]int, len(a.states)), match: make(Match, 1+re.Groups)}
-	}
-	re.re2, _ = pattern.Compile(parsed.re2)
-	re.sameGroups = re.re2 != nil && parsed.isOrderly()
+	const nodeWork, classWork = 1 << 11, 1 << 14
+	re := &Regexp{Groups: p.groups, Global: strings.Contains(flags, "g"), parsed: parsed,
+		work: nodeWork*parsed.below + classWork*strings.Count(parsed.re2, `\p`)}
 	if !p.fold && !p.expanded && regexp.QuoteMeta(text) == text {
 		re.literal = text
 	}
 	return re, nil
 }
 
-const (
-	compileWork     = 1 << 9
-	complementBytes = 128 // as which \W counts, because it becomes hundreds of ranges
-)
+var errTooComplex = sqlstate.Errorf(sqlstate.InvalidRegularExpression, "regular expression is too complex").
+	WithHint("A pattern has at most %d bytes, and %d parts once its counts are multiplied out.", maxBytes, maxNodes)
+
+// prepare builds the automata at the first search. They may be far larger than the pattern, so this counts as work of
+// the row. It does so for each row, because a result must not depend on the rows before it.
+func (re *Regexp) prepare(b *dataflow.Batch) error {
+	err := b.Spend(re.work)
+	if err == nil {
+		re.built.Do(re.build)
+	}
+	return err
+}
+
+func (re *Regexp) build() {
+	a := &automaton{classes: map[string]*characters{}}
+	re.root = a.build(re.parsed)
+	re.runs.New = func() any {
+		return &run{automaton: a, seen: make([]int, len(a.states)), match: make(Match, 1+re.Groups)}
+	}
+	re.re2, _ = pattern.Compile(re.parsed.re2)
+	re.sameGroups = re.re2 != nil && re.parsed.isOrderly()
+}
 
 // isOrderly reports whether each part of a pattern tries its longer matches first, and can end no earlier if it begins
 // later. The first match that RE2 finds then has every part end as late as possible, as that of Postgres does.
@@ -107,6 +120,9 @@ func (n *node) isOrderly() bool {
 
 // Matches reports whether a part of a text matches.
 func (re *Regexp) Matches(b *dataflow.Batch, text string) (bool, error) {
+	if err := re.prepare(b); err != nil {
+		return false, err
+	}
 	if re.re2 != nil {
 		return re.re2.Matches(b, text)
 	}
@@ -116,6 +132,9 @@ func (re *Regexp) Matches(b *dataflow.Batch, text string) (bool, error) {
 
 // Find returns a group of the first match, or null. Group 0 is the whole match.
 func (re *Regexp) Find(b *dataflow.Batch, text string, group int) (v codecs.Value, err error) {
+	if err := re.prepare(b); err != nil {
+		return v, err
+	}
 	if re.sameGroups {
 		part, found, err := re.re2.Find(b, text, group)
 		if !found {
@@ -145,6 +164,9 @@ func (re *Regexp) search(r *run, from int) (begin, end int) {
 // Each calls visit for the matches from a byte offset on, until it returns false. A match is only valid during the
 // call, and only has its groups if they are asked for.
 func (re *Regexp) Each(b *dataflow.Batch, text string, from int, groups bool, visit func(Match) bool) error {
+	if err := re.prepare(b); err != nil {
+		return err
+	}
 	r := re.runs.Get().(*run)
 	r.batch, r.text, r.err, r.visits = b, text, nil, 0
 	defer func() {

@@ -65,7 +65,8 @@ func TestFiltersReachTheSelector(t *testing.T) {
 		t.Errorf("kept %v, %v", kept[:n], ok)
 	}
 	for _, row := range []int32{3, 4} {
-		if _, ok := selector.Select(b, []int32{row}, kept); ok {
+		_, err := filter.Value().Eval(b, int(row))
+		if _, ok := selector.Select(b, []int32{row}, kept); ok || err == nil {
 			t.Errorf("row %d is not an integer, and must fail", row)
 		}
 	}

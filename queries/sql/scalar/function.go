@@ -122,18 +122,20 @@ func spendBytes(b *dataflow.Batch, size int) error {
 
 // closure compiles a call over its compiled arguments.
 func (e *Expr) closure(args []*expr.Expr) expr.Func {
-	var absent codecs.Value
 	switch eval := e.eval.(type) {
 	case direct:
 		return eval(args)
 	case unary:
 		return e.fn.ofOne(args, eval)
 	case binary:
-		if len(args) == 1 {
-			return e.fn.ofOne(args, func(x codecs.Value) (codecs.Value, error) { return eval(x, absent) })
+		if y, _, ok := e.shortConstants(); ok {
+			return e.fn.ofOne(args, func(x codecs.Value) (codecs.Value, error) { return eval(x, y) })
 		}
 		return e.fn.ofTwo(args, eval)
 	case ternary:
+		if y, z, ok := e.shortConstants(); ok {
+			return e.fn.ofOne(args, func(x codecs.Value) (codecs.Value, error) { return eval(x, y, z) })
+		}
 		return e.fn.ofMany(args, func(_ *dataflow.Batch, values []codecs.Value) (codecs.Value, error) {
 			var all [3]codecs.Value
 			copy(all[:], values)
@@ -141,6 +143,19 @@ func (e *Expr) closure(args []*expr.Expr) expr.Func {
 		})
 	}
 	return e.fn.ofMany(args, e.eval.(many))
+}
+
+// shortConstants returns the second and the third argument of a call if each is absent, or is a constant whose bytes are
+// not worth counting.
+func (e *Expr) shortConstants() (y, z codecs.Value, ok bool) {
+	var values [2]codecs.Value
+	for i, a := range e.Args[1:] {
+		if a.Op != OpConstant || len(a.Value.Str) > callWork {
+			return y, z, false
+		}
+		values[i] = a.Value
+	}
+	return values[0], values[1], true
 }
 
 func (f *function) ofOne(args []*expr.Expr, eval unary) expr.Func {

@@ -71,7 +71,7 @@ func withEscape(translate func(pattern, escape string) (string, error)) binary {
 type regexpSearch func(b *dataflow.Batch, re *pgpattern.Regexp, args []codecs.Value) (codecs.Value, error)
 
 // withRegexp compiles the pattern with the flags in an optional argument. A constant pattern is checked at once. Any
-// other is kept for the next row, but is charged to each, so that a result does not depend on the rows before it.
+// other is kept for the next row, which often has the same.
 func withRegexp(flagsAt int, search regexpSearch) prepare {
 	type compiled struct {
 		text, flags string
@@ -95,9 +95,6 @@ func withRegexp(flagsAt int, search regexpSearch) prepare {
 					return v, err
 				}
 				latest.Store(c)
-			}
-			if err = b.Spend(c.Work); err != nil {
-				return v, err
 			}
 			return search(b, c.Regexp, args)
 		}), nil

@@ -271,7 +271,7 @@ func (p *probes) regexp(depth int) (text string) {
 		case n < 4 && depth > 0:
 			text += p.oneOf("(;(;(?:") + p.regexp(depth-1) + p.oneOf(";;|"+p.regexp(0)) + ")"
 		default:
-			text += p.oneOf(`a;a;b;b;ab;.;.;[ab];[^a];\w;\s;\D;[[:upper:]];ä`)
+			text += p.oneOf(`a;a;b;b;ab;.;.;[ab];[^a];\w;\W;\s;\S;\D;[[:upper:]];ä`)
 		}
 		text += p.oneOf(";;;;;*;*;+;?;*?;+?;??;{2};{0,2};{1,2}?")
 	}
