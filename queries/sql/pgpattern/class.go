@@ -47,7 +47,10 @@ func (p *parser) class() string {
 	case p.take("["):
 		content = p.members()
 	default:
-		content, _ = p.member()
+		var r rune
+		if content, r = p.member(); r < 0 { // classes like \w have both cases
+			return "[" + content + "]"
+		}
 	}
 	if p.fold {
 		return "(?i:[" + content + "])"
@@ -57,15 +60,20 @@ func (p *parser) class() string {
 
 // members reads the rest of a bracket expression.
 func (p *parser) members() string {
+	const mostRanged = 1 << 17 // later characters have no case
 	var content strings.Builder
 	atRange := func() bool { return strings.HasPrefix(p.rest, "-") && !strings.HasPrefix(p.rest, "-]") }
 	for p.err == nil && (content.Len() == 0 || !p.take("]")) {
 		text, from := p.member()
+		if text == classEscapes['S'] {
+			p.ranged += mostRanged
+		}
 		if content.WriteString(text); atRange() && p.take("-") {
 			text, to := p.member()
 			if content.WriteString("-" + text); from < 0 || to < from || atRange() {
 				p.fail("invalid character range")
 			}
+			p.ranged += min(int(to-from), mostRanged)
 		}
 	}
 	return content.String()

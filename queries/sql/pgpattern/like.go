@@ -1,5 +1,5 @@
-// Package pgpattern matches texts with the patterns of Postgres: LIKE, SIMILAR TO and regular expressions. It counts the
-// work in the batch, so that a search ends within the limit of a row.
+// Package pgpattern matches texts with the patterns of Postgres: LIKE, SIMILAR TO and regular expressions. It counts
+// the work in the batch, so that a search ends within the limit of a row.
 package pgpattern
 
 import (

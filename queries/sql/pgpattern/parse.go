@@ -73,6 +73,7 @@ func combined(n node) *node {
 type parser struct {
 	rest   string
 	groups int
+	ranged int // about how many characters are in the ranges of brackets
 	err    *sqlstate.Error
 
 	fold        bool

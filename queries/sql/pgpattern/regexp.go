@@ -62,10 +62,12 @@ func Compile(text, flags string) (*Regexp, error) {
 	if parsed.below >= maxNodes {
 		return nil, errTooComplex
 	}
-	const nodeWork, classWork = 1 << 11, 1 << 14
+	const nodeWork, classWork, caseWork = 1 << 11, 1 << 14, 1 << 6
 	re := &Regexp{Groups: p.groups, Global: strings.Contains(flags, "g"), parsed: parsed,
 		work: nodeWork*parsed.below + classWork*strings.Count(parsed.re2, `\p`)}
-	if !p.fold && !p.expanded && regexp.QuoteMeta(text) == text {
+	if p.fold { // package regexp looks up the cases of each character
+		re.work += caseWork * p.ranged
+	} else if !p.expanded && regexp.QuoteMeta(text) == text {
 		re.literal = text
 	}
 	return re, nil

@@ -264,3 +264,15 @@ func BenchmarkAgainstSpecs(b *testing.B) {
 		}
 	}
 }
+
+func TestRegexpMatchesHasARowForEachMatch(t *testing.T) {
+	for flags, want := range map[string]string{"": `[["a","1"]]`, "g": `[["a","1"],["b",null]]`} {
+		set, err := CallSet("regexp_matches", Text("a1 b"), Text(`([a-z])(\d)?`), Text(flags))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v, err := set.Array.Eval(); err != nil || v.Str != want {
+			t.Errorf("with %q: got %s, %v", flags, v.Str, err)
+		}
+	}
+}

@@ -145,8 +145,8 @@ func (e *Expr) closure(args []*expr.Expr) expr.Func {
 	return e.fn.ofMany(args, e.eval.(many))
 }
 
-// shortConstants returns the second and the third argument of a call if each is absent, or is a constant whose bytes are
-// not worth counting.
+// shortConstants returns the second and the third argument of a call if each is absent, or is a constant whose bytes
+// are not worth counting.
 func (e *Expr) shortConstants() (y, z codecs.Value, ok bool) {
 	var values [2]codecs.Value
 	for i, a := range e.Args[1:] {

@@ -21,7 +21,8 @@ otherwise. There are also ´CASE´, ´coalesce´, ´nullif´, ´greatest´, ´le
 - Letters and their cases are those of Unicode, and texts sort by their bytes, as in the locale C.UTF-8.
 - A ´numeric´ has at most 308 digits before the point and 400 after it, and the result of a function at most 16 MiB.
 - The last digit of a float from trigonometry, ´cbrt´, a logarithm, a power or ´date_part´ may differ from that of Postgres.
-- A column of type ´bigint´ is accepted for an ´integer´, because schemas have one type for all integers.
+- A column of type ´bigint´ is accepted for an ´integer´, and arrays of different numbers can be compared, because schemas
+  have one type for all integers.
 - A wrong constant, such as an invalid pattern or unit, is an error even if no row needs it.
 
 ´go test ./queries/sql/scalar -run TestManual -update´ writes this page from the table of functions.

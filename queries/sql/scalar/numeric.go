@@ -200,7 +200,8 @@ func widthBucket(call *Expr) (evaluator, error) {
 			before = int64(float64(count)*(v.AsFloat()-from.AsFloat())/(to.AsFloat()-from.AsFloat())+1) - 1
 		default:
 			low := sqltype.Digits(from)
-			before = sqltype.Digits(v).Sub(low).Mul(decimal.FromInt(count)).QuoTrunc(sqltype.Digits(to).Sub(low), 0).Big().Int64()
+			offset, width := sqltype.Digits(v).Sub(low), sqltype.Digits(to).Sub(low)
+			before = offset.Mul(decimal.FromInt(count)).QuoTrunc(width, 0).Big().Int64()
 		}
 		return fitInteger(before+1, call.Type)
 	}), nil

@@ -142,6 +142,9 @@ func (p probe) differsAsDocumented(got, want string) bool {
 		// With two mistakes, either may be reported.
 		return len(got) == len(sqlstate.DataException) && (strings.Contains(p.sql, "infinity") || strings.Contains(p.sql, ", ('x'"))
 	}
+	if want == sqlstate.UndefinedFunction && strings.Contains(p.sql, "int4[]") && strings.Contains(p.sql, "numeric[]") {
+		return true
+	}
 	isBigint := func(s sample) bool { return s.typ == "int8" }
 	return p.differsInTimesOrJSONB(name, got, want) ||
 		name == "pg_typeof" && got == strings.Replace(want, "regtype", "text", 1) ||

@@ -10,8 +10,8 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// The roots, powers and logarithms of numerics. Their scales are those of Postgres 15. The size of a result is estimated
-// first, so one that is out of range takes no work.
+// The roots, powers and logarithms of numerics. Their scales are those of Postgres 15. The size of a result is
+// estimated first, so one that is out of range takes no work.
 
 func numericRoot(v codecs.Value) (codecs.Value, error) {
 	if !v.IsFinite() || signOf(v) < 0 {
@@ -90,6 +90,8 @@ func numericPower(v, w codecs.Value) (codecs.Value, error) {
 		z := math.Pow(math.Abs(v.AsFloat()), w.AsFloat())
 		if negative {
 			z = -z
+		} else if isNaN(w) && signOf(v) < 0 {
+			return w, nil
 		}
 		return ofFloatResult(codecs.FloatValue(z), nil)
 	}

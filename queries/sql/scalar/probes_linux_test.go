@@ -19,8 +19,8 @@ var edgeValues = map[string]string{
 	"int8": "0;1;-1;#;-###;3037000500;9007199254740993;9223372036854775807;-9223372036854775808",
 	"numeric": "0;0.00;1;-1;2;10;0.5;-2.5;1.10;0.9;#;#.##;-##.###;0.000##;1.00000#;10000;9999.995;#####.#;999999999999999999;" +
 		"-#########.########;####################.#####################;1e-20;1e40;NaN;Infinity;-Infinity",
-	"float4": "0;-0;1;-1.5;2.5;0.1;#.##;1e-4;123456#;3e38;1e-38;NaN;Infinity;-Infinity",
-	"float8": "0;-0;1;-1;2;0.5;-2.5;0.1;1000;#;#.##;0.#####;-##.#####;1e15;1e-5;2147483647.5;1e300;1e-300;NaN;Infinity;" +
+	"float4": "0;-0;1;-1.5;2.5;0.1;#.##;1e-4;123456#;3####e5;3e38;1e-38;NaN;Infinity;-Infinity",
+	"float8": "0;-0;1;-1;2;0.5;-2.5;0.1;1000;#;#.##;0.#####;-##.#####;1e15;1e23;1e-5;2147483647.5;1e300;1e-300;NaN;Infinity;" +
 		"-Infinity",
 	"text":         `;a;b;ab;abcabc;Ab cD_e1f;  a ;äÖ日本;ä;,;a,b,,c;%b%;a_;it's \ "x";user;1#`,
 	"varchar":      ";a;a ;abc;1#",
@@ -49,7 +49,7 @@ const (
 	sampleZones = "UTC;Europe/Berlin;America/New_York;Asia/Kolkata;x"
 	sampleFlags = ";i;g;gi;n;x;q;z"
 	// sampleInputs are read as each type that is not a time.
-	sampleInputs = `; 1 ;+1;-0;1.;.5;1e3;1e;1 2;1_0;--1;32768;2147483648;9223372036854775808;1e39;1e-50;1e400;nan;-inf;` +
+	sampleInputs = `; 1 ;+1;-0;1.;.5;1e3;1e;1 2;1_0;--1;32768;2147483648;9223372036854775808;1e23;33554450;1e39;1e-50;1e400;nan;-inf;` +
 		`+Infinity;tr;YES;o;of;\x4 1;\x41 42;\101\\;\9;{A0EEBC999C0B4EF8BB6D6BB9BD380A11};a0ee-bc99;abc   ;abcd`
 )
 
@@ -178,6 +178,8 @@ func (p *probes) arguments(name string, s *signature) (args []sample) {
 			typ = strings.Replace(p.anyType(), "unknown", "text", 1)
 		case param.Is(sqltype.Int4) && (name == "make_interval" || name == "repeat" || name == "right"):
 			texts = "0;1;#;-#;###" // for the extremes, Postgres 15 overflows or takes seconds
+		case param.Is(sqltype.Numeric) && name == "width_bucket":
+			texts = "0;1;#;-#.##;###;NaN;Infinity" // with 16 digits more, Postgres 15 rounds into the next bucket
 		case param.Is(sqltype.Text):
 			texts = argumentValues[fmt.Sprint(name, " ", i)]
 		}

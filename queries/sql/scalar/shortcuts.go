@@ -1,11 +1,12 @@
 package scalar
 
 import (
-	"unicode"
+	"strings"
 	"unicode/utf8"
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/queries/expr"
 	"leat/queries/sql/pgpattern"
 )
 
@@ -23,27 +24,44 @@ func (e *Expr) shortcut() *Expr {
 		f.eval = unary(func(v codecs.Value) (codecs.Value, error) {
 			return codecs.BoolValue(equalsLowered(v.Str, constant.Str) == equal), nil
 		})
-	case inner.Name == "regexp_match" && e.Name == "[]":
+	case inner.Name == "regexp_match" && e.Name == "[]" && len(inner.Args) == 2 && inner.Args[1].Op == OpConstant:
+		re, err := pgpattern.Compile(inner.Args[1].Value.Str, "")
 		group := intOr(constant, 0)
-		f.eval = withRegexp(2, func(b *dataflow.Batch, re *pgpattern.Regexp, args []codecs.Value) (codecs.Value, error) {
-			if group < 1 || group > max(re.Groups, 1) {
-				return codecs.NullValue(), nil
-			}
-			return re.Find(b, args[0].Str, min(group, re.Groups))
-		})
+		if err != nil || group < 1 || group > re.Groups {
+			return e
+		}
+		f.eval = matchedGroup(re, group)
 	default:
 		return e
 	}
 	return newCall(f, e.Type, inner.Args...)
 }
 
+func matchedGroup(re *pgpattern.Regexp, group int) direct {
+	return func(args []*expr.Expr) expr.Func {
+		text := args[0].Func()
+		return func(b *dataflow.Batch, row int) (codecs.Value, error) {
+			v, err := text(b, row)
+			if err != nil || v.IsNull() {
+				return v, err
+			}
+			return re.Find(b, v.Str, group)
+		}
+	}
+}
+
 func equalsLowered(text, lowered string) bool {
-	for _, r := range text {
-		want, size := utf8.DecodeRuneInString(lowered)
-		if size == 0 || unicode.ToLower(r) != want {
+	for i := range min(len(text), len(lowered)) {
+		c := text[i]
+		if c >= utf8.RuneSelf {
+			return strings.ToLower(text[i:]) == lowered[i:]
+		}
+		if 'A' <= c && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		if c != lowered[i] {
 			return false
 		}
-		lowered = lowered[size:]
 	}
-	return lowered == ""
+	return len(text) == len(lowered)
 }

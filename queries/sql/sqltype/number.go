@@ -3,6 +3,7 @@ package sqltype
 import (
 	"errors"
 	"math"
+	"math/big"
 	"regexp"
 	"strconv"
 	"strings"
@@ -149,8 +150,26 @@ func (t Type) formatNumber(v codecs.Value) string {
 		return "Infinity"
 	case math.IsInf(f, -1):
 		return "-Infinity"
-	case size >= limit, size < least && f != 0:
+	case size >= limit:
+		return t.formatLarge(f)
+	case size < least && f != 0:
 		return strconv.FormatFloat(f, 'e', -1, t.Bits())
 	}
 	return strconv.FormatFloat(f, 'f', -1, t.Bits())
+}
+
+// formatLarge returns the shortest digits that are nearer to a float than to any other. Those of package strconv may be
+// exactly half way to a neighbor, as 1e23 is.
+func (t Type) formatLarge(f float64) string {
+	text := strconv.FormatFloat(f, 'e', -1, t.Bits())
+	halfWayBits := uint(53 + 1)
+	if t.Base == Float4 {
+		halfWayBits = 24 + 1
+	}
+	for places := max(strings.IndexByte(text, 'e')-strings.IndexAny(text, ".e"), 1); ; places++ {
+		if n, _ := new(big.Float).SetPrec(1024).SetString(text); n.MinPrec() != halfWayBits {
+			return text
+		}
+		text = strconv.FormatFloat(f, 'e', places, t.Bits())
+	}
 }
