@@ -24,6 +24,7 @@ type Config struct {
 	// for requests whose body the client may not be able to send twice. If nil, Node is used.
 	Forwarding node.Services
 	Queries    queries.Service
+	Statements queries.Statements
 	Sources    sources.Service
 	Browser    queries.Browser
 	Schemas    schemas.Registry

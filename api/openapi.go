@@ -100,6 +100,11 @@ func operation(r *route, types jsonschema.Types) schema {
 	case nil:
 	case []byte:
 		op["requestBody"] = schema{"content": schema{"application/octet-stream": schema{}}}
+	case queries.SQLRequest:
+		op["requestBody"] = schema{"required": true, "content": schema{
+			transport.TypeJSON: schema{"schema": types.Of(reflect.TypeOf(body))},
+			"text/plain":       schema{"schema": schema{"type": "string"}},
+		}}
 	case transport.Members:
 		op["requestBody"] = jsonBody(body.JSONSchema())
 	default:

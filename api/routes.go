@@ -27,6 +27,7 @@ type handlers struct {
 	queue     *queueHandler
 	browse    *queries.Browse
 	once      *queries.Once
+	sql       *queries.SQL
 	keys      *keys.Handler
 	queries   *queries.Handler
 	sources   *sources.Handler
@@ -154,6 +155,10 @@ func routeTable(h handlers) []route {
 			"The metadata of a key."},
 		{"GET", "/kv/:namespace/*", access.KV, []string{"stale"}, sends[keys.Value](h.keys.Get), "Read a key."},
 		{"DELETE", "/kv/:namespace/*", access.KV, []string{"cas"}, answers(h.keys.Delete), "Delete a key."},
+
+		{"POST", "/sql", queries.SQLScopes, []string{"format", "timeout_ms"},
+			sends[queries.SQLAnswer](h.sql.Execute).reads(queries.SQLRequest{}).or("application/x-ndjson text/csv"),
+			"Run SQL statements once."},
 
 		{"POST", "/queries", access.Query, nil, sends[queries.Created](h.queries.Create).reads(querySpec{}).creates(),
 			"Start a query."},

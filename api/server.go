@@ -72,6 +72,7 @@ func New(c Config) (*transport.Server, error) {
 		share:   &shareHandler{consumeHandler: consume, groups: shared},
 		once:    queries.NewOnce(n, c.Formats, c.Limits.ResponseBytes, slots),
 		browse:  queries.NewBrowse(n, c.Browser, slots),
+		sql:     queries.NewSQL(c.Statements, c.Limits),
 		keys:    keys.New(n, spaces, c.Limits),
 		queries: queries.New(n, c.Queries, slots),
 		sources: sources.New(n, c.Sources),

@@ -46,6 +46,8 @@ type Request struct {
 	// Repeatable means that the request is idempotent, so it can be retried after an unknown outcome. GET requests
 	// always are.
 	Repeatable bool
+
+	work time.Duration // for which the node may work on the request, if that is unusually long
 }
 
 // Path joins the segments of a path and escapes each of them.
@@ -84,7 +86,7 @@ func (c *Client) Call(ctx context.Context, r Request) (answer []byte, err error)
 // timeout returns the timeout of one attempt.
 func (c *Client) timeout(r *Request) time.Duration {
 	if !r.Repeatable || c.retry <= 0 {
-		return callTimeout
+		return callTimeout + r.work
 	}
 	return min(callTimeout, writeTimeout+time.Duration(len(r.Body))*time.Second/slowestUpload)
 }

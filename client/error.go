@@ -34,6 +34,11 @@ type Error struct {
 	SourceProblems []SourceProblem
 	// Stale is set if a row was not found in a view that is stale.
 	Stale *Stale
+	// SQLState is the code that Postgres has for the error of a statement, and Hint says what to write instead.
+	SQLState, Hint string
+	// Position is the number of the character in the SQL at which the error is, from 1; 0 if unknown. Completed is the
+	// number of statements that have been executed before the error.
+	Position, Completed int
 
 	undone bool // the request was certainly not executed, and a retry may succeed
 }
@@ -50,6 +55,8 @@ func (e *Error) Error() string {
 	switch {
 	case e.JSON == nil:
 		return e.Message + "; " + e.Suggestion
+	case e.SQLState != "":
+		return strings.TrimSuffix(fmt.Sprintf("%s (SQLSTATE %s). %s", e.Message, e.SQLState, e.Hint), ". ")
 	case len(e.SourceProblems) > 0:
 		return e.describeSourceProblems()
 	case len(e.Problems) == 0:
@@ -115,6 +122,10 @@ func refusal(server *url.URL, status int, body []byte) *Error {
 		Line      int       `json:"line"`
 		Problems  []Problem `json:"problems"`
 		Stale     *Stale    `json:"stale"`
+		SQLState  string    `json:"sqlstate"`
+		Hint      string    `json:"hint"`
+		Position  int       `json:"position"`
+		Completed int       `json:"completed"`
 	}
 	readable := json.Unmarshal(body, &content) == nil
 	if content.Error == "" && content.Number != 0 {
@@ -126,7 +137,8 @@ func refusal(server *url.URL, status int, body []byte) *Error {
 	}
 	e := &Error{Status: status, Code: content.Error, Message: content.Message, Problems: content.Problems,
 		Line: content.Line, JSON: body, Stale: content.Stale,
-		undone: content.Retryable && content.Error != "unknown_outcome" && content.Written == 0}
+		SQLState: content.SQLState, Hint: content.Hint, Position: content.Position, Completed: content.Completed,
+		undone: content.Retryable && content.Error != "unknown_outcome" && content.Written+content.Completed == 0}
 	if e.Code == "invalid_source" {
 		var of struct{ Problems []SourceProblem }
 		_ = json.Unmarshal(body, &of) // it has been decoded above

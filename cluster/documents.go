@@ -100,6 +100,15 @@ func (d *Documents) Confirm(ctx context.Context, shard uint64) error {
 	return d.shards.confirm(ctx, shard)
 }
 
+// ConfirmOthers is like Confirm, but returns at once on a lone node that has started. Such a node has applied all that
+// has been acknowledged, because it acknowledges a write only after applying it.
+func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
+	if d.router.peers.network == nil && d.shards.of(shard).caughtUp.Load() {
+		return nil
+	}
+	return d.Confirm(ctx, shard)
+}
+
 // Settle is like Confirm, for reads that are allowed without a quorum: it returns at once while the shard has no
 // leader, and when ctx ends. The read may then be stale.
 func (d *Documents) Settle(ctx context.Context, shard uint64) {

@@ -89,6 +89,7 @@ type Partition struct {
 	reader
 
 	timestamps timestampIndex
+	rewritten  Offset // see RewrittenTo; guarded by layout.mu
 
 	// Lock order: timestamps.mu, repairing, writer, maintenance, layout.mu, then the locks of handles.
 	repairing   sync.Mutex // one repair at a time

@@ -52,11 +52,19 @@ type Rewriting struct {
 	Pace func(bytes int) error
 }
 
+// RewrittenTo returns the highest End with which Rewrite has been called since the partition was opened.
+func (p *Partition) RewrittenTo() Offset {
+	p.layout.mu.Lock()
+	defer p.layout.mu.Unlock()
+	return p.rewritten
+}
+
 // Rewrite removes records from sealed segments and returns the disk space that it freed. Offsets stay as they are: a
 // read at one that has no record begins with the next one that has. Each replaced segment is durable at once, so
 // Rewrite can be interrupted at any time. It must not be called concurrently.
 func (p *Partition) Rewrite(w Rewriting) (freedBytes int64, err error) {
 	p.layout.mu.Lock()
+	p.rewritten = max(p.rewritten, w.End)
 	var sources []segment
 	var follows []Offset
 	for i := 0; i+1 < len(p.layout.segments) && p.layout.segments[i+1].base <= w.End; i++ {

@@ -19,6 +19,7 @@ import (
 	"leat/queries/sink"
 	"leat/queries/sink/targets"
 	"leat/queries/sink/topic"
+	"leat/queries/snapshot"
 	"leat/queries/source"
 	"leat/queries/sqlcatalog"
 	"leat/queries/supervisor"
@@ -62,6 +63,8 @@ type ManagerConfig struct {
 	Upgraded func(context.Context) bool
 	// After04 reports whether all nodes have a release after 0.4; nil = they have.
 	After04 func(context.Context) bool
+	// Confirm is like Topics.Barrier, but waits for one shard only. It may be nil.
+	Confirm func(ctx context.Context, shard uint64) error
 	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
 	SourceProgress func(name string) (source.Progress, error)
 	// Options apply to all jobs. They may be zero.
@@ -98,6 +101,7 @@ type Manager struct {
 	tables    *sqlcatalog.Catalog
 	runner    *runner
 	history   *history
+	snapshots *snapshot.Reader
 	logs      *semaphore.Weighted // held while logs are deleted, see retention.Config.Logs
 	progress  progressReader
 	viewAges  viewAges
@@ -121,6 +125,7 @@ func NewManager(c ManagerConfig) *Manager {
 	}
 	m.runner = newRunner(c, m.budget, m.catalogue)
 	m.runner.preview = m.Preview
+	m.snapshots = m.newSnapshots()
 	m.history = &history{catalogue: m.catalogue, status: m.status, node: c.node()}
 	return m
 }

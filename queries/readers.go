@@ -157,3 +157,6 @@ func (m *Manager) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue
 	}
 	return err
 }
+
+// Readers returns the names of the queries that read the results of a query.
+func (m *Manager) Readers(name string) ([]string, error) { return m.readerNames(name) }

@@ -113,14 +113,29 @@ func withSchemas(ctx context.Context, req *transport.Request) context.Context {
 func withLimits(ctx context.Context, req *transport.Request) context.Context {
 	grants := req.Grants
 	return queries.WithAccess(withSchemas(ctx, req), func(name string, t queries.Touched) error {
-		switch {
-		case coversQuery(grants, t):
-			return nil
-		case t.Table:
-			return access.Forbidden(access.Query, name)
-		}
-		return errForeignQuery(name)
+		return checkTouched(grants, name, t)
 	})
+}
+
+// checkTouched returns an error unless grants cover a query or a table.
+func checkTouched(grants access.Grants, name string, t queries.Touched) error {
+	switch {
+	case coversQuery(grants, t):
+		return nil
+	case t.Table:
+		return access.Forbidden(access.Query, name)
+	}
+	return errForeignQuery(name)
+}
+
+// checkSpec returns an error unless grants cover what a spec names itself.
+func checkSpec(grants access.Grants, spec []byte) error {
+	if grants.Limited(access.Query) {
+		if topic, foreign := foreignTo(grants, queries.TouchedBy(spec)); foreign {
+			return access.Forbidden(access.Query, topic)
+		}
+	}
+	return nil
 }
 
 // covers checks that grants cover all that a query reads and writes.

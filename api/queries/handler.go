@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"leat/api/access"
 	"leat/api/httperror"
 	"leat/api/node"
 	"leat/api/transport"
@@ -337,10 +336,8 @@ func (h *Handler) readSpec(req *transport.Request) (written, plain []byte, err e
 	if written, plain, err = readSpecText(req); err != nil {
 		return nil, nil, err
 	}
-	if req.Grants.Limited(access.Query) {
-		if topic, foreign := foreignTo(req.Grants, queries.TouchedBy(plain)); foreign {
-			return nil, nil, access.Forbidden(access.Query, topic)
-		}
+	if err := checkSpec(req.Grants, plain); err != nil {
+		return nil, nil, err
 	}
 	h.node.Settle(req.Deadline(), bus.MetaShard)
 	return written, plain, nil

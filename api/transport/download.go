@@ -28,6 +28,11 @@ func (r *Request) Download(scopes access.Scope, allow func(access.Grants) error,
 	r.DownloadAs(TypeBytes, scopes, allow, write)
 }
 
+// SetTrailer adds a field after the end of a complete download. value is called when all of it has been written.
+func (r *Request) SetTrailer(name string, value func() string) {
+	r.trailer = func() string { return name + ": " + value() + "\r\n" }
+}
+
 // DownloadAs is like Download, for a file with a media type.
 func (r *Request) DownloadAs(
 	contentType string, scopes access.Scope, allow func(access.Grants) error, write func(io.Writer) error,
@@ -46,7 +51,7 @@ func (r *Request) DownloadAs(
 	if socket, ok := r.socket(); ok {
 		limitUnsent(socket, 2*writePart)
 	}
-	receiver := r.receiver
+	receiver, trailer := r.receiver, r.trailer
 	r.receiver = nil // it now ends with the download
 	s.running.Add(1)
 	s.streams.Add(1)
@@ -67,8 +72,11 @@ func (r *Request) DownloadAs(
 		if err == nil {
 			err = body.Close()
 		}
+		if err == nil && trailer != nil {
+			_, err = io.WriteString(c, trailer())
+		}
 		if err == nil {
-			_, err = io.WriteString(c, "\r\n") // no trailers
+			_, err = io.WriteString(c, "\r\n")
 		}
 		if err != nil {
 			s.logger.Warn("a download was cut off", "path", path, "error", err)

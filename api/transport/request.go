@@ -46,6 +46,8 @@ type Request struct {
 	uploaded    string            // name of the file in that field
 	isWholeForm bool              // see WholeForm
 	secret      bool              // see HideBody
+	audited     []any             // see Administers
+	trailer     func() string     // see SetTrailer
 	receiver    *receiver         // see WhileReceiving
 	ends        []func()          // see AtEnd
 }

@@ -34,6 +34,7 @@ func (p Partition) In(r *Replica) (bus.Partition, error) {
 	return bus.Partition{
 		Partition: p.ID.Partition, First: found.First(), Next: found.Next(), Bytes: found.SizeBytes(),
 		Deletions: have.Compaction.Deletions, Compacted: have.Compaction.Began(), Moved: have.ArrivedMs > 0,
+		CompactedTo: found.RewrittenTo(),
 	}, nil
 }
 

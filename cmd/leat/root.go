@@ -82,8 +82,9 @@ Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
 			if err := s.configure(c); err != nil {
 				return err
 			}
-			if lower := strings.ToLower(s.format); checkFormat(lower) == nil {
+			if lower := strings.ToLower(s.format); checkFormat(lower) == nil || c.Name() == "sql" && streamsRows(lower) {
 				s.format = lower
+				return nil
 			}
 			return checkFormat(s.format)
 		},
@@ -108,8 +109,8 @@ Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
 	configurable(flags, "output", "LEAT_OUTPUT")
 	configurable(flags, configFlag, "LEAT_CONFIG")
 	root.AddCommand(newServe(s), newDemo(s), newTopic(s), newProduce(s), newConsume(s), newGroupCommands(s),
-		newQueue(s), newQuery(s), newSource(s), newSchema(s), newKV(s), newCluster(s), newBackup(s), newBench(s),
-		newDoctor(s), newCompletion(s), newMan(), newVersion(s))
+		newQueue(s), newQuery(s), newSQL(s), newSource(s), newSchema(s), newKV(s), newCluster(s), newBackup(s),
+		newBench(s), newDoctor(s), newCompletion(s), newMan(), newVersion(s))
 	addVersionFlag(root)
 	s.arguments(root)
 	return root

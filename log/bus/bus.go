@@ -47,6 +47,8 @@ type Partition struct {
 	Deletions log.Offset // records before it that delete a key may have been removed by compaction
 	Compacted bool       // it is compacted or has been, so it may lack records between First and Next
 	Moved     bool       // it was created in another shard
+	// CompactedTo bounds the records that have replaced older ones in this replica since its node started.
+	CompactedTo log.Offset
 }
 
 // OffsetRange is the offsets from one up to but not including another.

@@ -36,6 +36,8 @@ type Checkpoint struct {
 	Completed  bool  `json:"completed,omitempty"` // a bounded run has ended
 	// CatchUp is absent once the query has caught up and has emitted the changes until then.
 	CatchUp *CatchUp `json:"catch_up,omitempty"`
+	// Draining means that the watermark has released rows which only later epochs have. Release 0.4 does not write it.
+	Draining bool `json:"draining,omitempty"`
 	// Whole is the offset in the results at which the last whole round of changes ends: the results before it show a
 	// state that the database of a source had. It is absent if the query does not read a source, directly or through
 	// another query. It never decreases, and it is 0 before the first round has ended.

@@ -104,6 +104,7 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 	next.Epoch++
 	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
 	next.StateBytes = j.stateBytes()
+	next.Draining = j.draining && !j.changes.held()
 	lasting, pending := j.graph.Warnings()
 	next.Warnings, next.Pending = j.withPending(j.warnings(lasting), pending)
 	next.Warnings = j.withLimitWarnings(next.Warnings)

@@ -113,8 +113,9 @@ func (p *PartitionProgress) noteEmitted(held bool) {
 	}
 }
 
-// owesEmitted reports whether a checkpoint has to say that the job holds no changes any more. Readers need that, and
-// so does the age of a result that follows cuts.
+// owesEmitted reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
+// so do the age of a result that follows cuts and a SELECT that waits for the view.
 func (j *Job) owesEmitted() bool {
-	return (j.readers.exist || j.catchUp.cuts != nil) && !j.changes.held() && j.store.saved.HoldsChanges()
+	needed := j.readers.exist || j.catchUp.cuts != nil || !j.options.FixedEpochs
+	return needed && (j.store.saved.Draining || !j.changes.held() && j.store.saved.HoldsChanges())
 }

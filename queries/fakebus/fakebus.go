@@ -273,7 +273,7 @@ func (b *Bus) Partition(name string, p int32) (bus.Partition, error) {
 	b.mu.Unlock()
 	return bus.Partition{
 		Partition: p, First: part.First(), Next: part.Next(), Bytes: part.SizeBytes(), Shard: t.shard,
-		Deletions: deletions, Compacted: compacted,
+		Deletions: deletions, Compacted: compacted, CompactedTo: part.RewrittenTo(),
 	}, nil
 }
 

@@ -116,6 +116,13 @@ func (m *Monitor) Latest(stored engine.Checkpoint) engine.Checkpoint {
 	return stored
 }
 
+// Activity returns what the job has last reported.
+func (m *Monitor) Activity() engine.Activity {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.activity
+}
+
 // AwaitsWriter records that the job starts when another query has caught up; "" if that is over.
 func (m *Monitor) AwaitsWriter(name string) {
 	m.mu.Lock()

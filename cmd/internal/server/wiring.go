@@ -25,6 +25,7 @@ import (
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 	"leat/queries/source"
+	"leat/queries/statements"
 	"leat/queries/supervisor"
 )
 
@@ -75,6 +76,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		DescribeCopy: func(id string) queries.CopyStatus { return queries.CopyStatus(e.copies.Figures(id)) },
 		Stores:       e.stores, After04: own.Topics.After04, HasReplica: own.Topics.HasReplica,
 		Settings:       own.Storage.Settings,
+		Confirm:        own.Documents.ConfirmOthers,
 		SourceProgress: func(name string) (source.Progress, error) { return e.sources.Progress(name) },
 	})
 	e.node.Filler.MoveQueries(e.manager.Mover())
@@ -88,6 +90,10 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: c.NodeID, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
+		Statements: statements.New(statements.Config{
+			Queries: e.manager, Log: own.Topics, Logger: logger.With("component", "queries"),
+			Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
+		}),
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Logger: logger.With("component", "api"),
 	})

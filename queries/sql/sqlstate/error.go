@@ -67,3 +67,23 @@ func At(err error, offset int) error {
 	placed.Position = offset + 1
 	return &placed
 }
+
+// Moved returns err with its position moved by some bytes, for a text that is part of a longer one. A position that
+// would be before the text is dropped.
+func Moved(err error, bytes int) error {
+	e := As(err)
+	if e == nil || e.Position == 0 {
+		return err
+	}
+	moved := *e
+	moved.Position = max(0, e.Position+bytes)
+	return &moved
+}
+
+// OfRow is like FromReason, but makes a DataException of a reason that has no code.
+func OfRow(reason string) *Error {
+	if e := FromReason(reason); e != nil {
+		return e
+	}
+	return Errorf(DataException, "%s", reason)
+}

@@ -11,7 +11,9 @@ type Piece struct {
 	Offset int    // of Text in the script
 	// Data has the lines that follow COPY … FROM STDIN, up to a line `\.` or the end of the script, as in psql.
 	Data string
-	End  int // the offset after the semicolon and the data
+	// LacksData is set for such a COPY that no line follows.
+	LacksData bool
+	End       int // the offset after the semicolon and the data
 }
 
 // Split returns the statements of a script. It skips empty statements and a byte order mark.
@@ -44,6 +46,7 @@ func nextPiece(script string, at int) Piece {
 	piece := Piece{Text: script[first.Offset:last.End()], Offset: first.Offset, End: end}
 	if hasData {
 		piece.Data, piece.End = copyData(script, end)
+		piece.LacksData = piece.Data == "" && !strings.Contains(script[end:piece.End], `\.`)
 	}
 	return piece
 }

@@ -1,0 +1,261 @@
+package queries
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"slices"
+	"strings"
+
+	"leat/api/gate"
+	"leat/api/transport"
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+	"leat/queries/statements"
+)
+
+// SQLAnswer has the result of the last statement of a request.
+type SQLAnswer struct {
+	OK transport.OK `json:"ok"`
+	// Earlier has the results of the other statements.
+	Earlier []SQLResult `json:"earlier,omitempty"`
+	SQLResult
+}
+
+// SQLResult is the result of one statement. It has either Command, or Columns and Rows.
+type SQLResult struct {
+	Columns []SQLColumn       `json:"columns,omitzero"`
+	Rows    []json.RawMessage `json:"rows,omitzero"`
+	Command string            `json:"command,omitempty"`
+	Notices []string          `json:"notices,omitempty"`
+}
+
+// SQLColumn is a column of a result.
+type SQLColumn struct {
+	Name string `json:"name"`
+	Type string `json:"type"`
+	// Member is the name in the rows, if that is another one because several columns have the same Name.
+	Member string `json:"member,omitempty"`
+}
+
+// rowWriter writes the rows of one result.
+type rowWriter struct {
+	columns []statements.Column
+	encode  *scalar.RowCoder
+}
+
+func newRowWriter(columns []statements.Column) *rowWriter {
+	types := make([]sqltype.Type, len(columns))
+	for i, c := range columns {
+		types[i] = c.Type
+	}
+	return &rowWriter{columns, scalar.NewRowEncoder(types)}
+}
+
+// separated appends the comma that all but the first element of a list need.
+func separated(dst []byte, index int) []byte {
+	if index > 0 {
+		return append(dst, ',')
+	}
+	return dst
+}
+
+// appendColumns appends an array of SQLColumn.
+func (w *rowWriter) appendColumns(dst []byte) []byte {
+	dst = append(dst, '[')
+	for i, c := range w.columns {
+		dst = codecs.AppendJSONString(append(separated(dst, i), `{"name":`...), c.Name)
+		dst = codecs.AppendJSONString(append(dst, `,"type":`...), c.Type.String())
+		if c.Member != c.Name {
+			dst = codecs.AppendJSONString(append(dst, `,"member":`...), c.Member)
+		}
+		dst = append(dst, '}')
+	}
+	return append(dst, ']')
+}
+
+// appendJSON appends a row in the notation of views.
+func (w *rowWriter) appendJSON(dst []byte, values []codecs.Value) ([]byte, error) {
+	cells, err := w.encode.Convert(values)
+	if err != nil {
+		return dst, err
+	}
+	dst = append(dst, '{')
+	for i, v := range cells {
+		dst = codecs.AppendJSON(append(codecs.AppendJSONString(separated(dst, i), w.columns[i].Member), ':'), v)
+	}
+	return append(dst, '}'), nil
+}
+
+// appendCSV appends a row as COPY of Postgres writes it, in which only null is empty.
+func (w *rowWriter) appendCSV(dst []byte, values []codecs.Value) []byte {
+	for i, v := range values {
+		if dst = separated(dst, i); !v.IsNull() {
+			dst = appendField(dst, w.columns[i].Type.Format(v))
+		}
+	}
+	return dst
+}
+
+func appendField(dst []byte, text string) []byte {
+	if text != "" && text != `\.` && !strings.ContainsAny(text, ",\"\r\n") {
+		return append(dst, text...)
+	}
+	return append(append(append(dst, '"'), strings.ReplaceAll(text, `"`, `""`)...), '"')
+}
+
+// partBytes is the size in which the memory for an answer is reserved, and in which a download is sent.
+const partBytes = 256 << 10
+
+// jsonAnswer is the statements.Receiver that writes a SQLAnswer. A large answer is also its own body, so that its memory
+// stays reserved until the client has read it.
+type jsonAnswer struct {
+	io.Reader
+	out      []byte
+	most     int
+	budget   *gate.Budget
+	reserved int64
+
+	completed int
+	// These describe the current statement.
+	writer  *rowWriter // nil if it returns no rows
+	rows    int
+	notices []string
+}
+
+func (a *jsonAnswer) Begin(following int) {
+	between := `},{`
+	switch {
+	case a.completed == 0 && following == 0:
+		between = `{"ok":true,`
+	case a.completed == 0:
+		between = `{"ok":true,"earlier":[{`
+	case following == 0:
+		between = `}],`
+	}
+	a.out, a.writer, a.rows, a.notices = append(a.out, between...), nil, 0, nil
+}
+
+func (a *jsonAnswer) end() { a.out = append(a.out, '}') }
+
+func (a *jsonAnswer) Notice(text string) { a.notices = append(a.notices, text) }
+
+func (a *jsonAnswer) Columns(columns []statements.Column) error {
+	a.writer = newRowWriter(columns)
+	a.out = append(a.writer.appendColumns(append(a.out, `"columns":`...)), `,"rows":[`...)
+	return a.reserve()
+}
+
+func (a *jsonAnswer) Row(values []codecs.Value) (err error) {
+	if a.out, err = a.writer.appendJSON(separated(a.out, a.rows), values); err != nil {
+		return err
+	}
+	a.rows++
+	return a.reserve()
+}
+
+func (a *jsonAnswer) reserve() error {
+	if len(a.out) > a.most {
+		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "the rows take more than the %d bytes of an answer", a.most).
+			WithHint("Add a LIMIT, or stream the rows with format=csv or ndjson; leat sql has -o csv and --to FILE.")
+	}
+	if more := int64(len(a.out)) - a.reserved; more >= partBytes {
+		if !a.budget.Take(more) {
+			return transport.AnswersFull()
+		}
+		a.reserved += more
+	}
+	return nil
+}
+
+func (a *jsonAnswer) Complete(tag string) error {
+	if a.completed++; a.writer != nil {
+		a.out = append(a.out, ']')
+	} else {
+		a.out = codecs.AppendJSONString(append(a.out, `"command":`...), tag)
+	}
+	if a.notices != nil {
+		text, _ := codecs.MarshalJSON(a.notices) // cannot fail
+		a.out = append(append(a.out, `,"notices":`...), text...)
+	}
+	return nil
+}
+
+func (a *jsonAnswer) Close() error {
+	a.budget.Give(a.reserved)
+	a.reserved = 0
+	return nil
+}
+
+// maxHeaderNotices limits the notices in a header, of which the last ones are kept. Clients refuse a trailer of
+// more than 4 KiB.
+const maxHeaderNotices = 8
+
+// streamedAnswer is the statements.Receiver that writes the rows of the last statement as CSV or NDJSON. Another
+// goroutine may read header once it has got a part, and all fields once parts is closed.
+type streamedAnswer struct {
+	csv   bool
+	parts chan answerPart
+	ctx   context.Context // ends the wait for the reader of parts
+
+	answerPart // what has not been sent
+	completed  int
+	last       bool
+	writer     *rowWriter
+	header     []byte // for columnsHeader; nil if the last statement returns no rows
+	tag        string
+}
+
+type answerPart struct {
+	rows    []byte
+	notices []string // all so far
+}
+
+func (a *streamedAnswer) Begin(following int) { a.last = following == 0 }
+
+func (a *streamedAnswer) Notice(text string) {
+	a.notices = append(slices.Clip(a.notices[max(0, len(a.notices)+1-maxHeaderNotices):]), fault.Clip(text, 400))
+}
+
+func (a *streamedAnswer) Columns(columns []statements.Column) error {
+	if !a.last {
+		return nil
+	}
+	a.writer = newRowWriter(columns)
+	if a.header = a.writer.appendColumns(nil); a.csv {
+		for i, c := range columns {
+			a.rows = appendField(separated(a.rows, i), c.Name)
+		}
+		a.rows = append(a.rows, '\n')
+	}
+	return nil
+}
+
+func (a *streamedAnswer) Row(values []codecs.Value) (err error) {
+	switch {
+	case !a.last:
+		return nil
+	case a.csv:
+		a.rows = a.writer.appendCSV(a.rows, values)
+	default:
+		a.rows, err = a.writer.appendJSON(a.rows, values)
+	}
+	if a.rows = append(a.rows, '\n'); err != nil || len(a.rows) < partBytes {
+		return err
+	}
+	select {
+	case a.parts <- a.answerPart:
+		a.rows = make([]byte, 0, partBytes+partBytes/8)
+		return nil
+	case <-a.ctx.Done():
+		return a.ctx.Err()
+	}
+}
+
+func (a *streamedAnswer) Complete(tag string) error {
+	a.completed, a.tag = a.completed+1, tag
+	return nil
+}

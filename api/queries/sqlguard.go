@@ -1,0 +1,86 @@
+package queries
+
+import (
+	"slices"
+	"sync"
+
+	"leat/api/access"
+	"leat/api/schemas"
+	"leat/api/transport"
+	"leat/queries"
+	"leat/queries/statements"
+)
+
+// sqlGuard implements statements.Guard with the grants of a token. It is safe for concurrent use.
+type sqlGuard struct {
+	grants access.Grants
+
+	mu           sync.Mutex
+	passed       []func(access.Grants) error
+	administered []string // tables and topics
+}
+
+func (g *sqlGuard) check(allow func(access.Grants) error) error {
+	err := allow(g.grants)
+	if err == nil {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.passed = append(g.passed, allow)
+	}
+	return err
+}
+
+// recheck repeats all checks so far with the grants that the token has after a change of the tokens.
+func (g *sqlGuard) recheck(grants access.Grants) (err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for i := 0; i < len(g.passed) && err == nil; i++ {
+		err = g.passed[i](grants)
+	}
+	return err
+}
+
+// audit puts a request into the audit log if it has used the scope admin.
+func (g *sqlGuard) audit(req *transport.Request) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.administered != nil {
+		req.Administers("tables", slices.Compact(g.administered))
+	}
+}
+
+// Check implements statements.Guard.
+func (g *sqlGuard) Check(right statements.Right, name string) error {
+	scope := [...]access.Scope{
+		statements.Read: access.Query, statements.ReadKeys: access.KV, statements.Write: access.Produce,
+		statements.Administer: access.Admin,
+	}[right]
+	err := g.check(func(grants access.Grants) error {
+		if name == "" && grants.Have(scope) || grants.Allow(scope, name) {
+			return nil
+		}
+		return access.Forbidden(scope, name)
+	})
+	if err == nil && right == statements.Administer {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.administered = append(g.administered, name)
+	}
+	return err
+}
+
+// CheckTouched implements statements.Guard.
+func (g *sqlGuard) CheckTouched(name string, t queries.Touched) error {
+	return g.check(func(grants access.Grants) error { return checkTouched(grants, name, t) })
+}
+
+// CheckSpec implements statements.Guard.
+func (g *sqlGuard) CheckSpec(spec []byte) error { return checkSpec(g.grants, spec) }
+
+// SchemaPrefixes implements statements.Guard.
+func (g *sqlGuard) SchemaPrefixes() []string {
+	if !g.grants.Limited(schemas.Readers) {
+		return nil
+	}
+	return g.grants.Prefixes(schemas.Readers)
+}

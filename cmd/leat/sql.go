@@ -1,0 +1,258 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"leat/client"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
+	"leat/codecs"
+	"leat/queries/sql/sqltext"
+	"leat/queries/sql/sqltype"
+)
+
+// maxCopyBytes is the most that COPY takes from standard input. The rows have to fit into one request, as a JSON string.
+const maxCopyBytes = 12 << 20
+
+// sqlRun is one run of leat sql.
+type sqlRun struct {
+	*session
+	file, to string
+	params   []string
+	timeout  time.Duration
+	client   *client.Client
+}
+
+func newSQL(s *session) *cobra.Command {
+	r := &sqlRun{session: s}
+	c := &cobra.Command{
+		Use:   "sql [STATEMENTS]",
+		Short: "Run SQL statements",
+		Long: `Run statements in the SQL of Postgres, one after the other, until one fails. They are the argument,
+the file of -f, or standard input. -o may also be csv or ndjson, which print any number of rows.
+
+COPY … FROM STDIN takes the lines after it, up to a line \. If there are none, it reads standard input.`,
+		Example: `  leat sql 'SELECT origin, count(*) FROM flights GROUP BY 1 ORDER BY 2 DESC'
+  leat sql 'SELECT * FROM flights WHERE origin = $1' --param JFK -o csv
+  leat sql 'SELECT * FROM flights' --to flights.parquet
+  leat sql 'COPY flights FROM STDIN (FORMAT csv, HEADER)' < flights.csv
+  leat sql -f schema.sql`,
+		RunE: s.asking(r.run),
+	}
+	flags := c.Flags()
+	flags.StringVarP(&r.file, "file", "f", "", "file with the statements; - for standard input")
+	flags.StringVar(&r.to, "to", "", "file for the rows of the last statement: .parquet, .avro, .ndjson, .csv or .tsv")
+	flags.StringArrayVar(&r.params, "param", nil, "value of $1; once more for $2, and so on")
+	flags.DurationVar(&r.timeout, "timeout", time.Minute, "time after which a statement is cancelled, at most 1h")
+	once(flags, "file")
+	once(flags, "to")
+	s.clientFlags(c)
+	return c
+}
+
+// streamsRows reports whether a value of --output is one that only leat sql has.
+func streamsRows(format string) bool { return format == "csv" || format == "ndjson" }
+
+func (r *sqlRun) run(cmd *cobra.Command, c *client.Client, args []string) error {
+	switch {
+	case r.to != "" && rows.FileKind(r.to) == "":
+		return errFileKind()
+	case r.to != "" && streamsRows(r.format):
+		return usage("--to does not go with -o %s; the name of the file gives its format", r.format)
+	case r.timeout < time.Millisecond || r.timeout > time.Hour:
+		return usage("--timeout has to be between 1ms and 1h")
+	}
+	script, err := r.script(args)
+	if err != nil {
+		return err
+	}
+	pieces := slices.Collect(sqltext.Split(script))
+	if r.client = c; len(pieces) == 0 {
+		return usage("there is no statement to run")
+	}
+	for i, piece := range pieces {
+		statement, err := r.statement(piece)
+		switch {
+		case err != nil:
+		case r.to != "" && i == len(pieces)-1:
+			err = r.writeFile(cmd.Context(), statement)
+		case streamsRows(r.format):
+			err = r.stream(cmd.Context(), statement)
+		default:
+			err = r.print(cmd.Context(), statement)
+		}
+		if err != nil {
+			return r.marked(err, script, piece, len(pieces) > 1)
+		}
+	}
+	return nil
+}
+
+func (r *sqlRun) script(args []string) (string, error) {
+	switch {
+	case len(args) > 0 && r.file != "":
+		return "", usage("give the statements either as the argument or with -f")
+	case len(args) > 0 && strings.HasSuffix(args[0], ".sql") && !strings.Contains(args[0], " "):
+		return "", usage("to run a file, write: leat sql -f %s", args[0])
+	case len(args) > 0:
+		return args[0], nil
+	case r.file != "" && r.file != "-":
+		text, err := readTextFile(r.file)
+		return string(text), err
+	}
+	return r.readInput(r.in)
+}
+
+func (r *sqlRun) readInput(from io.Reader) (string, error) {
+	if r.readsTerminal() {
+		fmt.Fprintln(r.err, "leat: reading standard input; end it with Ctrl-D")
+	}
+	text, err := io.ReadAll(from)
+	if err == nil {
+		text, err = decodeText("standard input", text)
+	}
+	return string(text), err
+}
+
+func (r *sqlRun) readsTerminal() bool {
+	in, ok := r.in.(*interruptible)
+	return ok && terminal(in.from)
+}
+
+func (r *sqlRun) statement(piece sqltext.Piece) (s client.Statement, err error) {
+	s = client.Statement{SQL: piece.Text, Data: piece.Data, Timeout: r.timeout}
+	for _, param := range r.params {
+		s.Params = append(s.Params, param)
+	}
+	if piece.LacksData {
+		in := &io.LimitedReader{R: r.in, N: maxCopyBytes + 1}
+		if s.Data, err = r.readInput(in); in.N == 0 {
+			err = usage(`COPY takes up to %d MiB of rows; "leat produce TABLE -f FILE" sends a file of any size`, maxCopyBytes>>20)
+		}
+	}
+	return s, err
+}
+
+func (r *sqlRun) print(ctx context.Context, s client.Statement) error {
+	result, err := r.client.Execute(ctx, s)
+	return r.answer(result.JSON(), err, func(w io.Writer) error {
+		if r.warn(result.Notices...); result.Command != "" {
+			return line("%s", result.Command)(w)
+		}
+		table := output.RowTable(result.Rows)
+		table.Header = nil
+		for _, column := range result.Columns {
+			table.Header = append(table.Header, column.Name)
+		}
+		return table.Write(w)
+	})
+}
+
+// stream prints only rows to standard output.
+func (r *sqlRun) stream(ctx context.Context, s client.Statement) error {
+	result, err := r.client.OpenRows(ctx, s, r.format)
+	if err != nil {
+		return err
+	}
+	defer result.Close()
+	to := r.out
+	if terminal(to) {
+		to = r.text()
+	}
+	_, err = result.WriteTo(&wholeLines{to: to})
+	if r.warn(result.Notices...); result.Command != "" {
+		fmt.Fprintln(r.err, result.Command)
+	}
+	return err
+}
+
+// wholeLines writes only lines that have their line break. So it leaves out the error that ends a failed download.
+type wholeLines struct {
+	to   io.Writer
+	rest []byte
+}
+
+func (w *wholeLines) Write(text []byte) (_ int, err error) {
+	end := bytes.LastIndexByte(text, '\n') + 1
+	if end > 0 {
+		w.rest = append(w.rest, text[:end]...)
+		_, err = w.to.Write(w.rest)
+		w.rest = w.rest[:0]
+	}
+	w.rest = append(w.rest, text[end:]...)
+	return len(text), err
+}
+
+func (r *sqlRun) writeFile(ctx context.Context, s client.Statement) error {
+	result, err := r.client.OpenRows(ctx, s, "ndjson")
+	if err != nil {
+		return err
+	}
+	defer result.Close()
+	if result.Command != "" {
+		return usage("the last statement has been executed (%s), but has no rows for --to", result.Command)
+	}
+	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
+	for _, column := range result.Columns {
+		var t sqltype.Type
+		if err := t.UnmarshalText([]byte(column.Type)); err != nil {
+			return fmt.Errorf("column %q: %w", column.Name, err)
+		}
+		row.Fields = append(row.Fields, codecs.TypeField{Name: cmp.Or(column.Member, column.Name), Type: t.Codec()})
+	}
+	name := r.path(r.to)
+	file, err := r.writeRows(ctx, name, "result", row, func(put func([]byte) error) error {
+		_, err := result.WriteTo(&lineSplitter{put: put})
+		return err
+	})
+	if r.warn(result.Notices...); err != nil {
+		return err
+	}
+	return r.show(map[string]any{"ok": true, "file": name, "rows": file.written},
+		line("%s to %s", plural(file.written, "row"), name))
+}
+
+// marked adds the line of a script to the error of one of its statements, with a mark at the position.
+func (r *sqlRun) marked(err error, script string, piece sqltext.Piece, several bool) error {
+	e, ok := errors.AsType[*client.Error](err)
+	if !ok || e.SQLState == "" {
+		return err
+	}
+	f := classify(err)
+	f.text = fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.SQLState)
+	if characters := []rune(piece.Text); e.Position > 0 || several {
+		before := string(characters[:min(max(e.Position-1, 0), len(characters))])
+		f.text += "\n" + markPosition(script, piece.Offset+len(before))
+	}
+	if e.Hint != "" {
+		f.text += "\nhint: " + e.Hint
+	}
+	return f
+}
+
+// markPosition returns the line of a text that has an offset, and below it a line that points there.
+func markPosition(text string, offset int) string {
+	const reach = 60 // characters on either side
+	start := strings.LastIndexByte(text[:offset], '\n') + 1
+	rest, _, _ := strings.Cut(text[offset:], "\n")
+	before, after := []rune(text[start:offset]), []rune(strings.TrimSuffix(rest, "\r"))
+	if len(before) > reach {
+		before = append([]rune{'…'}, before[len(before)-reach:]...)
+	}
+	if len(after) > reach {
+		after = append(after[:reach], '…')
+	}
+	label := fmt.Sprintf("line %d: ", strings.Count(text[:start], "\n")+1)
+	return label + strings.ReplaceAll(string(before)+string(after), "\t", " ") + "\n" +
+		strings.Repeat(" ", len(label)+len(before)) + "^"
+}

@@ -1,0 +1,26 @@
+package engine
+
+import "leat/log"
+
+// HasEmitted reports whether the results up to the checkpoint have all rows that follow from the records before some
+// offsets. ends has these by source and partition.
+func (c *Checkpoint) HasEmitted(ends [][]log.Offset) bool {
+	if c.CatchUp != nil || c.Draining {
+		return false
+	}
+	for i, source := range c.Sources[:min(len(c.Sources), len(ends))] {
+		for p, end := range ends[i] {
+			var at PartitionProgress // of a partition that the job has not found yet
+			if p < len(source.Partitions) {
+				at = source.Partitions[p]
+			}
+			if at.Emitted != nil {
+				at.Offset = *at.Emitted
+			}
+			if at.Offset < end && !at.Finished() {
+				return false
+			}
+		}
+	}
+	return true
+}

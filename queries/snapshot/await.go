@@ -1,0 +1,247 @@
+package snapshot
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/monitor"
+	"leat/queries/source/store"
+	"leat/queries/spec"
+	"leat/queries/sqltable"
+)
+
+const (
+	// A job that comes to rest changes no document, so a wait also looks at it at intervals between these.
+	firstLook, longestLook = 250 * time.Microsecond, 50 * time.Millisecond
+	// firstEpochTime is how long a job on another node gets for the rows that follow from no record, such as a count of 0.
+	firstEpochTime = 500 * time.Millisecond
+)
+
+// waiting is one call of Await.
+type waiting struct {
+	*Reader
+	until     time.Time
+	notices   *Notices
+	confirmed []uint64 // shards
+	awaited   []string // IDs of queries
+}
+
+// Await returns when this node has the records that were acknowledged before the call, and the views among the tables
+// have processed them. It waits for views at most for the time most, and adds a notice for each that is behind.
+func (r *Reader) Await(ctx context.Context, tables []Table, most time.Duration, notices *Notices) (err error) {
+	w := waiting{Reader: r, until: time.Now().Add(most), notices: notices}
+	for _, t := range tables {
+		switch t.Kind {
+		case sqltable.Namespace: // it may move, so it is confirmed when it is read
+		case sqltable.Query:
+			if stale := r.config.Jobs.Stale(t.Writer.Name); stale != nil {
+				notices.add("view %q is stale: %s; %s", t.Writer.Name, stale.Message, stale.Advice)
+			}
+			err = w.awaitView(ctx, t.Writer)
+		default:
+			topic, _ := r.config.Topics.Topic(t.Topic)
+			_, err = w.ends(ctx, topic)
+			w.noticeSource(topic)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *waiting) noticeSource(topic bus.Topic) {
+	if !topic.Owned || w.config.SourceProgress == nil {
+		return
+	}
+	progress, err := w.config.SourceProgress(topic.Source())
+	cause := monitor.SourceCause(topic.Source(), &progress, w.config.Clock.Now())
+	if err != nil {
+		cause = monitor.UnreadableCause(err)
+	}
+	if cause.Reason != "" {
+		w.notices.add("table %q is stale: %s; %s", topic.Name, cause.Message, cause.Advice)
+	}
+}
+
+func (w *waiting) confirm(ctx context.Context, shard uint64) error {
+	if slices.Contains(w.confirmed, shard) {
+		return nil
+	}
+	w.confirmed = append(w.confirmed, shard)
+	return w.config.Confirm(ctx, shard)
+}
+
+// ends returns the offsets after the acknowledged records of a topic. The topic of a source ends at its cut.
+func (w *waiting) ends(ctx context.Context, topic bus.Topic) ([]log.Offset, error) {
+	topics, ends := w.config.Topics, make([]log.Offset, topic.Partitions)
+	for p := range topic.Partitions {
+		at, err := topics.Partition(topic.Name, p)
+		if err == nil {
+			err = w.confirm(ctx, at.Shard)
+		} else { // it may just have been created through another node
+			err = topics.Barrier(ctx, bus.MetaShard, topic.Name)
+		}
+		if err == nil {
+			at, err = topics.Partition(topic.Name, p)
+		}
+		if ends[p] = at.Next; err == nil && topic.Owned {
+			var cut bus.Cut
+			cut, err = store.LoadCut(w.config.Docs, at.Shard, topic.Source())
+			ends[p] = cut.Topics[topic.ID].End
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return ends, nil
+}
+
+// awaitView waits for the queries that a view reads, and then for its own.
+func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
+	if slices.Contains(w.awaited, of.ID) {
+		return nil
+	}
+	w.awaited = append(w.awaited, of.ID)
+	q, err := w.version(of)
+	if err == nil {
+		err = w.confirm(ctx, q.Shard)
+	}
+	if err != nil {
+		return err
+	}
+	var goal [][]log.Offset
+	for _, input := range q.Parsed.Topics() {
+		ends, err := w.inputEnds(ctx, q, input)
+		if err != nil {
+			return err
+		}
+		goal = append(goal, ends)
+	}
+	var changed <-chan struct{}
+	for pause := firstLook; ; pause = min(2*pause, longestLook) {
+		if reached, err := w.hasReached(q, goal); reached || err != nil {
+			return err
+		}
+		if why := w.whyNotWait(q); why != "" {
+			w.notices.add(`view %q lacks the newest changes, because its query %s; "leat query show %[1]s" says more`,
+				q.Name, why)
+			return nil
+		}
+		if changed != nil {
+			select {
+			case <-changed:
+			case <-time.After(pause):
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+		changed = w.config.Docs.DocsChanged(q.Shard)
+	}
+}
+
+// inputEnds returns how far a query has to read one of its inputs.
+func (w *waiting) inputEnds(ctx context.Context, q *catalogue.Query, input *spec.Source) ([]log.Offset, error) {
+	if input.Writer == nil {
+		topic, exists := w.config.Topics.Topic(input.Topic)
+		if !exists && bus.ValidTopic(input.Topic) {
+			w.notices.add("view %q no longer changes, because topic %q has been deleted", q.Name, input.Topic)
+		}
+		return w.ends(ctx, topic)
+	}
+	writer, err := w.version(input.Writer)
+	if err != nil {
+		w.notices.add("view %q lacks the newest changes until it has been rebuilt with the new results of query %q", q.Name,
+			input.Writer.Name)
+		return nil, nil
+	}
+	if err := w.awaitView(ctx, input.Writer); err != nil {
+		return nil, err
+	}
+	saved, err := w.checkpoints.load(w.config.Docs, writer)
+	switch {
+	case saved == nil:
+		return nil, err
+	case saved.Whole != nil:
+		return []log.Offset{*saved.Whole}, nil
+	}
+	at, err := w.config.Topics.Partition(input.Topic, 0)
+	if fault.KindOf(err) == fault.NotFound {
+		return nil, nil
+	}
+	return []log.Offset{at.Next}, err
+}
+
+func (w *waiting) whyNotWait(q *catalogue.Query) string {
+	switch {
+	case q.Paused:
+		return "is paused"
+	case w.config.Jobs.HasFailed(q):
+		return "has failed"
+	case time.Now().After(w.until):
+		return "is behind"
+	}
+	return ""
+}
+
+func (w *waiting) hasReached(q *catalogue.Query, goal [][]log.Offset) (bool, error) {
+	activity, local := w.config.Jobs.Activity(q)
+	saved, err := w.checkpoints.load(w.config.Docs, q)
+	if saved == nil || saved.Completed {
+		return saved != nil, err
+	}
+	c := &saved.Checkpoint
+	if u := activity.Unsaved; u != nil && u.Generation == c.Generation && u.Epoch >= c.Epoch {
+		c = u
+	}
+	begun := c.Epoch > 0 || activity.Settled != nil ||
+		!local && w.config.Clock.Now().Sub(time.UnixMilli(saved.writtenMs)) > firstEpochTime
+	return begun && c.HasEmitted(goal), nil
+}
+
+// maxCheckpoints is the number of decoded checkpoints at which all are forgotten.
+const maxCheckpoints = 1024
+
+// checkpoints has decoded checkpoints, because decoding one takes longer than a SELECT by key.
+type checkpoints struct {
+	mu   sync.Mutex
+	byID map[string]*checkpoint
+}
+
+type checkpoint struct {
+	engine.Checkpoint
+	shard, version uint64
+	writtenMs      int64
+}
+
+// load returns the checkpoint of a query, which must not be changed. It is nil if there is none, or after an error.
+func (s *checkpoints) load(docs engine.Documents, q *catalogue.Query) (*checkpoint, error) {
+	doc, err := docs.Doc(q.Shard, engine.CheckpointKey(q.ID))
+	if err != nil || doc.Version == 0 {
+		return nil, err
+	}
+	s.mu.Lock()
+	c := s.byID[q.ID]
+	s.mu.Unlock()
+	if c != nil && c.shard == q.Shard && c.version == doc.Version {
+		return c, nil
+	}
+	c = &checkpoint{shard: q.Shard, writtenMs: doc.UpdatedMs}
+	if c.Checkpoint, c.version, err = engine.LoadCheckpoint(docs, q.Shard, q.ID); err != nil || c.version == 0 {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byID == nil || len(s.byID) >= maxCheckpoints {
+		s.byID = map[string]*checkpoint{}
+	}
+	s.byID[q.ID] = c
+	return c, nil
+}

@@ -1,0 +1,138 @@
+package snapshot
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"leat/codecs"
+	"leat/log"
+	"leat/queries/source/store"
+	"leat/queries/sql/sqltype"
+	"leat/queries/sqltable"
+)
+
+const (
+	// maxLookups is the number of keys above which a table is scanned.
+	maxLookups = 10_000
+	// maxLookupBytes is the size of their rows above which it is scanned too, so that they are not in memory at once.
+	maxLookupBytes = 32 << 20
+)
+
+// Lookup returns the JSON of the rows whose keys a statement needs, for one that reads no other table. found is false
+// if the table has to be read by Run.
+func (r *Reader) Lookup(ctx context.Context, t Table) (rows log.Block, found bool, err error) {
+	if t.IsServed() || t.Kind == sqltable.Query || len(t.Needed) == 0 {
+		return r.lookup(ctx, t, nil)
+	}
+	topic, exists := r.config.Topics.Topic(t.Topic)
+	partitions, err := partitionsOf(r.config.Topics, topic)
+	if err != nil || !exists {
+		return rows, false, err
+	}
+	if t.Kind == sqltable.Source {
+		cut, err := store.LoadCut(r.config.Docs, partitions[0].Shard, topic.Source())
+		at := cut.Topics[topic.ID]
+		if err != nil || !at.Whole || at.PendingColumns != nil {
+			return rows, false, err
+		}
+		partitions[0].Next = at.End
+	}
+	return r.lookup(ctx, t, &frozenTopic{topic, partitions})
+}
+
+// lookup is like Lookup. topic is nil unless the rows are in one.
+func (r *Reader) lookup(ctx context.Context, t Table, topic *frozenTopic) (rows log.Block, found bool, err error) {
+	switch {
+	case t.Kind == sqltable.Namespace:
+		if keys, ok := t.keys([]int{0}, func(row []codecs.Value) []byte { return []byte(row[0].Str) }); ok {
+			rows, err = r.readNamespace(ctx, t.Name, keys, 4*maxLookupBytes)
+			return rows, true, err
+		}
+	case t.isView():
+		return r.lookupInView(ctx, t)
+	case topic != nil && t.hasPlainRecords():
+		if keys, ok := t.keys(t.keyColumns(), t.RecordKey); ok {
+			return r.indexes.lookup(ctx, r.config.Topics, t, topic, keys)
+		}
+	}
+	return rows, false, nil
+}
+
+func (r *Reader) lookupInView(ctx context.Context, t Table) (rows log.Block, found bool, err error) {
+	var columns []int
+	for _, part := range t.Writer.Key {
+		columns = append(columns, slices.IndexFunc(t.Columns, func(c sqltable.Column) bool {
+			// The texts of an inferred time may have any notation.
+			return pathOf(c).String() == part.Path && !(c.Inferred && c.Type.IsTime())
+		}))
+	}
+	groups, ok := t.keys(columns, func(row []codecs.Value) (group []byte) {
+		for _, column := range columns {
+			group = codecs.AppendKey(group, row[column])
+		}
+		return group
+	})
+	if !ok || t.Writer.ExactKey != nil {
+		return rows, false, nil
+	}
+	q, err := r.version(t.Writer)
+	if err != nil {
+		return rows, false, err
+	}
+	return r.config.Views.Lookup(ctx, q, groups, maxLookupBytes)
+}
+
+func pathOf(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.Member, c.Name)) }
+
+// hasPlainRecords reports whether the row of a key is the JSON in its newest record.
+func (t Table) hasPlainRecords() bool {
+	return t.Key != nil && (t.Kind == sqltable.Source || t.Writable() == nil) &&
+		t.Options["start"] == nil && t.Options["table"] == nil && t.Options["unnest"] == nil
+}
+
+func (t Table) keyColumns() (columns []int) {
+	for _, name := range t.Key {
+		columns = append(columns, slices.IndexFunc(t.Columns, func(c sqltable.Column) bool { return c.Name == name }))
+	}
+	return columns
+}
+
+// keys returns each combination of the needed values of some columns once, as encode makes it of a row. ok is false if
+// the statement may need other values, or if there are too many.
+func (t Table) keys(columns []int, encode func(row []codecs.Value) []byte) (keys [][]byte, ok bool) {
+	count := 1
+	for _, column := range columns {
+		values, limited := t.Needed[column]
+		if count *= len(values); !limited || count > maxLookups || !hasOneNotation(t.Columns[column].Type, values) {
+			return nil, false
+		}
+	}
+	row, keys := make([]codecs.Value, len(t.Columns)), make([][]byte, count)
+	for i := range keys {
+		rest := i
+		for _, column := range columns {
+			values := t.Needed[column]
+			row[column], rest = values[rest%len(values)], rest/len(values)
+		}
+		keys[i] = encode(row)
+	}
+	slices.SortFunc(keys, bytes.Compare)
+	return slices.CompactFunc(keys, bytes.Equal), true
+}
+
+// hasOneNotation reports whether all that is equal to one of some values of a type has the same key as that.
+func hasOneNotation(t sqltype.Type, values []codecs.Value) bool {
+	const exactFloats = 1 << 53
+	switch t.Base {
+	case sqltype.Float4, sqltype.Char, sqltype.Bytea, sqltype.TimeTZ, sqltype.Interval, sqltype.JSONB:
+		return false
+	case sqltype.Float8, sqltype.Numeric:
+		return !t.Array && !slices.ContainsFunc(values, func(v codecs.Value) bool {
+			return !v.IsFinite() || t.IsFloat() && math.Abs(v.AsFloat()) >= exactFloats
+		})
+	}
+	return !t.Array
+}

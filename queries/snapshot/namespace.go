@@ -1,0 +1,52 @@
+package snapshot
+
+import (
+	"context"
+
+	"leat/codecs"
+	"leat/codecs/jsoncodec"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/sql/sqlstate"
+)
+
+// readNamespace returns a record {"key", "value"} for each of the keys that exists. nil stands for all keys.
+func (r *Reader) readNamespace(ctx context.Context, name string, keys [][]byte, maxBytes int64) (log.Block, error) {
+	if r.config.Spaces == nil {
+		return log.Block{}, nil
+	}
+	return bus.RetryMoving(ctx, func() (rows log.Block, err error) {
+		shard, prefix := r.config.Spaces.Space(name)
+		if err := r.config.Confirm(ctx, shard); err != nil {
+			return rows, err
+		}
+		docs := make([]bus.Doc, len(keys))
+		if keys == nil {
+			docs, err = r.config.Docs.Docs(shard, prefix)
+		}
+		for i := 0; i < len(keys) && err == nil; i++ {
+			docs[i], err = r.config.Docs.Doc(shard, prefix+string(keys[i]))
+		}
+		var row []byte
+		for _, doc := range docs {
+			if doc.Version != 0 {
+				row = appendEntry(row[:0], doc.Key[len(prefix):], doc.Value)
+				rows.Add(nil, row)
+			}
+			if int64(len(rows.Bytes)) > maxBytes/4 { // the block grows by copying, and reading copies it too
+				return rows, sqlstate.Errorf(sqlstate.OutOfMemory, "namespace %q is too large for one statement", name).
+					WithHint("Select its rows by key.")
+			}
+		}
+		return rows, err
+	})
+}
+
+// appendEntry appends the row of a key. A value that is not JSON becomes a string.
+func appendEntry(dst []byte, key string, value []byte) []byte {
+	dst = append(codecs.AppendJSONString(append(dst, `{"key":`...), key), `,"value":`...)
+	if jsoncodec.Valid(value) != nil {
+		return append(codecs.AppendJSONString(dst, string(value)), '}')
+	}
+	return append(append(dst, value...), '}')
+}

@@ -1,0 +1,155 @@
+// Package snapshot gives a single SELECT the present rows of its tables, and runs its plan over them. It sees each view
+// at one commit, and all tables of a source at one cut.
+package snapshot
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/sink"
+	"leat/queries/source"
+	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sqltable"
+	"leat/queries/view"
+	"leat/queries/writers"
+)
+
+// Config has the parts of a node that a Reader uses.
+type Config struct {
+	Topics    engine.Topics
+	Docs      catalogue.Documents
+	Spaces    sink.Namespaces // nil if there are none
+	Catalogue *catalogue.Catalogue
+	Views     *view.Views
+	Writers   *writers.Index
+	Jobs      Jobs
+	Clock     engine.Clock
+	Options   engine.Options
+	Budget    *engine.Budget
+	// IndexBytes limits the memory of the indexes for lookups in tables.
+	IndexBytes int64
+	// Confirm returns when this node has applied all that a shard had acknowledged before the call.
+	Confirm func(ctx context.Context, shard uint64) error
+	// SourceProgress is source.Manager.Progress. It may be nil.
+	SourceProgress func(name string) (source.Progress, error)
+}
+
+// Jobs reports on the continuous queries.
+type Jobs interface {
+	// Activity returns what the job of a query has last reported. local is false unless it runs on this node.
+	Activity(q *catalogue.Query) (a engine.Activity, local bool)
+	HasFailed(q *catalogue.Query) bool
+	Stale(name string) *monitor.Stale
+}
+
+// Reader reads the tables of statements. It is safe for concurrent use.
+type Reader struct {
+	config      Config
+	checkpoints checkpoints
+	indexes     indexes
+}
+
+// NewReader returns a reader of the tables of a node.
+func NewReader(c Config) *Reader {
+	return &Reader{config: c, indexes: indexes{most: int(c.IndexBytes / indexedKeyBytes)}}
+}
+
+// Table is a table that a statement reads.
+type Table struct {
+	*sqltable.Definition
+	// Needed has the only values of some columns for which the statement needs rows, by the numbers of the columns.
+	Needed map[int][]codecs.Value
+}
+
+// Notices are sentences that say why an answer may not be what its reader expects.
+type Notices []string
+
+func (n *Notices) add(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(*n, text) {
+		*n = append(*n, text)
+	}
+}
+
+// AwaitCatalogue returns when this node knows the tables that were created or dropped through any node.
+func (r *Reader) AwaitCatalogue(ctx context.Context) error {
+	return r.config.Confirm(ctx, bus.MetaShard)
+}
+
+// Run describes one run of a plan.
+type Run struct {
+	Plan        *plan.Plan
+	Tables      []Table
+	MemoryBytes int64
+	// Alone says that no other statement is running, so that this one may use all workers.
+	Alone bool
+	// Row gets each row of the result as JSON, which is valid during the call. An error ends the run.
+	Row func(row []byte) error
+}
+
+// Run runs a plan over the present rows of its tables. The first row that fails ends it with a *sqlstate.Error. The
+// memory of the run goes to continuous queries if they need it, and the run then fails.
+func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
+	c := &r.config
+	topics, err := r.open(ctx, run, notices)
+	if err != nil {
+		return err
+	}
+	defer topics.close()
+	options := c.Options
+	if options.FixedEpochs, options.StateLimit = true, run.MemoryBytes; !run.Alone {
+		options.Workers = 1
+	}
+	last, err := engine.RunScratch(ctx, engine.Config{
+		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Budget: c.Budget, Yields: func() bool { return true },
+	}, topics, engine.Output{Results: run.Row, DeadLetters: rowError})
+	if late := last.Rows.Late; late > 0 {
+		notices.add("rows were left out because they came too late for the order of event times (%s in all); "+
+			"declare the table with a higher max_out_of_orderness", usertext.Thousands(late))
+	}
+	if f := fault.As(err); f != nil && (f.Kind == fault.OutOfRange || f.Code == "deletions_removed") {
+		return errChanged("records were deleted")
+	}
+	return err
+}
+
+// rowError returns the error that a dead letter describes.
+func rowError(letter []byte) error {
+	var dead struct {
+		Topic, Reason     string
+		Partition, Offset *int64
+	}
+	if err := json.Unmarshal(letter, &dead); err != nil {
+		return fmt.Errorf("decode a dead letter: %w", err)
+	}
+	e := sqlstate.OfRow(dead.Reason)
+	if e.Hint == "" && dead.Offset != nil && bus.ValidTopic(dead.Topic) {
+		return e.WithHint("The row is in topic %q, partition %d, at offset %d.", dead.Topic, *dead.Partition, *dead.Offset)
+	}
+	return e
+}
+
+// errChanged says that the rows with which a statement began are no longer there.
+func errChanged(what string) error {
+	return sqlstate.Errorf(sqlstate.SerializationFailure, "%s while the statement was reading", what).
+		WithHint("Run the statement again.")
+}
+
+// version returns the version of a query to which a statement has been bound.
+func (r *Reader) version(w *spec.Writer) (*catalogue.Query, error) {
+	q, err := r.config.Catalogue.Readable(w.Name)
+	if err == nil && q.ID != w.ID {
+		return nil, errChanged(fmt.Sprintf("query %q was rebuilt", w.Name))
+	}
+	return q, err
+}

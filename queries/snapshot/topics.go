@@ -1,0 +1,199 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/plan"
+	"leat/queries/sqltable"
+	"leat/queries/view"
+)
+
+// topics are the topics of one run. Those of the log end where they did when it began.
+type topics struct {
+	engine.SourceTopics
+	frozen map[string]*frozenTopic
+	served map[string]*servedTopic
+}
+
+// frozenTopic is a topic of the log.
+type frozenTopic struct {
+	bus.Topic
+	partitions []bus.Partition
+}
+
+// servedTopic has one partition, with the rows of a view, a namespace or a lookup.
+type servedTopic struct {
+	count log.Offset
+	scan  *view.Scan // nil if rows has them all
+
+	mu   sync.Mutex
+	rows log.Block
+}
+
+func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, error) {
+	all, _, err := r.config.Writers.Open(ctx, run.Plan, false)
+	if err != nil {
+		return nil, err
+	}
+	all, incomplete, err := engine.AtCuts(run.Plan, all, r.config.Docs)
+	if err != nil {
+		return nil, err
+	}
+	t := &topics{SourceTopics: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{}}
+	for i := range run.Plan.Sources {
+		s := &run.Plan.Sources[i]
+		if s.Writer == nil && slices.Contains(incomplete, s.Topic) {
+			notices.add(`table %q is being copied or has stopped, so its rows are not those of the database; `+
+				`"leat source list" says more`, s.Topic)
+		}
+		if err := t.freeze(s); err != nil {
+			return nil, err
+		}
+		if s.Writer == nil {
+			continue
+		}
+		if at, _ := r.config.Topics.Partition(s.Topic, 0); at.First > 0 { // freeze has returned the error
+			notices.add(`the oldest rows of view %q have been deleted; "results" in its spec says how long they are kept`,
+				s.Writer.Name)
+		}
+	}
+	for _, table := range run.Tables {
+		// Another table over the same topic may need other rows.
+		if slices.ContainsFunc(run.Tables, func(o Table) bool {
+			return o.Definition != table.Definition && o.Topic == table.Topic
+		}) {
+			table.Needed = nil
+		}
+		if err := r.serve(ctx, t, table, run.MemoryBytes); err != nil {
+			t.close()
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// isView reports whether the rows are in the view of a query. That has only the last window of each group, so the
+// rows of windows are read from the results.
+func (t Table) isView() bool { return t.Kind == sqltable.Query && t.IsServed() }
+
+func (t *topics) freeze(s *plan.Source) error {
+	topic, exists := t.SourceTopics.Topic(s.Topic)
+	if !exists {
+		if s.Writer != nil { // the query has not started, for which there is a notice
+			t.served[s.Topic] = &servedTopic{}
+		}
+		return nil
+	}
+	partitions, err := partitionsOf(t.SourceTopics, topic)
+	t.frozen[s.Topic] = &frozenTopic{topic, partitions}
+	return err
+}
+
+func partitionsOf(topics engine.SourceTopics, topic bus.Topic) (list []bus.Partition, err error) {
+	list = make([]bus.Partition, topic.Partitions)
+	for p := range topic.Partitions {
+		if list[p], err = topics.Partition(topic.Name, p); err != nil {
+			return nil, fmt.Errorf("look at %s/%d: %w", topic.Name, p, err)
+		}
+	}
+	return list, nil
+}
+
+// serve replaces the topic of a table if its rows are not in the log, or if the statement needs only some keys.
+func (r *Reader) serve(ctx context.Context, t *topics, table Table, maxBytes int64) error {
+	name := table.Topic
+	if t.served[name] != nil {
+		return nil
+	}
+	rows, found, err := r.lookup(ctx, table, t.frozen[name])
+	switch {
+	case found || err != nil:
+	case table.Kind == sqltable.Namespace:
+		rows, err = r.readNamespace(ctx, table.Name, nil, maxBytes)
+	case table.isView():
+		q, err := r.version(table.Writer)
+		if err != nil {
+			return err
+		}
+		scan, err := r.config.Views.Scan(ctx, q)
+		if err == nil {
+			t.served[name] = &servedTopic{count: scan.Count, scan: scan}
+		}
+		return err
+	default:
+		return nil
+	}
+	t.served[name] = &servedTopic{count: log.Offset(rows.Count), rows: rows}
+	return err
+}
+
+func (t *topics) close() {
+	for _, s := range t.served {
+		if s.scan != nil {
+			s.scan.Close()
+		}
+	}
+}
+
+// Topic implements engine.SourceTopics.
+func (t *topics) Topic(name string) (bus.Topic, bool) {
+	if t.served[name] != nil {
+		return bus.Topic{Name: name, Partitions: 1}, true
+	}
+	topic, exists := t.SourceTopics.Topic(name)
+	if f := t.frozen[name]; f != nil && f.ID == topic.ID {
+		return f.Topic, true
+	}
+	return topic, exists
+}
+
+// Partition implements engine.SourceTopics.
+func (t *topics) Partition(topic string, p int32) (bus.Partition, error) {
+	if s := t.served[topic]; s != nil {
+		return bus.Partition{Next: s.count}, nil
+	}
+	if f := t.frozen[topic]; f != nil && int(p) < len(f.partitions) {
+		return f.partitions[p], nil
+	}
+	return t.SourceTopics.Partition(topic, p)
+}
+
+// Read implements engine.SourceTopics.
+func (t *topics) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+	if s := t.served[topic]; s != nil {
+		return s.read(from, buf)
+	}
+	frames, err := t.SourceTopics.Read(topic, p, from, maxBytes, buf)
+	if began, _ := t.Partition(topic, p); err == nil && began.Compacted {
+		// Compaction may have removed a record for the sake of one after the end of the snapshot, or a deletion whose
+		// row has been read.
+		var now bus.Partition
+		now, err = t.SourceTopics.Partition(topic, p)
+		if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {
+			err = errChanged(fmt.Sprintf("topic %q was compacted", topic))
+		}
+	}
+	return frames, err
+}
+
+func (s *servedTopic) read(from log.Offset, buf []byte) (_ log.Frames, err error) {
+	if from >= s.count {
+		return log.Frames{}, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var first log.Offset
+	if s.scan != nil {
+		s.rows.Reset()
+		if first, err = s.scan.Read(from, &s.rows); err != nil {
+			return log.Frames{}, err
+		}
+	}
+	return log.MemoryFrames(buf, first, 0, s.rows), nil
+}

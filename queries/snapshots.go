@@ -1,0 +1,37 @@
+package queries
+
+import (
+	"cmp"
+	"context"
+
+	"leat/queries/catalogue"
+	"leat/queries/engine"
+	"leat/queries/snapshot"
+)
+
+// Snapshots returns the reader of the present rows of tables, for statements that run once.
+func (m *Manager) Snapshots() *snapshot.Reader { return m.snapshots }
+
+func (m *Manager) newSnapshots() *snapshot.Reader {
+	c, confirm := &m.config, m.config.Confirm
+	if confirm == nil {
+		confirm = func(ctx context.Context, shard uint64) error { return c.Topics.Barrier(ctx, shard) }
+	}
+	return snapshot.NewReader(snapshot.Config{
+		Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, Views: m.Views, Writers: m.runner.writers,
+		Jobs: reportedJobs{m}, Clock: c.Clock, Options: c.Options, Budget: m.budget, Confirm: confirm,
+		SourceProgress: c.SourceProgress, IndexBytes: cmp.Or(c.StateBytes, 1<<30) / 4,
+	})
+}
+
+// reportedJobs implements snapshot.Jobs.
+type reportedJobs struct{ *Manager }
+
+func (j reportedJobs) Activity(q *catalogue.Query) (a engine.Activity, local bool) {
+	if r := j.runner.runs.Find(q.ID); r != nil {
+		return r.monitor.Activity(), true
+	}
+	return a, false
+}
+
+func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return j.runner.hasFailed(q) }

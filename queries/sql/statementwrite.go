@@ -1,0 +1,204 @@
+package sql
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/sqlc-dev/oliphant/ast"
+
+	"leat/queries/sql/copytext"
+	"leat/queries/sql/sqlstate"
+)
+
+// AssignedColumn is the name of a column that gets a value, with its offset in the statement.
+type AssignedColumn struct {
+	Name string
+	At   int
+}
+
+// Insert is INSERT.
+type Insert struct {
+	Object
+	Columns []AssignedColumn // nil: the first columns of the table
+	rows    *ast.SelectStmt
+}
+
+// Delete is DELETE.
+type Delete struct {
+	Object
+	from  []*ast.Node // the table comes first
+	where *ast.Node
+	with  *ast.WithClause
+}
+
+// Update is UPDATE.
+type Update struct {
+	Delete
+	Columns []AssignedColumn
+	values  []*ast.Node
+}
+
+// CopyFrom is COPY … FROM STDIN.
+type CopyFrom struct {
+	Object
+	Columns []AssignedColumn // nil: all columns of the table
+	Format  copytext.Format
+	Data    string // the lines that follow the statement in its script
+}
+
+// Defaults has the text of the value that DEFAULT stands for in each assigned column; nil for null.
+type Defaults []*string
+
+// fill returns values in which DEFAULT is replaced by an untyped literal.
+func (d Defaults) fill(values []*ast.Node) []*ast.Node {
+	filled := slices.Clone(values)
+	for i, value := range values {
+		if n := value.GetSetToDefault(); n != nil {
+			literal := &ast.A_Const{Isnull: i >= len(d) || d[i] == nil, Location: n.Location}
+			if !literal.Isnull {
+				literal.Val = &ast.A_Const_Sval{Sval: &ast.String{Sval: *d[i]}}
+			}
+			filled[i] = &ast.Node{Node: &ast.Node_AConst{AConst: literal}}
+		}
+	}
+	return filled
+}
+
+// Rows returns the SELECT of the values for the assigned columns.
+func (s *Insert) Rows(defaults Defaults) *Select {
+	n := s.rows
+	if len(n.ValuesLists) == 0 {
+		return &Select{node: n}
+	}
+	filled := &ast.SelectStmt{
+		Op: n.Op, WithClause: n.WithClause, SortClause: n.SortClause, LockingClause: n.LockingClause,
+		LimitCount: n.LimitCount, LimitOffset: n.LimitOffset, LimitOption: n.LimitOption,
+	}
+	for _, row := range n.ValuesLists {
+		filled.ValuesLists = append(filled.ValuesLists, listNode(defaults.fill(row.GetList().Items)...))
+	}
+	return &Select{node: filled}
+}
+
+// Rows returns the SELECT of some columns of the rows to delete. With USING, it may return a row several times.
+func (s *Delete) Rows(columns []string) *Select { return s.selecting(nil, columns) }
+
+// Rows returns the SELECT of the values for the assigned columns, followed by some columns of the old row. With FROM,
+// it may return a row several times.
+func (s *Update) Rows(defaults Defaults, columns []string) *Select {
+	return s.selecting(defaults.fill(s.values), columns)
+}
+
+func (s *Delete) selecting(values []*ast.Node, columns []string) *Select {
+	table := stringNode(cmp.Or(s.from[0].GetRangeVar().GetAlias().GetAliasname(), s.Table))
+	for _, name := range columns {
+		column := &ast.ColumnRef{Fields: []*ast.Node{table, stringNode(name)}, Location: int32(s.At)}
+		values = append(values, &ast.Node{Node: &ast.Node_ColumnRef{ColumnRef: column}})
+	}
+	n := emptySelect()
+	n.FromClause, n.WhereClause, n.WithClause = s.from, s.where, s.with
+	for _, value := range values {
+		output := &ast.ResTarget{Val: value, Location: int32(s.At)}
+		n.TargetList = append(n.TargetList, &ast.Node{Node: &ast.Node_ResTarget{ResTarget: output}})
+	}
+	return &Select{node: n}
+}
+
+func emptySelect() *ast.SelectStmt {
+	return &ast.SelectStmt{Op: ast.SetOperation_SETOP_NONE, LimitOption: ast.LimitOption_LIMIT_OPTION_DEFAULT}
+}
+
+func stringNode(text string) *ast.Node {
+	return &ast.Node{Node: &ast.Node_String_{String_: &ast.String{Sval: text}}}
+}
+
+func listNode(items ...*ast.Node) *ast.Node {
+	return &ast.Node{Node: &ast.Node_List{List: &ast.List{Items: items}}}
+}
+
+func (r *reader) refuseReturning(clause *ast.ReturningClause) {
+	r.refuseClause(clause != nil, "RETURNING", "Read the rows with a SELECT in the same request.")
+}
+
+func (r *reader) insert(n *ast.InsertStmt) *Insert {
+	s := &Insert{Object: r.object(n.Relation), Columns: r.assigned(n.Cols), rows: n.SelectStmt.GetSelectStmt()}
+	if conflict := n.OnConflictClause; conflict != nil {
+		r.refuse(int(conflict.Location), "ON CONFLICT", "Leave it out: INSERT replaces the row of an existing key. "+
+			"To keep that row, write INSERT … SELECT … WHERE NOT EXISTS (…).")
+	}
+	r.refuseReturning(n.ReturningClause)
+	if s.rows == nil { // DEFAULT VALUES
+		s.rows = emptySelect()
+		s.rows.ValuesLists = []*ast.Node{listNode(&ast.Node{Node: &ast.Node_SetToDefault{SetToDefault: &ast.SetToDefault{}}})}
+	}
+	r.refuseClause(n.WithClause != nil && s.rows.WithClause != nil, "WITH before and after INSERT", "Write one WITH.")
+	s.rows.WithClause = cmp.Or(s.rows.WithClause, n.WithClause)
+	return s
+}
+
+func (r *reader) assigned(targets []*ast.Node) (columns []AssignedColumn) {
+	for _, node := range targets {
+		n := node.GetResTarget()
+		if len(n.Indirection) > 0 {
+			r.refuse(int(n.Location), "an assignment to a part of a column",
+				"Assign the whole column, and write its name without that of the table.")
+		}
+		columns = append(columns, AssignedColumn{n.Name, int(n.Location)})
+	}
+	return columns
+}
+
+func (r *reader) delete(n *ast.DeleteStmt) *Delete {
+	r.refuseReturning(n.ReturningClause)
+	for _, node := range n.WithClause.GetCtes() { // in the SELECT of the rows it would hide the table
+		if named := node.GetCommonTableExpr(); named.Ctename == n.Relation.Relname {
+			r.refuse(int(named.Location), "a subquery with the name of the table", "Give it another name.")
+		}
+	}
+	from := append([]*ast.Node{{Node: &ast.Node_RangeVar{RangeVar: n.Relation}}}, n.UsingClause...)
+	return &Delete{Object: r.object(n.Relation), from: from, where: n.WhereClause, with: n.WithClause}
+}
+
+func (r *reader) update(n *ast.UpdateStmt) *Update {
+	s := &Update{Columns: r.assigned(n.TargetList), Delete: *r.delete(&ast.DeleteStmt{
+		Relation: n.Relation, UsingClause: n.FromClause, WhereClause: n.WhereClause, WithClause: n.WithClause,
+		ReturningClause: n.ReturningClause,
+	})}
+	for i, node := range n.TargetList {
+		value := node.GetResTarget().Val
+		if several := value.GetMultiAssignRef(); several != nil {
+			row := several.Source.GetRowExpr().GetArgs()
+			if len(row) != int(several.Ncolumns) {
+				r.refuse(s.Columns[i].At, "this assignment to several columns", "Write one value for each column.")
+				return nil
+			}
+			value = row[several.Colno-1]
+		}
+		s.values = append(s.values, value)
+	}
+	return s
+}
+
+func (r *reader) copyFrom(n *ast.CopyStmt) *CopyFrom {
+	if !n.IsFrom {
+		r.refuse(0, "COPY TO", `Run the SELECT with "leat sql -o csv" or --to FILE, or with POST /sql?format=csv.`)
+		return nil
+	}
+	r.refuseClause(n.Filename != "" || n.IsProgram, "COPY from a file of the server",
+		`Write FROM STDIN, as in: leat sql 'COPY t FROM STDIN (FORMAT csv)' < FILE`)
+	r.refuseClause(n.WhereClause != nil, "WHERE in COPY", "Copy all rows, and filter them in a view.")
+	c := &CopyFrom{Object: r.object(n.Relation), Data: r.Data}
+	for _, name := range identifiers(n.Attlist) {
+		c.Columns = append(c.Columns, AssignedColumn{name, c.At})
+	}
+	for _, node := range n.Options {
+		o := node.GetDefElem()
+		if !c.Format.Set(o.Defname, optionText(o.Arg)) {
+			r.fail(int(o.Location), sqlstate.Errorf(sqlstate.FeatureNotSupported, "COPY with this %s is not supported",
+				strings.ToUpper(o.Defname)).WithHint(
+				"The options are FORMAT text or csv, HEADER, NULL, and one byte each for DELIMITER, QUOTE and ESCAPE."))
+		}
+	}
+	return c
+}

@@ -1,0 +1,249 @@
+package statements
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"leat/codecs"
+	"leat/queries/sql"
+	"leat/queries/sql/copytext"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+	"leat/queries/sqltable"
+)
+
+// assignment has the columns to which a statement gives values.
+type assignment struct {
+	columns  []int
+	types    []sqltype.Type
+	defaults sql.Defaults
+	row      []codecs.Value // of the table; at first it has the defaults
+}
+
+// set puts values for the first assigned columns into the row.
+func (a *assignment) set(values []codecs.Value) []codecs.Value {
+	for i, v := range values {
+		a.row[a.columns[i]] = v
+	}
+	return a.row
+}
+
+func (w *writer) columnNames() (names []string) {
+	for _, c := range w.table.Columns {
+		names = append(names, c.Name)
+	}
+	return names
+}
+
+// assign finds the columns of a list. nil stands for all columns.
+func (w *writer) assign(ctx context.Context, list []sql.AssignedColumn) (a assignment, err error) {
+	names := w.columnNames()
+	a.row = make([]codecs.Value, len(names))
+	for i, c := range w.table.Columns {
+		if a.row[i], err = w.defaultOf(ctx, c); err != nil {
+			return a, sqlstate.Moved(err, -len(c.Default)-1)
+		}
+		if list == nil {
+			a.columns = append(a.columns, i)
+		}
+	}
+	for _, c := range list {
+		name, exists := sqltable.Match(c.Name, names)
+		column := slices.Index(names, name)
+		if !exists {
+			return a, sqlstate.At(sqlstate.Errorf(sqlstate.UndefinedColumn, "column %q of relation %q does not exist%s", c.Name,
+				w.table.Name, codecs.Meant(c.Name, names)), c.At)
+		} else if slices.Contains(a.columns, column) {
+			return a, sqlstate.At(sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q specified more than once", name), c.At)
+		}
+		a.columns = append(a.columns, column)
+	}
+	a.defaults = make(sql.Defaults, len(a.columns))
+	for i, column := range a.columns {
+		if a.types = append(a.types, w.types[column]); !a.row[column].IsNull() {
+			a.defaults[i] = new(w.types[column].Format(a.row[column]))
+		}
+	}
+	return a, nil
+}
+
+// defaultOf computes the default of a column. The position in an error refers to its expression.
+func (e *execution) defaultOf(ctx context.Context, c sqltable.Column) (codecs.Value, error) {
+	const before = "SELECT "
+	value := codecs.NullValue()
+	if c.Default == "" {
+		return value, nil
+	}
+	s, err := sql.ParseSelect(before + c.Default)
+	if err != nil {
+		return value, sqlstate.Moved(err, -len(before))
+	}
+	q, err := sql.Bind(s, sql.Options{
+		Catalog: e.queries.Tables(ctx, true), Once: true, Now: e.now, Assign: []sqltype.Type{c.Type},
+	})
+	if err != nil {
+		return value, sqlstate.Moved(err, -len(before))
+	}
+	if q.Simple() == nil || len(q.Uses) > 0 {
+		return value, sqlstate.Errorf(sqlstate.FeatureNotSupported, "DEFAULT cannot have a subquery, an aggregate or a set")
+	}
+	_, err = e.rows(ctx, bound{Query: q}, func(row []codecs.Value) error {
+		value = row[0].Clone()
+		return nil
+	})
+	return value, err
+}
+
+func (w *writer) insert(ctx context.Context, s *sql.Insert) error {
+	a, err := w.assign(ctx, s.Columns)
+	if err != nil {
+		return err
+	}
+	q, err := w.bind(ctx, s.Rows(a.defaults), a.types)
+	switch {
+	case err != nil:
+		return err
+	case len(q.Columns) > len(a.columns):
+		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "INSERT has more expressions than target columns"), s.At)
+	case len(q.Columns) < len(s.Columns):
+		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "INSERT has more target columns than expressions"),
+			s.Columns[len(q.Columns)].At)
+	}
+	_, err = w.rows(ctx, q, func(values []codecs.Value) error {
+		_, err := w.put(a.set(values))
+		return err
+	})
+	return err
+}
+
+func (w *writer) update(ctx context.Context, s *sql.Update) error {
+	a, err := w.assign(ctx, s.Columns)
+	if err != nil {
+		return err
+	}
+	given := map[string]bool{} // the new keys
+	return w.eachChanged(ctx, s.Rows(a.defaults, w.columnNames()), a.types, func(values []codecs.Value) error {
+		copy(a.row, values[len(a.columns):])
+		old, err := w.claim(a.row)
+		if old == nil {
+			return err
+		}
+		key, err := w.put(a.set(values[:len(a.columns)]))
+		if err == nil && given[string(key)] {
+			err = sqlstate.Errorf(sqlstate.UniqueViolation, "UPDATE gives the key %s to several rows", key)
+		}
+		if given[string(key)] = true; err == nil && !bytes.Equal(key, old) {
+			err = w.add(w.deletions, old, nil)
+		}
+		return err
+	})
+}
+
+func (w *writer) delete(ctx context.Context, s *sql.Delete) error {
+	key := assignment{row: make([]codecs.Value, len(w.types))}
+	for _, name := range w.table.Key {
+		key.columns = append(key.columns, slices.Index(w.columnNames(), name))
+	}
+	return w.eachChanged(ctx, s.Rows(w.table.Key), nil, func(values []codecs.Value) error {
+		old, err := w.claim(key.set(values))
+		if old == nil {
+			return err
+		}
+		w.count++
+		return w.add(w.deletions, old, nil)
+	})
+}
+
+// eachChanged runs the SELECT of an UPDATE or a DELETE.
+func (w *writer) eachChanged(
+	ctx context.Context, s *sql.Select, assign []sqltype.Type, take func([]codecs.Value) error,
+) error {
+	if w.table.Key == nil {
+		return sqlstate.At(sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"rows of %q cannot be updated or deleted, because it has no key", w.table.Name).
+			WithHint("Declare the table with a PRIMARY KEY. Without one, rows are only appended."), w.at)
+	}
+	q, err := w.bind(ctx, s, assign)
+	if err == nil {
+		_, err = w.rows(ctx, q, take)
+	}
+	return err
+}
+
+// claim returns the key of a row that is to be changed. It returns nil if a join has brought the row before.
+func (w *writer) claim(row []codecs.Value) ([]byte, error) {
+	const entryBytes = 48
+	cells, err := w.encode.Convert(row)
+	if err != nil {
+		return nil, err
+	}
+	key := w.table.RecordKey(cells)
+	if w.seen[string(key)] {
+		return nil, nil
+	}
+	w.seen[string(key)] = true
+	if err := w.held.add(2 * (len(key) + entryBytes)); err != nil {
+		return nil, err
+	}
+	return key, nil
+}
+
+func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
+	a, err := w.assign(ctx, s.Columns)
+	if err != nil {
+		return err
+	}
+	data := cmp.Or(s.Data, w.CopyData)
+	if data == "" {
+		w.notify(`COPY has got no rows: they begin on the line after its semicolon, and end at a line \. or with the text`)
+	}
+	r := copytext.NewReader(s.Format, data)
+	for last := !s.Format.Header; !last && err == nil; {
+		_, last, err = r.Next()
+	}
+	var before string // the data before the current row
+	for r.Left() > 0 && err == nil {
+		before = data[:len(data)-r.Left()]
+		err = cmp.Or(w.copyRow(r, &a), ctx.Err())
+	}
+	if err != nil {
+		return within(err, "COPY %s, line %d", w.table.Name, strings.Count(before, "\n")+1)
+	}
+	return nil
+}
+
+func (w *writer) copyRow(r *copytext.Reader, a *assignment) error {
+	last := false
+	for _, column := range a.columns {
+		c := &w.table.Columns[column]
+		if last {
+			return sqlstate.Errorf(sqlstate.BadCopyFileFormat, "missing data for column %q", c.Name)
+		}
+		field, ended, err := r.Next()
+		last, a.row[column] = ended, codecs.NullValue()
+		if err = cmp.Or(err, checkText(field.Text)); err == nil && !field.Null {
+			a.row[column], err = c.Type.Parse(field.Text)
+		}
+		if err != nil {
+			return within(err, "column %s", c.Name)
+		}
+	}
+	if !last {
+		return sqlstate.Errorf(sqlstate.BadCopyFileFormat, "extra data after last expected column")
+	}
+	_, err := w.put(a.row)
+	return err
+}
+
+// within begins the message of an error with the place at which it has arisen.
+func within(err error, format string, args ...any) error {
+	e := sqlstate.As(err)
+	if e == nil {
+		return err
+	}
+	return &sqlstate.Error{Code: e.Code, Message: fmt.Sprintf(format, args...) + ": " + e.Message, Hint: e.Hint}
+}

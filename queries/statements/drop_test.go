@@ -1,0 +1,34 @@
+package statements
+
+import "testing"
+
+func TestCreateAndDrop(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (a int); INSERT INTO t VALUES (1), (2); CREATE VIEW v (b) AS SELECT a + 1 FROM t;
+		CREATE MATERIALIZED VIEW m (total) WITH (sink.topic = 'out') AS SELECT sum(b) FROM v WITH DATA;
+		SELECT total FROM m`, "5")
+	if _, exists := n.bus.Topic("out"); !exists {
+		t.Error("the view has no sink")
+	}
+	n.want(`CREATE TABLE m (a int)`, "42P07 at m")
+	n.want(`CREATE MATERIALIZED VIEW v AS TABLE t`, "42P07 at v")
+	n.want(`CREATE MATERIALIZED VIEW IF NOT EXISTS m AS TABLE t`, `CREATE MATERIALIZED VIEW; relation "m" already exists, skipping`)
+	n.want(`CREATE MATERIALIZED VIEW x (c) AS SELECT nothing FROM t`, "42703 at nothing")
+	n.want(`CREATE MATERIALIZED VIEW x WITH ( sunk = 1) AS TABLE t`, "22023 at sunk")
+	n.want(`CREATE TABLE x (at timestamptz) WITH (event_time = at, max_out_of_orderness = 'long')`,
+		"22023 at max_out_of_orderness")
+	n.want(`CREATE OR REPLACE VIEW v AS TABLE v`, "42P16 at v")
+	n.want(`CREATE VIEW x AS SELECT a, a FROM t`, "42701 at x")
+
+	n.want(`DROP TABLE m`, "42809 at m")
+	n.want(`DROP VIEW v`, "2BP01 at v")
+	n.want(`CREATE VIEW w AS TABLE m; DROP MATERIALIZED VIEW m`, "2BP01 at m")
+	n.want(`DROP VIEW w, x`, "42P01 at x")
+	n.want(`DROP TABLE IF EXISTS x, t CASCADE`, `DROP TABLE; table "x" does not exist, skipping; drop cascades to view "w"; `+
+		`drop cascades to materialized view "m"; drop cascades to view "v"`)
+	n.want(`TABLE t`, "42P01 at t")
+
+	n.want(`DROP TABLE "in"`, `42P01 at "in"`)
+	n.want(`CREATE TABLE "in" (a int); INSERT INTO "in" VALUES (1); DROP TABLE "in"; TABLE "in"`, "1")
+}

@@ -1,0 +1,98 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"leat/internal/fault"
+	"leat/internal/headroom"
+	"leat/queries/sql/sqlstate"
+)
+
+// Codes of faults.
+const (
+	codeOverloaded     = "overloaded"
+	codeUnknownOutcome = "unknown_outcome"
+	codeStateLimit     = "state_limit"
+)
+
+const lessWorkAdvice = "Select fewer rows, check that each join has a condition, or create a materialized view"
+
+// explain gives a SQLSTATE to an error that has none.
+func (e *execution) explain(ctx context.Context, err error) error {
+	if sqlstate.As(err) != nil && ctx.Err() == nil {
+		return err
+	}
+	f := cmp.Or(fault.As(err), fault.New(fault.Internal, "internal", "%w", err))
+	switch {
+	case f.Code == codeOverloaded || f.Code == codeUnknownOutcome:
+	case errors.Is(cmp.Or(ctx.Err(), err), context.DeadlineExceeded):
+		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to statement timeout of %v", e.Timeout).
+			WithHint("%s. Or allow more time with --timeout or timeout_ms.", lessWorkAdvice)
+	case ctx.Err() != nil || errors.Is(err, context.Canceled):
+		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to user request")
+	case f.Code == codeStateLimit:
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "the statement needs more memory than the node can spare, at most %d MiB",
+			e.config.Limits.MemoryBytes>>20).WithHint("%s, whose state continues on disk.", lessWorkAdvice)
+	}
+	return faultState{f, &sqlstate.Error{Code: stateOf(f.Kind), Message: f.Message}}
+}
+
+// faultState is a fault with its SQLSTATE.
+type faultState struct {
+	fault *fault.Error
+	state *sqlstate.Error
+}
+
+func (f faultState) Error() string   { return f.state.Error() }
+func (f faultState) Unwrap() []error { return []error{f.state, f.fault} }
+
+func stateOf(kind fault.Kind) string {
+	switch kind {
+	case fault.Invalid, fault.Unprocessable:
+		return sqlstate.InvalidParameterValue
+	case fault.NotFound:
+		return sqlstate.UndefinedObject
+	case fault.Conflict, fault.Precondition, fault.OutOfRange:
+		return sqlstate.ObjectNotInPrerequisiteState
+	case fault.TooLarge:
+		return sqlstate.ProgramLimitExceeded
+	case fault.Unauthorized, fault.Forbidden:
+		return sqlstate.InsufficientPrivilege
+	case fault.NotLeader, fault.Unavailable:
+		return sqlstate.CannotConnectNow
+	case fault.Timeout:
+		return sqlstate.StatementCompletionUnknown
+	case fault.Exhausted:
+		return sqlstate.InsufficientResources
+	case fault.DiskFull:
+		return sqlstate.DiskFull
+	}
+	return sqlstate.InternalError
+}
+
+func hasState(err error, code string) bool {
+	e := sqlstate.As(err)
+	return e != nil && e.Code == code
+}
+
+// heldRows counts the memory of the rows that a statement holds outside of the engine.
+type heldRows struct {
+	bytes, most int64
+	advice      string
+}
+
+func (e *execution) holdRows(advice string) heldRows {
+	return heldRows{most: e.config.Limits.MemoryBytes / 4, advice: advice}
+}
+
+func (h *heldRows) add(bytes int) error {
+	steps := h.bytes / headroom.Step
+	h.bytes += int64(bytes)
+	if h.bytes > h.most || h.bytes/headroom.Step > steps && headroom.Check(headroom.Step+h.bytes/2) != nil {
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "the rows of the statement take more than %d MiB", h.bytes>>20).
+			WithHint("%s", h.advice)
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+// Package statements executes SQL statements, whatever protocol has brought them. A statement gives typed columns, rows,
+// notices and a command tag, or an error with a SQLSTATE.
+package statements
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"leat/internal/fault"
+	"leat/log/bus"
+	"leat/queries"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+)
+
+// Log has the topics to which statements write. Errors are faults.
+type Log interface {
+	Topic(name string) (bus.Topic, bool)
+	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
+	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
+}
+
+// Config has what an Executor needs. Queries and Log are required.
+type Config struct {
+	Queries *queries.Manager
+	Log     Log
+	Limits  Limits
+	Logger  *slog.Logger // for panics; nil = slog.Default
+}
+
+// Limits bound what statements may use. A zero field means its default.
+type Limits struct {
+	Running int           // requests that scan tables or have a long text at the same time: 4. Others wait.
+	Wait    time.Duration // for views to process earlier writes: 5 seconds
+	// MemoryBytes limits the state of a statement's operators: 1 GiB. The rows that it holds in order to sort or to write
+	// them may take another quarter of that.
+	MemoryBytes int64
+	RecordBytes int // of the record for one row: 1 MiB
+}
+
+// Executor executes statements. It is safe for concurrent use.
+type Executor struct {
+	config  Config
+	running chan struct{} // has an element for each request that counts for Limits.Running
+}
+
+// New returns an executor.
+func New(c Config) *Executor {
+	l := &c.Limits
+	l.Running, l.Wait = cmp.Or(l.Running, 4), cmp.Or(l.Wait, 5*time.Second)
+	l.MemoryBytes, l.RecordBytes = cmp.Or(l.MemoryBytes, 1<<30), cmp.Or(l.RecordBytes, 1<<20)
+	return &Executor{config: c, running: make(chan struct{}, l.Running)}
+}
+
+// Request is a script of statements.
+type Request struct {
+	SQL string
+	// Params are the constants for $1, $2 and so on, in all statements. scalar.Text makes one that has no type yet.
+	Params  []*scalar.Expr
+	Guard   Guard         // nil allows everything
+	Timeout time.Duration // 0 = DefaultTimeout
+	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
+	CopyData string
+}
+
+// DefaultTimeout is the time after which a request is cancelled.
+const DefaultTimeout = time.Minute
+
+// execution is one call of Execute.
+type execution struct {
+	*Executor
+	Request
+	queries  *queries.Manager
+	to       Receiver
+	admitted bool      // it counts for Limits.Running
+	now      time.Time // at which the current statement began
+}
+
+// longTextBytes is the length from which parsing and binding a text take much memory.
+const longTextBytes = 16 << 10
+
+// Execute executes the statements of a request in order, and stops at the first that fails. The earlier ones keep their
+// effect. None is executed if one cannot be parsed. The error has a *sqlstate.Error, whose position refers to the
+// script. It also has a fault if the cause is in the node or the token, not in the statement.
+func (x *Executor) Execute(ctx context.Context, r Request, to Receiver) (err error) {
+	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), cmp.Or[Guard](r.Guard, unguarded{})
+	ctx, cancel := context.WithTimeout(limited(ctx, r.Guard), r.Timeout)
+	defer cancel()
+	e := &execution{Executor: x, Request: r, queries: x.config.Queries, to: to}
+	defer func() {
+		if p := recover(); fault.LogPanic(x.config.Logger, "a statement", p) {
+			err = fault.New(fault.Internal, "internal", "%v", p)
+		}
+		if e.admitted {
+			<-x.running
+		}
+		if err != nil {
+			err = e.explain(ctx, err)
+		}
+	}()
+	return e.script(ctx)
+}
+
+func (e *execution) script(ctx context.Context) error {
+	if len(e.SQL)+len(e.CopyData) >= longTextBytes {
+		if err := e.admit(ctx); err != nil {
+			return err
+		}
+	}
+	list, err := sql.Parse(e.SQL)
+	if err != nil {
+		return err
+	}
+	for i, s := range list {
+		if err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx)); err != nil {
+			return err
+		}
+		e.now = time.Now()
+		e.to.Begin(len(list) - 1 - i)
+		tag, err := e.command(ctx, s.Command)
+		if err == nil {
+			err = e.to.Complete(tag)
+		}
+		if err != nil {
+			if len(list) > 1 { // the reader has to know at least which statement it is
+				err = sqlstate.At(err, 0)
+			}
+			return sqlstate.Moved(err, s.Offset)
+		}
+	}
+	return nil
+}
+
+func (e *execution) command(ctx context.Context, command any) (tag string, err error) {
+	switch c := command.(type) {
+	case *sql.Select:
+		return e.answer(ctx, c)
+	case *sql.Explain:
+		return "EXPLAIN", e.describePlan(ctx, c)
+	case *sql.CreateTable:
+		return "CREATE TABLE", e.createTable(ctx, c)
+	case *sql.CreateView:
+		if c.Materialized {
+			return "CREATE MATERIALIZED VIEW", e.createQuery(ctx, c)
+		}
+		return "CREATE VIEW", e.createView(ctx, c)
+	case *sql.Drop:
+		return "DROP " + string(c.Kind), e.drop(ctx, c)
+	case *sql.Insert:
+		return e.write(ctx, "INSERT 0", c.Object, func(w *writer) error { return w.insert(ctx, c) })
+	case *sql.Update:
+		return e.write(ctx, "UPDATE", c.Object, func(w *writer) error { return w.update(ctx, c) })
+	case *sql.Delete:
+		return e.write(ctx, "DELETE", c.Object, func(w *writer) error { return w.delete(ctx, c) })
+	case *sql.CopyFrom:
+		return e.write(ctx, "COPY", c.Object, func(w *writer) error { return w.copyFrom(ctx, c) })
+	}
+	return "", fmt.Errorf("unknown command %T", command)
+}
+
+// admit waits until the request may do much work. It then may until it ends.
+func (e *execution) admit(ctx context.Context) error {
+	if e.admitted {
+		return nil
+	}
+	select {
+	case e.running <- struct{}{}:
+		e.admitted = true
+		return nil
+	case <-ctx.Done():
+		return fault.New(fault.Unavailable, codeOverloaded,
+			"the node runs %d statements at a time, and none of them has ended while this one waited", cap(e.running))
+	}
+}
+
+func (e *execution) notify(notices ...string) {
+	for _, text := range notices {
+		e.to.Notice(text)
+	}
+}

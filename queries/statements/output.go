@@ -1,0 +1,132 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"leat/codecs"
+	"leat/codecs/jsoncodec"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+)
+
+// errEnough ends a run that has given all the rows that its LIMIT allows.
+var errEnough = errors.New("the limit has been reached")
+
+// valueBytes is the size of a codecs.Value without its text.
+const valueBytes = 32
+
+// output turns the rows of a plan, which have no order, into the SQL values of an answer.
+type output struct {
+	query *sql.Query
+	take  func([]codecs.Value) error
+	count int64 // of the rows that take has got
+
+	// A row has the columns of the query, and then the values by which it is sorted.
+	decode  *scalar.RowCoder
+	decoder codecs.Decoder // nil before the first call of addJSON
+	text    [1][]byte
+	columns codecs.Columns
+	cells   []codecs.Value
+
+	unsorted [][]codecs.Value
+	held     heldRows
+}
+
+func newOutput(q *sql.Query, take func([]codecs.Value) error, held heldRows) *output {
+	types := make([]sqltype.Type, 0, len(q.Columns)+len(q.Order))
+	for _, c := range q.Columns {
+		types = append(types, c.Type)
+	}
+	for _, by := range q.Order {
+		types = append(types, by.Type)
+	}
+	return &output{query: q, take: take, held: held, decode: scalar.NewRowDecoder(types)}
+}
+
+func (o *output) addJSON(row []byte) error {
+	if o.decoder == nil {
+		var paths []codecs.Path
+		for _, c := range o.query.Columns {
+			paths = append(paths, codecs.MemberPath(c.Member))
+		}
+		for _, by := range o.query.Order {
+			paths = append(paths, codecs.MemberPath(by.Member))
+		}
+		o.decoder, o.cells = jsoncodec.New(paths), make([]codecs.Value, len(paths))
+	}
+	o.text[0] = row
+	if bad := o.decoder.Decode(o.text[:], &o.columns); len(bad) > 0 {
+		return sqlstate.OfRow(bad[0].Reason)
+	}
+	for i := range o.cells {
+		o.cells[i] = o.columns.Cols[i].Value(0)
+	}
+	return o.addCells(o.cells)
+}
+
+// addCells adds a row whose values are as scalar.Encode gives them.
+func (o *output) addCells(cells []codecs.Value) error {
+	row, err := o.decode.Convert(cells)
+	if err != nil {
+		return err
+	}
+	if len(o.query.Order) == 0 {
+		return o.pass(row)
+	}
+	size := valueBytes * (len(row) + 1)
+	for _, v := range row {
+		size += len(v.Str)
+	}
+	o.unsorted = append(o.unsorted, cloneRow(row))
+	return o.held.add(size)
+}
+
+func (o *output) pass(row []codecs.Value) error {
+	o.count++
+	err := o.take(row[:len(o.query.Columns)])
+	if err == nil && o.count == o.query.Limit {
+		return errEnough
+	}
+	return err
+}
+
+// finish passes on the rows that had to be sorted.
+func (o *output) finish(ctx context.Context) error {
+	slices.SortFunc(o.unsorted, func(a, b []codecs.Value) int {
+		if ctx.Err() != nil { // equal rows are sorted at once
+			return 0
+		}
+		return compareRows(o.query.Order, a[len(o.query.Columns):], b[len(o.query.Columns):])
+	})
+	err := ctx.Err()
+	for i := 0; i < len(o.unsorted) && err == nil; i++ {
+		err = cmp.Or(o.pass(o.unsorted[i]), ctx.Err())
+	}
+	return err
+}
+
+func compareRows(order []sql.Order, a, b []codecs.Value) int {
+	for i := range order {
+		result, reversed := 0, order[i].NullsFirst
+		switch x, y := a[i], b[i]; {
+		case !x.IsNull() && !y.IsNull():
+			result, reversed = codecs.Compare(x, y), order[i].Descending
+		case !x.IsNull():
+			result = -1
+		case !y.IsNull():
+			result = 1
+		}
+		if reversed {
+			result = -result
+		}
+		if result != 0 {
+			return result
+		}
+	}
+	return 0
+}

@@ -1,0 +1,222 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/snapshot"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+	"leat/queries/sqltable"
+)
+
+// bound is a SELECT with the tables to which its names refer.
+type bound struct {
+	*sql.Query
+	catalog *sqltable.Catalog
+}
+
+// bind binds a SELECT that runs once. assign is sql.Options.Assign.
+func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Type) (bound, error) {
+	catalog := e.queries.Tables(ctx, true)
+	q, err := sql.Bind(s, sql.Options{Catalog: catalog, Params: e.Params, Once: true, Now: e.now, Assign: assign})
+	return bound{q, catalog}, catalog.Advise(err)
+}
+
+// answer passes the rows of a SELECT to the receiver.
+func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ error) {
+	if err := e.Guard.Check(Read, ""); err != nil {
+		return "", err
+	}
+	q, err := e.bind(ctx, s, nil)
+	if err != nil {
+		return "", err
+	}
+	columns := make([]Column, len(q.Columns))
+	for i, c := range q.Columns {
+		columns[i] = Column{c.Name, c.Member, c.Type}
+	}
+	if err := e.to.Columns(columns); err != nil {
+		return "", err
+	}
+	count, err := e.rows(ctx, q, e.to.Row)
+	return "SELECT " + strconv.FormatInt(count, 10), err
+}
+
+// maxAttempts is how often a SELECT begins if compaction or retention removes its records before it has returned a row.
+const maxAttempts = 3
+
+// rows calls take with the SQL values of each row of a SELECT, in its order.
+func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value) error) (count int64, err error) {
+	notices := snapshot.Notices(slices.Clone(q.Warnings))
+	tables := make([]snapshot.Table, len(q.Uses))
+	for i, use := range q.Uses {
+		if tables[i].Definition = q.catalog.Definition(use.Table); tables[i].Kind == sqltable.Namespace {
+			err = cmp.Or(err, e.Guard.Check(ReadKeys, tables[i].Name))
+		}
+		if !slices.Contains(q.Uses, sql.Use{Table: use.Table, Versioned: true}) { // that needs the old rows too
+			tables[i].Needed = q.Equalities(use.Table)
+		}
+	}
+	if err != nil || q.Limit == 0 {
+		return 0, err
+	}
+	if err := e.queries.Snapshots().Await(ctx, tables, min(e.config.Limits.Wait, e.Timeout/2), &notices); err != nil {
+		return 0, err
+	}
+	// Notices precede the rows as far as they are known by then.
+	notified := 0
+	notify := func() {
+		e.notify(notices[notified:]...)
+		notified = len(notices)
+	}
+	notifyAndTake := func(row []codecs.Value) error {
+		notify()
+		return take(row)
+	}
+	for attempt := 1; ; attempt++ {
+		out := newOutput(q.Query, notifyAndTake, e.holdRows("Add a LIMIT, select fewer columns, or leave out ORDER BY."))
+		if err = e.compute(ctx, q, tables, out, &notices); err == nil {
+			err = out.finish(ctx)
+		}
+		if err == nil || errors.Is(err, errEnough) {
+			notify()
+			return out.count, nil
+		}
+		if out.count > 0 || attempt == maxAttempts || !hasState(err, sqlstate.SerializationFailure) {
+			return 0, err
+		}
+	}
+}
+
+// compute gives out the rows of a SELECT. Constants and the rows of a lookup need no operators, and so no plan.
+func (e *execution) compute(
+	ctx context.Context, q bound, tables []snapshot.Table, out *output, notices *snapshot.Notices,
+) error {
+	if rows, ok := q.Constants(); ok {
+		for _, row := range rows {
+			if err := out.addCells(row); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	if s := q.Simple(); s != nil {
+		if s.Table == nil {
+			return newProjection(ctx, s).add(out)
+		}
+		switch rows, found, err := e.queries.Snapshots().Lookup(ctx, tables[0]); {
+		case err != nil:
+			return err
+		case found:
+			return newProjection(ctx, s).addRecords(tables[0].Definition, rows, out)
+		}
+	}
+	if err := e.Guard.Check(Read, ""); err != nil {
+		return err
+	}
+	if err := e.admit(ctx); err != nil {
+		return err
+	}
+	plan, err := e.queries.CompileSQL(ctx, q.catalog, q.Query)
+	if err != nil {
+		return sqltable.ErrorOf(err)
+	}
+	return e.queries.Snapshots().Run(ctx, snapshot.Run{
+		Plan: plan, Tables: tables, MemoryBytes: e.config.Limits.MemoryBytes, Alone: len(e.running) == 1, Row: out.addJSON,
+	}, notices)
+}
+
+// projection evaluates the filter and the outputs of a sql.Simple for one row at a time.
+type projection struct {
+	filter  dataflow.Expr // nil if there is none
+	outputs []dataflow.Expr
+	paths   []codecs.Path // of the columns of batch
+	batch   dataflow.Batch
+	cells   []codecs.Value
+}
+
+func newProjection(ctx context.Context, s *sql.Simple) *projection {
+	p := &projection{batch: dataflow.Batch{Rows: 1}, cells: make([]codecs.Value, len(s.Outputs))}
+	p.batch.StopAt(ctx.Done())
+	var read []scalar.ColumnID
+	number := func(id scalar.ColumnID) int {
+		if c := s.Table.Columns[id]; !slices.Contains(read, id) {
+			if len(c.Path.Steps()) == 0 {
+				c.Path = codecs.MemberPath(c.Name)
+			}
+			read, p.paths = append(read, id), append(p.paths, c.Path)
+		}
+		return slices.Index(read, id)
+	}
+	if s.Filter != nil {
+		p.filter = scalar.Compile(s.Filter, number).Filter()
+	}
+	for _, e := range s.Outputs {
+		p.outputs = append(p.outputs, scalar.Compile(e, number).Value())
+	}
+	return p
+}
+
+func (p *projection) addRecords(table *sqltable.Definition, rows log.Block, out *output) error {
+	decoder, records := table.Decoder(p.paths), rows.Records(0, 0)
+	for r, ok := records.Next(); ok; r, ok = records.Next() {
+		if bad := decoder.Decode([][]byte{r.Value}, &p.batch.Columns); len(bad) > 0 {
+			return sqlstate.OfRow(bad[0].Reason)
+		}
+		if err := p.add(out); err != nil {
+			return err
+		}
+	}
+	return records.Err()
+}
+
+// add gives out the row in the batch, if it passes the filter.
+func (p *projection) add(out *output) (err error) {
+	p.batch.BeginRow()
+	holds := codecs.BoolValue(true)
+	if p.filter != nil {
+		holds, err = p.filter.Eval(&p.batch, 0)
+	}
+	for i := 0; i < len(p.outputs) && err == nil && holds.Bool(); i++ {
+		p.cells[i], err = p.outputs[i].Eval(&p.batch, 0)
+	}
+	switch {
+	case err != nil:
+		return sqlstate.OfRow(err.Error())
+	case !holds.Bool():
+		return nil
+	}
+	return out.addCells(p.cells)
+}
+
+// describePlan executes EXPLAIN.
+func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
+	var q bound
+	err := e.Guard.Check(Read, "")
+	if view, continuous := c.Command.(*sql.CreateView); err == nil && continuous {
+		q.Query, _, err = e.bindView(ctx, view.Select, false)
+	} else if err == nil {
+		q, err = e.bind(ctx, c.Command.(*sql.Select), nil)
+	}
+	if err != nil {
+		return err
+	}
+	e.notify(q.Warnings...)
+	err = e.to.Columns([]Column{{"QUERY PLAN", "QUERY PLAN", sqltype.Of(sqltype.Text)}})
+	for line := range strings.Lines(q.Explain()) {
+		if err == nil {
+			err = e.to.Row([]codecs.Value{codecs.StringValue(strings.TrimSuffix(line, "\n"))})
+		}
+	}
+	return err
+}

@@ -1,0 +1,150 @@
+package statements
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/internal/testenv"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/fakebus"
+	"leat/queries/sql/sqlstate"
+)
+
+// TestSelectSeesEarlierWrites also asks a node on which the queries do not run.
+func TestSelectSeesEarlierWrites(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		other := newNode(t, n.bus.Bus, Limits{})
+		n.want(`CREATE TABLE t (k int PRIMARY KEY, v int);
+			CREATE MATERIALIZED VIEW a WITH (emit = '{"changes": {"every": "1s"}}') AS SELECT v, count(*) n FROM t GROUP BY v;
+			CREATE MATERIALIZED VIEW b WITH (emit = '{"changes": {"every": "2s"}}') AS SELECT sum(n) FROM a; TABLE b`, "NULL")
+		for i, on := range []*node{n, other, n, other} {
+			on.want(fmt.Sprintf(`INSERT INTO t VALUES (%d, 1); TABLE b`, i), fmt.Sprint(i+1))
+		}
+		other.want(`UPDATE t SET v = 2; TABLE b`, "4") // b holds changes that cancel out
+		hasty := newNode(t, n.bus.Bus, Limits{Wait: time.Millisecond})
+		hasty.want(`DELETE FROM t; TABLE b`, `4; view "…`)
+		n.want(`TABLE b`, "NULL")
+		if err := n.manager.Pause(t.Context(), "a"); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		n.want(`INSERT INTO t VALUES (9, 9); TABLE b`, `NULL; view "a" lacks the newest changes, because its query is paused…`)
+	})
+}
+
+// TestLookupsDoNotScan: a scan would wait for the only place among the running statements.
+func TestLookupsDoNotScan(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{Running: 1})
+	n.want(`CREATE TABLE t (a int, b text, v text, PRIMARY KEY (a, b)) WITH (partitions = 2);
+		INSERT INTO t SELECT i, 'b', repeat('v', 1000) FROM generate_series(1, 1000) i;
+		CREATE MATERIALIZED VIEW v AS SELECT a, max(v) v FROM t GROUP BY a; SELECT count(*), sum(a) FROM v`, "1000|500500")
+	if _, err := n.bus.Transact(t.Context(), bus.Txn{Shard: fakebus.SpaceShard, Puts: []bus.Doc{
+		{Key: "kv/n/a", Value: []byte(`{"x":1}`)}, {Key: "kv/n/b", Value: []byte(`text`)}, {Key: "kv/no/c", Value: []byte(`1`)},
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	n.want(`TABLE kv.n`, `a|{"x": 1}; b|"text"`)
+	n.running <- struct{}{}
+	n.wantOf(Request{SQL: `TABLE v`, Timeout: 50 * time.Millisecond}, "57…")
+	n.want(`UPDATE t SET v = 'new' WHERE a = 7 AND b = 'b'; DELETE FROM t WHERE a = 8 AND b IN ('b', 'c')`, "DELETE 1")
+	n.want(`SELECT a, length(v) FROM t WHERE a IN (7, 8, 9, 9, NULL) AND b = 'b' ORDER BY a DESC`, "9|1000; 7|3")
+	n.want(`SELECT v FROM v WHERE a IN (7, 8, 9) AND v < 'v'`, "new")
+	n.want(`SELECT value ->> 'x' FROM kv.n WHERE key IN ('a', 'c')`, "1")
+	<-n.running
+	n.bus.before.Store(new(func(topic string) { t.Errorf("%s is scanned", topic) }))
+	n.want(`SELECT count(*) FROM t JOIN v USING (v) WHERE t.a = 7 AND b = 'b' AND v.a = 7`, "1")
+}
+
+// TestLookupsAgreeWithScans sends records as other producers write them.
+func TestLookupsAgreeWithScans(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	for i, record := range [][2]string{
+		{`1`, ``}, {`1`, `null`}, {`{"k":1}`, ``}, {`1.0`, ``}, {`3`, ``}, {`x`, `{"k":1,"v":9}`}, {`1`, `{"k":"1","v":9}`},
+		{`1`, `{"k":2,"v":9}`}, {`1`, `{"k":1,"__deleted":"true"}`}, {`1`, `not JSON`},
+	} {
+		name := fmt.Sprint("t", i)
+		n.want(fmt.Sprintf(`CREATE TABLE %s (k int PRIMARY KEY, v int); INSERT INTO %[1]s VALUES (1, 1), (2, 2);
+			SELECT v FROM %[1]s WHERE k = 1`, name), "1")
+		var block log.Block
+		block.Add([]byte(record[0]), []byte(record[1]))
+		if err := n.bus.AppendBlock(name, 0, block); err != nil {
+			t.Fatal(err)
+		}
+		scanned, _ := n.outcome(t.Context(), Request{SQL: `SELECT * FROM ` + name + ` WHERE k < 3 ORDER BY k`})
+		n.want(`SELECT * FROM `+name+` WHERE k IN (1, 2) ORDER BY k`, scanned)
+	}
+}
+
+func TestCompactionDuringASelectLosesNoRow(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1), (2); INSERT INTO t VALUES (2)`, "INSERT 0 1")
+	if err := n.bus.Compact("t"); err != nil {
+		t.Fatal(err)
+	}
+	replace := sync.OnceFunc(func() {
+		if n.want(`INSERT INTO t VALUES (1)`, "INSERT 0 1"); n.bus.Compact("t") != nil {
+			t.Error("the topic has not been compacted")
+		}
+	})
+	n.bus.before.Store(new(func(string) { replace() }))
+	n.want(`SELECT count(*) FROM t`, "2")
+}
+
+func TestExpensiveStatementsAreStoppedWhileQueriesGoOn(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{MemoryBytes: 4 << 20})
+	n.want(`CREATE TABLE t (a int); INSERT INTO t SELECT generate_series(1, 2000); CREATE TABLE live (a int);
+		CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM live; TABLE v`, "0")
+	const endless = `SELECT count(*) FROM t, generate_series(a, 1000000000) i WHERE i % 7 = 1`
+	ctx, leave := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() {
+		_, err := n.Run(ctx, Request{SQL: endless, Timeout: time.Hour})
+		ended <- err
+	}()
+	testenv.Eventually(t, "the statement runs", func() bool { return len(n.running) == 1 })
+	n.want(`INSERT INTO live VALUES (1); TABLE v`, "1")
+	leave()
+	if err := <-ended; !hasState(err, sqlstate.QueryCanceled) {
+		t.Errorf("after the client has left: %v", err)
+	}
+	n.wantOf(Request{SQL: endless, Timeout: 20 * time.Millisecond}, "57014")
+	n.want(`SELECT count(DISTINCT x.a * 10000 + y.a) FROM t x, t y`, "53200")
+	n.want(`SELECT x.a FROM t x, t y ORDER BY y.a`, "53200")
+	n.want(`INSERT INTO live SELECT x.a FROM t x, t y`, "53200")
+	n.want(`SELECT 1 FROM generate_series(1, 1000000000) LIMIT 2`, "1; 1")
+	n.want(`INSERT INTO live VALUES (1); TABLE v`, "2")
+}
+
+func TestLateRowsGetANotice(t *testing.T) {
+	t.Parallel()
+	start(t, Limits{}).want(`CREATE TABLE p (k int PRIMARY KEY, at timestamptz) WITH (event_time = 'at');
+		CREATE TABLE o (k int, at timestamptz) WITH (event_time = 'at'); INSERT INTO p VALUES (1, '1960-01-01');
+		INSERT INTO o VALUES (1, '1960-01-03'), (1, '1960-01-02');
+		SELECT count(*) FROM o JOIN as_of(p, o.at) ON o.k = p.k`, "1; rows were left out because they came too late…")
+}
+
+func BenchmarkSelectByKey(b *testing.B) {
+	n := start(b, Limits{})
+	n.want(`CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t SELECT i, i FROM generate_series(1, 10000) i;
+		CREATE MATERIALIZED VIEW v AS SELECT k, sum(v) v FROM t GROUP BY k; SELECT count(*) FROM v`, "10000")
+	for _, table := range []string{"t", "v"} {
+		b.Run(table, func(b *testing.B) {
+			for b.Loop() {
+				if _, err := n.Run(b.Context(), Request{SQL: `SELECT * FROM ` + table + ` WHERE k = 7777`}); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}

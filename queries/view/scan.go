@@ -1,0 +1,87 @@
+package view
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"sort"
+
+	"leat/log"
+	"leat/queries/catalogue"
+)
+
+// Lookup returns the rows that some groups have at one moment. A group is the canonical keys of its values. complete is
+// false if the rows take more than maxBytes.
+func (v *Views) Lookup(
+	ctx context.Context, q *catalogue.Query, groups [][]byte, maxBytes int,
+) (found log.Block, complete bool, err error) {
+	rows, err := v.rows(ctx, q, request{})
+	if hasNoLog(err) {
+		return found, true, nil
+	} else if err != nil {
+		return found, false, err
+	}
+	for _, group := range groups {
+		if r, ok := rows.table.latest(rows.cursor, shortGroup(group)); ok && len(found.Bytes) <= maxBytes {
+			found.Add(nil, r.row)
+		}
+	}
+	return found, len(found.Bytes) <= maxBytes, rows.Close()
+}
+
+// scanPartBytes is the size of the rows that a Scan reads at once.
+const scanPartBytes = 256 << 10
+
+// Scan has the rows of a view at one moment, numbered from 0 like the records of a partition. It is not safe for
+// concurrent use.
+type Scan struct {
+	Count log.Offset
+	rows  *Rows // nil if the query has not started
+	parts []scanPart
+}
+
+type scanPart struct {
+	first, end log.Offset
+	key        []byte // of the first row, without the prefix of the table
+}
+
+// Scan counts the rows of a view. The caller has to close the result.
+func (v *Views) Scan(ctx context.Context, q *catalogue.Query) (*Scan, error) {
+	rows, err := v.rows(ctx, q, request{})
+	if hasNoLog(err) {
+		return &Scan{}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	s, size := &Scan{rows: rows}, scanPartBytes
+	for r := range rows.selected(ctx) {
+		if size >= scanPartBytes {
+			s.parts, size = append(s.parts, scanPart{first: s.Count, key: bytes.Clone(rows.cursor.Key()[prefixLen:])}), 0
+		}
+		s.Count, size = s.Count+1, size+len(r.row)
+		s.parts[len(s.parts)-1].end = s.Count
+	}
+	if err := cmp.Or(rows.stopped, rows.cursor.Error()); err != nil {
+		return nil, cmp.Or(rows.Close(), err)
+	}
+	return s, nil
+}
+
+// Read adds some rows to an empty block, among them the one with a number below Count. first is the number of the first.
+func (s *Scan) Read(number log.Offset, into *log.Block) (first log.Offset, err error) {
+	part := s.parts[sort.Search(len(s.parts), func(i int) bool { return s.parts[i].end > number })]
+	s.rows.from = part.key
+	for r := range s.rows.records() {
+		if into.Add(nil, r.row); into.Count == int(part.end-part.first) {
+			break
+		}
+	}
+	return part.first, onDisk(s.rows.cursor.Error())
+}
+
+// Close releases the rows.
+func (s *Scan) Close() {
+	if s.rows != nil {
+		_ = s.rows.Close() // Read has returned its errors
+	}
+}
