@@ -3,8 +3,8 @@ package dataflow
 import "errors"
 
 // OnlyFinal is for a bounded run in which Changes is never called. An operator then emits changes only with the last
-// watermark, when all before it are done, or if it is a backlogged Queuer. So if Queuers emit only final rows, no row is
-// ever retracted, and no expression sees a row that is not a part of the result of its step.
+// watermark, when all before it are done, or if it is a backlogged Queuer. So if Queuers emit only final rows, no row
+// is ever retracted, and no expression sees a row that is not a part of the result of its step.
 func (g *Graph) OnlyFinal() { g.onlyFinal = true }
 
 // Ender is an Operator that needs to know when one of its inputs has ended, although the others may not have.
@@ -15,10 +15,8 @@ type Ender interface {
 
 // end tells the successors of a node that it has emitted its last row.
 func (g *Graph) end(n *node) {
-	for _, to := range n.outputs {
-		if op, ok := g.nodes[to.node].op.(Ender); ok {
-			op.EndInput(to.input)
-		}
+	for _, to := range n.enders {
+		g.nodes[to.node].op.(Ender).EndInput(to.input)
 	}
 }
 

@@ -56,6 +56,7 @@ type node struct {
 	entries    []int // the nodes without inputs that lead to it
 	negated    []int // the nodes that lead to the negated input of a Negator
 	outputs    []edge
+	enders     []edge // those of outputs that lead to an Ender
 	ports      []port // by source + 1
 	mark       Time   // the watermark of its output, see Advance
 	number     int    // identifies the node in the state log
@@ -92,6 +93,9 @@ func (g *Graph) Add(name, text string, op Operator, from ...int) int {
 	for input, f := range from {
 		g.nodes[n].inputs = append(g.nodes[n].inputs, f)
 		g.nodes[f].outputs = append(g.nodes[f].outputs, edge{n, input})
+		if _, ok := op.(Ender); ok {
+			g.nodes[f].enders = append(g.nodes[f].enders, edge{n, input})
+		}
 		g.nodes[n].entries = append(g.nodes[n].entries, g.nodes[f].entries...)
 	}
 	if len(from) == 0 {
@@ -232,7 +236,7 @@ func (g *Graph) advance(order []int, w Time, sink Sink) (done, moved bool, err e
 		if n.can.holder != nil {
 			n.mark = n.can.holder.Behind(n.mark)
 		}
-		if g.onlyFinal && n.mark == MaxTime {
+		if n.mark == MaxTime {
 			g.end(n)
 		}
 	}
@@ -297,20 +301,16 @@ func (g *Graph) Relieve(sink Sink, further ...int) (done, moved bool, err error)
 // relieve lets the last operator that is backlogged emit. It is done if there is none. So no such operator gets a batch
 // while its queue is long.
 //
-// Earlier operators whose rows come from other inputs still emit before a join. For example, a second join gets the
-// rows of its table before those of the first join, which would otherwise find no partners and be retracted.
+// Earlier operators whose rows come from other inputs still emit before it. For example, a second join gets the rows of
+// its table before those of the first join, which would otherwise find no partners and be retracted.
 func (g *Graph) relieve(sink Sink) (done, moved bool, err error) {
 	for at, n := range slices.Backward(g.nodes) {
 		if n.can.queue == nil || !n.can.queue.Backlogged() {
 			continue
 		}
-		var before []int
-		if _, timed := n.op.(Timed); !g.onlyFinal && (len(n.inputs) > 1 || timed) {
-			before = g.order[:slices.Index(g.order, at)]
-		}
-		for _, from := range before {
+		for _, from := range g.order[:slices.Index(g.order, at)] {
 			earlier := g.nodes[from]
-			if earlier.can.change == nil || !g.independent(from, at) {
+			if g.onlyFinal || earlier.can.change == nil || !g.independent(from, at) {
 				continue
 			}
 			if done, moved, err := earlier.emitChanges(sink); !done {

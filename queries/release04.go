@@ -27,6 +27,10 @@ func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
 		return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot run this sink, and not all nodes are known "+
 			"to have a later one: finish the upgrade of the cluster first")
 	}
+	if p.NumbersRows() && c.beside04(ctx) {
+		return fault.New(fault.Unavailable, "not_ready", `release 0.4 cannot run "values", "insert_only" or this "unnest", `+
+			"and not all nodes are known to have a later one: finish the upgrade of the cluster first")
+	}
 	keyless := func(t spec.SourceTable) bool { return len(t.Key) == 0 }
 	if slices.ContainsFunc(p.SourceTables(), keyless) && c.beside04(ctx) {
 		return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot read a table without a key, and not all "+

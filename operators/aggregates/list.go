@@ -38,6 +38,13 @@ func Compile(specs []Spec) (*List, error) { return compile(specs, false) }
 // CompileTable is like Compile, for rows that can be retracted. It also fails if an aggregate cannot follow that.
 func CompileTable(specs []Spec) (*List, error) { return compile(specs, true) }
 
+// DiffersForTables reports whether the result over a stream may differ from that over a table with the same rows,
+// because it depends on their order. It does not count which of several equal values min and max return.
+func (s Spec) DiffersForTables() bool {
+	fn := Named(s.Fn)
+	return fn == nil || !fn.InAnyOrder && (!fn.Sorts || fn.bag != nil)
+}
+
 func compile(specs []Spec, table bool) (*List, error) {
 	given, results := len(specs), 0
 	for _, s := range specs {

@@ -32,7 +32,8 @@ type Join struct {
 	key, cells []byte
 }
 
-// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Existence, Condition and Names of the Config.
+// New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Existence, Condition and Names of the
+// Config.
 func New(c joins.Config) *Join {
 	j := &Join{Config: c, room: minRows}
 	for k, col := range c.Columns {

@@ -4,6 +4,7 @@ package running
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"leat/codecs"
@@ -32,7 +33,7 @@ type Config struct {
 	// Table is for groups without TTLMs whose rows can be retracted, see dataflow.Batch. A group is removed with its last
 	// row, unless there are no Keys.
 	Table bool
-	// OnlyAdds promises that no row of the Table is retracted. The aggregates are then those of streams, which keep less.
+	// OnlyAdds promises that no row of the Table is retracted. Aggregates such as max then keep less.
 	OnlyAdds bool
 	// Starts is for callers of OldestStart. It must be the same whenever the state is used.
 	Starts bool
@@ -71,7 +72,7 @@ type shared struct {
 	ttl          dataflow.Time
 	strict       bool
 	table        bool
-	retracts     bool // rows of the table may be retracted
+	retracts     bool // rows can be retracted from the aggregates
 	emitsChanges bool
 	ordered      bool // see aggregates.Stored.HasOrdered
 	hasBags      bool
@@ -87,7 +88,8 @@ func New(c Config) (*Aggregate, error) {
 	if c.TTLMs < 0 || c.TTLMs > dataflow.MaxEventTime {
 		return nil, fmt.Errorf("a time to live of %d ms", c.TTLMs)
 	}
-	list, err := compile(c.Aggregates, c.Table && !c.OnlyAdds)
+	retracts := c.Table && (!c.OnlyAdds || slices.ContainsFunc(c.Aggregates, aggregates.Spec.DiffersForTables))
+	list, err := compile(c.Aggregates, retracts)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +103,7 @@ func New(c Config) (*Aggregate, error) {
 			},
 			compute: operators.NewCompute(c.Computed), ttl: dataflow.Time(c.TTLMs), strict: c.Strict, table: c.Table,
 			withdraws: c.isTotal() || c.Changes && (c.Having != nil || c.Table), emitsChanges: c.isTotal() || c.Changes,
-			retracts: c.Table && !c.OnlyAdds, limit: maxCacheBytes,
+			retracts: retracts, limit: maxCacheBytes,
 		},
 	}
 	a.Changes, a.Bounds, a.ordered, a.hasBags = a.emitsChanges, 0, a.root.HasOrdered(), a.root.HasSets()

@@ -25,7 +25,8 @@ const minDeferred = 4
 // prepare decides how the rows of a batch are added.
 func (o *owner) prepare(b *dataflow.Batch) {
 	d := &o.deferred
-	if d.batch = nil; !o.hasBags && !o.retracts && len(b.Selected) >= minDeferred && o.List.PrepareColumns(&d.operands, b) {
+	d.batch = nil
+	if !o.hasBags && !o.retracts && len(b.Selected) >= minDeferred && o.List.PrepareColumns(&d.operands, b) {
 		d.batch = b
 	}
 }

@@ -167,7 +167,8 @@ func (q *queue) rowsLeft(chunk []byte) int {
 	return int(min(rows, maxRows))
 }
 
-// fill fills the batch with at most limit of the rows that are left in the first chunk. It returns the cursor after them.
+// fill fills the batch with at most limit of the rows that are left in the first chunk. It returns the cursor after
+// them.
 func (q *queue) fill(chunk []byte, limit int) cursor {
 	o, at, in := &q.out, q.cursor, entry.Reader{Src: chunk[q.run:]}
 	o.Columns.Reset(limit, len(q.Names))

@@ -18,7 +18,9 @@ type Rows struct {
 	OnlyFinal bool
 	// Sessions says that no row follows with the identity of one in a batch that is Final, see finals.go.
 	Sessions bool
-	Names    []string // of the columns, see dataflow.Batch
+	// Unchanging says that of every batch.
+	Unchanging bool
+	Names      []string // of the columns, see dataflow.Batch
 }
 
 // Table keeps the first of some rows that change, in the same order as Top, with their identity as the group key. Its
@@ -89,7 +91,7 @@ func (t *Table) change(b *dataflow.Batch, row int) error {
 	case b.OpAt(row) == dataflow.OnlyTry: // a later row of the group has come before
 		return nil
 	}
-	final := t.rows.Sessions && b.Final && !t.Ties
+	final := (t.rows.Unchanging || t.rows.Sessions && b.Final) && !t.Ties
 	if err := t.evaluate(b, row); err != nil || final && !t.admits(t.key) {
 		t.remove(t.key)
 		return err

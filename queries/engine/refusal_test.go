@@ -49,7 +49,11 @@ var refusalQueries = map[string]string{
 		`"source":{"query":"s"},"group_by":["n"],"aggregate":{"s":"sum(v)"}`,
 	"stage of windows": `"with":{"s":{"source":STREAM_X,"group_by":["k"],"window":{"tumbling":5},"aggregate":{"v":"count()"}}},` +
 		`"source":{"query":"s"},"lag":LAG,"distinct":DISTINCT,"select":{"k":"k","was":"was"}`,
-	"union":  `"source":[TABLE_X,TABLE_Y],"select":{"id":"id","v":"v + 1"}`,
+	"union": `"source":[TABLE_X,TABLE_Y],"select":{"id":"id","v":"v + 1"}`,
+	"constants and a stream as a table": `"join":{"type":"full",ON,"left":{"topic":"x","table":{"insert_only":true}},` +
+		`"right":{"values":[{"id":1,"k":1},{"id":2,"k":1},{"id":3,"k":9}]}},"select":PAIR`,
+	"arrays of a table": `"tables":{"x":{"columns":{"id":"int","k":"int","list":"int[]"},"key":["id"]}},` +
+		`"sql":"select id, e, 6 / k as v from x, unnest(list) e"`,
 	"reader": `"source":{"query":"writer"},"select":{"k":"k","n":"n"}`,
 }
 
@@ -94,6 +98,7 @@ func TestEveryBatchIsRefusedOnce(t *testing.T) {
 			withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(members), 1, true, refused) })
 		})
 	}
+	compareRefusalsOnce(t, refused)
 	for _, op := range operatorTypes(t) {
 		if !refused[op] && queries == len(refusalQueries) { // -run may have selected some
 			t.Errorf("no batch of %s was refused: add a query with it", op)

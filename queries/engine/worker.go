@@ -24,6 +24,7 @@ type worker struct {
 	job     *Job
 	source  int
 	share   share
+	retries bool // the source has asked for a step of its own, because its next record needs all the room
 	records recordBatch
 	output  outputBuffer
 
@@ -113,7 +114,7 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) process(ctx context.Context) error {
 	j := w.job
 	r := j.sources.readers[w.source]
-	r.alone = false
+	w.retries, r.alone = r.alone, false
 	defer w.output.Enter(w.output.Enter(j.graph.EntryStep(w.source)))
 	most, read := min(w.share.batch.rows, w.share.wide), 0
 	for r.next < r.bound() && int(w.output.rows.In) < w.share.rows && read < w.share.bytes {
@@ -198,7 +199,7 @@ func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, res
 	case full && n > 1:
 		r.unread(&w.records)
 		return n / 2, false, nil
-	case errors.Is(result, dataflow.ErrManyRows):
+	case errors.Is(result, dataflow.ErrManyRows) && !w.retries:
 		r.unread(&w.records)
 		r.alone = true
 		return most, true, nil

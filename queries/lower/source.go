@@ -30,6 +30,8 @@ func (b *binder) source(i int) {
 	s, in := &b.stage.Sources[i], &Input{}
 	if b.stage.Inputs = append(b.stage.Inputs, in); s.From != nil {
 		b.rows = b.readStages(s, in)
+	} else if s.Values != nil {
+		b.rows = b.values(s.Values)
 	} else {
 		b.rows = b.scan(i, in)
 	}
@@ -71,7 +73,10 @@ func (b *binder) readStages(s *spec.Source, in *Input) *relation.Node {
 	}
 	rows := relation.New(relation.Union{}, entries...)
 	b.noteUnitedTimes(rows)
-	if in.record = rows.Resolve(codecs.Path{}); !s.Newest {
+	if in.record = rows.Resolve(codecs.Path{}); s.InsertOnly {
+		in.unnested = 0
+		return relation.New(relation.AsTable{}, rows)
+	} else if !s.Newest {
 		return rows
 	}
 	key := b.key(rows, s.Table.Key)

@@ -28,15 +28,16 @@ const maxUnnested = 2
 type unnestMember struct {
 	path      spec.Field // of the array
 	as        string     // the member that rows gain
+	index     string     // the member with the position of the element; "" = none
 	keepEmpty bool       // return a row for a record without elements, too
 	at        *spec.Node
 }
 
-// readUnnest reads {"path", "as", "keep_empty"}.
+// readUnnest reads {"path", "as", "index", "keep_empty"}.
 func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 	u := &unnestMember{at: n}
 	const form = `"unnest" is an object like {"path": "items", "as": "item"}`
-	if !r.Object(n, form, "path", "as", "keep_empty") {
+	if !r.Object(n, form, "path", "as", "index", "keep_empty") {
 		return u
 	}
 	path, as := n.Member("path"), n.Member("as")
@@ -48,6 +49,11 @@ func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 	if u.as, _ = r.Text(as); u.as == "" && as.Kind == codecs.String {
 		r.Invalid(as, `"as" is the name of the member that rows gain: it is empty`)
 	}
+	if index := n.Member("index"); index != nil {
+		if u.index, _ = r.Text(index); index.Kind == codecs.String && (u.index == "" || u.index == u.as) {
+			r.Invalid(index, `"index" is the name of a further member, with the position of the element: like "position"`)
+		}
+	}
 	u.keepEmpty = r.Flag(n.Member("keep_empty"))
 	return u
 }
@@ -55,13 +61,13 @@ func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 // unnest lowers the member of the source that is being lowered.
 func (b *binder) unnest(m *unnestMember) {
 	source := len(b.stage.Inputs) - 1
-	in, first := b.stage.Inputs[source], b.rows
-	if source > 0 {
-		first = b.stage.Inputs[0].rows
-	}
-	if first.OverTables() && b.stage.Window == nil {
-		b.Invalid(m.at, `the rows that "unnest" makes of a row of a table have no key to tell them apart: group them, as `+
-			`"group_by": [%q], "aggregate": {"n": "count()"}`, m.as)
+	in := b.stage.Inputs[source]
+	var index *relation.Column
+	if m.index != "" {
+		b.newField(m.at.Member("index"), source, m.index)
+		index = new(relation.NewColumn(m.index))
+	} else if b.rows.OverTables() && b.stage.Window == nil { // groups need no key of their rows
+		index = new(relation.NewHidden(relation.ElementIndex))
 	}
 	if in.unnested++; in.unnested > maxUnnested {
 		b.Invalid(m.at, `the rows of a record are unnested at most %d times: make one array of the inner ones first, as `+
@@ -73,7 +79,7 @@ func (b *binder) unnest(m *unnestMember) {
 	}
 	b.newField(m.at.Member("as"), source, m.as)
 	b.apply(relation.Unnest{
-		Array: array, Path: m.path.Path, As: relation.NewColumn(m.as), KeepEmpty: m.keepEmpty,
+		Array: array, Path: m.path.Path, As: relation.NewColumn(m.as), Index: index, KeepEmpty: m.keepEmpty,
 		Checked: in.fields != nil && in.fields.Format != nil, Plain: in.fields == nil && b.Settings.As04(),
 	})
 }

@@ -14,6 +14,8 @@ func (o *outputRows) buildConsolidator(b *building) {
 	names := b.stage.Sources[0].pathTexts()
 	if o.join != nil {
 		names = o.ungroupedColumns()
+	} else if from := o.sources[0]; from.queuedColumns() != nil {
+		names = from.shape(b, -1, nil).Names
 	}
 	c := consolidation.Config{Identity: b.layout.all(o.key), Names: names, OnlyAdds: b.Graph.OnlyAdds}
 	b.add("net", "one change for each row", consolidation.New(c))

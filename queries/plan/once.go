@@ -8,8 +8,8 @@ import (
 )
 
 // Once returns a copy of the plan that reads what its topics have, and computes only the final rows of each step. So a
-// row that a continuous query would retract later cannot become a dead letter. The state of such a plan cannot be saved,
-// so it is for engine.RunScratch. It has no limit of its own on its memory.
+// row that a continuous query would retract later cannot become a dead letter. The state of such a plan cannot be
+// saved, so it is for engine.RunScratch. It has no limit of its own on its memory.
 func (p *Plan) Once() *Plan {
 	once := *p
 	once.once, once.Changes, once.MaxStateBytes, once.stored = true, false, 0, nil
@@ -19,6 +19,9 @@ func (p *Plan) Once() *Plan {
 	}
 	return &once
 }
+
+// maxPruned is the largest number of first rows for which a plan that runs once does not store the others.
+const maxPruned = 100_000
 
 // emitsKeysOnce reports whether the groups or the top of the current stage emit at most one row for each key. A group
 // with a time to live may begin again.

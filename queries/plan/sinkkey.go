@@ -142,6 +142,10 @@ func (b *sinkBinder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	case identity[part].Name == relation.Rank:
 		return fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
+	case identity[part].Hidden && strings.Contains(identity[part].Name, relation.Serial):
+		return fmt.Sprintf(`, which is not a member: group the rows by %q`, to.Keys[0].Text)
+	case identity[part].Hidden && strings.Contains(identity[part].Name, relation.ElementIndex):
+		return `: give it a name with "index" in "unnest"`
 	case identity[part].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
 	case b.spec.Rows.Selected().EitherKey:

@@ -128,9 +128,9 @@ func (s *source) describe() Source {
 		case *asTable:
 			d.gained[l.at(own.serial)] = relation.Serial
 		case *expand:
-			d.gained[l.at(own.operand)], d.gained[l.at(own.ordinal)] = own.value.String(), "ordinal"
+			d.gained[l.at(own.operand)], d.gained[l.at(own.ordinal)] = "(unnested)", "(ordinal)"
 			for _, column := range own.columns {
-				d.gained[l.at(column)] = "element"
+				d.gained[l.at(column)] = "(element)"
 			}
 		case *unnest:
 			if own.Index != nil {

@@ -183,9 +183,10 @@ func (o *stageOutput) build(b *building) error {
 	switch {
 	case o.rows.Order == relation.Partitioned:
 		out.lanes = b.lanes[0]
+	case o.rows.IsTable():
 	case o.windowEnd >= 0:
 		b.add("select", "with the times of their windows", stages.NewOrdered(b.layout.at(o.windowEnd)))
-	case !o.rows.IsTable():
+	default:
 		b.add("select", "in order", stages.NewOrdered(stages.OwnTimes))
 	}
 	out.node = b.last

@@ -118,6 +118,8 @@ func (r *rankedRows) build(b *building) error {
 		op = top.NewStream(top.StreamConfig{Config: c, Identity: added, TTLMs: r.TTLMs, Names: r.ungroupedColumns()})
 	case r.rows.IsTable() || !c.IsPlain():
 		rows := top.Rows{Sessions: r.Window != nil && r.Window.SessionMs > 0, Windowed: r.Window.Fixed()}
+		// To drop the later rows, it stores the first ones twice.
+		rows.Unchanging = b.emitsKeysOnce() && !rows.Windowed && r.N <= maxPruned && r.Offset <= maxPruned
 		if rows.Identity, rows.OnlyFinal = b.layout.all(r.key), !r.rows.IsTable(); !r.rows.Grouped {
 			rows.Names = r.ungroupedColumns()
 		}

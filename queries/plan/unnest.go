@@ -38,7 +38,7 @@ func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
 func (u *unnest) build(b *building) error {
 	c := u.source.unnestConfig(b, &u.memberFields)
 	c.Array, c.Record, c.Whole = b.layout.at(u.array), b.layout.at(u.record), b.layout.at(u.whole)
-	if c.As, c.KeepEmpty = u.As.Name, u.KeepEmpty; u.Index != nil { // the rows that older queries have stored have the array
+	if c.As, c.KeepEmpty = u.As.Name, u.KeepEmpty; u.Index != nil { // older queries have stored rows with the array
 		c.Index, c.DropsArray = &operators.UnnestIndex{Column: b.layout.at(u.index)}, !slices.Contains(u.kept(), u.array)
 	}
 	b.add("unnest", u.title(), operators.NewUnnest(c))

@@ -101,6 +101,9 @@ func (p *Properties) Field(path codecs.Path) (expr.Type, error) {
 	name, meant, what := expr.PathText(path), path.String(), "grouped row"
 	if steps := path.Steps(); !p.Grouped && len(steps) > 0 {
 		name, meant, what = steps[0].Member, steps[0].Member, "joined row"
+		if p.viewed {
+			what = "row"
+		}
 	}
 	return t, UnknownName(func() string {
 		return fmt.Sprintf("%q is not a member of the %s, which has %s%s", name, what, strings.Join(p.Members, ", "),

@@ -21,6 +21,9 @@ type Unnest struct {
 	Plain bool
 }
 
+// ElementIndex is the name of an Unnest.Index that is hidden.
+const ElementIndex = "(index)"
+
 func (u Unnest) derive(inputs []*Node) Properties {
 	in := inputs[0]
 	first := u.Path.Concat(codecs.NewPath(codecs.Step{IsIndex: true}))

@@ -66,15 +66,21 @@ func (p *parser) rolling(s Source) Source {
 	if table := s.At.Member("table"); table != nil && (table.Kind != codecs.Bool || table.Value.Bool()) {
 		return s
 	}
-	if s.From == nil {
-		records := s
-		records.Filter, records.Steps = nil, map[string]any{}
-		q := p.implicitStage(s.Topic, records)
-		p.stages = append(p.stages, q)
-		s = Source{From: []*Query{q}, Filter: s.Filter, Steps: s.Steps, At: s.At}
-	}
+	s = p.staged(s)
 	s.Rolling, s.Table = true, &Table{At: s.At}
 	return s
+}
+
+// staged returns a source that reads a stage, with the same rows as a stream. It keeps the filter and the steps.
+func (p *parser) staged(s Source) Source {
+	if s.From != nil {
+		return s
+	}
+	records := s
+	records.Filter, records.Steps = nil, map[string]any{}
+	q := p.implicitStage(s.Topic, records)
+	p.stages = append(p.stages, q)
+	return Source{From: []*Query{q}, Filter: s.Filter, Steps: s.Steps, At: s.At}
 }
 
 // splitAtNow is called when the sources of a stage have been read. It splits the stage at its "having", or at its

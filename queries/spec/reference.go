@@ -49,7 +49,7 @@ func (p *parser) reference(n *Node, s *Source) {
 // tableOf reads the member "table" of a source, which may be nil.
 func (p *parser) tableOf(s *Source, n *Node) {
 	switch {
-	case n == nil, s.Rolling, s.unknown && s.From != nil:
+	case n == nil, s.Rolling, s.InsertOnly, s.unknown && s.From != nil:
 	case s.From == nil:
 		s.Table = p.table(n)
 	case s.Table != nil && (n.Kind != codecs.Bool || !n.Value.Bool()):
@@ -123,7 +123,7 @@ func (p *parser) entry(n *Node) *Query {
 	p.tableOf(&s, n.Member("table"))
 	name := s.Topic
 	switch {
-	case s.From != nil && s.Filter == nil && len(s.Steps) == 0 && !s.Newest:
+	case s.From != nil && s.Filter == nil && len(s.Steps) == 0 && !s.Newest && !s.InsertOnly:
 		return s.From[0]
 	case s.From != nil:
 		name = s.From[0].Name

@@ -12,7 +12,7 @@ func (p *parser) source(n *Node) (s Source) {
 		return p.union(n)
 	}
 	s.At, s.Steps = n, map[string]any{}
-	known := slices.Concat(sourceMembers, []string{"table", "query"})
+	known := slices.Concat(sourceMembers, []string{"table", "query", "values"})
 	for _, step := range p.env.Steps {
 		if step.OfSource {
 			known = append(known, step.Name)
@@ -30,12 +30,15 @@ func (p *parser) source(n *Node) (s Source) {
 			s.Steps[step.Name] = step.Read(p.Reader, p.spec, m)
 		}
 	}
-	if n.Member("query") != nil {
+	switch {
+	case n.Member("values") != nil:
+		p.values(n, &s)
+	case n.Member("query") != nil:
 		p.reference(n, &s)
-	} else {
+	default:
 		p.topic(n, &s)
 	}
-	return p.rolling(s)
+	return p.rolling(p.insertOnly(s))
 }
 
 // topic reads the members of a source that say which records are read, and how.

@@ -65,12 +65,14 @@ type Source struct {
 	// Writer is set if Topic has the results of another query. Such a source is the only one of an implicit stage.
 	Writer    *Writer
 	Described *SourceTable // nil unless a source owns the topic
+	Values    *Values      // constants in place of a topic. Such a source is the only one of an implicit stage.
 	// Shared is a name that is the same for all sources that read a topic in the same way; "" if no other one does.
 	Shared string
 	// From has the stage that is read, or the entries of a union; nil for a topic. If it is set, only Filter, Steps, Table
 	// and Newest say more about the rows.
 	From              []*Query
 	Newest            bool  // the stage has a stream, and Table keeps the newest row of each key
+	InsertOnly        bool  // the stage has a stream, and Table has each of its rows
 	Rolling           bool  // the stage has a stream, and Filter makes a table of it with now()
 	LatenessMs        int64 // the largest "allowed_lateness" of the stages that judge its rows
 	Start             Start

@@ -40,7 +40,7 @@ func (q *Query) Topics() []*Source {
 	for _, stage := range q.AllStages() {
 		for i := range stage.Sources {
 			switch s := &stage.Sources[i]; {
-			case s.From != nil:
+			case s.From != nil, s.Values != nil:
 			case s.Shared == "":
 				others = append(others, s)
 			case !slices.ContainsFunc(shared, func(first *Source) bool { return first.Shared == s.Shared }):

@@ -26,7 +26,7 @@ func (p *parser) table(n *Node) *Table {
 		p.Invalid(ttl, `"ttl" goes with the table on the right of a join: here a row counts until it is replaced or deleted`)
 		return t
 	}
-	if !p.Object(n, form, "key", "envelope") {
+	if !p.Object(n, form, "key", "envelope", "insert_only") {
 		return t
 	}
 	key := n.Member("key")
@@ -51,6 +51,26 @@ func (p *parser) table(n *Node) *Table {
 		}
 	}
 	return t
+}
+
+// insertOnly makes a table of a stream if the source says "table": {"insert_only": true}.
+func (p *parser) insertOnly(s Source) Source {
+	table := s.At.Member("table")
+	flag := table.Member("insert_only")
+	if flag == nil || s.Table != nil || s.From == nil && s.Topic == "" {
+		return s
+	}
+	if flag.Kind != codecs.Bool || !flag.Value.Bool() {
+		p.Invalid(flag, `"insert_only" is true; without it a record replaces the one with its key`)
+	}
+	for _, m := range table.given() {
+		if m.Name != "insert_only" {
+			p.Invalid(m, `%q has no meaning with "insert_only": each record is a row of its own, and stays for ever`, m.Name)
+		}
+	}
+	s = p.staged(s)
+	s.InsertOnly, s.Table, p.root.Needs04 = true, &Table{At: table}, true
+	return s
 }
 
 // tableJoin reads what a join of tables has besides "on" and "filter".

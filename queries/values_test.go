@@ -1,0 +1,54 @@
+package queries
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/queries/querytest"
+)
+
+func TestQueryWithoutATopic(t *testing.T) {
+	t.Parallel()
+	for _, members := range []string{`"source":{"values":[{"a":1}]}`, `"sql":"SELECT 1 AS a"`} {
+		synctest.Test(t, func(t *testing.T) {
+			b := querytest.Bus(t, nil)
+			m := startManager(t, b, "node", func(c *ManagerConfig) { c.Sinks = b.Sinks() })
+			defer m.stop()
+			m.create(`{"name":"q",` + members + `,"sink":{"topic":"in"}}`)
+			m.create(`{"name":"windows","source":{"topic":"in","event_time":"a"},"window":{"tumbling":"1s"},"group_by":["a"]}`)
+			m.create(`{"name":"reader","source":[{"query":"q"},{"topic":"in","table":{"key":"a"}}],"filter":"a - 9 < now()"}`)
+			time.Sleep(time.Minute)
+			m.wantResults(`{"a":1}`)
+			if row, state := m.view(-1), m.status("q").State; row != `{"a":1}` || state != "completed" {
+				t.Errorf("the query is %s, and its view has %s", state, row)
+			}
+			if s := m.status("reader"); s.Rows.Out != 2 || m.status("windows").Rows.In != 1 {
+				t.Errorf("its reader has the status %+v", s)
+			}
+		})
+	}
+}
+
+func TestNumberedRowsBesideRelease04(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := startManager(t, querytest.Bus(t, nil), "node", func(c *ManagerConfig) {
+			c.After04 = func(context.Context) bool { return false }
+		})
+		defer m.stop()
+		const unnest = `"unnest":{"path":"list","as":"e"`
+		for _, source := range []string{
+			`"values":[{"a":1}]`, `"topic":"in","table":{"insert_only":true}`, `"topic":"in",` + unnest + `,"index":"i"}`,
+			`"topic":"in","table":true,` + unnest + `}`,
+		} {
+			_, _, _, err := m.Create(t.Context(), []byte(`{"name":"q","source":{`+source+`}}`))
+			if err == nil || !strings.Contains(err.Error(), "upgrade") {
+				t.Errorf("%s gives %v", source, err)
+			}
+		}
+		m.create(`{"name":"q","source":{"topic":"in","table":true},` + unnest + `},"group_by":["e"]}`)
+	})
+}

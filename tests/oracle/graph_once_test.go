@@ -1,0 +1,36 @@
+package oracle
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/queries/engine"
+)
+
+// checkOnce runs a bounded graph over tables again as a single SELECT would. It has to write exactly the final rows,
+// and no dead letter unless a final row fails.
+func (e *caseRun) checkOnce(ctx context.Context, g *Graph, want *GraphOutcome) error {
+	if !g.UntilEnd || !e.plan.Tables {
+		return nil
+	}
+	var rows, dead []string
+	collect := func(list *[]string) func([]byte) error {
+		return func(row []byte) error {
+			*list = append(*list, string(row))
+			return nil
+		}
+	}
+	c := engine.Config{
+		Plan: e.plan.Once(), Clock: bubbleClock{}, Values: e.held, Options: e.s.options, NowMs: new(slices.Max(g.Rounds)),
+	}
+	if _, err := engine.RunScratch(ctx, c, e, engine.Output{Results: collect(&rows), DeadLetters: collect(&dead)}); err != nil {
+		return fmt.Errorf("once: %w", err)
+	}
+	for _, text := range dead {
+		if l, err := parseGraphLetter(text); err != nil || l.Partition == nil && len(want.Dead)+len(want.Failing) == 0 {
+			return fmt.Errorf("once: no final row fails, but there is the dead letter %s", text)
+		}
+	}
+	return sameSet("row of a single run", want.Rows[0], rows)
+}
