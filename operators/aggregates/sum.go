@@ -84,12 +84,22 @@ func (p *Groups) addInteger(w []uint64, high, low uint64) {
 // addDecimal adds the digits of a decimal.
 func (p *Groups) addDecimal(w []uint64, digits string) {
 	if old := p.textAt(w[sumDigits]); old != "" {
-		total, _ := decimal.Parse(old)
-		n, _ := decimal.Parse(digits)
-		p.scratch = total.Add(n).Append(p.scratch[:0])
+		p.scratch = appendTotal(p.scratch[:0], old, digits)
 		digits = view(p.scratch)
 	}
 	w[sumDigits] = p.store(w[sumDigits], digits)
+}
+
+// appendTotal appends the sum of two decimals.
+func appendTotal(dst []byte, a, b string) []byte {
+	x, smallX := decimal.ParseSmall(a)
+	y, smallY := decimal.ParseSmall(b)
+	if total, small := x.Add(y); small && smallX && smallY {
+		return append(dst, total.String()...)
+	}
+	m, _ := decimal.Parse(a)
+	n, _ := decimal.Parse(b)
+	return m.Add(n).Append(dst)
 }
 
 func add128(high1, low1, high2, low2 uint64) (high, low uint64) {

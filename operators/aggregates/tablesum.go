@@ -40,17 +40,26 @@ func (p *Groups) countKind(w []uint64, v codecs.Value, n int) {
 			w[sumNegative] += uint64(n)
 		}
 	case codecs.Decimal:
-		number, _ := decimal.Parse(v.Str)
-		counts := scalesOf(p.textAt(w[sumScales]))
-		for len(counts) <= number.Scale() {
+		scale, counts := scaleOf(v.Str), appendScales(make([]uint64, 0, 16), p.textAt(w[sumScales]))
+		for len(counts) <= scale {
 			counts = append(counts, 0)
 		}
-		counts[number.Scale()] += uint64(n)
+		counts[scale] += uint64(n)
 		p.storeScales(w, counts)
 	}
 }
 
-func scalesOf(text string) (counts []uint64) {
+func scaleOf(digits string) int {
+	if n, small := decimal.ParseSmall(digits); small {
+		return n.Scale
+	}
+	n, _ := decimal.Parse(digits)
+	return n.Scale()
+}
+
+func scalesOf(text string) []uint64 { return appendScales(nil, text) }
+
+func appendScales(counts []uint64, text string) []uint64 {
 	for b := []byte(text); len(b) > 0; {
 		n, size := binary.Uvarint(b)
 		counts, b = append(counts, n), b[max(1, size):]
