@@ -175,8 +175,11 @@ func jsonbBuilder(build func([]codecs.Value) (codecs.Value, error)) prepare {
 	return func(call *Expr) (evaluator, error) {
 		converters := make([]unary, len(call.Args))
 		for i, a := range call.Args {
-			if converters[i] = toJSONB(a.Type); call.Name == "jsonb_build_object" && i%2 == 0 && a.Type.Is(sqltype.JSONB) {
+			isName := call.Name == "jsonb_build_object" && i%2 == 0
+			if converters[i] = toJSONB(a.Type); isName && a.Type.Is(sqltype.JSONB) {
 				return nil, errObjectKey.WithHint("Get a text with ->>.")
+			} else if isName && a.Type.IsFloat() {
+				converters[i] = infallible(func(v codecs.Value) codecs.Value { return codecs.StringValue(a.Type.Format(v)) })
 			}
 		}
 		return many(func(_ *dataflow.Batch, args []codecs.Value) (v codecs.Value, err error) {

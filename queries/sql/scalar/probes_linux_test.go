@@ -176,10 +176,10 @@ func (p *probes) arguments(name string, s *signature) (args []sample) {
 			typ = element
 		case param.pseudo != "":
 			typ = strings.Replace(p.anyType(), "unknown", "text", 1)
-		case param.Is(sqltype.Int4) && (name == "make_interval" || name == "repeat" || name == "right"):
+		case name == "make_interval", param.Is(sqltype.Int4) && (name == "repeat" || name == "right"):
 			texts = "0;1;#;-#;###" // for the extremes, Postgres 15 overflows or takes seconds
-		case param.Is(sqltype.Numeric) && name == "width_bucket":
-			texts = "0;1;#;-#.##;###;NaN;Infinity" // with 16 digits more, Postgres 15 rounds into the next bucket
+		case !param.IsInteger() && name == "width_bucket":
+			texts = "0;1;#;-#.##;###;NaN;Infinity" // with 16 digits more, Postgres 15 gives a wrong bucket
 		case param.Is(sqltype.Text):
 			texts = argumentValues[fmt.Sprint(name, " ", i)]
 		}
