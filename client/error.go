@@ -49,6 +49,17 @@ type Problem struct {
 	Message string `json:"message"`
 	Line    int    `json:"line"`
 	Column  int    `json:"column"`
+	// SQL is nil unless the problem is in the member "sql". Its Line and Column count within the statement.
+	SQL *SQLProblem `json:"sql,omitempty"`
+}
+
+// SQLProblem is a problem with the statement of a spec.
+type SQLProblem struct {
+	State   string `json:"sqlstate"`
+	Message string `json:"message"`
+	Hint    string `json:"hint,omitempty"`
+	Line    int    `json:"line,omitempty"`
+	Column  int    `json:"column,omitempty"`
 }
 
 func (e *Error) Error() string {

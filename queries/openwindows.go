@@ -72,7 +72,9 @@ func hasWindows(q *catalogue.Query) bool {
 	if q.Parsed.SQL == nil || q.Parsed.Rows.IsTable() { // the planner of SQL may put stages after that of the windows
 		rows = rows[len(rows)-1:]
 	}
-	return slices.ContainsFunc(rows, func(n *relation.Node) bool { return n.Windowed || relation.Has[relation.Windows](n) })
+	return slices.ContainsFunc(rows, func(n *relation.Node) bool {
+		return n.Windowed || relation.Has[relation.Windows](n)
+	})
 }
 
 // errEnoughRows ends a run whose further rows are not needed.

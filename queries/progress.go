@@ -50,7 +50,8 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *eng
 		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
 	}
 	rows := q.Parsed.Rows
-	combines := rows.Grouped || q.Parsed.HasStages() || relation.Has[relation.Join](rows) || relation.Has[relation.TopN](rows)
+	combines := rows.Grouped || q.Parsed.HasStages() || relation.Has[relation.Join](rows) ||
+		relation.Has[relation.TopN](rows)
 	if combines && !saved.Completed {
 		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(s.Partitions)...)
 	}

@@ -21,8 +21,8 @@ type SQLStatus struct {
 type SQLColumn struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
-	// Role is set if the rows are groups: "group", "window_start", "window_end", "aggregate", or for a single aggregate the
-	// name of its function.
+	// Role is set if the rows are groups: "group", "window_start", "window_end", "aggregate", or for a single aggregate
+	// the name of its function.
 	Role string `json:"role,omitempty"`
 }
 

@@ -49,7 +49,9 @@ func (m *Manager) presentNames(ctx context.Context) plan.Names {
 }
 
 // editedTables returns the tables for the new spec of a query that keeps its state.
-func (m *Manager) editedTables(ctx context.Context, names plan.Names, q *catalogue.Query, text []byte) sqltable.Resolver {
+func (m *Manager) editedTables(
+	ctx context.Context, names plan.Names, q *catalogue.Query, text []byte,
+) sqltable.Resolver {
 	if slices.ContainsFunc(spec.ChangedMembers(q.Spec, text), func(m string) bool { return m == "sql" || m == "with" }) {
 		return q.SQL.Extended(m.tables.Resolver(ctx, names))
 	}

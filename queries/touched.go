@@ -26,7 +26,7 @@ type Touched struct {
 func TouchedBy(body []byte) Touched {
 	q, _ := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}}.Parse(body)
 	t := touchedBy(q)
-	t.Queries = q != nil && (q.Reads != nil || q.SQL != nil)
+	t.Queries = q != nil && (q.Reads != nil || q.SQL != nil && q.Statement == nil)
 	return t
 }
 
@@ -50,6 +50,9 @@ func touchedBy(q *plan.Query) (t Touched) {
 	}
 	for _, name := range q.Namespaces {
 		t.add(name)
+	}
+	if q.Statement != nil {
+		t.Topics = append(t.Topics, q.Statement.Tables.Declared()...)
 	}
 	sinks, _ := plan.SinksOf(q, plan.CurrentDialect, plan.BestKeys)
 	for i := range sinks {

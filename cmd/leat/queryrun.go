@@ -309,6 +309,9 @@ func specRefusal(f *fault.Error, problems []spec.Problem) error {
 	found := make([]client.Problem, len(problems))
 	for i, p := range problems {
 		found[i] = client.Problem{Pointer: p.Pointer, Message: p.Message, Line: p.Line, Column: p.Column}
+		if s := p.SQL; s != nil {
+			found[i].SQL = &client.SQLProblem{State: s.State, Message: s.Message, Hint: s.Hint, Line: s.Line, Column: s.Column}
+		}
 	}
 	first := found[0]
 	body, _ := json.Marshal(struct {

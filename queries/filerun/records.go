@@ -61,8 +61,8 @@ func (r *records) peek() []byte {
 	return nil
 }
 
-// readAhead returns about so many of the records that next will return. It returns fewer if they are large, or if a pipe
-// pauses after the first.
+// readAhead returns about so many of the records that next will return. It returns fewer if they are large, or if a
+// pipe pauses after the first.
 func (r *records) readAhead(most int) [][]byte {
 	for size := 0; len(r.ahead) < most && r.failed == nil && size < heldBytes; {
 		if len(r.ahead) > 0 && r.file.Pauses() {

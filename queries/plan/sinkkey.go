@@ -42,7 +42,8 @@ func (b *sinkBinder) uniqueKey() {
 			b.warnings = append(b.warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
 		case b.spec.SQL != nil:
-			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text, b.sqlKeyAdvice(to, needed))
+			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text,
+				b.sqlKeyAdvice(to, needed))
 			return
 		default:
 			b.Invalid(first.At, "several rows of this query may have the same %q, so the key has to have %s too%s",

@@ -60,8 +60,8 @@ func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 	return reflect.DeepEqual(nodes(p), nodes(other))
 }
 
-// continuesStatement reports whether a query keeps its state when "sql" changes. As in a spec, the filter and the output
-// of a stream may change, and so may HAVING unless rows have to be withdrawn.
+// continuesStatement reports whether a query keeps its state when "sql" changes. As in a spec, the filter and the
+// output of a stream may change, and so may HAVING unless rows have to be withdrawn.
 func (p *Plan) continuesStatement(old *Plan) bool {
 	if p.query.Statement == nil || old.query.Statement == nil {
 		return false

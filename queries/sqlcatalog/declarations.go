@@ -19,7 +19,7 @@ import (
 )
 
 // A declaration is the document sql-table/{name} of the metadata shard. It is written as a change of the catalogue of
-// queries, so that a query and a declaration cannot take the same name at the same time.
+// queries, so that it conflicts with a query or another declaration that takes its name at the same time.
 const (
 	declarationPrefix  = "sql-table/"
 	declarationVersion = 1

@@ -113,6 +113,17 @@ func (c *Catalog) Definition(t *sql.Table) *Definition { return c.entryOf(t).who
 // Named returns the definition for spec.Source.SQLName.
 func (c *Catalog) Named(name string) *Definition { return c.entries[name].whole }
 
+// Declared returns the sorted names of the declared tables and views that have been looked up.
+func (c *Catalog) Declared() (names []string) {
+	for _, e := range c.entries {
+		if e.found.Kind == Declared || e.found.Kind == View {
+			names = append(names, e.found.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // Readings returns how a statement reads its tables. One that runs once needs event times only for as_of.
 func (c *Catalog) Readings(uses []sql.Use) (list []spec.Reading) {
 	timeless := c.once && !slices.ContainsFunc(uses, func(u sql.Use) bool { return u.Versioned })

@@ -34,8 +34,8 @@ const (
 // has to serve that topic, with a record {"key": …, "value": …} for each key.
 const NamespacePrefix = "$kv/"
 
-// ViewPrefix is like NamespacePrefix for the view of a query without windows, with a record for each row. So a statement
-// that scans a view keeps no state.
+// ViewPrefix is like NamespacePrefix for the view of a query without windows, with a record for each row. So a
+// statement that scans a view keeps no state.
 const ViewPrefix = "$view/"
 
 // MaxColumns limits the columns of a table.

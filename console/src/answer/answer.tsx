@@ -11,7 +11,7 @@ import { LatestRows } from './latest'
 import { Closed } from './load'
 import type { PlotProps } from './plot'
 import type { Shape } from './shape'
-import { addRows, numberOf, plotted, valuesOf, type Plotted, type Windows } from './windows'
+import { addRows, boundOf, numberOf, plotted, valuesOf, type Plotted, type Windows } from './windows'
 
 const plot = () => import('./plot').then((module) => module.Plot)
 const choices = [100, 500, 2000]
@@ -117,7 +117,7 @@ function Drawn({ drawn, dots, name, before, closed, open, end }: { drawn: Plotte
   const index = at === undefined || at >= starts.length ? starts.length - 1 : at
   const start = starts[index]!
   const row = [...(open.get(start) ?? closed.get(start) ?? new Map<string, JsonObject>()).values()][0]
-  const until = numberOf(row?.[end]) ?? start
+  const until = boundOf(row?.[end]) ?? start
   const toggle = (label: string) => setChosen(new Map(chosen).set(label, hidden.has(label)))
   const props: PlotProps = { plotted: drawn, hidden, dots, point: setAt, label: `${name}: ${plural(lines.length, 'line')} over ${plural(starts.length, 'window')}` }
   return (

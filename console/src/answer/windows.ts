@@ -6,6 +6,9 @@ export type Windows = Map<number, Map<string, JsonObject>>
 
 export const numberOf = (value: Json | undefined): number | null => (typeof value === 'number' ? value : value instanceof Exact ? Number(value.text) : null)
 
+/** The bound of a window in milliseconds. SQL writes it as a text. */
+export const boundOf = (value: Json | undefined): number | null => (typeof value === 'string' && Number.isFinite(Date.parse(value)) ? Date.parse(value) : numberOf(value))
+
 /** What people call a group. */
 export const labelOf = (row: JsonObject, groups: string[]): string =>
   groups.map((name) => (typeof row[name] === 'string' ? row[name] : row[name] === undefined || row[name] === null ? 'none' : inlineJson(row[name]))).join(' · ') || 'all rows'
@@ -13,7 +16,7 @@ export const labelOf = (row: JsonObject, groups: string[]): string =>
 /** Adds rows in the order of the results: a later row of the same window and group takes the place of the earlier one. */
 export function addRows(windows: Windows, rows: Json[], shape: Shape): void {
   for (const row of rows) {
-    const start = isObject(row) ? numberOf(row[shape.start]) : null
+    const start = isObject(row) ? boundOf(row[shape.start]) : null
     if (start === null || !isObject(row)) continue
     const window = windows.get(start) ?? new Map<string, JsonObject>()
     if (row['withdrawn'] === true) window.delete(labelOf(row, shape.groups))
