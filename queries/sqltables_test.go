@@ -228,7 +228,7 @@ func TestProblemsOfSQL(t *testing.T) {
 		const all, keyed = "SELECT k, v FROM orders", `"tables":{"orders":{"key":"id"}}`
 		for _, c := range []struct{ spec, pointer, text string }{
 			{sqlSpec("q", "SELECT * FROM ordres"), "/sql", `Did you mean "orders"?`},
-			{sqlSpec("q", `SELECT x FROM "in"`), "/sql", `"tables": {"in": {"columns"`},
+			{sqlSpec("q", `SELECT * FROM "in"`), "/sql", `"tables": {"in": {"columns"`},
 			{sqlSpec("q", all, `"filter":"v > 1"`), "/filter", "write WHERE"},
 			{sqlSpec("q", all, `"event_time":"t"`), "/event_time", "belongs to a table"},
 			{sqlSpec("q", all, `"tables":{"orders":{"columns":{"k":"string"}}}`), "/tables/orders/columns/k", "Use text"},
@@ -274,6 +274,28 @@ func TestAccessToTables(t *testing.T) {
 		got := TouchedBy([]byte(sqlSpec("q", "TABLE s", `"with":{"s":{"source":{"topic":"a"}}},"sink":{"topic":"b"}`)))
 		if !slices.Equal(got.Topics, []string{"a", "b"}) {
 			t.Errorf("a statement over a stage touches %v", got)
+		}
+	})
+}
+
+func TestSinkOfConstants(t *testing.T) {
+	withOrders(t, func(t *testing.T, s *sourceScene) {
+		s.create(sqlSpec("w", "SELECT 1 AS x", `"sink":{"topic":"out"}`))
+		settle()
+		s.create(sqlSpec("q", "SELECT x + 1 AS x FROM out"))
+		s.wantRows("q", `{"x":2}`)
+	})
+}
+
+// TestEventTimesOfResults: windows over a query or a stage close by the watermark if it passes its event time on.
+func TestEventTimesOfResults(t *testing.T) {
+	withOrders(t, func(t *testing.T, s *sourceScene) {
+		s.create(sqlSpec("w", "SELECT t AS at, v FROM orders", `"tables":{"orders":{"event_time":"t"}}`))
+		for _, from := range []string{"w", "s"} {
+			s.create(sqlSpec("q", "SELECT max(v) AS v FROM tumble("+from+", at, '2s') GROUP BY window_start",
+				`"with":{"s":{"source":{"topic":"orders","event_time":"t"},"select":{"at":"t","v":"v"}}}`))
+			s.wantRows("q", `{"v":20}`)
+			s.must(s.Delete)
 		}
 	})
 }

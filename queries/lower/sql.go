@@ -7,6 +7,7 @@ import (
 	"leat/queries/relation"
 	"leat/queries/spec"
 	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
 	"leat/queries/sqltable"
 )
 
@@ -29,6 +30,9 @@ func BindTo(tables sqltable.Resolver) Binder {
 		parsed, err := sql.ParseSelect(s.SQL)
 		if err == nil && s.Found() == before {
 			bound.Query, err = sql.Bind(parsed, sql.Options{Catalog: bound.Tables})
+		}
+		if err == nil && bound.Query != nil && len(bound.Columns) == 0 { // such as SELECT * over a topic without records
+			err = sqlstate.Errorf(sqlstate.UndefinedColumn, "the rows of the query would have no columns")
 		}
 		if err != nil {
 			s.AddSQL(s.Query().SQL, bound.Tables.Advise(err))

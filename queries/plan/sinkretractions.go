@@ -44,7 +44,7 @@ func (b *sinkBinder) checkRetractions() {
 		b.Invalid(b.spec.Sink, `rows of this query may be withdrawn, and are then deleted from the table by their "key", `+
 			`which is missing`)
 	}
-	if members == nil {
+	if members == nil || b.spec.SQL != nil && b.Found() > 0 {
 		return
 	}
 	for k, part := range b.sinks[i].Key {

@@ -108,7 +108,7 @@ var layers = map[string][]string{
 	"queries/expr/functions":     {"codecs/temporal", "queries/expr/timepattern", "queries/expr/pattern", "dataflow", "codecs", "codecs/jsoncodec", "codecs/decimal"},
 	"queries/spec":               {"queries/sql/sqlstate", "queries/sql/sqltype", "queries/relation", "internal/usertext", "queries/expr", "dataflow", "codecs", "codecs/jsoncodec", "log", "log/bus", "internal/fault", "internal/suggest"},
 	"queries/relation":           {"queries/expr", "codecs", "codecs/temporal", "internal/suggest"},
-	"queries/lower":              {"queries/sql", "queries/sqltable", "queries/spec", "queries/relation", "queries/expr", "queries/sample", "codecs", "internal/fault", "internal/suggest"},
+	"queries/lower":              {"queries/sql/sqlstate", "queries/sql", "queries/sqltable", "queries/spec", "queries/relation", "queries/expr", "queries/sample", "codecs", "internal/fault", "internal/suggest"},
 	"queries/output":             {"operators", "dataflow", "codecs", "log", "log/bus", "internal/fault"},
 	"queries/rowformat":          {"queries/expr", "queries/sample", "queries/spec", "codecs", "codecs/jsoncodec", "codecs/temporal", "internal/fault", "internal/suggest"},
 	"queries/tablechange":        {"queries/sqltable", "queries/rowformat", "queries/expr", "queries/spec", "codecs", "codecs/temporal"},

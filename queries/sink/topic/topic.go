@@ -228,7 +228,7 @@ func (t *writer) begin(ctx context.Context) error {
 func Open(ctx context.Context, known interface {
 	Topic(name string) (bus.Topic, bool)
 }, topics Topics, name string, sources []string) (bus.Topic, error) {
-	partitions := int32(0)
+	partitions := int32(1) // a query of constants has no source
 	for _, name := range sources {
 		source, ok := known.Topic(name)
 		if !ok {
