@@ -11,6 +11,7 @@ import (
 	"leat/queries/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
+	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 	"leat/queries/sql/staging"
@@ -47,6 +48,8 @@ type Options struct {
 	Now  time.Time
 	// Assign has the types of the columns in which the first outputs are stored.
 	Assign []sqltype.Type
+	// Settings are those of the session; nil if there is none.
+	Settings *settings.Values
 }
 
 // Query is a SELECT that has been bound and optimized. It is immutable.

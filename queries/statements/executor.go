@@ -14,6 +14,7 @@ import (
 	"leat/queries"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
+	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -65,6 +66,7 @@ type Request struct {
 	Timeout time.Duration // 0 = DefaultTimeout
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
 	CopyData string
+	Settings *settings.Values // of the session; nil if there is none
 }
 
 // DefaultTimeout is the time after which a request is cancelled.

@@ -28,7 +28,9 @@ type bound struct {
 // bind binds a SELECT that runs once. assign is sql.Options.Assign.
 func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Type) (bound, error) {
 	catalog := e.queries.Tables(ctx, true)
-	q, err := sql.Bind(s, sql.Options{Catalog: catalog, Params: e.Params, Once: true, Now: e.now, Assign: assign})
+	q, err := sql.Bind(s, sql.Options{
+		Catalog: catalog, Params: e.Params, Once: true, Now: e.now, Assign: assign, Settings: e.Settings,
+	})
 	return bound{q, catalog}, catalog.Advise(err)
 }
 

@@ -1,0 +1,156 @@
+// Package settings has the settings of a session, as SET changes them and SHOW reads them. A value is only accepted if
+// statements then give the results that they give in Postgres.
+package settings
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/codecs"
+	"leat/queries/sql/sqlstate"
+)
+
+// The release of Postgres that clients are told, because they choose their statements by it.
+const (
+	Version       = "15.0"
+	VersionNumber = "150000"
+)
+
+// The limits of the settings that a session has changed.
+const (
+	maxChanged   = 100
+	maxTextBytes = 1 << 10
+)
+
+// Values has the settings of a session at one moment. It is immutable. A nil *Values has the defaults.
+type Values struct {
+	user, database string
+	processID      int32
+	changed        map[string]string // by names in lower case
+	zone           *time.Location
+	timeout        time.Duration
+}
+
+// Setting is a row of SHOW ALL.
+type Setting struct {
+	Name, Value, Description string
+	Reported                 bool // clients are told when it changes
+}
+
+// New returns the defaults for a session.
+func New(user, database string, processID int32) *Values {
+	return &Values{user: user, database: database, processID: processID, timeout: time.Minute}
+}
+
+func (v *Values) orDefaults() *Values { return cmp.Or(v, defaults) }
+
+var defaults = New("leat", "leat", 0)
+
+// User returns the name with which the client has logged in. It gives no rights.
+func (v *Values) User() string { return v.orDefaults().user }
+
+// Database returns the name that the client has asked for. All names have the same tables.
+func (v *Values) Database() string { return v.orDefaults().database }
+
+// ProcessID returns the number of the session on its node.
+func (v *Values) ProcessID() int32 { return v.orDefaults().processID }
+
+// Zone returns the time zone, nil for UTC.
+func (v *Values) Zone() *time.Location { return v.orDefaults().zone }
+
+// Timeout returns statement_timeout. It is 0 if the client wants none.
+func (v *Values) Timeout() time.Duration { return v.orDefaults().timeout }
+
+// ReadOnly reports whether statements that write are refused.
+func (v *Values) ReadOnly() bool {
+	value, _ := v.Get("transaction_read_only")
+	return value == "on"
+}
+
+// Shows reports whether the client wants messages of a severity, such as "NOTICE".
+func (v *Values) Shows(severity string) bool {
+	least, _ := v.Get("client_min_messages")
+	return slices.Index(severities, strings.ToLower(severity)) >= slices.Index(severities, least)
+}
+
+// Get returns the value of a setting.
+func (v *Values) Get(name string) (string, error) {
+	name = strings.ToLower(name)
+	if value, ok := v.orDefaults().changed[name]; ok {
+		return value, nil
+	}
+	switch name {
+	case "transaction_read_only", "transaction_isolation", "transaction_deferrable":
+		return v.Get("default_" + name)
+	case "session_authorization":
+		return v.User(), nil
+	}
+	d, err := find(name)
+	return d.value, err
+}
+
+// Spelling returns the name of a setting with the capital letters that it has in Postgres.
+func Spelling(name string) string {
+	d, _ := find(name)
+	return cmp.Or(d.name, name)
+}
+
+// All returns the settings, sorted by name, without those that the client has invented.
+func (v *Values) All() []Setting {
+	all := make([]Setting, len(definitions))
+	for i, d := range definitions {
+		value, _ := v.Get(d.name)
+		all[i] = Setting{d.name, value, d.description, d.reported}
+	}
+	return all
+}
+
+// With returns the settings after SET. A client may invent names that have a dot.
+func (v *Values) With(name, value string) (*Values, error) {
+	if len(name)+len(value) > maxTextBytes {
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a setting has at most %d bytes", maxTextBytes)
+	}
+	next := *v.orDefaults()
+	switch d, err := find(name); {
+	case strings.Contains(name, "."):
+	case err != nil:
+		return nil, err
+	case d.accept == nil:
+		return nil, sqlstate.Errorf(sqlstate.CantChangeRuntimeParam, "parameter %q cannot be changed", d.name)
+	default:
+		shown, ok := d.accept(&next, value)
+		if !ok {
+			return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue, "invalid value for parameter %q: %s", d.name,
+				codecs.Excerpt(value)).WithHint("%s", d.description)
+		}
+		value = shown
+	}
+	next.changed = map[string]string{}
+	maps.Copy(next.changed, v.orDefaults().changed)
+	// The texts may be parts of a long statement.
+	if next.changed[strings.Clone(strings.ToLower(name))] = strings.Clone(value); len(next.changed) > maxChanged {
+		return nil, sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a session can change at most %d settings", maxChanged)
+	}
+	return &next, nil
+}
+
+// Bytes estimates the memory of the settings.
+func (v *Values) Bytes() (n int) {
+	for name, value := range v.orDefaults().changed {
+		n += 64 + len(name) + len(value)
+	}
+	return n
+}
+
+func find(name string) (definition, error) {
+	for _, d := range definitions {
+		if strings.EqualFold(d.name, name) {
+			return d, nil
+		}
+	}
+	return definition{}, sqlstate.Errorf(sqlstate.UndefinedObject, "unrecognized configuration parameter %s",
+		codecs.Excerpt(name)).WithHint("SHOW ALL lists the settings.")
+}
