@@ -8,6 +8,7 @@ N       ?= 3
 SECONDS ?= 300
 MIGRATIONS ?= 1000
 CASES   ?= 100000
+STATEMENTS ?= 20000
 LEVEL   ?= 1h
 FUZZ    ?= 30s
 
@@ -132,8 +133,9 @@ kafka: ## make clients, the other tests of Kafka's protocol, and those of franz-
 	LEAT_KAFKA_CLIENTS=1 $(GO) test ./cmd/leat -run 'Kafka|Kcat' -count=1 -timeout 20m -v
 
 .PHONY: fuzz
-fuzz: ## CASES=100000 random queries against the oracle, then every fuzz target for FUZZ=30s
+fuzz: ## CASES=100000 random queries against the oracle, STATEMENTS=20000 of SQL against Postgres, then every fuzz target for FUZZ=30s
 	LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -count=1 -timeout 4h -v
+	LEAT_SQL_STATEMENTS=$(STATEMENTS) $(GO) test ./tests/sql -run TestRandomStatements -count=1 -timeout 4h -v
 	LEAT_SQL_CALLS=300 $(GO) test ./queries/sql/scalar -count=1 -timeout 1h -run TestExpressionsAgainstPostgres
 	@for pkg in $$($(GO) list ./...); do \
 	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \

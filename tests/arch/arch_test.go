@@ -191,6 +191,7 @@ var layers = map[string][]string{
 	"internal/testenv":     {},
 	"internal/diskfile":    {},
 	"internal/objectstore": {"internal/diskfile", "internal/usertext"},
+	"tests/sql":            {},
 	"tests/torture":        {},
 	"cmd/leat":             nil, // wiring: sees everything
 
@@ -246,7 +247,7 @@ var doors = map[string]string{
 	"github.com/expr-lang/expr":         "queries/expr",
 	"github.com/sqlc-dev/oliphant":      "queries/sql",
 	"github.com/cockroachdb/pebble":     "queries/localstore",
-	"github.com/jackc/pgx":              "queries/sink/postgres queries/source/postgres tests/torture tests/bench",
+	"github.com/jackc/pgx":              "queries/sink/postgres queries/source/postgres tests/torture tests/bench tests/sql",
 	"github.com/jackc/pglogrepl":        "queries/source/postgres",
 	"github.com/parquet-go":             "codecs/parquetfile",
 	"github.com/minio":                  "internal/objectstore",
