@@ -6,7 +6,7 @@ import (
 	"leat/codecs"
 )
 
-var logicals = [...]codecs.Logical{
+var logicals = [len(names)]codecs.Logical{
 	Date: codecs.LogicalDate, Time: codecs.LogicalTime, TimeTZ: codecs.LogicalZonedTime,
 	Timestamp: codecs.LogicalLocalTimestamp, TimestampTZ: codecs.LogicalTimestamp, Interval: codecs.LogicalInterval,
 	UUID: codecs.LogicalUUID, JSONB: codecs.LogicalJSON,
@@ -24,7 +24,7 @@ func (t Type) Codec() *codecs.Type {
 	switch t.Base {
 	case Bool:
 		kind = codecs.Bool
-	case Int2, Int4, Int8:
+	case Int2, Int4, Int8, OID:
 		kind = codecs.Int
 	case Float4, Float8:
 		kind = codecs.Float

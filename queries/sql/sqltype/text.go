@@ -34,6 +34,12 @@ func (t Type) Parse(text string) (codecs.Value, error) {
 		return t.parseTime(text)
 	case t.Is(JSONB):
 		return jsonb.Parse(text)
+	case t.Is(OID):
+		return t.parseOID(text)
+	case t.IsTransient():
+		return codecs.Value{}, t.errTransient()
+	case t.Vector:
+		return t.parseArray("{" + strings.Join(strings.Fields(text), ",") + "}")
 	case t.Array:
 		return t.parseArray(text)
 	}
@@ -48,7 +54,7 @@ func (t Type) Format(v codecs.Value) string {
 	switch {
 	case t.Is(Bool):
 		return strconv.FormatBool(v.Bool())[:1]
-	case t.IsInteger():
+	case t.IsInteger(), t.Is(OID):
 		return strconv.FormatInt(Integer(v), 10)
 	case t.IsNumber() && v.IsNumber():
 		return t.formatNumber(v)
@@ -58,6 +64,11 @@ func (t Type) Format(v codecs.Value) string {
 		return sqltime.Format(t.Base.Logical(), v)
 	case t.Is(JSONB):
 		return jsonb.Format(v)
+	case t.IsReference():
+		_, name := Referenced(v)
+		return name
+	case t.Vector:
+		return strings.ReplaceAll(strings.Trim(t.formatArray(v), "{}"), ",", " ")
 	case t.Array:
 		return t.formatArray(v)
 	}
@@ -71,6 +82,9 @@ func (t Type) invalidText(text string) error {
 
 // FitText gives a text the length of a varchar or char. Unless cut is set, only spaces may be cut off.
 func (t Type) FitText(text string, cut bool) (codecs.Value, error) {
+	if t.Base == Letter {
+		t.Sized, t.Size, cut = true, 1, true
+	}
 	if !t.Sized || t.Base == Varchar && len(text) <= t.Size {
 		return codecs.StringValue(text), nil
 	}

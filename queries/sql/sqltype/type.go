@@ -41,24 +41,38 @@ const (
 	Interval
 	UUID
 	JSONB
+
+	// The remaining ones are those of the catalogue.
+	Name   // a text, which is not cut to 63 bytes because names of topics may be longer
+	Letter // "char": a text of at most one character
+	OID
+	RegClass
+	RegType
+	RegNamespace
+	RegRole
+	RegProc
+	Record // a row of _pg_expandarray over smallints, as its text "(x,n)"
 )
 
 // names has for each Base its name in the catalogue, its name in messages, and its other names.
 var names = [...][]string{
 	Unknown: {"unknown", "unknown"}, Bool: {"bool", "boolean"}, Int2: {"int2", "smallint"},
 	Int4: {"int4", "integer", "int"}, Int8: {"int8", "bigint"}, Numeric: {"numeric", "numeric", "decimal"},
-	Float4: {"float4", "real"}, Float8: {"float8", "double precision"}, Text: {"text", "text", "name"},
+	Float4: {"float4", "real"}, Float8: {"float8", "double precision"}, Text: {"text", "text"},
 	Varchar: {"varchar", "character varying"}, Char: {"bpchar", "character"}, Bytea: {"bytea", "bytea"},
 	Date: {"date", "date"}, Time: {"time", "time without time zone"}, TimeTZ: {"timetz", "time with time zone"},
 	Timestamp: {"timestamp", "timestamp without time zone"}, TimestampTZ: {"timestamptz", "timestamp with time zone"},
 	Interval: {"interval", "interval"}, UUID: {"uuid", "uuid"}, JSONB: {"jsonb", "jsonb"},
+	Name: {"name", "name"}, Letter: {"char", `"char"`}, OID: {"oid", "oid"}, RegClass: {"regclass", "regclass"},
+	RegType: {"regtype", "regtype"}, RegNamespace: {"regnamespace", "regnamespace"}, RegRole: {"regrole", "regrole"},
+	RegProc: {"regproc", "regproc"}, Record: {"record", "record"},
 }
 
 // substitutes says what to write for types of Postgres and of other systems that do not exist here.
 var substitutes = map[string]string{
 	"json": "jsonb", "money": "numeric", "serial": "integer", "bigserial": "bigint", "smallserial": "smallint",
 	"string": "text", "double": "double precision", "datetime": "timestamp", "long": "bigint", "tinyint": "smallint",
-	"oid": "bigint", "blob": "bytea", "bytes": "bytea", "number": "numeric", "bit": "boolean or bigint",
+	"blob": "bytea", "bytes": "bytea", "number": "numeric", "bit": "boolean or bigint",
 }
 
 // Name returns the name that the catalogue of Postgres has for b, such as int4.
@@ -68,6 +82,8 @@ func (b Base) Name() string { return names[b][0] }
 type Type struct {
 	Base  Base
 	Array bool
+	// Vector is the modifier that makes an int2vector or an oidvector of an array. Its subscripts begin at 0.
+	Vector bool
 	// Sized means that the type has a Size: the length of a text, the precision of a numeric, or the number of digits
 	// after the seconds of a time.
 	Sized       bool
@@ -113,12 +129,17 @@ func Named(name string, modifiers []int, array bool) (Type, error) {
 	if at >= 0 {
 		return Type{Base: Base(at), Array: array}.with(modifiers)
 	}
+	for b := range vectorOIDs {
+		if name == vectorOf(b).String() && !array {
+			return vectorOf(b).with(modifiers)
+		}
+	}
 	err := sqlstate.Errorf(sqlstate.UndefinedObject, "type %q does not exist", name)
 	if other, ok := substitutes[name]; ok {
 		return Type{}, err.WithHint("Use %s.", other)
 	}
 	var all []string
-	for _, list := range names[Bool:] {
+	for _, list := range names[Bool:Name] {
 		all = append(all, list[0])
 	}
 	return Type{}, err.WithHint("The types are %s, and their arrays.", strings.Join(all, ", "))
@@ -158,6 +179,9 @@ func (t Type) with(modifiers []int) (Type, error) {
 
 // String returns the type as Postgres shows it, such as "timestamp(3) with time zone".
 func (t Type) String() string {
+	if t.Vector {
+		return t.Base.Name() + "vector"
+	}
 	name, rest := names[t.Base][1]+fieldNames[t.Fields], ""
 	if at := strings.Index(name, " with"); at >= 0 {
 		name, rest = name[:at], name[at:]
@@ -199,6 +223,9 @@ func (t *Type) UnmarshalText(text []byte) (err error) {
 			}
 		}
 	}
+	if name == Letter.Name() { // without quotes, it is short for character
+		name = Char.Name()
+	}
 	*t, err = Named(name, modifiers, array)
 	return err
 }
@@ -208,7 +235,7 @@ func (t Type) Plain() Type { return Type{Base: t.Base, Array: t.Array} }
 
 // Element returns the type of the elements of an array, and any other type itself.
 func (t Type) Element() Type {
-	t.Array = false
+	t.Array, t.Vector = false, false
 	return t
 }
 
@@ -230,8 +257,8 @@ func (t Type) IsFloat() bool { return t.within(Float4, Float8) }
 // IsNumber reports whether t is an integer, a float or numeric.
 func (t Type) IsNumber() bool { return t.within(Int2, Float8) }
 
-// IsText reports whether t is text, varchar or char.
-func (t Type) IsText() bool { return t.within(Text, Char) }
+// IsText reports whether t is text, varchar, char, name or "char".
+func (t Type) IsText() bool { return t.within(Text, Char) || t.within(Name, Letter) }
 
 // IsTime reports whether t is a date, a time of day, a timestamp or an interval.
 func (t Type) IsTime() bool { return t.within(Date, Interval) }

@@ -29,3 +29,17 @@ func TestSchemasKeepTypes(t *testing.T) {
 		}
 	}
 }
+
+func TestTypesKeepTheirNumbers(t *testing.T) {
+	for name, want := range map[string][2]int64{
+		"bigint": {20, -1}, "numeric(5,-2)": {1700, 329730}, "character varying(7)[]": {1015, 11}, `"char"`: {18, -1},
+		"time(0) with time zone": {1266, 0}, "interval(3)": {1186, 2147418115}, "interval year": {1186, 327679},
+		"interval day to second(2)": {1186, 470286338}, "int2vector": {22, -1},
+	} {
+		typ, _ := OfOID(uint32(want[0]))
+		typ = typ.Modified(int32(want[1]))
+		if got := [2]int64{int64(typ.OID()), int64(typ.Modifier())}; got != want || typ.String() != name {
+			t.Errorf("%s: got %s with %d", name, typ, got)
+		}
+	}
+}
