@@ -36,10 +36,7 @@ type SortKey struct {
 
 // append appends bytes that sort as the rows with these values do. No such rank is the beginning of another one.
 func (k SortKey) append(dst []byte, v codecs.Value) []byte {
-	if v.IsNull() && k.NullsFirst {
-		return append(dst, 0)
-	}
-	return entry.AppendRank(dst, v, k.Descending)
+	return entry.AppendRank(dst, v, k.Descending, k.NullsFirst)
 }
 
 // The work of a step is counted in rows. Long rows count for more.

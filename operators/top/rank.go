@@ -6,10 +6,11 @@ import (
 	"leat/operators/internal/entry"
 )
 
-// Order is a value by which rows are ranked. Rows in which it is null come last in both directions.
+// Order is a value by which rows are ranked. Rows in which it is null come last in both directions, or
+// first with NullsFirst.
 type Order struct {
-	Expr       dataflow.Expr
-	Descending bool
+	Expr                   dataflow.Expr
+	Descending, NullsFirst bool
 }
 
 // standing says where a row stands.
@@ -33,7 +34,7 @@ func (c *Config) evaluate(s *standing, b *dataflow.Batch, row int) (failure erro
 		return codecs.NullValue()
 	}
 	for _, by := range c.By {
-		s.rank = entry.AppendRank(s.rank, value(by.Expr), by.Descending)
+		s.rank = entry.AppendRank(s.rank, value(by.Expr), by.Descending, by.NullsFirst)
 	}
 	for _, per := range c.Per {
 		s.per = codecs.AppendKey(s.per, value(per))

@@ -214,7 +214,7 @@ func TestRanks(t *testing.T) {
 	for _, descending := range []bool{false, true} {
 		for _, a := range values {
 			for _, b := range values {
-				x, y := entry.AppendRank(nil, a, descending), entry.AppendRank(nil, b, descending)
+				x, y := entry.AppendRank(nil, a, descending, false), entry.AppendRank(nil, b, descending, false)
 				want := compareRanked(a, b, descending)
 				if bytes.Compare(x, y) != want || want != 0 && bytes.HasPrefix(x, y) {
 					t.Errorf("%v and %v have the ranks %x and %x", a, b, x, y)

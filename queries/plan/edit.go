@@ -92,7 +92,8 @@ func ranksAlike(old, next *rankedRows) bool {
 		return false
 	}
 	for i, c := range old.By {
-		if c.Descending != next.By[i].Descending || c.Name != next.By[i].Name && old.by[i].String() != next.by[i].String() {
+		if c.Descending != next.By[i].Descending || c.NullsFirst != next.By[i].NullsFirst ||
+			c.Name != next.By[i].Name && old.by[i].String() != next.by[i].String() {
 			return false
 		}
 	}

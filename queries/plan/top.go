@@ -66,6 +66,9 @@ func (r *rankedRows) title() string {
 		if by = append(by, memberText(f.Name)); f.Descending {
 			by[i] = "-" + by[i]
 		}
+		if f.NullsFirst {
+			by[i] += " (nulls first)"
+		}
 	}
 	for _, f := range r.Per {
 		per = append(per, memberText(f.Name))
@@ -101,7 +104,9 @@ func (r *rankedRows) build(b *building) error {
 		c.Keys = len(r.groups.keys)
 	}
 	for i, e := range r.by {
-		c.By = append(c.By, top.Order{Expr: b.layout.value(e), Descending: r.By[i].Descending})
+		c.By = append(c.By, top.Order{
+			Expr: b.layout.value(e), Descending: r.By[i].Descending, NullsFirst: r.By[i].NullsFirst,
+		})
 	}
 	for _, e := range r.per {
 		c.Per = append(c.Per, b.layout.value(e))

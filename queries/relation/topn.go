@@ -23,7 +23,7 @@ type TopN struct {
 // Ordering is a column by which rows are sorted.
 type Ordering struct {
 	Column
-	Descending bool
+	Descending, NullsFirst bool
 }
 
 // Rank is the usual name of TopN.Rank.

@@ -2,10 +2,13 @@ package entry
 
 import "leat/codecs"
 
-// AppendRank appends bytes that sort as the values do, with null last. No rank is the beginning of another one.
-func AppendRank(dst []byte, v codecs.Value, descending bool) []byte {
+// AppendRank appends bytes that sort as the values do. No rank is the beginning of another one.
+func AppendRank(dst []byte, v codecs.Value, descending, nullsFirst bool) []byte {
+	if v.IsNull() && nullsFirst {
+		return append(dst, 0)
+	}
 	if v.IsNull() {
-		return append(dst, 0xFF) // neither a key nor an inverted key begins with it
+		return append(dst, 0xFF) // neither a key nor an inverted key begins with that byte, or with 0
 	}
 	from := len(dst)
 	dst = append(codecs.AppendKey(dst, v), 0) // the key of a number may be the beginning of a greater one

@@ -6,10 +6,8 @@
 package staging
 
 import (
-	"fmt"
 	"slices"
 
-	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
@@ -62,7 +60,9 @@ type rows struct {
 	phase phase
 	// values has an expression for each column of the logical node that is needed. These read cells, see stager.cells.
 	values logical.Substitution
-	paths  int // the number of ways by which a record can reach the rows through unions
+	// ranking is a TopN over cells that has yet to be added, because it follows the outputs of its stage.
+	ranking *logical.TopN
+	paths   int // the number of ways by which a record can reach the rows through unions
 }
 
 // stage is a stage that has been ended.
@@ -99,17 +99,8 @@ func Stages(p *logical.Planner, root *logical.Node, of Statement, o Options) (_ 
 			s.scans[scan.Use] = append(s.scans[scan.Use], n)
 		}
 	}
-	r := s.rowsOf(root)
-	var outputs []relation.Output
-	for _, c := range root.Columns {
-		if c.Name == Reserved && r.node.Changes == relation.Retract {
-			logical.Refuse(sqlstate.Errorf(sqlstate.FeatureNotSupported, "the name %q marks deleted rows in results", c.Name).
-				WithHint("Give the column another name with AS."))
-		}
-		outputs = append(outputs, s.output(c.Name, scalar.Encode(r.values[c.Column])))
-	}
-	s.stages = append(s.stages, relation.New(relation.Stage{Name: o.Name, Final: true, EveryMs: o.EveryMs},
-		s.project(r, outputs)))
+	last := s.results(s.rowsOf(root))
+	s.stages = append(s.stages, relation.New(relation.Stage{Name: o.Name, Final: true, EveryMs: o.EveryMs}, last))
 	for _, stage := range s.stages {
 		_, sources := stage.Joins()
 		for _, source := range sources {
@@ -225,114 +216,4 @@ func (s *stager) check(list ...*scalar.Expr) {
 
 func (s *stager) output(name string, value *scalar.Expr) relation.Output {
 	return relation.Output{Column: relation.NewColumn(name), Expr: s.compile(value)}
-}
-
-// labels makes the names of the columns of a row unique.
-type labels map[string]bool
-
-// add returns a name that is like a given one. It is an identifier, so it is neither a path nor the name of a hidden
-// column.
-func (l labels) add(name string) string {
-	for name = codecs.FieldName(name); l[name]; {
-		name = fmt.Sprint(name, "_", len(l))
-	}
-	l[name] = true
-	return name
-}
-
-// project adds the outputs of a stage. There has to be one, because none would pass on all columns.
-func (s *stager) project(r rows, outputs []relation.Output) *relation.Node {
-	if outputs == nil {
-		outputs = append(outputs, s.output("row", scalar.Bool(true)))
-	}
-	return relation.New(relation.Project{Outputs: outputs}, r.node)
-}
-
-// outputs returns an output for each column of r.of that is needed, and stage.members.
-func (s *stager) outputs(r rows, names labels) (outputs []relation.Output, members []string) {
-	members = make([]string, len(r.of.Columns))
-	for i, c := range r.of.Columns {
-		if s.needs[r.of].Contains(c.Column) {
-			members[i] = names.add(c.Name)
-			outputs = append(outputs, s.output(members[i], r.values[c.Column]))
-		}
-	}
-	return outputs, members
-}
-
-// end ends the stage of some rows.
-func (s *stager) end(r rows) stage {
-	outputs, members := s.outputs(r, labels{})
-	return stage{s.add(s.project(r, outputs)), members, r.paths}
-}
-
-// add makes a stage of a Project or a TopN.
-func (s *stager) add(last *relation.Node) *relation.Node {
-	if len(s.stages) == maxStages {
-		logical.Refuse(logical.TooComplex("the plan has more than %d stages", maxStages))
-	}
-	root := relation.New(relation.Stage{Name: fmt.Sprintf("(%d)", len(s.stages)+1), Implicit: true}, last)
-	s.stages = append(s.stages, root)
-	return root
-}
-
-// read begins a stage with the rows of some others, as the rows of a logical node.
-func (s *stager) read(of *logical.Node, stages ...stage) rows {
-	r := rows{of: of, values: logical.Substitution{}}
-	var roots []*relation.Node
-	for _, st := range stages {
-		roots, r.paths = append(roots, st.root), r.paths+max(1, st.paths)
-	}
-	if r.paths > maxPaths {
-		logical.Refuse(logical.TooComplex("a row is read more than %d times through unions", maxPaths))
-	}
-	r.node = relation.New(relation.Source{LatenessMs: s.LatenessMs}, relation.New(relation.Union{}, roots...))
-	for i, c := range of.Columns {
-		if member := stages[0].members[i]; member != "" {
-			r.values[c.Column] = s.cell(r.node.Resolve(codecs.MemberPath(member)), c)
-		}
-	}
-	return r
-}
-
-// cut continues with the same rows in a new stage.
-func (s *stager) cut(r rows) rows { return s.read(r.of, s.end(r)) }
-
-// upTo returns the rows in a stage that has not got beyond a phase.
-func (s *stager) upTo(p phase, r rows) rows {
-	if r.phase > p {
-		return s.cut(r)
-	}
-	return r
-}
-
-// fromStage returns the rows at the very beginning of a stage that reads others.
-func (s *stager) fromStage(r rows) rows {
-	if r.phase == atSource && relation.Is[relation.Union](r.node.Inputs[0]) {
-		return r
-	}
-	return s.cut(r)
-}
-
-// asTable returns rows that later nodes can read as a table.
-func (s *stager) asTable(r rows) rows {
-	if r.node.OverTables() {
-		return r
-	}
-	if r = s.fromStage(r); !r.node.OverTables() {
-		r = r.inSource(relation.AsTable{})
-	}
-	return r
-}
-
-// then adds a node.
-func (r rows) then(op relation.Op, p phase) rows {
-	r.node, r.phase = relation.New(op, r.node), p
-	return r
-}
-
-// inSource adds a node before the Source with which the rows end.
-func (r rows) inSource(op relation.Op) rows {
-	r.node = relation.New(r.node.Op, relation.New(op, r.node.Inputs[0]))
-	return r
 }
