@@ -2,6 +2,7 @@ package queries
 
 import (
 	"slices"
+	"strings"
 
 	"leat/queries/plan"
 	"leat/queries/relation"
@@ -60,7 +61,7 @@ func roleOf(e relation.Expr, groups relation.Aggregate) string {
 	role, reads := "group", e.Reads()
 	for _, call := range groups.Calls {
 		if e.Yields(call.Column) {
-			return call.Function.Fn
+			return strings.TrimPrefix(call.Function.Fn, "numeric_") // the sum of bigint
 		}
 		if slices.Contains(reads, call.ID) {
 			role = "aggregate"

@@ -45,10 +45,14 @@ func sourceWarnings(q *Query) (warnings spec.Warnings) {
 		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+
 			`give it "emit": "changes"`, w.Name))
 	}
+	member := "right"
+	if q.SQL != nil {
+		member = "tables"
+	}
 	for i := range q.Sources {
 		if s := &q.Sources[i]; q.IsVersioned(i) && s.From == nil && !s.UntilEnd && s.IdleTimeout == 0 {
 			warnings = append(warnings, fmt.Sprintf(`a left row waits until topic %q has a later record; "idle_timeout" in `+
-				`"right" limits the wait`, s.Topic))
+				`%q limits the wait`, s.Topic, member))
 		}
 	}
 	return warnings

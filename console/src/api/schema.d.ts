@@ -1582,6 +1582,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/sql": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Run SQL statements once.
+         * @description Needs a token with the scope produce or query, unless the server has no tokens.
+         */
+        post: operations["post_sql"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/subjects": {
         parameters: {
             query?: never;
@@ -1790,15 +1810,19 @@ export interface components {
         };
         Error: {
             column?: number;
+            completed?: number;
             docs: string;
             error: string;
+            hint?: string;
             line?: number;
             message: string;
             /** @constant */
             ok: false;
             parameter?: string;
             pointer?: string;
+            position?: number;
             retryable?: boolean;
+            sqlstate?: string;
         } & {
             [key: string]: unknown;
         };
@@ -1887,6 +1911,17 @@ export interface components {
                 written: number;
             }[];
             spec: unknown;
+            sql?: {
+                columns: {
+                    name: string;
+                    role?: string;
+                    type: string;
+                }[];
+                queries?: string[];
+                topics?: string[];
+                waits?: boolean;
+                window?: string;
+            };
             stale?: {
                 advice: string;
                 age_ms: number;
@@ -6039,6 +6074,70 @@ export interface operations {
                         ok: true;
                         warnings: string[];
                     };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_sql: {
+        parameters: {
+            query?: {
+                format?: "json" | "text" | "mermaid" | "types";
+                timeout_ms?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    data?: string;
+                    params?: unknown[];
+                    sql: string;
+                };
+                "text/plain": string;
+            };
+        };
+        responses: {
+            /** @description Run SQL statements once. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        columns?: {
+                            member?: string;
+                            name: string;
+                            type: string;
+                        }[];
+                        command?: string;
+                        earlier?: {
+                            columns?: {
+                                member?: string;
+                                name: string;
+                                type: string;
+                            }[];
+                            command?: string;
+                            notices?: string[];
+                            rows?: unknown[];
+                        }[];
+                        notices?: string[];
+                        /** @constant */
+                        ok: true;
+                        rows?: unknown[];
+                    };
+                    "application/x-ndjson": string;
+                    "text/csv": string;
                 };
             };
             /** @description Refused. */
