@@ -28,6 +28,7 @@ type Join struct {
 	out        dataflow.Batch
 	room       int // rows for which the next batch has memory
 	sent       int // rows of out that have been emitted
+	fitting    int // rows that are offered at once; fewer after a refusal
 	size, work int // for out: bytes of its cells, and pairs that were looked at
 	key, cells []byte
 }
@@ -35,7 +36,7 @@ type Join struct {
 // New returns a Join without rows. It uses Keys, Computed, Columns, Outer, Existence, Condition and Names of the
 // Config.
 func New(c joins.Config) *Join {
-	j := &Join{Config: c, room: minRows}
+	j := &Join{Config: c, room: minRows, fitting: maxRows}
 	for k, col := range c.Columns {
 		if col.Kind == joins.Cell && (col.Side == joins.Left || !j.needsOnlyKeys()) {
 			j.stored[col.Side], j.filled[col.Side] = append(j.stored[col.Side], col.Column), append(j.filled[col.Side], k)
@@ -147,15 +148,16 @@ func (j *Join) OnChanges(out dataflow.Emitter) (done bool, err error) {
 		j.makeRows(out)
 		dataflow.Worked(out)
 	}
-	for limit := o.Rows - j.sent; limit > 0; limit /= 2 {
+	for limit := min(o.Rows-j.sent, j.fitting); limit > 0; limit /= 2 {
 		o.Selected, o.Indivisible = codecs.Resize(o.Selected, limit), limit == 1
 		for i := range o.Selected {
 			o.Selected[i] = int32(j.sent + i)
 		}
 		if sent, _, err := dataflow.TryEmit(out, o); sent || err != nil {
-			j.sent += limit
+			j.sent, j.fitting = j.sent+limit, min(j.fitting+(j.fitting+3)/4, maxRows)
 			return false, err
 		}
+		j.fitting = max(1, limit/2)
 	}
 	return false, nil
 }

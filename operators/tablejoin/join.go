@@ -40,6 +40,7 @@ type Join struct {
 	workers dataflow.Workers
 	owners  []*owner // nil with one worker; each is made when it is first needed
 	pace    pace
+	done    <-chan struct{} // see StopAt
 
 	out     dataflow.Batch
 	spans   []span                 // the pairs for out, in order
@@ -101,6 +102,13 @@ func newJoin(c joins.Config, tables [2]Table, l limits) *Join {
 // rows are in one batch. The next operator then drops a row that is added and then retracted.
 func (j *Join) Backlogged() bool {
 	return len(j.queue.changes) >= j.limits.queue || j.queue.bytes >= 2*maxBytes
+}
+
+// StopAt makes the condition stop, see dataflow.Graph.StopAt.
+func (j *Join) StopAt(done <-chan struct{}) {
+	j.done = done
+	j.tested.StopAt(done)
+	j.out.StopAt(done)
 }
 
 // Negated implements dataflow.Negator. In an outer or an anti join, a new partner retracts the row that had none.

@@ -70,6 +70,7 @@ func (j *Join) owner(number int) *owner {
 			s := &o.sides[i]
 			s.scope, s.journal, s.member, s.value, s.columns = s.rows.Part(number), &o.journals[i], nil, nil, nil
 		}
+		o.tested.StopAt(j.done)
 		j.owners[number] = o
 	}
 	return j.owners[number]

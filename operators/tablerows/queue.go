@@ -3,6 +3,7 @@
 package tablerows
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"leat/codecs"
@@ -36,6 +37,7 @@ type queue struct {
 
 	open, cells []byte // the chunk that is being written, and a buffer
 	out         dataflow.Batch
+	fitting     int // rows that the next batch should have at most, because a larger one was refused; 0 = any
 }
 
 // cursor is the progress of a queue.
@@ -141,12 +143,17 @@ func (q *queue) OnChanges(out dataflow.Emitter) (done bool, err error) {
 	key := chunkKey(q.chunk)
 	chunk, _ := q.chunks.Get(key)
 	var next cursor
-	for limit, sent := q.rowsLeft(chunk), false; !sent; {
-		next = q.fill(chunk, limit)
-		if sent, limit, err = dataflow.TryEmit(out, &q.out); !sent && limit == 0 {
+	for {
+		next = q.fill(chunk, min(q.rowsLeft(chunk), cmp.Or(q.fitting, maxRows)))
+		sent, fewer, err := dataflow.TryEmit(out, &q.out)
+		if sent {
+			break
+		}
+		if q.fitting = max(1, fewer); fewer == 0 {
 			return false, err
 		}
 	}
+	q.fitting = min(q.fitting+(q.fitting+3)/4, maxRows)
 	if q.cursor = next; q.run == uint64(len(chunk)) {
 		q.chunks.Delete(key)
 		if q.chunk, q.run = q.chunk+1, 0; q.Drained() {

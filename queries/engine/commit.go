@@ -122,7 +122,9 @@ func (j *Job) nextCheckpoint() (Checkpoint, error) {
 		}
 	}
 	now := j.clock.Now()
-	next.addSteps(j.sources.steps(j.graph), &j.epoch.steps, now.Sub(j.measured), now)
+	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
+		next.addSteps(j.sources.steps(j.graph), &j.epoch.steps, now.Sub(j.measured), now)
+	}
 	j.measured = now
 	next.Sources = slices.Clone(next.Sources)
 	readers := j.sources.readers

@@ -85,13 +85,14 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 		b.total += partitions[i].Count
 	}
 	b.Graph, b.Origins, b.Tables = dataflow.NewGraph(inputs...), map[string]Origin{}, make([]*tables.Table, b.total)
-	if p.once {
-		b.Graph.OnlyFinal()
-	}
 	for _, s := range p.stages {
 		if err := b.addStage(s); err != nil {
 			return Pipeline{}, fmt.Errorf("build query %q: %w", p.Name, err)
 		}
+	}
+	if p.once { // its state is not saved, and so needs no numbers
+		b.Graph.OnlyFinal()
+		return b.Pipeline, nil
 	}
 	if p.HasStages() { // there may be more nodes than numbers
 		b.Graph.NumberConsecutively()

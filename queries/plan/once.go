@@ -12,13 +12,16 @@ import (
 // saved, so it is for engine.RunScratch. It has no limit of its own on its memory.
 func (p *Plan) Once() *Plan {
 	once := *p
-	once.once, once.Changes, once.MaxStateBytes, once.stored = true, false, 0, nil
+	once.once, once.Changes, once.MaxStateBytes = true, false, 0
 	once.Sources = slices.Clone(p.Sources)
 	for i := range once.Sources {
 		once.Sources[i].UntilEnd = true
 	}
 	return &once
 }
+
+// IsOnce reports whether the plan is a result of Once.
+func (p *Plan) IsOnce() bool { return p.once }
 
 // maxPruned is the largest number of first rows for which a plan that runs once does not store the others.
 const maxPruned = 100_000

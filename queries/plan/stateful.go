@@ -60,6 +60,9 @@ func (s *stage) statefulNode(of step) StatefulNode {
 
 // noteState lists the operators with state that the last step has added to the graph.
 func (b *building) noteState(of step) {
+	if b.plan.once {
+		return
+	}
 	added := len(b.Graph.StateNumbers()) - len(b.stateful)
 	for i := range added {
 		n := b.stage.statefulNode(of)
