@@ -137,6 +137,7 @@ fuzz: ## CASES=100000 random queries against the oracle, STATEMENTS=20000 of SQL
 	LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -count=1 -timeout 4h -v
 	LEAT_SQL_STATEMENTS=$(STATEMENTS) $(GO) test ./tests/sql -run TestRandomStatements -count=1 -timeout 4h -v
 	LEAT_SQL_CALLS=300 $(GO) test ./queries/sql/scalar -count=1 -timeout 1h -run TestExpressionsAgainstPostgres
+	LEAT_OVER_CASES=$(CASES) $(GO) test ./operators/over -count=1 -timeout 2h
 	@for pkg in $$($(GO) list ./...); do \
 	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
 	    echo "$$pkg $$target"; \

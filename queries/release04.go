@@ -31,6 +31,10 @@ func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
 		return fault.New(fault.Unavailable, "not_ready", `release 0.4 cannot run "values", "insert_only" or this "unnest", `+
 			"and not all nodes are known to have a later one: finish the upgrade of the cluster first")
 	}
+	if name := p.MemberAfter04(); name != "" && c.beside04(ctx) {
+		return fault.New(fault.Unavailable, "not_ready", "release 0.4 has no %q, and not all nodes are known to have a "+
+			"later one: finish the upgrade of the cluster first", name)
+	}
 	keyless := func(t spec.SourceTable) bool { return len(t.Key) == 0 }
 	if slices.ContainsFunc(p.SourceTables(), keyless) && c.beside04(ctx) {
 		return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot read a table without a key, and not all "+

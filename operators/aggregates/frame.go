@@ -28,14 +28,11 @@ type Frame struct {
 	lists  bool // see inRowOrder
 }
 
-// FitsFrames reports whether the function can be computed over frames.
-func (f *Function) FitsFrames() bool { return f.FollowsTables() || f.words != nil && !f.rounds }
-
 // Compile returns a Frame with so many empty slots.
 func (fs Frames) Compile(s Spec, slots int) (*Frame, error) {
 	fn := Named(s.Fn)
-	if fn == nil || !fn.FitsFrames() {
-		return nil, fmt.Errorf("aggregate %q cannot have a frame", s.Text)
+	if fn == nil {
+		return nil, fmt.Errorf("unknown aggregate %q", s.Fn)
 	}
 	slides := fn.ofTables == nil && (fn.words == nil || fn.rounds)
 	l, err := compile([]Spec{s}, slides || fn.ofTables != nil) // the words of tables are exact

@@ -98,7 +98,8 @@ func (c *call) toward(distance int) int {
 }
 
 // appendOperands appends what the call needs of a row: for each bound a text with its length, which is the key at
-// which a range begins or ends, and then the arguments. These are the operands of an aggregate, or Value, N and Default.
+// which a range begins or ends, and then the arguments. These are the operands of an aggregate, or Value, N and
+// Default.
 func (c *call) appendOperands(dst []byte, b *dataflow.Batch, row int) ([]byte, error) {
 	w := c.w
 	for side, bound := range [...]dataflow.Expr{c.Frame.Start.Value, c.Frame.End.Value} {

@@ -116,9 +116,6 @@ func randomCall(random *rand.Rand, stream bool) Call {
 
 func randomAggregate(random *rand.Rand) aggregates.Spec {
 	fn := pick(random, aggregates.Named(pick(random, "sum", "max", "avg")), pick(random, aggregates.Functions...))
-	if !fn.FitsFrames() {
-		return randomAggregate(random)
-	}
 	positive := evalFunc(func(b *dataflow.Batch, row int) codecs.Value {
 		return codecs.BoolValue(b.Columns.Cols[colNumber].Value(row).Int() > 0)
 	})
@@ -263,7 +260,7 @@ func (p naivePartition) result(c Call, of int) (v codecs.Value) {
 // aggregate computes an aggregate as a group does whose rows come in the order of the frame.
 func (p naivePartition) aggregate(s aggregates.Spec, frame []int) codecs.Value {
 	compile := aggregates.Compile
-	if aggregates.Named(s.Fn).Numbers { // no rounding depends on the order then
+	if aggregates.Named(s.Fn).Numbers || s.Fn == "approx_count_distinct" { // these are exact over tables
 		compile = aggregates.CompileTable
 	}
 	l, _ := compile([]aggregates.Spec{s})

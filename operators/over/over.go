@@ -2,8 +2,8 @@
 //
 // The rows of each partition are in a B-tree in the keyed store, which finds a row by its position and has the partial
 // results of aggregates in its inner nodes (tree.go). So the result for any one row takes logarithmic time (call.go).
-// After a change, a Table visits only the rows whose results may differ (review.go). A Stream computes each row once, and
-// drops the rows that no later frame includes.
+// After a change, a Table visits only the rows whose results may differ (review.go). A Stream computes each row once,
+// and drops the rows that no later frame includes.
 //
 // Both work in steps of a bounded size. Between two steps, the spaces have the whole state.
 package over

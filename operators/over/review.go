@@ -171,8 +171,8 @@ func (c *call) sameForPeers() bool {
 }
 
 // carries reports whether the result for a row follows from the rows that are near it, and from the result and the
-// witness of its neighbour. That is the previous row if the start of the frame is unbounded, and otherwise the next one.
-// So a running total that is right in one row stays right up to the next mark.
+// witness of its neighbour. That is the previous row if the start of the frame is unbounded, and otherwise the next
+// one. So a running total that is right in one row stays right up to the next mark.
 func (c *call) carries() bool {
 	switch start, end := c.Frame.Start.Unbounded, c.Frame.End.Unbounded; {
 	case c.N != nil || c.Frame.Exclude != NoRows:

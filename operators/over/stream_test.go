@@ -11,7 +11,7 @@ import (
 )
 
 func TestStreamAgreesWithNaiveEvaluation(t *testing.T) {
-	eachCase(t, 100, func(random *rand.Rand) {
+	eachCase(t, 60, func(random *rand.Rand) {
 		s := randomScenario(random, true)
 		rig := statetest.New(t, func() *Stream {
 			op := must(NewStream(s.config(false)))

@@ -10,8 +10,9 @@ import (
 )
 
 // Table adds the results of window functions to the rows of a table, see dataflow.Batch.Retracted. Process only queues
-// the changes. OnChanges, or the end of a bounded run, first applies all of them to the trees and retracts the rows that
-// they replace. Then it reviews the partitions that have changed. So a row that moves is retracted before it is added.
+// the changes. OnChanges, or the end of a bounded run, first applies all of them to the trees and retracts the rows
+// that they replace. Then it reviews the partitions that have changed. So a row that moves is retracted before it is
+// added.
 //
 // Besides the spaces of the aggregates, the trees and the outbox it has these, with all entries under the empty key:
 //

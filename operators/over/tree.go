@@ -12,7 +12,8 @@ import (
 // branches are brought up to date, only when the tree is stored, see treestate.go. Until then, only positions and keys
 // can be looked up in a tree whose rows have been inserted or removed.
 //
-// Nodes are dropped when they are empty, and are never merged. So the height is logarithmic in the number of insertions.
+// Nodes are dropped when they are empty, and are never merged. So the height is logarithmic in the number of
+// insertions.
 type tree struct {
 	nodes     keyed.Map
 	fanout    int

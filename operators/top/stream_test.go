@@ -40,15 +40,23 @@ func randomRanking(random *rand.Rand) Config {
 	return Config{By: append(by(1, true), by(2, false)...), N: 1 + random.IntN(3), Per: []dataflow.Expr{dataflow.Column(3)}}
 }
 
-// firstIDs returns the IDs of the first n rows of each value of per, in order.
-func firstIDs(rows []sample, n int) (ids []int64) {
-	taken := map[int64]int{}
+// randomExtent is like randomRanking, and may have an offset and ties.
+func randomExtent(random *rand.Rand) Config {
+	c := randomRanking(random)
+	c.Offset, c.Ties = random.IntN(4)/2*2, random.IntN(3) == 0
+	return c
+}
+
+// firstIDs returns the IDs of the first rows of each value of per, in order.
+func firstIDs(rows []sample, c Config) (ids []int64) {
+	taken, last := map[int64]int{}, sample{}
 	for _, r := range slices.SortedFunc(slices.Values(rows), func(x, y sample) int {
 		return cmp.Or(cmp.Compare(x.per, y.per), cmp.Compare(y.a, x.a), cmp.Compare(x.b, y.b), cmp.Compare(x.t, y.t),
 			cmp.Compare(x.source, y.source), cmp.Compare(x.id, y.id))
 	}) {
-		if taken[r.per]++; taken[r.per] <= n {
-			ids = append(ids, r.id)
+		taken[r.per]++
+		if place := taken[r.per] - c.Offset; place > 0 && (place <= c.N || c.Ties && r.a == last.a && r.b == last.b) {
+			ids, last = append(ids, r.id), r
 		}
 	}
 	return ids
@@ -137,7 +145,7 @@ func TestStream(t *testing.T) {
 				continue
 			}
 			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
-			if out.want(seed, firstIDs(rows, c.N)); rig.Op.groups.Len() != int64(len(out.ids)) {
+			if out.want(seed, firstIDs(rows, c.Config)); rig.Op.groups.Len() != int64(len(out.ids)) {
 				t.Fatalf("seed %d: %d rows are kept for %d results", seed, rig.Op.groups.Len(), len(out.ids))
 			}
 		}
@@ -149,7 +157,7 @@ func TestTableInWindows(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 4))
-		c := randomRanking(random)
+		c := randomExtent(random)
 		rig := statetest.New(t, func() *Table { return NewTable(c, Rows{Identity: []int{0}, Windowed: true}, "") })
 		out, open := newChangelog(t, 0), map[int64]map[int64]sample{}
 		for closed := int64(0); closed < 6; closed++ {
@@ -170,13 +178,13 @@ func TestTableInWindows(t *testing.T) {
 				out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
 				var want []int64
 				for _, rows := range open {
-					want = append(want, firstIDs(slices.Collect(maps.Values(rows)), c.N)...)
+					want = append(want, firstIDs(slices.Collect(maps.Values(rows)), c)...)
 				}
 				out.want(seed, want)
 			}
 			end := closed + 1
 			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnWatermark(dataflow.Time(end), out) })
-			if want := firstIDs(slices.Collect(maps.Values(open[end])), c.N); !slices.Equal(out.final[end], want) {
+			if want := firstIDs(slices.Collect(maps.Values(open[end])), c); !slices.Equal(out.final[end], want) {
 				t.Fatalf("seed %d: the window until %d has %v, want %v", seed, end, out.final[end], want)
 			}
 			delete(open, end)
@@ -192,7 +200,7 @@ func TestTableOfSessions(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
 		random := rand.New(rand.NewPCG(seed, 5))
-		c := randomRanking(random)
+		c := randomExtent(random)
 		rig := statetest.New(t, func() *Table { return NewTable(c, Rows{Identity: []int{0}, Sessions: true}, "") })
 		out, rows := newChangelog(t, 0), map[int64]sample{}
 		const open = 4
@@ -205,9 +213,9 @@ func TestTableOfSessions(t *testing.T) {
 				feed(t, rig.Op, b, out)
 			}
 			out.until(random, rig.Disturb, func() (bool, error) { return rig.Op.OnChanges(out) })
-			out.want(seed, firstIDs(slices.Collect(maps.Values(rows)), c.N))
+			out.want(seed, firstIDs(slices.Collect(maps.Values(rows)), c))
 		}
-		if kept := rig.Op.groups.Len(); kept >= int64(3*c.N+open) {
+		if kept := rig.Op.groups.Len(); kept >= int64(3*c.end()+open) && !c.Ties {
 			t.Fatalf("seed %d: %d sessions are kept", seed, kept)
 		}
 	}

@@ -97,7 +97,7 @@ func (w *windowsRun) check(mark dataflow.Time) {
 	var want [][2]int64
 	for _, end := range slices.Sorted(maps.Keys(w.byEnd)) {
 		if dataflow.Time(end) <= mark {
-			for _, id := range firstIDs(w.byEnd[end], w.config.N) {
+			for _, id := range firstIDs(w.byEnd[end], w.config.Config) {
 				want = append(want, [2]int64{end, id})
 			}
 			delete(w.byEnd, end)

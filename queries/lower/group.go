@@ -23,7 +23,7 @@ var groupKind = kind{lower: func(b *binder, _ any) {
 	for i := range q.Aggregate {
 		a, s := &q.Aggregate[i], b.scope(b.rows)
 		row.take(a.At, a.Name, "an aggregate")
-		call := relation.Call{Column: relation.NewColumn(a.Name), Function: b.aggregate(a, s)}
+		call := relation.Call{Column: relation.NewColumn(a.Name), Function: b.aggregate(a, s, b.rows.OverTables())}
 		call.Function.Name, call.Scope = a.Name, s.Expr(nil, a.At)
 		op.Calls = append(op.Calls, call)
 	}
@@ -76,8 +76,8 @@ func (b *binder) groupKey(f *spec.Field, earlier []relation.Output) relation.Out
 	return key
 }
 
-// aggregate binds an aggregate. All of its expressions use one scope.
-func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope) expr.Aggregate {
+// aggregate binds an aggregate. All of its expressions use one scope. retracts says whether rows may leave it.
+func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope, retracts bool) expr.Aggregate {
 	bound, ok := b.arguments(a, s)
 	if !ok {
 		return bound
@@ -93,7 +93,7 @@ func (b *binder) aggregate(a *spec.Aggregate, s expr.Scope) expr.Aggregate {
 		b.Invalid(a.At, "%v", err)
 	}
 	f := expr.AggregateFunction(bound.Fn)
-	if b.rows.OverTables() && f != nil && !f.FollowsTables() {
+	if retracts && f != nil && !f.FollowsTables() {
 		b.Invalid(a.At, `%s cannot follow a table, whose rows change: write %s`, bound.Fn, f.Instead)
 	}
 	if notice := bound.Notice(); notice != "" {

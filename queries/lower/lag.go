@@ -1,10 +1,6 @@
 package lower
 
 import (
-	"slices"
-	"strings"
-
-	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/spec"
 )
@@ -61,24 +57,6 @@ func readLag(r *spec.Reader, q *spec.Query, n *spec.Node) *lagMember {
 			`before, and "within" how much older that may be`, form)
 		return l
 	}
-	if values.Kind != codecs.Object || len(values.Children) == 0 || len(values.Children) > spec.MaxGroupBy {
-		r.Invalid(values, `"values" is an object of 1 to %d members like {"previous": "temperature"}`, spec.MaxGroupBy)
-		return l
-	}
-	for _, m := range values.Children {
-		if slices.Contains(q.Added, m.Name) {
-			r.Invalid(m, "another step adds a member %q", m.Name)
-		}
-		text, ok := r.Text(m)
-		switch {
-		case m.Name == "":
-			r.Invalid(m, `a member of "values" has an empty name`)
-		case ok && strings.TrimSpace(text) == "":
-			r.Invalid(m, "the expression for %q is empty", m.Name)
-		case ok:
-			l.values = append(l.values, spec.Select{Name: m.Name, Expr: text, At: m})
-		}
-		q.Added = append(q.Added, m.Name)
-	}
+	l.values = r.AddedValues(q, values, `{"previous": "temperature"}`)
 	return l
 }

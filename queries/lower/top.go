@@ -21,6 +21,8 @@ var topKind = kind{
 					Offers: []string{"@order"}},
 				{Name: "n", About: "how many rows", Value: `${1:10}`},
 				{Name: "per", About: "the first rows of each of these", Value: `["${}"]`, Offers: []string{"@outputs"}},
+				{Name: "offset", About: "how many rows to skip first", Value: `${1:10}`},
+				{Name: "ties", About: "also keep the rows that are equal to the last one", Value: `true`},
 			},
 		},
 	},
@@ -30,8 +32,8 @@ var topKind = kind{
 			return
 		}
 		op := relation.TopN{
-			N: t.N, TTLMs: t.TTLMs, PerWindow: t.Window != nil || q.Window.Fixed(), At: t.At,
-			Rank: b.rows.Op.(relation.Project).Hide(relation.Rank, nil),
+			N: t.N, Offset: t.Offset, Ties: t.Ties, TTLMs: t.TTLMs, PerWindow: t.Window != nil || q.Window.Fixed(),
+			At: t.At, Rank: b.rows.Op.(relation.Project).Hide(relation.Rank, nil),
 		}
 		for i := range t.By {
 			op.By = append(op.By, relation.Ordering{Column: b.ranked(&t.By[i].Field), Descending: t.By[i].Descending})

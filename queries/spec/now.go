@@ -21,8 +21,11 @@ func (p *parser) membersBefore(filter string) []string {
 		}
 		members = append(members, step.Name)
 	}
-	return append(members, "group_by", "window", "aggregate", "ttl", "max_state_bytes", "max_disk_bytes")
+	return append(members, groupMembers...)
 }
+
+// groupMembers are the members that belong to the groups of a stage.
+var groupMembers = []string{"group_by", "window", "aggregate", "ttl", "max_state_bytes", "max_disk_bytes"}
 
 // Timing says how the result of the filter changes as time passes. f may be nil.
 func (f *Filter) Timing() expr.Timing {
@@ -108,11 +111,19 @@ func (p *parser) splitAtNow() {
 
 // split moves some members of the stage to an implicit stage, and reads that with a filter.
 func (p *parser) split(filter *Node, name string, members []string) {
+	reader := p.moveToStage(name, members, filter, filter == p.at.having)
+	reader.Filter, reader.Rolling, reader.Table = p.Filter(filter), !reader.From[0].Changes, &Table{At: filter}
+	p.at = nodesOf(p.at.root.with(func(m *Node) bool { return m != filter }), nil)
+}
+
+// moveToStage moves the sources and some members of the stage to an implicit stage, and returns the source that reads
+// it. at is the member that needs this. With emits, the new stage also gets "emit".
+func (p *parser) moveToStage(name string, members []string, at *Node, emits bool) *Source {
 	s, root := p.spec, p.at.root
 	moves := func(m *Node) bool { return slices.Contains(members, m.Name) }
 	before := &Query{
 		Implicit: true, Sources: s.Sources, Join: s.Join, AllowedLateness: s.AllowedLateness, Zones: p.zones, doc: p.doc,
-		At: root.with(func(m *Node) bool { return moves(m) || m.Name == "emit" && filter == p.at.having }),
+		At: root.with(func(m *Node) bool { return moves(m) || m.Name == "emit" && emits }),
 	}
 	if s != p.root {
 		name = s.Name + "_" + name
@@ -122,11 +133,10 @@ func (p *parser) split(filter *Node, name string, members []string) {
 	before.ChangesEveryMs = 0 // that of the query counts
 	p.stages = append(p.stages, before)
 
-	reader := Source{From: []*Query{before}, Filter: p.Filter(filter), Steps: map[string]any{}, At: filter}
-	reader.unknown = before.readsUnknown()
-	reader.Rolling, reader.Table = !before.Changes, &Table{At: filter}
+	reader := Source{From: []*Query{before}, Steps: map[string]any{}, At: at, unknown: before.readsUnknown()}
 	s.Sources, s.Join, s.AllowedLateness = []Source{reader}, nil, 0
-	p.at = nodesOf(root.with(func(m *Node) bool { return !moves(m) && m != filter }), nil)
+	p.at = nodesOf(root.with(func(m *Node) bool { return !moves(m) }), nil)
+	return &s.Sources[0]
 }
 
 // with returns a copy of an object that has only some of its members.

@@ -135,6 +135,7 @@ func (p *parser) parse() {
 
 // parseSteps reads all members of a stage but its sources.
 func (p *parser) parseSteps() {
+	p.splitAtOver()
 	p.splitAtNow()
 	s, root := p.spec, p.at.root
 	p.groupBy(p.at.groupBy)
@@ -192,7 +193,9 @@ func memberElsewhere(name string, known []string) string {
 		{"orderby order sort sortby limit", "top",
 			`: the first rows are "top": {"by": "-total", "n": 10}; the latest row of each group in order is at ` +
 				`GET /queries/NAME/view?order=-total&limit=10`},
-		{"offset", "select", `: a query puts out all rows; "offset" is a parameter of GET /queries/NAME/results`},
+		{"partitionby partition", "per", `: write "per"`},
+		{"orderby order", "by", `: write "by"`},
+		{"offset", "select", `: "offset" is a member of "top", and a parameter of GET /queries/NAME/results`},
 		{"columns fields", "select", `: write "select": {"airport": "origin"}`},
 		{"type size length duration sizems", "tumbling", `: write {"tumbling": "1h"}`},
 		{"advance advanceby hop slide step sliding", "every", `: write {"hopping": "1h", "every": "5m"}`},

@@ -1,5 +1,12 @@
 package spec
 
+import (
+	"slices"
+	"strings"
+
+	"leat/codecs"
+)
+
 // Step describes a member of a query that says what to do with its rows. Package lower has the steps.
 type Step struct {
 	Member
@@ -56,4 +63,28 @@ func (p *parser) besideSource(n *Node, s Step) {
 	default:
 		sources[0].Steps[s.Name] = s.Read(p.Reader, p.spec, n)
 	}
+}
+
+// AddedValues reads the member "values" of a step, whose members the rows of a stage gain.
+func (p *Reader) AddedValues(q *Query, values *Node, example string) (list []Select) {
+	if values.Kind != codecs.Object || len(values.Children) == 0 || len(values.Children) > MaxGroupBy {
+		p.Invalid(values, `"values" is an object of 1 to %d members like %s`, MaxGroupBy, example)
+		return nil
+	}
+	for _, m := range values.Children {
+		if slices.Contains(q.Added, m.Name) {
+			p.Invalid(m, "another step adds a member %q", m.Name)
+		}
+		text, ok := p.Text(m)
+		switch {
+		case m.Name == "":
+			p.Invalid(m, `a member of "values" has an empty name`)
+		case ok && strings.TrimSpace(text) == "":
+			p.Invalid(m, "the expression for %q is empty", m.Name)
+		case ok:
+			list = append(list, Select{Name: m.Name, Expr: text, At: m})
+		}
+		q.Added = append(q.Added, m.Name)
+	}
+	return list
 }

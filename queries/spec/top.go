@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -16,6 +17,9 @@ type Top struct {
 	By  []Ranked
 	N   int
 	Per []Field // the first N rows of each combination of their values
+	// Offset and Ties are those of relation.TopN.
+	Offset int
+	Ties   bool
 	// Window and TTLMs are "window" and "ttl" if the rows are not grouped.
 	Window *relation.Window
 	TTLMs  int64
@@ -40,7 +44,7 @@ func (q *Query) RankedWindow() *relation.Window {
 	return q.Top.Window
 }
 
-// top reads {"by", "n", "per"}. The members about groups and "select" have been read.
+// top reads {"by", "n", "per", "offset", "ties"}. The members about groups and "select" have been read.
 func (p *parser) top(n *Node) {
 	const form = `"top" is an object like {"by": "-total", "n": 10}`
 	if n == nil {
@@ -51,7 +55,7 @@ func (p *parser) top(n *Node) {
 		t.Window, s.Window = s.Window, nil
 		t.TTLMs = p.at.ttlMs
 	}
-	if !p.Object(n, form, "by", "n", "per") {
+	if !p.Object(n, form, "by", "n", "per", "offset", "ties") {
 		return
 	}
 	by, count := n.Member("by"), n.Member("n")
@@ -64,6 +68,16 @@ func (p *parser) top(n *Node) {
 		p.Invalid(count, `"n" is an integer from 1 to %d`, maxTop)
 	}
 	p.topPer(n.Member("per"))
+	offset, ties := n.Member("offset"), n.Member("ties")
+	if t.Ties = p.Flag(ties); offset != nil {
+		if t.Offset = int(offset.Value.Int()); offset.Kind != codecs.Int || t.Offset < 0 {
+			p.Invalid(offset, `"offset" is the number of rows to skip, from 0`)
+		}
+	}
+	if (t.Offset > 0 || t.Ties) && !p.at.grouped() && !s.overTables() && !s.readsUnknown() {
+		p.Invalid(cmp.Or(offset, ties), `"offset" and "ties" are for groups and tables: group the rows of the stream, or `+
+			`add "table" to the source`)
+	}
 }
 
 func (p *parser) topBy(n *Node) {
@@ -79,12 +93,20 @@ func (p *parser) topBy(n *Node) {
 		if !ok {
 			continue
 		}
-		if name, found := strings.CutSuffix(strings.ToLower(text), " desc"); found {
-			p.Invalid(m, `the greatest first is written "-%s"`, text[:len(name)])
-		}
+		p.refuseDesc(m)
 		name, descending := strings.CutPrefix(text, "-")
 		p.spec.Top.By = append(p.spec.Top.By, Ranked{p.outputField(name, m), descending})
 	}
+}
+
+// refuseDesc reports an element of "by" that is written as in SQL.
+func (p *Reader) refuseDesc(n *Node) (refused bool) {
+	text := n.Value.Str
+	end := max(0, len(text)-len(" desc"))
+	if refused = strings.EqualFold(text[end:], " desc"); refused {
+		p.Invalid(n, `the greatest first is written "-%s"`, text[:end])
+	}
+	return refused
 }
 
 func (p *parser) topPer(n *Node) {
@@ -150,10 +172,12 @@ func (p *parser) rankedWindows(emit *Node) {
 	s.Changes = false
 }
 
+const addLimit = `add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it continues on ` +
+	`disk`
+
 // boundRankings checks that something limits the state for the first rows of a stream, of sessions or of running
 // groups.
 func (p *parser) boundRankings() {
-	const limits = `add "max_disk_bytes", at which the query fails, or "max_state_bytes", above which it continues on disk`
 	t, w := p.spec.Top, p.spec.Window
 	switch {
 	case t.TTLMs > 0 && t.Per == nil && t.N > 0:
@@ -161,14 +185,17 @@ func (p *parser) boundRankings() {
 	case p.limited() || t.TTLMs > 0 || p.spec.readsUnknown():
 	case p.spec.Running():
 		p.warnings = append(p.warnings, `"top" ranks the last row of every group, also after its "ttl", so the state `+
-			`grows with the number of groups: `+limits)
+			`grows with the number of groups: `+addLimit)
 	case t.Per != nil && w == nil:
 		p.Add(t.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" without "window": state would grow `+
 			`without bound: %s`, p.spec.orTable(`add "window", for example {"tumbling":"1h"}, or "ttl"; to keep the rows `+
-			`of every key, `+limits))
+			`of every key, `+addLimit))
 	case t.Per != nil:
 		p.Add(t.At.Member("per"), fault.Unprocessable, codeUnboundedState, `"per" keeps the first sessions of every key, `+
-			`so state would grow without bound: %s`, limits)
+			`so state would grow without bound: %s`, addLimit)
+	case t.Ties && w != nil:
+		p.Add(t.At.Member("ties"), fault.Unprocessable, codeUnboundedState, `with "ties" the query keeps every session, `+
+			`so state would grow without bound: %s`, addLimit)
 	}
 }
 

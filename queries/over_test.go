@@ -1,0 +1,107 @@
+package queries
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"leat/queries/querytest"
+)
+
+// overBids runs a query with a restart after each of the bids.
+func overBids(t *testing.T, spec string, check func(m *managed)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		b := querytest.Bus(t, nil)
+		m := startManager(t, b, "one")
+		m.create(spec)
+		for _, record := range bids {
+			querytest.Append(t, b, 0, record)
+			synctest.Wait()
+			m.stop()
+			m = startManager(t, b, "one")
+		}
+		defer m.stop()
+		synctest.Wait()
+		check(m)
+	})
+}
+
+// rowsOfX returns rows whose only member has the values in a text.
+func rowsOfX(values string) (rows []string) {
+	for _, v := range strings.Fields(values) {
+		rows = append(rows, `{"x":`+v+`}`)
+	}
+	return rows
+}
+
+func TestOverTables(t *testing.T) {
+	t.Parallel()
+	const byID, byKey = `,"select":{"x":"[id, s]"}}`, `,"select":{"x":"[k, s]"}}`
+	for _, c := range [][2]string{
+		{bidTable + `,"over":{"per":"k","by":"t","values":{"s":"sum(v)"}}` + byID, `[1,5] [2,1] [3,11] [4,6] [5,8]`},
+		{bidTable + `,"over":{"by":"t","rows":2,"values":{"s":"max(v)"}}` + byID, `[1,5] [2,6] [3,6] [4,6] [5,6]`},
+		{bidTable + `,"over":{"by":"-rfc3339(t)","range":"2ms","exclude":"row","values":{"s":"collect(id)"}}` + byID,
+			`[1,[3]] [2,[5,4]] [3,[]] [4,[5]] [5,[]]`},
+		{bidTable + `,"over":{"by":"t","range":[0,"2ms"],"values":{"s":"count()"}}` + byID, `[1,2] [2,3] [3,1] [4,2] [5,1]`},
+		{bidTable + `,"over":{"by":"v","range":1.5,"values":{"s":"count()"}}` + byID, `[1,1] [2,1] [3,3] [4,3] [5,2]`},
+		{bidTable + `,"over":[{"by":"-v","values":{"r":"rank()"},"filter":"r <= 3"},` +
+			`{"by":"id","values":{"s":"lead(r, 1, 0)"}}]` + byID, `[1,1] [3,1] [4,0]`},
+		{bidTable + bidSums + `,"having":"v > 1","over":{"values":{"s":"sum(v)"}}` + byKey, `["a",19] ["c",19]`},
+		{bidStream + bidSums + `,"window":{"tumbling":"10ms"},"emit":"changes",` +
+			`"over":{"per":"window_start","by":"-v","values":{"s":"rank()"}}` + byKey, `["a",1] ["b",2] ["b",2] ["c",1]`},
+		{bidTable + `,"select":{"x":"v"},"top":{"by":"x","n":2,"offset":2,"ties":true}}`, `5 6 6`},
+		{bidTable + bidSums + `,"select":{"x":"v"},"top":{"by":"x","n":1,"offset":1,"ties":true}}`, `8`},
+	} {
+		overBids(t, c[0], func(m *managed) {
+			rows, _ := m.inOrder("", 100, nil)
+			if slices.Sort(rows); !slices.Equal(rows, rowsOfX(c[1])) {
+				t.Errorf("%s: the view has %s, want %s", c[0], rows, c[1])
+			}
+		})
+	}
+}
+
+func TestOverStreams(t *testing.T) {
+	t.Parallel()
+	const windows, onlyX = bidStream + bidSums + `,"window":{"tumbling":"10ms"}`, `,"select":{"x":"x"}}`
+	for _, c := range [][2]string{
+		{bidStream + `,"max_disk_bytes":"1GiB","over":{"per":"k","values":{"x":"sum(v)"}}` + onlyX, `5 7 11 8 6`},
+		{bidStream + `,"filter":"v > 1","over":{"values":{"x":"lag(v, 2)"}}` + onlyX, `null null 5 7`},
+		{bidStream + `,"over":{"range":["-1ms","1ms"],"values":{"x":"sum(v)"}}` + onlyX, `12 18 13 7`},
+		{windows + `,"over":{"range":0,"values":{"x":"sum(v)"}}` + onlyX, `18 18`},
+		{windows + `,"select":{"x":"v"},"top":{"by":"-x","n":1,"offset":1}}`, `7`},
+	} {
+		overBids(t, c[0], func(m *managed) { m.wantResults(rowsOfX(c[1])...) })
+	}
+}
+
+func TestOverBeside04(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := startManager(t, querytest.Bus(t, nil), "one", func(c *ManagerConfig) {
+			c.After04 = func(context.Context) bool { return false }
+		})
+		defer m.stop()
+		for _, member := range []string{`"over":{"values":{"x":"rank()"}}`, `"top":{"by":"v","n":1,"ties":false}`} {
+			_, _, _, err := m.Create(t.Context(), []byte(bidTable+","+member+"}"))
+			if err == nil || !strings.Contains(err.Error(), "release 0.4 has no") {
+				t.Errorf("%s: %v", member, err)
+			}
+		}
+	})
+}
+
+// A month before March 31 at 01:00 is earlier than a month before March 30 at 23:00. The start of the frame stays at
+// the later time, as in Postgres.
+func TestOverRangeOfMonths(t *testing.T) {
+	withOrders(t, func(_ *testing.T, s *sourceScene) {
+		s.fill("times", `{"at":"2023-02-28 12:00"}`, `{"at":"2023-03-31 01:00"}`, `{"at":null}`)
+		s.create(sqlSpec("q", "SELECT count(*) OVER (ORDER BY at::timestamp RANGE '1 month' PRECEDING) AS x FROM times"))
+		s.wantRows("q", rowsOfX("1 2 1")...)
+		s.produce("times", `{"at":"2023-03-30 23:00"}`)
+		s.wantRows("q", rowsOfX("1 2 1 1")...)
+	})
+}
