@@ -98,7 +98,7 @@ SELECT auction, bidder, 0.908 * price AS price,
     AS "bidTimeType",
   "dateTime", extra, regexp_count(extra, 'c') AS c_counts
 FROM (SELECT *, "dateTime" / 3600000 % 24 AS h FROM bid) timed
-WHERE 0.908 * price > 1000000 AND 0.908 * price < 50000000;
+WHERE 0.908::float8 * price > 1000000 AND 0.908::float8 * price < 50000000;
 
 CREATE MATERIALIZED VIEW nexmark_sql_q15 AS
 SELECT to_timestamp(window_start / 1000)::date AS day,
@@ -139,7 +139,8 @@ SELECT auction, to_timestamp(window_start / 1000)::date AS day,
   count(*) FILTER (WHERE price < 10000) AS rank1_bids,
   count(*) FILTER (WHERE price >= 10000 AND price < 1000000) AS rank2_bids,
   count(*) FILTER (WHERE price >= 1000000) AS rank3_bids,
-  min(price) AS min_price, max(price) AS max_price, trunc(avg(price)) AS avg_price, sum(price) AS sum_price
+  min(price) AS min_price, max(price) AS max_price, sum(price)::bigint / count(price) AS avg_price,
+  sum(price) AS sum_price
 FROM tumble(bid, "dateTime", INTERVAL '1 day') GROUP BY auction, window_start;
 
 CREATE MATERIALIZED VIEW nexmark_sql_q18 AS

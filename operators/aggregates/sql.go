@@ -14,6 +14,7 @@ var sqlFunctions = []*Function{
 	forSQL("count_distinct_all", countDistinct),
 	forSQL("min_all", least),
 	forSQL("max_all", greatest),
+	forSQL("any_value", Function{Type: oneOfThem, words: first.words, counted: least.counted}),
 	forSQL("numeric_sum", typedSum(codecs.Decimal)),
 	forSQL("float_sum", typedSum(codecs.Float)),
 	forSQL("comoment", comoment),

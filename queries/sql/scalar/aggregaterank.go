@@ -39,7 +39,10 @@ func extremeOf(g *aggregation) *Expr {
 
 func anyValueOf(g *aggregation) *Expr {
 	x := g.Args[0]
-	return g.oneOf(Part{Fn: "min", Arg: x}, needsTuple(x.Type) || hasNaN(x.Type))
+	if needsTuple(x.Type) || hasNaN(x.Type) { // of equal values, the same notation is chosen in any order of the rows
+		return g.oneOf(Part{Fn: "min", Arg: x}, true)
+	}
+	return g.oneOf(Part{Fn: "any_value", Arg: x}, false)
 }
 
 func chosenOf(g *aggregation) *Expr {
