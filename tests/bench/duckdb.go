@@ -22,7 +22,10 @@ type duckDB struct {
 // startDuckDB installs DuckDB with npm and starts a script on a file with the given events. It returns nil if the
 // installation fails.
 func (e *engineBench) startDuckDB(script string, text []byte) (*duckDB, error) {
-	dir := filepath.Join(e.data, "duckdb-"+script)
+	dir, err := os.MkdirTemp(e.data, "duckdb-")
+	if err != nil {
+		return nil, fmt.Errorf("create a directory for DuckDB: %w", err)
+	}
 	events := filepath.Join(e.data, "events.ndjson")
 	source, err := e.testdata("duckdb")
 	if err != nil {

@@ -55,7 +55,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.StringVar(&o.binary, "leat", "", "program to measure (default: built from the source)")
 	flags.StringVar(&o.rows, "rows", "",
 		"only the groups of rows whose name contains one of these, separated by commas")
-	flags.StringVar(&o.queries, "queries", "", "only these queries of Nexmark, like q5,q9")
+	flags.StringVar(&o.queries, "queries", "", "only these queries of Nexmark or TPC-H, like q5,q9")
 	flags.BoolVar(&o.alone, "alone", false, "measure the queries of Nexmark without Flink, to compare two programs")
 	flags.IntVar(&o.rounds, "rounds", 3, "how often each is measured, in turn")
 	flags.DurationVar(&o.run, "run", 1500*time.Millisecond, "how long each is measured in a round")
@@ -63,7 +63,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.IntVar(&o.records, "records", 10_000_000, "how many records -long fills in")
 	flags.StringVar(&o.release, "release", "", "program of "+releaseName+" (default: built from its commit)")
 	flags.Float64Var(&o.scale, "scale", 1,
-		"factor for the data of the rows of nexmark, cores, release, state, postgres and kafka, to try them quickly")
+		"factor for the data of the rows of nexmark, tpch, cores, release, state, postgres and kafka, to try them quickly")
 	flags.DurationVar(&o.level, "level", 0, "also check for so long that the use of the disk levels off, as the row level")
 	flags.BoolVar(&noop, "serve-noop", false, "be the server that does nothing")
 	if err := flags.Parse(args); err != nil {
