@@ -30,6 +30,7 @@ func FuzzRequest(f *testing.F) {
 	documents := newFakeDocuments()
 	topics := newFakeTopics(f)
 	server, err := New(Config{
+		Statements: newExecutor(f),
 		Sources: noSources(),
 		Node:    fakeNode(topics, documents), Queries: newFakeQueries(),
 		Schemas: registry.New(documents, registry.Limits{}), Readiness: &fakeReadiness{}, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",

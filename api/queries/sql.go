@@ -19,6 +19,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
+	"leat/internal/usertext"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltext"
 	"leat/queries/statements"
@@ -172,7 +173,9 @@ func readStatements(req *transport.Request, limit int) (r statements.Request, er
 	if err := cmp.Or(err, req.Reserve(3*int64(len(body)))); err != nil {
 		return r, err
 	}
-	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	if text, err := usertext.Decode(body); err == nil { // otherwise the parser says where the text is not valid
+		body = text
+	}
 	if !bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
 		r.SQL = string(body)
 	} else if r, err = decodeStatements(body); err != nil {

@@ -149,6 +149,11 @@ func queryTrials() []routeTrial {
 		{request: "GET /queries/{query}/view?key=UA", has: "United"},
 		{request: "GET /queries/{query}/view", status: http.StatusBadRequest, has: `"group_by":["carrier"]`},
 		{request: "GET /queries/{query}/view?order=-flights", has: "United"},
+		{request: "POST /sql", body: `SELECT * FROM delays`, has: "United"},
+		{request: "POST /sql", has: `[{"n":2}]`, body: `DROP TABLE IF EXISTS gates CASCADE;
+			CREATE TABLE gates (id int PRIMARY KEY) WITH (partitions = 4);
+			CREATE MATERIALIZED VIEW open_gates AS SELECT count(*) AS n FROM gates; INSERT INTO gates VALUES (1), (2), (3);
+			DELETE FROM gates WHERE id = 2; TABLE open_gates; DROP TABLE gates CASCADE`, own: true},
 		{request: "GET /queries/{query}/open", has: "United"},
 		{request: "GET /queries/{query}/late", has: `"offset":3`},
 		{request: "GET /queries/{query}/dead-letters", has: `"offset":4`},

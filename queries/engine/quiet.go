@@ -37,8 +37,11 @@ func (j *Job) latest() *Checkpoint {
 }
 
 // quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn
-// the watermark from the checkpoint.
+// the watermark from the checkpoint, and shortest for SQL, because a SELECT on another node waits for that checkpoint.
 func (j *Job) quietInterval() time.Duration {
+	if j.plan.HasSQL() {
+		return j.options.QuietInterval / 20
+	}
 	if j.readers.useCheckpoints() {
 		return j.options.QuietInterval / 4
 	}

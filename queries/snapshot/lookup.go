@@ -90,7 +90,7 @@ func pathOf(c sqltable.Column) codecs.Path { return codecs.MemberPath(cmp.Or(c.M
 // hasPlainRecords reports whether the row of a key is the JSON in its newest record.
 func (t Table) hasPlainRecords() bool {
 	return t.Key != nil && (t.Kind == sqltable.Source || t.Writable() == nil) &&
-		t.Options["start"] == nil && t.Options["table"] == nil && t.Options["unnest"] == nil
+		t.Options["start"] == nil && t.Options["table"] == nil && t.Options["filter"] == nil
 }
 
 func (t Table) keyColumns() (columns []int) {

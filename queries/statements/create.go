@@ -61,14 +61,14 @@ func (e *execution) created(err error, name sql.Object, ifNotExists bool, option
 		return nil
 	}
 	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]spec.Problem)
-	if len(problems) > 0 {
+	if len(problems) > 0 && fault.KindOf(err) != fault.Forbidden && !fault.Retryable(err) {
 		err = sqlstate.Errorf(sqlstate.InvalidParameterValue, "%s", problems[0].Message)
 		for pointer := problems[0].Pointer; len(pointer) > 1; pointer = path.Dir(pointer) {
 			err = sqlstate.At(err, cmp.Or(options.At[pointer], -1))
 		}
 	}
 	for _, option := range slices.Sorted(maps.Keys(options.Members)) {
-		if hasState(err, sqlstate.InvalidParameterValue) && strings.Contains(sqlstate.As(err).Message, `"`+option+`"`) {
+		if cause := sqlstate.As(err); cause != nil && option != name.Table && strings.Contains(cause.Message, `"`+option+`"`) {
 			err = sqlstate.At(err, options.At["/"+option])
 		}
 	}

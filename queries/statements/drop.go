@@ -98,6 +98,11 @@ func (e *execution) drop(ctx context.Context, c *sql.Drop) error {
 }
 
 func (d *dropping) resolve(ctx context.Context, want object) (object, error) {
+	if want.kind != sql.KindMaterializedView { // the answer must not tell whether a table of others exists
+		if err := d.Guard.Check(Read, want.name); err != nil {
+			return want, err
+		}
+	}
 	o, err := d.find(ctx, want.name, want.kind)
 	if err == nil && o.kind == "" {
 		missing := sqlstate.Errorf(sqlstate.UndefinedTable, "%s does not exist", want)

@@ -17,7 +17,7 @@ func TestCreateAndDrop(t *testing.T) {
 	n.want(`CREATE MATERIALIZED VIEW x (c) AS SELECT nothing FROM t`, "42703 at nothing")
 	n.want(`CREATE MATERIALIZED VIEW x WITH ( sunk = 1) AS TABLE t`, "22023 at sunk")
 	n.want(`CREATE TABLE x (at timestamptz) WITH (event_time = at, max_out_of_orderness = 'long')`,
-		"22023 at max_out_of_orderness")
+		"42P16 at max_out_of_orderness")
 	n.want(`CREATE OR REPLACE VIEW v AS TABLE v`, "42P16 at v")
 	n.want(`CREATE VIEW x AS SELECT a, a FROM t`, "42701 at x")
 

@@ -102,7 +102,7 @@ func TestCompactionDuringASelectLosesNoRow(t *testing.T) {
 
 func TestExpensiveStatementsAreStoppedWhileQueriesGoOn(t *testing.T) {
 	t.Parallel()
-	n := start(t, Limits{MemoryBytes: 4 << 20})
+	n := start(t, Limits{MemoryBytes: 2 << 20})
 	n.want(`CREATE TABLE t (a int); INSERT INTO t SELECT generate_series(1, 2000); CREATE TABLE live (a int);
 		CREATE MATERIALIZED VIEW v AS SELECT count(*) FROM live; TABLE v`, "0")
 	const endless = `SELECT count(*) FROM t, generate_series(a, 1000000000) i WHERE i % 7 = 1`
@@ -122,7 +122,7 @@ func TestExpensiveStatementsAreStoppedWhileQueriesGoOn(t *testing.T) {
 	n.want(`SELECT count(DISTINCT x.a * 10000 + y.a) FROM t x, t y`, "53200")
 	n.want(`SELECT x.a FROM t x, t y ORDER BY y.a`, "53200")
 	n.want(`INSERT INTO live SELECT x.a FROM t x, t y`, "53200")
-	n.want(`SELECT 1 FROM generate_series(1, 1000000000) LIMIT 2`, "1; 1")
+	n.want(`SELECT 1 FROM t, generate_series(a, 1000000000) LIMIT 2`, "1; 1")
 	n.want(`INSERT INTO live VALUES (1); TABLE v`, "2")
 }
 
@@ -144,6 +144,27 @@ func BenchmarkSelectByKey(b *testing.B) {
 				if _, err := n.Run(b.Context(), Request{SQL: `SELECT * FROM ` + table + ` WHERE k = 7777`}); err != nil {
 					b.Fatal(err)
 				}
+			}
+		})
+	}
+}
+
+func BenchmarkGroupJSON(b *testing.B) {
+	n := start(b, Limits{})
+	for i := 0; i < 1_000_000; {
+		var block log.Block
+		for ; block.Count < 2000; i++ {
+			block.Add(nil, fmt.Appendf(nil, `{"id":%d,"customer":%d,"region":"region%d","amount":%d.%02d,"note":"some text"}`,
+				i, i*7919%100_000, i%20, i%500, i%100))
+		}
+		if err := n.bus.AppendBlock("in", 0, block); err != nil {
+			b.Fatal(err)
+		}
+	}
+	for _, key := range []string{"region", "customer"} {
+		b.Run(key, func(b *testing.B) {
+			for b.Loop() {
+				n.want(`SELECT min(id), count(*), sum(amount) FROM "in" GROUP BY `+key+` ORDER BY 1 LIMIT 1`, "0|…")
 			}
 		})
 	}

@@ -153,6 +153,9 @@ func alternatives(c *scalar.Expr) (column scalar.ColumnID, values []codecs.Value
 	switch c.Op {
 	case scalar.OpOr:
 		for _, a := range c.Args {
+			if a.Op == scalar.OpConstant && a.Value.IsNull() {
+				continue
+			}
 			own, more := alternatives(a)
 			if own == 0 || column != 0 && own != column {
 				return 0, nil
