@@ -9,10 +9,11 @@ import (
 	"leat/queries/querytest"
 )
 
-// overSQL returns the members of a query that reads the topic "in" as the table t or as the stream s.
+// overSQL returns the members of a query that reads the topic "in" as the table t, as the stream s, or as the stream e
+// with event times.
 func overSQL(statement string) string {
 	const columns = `"topic":"in","columns":{"id":"int","n":"bigint","list":"int[]"}`
-	return fmt.Sprintf(`"tables":{"t":{%s,"key":["id"]},"s":{%[1]s}},"sql":%q`, columns, statement)
+	return fmt.Sprintf(`"tables":{"t":{%s,"key":["id"]},"s":{%[1]s},"e":{%[1]s,"event_time":"n"}},"sql":%q`, columns, statement)
 }
 
 func TestExpandFollowsChangesAcrossRestarts(t *testing.T) {
@@ -43,7 +44,7 @@ func TestExpandOfAStream(t *testing.T) {
 	t.Parallel()
 	withStream(t, func(r *bankRig) {
 		querytest.Append(t, r.Bus, 0, `{"n":2,"list":[7,null]}`, `{"n":0}`, `{"n":10001,"list":[1]}`)
-		q := r.query("q", overSQL(`SELECT i, v, k FROM s, generate_series(1, n) i, unnest(list) WITH ORDINALITY u(v, k)`))
+		q := r.query("q", overSQL(`SELECT i, v, k FROM e, generate_series(1, n) i, unnest(list) WITH ORDINALITY u(v, k)`))
 		written, err := querytest.WrittenBy(r.Bus, q.name)
 		r.check(err)
 		querytest.WantRows(t, "rows", written.Results,
@@ -51,6 +52,7 @@ func TestExpandOfAStream(t *testing.T) {
 		if len(written.DeadLetters) != 1 {
 			t.Errorf("the dead letters are %s, want that of the long series", written.DeadLetters)
 		}
+		r.query("untimed", overSQL(`SELECT count(*) AS n FROM s, generate_series(1, n)`)).wantPresent(1, `{"n":10003}`)
 	})
 }
 

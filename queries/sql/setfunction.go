@@ -90,6 +90,7 @@ func (b *binder) rowsOf(c setCall) result {
 		Array: set.Array, Count: set.Count,
 		Element: b.Column("element", set.Element), Ordinal: b.Column("ordinal", sqltype.Of(sqltype.Int8)),
 	}
+	op.Long = op.Count != nil && (op.Count.Op != scalar.OpConstant || op.Count.Value.Int() > maxShortSeries)
 	r := result{rows: b.New(op, b.Unit()), order: []scalar.SortKey{{Expr: op.Ordinal}}}
 	for i, value := range set.Columns(op.Element, op.Ordinal) {
 		r.fields = append(r.fields, field{name: cmp.Or(set.Names[i], c.name), value: value})
@@ -137,3 +138,6 @@ func (l *level) expandSets() (order []scalar.SortKey) {
 		order = append(order, scalar.SortKey{Expr: ordinal})
 	}
 }
+
+// maxShortSeries is the length up to which a series leaves a stream a stream, see logical.Expand.Long.
+const maxShortSeries = 100

@@ -91,8 +91,11 @@ func (t *timer) visit(n *Node) (*Node, marks) {
 				out[op.Columns[i].Column] = mark{}
 			}
 		}
-	case Share, Expand:
+	case Share:
 		out = in
+	case Expand:
+		op.Long = op.Long && len(in) == 0
+		return t.New(op, n.Inputs...), in
 	case Filter:
 		if !slices.ContainsFunc(op.Conditions, UsesNow) {
 			out = in

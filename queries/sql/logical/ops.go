@@ -190,6 +190,9 @@ func (o Over) rewrite(m mapping) Op {
 type Expand struct {
 	Array, Count     *scalar.Expr
 	Element, Ordinal *scalar.Expr // the columns that it adds
+	// Long means that one row may give more rows than a record of a stream can, so the input is read as a table.
+	// UseEventTime clears it for rows that have to keep their event times.
+	Long bool
 }
 
 func (e Expand) columns(in []*Node) []*scalar.Expr {

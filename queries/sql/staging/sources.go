@@ -88,7 +88,7 @@ func (s *stager) union(op logical.Union, n *logical.Node) rows {
 const maxExpansions = 2
 
 func (s *stager) expand(op logical.Expand, r rows) rows {
-	if r = s.fromStage(r); s.Once || expansions(r.node) >= maxExpansions {
+	if r = s.fromStage(r); s.Once || op.Long || expansions(r.node) >= maxExpansions {
 		r = s.asTable(r)
 	}
 	op = logical.Rewrite(op, r.values.In)
