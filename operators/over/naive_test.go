@@ -115,7 +115,8 @@ func randomCall(random *rand.Rand, stream bool) Call {
 }
 
 func randomAggregate(random *rand.Rand) aggregates.Spec {
-	fn := pick(random, aggregates.Named(pick(random, "sum", "max", "avg")), pick(random, aggregates.Functions...))
+	common := pick(random, "sum", "max", "avg", "numeric_sum", "float_sum", "comoment", "min_all", "count_all")
+	fn := pick(random, aggregates.Named(common), pick(random, aggregates.Functions...))
 	positive := evalFunc(func(b *dataflow.Batch, row int) codecs.Value {
 		return codecs.BoolValue(b.Columns.Cols[colNumber].Value(row).Int() > 0)
 	})

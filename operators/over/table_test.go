@@ -263,14 +263,14 @@ func BenchmarkMillionRows(b *testing.B) {
 		"moving average": over("avg", Frame{Unit: Rows, Start: Bound{Offset: -6}}),
 		"lag":            {Function: Lag, Value: dataflow.Column(colNumber), Distance: 1},
 	} {
-		var op *Table
 		b.Run(name+"/load", func(b *testing.B) {
 			for b.Loop() {
-				op = newTable(c)
-				load(op, n)
+				load(newTable(c), n)
 			}
 		})
 		b.Run(name+"/insert", func(b *testing.B) {
+			op := newTable(c)
+			load(op, n)
 			for id, out := n, (&operatortest.Collector{}); b.Loop(); id++ {
 				order := 10 * id
 				if !c.Frame.Start.Unbounded {
