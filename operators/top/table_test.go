@@ -242,7 +242,9 @@ func TestTableOfRelease03(t *testing.T) {
 
 var byFirstColumn = Rows{Identity: []int{0}}
 
-func by(column int, descending bool) []Order { return []Order{{dataflow.Column(column), descending}} }
+func by(column int, descending bool) []Order {
+	return []Order{{Expr: dataflow.Column(column), Descending: descending}}
+}
 
 // compareRanked compares values for the ranking: null comes last in both directions.
 func compareRanked(a, b codecs.Value, descending bool) int {
