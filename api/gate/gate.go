@@ -1,6 +1,6 @@
-// Package gate admits the clients of a node, in the same way for HTTP and for Kafka's protocol. It accepts their
-// connections (Listener), identifies them by their tokens (Credentials), bounds the memory of their requests (Budget
-// and Account), and writes the audit log (Gate.Audit).
+// Package gate admits the clients of a node, in the same way for all protocols. It accepts their connections (Listener),
+// identifies them by their tokens (Credentials), bounds the memory of their requests (Budget and Account), notices when
+// they leave (Hangup), and writes the audit log (Gate.Audit).
 package gate
 
 import (
@@ -21,6 +21,7 @@ type Gate struct {
 	replacing   sync.Mutex                  // held while credentials is replaced
 	refusals    refusals
 	complaints  refusals
+	hangups     hangups
 }
 
 // Limits are the sizes of the budgets of a Gate.

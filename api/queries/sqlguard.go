@@ -14,15 +14,22 @@ import (
 // sqlGuard implements statements.Guard with the grants of a token. It is safe for concurrent use.
 type sqlGuard struct {
 	grants access.Grants
+	// administers is set for a session, whose guard remembers nothing.
+	administers func(name string)
 
 	mu           sync.Mutex
 	passed       []func(access.Grants) error
 	administered []string // tables and topics
 }
 
+// SessionGuard returns the guard for all statements of a session. It calls administers at each use of the scope admin.
+func SessionGuard(grants access.Grants, administers func(name string)) statements.Guard {
+	return &sqlGuard{grants: grants, administers: administers}
+}
+
 func (g *sqlGuard) check(allow func(access.Grants) error) error {
 	err := allow(g.grants)
-	if err == nil {
+	if err == nil && g.administers == nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.passed = append(g.passed, allow)
@@ -61,7 +68,11 @@ func (g *sqlGuard) Check(right statements.Right, name string) error {
 		}
 		return access.Forbidden(scope, name)
 	})
-	if err == nil && right == statements.Administer {
+	switch {
+	case err != nil || right != statements.Administer:
+	case g.administers != nil:
+		g.administers(name)
+	default:
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.administered = append(g.administered, name)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"leat/api/access"
+	"leat/api/gate"
 	"leat/api/httperror"
 )
 
@@ -48,9 +49,7 @@ func (r *Request) DownloadAs(
 		c.permit.Store(&permit.grounds)
 		c.patience = s.limits.DownloadTimeout
 	}
-	if socket, ok := r.socket(); ok {
-		limitUnsent(socket, 2*writePart)
-	}
+	gate.LimitUnsent(r.socket(), 2*writePart)
 	receiver, trailer := r.receiver, r.trailer
 	r.receiver = nil // it now ends with the download
 	s.running.Add(1)
@@ -92,14 +91,11 @@ func (r *Request) UntilShutdown() context.Context { return r.server.base }
 // drops all rows.
 func (r *Request) WhileReceiving() context.Context {
 	ctx, cancel := context.WithCancel(r.server.base)
-	c := &receiver{cancel: cancel, end: cancel}
-	if socket, ok := r.socket(); ok {
-		client, clients := &connected{socket, c.hungUp}, &r.server.connected
-		clients.add(client)
-		c.end = func() {
-			clients.remove(client)
-			cancel()
-		}
+	c := &receiver{cancel: cancel}
+	hangup := r.server.gate.OnHangup(r.socket(), c.hungUp).Begin()
+	c.end = func() {
+		hangup.End()
+		cancel()
 	}
 	r.receiver = c
 	r.AtEnd(func() {
@@ -110,7 +106,7 @@ func (r *Request) WhileReceiving() context.Context {
 	return ctx
 }
 
-// silentPolls is for how many times disconnectPoll a download may write nothing to a client that has hung up.
+// silentPolls is for how many times gate.HangupPoll a download may write nothing to a client that has hung up.
 const silentPolls = 4
 
 // receiver is the client of a download. A client that has closed only its own direction of the connection looks like

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/api/access"
+	"leat/api/gate"
 )
 
 // download begins a download whose file is written by write, and returns the connection and the answer.
@@ -61,7 +62,7 @@ func TestDownloadAfterHalfClose(t *testing.T) {
 			select {
 			case <-done:
 				return io.ErrClosedPipe
-			case <-time.After(disconnectPoll / 4):
+			case <-time.After(gate.HangupPoll / 4):
 				_, err = w.Write([]byte{'x'})
 			}
 		}

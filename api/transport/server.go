@@ -113,7 +113,6 @@ type Server struct {
 	buffers   Buffers
 	workspace *compression.Workspace
 	requests  sync.Pool
-	connected connectedClients
 	ran       atomic.Bool
 }
 

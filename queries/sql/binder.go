@@ -18,6 +18,7 @@ type binder struct {
 	*logical.Planner
 	Options
 	statement *ast.SelectStmt
+	bound     *Query            // the result
 	views     map[*Table]*named // nil for a view that is being bound
 	viewDepth int
 	nowAt     int // the offset of the first now(); -1 if there is none

@@ -22,7 +22,7 @@ const maxExprSize = 200_000
 
 // expr binds an expression.
 func (l *level) expr(n *ast.Node) *scalar.Expr {
-	e := l.anyExpr(n)
+	e := l.Zone.Mark(l.anyExpr(n))
 	if l.Spend(1); e.Size() > maxExprSize {
 		placeOf(n).refuse(logical.TooComplex("the expression has more than %d parts", maxExprSize))
 	}
@@ -36,11 +36,7 @@ func (l *level) anyExpr(n *ast.Node) *scalar.Expr {
 	case *ast.Node_AConst:
 		return literal(node.AConst)
 	case *ast.Node_ParamRef:
-		number := int(node.ParamRef.Number)
-		if number < 1 || number > len(l.Params) || l.viewDepth > 0 {
-			placeOf(n).fail(sqlstate.UndefinedParameter, "there is no parameter $%d", number)
-		}
-		return l.Params[number-1]
+		return l.parameter(int(node.ParamRef.Number), place(node.ParamRef.Location))
 	case *ast.Node_TypeCast:
 		return l.cast(node.TypeCast)
 	case *ast.Node_AExpr:
@@ -267,6 +263,10 @@ func (l *level) function(f *ast.FuncCall) *scalar.Expr {
 		return l.now(at)
 	case name == "age" && len(f.Args) == 1:
 		return at.call(name, at.check(scalar.Cast(l.now(at), sqltype.Of(sqltype.Date))), l.expr(f.Args[0]))
+	case name == "current_setting":
+		return l.currentSetting(f)
+	case name == "set_config":
+		return l.setConfig(f)
 	case name == "make_interval":
 		return at.call(name, l.intervalFields(f.Args)...)
 	default:
@@ -294,12 +294,14 @@ func (l *level) intervalFields(nodes []*ast.Node) []*scalar.Expr {
 
 func (b *binder) now(at place) *scalar.Expr {
 	if b.Once {
-		return at.check(scalar.Cast(scalar.Text(b.Now.UTC().Format(time.RFC3339Nano)), sqltype.Of(sqltype.TimestampTZ)))
+		b.bound.Momentary = true
+		text := b.Zone.Mark(scalar.Text(b.Now.UTC().Format(time.RFC3339Nano)))
+		return at.check(scalar.Cast(text, sqltype.Of(sqltype.TimestampTZ)))
 	}
 	if b.nowAt < 0 {
 		b.nowAt = int(at)
 	}
-	return scalar.Now()
+	return b.Zone.Mark(scalar.Now())
 }
 
 // keyword binds a function without parentheses, such as CURRENT_DATE.

@@ -50,6 +50,10 @@ type Options struct {
 	Assign []sqltype.Type
 	// Settings are those of the session; nil if there is none.
 	Settings *settings.Values
+	// Describe is set in place of Params if only Query.Columns is needed. It has the types of the parameters, and Bind
+	// replaces an Unknown one by the type that its first use implies.
+	Describe   []sqltype.Type
+	Subscribes bool // subscribe() is allowed
 }
 
 // Query is a SELECT that has been bound and optimized. It is immutable.
@@ -62,6 +66,10 @@ type Query struct {
 	Uses       []Use    // the tables that are read
 	Namespaces []string // those in which keys are looked up
 	Warnings   []string
+
+	Subscription *Subscription // nil unless the statement reads subscribe()
+	Sets         []Setting     // the calls of set_config(), which the caller has to apply
+	Momentary    bool          // the plan has values that hold only now, such as that of now()
 
 	planner logical.Planner
 	root    *logical.Node // a Project with a column for each member of the rows
@@ -88,6 +96,9 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 	defer logical.Recover(&err)
 	q := &Query{Limit: -1}
 	b := &binder{Planner: &q.planner, Options: o, statement: s.node, views: map[*Table]*named{}, nowAt: -1}
+	if b.bound = q; o.Settings.Zone() != nil {
+		b.Zone = &scalar.Zone{Location: o.Settings.Zone()}
+	}
 	r := b.query(s.node, nil)
 	if top, is := r.rows.Op.(logical.TopN); is && o.Once && len(top.Order)+len(top.Partition)+len(r.order) == 0 &&
 		top.Offset == 0 {
@@ -110,6 +121,10 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 			q.Uses = append(q.Uses, scan.Use)
 		}
 	}
+	if b.Zone != nil && b.Zone.Used && !o.Once {
+		return nil, b.Zone.Refuse("a materialized view that depends on the zone of the session")
+	}
+	q.checkSubscription()
 	return q, nil
 }
 

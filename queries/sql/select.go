@@ -263,5 +263,8 @@ func (l *level) constant(n *ast.Node, what string) (e *scalar.Expr) {
 	}
 	v, err := e.Eval()
 	placeOf(n).refuse(err)
+	if l.Describe != nil && v.IsNull() {
+		return scalar.Sample(e)
+	}
 	return scalar.Constant(v, e.Type)
 }

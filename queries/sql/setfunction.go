@@ -33,6 +33,8 @@ func (l *level) tableFunction(f *ast.RangeFunction) from {
 			at.unsupported("a list of column definitions", "Use jsonb_array_elements(x) AS e, and (e->>'name')::type.")
 		case isStreamFunction(name) && len(f.Functions) == 1 && !f.Ordinality:
 			return l.streamFunction(name, call).as(f.Alias, at)
+		case name == "subscribe":
+			return l.subscribe(call).as(f.Alias, at)
 		case name == "unnest" && len(call.Args) > 1:
 			for _, array := range l.exprs(call.Args) {
 				calls = append(calls, setCall{name: name, args: []*scalar.Expr{array}, at: at})

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"cmp"
+	"iter"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -30,18 +31,24 @@ type Explain struct{ Command any }
 
 // Parse parses the statements of a script, and refuses those that Leat cannot execute. The position in an error refers
 // to the script.
-func Parse(script string) ([]Statement, error) {
+func Parse(script string) ([]Statement, error) { return parse(sqltext.Split(script), false) }
+
+func parse(pieces iter.Seq[sqltext.Piece], inSession bool) ([]Statement, error) {
 	var list []Statement
 	size := 0
-	for piece := range sqltext.Split(script) {
+	for piece := range pieces {
 		if size += len(piece.Text); size > MaxTextBytes {
 			return nil, sqlstate.At(textTooLong(), piece.Offset)
 		}
 		s := Statement{Text: piece.Text, Offset: piece.Offset}
 		node, err := parseTree(piece.Text)
 		if err == nil {
-			r := reader{Piece: piece}
-			s.Command = r.command(node)
+			r := reader{Piece: piece, inSession: inSession}
+			if inSession {
+				s.Command = r.sessionCommand(node)
+			} else {
+				s.Command = r.command(node)
+			}
 			err = r.err
 		}
 		if err != nil {
@@ -55,7 +62,8 @@ func Parse(script string) ([]Statement, error) {
 // reader converts the syntax tree of a statement to a command. The command is of no use once err is set.
 type reader struct {
 	sqltext.Piece
-	err error
+	inSession bool
+	err       error
 }
 
 func (r *reader) fail(at int, err error) { r.err = cmp.Or(r.err, sqlstate.At(err, at)) }
@@ -144,7 +152,7 @@ func insteadOfStatement(node *ast.Node) string {
 	case *ast.Node_MergeStmt:
 		return "Write INSERT, which replaces the row of an existing key."
 	case *ast.Node_VariableSetStmt:
-		return "There are no settings. The time zone is UTC; convert times with AT TIME ZONE."
+		return "Only sessions on --sql-port have settings. The time zone is UTC; convert times with AT TIME ZONE."
 	case *ast.Node_VariableShowStmt:
 		return `"leat topic list" and "leat query list" show the tables.`
 	case *ast.Node_GrantStmt, *ast.Node_GrantRoleStmt, *ast.Node_CreateRoleStmt:

@@ -188,17 +188,21 @@ func (r *reader) copyFrom(n *ast.CopyStmt) *CopyFrom {
 	r.refuseClause(n.Filename != "" || n.IsProgram, "COPY from a file of the server",
 		`Write FROM STDIN, as in: leat sql 'COPY t FROM STDIN (FORMAT csv)' < FILE`)
 	r.refuseClause(n.WhereClause != nil, "WHERE in COPY", "Copy all rows, and filter them in a view.")
-	c := &CopyFrom{Object: r.object(n.Relation), Data: r.Data}
+	c := &CopyFrom{Object: r.object(n.Relation), Data: r.Data, Format: r.copyFormat(n)}
 	for _, name := range identifiers(n.Attlist) {
 		c.Columns = append(c.Columns, AssignedColumn{name, c.At})
 	}
+	return c
+}
+
+func (r *reader) copyFormat(n *ast.CopyStmt) (f copytext.Format) {
 	for _, node := range n.Options {
 		o := node.GetDefElem()
-		if !c.Format.Set(o.Defname, optionText(o.Arg)) {
+		if !f.Set(o.Defname, optionText(o.Arg)) || f.Binary && (!r.inSession || f != copytext.Format{Binary: true}) {
 			r.fail(int(o.Location), sqlstate.Errorf(sqlstate.FeatureNotSupported, "COPY with this %s is not supported",
 				strings.ToUpper(o.Defname)).WithHint(
 				"The options are FORMAT text or csv, HEADER, NULL, and one byte each for DELIMITER, QUOTE and ESCAPE."))
 		}
 	}
-	return c
+	return f
 }

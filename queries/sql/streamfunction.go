@@ -66,7 +66,7 @@ func (l *level) streamFunction(name string, f *ast.FuncCall) from {
 	case "session":
 		return l.withWindows(name, table, args[1], relation.Window{SessionMs: lengths[0]})
 	case "hop":
-		if every, size := lengths[0], lengths[1]; every > size || (size-1)/every >= maxOverlap {
+		if every, size := lengths[0], lengths[1]; l.Describe == nil && (every > size || (size-1)/every >= maxOverlap) {
 			at.misused(name, "a row must be in 1 to %d windows", maxOverlap)
 		}
 		return l.withWindows(name, table, args[1], relation.Window{EveryMs: lengths[0], HoppingMs: lengths[1]})

@@ -261,7 +261,8 @@ func (l *level) rangeBound(bound *relation.FrameBound, n *ast.Node, order []scal
 			"the offset of a frame must be finite and not negative").WithHint("Write UNBOUNDED for a frame without a limit."))
 	}
 	var exact bool
-	if bound.Offset, exact = logical.Milliseconds(offset); !exact {
+	localDays := l.Zone != nil && wide == sqltype.TimestampTZ && scalar.MayHaveDays(offset)
+	if bound.Offset, exact = logical.Milliseconds(offset); !exact || localDays {
 		bound.Offset, bound.Irregular = -1, length == sqltype.Interval && wide != sqltype.Interval
 	}
 	key = at.check(scalar.Cast(key, sqltype.Of(wide)))

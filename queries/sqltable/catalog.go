@@ -3,6 +3,7 @@ package sqltable
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -96,6 +97,25 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	}
 	c.entries[name] = e
 	return e.table, nil
+}
+
+// HoldsIn reports whether the names that c has resolved, for a statement that runs once, have the same tables in a newer
+// catalog. The estimates of their rows may differ.
+func (c *Catalog) HoldsIn(newer *Catalog) bool {
+	for name, e := range c.entries {
+		found, err := newer.resolver.Resolve(Request{Name: name})
+		if err != nil {
+			return false
+		}
+		if found != e.found {
+			now := *found
+			if now.Rows = e.found.Rows; !reflect.DeepEqual(&now, e.found) {
+				return false
+			}
+			e.found = found // a resolver often returns the same pointer again
+		}
+	}
+	return true
 }
 
 func (c *Catalog) entryOf(t *sql.Table) *entry {

@@ -83,7 +83,7 @@ func (e *execution) defaultOf(ctx context.Context, c sqltable.Column) (codecs.Va
 		return value, sqlstate.Moved(err, -len(before))
 	}
 	q, err := sql.Bind(s, sql.Options{
-		Catalog: e.queries.Tables(ctx, true), Once: true, Now: e.now, Assign: []sqltype.Type{c.Type},
+		Catalog: e.queries.Tables(ctx, true), Once: true, Now: e.now, Assign: []sqltype.Type{c.Type}, Settings: e.Settings,
 	})
 	if err != nil {
 		return value, sqlstate.Moved(err, -len(before))
@@ -198,7 +198,7 @@ func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
 		return err
 	}
 	data := cmp.Or(s.Data, w.CopyData)
-	if data == "" {
+	if data == "" && w.Settings == nil {
 		w.notify(`COPY has got no rows: they begin on the line after its semicolon, and end at a line \. or with the text`)
 	}
 	r := copytext.NewReader(s.Format, data)
@@ -211,7 +211,7 @@ func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
 		err = cmp.Or(w.copyRow(r, &a), ctx.Err())
 	}
 	if err != nil {
-		return within(err, "COPY %s, line %d", w.table.Name, strings.Count(before, "\n")+1)
+		return Within(err, "COPY %s, line %d", w.table.Name, strings.Count(before, "\n")+1)
 	}
 	return nil
 }
@@ -226,10 +226,10 @@ func (w *writer) copyRow(r *copytext.Reader, a *assignment) error {
 		field, ended, err := r.Next()
 		last, a.row[column] = ended, codecs.NullValue()
 		if err = cmp.Or(err, checkText(field.Text)); err == nil && !field.Null {
-			a.row[column], err = c.Type.Parse(field.Text)
+			a.row[column], err = c.Type.ParseIn(field.Text, w.Settings.Zone())
 		}
 		if err != nil {
-			return within(err, "column %s", c.Name)
+			return Within(err, "column %s", c.Name)
 		}
 	}
 	if !last {
@@ -239,8 +239,8 @@ func (w *writer) copyRow(r *copytext.Reader, a *assignment) error {
 	return err
 }
 
-// within begins the message of an error with the place at which it has arisen.
-func within(err error, format string, args ...any) error {
+// Within begins the message of an error with the place at which it has arisen.
+func Within(err error, format string, args ...any) error {
 	e := sqlstate.As(err)
 	if e == nil {
 		return err

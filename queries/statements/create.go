@@ -134,6 +134,12 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 	if err := e.Guard.CheckSpec(body); err != nil {
 		return err
 	}
+	if e.Settings.Zone() != nil { // the query runs in UTC, so the statement must mean the same there
+		catalog := e.queries.Tables(ctx, false)
+		if _, err := sql.Bind(c.Select, sql.Options{Catalog: catalog, Settings: e.Settings}); err != nil {
+			return catalog.Advise(err)
+		}
+	}
 	taken := sqlstate.Errorf(sqlstate.DuplicateTable, "relation %q already exists", name)
 	there, err := e.find(ctx, name, sql.KindMaterializedView)
 	sink, _ := c.Options.Members["sink"].(map[string]any)

@@ -19,6 +19,9 @@ const (
 
 const lessWorkAdvice = "Select fewer rows, check that each join has a condition, or create a materialized view"
 
+// ErrCanceled is the error of a statement whose context has been cancelled.
+var ErrCanceled = sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to user request")
+
 // explain gives a SQLSTATE to an error that has none.
 func (e *execution) explain(ctx context.Context, err error) error {
 	if sqlstate.As(err) != nil && ctx.Err() == nil {
@@ -27,11 +30,11 @@ func (e *execution) explain(ctx context.Context, err error) error {
 	f := cmp.Or(fault.As(err), fault.New(fault.Internal, "internal", "%w", err))
 	switch {
 	case f.Code == codeOverloaded || f.Code == codeUnknownOutcome:
-	case errors.Is(cmp.Or(ctx.Err(), err), context.DeadlineExceeded):
+	case errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded):
 		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to statement timeout of %v", e.Timeout).
-			WithHint("%s. Or allow more time with --timeout or timeout_ms.", lessWorkAdvice)
+			WithHint("%s. Or allow more time with --timeout, timeout_ms or SET statement_timeout.", lessWorkAdvice)
 	case ctx.Err() != nil || errors.Is(err, context.Canceled):
-		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to user request")
+		return ErrCanceled
 	case f.Code == codeStateLimit:
 		return sqlstate.Errorf(sqlstate.OutOfMemory, "the statement needs more memory than the node can spare, at most %d MiB",
 			e.config.Limits.MemoryBytes>>20).WithHint("%s, whose state continues on disk.", lessWorkAdvice)

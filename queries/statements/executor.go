@@ -16,6 +16,7 @@ import (
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
 )
 
 // Log has the topics to which statements write. Errors are faults.
@@ -36,6 +37,7 @@ type Config struct {
 // Limits bound what statements may use. A zero field means its default.
 type Limits struct {
 	Running int           // requests that scan tables or have a long text at the same time: 4. Others wait.
+	Paused  int           // such requests that wait for their cursors to be read: 32. Others fail.
 	Wait    time.Duration // for views to process earlier writes: 5 seconds
 	// MemoryBytes limits the state of a statement's operators: 1 GiB. The rows that it holds in order to sort or to write
 	// them may take another quarter of that.
@@ -47,6 +49,7 @@ type Limits struct {
 type Executor struct {
 	config  Config
 	running chan struct{} // has an element for each request that counts for Limits.Running
+	paused  chan struct{} // likewise for Limits.Paused
 }
 
 // New returns an executor.
@@ -54,7 +57,8 @@ func New(c Config) *Executor {
 	l := &c.Limits
 	l.Running, l.Wait = cmp.Or(l.Running, 4), cmp.Or(l.Wait, 5*time.Second)
 	l.MemoryBytes, l.RecordBytes = cmp.Or(l.MemoryBytes, 1<<30), cmp.Or(l.RecordBytes, 1<<20)
-	return &Executor{config: c, running: make(chan struct{}, l.Running)}
+	l.Paused = cmp.Or(l.Paused, 32)
+	return &Executor{config: c, running: make(chan struct{}, l.Running), paused: make(chan struct{}, l.Paused)}
 }
 
 // Request is a script of statements.
@@ -67,6 +71,8 @@ type Request struct {
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
 	CopyData string
 	Settings *settings.Values // of the session; nil if there is none
+
+	endless bool // Timeout applies only to steps of the request
 }
 
 // DefaultTimeout is the time after which a request is cancelled.
@@ -76,10 +82,11 @@ const DefaultTimeout = time.Minute
 type execution struct {
 	*Executor
 	Request
-	queries  *queries.Manager
-	to       Receiver
-	admitted bool      // it counts for Limits.Running
-	now      time.Time // at which the current statement began
+	queries   *queries.Manager
+	to        Receiver
+	admitted  bool           // it counts for Limits.Running
+	now       time.Time      // at which the current statement began
+	described []sqltype.Type // sql.Options.Describe
 }
 
 // longTextBytes is the length from which parsing and binding a text take much memory.
@@ -88,40 +95,52 @@ const longTextBytes = 16 << 10
 // Execute executes the statements of a request in order, and stops at the first that fails. The earlier ones keep their
 // effect. None is executed if one cannot be parsed. The error has a *sqlstate.Error, whose position refers to the
 // script. It also has a fault if the cause is in the node or the token, not in the statement.
-func (x *Executor) Execute(ctx context.Context, r Request, to Receiver) (err error) {
+func (x *Executor) Execute(ctx context.Context, r Request, to Receiver) error {
+	return x.do(ctx, r, to, func(ctx context.Context, e *execution) error { return e.script(ctx) })
+}
+
+// do runs a step within the limits of a request, and gives its error a SQLSTATE.
+func (x *Executor) do(
+	ctx context.Context, r Request, to Receiver, step func(context.Context, *execution) error,
+) (err error) {
 	r.Timeout, r.Guard = cmp.Or(r.Timeout, DefaultTimeout), cmp.Or[Guard](r.Guard, unguarded{})
-	ctx, cancel := context.WithTimeout(limited(ctx, r.Guard), r.Timeout)
-	defer cancel()
+	if ctx = limited(ctx, r.Guard); !r.endless {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, r.Timeout)
+		defer cancel()
+	}
 	e := &execution{Executor: x, Request: r, queries: x.config.Queries, to: to}
 	defer func() {
 		if p := recover(); fault.LogPanic(x.config.Logger, "a statement", p) {
 			err = fault.New(fault.Internal, "internal", "%v", p)
 		}
-		if e.admitted {
-			<-x.running
-		}
-		if err != nil {
+		if e.leave(); err != nil {
 			err = e.explain(ctx, err)
 		}
 	}()
-	return e.script(ctx)
-}
-
-func (e *execution) script(ctx context.Context) error {
 	if len(e.SQL)+len(e.CopyData) >= longTextBytes {
 		if err := e.admit(ctx); err != nil {
 			return err
 		}
 	}
+	return step(ctx, e)
+}
+
+func (e *execution) beginStatement(ctx context.Context) error {
+	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
+	e.now = time.Now()
+	return err
+}
+
+func (e *execution) script(ctx context.Context) error {
 	list, err := sql.Parse(e.SQL)
 	if err != nil {
 		return err
 	}
 	for i, s := range list {
-		if err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx)); err != nil {
+		if err := e.beginStatement(ctx); err != nil {
 			return err
 		}
-		e.now = time.Now()
 		e.to.Begin(len(list) - 1 - i)
 		tag, err := e.command(ctx, s.Command)
 		if err == nil {
@@ -174,8 +193,19 @@ func (e *execution) admit(ctx context.Context) error {
 		e.admitted = true
 		return nil
 	case <-ctx.Done():
+		if context.Cause(ctx) != context.DeadlineExceeded {
+			return ctx.Err()
+		}
 		return fault.New(fault.Unavailable, codeOverloaded,
 			"the node runs %d statements at a time, and none of them has ended while this one waited", cap(e.running))
+	}
+}
+
+// leave reverses admit.
+func (e *execution) leave() {
+	if e.admitted {
+		<-e.running
+		e.admitted = false
 	}
 }
 

@@ -78,12 +78,16 @@ func (o *output) addCells(cells []codecs.Value) error {
 	if len(o.query.Order) == 0 {
 		return o.pass(row)
 	}
+	o.unsorted = append(o.unsorted, cloneRow(row))
+	return o.held.add(rowBytes(row))
+}
+
+func rowBytes(row []codecs.Value) int {
 	size := valueBytes * (len(row) + 1)
 	for _, v := range row {
 		size += len(v.Str)
 	}
-	o.unsorted = append(o.unsorted, cloneRow(row))
-	return o.held.add(size)
+	return size
 }
 
 func (o *output) pass(row []codecs.Value) error {

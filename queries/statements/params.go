@@ -11,21 +11,18 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// maxParams is the limit of Postgres's protocol.
-const maxParams = 1<<16 - 1
-
 // ParamsOfJSON converts a JSON array, or nil, to Request.Params. A value stands for the literal that looks like it. An
 // array stands for the literal of an array, and an object for that of jsonb.
 func ParamsOfJSON(text []byte) (params []*scalar.Expr, _ error) {
 	var values []json.RawMessage
-	if len(text) > sql.MaxTextBytes || text != nil && json.Unmarshal(text, &values) != nil || len(values) > maxParams {
+	if len(text) > sql.MaxTextBytes || text != nil && json.Unmarshal(text, &values) != nil || len(values) > sql.MaxParams {
 		return nil, sqlstate.Errorf(sqlstate.InvalidParameterValue,
-			"the parameters have to be an array of at most %d values and %d MiB", maxParams, sql.MaxTextBytes>>20)
+			"the parameters have to be an array of at most %d values and %d MiB", sql.MaxParams, sql.MaxTextBytes>>20)
 	}
 	for i, value := range values {
 		param, err := paramOf(value)
 		if err != nil {
-			return nil, within(err, "parameter $%d", i+1)
+			return nil, Within(err, "parameter $%d", i+1)
 		}
 		params = append(params, param)
 	}

@@ -30,28 +30,49 @@ func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Ty
 	catalog := e.queries.Tables(ctx, true)
 	q, err := sql.Bind(s, sql.Options{
 		Catalog: catalog, Params: e.Params, Once: true, Now: e.now, Assign: assign, Settings: e.Settings,
+		Describe: e.described, Subscribes: e.Settings != nil && assign == nil,
 	})
 	return bound{q, catalog}, catalog.Advise(err)
 }
 
-// answer passes the rows of a SELECT to the receiver.
-func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ error) {
+// bindAnswer binds a SELECT whose rows the client gets.
+func (e *execution) bindAnswer(ctx context.Context, s *sql.Select) (bound, error) {
 	if err := e.Guard.Check(Read, ""); err != nil {
-		return "", err
+		return bound{}, err
 	}
-	q, err := e.bind(ctx, s, nil)
-	if err != nil {
-		return "", err
-	}
+	return e.bind(ctx, s, nil)
+}
+
+func (q bound) columns() []Column {
 	columns := make([]Column, len(q.Columns))
 	for i, c := range q.Columns {
 		columns[i] = Column{c.Name, c.Member, c.Type}
 	}
-	if err := e.to.Columns(columns); err != nil {
+	return columns
+}
+
+// answer passes the rows of a SELECT to the receiver.
+func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ error) {
+	q, err := e.bindAnswer(ctx, s)
+	if err != nil {
 		return "", err
 	}
-	count, err := e.rows(ctx, q, e.to.Row)
+	err = e.to.Columns(q.columns())
+	stream, _ := e.to.(Stream) // the binder allows Sets and a Subscription only in a session
+	for i := 0; i < len(q.Sets) && err == nil; i++ {
+		err = stream.Set(q.Sets[i])
+	}
+	var count int64
+	if err == nil && q.Subscription != nil {
+		count, err = e.subscribe(ctx, q, stream)
+	} else if err == nil {
+		count, err = e.rows(ctx, q, e.to.Row)
+	}
 	return "SELECT " + strconv.FormatInt(count, 10), err
+}
+
+func (e *execution) await(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
+	return e.queries.Snapshots().Await(ctx, tables, min(e.config.Limits.Wait, e.Timeout/2), notices)
 }
 
 // maxAttempts is how often a SELECT begins if compaction or retention removes its records before it has returned a row.
@@ -72,7 +93,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	if err != nil || q.Limit == 0 {
 		return 0, err
 	}
-	if err := e.queries.Snapshots().Await(ctx, tables, min(e.config.Limits.Wait, e.Timeout/2), &notices); err != nil {
+	if err := e.await(ctx, tables, &notices); err != nil {
 		return 0, err
 	}
 	// Notices precede the rows as far as they are known by then.
@@ -142,7 +163,8 @@ func (e *execution) compute(
 type projection struct {
 	filter  dataflow.Expr // nil if there is none
 	outputs []dataflow.Expr
-	paths   []codecs.Path // of the columns of batch
+	paths   []codecs.Path  // of the columns of batch
+	decoder codecs.Decoder // nil before the first record
 	batch   dataflow.Batch
 	cells   []codecs.Value
 }
@@ -170,16 +192,23 @@ func newProjection(ctx context.Context, s *sql.Simple) *projection {
 }
 
 func (p *projection) addRecords(table *sqltable.Definition, rows log.Block, out *output) error {
-	decoder, records := table.Decoder(p.paths), rows.Records(0, 0)
+	records := rows.Records(0, 0)
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		if bad := decoder.Decode([][]byte{r.Value}, &p.batch.Columns); len(bad) > 0 {
-			return sqlstate.OfRow(bad[0].Reason)
-		}
-		if err := p.add(out); err != nil {
+		if err := p.addRecord(table, r.Value, out); err != nil {
 			return err
 		}
 	}
 	return records.Err()
+}
+
+func (p *projection) addRecord(table *sqltable.Definition, row []byte, out *output) error {
+	if p.decoder == nil {
+		p.decoder = table.Decoder(p.paths)
+	}
+	if bad := p.decoder.Decode([][]byte{row}, &p.batch.Columns); len(bad) > 0 {
+		return sqlstate.OfRow(bad[0].Reason)
+	}
+	return p.add(out)
 }
 
 // add gives out the row in the batch, if it passes the filter.
@@ -214,7 +243,7 @@ func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
 		return err
 	}
 	e.notify(q.Warnings...)
-	err = e.to.Columns([]Column{{"QUERY PLAN", "QUERY PLAN", sqltype.Of(sqltype.Text)}})
+	err = e.to.Columns(planColumns())
 	for line := range strings.Lines(q.Explain()) {
 		if err == nil {
 			err = e.to.Row([]codecs.Value{codecs.StringValue(strings.TrimSuffix(line, "\n"))})
@@ -222,3 +251,5 @@ func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
 	}
 	return err
 }
+
+func planColumns() []Column { return []Column{{"QUERY PLAN", "QUERY PLAN", sqltype.Of(sqltype.Text)}} }

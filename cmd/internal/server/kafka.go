@@ -1,13 +1,10 @@
 package server
 
 import (
-	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/url"
 	"strconv"
-	"syscall"
 
 	"leat/api/access"
 	"leat/api/kafka"
@@ -48,36 +45,6 @@ func (c *Settings) checkKafka() error {
 		return wrongSetting("--kafka-address has to be like leat.example:9092, not %q", k.Address)
 	}
 	return nil
-}
-
-// listenKafka listens for clients of Kafka's protocol, on the same hosts as for HTTP. It returns nil if that is off.
-func (c *Settings) listenKafka() (net.Listener, error) {
-	if c.Kafka.Port == 0 {
-		return nil, nil
-	}
-	var all []net.Listener
-	for _, host := range []string{c.Host, c.alsoOn} {
-		if host == "" {
-			continue
-		}
-		address := net.JoinHostPort(host, strconv.Itoa(c.Kafka.Port))
-		l, err := net.Listen("tcp", address)
-		if errors.Is(err, syscall.EADDRINUSE) {
-			err = &Error{Code: "address_in_use", text: fmt.Sprintf(
-				"%s is in use, perhaps by Kafka itself; choose another --kafka-port", address)}
-		}
-		if err != nil {
-			for _, open := range all {
-				err = errors.Join(err, open.Close())
-			}
-			return nil, err
-		}
-		all = append(all, l)
-	}
-	if len(all) == 1 {
-		return all[0], nil
-	}
-	return joinListeners(all[0], all[1]), nil
 }
 
 // services returns what this node tells the others about its addresses.

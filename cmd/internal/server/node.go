@@ -12,6 +12,7 @@ import (
 
 	"leat/api/kafka"
 	"leat/api/kafka/recordbatch"
+	"leat/api/postgres"
 	"leat/api/transport"
 	"leat/cluster"
 	"leat/cluster/backup"
@@ -54,6 +55,8 @@ type runningNode struct {
 
 	kafka         *kafka.Server // nil unless Kafka's protocol is served
 	kafkaListener net.Listener
+	sql           *postgres.Server // nil unless Postgres's protocol is served
+	sqlListener   net.Listener
 }
 
 // Listen listens on the address of the settings.
@@ -81,6 +84,36 @@ func Listen(c Settings) (net.Listener, error) {
 	return joinListeners(listener, second), nil
 }
 
+// listenFor listens for the clients of another system, on the same hosts as for HTTP. It returns nil for the port 0.
+func (c *Settings) listenFor(system, flag string, port int) (net.Listener, error) {
+	if port == 0 {
+		return nil, nil
+	}
+	var all []net.Listener
+	for _, host := range []string{c.Host, c.alsoOn} {
+		if host == "" {
+			continue
+		}
+		address := net.JoinHostPort(host, strconv.Itoa(port))
+		l, err := net.Listen("tcp", address)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			err = &Error{Code: "address_in_use", text: fmt.Sprintf(
+				"%s is in use, perhaps by %s itself; choose another %s", address, system, flag)}
+		}
+		if err != nil {
+			for _, open := range all {
+				err = errors.Join(err, open.Close())
+			}
+			return nil, err
+		}
+		all = append(all, l)
+	}
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	return joinListeners(all[0], all[1]), nil
+}
+
 // Open opens the node in the data directory. It takes ownership of the listener, even if it fails. abort ends the
 // process, see cluster.Config.
 func Open(
@@ -102,7 +135,10 @@ func Open(
 	e.unpacker = recordbatch.NewUnpacker(c.DataDir)
 	config.Unpacker = e.unpacker
 	e.storeFiles = limitFiles(&c.Limits, &config)
-	if e.kafkaListener, err = c.listenKafka(); err != nil {
+	if e.kafkaListener, err = c.listenFor("Kafka", "--kafka-port", c.Kafka.Port); err == nil {
+		e.sqlListener, err = c.listenFor("Postgres", "--sql-port", c.SQLPort)
+	}
+	if err != nil {
 		return nil, errors.Join(err, e.closeListeners())
 	}
 	if e.node, err = cluster.Open(ctx, config); err != nil {
@@ -119,8 +155,10 @@ func Open(
 
 func (e *runningNode) closeListeners() error {
 	err := e.listener.Close()
-	if e.kafkaListener != nil {
-		err = errors.Join(err, e.kafkaListener.Close())
+	for _, other := range []net.Listener{e.kafkaListener, e.sqlListener} {
+		if other != nil {
+			err = errors.Join(err, other.Close())
+		}
 	}
 	return err
 }
@@ -192,6 +230,9 @@ func (e *runningNode) Run(ctx context.Context, ready func() error, further ...st
 	}
 	if e.kafka != nil {
 		stages = append(stages, stage{"kafka", func(ctx context.Context) error { return e.kafka.Run(ctx, e.kafkaListener) }})
+	}
+	if e.sql != nil {
+		stages = append(stages, stage{"sql", func(ctx context.Context) error { return e.sql.Run(ctx, e.sqlListener) }})
 	}
 	return runStages(ctx, append(stages, []stage{
 		{"start", func(ctx context.Context) error {

@@ -67,8 +67,9 @@ type Settings struct {
 	TLSKey     string
 	TLS        *certificates // read from the files; nil before Check
 	Replication
-	Kafka Kafka
-	File  ConfigFile
+	Kafka   Kafka
+	SQLPort int // for Postgres's protocol; 0 = it is not served
+	File    ConfigFile
 	// LogLevel is the configured text. Check sets Level from it.
 	LogLevel string
 	Level    slog.Level
@@ -142,7 +143,7 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 	}
 	warnings = append(warnings, more...)
 	warnings = append(warnings, c.listenToOthers()...)
-	if err := c.checkKafka(); err != nil {
+	if err := cmp.Or(c.checkKafka(), c.checkSQLPort()); err != nil {
 		return nil, err
 	}
 	if c.DataDir == "" {

@@ -84,21 +84,25 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.wireSources(c, logger.With("component", "sources"))
 	limits := c.Limits
 	limits.Drain = drainTime
+	executor := statements.New(statements.Config{
+		Queries: e.manager, Log: own.Topics, Logger: logger.With("component", "queries"),
+		Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
+	})
 	e.server, err = api.New(api.Config{
 		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node,
 		Queries: e.manager, Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
 		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: c.NodeID, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
-		Statements: statements.New(statements.Config{
-			Queries: e.manager, Log: own.Topics, Logger: logger.With("component", "queries"),
-			Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
-		}),
+		Statements:  executor,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Logger: logger.With("component", "api"),
 	})
 	if err != nil {
 		return fmt.Errorf("make the server: %w", err)
+	}
+	if e.sqlListener != nil {
+		e.sql = e.newPostgres(&c, executor, logger)
 	}
 	if e.kafkaListener != nil {
 		e.kafka = e.newKafka(&c, logger)

@@ -1,5 +1,5 @@
-// Package copytext reads the formats text and csv of COPY. Package encoding/csv does not serve, because COPY tells a
-// quoted empty string from a null.
+// Package copytext reads and writes the formats text and csv of COPY. Package encoding/csv does not serve, because COPY
+// tells a quoted empty string from a null.
 package copytext
 
 import (
@@ -16,6 +16,7 @@ type Format struct {
 	csv, Header              bool
 	delimiter, quote, escape byte // 0 for the default
 	null                     *string
+	Binary                   bool // the protocol converts the rows; a Reader takes them as text
 }
 
 // Set sets an option, and reports whether it and its value are supported.
@@ -30,8 +31,8 @@ func (f *Format) Set(name, value string) bool {
 	}
 	switch name {
 	case "format":
-		f.csv = word == "csv"
-		return f.csv || word == "text"
+		f.csv, f.Binary = word == "csv", word == "binary"
+		return f.csv || f.Binary || word == "text"
 	case "header":
 		f.Header = slices.Contains([]string{"true", "on", "1"}, word)
 		return f.Header || slices.Contains([]string{"false", "off", "0"}, word)
@@ -63,11 +64,15 @@ type Reader struct {
 
 // NewReader returns a reader of data. The header is read like a row.
 func NewReader(f Format, data string) *Reader {
+	return &Reader{format: f.withDefaults(), rest: strings.TrimPrefix(data, "\ufeff")}
+}
+
+func (f Format) withDefaults() Format {
 	if f.csv {
 		f.delimiter, f.null, f.quote = cmp.Or(f.delimiter, ','), cmp.Or(f.null, new("")), cmp.Or(f.quote, '"')
 	}
 	f.delimiter, f.null, f.escape = cmp.Or(f.delimiter, '\t'), cmp.Or(f.null, new(`\N`)), cmp.Or(f.escape, f.quote)
-	return &Reader{format: f, rest: strings.TrimPrefix(data, "\ufeff")}
+	return f
 }
 
 // Left returns the number of bytes that have not been read.

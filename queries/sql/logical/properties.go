@@ -177,3 +177,17 @@ func alternatives(c *scalar.Expr) (column scalar.ColumnID, values []codecs.Value
 	}
 	return 0, nil
 }
+
+// FixedColumns returns the expressions without columns to which a Filter equates columns of its input, by position.
+func FixedColumns(n *Node) map[int]*scalar.Expr {
+	fixed := map[int]*scalar.Expr{}
+	filter, _ := n.Op.(Filter)
+	for _, c := range filter.Conditions {
+		for i := 0; isCall(c, "=") && i < 2; i++ {
+			if at := n.Inputs[0].position(columnOf(c.Args[i])); at >= 0 && len(Reads(c.Args[1-i])) == 0 {
+				fixed[at] = c.Args[1-i]
+			}
+		}
+	}
+	return fixed
+}

@@ -35,18 +35,33 @@ func Coerce(e *Expr, to sqltype.Type) (*Expr, error) { return converted(e, to, i
 // Assign converts e to the type of a column in which it is stored.
 func Assign(e *Expr, to sqltype.Type) (*Expr, error) { return converted(e, to, assignment) }
 
-func converted(e *Expr, to sqltype.Type, context castContext) (*Expr, error) {
+func converted(e *Expr, to sqltype.Type, context castContext) (_ *Expr, err error) {
+	if e.infers != nil && e.infers.Is(sqltype.Unknown) {
+		*e.infers = to.Plain()
+	}
+	zone := e.zone
 	if e.Type.Is(sqltype.Unknown) && e.Op == OpConstant && !e.isNull() {
 		t := to.Plain()
 		if to.Base == sqltype.Interval { // its fields say what a bare number means
 			t = to
 		}
-		v, err := t.Parse(e.Value.Str)
+		v, err := zone.parse(t, e.Value.Str)
 		if err != nil {
 			return nil, err
 		}
 		e = Constant(v, t)
 	}
+	if _, ok := conversion(e.Type, to, context); ok {
+		if e, err = zone.beforeCast(e, to); err != nil {
+			return nil, err
+		}
+	}
+	e, err = castOf(e, to, context)
+	return zone.Mark(e), err
+}
+
+// castOf converts an expression that is not a literal, as in UTC.
+func castOf(e *Expr, to sqltype.Type, context castContext) (*Expr, error) {
 	switch c, ok := conversion(e.Type, to, context); {
 	case ok && c.convert == nil:
 		return relabeled(e, to), nil

@@ -47,6 +47,8 @@ type Expr struct {
 	eval    evaluator // that of fn, prepared for Args
 	below   int       // the number of nodes in Args
 	canFail bool
+	zone    *Zone         // see Zone.Mark
+	infers  *sqltype.Type // see Placeholder
 }
 
 // SortKey is an item of ORDER BY.

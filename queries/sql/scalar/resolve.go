@@ -35,7 +35,8 @@ func Call(name string, args ...*Expr) (*Expr, error) {
 	if err != nil {
 		return nil, explained(err, name, candidates)
 	}
-	return call.prepared()
+	call, err = call.prepared()
+	return zoneOf(args).Mark(call), err
 }
 
 // resolve chooses among signatures, and returns the call with converted arguments. It is not prepared yet.
@@ -68,7 +69,7 @@ func resolve(name string, candidates []*signature, args []*Expr) (*Expr, error) 
 			}
 		}
 	}
-	return call, nil
+	return call, zoneOf(args).follow(call)
 }
 
 // given returns the type for which a parameter stands, given the common type of elements and that of its argument.

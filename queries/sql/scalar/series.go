@@ -24,8 +24,9 @@ func series(call *Expr) (*Set, error) {
 		args = append(args, Constant(codecs.IntValue(1), t))
 	}
 	start, step := args[0], args[2]
-	if t.IsTime() && (step.Op != OpConstant || timeReader(step)(step.Value).Months != 0) {
-		return elementSet(newCall(function{name: call.Name, eval: prepare(timeSeries)}, t.ArrayOf(), args...)), nil
+	if t.IsTime() && (call.zone != nil || step.Op != OpConstant || timeReader(step)(step.Value).Months != 0) {
+		f := function{name: call.Name, eval: prepare(call.zone.timeSeries)}
+		return elementSet(newCall(f, t.ArrayOf(), args...)), nil
 	}
 	count := newCall(function{name: "series_length", eval: prepare(seriesLength)}, sqltype.Of(sqltype.Int8), args...)
 	return countedSet(count, func(ordinal *Expr) *Expr {
@@ -86,7 +87,7 @@ func seriesValue(call *Expr) (evaluator, error) {
 }
 
 // timeSeries adds the step again and again, so a day that has been moved to the end of February stays the 28th.
-func timeSeries(call *Expr) (evaluator, error) {
+func (z *Zone) timeSeries(call *Expr) (evaluator, error) {
 	const stepWork = 512
 	t := call.Type.Base.Temporal()
 	first, last, length := timeReader(call.Args[0]), timeReader(call.Args[1]), timeReader(call.Args[2])
@@ -102,7 +103,7 @@ func timeSeries(call *Expr) (evaluator, error) {
 		var values []codecs.Value
 		for temporal.Compare(x, end) != direction {
 			values = append(values, t.Text(x))
-			if x, err = sqltime.Add(t.Logical, x, step); err == nil {
+			if x, err = z.add(t.Logical, x, step); err == nil {
 				err = b.Spend(stepWork)
 			}
 			if err != nil {

@@ -41,6 +41,7 @@ var definitions = []definition{
 	{"client_encoding", "UTF8", encoding, true, "Only UTF8 is supported, and SQL_ASCII for the same bytes."},
 	{"client_min_messages", "notice", oneOf(severities...), false, "The level warning or error hides notices."},
 	{"DateStyle", "ISO, MDY", dateStyle, true, "Only ISO, MDY is supported. to_char() writes other styles."},
+	{"default_table_access_method", "heap", oneOf("heap"), false, noEffect},
 	{"default_transaction_deferrable", "off", boolean, false, noEffect},
 	{"default_transaction_isolation", "read committed", oneOf("read committed", "read uncommitted"), false, isolation},
 	{"default_transaction_read_only", "off", boolean, true, readOnly},

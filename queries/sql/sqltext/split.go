@@ -17,10 +17,15 @@ type Piece struct {
 }
 
 // Split returns the statements of a script. It skips empty statements and a byte order mark.
-func Split(script string) iter.Seq[Piece] {
+func Split(script string) iter.Seq[Piece] { return split(script, true) }
+
+// SplitWithoutData is like Split, for a script in which the lines after a COPY are statements.
+func SplitWithoutData(script string) iter.Seq[Piece] { return split(script, false) }
+
+func split(script string, withData bool) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
 		for at := len(script) - len(strings.TrimPrefix(script, "\ufeff")); at < len(script); {
-			piece := nextPiece(script, at)
+			piece := nextPiece(script, at, withData)
 			if piece.Text != "" && !yield(piece) {
 				return
 			}
@@ -29,7 +34,7 @@ func Split(script string) iter.Seq[Piece] {
 	}
 }
 
-func nextPiece(script string, at int) Piece {
+func nextPiece(script string, at int, withData bool) Piece {
 	var first, last Token
 	end, hasData := len(script), false
 	for t := range Tokens(script, at) {
@@ -44,7 +49,7 @@ func nextPiece(script string, at int) Piece {
 		last = t
 	}
 	piece := Piece{Text: script[first.Offset:last.End()], Offset: first.Offset, End: end}
-	if hasData {
+	if hasData && withData {
 		piece.Data, piece.End = copyData(script, end)
 		piece.LacksData = piece.Data == "" && !strings.Contains(script[end:piece.End], `\.`)
 	}

@@ -28,6 +28,23 @@ func Format(l codecs.Logical, v codecs.Value) string {
 	return text[:len(time.DateOnly)] + " " + trimFraction(text[len(time.DateOnly)+1:]) + zone
 }
 
+// FormatIn is like Format, for an instant in a zone.
+func FormatIn(v codecs.Value, zone *time.Location) string {
+	const l = codecs.LogicalTimestamp
+	x, _ := temporal.Type{Logical: l}.Read(v)
+	local, err := Local(x, zone)
+	if err != nil { // within hours of the last timestamp
+		return Format(l, v)
+	}
+	sign, seconds := '+', ((local.Days-x.Days)*Day+local.Micros-x.Micros)/Second
+	if seconds < 0 {
+		sign, seconds = '-', -seconds
+	}
+	offset := fmt.Sprintf("%c%02d:%02d:%02d", sign, seconds/3600, seconds/60%60, seconds%60)
+	offset = strings.TrimSuffix(strings.TrimSuffix(offset, ":00"), ":00")
+	return strings.Replace(Format(l, temporal.Type{Logical: l}.Text(local)), "+00", offset, 1)
+}
+
 // FormatJSON returns the text that a value has in jsonb.
 func FormatJSON(l codecs.Logical, v codecs.Value) string {
 	text := Format(l, v)

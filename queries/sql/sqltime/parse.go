@@ -11,7 +11,10 @@ import (
 )
 
 // Parse reads a date, a timestamp or a time of day.
-func Parse(l codecs.Logical, text string) (Value, error) {
+func Parse(l codecs.Logical, text string) (Value, error) { return ParseIn(l, text, nil) }
+
+// ParseIn is like Parse, with the zone for a text that names none. A nil zone is UTC.
+func ParseIn(l codecs.Logical, text string, zone *time.Location) (Value, error) {
 	r := reader{logical: l, text: text, rest: strings.Trim(text, spaces)}
 	if len(r.rest) > maxTextBytes {
 		return Value{}, badSyntax(l, text)
@@ -41,6 +44,7 @@ func Parse(l codecs.Logical, text string) (Value, error) {
 	if r.err != nil {
 		return Value{}, r.err
 	}
+	r.zone = cmp.Or(r.zone, zone)
 	return r.value()
 }
 

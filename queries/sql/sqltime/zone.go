@@ -94,3 +94,8 @@ func Instant(x Value, zone *time.Location) (Value, error) {
 	x = temporal.Type{Logical: codecs.LogicalTimestamp, Zone: zone}.Instant(x)
 	return Timestamp(x.Days, x.Micros)
 }
+
+// AddIn adds an interval to an instant, with the days and months of a zone.
+func AddIn(x, interval Value, zone *time.Location) (Value, error) {
+	return overflowing(temporal.Type{Logical: codecs.LogicalTimestamp, Zone: zone}.Add(x, interval))
+}

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package transport
+package gate
 
 import (
 	"net"
@@ -9,6 +9,7 @@ import (
 // socketOf is only implemented on Linux. Elsewhere a request whose client has disconnected runs until its deadline.
 func socketOf(net.Conn) (socket int32, ok bool) { return 0, false }
 
-func cancelHungUp([]*connected) {}
+func notifyHungUp([]*Hangup) {}
 
-func limitUnsent(int32, int) {}
+// LimitUnsent is only implemented on Linux.
+func LimitUnsent(net.Conn, int) {}

@@ -1,4 +1,4 @@
-package transport
+package gate
 
 import (
 	"net"
@@ -21,9 +21,9 @@ func socketOf(c net.Conn) (socket int32, ok bool) {
 	return socket, err == nil
 }
 
-// cancelHungUp cancels the requests of clients that have closed their connection. It does not consume any data. The
+// notifyHungUp notifies for the clients that have closed their connection. It does not consume any data. The
 // socket of a request that has just ended may belong to another connection; to cancel that request has no effect.
-func cancelHungUp(clients []*connected) {
+func notifyHungUp(clients []*Hangup) {
 	asked := make([]unix.PollFd, len(clients))
 	for i, client := range clients {
 		asked[i] = unix.PollFd{Fd: client.socket, Events: unix.POLLRDHUP}
@@ -33,14 +33,16 @@ func cancelHungUp(clients []*connected) {
 	}
 	for i, client := range clients {
 		if asked[i].Revents != 0 {
-			client.cancel()
+			client.notify()
 		}
 	}
 }
 
-// limitUnsent limits the bytes that wait in a socket for the client's window to open. Without the limit, the kernel
+// LimitUnsent limits the bytes that wait in a socket for the client's window to open. Without the limit, the kernel
 // wakes a blocked writer only after megabytes have been sent, and a slow client would look like one that has stopped.
 // It does not limit the bytes in flight.
-func limitUnsent(socket int32, bytes int) {
-	_ = unix.SetsockoptInt(int(socket), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) // the download works without it
+func LimitUnsent(c net.Conn, bytes int) {
+	if socket, ok := socketOf(c); ok {
+		_ = unix.SetsockoptInt(int(socket), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) // writes work without it
+	}
 }

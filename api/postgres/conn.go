@@ -1,0 +1,219 @@
+package postgres
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"leat/api/access"
+	"leat/api/gate"
+	"leat/api/postgres/session"
+	"leat/internal/fault"
+	"leat/queries/sql/settings"
+	"leat/queries/sql/sqlstate"
+)
+
+const (
+	// bufferBytes is the size of each buffer that an idle connection keeps.
+	bufferBytes = 4 << 10
+	// flushBytes is the size at which messages are written although more will follow.
+	flushBytes = 32 << 10
+	headBytes  = 5 // the kind and the size of a message
+)
+
+// errGone ends a connection without a last message.
+var errGone = errors.New("the client has gone")
+
+// conn is the connection of a client. Only its own goroutine uses it, except where a field says otherwise.
+type conn struct {
+	*Server
+	socket net.Conn
+	stream net.Conn // the socket, or TLS over it
+	// life ends with the connection. Any goroutine may call end; a cause with a SQLSTATE is the client's last message.
+	life context.Context
+	end  context.CancelCauseFunc
+
+	// These do not change after the login, so that other goroutines may read them.
+	key    cancelKey
+	token  access.Digest
+	grants access.Grants
+	client []any // for the audit log
+
+	mu     sync.Mutex
+	cancel context.CancelFunc // ends ctx; guarded by mu
+	ctx    context.Context    // of statements. It is replaced only after it has ended.
+
+	in         *bufio.Reader
+	out        []byte
+	writeUntil time.Time    // the deadline of the socket
+	broken     bool         // a write has failed, perhaps within a message
+	received   gate.Account // for the current message
+	copied     gate.Account // for the data of a COPY
+	hangup     *gate.Hangup
+
+	session  *session.Session
+	reported *settings.Values // as the client knows them
+	script   string           // to which the position of an error refers
+	result   result
+	skipping bool // messages are ignored until Sync, because of an error
+	synced   bool // the last message has been answered with ReadyForQuery
+}
+
+// serve answers a client until the connection ends, and closes it.
+func (s *Server) serve(ctx context.Context, socket net.Conn) {
+	c := &conn{Server: s, socket: socket, stream: socket}
+	c.received.Budget, c.copied.Budget = s.config.Gate.Requests, s.config.Gate.Requests
+	c.hangup = s.config.Gate.OnHangup(socket, func() { c.end(errGone) })
+	c.life, c.end = context.WithCancelCause(ctx)
+	c.ctx, c.cancel = context.WithCancel(c.life)
+	context.AfterFunc(c.life, func() { _ = socket.SetReadDeadline(time.Unix(1, 0)) })
+	defer func() {
+		if fault.LogPanic(s.config.Logger, "a connection of Postgres's protocol", recover()) {
+			c.out = nil
+			c.end(sqlstate.Errorf(sqlstate.InternalError, "internal error; the log of the node says more"))
+		}
+		c.close()
+	}()
+	if err := c.start(); err != nil {
+		c.end(err)
+		return
+	}
+	c.end(c.answerMessages())
+}
+
+func (c *conn) close() {
+	if c.session != nil {
+		c.sessions.Delete(c.key)
+		c.session.Close()
+	}
+	c.received.Set(0)
+	c.copied.Set(0)
+	if e := sqlstate.As(context.Cause(c.life)); e != nil {
+		if e.Code == sqlstate.ProtocolViolation {
+			c.config.Gate.Complain(time.Now(), c.config.Logger, "a message of Postgres's protocol cannot be read",
+				"address", c.socket.RemoteAddr(), "error", e.Message)
+		}
+		c.send(errorMessage("FATAL", e))
+		_ = c.Flush() // the client may have gone
+	}
+	_ = c.stream.Close()
+}
+
+// interrupt cancels the current statement. Any goroutine may call it.
+func (c *conn) interrupt() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cancel()
+}
+
+// forgetInterrupt is called when a client begins anew, because a request to cancel may come after its statement has ended.
+func (c *conn) forgetInterrupt() {
+	if c.ctx.Err() != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.ctx, c.cancel = context.WithCancel(c.life)
+	}
+}
+
+// readUntil sets the deadline for reading, without undoing the one by which the end of life interrupts a read.
+func (c *conn) readUntil(deadline time.Time) {
+	if _ = c.socket.SetReadDeadline(deadline); c.life.Err() != nil {
+		_ = c.socket.SetReadDeadline(time.Unix(1, 0))
+	}
+}
+
+func violation(format string, args ...any) *sqlstate.Error {
+	return sqlstate.Errorf(sqlstate.ProtocolViolation, format, args...)
+}
+
+// receive reads a message, which is valid until the next call. An error ends the connection. pgproto3.Backend is not
+// used for this, because it allocates the size that a message announces.
+func (c *conn) receive(limit int) (kind byte, body []byte, _ error) {
+	c.received.Set(0)
+	head, err := c.in.Peek(headBytes)
+	if err != nil {
+		return 0, nil, errGone
+	}
+	kind, size := head[0], int(int32(binary.BigEndian.Uint32(head[1:])))-4
+	if size < 0 || size > limit {
+		return 0, nil, violation("invalid message length %d; the limit is %d bytes", size, limit)
+	}
+	if _, _ = c.in.Discard(headBytes); size <= c.in.Buffered() {
+		body, _ = c.in.Peek(size)
+		_, _ = c.in.Discard(size)
+		return kind, body, nil
+	}
+	defer c.readUntil(time.Time{})
+	for len(body) < size { // the buffer grows with what has arrived
+		have, next := len(body), min(max(2*len(body), gate.FreeBytes), size)
+		if err := c.reserve(&c.received, next-have); err != nil {
+			return 0, nil, err
+		}
+		body = append(make([]byte, 0, next), body...)[:next]
+		c.readUntil(time.Now().Add(c.config.Limits.Timeout))
+		if _, err := io.ReadFull(c.in, body[have:]); err != nil {
+			return 0, nil, errGone
+		}
+	}
+	return kind, body, nil
+}
+
+// reserve charges memory, and waits for it if it is short.
+func (c *conn) reserve(account *gate.Account, bytes int) error {
+	if account.Take(int64(bytes)) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.life, c.config.Limits.Timeout)
+	defer cancel()
+	if account.Wait(ctx, int64(bytes)) != nil {
+		return sqlstate.Errorf(sqlstate.OutOfMemory, "the node has too little memory for a message of this size")
+	}
+	return nil
+}
+
+// send adds a message to those that Flush writes.
+func (c *conn) send(message pgproto3.BackendMessage) {
+	if out, err := message.Encode(c.out); err != nil {
+		c.end(sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "%v", err))
+	} else {
+		c.out = out
+	}
+}
+
+func (c *conn) flushIfFull() error {
+	if len(c.out) < flushBytes {
+		return nil
+	}
+	return c.Flush()
+}
+
+// Flush writes the messages. An error ends the connection.
+func (c *conn) Flush() error {
+	out := c.out
+	if c.out = out[:0]; cap(out) > gate.FreeBytes {
+		c.out = nil
+		unread := gate.Account{Budget: c.config.Gate.Responses}
+		defer unread.Set(0)
+		c.broken = c.broken || c.reserve(&unread, len(out)) != nil
+	}
+	for timeout := c.config.Limits.Timeout; len(out) > 0 && !c.broken; {
+		if time.Until(c.writeUntil) < timeout { // moving it for every answer would cost too much
+			c.writeUntil = time.Now().Add(timeout + timeout/8)
+			_ = c.socket.SetWriteDeadline(c.writeUntil)
+		}
+		n, err := c.stream.Write(out[:min(len(out), gate.FreeBytes)])
+		out, c.broken = out[n:], err != nil
+	}
+	if c.broken {
+		c.end(errGone)
+		return errGone
+	}
+	return nil
+}

@@ -1,0 +1,279 @@
+package postgres
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"leat/api/postgres/pgvalue"
+	"leat/api/postgres/session"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+	"leat/queries/statements"
+)
+
+// answerMessages answers the messages after the login, and returns why the connection ends.
+func (c *conn) answerMessages() error {
+	for {
+		idle := c.in.Buffered() == 0
+		if idle && cap(c.out) > bufferBytes && len(c.out) == 0 {
+			c.out = nil
+		}
+		kind, body, err := c.receive(c.config.Limits.MessageBytes)
+		if idle || c.synced {
+			c.forgetInterrupt()
+			c.checkToken()
+		}
+		if c.synced = false; err != nil || kind == 'X' || c.life.Err() != nil {
+			return cmp.Or(err, errGone)
+		}
+		if c.skipping && kind != 'S' {
+			continue
+		}
+		if err = c.answer(kind, body); err != nil && c.life.Err() == nil {
+			c.fail(err)
+		}
+		c.script, c.result, c.skipping = "", result{}, err != nil
+		c.copied.Set(0)
+		switch { // a write that fails ends the connection
+		case c.life.Err() != nil:
+		case kind == 'Q' || kind == 'S' || kind == 'F':
+			_ = c.ready()
+		case kind == 'H' || c.skipping:
+			_ = c.Flush()
+		default:
+			_ = c.flushIfFull()
+		}
+	}
+}
+
+func (c *conn) answer(kind byte, body []byte) error {
+	switch kind {
+	case 'Q':
+		return decoded(body, c.query)
+	case 'P':
+		return decoded(body, c.parse)
+	case 'B':
+		return decoded(body, c.bind)
+	case 'D':
+		return decoded(body, c.describe)
+	case 'E':
+		return decoded(body, c.execute)
+	case 'C':
+		return decoded(body, c.closeObject)
+	case 'F':
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "the message FunctionCall is not supported").
+			WithHint("Call the function in a SELECT.")
+	case 'S', 'H':
+	case 'd', 'c', 'f': // the rest of a COPY that has failed
+	default:
+		c.end(violation("invalid frontend message type %d", kind))
+	}
+	return nil
+}
+
+func decoded[M any, P interface {
+	*M
+	pgproto3.Message
+}](body []byte, handle func(P) error) error {
+	message := P(new(M))
+	if len(body) == 0 || message.Decode(body) != nil {
+		return violation("invalid message format")
+	}
+	return handle(message)
+}
+
+func (c *conn) ready() error {
+	status := c.session.Sync()
+	c.skipping, c.synced = false, true
+	c.reportSettings()
+	c.send(&pgproto3.ReadyForQuery{TxStatus: status})
+	return c.Flush()
+}
+
+func (c *conn) reportSettings() {
+	now := c.session.Settings()
+	if now == c.reported {
+		return
+	}
+	for _, s := range now.All() {
+		if known, _ := c.reported.Get(s.Name); s.Reported && (c.reported == nil || known != s.Value) {
+			c.send(&pgproto3.ParameterStatus{Name: s.Name, Value: s.Value})
+		}
+	}
+	c.reported = now
+}
+
+func (c *conn) query(m *pgproto3.Query) error {
+	defer c.hangup.Begin().End()
+	c.script = m.String
+	c.session.ClosePortal("")
+	c.session.CloseStatement("")
+	list, err := c.session.Parse(c.ctx, m.String)
+	if err == nil && len(list) == 0 {
+		c.complete("")
+	}
+	for i := 0; i < len(list) && err == nil; i++ {
+		var tag string
+		c.result = result{}
+		if tag, err = c.session.Run(c.ctx, list[i], len(list) > 1); err == nil {
+			c.complete(tag)
+			err = c.flushIfFull()
+		}
+	}
+	return err
+}
+
+func (c *conn) parse(m *pgproto3.Parse) error {
+	c.script = m.Query
+	types := make([]sqltype.Type, len(m.ParameterOIDs))
+	for i, oid := range m.ParameterOIDs {
+		if oid == pgtype.JSONOID {
+			oid = pgtype.JSONBOID
+		}
+		var known bool
+		if types[i], known = sqltype.OfOID(oid); !known && oid != 0 && oid != pgtype.UnknownOID {
+			return sqlstate.Errorf(sqlstate.UndefinedObject, "the type with OID %d of parameter $%d does not exist", oid, i+1).
+				WithHint("Send the value as text.")
+		}
+	}
+	err := c.session.Prepare(c.ctx, m.Name, m.Query, types)
+	if err == nil {
+		c.send(&pgproto3.ParseComplete{})
+	}
+	return err
+}
+
+// formats says which values are binary. It has no element if none is, or one for all, or one for each.
+type formats []int16
+
+func (f formats) of(i int) int16 {
+	if len(f) == 0 {
+		return pgtype.TextFormatCode
+	}
+	return f[min(i, len(f)-1)]
+}
+
+func (f formats) isBinary(i int) bool { return f.of(i) == pgtype.BinaryFormatCode }
+
+func (f formats) check(count int, what string) error {
+	if len(f) > 1 && len(f) != count {
+		return violation("bind message has %d formats for %d %s", len(f), count, what)
+	}
+	for _, code := range f {
+		if code != pgtype.TextFormatCode && code != pgtype.BinaryFormatCode {
+			return sqlstate.Errorf(sqlstate.InvalidParameterValue, "unsupported format code: %d", code)
+		}
+	}
+	return nil
+}
+
+func (c *conn) bind(m *pgproto3.Bind) error {
+	statement, err := c.session.Statement(m.PreparedStatement)
+	if err != nil {
+		return err
+	}
+	p := &session.Portal{Statement: statement, Formats: m.ResultFormatCodes}
+	if p.Columns, err = c.session.Columns(c.ctx, statement); err == nil && p.Columns != nil {
+		err = formats(p.Formats).check(len(p.Columns), "columns")
+	}
+	if err == nil {
+		p.Params, err = c.readParams(m, statement.Params, c.session.Settings().Zone())
+	}
+	if err == nil {
+		err = c.session.Bind(m.DestinationPortal, p)
+	}
+	if err == nil {
+		c.send(&pgproto3.BindComplete{})
+	}
+	return err
+}
+
+// partsFactor is how many times its size an array or a document may take while it is read.
+const partsFactor = 32
+
+func (c *conn) readParams(m *pgproto3.Bind, types []sqltype.Type, zone *time.Location) ([]*scalar.Expr, error) {
+	f := formats(m.ParameterFormatCodes)
+	if len(m.Parameters) != len(types) {
+		return nil, violation("bind message supplies %d parameters, but the statement requires %d", len(m.Parameters),
+			len(types))
+	}
+	if err := f.check(len(types), "parameters"); err != nil {
+		return nil, err
+	}
+	params := make([]*scalar.Expr, len(types))
+	for i, t := range types {
+		if t.Array || t.Is(sqltype.JSONB) {
+			if err := c.reserve(&c.received, partsFactor*len(m.Parameters[i])); err != nil {
+				return nil, err
+			}
+		}
+		v, err := pgvalue.Read(t, m.Parameters[i], f.isBinary(i), zone)
+		if err != nil {
+			return nil, statements.Within(err, "parameter $%d", i+1)
+		}
+		params[i] = scalar.Constant(v, t)
+	}
+	return params, nil
+}
+
+func (c *conn) describe(m *pgproto3.Describe) error {
+	if m.ObjectType == 'P' {
+		p, err := c.session.Portal(m.Name)
+		if err == nil {
+			c.describeRows(p.Columns, p.Formats)
+		}
+		return err
+	} else if m.ObjectType != 'S' {
+		return violation("invalid DESCRIBE message subtype %d", m.ObjectType)
+	}
+	statement, err := c.session.Statement(m.Name)
+	if err != nil {
+		return err
+	}
+	columns, err := c.session.Columns(c.ctx, statement)
+	if err != nil {
+		return err
+	}
+	oids := make([]uint32, len(statement.Params))
+	for i, t := range statement.Params {
+		oids[i] = t.OID()
+	}
+	c.send(&pgproto3.ParameterDescription{ParameterOIDs: oids})
+	c.describeRows(columns, nil)
+	return nil
+}
+
+func (c *conn) execute(m *pgproto3.Execute) error {
+	p, err := c.session.Portal(m.Portal)
+	if err != nil {
+		return err
+	}
+	defer c.hangup.Begin().End()
+	c.script, c.result = p.Statement.Text, result{described: true, columns: p.Columns, formats: p.Formats}
+	switch tag, suspended, err := c.session.Execute(c.ctx, p, int64(max(int32(m.MaxRows), 0))); {
+	case err != nil:
+		return err
+	case suspended:
+		c.send(&pgproto3.PortalSuspended{})
+	default:
+		c.complete(tag)
+	}
+	return nil
+}
+
+func (c *conn) closeObject(m *pgproto3.Close) error {
+	switch m.ObjectType {
+	case 'P':
+		c.session.ClosePortal(m.Name)
+	case 'S':
+		c.session.CloseStatement(m.Name)
+	default:
+		return violation("invalid CLOSE message subtype %d", m.ObjectType)
+	}
+	c.send(&pgproto3.CloseComplete{})
+	return nil
+}

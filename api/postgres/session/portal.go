@@ -1,0 +1,203 @@
+package session
+
+import (
+	"context"
+	"math"
+	"strconv"
+	"strings"
+
+	"leat/codecs"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/statements"
+)
+
+// Portal is a statement with the values of its parameters. A cursor is a portal that DECLARE has made.
+type Portal struct {
+	Statement *Statement
+	Params    []*scalar.Expr
+	Columns   []statements.Column // nil if it returns no rows
+	Formats   []int16             // of the columns, as in the message Bind
+
+	number int64 // see state.portals
+	bytes  int64
+	hold   bool               // it outlives its transaction
+	cursor *statements.Cursor // nil unless its rows are fetched in parts
+	ran    bool
+	failed bool
+}
+
+// Bind keeps a portal. The one with the name "" is replaced.
+func (s *Session) Bind(name string, p *Portal) error {
+	if name == "" {
+		s.ClosePortal("")
+	} else if s.portals[name] != nil {
+		return sqlstate.Errorf(sqlstate.DuplicateCursor, "cursor %.100q already exists", name)
+	}
+	p.bytes = p.Statement.bytes + int64(256+len(name)+2*len(p.Formats))
+	for _, param := range p.Params {
+		p.bytes += int64(192 + len(param.Value.Str))
+	}
+	if err := s.keep(p.bytes); err != nil {
+		return err
+	}
+	s.state.portals++
+	s.portals[strings.Clone(name)], p.number = p, s.state.portals
+	return nil
+}
+
+// Portal returns a portal or a cursor.
+func (s *Session) Portal(name string) (*Portal, error) {
+	if found := s.portals[name]; found != nil {
+		return found, nil
+	}
+	return nil, sqlstate.Errorf(sqlstate.InvalidCursorName, "cursor %.100q does not exist", name)
+}
+
+// ClosePortal ends a portal, if it exists.
+func (s *Session) ClosePortal(name string) {
+	if p := s.portals[name]; p != nil {
+		p.stop()
+		s.memory.Give(p.bytes)
+		delete(s.portals, name)
+	}
+}
+
+func (p *Portal) stop() {
+	if p.cursor != nil {
+		p.cursor.Close()
+		p.cursor = nil
+	}
+}
+
+func (s *Session) closePortals(which func(*Portal) bool) {
+	for name, p := range s.portals {
+		if which(p) {
+			s.ClosePortal(name)
+		}
+	}
+}
+
+// Execute runs a portal until it has given so many rows of a SELECT, or all for 0. An empty statement has no tag.
+func (s *Session) Execute(ctx context.Context, p *Portal, rows int64) (tag string, suspended bool, _ error) {
+	if !p.ran && rows > 0 {
+		if err := s.openBound(ctx, p); err != nil {
+			return "", false, err
+		}
+	}
+	if !p.ran {
+		prepared, err := s.usable(ctx, p.Statement)
+		if p.ran = err == nil; p.ran {
+			tag, err = s.run(ctx, prepared, p.Params)
+			p.failed = err != nil
+		}
+		return tag, false, err
+	}
+	if rows == 0 {
+		rows = math.MaxInt64
+	}
+	count, ended, err := s.advance(ctx, p, rows, &s.stream)
+	return "SELECT " + strconv.FormatInt(count, 10), !ended, err
+}
+
+func (s *Session) open(p *Portal, r statements.Request, prepared *statements.Prepared) error {
+	bytes := statements.CursorBytes + parsedBytes(prepared.Text)
+	if err := s.keep(bytes); err != nil {
+		return err
+	}
+	p.ran, p.bytes, p.cursor = true, p.bytes+bytes, s.config.Executor.Open(s.life, r, prepared)
+	return nil
+}
+
+// advance passes on further rows of a portal that has begun.
+func (s *Session) advance(
+	ctx context.Context, p *Portal, rows int64, to statements.Stream,
+) (count int64, ended bool, err error) {
+	switch err = s.checkUsable(nil); {
+	case err != nil:
+		return 0, false, err
+	case p.failed || !p.ran || p.Columns == nil:
+		return 0, false, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the portal cannot be run")
+	case p.cursor == nil:
+		return 0, true, to.Columns(p.Columns)
+	}
+	columns, err := p.cursor.Columns(ctx)
+	if err == nil {
+		err = to.Columns(columns)
+	}
+	if err == nil {
+		count, ended, err = p.cursor.Fetch(ctx, rows, to)
+	}
+	if p.failed = err != nil; p.failed || ended {
+		p.stop()
+	}
+	return count, ended, err
+}
+
+func (s *Session) declare(ctx context.Context, r statements.Request, of *statements.Prepared, c *sql.Declare) error {
+	if !c.Hold && !s.block.open && !s.block.script {
+		return errNoBlock("DECLARE CURSOR")
+	}
+	p := &Portal{Statement: &Statement{}, Params: r.Params, hold: c.Hold}
+	// Parsed anew, the statement does not keep the rest of its script alive.
+	own, err := s.Parse(ctx, strings.Clone(of.Text))
+	if err == nil {
+		of.Text, of.Command = own[0].Text, own[0].Command.(*sql.Declare).Select
+		err = s.Bind(c.Name, p)
+	}
+	if err != nil {
+		return err
+	}
+	if err = s.open(p, r, of); err == nil {
+		p.Columns, err = p.cursor.Columns(ctx)
+	}
+	if err != nil {
+		s.ClosePortal(c.Name)
+	}
+	return err
+}
+
+func (s *Session) fetch(ctx context.Context, c *sql.Fetch) (tag string, _ error) {
+	p, err := s.Portal(c.Name)
+	if err == nil && !p.ran {
+		err = s.openBound(ctx, p)
+	}
+	if err != nil {
+		return "", err
+	}
+	tag, to := "FETCH ", statements.Stream(&s.stream)
+	if c.Move {
+		tag, to = "MOVE ", skipping{to}
+	}
+	count, _, err := s.advance(ctx, p, c.Rows, to)
+	return tag + strconv.FormatInt(count, 10), withoutPosition(err)
+}
+
+// openBound begins a portal of the message Bind, if it is a SELECT.
+func (s *Session) openBound(ctx context.Context, p *Portal) error {
+	prepared, err := s.usable(ctx, p.Statement)
+	if err != nil {
+		return err
+	}
+	if _, selects := prepared.Command.(*sql.Select); !selects {
+		return nil
+	}
+	return s.open(p, s.request(p.Params), prepared)
+}
+
+// skipping drops the rows of MOVE.
+type skipping struct{ statements.Stream }
+
+func (skipping) Columns([]statements.Column) error { return nil }
+func (skipping) Row([]codecs.Value) error          { return nil }
+
+func (s *Session) closeCursor(name string) (tag string, err error) {
+	if name == "" {
+		s.closePortals(func(*Portal) bool { return true })
+		return "CLOSE CURSOR ALL", nil
+	}
+	_, err = s.Portal(name)
+	s.ClosePortal(name)
+	return "CLOSE CURSOR", err
+}

@@ -1,0 +1,51 @@
+package sqltype
+
+import (
+	"time"
+
+	"leat/codecs"
+	"leat/queries/sql/sqltime"
+)
+
+// HasZone reports whether a text of the type, or of its elements, is read in the time zone of the session.
+func (t Type) HasZone() bool { return t.Base == TimestampTZ || t.Base == TimeTZ }
+
+// ParseIn is like Parse, for a session in a time zone. A nil zone is UTC.
+func (t Type) ParseIn(text string, zone *time.Location) (codecs.Value, error) {
+	if zone == nil || !t.HasZone() {
+		return t.Parse(text)
+	}
+	if !t.Array {
+		x, err := sqltime.ParseIn(t.Base.Logical(), text, zone)
+		if err != nil {
+			return codecs.Value{}, err
+		}
+		return t.FitTime(x)
+	}
+	texts := Of(Text).ArrayOf()
+	v, err := texts.Parse(text)
+	a := texts.Unpack(v)
+	for i, element := range a.Elements {
+		if err == nil && !element.IsNull() {
+			a.Elements[i], err = t.Element().ParseIn(element.Str, zone)
+		}
+	}
+	return t.Pack(a), err
+}
+
+// FormatIn is like Format, for a session in a time zone. A nil zone is UTC.
+func (t Type) FormatIn(v codecs.Value, zone *time.Location) string {
+	if zone == nil || t.Base != TimestampTZ {
+		return t.Format(v)
+	}
+	if !t.Array {
+		return sqltime.FormatIn(v, zone)
+	}
+	texts, a := Of(Text).ArrayOf(), t.Unpack(v)
+	for i, element := range a.Elements {
+		if !element.IsNull() {
+			a.Elements[i] = codecs.StringValue(sqltime.FormatIn(element, zone))
+		}
+	}
+	return texts.Format(texts.Pack(a))
+}

@@ -1,0 +1,162 @@
+package statements
+
+import (
+	"context"
+	"sync/atomic"
+
+	"leat/codecs"
+	"leat/queries/sql"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+)
+
+// The calls in this file are the steps of Execute, for a session. Positions in their errors refer to the script.
+
+// Prepared is a statement that can be executed many times, with parameters of the same types. It is safe for concurrent
+// use.
+type Prepared struct {
+	sql.Statement
+	runs atomic.Int64
+	kept atomic.Pointer[keptPlan] // an execution takes it out while it uses it
+}
+
+// Parse parses r.SQL, which may have the statements of a session. The caller has to execute those itself.
+func (x *Executor) Parse(ctx context.Context, r Request) (list []sql.Statement, err error) {
+	err = x.do(ctx, r, nil, func(context.Context, *execution) (err error) {
+		list, err = sql.ParseInSession(r.SQL)
+		return err
+	})
+	return list, err
+}
+
+// doStatement is like do, for one statement of a script.
+func (x *Executor) doStatement(
+	ctx context.Context, r Request, s *sql.Statement, to Receiver, step func(context.Context, *execution) error,
+) error {
+	r.SQL = s.Text
+	return x.do(ctx, r, to, func(ctx context.Context, e *execution) error {
+		if err := e.beginStatement(ctx); err != nil {
+			return err
+		}
+		return sqlstate.Moved(step(ctx, e), s.Offset)
+	})
+}
+
+// Stream is a Receiver that can take the rows of a subscription.
+type Stream interface {
+	Receiver
+	// Flush says that no further rows may come for a while.
+	Flush() error
+	// Set applies a call of set_config().
+	Set(sql.Setting) error
+}
+
+// ExecutePrepared executes one statement. A subscription has no timeout.
+func (x *Executor) ExecutePrepared(ctx context.Context, r Request, p *Prepared, to Stream) error {
+	r.endless = p.subscribes()
+	return x.doStatement(ctx, r, &p.Statement, to, p.execute)
+}
+
+func (p *Prepared) subscribes() bool {
+	s, ok := p.Command.(*sql.Select)
+	return ok && s.Subscribes()
+}
+
+func (p *Prepared) execute(ctx context.Context, e *execution) error {
+	tag, err := e.answerByKeptPlan(ctx, p)
+	if tag == "" && err == nil {
+		tag, err = e.command(ctx, p.Command)
+	}
+	if err != nil {
+		return err
+	}
+	return e.to.Complete(tag)
+}
+
+// Describe returns the columns of a statement without executing it; nil if it returns no rows. For COPY … FROM they
+// are those of the data. It replaces the Unknown types in params by those that the statement implies, or else by text.
+func (x *Executor) Describe(
+	ctx context.Context, r Request, s sql.Statement, params []sqltype.Type,
+) (columns []Column, err error) {
+	err = x.doStatement(ctx, r, &s, nil, func(ctx context.Context, e *execution) (err error) {
+		if len(params) > 0 {
+			e.described = params
+		}
+		columns, err = e.describe(ctx, s.Command)
+		return err
+	})
+	for i, t := range params {
+		if t.Is(sqltype.Unknown) {
+			params[i] = sqltype.Of(sqltype.Text)
+		}
+	}
+	return columns, err
+}
+
+func (e *execution) describe(ctx context.Context, command any) (_ []Column, err error) {
+	switch c := command.(type) {
+	case *sql.Select:
+		q, err := e.bindAnswer(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		return q.columns(), nil
+	case *sql.Explain:
+		_, err = e.describe(ctx, c.Command)
+		return planColumns(), err
+	case *sql.Declare:
+		_, err = e.describe(ctx, c.Select)
+	case *sql.CopyTo:
+		_, err = e.describe(ctx, c.Select)
+	case *sql.CopyFrom:
+		return e.describeWrite(ctx, c.Object, c.Columns, nil)
+	case *sql.Insert:
+		_, err = e.describeWrite(ctx, c.Object, c.Columns, c.Rows)
+	case *sql.Update:
+		_, err = e.describeWrite(ctx, c.Object, c.Columns, func(d sql.Defaults) *sql.Select { return c.Rows(d, nil) })
+	case *sql.Delete:
+		_, err = e.describeWrite(ctx, c.Object, nil, func(sql.Defaults) *sql.Select { return c.Rows(nil) })
+	}
+	return nil, err
+}
+
+// describeWrite returns the columns to which a statement assigns. It binds the SELECT of its rows, unless rows is nil.
+func (e *execution) describeWrite(
+	ctx context.Context, table sql.Object, list []sql.AssignedColumn, rows func(sql.Defaults) *sql.Select,
+) (columns []Column, err error) {
+	_, err = e.write(ctx, "", table, func(w *writer) error { // which gets no row, and so appends nothing
+		a, err := w.assign(ctx, list)
+		for i, t := range a.types {
+			columns = append(columns, Column{Name: w.table.Columns[a.columns[i]].Name, Type: t})
+		}
+		if err == nil && rows != nil {
+			_, err = e.bind(ctx, rows(a.defaults), a.types)
+		}
+		return err
+	})
+	return columns, err
+}
+
+// Arguments returns the values of the parameters in an EXECUTE.
+func (x *Executor) Arguments(
+	ctx context.Context, r Request, s sql.Statement, types []sqltype.Type,
+) (params []*scalar.Expr, err error) {
+	err = x.doStatement(ctx, r, &s, &collector{}, func(ctx context.Context, e *execution) error {
+		q, err := e.bind(ctx, s.Command.(*sql.Execute).Params, types)
+		if err != nil {
+			return err
+		}
+		if simple := q.Simple(); simple == nil || simple.Table != nil || len(q.Columns) != len(types) {
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "EXECUTE cannot have a subquery, an aggregate or a set")
+		}
+		_, err = e.rows(ctx, q, func(row []codecs.Value) error {
+			for i, v := range cloneRow(row) {
+				params = append(params, scalar.Constant(v, types[i]))
+			}
+			return nil
+		})
+		return err
+	})
+	return params, err
+}

@@ -1,0 +1,112 @@
+package statements
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"leat/codecs"
+	"leat/queries/snapshot"
+	"leat/queries/sql"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sqltable"
+	"leat/queries/view"
+)
+
+// heartbeat is the time without changes after which a subscription repeats its offset.
+const heartbeat = 15 * time.Second
+
+// subscriber turns the changes of a view into the rows of subscribe(). It holds one row at a time.
+type subscriber struct {
+	table   *sqltable.Definition
+	project *projection
+	out     *output
+	text    []byte
+	pending bool // the next offset has to be sent
+}
+
+// subscribe passes on the rows of a view and then its changes, until an error or the LIMIT ends it.
+func (e *execution) subscribe(ctx context.Context, q bound, to Stream) (count int64, _ error) {
+	table := q.catalog.Definition(q.Subscription.View)
+	if table == nil || table.Kind != sqltable.Query {
+		return 0, sqlstate.At(sql.ErrNotSubscribable(q.Subscription.View.Name), q.Subscription.At)
+	}
+	e.leave() // it has been admitted if its text is long
+	changes, err := e.follow(ctx, table, q.Subscription.Offset)
+	if err != nil {
+		return 0, err
+	}
+	defer changes.Close()
+	s := &subscriber{
+		table: table, project: newProjection(ctx, q.Simple()), out: newOutput(q.Query, to.Row, heldRows{}), pending: true,
+	}
+	for wasStale := e.queries.Stale(table.Name) != nil; err == nil; {
+		stale := e.queries.Stale(table.Name)
+		if stale != nil && !wasStale {
+			e.notify("the view is stale: " + stale.Message + "; " + stale.Advice)
+		}
+		wasStale = stale != nil
+		err = s.round(ctx, changes, to)
+	}
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return s.out.count, err
+}
+
+func (e *execution) follow(ctx context.Context, table *sqltable.Definition, offset string) (*view.Subscription, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	var notices snapshot.Notices
+	if err := e.await(ctx, []snapshot.Table{{Definition: table}}, &notices); err != nil {
+		return nil, err
+	}
+	e.notify(notices...)
+	return e.queries.FollowView(ctx, table.Name, view.Order{}, offset)
+}
+
+// round passes on the changes up to the next moment at which the rows are consistent, and waits for more.
+func (s *subscriber) round(ctx context.Context, changes *view.Subscription, to Stream) error {
+	err := changes.Next(ctx, s.change)
+	if err == nil && s.pending {
+		err = s.add("consistent", sql.OffsetColumn, changes.Offset(), nil)
+	}
+	if err := cmp.Or(err, to.Flush()); err != nil {
+		return err
+	}
+	quiet, cancel := context.WithTimeout(ctx, heartbeat)
+	defer cancel()
+	<-changes.Changed(quiet)
+	s.pending = quiet.Err() != nil
+	return ctx.Err()
+}
+
+// change passes on a change. A deletion has the values of those columns that are parts of the key.
+func (s *subscriber) change(c view.Change) error {
+	if s.pending = true; c.Row != nil {
+		return s.add("upsert", sql.KeyColumn, string(c.Key), bytes.TrimSpace(c.Row[1:len(c.Row)-1]))
+	}
+	var values []json.RawMessage
+	_ = json.Unmarshal(c.Key, &values) // it is an array
+	var members [][]byte
+	for i, part := range s.table.Writer.Key {
+		path, _ := codecs.ParsePath(part.Path) // a hidden member has none
+		if i < len(values) && s.table.Writer.ExactKey == nil && s.table.ColumnAt(path) != nil {
+			members = append(members, append(append(codecs.AppendJSONString(nil, path.Steps()[0].Member), ':'), values[i]...))
+		}
+	}
+	return s.add("delete", sql.KeyColumn, string(c.Key), bytes.Join(members, []byte(",")))
+}
+
+// add passes on a row with a text in one of the columns of subscribe(), and with some members of the view.
+func (s *subscriber) add(change, column, text string, members []byte) error {
+	s.text = append(s.text[:0], `{"`+sql.ChangeColumn+`":"`+change+`","`+column+`":`...)
+	if s.text = codecs.AppendJSONString(s.text, text); len(members) > 0 {
+		s.text = append(append(s.text, ','), members...)
+	}
+	s.text = append(s.text, '}')
+	return s.project.addRecord(s.table, s.text, s.out)
+}
