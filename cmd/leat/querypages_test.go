@@ -18,12 +18,13 @@ func TestQueryPages(t *testing.T) {
 	}
 	data := filepath.Join(manualPages, "queries", "data.md")
 	pages = append([]string{data}, slices.DeleteFunc(pages, func(page string) bool { return page == data })...)
+	pages = append(pages, filepath.Join(manualPages, "sql", "README.md"))
 	w := newWorkplace(t)
 	w.asClone(t)
 	blocks := map[string]int{}
 	for _, page := range pages {
 		spec := ""
-		for _, b := range blocksOf(readPage(t, filepath.Join("queries", filepath.Base(page)))) {
+		for _, b := range blocksOf(readPage(t, filepath.Join(filepath.Base(filepath.Dir(page)), filepath.Base(page)))) {
 			blocks[b.language]++
 			switch b.language {
 			case "sh":

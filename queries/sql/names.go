@@ -27,6 +27,7 @@ type item struct {
 	schema, name string
 	fields       []field
 	key          []*scalar.Expr // its primary key; nil if it has none
+	isValue      bool           // it is a function with one column, for which its name can stand
 }
 
 // names are the names that some items of FROM define.
@@ -141,7 +142,9 @@ func (l *level) column(ref *ast.ColumnRef) field {
 		}
 		fields = owner.names.fields
 	}
-	if it, _ := l.item(path, at); it != nil || name == "" {
+	if it, owner := l.item(path, at); it != nil && it.isValue {
+		return owner.read(field{name: name, value: it.fields[0].value}, at)
+	} else if it != nil || name == "" {
 		at.unsupported("a whole row as a value", "Name its columns, as in jsonb_build_object('id', t.id) or count(t.id).")
 	}
 	at.refuse(undefinedColumn(path, known))

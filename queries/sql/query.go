@@ -144,7 +144,7 @@ func (q *Query) outputs(b *binder, r result) (outputs []logical.Output) {
 				WithHint("Give each column a name of its own with AS."))
 		}
 		if i < len(b.Assign) {
-			f.value = f.at.check(scalar.Assign(f.value, b.Assign[i]))
+			f.value = storable(f.at.check(scalar.Assign(f.value, b.Assign[i])), f.at)
 		}
 		value := typed(f.value)
 		q.Columns = append(q.Columns, Output{Name: f.name, Member: add(f.name, value), Type: value.Type})
@@ -154,6 +154,16 @@ func (q *Query) outputs(b *binder, r result) (outputs []logical.Output) {
 		q.Order = append(q.Order, Order{add("(order)", rank), rank.Type, k.Descending, k.NullsFirst})
 	}
 	return outputs
+}
+
+// storable returns a value that fails if it is the null of JSON, which a record cannot tell from that of SQL.
+func storable(e *scalar.Expr, at place) *scalar.Expr {
+	if e.Type != sqltype.Of(sqltype.JSONB) {
+		return e
+	}
+	failure := sqlstate.Errorf(sqlstate.FeatureNotSupported, "a jsonb column cannot store the JSON value null").
+		WithHint("Store NULL instead, as with nullif(x, 'null').")
+	return logical.When(at.call("=", at.call("jsonb_typeof", e), scalar.Text("null")), scalar.Fail(failure, e.Type), e)
 }
 
 // Stages returns the stages that compute the rows, and the tables that they read in the order of their sources.

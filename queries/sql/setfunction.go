@@ -55,7 +55,9 @@ func (l *level) tableFunction(f *ast.RangeFunction) from {
 		fields = append(fields, field{name: "ordinality", value: ordinal})
 	}
 	r := l.projected(result{l.rows, fields, []scalar.SortKey{{Expr: ordinal}}})
-	return r.item(calls[0].name).as(f.Alias, calls[0].at)
+	table := r.item(calls[0].name).as(f.Alias, calls[0].at)
+	table.items[0].isValue = len(fields) == 1
+	return table
 }
 
 // zip joins l.rows to the rows of some functions, which stand side by side. It returns their columns, and the number of

@@ -29,4 +29,7 @@ func TestCases(t *testing.T) {
 		}
 		leat.must("DROP MATERIALIZED VIEW IF EXISTS " + view)
 	}
+	if _, err := leat.run("INSERT INTO a (id, j) VALUES (9, 'null')"); judgeError(err).outcome != refused {
+		t.Errorf("the null of JSON would be read as NULL, but storing it gives the error %v", err)
+	}
 }
