@@ -18,6 +18,7 @@ import (
 type outbox struct {
 	refused *keyed.Multimap
 	names   []string
+	ofTable bool
 	rows    []outgoing
 	batch   dataflow.Batch
 	dead    []operators.Rejected
@@ -97,12 +98,12 @@ func (o *outbox) fill(rows []outgoing) {
 	b.Source, b.Rows, b.Names, b.Indivisible, b.MaxRows = -1, len(rows), o.names, len(rows) == 1, 2*operators.MaxElements
 	b.Selected, b.Times, b.Watermarks, b.Retracted, o.dead = b.Selected[:0], b.Times[:0], b.Watermarks[:0], nil, nil
 	b.Columns.Reset(len(rows), len(o.names))
+	if o.ofTable { // joins of tables expect the marks even if all rows are new
+		b.Retracted = make([]bool, len(rows))
+	}
 	for i := range rows {
 		r := &rows[i]
 		if b.Times, b.Watermarks = append(b.Times, r.time), append(b.Watermarks, dataflow.MinTime); r.retracted {
-			if b.Retracted == nil {
-				b.Retracted = make([]bool, len(rows))
-			}
 			b.Retracted[i] = true
 		}
 		if reason := o.setColumns(i, r); reason == nil {

@@ -33,7 +33,9 @@ type Table struct {
 // NewTable returns a Table without rows. identity has the columns that tell the rows apart, and that break ties.
 func NewTable(c Config, order []SortKey, identity []int) (*Table, error) {
 	t := &Table{identity: identity, changes: newQueue(), dirty: newQueue()}
-	return t, t.init(c, order)
+	err := t.init(c, order)
+	t.outbox.ofTable = true
+	return t, err
 }
 
 // Spaces implements dataflow.Keyed.
