@@ -29,10 +29,10 @@ var templates = map[kind][]string{
 	},
 	boolean: {
 		"($y $c $y)", "($y $c $y)", "($i $c $i)", "($b OR $b)", "($b OR $b)", "($b AND $b)", "(NOT $b)", "($y IS NULL)",
-		"($y IS NOT NULL)", "($y IS DISTINCT FROM $y)", "($y IS NOT DISTINCT FROM $y)", "($b IS NOT TRUE)", "($b IS NOT FALSE)",
+		"($y IS NOT NULL)", "($y IS DISTINCT FROM $y)", "($y IS NOT DISTINCT FROM $y)", "($b IS NOT TRUE)",
 		"($y BETWEEN $y AND $y)", "($y IN ($y, $y, $y))", "($y NOT IN ($y, $y))", "($s LIKE 'a%')", "($s !~ '^b')",
 		"($i $c $n)", "($f $c $i)", "($d $c $t)", "($i $c ANY ($a::int[]))", "($i $c ALL ($a::int[]))",
-		"(($i, $y) $c ($i, $y))", "($j ? 'l')",
+		"(($i, $y) $c ($i, $y))", "($j ? 'l')", "($b IS NOT FALSE)",
 	},
 	date: {"($d + ($i % 100)::int)", "($d - 1)", "$t::date"},
 	timestamp: {
@@ -160,11 +160,11 @@ func (g *generator) condition(s scope, depth int) string {
 func (g *generator) link(left, right []column) string {
 	defer g.enter("link")()
 	var pairs [][2]string
-	family := strings.NewReplacer("n", "i", "f", "i", "d", "t")
+	family := strings.NewReplacer("n", "i", "f", "i", "d", "t").Replace
 	mixed := g.chance(15)
 	for _, l := range left {
 		for _, r := range right {
-			if l.kind != jsonb && (l.kind == r.kind || mixed && family.Replace(string(l.kind)) == family.Replace(string(r.kind))) {
+			if l.kind != jsonb && (l.kind == r.kind || mixed && family(string(l.kind)) == family(string(r.kind))) {
 				pairs = append(pairs, [2]string{l.text, r.text})
 			}
 		}

@@ -3,6 +3,9 @@ package sql
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +29,7 @@ type node struct {
 	manager  *queries.Manager
 	executor *statements.Executor
 	stop     func()
+	log      testenv.Tail // only errors
 }
 
 func startNode(t *testing.T) *node {
@@ -37,11 +41,13 @@ func startNode(t *testing.T) *node {
 
 func (n *node) start() {
 	n.starts++
+	logger := slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelError}))
 	n.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: n.bus, Docs: n.bus, Sinks: n.bus.Sinks(), Clock: clock{}, Owner: fmt.Sprint("start ", n.starts),
+		Logger: logger,
 	})
 	n.executor = statements.New(statements.Config{
-		Queries: n.manager, Log: n.bus.SQL(), Limits: statements.Limits{Wait: testenv.Patience / 2},
+		Queries: n.manager, Log: n.bus.SQL(), Limits: statements.Limits{Wait: testenv.Patience / 2}, Logger: logger,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
@@ -68,11 +74,6 @@ func (n *node) restart(how restart) {
 
 // run runs statements, and returns the answer of the last one.
 func (n *node) run(script string) (a answer, err error) {
-	defer func() { // so that the statement is reduced and reported
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("panic: %v", cause)
-		}
-	}()
 	ctx, cancel := context.WithTimeout(n.t.Context(), testenv.Patience)
 	defer cancel()
 	results, err := n.executor.Run(ctx, statements.Request{SQL: script})
@@ -93,6 +94,17 @@ func (n *node) run(script string) (a answer, err error) {
 		a.rows = append(a.rows, row)
 	}
 	return a, nil
+}
+
+var stackFrame = regexp.MustCompile(`\w+/\w+\.go:\d+`)
+
+// panicked describes where a panic has happened, or returns "".
+func (n *node) panicked() string {
+	parts := strings.Split(n.log.String(), "runtime/panic.go")
+	if len(parts) == 1 {
+		return ""
+	}
+	return "\na panic at " + commas(stackFrame.FindAllString(parts[len(parts)-1], 6))
 }
 
 func (n *node) must(script string) {

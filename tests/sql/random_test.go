@@ -125,6 +125,9 @@ func play(t *testing.T, h history, trials ...trial) []verdict {
 		for i, tr := range trials {
 			note(i, "the single SELECT", n.judge(tr.text, tr.answers[rounds-1], tr.ordered))
 		}
+		if len(trials) == 1 {
+			verdicts[0].reason += n.panicked()
+		}
 	})
 	return verdicts
 }
