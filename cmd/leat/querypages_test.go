@@ -63,7 +63,8 @@ func (w *workplace) firstRows(t *testing.T, spec, want string) {
 	for _, file := range []string{"flights.ndjson.gz", "weather.ndjson.gz", "orders.ndjson", "customers.ndjson", "prices.ndjson",
 		"weeks.ndjson"} {
 		topic, _, _ := strings.Cut(file, ".")
-		if strings.Contains(writesTopic.ReplaceAllString(spec, ""), `"topic": "`+topic+`"`) {
+		if strings.Contains(writesTopic.ReplaceAllString(spec, ""), `"topic": "`+topic+`"`) ||
+			strings.Contains(spec, "FROM "+topic) {
 			command += " --input " + topic + "=" + file
 		}
 	}
