@@ -52,6 +52,11 @@ func TestOverTables(t *testing.T) {
 		{bidTable + bidSums + `,"having":"v > 1","over":{"values":{"s":"sum(v)"}}` + byKey, `["a",19] ["c",19]`},
 		{bidStream + bidSums + `,"window":{"tumbling":"10ms"},"emit":"changes",` +
 			`"over":{"per":"window_start","by":"-v","values":{"s":"rank()"}}` + byKey, `["a",1] ["b",2] ["b",2] ["c",1]`},
+		{`{"name":"q","with":{"a":{"source":{"topic":"in","table":{"key":"id"}},` +
+			`"over":{"by":"t","values":{"n":"row_number()"}}}},` +
+			`"join":{"left":{"query":"a"},"right":{"query":"a"},"on":[["n","id"]]},` +
+			`"over":{"by":"left.n","values":{"s":"sum(right.v)"}},"select":{"x":"[left.id, s]"}}`,
+			`[1,5] [2,12] [3,6] [4,18] [5,20]`},
 		{bidTable + `,"select":{"x":"v"},"top":{"by":"x","n":2,"offset":2,"ties":true}}`, `5 6 6`},
 		{bidTable + bidSums + `,"select":{"x":"v"},"top":{"by":"x","n":1,"offset":1,"ties":true}}`, `8`},
 	} {

@@ -77,7 +77,9 @@ func (b *binder) over(o *spec.Over) {
 // rangeOfTable sets the values of the bounds of a range. It also adds 0 to the order, so that this has the same type
 // where arithmetic converts a value, and fails for the same rows.
 func (b *binder) rangeOfTable(o *spec.Over, order []relation.SortKey, frame *relation.Frame) {
-	moves := func(at relation.FrameBound) bool { return at.Kind == relation.Preceding || at.Kind == relation.Following }
+	moves := func(at relation.FrameBound) bool {
+		return at.Kind == relation.Preceding || at.Kind == relation.Following
+	}
 	switch {
 	case !moves(frame.Start) && !moves(frame.End):
 		return
