@@ -11,32 +11,37 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestRetract adds values of a table and retracts some: the results are those of a group that only ever had the rest.
-func TestRetract(t *testing.T) {
-	t.Parallel()
-	r := testenv.Rand(t)
+// acceptedValues returns values of all the kinds that a function takes.
+func acceptedValues(fn *Function) []codecs.Value {
 	i, f, d := codecs.IntValue, codecs.FloatValue, decimalOf
 	negative := f(math.Copysign(0, -1))
 	texts := []codecs.Value{codecs.StringValue("b"), codecs.StringValue("a"), codecs.BoolValue(true), codecs.ArrayValue("[1,2]"),
 		codecs.StringValue("")}
-	numbers := []codecs.Value{
+	pool := []codecs.Value{
 		i(0), i(5), i(-7), i(math.MaxInt64), i(math.MinInt64), codecs.UintValue(math.MaxUint64), f(0), negative, f(0.1), f(2.5),
 		f(1e300), f(-1e300), f(5e-324), d("0.10"), d("2"), d("-1.125"), d("99999999999999999999"), codecs.NullValue(),
 	}
+	if !fn.Numbers {
+		pool = append(pool, texts...)
+	}
+	if fn.ForSQL {
+		pool = append(pool, f(math.NaN()), f(math.Inf(1)), f(math.Inf(-1)))
+	}
+	for k, v := range pool {
+		pool[k] = codecstest.AsKind(v, fn.Only)
+	}
+	return pool
+}
+
+// TestRetract adds values of a table and retracts some: the results are those of a group that only ever had the rest.
+func TestRetract(t *testing.T) {
+	t.Parallel()
+	r := testenv.Rand(t)
 	for _, fn := range allFunctions {
 		if !fn.FollowsTables() {
 			continue
 		}
-		pool := slices.Clone(numbers)
-		if !fn.Numbers {
-			pool = append(pool, texts...)
-		}
-		if fn.ForSQL {
-			pool = append(pool, f(math.NaN()), f(math.Inf(1)), f(math.Inf(-1)))
-		}
-		for k, v := range pool {
-			pool[k] = codecstest.AsKind(v, fn.Only)
-		}
+		pool := acceptedValues(fn)
 		list, err := CompileTable([]Spec{callOf(fn.Name, 2)})
 		if err != nil {
 			t.Fatal(err)

@@ -130,6 +130,9 @@ func (c *AggregateCall) checkForm() error {
 	case needsGroup && !c.WithinGroup:
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "WITHIN GROUP is required for ordered-set aggregate %s", c.Name).
 			WithHint("Name the values after the call, with WITHIN GROUP (ORDER BY x).")
+	case c.WithinGroup && slices.Contains([]string{"rank", "dense_rank", "percent_rank", "cume_dist"}, c.Name):
+		return sqlstate.Errorf(sqlstate.FeatureNotSupported, "%s() WITHIN GROUP is not supported", c.Name).
+			WithHint("Count the rows before the value, as in 1 + count(*) FILTER (WHERE x < 5).")
 	case c.WithinGroup && !needsGroup:
 		return sqlstate.Errorf(sqlstate.WrongObjectType, "%s is not an ordered-set aggregate, so it cannot have "+
 			"WITHIN GROUP", c.Name).WithHint("Put ORDER BY after the last argument.")

@@ -65,6 +65,7 @@ percentile_disc('0.3') WITHIN GROUP (ORDER BY X) | percentile_disc('0.5') WITHIN
 percentile_disc('{0,NULL,0.3333333333,1}'::float8[]) WITHIN GROUP (ORDER BY X) FILTER (WHERE b): i n z
 percentile_cont('0.37') WITHIN GROUP (ORDER BY X) | percentile_cont('0.8') WITHIN GROUP (ORDER BY X DESC): i n f p
 percentile_cont('{{0,0.5},{NULL,1}}'::float8[]) WITHIN GROUP (ORDER BY X): f p
+sum(X) | sum(DISTINCT X): '1e308'::float8
 sum(X) | avg(X, X) | count() | mode(X) | array_agg(DISTINCT X ORDER BY id) | percentile_disc('2') WITHIN GROUP (ORDER BY X): t
 `
 
