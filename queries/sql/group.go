@@ -16,7 +16,8 @@ import (
 // grouping is what a level knows about its groups.
 type grouping struct {
 	calls []logical.Call
-	named []field // what the clauses after GROUP BY name outside aggregates, for messages
+	named []field                         // what the clauses after GROUP BY name outside aggregates, for messages
+	bits  map[*scalar.Expr][]*scalar.Expr // the arguments of the different calls of GROUPING(), by their placeholders
 	// session is set if FROM has session(). Its bounds exist only for groups, because sessions depend on the keys.
 	session   *logical.Windows
 	sessionAt place
@@ -62,6 +63,9 @@ func (l *level) checkGrouped(id scalar.ColumnID) {
 
 // aggregate binds a call of an aggregate function. It belongs to the innermost level whose columns it reads.
 func (l *level) aggregate(name string, f *ast.FuncCall) *scalar.Expr {
+	if isWindowFunction(name) {
+		place(f.Location).unsupported(name+"() WITHIN GROUP", "The rank of 3 is 1 + count(*) FILTER (WHERE x < 3).")
+	}
 	var before []int
 	for outer := l; outer != nil; outer = outer.outer {
 		before = append(before, outer.reads)
@@ -156,7 +160,16 @@ func (l *level) groupBySets(op logical.Aggregate) {
 // groupingBits binds GROUPING(), which has a bit for each argument that is not in the grouping set of the row.
 func (l *level) groupingBits(f *ast.GroupingFunc) *scalar.Expr {
 	g, args, at, integer := &l.grouping, l.exprs(f.Args), place(f.Location), sqltype.Of(sqltype.Int4)
-	return l.later("grouping", integer, func() *scalar.Expr {
+	l.Spend(len(g.bits))
+	for placeholder, earlier := range g.bits {
+		if slices.EqualFunc(args, earlier, (*scalar.Expr).Equal) {
+			return placeholder
+		}
+	}
+	if g.bits == nil {
+		g.bits = map[*scalar.Expr][]*scalar.Expr{}
+	}
+	placeholder := l.later("grouping", integer, func() *scalar.Expr {
 		if len(args) > 31 || slices.ContainsFunc(args, func(a *scalar.Expr) bool { return g.keyFor(a) == nil }) {
 			at.fail(sqlstate.GroupingError, "GROUPING takes up to 31 expressions of the GROUP BY clause of its own query")
 		}
@@ -173,6 +186,8 @@ func (l *level) groupingBits(f *ast.GroupingFunc) *scalar.Expr {
 		}
 		return at.check(scalar.Case(tests, results, results[0]))
 	})
+	g.bits[placeholder] = args
+	return placeholder
 }
 
 // groupBy binds the clause GROUP BY.

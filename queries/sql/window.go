@@ -106,10 +106,8 @@ func (l *level) windowFunction(name string, f *ast.FuncCall) *scalar.Expr {
 	var value *scalar.Expr
 	l.in(clause{name: "a window function or its window", aggregates: true}, func() { op, value = l.over(name, f, def) })
 	placeholder := l.later(name, value.Type, func() *scalar.Expr {
-		byPosition := slices.Contains([]string{"row_number", "ntile", "lag", "lead"}, name) ||
-			def.FrameOptions&(frameRows|frameExcludeGroup|frameExcludeTies) == frameRows && !isRank(name)
-		if byPosition && l.grouping.input == nil { // peers stay in the order of the input
-			op.Order = append(op.Order, l.inputOrder...)
+		if l.grouping.input == nil && l.inputOrder != nil {
+			keepOrder(&op, name, l.inputOrder)
 		}
 		op = logical.Rewrite(op, l.resolve)
 		l.rows = l.Over(l.rows, op)
@@ -119,7 +117,23 @@ func (l *level) windowFunction(name string, f *ast.FuncCall) *scalar.Expr {
 	return placeholder
 }
 
-func isRank(name string) bool { return strings.HasSuffix(name, "rank") || name == "cume_dist" }
+// keepOrder makes a window function see peers in the order of its input, where that does not change its frame.
+func keepOrder(op *logical.Over, name string, input []scalar.SortKey) {
+	first := &op.Calls[0]
+	switch frame := &first.Frame; {
+	case strings.HasSuffix(name, "rank"), name == "cume_dist":
+		return
+	case !(relation.OverCall{Function: first.Function}).HasFrame():
+	case frame.Exclude == relation.ExcludeGroup, frame.Exclude == relation.ExcludeTies:
+		return
+	case frame.Unit == relation.FrameRows:
+	case op.Order == nil && first.Function != "": // all rows are peers
+		frame.Start.Kind, frame.End.Kind = relation.UnboundedPreceding, relation.UnboundedFollowing
+	default:
+		return
+	}
+	op.Order = append(op.Order, input...)
+}
 
 // over returns the operation for a window function, and its value.
 func (l *level) over(name string, f *ast.FuncCall, def *ast.WindowDef) (op logical.Over, value *scalar.Expr) {
@@ -255,10 +269,11 @@ func (l *level) rangeBound(bound *relation.FrameBound, n *ast.Node, order []scal
 	if offset = at.check(scalar.Coerce(offset, sqltype.Of(length))); offset.Value.IsNull() {
 		return nil, false
 	}
-	zero := at.call("-", offset, offset)
-	if at.call("<>", zero, scalar.Text("0")).Value.Bool() || at.call("<", offset, zero).Value.Bool() {
-		at.refuse(sqlstate.Errorf(sqlstate.InvalidPrecedingOrFollowingSize,
-			"the offset of a frame must be finite and not negative").WithHint("Write UNBOUNDED for a frame without a limit."))
+	zero := scalar.Text("0")
+	if at.call("<", offset, zero).Value.Bool() || offset.Type.Format(offset.Value) == "NaN" {
+		at.fail(sqlstate.InvalidPrecedingOrFollowingSize, "invalid preceding or following size in window function")
+	} else if !at.call("=", at.call("-", offset, offset), zero).Value.Bool() {
+		at.unsupported("an infinite offset", "Write UNBOUNDED for a frame without a limit.")
 	}
 	var exact bool
 	localDays := l.Zone != nil && wide == sqltype.TimestampTZ && scalar.MayHaveDays(offset)

@@ -31,8 +31,9 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 			written = append(written, logical.Output{Column: k.Column, Expr: s.AddCall(&op.Calls, "any_value", k.Expr)})
 		}
 	}
-	if len(op.Keys)+len(op.Calls) == 0 {
-		s.AddCall(&op.Calls, "count")
+	var count *scalar.Expr
+	if len(op.Keys) == 0 && (len(op.Calls) == 0 || r.node.OverTables()) {
+		count = s.AddCall(&op.Calls, "count")
 	}
 	for _, c := range op.Calls {
 		call := s.call(c, names.add(c.Fn))
@@ -41,7 +42,11 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 	for _, k := range written {
 		r.values[k.Column.Column] = r.values.In(k.Expr)
 	}
-	return r.then(a, grouped)
+	if r = r.then(a, grouped); count != nil { // the operator has a group without keys even for an empty table
+		hasRows := logical.Must(scalar.Call(">", r.values.In(count), scalar.Int(0)))
+		return r.then(relation.Filter{Condition: s.compile(hasRows)}, complete)
+	}
+	return r
 }
 
 // requireStream refuses an operation in event time over rows that had to become a table, see maxExpansions.

@@ -2,6 +2,7 @@
 CREATE TABLE a (id int PRIMARY KEY, x int, s text, n numeric, d date, v interval, l int[], j jsonb);
 CREATE TABLE b (id int, x int, f float8);
 CREATE TABLE nothing (x int);
+CREATE TABLE nobody (x int PRIMARY KEY);
 INSERT INTO a VALUES (1, 1, 'p', 1.0, '2024-01-31', '1 mon', '{3,1,2}', '{"k":[2,1]}'),
   (2, 0, 'q', 1.00, '2024-01-31', '30 days', '{}', '{"k":[]}'), (3, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
   (4, 2, 'p', 2.50, '2024-03-01', '1 hour', '{5,NULL}', '{"m":1}');
@@ -34,6 +35,7 @@ SELECT n::text AS t FROM (SELECT DISTINCT n FROM a WHERE n > 2) q;
 SELECT f, f / 2 AS half, count(*) FROM b GROUP BY f;
 
 -- Subqueries
+SELECT id, exists(TABLE nobody), exists(SELECT FROM nobody WHERE a.x > 0) AS e, (SELECT count(*) FROM nobody) FROM a;
 SELECT id, CASE WHEN id > 1 THEN (SELECT f FROM b WHERE b.id = a.id) END FROM a;
 SELECT id, CASE WHEN x <> 0 THEN (SELECT 6 / a.x) END FROM a;
 SELECT id, (SELECT a.x FROM a o WHERE o.id = a.id + 2), (SELECT 7 FROM a o WHERE o.id = a.x) AS c FROM a;
@@ -52,6 +54,8 @@ SELECT * FROM (SELECT max(x) FROM nothing) p FULL JOIN (SELECT min(x) FROM nothi
 SELECT id FROM a WHERE x <> 0 AND 4 / x > 1;
 
 -- Order
+SELECT s, last_value(id) OVER (PARTITION BY s) FROM (SELECT * FROM a ORDER BY s, id DESC) q;
+SELECT DISTINCT ON (grouping(x)) x FROM a GROUP BY CUBE (x) ORDER BY grouping(x), x;
 SELECT string_agg(id::text, ',') FROM (SELECT id FROM a ORDER BY x DESC) q;
 SELECT * FROM (SELECT id FROM a ORDER BY x NULLS FIRST) q LIMIT 2;
 SELECT array_agg(column1) FROM (VALUES (3), (1), (2)) q;
