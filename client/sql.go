@@ -45,8 +45,8 @@ func (c *Client) SQL(ctx context.Context, text string, params ...any) (SQLResult
 	return c.Execute(ctx, Statement{SQL: text, Params: params})
 }
 
-// Execute executes statements, and returns the result of the last one. They are repeated only if it is certain that they
-// have had no effect. An Error about a statement has a SQLState.
+// Execute executes statements, and returns the result of the last one. They are repeated only if it is certain that
+// they have had no effect. An Error about a statement has a SQLState.
 func (c *Client) Execute(ctx context.Context, s Statement) (SQLResult, error) {
 	r, err := s.request("json")
 	if err != nil {

@@ -87,7 +87,7 @@ func (h *SQL) download(req *transport.Request, r statements.Request, guard *sqlG
 	ctx, cancel := context.WithTimeout(req.WhileReceiving(), r.Timeout)
 	a := &streamedAnswer{csv: csv, parts: make(chan answerPart), ctx: ctx}
 	var failure error
-	go func() {
+	go func() { // the handler or the download waits until parts is closed
 		defer close(a.parts)
 		defer cancel()
 		if err := h.statements.Execute(ctx, r, a); err != nil {

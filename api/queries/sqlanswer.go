@@ -110,8 +110,8 @@ func appendField(dst []byte, text string) []byte {
 // partBytes is the size in which the memory for an answer is reserved, and in which a download is sent.
 const partBytes = 256 << 10
 
-// jsonAnswer is the statements.Receiver that writes a SQLAnswer. A large answer is also its own body, so that its memory
-// stays reserved until the client has read it.
+// jsonAnswer is the statements.Receiver that writes a SQLAnswer. A large answer is also its own body, so that its
+// memory stays reserved until the client has read it.
 type jsonAnswer struct {
 	io.Reader
 	out      []byte

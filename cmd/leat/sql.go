@@ -21,7 +21,7 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// maxCopyBytes is the most that COPY takes from standard input. The rows have to fit into one request, as a JSON string.
+// maxCopyBytes is the most that COPY takes from standard input. The rows have to fit into one request.
 const maxCopyBytes = 12 << 20
 
 // sqlRun is one run of leat sql.

@@ -196,7 +196,7 @@ func (x *index) addRow(to *log.Block, from engine.SourceTopics, topic *frozenTop
 
 // keyReader finds the keys of the records of a table.
 type keyReader struct {
-	table   Table
+	table   *sqltable.Definition
 	columns []int
 	paths   []codecs.Path
 	decoder codecs.Decoder // of paths, and then of the members that mark a deletion
@@ -205,7 +205,7 @@ type keyReader struct {
 }
 
 func newKeyReader(t Table) keyReader {
-	k := keyReader{table: Table{Definition: t.Definition}, columns: t.keyColumns(), row: make([]codecs.Value, len(t.Columns))}
+	k := keyReader{table: t.Definition, columns: t.keyColumns(), row: make([]codecs.Value, len(t.Columns))}
 	for _, column := range k.columns {
 		k.paths = append(k.paths, pathOf(t.Columns[column]))
 	}

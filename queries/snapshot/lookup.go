@@ -62,12 +62,10 @@ func (r *Reader) lookup(ctx context.Context, t Table, topic *frozenTopic) (rows 
 }
 
 func (r *Reader) lookupInView(ctx context.Context, t Table) (rows log.Block, found bool, err error) {
-	var columns []int
-	for _, part := range t.Writer.Key {
-		columns = append(columns, slices.IndexFunc(t.Columns, func(c sqltable.Column) bool {
-			// The texts of an inferred time may have any notation.
-			return pathOf(c).String() == part.Path && !(c.Inferred && c.Type.IsTime())
-		}))
+	columns := t.keyColumns()
+	anyNotation := func(column int) bool { return t.Columns[column].Inferred && t.Columns[column].Type.IsTime() }
+	if len(columns) != len(t.Writer.Key) || slices.ContainsFunc(columns, anyNotation) {
+		return rows, false, nil
 	}
 	groups, ok := t.keys(columns, func(row []codecs.Value) (group []byte) {
 		for _, column := range columns {
@@ -75,7 +73,7 @@ func (r *Reader) lookupInView(ctx context.Context, t Table) (rows log.Block, fou
 		}
 		return group
 	})
-	if !ok || t.Writer.ExactKey != nil {
+	if !ok {
 		return rows, false, nil
 	}
 	q, err := r.version(t.Writer)

@@ -68,7 +68,7 @@ func (e *execution) created(err error, name sql.Object, ifNotExists bool, option
 		}
 	}
 	for _, option := range slices.Sorted(maps.Keys(options.Members)) {
-		if cause := sqlstate.As(err); cause != nil && option != name.Table && strings.Contains(cause.Message, `"`+option+`"`) {
+		if s := sqlstate.As(err); s != nil && option != name.Table && strings.Contains(s.Message, `"`+option+`"`) {
 			err = sqlstate.At(err, options.At["/"+option])
 		}
 	}
@@ -87,7 +87,7 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 	case c.Replace && slices.Contains(named, object{sql.KindView, d.Name}):
 		return sqlstate.At(sqlstate.Errorf(sqlstate.InvalidTableDefinition, "view %q would read itself", d.Name), c.At)
 	case len(c.Columns) > len(q.Columns):
-		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "CREATE VIEW specifies more column names than columns"), c.At)
+		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "CREATE VIEW has more column names than columns"), c.At)
 	}
 	for i, column := range q.Columns {
 		if i < len(c.Columns) {

@@ -1,5 +1,5 @@
-// Package statements executes SQL statements, whatever protocol has brought them. A statement gives typed columns, rows,
-// notices and a command tag, or an error with a SQLSTATE.
+// Package statements executes SQL statements, whatever protocol has brought them. A statement gives typed columns,
+// rows, notices and a command tag, or an error with a SQLSTATE.
 package statements
 
 import (
@@ -50,6 +50,7 @@ type Executor struct {
 	config  Config
 	running chan struct{} // has an element for each request that counts for Limits.Running
 	paused  chan struct{} // likewise for Limits.Paused
+	recent  recentLookups
 }
 
 // New returns an executor.
@@ -133,6 +134,12 @@ func (e *execution) beginStatement(ctx context.Context) error {
 }
 
 func (e *execution) script(ctx context.Context) error {
+	tag, begun, err := e.answerRecent(ctx)
+	if err != nil {
+		return err
+	} else if tag != "" {
+		return e.to.Complete(tag)
+	}
 	list, err := sql.Parse(e.SQL)
 	if err != nil {
 		return err
@@ -141,7 +148,9 @@ func (e *execution) script(ctx context.Context) error {
 		if err := e.beginStatement(ctx); err != nil {
 			return err
 		}
-		e.to.Begin(len(list) - 1 - i)
+		if !begun {
+			e.to.Begin(len(list) - 1 - i)
+		}
 		tag, err := e.command(ctx, s.Command)
 		if err == nil {
 			err = e.to.Complete(tag)

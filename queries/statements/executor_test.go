@@ -137,7 +137,9 @@ func TestValuesKeepTheirTypes(t *testing.T) {
 	} {
 		sql := strings.NewReplacer("#", fmt.Sprint(i), "TYPE", c[0], "?", "'"+c[1]+"'").Replace
 		n.want(sql(`CREATE TABLE t# (k TYPE PRIMARY KEY); INSERT INTO t# VALUES (?); TABLE t#`), c[1])
-		n.want(sql(`SELECT k FROM t# WHERE k = ?`), c[1])
+		for range 2 { // the second time with a kept plan
+			n.want(sql(`SELECT k FROM t# WHERE k = ?`), c[1])
+		}
 		n.want(sql(`CREATE MATERIALIZED VIEW v# AS SELECT k, count(*) FROM t# GROUP BY k; SELECT k FROM v# WHERE k = ?`), c[1])
 		n.want(sql(`DELETE FROM t# WHERE k = ?; SELECT k FROM v# UNION ALL TABLE t#`), "SELECT 0")
 	}

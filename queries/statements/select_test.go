@@ -63,6 +63,22 @@ func TestLookupsDoNotScan(t *testing.T) {
 	n.want(`SELECT count(*) FROM t JOIN v USING (v) WHERE t.a = 7 AND b = 'b' AND v.a = 7`, "1")
 }
 
+func TestReadsOfOneShapeFollowTheirKeyAndTable(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 10), (2, 20)`, "INSERT 0 2")
+	for _, c := range [][2]string{
+		{`1`, "1|10"}, {`'2'`, "2|20"}, {`3`, "SELECT 0"}, {`1.0`, "1|10"}, {`'x'`, "22P02 at …"}, {`1 AND v = 20`, "SELECT 0"},
+		{`1 AND k = 2`, "SELECT 0"}, {`1 OFFSET 1`, "SELECT 0"}, {`1`, "1|10"},
+	} {
+		for range 3 { // a plan is kept from the second time on
+			n.want(`SELECT * FROM t WHERE k = `+c[0], c[1])
+		}
+	}
+	n.want(`DROP TABLE t; CREATE TABLE t (w text, k int PRIMARY KEY); INSERT INTO t VALUES ('a', 1)`, "INSERT 0 1")
+	n.want(`SELECT * FROM t WHERE k = 1`, "a|1")
+}
+
 // TestLookupsAgreeWithScans sends records as other producers write them.
 func TestLookupsAgreeWithScans(t *testing.T) {
 	t.Parallel()
@@ -138,10 +154,10 @@ func BenchmarkSelectByKey(b *testing.B) {
 	n := start(b, Limits{})
 	n.want(`CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t SELECT i, i FROM generate_series(1, 10000) i;
 		CREATE MATERIALIZED VIEW v AS SELECT k, sum(v) v FROM t GROUP BY k; SELECT count(*) FROM v`, "10000")
-	for _, table := range []string{"t", "v"} {
-		b.Run(table, func(b *testing.B) {
+	for _, rest := range []string{"t WHERE k = 7777", "v WHERE k = 7777", "v WHERE k = '7777'"} {
+		b.Run(rest, func(b *testing.B) {
 			for b.Loop() {
-				if _, err := n.Run(b.Context(), Request{SQL: `SELECT * FROM ` + table + ` WHERE k = 7777`}); err != nil {
+				if _, err := n.Run(b.Context(), Request{SQL: `SELECT * FROM ` + rest}); err != nil {
 					b.Fatal(err)
 				}
 			}

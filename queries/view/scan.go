@@ -67,7 +67,8 @@ func (v *Views) Scan(ctx context.Context, q *catalogue.Query) (*Scan, error) {
 	return s, nil
 }
 
-// Read adds some rows to an empty block, among them the one with a number below Count. first is the number of the first.
+// Read adds some rows to an empty block, among them the one with a given number, which has to be below Count.
+// first is the number of the first of them.
 func (s *Scan) Read(number log.Offset, into *log.Block) (first log.Offset, err error) {
 	part := s.parts[sort.Search(len(s.parts), func(i int) bool { return s.parts[i].end > number })]
 	s.rows.from = part.key
