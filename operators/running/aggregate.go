@@ -35,6 +35,8 @@ type Config struct {
 	Table bool
 	// OnlyAdds promises that no row of the Table is retracted. Aggregates such as max then keep less.
 	OnlyAdds bool
+	// Transient says that the state is never saved, so that groups may stay in the cache until it is full.
+	Transient bool
 	// Starts is for callers of OldestStart. It must be the same whenever the state is used.
 	Starts bool
 }
@@ -79,6 +81,8 @@ type shared struct {
 	withdraws    bool // rows may have to be withdrawn
 
 	limit  int64         // memory above which the cache of an owner is emptied
+
+	transient bool // see Config
 	oldest *oldestStarts // nil unless spaces.starts is used
 }
 
@@ -103,7 +107,7 @@ func New(c Config) (*Aggregate, error) {
 			},
 			compute: operators.NewCompute(c.Computed), ttl: dataflow.Time(c.TTLMs), strict: c.Strict, table: c.Table,
 			withdraws: c.isTotal() || c.Changes && (c.Having != nil || c.Table), emitsChanges: c.isTotal() || c.Changes,
-			retracts: retracts, limit: maxCacheBytes,
+			retracts: retracts, limit: maxCacheBytes, transient: c.Transient,
 		},
 	}
 	a.Changes, a.Bounds, a.ordered, a.hasBags = a.emitsChanges, 0, a.root.HasOrdered(), a.root.HasSets()

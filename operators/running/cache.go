@@ -242,7 +242,7 @@ func (o *owner) fit() {
 	case 2*o.removed > len(o.groups): // compact would free the memory that the next groups need
 		o.recycle()
 	case size <= min(o.kept, o.limit/2):
-	case size <= o.limit/2 && 4*o.reloaded > len(o.groups):
+	case (size <= o.limit/2 || o.transient) && 4*o.reloaded > len(o.groups):
 		o.kept = 2 * size
 	default:
 		o.recycle()

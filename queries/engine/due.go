@@ -30,6 +30,9 @@ func (j *Job) due() bool {
 	if j.mayDefer() {
 		return !o.FixedEpochs && j.clock.Now().Sub(j.lastCommit) >= o.EpochInterval
 	}
+	if j.plan.IsOnce() && o.FixedEpochs { // nothing is saved, so an epoch would only flush the caches
+		return false
+	}
 	keyed := j.changedKeyedBytes() * int64(o.EpochBytes) / j.mostKeyedBytes() // as a share of EpochBytes
 	if keyed >= int64(o.EpochBytes) || j.isDeferring() {
 		return true

@@ -178,7 +178,7 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
 			Partitions: b.behind, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
 			Table: b.stage.rows.OverTables(), Output: b.stage.outputHash(), Starts: b.writesTopic(),
-			OnlyAdds: b.plan.once,
+			OnlyAdds: b.plan.once, Transient: b.plan.once,
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
