@@ -79,13 +79,17 @@ func (g *generator) sortKeys(s scope, n int) (keys []string) {
 	return keys
 }
 
-// groupBy returns the clause, and the scope after it.
-func (g *generator) groupBy(rows scope) (string, scope) {
+// groupBy adds GROUP BY to the clauses FROM and WHERE, and returns the scope after it.
+func (g *generator) groupBy(clauses string, rows scope) (string, scope) {
 	defer g.enter("group")()
 	groups, sets := scope{outer: rows.outer, grouped: &rows}, g.chance(20)
+	if sets {
+		// Before version 18, Postgres assumes that the equalities in WHERE also hold for the nulls of grouping sets.
+		clauses, rows = g.fence(clauses, rows)
+	}
 	for range 1 + g.below(5)/2 {
 		key := g.key(scope{columns: rows.columns})
-		if sets { // before version 18, Postgres confuses an expression in a grouping set with its operands
+		if sets { // it also confuses an expression in a grouping set with its operands
 			key = pick(g.chooser, rows.columns)
 		}
 		if !slices.Contains(groups.columns, key) {
@@ -95,11 +99,24 @@ func (g *generator) groupBy(rows scope) (string, scope) {
 	}
 	keys := commas(groups.identity)
 	if !sets {
-		return " GROUP BY " + keys, groups
+		return clauses + " GROUP BY " + keys, groups
 	}
 	first, grouping := groups.identity[0], "grouping("+keys+")"
 	groups.columns, groups.identity = append(groups.columns, column{grouping, integer}), append(groups.identity, grouping)
 	groups.plain = true
-	return " GROUP BY " + g.oneOf("ROLLUP ("+keys+")", "CUBE ("+keys+")", "GROUPING SETS (("+keys+"), ())",
+	return clauses + " GROUP BY " + g.oneOf("ROLLUP ("+keys+")", "CUBE ("+keys+")", "GROUPING SETS (("+keys+"), ())",
 		"GROUPING SETS ("+keys+", "+first+")", first+", ROLLUP ("+keys+")"), groups
+}
+
+// fence puts the clauses in a subquery that Postgres plans by itself.
+func (g *generator) fence(clauses string, rows scope) (string, scope) {
+	var outputs []string
+	var kinds []kind
+	for range 1 + g.below(6) {
+		c := pick(g.chooser, rows.columns)
+		outputs, kinds = append(outputs, c.text), append(kinds, c.kind)
+	}
+	r := g.derived("(SELECT "+commas(outputs)+clauses+" OFFSET 0)", kinds...)
+	r.outer = rows.outer
+	return " FROM " + r.text, r.scope
 }

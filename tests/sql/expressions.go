@@ -219,8 +219,8 @@ func (g *generator) scalarSubquery(s scope, k kind) string {
 	outer := g.correlation(s)
 	if g.chance(15) {
 		byKey := g.table(pick(g.chooser, tables[:2]))
-		return fmt.Sprintf("(SELECT %s FROM %s WHERE %s = %s)", g.expression(byKey.scope, k, 1), byKey.text,
-			byKey.identity[0], g.expression(scope{columns: outer, plain: true}, integer, 1))
+		return fmt.Sprintf("(SELECT %s FROM %s WHERE %s%s = %s)", g.expression(byKey.scope, k, 1), byKey.text,
+			byKey.identity[0], g.oneOf("", " + 1"), g.expression(scope{columns: outer, plain: true}, integer, 1))
 	}
 	if k == array && g.chance(50) {
 		elements := g.query(request{kinds: []kind{integer}, outer: outer})

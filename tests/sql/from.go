@@ -56,6 +56,8 @@ func (g *generator) item(outer []column) relation {
 		return g.derived(with.text, with.kinds...)
 	case form < 68 || g.relations >= maxRelations:
 		return g.table(pick(g.chooser, tables))
+	case form < 70:
+		return g.expanded()
 	case form < 86:
 		g.relations++
 		q := g.query(request{outer: g.correlation(scope{columns: outer})})
@@ -97,6 +99,13 @@ func (g *generator) function(outer []column) relation {
 	return g.derived(source, call.kind)
 }
 
+// expanded returns a subquery with set-returning functions in its select list.
+func (g *generator) expanded() relation {
+	rows := g.table(pick(g.chooser, tables))
+	list := g.fill("$s, unnest($a), "+g.oneOf("$i", "1 + generate_series(0, $i % 3)"), rows.scope, integer, 1)
+	return g.derived("(SELECT "+list+" FROM "+rows.text+")", text, integer, integer)
+}
+
 // using returns a join with merged columns. All tables have the columns a and s.
 func (g *generator) using() relation {
 	left, right := g.table(pick(g.chooser, tables)), g.table(pick(g.chooser, tables))
@@ -108,10 +117,15 @@ func (g *generator) using() relation {
 
 func (g *generator) lateral(outer []column) relation {
 	switch form := g.below(10); {
-	case form < 4:
+	case form < 3:
 		return g.function(outer)
-	case form < 5:
+	case form < 4:
 		return g.values(outer)
+	case form < 5:
+		g.relations++
+		s := scope{columns: outer}
+		k := g.kindIn(s)
+		return g.derived(g.fill(g.oneOf("(SELECT $x)", "(SELECT $x WHERE $b)"), s, k, 2), k)
 	}
 	q := g.query(request{outer: outer})
 	return g.derived("("+q.text+")", q.kinds...)

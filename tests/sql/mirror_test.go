@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,8 +77,10 @@ func (m *mirror) named(statement string) (list []definition) {
 	return list
 }
 
+var errRows = errors.New("writing the rows of a table")
+
 // provide creates the relations of a statement in Leat, and brings their rows up to date. It returns why one of them
-// is missing.
+// is missing, or errRows.
 func (m *mirror) provide(statement string) (err error) {
 	for _, d := range m.named(statement) {
 		i := slices.IndexFunc(m.relations, func(r *mirrored) bool { return r.definition == d })
@@ -84,10 +88,11 @@ func (m *mirror) provide(statement string) (err error) {
 			i = len(m.relations)
 			m.declare(d)
 		}
-		if r := m.relations[i]; r.err == nil && r.query == "" {
-			m.copyRows(r)
-		} else if err == nil {
-			err = r.err
+		r := m.relations[i]
+		if err = cmp.Or(err, r.err); r.err == nil && r.query == "" {
+			if err := m.copyRows(r); err != nil {
+				return fmt.Errorf("%w: %w", errRows, err)
+			}
 		}
 	}
 	return err
@@ -117,7 +122,7 @@ func (m *mirror) create(d definition, create, drop string) *mirrored {
 }
 
 // copyRows writes the rows that have changed.
-func (m *mirror) copyRows(r *mirrored) {
+func (m *mirror) copyRows(r *mirrored) error {
 	table, key, keyInPostgres, columns := r.name, r.key, r.key, "*"
 	if key == "" {
 		if key, keyInPostgres = "row_place", "tableoid::text || ctid::text"; !m.appends {
@@ -141,9 +146,12 @@ func (m *mirror) copyRows(r *mirrored) {
 		m.leat.must(`DELETE FROM "` + table + `" WHERE ` + strings.Join(some, " OR "))
 	}
 	for some := range slices.Chunk(written, 200) {
-		m.leat.must(`INSERT INTO "` + table + `" VALUES ` + commas(some))
+		if _, err := m.leat.run(`INSERT INTO "` + table + `" VALUES ` + commas(some)); err != nil {
+			return err
+		}
 	}
 	r.rows = rows
+	return nil
 }
 
 func literals(row []string) string {
@@ -162,7 +170,8 @@ func (m *mirror) dependsOnStorage(query string, want answer, ordered bool) bool 
 	if m.pg.conn.TxStatus() == 'T' {
 		begin, rollback = "SAVEPOINT shuffle;", "ROLLBACK TO shuffle"
 	}
-	for _, order := range []string{"ctid DESC", "md5(ctid::text)", "md5(ctid::text) DESC", "md5('x' || ctid::text)"} {
+	for i := range 20 {
+		order := fmt.Sprintf("md5(ctid::text || %d)", i)
 		script := begin + "SET LOCAL enable_indexscan = off;"
 		for _, d := range m.named(query) {
 			if d.query == "" {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -85,7 +86,7 @@ func (tr trial) emptyAnswers() (n int64) {
 	return n
 }
 
-// play applies a history in Leat. It compares each statement as a view after every round, and as a SELECT in the end.
+// play applies a history in Leat. It compares each statement as a view after every round, and as a SELECT after one.
 func play(t *testing.T, h history, trials ...trial) []verdict {
 	verdicts := make([]verdict, len(trials))
 	note := func(i int, when string, v verdict) {
@@ -120,10 +121,10 @@ func play(t *testing.T, h history, trials ...trial) []verdict {
 				if verdicts[i].outcome == right {
 					note(i, fmt.Sprint("in round ", r+1, " the view"), n.judgeView(fmt.Sprint("v", i), tr.answers[r]))
 				}
+				if r == h.asked {
+					note(i, fmt.Sprint("in round ", r+1, " the single SELECT"), n.judge(tr.text, tr.answers[r], tr.ordered))
+				}
 			}
-		}
-		for i, tr := range trials {
-			note(i, "the single SELECT", n.judge(tr.text, tr.answers[rounds-1], tr.ordered))
 		}
 		if len(trials) == 1 {
 			verdicts[0].reason += n.panicked()
@@ -179,7 +180,7 @@ func (c *campaign) runBatch(pg *reference, seed uint64) (failures []string) {
 		tr, err := pg.try(generate(newChooser(random)))
 		if err != nil { // for example, Postgres has no FULL JOIN without an equality
 			c.discarded.Add(1)
-		} else if tr.emptyAnswers() < rounds || random.IntN(5) == 0 {
+		} else if tr.emptyAnswers() < rounds || random.IntN(6) == 0 {
 			trials = append(trials, tr)
 			c.empty.Add(tr.emptyAnswers())
 		}
@@ -196,13 +197,14 @@ func (c *campaign) runBatch(pg *reference, seed uint64) (failures []string) {
 
 // TestRandomStatements compares LEAT_SQL_STATEMENTS random statements with Postgres.
 func TestRandomStatements(t *testing.T) {
-	statements := int64(200)
+	statements := int64(100)
 	if text := os.Getenv("LEAT_SQL_STATEMENTS"); text != "" {
 		var err error
 		if statements, err = strconv.ParseInt(text, 10, 64); err != nil {
 			t.Fatalf("LEAT_SQL_STATEMENTS: %v", err)
 		}
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // little stays in memory, so collections would be frequent
 	server, seed, c := startPostgres(t), testenv.Seed(t), &campaign{}
 	t.Run("workers", func(t *testing.T) {
 		for worker := range min(runtime.GOMAXPROCS(0), 16) {

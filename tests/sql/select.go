@@ -75,9 +75,7 @@ func (g *generator) selection(r request) statement {
 	case form >= 92 || r.oneRow && form >= 35:
 		rows, windows, r.oneRow = scope{outer: r.outer, grouped: &all}, false, false
 	case form >= 68:
-		var clause string
-		clause, rows = g.groupBy(all)
-		clauses += clause
+		clauses, rows = g.groupBy(clauses, all)
 	}
 	if having && rows.grouped != nil {
 		clauses += " HAVING " + g.condition(rows, 1)

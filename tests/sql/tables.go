@@ -132,9 +132,6 @@ func (t table) change(c *chooser) change {
 	}
 	by, set := c.below(2), t.key+c.below(len(t.columns)-t.key)
 	where := t.columns[by].name + " IS NOT DISTINCT FROM " + t.value(c, by)
-	if c.chance(3) {
-		where = "true"
-	}
 	if c.chance(45) {
 		return change{table: t.name, text: t.delete(where)}
 	}
@@ -165,10 +162,11 @@ type history struct {
 	partitions int
 	initial    []change // before the views are created
 	rounds     []round
+	asked      int // the round after which the statements also run as single SELECTs
 }
 
 func newHistory(c *chooser) history {
-	h := history{partitions: 1 + c.below(2), rounds: make([]round, rounds)}
+	h := history{partitions: 1 + c.below(2), rounds: make([]round, rounds), asked: c.below(rounds)}
 	for _, t := range tables {
 		for range 3 + 2*min(t.key, 1) + c.below(5) {
 			h.initial = append(h.initial, t.insert(c))
@@ -181,6 +179,10 @@ func newHistory(c *chooser) history {
 	}
 	if c.chance(40) {
 		h.initial, h.rounds[0].changes = nil, h.initial
+	}
+	if t := pick(c, tables[:3]); c.chance(35) {
+		emptied := &h.rounds[c.below(rounds)]
+		emptied.changes = append(emptied.changes, change{table: t.name, text: t.delete("true")})
 	}
 	h.rounds[1+c.below(rounds-1)].restart = restart(c.below(3))
 	return h
@@ -205,7 +207,7 @@ func (h history) reduce(fails func(history) bool) history {
 	for _, t := range tables {
 		try(h.without(func(c change) bool { return c.table == t.name }))
 	}
-	calm, changes := history{partitions: 1, initial: h.initial}, slices.Clone(h.initial)
+	calm, changes := history{partitions: 1, initial: h.initial, asked: h.asked}, slices.Clone(h.initial)
 	for _, r := range h.rounds {
 		calm.rounds, changes = append(calm.rounds, round{changes: r.changes}), append(changes, r.changes...)
 	}
