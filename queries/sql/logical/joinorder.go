@@ -139,6 +139,10 @@ func (g *joinGraph) chain(first int, written bool) (order []*Node, cost float64)
 	return order, cost
 }
 
+// sharedKeys is the number of values assumed for a key that is unique on neither side. Such a join may grow with
+// the product of its inputs, as that of the customers and the suppliers of a country does, so it should come last.
+const sharedKeys = 2
+
 // distinctKeys estimates how many different values the key of a join has.
 func (g *joinGraph) distinctKeys(joined []*Node, in *Node, keys []edge) float64 {
 	if keys == nil {
@@ -156,7 +160,7 @@ func (g *joinGraph) distinctKeys(joined []*Node, in *Node, keys []edge) float64 
 		}
 	}
 	if distinct == 0 {
-		return math.Sqrt(g.sizeOf(in).unfiltered)
+		return sharedKeys
 	}
 	return distinct
 }
