@@ -60,6 +60,7 @@ func (b *bench) groups() []group {
 		{"postgres-copy", b.withPostgres((*sourceBench).firstCopy)},
 		{"postgres-view", b.withPostgres((*sourceBench).toView)},
 		{"postgres-view-tables", b.withPostgres((*sourceBench).toViewWithManyTables)},
+		{"postgres-sql-port", b.sqlPort},
 		{"postgres-memory", b.withPostgres((*sourceBench).largeTransaction)},
 		{"release-nodes", b.besideRelease},
 		{"release-source", e.releaseBenchmarks},
