@@ -2,11 +2,12 @@
 # Starts a cluster on this machine: cluster.sh PROGRAM DIRECTORY [NODES]. The nodes are
 # n1, n2, … with HTTP on ports 1109, 1110, … and raft on 7109, 7110, …; the data and the
 # logs are kept in the directory, and the same command goes on with them. It ends with
-# its nodes, all of them in good order.
+# its nodes, all of them in good order. LEAT_CLUSTER_SQL_PORT is the first node's --sql-port.
 set -eu
 program=$1 dir=$2 nodes=${3:-3}
 http=${LEAT_CLUSTER_PORT:-1109}
 raft=$((http + 6000))
+sql=${LEAT_CLUSTER_SQL_PORT:-0}
 
 list="" sep=""
 for i in $(seq 1 "$nodes"); do
@@ -26,7 +27,7 @@ trap 'stop; exit 0' INT TERM
 for i in $(seq 1 "$nodes"); do
   : >"$dir/n$i.out"
   $apart "$program" serve --node-id "n$i" --nodes "$list" --port $((http + i - 1)) --proxy-writes \
-    --data-dir "$dir/n$i" >"$dir/n$i.out" 2>>"$dir/n$i.log" &
+    --sql-port $((sql ? sql + i - 1 : 0)) --data-dir "$dir/n$i" >"$dir/n$i.out" 2>>"$dir/n$i.log" &
   pids="$pids $!"
 done
 failed() {

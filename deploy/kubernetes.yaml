@@ -11,6 +11,7 @@ spec:
   selector: {app.kubernetes.io/name: leat}
   ports:
     - {name: http, port: 1109, targetPort: http}
+    - {name: sql, port: 5433, targetPort: sql}
 ---
 # The names of the single nodes. They have to resolve before a node is ready.
 apiVersion: v1
@@ -74,6 +75,7 @@ spec:
           image: leat
           ports:
             - {name: http, containerPort: 1109}
+            - {name: sql, containerPort: 5433}
             - {name: raft, containerPort: 7109}
           env:
             - name: LEAT_NODE_ID
@@ -90,6 +92,7 @@ spec:
                 secretKeyRef: {name: leat-tokens, key: tokens}
             # Clients reach any node, and are not to follow a redirect to another.
             - {name: LEAT_PROXY_WRITES, value: "true"}
+            - {name: LEAT_SQL_PORT, value: "5433"}
             - {name: LEAT_RAFT_TLS, value: "true"}
             - {name: LEAT_RAFT_TLS_CA, value: /certificates/ca.crt}
             - {name: LEAT_RAFT_TLS_CERT, value: /certificates/node-$(LEAT_NODE_ID).crt}

@@ -40,6 +40,9 @@ the command; then its data is removed.`,
 			if kafkaPort < 0 || kafkaPort > 65535 {
 				return usage("--kafka-port has to be from 0 to 65535, not %d", kafkaPort)
 			}
+			if c.SQLPort < 0 || c.SQLPort > 65535 {
+				return usage("--sql-port has to be from 0 to 65535, not %d", c.SQLPort)
+			}
 			listener, err := server.Listen(c)
 			if err != nil && !cmd.Flags().Changed("port") {
 				c.Port = 0
@@ -48,9 +51,11 @@ the command; then its data is removed.`,
 			if err != nil {
 				return err
 			}
-			if chosen := cmd.Flags().Changed("kafka-port"); chosen || !once && c.Port != 0 {
-				c.Kafka = demoKafka(kafkaPort, chosen)
+			wanted := !once && c.Port != 0
+			if port := demoPort(kafkaPort, cmd.Flags().Changed("kafka-port"), wanted); port != 0 {
+				c.Kafka = server.Kafka{Port: port, Address: net.JoinHostPort("127.0.0.1", strconv.Itoa(port))}
 			}
+			c.SQLPort = demoPort(c.SQLPort, cmd.Flags().Changed("sql-port"), wanted)
 			return runDemo(cmd.Context(), s, c, listener, once)
 		},
 	}
@@ -58,24 +63,23 @@ the command; then its data is removed.`,
 	cmd.Flags().IntVar(&c.Port, "port", 1109, "port to listen on, 0 for any free one; another is taken when 1109 is in use")
 	cmd.Flags().IntVar(&kafkaPort, "kafka-port", 9092,
 		"port for Kafka's clients, 0 for none; without the flag there is none if 9092 or 1109 is in use")
+	cmd.Flags().IntVar(&c.SQLPort, "sql-port", 5433,
+		"port for psql, 0 for none; without the flag there is none if 5433 or 1109 is in use")
 	return cmd
 }
 
-// demoKafka returns the settings for Kafka's protocol on a port. If the port is in use and the user has not chosen it,
-// the demonstration goes on without the protocol.
-func demoKafka(port int, chosen bool) server.Kafka {
-	if port == 0 {
-		return server.Kafka{}
+// demoPort returns the port of a further protocol. Unless the user has chosen it, it is 0 if it is not wanted or in use.
+func demoPort(port int, chosen, wanted bool) int {
+	if chosen {
+		return port
 	}
-	k := server.Kafka{Port: port, Address: net.JoinHostPort("127.0.0.1", strconv.Itoa(port))}
-	if !chosen {
-		listener, err := net.Listen("tcp", k.Address)
-		if err != nil {
-			return server.Kafka{}
+	if wanted {
+		if listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); err == nil {
+			_ = listener.Close()
+			return port
 		}
-		_ = listener.Close()
 	}
-	return k
+	return 0
 }
 
 // runDemo starts a node and runs the demonstration on it.
@@ -108,6 +112,10 @@ func runDemo(ctx context.Context, s *session, c server.Settings, listener net.Li
 	err = tellDemo(ctx, s, e.URL, c.DataDir, once)
 	if err == nil && c.Kafka.Port != 0 && s.format == output.FormatTable {
 		fmt.Fprintf(s.out, "\nKafka's clients reach the same topics at %s:\n\n  kcat -C -b %[1]s -t flights -c 1\n", c.Kafka.Address)
+	}
+	if err == nil && c.SQLPort != 0 && s.format == output.FormatTable {
+		fmt.Fprintf(s.out, "\nThe clients of Postgres read the same results:\n\n"+
+			"  psql -h 127.0.0.1 -p %d -c 'SELECT * FROM board_by_status'\n", c.SQLPort)
 	}
 	if err == nil && !once {
 		<-ctx.Done()

@@ -10,3 +10,6 @@ data_dir: /var/lib/leat
 
 # Kafka's clients reach the same topics at this port.
 #kafka_port: 9092
+
+# psql, drivers for Postgres and dashboards send SQL to this port.
+#sql_port: 5433
