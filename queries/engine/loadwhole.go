@@ -7,14 +7,21 @@ import (
 	"leat/log/bus"
 )
 
-// LoadWhole returns Checkpoint.Whole of a query; nil if there is no checkpoint yet. It is called for every request to
-// a view, so it decodes nothing unless the checkpoint may have that member.
+// LoadWhole returns Checkpoint.Whole of a query; nil if there is no checkpoint yet.
 func LoadWhole(docs interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 }, shard uint64, id string) (*log.Offset, error) {
 	doc, err := docs.Doc(shard, CheckpointKey(id))
-	if err != nil || !bytes.Contains(doc.Value, []byte(`"whole":`)) {
+	if err != nil {
 		return nil, err
+	}
+	return WholeOf(doc)
+}
+
+// WholeOf is LoadWhole for a document. It decodes nothing unless the checkpoint may have that member.
+func WholeOf(doc bus.Doc) (*log.Offset, error) {
+	if !bytes.Contains(doc.Value, []byte(`"whole":`)) {
+		return nil, nil
 	}
 	c, err := bus.DecodeDoc[struct {
 		Whole *log.Offset `json:"whole"`

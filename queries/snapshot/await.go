@@ -12,7 +12,6 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/monitor"
-	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/sqltable"
 )
@@ -94,7 +93,7 @@ func (w *waiting) ends(ctx context.Context, topic bus.Topic) ([]log.Offset, erro
 		}
 		if ends[p] = at.Next; err == nil && topic.Owned {
 			var cut bus.Cut
-			cut, err = store.LoadCut(w.config.Docs, at.Shard, topic.Source())
+			cut, err = w.cutOf(at.Shard, topic.Source())
 			ends[p] = cut.Topics[topic.ID].End
 		}
 		if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"leat/codecs"
 	"leat/log"
-	"leat/queries/source/store"
 	"leat/queries/sql/sqltype"
 	"leat/queries/sqltable"
 )
@@ -33,7 +32,7 @@ func (r *Reader) Lookup(ctx context.Context, t Table) (rows log.Block, found boo
 		return rows, false, err
 	}
 	if t.Kind == sqltable.Source {
-		cut, err := store.LoadCut(r.config.Docs, partitions[0].Shard, topic.Source())
+		cut, err := r.cutOf(partitions[0].Shard, topic.Source())
 		at := cut.Topics[topic.ID]
 		if err != nil || !at.Whole || at.PendingColumns != nil {
 			return rows, false, err

@@ -13,6 +13,7 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/decoded"
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/plan"
@@ -58,6 +59,7 @@ type Reader struct {
 	config      Config
 	checkpoints checkpoints
 	indexes     indexes
+	cuts        decoded.Cache[bus.Cut]
 }
 
 // NewReader returns a reader of the tables of a node.
@@ -152,4 +154,9 @@ func (r *Reader) version(w *spec.Writer) (*catalogue.Query, error) {
 		return nil, errChanged(fmt.Sprintf("query %q was rebuilt", w.Name))
 	}
 	return q, err
+}
+
+// cutOf returns the cut of a source, which must not be changed.
+func (r *Reader) cutOf(shard uint64, source string) (bus.Cut, error) {
+	return r.cuts.Load(r.config.Docs, shard, bus.CutKey(source), bus.DecodeDoc[bus.Cut])
 }

@@ -30,13 +30,14 @@ type keptPlan struct {
 
 // keepPlan returns nil unless a statement filters one table, and fixes each column of its key.
 func (e *execution) keepPlan(ctx context.Context, s *sql.Select) *keptPlan {
-	k, general := &keptPlan{settings: e.Settings, keys: map[int]dataflow.Expr{}}, *e
-	general.Params = make([]*scalar.Expr, len(e.Params))
-	for i, p := range e.Params {
-		general.Params[i] = scalar.Parameter(&k.params, i, p.Type)
+	k, values := &keptPlan{settings: e.Settings, keys: map[int]dataflow.Expr{}}, e.Params
+	defer func() { e.Params = values }()
+	e.Params = make([]*scalar.Expr, len(values))
+	for i, p := range values {
+		e.Params[i] = scalar.Parameter(&k.params, i, p.Type)
 	}
 	var err error
-	if k.bound, err = general.bindAnswer(ctx, s); err != nil { // as with LIMIT $1, the plan depends on a value
+	if k.bound, err = e.bindAnswer(ctx, s); err != nil { // as with LIMIT $1, the plan depends on a value
 		return nil
 	}
 	simple := k.Simple()
@@ -69,8 +70,12 @@ func (e *execution) answerByKeptPlan(ctx context.Context, p *Prepared) (tag stri
 		return "", nil
 	}
 	// Most statements run once or cannot be kept, so it is tried at the second run, the fourth, the eighth and so on.
-	k, runs := p.kept.Swap(nil), p.runs.Add(1)
-	if k == nil && runs > 1 && bits.OnesCount64(uint64(runs)) == 1 || k != nil && !k.holds(ctx, e) {
+	k := p.kept.Swap(nil)
+	if k != nil && !k.holds(ctx, e) {
+		k = nil
+		p.runs.Store(1)
+	}
+	if runs := p.runs.Add(1); k == nil && runs > 1 && bits.OnesCount64(uint64(runs)) == 1 {
 		k = e.keepPlan(ctx, s)
 	}
 	if k == nil {

@@ -11,6 +11,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
+	"leat/queries/decoded"
 	"leat/queries/engine"
 	"leat/queries/output"
 	"leat/queries/relation"
@@ -56,10 +57,11 @@ func decodeRecord(value []byte) record {
 // logs reads the copy of trimmed rows and the result log of a version as one sequence. The position of a result is its
 // offset. The rows of the copy have the positions just before copy.Results, which may be negative.
 type logs struct {
-	topics engine.Topics
-	docs   engine.Documents
-	query  *catalogue.Query
-	copy   Copy
+	topics  engine.Topics
+	docs    engine.Documents
+	decoded *decodedDocs
+	query   *catalogue.Query
+	copy    Copy
 	// results is read after copy, so it has the rows that replace those left out of the copy. Its Next is the end of an
 	// epoch, or that of a round if the query has rounds.
 	results bus.Partition
@@ -73,8 +75,14 @@ type logs struct {
 	buf    []byte
 }
 
+// decodedDocs has what every request needs of documents.
+type decodedDocs struct {
+	wholes decoded.Cache[*log.Offset]
+	copies decoded.Cache[Copy]
+}
+
 func (v *Views) logsOf(q *catalogue.Query) *logs {
-	return &logs{topics: v.config.Topics, docs: v.config.Docs, query: q}
+	return &logs{topics: v.config.Topics, docs: v.config.Docs, decoded: &v.decoded, query: q}
 }
 
 // fallsBack reports whether a withdrawal may make the row of another window the latest one of its group.
@@ -95,7 +103,7 @@ func (l *logs) load() (err error) {
 		}
 		l.closed = saved.ClosedBefore(q.Parsed.Groups().LongestMs())
 	}
-	if l.copy, _, err = ReadCopy(l.docs, q.Shard, q.ID); err != nil {
+	if l.copy, err = l.decoded.copies.Load(l.docs, q.Shard, CopyKey(q.ID), bus.DecodeDoc[Copy]); err != nil {
 		return err
 	}
 	if l.results, err = l.topics.Partition(l.topic(), 0); err != nil {
@@ -107,7 +115,7 @@ func (l *logs) load() (err error) {
 // endWithRound makes the results end with the last whole round, if the query has rounds. It reads the checkpoint after
 // the copy, which was made from a whole round, and after the results, because the first checkpoint precedes them.
 func (l *logs) endWithRound() error {
-	whole, err := engine.LoadWhole(l.docs, l.query.Shard, l.query.ID)
+	whole, err := l.decoded.wholes.Load(l.docs, l.query.Shard, engine.CheckpointKey(l.query.ID), engine.WholeOf)
 	if err != nil || whole == nil {
 		return err
 	}

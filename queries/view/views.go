@@ -51,8 +51,9 @@ type Config struct {
 
 // Views answers requests for the views of all queries. It is safe for concurrent use.
 type Views struct {
-	config Config
-	tables tables
+	config  Config
+	tables  tables
+	decoded decodedDocs
 	// longRun is held for a run of runBytes, so that only one is in memory. Others have batchBytes meanwhile.
 	longRun sync.Mutex
 	// These are smaller in tests.
