@@ -321,6 +321,9 @@ func (r *record) change(row []byte) Change {
 		if i > 0 {
 			key = append(key, ',')
 		}
+		if !v.IsFinite() { // as null, it would be the key of another row
+			v = codecs.StringValue(fmt.Sprint(v.AsFloat()))
+		}
 		key = codecs.AppendJSON(key, v)
 	}
 	if row != nil {

@@ -69,6 +69,9 @@ func resolve(name string, candidates []*signature, args []*Expr) (*Expr, error) 
 			}
 		}
 	}
+	if s.result.pseudo != "" { // like max, it only passes values on
+		return call, nil
+	}
 	return call, zoneOf(args).follow(call)
 }
 
