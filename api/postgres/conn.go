@@ -56,6 +56,7 @@ type conn struct {
 	broken     bool         // a write has failed, perhaps within a message
 	received   gate.Account // for the current message
 	copied     gate.Account // for the data of a COPY
+	trees      gate.Account // for the statements that are being executed
 	hangup     *gate.Hangup
 
 	session  *session.Session
@@ -69,7 +70,8 @@ type conn struct {
 // serve answers a client until the connection ends, and closes it.
 func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	c := &conn{Server: s, socket: socket, stream: socket}
-	c.received.Budget, c.copied.Budget = s.config.Gate.Requests, s.config.Gate.Requests
+	requests := s.config.Gate.Requests
+	c.received.Budget, c.copied.Budget, c.trees.Budget = requests, requests, requests
 	c.hangup = s.config.Gate.OnHangup(socket, func() { c.end(errGone) })
 	c.life, c.end = context.WithCancelCause(ctx)
 	c.ctx, c.cancel = context.WithCancel(c.life)
@@ -93,8 +95,7 @@ func (c *conn) close() {
 		c.sessions.Delete(c.key)
 		c.session.Close()
 	}
-	c.received.Set(0)
-	c.copied.Set(0)
+	c.release()
 	if e := sqlstate.As(context.Cause(c.life)); e != nil {
 		if e.Code == sqlstate.ProtocolViolation {
 			c.config.Gate.Complain(time.Now(), c.config.Logger, "a message of Postgres's protocol cannot be read",
@@ -104,6 +105,13 @@ func (c *conn) close() {
 		_ = c.Flush() // the client may have gone
 	}
 	_ = c.stream.Close()
+}
+
+// release gives back the memory of a message and of its statements.
+func (c *conn) release() {
+	c.received.Set(0)
+	c.copied.Set(0)
+	c.trees.Set(0)
 }
 
 // interrupt cancels the current statement. Any goroutine may call it.

@@ -9,6 +9,7 @@ import (
 
 	"leat/api/postgres/pgvalue"
 	"leat/api/postgres/session"
+	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
@@ -37,7 +38,7 @@ func (c *conn) answerMessages() error {
 			c.fail(err)
 		}
 		c.script, c.result, c.skipping = "", result{}, err != nil
-		c.copied.Set(0)
+		c.release()
 		switch { // a write that fails ends the connection
 		case c.life.Err() != nil:
 		case kind == 'Q' || kind == 'S' || kind == 'F':
@@ -107,9 +108,18 @@ func (c *conn) reportSettings() {
 	c.reported = now
 }
 
+// beginScript charges the syntax trees of a script, because a subscription or a COPY can hold them for long.
+func (c *conn) beginScript(text string) error {
+	const treeFactor = 64
+	c.script = text
+	return c.reserve(&c.trees, treeFactor*min(len(text), sql.MaxTextBytes))
+}
+
 func (c *conn) query(m *pgproto3.Query) error {
 	defer c.hangup.Begin().End()
-	c.script = m.String
+	if err := c.beginScript(m.String); err != nil {
+		return err
+	}
 	c.session.ClosePortal("")
 	c.session.CloseStatement("")
 	list, err := c.session.Parse(c.ctx, m.String)
@@ -249,11 +259,14 @@ func (c *conn) describe(m *pgproto3.Describe) error {
 
 func (c *conn) execute(m *pgproto3.Execute) error {
 	p, err := c.session.Portal(m.Portal)
+	if err == nil {
+		err = c.beginScript(p.Statement.Text)
+	}
 	if err != nil {
 		return err
 	}
 	defer c.hangup.Begin().End()
-	c.script, c.result = p.Statement.Text, result{described: true, columns: p.Columns, formats: p.Formats}
+	c.result = result{described: true, columns: p.Columns, formats: p.Formats}
 	switch tag, suspended, err := c.session.Execute(c.ctx, p, int64(max(int32(m.MaxRows), 0))); {
 	case err != nil:
 		return err

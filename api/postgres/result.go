@@ -121,8 +121,8 @@ func (c *conn) fail(err error) {
 	if errors.Is(err, errOtherColumns) {
 		m.Routine = "RevalidateCachedQuery"
 	}
-	if c.session.Fail() {
-		m.Detail = "The changes of the statements before this one have been stored, and are not rolled back."
+	if c.session.Fail() { // many drivers show nothing but the message
+		m.Message += "; the changes of the statements before this one have been stored, and are not rolled back"
 	}
 	c.send(m)
 }
