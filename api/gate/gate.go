@@ -1,4 +1,4 @@
-// Package gate admits the clients of a node, in the same way for all protocols. It accepts their connections (Listener),
+// Package gate admits the clients of a node, in the same way for all protocols. It accepts connections (Listener),
 // identifies them by their tokens (Credentials), bounds the memory of their requests (Budget and Account), notices when
 // they leave (Hangup), and writes the audit log (Gate.Audit).
 package gate

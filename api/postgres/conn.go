@@ -121,7 +121,7 @@ func (c *conn) interrupt() {
 	c.cancel()
 }
 
-// forgetInterrupt is called when a client begins anew, because a request to cancel may come after its statement has ended.
+// forgetInterrupt is called when a client begins anew, because a request to cancel may come too late.
 func (c *conn) forgetInterrupt() {
 	if c.ctx.Err() != nil {
 		c.mu.Lock()

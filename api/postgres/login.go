@@ -146,7 +146,9 @@ func (c *conn) startup(body []byte) (map[string]string, error) {
 	if version != pgproto3.ProtocolVersion30 || extensions != nil { // in spite of its name, the field has both numbers
 		c.send(&pgproto3.NegotiateProtocolVersion{NewestMinorProtocol: m.ProtocolVersion, UnrecognizedOptions: extensions})
 	}
-	c.client = []any{"user", httperror.Clip(m.Parameters["user"]), "client", httperror.Clip(m.Parameters["application_name"])}
+	c.client = []any{
+		"user", httperror.Clip(m.Parameters["user"]), "client", httperror.Clip(m.Parameters["application_name"]),
+	}
 	return m.Parameters, nil
 }
 

@@ -129,6 +129,7 @@ func (c *conn) fail(err error) {
 
 func errorMessage(severity string, e *sqlstate.Error) *pgproto3.ErrorResponse {
 	return &pgproto3.ErrorResponse{
-		Severity: severity, SeverityUnlocalized: severity, Code: e.Code, Message: printable(e.Message), Hint: printable(e.Hint),
+		Severity: severity, SeverityUnlocalized: severity, Code: e.Code,
+		Message: printable(e.Message), Hint: printable(e.Hint),
 	}
 }

@@ -1,5 +1,5 @@
-// Package postgres serves version 3.0 of Postgres's protocol, so that psql, drivers and dashboards can send SQL. It reads
-// and writes the messages; package session knows what they change.
+// Package postgres serves version 3.0 of Postgres's protocol, so that psql, drivers and dashboards can send SQL. It
+// reads and writes the messages; package session knows what they change.
 package postgres
 
 import (
@@ -80,7 +80,8 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 
 // refuse does not block, because the message fits into the empty buffer of the socket.
 func refuse(socket net.Conn) {
-	message, _ := errorMessage("FATAL", sqlstate.Errorf(sqlstate.TooManyConnections, "too many clients already")).Encode(nil)
+	full := sqlstate.Errorf(sqlstate.TooManyConnections, "too many clients already")
+	message, _ := errorMessage("FATAL", full).Encode(nil)
 	_, _ = socket.Write(message)
 	_ = socket.Close()
 }

@@ -68,7 +68,7 @@ the command; then its data is removed.`,
 	return cmd
 }
 
-// demoPort returns the port of a further protocol. Unless the user has chosen it, it is 0 if it is not wanted or in use.
+// demoPort returns the port of a further protocol. Unless the user has chosen it, it is 0 if it is unwanted or in use.
 func demoPort(port int, chosen, wanted bool) int {
 	if chosen {
 		return port

@@ -99,8 +99,8 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 	return e.table, nil
 }
 
-// HoldsIn reports whether the names that c has resolved, for a statement that runs once, have the same tables in a newer
-// catalog. The estimates of their rows may differ.
+// HoldsIn reports whether the names that c has resolved, for a statement that runs once, have the same tables in a
+// newer catalog. The estimates of their rows may differ.
 func (c *Catalog) HoldsIn(newer *Catalog) bool {
 	for name, e := range c.entries {
 		found, err := newer.resolver.Resolve(Request{Name: name})

@@ -167,7 +167,7 @@ var layers = map[string][]string{
 	"api/access":                 {"internal/fault"},
 	"api/gate":                   {"api/access", "internal/fault"},
 	"api/kafka":                  {"api/access", "api/groups", "api/kafka/coordinator", "api/kafka/recordbatch", "api/gate", "codecs/compression", "log/bus", "internal/fault", "internal/tick", "log"},
-	"api/postgres":               {"api/access", "api/gate", "api/httperror", "api/postgres/pgvalue", "api/postgres/session", "api/queries", "codecs", "internal/fault", "queries/sql/copytext", "queries/sql/scalar", "queries/sql/settings", "queries/sql/sqlstate", "queries/sql/sqltype", "queries/statements"},
+	"api/postgres":               {"queries/sql", "api/access", "api/gate", "api/httperror", "api/postgres/pgvalue", "api/postgres/session", "api/queries", "codecs", "internal/fault", "queries/sql/copytext", "queries/sql/scalar", "queries/sql/settings", "queries/sql/sqlstate", "queries/sql/sqltype", "queries/statements"},
 	"api/postgres/session":       {"api/gate", "codecs", "queries/sql", "queries/sql/copytext", "queries/sql/scalar", "queries/sql/settings", "queries/sql/sqlstate", "queries/sql/sqltype", "queries/statements"},
 	"api/postgres/pgvalue":       {"codecs", "codecs/decimal", "codecs/temporal", "queries/sql/copytext", "queries/sql/sqlstate", "queries/sql/sqltime", "queries/sql/sqltype"},
 	"api/kafka/coordinator":      {},

@@ -27,7 +27,8 @@ func (b *bench) sqlPort() error {
 		return err
 	}
 	return b.withPostgres(func(source *sourceBench) (err error) {
-		s := &sqlPortBench{sourceBench: source, address: fmt.Sprintf("postgres://leat@127.0.0.1:%d/leat?sslmode=disable", port)}
+		s := &sqlPortBench{sourceBench: source}
+		s.address = fmt.Sprintf("postgres://leat@127.0.0.1:%d/leat?sslmode=disable", port)
 		if s.conn, err = pgx.Connect(s.ctx, s.address); err != nil {
 			return err
 		}
@@ -112,7 +113,8 @@ func (s *sqlPortBench) freshTotal() error {
 		afterCommits("leat", func() error { return s.awaitNumber(0, fmt.Sprintf(total, "totals"), cents) }))
 	if err == nil {
 		s.report.add(row{
-			what: "SQL: from a commit until a `SELECT` shows it in a total", p50: all[1].quantile(0.5), p99: all[1].quantile(0.99),
+			what: "SQL: from a commit until a `SELECT` shows it in a total",
+			p50:  all[1].quantile(0.5), p99: all[1].quantile(0.99),
 			against: fmt.Sprintf("P50 is %.3f of Postgres computing it from 1 M rows", all[1].slower(all[0])),
 		})
 	}

@@ -25,8 +25,8 @@ func Sample(e *Expr) *Expr {
 	return sample
 }
 
-// Parameter returns an expression that evaluates to the constant (*values)[index], so that a plan can be used with other
-// values. It fails while *values is nil, which keeps it from being folded into the plan.
+// Parameter returns an expression that evaluates to the constant (*values)[index], so that a plan can be used with
+// other values. It fails while *values is nil, which keeps it from being folded into the plan.
 func Parameter(values *[]*Expr, index int, t sqltype.Type) *Expr {
 	eval := many(func(*dataflow.Batch, []codecs.Value) (codecs.Value, error) {
 		if *values == nil {
@@ -34,5 +34,6 @@ func Parameter(values *[]*Expr, index int, t sqltype.Type) *Expr {
 		}
 		return (*values)[index].Value, nil
 	})
-	return &Expr{Op: OpCall, Type: t, Name: "$" + strconv.Itoa(index+1), fn: &function{nulls: true, safe: true}, eval: eval}
+	name := "$" + strconv.Itoa(index+1)
+	return &Expr{Op: OpCall, Type: t, Name: name, fn: &function{nulls: true, safe: true}, eval: eval}
 }

@@ -56,7 +56,9 @@ func (z *Zone) parse(t sqltype.Type, text string) (codecs.Value, error) {
 }
 
 // shifted applies sqltime.Local or sqltime.Instant.
-func (z *Zone) shifted(e *Expr, to sqltype.Base, by func(temporal.Value, *time.Location) (temporal.Value, error)) *Expr {
+func (z *Zone) shifted(
+	e *Expr, to sqltype.Base, by func(temporal.Value, *time.Location) (temporal.Value, error),
+) *Expr {
 	eval := ofTime(func(x temporal.Value) (temporal.Value, error) { return by(x, z.Location) })
 	return newCall(function{name: "in_session_zone", eval: eval}, sqltype.Of(to), e)
 }
