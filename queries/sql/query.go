@@ -125,6 +125,10 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 		return nil, b.Zone.Refuse("a materialized view that depends on the zone of the session")
 	}
 	q.checkSubscription()
+	if b.nowAt >= 0 && q.Uses == nil { // such a query would end at once
+		place(b.nowAt).unsupported("now() in a continuous query without tables",
+			"Use CREATE VIEW, or store the rows in a table.")
+	}
 	return q, nil
 }
 

@@ -49,6 +49,12 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 	return r
 }
 
+// isTotal reports whether the rows are the one group of a table, with the filter that drops it if the table is empty.
+func (r rows) isTotal() bool {
+	a, is := r.of.Op.(logical.Aggregate)
+	return is && len(a.Keys) == 0 && r.phase == complete && r.node.OverTables()
+}
+
 // requireStream refuses an operation in event time over rows that had to become a table, see maxExpansions.
 func requireStream(r rows) {
 	if r.node.IsTable() {

@@ -18,7 +18,12 @@ func (s *stager) join(op logical.Join, leftNode, rightNode *logical.Node) rows {
 	var right rows
 	switch scan, _ := rightNode.Op.(logical.Scan); {
 	case !rightNode.IsProbed():
-		right = s.upTo(atSource, s.inputOf(op, rightNode))
+		right = s.inputOf(op, rightNode)
+		if leftNode.IsUnit() && op.Type == relation.Left && len(op.Conditions) == 0 && right.isTotal() {
+			right.node, right.phase = right.node.Inputs[0], grouped
+			return right
+		}
+		right = s.upTo(atSource, right)
 	case op.Type == relation.Full, scan.Versioned && len(s.scans[scan.Use]) > 1:
 		refuseProbed(scan)
 	case scan.Versioned:
