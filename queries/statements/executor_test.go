@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/fakebus"
 	"leat/queries/querytest"
@@ -28,10 +29,16 @@ type clock struct{}
 func (clock) Now() time.Time                         { return time.Now() }
 func (clock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
-// watchedBus calls a function before each read.
+// watchedBus calls a function before each read, and can delay transactions.
 type watchedBus struct {
 	*fakebus.Bus
-	before atomic.Pointer[func(topic string)]
+	before     atomic.Pointer[func(topic string)]
+	commitTime atomic.Int64
+}
+
+func (b *watchedBus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
+	time.Sleep(time.Duration(b.commitTime.Load())) // of a bubble
+	return b.Bus.Transact(ctx, t)
 }
 
 func (b *watchedBus) Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {

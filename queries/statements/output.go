@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
@@ -33,8 +32,8 @@ type output struct {
 	columns codecs.Columns
 	cells   []codecs.Value
 
-	unsorted [][]codecs.Value
-	held     heldRows
+	sorter sorter
+	held   heldRows
 }
 
 func newOutput(q *sql.Query, take func([]codecs.Value) error, held heldRows) *output {
@@ -78,7 +77,7 @@ func (o *output) addCells(cells []codecs.Value) error {
 	if len(o.query.Order) == 0 {
 		return o.pass(row)
 	}
-	o.unsorted = append(o.unsorted, cloneRow(row))
+	o.sorter.add(o.query.Order, row)
 	return o.held.add(rowBytes(row))
 }
 
@@ -101,36 +100,10 @@ func (o *output) pass(row []codecs.Value) error {
 
 // finish passes on the rows that had to be sorted.
 func (o *output) finish(ctx context.Context) error {
-	slices.SortFunc(o.unsorted, func(a, b []codecs.Value) int {
-		if ctx.Err() != nil { // equal rows are sorted at once
-			return 0
-		}
-		return compareRows(o.query.Order, a[len(o.query.Columns):], b[len(o.query.Columns):])
-	})
+	o.sorter.sort(ctx, o.query.Order)
 	err := ctx.Err()
-	for i := 0; i < len(o.unsorted) && err == nil; i++ {
-		err = cmp.Or(o.pass(o.unsorted[i]), ctx.Err())
+	for i := 0; i < len(o.sorter.entries) && err == nil; i++ {
+		err = cmp.Or(o.pass(o.sorter.entries[i].row), ctx.Err())
 	}
 	return err
-}
-
-func compareRows(order []sql.Order, a, b []codecs.Value) int {
-	for i := range order {
-		result, reversed := 0, order[i].NullsFirst
-		switch x, y := a[i], b[i]; {
-		case !x.IsNull() && !y.IsNull():
-			result, reversed = codecs.Compare(x, y), order[i].Descending
-		case !x.IsNull():
-			result = -1
-		case !y.IsNull():
-			result = 1
-		}
-		if reversed {
-			result = -result
-		}
-		if result != 0 {
-			return result
-		}
-	}
-	return 0
 }

@@ -2,7 +2,9 @@ package statements
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,6 +14,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/fakebus"
+	"leat/queries/source/store"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -98,6 +101,66 @@ func TestLookupsAgreeWithScans(t *testing.T) {
 		scanned, _ := n.outcome(t.Context(), Request{SQL: `SELECT * FROM ` + name + ` WHERE k < 3 ORDER BY k`})
 		n.want(`SELECT * FROM `+name+` WHERE k IN (1, 2) ORDER BY k`, scanned)
 	}
+}
+
+func TestOrder(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const rows = `SELECT a FROM (VALUES (-1, 'long text b'), (NULL, 'long text a'), (9223372036854775807, NULL), (0, ''))
+		v (a, b) ORDER BY `
+	n.want(rows+`a`, "-1; 0; 9223372036854775807; NULL")
+	n.want(rows+`a DESC NULLS LAST`, "9223372036854775807; 0; -1; NULL")
+	n.want(rows+`b DESC`, "9223372036854775807; -1; NULL; 0")
+}
+
+// TestSelectWaitsForAllEpochsOfAWindow: the first epoch with rows of the window has the final offsets already.
+func TestSelectWaitsForAllEpochsOfAWindow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		n.bus.commitTime.Store(int64(100 * time.Millisecond))
+		n.want(`CREATE TABLE t (k int, at timestamptz) WITH (event_time = 'at');
+			INSERT INTO t SELECT i, '1960-01-01' FROM generate_series(1, 9000) i;
+			CREATE MATERIALIZED VIEW v AS SELECT k, repeat('x', 500) FROM tumble(t, at, INTERVAL '1 hour')
+				GROUP BY k, window_start;
+			TABLE v; INSERT INTO t VALUES (0, '1960-01-02'); SELECT count(*) FROM v`, "9000")
+	})
+}
+
+func TestSourceIsReadAtItsCut(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	_, missing := n.bus.CreateOwned(t.Context(), "shop.t", fakebus.DataShard)
+	w, err := store.Open(t.Context(), store.Config{
+		Source: "shop", Shard: fakebus.DataShard, Tables: []string{"shop.t"}, Topics: n.bus, Docs: n.bus,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	if err := errors.Join(missing, err); err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	write := func(state store.State, v int, commits bool) {
+		w.Tables()[0].Describe(store.Table{Name: "public.t", State: state, Key: []string{"k"},
+			Columns: []store.Column{{Name: "k", Type: store.Int}, {Name: "v", Type: store.Int}}})
+		w.Tables()[0].Put(nil, []byte("1"), fmt.Appendf(nil, `{"k":1,"v":%d}`, v))
+		if err = w.Mark(nil); commits {
+			err = errors.Join(err, w.Commit(nil, 1000))
+		}
+		if err := errors.Join(err, w.Flush()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const lookup, all = `SELECT v FROM shop.t WHERE k = 1`, `SELECT t.v, m.v FROM shop.t, m`
+	write(store.Following, 1, true)
+	write(store.Following, 2, false)
+	n.want(lookup, "1")
+	n.want(`CREATE MATERIALIZED VIEW m AS TABLE shop.t;`+all, "1|1")
+	write(store.Following, 3, true)
+	n.want(lookup, "3")
+	n.want(all, "3|3")
+	n.want(`DELETE FROM shop.t`, "42809 at shop.t")
+	write(store.Copying, 4, true)
+	n.want(lookup, `4; table "shop.t" is being copied…`)
 }
 
 func TestCompactionDuringASelectLosesNoRow(t *testing.T) {
