@@ -103,8 +103,8 @@ func hasRows(q *client.Query) error {
 	return nil
 }
 
-// tpchScale gives about 200,000 lines of orders.
-const tpchScale = 50
+// tpchScale gives about 140,000 lines of orders.
+const tpchScale = 35
 
 // tpchInSQL measures how long the queries that the flag -queries selects take for their first answer.
 func (e *engineBench) tpchInSQL() error {
