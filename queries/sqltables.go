@@ -2,6 +2,7 @@ package queries
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -65,6 +66,21 @@ func (m *Manager) Tables(ctx context.Context, once bool) *sqltable.Catalog {
 
 // TableNames returns the sorted names of the topics, queries and declarations.
 func (m *Manager) TableNames(ctx context.Context) []string { return m.tables.TableNames(ctx) }
+
+// TableKinds returns what each of TableNames stands for.
+func (m *Manager) TableKinds(ctx context.Context) map[string]sqltable.Kind {
+	return m.tables.TableKinds(ctx)
+}
+
+// StatementOf returns the member "sql" of a query; "" if it has none or cannot be read.
+func (m *Manager) StatementOf(ctx context.Context, query string) string {
+	var members struct{ SQL string }
+	q, err := m.catalogue.Find(query)
+	if err != nil || checkAccess(ctx, q.Name, touched(q)) != nil || json.Unmarshal(q.Spec, &members) != nil {
+		return ""
+	}
+	return members.SQL
+}
 
 // CompileSQL returns the plan of a statement that has been bound to a result of Tables.
 func (m *Manager) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q *sql.Query) (*plan.Plan, error) {

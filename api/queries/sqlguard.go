@@ -80,6 +80,11 @@ func (g *sqlGuard) Check(right statements.Right, name string) error {
 	return err
 }
 
+// Allows implements statements.Guard.
+func (g *sqlGuard) Allows(right statements.Right, name string) bool {
+	return SessionGuard(g.grants, func(string) {}).Check(right, name) == nil
+}
+
 // CheckTouched implements statements.Guard.
 func (g *sqlGuard) CheckTouched(name string, t queries.Touched) error {
 	return g.check(func(grants access.Grants) error { return checkTouched(grants, name, t) })

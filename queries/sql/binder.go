@@ -21,7 +21,9 @@ type binder struct {
 	bound     *Query            // the result
 	views     map[*Table]*named // nil for a view that is being bound
 	viewDepth int
-	nowAt     int // the offset of the first now(); -1 if there is none
+	// systemTables counts the mentions of tables of the catalogue.
+	systemTables int
+	nowAt        int // the offset of the first now(); -1 if there is none
 }
 
 // level binds one SELECT, without its subqueries.

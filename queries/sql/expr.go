@@ -124,7 +124,7 @@ func (l *level) cast(c *ast.TypeCast) *scalar.Expr {
 	}
 	array := c.Arg.GetAArrayExpr()
 	if array == nil || !to.Array {
-		return at.check(scalar.Cast(l.expr(c.Arg), to))
+		return l.castTo(l.expr(c.Arg), to, at)
 	}
 	elements := l.exprs(array.Elements)
 	if elements == nil {
@@ -132,7 +132,7 @@ func (l *level) cast(c *ast.TypeCast) *scalar.Expr {
 	}
 	for i, e := range elements {
 		if !e.Type.Array {
-			elements[i] = at.check(scalar.Cast(e, to.Element()))
+			elements[i] = l.castTo(e, to.Element(), at)
 		}
 	}
 	return at.check(scalar.Cast(at.call("array[]", elements...), to))
@@ -229,10 +229,12 @@ func (l *level) subscripts(a *ast.A_Indirection) *scalar.Expr {
 	}
 	for _, n := range a.Indirection {
 		switch index := n.GetAIndices(); {
+		case n.GetString_() != nil && e.Type.Is(sqltype.Record):
+			e = at.check(scalar.Field(e, n.GetString_().Sval))
 		case index == nil:
 			at.unsupported("a field of a composite value", "A member of jsonb is read as x->>'name'.")
 		case index.IsSlice:
-			e = at.call("[:]", e, bound(index.Lidx, 1), bound(index.Uidx, math.MaxInt32))
+			e = at.call("[:]", e, bound(index.Lidx, int64(e.Type.FirstSubscript())), bound(index.Uidx, math.MaxInt32))
 		case e.Type.Array:
 			e = at.call("[]", e, bound(index.Uidx, 1))
 		default:
@@ -259,6 +261,10 @@ func (l *level) function(f *ast.FuncCall) *scalar.Expr {
 		at.unsupported(name+"() outside FROM", streamUsage(name))
 	case scalar.IsSet(name):
 		return l.setFunction(name, f)
+	case l.System.HasFunction(name):
+		return at.check(l.System.Call(name, l.exprs(f.Args)...))
+	case name == "json_build_object" && l.systemTables > 0: // programs parse the result, so its layout does not matter
+		return at.call("jsonb_build_object", l.exprs(f.Args)...)
 	case f.Args == nil && (name == "now" || name == "transaction_timestamp" || name == "statement_timestamp"):
 		return l.now(at)
 	case name == "age" && len(f.Args) == 1:
@@ -311,6 +317,9 @@ func (l *level) keyword(n *ast.Node) *scalar.Expr {
 		"current_date": "date", "current_time": "timetz", "current_timestamp": "timestamptz", "localtime": "time",
 		"localtimestamp": "timestamp",
 	}[name], placeOf(n)
+	if l.System != nil && l.System.HasFunction(name) {
+		return at.check(l.System.Call(name))
+	}
 	if typeName == "" {
 		at.unsupported("the function "+name, fmt.Sprintf("Write %q with the quotes for a column of that name.", name))
 	}

@@ -3,6 +3,7 @@ package sql
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
 
@@ -22,7 +23,10 @@ type from struct {
 }
 
 // named is a member of WITH or a view. All references to it share its rows.
-type named struct{ result }
+type named struct {
+	result
+	read bool // a name has referred to this member of WITH
+}
 
 // maxViewDepth is how deeply views may be nested.
 const maxViewDepth = 32
@@ -143,7 +147,12 @@ func (l *level) define(with *ast.WithClause) {
 		if l.with[cte.Ctename] != nil {
 			at.fail(sqlstate.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename)
 		}
-		r := l.query(s, l)
+		var r result
+		if with.Recursive {
+			r = l.recursive(cte)
+		} else {
+			r = l.query(s, l)
+		}
 		r.fields = renamed(r.fields, cte.Ctename, identifiers(cte.Aliascolnames), at)
 		l.with[cte.Ctename] = l.shared(r)
 	}
@@ -152,7 +161,7 @@ func (l *level) define(with *ast.WithClause) {
 func (b *binder) shared(r result) *named {
 	r = b.projected(r)
 	r.rows = b.New(logical.Share{}, r.rows)
-	return &named{r}
+	return &named{result: r}
 }
 
 // table binds the name of a table, a view or a member of WITH.
@@ -160,6 +169,7 @@ func (l *level) table(v *ast.RangeVar) from {
 	at, name := place(v.Location), Name{Schema: v.Schemaname, Table: v.Relname}
 	for outer := l; outer != nil && name.Schema == ""; outer = outer.outer {
 		if cte, defined := outer.with[name.Table]; cte != nil {
+			cte.read = true
 			return l.projected(cte.result).item(name.Table)
 		} else if defined {
 			at.unsupported("recursion", "Use generate_series() to count, or join the table once for each level.")
@@ -170,8 +180,14 @@ func (l *level) table(v *ast.RangeVar) from {
 	} else if name.Schema == "public" {
 		name.Schema = ""
 	}
-	t, err := l.Catalog.Table(name)
-	at.refuse(err)
+	t := l.systemTable(v)
+	if t != nil {
+		name.Schema, _, _ = strings.Cut(t.Name, ".")
+	} else {
+		var err error
+		t, err = l.Catalog.Table(name)
+		at.refuse(err)
+	}
 	var r result
 	if t.View != "" {
 		r = l.projected(l.view(t, at).result)

@@ -189,6 +189,9 @@ func nameOf(n *ast.Node) (name string, weak bool) {
 	case *ast.Node_FuncCall:
 		return lastName(n.FuncCall.Funcname), false
 	case *ast.Node_AIndirection:
+		if field := lastName(n.AIndirection.Indirection); field != "" {
+			return field, false
+		}
 		return nameOf(n.AIndirection.Arg)
 	case *ast.Node_CollateClause:
 		return nameOf(n.CollateClause.Arg)

@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/sql/logical"
+	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
@@ -41,7 +42,8 @@ type (
 // Options say how a SELECT is bound.
 type Options struct {
 	Catalog Catalog
-	Params  []*scalar.Expr // constants for $1, $2 and so on
+	System  *pgcatalog.Catalog // nil refuses pg_catalog and its functions
+	Params  []*scalar.Expr     // constants for $1, $2 and so on
 	// Once means that the statement is answered a single time, with Now as the value of now(). Otherwise it runs
 	// continuously.
 	Once bool
@@ -105,6 +107,10 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 		r.rows, q.Limit = r.rows.Inputs[0], top.Limit
 	}
 	q.root = b.Optimize(b.New(logical.Project{Outputs: q.outputs(b, r)}, r.rows), !o.Once)
+	q.Momentary = q.Momentary || o.System.Asked()
+	if b.systemTables > 0 && o.Describe == nil {
+		q.root = b.Materialize(q.root)
+	}
 	q.timed, q.Warnings = b.UseEventTime(q.root, logical.Timing{Continuous: !o.Once})
 	q.staging = staging.Statement{Once: o.Once, NowAt: b.nowAt}
 	if !o.Once && s.node.SortClause != nil && s.node.LimitCount == nil && s.node.LimitOffset == nil &&
@@ -150,7 +156,7 @@ func (q *Query) outputs(b *binder, r result) (outputs []logical.Output) {
 		if i < len(b.Assign) {
 			f.value = storable(f.at.check(scalar.Assign(f.value, b.Assign[i])), f.at)
 		}
-		value := typed(f.value)
+		value := lasting(f.value)
 		q.Columns = append(q.Columns, Output{Name: f.name, Member: add(f.name, value), Type: value.Type})
 	}
 	for i := 0; b.Once && i < len(r.order); i++ {

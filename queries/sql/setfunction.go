@@ -18,6 +18,7 @@ type setCall struct {
 	name  string
 	args  []*scalar.Expr
 	at    place
+	whole bool         // it stands in a select list, where each row has to be one value
 	depth int          // how deeply other calls are nested in its arguments
 	value *scalar.Expr // in a select list; set by expandSets
 }
@@ -99,13 +100,16 @@ func (b *binder) rowsOf(c setCall) result {
 	for i, value := range set.Columns(op.Element, op.Ordinal) {
 		r.fields = append(r.fields, field{name: cmp.Or(set.Names[i], c.name), value: value})
 	}
+	if x := r.fields[0].value; c.whole && c.name == scalar.ExpandArray && x.Type.Is(sqltype.Int2) {
+		r.fields = []field{{name: c.name, value: c.at.check(scalar.Record(x, r.fields[1].value))}}
+	}
 	return r
 }
 
 // setFunction binds a set-returning function in a select list.
 func (l *level) setFunction(name string, f *ast.FuncCall) *scalar.Expr {
 	first := len(l.sets)
-	c := setCall{name: name, args: l.exprs(f.Args), at: place(f.Location)}
+	c := setCall{name: name, args: l.exprs(f.Args), at: place(f.Location), whole: true}
 	refuse := func(where string) {
 		c.at.unsupported(name+"() in "+where, fmt.Sprintf("Move it to FROM, as in FROM t, %s(…) AS x.", name))
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sqlc-dev/oliphant/ast"
 
+	"leat/codecs"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
@@ -24,16 +25,19 @@ func (l *level) constants(f *ast.FuncCall, args []*ast.Node, types ...sqltype.Ba
 
 // currentSetting binds current_setting(name, missing_ok).
 func (l *level) currentSetting(f *ast.FuncCall) *scalar.Expr {
-	args, at := l.constants(f, f.Args, sqltype.Text, sqltype.Bool), place(f.Location)
+	session, at := l.Settings, place(f.Location)
 	if !l.Once {
 		at.unsupported("current_setting() in a continuous query", "Write the value.")
 	}
-	value, err := l.Settings.Get(args[0].Value.Str)
-	if err != nil && (args[0].Value.IsNull() || args[1].Value.Bool() || l.Describe != nil) {
-		return scalar.Null(sqltype.Of(sqltype.Text))
+	get := func(args []codecs.Value) (codecs.Value, error) {
+		value, err := session.Get(args[0].Str)
+		if err != nil && len(args) > 1 && args[1].Bool() {
+			return codecs.NullValue(), nil
+		}
+		return codecs.StringValue(value), err
 	}
-	at.refuse(err)
-	return typed(scalar.Text(value))
+	function := scalar.External{Name: "current_setting", Takes: "text bool?", Gives: "text", Eval: get}
+	return at.check(function.Call(l.exprs(f.Args)...))
 }
 
 // setConfig binds set_config(name, value, is_local). It is only allowed where Postgres would call it exactly once.

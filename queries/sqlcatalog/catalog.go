@@ -5,6 +5,7 @@ package sqlcatalog
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -126,7 +127,7 @@ func (l *lookup) exactly(r sqltable.Request) (*sqltable.Definition, error) {
 		case fault.KindOf(err) == fault.NotFound:
 		case err != nil:
 			return nil, err
-		case !isTopic || slices.ContainsFunc(q.Sinks, func(s sink.Sink) bool { return s.Topic == r.Name }):
+		case !isTopic || writesOwnName(q):
 			return l.query(q, r)
 		}
 	}
@@ -137,23 +138,35 @@ func (l *lookup) exactly(r sqltable.Request) (*sqltable.Definition, error) {
 }
 
 // TableNames returns the sorted names of the topics, queries and declarations that the caller may read.
-func (c *Catalog) TableNames(ctx context.Context) (names []string) {
+func (c *Catalog) TableNames(ctx context.Context) []string {
+	return slices.Sorted(maps.Keys(c.TableKinds(ctx)))
+}
+
+// TableKinds returns what each of TableNames stands for.
+func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
+	kinds := map[string]sqltable.Kind{}
 	for _, t := range c.config.Topics.ListTopics() {
-		if !t.Internal && c.config.Allow(ctx, t.Name) == nil {
-			names = append(names, t.Name)
+		if t.Internal || c.config.Allow(ctx, t.Name) != nil {
+			continue
+		}
+		if kinds[t.Name] = sqltable.Topic; t.Owned {
+			kinds[t.Name] = sqltable.Source
 		}
 	}
 	// What cannot be decoded cannot be read either.
-	declared, _ := c.Declarations(ctx)
-	for _, d := range declared {
-		names = append(names, d.Name)
-	}
 	queries, _ := c.config.Queries.All()
 	for _, q := range queries {
-		if c.config.AllowQuery(ctx, q) == nil {
-			names = append(names, q.Name)
+		if c.config.AllowQuery(ctx, q) == nil && (kinds[q.Name] == "" || writesOwnName(q)) {
+			kinds[q.Name] = sqltable.Query
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	declared, _ := c.Declarations(ctx)
+	for _, d := range declared {
+		kinds[d.Name] = d.Kind
+	}
+	return kinds
+}
+
+func writesOwnName(q *catalogue.Query) bool {
+	return slices.ContainsFunc(q.Sinks, func(s sink.Sink) bool { return s.Topic == q.Name })
 }

@@ -86,7 +86,7 @@ func (c *conversion) scalar(t sqltype.Type, v codecs.Value) (codecs.Value, error
 		return c.number(t, v)
 	case v.IsNumber() && t.IsTime():
 		return c.timeOfNumber(t, v)
-	case t.IsText() && v.Kind != codecs.Bytes, t.Is(sqltype.Bool):
+	case t.IsText() && v.Kind != codecs.Bytes, t.Is(sqltype.Bool), t.Is(sqltype.OID):
 		return t.Parse(c.keep(codecs.AppendJSON(c.texts, v)))
 	}
 	return v, mismatch(t, v)

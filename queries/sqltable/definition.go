@@ -201,6 +201,10 @@ func (d *Definition) Check() error {
 		if name := d.Columns[i].Name; d.index(name) < i {
 			return sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q specified more than once", name)
 		}
+		if t := d.Columns[i].Type; t.IsTransient() {
+			return sqlstate.Errorf(sqlstate.FeatureNotSupported, "a column of type %s is not supported", t).
+				WithHint("Write text.")
+		}
 	}
 	for i, name := range d.Key {
 		if d.index(name) < 0 {

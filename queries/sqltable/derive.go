@@ -23,7 +23,7 @@ func OfSource(t *spec.SourceTable) *Definition {
 		c := Column{Name: f.Name, Type: sqltype.FromCodec(f.Type), NotNull: slices.Contains(t.Key, f.Name)}
 		// The name of a domain or an enum is unknown here, or is that of a type with other values.
 		var declared sqltype.Type
-		if declared.UnmarshalText([]byte(t.Declared[f.Name])) == nil &&
+		if declared.UnmarshalText([]byte(t.Declared[f.Name])) == nil && !declared.IsOfCatalog() &&
 			sqltype.FromCodec(declared.Codec()).Plain() == c.Type.Plain() {
 			c.Type = declared
 		}

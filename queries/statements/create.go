@@ -106,7 +106,11 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 // through views, also after an error.
 func (e *execution) bindView(ctx context.Context, s *sql.Select, once bool) (q *sql.Query, named []object, err error) {
 	catalog := &namingCatalog{Catalog: e.queries.Tables(ctx, once)}
-	q, err = sql.Bind(s, sql.Options{Catalog: catalog, Once: once, Now: e.now})
+	o := sql.Options{Catalog: catalog, Once: once, Now: e.now}
+	if once {
+		o.System = e.systemCatalog(ctx)
+	}
+	q, err = sql.Bind(s, o)
 	return q, catalog.named, catalog.Advise(err)
 }
 

@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/sql"
+	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
@@ -31,7 +32,7 @@ type Config struct {
 	Queries *queries.Manager
 	Log     Log
 	Limits  Limits
-	Logger  *slog.Logger // for panics; nil = slog.Default
+	Logger  *slog.Logger // for panics, and failed statements about the catalogue; nil = slog.Default
 }
 
 // Limits bound what statements may use. A zero field means its default.
@@ -85,9 +86,11 @@ type execution struct {
 	Request
 	queries   *queries.Manager
 	to        Receiver
-	admitted  bool           // it counts for Limits.Running
-	now       time.Time      // at which the current statement began
-	described []sqltype.Type // sql.Options.Describe
+	admitted  bool               // it counts for Limits.Running
+	now       time.Time          // at which the current statement began
+	described []sqltype.Type     // sql.Options.Describe
+	statement string             // the text of the current one
+	system    *pgcatalog.Catalog // of the current statement; nil until it is bound
 }
 
 // longTextBytes is the length from which parsing and binding a text take much memory.
@@ -117,6 +120,7 @@ func (x *Executor) do(
 		}
 		if e.leave(); err != nil {
 			err = e.explain(ctx, err)
+			e.logCatalogFailure(err)
 		}
 	}()
 	if len(e.SQL)+len(e.CopyData) >= longTextBytes {
@@ -127,9 +131,9 @@ func (x *Executor) do(
 	return step(ctx, e)
 }
 
-func (e *execution) beginStatement(ctx context.Context) error {
+func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
-	e.now = time.Now()
+	e.now, e.statement, e.system = time.Now(), text, nil
 	return err
 }
 
@@ -145,7 +149,7 @@ func (e *execution) script(ctx context.Context) error {
 		return err
 	}
 	for i, s := range list {
-		if err := e.beginStatement(ctx); err != nil {
+		if err := e.beginStatement(ctx, s.Text); err != nil {
 			return err
 		}
 		if !begun {

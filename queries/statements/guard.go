@@ -21,6 +21,8 @@ const (
 type Guard interface {
 	// Check checks a right for a name. With the name "", the right for any name is enough.
 	Check(right Right, name string) error
+	// Allows is like Check for a right that the client does not use now, so it leaves no trace in the audit log.
+	Allows(right Right, name string) bool
 	// CheckTouched is the check of queries.WithAccess.
 	CheckTouched(name string, t queries.Touched) error
 	// CheckSpec checks that the client may create a query.
@@ -40,6 +42,7 @@ func limited(ctx context.Context, g Guard) context.Context {
 type unguarded struct{}
 
 func (unguarded) Check(Right, string) error                  { return nil }
+func (unguarded) Allows(Right, string) bool                  { return true }
 func (unguarded) CheckTouched(string, queries.Touched) error { return nil }
 func (unguarded) CheckSpec([]byte) error                     { return nil }
 func (unguarded) SchemaPrefixes() []string                   { return nil }

@@ -36,7 +36,7 @@ func (x *Executor) doStatement(
 ) error {
 	r.SQL = s.Text
 	return x.do(ctx, r, to, func(ctx context.Context, e *execution) error {
-		if err := e.beginStatement(ctx); err != nil {
+		if err := e.beginStatement(ctx, s.Text); err != nil {
 			return err
 		}
 		return sqlstate.Moved(step(ctx, e), s.Offset)

@@ -30,7 +30,7 @@ func (e *execution) bind(ctx context.Context, s *sql.Select, assign []sqltype.Ty
 	catalog := e.queries.Tables(ctx, true)
 	q, err := sql.Bind(s, sql.Options{
 		Catalog: catalog, Params: e.Params, Once: true, Now: e.now, Assign: assign, Settings: e.Settings,
-		Describe: e.described, Subscribes: e.Settings != nil && assign == nil,
+		Describe: e.described, Subscribes: e.Settings != nil && assign == nil, System: e.systemCatalog(ctx),
 	})
 	return bound{q, catalog}, catalog.Advise(err)
 }

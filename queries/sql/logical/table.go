@@ -20,6 +20,10 @@ type Table struct {
 	View string
 	// Namespace is set if the rows are looked up in a key-value namespace. The columns are then the key and the value.
 	Namespace string
+	// Constants is set if the rows are known when a statement is planned. It returns some columns of at least the rows
+	// that are needed, see Equalities.
+	Constants func(columns []int, needed map[int][]codecs.Value) ([][]codecs.Value, error)
+	Empty     bool // Constants never returns a row
 }
 
 // TableColumn is a column of a Table.

@@ -71,6 +71,11 @@ func ofArray(f func(arrayCall) (codecs.Value, error)) prepare {
 
 func (c *arrayCall) integer(i int) int { return int(sqltype.Integer(c.args[i])) }
 
+// subscript returns the subscript for a position, from 1, in the first argument.
+func (c *arrayCall) subscript(position int) int64 {
+	return int64(position - 1 + c.call.Args[0].Type.FirstSubscript())
+}
+
 func (c *arrayCall) list(elements []codecs.Value) (codecs.Value, error) {
 	return c.call.Type.Pack(sqltype.List(elements)), nil
 }
@@ -153,9 +158,18 @@ func subscripted(name string, args []*Expr) (_ []*Expr, err error) {
 		return nil, sqlstate.Errorf(sqlstate.DatatypeMismatch, "type %s does not support this subscript", of.Type)
 	}
 	for i := 1; i < len(args) && err == nil; i++ {
-		args[i], err = Assign(args[i], sqltype.Of(sqltype.Int4))
+		if args[i], err = Assign(args[i], sqltype.Of(sqltype.Int4)); err == nil && args[0].Type.Vector {
+			args[i] = shifted(args[i], 1)
+		}
 	}
 	return args, err
+}
+
+// shifted converts between the subscripts of a vector and positions from 1.
+func shifted(index *Expr, by int64) *Expr {
+	return standIn(fmt.Sprint("shifted by ", by), index, infallible(func(v codecs.Value) codecs.Value {
+		return codecs.IntValue(sqltype.Integer(v) + by)
+	}), index.Type)
 }
 
 func arrayElement(c arrayCall) (codecs.Value, error) {
@@ -232,13 +246,15 @@ func arrayShape(c arrayCall) (codecs.Value, error) {
 	case name == "array_ndims":
 		return codecs.IntValue(int64(len(c.Lengths))), nil
 	case name == "array_lower":
-		return codecs.IntValue(1), nil
+		return codecs.IntValue(c.subscript(1)), nil
+	case name == "array_upper":
+		return codecs.IntValue(c.subscript(c.Lengths[c.integer(1)-1])), nil
 	case name != "array_dims":
 		return codecs.IntValue(int64(c.Lengths[c.integer(1)-1])), nil
 	}
 	var text []byte
 	for _, n := range c.Lengths {
-		text = fmt.Appendf(text, "[1:%d]", n)
+		text = fmt.Appendf(text, "[%d:%d]", c.subscript(1), c.subscript(n))
 	}
 	return codecs.StringValue(string(text)), nil
 }
@@ -253,8 +269,8 @@ func arrayPositions(c arrayCall) (codecs.Value, error) {
 		switch {
 		case len(c.args) > 2 && c.args[2].IsNull():
 			return v, sqlstate.Errorf(sqlstate.NullValueNotAllowed, "initial position must not be null")
-		case (len(c.args) == 2 || i+1 >= c.integer(2)) && c.key(v) == wanted:
-			found = append(found, codecs.IntValue(int64(i+1)))
+		case (len(c.args) == 2 || int(c.subscript(i+1)) >= c.integer(2)) && c.key(v) == wanted:
+			found = append(found, codecs.IntValue(c.subscript(i+1)))
 		}
 	}
 	if c.call.Type.Array {

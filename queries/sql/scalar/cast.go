@@ -42,7 +42,7 @@ func converted(e *Expr, to sqltype.Type, context castContext) (_ *Expr, err erro
 	zone := e.zone
 	if e.Type.Is(sqltype.Unknown) && e.Op == OpConstant && !e.isNull() {
 		t := to.Plain()
-		if to.Base == sqltype.Interval { // its fields say what a bare number means
+		if to.Base == sqltype.Interval || to.Vector { // these modifiers say how the text is read
 			t = to
 		}
 		v, err := zone.parse(t, e.Value.Str)
@@ -116,6 +116,11 @@ func plainCast(from, to sqltype.Type) (c cast, ok bool) {
 		return cast{convert: parse}, true
 	case from.IsNumber() && to.IsNumber():
 		return numberCast(from, to), true
+	case isOID(from) && (to.Is(sqltype.OID) || to.Is(sqltype.Int4) || to.Is(sqltype.Int8)),
+		from.IsInteger() && to.Is(sqltype.OID):
+		return oidCast(from, to), true
+	case to.Is(sqltype.Letter):
+		return cast{convert: parse, context: assignment}, from.IsText()
 	case from.IsTime() && to.IsTime():
 		return timeCast(from, to)
 	case from.Array && to.Array:

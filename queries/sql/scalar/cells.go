@@ -88,7 +88,7 @@ func decoderOf(t sqltype.Type) unary {
 	toNumber, _ := conversion(sqltype.Of(sqltype.Numeric), t, assignment)
 	return func(v codecs.Value) (codecs.Value, error) {
 		switch {
-		case v.Kind == codecs.String && t.IsText():
+		case v.Kind == codecs.String && (t.IsText() || t.IsTransient()):
 			return t.FitText(v.Str, false)
 		case v.Kind == codecs.String && t.Is(sqltype.Bytea):
 			return fromBase64(v.Str)

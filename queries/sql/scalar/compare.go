@@ -14,7 +14,7 @@ import (
 var comparisonFunctions = []function{
 	{name: "= <> < <= > >=", takes: "T T", gives: "bool", eval: rewrite(compared),
 		each: "bool int2 int4 int8 numeric float4 float8 text bpchar bytea date time timetz timestamp timestamptz " +
-			"interval uuid jsonb anyarray",
+			"interval uuid jsonb oid anyarray",
 		doc: "Texts are compared by their bytes. NaN equals itself and is greater than all other numbers."},
 	{name: "= <> < <= > >=", takes: mixedFloats, gives: "bool", eval: rewrite(compared), internal: true},
 	{name: "num_nulls", takes: "any...", gives: "int4", eval: countNulls(true), nulls: true, safe: true,

@@ -46,7 +46,8 @@ const keywords = " all analyse analyze and any array as asc asymmetric authoriza
 	"values varchar variadic verbose when where window with xmlattributes xmlconcat xmlelement xmlexists xmlforest " +
 	"xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable "
 
-func quoteName(name string) string {
+// QuoteName returns a name as a statement has to write it.
+func QuoteName(name string) string {
 	if name != "" && name[0] > '9' && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_0123456789") == "" &&
 		!strings.Contains(keywords, " "+name+" ") {
 		return name
@@ -171,5 +172,5 @@ func (f *formatter) value(position, style string) (string, error) {
 	case style == "L":
 		return quoteText(text), nil
 	}
-	return quoteName(text), nil
+	return QuoteName(text), nil
 }

@@ -159,7 +159,7 @@ func toJSONB(t sqltype.Type) unary {
 		switch {
 		case t.IsTime():
 			return codecs.StringValue(sqltime.FormatJSON(t.Base.Logical(), v)), nil
-		case t.Base == sqltype.Bytea:
+		case t.Base == sqltype.Bytea, isOID(t):
 			return codecs.StringValue(t.Format(v)), nil
 		case t.IsNumber():
 			return t.ToCell(v).Plain(), nil

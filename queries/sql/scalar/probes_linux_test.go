@@ -29,6 +29,7 @@ var edgeValues = map[string]string{
 	"varchar(2)":   ";a;a ;äb",
 	"numeric(5,2)": "0;1;#.##;-999.99;NaN",
 	"bytea":        `;a;abc;\x00ff5c;\xc3a4;` + strings.Repeat("#", 57),
+	"oid":          "0;#;###;4294967295",
 	"uuid":         "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a1#;00000000-0000-0000-0000-000000000000",
 	"date":         "2024-02-29;2026-01-31;19##-12-1#;0044-03-15 BC;12000-01-01;infinity;-infinity",
 	"time":         "00:00;24:00;1#:3#:0#.###;23:59:59.999999",

@@ -217,7 +217,7 @@ func categoryOf(t sqltype.Type) sqltype.Type {
 	switch {
 	case t.Array:
 		return sqltype.Of(sqltype.Unknown).ArrayOf()
-	case t.IsNumber():
+	case t.IsNumber(), isOID(t):
 		return sqltype.Of(sqltype.Float8)
 	case t.IsText():
 		return sqltype.Of(sqltype.Text)

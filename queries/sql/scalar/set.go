@@ -36,6 +36,9 @@ func setFunctions() []function {
 			doc: "The elements of an array. Several arrays give a column each."},
 		{name: "generate_subscripts", takes: "anyarray int4", gives: "int4", eval: expansion(subscripts),
 			doc: "The indexes of a dimension."},
+		{name: ExpandArray, takes: "anyarray", gives: "anyelement", eval: expansion(expandedArray), internal: true},
+		{name: "pg_partition_ancestors", takes: "text | oid", gives: "regclass", eval: expansion(noRows), internal: true},
+		{name: "pg_get_keywords", gives: "text", eval: expansion(keywordSet), internal: true},
 		{name: "string_to_table", takes: "text text text?", gives: "text", eval: unnesting("string_to_array"),
 			doc: "The parts of a text between separators."},
 		{name: "regexp_split_to_table", takes: "text text text?", gives: "text", eval: unnesting("regexp_split_to_array")},
@@ -96,7 +99,12 @@ func unnesting(function string) expansion {
 
 func subscripts(call *Expr) (*Set, error) {
 	count, err := Call("array_length", call.Args...)
-	return countedSet(count, func(ordinal *Expr) *Expr { return relabeled(ordinal, call.Type) }), err
+	return countedSet(count, func(ordinal *Expr) *Expr {
+		if call.Args[0].Type.Vector {
+			ordinal = shifted(ordinal, -1)
+		}
+		return relabeled(ordinal, call.Type)
+	}), err
 }
 
 func unnest(call *Expr) (*Set, error) {

@@ -25,6 +25,7 @@ func sections() []section {
 		{"Templates", templateFunctions},
 		{"jsonb", jsonbFunctions},
 		{"Arrays", arrayFunctions},
+		{"Names and sizes", catalogFunctions},
 	}
 }
 

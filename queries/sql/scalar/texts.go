@@ -71,7 +71,7 @@ var textFunctions = []function{
 	{name: "chr", takes: "int4", gives: "text", eval: unary(characterOf)},
 	{name: "to_hex", takes: "int4 | int8", gives: "text", eval: prepare(hexDigits), safe: true,
 		doc: "The hexadecimal digits."},
-	{name: "quote_ident", takes: "text", gives: "text", eval: mapText(quoteName), safe: true, work: runeWork,
+	{name: "quote_ident", takes: "text", gives: "text", eval: mapText(QuoteName), safe: true, work: runeWork,
 		doc: "Writes a name or a value for a statement. `quote_nullable` writes null as NULL."},
 	{name: "quote_literal", takes: "any", gives: "text", eval: prepare(quoteValue), safe: true},
 	{name: "quote_nullable", takes: "any", gives: "text", eval: prepare(quoteValue), safe: true, nulls: true},

@@ -12,7 +12,7 @@ import (
 )
 
 // The value of an array is a codecs.Array, which is nested if there are several dimensions. Its elements are written as
-// in the JSON of results. Subscripts always begin at 1. An array of jsonb has one dimension, and does not tell JSON's
+// in the JSON of results. Its type has the lower bound. An array of jsonb has one dimension, and does not tell JSON's
 // null from SQL's.
 
 // MaxDimensions is how many dimensions an array may have.
@@ -22,6 +22,14 @@ const MaxDimensions = 6
 type Array struct {
 	Lengths  []int // by dimension; their product is the number of elements
 	Elements []codecs.Value
+}
+
+// FirstSubscript returns the subscript of the first element in an array of the type.
+func (t Type) FirstSubscript() int {
+	if t.Vector {
+		return 0
+	}
+	return 1
 }
 
 // List returns the Array of one dimension with some elements.

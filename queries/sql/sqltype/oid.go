@@ -119,6 +119,9 @@ func (t Type) parseOID(text string) (codecs.Value, error) {
 // IsReference reports whether t is regclass or another type whose values are made by Reference.
 func (t Type) IsReference() bool { return t.within(RegClass, RegProc) }
 
+// IsOfCatalog reports whether the type exists only for the sake of the catalogue.
+func (t Type) IsOfCatalog() bool { return t.Base >= Name || t.Vector }
+
 // IsTransient reports whether values of the type exist only within a statement. Results have them as texts.
 func (t Type) IsTransient() bool { return t.Base >= RegClass }
 

@@ -1,0 +1,260 @@
+// Package pgcatalog has the schemas pg_catalog and information_schema, and the functions that read them. Their tables
+// are constants that are computed for one statement, so the engine answers any statement about them.
+package pgcatalog
+
+import (
+	"cmp"
+	"hash/crc32"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/settings"
+	"leat/queries/sql/sqltype"
+)
+
+// Kind is a value of pg_class.relkind.
+type Kind string
+
+// The kinds of relations.
+const (
+	Table            Kind = "r"
+	View             Kind = "v"
+	MaterializedView Kind = "m"
+	index            Kind = "i"
+)
+
+// Entry is what can be known about a relation without much work.
+type Entry struct {
+	Name  string // with its schema, as in shop.orders
+	Kind  Kind
+	Plain bool // it is certain to have neither a key nor defaults
+}
+
+// Details describe a relation. They may take a sample of its records.
+type Details struct {
+	Columns    []Column
+	Key        []int  // indexes of Columns
+	Rows       int64  // an estimate
+	Definition string // of a view
+	Writable   bool   // the client may insert rows
+}
+
+// Column is a column of a relation.
+type Column struct {
+	Name    string
+	Type    sqltype.Type
+	NotNull bool
+	Default string
+}
+
+// Source has the relations that the client of a statement may read. It must be safe for concurrent use.
+type Source interface {
+	// List returns them sorted by name.
+	List() []Entry
+	// Describe returns no columns for a relation that cannot be read now, so that the others can still be listed.
+	Describe(Entry) Details
+	// MayCreate reports whether the client may create any table.
+	MayCreate() bool
+	// Proceed is called while the statement is bound, before and after much work. Its error ends the statement.
+	Proceed() error
+}
+
+// Catalog is the catalogue as one statement sees it. It asks its Source only for what the statement needs, and at most
+// once. Its methods are for the binder, and are not safe for concurrent use; the expressions that they return are.
+type Catalog struct {
+	source   Source
+	settings *settings.Values
+	objects  func() *objects
+	asked    bool
+	cells    int // that have been computed
+}
+
+// New returns the catalogue for a statement. session may be nil.
+func New(source Source, session *settings.Values) *Catalog {
+	c := &Catalog{source: source, settings: session}
+	c.objects = sync.OnceValue(c.list)
+	return c
+}
+
+// Asked reports whether the statement has named something that is in the catalogue, or that Postgres might have there.
+func (c *Catalog) Asked() bool { return c != nil && c.asked }
+
+// The names of schemas, and the OIDs that are the same for each node.
+const (
+	systemSchema   = "pg_catalog"
+	standardSchema = "information_schema"
+	publicSchema   = "public"
+
+	heapOID       = 2
+	databaseOID   = 5
+	userOID       = 10
+	systemOID     = 11
+	collationOID  = 100
+	btreeOID      = 403
+	arrayInOID    = 750
+	tablespaceOID = 1663
+	publicOID     = 2200
+	standardOID   = 13000
+	firstOwnOID   = 1 << 14
+)
+
+// A table has a block of OIDs. These are the places in it.
+const (
+	ofTable = iota
+	ofIndex
+	ofConstraint
+	blockSize = 4
+)
+
+// relation is a row of pg_class.
+type relation struct {
+	Entry
+	oid           uint32
+	schema, table string
+	details       func() Details
+	indexed       *relation // the table of an index
+}
+
+// objects has all relations except indexes, and their schemas. It is immutable.
+type objects struct {
+	relations   []*relation
+	byOID       map[uint32]*relation
+	byName      map[[2]string]*relation
+	schemas     map[string]uint32
+	schemaNames map[uint32]string
+}
+
+func (c *Catalog) list() *objects {
+	o := &objects{
+		byOID: map[uint32]*relation{}, byName: map[[2]string]*relation{},
+		schemas:     map[string]uint32{systemSchema: systemOID, publicSchema: publicOID, standardSchema: standardOID},
+		schemaNames: map[uint32]string{systemOID: systemSchema, publicOID: publicSchema, standardOID: standardSchema},
+	}
+	add := func(r *relation) {
+		o.relations, o.byOID[r.oid], o.byName[[2]string{r.schema, r.table}] = append(o.relations, r), r, r
+	}
+	for _, r := range systemTables() {
+		add(r)
+	}
+	for _, e := range c.source.List() {
+		r := &relation{Entry: e, details: sync.OnceValue(func() Details { return c.source.Describe(e) })}
+		if r.schema, r.table, _ = strings.Cut(e.Name, "."); r.table == "" || r.schema == publicSchema || r.isSystem() {
+			r.schema, r.table = publicSchema, e.Name
+		}
+		if o.schemas[r.schema] == 0 {
+			oid := o.freeOID(r.schema + ".")
+			o.schemas[r.schema], o.schemaNames[oid] = oid, r.schema
+		}
+		r.oid = o.freeOID(e.Name)
+		add(r)
+	}
+	return o
+}
+
+// freeOID returns the first OID of a block. Clients take OIDs from one statement to the next, and to other nodes, so
+// they follow from names. They stay below 2^31, because some clients read them as signed integers.
+func (o *objects) freeOID(name string) uint32 {
+	const blocks = (math.MaxInt32 - firstOwnOID) / blockSize
+	for n := crc32.ChecksumIEEE([]byte(name)); ; n++ {
+		if oid := firstOwnOID + n%blocks*blockSize; o.byOID[oid] == nil && o.schemaNames[oid] == "" {
+			return oid
+		}
+	}
+}
+
+// relation returns nil if no table, view or index has the OID.
+func (o *objects) relation(oid uint32) *relation {
+	if r := o.byOID[oid]; r != nil {
+		return r
+	}
+	return o.byOID[oid-ofIndex].index()
+}
+
+// named finds a relation as a statement does. schema may be "".
+func (o *objects) named(schema, table string) *relation {
+	if schema == "" {
+		return cmp.Or(o.named(systemSchema, table), o.named(publicSchema, table))
+	}
+	if r := o.byName[[2]string{schema, table}]; r != nil {
+		return r
+	}
+	return o.byName[[2]string{schema, strings.TrimSuffix(table, indexSuffix)}].index()
+}
+
+const indexSuffix = "_pkey"
+
+// index returns the index that stands for the key of r. It is nil if r is nil or has no key.
+func (r *relation) index() *relation {
+	if r == nil || r.Plain || r.details().Key == nil {
+		return nil
+	}
+	d := Details{Rows: r.details().Rows}
+	for _, i := range r.details().Key {
+		c := r.details().Columns[i]
+		d.Columns = append(d.Columns, Column{Name: c.Name, Type: c.Type})
+	}
+	return &relation{
+		Entry{Kind: index, Plain: true}, r.oid + ofIndex, r.schema, r.table + indexSuffix, func() Details { return d }, r,
+	}
+}
+
+// primaryKey is like index for tables. The key of a materialized view is no constraint, because it may be null.
+func (r *relation) primaryKey() *relation {
+	if r == nil || r.Kind != Table {
+		return nil
+	}
+	return r.index()
+}
+
+func (r *relation) isSystem() bool { return r.schema == systemSchema || r.schema == standardSchema }
+
+func (r *relation) isVisible() bool {
+	return r.schema == systemSchema || r.schema == publicSchema && systemTable(systemSchema, r.table) == nil
+}
+
+// spelling returns the name for a statement. If short is set, it has a schema only where it needs one.
+func (r *relation) spelling(short bool) string {
+	if short && r.isVisible() {
+		return scalar.QuoteName(r.table)
+	}
+	return scalar.QuoteName(r.schema) + "." + scalar.QuoteName(r.table)
+}
+
+func (r *relation) quotedColumns() (names []string) {
+	for _, c := range r.details().Columns {
+		names = append(names, scalar.QuoteName(c.Name))
+	}
+	return names
+}
+
+func (r *relation) indexDefinition(short bool) string {
+	text := "CREATE UNIQUE INDEX " + scalar.QuoteName(r.table) + " ON " + r.indexed.spelling(short) + " USING btree (" +
+		strings.Join(r.quotedColumns(), ", ") + ")"
+	if r.indexed.Kind != Table {
+		text += " NULLS NOT DISTINCT"
+	}
+	return text
+}
+
+// keyNumbers returns the positions of the columns of the key, from 1.
+func (r *relation) keyNumbers() []int {
+	numbers := slices.Clone(r.details().Key)
+	for i := range numbers {
+		numbers[i]++
+	}
+	return numbers
+}
+
+// allows reports whether the client has a privilege, which is in capital letters.
+func (r *relation) allows(privilege string) bool {
+	switch privilege {
+	case "INSERT":
+		return r.Kind == Table && r.details().Writable
+	case "UPDATE", "DELETE":
+		return r.primaryKey() != nil && r.details().Writable
+	}
+	return privilege == "SELECT"
+}

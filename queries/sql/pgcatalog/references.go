@@ -1,0 +1,91 @@
+package pgcatalog
+
+import (
+	"cmp"
+	"strconv"
+
+	"leat/codecs"
+	"leat/queries/sql/scalar"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/sql/sqltype"
+)
+
+// noObject is the name for the OID 0.
+const noObject = "-"
+
+// castTo returns the function that makes a regclass or the like of an OID or a name. If lenient is set, an unknown name
+// gives null.
+func castTo(to sqltype.Base, lenient bool) evaluator {
+	return func(c call) (any, error) {
+		oid, err := c.find(to, c.args[0])
+		if err != nil && lenient {
+			return nil, nil
+		}
+		return sqltype.Reference(oid, cmp.Or(c.nameOf(to, oid), strconv.Itoa(int(oid)))), err
+	}
+}
+
+// nameOf returns "" if no object of the type has the OID.
+func (c *Catalog) nameOf(of sqltype.Base, oid uint32) string {
+	switch t, isType := sqltype.OfOID(oid); {
+	case oid == 0:
+		return noObject
+	case of == sqltype.RegType && isType:
+		return t.String()
+	case of == sqltype.RegClass && c.objects().relation(oid) != nil:
+		return c.objects().relation(oid).spelling(true)
+	case of == sqltype.RegNamespace && c.objects().schemaNames[oid] != "":
+		return scalar.QuoteName(c.objects().schemaNames[oid])
+	case of == sqltype.RegRole && oid == userOID:
+		return scalar.QuoteName(c.settings.User())
+	case of == sqltype.RegProc && oid == arrayInOID:
+		return arrayIn
+	}
+	return ""
+}
+
+// find returns the OID for a value that is an OID, its digits, or a name as statements write it.
+func (c *Catalog) find(of sqltype.Base, v codecs.Value) (uint32, error) {
+	if v.IsNumber() {
+		return uint32(sqltype.Integer(v)), nil
+	}
+	if oid, err := strconv.ParseUint(v.Str, 10, 32); err == nil || v.Str == noObject {
+		return uint32(oid), nil
+	}
+	if of == sqltype.RegType {
+		if t, ok := typeNamed(v.Str); ok {
+			return t.OID(), nil
+		}
+		return 0, undefined(of, v.Str)
+	}
+	path, rest := scalar.SplitName(v.Str)
+	if len(path) == 3 && path[0] == c.settings.Database() {
+		path = path[1:]
+	} else if len(path) == 1 {
+		path = []string{"", path[0]}
+	}
+	switch {
+	case len(path) != 2 || rest != "":
+	case of == sqltype.RegClass:
+		if r := c.objects().named(path[0], path[1]); r != nil {
+			return r.oid, nil
+		}
+	case of == sqltype.RegProc && path[1] == arrayIn && cmp.Or(path[0], systemSchema) == systemSchema:
+		return arrayInOID, nil
+	case path[0] != "":
+	case of == sqltype.RegNamespace && c.objects().schemas[path[1]] != 0:
+		return c.objects().schemas[path[1]], nil
+	case of == sqltype.RegRole && path[1] == c.settings.User():
+		return userOID, nil
+	}
+	return 0, undefined(of, v.Str)
+}
+
+func undefined(of sqltype.Base, name string) error {
+	kind := map[sqltype.Base][2]string{
+		sqltype.RegClass: {sqlstate.UndefinedTable, "relation"}, sqltype.RegType: {sqlstate.UndefinedObject, "type"},
+		sqltype.RegNamespace: {sqlstate.InvalidSchemaName, "schema"}, sqltype.RegRole: {sqlstate.UndefinedObject, "role"},
+		sqltype.RegProc: {sqlstate.UndefinedFunction, "function"},
+	}[of]
+	return sqlstate.Errorf(kind[0], "%s %s does not exist", kind[1], codecs.Excerpt(name))
+}

@@ -1,0 +1,107 @@
+package statements
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"leat/queries/sql"
+	"leat/queries/sql/pgcatalog"
+	"leat/queries/sqltable"
+)
+
+// systemCatalog returns pg_catalog and information_schema for the binding of a statement.
+func (e *execution) systemCatalog(ctx context.Context) *pgcatalog.Catalog {
+	e.system = pgcatalog.New(&relations{execution: e, ctx: ctx}, e.Settings)
+	return e.system
+}
+
+// logCatalogFailure logs the statement that has failed if it is about the catalogue. Programs send these by themselves
+// and often hide their errors, so nothing else would show what the catalogue lacks.
+func (e *execution) logCatalogFailure(err error) {
+	if e.system.Asked() {
+		cmp.Or(e.config.Logger, slog.Default()).Warn("a statement about the catalogue has failed", "error", err,
+			"statement", fmt.Sprintf("%.*s", longTextBytes, e.statement))
+	}
+}
+
+// relations implements pgcatalog.Source with the tables that a request may read.
+type relations struct {
+	*execution
+	ctx context.Context
+}
+
+// List implements pgcatalog.Source.
+func (r *relations) List() (list []pgcatalog.Entry) {
+	kinds := map[sqltable.Kind]pgcatalog.Kind{sqltable.View: pgcatalog.View, sqltable.Query: pgcatalog.MaterializedView}
+	tables := r.queries.TableKinds(r.ctx)
+	for _, name := range slices.Sorted(maps.Keys(tables)) {
+		kind := tables[name]
+		list = append(list, pgcatalog.Entry{
+			Name: name, Kind: cmp.Or(kinds[kind], pgcatalog.Table), Plain: kind == sqltable.Topic || kind == sqltable.View,
+		})
+	}
+	return list
+}
+
+// Describe implements pgcatalog.Source. A SELECT from the relation reports the errors that it ignores.
+func (r *relations) Describe(entry pgcatalog.Entry) pgcatalog.Details {
+	tables := r.queries.Tables(r.ctx, true)
+	t, err := tables.Table(sql.Name{Table: entry.Name})
+	if err != nil {
+		return pgcatalog.Details{}
+	}
+	d := tables.Definition(t)
+	if d.Kind == sqltable.View {
+		return pgcatalog.Details{Definition: d.Select, Columns: r.columnsOfView(d, tables)}
+	}
+	details := pgcatalog.Details{Key: t.Key, Rows: t.Rows, Writable: d.Writable() == nil && r.Guard.Allows(Write, d.Topic)}
+	for i, c := range t.Columns {
+		details.Columns = append(details.Columns,
+			pgcatalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Default: d.Columns[i].Default})
+	}
+	if d.Kind == sqltable.Query {
+		details.Definition = r.queries.StatementOf(r.ctx, d.Name)
+	}
+	return details
+}
+
+func (r *relations) columnsOfView(d *sqltable.Definition, tables sql.Catalog) (columns []pgcatalog.Column) {
+	s, err := sql.ParseSelect(d.Select)
+	if err != nil {
+		return nil
+	}
+	q, err := sql.Bind(s, sql.Options{
+		Catalog: tables, Once: true, Now: r.now, Settings: r.Settings, System: pgcatalog.New(onlyNames{r}, r.Settings),
+	})
+	if err != nil {
+		return nil
+	}
+	for i, c := range q.Columns {
+		if i < len(d.Columns) {
+			c.Name = d.Columns[i].Name
+		}
+		columns = append(columns, pgcatalog.Column{Name: c.Name, Type: c.Type})
+	}
+	return columns
+}
+
+// MayCreate implements pgcatalog.Source.
+func (r *relations) MayCreate() bool { return r.Guard.Allows(Administer, "") }
+
+// Proceed implements pgcatalog.Source.
+func (r *relations) Proceed() error {
+	if err := r.ctx.Err(); err != nil {
+		return err
+	}
+	return r.admit(r.ctx)
+}
+
+// onlyNames is the source while a view is described. Otherwise a view over the catalogue would describe itself forever.
+type onlyNames struct{ *relations }
+
+func (onlyNames) Describe(pgcatalog.Entry) pgcatalog.Details { return pgcatalog.Details{} }
+func (o onlyNames) Proceed() error                           { return o.ctx.Err() }
