@@ -125,8 +125,8 @@ migrations: ## MIGRATIONS=1000 random migrations under a source, on Postgres 14 
 	done
 
 .PHONY: clients
-clients: ## run each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
-	LEAT_KAFKA_CLIENTS=1 $(GO) test ./cmd/leat -run KafkaClient -count=1 -timeout 9m -v
+clients: ## run each client of Postgres and each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
+	LEAT_KAFKA_CLIENTS=1 $(GO) test ./cmd/leat -run 'KafkaClient|SQLClient' -count=1 -timeout 9m -v
 
 .PHONY: kafka
 kafka: ## make clients, the other tests of Kafka's protocol, and those of franz-go

@@ -24,6 +24,7 @@ var debianPackages = map[string]string{
 	"openssl":    "openssl",
 	"pgbouncer":  "pgbouncer",
 	"prometheus": "prometheus",
+	"psql":       "postgresql-client",
 	"python3":    "python3-pip",
 	"strace":     "strace",
 	"xz":         "xz-utils",
