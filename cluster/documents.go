@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
@@ -100,12 +101,17 @@ func (d *Documents) Confirm(ctx context.Context, shard uint64) error {
 	return d.shards.confirm(ctx, shard)
 }
 
+// confirmOthersTime is how long ConfirmOthers waits for a majority. It is enough for several elections.
+const confirmOthersTime = 10 * time.Second
+
 // ConfirmOthers is like Confirm, but returns at once on a lone node that has started. Such a node has applied all that
 // has been acknowledged, because it acknowledges a write only after applying it.
 func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
 	if d.router.peers.network == nil && d.shards.of(shard).caughtUp.Load() {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, confirmOthersTime)
+	defer cancel()
 	return d.Confirm(ctx, shard)
 }
 

@@ -127,9 +127,17 @@ const (
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
 
+func ofLimits(warning string) bool {
+	return strings.HasPrefix(warning, fullState) || warning == noDiskState
+}
+
+// RecordWarnings returns the warnings that are not about the limits of the state.
+func (c *Checkpoint) RecordWarnings() spec.Warnings {
+	return slices.DeleteFunc(slices.Clone(c.Warnings), ofLimits)
+}
+
 // withLimitWarnings replaces the warnings about the limits by those that apply now.
 func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
-	ofLimits := func(w string) bool { return strings.HasPrefix(w, fullState) || w == noDiskState }
 	if slices.ContainsFunc(all, ofLimits) {
 		all = slices.DeleteFunc(slices.Clone(all), ofLimits)
 	}

@@ -46,6 +46,18 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 				`--cleanup compact"`, s.Topic, missing))
 		}
 	}
+	return append(warnings, p.MissingVersions(topics)...)
+}
+
+// MissingVersions returns a warning for each table of as_of whose history may be incomplete.
+func (p *Plan) MissingVersions(topics Topics) (warnings spec.Warnings) {
+	for i := range p.Sources {
+		in, number := p.stageOf(i)
+		if s := &p.Sources[i]; s.sqlTable != nil && in.tableTTL(number) > 0 && isCompacted(topics, s.Topic) {
+			warnings = append(warnings, fmt.Sprintf(`compaction may have removed earlier versions of the rows in topic %q, `+
+				`which as_of then does not find`, s.Topic))
+		}
+	}
 	return warnings
 }
 
@@ -55,4 +67,15 @@ func (p *stage) tableTTL(source int) (ms int64) {
 		return 0
 	}
 	return p.join.steps[source-1].BeforeMs
+}
+
+// isCompacted reports whether compaction has worked on any partition of a topic.
+func isCompacted(topics Topics, name string) bool {
+	topic, _ := topics.Topic(name)
+	for number := range topic.Partitions {
+		if at, _ := topics.Partition(name, number); at.CompactedTo > 0 { // whoever reads it reports an error
+			return true
+		}
+	}
+	return false
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/usertext"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -190,11 +191,12 @@ func (w *waiting) whyNotWait(q *catalogue.Query) string {
 	return ""
 }
 
+// hasReached reports whether a query has processed its inputs up to goal. If so, it notes the rows that the view lacks.
 func (w *waiting) hasReached(q *catalogue.Query, goal [][]log.Offset) (bool, error) {
 	activity, local := w.config.Jobs.Activity(q)
 	saved, err := w.checkpoints.load(w.config.Docs, q)
-	if saved == nil || saved.Completed {
-		return saved != nil, err
+	if saved == nil {
+		return false, err
 	}
 	c := &saved.Checkpoint
 	if u := activity.Unsaved; u != nil && u.Generation == c.Generation && u.Epoch >= c.Epoch {
@@ -202,7 +204,16 @@ func (w *waiting) hasReached(q *catalogue.Query, goal [][]log.Offset) (bool, err
 	}
 	begun := c.Epoch > 0 || activity.Settled != nil ||
 		!local && w.config.Clock.Now().Sub(time.UnixMilli(saved.writtenMs)) > firstEpochTime
-	return begun && c.HasEmitted(goal), nil
+	reached := saved.Completed || begun && c.HasEmitted(goal)
+	if failed := c.Rows.DeadLettered + c.Rows.FailedPanes; reached && failed > 0 {
+		w.notices.add(`view %q has left out rows with errors (%s since it began); "leat query dead-letters %[1]s" shows them`,
+			q.Name, usertext.Thousands(failed))
+	}
+	if reached && c.Rows.Late > 0 {
+		w.notices.add(`view %q has left out late rows (%s since it began); max_out_of_orderness of a table says how long `+
+			`they are awaited`, q.Name, usertext.Thousands(c.Rows.Late))
+	}
+	return reached, nil
 }
 
 // maxCheckpoints is the number of decoded checkpoints at which all are forgotten.

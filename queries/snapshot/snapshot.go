@@ -115,6 +115,9 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	last, err := engine.RunScratch(ctx, engine.Config{
 		Plan: run.Plan.Once(), Clock: c.Clock, Options: options, Budget: c.Budget, Yields: func() bool { return true },
 	}, topics, engine.Output{Results: run.Row, DeadLetters: rowError})
+	for _, warning := range append(run.Plan.MissingVersions(topics), last.RecordWarnings()...) {
+		notices.add("%s", warning)
+	}
 	if late := last.Rows.Late; late > 0 {
 		notices.add("rows were left out because they came too late for the order of event times (%s in all); "+
 			"declare the table with a higher max_out_of_orderness", usertext.Thousands(late))

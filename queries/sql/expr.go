@@ -20,10 +20,13 @@ import (
 // CASE x WHEN repeat an operand.
 const maxExprSize = 200_000
 
+// constantBytesPerWork limits the memory of constants, which can be far longer than their text once they are folded.
+const constantBytesPerWork = 32
+
 // expr binds an expression.
 func (l *level) expr(n *ast.Node) *scalar.Expr {
 	e := l.Zone.Mark(l.anyExpr(n))
-	if l.Spend(1); e.Size() > maxExprSize {
+	if l.Spend(1 + len(e.Value.Str)/constantBytesPerWork); e.Size() > maxExprSize {
 		placeOf(n).refuse(logical.TooComplex("the expression has more than %d parts", maxExprSize))
 	}
 	return e

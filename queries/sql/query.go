@@ -76,6 +76,7 @@ type Query struct {
 	planner logical.Planner
 	root    *logical.Node // a Project with a column for each member of the rows
 	timed   *logical.Node // root after UseEventTime, without Early
+	listed  bool          // the statement is VALUES
 	staging staging.Statement
 }
 
@@ -96,7 +97,7 @@ type Order struct {
 // are those of the catalog, or a *sqlstate.Error.
 func Bind(s *Select, o Options) (_ *Query, err error) {
 	defer logical.Recover(&err)
-	q := &Query{Limit: -1}
+	q := &Query{Limit: -1, listed: s.node.ValuesLists != nil}
 	b := &binder{Planner: &q.planner, Options: o, statement: s.node, views: map[*Table]*named{}, nowAt: -1}
 	if b.bound = q; o.Settings.Zone() != nil {
 		b.Zone = &scalar.Zone{Location: o.Settings.Zone()}
@@ -224,21 +225,29 @@ func (q *Query) Simple() *Simple {
 	return s
 }
 
-// Constants returns the encoded rows of a statement that is nothing but VALUES with constants.
+// maxConstantBytes is the size of the rows above which Constants leaves them to a plan.
+const maxConstantBytes = 32 << 20
+
+// Constants returns the encoded rows of a statement that is nothing but VALUES with constants. It cannot be cancelled,
+// so it computes no more than the conversions of INSERT.
 func (q *Query) Constants() (rows [][]codecs.Value, ok bool) {
 	values, is := q.root.Inputs[0].Op.(logical.Values)
 	if !is || q.Order != nil || q.Limit >= 0 {
 		return nil, false
 	}
-	cells := logical.Substitution{}
+	cells, size, onlyConverts := logical.Substitution{}, 0, q.listed && len(values.Columns) > 0
 	for _, row := range values.Rows {
 		for i, c := range values.Columns {
 			cells[c.Column] = scalar.Constant(row[i], c.Type)
 		}
 		encoded := make([]codecs.Value, len(q.Columns))
 		for i, o := range q.root.Op.(logical.Project).Outputs {
+			if len(o.Expr.Args) > 0 && !onlyConverts {
+				return nil, false
+			}
 			var err error
-			if encoded[i], err = scalar.Encode(cells.In(o.Expr)).Eval(); err != nil {
+			encoded[i], err = scalar.Encode(cells.In(o.Expr)).Eval()
+			if size += len(encoded[i].Str); err != nil || size > maxConstantBytes {
 				return nil, false
 			}
 		}

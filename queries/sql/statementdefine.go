@@ -30,6 +30,7 @@ type CreateTable struct {
 // ColumnDefinition is a column of CREATE TABLE.
 type ColumnDefinition struct {
 	Name      string
+	Spelled   string // the name as it is written, if that mixes both cases without quotes
 	Type      sqltype.Type
 	NotNull   bool
 	Default   string // an expression; "" if there is none
@@ -122,6 +123,10 @@ func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
 	}
 	c.Columns = append(c.Columns, ColumnDefinition{Name: n.Colname, Type: t})
 	column := &c.Columns[len(c.Columns)-1]
+	written := r.Text[at:min(at+len(n.Colname), len(r.Text))]
+	if written != n.Colname && strings.ToLower(written) == n.Colname && written != strings.ToUpper(written) {
+		column.Spelled = written
+	}
 	for i, node := range n.Constraints {
 		switch constraint := node.GetConstraint(); {
 		case constraint.Contype != ast.ConstrType_CONSTR_DEFAULT:

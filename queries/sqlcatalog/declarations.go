@@ -176,7 +176,7 @@ func (l *lookup) prepareTopic(given *sqltable.Definition) (*sqltable.Definition,
 		return d, err
 	}
 	var settings bus.TopicSettings
-	if d.Key != nil {
+	if d.Key != nil && d.Options["event_time"] == nil { // as_of needs the earlier versions of a row
 		settings.Retention.Cleanup = bus.CleanupCompact
 	}
 	t, err = l.config.Topics.CreateTopicWith(l.ctx, d.Topic, partitions, bus.XXHash, settings)

@@ -8,7 +8,6 @@ import (
 	"unsafe"
 
 	"leat/codecs"
-	"leat/codecs/jsoncodec"
 	"leat/codecs/temporal"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
@@ -24,9 +23,7 @@ type conversion struct {
 	unit         codecs.TimeUnit
 	zone         *time.Location
 
-	texts    []byte // of the cells of the last batch; when it grows, earlier cells keep the old memory
-	splitter *jsoncodec.Decoder
-	elements codecs.Columns
+	texts []byte // of the cells of the last batch; when it grows, earlier cells keep the old memory
 }
 
 // The range of the years 1 to 9999, in seconds since 1970.
@@ -198,30 +195,15 @@ func (c *conversion) number(t sqltype.Type, v codecs.Value) (codecs.Value, error
 	return t.Parse(text)
 }
 
-func (c *conversion) array(v codecs.Value) (codecs.Value, error) {
-	if c.splitter == nil {
-		c.splitter = jsoncodec.New([]codecs.Path{{}})
+func (c *conversion) array(v codecs.Value) (_ codecs.Value, err error) {
+	a, regular := c.Type.Cells(v)
+	if !regular {
+		return v, mismatch(c.Type, v)
 	}
-	if _, err := c.splitter.Elements([]string{v.Str}, &c.elements); err != nil {
-		return v, err
-	}
-	t, cells := c.Type.Element(), &c.elements.Cols[0]
-	for i := range c.elements.Rows {
-		element, err := c.scalar(t, cells.Value(i))
-		if err != nil {
+	for i, cell := range a.Elements {
+		if a.Elements[i], err = c.scalar(c.Type.Element(), cell); err != nil {
 			return v, err
 		}
-		if element.IsNumber() && !element.IsFinite() {
-			element = codecs.StringValue(t.Format(element))
-		}
-		cells.Set(i, element)
 	}
-	longer := append(c.texts, '[')
-	for i := range c.elements.Rows {
-		if i > 0 {
-			longer = append(longer, ',')
-		}
-		longer = codecs.AppendElement(longer, cells.Value(i))
-	}
-	return codecs.ArrayValue(c.keep(append(longer, ']'))), nil
+	return c.Type.Pack(a), nil
 }

@@ -156,8 +156,10 @@ func (d *Definition) TimeColumn() *Column {
 	if name == "" {
 		return nil
 	}
-	if found, ok := Match(name, d.names()); ok {
-		return &d.Columns[d.index(found)]
+	for _, name := range [...]string{name, strings.ToLower(name)} { // SQL folds the name of a column, but not an option
+		if found, ok := Match(name, d.names()); ok {
+			return &d.Columns[d.index(found)]
+		}
 	}
 	return d.ColumnAt(codecs.MemberPath(name))
 }

@@ -116,9 +116,13 @@ func (d *Definition) matchColumns(records *Definition) {
 	names := records.names()
 	for i := range d.Columns {
 		c := &d.Columns[i]
-		if name, ok := Match(c.member(), names); ok && (name == c.Name || d.index(name) < 0) {
+		name, ok := Match(c.member(), names)
+		if !ok {
+			name, ok = Match(c.Name, names)
+		}
+		if ok && (name == c.Name || d.index(name) < 0) {
 			found := &records.Columns[records.index(name)]
-			if c.Cells = found.Cells; found.member() != c.Name {
+			if c.Cells, c.Member = found.Cells, ""; found.member() != c.Name {
 				c.Member = found.member()
 			}
 		}

@@ -41,3 +41,22 @@ func TestCopy(t *testing.T) {
 	}
 	n.want("SELECT * FROM t WHERE a > 2", "3|NULL; 4|; 5|\",\n")
 }
+
+func TestRowsUnderOtherRecordKeysAreNotChanged(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.produce("in", []byte("user-1"), `{"id":1}`)
+	n.want(`CREATE TABLE "in" (id int PRIMARY KEY); DELETE FROM "in"`, `55000 at "in"`)
+	n.want(`CREATE TABLE own (id int PRIMARY KEY); INSERT INTO own TABLE "in"; DELETE FROM own`, "DELETE 1")
+}
+
+func TestColumnsFindMembersAsTheyAreSpelled(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (ID int, couponCode text, Other int, sentAt timestamptz) WITH (event_time = 'sentAt');
+		CREATE MATERIALIZED VIEW v AS SELECT sum(id), max(couponcode) FROM t`, "CREATE MATERIALIZED VIEW")
+	n.produce("t", nil, `{"id":1,"other":5,"sentAt":1}`)
+	n.produce("t", nil, `{"id":2,"couponCode":"x","sentAt":2}`)
+	n.want(`TABLE v`, "3|x")
+	n.want(`SELECT max(couponCode), max(Other) FROM t`, "x|5")
+}

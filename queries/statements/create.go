@@ -38,6 +38,9 @@ func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
 		if _, err := e.defaultOf(ctx, column); err != nil {
 			return sqlstate.At(sqlstate.Moved(err, given.DefaultAt), given.DefaultAt)
 		}
+		if !slices.ContainsFunc(c.Columns, func(other sql.ColumnDefinition) bool { return other.Name == given.Spelled }) {
+			column.Member = given.Spelled // records that do not exist yet cannot show how they spell it
+		}
 		column.Default = strings.TrimSpace(column.Default)
 		d.Columns = append(d.Columns, column)
 	}

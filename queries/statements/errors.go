@@ -14,6 +14,7 @@ import (
 const (
 	codeOverloaded     = "overloaded"
 	codeUnknownOutcome = "unknown_outcome"
+	codeNoQuorum       = "no_quorum"
 	codeStateLimit     = "state_limit"
 )
 
@@ -30,6 +31,7 @@ func (e *execution) explain(ctx context.Context, err error) error {
 	f := cmp.Or(fault.As(err), fault.New(fault.Internal, "internal", "%w", err))
 	switch {
 	case f.Code == codeOverloaded || f.Code == codeUnknownOutcome:
+	case f.Code == codeNoQuorum && ctx.Err() == nil: // its cause is a deadline, but not that of the statement
 	case errors.Is(cmp.Or(context.Cause(ctx), err), context.DeadlineExceeded):
 		return sqlstate.Errorf(sqlstate.QueryCanceled, "canceling statement due to statement timeout of %v", e.Timeout).
 			WithHint("%s. Or allow more time with --timeout, timeout_ms or SET statement_timeout.", lessWorkAdvice)

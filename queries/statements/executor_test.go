@@ -108,6 +108,16 @@ func (n *node) wantOf(r Request, want string) {
 	}
 }
 
+// produce appends a record as another client would.
+func (n *node) produce(topic string, key []byte, value string) {
+	n.t.Helper()
+	var block log.Block
+	block.Add(key, []byte(value))
+	if err := n.bus.AppendBlock(topic, 0, block); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
 func TestScriptsStopAtTheFirstError(t *testing.T) {
 	t.Parallel()
 	n := start(t, Limits{})
@@ -141,6 +151,7 @@ func TestValuesKeepTheirTypes(t *testing.T) {
 		{"char(3)", "a  "}, {"bytea", `\x00ff`}, {"bool", "f"}, {"date", "2026-01-05"}, {"time", "09:00:00.5"},
 		{"timestamp", "2026-01-05 09:00:00"}, {"timestamptz", "2026-01-05 09:00:00.000001+00"}, {"interval", "01:30:00"},
 		{"uuid", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"}, {"int[]", "{1,NULL}"}, {"jsonb", `{"a": [1, null]}`},
+		{"int[]", "{{1,2},{3,4}}"}, {"real[]", "{0.1}"}, {"bytea[]", `{"\\x00ff"}`}, {"jsonb[]", `{"[1, 2]",3}`},
 	} {
 		sql := strings.NewReplacer("#", fmt.Sprint(i), "TYPE", c[0], "?", "'"+c[1]+"'").Replace
 		n.want(sql(`CREATE TABLE t# (k TYPE PRIMARY KEY); INSERT INTO t# VALUES (?); TABLE t#`), c[1])

@@ -218,8 +218,11 @@ func (p *projection) add(out *output) (err error) {
 	if p.filter != nil {
 		holds, err = p.filter.Eval(&p.batch, 0)
 	}
-	for i := 0; i < len(p.outputs) && err == nil && holds.Bool(); i++ {
+	for i, size := 0, 0; i < len(p.outputs) && err == nil && holds.Bool(); i++ {
 		p.cells[i], err = p.outputs[i].Eval(&p.batch, 0)
+		if size += len(p.cells[i].Str); size > dataflow.MaxIndivisibleBytes {
+			return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "a row has at most %d MiB", dataflow.MaxIndivisibleBytes>>20)
+		}
 	}
 	switch {
 	case err != nil:

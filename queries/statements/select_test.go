@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries"
 	"leat/queries/fakebus"
 	"leat/queries/source/store"
 	"leat/queries/sql/sqlstate"
@@ -93,11 +96,7 @@ func TestLookupsAgreeWithScans(t *testing.T) {
 		name := fmt.Sprint("t", i)
 		n.want(fmt.Sprintf(`CREATE TABLE %s (k int PRIMARY KEY, v int); INSERT INTO %[1]s VALUES (1, 1), (2, 2);
 			SELECT v FROM %[1]s WHERE k = 1`, name), "1")
-		var block log.Block
-		block.Add([]byte(record[0]), []byte(record[1]))
-		if err := n.bus.AppendBlock(name, 0, block); err != nil {
-			t.Fatal(err)
-		}
+		n.produce(name, []byte(record[0]), record[1])
 		scanned, _ := n.outcome(t.Context(), Request{SQL: `SELECT * FROM ` + name + ` WHERE k < 3 ORDER BY k`})
 		n.want(`SELECT * FROM `+name+` WHERE k IN (1, 2) ORDER BY k`, scanned)
 	}
@@ -208,9 +207,63 @@ func TestExpensiveStatementsAreStoppedWhileQueriesGoOn(t *testing.T) {
 func TestLateRowsGetANotice(t *testing.T) {
 	t.Parallel()
 	start(t, Limits{}).want(`CREATE TABLE p (k int PRIMARY KEY, at timestamptz) WITH (event_time = 'at');
-		CREATE TABLE o (k int, at timestamptz) WITH (event_time = 'at'); INSERT INTO p VALUES (1, '1960-01-01');
+		CREATE TABLE o (k int, at timestamptz) WITH (event_time = 'at', max_out_of_orderness = '1h');
+		INSERT INTO p VALUES (1, '1960-01-01');
 		INSERT INTO o VALUES (1, '1960-01-03'), (1, '1960-01-02');
 		SELECT count(*) FROM o JOIN as_of(p, o.at) ON o.k = p.k`, "1; rows were left out because they came too late…")
+}
+
+func TestAsOfNeedsAllVersionsInAnyOrder(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	const join = `SELECT sum(price) FROM o JOIN as_of(p, o.at) USING (k)`
+	n.want(`CREATE TABLE p (k int PRIMARY KEY, at timestamptz, price int) WITH (event_time = 'at');
+		CREATE TABLE o (k int, at timestamptz) WITH (event_time = 'at');
+		INSERT INTO p VALUES (1, '2020-01-01', 1), (1, '2020-03-01', 20), (2, '2020-01-01', 300);
+		INSERT INTO o VALUES (1, '2020-04-01'), (1, '2020-02-01'), (2, '2020-02-01'); `+join, "321")
+	if at, err := n.bus.Partition("p", 0); err != nil || at.Compacted {
+		t.Errorf("the topic of the versions: %+v, %v", at, err)
+	}
+	if err := n.bus.Compact("p"); err != nil {
+		t.Fatal(err)
+	}
+	n.want(join, "320; compaction may have removed earlier versions…")
+}
+
+func TestViewsSayWhatTheyHaveLeftOut(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`CREATE TABLE t (at timestamptz, v int) WITH (event_time = 'at');
+		INSERT INTO t VALUES ('2020-01-01', 1), ('2020-01-03', 1), ('2020-01-01', 0);
+		CREATE MATERIALIZED VIEW a AS SELECT sum(1 / v) FROM t; TABLE a`, `2; view "a" has left out rows with errors (1 …`)
+	n.want(`CREATE MATERIALIZED VIEW b AS SELECT count(*) FROM tumble(t, at, '1 day') GROUP BY window_start; TABLE b`,
+		`1; view "b" has left out late rows (1 …`)
+}
+
+func TestWarningsAboutRecordsAreNotices(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.produce("in", nil, `{"k":1,"v":1}`)
+	n.produce("in", nil, `{"k":1,"v":null,"withdrawn":true}`)
+	n.want(`CREATE TABLE "in" (k int PRIMARY KEY, v int); TABLE "in"`, "1|NULL; …")
+}
+
+func TestLargeConstantsAreRefused(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.want(`SELECT 1`+strings.Repeat(`, repeat('x', 15000000)`, 5), "54000")
+	n.want(`VALUES ('')`+strings.Repeat(`, (repeat('x', 30000))`, 4500), "54001")
+}
+
+func TestLostMajorityIsNoStatementTimeout(t *testing.T) {
+	t.Parallel()
+	n := start(t, Limits{})
+	n.Executor = New(Config{Log: n.bus.SQL(), Queries: queries.NewManager(queries.ManagerConfig{
+		Topics: n.bus, Docs: n.bus, Clock: clock{}, Confirm: func(context.Context, uint64) error {
+			return fault.New(fault.Unavailable, codeNoQuorum, "no majority answers: %w", context.DeadlineExceeded)
+		},
+	})})
+	n.want(`TABLE "in"`, sqlstate.CannotConnectNow)
 }
 
 func BenchmarkSelectByKey(b *testing.B) {

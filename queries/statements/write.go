@@ -95,7 +95,10 @@ func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Defi
 		return nil, sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "the columns of %q are not known", table.Name).
 			WithHint("Declare them with CREATE TABLE.")
 	}
-	return table, table.Writable()
+	if err := table.Writable(); err != nil {
+		return nil, err
+	}
+	return table, e.queries.Snapshots().CheckRecordKeys(table)
 }
 
 // put adds the record of a row of SQL values, and returns its key.
