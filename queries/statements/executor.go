@@ -91,6 +91,7 @@ type execution struct {
 	described []sqltype.Type     // sql.Options.Describe
 	statement string             // the text of the current one
 	system    *pgcatalog.Catalog // of the current statement; nil until it is bound
+	keeping   bool               // it is being bound for a keptPlan
 }
 
 // longTextBytes is the length from which parsing and binding a text take much memory.

@@ -31,8 +31,8 @@ type keptPlan struct {
 // keepPlan returns nil unless a statement filters one table, and fixes each column of its key.
 func (e *execution) keepPlan(ctx context.Context, s *sql.Select) *keptPlan {
 	k, values := &keptPlan{settings: e.Settings, keys: map[int]dataflow.Expr{}}, e.Params
-	defer func() { e.Params = values }()
-	e.Params = make([]*scalar.Expr, len(values))
+	defer func() { e.Params, e.keeping = values, false }()
+	e.Params, e.keeping = make([]*scalar.Expr, len(values)), true
 	for i, p := range values {
 		e.Params[i] = scalar.Parameter(&k.params, i, p.Type)
 	}

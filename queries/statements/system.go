@@ -15,6 +15,9 @@ import (
 
 // systemCatalog returns pg_catalog and information_schema for the binding of a statement.
 func (e *execution) systemCatalog(ctx context.Context) *pgcatalog.Catalog {
+	if e.keeping { // such a plan cannot be kept, and without the values of its parameters it would need all rows
+		return nil
+	}
 	e.system = pgcatalog.New(&relations{execution: e, ctx: ctx}, e.Settings)
 	return e.system
 }

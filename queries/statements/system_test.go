@@ -53,6 +53,9 @@ func TestCatalogHasTopicsAndQueries(t *testing.T) {
 	n.want(`SELECT relname, relkind, relhasindex FROM pg_class WHERE relnamespace = 2200 ORDER BY 1`, "in|r|f; own|v|f")
 	n.want(`SELECT attname FROM pg_attribute WHERE attrelid = 'pg_am'::regclass AND attnum = 2`, "amname")
 	n.want(`SELECT (SELECT max(attname) FROM pg_attribute WHERE attrelid = prrelid) FROM pg_publication_rel`, "SELECT 0")
+	for range 8 { // a statement that comes again is bound without its literals, in order to keep its plan
+		n.want(`SELECT attname FROM pg_attribute WHERE attrelid = 2601 AND attnum = 2`, "amname")
+	}
 	n.bus.before.Store(nil)
 	n.want(`CREATE MATERIALIZED VIEW cities AS SELECT DISTINCT city FROM "in";
 		SELECT table_name, column_name, data_type FROM information_schema.columns WHERE table_schema = 'public' ORDER BY 1, 2`,
