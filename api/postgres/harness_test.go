@@ -24,6 +24,7 @@ import (
 // node is a server over a log in memory.
 type node struct {
 	*Server
+	bus     *fakebus.Bus
 	address string
 	log     *testenv.Tail
 	stop    func()
@@ -52,7 +53,7 @@ const testBudget = 8 << 20
 // start starts a node that runs one scan at a time, and lets two wait for their cursors.
 func start(t testing.TB, tokens string) *node {
 	b, listener := querytest.Bus(t, nil), must(net.Listen("tcp", "127.0.0.1:0"))
-	n := &node{address: listener.Addr().String(), log: &testenv.Tail{}}
+	n := &node{bus: b, address: listener.Addr().String(), log: &testenv.Tail{}}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	m := queries.NewManager(queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test", StateBytes: 64 << 20,

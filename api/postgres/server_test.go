@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"leat/internal/testenv"
+	"leat/log/bus"
 )
 
 func startupMessage(params ...string) []byte {
@@ -160,7 +161,12 @@ func TestPreparedLookupFollowsItsView(t *testing.T) {
 		t.Errorf("now() stays %s", before)
 	}
 	other.want(`UPDATE orders SET amount = 8 WHERE id = 2`, "[]")
-	c.want(`EXECUTE p('west')`, "[[8]]")
+	c.want(strings.Repeat(`EXECUTE p('west');`, 4), "[[8]]")
+	var hash bus.KeyHash
+	must(n.bus.CreateTopicWith(t.Context(), "totals", 1, hash, bus.TopicSettings{})) // which comes before the view
+	c.want(`EXECUTE p('west')`, "42703")
+	must(0, n.bus.DeleteTopic(t.Context(), "totals"))
+	c.want(strings.Repeat(`EXECUTE p('west');`, 4), "[[8]]")
 	other.want(`DROP MATERIALIZED VIEW totals; CREATE VIEW totals AS SELECT 'west' AS region, 'text' AS sum`, "[]")
 	r := c.ExecPrepared(t.Context(), "p", [][]byte{[]byte("west")}, nil, nil).Read()
 	if !strings.Contains(fmt.Sprint(r.Err), "cached plan must not change result type") {

@@ -88,6 +88,9 @@ func (r *Reader) AwaitCatalogue(ctx context.Context) error {
 	return r.config.Confirm(ctx, bus.MetaShard)
 }
 
+// CatalogueChanged returns a channel that is closed when a query or a declaration may have changed.
+func (r *Reader) CatalogueChanged() <-chan struct{} { return r.config.Catalogue.Changed() }
+
 // Run describes one run of a plan.
 type Run struct {
 	Plan        *plan.Plan

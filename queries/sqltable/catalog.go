@@ -118,6 +118,9 @@ func (c *Catalog) HoldsIn(newer *Catalog) bool {
 	return true
 }
 
+// HasOnly reports whether c has resolved a name and no other.
+func (c *Catalog) HasOnly(name string) bool { return len(c.entries) == 1 && c.entries[name] != nil }
+
 func (c *Catalog) entryOf(t *sql.Table) *entry {
 	for _, e := range c.entries {
 		if e.table == t {

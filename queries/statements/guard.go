@@ -17,7 +17,8 @@ const (
 	Administer              // create and drop it as a table
 )
 
-// Guard knows what the client of a request may do. Its errors are Forbidden faults.
+// Guard knows what the client of a request may do. Its errors are Forbidden faults. Guards have to be comparable, and
+// equal ones always allow the same.
 type Guard interface {
 	// Check checks a right for a name. With the name "", the right for any name is enough.
 	Check(right Right, name string) error

@@ -26,6 +26,11 @@ type keptPlan struct {
 	keys     map[int]dataflow.Expr // by column
 	project  *projection
 	out      *output
+	named    bool // the statement has the exact name of the table, and no other
+
+	// These are from the last time that the names were resolved. changed is nil unless only the catalogue decides them.
+	guard   Guard
+	changed <-chan struct{}
 }
 
 // keepPlan returns nil unless a statement filters one table, and fixes each column of its key.
@@ -58,7 +63,7 @@ func (e *execution) keepPlan(ctx context.Context, s *sql.Select) *keptPlan {
 	if len(k.keys) == 0 && (table.Writer == nil || !table.Writer.OneRow) {
 		return nil
 	}
-	k.columns, k.table[0] = k.bound.columns(), table
+	k.columns, k.table[0], k.named = k.bound.columns(), table, k.catalog.HasOnly(table.Name)
 	k.project, k.out = newProjection(ctx, simple), newOutput(k.Query, nil, heldRows{})
 	return k
 }
@@ -89,7 +94,22 @@ func (e *execution) answerByKeptPlan(ctx context.Context, p *Prepared) (tag stri
 
 // holds also checks that the client may still read the tables.
 func (k *keptPlan) holds(ctx context.Context, e *execution) bool {
-	return k.settings == e.Settings && k.catalog.HoldsIn(e.queries.Tables(ctx, true))
+	if k.settings != e.Settings {
+		return false
+	}
+	table := k.table[0]
+	select {
+	case <-k.changed:
+	default:
+		if _, hidden := e.config.Log.Topic(table.Name); k.changed != nil && k.guard == e.Guard && !hidden {
+			return true
+		}
+	}
+	// The columns of a query with SQL depend on no sample. Only a topic with its name could take its place unnoticed.
+	if k.named && table.Kind == sqltable.Query && table.Writer.SQLTypes != nil {
+		k.guard, k.changed = e.Guard, e.queries.Snapshots().CatalogueChanged()
+	}
+	return k.catalog.HoldsIn(e.queries.Tables(ctx, true))
 }
 
 // release lets go of the values of an execution, which may be large.
