@@ -91,6 +91,9 @@ func (g *groupedRows) build(b *building) error {
 	var calendar *dataflow.Calendar
 	text := ""
 	switch {
+	case g.fitsOneWindow(b):
+		w = &relation.Window{TumblingMs: windows.WholeMs}
+		b.add("window", "all rows", windows.Whole{})
 	case w.Endless():
 	case w.Running:
 		text = fmt.Sprintf("ttl %d ms ", w.TTLMs)
@@ -108,7 +111,7 @@ func (g *groupedRows) build(b *building) error {
 	default:
 		b.add("aggregate", "keys: "+strings.Join(g.keyTexts(), ", "), operators.NewCompute(computed))
 	}
-	op, err := g.operator(calendar, b)
+	op, err := g.operator(w, calendar, b)
 	if err != nil {
 		return err
 	}
@@ -124,7 +127,7 @@ func (g *groupedRows) build(b *building) error {
 	if b.add("aggregate", text, op); b.gathersEarly() {
 		b.Gathers = b.last
 	}
-	if w.Endless() {
+	if g.Window.Endless() {
 		b.Endless = append(b.Endless, b.last)
 	} else if b.writesTopic() {
 		b.Sessions, _ = op.(Sessions)
@@ -152,7 +155,9 @@ func (b *building) assignWindows(w *relation.Window) *dataflow.Calendar {
 func isSession(w *relation.Window) bool { return w.SessionMs > 0 || w.Running }
 
 // operator returns the operator that aggregates the rows and keeps the state of the windows.
-func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (dataflow.Operator, error) {
+func (g *groupedRows) operator(
+	w *relation.Window, calendar *dataflow.Calendar, b *building,
+) (dataflow.Operator, error) {
 	keys, types := make([]int, len(g.keys)), make([]*codecs.Type, len(g.keys))
 	for i, k := range g.keys {
 		keys[i] = b.layout.at(k.Column)
@@ -171,7 +176,7 @@ func (g *groupedRows) operator(calendar *dataflow.Calendar, b *building) (datafl
 	if g.having != nil { // it reads grouped rows
 		having = g.having.Filter()
 	}
-	w, computed := g.Window, b.layout.computed(g.computed)
+	computed := b.layout.computed(g.computed)
 	switch {
 	case w.Running:
 		return running.New(running.Config{

@@ -33,6 +33,12 @@ func (b *building) emitsKeysOnce() bool {
 	return b.plan.once && (n == nil || groups.Window.TTLMs == 0)
 }
 
+// fitsOneWindow reports whether running groups can be computed as those of a window that has all rows. That is faster,
+// because the groups of a window are not encoded for a store, and are dropped together.
+func (g *groupedRows) fitsOneWindow(b *building) bool {
+	return b.plan.once && g.Window.Endless() && b.behind > 0 && !b.stage.rows.OverTables()
+}
+
 // holdUntilEnd adds an operator that passes on only the rows that are not retracted, if the plan runs once. The columns
 // have to include the key.
 func (b *building) holdUntilEnd(columns []int, names []string) {

@@ -178,7 +178,8 @@ func (b *sinkBinder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 	if fields, selects := b.keyMembers(to, needed); selects == nil {
 		return `write "key": ` + keyText(to, fields)
 	}
-	return `SELECT the keys of its tables or all that it groups by, and name them in "key"; or GROUP BY the key of the sink`
+	return `SELECT the keys of its tables or all that it groups by, and name them in "key"; or GROUP BY the key of the ` +
+		`sink, with a scale if it is numeric, as in id::numeric(20,0), and as text if it is jsonb`
 }
 
 // readsFirstOfEach reports whether the rows are the first one for each value of "per" in a "top".

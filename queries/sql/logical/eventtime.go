@@ -145,7 +145,8 @@ func (t *timer) assign(op Windows, n *Node) (*Node, marks) {
 	rows, out := t.computeWindows(op, n.Inputs[0]), maps.Clone(t.marks[n.Inputs[0]])
 	if !out.isTime(op.Time) {
 		t.warn("the windows over " + op.Time.String() + " never close, because that is not the event time of a stream: " +
-			"the query keeps all of them and emits their changes; CREATE TABLE … WITH (event_time = …) declares one")
+			"the query keeps all of them and emits their changes; only a column that is declared with " +
+			"CREATE TABLE … WITH (event_time = …) is one, and not after a filter with now() or in a materialized view")
 	} else if t.Continuous {
 		t.windows[rows] = n
 		if ms := op.Window.TumblingMs; ms > 0 {
