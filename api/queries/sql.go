@@ -177,7 +177,10 @@ func readStatements(req *transport.Request, limit int) (r statements.Request, er
 		body = text
 	}
 	if !bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
-		r.SQL = string(body)
+		if r.SQL = string(body); sqltext.MayHaveLostLines(r.SQL) {
+			return r, sqlFault(sqlstate.Errorf(sqlstate.SyntaxError, "the only line of the body ends with a -- comment").
+				WithHint("Send a file with curl --data-binary, because -d joins its lines, or remove the comment."), "", 0)
+		}
 	} else if r, err = decodeStatements(body); err != nil {
 		return r, err
 	}

@@ -40,6 +40,19 @@ func Tokens(text string, offset int) iter.Seq[Token] {
 	}
 }
 
+// MayHaveLostLines reports whether a text is a single line that has -- after its last token. If its lines have been
+// joined, as curl -d does with a file, that comment hides the rest of the statement.
+func MayHaveLostLines(text string) bool {
+	if !strings.Contains(text, "--") || strings.ContainsAny(text, "\r\n") {
+		return false
+	}
+	end := 0
+	for t := range Tokens(text, 0) {
+		end = t.End()
+	}
+	return end > 0 && strings.Contains(text[end:], "--")
+}
+
 func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
 func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c >= 0x80 }
 
