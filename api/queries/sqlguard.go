@@ -1,6 +1,8 @@
 package queries
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -18,8 +20,8 @@ type sqlGuard struct {
 	administers func(name string)
 
 	mu           sync.Mutex
-	passed       []func(access.Grants) error
-	administered []string // tables and topics
+	passed       map[string]func(access.Grants) error // by what they check, because a script may repeat that often
+	administered []string                             // tables and topics
 }
 
 // SessionGuard returns the guard for all statements of a session. It calls administers at each use of the scope admin.
@@ -27,12 +29,16 @@ func SessionGuard(grants access.Grants, administers func(name string)) statement
 	return &sqlGuard{grants: grants, administers: administers}
 }
 
-func (g *sqlGuard) check(allow func(access.Grants) error) error {
+// check applies a check, and remembers it for recheck. what has the values on which its result depends.
+func (g *sqlGuard) check(allow func(access.Grants) error, what ...any) error {
 	err := allow(g.grants)
 	if err == nil && g.administers == nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.passed = append(g.passed, allow)
+		if g.passed == nil {
+			g.passed = map[string]func(access.Grants) error{}
+		}
+		g.passed[fmt.Sprintf("%q", what)] = allow
 	}
 	return err
 }
@@ -41,8 +47,8 @@ func (g *sqlGuard) check(allow func(access.Grants) error) error {
 func (g *sqlGuard) recheck(grants access.Grants) (err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for i := 0; i < len(g.passed) && err == nil; i++ {
-		err = g.passed[i](grants)
+	for _, allow := range g.passed {
+		err = cmp.Or(err, allow(grants))
 	}
 	return err
 }
@@ -67,7 +73,7 @@ func (g *sqlGuard) Check(right statements.Right, name string) error {
 			return nil
 		}
 		return access.Forbidden(scope, name)
-	})
+	}, scope, name)
 	switch {
 	case err != nil || right != statements.Administer:
 	case g.administers != nil:
@@ -87,7 +93,7 @@ func (g *sqlGuard) Allows(right statements.Right, name string) bool {
 
 // CheckTouched implements statements.Guard.
 func (g *sqlGuard) CheckTouched(name string, t queries.Touched) error {
-	return g.check(func(grants access.Grants) error { return checkTouched(grants, name, t) })
+	return g.check(func(grants access.Grants) error { return checkTouched(grants, name, t) }, t.Topics, t.Subjects)
 }
 
 // CheckSpec implements statements.Guard.

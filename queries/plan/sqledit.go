@@ -14,7 +14,7 @@ func (p *Plan) SameStatement(other *Plan) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return slices.Equal(a.Columns, b.Columns) && a.Explain() == b.Explain() && p.readsSameTables(other) &&
+	return slices.Equal(a.Columns, b.Columns) && a.SamePlan(b.Query) && p.readsSameTables(other) &&
 		p.sameSteps(other)
 }
 

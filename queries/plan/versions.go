@@ -27,6 +27,10 @@ func (p *stage) records(source int) tables.Records {
 	// A query that reads the mark of deleted rows decides itself what becomes of them.
 	member := codecs.Step{Member: debezium.DeletedMember}
 	r.Rewritten = !slices.ContainsFunc(from.Paths, func(p codecs.Path) bool { return slices.Contains(p.Steps(), member) })
+	if d := from.sqlTable; d != nil { // the rows of a table must not depend on the columns that a statement reads
+		c := d.ColumnAt(codecs.NewPath(member))
+		r.Rewritten = c == nil || c.Inferred || d.HasSchema
+	}
 	if f := from.Format; f != nil && r.Rewritten {
 		_, err := f.TypeAt(codecs.NewPath(member))
 		r.Rewritten = err == nil

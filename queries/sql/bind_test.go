@@ -131,3 +131,26 @@ func TestExponentialStatements(t *testing.T) {
 		}
 	}
 }
+
+// TestLongLists has lists whose elements would be compared with each other, or with those of another long list.
+func TestLongLists(t *testing.T) {
+	long := "id" + strings.Repeat(", id", maxOutputs)
+	for _, text := range []string{
+		"SELECT " + long + " FROM orders ORDER BY unknown",
+		"SELECT id FROM orders ORDER BY " + long + " LIMIT 1",
+		"SELECT DISTINCT ON (" + long + ") id FROM orders",
+		"SELECT rank() OVER (PARTITION BY (" + long + ")) FROM orders",
+	} {
+		if _, err := planOf(text); err == nil || sqlstate.As(err).Code != sqlstate.ProgramLimitExceeded {
+			t.Errorf("%.50s: %v", text, err)
+		}
+	}
+}
+
+// TestTablesAreReadOnce has a subquery whose rows get two readers when its correlation is removed.
+func TestTablesAreReadOnce(t *testing.T) {
+	plan, err := planOf("SELECT id FROM orders o WHERE amount NOT IN (SELECT pageId FROM clicks WHERE at = o.at)")
+	if err != nil || strings.Count(plan, " Scan ") != 2 {
+		t.Errorf("%v\n%s", err, plan)
+	}
+}

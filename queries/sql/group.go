@@ -250,7 +250,7 @@ func (g *groupBy) key(n *ast.Node) int {
 		outputs = nil
 	}
 	e := g.outputOr(n, outputs, "GROUP BY")
-	g.Spend(e.Size() + len(g.keys) + len(g.grouping.calls))
+	g.Spend(e.Size() + len(outputs)/8 + len(g.keys) + len(g.grouping.calls))
 	if i := slices.IndexFunc(g.keys, func(k logical.Output) bool { return k.Expr.Equal(e) }); i >= 0 {
 		return i
 	}

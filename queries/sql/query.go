@@ -191,6 +191,11 @@ func (q *Query) Stages(o StageOptions) (stages []*relation.Node, read []Use, err
 // Explain describes the plan, with a line for each operation.
 func (q *Query) Explain() string { return logical.Explain(q.timed) }
 
+// SamePlan reports whether two queries apply the operations that Explain shows to the same columns.
+func (q *Query) SamePlan(other *Query) bool {
+	return q.Explain() == other.Explain() && slices.Equal(logical.References(q.timed), logical.References(other.timed))
+}
+
 // Equalities returns, by the index of a column of a table, the only values that the statement needs. It lacks the
 // columns for which these are not known. A list may have duplicates and nulls.
 func (q *Query) Equalities(t *Table) map[int][]codecs.Value { return logical.Equalities(q.root, t) }

@@ -12,8 +12,16 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// maxOutputs is the number of columns that a SELECT may have.
+// maxOutputs is the number of columns that a SELECT may have, or may sort or partition its rows by.
 const maxOutputs = 1000
+
+// limitColumns refuses a list that is too long. The time for comparing its elements with each other grows with the
+// square of its length.
+func (p place) limitColumns(list string, length int) {
+	if length > maxOutputs {
+		p.fail(sqlstate.ProgramLimitExceeded, "%s can have at most %d columns", list, maxOutputs)
+	}
+}
 
 // query binds a SELECT. outer is the level whose names it can see, or nil.
 func (b *binder) query(s *ast.SelectStmt, outer *level) (r result) {
@@ -32,9 +40,6 @@ func (b *binder) query(s *ast.SelectStmt, outer *level) (r result) {
 		r = l.sorted(l.values(s), s.SortClause)
 	default:
 		r = l.simple(s)
-	}
-	if len(r.fields) > maxOutputs {
-		startOf(s).fail(sqlstate.ProgramLimitExceeded, "a SELECT can have at most %d columns", maxOutputs)
 	}
 	r.rows = l.limited(r, s)
 	return r
@@ -63,6 +68,7 @@ func (l *level) simple(s *ast.SelectStmt) (r result) {
 	l.windows.define(s.WindowClause)
 	l.clause = clause{name: "SELECT", aggregates: true, windows: true, sets: true}
 	r.fields = l.targets(s.TargetList)
+	startOf(s).limitColumns("a SELECT", len(r.fields))
 	r.order = l.sortKeys(s.SortClause, func(n *ast.Node) *scalar.Expr { return l.outputOr(n, r.fields, "ORDER BY") })
 	on := l.distinctOn(s, r)
 	l.clause = clause{name: "HAVING", aggregates: true}
@@ -76,17 +82,26 @@ func (l *level) simple(s *ast.SelectStmt) (r result) {
 	if r.order == nil && !grouped && len(input.items) == 1 && (s.DistinctClause == nil || on != nil) {
 		r.order = slices.Clone(input.order)
 	}
-	// The rows that a function returns stay together only if nothing else is to be sorted.
-	if order := l.expandSets(); s.DistinctClause == nil && s.LimitOption != ast.LimitOption_LIMIT_OPTION_WITH_TIES &&
+	// With ORDER BY, Postgres calls set-returning functions as late as it can, which may be after DISTINCT ON.
+	first := logical.TopN{Sorting: logical.Sorting{Partition: on, Order: r.order}, Limit: 1}
+	setsLast := on != nil && s.SortClause != nil && l.sets != nil && !l.sortsBySet(first.Sorting)
+	if setsLast {
+		first = logical.Rewrite(first, l.resolve)
+		l.rows = l.New(first, l.rows)
+	}
+	distinct := s.DistinctClause != nil && !setsLast
+	// The rows of a function keep their order, unless that would change which rows count as equal.
+	if order := l.expandSets(); !distinct && s.LimitOption != ast.LimitOption_LIMIT_OPTION_WITH_TIES &&
 		(r.order != nil || s.FromClause == nil) {
 		r.order = append(r.order, order...)
 	}
 	for i := range on {
 		on[i] = l.resolve(on[i])
 	}
-	if r = l.resolved(r); on != nil {
+	switch r = l.resolved(r); {
+	case distinct && on != nil:
 		r.rows = l.New(logical.TopN{Sorting: logical.Sorting{Partition: on, Order: r.order}, Limit: 1}, r.rows)
-	} else if s.DistinctClause != nil {
+	case distinct:
 		r = l.distinct(r)
 	}
 	return r
@@ -154,6 +169,7 @@ func (l *level) outputOr(n *ast.Node, outputs []field, clause string) *scalar.Ex
 func (l *level) sortKeys(list []*ast.Node, bind func(*ast.Node) *scalar.Expr) (keys []scalar.SortKey) {
 	for _, n := range list {
 		by := n.GetSortBy()
+		placeOf(by.Node).limitColumns("ORDER BY", len(list))
 		using := builtinName(by.UseOp)
 		if using != "" && using != "<" && using != ">" {
 			place(by.Location).unsupported("ORDER BY … USING "+using, "Write ASC or DESC.")
@@ -180,6 +196,7 @@ func (l *level) sorted(r result, list []*ast.Node) result {
 func (l *level) distinctOn(s *ast.SelectStmt, r result) (on []*scalar.Expr) {
 	for _, n := range s.DistinctClause {
 		if n.GetNode() != nil {
+			placeOf(n).limitColumns("DISTINCT ON", len(s.DistinctClause))
 			on = append(on, l.outputOr(n, r.fields, "DISTINCT ON"))
 		}
 	}

@@ -21,6 +21,8 @@ type setCall struct {
 	whole bool         // it stands in a select list, where each row has to be one value
 	depth int          // how deeply other calls are nested in its arguments
 	value *scalar.Expr // in a select list; set by expandSets
+
+	placeholder *scalar.Expr // for value
 }
 
 // tableFunction binds functions in FROM.
@@ -122,12 +124,23 @@ func (l *level) setFunction(name string, f *ast.FuncCall) *scalar.Expr {
 	}
 	index := len(l.sets)
 	l.sets = append(l.sets, c)
-	return l.later(name, fields[0].value.Type, func() *scalar.Expr {
+	l.sets[index].placeholder = l.later(name, fields[0].value.Type, func() *scalar.Expr {
 		if l.sets[index].value == nil {
 			refuse("GROUP BY")
 		}
 		return l.sets[index].value
 	})
+	return l.sets[index].placeholder
+}
+
+// sortsBySet reports whether a sorting reads a set-returning function of the select list.
+func (l *level) sortsBySet(s logical.Sorting) bool {
+	keys := slices.Clone(s.Partition)
+	for _, k := range s.Order {
+		keys = append(keys, k.Expr)
+	}
+	read := logical.Reads(keys...)
+	return slices.ContainsFunc(l.sets, func(c setCall) bool { return read.Contains(c.placeholder.Column) })
 }
 
 // expandSets adds the rows of the set-returning functions in the select list, and returns their order.

@@ -82,6 +82,7 @@ func (l *level) compareSets(s *ast.SelectStmt, left, right result) result {
 func (l *level) values(s *ast.SelectStmt) result {
 	l.clause = clause{name: "VALUES"}
 	columns := l.columnsOfValues(s)
+	startOf(s).limitColumns("VALUES", len(columns))
 	numbers := make([]*scalar.Expr, len(s.ValuesLists))
 	for i := range numbers {
 		numbers[i] = scalar.Int(int64(i))

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/sqlc-dev/oliphant/ast"
@@ -63,8 +62,12 @@ func (w *windows) complete(def *ast.WindowDef) *ast.WindowDef {
 		place(def.Location).fail(sqlstate.WindowingError,
 			"cannot override the partitions, the order or the frame of window %q", def.Refname)
 	}
+	order := base.OrderClause // a copy for each window that refers to it would take much memory
+	if order == nil {
+		order = def.OrderClause
+	}
 	return &ast.WindowDef{
-		PartitionClause: base.PartitionClause, OrderClause: slices.Concat(base.OrderClause, def.OrderClause),
+		PartitionClause: base.PartitionClause, OrderClause: order,
 		FrameOptions: def.FrameOptions, StartOffset: def.StartOffset, EndOffset: def.EndOffset, Location: def.Location,
 	}
 }
@@ -142,6 +145,7 @@ func (l *level) over(name string, f *ast.FuncCall, def *ast.WindowDef) (op logic
 			op.Partition = append(op.Partition, typed(e))
 		}
 	}
+	place(def.Location).limitColumns("PARTITION BY", len(op.Partition))
 	op.Order = l.sortKeys(def.OrderClause, l.expr)
 	call, at := l.frame(def, op.Order), place(f.Location)
 	if isWindowFunction(name) {

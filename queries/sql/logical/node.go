@@ -15,7 +15,7 @@ import (
 	"leat/queries/sql/scalar"
 )
 
-// Node is an operation with its inputs. It is immutable. Only a Share is the input of several nodes.
+// Node is an operation with its inputs. It is immutable. After Optimize, only a Share has several readers.
 type Node struct {
 	Op      Op
 	Inputs  []*Node

@@ -44,8 +44,8 @@ func (o *optimizer) push(n *Node, conditions []*scalar.Expr) *Node {
 	}
 	var below []*scalar.Expr
 	switch op := n.Op.(type) {
-	case Scan, Values:
-		return o.Filter(n, conditions...)
+	case Scan, Values: // each reader gets a node of its own, because lift may have removed a Share above it
+		return o.Filter(o.New(op), conditions...)
 	case Share:
 		if o.shared[n] == nil {
 			o.shared[n] = o.withInputs(n, o.push(n.Inputs[0], nil))

@@ -26,7 +26,7 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 		compared := scalar.Key(k.Expr)
 		key := s.output(names.add(k.Column.Name), compared)
 		key.Plain = compared.Op == scalar.OpColumn && compared.Name == key.Name
-		a.Keys, r.values[k.Column.Column] = append(a.Keys, key), scalar.FromKey(s.cell(key.ID, k.Column))
+		a.Keys, r.values[k.Column.Column] = append(a.Keys, key), scalar.FromKey(s.namedCell(key.Column, k.Column))
 		if t := k.Column.Type; compared != k.Expr || logical.HasNotations(t) && t.Plain() != sqltype.Of(sqltype.Interval) {
 			written = append(written, logical.Output{Column: k.Column, Expr: s.AddCall(&op.Calls, "any_value", k.Expr)})
 		}
@@ -37,7 +37,7 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 	}
 	for _, c := range op.Calls {
 		call := s.call(c, names.add(c.Fn))
-		a.Calls, r.values[c.Column.Column] = append(a.Calls, call), s.cell(call.ID, c.Column)
+		a.Calls, r.values[c.Column.Column] = append(a.Calls, call), s.namedCell(call.Column, c.Column)
 	}
 	for _, k := range written {
 		r.values[k.Column.Column] = r.values.In(k.Expr)

@@ -128,9 +128,10 @@ func (s *stager) lookUp(op logical.Join, r rows, n *logical.Node) rows {
 		Left: op.Type == relation.Left || op.Type == relation.Anti,
 		As:   relation.NewColumn(fmt.Sprintf("(value %d)", len(r.node.Chain()))),
 	}
-	cell := s.cell(lookup.As.ID, valueColumn)
+	cell, value := s.namedCell(lookup.As, valueColumn), scan.Table.Columns[1]
+	value.Name = cell.Name
 	r = r.then(lookup, lookedUp)
-	r.values[keyColumn.Column], r.values[valueColumn.Column] = r.values.In(key), scan.Table.Columns[1].Value(cell.Column)
+	r.values[keyColumn.Column], r.values[valueColumn.Column] = r.values.In(key), value.Value(cell.Column)
 	matches := r.values.In(scalar.And(others...))
 	if lookup.Left {
 		matches = scalar.And(scalar.Not(scalar.IsNull(cell)), matches)

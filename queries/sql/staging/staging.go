@@ -177,6 +177,12 @@ func (s *stager) cell(id relation.ColumnID, like *scalar.Expr) *scalar.Expr {
 	return c
 }
 
+// namedCell is like cell, but has the name of the column of relation, which is unique in its row. An edit compares the
+// texts of expressions, so two sums must not both be called "sum".
+func (s *stager) namedCell(c relation.Column, like *scalar.Expr) *scalar.Expr {
+	return s.cell(c.ID, scalar.Column(like.Column, c.Name, like.Type))
+}
+
 // numbering returns the function that numbers the cells of an expression, and adds them to its inputs.
 func (s *stager) numbering(e *relation.Expr) func(scalar.ColumnID) int {
 	return func(cell scalar.ColumnID) int {

@@ -81,3 +81,12 @@ SELECT id, value FROM a LEFT JOIN jsonb_array_elements(j->'k') ON true;
 SELECT id, e->>0 AS first FROM a, jsonb_array_elements(jsonb_build_array(j->'k')) e;
 SELECT id, key, u FROM a, jsonb_each(j), upper(s) u;
 SELECT l[1], l[2:] AS rest, j['k'][0], make_interval(days => id) FROM a;
+
+-- With ORDER BY, Postgres applies DISTINCT ON before the set-returning functions that it does not need.
+SELECT DISTINCT ON (s) s, unnest(l) FROM a ORDER BY s, id;
+SELECT DISTINCT ON (s) s, unnest(l) AS u FROM a ORDER BY s, u;
+
+-- A declared column is not the mark with which Debezium deletes rows.
+CREATE TABLE marked (id int PRIMARY KEY, __deleted bool);
+INSERT INTO marked VALUES (1, true), (2, false);
+SELECT id FROM marked;
