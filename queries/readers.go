@@ -18,8 +18,8 @@ import (
 
 const codeHasReaders = "query_has_readers"
 
-// readerNames returns the names of the queries that read a query.
-func (m *Manager) readerNames(name string) (names []string, err error) {
+// Readers returns the names of the queries that read a query.
+func (m *Manager) Readers(name string) (names []string, err error) {
 	readers, err := m.catalogue.Readers(name)
 	for _, q := range readers {
 		names = append(names, q.Name)
@@ -29,7 +29,7 @@ func (m *Manager) readerNames(name string) (names []string, err error) {
 
 // checkUnread returns an error if other queries read a query.
 func (m *Manager) checkUnread(name string) error {
-	names, err := m.readerNames(name)
+	names, err := m.Readers(name)
 	if err != nil || names == nil {
 		return err
 	}
@@ -157,6 +157,3 @@ func (m *Manager) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue
 	}
 	return err
 }
-
-// Readers returns the names of the queries that read the results of a query.
-func (m *Manager) Readers(name string) ([]string, error) { return m.readerNames(name) }

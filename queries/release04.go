@@ -20,36 +20,36 @@ func (c *ManagerConfig) beside04(ctx context.Context) bool {
 
 // checkBeside04 returns an error if a node of release 0.4 may have to run a plan, and could not.
 func (c *ManagerConfig) checkBeside04(ctx context.Context, p *plan.Plan) error {
-	if p.SQLPins() != nil && (!p.ExactKeys || c.beside04(ctx)) {
-		return errSQLBeside04()
-	}
-	if slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.NeedsAfter04 }) && c.beside04(ctx) {
-		return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot run this sink, and not all nodes are known "+
-			"to have a later one: finish the upgrade of the cluster first")
-	}
-	if p.NumbersRows() && c.beside04(ctx) {
-		return fault.New(fault.Unavailable, "not_ready", `release 0.4 cannot run "values", "insert_only" or this "unnest", `+
-			"and not all nodes are known to have a later one: finish the upgrade of the cluster first")
-	}
-	if name := p.MemberAfter04(); name != "" && c.beside04(ctx) {
-		return fault.New(fault.Unavailable, "not_ready", "release 0.4 has no %q, and not all nodes are known to have a "+
-			"later one: finish the upgrade of the cluster first", name)
-	}
-	keyless := func(t spec.SourceTable) bool { return len(t.Key) == 0 }
-	if slices.ContainsFunc(p.SourceTables(), keyless) && c.beside04(ctx) {
-		return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot read a table without a key, and not all "+
-			"nodes are known to have a later one: finish the upgrade of the cluster first")
-	}
-	if name := p.AggregateAfter04(); name != "" && c.beside04(ctx) {
-		return fault.New(fault.Unavailable, "not_ready", "release 0.4 has no %s(), and not all nodes are known to have a "+
-			"later one: finish the upgrade of the cluster first", name)
+	if lack := lackOf04(p); lack != "" && (p.HasSQL() && !p.ExactKeys || c.beside04(ctx)) {
+		return errBeside04(lack)
 	}
 	return nil
 }
 
-func errSQLBeside04() error {
-	return fault.New(fault.Unavailable, "not_ready", "release 0.4 cannot run SQL, and not all nodes are known to have a "+
-		"later one: finish the upgrade of the cluster first")
+const lacksSQL = "cannot run SQL"
+
+// lackOf04 says why release 0.4 could not run a plan. It returns "" if it could.
+func lackOf04(p *plan.Plan) string {
+	switch {
+	case p.HasSQL():
+		return lacksSQL
+	case slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.NeedsAfter04 }):
+		return "cannot run this sink"
+	case p.NumbersRows():
+		return `cannot run "values", "insert_only" or this "unnest"`
+	case p.MemberAfter04() != "":
+		return fmt.Sprintf("has no %q", p.MemberAfter04())
+	case slices.ContainsFunc(p.SourceTables(), func(t spec.SourceTable) bool { return len(t.Key) == 0 }):
+		return "cannot read a table without a key"
+	case p.AggregateAfter04() != "":
+		return "has no " + p.AggregateAfter04() + "()"
+	}
+	return ""
+}
+
+func errBeside04(lack string) error {
+	return fault.New(fault.Unavailable, "not_ready", "release 0.4 %s, and not all nodes are known to have a later one: "+
+		"finish the upgrade of the cluster first", lack)
 }
 
 // afterUpgrade ends the advice to rebuild a query that has the keys or the arithmetic of release 0.4.

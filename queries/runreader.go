@@ -126,7 +126,7 @@ func (u *runner) unlessOutdated(r *queryRun, err error) error {
 // addReads adds the readers of a query to its status, and what it has to know about the queries that it reads.
 func (m *Manager) addReads(s *Status, q *catalogue.Query) (err error) {
 	if q.Role == catalogue.Current {
-		if s.Readers, err = m.readerNames(q.Name); err != nil {
+		if s.Readers, err = m.Readers(q.Name); err != nil {
 			return err
 		}
 	}

@@ -41,9 +41,6 @@ func (p *Reader) copyTo(n *Node, form string) *Copy {
 // MaxTopicName is the length of the longest name of a topic or namespace.
 const MaxTopicName = 249
 
-// ValidTopicName reports whether a topic or a namespace can have a name.
-func ValidTopicName(name string) bool { return validName(name, MaxTopicName, "_") }
-
 // TopicOf reads the member "topic" of n. It returns "" after a problem with its type.
 func (p *Reader) TopicOf(n *Node) string {
 	topic := n.Member("topic")

@@ -100,7 +100,7 @@ func (l *level) withWindows(function string, table from, column *ast.Node, w rel
 	l.names, l.rows = table.names, table.rows
 	t, at := l.resolve(l.expr(column)), placeOf(column)
 	switch base := t.Type.Base; {
-	case logical.IsInteger(t.Type):
+	case t.Type.IsInteger():
 		t = at.check(scalar.Cast(t, sqltype.Of(sqltype.Int8)))
 	case base == sqltype.Date:
 		t = at.check(scalar.Cast(t, sqltype.Of(sqltype.Timestamp)))

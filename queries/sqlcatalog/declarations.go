@@ -91,7 +91,7 @@ func (c *Catalog) Declarations(ctx context.Context) (list []*sqltable.Definition
 }
 
 func checkName(name string) error {
-	if spec.ValidTopicName(name) {
+	if bus.ValidTopic(name) {
 		return nil
 	}
 	return sqlstate.Errorf(sqlstate.InvalidName, "%q is not a valid name", codecs.Excerpt(name)).

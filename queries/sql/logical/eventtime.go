@@ -208,7 +208,7 @@ func (t *timer) aggregate(op Aggregate, n *Node) (*Node, marks) {
 
 // timeAt converts a column of milliseconds to a type of times.
 func timeAt(ms *scalar.Expr, t sqltype.Type) *scalar.Expr {
-	if IsInteger(t) {
+	if t.IsInteger() {
 		return ms
 	}
 	return scalar.Decode(scalar.Column(ms.Column, ms.Name, t), expr.InstantType())

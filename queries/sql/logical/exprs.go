@@ -109,16 +109,11 @@ func isCall(e *scalar.Expr, names ...string) bool {
 	return e.Op == scalar.OpCall && len(e.Args) == 2 && slices.Contains(names, e.Name)
 }
 
-// IsInteger reports whether a type is one of the three types of integers.
-func IsInteger(t sqltype.Type) bool {
-	return !t.Array && (t.Base == sqltype.Int2 || t.Base == sqltype.Int4 || t.Base == sqltype.Int8)
-}
-
 // bare returns e without the casts around it that change no value.
 func bare(e *scalar.Expr) *scalar.Expr {
 	for e.Op == scalar.OpCast {
 		from, to := e.Args[0].Type.Plain(), e.Type
-		if from != to && !(IsInteger(from) && IsInteger(to) && from.Base <= to.Base) &&
+		if from != to && !(from.IsInteger() && to.IsInteger() && from.Base <= to.Base) &&
 			!(from == sqltype.Of(sqltype.Varchar) && to == sqltype.Of(sqltype.Text)) {
 			break
 		}

@@ -204,11 +204,11 @@ func (o *optimizer) pushIntoOver(op Over, in *Node, conditions []*scalar.Expr) *
 // upperBound returns the greatest value that a condition allows for a column of positive integers. complete means that
 // it allows all smaller ones. The column is 0 if the condition has another form.
 func upperBound(c *scalar.Expr) (column scalar.ColumnID, most int64, complete bool) {
-	if column, value := fixedBy(c); column != 0 && IsInteger(value.Type) {
+	if column, value := fixedBy(c); column != 0 && value.Type.IsInteger() {
 		return column, value.Value.Int(), value.Value.Int() == 1
 	}
 	low, high, strict, ok := ordering(c)
-	if !ok || high.Op != scalar.OpConstant || !IsInteger(high.Type) {
+	if !ok || high.Op != scalar.OpConstant || !high.Type.IsInteger() {
 		return 0, 0, false
 	}
 	if most = high.Value.Int(); strict {

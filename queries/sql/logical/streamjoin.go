@@ -85,7 +85,7 @@ func joinInInterval(op *Join, l, r marks) marks {
 			return false
 		}
 		// A timestamp has microseconds, which its event time lacks.
-		return !strict && highMs >= lowMs && IsInteger(low.Type)
+		return !strict && highMs >= lowMs && low.Type.IsInteger()
 	})
 	if max(reach.BeforeMs, reach.AfterMs) == math.MaxInt64 {
 		return nil

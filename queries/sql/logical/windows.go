@@ -25,7 +25,7 @@ func Milliseconds(e *scalar.Expr) (ms int64, ok bool) {
 			return 0, false
 		}
 		length = call("*", part("epoch"), scalar.Int(1000))
-	} else if !IsInteger(e.Type) {
+	} else if !e.Type.IsInteger() {
 		return 0, false
 	}
 	f := Must(length.Eval()).AsFloat()
@@ -34,7 +34,7 @@ func Milliseconds(e *scalar.Expr) (ms int64, ok bool) {
 
 // length returns a length of time that can be added to a time.
 func length(time *scalar.Expr, ms int64) *scalar.Expr {
-	if IsInteger(time.Type) {
+	if time.Type.IsInteger() {
 		return scalar.Int(ms)
 	}
 	return cast(scalar.Text(fmt.Sprint(ms, " milliseconds")), sqltype.Interval)
@@ -43,7 +43,7 @@ func length(time *scalar.Expr, ms int64) *scalar.Expr {
 // floor rounds a time down to a multiple of a length since 1970.
 func floor(time *scalar.Expr, ms int64) *scalar.Expr {
 	step := length(time, ms)
-	if IsInteger(time.Type) {
+	if time.Type.IsInteger() {
 		return call("-", time, call("%", call("+", call("%", time, step), step), step))
 	}
 	return call("date_bin", step, time, cast(scalar.Text("1970-01-01"), time.Type.Base))

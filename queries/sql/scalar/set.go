@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"leat/codecs"
-	"leat/dataflow"
 	"leat/queries/sql/jsonb"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
@@ -114,35 +113,17 @@ func unnest(call *Expr) (*Set, error) {
 				WithHint("It takes arrays. For an array in jsonb, use jsonb_array_elements.")
 		}
 	}
-	if len(call.Args) == 1 {
-		return elementSet(flattened(call.Args[0])), nil
+	if len(call.Args) > 1 { // in FROM, the binder makes a call for each array
+		return nil, sqlstate.Errorf(sqlstate.UndefinedFunction, "unnest takes several arrays only in FROM").
+			WithHint("Call it once for each array.")
 	}
-	zip := many(func(b *dataflow.Batch, arrays []codecs.Value) (codecs.Value, error) {
-		width := len(arrays)
-		var cells []codecs.Value
-		for column, v := range arrays {
-			a, _ := call.Args[column].Type.Cells(v)
-			if err := spendBytes(b, len(a.Elements)*width*len("null,")); err != nil {
-				return v, err
-			}
-			cells = append(cells, make([]codecs.Value, max(0, len(a.Elements)*width-len(cells)))...)
-			for row, cell := range a.Elements {
-				cells[row*width+column] = cell
-			}
-		}
-		return tuples(cells, width), nil
-	})
-	return jsonbSet(call, zip, slices.Repeat([]string{call.Name}, len(call.Args)), func(tuple *Expr, i int) *Expr {
-		t := call.Args[i].Type
-		return ofTuple(tuple, i, t.Element(), func(v codecs.Value) codecs.Value { return t.FromCell(jsonb.ToPart(v)) })
-	}), nil
+	return elementSet(flattened(call.Args[0])), nil
 }
 
-// jsonbSet returns the rows for an array of jsonb that is computed from the arguments of a call, which may be null if
-// there are several.
+// jsonbSet returns the rows for an array of jsonb that is computed from the argument of a call.
 func jsonbSet(call *Expr, array evaluator, names []string, column func(element *Expr, i int) *Expr) *Set {
 	t := sqltype.Of(sqltype.JSONB)
-	f := function{name: call.Name, eval: array, work: partsWork, nulls: len(call.Args) > 1}
+	f := function{name: call.Name, eval: array, work: partsWork}
 	return &Set{Array: newCall(f, t.ArrayOf(), call.Args...), Element: t, Names: names,
 		Columns: func(element, _ *Expr) (columns []*Expr) {
 			for i := range names {

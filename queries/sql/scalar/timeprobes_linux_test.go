@@ -172,7 +172,6 @@ func (p *probes) sets() {
 			p.sample("interval", "1 mon;-1 mon;0;2# days -1 s;-5## hours"))
 		array := p.sample(p.oneOf("int4[];text[];numeric[];interval[]"), "")
 		p.set("unnest", array)
-		p.set("unnest", array, p.sample("numeric[]", ""))
 		p.set("generate_subscripts", array, p.sample("int4", "1;2"))
 		p.set(p.oneOf("string_to_table;regexp_split_to_table"), p.sample("text", ""), p.sample("text", ",;b;"))
 		p.set(p.oneOf("jsonb_each;jsonb_each_text;jsonb_object_keys"), p.sample("jsonb", p.document(2)))
@@ -183,7 +182,7 @@ func (p *probes) sets() {
 // set compares the types and the values of all rows of a call, as one text.
 func (p *probes) set(name string, args ...sample) {
 	cells, columns := "pg_typeof(a), a", "a"
-	if strings.HasPrefix(name, "jsonb_each") || name == "unnest" && len(args) == 2 {
+	if strings.HasPrefix(name, "jsonb_each") {
 		cells, columns = cells+", pg_typeof(b), b", "a, b"
 	}
 	from := callText(name, slices.Repeat([]string{"%s"}, len(args))) + " t(" + columns + ")"
