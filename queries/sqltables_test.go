@@ -223,12 +223,13 @@ func TestEditOfSQLWithWindows(t *testing.T) {
 	})
 }
 
-// TestEditTellsEqualNamesApart: an edit must not keep state that was computed from another column of the same name.
-func TestEditTellsEqualNamesApart(t *testing.T) {
+// TestEditOfSQLWithTheSameExplanation has edits that EXPLAIN does not show, and that the state does not fit.
+func TestEditOfSQLWithTheSameExplanation(t *testing.T) {
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		for i, c := range []struct{ text, before, after string }{
 			{"SELECT k, max(id) AS a, max(v) AS b FROM orders GROUP BY k HAVING max(%s) > 5", "id", "v"},
 			{"SELECT a.k, max(%s.v) FROM orders a JOIN orders b ON a.v < b.v GROUP BY 1", "a", "b"},
+			{"SELECT k, name FROM orders JOIN (VALUES ('a', '%s')) names (k, name) USING (k)", "Ada", "Anna"},
 		} {
 			name := fmt.Sprint("q", i)
 			s.create(sqlSpec(name, fmt.Sprintf(c.text, c.before)))

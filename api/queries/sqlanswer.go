@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"io"
 	"slices"
-	"strings"
 
 	"leat/api/gate"
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/queries/sql/copytext"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
@@ -88,23 +88,6 @@ func (w *rowWriter) appendJSON(dst []byte, values []codecs.Value) ([]byte, error
 		dst = codecs.AppendJSON(append(codecs.AppendJSONString(separated(dst, i), w.columns[i].Member), ':'), v)
 	}
 	return append(dst, '}'), nil
-}
-
-// appendCSV appends a row as COPY of Postgres writes it, in which only null is empty.
-func (w *rowWriter) appendCSV(dst []byte, values []codecs.Value) []byte {
-	for i, v := range values {
-		if dst = separated(dst, i); !v.IsNull() {
-			dst = appendField(dst, w.columns[i].Type.Format(v))
-		}
-	}
-	return dst
-}
-
-func appendField(dst []byte, text string) []byte {
-	if text != "" && text != `\.` && !strings.ContainsAny(text, ",\"\r\n") {
-		return append(dst, text...)
-	}
-	return append(append(append(dst, '"'), strings.ReplaceAll(text, `"`, `""`)...), '"')
 }
 
 // partBytes is the size in which the memory for an answer is reserved, and in which a download is sent.
@@ -205,7 +188,9 @@ type streamedAnswer struct {
 	completed  int
 	last       bool
 	writer     *rowWriter
-	header     []byte // for columnsHeader; nil if the last statement returns no rows
+	csvWriter  copytext.Writer
+	fields     []copytext.Field // of a line of CSV
+	header     []byte           // for columnsHeader; nil if the last statement returns no rows
 	tag        string
 }
 
@@ -226,10 +211,13 @@ func (a *streamedAnswer) Columns(columns []statements.Column) error {
 	}
 	a.writer = newRowWriter(columns)
 	if a.header = a.writer.appendColumns(nil); a.csv {
-		for i, c := range columns {
-			a.rows = appendField(separated(a.rows, i), c.Name)
+		var format copytext.Format
+		format.Set("format", "csv")
+		for _, c := range columns {
+			a.fields = append(a.fields, copytext.Field{Text: c.Name})
 		}
-		a.rows = append(a.rows, '\n')
+		a.csvWriter = copytext.NewWriter(format)
+		a.rows = a.csvWriter.AppendRow(a.rows, a.fields)
 	}
 	return nil
 }
@@ -239,11 +227,17 @@ func (a *streamedAnswer) Row(values []codecs.Value) (err error) {
 	case !a.last:
 		return nil
 	case a.csv:
-		a.rows = a.writer.appendCSV(a.rows, values)
+		for i, v := range values {
+			if a.fields[i].Null = v.IsNull(); !v.IsNull() {
+				a.fields[i].Text = a.writer.columns[i].Type.Format(v)
+			}
+		}
+		a.rows = a.csvWriter.AppendRow(a.rows, a.fields)
 	default:
 		a.rows, err = a.writer.appendJSON(a.rows, values)
+		a.rows = append(a.rows, '\n')
 	}
-	if a.rows = append(a.rows, '\n'); err != nil || len(a.rows) < partBytes {
+	if err != nil || len(a.rows) < partBytes {
 		return err
 	}
 	select {

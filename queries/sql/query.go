@@ -191,9 +191,9 @@ func (q *Query) Stages(o StageOptions) (stages []*relation.Node, read []Use, err
 // Explain describes the plan, with a line for each operation.
 func (q *Query) Explain() string { return logical.Explain(q.timed) }
 
-// SamePlan reports whether two queries apply the operations that Explain shows to the same columns.
+// SamePlan reports whether two queries apply the operations that Explain shows to the same columns and constants.
 func (q *Query) SamePlan(other *Query) bool {
-	return q.Explain() == other.Explain() && slices.Equal(logical.References(q.timed), logical.References(other.timed))
+	return q.Explain() == other.Explain() && logical.Details(q.timed) == logical.Details(other.timed)
 }
 
 // Equalities returns, by the index of a column of a table, the only values that the statement needs. It lacks the

@@ -13,9 +13,6 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// maxTableColumns is the limit of Postgres.
-const maxTableColumns = 1600
-
 const copyTableAdvice = "Write CREATE MATERIALIZED VIEW, or CREATE TABLE with its columns and then INSERT … SELECT."
 
 // CreateTable is CREATE TABLE.
@@ -114,8 +111,8 @@ func (r *reader) addColumn(c *CreateTable, n *ast.ColumnDef) {
 		r.refuse(int(n.TypeName.Location), "a serial column", "Write bigint, and give each row its number.")
 	case err != nil:
 		r.fail(at, err)
-	case len(c.Columns) == maxTableColumns:
-		r.fail(at, sqlstate.Errorf(sqlstate.TooManyColumns, "tables can have at most %d columns", maxTableColumns))
+	case len(c.Columns) == maxOutputs:
+		r.fail(at, sqlstate.Errorf(sqlstate.TooManyColumns, "tables can have at most %d columns", maxOutputs))
 	case c.column(n.Colname) >= 0:
 		r.fail(at, sqlstate.Errorf(sqlstate.DuplicateColumn, "column %q specified more than once", n.Colname))
 	case n.CollClause != nil && !slices.Contains(identifiers(n.CollClause.Collname), "C"):

@@ -163,7 +163,7 @@ var layers = map[string][]string{
 	"api/sources":                {"api/access", "api/node", "api/transport", "queries/source", "log/bus", "internal/fault"},
 	"api/node":                   {"api/access", "api/httperror", "api/transport", "cluster/kv", "log/bus", "internal/fault", "log"},
 	"api/keys":                   {"api/access", "api/httperror", "api/node", "api/transport", "cluster/kv", "codecs", "log/bus", "internal/fault"},
-	"api/queries":                {"internal/usertext", "api/gate", "codecs/jsoncodec", "queries/sql/scalar", "queries/sql/sqlstate", "queries/sql/sqltext", "queries/sql/sqltype", "queries/statements", "api/access", "api/httperror", "api/node", "api/schemas", "api/transport", "codecs", "codecs/registry", "log/bus", "internal/fault", "log", "queries", "queries/monitor", "queries/results", "queries/view", "queries/browse", "queries/engine", "queries/oneshot", "queries/spec"},
+	"api/queries":                {"internal/usertext", "api/gate", "codecs/jsoncodec", "queries/sql/copytext", "queries/sql/scalar", "queries/sql/sqlstate", "queries/sql/sqltext", "queries/sql/sqltype", "queries/statements", "api/access", "api/httperror", "api/node", "api/schemas", "api/transport", "codecs", "codecs/registry", "log/bus", "internal/fault", "log", "queries", "queries/monitor", "queries/results", "queries/view", "queries/browse", "queries/engine", "queries/oneshot", "queries/spec"},
 	"cluster/kv":                 {"cluster/state", "log/bus", "internal/fault"},
 	"api/access":                 {"internal/fault"},
 	"api/gate":                   {"api/access", "internal/fault"},

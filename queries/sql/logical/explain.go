@@ -38,48 +38,6 @@ func Explain(root *Node) string {
 	return b.String()
 }
 
-// References returns a number for each use of a column in a tree. It tells apart two trees for which Explain has the
-// same text because several columns have the same name. The numbers do not depend on columns that are not needed.
-func References(root *Node) (list []int) {
-	needs, numbers, last := Needs(root), map[scalar.ColumnID]int{}, 0
-	note := func(e *scalar.Expr) *scalar.Expr {
-		e.Walk(func(part *scalar.Expr) {
-			if part.Op == scalar.OpColumn {
-				list = append(list, numbers[part.Column])
-			}
-		})
-		return e
-	}
-	byPosition := map[*Node]bool{root: true} // the nodes whose columns are used without an expression
-	for _, n := range root.Nodes() {
-		for _, in := range n.Inputs {
-			byPosition[in] = Is[Union](n)
-		}
-	}
-	for _, n := range root.Nodes() {
-		op := Needed(n.Op, needs[n])
-		if project, is := op.(Project); is { // a copy of a column counts as that column
-			copies, computed := divide(project.Outputs, func(o Output) bool { return o.Expr.Op == scalar.OpColumn })
-			for _, o := range copies {
-				numbers[o.Column.Column] = numbers[o.Expr.Column]
-			}
-			op = Project{computed}
-		}
-		op.rewrite(note)
-		needed, _ := divide(n.Columns, within(needs[n]))
-		for _, c := range needed {
-			if numbers[c.Column] == 0 || Is[Union](n) {
-				last++
-				numbers[c.Column] = last
-			}
-		}
-		if byPosition[n] {
-			each(needed, note)
-		}
-	}
-	return list
-}
-
 // qualified returns the columns of all tables with names like o.id.
 func qualified(root *Node) Substitution {
 	names := Substitution{}
