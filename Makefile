@@ -28,7 +28,7 @@ demo: ## run a continuous query over real data on an embedded node
 
 .PHONY: cluster
 cluster: build ## run a cluster of N=3 nodes on this machine, its data in ./leat-cluster/3; 5 and 7 work as well
-	LEAT_CLUSTER_SQL_PORT=$${LEAT_CLUSTER_SQL_PORT:-5433} deploy/cluster.sh ./leat leat-cluster/$(N) $(N)
+	deploy/cluster.sh ./leat leat-cluster/$(N) $(N)
 
 .PHONY: build
 build: ## build ./leat, a static binary; what make does without a target
