@@ -25,7 +25,9 @@ const (
 	bufferBytes = 4 << 10
 	// flushBytes is the size at which messages are written although more will follow.
 	flushBytes = 32 << 10
-	headBytes  = 5 // the kind and the size of a message
+	// unsentBytes is what may wait in the socket. A client that reads this much within Limits.Timeout stays connected.
+	unsentBytes = 2 * gate.FreeBytes
+	headBytes   = 5 // the kind and the size of a message
 )
 
 // errGone ends a connection without a last message.
@@ -70,6 +72,7 @@ type conn struct {
 // serve answers a client until the connection ends, and closes it.
 func (s *Server) serve(ctx context.Context, socket net.Conn) {
 	c := &conn{Server: s, socket: socket, stream: socket}
+	gate.LimitUnsent(socket, unsentBytes)
 	requests := s.config.Gate.Requests
 	c.received.Budget, c.copied.Budget, c.trees.Budget = requests, requests, requests
 	c.hangup = s.config.Gate.OnHangup(socket, func() { c.end(errGone) })
@@ -121,7 +124,7 @@ func (c *conn) interrupt() {
 	c.cancel()
 }
 
-// forgetInterrupt is called when a client begins anew, because a request to cancel may come too late.
+// forgetInterrupt keeps a request to cancel that came after its statement had ended from cancelling the next one.
 func (c *conn) forgetInterrupt() {
 	if c.ctx.Err() != nil {
 		c.mu.Lock()

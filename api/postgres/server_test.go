@@ -146,6 +146,17 @@ func TestRollbackOfAWriteFails(t *testing.T) {
 	c.await("are not rolled back")
 }
 
+func TestLogHasNeitherRowsNorClosedCursors(t *testing.T) {
+	t.Parallel()
+	n := start(t, "")
+	c := connect(t, n.url(""))
+	c.want(`CREATE TABLE t (who text, n int); INSERT INTO t VALUES (current_user, 'private')`, "22P02")
+	c.want(`DECLARE c CURSOR FOR SELECT current_user FROM generate_series(1, 10000); CLOSE c`, "[]")
+	if log := n.log.String(); strings.Contains(log, "statement=") {
+		t.Error(log)
+	}
+}
+
 func TestPreparedLookupFollowsItsView(t *testing.T) {
 	t.Parallel()
 	n := start(t, "")

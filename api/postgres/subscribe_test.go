@@ -19,6 +19,7 @@ func TestSubscription(t *testing.T) {
 	c.want(`CREATE MATERIALIZED VIEW odd AS SELECT DISTINCT amount * '-Infinity'::float8 FROM orders;
 		DECLARE o CURSOR FOR SELECT * FROM subscribe(odd); MOVE ALL o; DELETE FROM orders; FETCH o`,
 		`[[delete ["-Inf"]  -Infinity]]`)
+	c.want(`DECLARE z CURSOR FOR SELECT 1 FROM subscribe(totals) LIMIT 0; FETCH ALL z`, "[]")
 	c.want(`SELECT * FROM subscribe(orders)`, "42809")
 	for _, refused := range []string{
 		`SELECT count(*) FROM subscribe(totals)`, `SELECT * FROM subscribe(totals) ORDER BY 1`,

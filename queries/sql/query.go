@@ -108,6 +108,11 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 		r.rows, q.Limit = r.rows.Inputs[0], top.Limit
 	}
 	q.root = b.Optimize(b.New(logical.Project{Outputs: q.outputs(b, r)}, r.rows), !o.Once)
+	if filter, is := q.root.Inputs[0].Op.(logical.Filter); is && o.Once {
+		if c := scalar.And(filter.Conditions...); c.Op == scalar.OpConstant && !c.Value.Bool() { // as for LIMIT 0
+			q.Limit = 0
+		}
+	}
 	q.Momentary = q.Momentary || o.System.Asked()
 	if b.systemTables > 0 && o.Describe == nil {
 		q.root = b.Materialize(q.root)

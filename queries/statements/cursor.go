@@ -81,8 +81,8 @@ func (c *Cursor) receive(ctx context.Context) (more bool, _ error) {
 	return true, nil
 }
 
-// Fetch passes on so many rows, with their notices. It passes fewer at the end, and if a subscription has no more at
-// the moment, but then at least one. It calls neither Columns nor Complete. After an error, rows may have been lost.
+// Fetch passes on up to most rows, with their notices. For a subscription it waits for the first row, and stops when
+// no more are ready. It calls neither Columns nor Complete. After an error, rows may have been lost.
 func (c *Cursor) Fetch(ctx context.Context, most int64, to Stream) (count int64, ended bool, err error) {
 	for p := &c.part; ; {
 		for ; len(p.notices) > 0; p.notices = p.notices[1:] {

@@ -91,6 +91,7 @@ type execution struct {
 	described []sqltype.Type     // sql.Options.Describe
 	statement string             // the text of the current one
 	system    *pgcatalog.Catalog // of the current statement; nil until it is bound
+	writes    bool               // the current statement changes rows
 	keeping   bool               // it is being bound for a keptPlan
 }
 
@@ -134,7 +135,7 @@ func (x *Executor) do(
 
 func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
-	e.now, e.statement, e.system = time.Now(), text, nil
+	e.now, e.statement, e.system, e.writes = time.Now(), text, nil, false
 	return err
 }
 

@@ -3,7 +3,6 @@ package statements
 import (
 	"encoding/json"
 	"strings"
-	"unicode/utf8"
 
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
@@ -63,8 +62,6 @@ func literalOf(value json.RawMessage) (text string) {
 }
 
 func checkText(text string) error {
-	if !utf8.ValidString(text) || strings.IndexByte(text, 0) >= 0 {
-		return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "UTF8"`)
-	}
-	return nil
+	_, err := sqltype.Of(sqltype.Text).Parse(text)
+	return err
 }

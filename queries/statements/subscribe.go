@@ -34,6 +34,9 @@ func (e *execution) subscribe(ctx context.Context, q bound, to Stream) (count in
 	if table == nil || table.Kind != sqltable.Query {
 		return 0, sqlstate.At(sql.ErrNotSubscribable(q.Subscription.View.Name), q.Subscription.At)
 	}
+	if q.Limit == 0 {
+		return 0, nil
+	}
 	e.leave() // it has been admitted if its text is long
 	changes, err := e.follow(ctx, table, q.Subscription.Offset)
 	if err != nil {

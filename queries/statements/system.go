@@ -3,6 +3,7 @@ package statements
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -23,9 +24,10 @@ func (e *execution) systemCatalog(ctx context.Context) *pgcatalog.Catalog {
 }
 
 // logCatalogFailure logs the statement that has failed if it is about the catalogue. Programs send these by themselves
-// and often hide their errors, so nothing else would show what the catalogue lacks.
+// and often hide their errors, so nothing else would show what the catalogue lacks. A statement that was cancelled,
+// as by closing its cursor, has not failed. One that writes is left out, because its text has the data of a user.
 func (e *execution) logCatalogFailure(err error) {
-	if e.system.Asked() {
+	if e.system.Asked() && !e.writes && !errors.Is(err, ErrCanceled) {
 		cmp.Or(e.config.Logger, slog.Default()).Warn("a statement about the catalogue has failed", "error", err,
 			"statement", fmt.Sprintf("%.*s", longTextBytes, e.statement))
 	}

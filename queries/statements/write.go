@@ -50,6 +50,7 @@ type blocks map[int32][]log.Block
 func (e *execution) write(
 	ctx context.Context, verb string, name sql.Object, collect func(*writer) error,
 ) (tag string, _ error) {
+	e.writes = true
 	table, err := e.writable(ctx, name.Name)
 	if err != nil {
 		return "", sqlstate.At(err, name.At)

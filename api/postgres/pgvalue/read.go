@@ -6,9 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"leat/codecs"
 	"leat/codecs/decimal"
@@ -38,10 +36,8 @@ func Read(t sqltype.Type, data []byte, inBinary bool, zone *time.Location) (code
 
 // CheckText returns an error unless a text is UTF-8 without a zero.
 func CheckText(text string) error {
-	if !utf8.ValidString(text) || strings.IndexByte(text, 0) >= 0 {
-		return sqlstate.Errorf(sqlstate.CharacterNotInRepertoire, `invalid byte sequence for encoding "UTF8"`)
-	}
-	return nil
+	_, err := sqltype.Of(sqltype.Text).Parse(text)
+	return err
 }
 
 // reader reads binary data. It keeps the first error, and its results are of no use after that.

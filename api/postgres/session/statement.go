@@ -147,7 +147,7 @@ func (s *Session) deallocate(name string) (tag string, err error) {
 	return "DEALLOCATE ALL", nil
 }
 
-// maxParsedBytes is the size at which a parsedCache begins again.
+// maxParsedBytes is the size at which a parsedCache is emptied.
 const maxParsedBytes = 4 << 20
 
 // parsedCache has the syntax trees and the plans of some statements. The caches of all sessions take at most half of
