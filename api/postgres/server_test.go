@@ -221,3 +221,35 @@ func BenchmarkPreparedLookup(b *testing.B) {
 		must(c.ExecPrepared(context.Background(), "p", key, nil, nil).Close())
 	}
 }
+
+func TestLocalLiteralIsNotStored(t *testing.T) {
+	t.Parallel()
+	c := connect(t, start(t, "").url(""))
+	c.want(`SET TIME ZONE 'Asia/Tokyo'`, "[]")
+	c.want(`CREATE VIEW v AS SELECT now() > '2026-01-01'`, "needs an offset")
+	c.want(`CREATE TABLE t (a timestamptz DEFAULT '2026-01-01')`, "needs an offset")
+}
+
+func TestCopyStoresNoMisreadRows(t *testing.T) {
+	t.Parallel()
+	n := start(t, "")
+	c, copying := connect(t, n.url("")), connect(t, n.url(""))
+	c.want(`CREATE TABLE t (a text, b text)`, "[]")
+	_, err := c.CopyFrom(t.Context(), strings.NewReader("x\n\\.\ny\n"), `COPY t (a) FROM STDIN`)
+	if err == nil || !strings.Contains(err.Error(), "22P04") {
+		t.Errorf("rows after the end mark: %v", err)
+	}
+	must(copying.Conn().Write(encode(`COPY t FROM STDIN`)))
+	must(copying.Frontend().Receive())
+	c.want(`DROP TABLE t; CREATE TABLE t (b text, a text)`, "[]")
+	must(copying.Conn().Write(encode(`d a\tb\n`, "c")))
+	copying.await("55000")
+	c.want(`SELECT count(*) FROM t`, "[[0]]")
+}
+
+func TestCursorOverReplacedTable(t *testing.T) {
+	t.Parallel()
+	c := connect(t, start(t, "").url(""))
+	const create = `CREATE TABLE t (a text); INSERT INTO t SELECT repeat('x', 5000) FROM generate_series(1, 1000);`
+	c.want(create+`DECLARE c CURSOR FOR TABLE t; DROP TABLE t;`+create+`MOVE ALL c`, "deleted while it was being read")
+}

@@ -133,6 +133,9 @@ func (s *store) checkReplaced(p *plan.Plan) error {
 	for i := range s.saved.Sources { // empty before anything has been read
 		topic, ok := s.topics.Topic(p.Sources[i].Topic)
 		if of := &s.saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
+			if p.IsOnce() {
+				return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic.Name)
+			}
 			return fault.New(fault.NotFound, "unknown_topic",
 				"source topic %q was deleted; the topic that has its name now is another one: POST /queries/%s/restart "+
 					"(leat query restart) starts the query over with it", topic.Name, p.Name)

@@ -52,6 +52,7 @@ type Options struct {
 	Assign []sqltype.Type
 	// Settings are those of the session; nil if there is none.
 	Settings *settings.Values
+	Literals scalar.Literals
 	// Describe is set in place of Params if only Query.Columns is needed. It has the types of the parameters, and Bind
 	// replaces an Unknown one by the type that its first use implies.
 	Describe   []sqltype.Type
@@ -100,7 +101,7 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 	q := &Query{Limit: -1, listed: s.node.ValuesLists != nil}
 	b := &binder{Planner: &q.planner, Options: o, statement: s.node, views: map[*Table]*named{}, nowAt: -1}
 	if b.bound = q; o.Settings.Zone() != nil {
-		b.Zone = &scalar.Zone{Location: o.Settings.Zone()}
+		b.Zone = &scalar.Zone{Location: o.Settings.Zone(), Literals: o.Literals}
 	}
 	r := b.query(s.node, nil)
 	if top, is := r.rows.Op.(logical.TopN); is && o.Once && len(top.Order)+len(top.Partition)+len(r.order) == 0 &&

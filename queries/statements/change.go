@@ -11,6 +11,7 @@ import (
 	"leat/codecs"
 	"leat/queries/sql"
 	"leat/queries/sql/copytext"
+	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltype"
 	"leat/queries/sqltable"
@@ -39,12 +40,19 @@ func (w *writer) columnNames() (names []string) {
 	return names
 }
 
+func (w *writer) assigned(a assignment) (columns []Column) {
+	for i, t := range a.types {
+		columns = append(columns, Column{Name: w.table.Columns[a.columns[i]].Name, Type: t})
+	}
+	return columns
+}
+
 // assign finds the columns of a list. nil stands for all columns.
 func (w *writer) assign(ctx context.Context, list []sql.AssignedColumn) (a assignment, err error) {
 	names := w.columnNames()
 	a.row = make([]codecs.Value, len(names))
 	for i, c := range w.table.Columns {
-		if a.row[i], err = w.defaultOf(ctx, c); err != nil {
+		if a.row[i], err = w.defaultOf(ctx, c, scalar.StoredLiterals); err != nil {
 			return a, sqlstate.Moved(err, -len(c.Default)-1)
 		}
 		if list == nil {
@@ -72,7 +80,7 @@ func (w *writer) assign(ctx context.Context, list []sql.AssignedColumn) (a assig
 }
 
 // defaultOf computes the default of a column. The position in an error refers to its expression.
-func (e *execution) defaultOf(ctx context.Context, c sqltable.Column) (codecs.Value, error) {
+func (e *execution) defaultOf(ctx context.Context, c sqltable.Column, literals scalar.Literals) (codecs.Value, error) {
 	const before = "SELECT "
 	value := codecs.NullValue()
 	if c.Default == "" {
@@ -84,6 +92,7 @@ func (e *execution) defaultOf(ctx context.Context, c sqltable.Column) (codecs.Va
 	}
 	q, err := sql.Bind(s, sql.Options{
 		Catalog: e.queries.Tables(ctx, true), Once: true, Now: e.now, Assign: []sqltype.Type{c.Type}, Settings: e.Settings,
+		Literals: literals,
 	})
 	if err != nil {
 		return value, sqlstate.Moved(err, -len(before))
@@ -196,6 +205,10 @@ func (w *writer) copyFrom(ctx context.Context, s *sql.CopyFrom) error {
 	a, err := w.assign(ctx, s.Columns)
 	if err != nil {
 		return err
+	}
+	if w.CopyColumns != nil && !slices.Equal(w.CopyColumns, w.assigned(a)) {
+		return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+			"the columns of relation %q have changed during COPY, so no row has been stored", w.table.Name)
 	}
 	data := cmp.Or(s.Data, w.CopyData)
 	if data == "" && w.Settings == nil {

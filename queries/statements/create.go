@@ -14,6 +14,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/spec"
 	"leat/queries/sql"
+	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sqltable"
 )
@@ -35,7 +36,7 @@ func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
 	}
 	for _, given := range c.Columns {
 		column := sqltable.Column{Name: given.Name, Type: given.Type, NotNull: given.NotNull, Default: given.Default}
-		if _, err := e.defaultOf(ctx, column); err != nil {
+		if _, err := e.defaultOf(ctx, column, scalar.LiteralsToStore); err != nil {
 			return sqlstate.At(sqlstate.Moved(err, given.DefaultAt), given.DefaultAt)
 		}
 		if !slices.ContainsFunc(c.Columns, func(other sql.ColumnDefinition) bool { return other.Name == given.Spelled }) {
@@ -61,6 +62,7 @@ func errOption(options sql.WithOptions, name, reason string) error {
 func (e *execution) created(err error, name sql.Object, ifNotExists bool, options sql.WithOptions) error {
 	if ifNotExists && hasState(err, sqlstate.DuplicateTable) {
 		e.notify(sqlstate.As(err).Message + ", skipping")
+		e.changedNothing()
 		return nil
 	}
 	problems, _ := cmp.Or(fault.As(err), &fault.Error{}).Detail["problems"].([]spec.Problem)
@@ -84,6 +86,12 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 		return err
 	}
 	q, named, err := e.bindView(ctx, c.Select, true)
+	if err == nil && e.Settings.Zone() != nil {
+		_, err = sql.Bind(c.Select, sql.Options{
+			Catalog: e.queries.Tables(ctx, true), System: e.systemCatalog(ctx), Once: true, Now: e.now,
+			Settings: e.Settings, Literals: scalar.LiteralsToStore,
+		})
+	}
 	switch {
 	case err != nil:
 		return err

@@ -77,6 +77,9 @@ func (e *execution) drop(ctx context.Context, c *sql.Drop) error {
 			d.named, offsets = append(d.named, o), append(offsets, name.At)
 		}
 	}
+	if d.named == nil {
+		e.changedNothing()
+	}
 	for i, o := range d.named {
 		if err := d.add(ctx, o); err != nil {
 			return sqlstate.At(err, offsets[i])

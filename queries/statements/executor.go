@@ -73,6 +73,10 @@ type Request struct {
 	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
 	CopyData string
 	Settings *settings.Values // of the session; nil if there is none
+	// CopyColumns are those for which the client has sent CopyData; nil if it has not been told any.
+	CopyColumns []Column
+	// Skipped, unless it is nil, is called for a statement that does nothing because of IF EXISTS or IF NOT EXISTS.
+	Skipped func()
 
 	endless bool // Timeout applies only to steps of the request
 }
@@ -221,6 +225,12 @@ func (e *execution) leave() {
 	if e.admitted {
 		<-e.running
 		e.admitted = false
+	}
+}
+
+func (e *execution) changedNothing() {
+	if e.Skipped != nil {
+		e.Skipped()
 	}
 }
 

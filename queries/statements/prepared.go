@@ -127,9 +127,7 @@ func (e *execution) describeWrite(
 ) (columns []Column, err error) {
 	_, err = e.write(ctx, "", table, func(w *writer) error { // which gets no row, and so appends nothing
 		a, err := w.assign(ctx, list)
-		for i, t := range a.types {
-			columns = append(columns, Column{Name: w.table.Columns[a.columns[i]].Name, Type: t})
-		}
+		columns = w.assigned(a)
 		if err == nil && rows != nil {
 			_, err = e.bind(ctx, rows(a.defaults), a.types)
 		}

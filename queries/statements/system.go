@@ -11,6 +11,7 @@ import (
 
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
+	"leat/queries/sql/scalar"
 	"leat/queries/sqltable"
 )
 
@@ -81,6 +82,7 @@ func (r *relations) columnsOfView(d *sqltable.Definition, tables sql.Catalog) (c
 	}
 	q, err := sql.Bind(s, sql.Options{
 		Catalog: tables, Once: true, Now: r.now, Settings: r.Settings, System: pgcatalog.New(onlyNames{r}, r.Settings),
+		Literals: scalar.StoredLiterals,
 	})
 	if err != nil {
 		return nil

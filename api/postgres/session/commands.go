@@ -72,14 +72,17 @@ func (s *Session) write(ctx context.Context, r statements.Request, p *statements
 	if c, ok := p.Command.(*sql.CopyFrom); ok {
 		columns, err := s.config.Executor.Describe(ctx, r, p.Statement, nil)
 		if err == nil {
+			r.CopyColumns = columns
 			r.CopyData, err = s.config.Client.CopyIn(ctx, c.Format, columns)
 		}
 		if err != nil {
 			return "", err
 		}
 	}
+	skipped := false
+	r.Skipped = func() { skipped = true }
 	tag, err := s.execute(ctx, r, p)
-	if e := sqlstate.As(err); e == nil && !strings.HasSuffix(tag, " 0") ||
+	if e := sqlstate.As(err); e == nil && !skipped && !strings.HasSuffix(tag, " 0") ||
 		e != nil && e.Code == sqlstate.StatementCompletionUnknown {
 		s.state.writes++
 	}

@@ -98,6 +98,9 @@ func (r *Reader) Next() (field Field, last bool, err error) {
 	if quoted {
 		return field, true, sqlstate.Errorf(sqlstate.BadCopyFileFormat, "unterminated CSV quoted field")
 	}
+	if !f.csv && data[:at] == `\.` && f.delimiter != '.' {
+		return field, true, sqlstate.Errorf(sqlstate.BadCopyFileFormat, `the end mark \. is not alone on the last line`)
+	}
 	if field = (Field{data[:at], data[:at] == *f.null}); len(r.text) != at {
 		field.Text = string(r.text)
 	}

@@ -17,7 +17,19 @@ import (
 type Zone struct {
 	Location *time.Location
 	Used     bool // the statement would have another meaning in UTC
+	Literals Literals
 }
+
+// Literals says how a literal without an offset is read. A view or a default is stored as text, and its literals have
+// to be the same instants in every session.
+type Literals int
+
+// The values of Literals.
+const (
+	LocalLiterals   Literals = iota // in the zone
+	StoredLiterals                  // in UTC
+	LiteralsToStore                 // it is refused if those two differ
+)
 
 // Mark returns e as an operand in the zone. Both may be nil.
 func (z *Zone) Mark(e *Expr) *Expr {
@@ -47,10 +59,15 @@ func (z *Zone) Refuse(what string) error {
 // parse reads a literal. z may be nil.
 func (z *Zone) parse(t sqltype.Type, text string) (codecs.Value, error) {
 	inUTC, err := t.Parse(text)
-	if z == nil || !t.HasZone() || err != nil {
+	if z == nil || z.Literals == StoredLiterals || !t.HasZone() || err != nil {
 		return inUTC, err
 	}
 	v, err := t.ParseIn(text, z.Location)
+	if z.Literals == LiteralsToStore && err == nil && v != inUTC {
+		return v, sqlstate.Errorf(sqlstate.FeatureNotSupported,
+			"outside the time zone UTC, a time in a view or a default needs an offset").
+			WithHint("Write '%.200s'.", t.FormatIn(v, z.Location))
+	}
 	z.Used = z.Used || v != inUTC
 	return v, err
 }
@@ -116,6 +133,10 @@ func (z *Zone) follow(call *Expr) error {
 		})}
 	case "generate_series":
 		call.zone = z
+	case "||": // it casts its operands to text
+		for i, a := range call.Args {
+			call.Args[i] = z.Mark(a)
+		}
 	default:
 		return z.Refuse(call.Name + " of a timestamp with time zone")
 	}
