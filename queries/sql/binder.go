@@ -86,7 +86,7 @@ func (l *level) resolve(e *scalar.Expr) *scalar.Expr {
 	}
 	l.Spend(e.Size() * (1 + len(l.grouping.keys)))
 	return e.Replace(func(part *scalar.Expr) *scalar.Expr {
-		if key := l.grouping.keyFor(part); key != nil && (part == e || part.Op != scalar.OpConstant) {
+		if key := l.grouping.keyFor(part); key != nil && part.Op != scalar.OpConstant {
 			return key
 		}
 		if part.Op != scalar.OpColumn {
@@ -98,6 +98,14 @@ func (l *level) resolve(e *scalar.Expr) *scalar.Expr {
 		l.checkGrouped(part.Column)
 		return nil
 	})
+}
+
+// resolveOutput is like resolve for a whole output. Only such a constant can be a key, as in SELECT 1 GROUP BY 1.
+func (l *level) resolveOutput(e *scalar.Expr) *scalar.Expr {
+	if key := l.grouping.keyFor(e); key != nil {
+		return key
+	}
+	return l.resolve(e)
 }
 
 // isDeferred reports whether an expression has a placeholder.

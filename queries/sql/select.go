@@ -96,7 +96,7 @@ func (l *level) simple(s *ast.SelectStmt) (r result) {
 		r.order = append(r.order, order...)
 	}
 	for i := range on {
-		on[i] = l.resolve(on[i])
+		on[i] = l.resolveOutput(on[i])
 	}
 	switch r = l.resolved(r); {
 	case distinct && on != nil:
@@ -110,10 +110,10 @@ func (l *level) simple(s *ast.SelectStmt) (r result) {
 // resolved returns a result over l.rows.
 func (l *level) resolved(r result) result {
 	for i, f := range r.fields {
-		r.fields[i].value = l.resolve(f.value)
+		r.fields[i].value = l.resolveOutput(f.value)
 	}
 	for i, k := range r.order {
-		r.order[i].Expr = l.resolve(k.Expr)
+		r.order[i].Expr = l.resolveOutput(k.Expr)
 	}
 	r.rows = l.rows
 	return r

@@ -179,6 +179,11 @@ func (t *timer) windowsOf(op Aggregate, in *Node) (*relation.Window, *Node, mark
 func (t *timer) aggregate(op Aggregate, n *Node) (*Node, marks) {
 	window, in, bounds := t.windowsOf(op, n.Inputs[0])
 	if window == nil {
+		isBound := func(k Output) bool { return k.Expr.Name == relation.WindowStart || k.Expr.Name == relation.WindowEnd }
+		if len(t.windows) > 0 && slices.ContainsFunc(op.Keys, isBound) {
+			t.warn("the query keeps the groups of all windows and emits their changes: to let them close, GROUP BY " +
+				"directly over tumble(), hop() or session(), and join tables afterwards or with as_of()")
+		}
 		return n, nil
 	}
 	bigint := sqltype.Of(sqltype.Int8)

@@ -20,6 +20,7 @@ SELECT x % 2 AS x, count(*) FROM a GROUP BY x;
 SELECT id AS "a.b", x AS "a b", s AS "(key)", n AS window_start FROM a GROUP BY 1, 2, 3, 4;
 
 -- Groups
+SELECT 1 AS one, sum(1) OVER () FROM a GROUP BY ROLLUP (1);
 SELECT count(*), sum(x), avg(x), array_agg(x), bool_or(x > 0), count(DISTINCT x) AS d, stddev(x) FROM nobody;
 SELECT count(*), sum(x), array_agg(x) FROM nothing;
 SELECT 1 AS one FROM nothing HAVING true;
