@@ -110,8 +110,14 @@ func TestOnceStopsInAJoinWithoutRows(t *testing.T) {
 func compareRefusalsOnce(t *testing.T, refused map[string]bool) {
 	members := refusalParts.Replace(`"with":{"s":{"source":TABLE_X,"group_by":["id","k"],"aggregate":{"v":"count()"}}},` +
 		`"join":{"type":"full",ON,"left":{"query":"s"},"right":TABLE_Y},"select":PAIR`)
+	refuseOnceAfter(t, refused, members, "hashjoin.Join", "stages.Final")
+	refuseOnceAfter(t, refused, `"source":{"topic":"x"},"group_by":["k"],"aggregate":{"n":"count()"},"max_disk_bytes":"1GiB"`,
+		"windows.Whole")
+}
+
+func refuseOnceAfter(t *testing.T, refused map[string]bool, members string, operators ...string) {
 	var want []string
-	for _, after := range []string{"", "hashjoin.Join", "stages.Final"} {
+	for _, after := range append([]string{""}, operators...) {
 		b, random := fakebus.New(), rand.New(rand.NewPCG(1, 0))
 		for _, topic := range []string{"x", "y"} {
 			if err := errors.Join(b.CreateTopic(topic, 1), b.AppendBlock(topic, 0, refusalRecords(random, 0))); err != nil {
@@ -123,7 +129,7 @@ func compareRefusalsOnce(t *testing.T, refused map[string]bool) {
 		})
 		f := &refuser{job: j, refusing: map[int]bool{}}
 		onceBuilt(j, func(op dataflow.Operator) dataflow.Operator {
-			if fmt.Sprintf("%T", op) != "*"+after {
+			if strings.TrimPrefix(fmt.Sprintf("%T", op), "*") != after {
 				return nil
 			}
 			return f

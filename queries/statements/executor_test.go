@@ -34,6 +34,15 @@ type watchedBus struct {
 	*fakebus.Bus
 	before     atomic.Pointer[func(topic string)]
 	commitTime atomic.Int64
+	cutOff     atomic.Bool // barriers wait for ever
+}
+
+func (b *watchedBus) Barrier(ctx context.Context, shard uint64, topics ...string) error {
+	if b.cutOff.Load() {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return b.Bus.Barrier(ctx, shard, topics...)
 }
 
 func (b *watchedBus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {

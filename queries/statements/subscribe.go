@@ -52,12 +52,21 @@ func (e *execution) subscribe(ctx context.Context, q bound, to Stream) (count in
 			e.notify("the view is stale: " + stale.Message + "; " + stale.Advice)
 		}
 		wasStale = stale != nil
-		err = s.round(ctx, changes, to)
+		if err = s.round(ctx, changes, to); err == nil && s.pending {
+			err = e.confirmQuiet(ctx, table)
+		}
 	}
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
 	return s.out.count, err
+}
+
+// confirmQuiet fails on a node that is cut off from the majority. Such a node sees no changes either.
+func (e *execution) confirmQuiet(ctx context.Context, table *sqltable.Definition) error {
+	ctx, cancel := context.WithTimeout(ctx, heartbeat)
+	defer cancel()
+	return e.queries.Snapshots().Await(ctx, []snapshot.Table{{Definition: table}}, 0, &snapshot.Notices{})
 }
 
 func (e *execution) follow(ctx context.Context, table *sqltable.Definition, offset string) (*view.Subscription, error) {

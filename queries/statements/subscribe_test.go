@@ -1,0 +1,45 @@
+package statements
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"leat/codecs"
+	"leat/queries/sql"
+	"leat/queries/sql/settings"
+)
+
+// rowStream is a Stream that calls a function for each row.
+type rowStream func()
+
+func (rowStream) Begin(int)              {}
+func (rowStream) Columns([]Column) error { return nil }
+func (rowStream) Notice(string)          {}
+func (rowStream) Complete(string) error  { return nil }
+func (rowStream) Flush() error           { return nil }
+func (rowStream) Set(sql.Setting) error  { return nil }
+
+func (f rowStream) Row([]codecs.Value) error {
+	f()
+	return nil
+}
+
+func TestSubscriptionFailsWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		n.want(`CREATE TABLE t (k int PRIMARY KEY); CREATE MATERIALIZED VIEW v AS TABLE t; TABLE v`, "SELECT 0")
+		parsed, err := sql.Parse("SELECT * FROM subscribe(v) LIMIT 5")
+		if err != nil {
+			t.Fatal(err)
+		}
+		offsets, r := 0, Request{Settings: settings.New("ada", "leat", 1)}
+		err = n.ExecutePrepared(t.Context(), r, &Prepared{Statement: parsed[0]}, rowStream(func() {
+			offsets++
+			n.bus.cutOff.Store(offsets >= 3)
+		}))
+		if err == nil || offsets != 3 {
+			t.Errorf("the node was cut off after 3 offsets, and has sent %d with the error %v", offsets, err)
+		}
+	})
+}
