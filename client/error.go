@@ -50,7 +50,7 @@ type Problem struct {
 	Line    int    `json:"line"`
 	Column  int    `json:"column"`
 	// SQL is nil unless the problem is in the member "sql". Its Line and Column count within the statement.
-	SQL *SQLProblem `json:"sql,omitempty"`
+	SQL *SQLProblem `json:"statement,omitempty"`
 }
 
 // SQLProblem is a problem with the statement of a spec.

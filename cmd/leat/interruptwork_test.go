@@ -75,8 +75,9 @@ func TestInterruptFinishesWork(t *testing.T) {
 	}{
 		{"produce t -f -", lines, exitFailure, "{\"a\":1}\n", "", ""},
 		{"produce t -f - --separator comma", "a,b\n1,2\n3,", exitFailure, "{\"a\":1,\"b\":2}\n", "", ""},
-		{"produce t -f - --idempotency-key k", lines, exitFailure, "", "", ""}, // a repetition would be refused
-		{"kv put n k -f -", lines, exitFailure, "", "", ""},                    // a part is no value
+		{"produce t -f - --idempotency-key k", lines, exitFailure, "", "", ""},    // a repetition would be refused
+		{"kv put n k -f -", lines, exitFailure, "", "", ""},                       // a part is no value
+		{"sql -f - --to DIR/old.csv", "DELETE FROM t\n", exitFailure, "", "", ""}, // its WHERE may be missing
 		{"consume t --group g --partition 0", "", exitFailure, committed, "", ""},
 		{"consume t --group g --share --follow", "", exitOK, committed, "", ""},
 		{"consume t --group g --partition 0 --to DIR/new.csv", "", exitFailure, committed, "new.csv", "a\r\n1\r\n"},

@@ -42,11 +42,11 @@ func newSQL(s *session) *cobra.Command {
 the file of -f, or standard input. -o may also be csv or ndjson, which print any number of rows.
 
 COPY … FROM STDIN takes the lines after it, up to a line \. If there are none, it reads standard input.`,
-		Example: `  leat sql 'SELECT origin, count(*) FROM flights GROUP BY 1 ORDER BY 2 DESC'
-  leat sql 'SELECT * FROM flights WHERE origin = $1' --param JFK -o csv
-  leat sql 'SELECT * FROM flights' --to flights.parquet
-  leat sql 'COPY flights FROM STDIN (FORMAT csv, HEADER)' < flights.csv
-  leat sql -f schema.sql`,
+		Example: `  leat sql 'CREATE TABLE delays (origin text, minutes int)'
+  echo JFK,12 | leat sql 'COPY delays FROM STDIN (FORMAT csv)'
+  leat sql 'SELECT origin, count(*) FROM delays GROUP BY 1 ORDER BY 2 DESC'
+  leat sql 'SELECT * FROM delays WHERE origin = $1' --param JFK -o csv
+  leat sql 'SELECT * FROM delays' --to delays.parquet`,
 		RunE: s.asking(r.run),
 	}
 	flags := c.Flags()

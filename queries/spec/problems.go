@@ -27,7 +27,7 @@ type Problem struct {
 	Message string      `json:"message"`
 	Line    int         `json:"line"`
 	Column  int         `json:"column"`
-	SQL     *SQLProblem `json:"sql,omitempty"`
+	SQL     *SQLProblem `json:"statement,omitempty"`
 	Code    string      `json:"-"`
 	Kind    fault.Kind  `json:"-"`
 
