@@ -98,7 +98,9 @@ func (g *generator) ranked() relation {
 			commas(g.sortKeys(rows.scope, 1)) + ")"
 	}
 	first, second := g.key(rows.scope), g.key(rows.scope)
-	return g.derived(fmt.Sprintf("(SELECT * FROM (SELECT %s AS c1, %s AS c2, %s AS c3 FROM %s) AS ranked WHERE c3 %s)",
+	// Without OFFSET 0, Postgres 15 reuses the rows of one outer row for the next if a subquery compares c3 with that row.
+	const form = "(SELECT * FROM (SELECT %s AS c1, %s AS c2, %s AS c3 FROM %s OFFSET 0) AS ranked WHERE c3 %s)"
+	return g.derived(fmt.Sprintf(form,
 		first.text, second.text, call, rows.text, g.oneOf("= 1", "<= 2", "< 4", "= 2", "BETWEEN 2 AND 3", "> 1")),
 		first.kind, second.kind, integer)
 }
