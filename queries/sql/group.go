@@ -109,8 +109,8 @@ func callAggregate(call scalar.AggregateCall, order []scalar.SortKey, at place) 
 }
 
 // group groups l.rows if the statement asks for that, and reports whether it does.
-func (l *level) group(s *ast.SelectStmt, outputs []field) bool {
-	g, by := &l.grouping, &groupBy{level: l, outputs: outputs}
+func (l *level) group(s *ast.SelectStmt, r result) bool {
+	g, by := &l.grouping, &groupBy{level: l, outputs: r.fields}
 	if s.GroupClause == nil && s.HavingClause == nil && g.calls == nil && g.session == nil {
 		return false
 	}
@@ -127,6 +127,9 @@ func (l *level) group(s *ast.SelectStmt, outputs []field) bool {
 	}
 	g.input, g.keys, g.sets, g.set = l.rows, by.keys, sets, scalar.Int(0)
 	if len(sets) == 1 {
+		if l.Once {
+			g.sortKeys(op.Keys, r.order)
+		}
 		l.rows = l.New(op, l.rows)
 	} else {
 		l.groupBySets(op)
@@ -134,6 +137,16 @@ func (l *level) group(s *ast.SelectStmt, outputs []field) bool {
 	l.rows = l.Extend(l.rows, dependent...)
 	g.output = l.rows
 	return true
+}
+
+// sortKeys moves the keys that ORDER BY names to the front. Groups leave in the order of their keys, so the rows of a
+// single SELECT are then often sorted already.
+func (g *grouping) sortKeys(keys []logical.Output, order []scalar.SortKey) {
+	ranks := map[*scalar.Expr]int{}
+	for i, k := range slices.Backward(order) {
+		ranks[g.keyFor(k.Expr)] = i - len(order)
+	}
+	slices.SortStableFunc(keys, func(a, b logical.Output) int { return ranks[a.Column] - ranks[b.Column] })
 }
 
 // groupBySets makes the union of the groups of each grouping set. The keys that a set lacks are null.

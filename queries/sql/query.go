@@ -62,7 +62,7 @@ type Options struct {
 // Query is a SELECT that has been bound and optimized. It is immutable.
 type Query struct {
 	Columns []Output
-	// Order has further members of the rows, by which the caller has to sort them. It is only set with Options.Once.
+	// Order has the members of the rows, by which the caller has to sort them. It is only set with Options.Once.
 	Order []Order
 	// Limit is the number of rows after which the caller has to stop, or -1. Other limits are a part of the plan.
 	Limit      int64
@@ -168,7 +168,12 @@ func (q *Query) outputs(b *binder, r result) (outputs []logical.Output) {
 	}
 	for i := 0; b.Once && i < len(r.order); i++ {
 		k, rank := r.order[i], scalar.Rank(r.order[i].Expr)
-		q.Order = append(q.Order, Order{add("(order)", rank), rank.Type, k.Descending, k.NullsFirst})
+		if same := slices.IndexFunc(outputs, func(o logical.Output) bool { return o.Expr.Equal(rank) }); same >= 0 {
+			outputs = append(outputs, outputs[same]) // the JSON of a row has that member once
+		} else {
+			add("(order)", rank)
+		}
+		q.Order = append(q.Order, Order{outputs[len(outputs)-1].Column.Name, rank.Type, k.Descending, k.NullsFirst})
 	}
 	return outputs
 }

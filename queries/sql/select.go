@@ -74,7 +74,7 @@ func (l *level) simple(s *ast.SelectStmt) (r result) {
 	l.clause = clause{name: "HAVING", aggregates: true}
 	having := l.conditions(s.HavingClause)
 
-	grouped := l.group(s, r.fields)
+	grouped := l.group(s, r)
 	l.filter(having)
 	for _, call := range l.windows.calls {
 		l.resolve(call)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"leat/codecs"
 	"leat/queries/sql/settings"
@@ -118,7 +119,8 @@ func listing(kind Kind, prefix string) func(*builder, *relation) {
 }
 
 func (r *relation) definition() any {
-	return when(r.details().Definition != "", r.details().Definition)
+	text := strings.TrimRight(r.details().Definition, "; \t\r\n")
+	return when(text != "", " "+text+";") // tools cut off the semicolon that Postgres adds
 }
 
 func (b *builder) statistics(r *relation) {

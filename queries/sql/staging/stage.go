@@ -65,7 +65,10 @@ func (s *stager) project(r rows, m *members) *relation.Node {
 // results returns the last nodes of the last stage.
 func (s *stager) results(r rows) *relation.Node {
 	m := &members{names: labels{}}
-	for _, c := range r.of.Columns {
+	for i, c := range r.of.Columns {
+		if slices.Contains(r.of.Columns[:i], c) {
+			continue
+		}
 		if c.Name == Reserved && r.node.Changes == relation.Retract {
 			logical.Refuse(sqlstate.Errorf(sqlstate.FeatureNotSupported, "the name %q marks deleted rows in results", c.Name).
 				WithHint("Give the column another name with AS."))
@@ -73,7 +76,7 @@ func (s *stager) results(r rows) *relation.Node {
 		m.add(c.Name, scalar.Encode(r.values[c.Column]))
 	}
 	if r.ranking != nil {
-		if rank(r.ranking, m); len(m.columns) > len(r.of.Columns) { // the results must not have further members
+		if rank(r.ranking, m); len(m.columns) > len(r.of.Has) { // the results must not have further members
 			return s.results(s.cut(r))
 		}
 	}
