@@ -80,10 +80,10 @@ type shared struct {
 	hasBags      bool
 	withdraws    bool // rows may have to be withdrawn
 
-	limit  int64         // memory above which the cache of an owner is emptied
+	limit int64 // memory above which the cache of an owner is emptied
 
-	transient bool // see Config
-	oldest *oldestStarts // nil unless spaces.starts is used
+	transient bool          // see Config
+	oldest    *oldestStarts // nil unless spaces.starts is used
 }
 
 // New makes an Aggregate without state. It fails if the time to live is out of range, or if an aggregate has an unknown

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/dataflow/keyed"
 	"leat/log"
@@ -231,6 +232,10 @@ func TestStateOfATableOfConstantSize(t *testing.T) {
 		arguments := f.Arguments()
 		if s := f.Second; s != nil && s.IsNumber() {
 			arguments = fmt.Sprintf("(x, %d)", min(max(3, s.Min), s.Max))
+		} else if s != nil && s.IsText {
+			arguments = "(string(x), ',')"
+		} else if f.Only == codecs.Bool {
+			arguments = "(y > 3)"
 		}
 		if f.FollowsTables() {
 			specs[f.Name] = table + `"group_by":["g"],"aggregate":{"a":"` + f.Name + arguments + `"}`

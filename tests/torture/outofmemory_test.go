@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/codecs"
 	"leat/internal/testenv"
 	"leat/operators/aggregates"
 )
@@ -42,11 +43,15 @@ func callsOf(table bool, text string, names ...string) string {
 			continue
 		}
 		arguments := text
-		if f.Numbers {
+		if f.Numbers || f.Only == codecs.Int {
 			arguments = "id"
+		} else if f.Only == codecs.Bool {
+			arguments = "id > 0"
 		}
 		if f.Second != nil && f.Second.IsNumber() {
-			arguments += ", 3"
+			arguments += fmt.Sprint(", ", min(3, f.Second.Max))
+		} else if f.Second != nil && f.Second.IsText {
+			arguments += ", ','"
 		} else if f.Second != nil {
 			arguments += ", id"
 		}
