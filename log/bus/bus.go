@@ -40,7 +40,7 @@ type Topic struct {
 type Partition struct {
 	Partition int32
 	First     log.Offset // the oldest record that is kept
-	Next      log.Offset // one past the last applied record
+	Next      log.Offset // one past the last applied record, or the stable offset while a transaction is open
 	Bytes     int64      // on disk, all segments
 	Shard     uint64     // the raft group that replicates it
 	Sealed    bool       // no more records will come; always false in a replicated log
@@ -49,7 +49,13 @@ type Partition struct {
 	Moved     bool       // it was created in another shard
 	// CompactedTo bounds the records that have replaced older ones in this replica since its node started.
 	CompactedTo log.Offset
+	// Withheld is the number of records from Next on. They cannot be read until HeldBy has ended.
+	Withheld int64
+	HeldBy   *OpenTransaction // the oldest one; nil if Withheld is 0
 }
+
+// End returns the offset that the next record will get.
+func (p Partition) End() log.Offset { return p.Next + log.Offset(p.Withheld) }
 
 // OffsetRange is the offsets from one up to but not including another.
 type OffsetRange struct{ From, To log.Offset }
@@ -111,6 +117,9 @@ type Producer struct {
 	// Resumes lets the batch have any sequence if the partition does not know the producer, for example because it has
 	// forgotten it. The caller has to know that the producer will not send an earlier batch.
 	Resumes bool
+	// Transactional adds the batch to the producer's transaction. If that is not open in the partition, the error is
+	// CodeTransactionState.
+	Transactional bool
 }
 
 // Appended is the position of appended records. They are as durable as the node's write concern demands.
