@@ -1,0 +1,151 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"leat/cluster/proposal"
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/internal/fault"
+	"leat/log"
+)
+
+// Read returns complete frames, beginning with the one that contains the offset from: about maxBytes, but at least one
+// frame. It reuses buf if that is large enough. If from is below the first offset, the error is OutOfRange.
+func (t *Topics) Read(topic string, partition int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+	return t.read(topic, partition, reads.Records{From: from, MaxBytes: maxBytes, Unpacked: true}, buf)
+}
+
+// ReadPacked is like Read, but packed batches stay as they are.
+func (t *Topics) ReadPacked(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
+	return t.read(topic, p, reads.Records{From: from, MaxBytes: maxBytes}, buf)
+}
+
+func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte) (frames log.Frames, err error) {
+	found, s, err := t.shards.locate(topic, partition)
+	if err != nil {
+		return log.Frames{}, err
+	}
+	if !s.contents.IsCurrent() || s.contents.MayLack(state.PartitionID{Topic: found.ID, Partition: partition}) {
+		return t.readElsewhere(topic, partition, r)
+	}
+	p, err := s.partition(found, partition)
+	if err != nil {
+		return log.Frames{}, err
+	}
+	if r.Unpacked {
+		frames, err = p.Read(r.From, r.MaxBytes, buf)
+	} else {
+		frames, err = p.ReadPacked(r.From, r.MaxBytes, buf)
+	}
+	if err != nil {
+		err = t.shards.explainClosed(topic, s, err)
+		return log.Frames{}, fmt.Errorf("read %s/%d at %d: %w", topic, partition, r.From, err)
+	}
+	return frames, nil
+}
+
+// readElsewhere is read at the leader of the partition's shard.
+func (t *Topics) readElsewhere(topic string, p int32, r reads.Records) (log.Frames, error) {
+	stored, _, err := readPartition(t.shards.life(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
+		r.ID = id
+		return r
+	})
+	if err != nil {
+		return log.Frames{}, fmt.Errorf("read %s/%d at %d from another node: %w", topic, p, r.From, err)
+	}
+	return log.StoredFrames(stored, r.From)
+}
+
+// Wait returns a channel that is closed once the partition's next offset is above after, or the partition is closed. It
+// may be closed earlier, so callers have to check.
+func (t *Topics) Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error) {
+	found, s, err := t.shards.locate(topic, partition)
+	if err != nil {
+		return nil, err
+	}
+	if !s.contents.IsCurrent() {
+		return s.contents.Arrival(state.PartitionID{Topic: found.ID, Partition: partition}, after), nil
+	}
+	p, err := s.partition(found, partition)
+	if err != nil {
+		return nil, err
+	}
+	if s.store.Moves().HasFenced() && t.shards.isFenced(topic, partition) { // the next record is appended in another shard
+		soon := make(chan struct{})
+		time.AfterFunc(retryEvery, func() { close(soon) })
+		return soon, nil
+	}
+	return p.Wait(after), nil
+}
+
+// OffsetAtTime returns the offset of the first record whose append time is ms or later.
+func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
+	offset, _, err := readPartition(t.shards.life(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
+		return reads.OffsetAtTime{ID: id, Ms: ms}
+	})
+	return offset, err
+}
+
+// OffsetAtTimestamp returns the first record whose timestamp is ms or later, see log.Partition.SearchTimestamp. If ctx
+// ends while the partition is being indexed, the error is Unavailable, and the next call continues the work.
+func (t *Topics) OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error) {
+	_, s, err := t.shards.locate(topic, p)
+	if err == nil && !s.contents.IsCurrent() { // the leader has to know this read, which is as new as that command
+		err = t.commands.everywhere(ctx, proposal.KindResumable)
+	}
+	for err == nil && ctx.Err() == nil {
+		var found log.Timestamped
+		found, _, err = readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {
+			return reads.OffsetAtTimestamp{ID: id, Ms: ms}
+		})
+		if err == nil && !found.Pending {
+			return found, nil
+		}
+		if ctx.Err() != nil {
+			err = nil // the leader goes on indexing
+		}
+	}
+	if err == nil {
+		err = fault.New(fault.Unavailable, "not_ready", "The timestamps of %s/%d are still being indexed", topic, p)
+	}
+	return log.Timestamped{}, err
+}
+
+// Quiet returns the remaining time in ms until a partition has had no append for spanMs of its shard's log time, and
+// the end of the partition. leftMs is 0 or less if the partition has already been quiet for that long. On a replica
+// that is behind, a partition becomes quiet later, never earlier, because log time is then behind too. For a partition
+// without records, the time since the creation of its topic counts.
+//
+// Log time does not advance while nothing is written. If the span may be over according to the clock of this node,
+// Quiet proposes an empty entry to advance log time.
+func (t *Topics) Quiet(
+	ctx context.Context, topic string, partition int32, spanMs int64,
+) (leftMs int64, end log.Offset, err error) {
+	found, s, err := t.shards.locate(topic, partition)
+	if err != nil {
+		return 0, 0, err
+	}
+	silence := func() (a reads.Silent, silentMs int64, err error) {
+		a, _, err = readPartition(ctx, t.shards, topic, partition, func(id state.PartitionID) reads.Silence {
+			return reads.Silence{ID: id}
+		})
+		return a, a.LogTimeMs - cmp.Or(a.LastMs, found.CreatedMs), err
+	}
+	a, silentMs, err := silence()
+	leftMs = spanMs - silentMs
+	if err != nil || leftMs <= 0 {
+		return leftMs, a.End, err
+	}
+	if ahead := a.NowMs - a.LogTimeMs; ahead < leftMs {
+		return leftMs - max(0, ahead), a.End, nil
+	}
+	if _, err := t.router.call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {
+		return 0, 0, fmt.Errorf("move log time forward: %w", err)
+	}
+	a, silentMs, err = silence()
+	return spanMs - silentMs, a.End, err
+}
