@@ -14,36 +14,68 @@ import (
 	"leat/internal/testenv"
 )
 
-// Every example of docs/http.md is run, in order, against one server; -update
+// Every example of docs/http is run, in order, against one server; -update
 // writes the answers in.
 func TestHTTPDocExamples(t *testing.T) {
 	t.Parallel()
-	docExamples(t, "../docs/http.md", 25, func(r *route) bool { return !schemas.Owns(r.path) && !aboutSources(r) })
+	pages := []string{"http", "http/topics", "http/consume", "http/kv", "http/queries", "http/sql", "http/one-time",
+		"http/cluster"}
+	docExamples(t, pages, 25, func(r *route) bool { return !schemas.Owns(r.path) && !aboutSources(r) })
 }
 
 // So are those of docs/schemas.md, which is about the registry's calls.
 func TestSchemaDocExamples(t *testing.T) {
 	t.Parallel()
-	docExamples(t, "../docs/schemas.md", 10, func(r *route) bool { return schemas.Owns(r.path) })
+	docExamples(t, []string{"schemas"}, 10, func(r *route) bool { return schemas.Owns(r.path) })
 }
 
 func aboutSources(r *route) bool {
 	return strings.HasPrefix(r.path, "/sources") || strings.HasPrefix(r.path, "/connections")
 }
 
-// docExamples runs the examples of a document, of which it has to have some. The document
-// mentions every route that it is about, and has an example of each that takes a body.
-func docExamples(t *testing.T, path string, atLeast int, about func(*route) bool) {
-	doc, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+// docExamples runs the examples of some pages, in order and against one server. Together, the pages
+// mention every route that they are about, and have an example of each that takes a body.
+func docExamples(t *testing.T, pages []string, atLeast int, about func(*route) bool) {
 	s := serve(t, func(c *Config) { c.Dev, c.AutoCreate = true, true })
-	var out strings.Builder
-	examples := 0
-	inside := false
+	var doc []byte
 	answered := map[string]bool{}
-	for _, l := range strings.SplitAfter(string(doc), "\n") {
+	for _, page := range pages {
+		path := "../docs/" + page + ".md"
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		testenv.Golden(t, path, s.runExamples(string(text), answered))
+		doc = append(doc, text...)
+	}
+	if examples := bytes.Count(doc, []byte("\n$ curl ")); examples < atLeast {
+		t.Errorf("only %d examples", examples)
+	}
+	for _, r := range routeTable(handlers{}) {
+		if !about(&r) {
+			continue
+		}
+		if r.call.body != nil && !answered[r.method+" "+r.path] {
+			t.Errorf("%s have no example of %s", pages, r.name())
+		}
+		name := transport.Pattern(r.path)
+		if want := "`" + r.method + " " + name; !bytes.Contains(doc, []byte(want+"`")) && !bytes.Contains(doc, []byte(want+"?")) {
+			t.Errorf("%s do not mention %s %s", pages, r.method, name)
+		}
+		for _, p := range r.named() {
+			p = strings.TrimSuffix(p, transport.Repeated)
+			if !bytes.Contains(doc, []byte("`"+p)) && !bytes.Contains(doc, []byte(p+"=")) {
+				t.Errorf("%s do not mention parameter %s", pages, p)
+			}
+		}
+	}
+}
+
+// runExamples returns the page with the server's answers, and adds the routes that succeeded to answered.
+func (s *testServer) runExamples(page string, answered map[string]bool) string {
+	var out strings.Builder
+	inside := false
+	for _, l := range strings.SplitAfter(page, "\n") {
 		switch {
 		case strings.HasPrefix(l, "```console"):
 			inside = true
@@ -52,7 +84,6 @@ func docExamples(t *testing.T, path string, atLeast int, about func(*route) bool
 		case inside && !strings.HasPrefix(l, "$ "):
 			continue // an answer: written anew
 		case inside:
-			examples++
 			out.WriteString(l)
 			request, a := s.curl(strings.TrimSpace(l[2:]))
 			out.WriteString(strings.TrimSuffix(a.body, "\n") + "\n")
@@ -72,28 +103,7 @@ func docExamples(t *testing.T, path string, atLeast int, about func(*route) bool
 		}
 		out.WriteString(l)
 	}
-	if examples < atLeast {
-		t.Errorf("only %d examples", examples)
-	}
-	testenv.Golden(t, path, out.String())
-	for _, r := range routeTable(handlers{}) {
-		if !about(&r) {
-			continue
-		}
-		if r.call.body != nil && !answered[r.method+" "+r.path] {
-			t.Errorf("%s has no example of %s", path, r.name())
-		}
-		name := transport.Pattern(r.path)
-		if want := "`" + r.method + " " + name; !bytes.Contains(doc, []byte(want+"`")) && !bytes.Contains(doc, []byte(want+"?")) {
-			t.Errorf("%s does not mention %s %s", path, r.method, name)
-		}
-		for _, p := range r.named() {
-			p = strings.TrimSuffix(p, transport.Repeated)
-			if !bytes.Contains(doc, []byte("`"+p)) && !bytes.Contains(doc, []byte(p+"=")) {
-				t.Errorf("%s does not mention parameter %s", path, p)
-			}
-		}
-	}
+	return out.String()
 }
 
 // curl does what a curl command line of the document does, with the token of --dev.

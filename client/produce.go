@@ -21,7 +21,7 @@ type ProduceOptions struct {
 	Base64         bool              // each line is a record in base64, so records can have any bytes
 	Envelope       bool              // lines are JSON objects with key, value, headers and partition
 	Repartition    bool              // ignore the partitions in envelopes, as for a topic with another number of them
-	Mode           string            // sealed or rocket, see docs/http.md; "" = the default of the node
+	Mode           string            // sealed or rocket, see docs/http/topics.md; "" = the default of the node
 }
 
 // Produced is the result of a produce request.

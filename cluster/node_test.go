@@ -225,7 +225,7 @@ func TestAsyncAppendsAreAnsweredWhenQueued(t *testing.T) {
 	}
 }
 
-// TestMemoryOfIdlePartitions holds what docs/operations.md says an idle partition costs.
+// TestMemoryOfIdlePartitions holds what docs/operations/capacity.md says an idle partition costs.
 func TestMemoryOfIdlePartitions(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)

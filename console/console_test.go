@@ -89,7 +89,7 @@ func TestCompletionsAreWhole(t *testing.T) {
 	column := regexp.MustCompile("(?m)^\\| ((?:`[^`]+`(?:, | )?)+)\\|")
 	others := regexp.MustCompile(`(?m)^\| (letters|member \| column) \|.*\n(\|.*\n)+`) // tables of formats and types
 	found := 0
-	for _, page := range []string{"README", "sources", "joins", "windows", "sinks", "expressions"} {
+	for _, page := range []string{"README", "input", "joins", "windows", "sinks", "expressions"} {
 		text, err := os.ReadFile("../docs/queries/" + page + ".md")
 		if err != nil {
 			t.Fatal(err)

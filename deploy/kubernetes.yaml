@@ -1,6 +1,6 @@
 # A cluster of three nodes, at http://leat.leat:1109 for the pods of the Kubernetes cluster. Before
 # "kubectl apply" it needs a namespace, a token and the certificates that the nodes show each other;
-# docs/operations.md has the commands.
+# docs/operations/install.md has the commands.
 apiVersion: v1
 kind: Service
 metadata:

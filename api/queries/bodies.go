@@ -20,7 +20,7 @@ type OnceQuery struct {
 	} `json:"transform,omitempty"`
 }
 
-// OnceMember is a member whose own members docs/http.md describes.
+// OnceMember is a member whose own members docs/http/one-time.md describes.
 type OnceMember = map[string]any
 
 // Source is a range of a partition: from an offset, or from the commit of a group on.

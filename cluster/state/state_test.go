@@ -204,7 +204,7 @@ func TestGroupNames(t *testing.T) {
 	}
 }
 
-// TestMemoryOfIdleThings holds what docs/operations.md says an idle thing costs.
+// TestMemoryOfIdleThings holds what docs/operations/capacity.md says an idle thing costs.
 func TestMemoryOfIdleThings(t *testing.T) {
 	heap := func() int64 {
 		runtime.GC()

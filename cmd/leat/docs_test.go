@@ -129,7 +129,7 @@ func fenced(text string) string {
 }
 
 // TestNamesOfSettings: the names of the flag, the variable and the key of an option follow
-// from each other, as docs/operations.md says.
+// from each other, as docs/configuration.md says.
 func TestNamesOfSettings(t *testing.T) {
 	t.Parallel()
 	visitOptions(newRoot(&session{shell: osShell()}), func(_ *cobra.Command, f *pflag.Flag) {

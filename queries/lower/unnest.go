@@ -10,7 +10,7 @@ import (
 // unnestKind makes a row of each element of an array. The event time may be a field of the element.
 var unnestKind = kind{
 	Step: spec.Step{
-		Member:   spec.Member{Name: "unnest", About: "makes a row of each element of an [array](sources.md#arrays)"},
+		Member:   spec.Member{Name: "unnest", About: "makes a row of each element of an [array](input.md#arrays)"},
 		Read:     func(r *spec.Reader, _ *spec.Query, n *spec.Node) any { return readUnnest(r, n) },
 		OfSource: true,
 	},

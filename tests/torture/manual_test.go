@@ -14,7 +14,7 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestOperationsManual runs the commands of docs/operations.md as they stand there, in one
+// TestOperationsManual runs the commands of docs/operations as they stand there, in one
 // shell and in their order, on ports of its own: nodes are restarted, added, removed,
 // replaced and put back, backed up and restored, and of three two are lost. In the end the
 // new node has what the cluster had.
@@ -25,9 +25,13 @@ func TestOperationsManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile("../../docs/operations.md")
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, name := range []string{"cluster", "security", "backup", "recovery"} {
+		page, err := os.ReadFile("../../docs/operations/" + name + ".md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	dir := t.TempDir()
 	if path, err = filepath.Abs(path); err == nil {
@@ -69,7 +73,7 @@ func manual(t *testing.T, text string, first int) string {
 		script += commands
 	}
 	if blocks < 10 {
-		t.Errorf("docs/operations.md has %d blocks of commands", blocks)
+		t.Errorf("docs/operations has %d blocks of commands", blocks)
 	}
 	return regexp.MustCompile(`\b70[012]\d\b`).ReplaceAllStringFunc(script, func(port string) string {
 		n, err := strconv.Atoi(port)

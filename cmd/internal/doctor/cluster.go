@@ -197,7 +197,7 @@ func (d *Doctor) checkMember(n *api.NodeState, v *visit, by string) Finding {
 			v.err), "check --host and --url of that node, and --ca here"}
 	case n.DiskState != nil && n.Full:
 		return Finding{name, StatusFail, fmt.Sprintf("%s: its disk is full (%d MiB left)", place, n.Free>>20),
-			`delete records, enlarge the disk or add a node: docs/operations.md, "Disk and retention"`}
+			`delete records, enlarge the disk or add a node: docs/operations/capacity.md, "Disk and retention"`}
 	case v.unready != "":
 		return Finding{name, StatusFail, fmt.Sprintf("%s: is not ready: %s", place, v.unready),
 			"it may yet catch up; its log says more"}
@@ -270,7 +270,7 @@ func checkQuorum(seen api.ClusterState) Finding {
 	}
 	weakest := slices.MinFunc(all, func(a, b majority) int { return a.spare() - b.spare() })
 	message := fmt.Sprintf("%d of %d voting members answer node %s", all[0].there, all[0].voters, seen.NodeID)
-	const restore = `start the others; where their directories are lost, docs/operations.md, "A majority is lost"`
+	const restore = `start the others; where their directories are lost, docs/operations/recovery.md, "A majority is lost"`
 	if all[0].spare() < 0 {
 		return Finding{"quorum", StatusFail, message + ": nothing can be written", restore}
 	}

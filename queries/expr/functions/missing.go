@@ -20,7 +20,7 @@ var missing = []*Function{
 	{Name: "change_time", Result: KindInt | KindNull, Doc: ofChange},
 	{Name: "before", Result: KindObject | KindNull, Doc: ofChange},
 	{Name: "header", Args: []Arg{anything(`"name"`)},
-		Doc: "a [header](../http.md#headers) of the record, null if it has none of that name; in a join `left.header(\"name\")`"},
+		Doc: "a [header](../http/topics.md#headers) of the record, null if it has none of that name; in a join `left.header(\"name\")`"},
 }
 
 func anything(name string) Arg { return Arg{Name: name, Kinds: KindAny} }

@@ -26,7 +26,7 @@ var Kind = sink.Kind{
 	Form:  `{"webhook": URL}`,
 	Alone: `a "webhook" gets whole rows as JSON: it has no %q beside it`,
 	Members: []sink.Member{
-		{Name: "webhook", Doc: "the URL to `POST` to. The node has to [allow its host](../operations.md#webhooks)",
+		{Name: "webhook", Doc: "the URL to `POST` to. The node has to [allow its host](../operations/security.md#webhooks)",
 			Value: `"${https://}"`},
 		{Name: "batch", Doc: "rows of a request, at most 1000; default 100. It is sent when it is full, or after a second",
 			Value: "${1:100}"},
@@ -34,7 +34,7 @@ var Kind = sink.Kind{
 			"query can see them",
 			Value: `{ "${}": "" }`},
 		{Name: "secret_env", Doc: "the node's environment variable with the key for signing requests. The node has to " +
-			"[allow it](../operations.md#webhooks)",
+			"[allow it](../operations/security.md#webhooks)",
 			Value: `"${}"`},
 	},
 	Read: readWebhook,
