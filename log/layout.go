@@ -60,20 +60,24 @@ func (l *layout) placeOf(i int) place {
 	return at
 }
 
+// checkRead returns an error if the partition is closed or has trimmed an offset. The caller must hold l.mu.
+func (l *layout) checkRead(from Offset) error {
+	if l.closed {
+		return l.errClosed()
+	}
+	if from < l.first {
+		return fault.New(fault.OutOfRange, "offset_out_of_range", "offset %d is below the first one, %d", from, l.first).
+			With("first", int64(l.first)).With("next", int64(l.end()))
+	}
+	return nil
+}
+
 // locateSegment returns the segment with a record, and holds its handle if it is the active one.
 func (l *layout) locateSegment(from Offset) (place, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed {
-		return place{}, l.errClosed()
-	}
-	if from < l.first {
-		return place{}, fault.New(fault.OutOfRange, "offset_out_of_range",
-			"offset %d is below the first one, %d", from, l.first).
-			With("first", int64(l.first)).With("next", int64(l.end()))
-	}
-	if from >= l.next {
-		return place{}, nil
+	if err := l.checkRead(from); err != nil || from >= l.next {
+		return place{}, err
 	}
 	i := l.segmentOf(from)
 	for i < len(l.segments)-1 && l.segments[i].rewritten && l.segments[i].end <= max(from, l.segments[i].base) {

@@ -76,7 +76,8 @@ func (f Frames) Packed() bool {
 	return false
 }
 
-// Next returns the offset after the last record, or the requested offset if there are no records.
+// Next returns the offset at which reading continues. That is the offset after the last record, or the requested offset
+// if there are no records. After a filtered read, it is also past the hidden offsets that follow.
 func (f Frames) Next() Offset { return f.next }
 
 // Empty reports whether there are no records at or after the requested offset.
@@ -110,12 +111,16 @@ func MemoryFrames(buf []byte, base Offset, timeMs int64, block Block) Frames {
 }
 
 func frameOf(buf []byte, base Offset, timeMs int64, block Block, gap bool) Frames {
+	buf = appendFrame(buf[:0], base, timeMs, block, gap)
+	return Frames{buf: buf, end: len(buf), from: base, next: base + Offset(block.Count)}
+}
+
+func appendFrame(dst []byte, base Offset, timeMs int64, block Block, gap bool) []byte {
 	f := frame{size: frameHeaderBytes + len(block.Bytes), count: block.Count, base: base, timeMs: timeMs}
 	f.headers, f.packed, f.gap = block.Headers, block.Packed, gap
 	var header [frameHeaderBytes]byte
 	putFrameHeader(&header, f, []Block{block})
-	buf = append(append(buf[:0], header[:]...), block.Bytes...)
-	return Frames{buf: buf, end: len(buf), from: base, next: f.end()}
+	return append(append(dst, header[:]...), block.Bytes...)
 }
 
 // hint remembers the position of a frame for a reader that continues there.
@@ -147,17 +152,17 @@ type reader struct {
 // First, Corrupt "corrupt_record" for damage on the way to the record that Options.Repair has not repaired, with the
 // file, the offset of the byte, and the first record after the damage.
 func (r *reader) Read(from Offset, maxBytes int, buf []byte) (Frames, error) {
-	return r.read(from, maxBytes, buf, unpacked)
+	return r.read(request{from: from, maxBytes: maxBytes, as: unpacked, filter: Unfiltered()}, buf)
 }
 
 // ReadPacked is like Read, but packed batches stay as they are, see Cursor.NextPacked.
 func (r *reader) ReadPacked(from Offset, maxBytes int, buf []byte) (Frames, error) {
-	return r.read(from, maxBytes, buf, packed)
+	return r.read(request{from: from, maxBytes: maxBytes, as: packed, filter: Unfiltered()}, buf)
 }
 
 // ReadStored is like ReadPacked, but it returns whole frames only, and never repairs damage.
 func (r *reader) ReadStored(from Offset, maxBytes int, buf []byte) (Frames, error) {
-	return r.read(from, maxBytes, buf, stored)
+	return r.read(request{from: from, maxBytes: maxBytes, as: stored, filter: Unfiltered()}, buf)
 }
 
 // form says which of the methods for reading was called.
@@ -169,12 +174,13 @@ const (
 	stored
 )
 
-// inForm unpacks frames that were read at a place, if the form asks for that.
-func (r *reader) inForm(frames Frames, as form, at *place, maxBytes int) (Frames, error) {
-	if as != unpacked || !frames.Packed() {
-		return frames, nil
+// inForm filters frames that were read at a place, and then unpacks them if the request asks for that.
+func (r *reader) inForm(frames Frames, q *request, at *place) (Frames, error) {
+	frames, err := frames.filtered(q.filter)
+	if err != nil || q.as != unpacked || !frames.Packed() {
+		return frames, err
 	}
-	return r.unpacking.unpack(frames, maxBytes, at.cuts)
+	return r.unpacking.unpack(frames, q.maxBytes, at.cuts)
 }
 
 // request has the arguments of a read.
@@ -182,8 +188,9 @@ type request struct {
 	from     Offset
 	maxBytes int
 	as       form
-	most     int // size of the largest frame that is read; the error for a larger one is a frameTooLarge
-	repairs  int // how many damaged places may be repaired
+	filter   Filter // it does not hide from
+	most     int    // size of the largest frame that is read; the error for a larger one is a frameTooLarge
+	repairs  int    // how many damaged places may be repaired
 }
 
 // errReplaced means that a read has to be repeated, because it may have used a position of one file in another.
@@ -199,13 +206,13 @@ func (r *reader) readFrames(q request, buf []byte) (Frames, error) {
 		if as == unpacked {
 			if frames, ok := r.unpacking.read(from, maxBytes, at.cuts, buf); ok {
 				r.layout.handles.release(at.h)
-				return frames, nil
+				return frames.filtered(q.filter)
 			}
 		}
 		if as != stored {
 			if frames, ok := at.h.large.read(&at, from, maxBytes, q.most, buf); ok {
 				r.layout.handles.release(at.h)
-				return r.inForm(frames, as, &at, maxBytes)
+				return r.inForm(frames, &q, &at)
 			}
 		}
 		frames, next, err := at.read(from, maxBytes, q.most, r.indexBytes, buf)
@@ -222,7 +229,7 @@ func (r *reader) readFrames(q request, buf []byte) (Frames, error) {
 				// removed, the next read tries again. A segment that is not yet synced keeps its handle.
 				_ = r.layout.handles.distrust(at.s.base)
 			}
-			return r.inForm(frames, as, &at, maxBytes)
+			return r.inForm(frames, &q, &at)
 		}
 		var broken *badFrame
 		switch _, large := errors.AsType[frameTooLarge](err); {

@@ -17,14 +17,14 @@ func (e frameTooLarge) Error() string { return fmt.Sprintf("the frame has %d byt
 
 // read reads in one of the forms. A frame has to be read whole to be verified. If a hundred readers did that at the
 // same time for a few records each, they would take a hundred times its size. So large frames are left to readLarge.
-func (r *reader) read(from Offset, maxBytes int, buf []byte, as form) (Frames, error) {
-	q := request{from: from, maxBytes: maxBytes, as: as, most: math.MaxInt, repairs: maxRepairs}
-	if as == stored {
+func (r *reader) read(q request, buf []byte) (Frames, error) {
+	q.most, q.repairs = math.MaxInt, maxRepairs
+	if q.as == stored {
 		q.repairs = 0
 	} else if u := &r.unpacking; u.Unpacker != nil {
-		q.most = max(maxBytes, cap(buf), ownRead*r.indexBytes)
-		if as == unpacked {
-			u.cache.pass(&u.cached, from)
+		q.most = max(q.maxBytes, cap(buf), ownRead*r.indexBytes)
+		if q.as == unpacked {
+			u.cache.pass(&u.cached, q.from)
 		}
 	}
 	frames, err := r.readFrames(q, buf)

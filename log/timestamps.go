@@ -25,6 +25,14 @@ type span struct {
 	// maxMs is at least the timestamp of each of its records, noTime if it has none. It is too high if the record with
 	// that timestamp has since been trimmed or compacted.
 	maxMs int64
+	// What searches have seen through each kind of Filter. This is not saved.
+	committed, uncommitted scanned
+}
+
+// scanned is the largest timestamp among the visible records of a span that are before an offset.
+type scanned struct {
+	end   Offset
+	maxMs int64
 }
 
 // timestampIndex has the largest timestamp in each span of a partition. Producers choose these timestamps, so they can
@@ -44,23 +52,24 @@ type timestampIndex struct {
 type timestampSearch struct {
 	*timestampIndex
 	p           *Partition
-	first, next Offset // of the partition when the call began
+	filter      Filter
+	first, next Offset // of the partition when the call began; next is at most the end of the filter
 	spanBytes   int
 	budget      int // bytes that the call may still read
 	buf         []byte
 }
 
-// SearchTimestamp returns the first record that can be read whose Record.TimestampMs is ms or later. With
+// SearchTimestamp returns the first record that a filter shows whose Record.TimestampMs is ms or later. With
 // LargestTimestamp it returns the first of the records with the largest one.
 //
 // A search reads the records that no search has read before, and about one span. So that the first search of a large
 // partition can be abandoned, a call reads little more than Options.SegmentBytes. If that is not enough, the result is
 // Pending, and the next call continues.
-func (p *Partition) SearchTimestamp(ms int64) (Timestamped, error) {
+func (p *Partition) SearchTimestamp(filter Filter, ms int64) (Timestamped, error) {
 	p.timestamps.mu.Lock()
 	defer p.timestamps.mu.Unlock()
 	s := timestampSearch{timestampIndex: &p.timestamps, p: p, spanBytes: spanShare * p.options.IndexBytes}
-	s.budget = int(p.options.SegmentBytes)
+	s.filter, s.budget = filter, int(p.options.SegmentBytes)
 	if err := s.begin(); err != nil {
 		return Timestamped{}, err
 	}
@@ -80,7 +89,7 @@ func (p *Partition) SearchTimestamp(ms int64) (Timestamped, error) {
 func (s *timestampSearch) begin() error {
 	l := &s.p.layout
 	l.mu.Lock()
-	s.first, s.next = l.first, l.next
+	s.first, s.next = l.first, min(l.next, s.filter.End)
 	cuts, closed := l.cuts, l.closed
 	l.mu.Unlock()
 	if closed {
@@ -104,10 +113,29 @@ func (s *timestampSearch) start(i int) Offset {
 	return s.spans[i-1].end
 }
 
+// scanned returns what earlier searches with this kind of filter have seen of span i.
+func (s *timestampSearch) scanned(i int) *scanned {
+	if s.filter.Uncommitted {
+		return &s.spans[i].uncommitted
+	}
+	return &s.spans[i].committed
+}
+
+// bound returns an upper bound for the timestamps of the visible records of span i.
+func (s *timestampSearch) bound(i int) int64 {
+	if s.start(i) >= s.next {
+		return noTime
+	}
+	if known := s.scanned(i); known.end >= min(s.spans[i].end, s.next) {
+		return known.maxMs
+	}
+	return s.spans[i].maxMs
+}
+
 func (s *timestampSearch) atOrAfter(ms int64) (Timestamped, error) {
 	for i := 0; ; {
 		switch {
-		case i < len(s.spans) && s.spans[i].maxMs < ms:
+		case i < len(s.spans) && s.bound(i) < ms:
 			i++
 		case i == len(s.spans) && s.start(i) >= s.next:
 			return Timestamped{Offset: -1, TimestampMs: -1}, nil
@@ -138,8 +166,8 @@ func (s *timestampSearch) largest() (Timestamped, error) {
 	for s.budget > 0 {
 		best, ms := -1, noTime
 		for i := range s.spans {
-			if s.spans[i].maxMs > ms {
-				best, ms = i, s.spans[i].maxMs
+			if bound := s.bound(i); bound > ms {
+				best, ms = i, bound
 			}
 		}
 		if best < 0 {
@@ -153,11 +181,11 @@ func (s *timestampSearch) largest() (Timestamped, error) {
 }
 
 // within returns the first record of span i with a timestamp of ms or later. If there is none, it lowers the span's
-// maxMs to the true value.
+// bound to the true value.
 func (s *timestampSearch) within(i int, ms int64) (Timestamped, error) {
-	maxMs, end := noTime, s.spans[i].end
-	for from := s.start(i); from < end; {
-		frames, err := s.read(from)
+	maxMs, end := noTime, min(s.spans[i].end, s.next)
+	for from := s.filter.Skip(s.start(i)); from < end; {
+		frames, err := s.read(s.filter, from)
 		if err != nil {
 			return Timestamped{}, err
 		}
@@ -174,14 +202,14 @@ func (s *timestampSearch) within(i int, ms int64) (Timestamped, error) {
 			break
 		}
 	}
-	s.spans[i].maxMs = maxMs
+	*s.scanned(i) = scanned{end, maxMs}
 	return Timestamped{Offset: -1}, nil
 }
 
 // extend indexes the next records. Afterwards there is at least one span.
 func (s *timestampSearch) extend() error {
 	from := s.start(len(s.spans))
-	frames, err := s.read(from)
+	frames, err := s.read(Unfiltered(), from)
 	if err != nil {
 		return err
 	}
@@ -205,8 +233,8 @@ func (s *timestampSearch) extend() error {
 }
 
 // read reads about one span and takes it from the budget.
-func (s *timestampSearch) read(from Offset) (Frames, error) {
-	frames, err := s.p.Read(from, s.spanBytes, s.buf)
+func (s *timestampSearch) read(filter Filter, from Offset) (Frames, error) {
+	frames, err := s.p.ReadFiltered(filter, from, s.spanBytes, s.buf, true)
 	s.buf, s.budget = frames.Bytes(), s.budget-(frames.end-frames.start)
 	return frames, err
 }

@@ -28,7 +28,7 @@ func search(t testing.TB, p *log.Partition, ms int64) (found log.Timestamped, ca
 	t.Helper()
 	for found.Pending = true; found.Pending; calls++ {
 		var err error
-		if found, err = p.SearchTimestamp(ms); err != nil {
+		if found, err = p.SearchTimestamp(log.Unfiltered(), ms); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -94,7 +94,7 @@ func (o OffsetAtTimestamp) In(r *Replica) (log.Timestamped, error) {
 	if err != nil {
 		return log.Timestamped{}, err
 	}
-	return p.SearchTimestamp(o.Ms)
+	return p.SearchTimestamp(log.Unfiltered(), o.Ms)
 }
 
 // Silence reads since when a partition has had no append.

@@ -52,10 +52,27 @@ type Partition struct {
 	// Withheld is the number of records from Next on. They cannot be read until HeldBy has ended.
 	Withheld int64
 	HeldBy   *OpenTransaction // the oldest one; nil if Withheld is 0
+	// Delayed counts the withheld records that are certain to be shown: those of committed transactions, or of none.
+	Delayed int64
+	// Hidden counts the aborted records and the markers from First to Next. HiddenBefore counts those that directly
+	// precede First.
+	Hidden, HiddenBefore int64
 }
 
 // End returns the offset that the next record will get.
 func (p Partition) End() log.Offset { return p.Next + log.Offset(p.Withheld) }
+
+// Acknowledged returns how far a reader has to read to get all records that are certain to be shown. If that is above
+// Next, it has to wait for HeldBy.
+func (p Partition) Acknowledged() log.Offset {
+	if p.Delayed > 0 {
+		return p.End()
+	}
+	return p.Next
+}
+
+// Deleted returns at most how many records a reader at an offset has lost. It is 0 if only hidden ones were deleted.
+func (p Partition) Deleted(from log.Offset) int64 { return max(0, int64(p.First-from)-p.HiddenBefore) }
 
 // OffsetRange is the offsets from one up to but not including another.
 type OffsetRange struct{ From, To log.Offset }
@@ -69,7 +86,7 @@ type TopicPartition struct {
 // PartitionTime says up to which time a partition is complete.
 type PartitionTime struct {
 	End     log.Offset // no record from here on has an append time before LogMs
-	LogMs   int64      // log time of the shard
+	LogMs   int64      // log time of the shard, or the append time of the first record that is withheld
 	ClockMs int64      // where log time would be if something were written; not confirmed by other nodes
 }
 

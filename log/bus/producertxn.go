@@ -69,3 +69,20 @@ type ProducerState struct {
 	LastMs       int64      // log time of its last append
 	OpenFrom     log.Offset // the first record of its open transaction, -1 = none
 }
+
+// Hold tells a user which open transaction keeps the readers of a partition waiting.
+type Hold struct {
+	Partition  int32  `json:"partition"`
+	Records    int64  `json:"records"` // that cannot be read yet, including those of other producers
+	ID         string `json:"transactional_id"`
+	StartedMs  int64  `json:"started_ms"`
+	DeadlineMs int64  `json:"deadline_ms"`
+}
+
+// Hold returns nil unless an open transaction withholds records of the partition.
+func (p Partition) Hold() *Hold {
+	if p.HeldBy == nil {
+		return nil
+	}
+	return &Hold{p.Partition, p.Withheld, p.HeldBy.ID, p.HeldBy.StartedMs, p.HeldBy.DeadlineMs}
+}
