@@ -59,7 +59,16 @@ func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metada
 // Commits returns the commit at each place, or nil where there is no commit or no such partition. The result includes
 // everything that any node acknowledged before the call. Only the shards of these partitions need a majority.
 func (c *Consumers) Commits(ctx context.Context, places []bus.GroupOffset) ([]*bus.Commit, error) {
-	commits, confirmed := make([]*bus.Commit, len(places)), make(map[uint64]bool)
+	commits, _, err := c.StableCommits(ctx, places)
+	return commits, err
+}
+
+// StableCommits is like Commits, and also reports for each place whether an open transaction has an offset for it.
+func (c *Consumers) StableCommits(
+	ctx context.Context, places []bus.GroupOffset,
+) (commits []*bus.Commit, pending []bool, err error) {
+	commits, pending = make([]*bus.Commit, len(places)), make([]bool, len(places))
+	confirmed := make(map[uint64]bool)
 	confirm := func(shard uint64) (err error) {
 		if !confirmed[shard] {
 			err = c.shards.confirm(ctx, shard)
@@ -68,39 +77,38 @@ func (c *Consumers) Commits(ctx context.Context, places []bus.GroupOffset) ([]*b
 		return err
 	}
 	for i, g := range places {
-		var err error
-		commits[i], err = bus.RetryMoving(ctx, func() (*bus.Commit, error) { return c.readCommit(ctx, g, confirm) })
+		a, err := bus.RetryMoving(ctx, func() (reads.Offset, error) { return c.readCommit(ctx, g, confirm) })
 		if err != nil {
-			return nil, fmt.Errorf("read the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
+			return nil, nil, fmt.Errorf("read the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
+		}
+		if pending[i] = a.Pending; a.Known {
+			commits[i] = &bus.Commit{Offset: a.Offset, Metadata: a.Note.Metadata, Negative: a.Note.Negative}
 		}
 	}
-	return commits, nil
+	return commits, pending, nil
 }
 
 // readCommit reads a commit from the shard of its partition, after it has called confirm for that shard.
 func (c *Consumers) readCommit(
 	ctx context.Context, g bus.GroupOffset, confirm func(shard uint64) error,
-) (*bus.Commit, error) {
+) (none reads.Offset, err error) {
 	topic, s, err := c.shards.locate(g.Topic, g.Partition)
 	if err != nil { // the partition may be newer than this node's topic table
 		if err := confirm(bus.MetaShard); err != nil {
-			return nil, err
+			return none, err
 		}
 		if topic, s, err = c.shards.locate(g.Topic, g.Partition); err != nil {
-			return nil, nil //nolint:nilerr // there is no such partition
+			return none, nil //nolint:nilerr // there is no such partition
 		}
 	}
 	if err := confirm(s.id); err != nil {
-		return nil, err
+		return none, err
 	}
 	a, err := reads.Do(ctx, c.shards.of(s.id).contents, reads.Committed{Group: groupID(topic, g)})
 	if _, now, err := c.shards.locate(g.Topic, g.Partition); err == nil && now.id != s.id {
-		return nil, raftfault.Moving() // the old shard's offset is out of date or already removed
+		return none, raftfault.Moving() // the old shard's offset is out of date or already removed
 	}
-	if err != nil || !a.Known {
-		return nil, err
-	}
-	return &bus.Commit{Offset: a.Offset, Metadata: a.Note.Metadata, Negative: a.Note.Negative}, nil
+	return a, err
 }
 
 // DeleteCommit removes the committed offset of a group in one partition, if there is one. It fails with Unavailable

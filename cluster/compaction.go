@@ -105,14 +105,16 @@ func (s *Storage) compactPartition(
 	}
 	// The replicas may remove deletions once everybody has had time to read them. That time begins when the records that
 	// they replace are removed, which is minLag after Through was set.
-	c, _, _, _ = shard.store.Compaction(id)
-	age, end := shard.clock.NowMs()-c.SinceMs, max(c.Through, min(p.Next(), cut.End))
+	c, _, until, m := shard.store.Compaction(id)
+	visible := shard.store.Visibility(id, p)
+	age, end := shard.clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
 	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.deletions || c.Deletions == end {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout) // the partitions of other shards wait for this one
 	defer cancel()
-	if !cut.Whole { // the cut may keep the replaced records before Through, so the time begins again
+	// The cut or an open transaction may keep the replaced records before Through. Then the time begins again.
+	if !cut.Whole || visible.HeldBy != nil && p.Sealed(until, m).Compact < c.Through {
 		return proposeCompaction(ctx, s.documents.router, shard.shard, id, c.Through, c.Deletions)
 	}
 	return proposeCompaction(ctx, s.documents.router, shard.shard, id, end, c.Through)
@@ -162,7 +164,8 @@ func (s *Storage) alignCompaction(
 	case err != nil || p == nil || rules.on == c.Active():
 		return err
 	case rules.on:
-		return proposeCompaction(ctx, s.documents.router, shard, id, min(p.Next(), cut), c.Deletions)
+		through := min(shard.store.Visibility(id, p).Stable, cut)
+		return proposeCompaction(ctx, s.documents.router, shard, id, through, c.Deletions)
 	}
 	if err := s.commands.everywhere(ctx, proposal.KindEndCompaction); err != nil {
 		return err
@@ -239,9 +242,9 @@ func (s *localShard) lagOffsets(p *log.Partition, rules compactionRules) (young,
 	return young, overdue, err
 }
 
-// compactFiles compacts the files of a partition if that is worth it or due, up to cut at most. deletions has, for each
-// partition, the value that state.Compaction.Deletions had at the last call. It removes nothing while isReplayed is
-// true.
+// compactFiles compacts the files of a partition if that is worth it or due, up to cut and the stable offset at most.
+// deletions has, for each partition, the value that state.Compaction.Deletions had at the last call. It removes nothing
+// while isReplayed is true.
 func (s *localShard) compactFiles(
 	ctx context.Context, id state.PartitionID, rules compactionRules, cut log.Offset,
 	deletions map[state.PartitionID]log.Offset, isReplayed func() bool,
@@ -250,6 +253,8 @@ func (s *localShard) compactFiles(
 	if p == nil {
 		return nil
 	}
+	visible := s.store.Visibility(id, p)
+	cut = min(cut, visible.Stable)
 	young, overdue, err := s.lagOffsets(p, rules)
 	if err != nil {
 		return err
@@ -286,7 +291,7 @@ func (s *localShard) compactFiles(
 	}
 	began, done := time.Now(), int64(0)
 	_, err = compaction.Run(p, compaction.Options{
-		Until: until, RaftIndex: m, Deletions: c.Deletions,
+		Until: until, RaftIndex: m, Deletions: c.Deletions, Aborted: visible.HiddenTest(),
 		Pace: func(n int) error {
 			done += int64(n)
 			return cmp.Or(ctx.Err(), tick.Sleep(ctx, time.Duration(done)*time.Second/compactBytesPerSecond-time.Since(began)))

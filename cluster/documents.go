@@ -230,7 +230,7 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 		if err != nil {
 			return c, 0, err
 		}
-		c.Trims = append(c.Trims, state.Trim{ID: id, First: min(trim.Before, p.Next)})
+		c.Trims = append(c.Trims, state.Trim{ID: id, First: min(trim.Before, p.End())})
 		size += 32
 	}
 	if t.Reassign != nil {

@@ -92,6 +92,22 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 	})
 }
 
+// admitGroup returns an error if the offset of a group would be one too many for its shard.
+func (c *Consumers) admitGroup(ctx context.Context, s *shard, id state.GroupID) error {
+	return c.shards.withinQuota(ctx, s.id, func() error {
+		have, err := reads.Do(ctx, s.contents, reads.Committed{Group: id})
+		if err == nil && !have.Known && have.Groups >= c.config.MaxGroups {
+			err = fault.New(fault.Exhausted, "quota_exceeded",
+				"There are %d group offsets in this shard, which is the limit", c.config.MaxGroups)
+		}
+		return err
+	})
+}
+
+func errCommitFenced() error {
+	return fault.New(fault.Conflict, "fenced", "a document that the commit depends on has changed")
+}
+
 // setGroup proposes a change of a group's committed offset and returns the new one. size is the size of the command
 // without the group's name.
 func (c *Consumers) setGroup(
@@ -108,15 +124,7 @@ func (c *Consumers) trySetGroup(
 		return 0, err
 	}
 	id := groupID(topic, g)
-	err = c.shards.withinQuota(ctx, s.id, func() error {
-		have, err := reads.Do(ctx, s.contents, reads.Committed{Group: id})
-		if err == nil && !have.Known && have.Groups >= c.config.MaxGroups {
-			err = fault.New(fault.Exhausted, "quota_exceeded",
-				"There are %d group offsets in this shard, which is the limit", c.config.MaxGroups)
-		}
-		return err
-	})
-	if err != nil {
+	if err := c.admitGroup(ctx, s, id); err != nil {
 		return 0, err
 	}
 	r, err := c.router.add(ctx, s, len(g.Group)+size+64, func(dst []byte) []byte { return encode(dst, id) })
@@ -127,7 +135,7 @@ func (c *Consumers) trySetGroup(
 	case proposal.NotOpen:
 		return 0, c.shards.notOpen(ctx, topic, g.Partition, s)
 	case proposal.Fenced:
-		return 0, fault.New(fault.Conflict, "fenced", "a document that the commit depends on has changed")
+		return 0, errCommitFenced()
 	}
 	w := &wire.Reader{Rest: r.Body}
 	return log.Offset(w.Uint()), w.Err

@@ -12,6 +12,7 @@ import (
 
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
+	"leat/cluster/reads"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log"
@@ -123,9 +124,38 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 	case proposal.UnknownProducer:
 		return fault.New(fault.Conflict, "unknown_producer", "Nothing is known of producer %d", a.Producer.ID)
 	case proposal.FencedProducer:
-		return fault.New(fault.Conflict, "producer_fenced", "Producer %d has a newer epoch", a.Producer.ID)
+		return errProducerFenced(a.Producer.ID)
+	case proposal.TxnState:
+		if !a.Producer.Transactional {
+			return fault.New(fault.Conflict, bus.CodeTransactionState,
+				"Producer %d has an open transaction in the partition, but the records are not part of it", a.Producer.ID)
+		}
+		return fault.New(fault.Conflict, bus.CodeTransactionState,
+			"Producer %d has no open transaction in the partition", a.Producer.ID)
+	case proposal.TxnLimit:
+		return fault.New(fault.Exhausted, "quota_exceeded", "The shard has %d ranges of aborted or undecided records, "+
+			"which is the limit: delete old records of the topics whose transactions are often aborted", state.MaxTxnRanges)
 	}
 	return nil
+}
+
+func errProducerFenced(producer int64) error {
+	return fault.New(fault.Conflict, bus.CodeProducerFenced, "Producer %d has a newer epoch", producer)
+}
+
+// Producers returns the producers that a partition remembers, sorted by ID. The result includes everything that was
+// acknowledged before the call.
+func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error) {
+	if err := t.commands.everywhere(ctx, proposal.KindTxnStep); err != nil { // the read is as new as this command
+		return nil, err
+	}
+	if _, err := t.shards.latestStatus(ctx, topic, p); err != nil {
+		return nil, err
+	}
+	all, _, err := readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.Producers {
+		return reads.Producers{ID: id}
+	})
+	return all, err
 }
 
 // Lone reports whether this node runs without a cluster, so that it receives every append.

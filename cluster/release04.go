@@ -8,7 +8,7 @@ import (
 
 // After04 reports whether all members are known to have a release after 0.4.
 func (t *Topics) After04(ctx context.Context) bool {
-	return t.commands.everywhere(ctx, proposal.KindFollowing) == nil // the last command that came after 0.4
+	return t.commands.everywhere(ctx, proposal.KindFollowing) == nil // callers propose this command
 }
 
 // allowPayloads lets the raft log write payload files once all members have a release after 0.4. Other nodes never see

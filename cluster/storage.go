@@ -269,7 +269,7 @@ func (s *Storage) deleteBefore(
 	if err != nil {
 		return 0, 0, err
 	}
-	s.awaitReplays(ctx, bus.TopicPartition{Topic: topic, Partition: partition}, min(before, old.Next))
+	s.awaitReplays(ctx, bus.TopicPartition{Topic: topic, Partition: partition}, min(before, old.End()))
 	trim := bus.Trim{Topic: topic, Partition: partition, Before: before}
 	done, err := s.documents.Transact(ctx, bus.Txn{Shard: old.Shard, Trims: []bus.Trim{trim}})
 	if err != nil {

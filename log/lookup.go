@@ -195,3 +195,17 @@ func (r *reader) FindRaftIndex(m RaftIndex) (base Offset, count int, ok bool) {
 		after = at.s.base
 	}
 }
+
+// OffsetAfterRaftIndex returns the offset of the first record that was appended with a raft index above m. There has to
+// be such a record. If a damaged frame ends the search, the result is lower.
+func (r *reader) OffsetAfterRaftIndex(m RaftIndex) Offset {
+	at := r.layout.locateRaftIndex(m+1, noSegment)
+	found := at.s.base
+	if at.s.sizeBytes > 0 {
+		_ = r.walk(at, func(x *index) int { return x.byRaftIndex(m + 1) }, nil, func(f frame, _ int64) bool {
+			found = f.base
+			return f.raftIndex <= m
+		})
+	}
+	return found
+}

@@ -59,6 +59,9 @@ func (a *applier) entry(entry *sm.Entry) ([]byte, error) {
 	if malformed != nil { // every replica reads the same bytes and so has the same result
 		answers = proposal.AppendAnswer(answers, proposal.Unreadable, nil)
 	}
+	for _, f := range a.order {
+		a.showReplayed(f)
+	}
 	if a.held {
 		return answers, a.store.mu.admitLogReaders(func() error { return a.writeFrames(entry.Index) })
 	}
@@ -144,7 +147,7 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 		if c := proposal.DecodeAppend(r); r.Err == nil {
 			code, body = a.append(index, &c)
 		}
-	case proposal.KindProduce, proposal.KindResumable:
+	case proposal.KindProduce, proposal.KindResumable, proposal.KindTxnProduce:
 		if c := proposal.DecodeProduce(r, kind); r.Err == nil {
 			code, body = a.append(index, &c)
 		}
@@ -155,6 +158,8 @@ func (a *applier) command(index uint64, kind proposal.Kind, src []byte) (code pr
 	case proposal.KindCommit, proposal.KindFencedCommit, proposal.KindResetGroup, proposal.KindFencedReset,
 		proposal.KindNotedReset, proposal.KindDeleteGroup, proposal.KindDeleteCommit:
 		code, body = a.groupCommand(kind, r)
+	case proposal.KindTxnStep:
+		code, body = a.txnStep(index, r)
 	case proposal.KindLease:
 		if c := proposal.DecodeLease(r); r.Err == nil {
 			code, body = a.lease(&c)

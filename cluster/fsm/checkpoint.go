@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
@@ -28,6 +29,7 @@ type cut struct {
 	checkpoint
 	logs     map[state.PartitionID]*log.Partition
 	first    map[state.PartitionID]log.Offset
+	stable   map[state.PartitionID]log.Offset
 	dropped  []state.PartitionID
 	stateLog *log.Partition
 }
@@ -41,6 +43,7 @@ func (c *checkpointer) cut() *cut {
 		checkpoint: checkpoint{index: s.applied, boot: c.boot, image: c.images.current()},
 		logs:       make(map[state.PartitionID]*log.Partition, len(s.logs)),
 		first:      make(map[state.PartitionID]log.Offset, len(s.logs)),
+		stable:     make(map[state.PartitionID]log.Offset, len(s.logs)),
 		dropped:    slices.Clone(s.dropped),
 		stateLog:   s.stateLog,
 	}
@@ -50,6 +53,7 @@ func (c *checkpointer) cut() *cut {
 	}
 	for id, p := range s.logs {
 		now.logs[id], now.first[id] = p, s.state.Partition(id).First
+		now.stable[id] = s.state.Visibility(id, math.MaxInt64).Stable
 	}
 	return now
 }
@@ -112,7 +116,7 @@ func (c *checkpointer) removeObsolete(now *cut) error {
 	s.mu.Lock()
 	s.checkpointed, s.settled = now.index, make(map[state.PartitionID]log.Offset, len(now.partitions))
 	for _, p := range now.partitions {
-		s.settled[p.id] = p.point.Segment
+		s.settled[p.id] = min(p.point.Segment, now.stable[p.id])
 	}
 	streaming := len(s.snapshots) > 0
 	s.obsolete = streaming

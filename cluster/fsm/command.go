@@ -170,8 +170,10 @@ func (a *applier) trim(trim state.Trim) uint64 {
 		return 0
 	}
 	moved := uint64(trim.First - have.First)
-	a.do(trim)
-	p.Trim(trim.First)
+	p.Trim(trim.First) // first, because the state then forgets which of the records were aborted
+	if a.do(trim); have.OpenTxns() > 0 {
+		p.Wake() // the stable offset may have moved
+	}
 	return moved
 }
 
@@ -242,7 +244,10 @@ func (a *applier) openNew(id state.PartitionID) error {
 		return fault.New(fault.Corrupt, "corrupt", "open a new partition: %w", err)
 	}
 	a.do(state.Open{ID: id})
-	a.publish(func() { a.store.logs[id] = p })
+	a.publish(func() {
+		a.store.logs[id] = p
+		a.store.noteReplay(id, p)
+	})
 	return nil
 }
 

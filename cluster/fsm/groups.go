@@ -63,6 +63,9 @@ func (a *applier) resetGroup(c state.Commit) (proposal.Code, []byte) {
 	a.publish(func() {
 		a.doLocked(state.Commit{ID: c.ID, Offset: -1})
 		a.doLocked(c)
+		if a.store.state.Groups().IsPending(c.ID) { // as in Kafka, the offset that was stored last wins
+			a.doLocked(state.DropPending{ID: c.ID})
+		}
 	})
 	return proposal.OK, wire.AppendUint(nil, c.Offset)
 }

@@ -101,8 +101,8 @@ func (a mover) setMoveState(ids []state.PartitionID, to state.MoveState) {
 		}
 	})
 	for _, id := range ids {
-		if p := a.store.logs[id]; p != nil && to == state.Fenced {
-			p.Wake() // the next records are appended in the other shard
+		if p := a.store.logs[id]; p != nil && (to == state.Fenced || to == state.Settled) {
+			p.Wake() // the next records are appended in the other shard, or the imported ones become visible
 		}
 	}
 }

@@ -55,6 +55,7 @@ func (m *Machine) open() error {
 			return err
 		}
 	}
+	m.store.findReplays()
 	if err := m.findOrphans(); err != nil {
 		return err
 	}

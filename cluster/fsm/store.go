@@ -25,12 +25,16 @@ type Store struct {
 	stateLog     *log.Partition                   // operations on the state; nil while the machine is not open
 	applied      uint64                           // raft index
 	checkpointed uint64                           // raft index of the last durable checkpoint since Open
-	settled      map[state.PartitionID]log.Offset // segments before it are not needed to apply entries after checkpointed
+	settled      map[state.PartitionID]log.Offset // see Compaction
 	changes      changeLog
 	docsChanged  chan struct{} // closed at the next change of a document
 	advanced     chan struct{} // closed when applied advances; nil if nobody waits
 	closed       bool
 	restoring    bool // a snapshot is replacing the contents: records cannot be read
+
+	// replayed has the partitions whose logs are ahead of the state after a crash, each with the end of the records that
+	// the state knows.
+	replayed map[state.PartitionID]log.Offset
 
 	dropped   []state.PartitionID // their files are removed after the next checkpoint
 	snapshots map[*Snapshot]bool  // the unreleased ones; no partition file is removed while there are any
@@ -55,6 +59,7 @@ func (s *Store) publish(applied uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.applied = applied
+	s.finishReplays()
 	s.wakeAdvanced()
 	// The version also grows without a change when documents come from another shard.
 	if changes := s.state.TakeChanges(); len(changes) > 0 || s.state.DocVersion() > s.changes.last {
@@ -168,6 +173,11 @@ func (s *Store) Topic(name string) *state.Topic {
 	return s.state.Topic(name)
 }
 
+// TopicByID is like Topic, but finds it by its ID.
+func (s *Store) TopicByID(id uint64) *state.Topic {
+	return look(s, func(s *state.State) *state.Topic { return s.TopicByID(id) })
+}
+
 // Topics returns all topics, including internal ones, sorted by name.
 func (s *Store) Topics() []*state.Topic { return look(s, (*state.State).Topics) }
 
@@ -206,6 +216,9 @@ func (s *Store) Partition(id state.PartitionID) (*log.Partition, error) {
 
 // Compaction returns a partition that may be compacted, and how far: segments before the offset until that have no
 // frame above a raft index. If the partition is not open, p is nil.
+//
+// Both bounds are those of the last checkpoint, to which a power cut returns. These segments are not needed to apply
+// the later entries again, and they have no record of a transaction that was open then.
 func (s *Store) Compaction(
 	id state.PartitionID,
 ) (c state.Compaction, p *log.Partition, until log.Offset, m log.RaftIndex) {
@@ -248,6 +261,16 @@ func (s *Store) GroupCommit(id state.GroupID) (c state.Commit, ok bool, noteByte
 	defer s.mu.RUnlock()
 	c, ok = s.state.Groups().Commit(id)
 	return c, ok, s.state.Groups().NoteBytes()
+}
+
+// IsPending reports whether an open transaction has an offset for a group.
+func (s *Store) IsPending(id state.GroupID) bool {
+	return look(s, func(s *state.State) bool { return s.Groups().IsPending(id) })
+}
+
+// Producers returns the producers that a partition remembers, sorted by ID.
+func (s *Store) Producers(id state.PartitionID) []bus.ProducerState {
+	return look(s, func(s *state.State) []bus.ProducerState { return s.DescribeProducers(id) })
 }
 
 // GroupNames returns up to limit names of groups that have committed in any partition of a topic, sorted, beginning

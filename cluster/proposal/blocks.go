@@ -11,7 +11,7 @@ func Appends(proposal []byte, visit func(*Append)) {
 		switch kind {
 		case KindAppend, KindAppendHeaded:
 			appends = []Append{DecodeAppend(r)}
-		case KindProduce, KindResumable:
+		case KindProduce, KindResumable, KindTxnProduce:
 			appends = []Append{DecodeProduce(r, kind)}
 		case KindTxn, KindCopy, KindSwitch, KindFollowing:
 			appends = DecodeTxn(r, kind).Appends

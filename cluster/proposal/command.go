@@ -79,8 +79,14 @@ const (
 	// another value.
 	KindFollowing Kind = 39
 
+	// These are for the transactions of producers. KindTxnStep has a transactional ID, producer, epoch, number, start,
+	// deadline, TxnAction u8, n, n × (topic, partition). With TxnOffsets, each partition is followed by group, offset + 1,
+	// noted u8 [, metadata, -negative], fenced u8 [, document, version].
+	KindTxnStep    Kind = 40
+	KindTxnProduce Kind = 41 // as KindResumable: refused unless the producer has an open transaction in the partition
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindFollowing
+	LastKind = KindTxnProduce
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.
@@ -120,6 +126,8 @@ type Producer struct {
 	// Legacy encodes the command as KindProduce, for nodes that have no KindResumable. Resumes is ignored then, and the
 	// partition remembers at most state.Producers producers.
 	Legacy bool
+	// Transactional encodes the command as KindTxnProduce. It does not go with Legacy.
+	Transactional bool
 }
 
 // Encode appends the command to a proposal.
@@ -127,9 +135,12 @@ func (c *Append) Encode(dst []byte) []byte {
 	start, kind := len(dst), KindAppend
 	switch p := c.Producer; {
 	case p != nil:
-		if p.Legacy {
+		switch {
+		case p.Transactional:
+			dst = wire.AppendBool(begin(dst, KindTxnProduce), p.Resumes)
+		case p.Legacy:
 			dst = begin(dst, KindProduce)
-		} else {
+		default:
 			dst = wire.AppendBool(begin(dst, KindResumable), p.Resumes)
 		}
 		dst = wire.AppendUint(wire.AppendUint(dst, uint64(p.ID)), uint64(p.Epoch))
@@ -173,9 +184,9 @@ func DecodeAppend(r *wire.Reader) Append {
 	return c
 }
 
-// DecodeProduce reads the body of a KindProduce or KindResumable.
+// DecodeProduce reads the body of a KindProduce, KindResumable or KindTxnProduce.
 func DecodeProduce(r *wire.Reader, kind Kind) Append {
-	p := &Producer{Legacy: kind == KindProduce}
+	p := &Producer{Legacy: kind == KindProduce, Transactional: kind == KindTxnProduce}
 	p.Resumes = !p.Legacy && r.Bool()
 	p.ID, p.Epoch, p.Sequence = r.Int(), int16(r.Uint()), int32(r.Uint())
 	c := DecodeAppend(r)

@@ -91,6 +91,8 @@ const (
 	FencedProducer  Code = 10 // the producer has a newer epoch
 	Keyless         Code = 11 // a record for a compacted partition has no key
 	Moving          Code = 12 // the partition or slot moves to another shard
+	TxnState        Code = 13 // the producer's transaction is not open, or a batch outside it came while it is
+	TxnLimit        Code = 14 // one of the limits for transactions in package state has been reached
 )
 
 // AppendAnswer appends the answer to one command.

@@ -15,12 +15,14 @@ type Offset struct {
 	Groups    int  // the number of committed offsets in the shard, if the group is not known
 	Note      state.Note
 	NoteBytes int64 // the length of the metadata of all committed offsets in the shard
+	Pending   bool  // an open transaction has another offset
 }
 
 // In implements Read.
 func (c Committed) In(r *Replica) (a Offset, err error) {
+	pending := r.Store.IsPending(c.Group) // first, so that a transaction that commits meanwhile is not missed
 	commit, known, noteBytes := r.Store.GroupCommit(c.Group)
-	a = Offset{Offset: commit.Offset, Known: known, NoteBytes: noteBytes}
+	a = Offset{Offset: commit.Offset, Known: known, NoteBytes: noteBytes, Pending: pending}
 	if commit.Note != nil {
 		a.Note = *commit.Note
 	}

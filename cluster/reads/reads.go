@@ -67,6 +67,7 @@ func Register() {
 	register[Leases]("leasable", Leasable{})
 	register[Leases]("leased", Leased{})
 	register[Tally]("progress", Progress(0))
+	register[[]bus.ProducerState]("producers", Producers{})
 	register[Sized]("sizes", Sizes{})
 	register[[]Extent]("leaving", Leaving{})
 	register[Exported]("export", Export{})

@@ -56,7 +56,25 @@ func (o Commit) Apply(s *State) {
 	s.leases.remove(o.ID, last)
 }
 
-// DeleteCommit removes the committed offset and the leases of a group in one partition.
+// AppendCommit appends the fields of a commit, with or without a note.
+func AppendCommit(dst []byte, c Commit) []byte {
+	dst = wire.AppendBool(wire.AppendUint(AppendGroupID(dst, c.ID), c.Offset+1), c.Note != nil)
+	if c.Note != nil {
+		dst = AppendNote(dst, c.Note)
+	}
+	return dst
+}
+
+// ReadCommit reads what AppendCommit has appended.
+func ReadCommit(r *wire.Reader) Commit {
+	c := Commit{ID: ReadGroupID(r), Offset: log.Offset(r.Uint()) - 1}
+	if r.Bool() {
+		c.Note = ReadNote(r)
+	}
+	return c
+}
+
+// DeleteCommit removes the committed offset, the pending offsets and the leases of a group in one partition.
 type DeleteCommit struct{ ID GroupID }
 
 // Append implements Op.
@@ -67,6 +85,7 @@ func (o DeleteCommit) Apply(s *State) {
 	had, _ := s.groups.Delete(groupOffset{id: o.ID})
 	s.noteBytes -= had.note.size()
 	s.leases.remove(o.ID, math.MaxInt64)
+	DropPending(o).Apply(s)
 }
 
 // AppendGroupID appends the topic, partition and name of a group.

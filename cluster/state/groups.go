@@ -24,11 +24,11 @@ func (g Groups) Commit(id GroupID) (c Commit, ok bool) {
 	return Commit{ID: id, Offset: found.offset, Note: found.note}, ok
 }
 
-// NoteBytes returns the total length of the metadata of all committed offsets.
+// NoteBytes returns the total length of the metadata of all committed and pending offsets.
 func (g Groups) NoteBytes() int64 { return g.state.noteBytes }
 
-// Has reports whether a group has committed an offset, or its work queue has leased a record, in any partition of
-// a topic in this shard.
+// Has reports whether a group has a committed or pending offset, or its work queue has leased a record, in any
+// partition of a topic in this shard.
 func (g Groups) Has(topic uint64, group string) bool {
 	for id := range g.state.partitions {
 		if id.Topic != topic {
@@ -36,7 +36,7 @@ func (g Groups) Has(topic uint64, group string) bool {
 		}
 		queue := GroupID{PartitionID: id, Group: group}
 		_, committed := g.Committed(queue)
-		if unfinished, next := g.Bounds(queue); committed || next > unfinished {
+		if unfinished, next := g.Bounds(queue); committed || next > unfinished || g.IsPending(queue) {
 			return true
 		}
 	}

@@ -47,7 +47,7 @@ func (s *State) Freeze() *View {
 		// Keys are only appended, and removed at the front.
 		v.partitions = append(v.partitions, partitionView{id, Partition{
 			First: p.First, Compaction: p.Compaction, MoveState: p.MoveState, ArrivedMs: p.ArrivedMs,
-			keys: keyWindow{kept: p.keys.kept},
+			keys: keyWindow{kept: p.keys.kept}, txns: p.txns.freeze(),
 		}})
 	}
 	return v
@@ -112,6 +112,7 @@ func (p *partitionView) image(w *imageWriter) bool {
 	if p.Compaction.Began() {
 		w.piece = Compact{ID: p.id, Compaction: p.Compaction}.Append(w.piece)
 	}
+	p.txns.image(w, p.id)
 	for _, k := range p.keys.kept {
 		w.piece = Remember{ID: p.id, Key: k.key, Entry: k.entry}.Append(w.piece)
 		if !w.full() {

@@ -36,6 +36,13 @@ import (
 //	21 noted     topic, partition, group, offset, metadata, -negative
 //	22 uncommit  topic, partition, group
 //	23 ended     as compact, of a partition whose compaction has ended
+//	24 begin     topic, partition, transactional id, producer, epoch, number, started, deadline
+//	25 records   topic, partition, producer, n, n × (distance from the previous range, 2 × length)
+//	26 pending   producer, topic, partition, group, offset + 1, noted (1 byte) [, metadata, -negative]
+//	27 unpend    topic, partition, group
+//	28 end       topic, partition, producer, commit (1 byte), marker
+//	29 hide      topic, partition, n, n × (distance from the previous range, 2 × length + 1 if it ends with a marker)
+//	30 fence     topic, partition, producer, epoch, time, next transaction
 //
 // A state record of the shard's state log is the operations of one or more raft
 // entries, back to back.
@@ -63,6 +70,13 @@ const (
 	tagNotedCommit
 	tagUncommit
 	tagCompactEnded
+	tagBeginTxn
+	tagTxnRecords
+	tagPendingCommit
+	tagDropPending
+	tagEndTxn
+	tagHide
+	tagFenceProducer
 )
 
 // Op is a validated change of the state: applying it cannot fail.
@@ -158,6 +172,7 @@ func (o CreateTopic) Append(dst []byte) []byte {
 func (o CreateTopic) Apply(s *State) {
 	t := o.Topic
 	s.topics.Set(t.Name, &t)
+	s.topicsByID[t.ID] = &t
 	s.lastTopic = max(s.lastTopic, t.ID)
 }
 
@@ -165,7 +180,11 @@ func (o DeleteTopic) Append(dst []byte) []byte {
 	return wire.AppendBytes(append(dst, tagUntopic), o.Name)
 }
 
-func (o DeleteTopic) Apply(s *State) { s.topics.Delete(o.Name) }
+func (o DeleteTopic) Apply(s *State) {
+	if t, ok := s.topics.Delete(o.Name); ok {
+		delete(s.topicsByID, t.ID)
+	}
+}
 
 func (o Open) Append(dst []byte) []byte { return AppendPartitionID(append(dst, tagOpen), o.ID) }
 
@@ -190,6 +209,7 @@ func (s *State) forget(topic uint64, gone func(PartitionID) bool) {
 				s.keyed--
 			}
 			s.fenced -= countFenced(p.MoveState)
+			s.forgetTxns(p)
 			delete(s.partitions, id)
 		}
 	}
@@ -218,6 +238,7 @@ func (o Trim) Append(dst []byte) []byte {
 func (o Trim) Apply(s *State) {
 	if p := s.partitions[o.ID]; p != nil {
 		p.First = max(p.First, o.First)
+		s.replaceSpans(&p.txns.hidden, p.txns.hidden.trimmed(p.First))
 	}
 }
 
@@ -383,7 +404,7 @@ func decodeOp(src []byte) (Op, []byte, error) {
 	case tagForgetProducer:
 		op = ForgetProducer{Partition: ReadPartitionID(r), ID: int64(r.Uint())}
 	default:
-		return nil, nil, fmt.Errorf("unknown operation %d", src[0])
+		op = readTxnOp(src[0], r)
 	}
 	return op, r.Rest, r.Err
 }

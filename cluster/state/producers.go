@@ -7,6 +7,7 @@ import (
 
 	"leat/cluster/internal/wire"
 	"leat/log"
+	"leat/log/bus"
 )
 
 // An idempotent producer numbers the records that it appends to a partition, so that a batch that it sends again is
@@ -42,8 +43,14 @@ type Producer struct {
 	Partition PartitionID
 	ID        int64
 	Epoch     int16
-	TimeMs    int64                          // log time of the last batch
+	TimeMs    int64                          // log time of the last batch, or of the last step of a transaction
 	Batches   [ProducerBatches]ProducedBatch // the last one first; a Count of 0 is none
+	NextTxn   uint64                         // its transactions with lower numbers have ended
+}
+
+// quieter reports whether p has been silent for longer than another producer.
+func (p *Producer) quieter(other *Producer) bool {
+	return p.TimeMs < other.TimeMs || p.TimeMs == other.TimeMs && p.Batches[0].Base < other.Batches[0].Base
 }
 
 // ProducerSet has the producers that the partitions of a shard remember.
@@ -94,7 +101,7 @@ func (o Produced) Apply(s *State) {
 	}
 	p, known := s.Producers.Find(o.Partition, o.ID)
 	if !known || p.Epoch != o.Epoch {
-		p = Producer{Partition: o.Partition, ID: o.ID, Epoch: o.Epoch}
+		p = Producer{Partition: o.Partition, ID: o.ID, Epoch: o.Epoch, NextTxn: p.NextTxn}
 	}
 	copy(p.Batches[1:], p.Batches[:])
 	p.Batches[0], p.TimeMs = o.Batch, o.TimeMs
@@ -114,20 +121,41 @@ func (s ProducerSet) Find(partition PartitionID, id int64) (Producer, bool) {
 	return s.all.Get(Producer{Partition: partition, ID: id})
 }
 
-// Replaced returns the producers that have to be forgotten for a new one in a partition: those that have been silent
-// for long, and otherwise those that have been silent for longest if there are too many. With keepActive, producers
-// that may still repeat a batch are only forgotten at the higher limit.
-func (s ProducerSet) Replaced(partition PartitionID, logTimeMs int64, keepActive bool) []ForgetProducer {
-	var old []ForgetProducer
-	var quietest, second Producer
-	count := 0
-	s.all.Ascend(Producer{Partition: partition, ID: math.MinInt64}, func(p Producer) bool {
+// DescribeProducers returns the producers that a partition remembers, sorted by ID.
+func (s *State) DescribeProducers(partition PartitionID) (all []bus.ProducerState) {
+	s.Producers.all.Ascend(Producer{Partition: partition, ID: math.MinInt64}, func(p Producer) bool {
 		if p.Partition != partition {
 			return false
 		}
-		if count++; count == 1 || p.Batches[0].Base < quietest.Batches[0].Base {
+		described := bus.ProducerState{ID: p.ID, Epoch: p.Epoch, LastSequence: -1, LastMs: p.TimeMs}
+		if last := p.Batches[0]; last.Count > 0 {
+			described.LastSequence = (last.NextSequence() - 1) & math.MaxInt32
+		}
+		_, described.OpenFrom, _ = s.partitions[partition].OpenTxn(p.ID)
+		all = append(all, described)
+		return true
+	})
+	return all
+}
+
+// ReplacedProducers returns the producers that have to be forgotten for a new one in a partition: those that have been
+// silent for long, and otherwise those that have been silent for longest if there are too many. With keepActive,
+// producers that may still repeat a batch are only forgotten at the higher limit. Those with an open transaction stay.
+func (s *State) ReplacedProducers(partition PartitionID, keepActive bool) []ForgetProducer {
+	var old []ForgetProducer
+	quietest, second := Producer{TimeMs: math.MaxInt64}, Producer{TimeMs: math.MaxInt64}
+	count, logTimeMs, txns := 0, s.logTimeMs, &s.partitions[partition].txns
+	s.Producers.all.Ascend(Producer{Partition: partition, ID: math.MinInt64}, func(p Producer) bool {
+		if p.Partition != partition {
+			return false
+		}
+		count++
+		if open, _ := txns.find(p.ID); open != nil {
+			return true
+		}
+		if p.quieter(&quietest) {
 			quietest, second = p, quietest
-		} else if count == 2 || p.Batches[0].Base < second.Batches[0].Base {
+		} else if p.quieter(&second) {
 			second = p
 		}
 		if p.TimeMs < logTimeMs-producerExpiresMs {
@@ -135,7 +163,7 @@ func (s ProducerSet) Replaced(partition PartitionID, logTimeMs int64, keepActive
 		}
 		return true
 	})
-	if len(old) > 0 || count < Producers {
+	if len(old) > 0 || count < Producers || count == len(txns.open) {
 		return old
 	}
 	idle := func(p Producer) bool { return p.TimeMs < logTimeMs-ProducerRetriesMs }
@@ -176,5 +204,8 @@ func (p *Producer) image(w *imageWriter) {
 		if b := p.Batches[i]; b.Count > 0 {
 			w.piece = Produced{p.Partition, p.ID, p.Epoch, p.TimeMs, b}.Append(w.piece)
 		}
+	}
+	if p.NextTxn > 0 || p.Batches[0].Count == 0 {
+		w.piece = FenceProducer{p.Partition, p.ID, p.Epoch, p.TimeMs, p.NextTxn}.Append(w.piece)
 	}
 }

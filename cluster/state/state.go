@@ -1,7 +1,7 @@
 // Package state has the state of a shard except its records: topics, partitions, group offsets, work queues,
-// idempotency keys and documents. It is deterministic: the same operations in the same order give the same state and
-// the same image on every replica. So it uses no clock, randomness or files, and no result depends on the order of a Go
-// map or on goroutines.
+// producers and their transactions, idempotency keys and documents. It is deterministic: the same operations in the
+// same order give the same state and the same image on every replica. So it uses no clock, randomness or files, and no
+// result depends on the order of a Go map or on goroutines.
 //
 // A State is not safe for concurrent use. The state machine that owns it has the lock.
 package state
@@ -80,6 +80,7 @@ type Partition struct {
 	MoveState  MoveState
 	ArrivedMs  int64 // log time of the last import of records from another shard, 0 = it was created here
 	keys       keyWindow
+	txns       partitionTxns
 }
 
 // State is the state of one shard. The zero value is not usable; see New.
@@ -90,11 +91,13 @@ type State struct {
 	logTimeMs  int64
 	lastTopic  uint64
 	topics     btree.Map[string, *Topic]
+	topicsByID map[uint64]*Topic
 	partitions map[PartitionID]*Partition
 	keyed      int // partitions that remember idempotency keys
 	fenced     int // partitions whose MoveState is Fenced
 	groups     *btree.BTreeG[groupOffset]
-	noteBytes  int64 // of the metadata in groups
+	noteBytes  int64 // of the metadata in groups and in pending offsets
+	txnRanges  int   // see TxnRanges
 	leases     leases
 	docs       btree.Map[string, storedDoc]
 	docBytes   int64
@@ -123,6 +126,7 @@ func groupsOf(topic uint64) groupOffset {
 func New() *State {
 	before := func(a, b groupOffset) bool { return compareGroups(a.id, b.id) < 0 }
 	return &State{
+		topicsByID: make(map[uint64]*Topic),
 		partitions: make(map[PartitionID]*Partition),
 		groups:     btree.NewBTreeGOptions(before, btree.Options{NoLocks: true}),
 		leases:     newLeases(),
@@ -138,6 +142,9 @@ func (s *State) Topic(name string) *Topic {
 	t, _ := s.topics.Get(name)
 	return t
 }
+
+// TopicByID is like Topic, but finds it by its ID.
+func (s *State) TopicByID(id uint64) *Topic { return s.topicsByID[id] }
 
 // Topics returns all topics, including internal ones, sorted by name.
 func (s *State) Topics() []*Topic { return s.topics.Values() }

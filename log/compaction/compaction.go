@@ -17,6 +17,9 @@ type Options struct {
 	// Deletions is the offset below which records without a value are removed too, if they are the last ones of their
 	// keys.
 	Deletions log.Offset
+	// Aborted reports whether a record belongs to an aborted transaction or is its marker; nil = none does. Such a record
+	// replaces nothing, and is removed. No transaction with records before Until may still be open.
+	Aborted func(log.Offset) bool
 	// Keys is how many keys are kept in memory, 0 = 4 million. With more keys, each Run compacts a part of the segments.
 	Keys int
 	// Pace is called after that many bytes were read or written. An error ends the run.
@@ -32,6 +35,9 @@ const defaultKeys = 4 << 20
 // segments after that.
 func Run(p *log.Partition, o Options) (freedBytes int64, err error) {
 	o.Keys = cmp.Or(o.Keys, defaultKeys)
+	if o.Aborted == nil {
+		o.Aborted = func(log.Offset) bool { return false }
+	}
 	sealed := p.Sealed(o.Until, o.RaftIndex)
 	i := sort.Search(len(sealed.Ends), func(i int) bool { return sealed.Ends[i] > sealed.Compact })
 	if i == len(sealed.Ends) && o.Deletions == 0 {
@@ -40,13 +46,15 @@ func Run(p *log.Partition, o Options) (freedBytes int64, err error) {
 	k := keys{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, newest: make(map[keyHash]log.Offset)}
 	end := sealed.Compact
 	for ; i < len(sealed.Ends) && len(k.newest) < o.Keys; i++ {
-		if err := k.add(p, end, sealed.Ends[i], o.Pace); err != nil {
+		if err := k.add(p, end, sealed.Ends[i], &o); err != nil {
 			return 0, err
 		}
 		end = sealed.Ends[i]
 	}
 	return p.Rewrite(log.Rewriting{End: end, Pace: o.Pace, Drop: func(r *log.Record) bool {
-		return k.replaced(r) || r.Key != nil && r.Null() && r.Offset < o.Deletions && r.Offset < end-1
+		// The last record stays, because snapshots and moves learn from it where the partition continues.
+		return r.Offset < end-1 &&
+			(k.replaced(r) || r.Key != nil && r.Null() && r.Offset < o.Deletions || o.Aborted(r.Offset))
 	}})
 }
 
@@ -64,24 +72,25 @@ func (k *keys) hash(key []byte) keyHash {
 }
 
 // add adds the records from one offset to another.
-func (k *keys) add(p *log.Partition, from, to log.Offset, pace func(int) error) error {
+func (k *keys) add(p *log.Partition, from, to log.Offset, o *Options) error {
 	const readBytes = 256 << 10
 	var buf []byte
 	for from < to {
-		frames, err := p.Read(max(from, p.First()), readBytes, buf)
+		from = max(from, p.First()) // Aborted does not know trimmed records
+		frames, err := p.Read(from, readBytes, buf)
 		if err != nil {
 			return err
 		}
 		records := frames.Records(from)
 		for r, ok := records.Next(); ok && r.Offset < to; r, ok = records.Next() {
-			if r.Key != nil {
+			if r.Key != nil && !o.Aborted(r.Offset) {
 				k.newest[k.hash(r.Key)] = r.Offset
 			}
 		}
 		if err := records.Err(); err != nil {
 			return err
 		}
-		if err := pace(frames.SizeBytes()); err != nil {
+		if err := o.Pace(frames.SizeBytes()); err != nil {
 			return err
 		}
 		buf, from = frames.Bytes(), frames.Next()

@@ -1,0 +1,192 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/proposal"
+	"leat/cluster/state"
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+// participants takes the steps of a producer's transaction in its partitions, on behalf of its coordinator. Each call
+// sends one command to the leader of each shard, in parallel, and follows partitions that move. A call that fails may
+// have had an effect in some partitions, and can be repeated.
+type participants struct {
+	consumers *Consumers
+}
+
+// Supported returns Unavailable "not_ready" while a node of the cluster may run a version without transactions.
+func (p *participants) Supported(ctx context.Context) error {
+	return p.consumers.commands.everywhere(ctx, proposal.KindTxnProduce)
+}
+
+// Open lets a transaction append records to partitions. Errors: NotFound "unknown_topic", bus.CodeProducerFenced,
+// bus.CodeTransactionState if the transaction has ended, Exhausted "quota_exceeded", DiskFull.
+func (p *participants) Open(ctx context.Context, txn state.TxnRef, partitions []state.PartitionID) error {
+	step := proposal.TxnStep{Txn: txn, Action: proposal.TxnOpen, Targets: proposal.TxnTargets(partitions...)}
+	return cmp.Or(p.run(ctx, step)...)
+}
+
+// StoreOffsets opens a transaction in partitions, and stores an offset in each until it ends. offsets[i] is for in[i].
+// It returns a result for each: nil, an error of Open, or Conflict "fenced".
+func (p *participants) StoreOffsets(
+	ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit,
+) []error {
+	errs, step := make([]error, len(offsets)), proposal.TxnStep{Txn: txn, Action: proposal.TxnOffsets}
+	var admitted []int
+	for i := range offsets {
+		var target proposal.TxnTarget
+		if target, errs[i] = p.admitOffset(ctx, in[i], &offsets[i]); errs[i] == nil {
+			step.Targets, admitted = append(step.Targets, target), append(admitted, i)
+		}
+	}
+	for i, err := range p.run(ctx, step) {
+		errs[admitted[i]] = err
+	}
+	return errs
+}
+
+// admitOffset checks the quotas of committed offsets, because the end of the transaction must not fail.
+func (p *participants) admitOffset(
+	ctx context.Context, id state.PartitionID, o *bus.PendingCommit,
+) (t proposal.TxnTarget, err error) {
+	_, s, err := p.consumers.shards.locate(o.Place.Topic, o.Place.Partition)
+	if err != nil {
+		return t, err
+	}
+	t.ID, t.Offset = state.GroupID{PartitionID: id, Group: o.Place.Group}, o.Commit.Offset
+	if o.Fence != nil {
+		t.Fence = &proposal.Fence{Key: o.Fence.Key, Version: o.Fence.Version}
+	}
+	if note := (state.Note{Metadata: o.Commit.Metadata, Negative: o.Commit.Negative}); note != (state.Note{}) {
+		t.Note = &note
+		if err := p.consumers.admitMetadata(ctx, o.Place, note.Metadata); err != nil {
+			return t, err
+		}
+	}
+	return t, p.consumers.admitGroup(ctx, s, t.ID)
+}
+
+// End commits or aborts a transaction in the partitions in which it may have records or offsets. They refuse epochs
+// below txn.Epoch from then on. It also succeeds on a full disk, and for topics that have been deleted.
+func (p *participants) End(ctx context.Context, txn state.TxnRef, commit bool, partitions []state.PartitionID) error {
+	step := proposal.TxnStep{Txn: txn, Action: proposal.TxnAbort, Targets: proposal.TxnTargets(partitions...)}
+	if commit {
+		step.Action = proposal.TxnCommit
+	}
+	return cmp.Or(p.run(ctx, step)...)
+}
+
+// run takes a step in all its targets, and returns the result of each.
+func (p *participants) run(ctx context.Context, step proposal.TxnStep) []error {
+	if err := p.Supported(ctx); err != nil {
+		return slices.Repeat([]error{err}, len(step.Targets))
+	}
+	errs, left := make([]error, len(step.Targets)), make([]int, len(step.Targets))
+	for i := range left {
+		left[i] = i
+	}
+	_, _ = bus.RetryMoving(ctx, func() (none struct{}, again error) { // errs has the errors
+		byShard := make(map[uint64][]int)
+		for _, i := range left {
+			_, shard := p.locate(step.Targets[i].ID.PartitionID)
+			byShard[shard] = append(byShard[shard], i)
+		}
+		var sending sync.WaitGroup
+		for shard, indexes := range byShard {
+			sending.Go(func() { p.runIn(ctx, shard, step, indexes, errs) })
+		}
+		sending.Wait()
+		if left = slices.DeleteFunc(left, func(i int) bool { return !bus.IsMoving(errs[i]) }); len(left) > 0 {
+			again = errs[left[0]]
+		}
+		return none, again
+	})
+	return errs
+}
+
+// locate returns the topic and the shard of a partition, or nil and 0 if this node does not know the partition.
+func (p *participants) locate(id state.PartitionID) (*state.Topic, uint64) {
+	t := p.consumers.shards.meta().store.TopicByID(id.Topic)
+	if t == nil || id.Partition < 0 || int(id.Partition) >= len(t.Shards) {
+		return nil, 0
+	}
+	return t, t.Shards[id.Partition]
+}
+
+// runIn takes a step in those of its targets that locate expects in one shard, and sets their elements of errs.
+func (p *participants) runIn(ctx context.Context, shard uint64, step proposal.TxnStep, indexes []int, errs []error) {
+	part := proposal.TxnStep{Txn: step.Txn, Action: step.Action}
+	for _, i := range indexes {
+		part.Targets = append(part.Targets, step.Targets[i])
+	}
+	codes, err := p.send(ctx, shard, &part)
+	if slices.Contains(codes, byte(proposal.NotOpen)) {
+		// With an outdated topic table, an end could take a moved partition for deleted and leave it open for ever.
+		err = p.consumers.shards.confirm(ctx, bus.MetaShard)
+	}
+	for n, i := range indexes {
+		switch {
+		case err != nil:
+			errs[i] = fmt.Errorf("continue transaction %q in its partitions: %w", step.Txn.ID, err)
+		case proposal.Code(codes[n]) == proposal.NotOpen:
+			errs[i] = p.notOpen(ctx, step.Action, step.Targets[i].ID.PartitionID, shard)
+		default:
+			errs[i] = refusedTxnStep(proposal.Code(codes[n]), step.Txn.Producer)
+		}
+	}
+}
+
+// send proposes a step in a shard, and returns a proposal.Code for each target.
+func (p *participants) send(ctx context.Context, shard uint64, step *proposal.TxnStep) ([]byte, error) {
+	if shard == 0 {
+		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
+	}
+	encoded := step.Encode(nil)
+	r, err := p.consumers.commands.follow.do(ctx, p.consumers.shards.of(shard), command{
+		size: len(encoded), encode: func(dst []byte) []byte { return append(dst, encoded...) }, grows: !step.Action.Ends(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r.Body, nil
+}
+
+// notOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
+func (p *participants) notOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
+	switch topic, shard := p.locate(id); {
+	case topic != nil && shard != in:
+		return raftfault.Moving()
+	case action.Ends():
+		return nil
+	case topic == nil:
+		return fault.New(fault.NotFound, codeUnknownTopic, "A topic of the transaction has been deleted")
+	default:
+		return cmp.Or[error](p.consumers.topics.finishCreation(ctx, topic.Name), raftfault.Moving())
+	}
+}
+
+// refusedTxnStep returns the error for the outcome of a step in one partition, nil if it has succeeded.
+func refusedTxnStep(code proposal.Code, producer int64) error {
+	switch code {
+	case proposal.Moving:
+		return raftfault.Moving()
+	case proposal.Fenced:
+		return errCommitFenced()
+	case proposal.FencedProducer:
+		return errProducerFenced(producer)
+	case proposal.TxnState:
+		return fault.New(fault.Conflict, bus.CodeTransactionState, "The transaction of producer %d has ended", producer)
+	case proposal.TxnLimit:
+		return fault.New(fault.Exhausted, "quota_exceeded",
+			"A partition has %d open transactions or %d offsets that wait for one, which is the limit",
+			state.MaxOpenTxns, state.MaxPendingCommits)
+	}
+	return nil
+}

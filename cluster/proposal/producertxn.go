@@ -1,0 +1,75 @@
+package proposal
+
+import (
+	"leat/cluster/internal/wire"
+	"leat/cluster/state"
+)
+
+// TxnAction is what a TxnStep does in each of its partitions.
+type TxnAction uint8
+
+const (
+	TxnOpen    TxnAction = 0 // let the producer append records
+	TxnOffsets TxnAction = 1 // open the transaction, and store the offset of a group in it
+	TxnCommit  TxnAction = 2
+	TxnAbort   TxnAction = 3
+)
+
+// Ends reports whether the action ends the transaction.
+func (a TxnAction) Ends() bool { return a == TxnCommit || a == TxnAbort }
+
+// TxnStep takes a producer's transaction one step further in partitions of a shard. It can be repeated. Each target
+// succeeds or fails by itself, so that a partition that moves does not delay the others. The result has one Code for
+// each target.
+type TxnStep struct {
+	Txn     state.TxnRef
+	Action  TxnAction
+	Targets []TxnTarget
+}
+
+// TxnTarget is a partition of a TxnStep. Only TxnOffsets uses more than ID.PartitionID.
+type TxnTarget struct {
+	state.Commit
+	Fence *Fence // nil = unconditional
+}
+
+// TxnTargets returns the targets for an action other than TxnOffsets.
+func TxnTargets(partitions ...state.PartitionID) []TxnTarget {
+	targets := make([]TxnTarget, len(partitions))
+	for i, id := range partitions {
+		targets[i].ID.PartitionID = id
+	}
+	return targets
+}
+
+// Encode appends the command to a proposal.
+func (c *TxnStep) Encode(dst []byte) []byte {
+	start := len(dst)
+	dst = append(state.AppendTxnRef(begin(dst, KindTxnStep), c.Txn), byte(c.Action))
+	dst = wire.AppendUint(dst, len(c.Targets))
+	for _, t := range c.Targets {
+		if c.Action != TxnOffsets {
+			dst = state.AppendPartitionID(dst, t.ID.PartitionID)
+			continue
+		}
+		if dst = wire.AppendBool(state.AppendCommit(dst, t.Commit), t.Fence != nil); t.Fence != nil {
+			dst = wire.AppendUint(wire.AppendBytes(dst, t.Fence.Key), t.Fence.Version)
+		}
+	}
+	return end(dst, start)
+}
+
+// DecodeTxnStep reads the body of a KindTxnStep.
+func DecodeTxnStep(r *wire.Reader) TxnStep {
+	c := TxnStep{Txn: state.ReadTxnRef(r), Action: TxnAction(r.Byte())}
+	for range r.Count() {
+		var t TxnTarget
+		if c.Action != TxnOffsets {
+			t.ID.PartitionID = state.ReadPartitionID(r)
+		} else if t.Commit = state.ReadCommit(r); r.Bool() {
+			t.Fence = new(DecodeFence(r))
+		}
+		c.Targets = append(c.Targets, t)
+	}
+	return c
+}

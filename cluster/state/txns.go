@@ -1,0 +1,139 @@
+package state
+
+import (
+	"slices"
+	"sort"
+
+	"leat/log"
+	"leat/log/bus"
+)
+
+// These limit the memory for the transactions of producers. The end of a transaction is never refused because of them.
+const (
+	// MaxOpenTxns is how many transactions may be open in a partition. It is below ActiveProducers, so that there is
+	// always a producer that can be forgotten.
+	MaxOpenTxns = 5000
+	// MaxPendingCommits is how many offsets of groups may wait for these transactions.
+	MaxPendingCommits = 5000
+	// MaxTxnRanges is how many ranges of aborted or undecided records a shard keeps before it refuses transactional
+	// batches. A range is only forgotten when its partition is trimmed beyond it. Compaction does not suffice, because
+	// another replica may still have the records.
+	MaxTxnRanges = 16 << 20
+)
+
+// TxnRef identifies a transaction of a producer.
+type TxnRef struct {
+	bus.Transactor
+	Number                uint64 // grows with each transaction of the producer
+	StartedMs, DeadlineMs int64
+}
+
+// partitionTxns is what a partition knows about the transactions of producers.
+type partitionTxns struct {
+	open    []openTxn       // sorted by producer
+	pending []PendingCommit // oldest first
+	hidden  spanSet         // aborted records and markers
+}
+
+type openTxn struct {
+	TxnRef
+	first   log.Offset // of its records, -1 if it has none
+	records spanSet
+}
+
+// find returns the open transaction of a producer, or nil, and its place in t.open.
+func (t *partitionTxns) find(producer int64) (*openTxn, int) {
+	i := sort.Search(len(t.open), func(i int) bool { return t.open[i].Producer >= producer })
+	if i == len(t.open) || t.open[i].Producer != producer {
+		return nil, i
+	}
+	return &t.open[i], i
+}
+
+func (t *partitionTxns) freeze() partitionTxns {
+	return partitionTxns{open: slices.Clone(t.open), pending: slices.Clone(t.pending), hidden: t.hidden}
+}
+
+// image encodes the transactions of a partition. The operations can be applied more than once.
+func (t *partitionTxns) image(w *imageWriter, id PartitionID) {
+	t.hidden.image(w, func(spans []span) Op { return hide{id, spans} })
+	for i := 0; i < len(t.open) && w.full(); i++ {
+		open := &t.open[i]
+		w.piece = BeginTxn{id, open.TxnRef}.Append(w.piece)
+		open.records.image(w, func(spans []span) Op { return txnRecords{id, open.Producer, spans} })
+	}
+	for i := 0; i < len(t.pending) && w.full(); i++ {
+		w.piece = t.pending[i].Append(w.piece)
+	}
+}
+
+// OpenTxn returns the open transaction of a producer, and the offset of its first record, which is -1 if there is none.
+func (p *Partition) OpenTxn(producer int64) (txn TxnRef, first log.Offset, ok bool) {
+	if t, _ := p.txns.find(producer); t != nil {
+		return t.TxnRef, t.first, true
+	}
+	return TxnRef{}, -1, false
+}
+
+// OpenTxns returns the number of open transactions.
+func (p *Partition) OpenTxns() int { return len(p.txns.open) }
+
+// PendingCommits returns the number of offsets that wait for the end of a transaction.
+func (p *Partition) PendingCommits() int { return len(p.txns.pending) }
+
+// TxnRanges returns the number of ranges of aborted or undecided records in the shard.
+func (s *State) TxnRanges() int { return s.txnRanges }
+
+// IsPending reports whether an open transaction has an offset for a group.
+func (g Groups) IsPending(id GroupID) bool {
+	p := g.state.partitions[id.PartitionID]
+	return p != nil && slices.ContainsFunc(p.txns.pending, func(c PendingCommit) bool { return c.Commit.ID == id })
+}
+
+// replaceSpans replaces a set of a partition or of an open transaction, and keeps TxnRanges up to date.
+func (s *State) replaceSpans(set *spanSet, next spanSet) {
+	s.txnRanges += next.spans - set.spans
+	*set = next
+}
+
+// dropPending removes the pending offsets for which gone returns true. It calls gone once for each, oldest first.
+func (s *State) dropPending(p *Partition, gone func(*PendingCommit) bool) {
+	kept := p.txns.pending[:0]
+	for i := range p.txns.pending {
+		if c := &p.txns.pending[i]; gone(c) {
+			s.noteBytes -= c.Commit.Note.size()
+		} else {
+			kept = append(kept, *c)
+		}
+	}
+	clear(p.txns.pending[len(kept):])
+	p.txns.pending = kept
+}
+
+// commitPending commits the pending offsets of a producer. Of several offsets of a group, the one that was stored last
+// wins, in whichever order their transactions commit. So the older ones are dropped.
+func (s *State) commitPending(p *Partition, producer int64) {
+	ahead := make(map[string]bool) // the groups whose offset of this producer is further on in the list
+	for _, c := range p.txns.pending {
+		if c.Producer == producer {
+			ahead[c.Commit.ID.Group] = true
+			c.Commit.Apply(s)
+		}
+	}
+	s.dropPending(p, func(c *PendingCommit) bool {
+		if c.Producer == producer {
+			delete(ahead, c.Commit.ID.Group)
+			return true
+		}
+		return ahead[c.Commit.ID.Group]
+	})
+}
+
+// forgetTxns releases the share of the shard's limits that a removed partition had.
+func (s *State) forgetTxns(p *Partition) {
+	s.replaceSpans(&p.txns.hidden, spanSet{})
+	for i := range p.txns.open {
+		s.replaceSpans(&p.txns.open[i].records, spanSet{})
+	}
+	s.dropPending(p, func(*PendingCommit) bool { return true })
+}
