@@ -17,6 +17,7 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/host"
 	"leat/cluster/membership"
+	"leat/cluster/transactions"
 	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log"
@@ -59,6 +60,8 @@ type Services struct {
 	Documents *Documents
 	Storage   *Storage
 	Admin     *Admin
+	// Transactions always forwards its writes, because a transaction spans shards with different leaders.
+	Transactions *transactions.Coordinator
 }
 
 // lifecycle is the state of a node between its start and its end.
@@ -135,6 +138,8 @@ func newNode(config *Config, lock *os.File) *Node {
 		}
 	}
 	n.Services, n.Forwarding = services(direct), services(forwarding)
+	n.Transactions = newCoordinator(n.Forwarding)
+	n.Forwarding.Transactions = n.Transactions
 	n.Filler.admin = n.Forwarding.Admin
 	n.comparison = &comparison{config: config, shards: n.shards, peers: n.peers, life: n.life}
 	n.maintenance = &maintenance{
@@ -182,7 +187,7 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) tasks() []func(context.Context) {
 	tasks := []func(context.Context){
 		n.maintenance.expire, n.maintenance.watchDisk, n.Storage.enforce, n.Storage.compact,
-		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords,
+		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions,
 	}
 	for _, s := range n.shards.here() {
 		tasks = append(tasks, func(ctx context.Context) { n.runShard(ctx, s.shard) })

@@ -348,6 +348,11 @@ func (s *Store) Docs(prefix, after string, limit int) []bus.Doc {
 // DocBytes returns the approximate memory of the documents, including those that are remembered as expired.
 func (s *Store) DocBytes() int64 { return look(s, (*state.State).DocBytes) }
 
+// CountDocs returns the number of documents whose key begins with prefix.
+func (s *Store) CountDocs(prefix string) int {
+	return look(s, func(s *state.State) int { return s.CountDocs(prefix) })
+}
+
 // DocExpired reports whether a document expired within the last minutes of log time.
 func (s *Store) DocExpired(key string) bool {
 	s.mu.RLock()

@@ -114,6 +114,12 @@ type DocBytes int
 // In implements Read.
 func (DocBytes) In(r *Replica) (int64, error) { return r.Store.DocBytes(), nil }
 
+// DocCount reads the number of documents whose key begins with Prefix. Releases up to 0.4 do not answer it.
+type DocCount struct{ Prefix string }
+
+// In implements Read.
+func (q DocCount) In(r *Replica) (int, error) { return r.Store.CountDocs(q.Prefix), nil }
+
 // DocArrival waits until a document changes after a version, for ForMs at most, and returns the version then.
 type DocArrival struct {
 	After uint64

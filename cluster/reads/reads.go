@@ -54,6 +54,7 @@ func Register() {
 	register[Changed]("changes", Changes{})
 	register[uint64]("doc version", DocVersion(0))
 	register[int64]("doc bytes", DocBytes(0))
+	register[int]("doc count", DocCount{})
 	register[uint64]("doc arrival", DocArrival{})
 	register[bus.Partition]("partition", Partition{})
 	register[[]byte]("records", Records{})

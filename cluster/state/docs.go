@@ -3,6 +3,8 @@ package state
 import (
 	"encoding/binary"
 	"math"
+	"sort"
+	"strings"
 	"unsafe"
 
 	"github.com/tidwall/btree"
@@ -64,6 +66,16 @@ func (s *State) Doc(key string) Doc {
 // visit returns false.
 func (s *State) DocsFrom(from string, visit func(key string, d Doc) bool) {
 	s.docs.Ascend(from, func(_ string, d storedDoc) bool { return visit(d.read()) })
+}
+
+// CountDocs returns the number of documents whose key begins with prefix, without visiting them all.
+func (s *State) CountDocs(prefix string) int {
+	key := func(i int) string {
+		key, _, _ := s.docs.GetAt(i)
+		return key
+	}
+	first := sort.Search(s.docs.Len(), func(i int) bool { return key(i) >= prefix })
+	return sort.Search(s.docs.Len()-first, func(i int) bool { return !strings.HasPrefix(key(first+i), prefix) })
 }
 
 // Expired reports whether a document with this key has expired recently.

@@ -29,3 +29,16 @@ func TestExpiredDocumentsCount(t *testing.T) {
 	Clock{TimeMs: 20 + RememberExpiredMs}.Apply(s)
 	want("the other is forgotten", 0)
 }
+
+func TestCountDocs(t *testing.T) {
+	t.Parallel()
+	s := New()
+	for i, key := range []string{"a", "b-c/1", "b/", "b/1", "b/\xff", "b0"} {
+		Put{Key: key, Doc: Doc{Version: uint64(i + 1)}}.Apply(s)
+	}
+	for prefix, want := range map[string]int{"": 6, "0": 0, "a": 1, "b/": 3, "b/2": 0, "b0": 1, "c": 0} {
+		if got := s.CountDocs(prefix); got != want {
+			t.Errorf("%d documents begin with %q, want %d", got, prefix, want)
+		}
+	}
+}

@@ -150,11 +150,12 @@ var layers = map[string][]string{
 	"cluster/backup":             {"internal/objectstore", "log/bus", "cluster/internal/durable", "cluster/split", "cluster/state", "cluster/fsm", "cluster/membership", "cluster/raftlog", "internal/fault", "internal/tick"},
 	"cluster/disk":               {"cluster/fsm", "log/bus", "internal/fault", "log"},
 	"cluster/host":               {"cluster/disk", "cluster/internal/raftfault", "cluster/proposal", "cluster/raftlog", "cluster/state", "internal/fault", "log"},
+	"cluster/transactions":       {"cluster/internal/wire", "cluster/state", "log/bus", "internal/fault", "internal/tick"},
 	"cluster/placement":          {},
 	"cluster/control":            {"cluster/internal/raftfault", "internal/tick", "cluster/membership", "cluster/peer", "cluster/placement", "log/bus", "internal/fault"},
 	"cluster/reads":              {"cluster/fsm", "cluster/internal/raftfault", "cluster/state", "log/bus", "internal/fault", "internal/tick", "log"},
 	"cluster/split":              {"cluster/fsm", "cluster/proposal", "cluster/reads", "cluster/state", "log/bus", "internal/fault", "internal/tick", "log"},
-	"cluster":                    {"cluster/control", "internal/tick", "cluster/reads", "cluster/split", "cluster/backup", "cluster/disk", "cluster/host", "cluster/repair", "cluster/internal/durable", "cluster/internal/raftfault", "cluster/internal/wire", "cluster/state", "cluster/proposal", "cluster/fsm", "cluster/batch", "cluster/raftlog", "cluster/peer", "cluster/membership", "log", "log/compaction", "log/bus", "internal/fault"},
+	"cluster":                    {"cluster/transactions", "cluster/control", "internal/tick", "cluster/reads", "cluster/split", "cluster/backup", "cluster/disk", "cluster/host", "cluster/repair", "cluster/internal/durable", "cluster/internal/raftfault", "cluster/internal/wire", "cluster/state", "cluster/proposal", "cluster/fsm", "cluster/batch", "cluster/raftlog", "cluster/peer", "cluster/membership", "log", "log/compaction", "log/bus", "internal/fault"},
 	"client":                     {}, // what other programs import
 	"console":                    {"examples", "operators/aggregates", "queries/expr/functions", "queries/plan", "queries/spec"},
 	"api/jsonschema":             {},

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"context"
+
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/cluster/transactions"
+	"leat/log/bus"
+)
+
+func newCoordinator(forwarding Services) *transactions.Coordinator {
+	v := coordinatorView{forwarding.Documents}
+	return transactions.New(v, v, &participants{consumers: forwarding.Consumers})
+}
+
+// coordinatorView is the node as the coordinator of transactions sees it. It implements transactions.Shards and
+// transactions.Topics.
+type coordinatorView struct{ *Documents }
+
+func (v coordinatorView) Leads(shard uint64) bool { return v.shards.leads(shard) }
+
+func (v coordinatorView) NowMs(shard uint64) int64 {
+	if s := v.shards.findHere(shard); s != nil {
+		return s.clock.NowMs()
+	}
+	return v.shards.meta().clock.NowMs()
+}
+
+// ConfirmOthers does not wait for the shards to which partitions have moved, because transactional IDs never move.
+func (v coordinatorView) ConfirmOthers(ctx context.Context, shard uint64) error {
+	if v.router.peers.network == nil {
+		return v.Documents.ConfirmOthers(ctx, shard)
+	}
+	return v.shards.confirmShard(ctx, shard)
+}
+
+func (v coordinatorView) CountDocs(ctx context.Context, shard uint64, prefix string) (int, error) {
+	return reads.Do(ctx, v.shards.of(shard).contents, reads.DocCount{Prefix: prefix})
+}
+
+func (v coordinatorView) Resolve(ctx context.Context, partitions []bus.TopicPartition) ([]state.PartitionID, []error) {
+	ids, errs := make([]state.PartitionID, len(partitions)), make([]error, len(partitions))
+	settled := false
+	for i, p := range partitions {
+		topic, _, err := v.shards.locate(p.Topic, p.Partition)
+		if err != nil && !settled { // the partition may be newer than this node's topic table
+			v.shards.settle(ctx, bus.MetaShard)
+			settled = true
+			topic, _, err = v.shards.locate(p.Topic, p.Partition)
+		}
+		if errs[i] = err; err == nil {
+			ids[i] = state.PartitionID{Topic: topic.ID, Partition: p.Partition}
+		}
+	}
+	return ids, errs
+}
+
+func (v coordinatorView) TopicByID(id uint64) *state.Topic {
+	return v.shards.meta().store.TopicByID(id)
+}
+
+// endTransactions ends the transactions that their producers or other nodes have left unfinished, until ctx ends.
+func (n *Node) endTransactions(ctx context.Context) {
+	n.Transactions.Run(ctx, func(err error) { n.peers.obstacles.Report("end a transaction", 0, err) })
+}
