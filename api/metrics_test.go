@@ -202,7 +202,7 @@ func metricsMarkdown() []byte {
 	var b bytes.Buffer
 	b.WriteString(`# Metrics
 
-` + "`GET /metrics`" + ` answers in the Prometheus text format. It needs a token with the scope ` + "`metrics`" + ` or ` + "`admin`" + `, or none with ` + "`--open-metrics`" + `. Sizes are in bytes. Names in ` + "`_total`" + ` are counters that begin at 0 with the server, ` + "`leat_produce_…`" + ` are histograms, all others gauges.
+` + "`GET /metrics`" + ` answers in the Prometheus text format. It needs a token with the scope ` + "`metrics`" + ` or ` + "`admin`" + `, or none with ` + "`--open-metrics`" + `. Sizes are in bytes. Metrics that end in ` + "`_total`" + ` are counters, which begin at 0 when the node starts. ` + "`leat_produce_…`" + ` are histograms, and all others are gauges.
 
 Every node of a cluster reports all queries and all [sources](sources.md#watching-a-source). Combine the nodes with ` + "`max by (…)`" + `, not with ` + "`sum`" + `.
 

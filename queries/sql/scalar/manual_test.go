@@ -14,7 +14,7 @@ var _ = flag.Bool("update", false, "write docs/sql/functions.md")
 
 const manualHead = `# Functions and operators of SQL
 
-They have the results and the error codes of Postgres 15. A null argument gives null, unless the description says
+Functions return the same results and error codes as in Postgres 15. A null argument gives null, unless the description says
 otherwise. There are also ´CASE´, ´coalesce´, ´nullif´, ´greatest´, ´least´, ´IN´, ´ANY´, ´ALL´, ´IS DISTINCT FROM´ and casts.
 
 - ´random()´ and other volatile functions are refused, because a query must give the same rows when it reads its input again.
