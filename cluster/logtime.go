@@ -16,7 +16,8 @@ const staleLogTimeMs = 100
 
 // LogTimes returns the end of each partition of a topic with the log time of its shard. That is the time of an entry
 // which a majority has stored, so it stands still while the shard has no leader, and is behind on a replica that is.
-// The list includes every partition that had a record before these times.
+// The list includes every partition that had a record before these times. While a transaction withholds records, the
+// end is the stable offset, and the time is that of the first of them.
 //
 // Log time does not advance while nothing is written. Once the clock of a shard has reached wantMs, LogTimes proposes
 // an empty entry if log time is more than staleLogTimeMs behind it.
@@ -47,7 +48,7 @@ func (t *Topics) LogTimes(ctx context.Context, topic string, wantMs int64) ([]bu
 func (t *Topics) logTime(ctx context.Context, topic string, partition int32, wantMs int64) (bus.PartitionTime, error) {
 	read := func(id state.PartitionID) reads.Silence { return reads.Silence{ID: id} }
 	a, s, err := readPartition(ctx, t.shards, topic, partition, read)
-	if err == nil && a.NowMs >= wantMs && a.NowMs-a.LogTimeMs > staleLogTimeMs {
+	if err == nil && !a.Held && a.NowMs >= wantMs && a.NowMs-a.LogTimeMs > staleLogTimeMs {
 		if _, err := t.router.call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {
 			return bus.PartitionTime{}, fmt.Errorf("move log time forward: %w", err)
 		}
@@ -55,6 +56,9 @@ func (t *Topics) logTime(ctx context.Context, topic string, partition int32, wan
 	}
 	if err == nil && s.store.Moves().HasFenced() && t.shards.isFenced(topic, partition) {
 		err = raftfault.Moving() // the time of this shard goes on, but the next record is appended in another one
+	}
+	if a.Held {
+		a.LogTimeMs = min(a.LogTimeMs, a.HeldMs)
 	}
 	return bus.PartitionTime{End: a.End, LogMs: a.LogTimeMs, ClockMs: a.NowMs}, err
 }

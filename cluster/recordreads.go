@@ -11,17 +11,27 @@ import (
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 )
 
-// Read returns complete frames, beginning with the one that contains the offset from: about maxBytes, but at least one
-// frame. It reuses buf if that is large enough. If from is below the first offset, the error is OutOfRange.
+// Read returns about maxBytes of the committed records from an offset on, see log.Partition.ReadFiltered. It reuses buf
+// if that is large enough. If records from that offset on have been deleted, the error is OutOfRange.
 func (t *Topics) Read(topic string, partition int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
-	return t.read(topic, partition, reads.Records{From: from, MaxBytes: maxBytes, Unpacked: true}, buf)
+	r := reads.Records{From: from, MaxBytes: maxBytes, Unpacked: true, Isolation: reads.ReadCommitted}
+	return t.read(topic, partition, r, buf)
 }
 
 // ReadPacked is like Read, but packed batches stay as they are.
 func (t *Topics) ReadPacked(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
-	return t.read(topic, p, reads.Records{From: from, MaxBytes: maxBytes}, buf)
+	return t.read(topic, p, reads.Records{From: from, MaxBytes: maxBytes, Isolation: reads.ReadCommitted}, buf)
+}
+
+// ReadUncommitted is like Read or ReadPacked, but also returns the records of open and aborted transactions.
+func (t *Topics) ReadUncommitted(
+	topic string, p int32, from log.Offset, maxBytes int, buf []byte, packed bool,
+) (log.Frames, error) {
+	r := reads.Records{From: from, MaxBytes: maxBytes, Unpacked: !packed, Isolation: reads.ReadUncommitted}
+	return t.read(topic, p, r, buf)
 }
 
 func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte) (frames log.Frames, err error) {
@@ -29,19 +39,15 @@ func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte
 	if err != nil {
 		return log.Frames{}, err
 	}
-	if !s.contents.IsCurrent() || s.contents.MayLack(state.PartitionID{Topic: found.ID, Partition: partition}) {
+	r.ID = state.PartitionID{Topic: found.ID, Partition: partition}
+	if !s.contents.IsCurrent() || s.contents.MayLack(r.ID) {
 		return t.readElsewhere(topic, partition, r)
 	}
 	p, err := s.partition(found, partition)
 	if err != nil {
 		return log.Frames{}, err
 	}
-	if r.Unpacked {
-		frames, err = p.Read(r.From, r.MaxBytes, buf)
-	} else {
-		frames, err = p.ReadPacked(r.From, r.MaxBytes, buf)
-	}
-	if err != nil {
+	if frames, err = r.Of(s.store, p, buf); err != nil {
 		err = t.shards.explainClosed(topic, s, err)
 		return log.Frames{}, fmt.Errorf("read %s/%d at %d: %w", topic, partition, r.From, err)
 	}
@@ -57,18 +63,28 @@ func (t *Topics) readElsewhere(topic string, p int32, r reads.Records) (log.Fram
 	if err != nil {
 		return log.Frames{}, fmt.Errorf("read %s/%d at %d from another node: %w", topic, p, r.From, err)
 	}
-	return log.StoredFrames(stored, r.From)
+	return log.DecodeFrames(stored, r.From)
 }
 
-// Wait returns a channel that is closed once the partition's next offset is above after, or the partition is closed. It
-// may be closed earlier, so callers have to check.
+// Wait returns a channel that is closed once the partition's stable offset is above after, or the partition is closed.
+// It may be closed earlier, so callers have to check.
 func (t *Topics) Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error) {
+	return t.wait(topic, partition, after, reads.ReadCommitted)
+}
+
+// WaitUncommitted is like Wait, for the end of the partition.
+func (t *Topics) WaitUncommitted(topic string, partition int32, after log.Offset) (<-chan struct{}, error) {
+	return t.wait(topic, partition, after, reads.ReadUncommitted)
+}
+
+func (t *Topics) wait(topic string, partition int32, after log.Offset, i reads.Isolation) (<-chan struct{}, error) {
 	found, s, err := t.shards.locate(topic, partition)
 	if err != nil {
 		return nil, err
 	}
+	id := state.PartitionID{Topic: found.ID, Partition: partition}
 	if !s.contents.IsCurrent() {
-		return s.contents.Arrival(state.PartitionID{Topic: found.ID, Partition: partition}, after), nil
+		return s.contents.Arrival(id, after, i), nil
 	}
 	p, err := s.partition(found, partition)
 	if err != nil {
@@ -79,10 +95,21 @@ func (t *Topics) Wait(topic string, partition int32, after log.Offset) (<-chan s
 		time.AfterFunc(retryEvery, func() { close(soon) })
 		return soon, nil
 	}
-	return p.Wait(after), nil
+	return i.Wait(s.store, id, p, after), nil
 }
 
-// OffsetAtTime returns the offset of the first record whose append time is ms or later.
+// Lag returns how many records can be read from an offset on, according to the status of a partition.
+func (t *Topics) Lag(topic string, p bus.Partition, from log.Offset) (int64, error) {
+	from = min(max(from, p.First), p.Next)
+	if p.Hidden == 0 || from == p.Next {
+		return int64(p.Next - from), nil
+	}
+	read := func(id state.PartitionID) reads.Hidden { return reads.Hidden{ID: id, From: from, To: p.Next} }
+	hidden, _, err := readPartition(t.shards.life(), t.shards, topic, p.Partition, read)
+	return int64(p.Next-from) - hidden, err
+}
+
+// OffsetAtTime returns the offset of the first record whose append time is ms or later, see reads.OffsetAtTime.
 func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
 	offset, _, err := readPartition(t.shards.life(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
 		return reads.OffsetAtTime{ID: id, Ms: ms}
@@ -93,6 +120,17 @@ func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, erro
 // OffsetAtTimestamp returns the first record whose timestamp is ms or later, see log.Partition.SearchTimestamp. If ctx
 // ends while the partition is being indexed, the error is Unavailable, and the next call continues the work.
 func (t *Topics) OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error) {
+	return t.searchTimestamp(ctx, topic, p, ms, reads.ReadCommitted)
+}
+
+// UncommittedAtTimestamp is like OffsetAtTimestamp, but also finds the records of open and aborted transactions.
+func (t *Topics) UncommittedAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error) {
+	return t.searchTimestamp(ctx, topic, p, ms, reads.ReadUncommitted)
+}
+
+func (t *Topics) searchTimestamp(
+	ctx context.Context, topic string, p int32, ms int64, i reads.Isolation,
+) (log.Timestamped, error) {
 	_, s, err := t.shards.locate(topic, p)
 	if err == nil && !s.contents.IsCurrent() { // the leader has to know this read, which is as new as that command
 		err = t.commands.everywhere(ctx, proposal.KindResumable)
@@ -100,7 +138,7 @@ func (t *Topics) OffsetAtTimestamp(ctx context.Context, topic string, p int32, m
 	for err == nil && ctx.Err() == nil {
 		var found log.Timestamped
 		found, _, err = readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {
-			return reads.OffsetAtTimestamp{ID: id, Ms: ms}
+			return reads.OffsetAtTimestamp{ID: id, Ms: ms, Isolation: i}
 		})
 		if err == nil && !found.Pending {
 			return found, nil
@@ -118,7 +156,7 @@ func (t *Topics) OffsetAtTimestamp(ctx context.Context, topic string, p int32, m
 // Quiet returns the remaining time in ms until a partition has had no append for spanMs of its shard's log time, and
 // the end of the partition. leftMs is 0 or less if the partition has already been quiet for that long. On a replica
 // that is behind, a partition becomes quiet later, never earlier, because log time is then behind too. For a partition
-// without records, the time since the creation of its topic counts.
+// without records, the time since the creation of its topic counts. A partition with withheld records is not quiet.
 //
 // Log time does not advance while nothing is written. If the span may be over according to the clock of this node,
 // Quiet proposes an empty entry to advance log time.
@@ -133,11 +171,14 @@ func (t *Topics) Quiet(
 		a, _, err = readPartition(ctx, t.shards, topic, partition, func(id state.PartitionID) reads.Silence {
 			return reads.Silence{ID: id}
 		})
+		if a.Held {
+			return a, 0, err
+		}
 		return a, a.LogTimeMs - cmp.Or(a.LastMs, found.CreatedMs), err
 	}
 	a, silentMs, err := silence()
 	leftMs = spanMs - silentMs
-	if err != nil || leftMs <= 0 {
+	if err != nil || leftMs <= 0 || a.Held {
 		return leftMs, a.End, err
 	}
 	if ahead := a.NowMs - a.LogTimeMs; ahead < leftMs {

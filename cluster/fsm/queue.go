@@ -24,9 +24,12 @@ func (a *applier) lease(c *proposal.Lease) (proposal.Code, []byte) {
 		}
 		taken = append(taken, a.take(c, due.Offset, due.Attempt+1))
 	}
-	unfinished, next := s.Groups().Bounds(c.ID)
-	for ; len(taken) < c.Limit && next < min(c.End, unfinished+state.QueueWindow); next++ {
+	_, next := s.Groups().Bounds(c.ID)
+	v := s.Visibility(c.ID.PartitionID, c.End)
+	for range min(c.Limit-len(taken), s.Groups().Fresh(c.ID, c.End)) {
+		next = v.SkipHidden(next)
 		taken = append(taken, a.take(c, next, 1))
+		next++
 	}
 	body := wire.AppendUint(nil, len(taken))
 	for _, r := range taken {
@@ -75,17 +78,18 @@ func (a *applier) settle(c *proposal.Settle) (proposal.Code, []byte) {
 	return proposal.OK, wire.AppendUint(nil, settled)
 }
 
-// finish commits the offset of a queue up to the first record that is not acknowledged. Deleted records count as
-// processed.
+// finish commits the offset of a queue up to the first record that is not acknowledged. Deleted and hidden records
+// count as processed.
 func (a *applier) finish(id state.GroupID) {
 	s := a.store.state
 	unfinished, next := s.Groups().Bounds(id)
-	done := unfinished
+	v := s.Visibility(id.PartitionID, next)
+	done := v.SkipHidden(unfinished)
 	for done < next {
 		if r, ok := s.Groups().Record(id, done); !ok || r.UntilMs != state.Acknowledged {
 			break
 		}
-		done++
+		done = v.SkipHidden(done + 1)
 	}
 	if committed, ok := s.Groups().Committed(id); done > 0 && (!ok || done-1 > committed) {
 		a.do(state.Commit{ID: id, Offset: done - 1})

@@ -49,7 +49,7 @@ func (g Groups) In(r *Replica) ([]string, error) {
 type Leases struct {
 	Records  int
 	DueMs    int64      // time until the next lease ends, 0 if there is none or if enough records can be leased
-	End      log.Offset // of the partition
+	End      log.Offset // the stable offset of the partition
 	Total    int        // leased records of all groups in the shard
 	Attempts int        // the highest attempt count
 }
@@ -67,7 +67,7 @@ func (l Leasable) In(r *Replica) (a Leases, err error) {
 		return a, err
 	}
 	now, nextMs := r.Clock.NowMs(), int64(0)
-	a.End, a.Total = p.Next(), r.Store.LeaseCount()
+	a.End, a.Total = r.Store.Visibility(l.Group.PartitionID, p).Stable, r.Store.LeaseCount()
 	a.Records, nextMs = r.Store.Leasable(l.Group, a.End, now, l.Limit)
 	a.DueMs = max(0, nextMs-now)
 	return a, nil
@@ -104,25 +104,27 @@ func (Progress) In(r *Replica) (Tally, error) {
 	a, places := Tally{Topics: make(map[uint64]int64)}, r.Places()
 	var sum Sum
 	var at state.PartitionID
-	var first, next log.Offset
+	var first log.Offset
+	var v state.Visibility
 	here := false
 	for id, committed := range r.Store.GroupOffsets() {
 		if id.PartitionID != at {
-			at, first, next = id.PartitionID, 0, 0
+			at, first, v = id.PartitionID, 0, state.Visibility{}
 			if p, _ := r.open(at); p != nil {
-				first, next = p.First(), p.Next()
+				first, v = p.First(), r.Store.Visibility(at, p)
 			}
 			here = places[at] == r.Shard
 		}
 		if here {
-			sum.Add(GroupProgress{at.Topic, id.Group, int64(min(max(committed+1, first), next) - first)})
+			sum.Add(GroupProgress{at.Topic, id.Group, v.CountVisible(first, min(committed+1, v.Stable))})
 		}
 	}
 	a.Groups = sum.Groups
 	// Count the records after the commits: otherwise a group could have committed more than there are.
 	for _, id := range r.Store.Partitions() {
 		if p, _ := r.open(id); p != nil && places[id] == r.Shard {
-			a.Topics[id.Topic] += int64(p.Next() - p.First())
+			v := r.Store.Visibility(id, p)
+			a.Topics[id.Topic] += v.CountVisible(p.First(), v.Stable)
 		}
 	}
 	return a, nil

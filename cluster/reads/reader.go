@@ -166,10 +166,10 @@ func remote[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error)
 	return a.Value, err
 }
 
-// Arrival returns a channel that is closed once the next offset of a partition is above after. It may be closed
+// Arrival returns a channel that is closed once a partition can be read beyond the offset after. It may be closed
 // earlier, so the caller has to check.
-func (r *Reader) Arrival(id state.PartitionID, after log.Offset) <-chan struct{} {
-	read := Arrival{ID: id, After: after, ForMs: arrivalTimeout.Milliseconds()}
+func (r *Reader) Arrival(id state.PartitionID, after log.Offset, i Isolation) <-chan struct{} {
+	read := Arrival{ID: id, After: after, ForMs: arrivalTimeout.Milliseconds(), Isolation: i}
 	return r.watch(read, func(ctx context.Context) error {
 		_, err := remote[bool](ctx, r, read)
 		return err

@@ -210,7 +210,7 @@ func TestWatches(t *testing.T) {
 			return Result{}, errNoLeader
 		})
 		id := state.PartitionID{Topic: 1}
-		first, same, other := r.Arrival(id, 5), r.Arrival(id, 5), r.Arrival(id, 6)
+		first, same, other := r.Arrival(id, 5, ReadCommitted), r.Arrival(id, 5, ReadCommitted), r.Arrival(id, 6, ReadCommitted)
 		if first != same || isClosed(other) || calls.Load() != 2 {
 			t.Errorf("%d calls for two different offsets", calls.Load())
 		}
@@ -218,7 +218,7 @@ func TestWatches(t *testing.T) {
 		if r.scope.Close(); calls.Load() != 0 || time.Since(began) != time.Millisecond || !isClosed(first) {
 			t.Errorf("Close took %v and left %d calls", time.Since(began), calls.Load())
 		}
-		if !isClosed(r.Arrival(id, 7)) || calls.Load() != 0 {
+		if !isClosed(r.Arrival(id, 7, ReadCommitted)) || calls.Load() != 0 {
 			t.Error("a watch has started after Close")
 		}
 	})

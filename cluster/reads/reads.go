@@ -60,6 +60,7 @@ func Register() {
 	register[[]byte]("records", Records{})
 	register[log.Offset]("offset at time", OffsetAtTime{})
 	register[log.Timestamped]("offset at timestamp", OffsetAtTimestamp{})
+	register[int64]("hidden", Hidden{})
 	register[Silent]("silence", Silence{})
 	register[bool]("arrival", Arrival{})
 	register[[]uint64]("topics", Topics(0))

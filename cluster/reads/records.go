@@ -3,6 +3,7 @@ package reads
 import (
 	"time"
 
+	"leat/cluster/fsm"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log"
@@ -31,11 +32,15 @@ func (p Partition) In(r *Replica) (bus.Partition, error) {
 		return bus.Partition{}, err
 	}
 	have := r.Store.Moves().Partition(p.ID)
-	return bus.Partition{
-		Partition: p.ID.Partition, First: found.First(), Next: found.Next(), Bytes: found.SizeBytes(),
+	first := found.First()
+	v := r.Store.Visibility(p.ID, found)
+	status := bus.Partition{
+		Partition: p.ID.Partition, First: first, Next: max(first, v.Stable), Bytes: found.SizeBytes(),
 		Deletions: have.Compaction.Deletions, Compacted: have.Compaction.Began(), Moved: have.ArrivedMs > 0,
 		CompactedTo: found.RewrittenTo(),
-	}, nil
+	}
+	addTransactions(&status, v)
+	return status, nil
 }
 
 // Records reads whole frames as they are stored, about MaxBytes, but at least one. They begin with the one that has the
@@ -45,6 +50,13 @@ type Records struct {
 	From     log.Offset
 	MaxBytes int
 	Unpacked bool // return what log.Partition.Read does instead, which has no packed batches
+	// With an Isolation other than Unfiltered, the answer is for log.DecodeFrames, and may have parts of frames.
+	Isolation Isolation
+}
+
+// Of reads the local log of the partition, and filters it.
+func (d Records) Of(store *fsm.Store, p *log.Partition, buf []byte) (log.Frames, error) {
+	return p.ReadFiltered(d.Isolation.filter(store.Visibility(d.ID, p)), d.From, d.MaxBytes, buf, d.Unpacked)
 }
 
 // In implements Read.
@@ -52,6 +64,10 @@ func (d Records) In(r *Replica) ([]byte, error) {
 	p, err := r.open(d.ID)
 	if err != nil {
 		return nil, err
+	}
+	if d.Isolation != Unfiltered {
+		frames, err := d.Of(r.Store, p, nil)
+		return frames.Encode(), err
 	}
 	if d.Unpacked {
 		frames, err := p.Read(d.From, d.MaxBytes, nil)
@@ -67,7 +83,8 @@ func (d Records) In(r *Replica) ([]byte, error) {
 	return frames.Stored(), err
 }
 
-// OffsetAtTime reads the offset of the first record whose append time is Ms or later.
+// OffsetAtTime reads the offset of the first record whose append time is Ms or later. It passes hidden records, but may
+// be among the withheld ones: a reader that began at the stable offset instead would get records from before Ms.
 type OffsetAtTime struct {
 	ID state.PartitionID
 	Ms int64
@@ -79,13 +96,15 @@ func (o OffsetAtTime) In(r *Replica) (log.Offset, error) {
 	if err != nil {
 		return 0, err
 	}
-	return p.OffsetAtTime(o.Ms)
+	offset, err := p.OffsetAtTime(o.Ms)
+	return ReadCommitted.filter(r.Store.Visibility(o.ID, p)).Skip(offset), err
 }
 
 // OffsetAtTimestamp takes one step of log.Partition.SearchTimestamp.
 type OffsetAtTimestamp struct {
-	ID state.PartitionID
-	Ms int64
+	Isolation Isolation
+	ID        state.PartitionID
+	Ms        int64
 }
 
 // In implements Read.
@@ -94,7 +113,7 @@ func (o OffsetAtTimestamp) In(r *Replica) (log.Timestamped, error) {
 	if err != nil {
 		return log.Timestamped{}, err
 	}
-	return p.SearchTimestamp(log.Unfiltered(), o.Ms)
+	return p.SearchTimestamp(o.Isolation.filter(r.Store.Visibility(o.ID, p)), o.Ms)
 }
 
 // Silence reads since when a partition has had no append.
@@ -106,6 +125,9 @@ type Silent struct {
 	LogTimeMs int64
 	NowMs     int64 // by the clock of the shard: log time would be there if something were written
 	LastMs    int64 // append time of the last record, 0 if there is none
+	// Held says that the records from End on are withheld. HeldMs is then the append time of the first of them.
+	Held   bool
+	HeldMs int64
 }
 
 // In implements Read.
@@ -120,14 +142,31 @@ func (s Silence) In(r *Replica) (a Silent, err error) {
 	if a.End = next; any {
 		a.LastMs = last
 	}
-	return a, nil
+	if stable := r.Store.Visibility(s.ID, p).Stable; stable < a.End {
+		a.End, a.Held = stable, true
+		a.HeldMs, err = appendTime(p, stable)
+	}
+	return a, err
 }
 
-// Arrival waits until the next offset of a partition is above After, for ForMs at most. The answer is whether it is.
+// appendTime returns the append time of the record at an offset, or 0 if the replica does not have it.
+func appendTime(p *log.Partition, offset log.Offset) (ms int64, err error) {
+	frames, err := p.ReadPacked(offset, 1, nil)
+	if fault.KindOf(err) == fault.OutOfRange {
+		return 0, nil
+	}
+	for f := range frames.All() {
+		return f.TimeMs, nil
+	}
+	return 0, err
+}
+
+// Arrival waits until a partition can be read beyond After, for ForMs at most. The answer is whether it can.
 type Arrival struct {
-	ID    state.PartitionID
-	After log.Offset
-	ForMs int64
+	ID        state.PartitionID
+	After     log.Offset
+	ForMs     int64
+	Isolation Isolation
 }
 
 // In implements Read.
@@ -137,10 +176,10 @@ func (a Arrival) In(r *Replica) (bool, error) {
 		return false, err
 	}
 	select {
-	case <-p.Wait(a.After):
+	case <-a.Isolation.Wait(r.Store, a.ID, p, a.After):
 	case <-time.After(time.Duration(a.ForMs) * time.Millisecond):
 	}
-	return p.Next() > a.After, nil
+	return a.Isolation.end(r.Store.Visibility(a.ID, p)) > a.After, nil
 }
 
 // Topics reads the IDs of the topics with partitions in the shard. It has no arguments. Only nodes of release 0.3

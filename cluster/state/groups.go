@@ -161,7 +161,13 @@ func (g Groups) Leasable(id GroupID, end log.Offset, nowMs int64, limit int) (re
 		records++
 		return true
 	})
+	return min(limit, records+g.Fresh(id, end)), nextMs
+}
+
+// Fresh returns how many records before the offset end a queue can lease for the first time. Hidden records take no
+// room in its window.
+func (g Groups) Fresh(id GroupID, end log.Offset) int {
 	unfinished, next := g.Bounds(id)
-	fresh := max(0, min(end, unfinished+QueueWindow)-next)
-	return min(limit, records+int(fresh)), nextMs
+	v := g.state.Visibility(id.PartitionID, end)
+	return int(max(0, min(v.CountVisible(next, v.Stable), QueueWindow-v.CountVisible(unfinished, next))))
 }

@@ -32,7 +32,7 @@ type lease struct {
 }
 
 // leases has the records that work queues have leased. The records of a queue follow its committed offset without a
-// gap.
+// gap, except for hidden offsets.
 type leases struct {
 	queues   *btree.BTreeG[queue] // those with records
 	last     uint64               // the number of the last new queue

@@ -86,6 +86,35 @@ func (v Visibility) Markers(from, to log.Offset) iter.Seq[log.Offset] {
 	}
 }
 
+// FirstHidden returns the first range of Hidden, or to twice if there is none.
+func (v Visibility) FirstHidden(from, to log.Offset) (begin, end log.Offset) {
+	for r := range v.Hidden(from, to) {
+		return r.From, r.To
+	}
+	return to, to
+}
+
+// FirstMarker is like FirstHidden, for Markers.
+func (v Visibility) FirstMarker(from, to log.Offset) (begin, end log.Offset) {
+	for offset := range v.Markers(from, to) {
+		return offset, offset + 1
+	}
+	return to, to
+}
+
+// SkipHidden returns the first offset at or after from that is not hidden.
+func (v Visibility) SkipHidden(from log.Offset) log.Offset {
+	if v.CountHidden(from, from+1) > 0 {
+		_, from = v.FirstHidden(from, math.MaxInt64)
+	}
+	return from
+}
+
+// CountVisible returns the number of offsets in a range that are not hidden.
+func (v Visibility) CountVisible(from, to log.Offset) int64 {
+	return max(0, int64(to-from)) - v.CountHidden(from, to)
+}
+
 // CountHidden returns the number of offsets in the ranges of Hidden. It takes logarithmic time.
 func (v Visibility) CountHidden(from, to log.Offset) int64 {
 	if !v.HasHidden() || from >= to {
