@@ -11,6 +11,7 @@ import (
 	"leat/api/node"
 	"leat/api/records"
 	"leat/api/transport"
+	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -41,9 +42,11 @@ type consumption struct {
 	committed log.Offset // read when the start offset was determined, -1 before the first commit
 	limit     int
 	from      log.Offset // of the next message
+	after     log.Offset // one past the last message; from may also have passed hidden records
 	until     log.Offset // the end, 0 = none
 	skipped   int64
-	pastEnd   int64 // how far the committed offset is past the end of the log, in records
+	pastEnd   int64       // how far the committed offset is past the end of the log, in records
+	holds     []*bus.Hold // set if there are no messages
 	count     int
 	truncated bool
 	more      bool // see fill
@@ -78,6 +81,9 @@ func (h *consumeHandler) consume(req *transport.Request) error {
 			return err
 		}
 	}
+	if r.count == 0 {
+		r.holds = h.node.Holds(r.topic, r.partition)
+	}
 	return req.SendJSON(r.appendEnd(out))
 }
 
@@ -101,7 +107,16 @@ func (r *consumption) appendEnd(out []byte) []byte {
 	if r.pastEnd > 0 {
 		out = appendField(out, "past_end", r.pastEnd)
 	}
-	return append(out, '}')
+	return append(appendHolds(out, r.holds), '}')
+}
+
+// appendHolds appends the member "held_by" unless there are no holds.
+func appendHolds(out []byte, holds []*bus.Hold) []byte {
+	if len(holds) == 0 {
+		return out
+	}
+	text, _ := codecs.MarshalJSON(holds) // cannot fail
+	return append(append(out, `,"held_by":`...), text...)
 }
 
 // consumption reads the path and query parameters and determines the start offset.
@@ -145,7 +160,7 @@ func (h *consumeHandler) consumption(req *transport.Request) (*consumption, erro
 			return nil, err
 		}
 	}
-	return r, h.begin(r, p.First)
+	return r, h.begin(r, p)
 }
 
 // form reads the limit and the encoding of the messages.
@@ -158,27 +173,25 @@ func (r *consumption) form(req *transport.Request) (err error) {
 }
 
 // begin determines the start offset and the committed offset of the group from the state of this node.
-func (h *consumeHandler) begin(r *consumption, first log.Offset) error {
+func (h *consumeHandler) begin(r *consumption, p bus.Partition) error {
 	committed, ok, err := h.node.Committed(r.group)
 	if r.committed = committed; !ok {
 		r.committed = -1
 	}
 	if r.resumes {
 		r.skipped = 0
-		if r.from = first; ok {
+		if r.from = p.First; ok {
 			r.from = committed + 1
 		}
 	}
-	r.skip(first)
+	r.skip(p)
 	return err
 }
 
 // skip raises the start offset to the first offset of the partition if it is lower.
-func (r *consumption) skip(first log.Offset) {
-	if r.from < first {
-		r.skipped += int64(first - r.from)
-		r.from = first
-	}
+func (r *consumption) skip(p bus.Partition) {
+	r.skipped += p.Deleted(r.from)
+	r.from = max(r.from, p.First)
 }
 
 // fill appends messages up to the limit, the end of the log or the size of a short answer. r.more is set if a long
@@ -201,6 +214,13 @@ func (h *consumeHandler) fill(r *consumption, out []byte, buffer *[]byte) ([]byt
 // done reports whether the limit of messages or the end offset is reached.
 func (r *consumption) done() bool { return r.count >= r.limit || r.until > 0 && r.from >= r.until }
 
+// passGap moves past the offsets before next, which have no visible records, but not past the end offset.
+func (r *consumption) passGap(next log.Offset) {
+	if r.from = max(r.from, next); r.until > 0 {
+		r.from = min(r.from, r.until)
+	}
+}
+
 // records calls take for the records from r.from on, until take returns false, r is done or the log ends. r.from and
 // r.count already include the record that is passed to take.
 func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.Record) (more bool)) error {
@@ -213,7 +233,7 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 			if err != nil {
 				return err
 			}
-			if r.skip(p.First); r.from > before {
+			if r.skip(p); r.from > before {
 				continue
 			}
 		}
@@ -228,6 +248,7 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 			return err
 		}
 		if frames.Empty() {
+			r.passGap(frames.Next())
 			return nil
 		}
 		for cursor := frames.Records(r.from); !r.done(); {
@@ -238,7 +259,10 @@ func (h *consumeHandler) records(r *consumption, buffer *[]byte, take func(log.R
 				}
 				break
 			}
-			r.from = record.Offset + 1
+			if r.passGap(record.Offset); r.done() {
+				break
+			}
+			r.from, r.after = record.Offset+1, record.Offset+1
 			if r.count++; !take(record) {
 				return nil
 			}
@@ -265,7 +289,7 @@ func (h *consumeHandler) longPoll(req *transport.Request, r *consumption, out []
 		if err != nil {
 			return out, err
 		}
-		if err := h.begin(r, p.First); err != nil { // the group may have committed meanwhile
+		if err := h.begin(r, p); err != nil { // the group may have committed meanwhile
 			return out, err
 		}
 		if out, err = h.fill(r, out, buffer); err != nil {

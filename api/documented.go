@@ -1,6 +1,9 @@
 package api
 
-import "leat/api/transport"
+import (
+	"leat/api/transport"
+	"leat/log/bus"
+)
 
 // The types in this file describe JSON that is not made from them: errors, which package httperror writes, and the
 // answers of produce and consume, which are appended for speed. The tests compare every answer with its description.
@@ -84,6 +87,12 @@ type page struct {
 	Truncated bool  `json:"truncated"`
 	Skipped   int64 `json:"skipped,omitzero"`  // records that were deleted before they were read
 	PastEnd   int64 `json:"past_end,omitzero"` // records that the group has committed past the end
+	held
+}
+
+// held explains an answer without messages, if open transactions withhold records.
+type held struct {
+	HeldBy []bus.Hold `json:"held_by,omitzero"`
 }
 
 type consumedAnswer struct {
@@ -104,6 +113,7 @@ type takenAnswer struct {
 	Messages []leasedMessage `json:"messages"`
 	Count    int             `json:"count"`
 	PastEnd  int64           `json:"past_end,omitzero"`
+	held
 }
 
 type leasedMessage struct {

@@ -145,6 +145,10 @@ func (f *fakeTopics) AwaitPartition(_ context.Context, topic string, p int32) (b
 	return f.Partition(topic, p)
 }
 
+func (f *fakeTopics) Lag(_ string, p bus.Partition, from log.Offset) (int64, error) {
+	return max(0, int64(p.Next-max(from, p.First))), nil
+}
+
 func (f *fakeTopics) Partition(topic string, p int32) (bus.Partition, error) {
 	l, err := f.log(topic, p)
 	if err != nil {

@@ -147,7 +147,8 @@ type groupPartition struct {
 	Partition int32       `json:"partition"`
 	Committed *log.Offset `json:"committed_offset"` // null before the first commit
 	Next      log.Offset  `json:"next_offset"`
-	Lag       log.Offset  `json:"lag"`
+	Lag       int64       `json:"lag"`
+	HeldBy    *bus.Hold   `json:"held_by,omitempty"`
 	*partitionOwner
 	*partitionQueue
 }
@@ -215,7 +216,7 @@ func (h *groupHandler) offsets(
 ) (all []groupPartition, err error) {
 	all = make([]groupPartition, len(ends))
 	for i, p := range ends {
-		from, at := p.First, groupPartition{Partition: p.Partition, Next: p.Next}
+		from, at := p.First, groupPartition{Partition: p.Partition, Next: p.Next, HeldBy: p.Hold()}
 		g := bus.GroupOffset{Group: group, Topic: topic, Partition: p.Partition}
 		committed, ok, err := h.node.Committed(g)
 		if err != nil {
@@ -224,7 +225,9 @@ func (h *groupHandler) offsets(
 		if ok && committed >= 0 {
 			at.Committed, from = &committed, max(committed+1, p.First)
 		}
-		at.Lag = max(p.Next-from, 0)
+		if at.Lag, err = h.node.Lag(topic, p, from); err != nil {
+			return nil, err
+		}
 		if i < len(owners) {
 			at.partitionOwner = &partitionOwner{transport.OrNull(owners[i])}
 		}

@@ -41,7 +41,7 @@ func queryMetrics() []metric {
 		{"leat_query_state_misses_total", "counter", query, "Reads of the state from disk."},
 		{"leat_query_state_near_limit", "gauge", query, "1 if the state has 80 % of a limit at which the query fails."},
 		{"leat_query_waiting", "gauge", []string{"query", "reason"},
-			"1 if the query or its sink does not advance: partition, source, sink, error, leader, start or stalled."},
+			"1 if the query or its sink waits: partition, transaction, source, sink, error, leader, start or stalled."},
 		{"leat_query_watermark_seconds", "gauge", partition, "Watermark in event time, since 1970."},
 	}
 }

@@ -75,11 +75,12 @@ func (h *queueHandler) take(req *transport.Request) error {
 			return err
 		}
 		j.pastEnd += past
+		j.holds = append(j.holds, h.node.Holds(j.topic.Name, p)...)
 	}
 	if j.pastEnd > 0 {
 		out = appendField(out, "past_end", j.pastEnd)
 	}
-	return req.SendJSON(append(out, '}'))
+	return req.SendJSON(append(appendHolds(out, j.holds), '}'))
 }
 
 // await waits until the queue has records for the request, and leases them, or until the wait time is over.

@@ -136,6 +136,7 @@ func (h *shareHandler) consume(req *transport.Request) error {
 		return err
 	}
 	if p.count == 0 {
+		p.holds = h.node.Holds(m.Topic.Name, p.assignment.Partitions...)
 		if p.pastEnd, err = h.node.PastEnd(m.Topic.Name, m.Group, p.assignment.Partitions...); err != nil {
 			req.Discard(out)
 			return err
@@ -184,14 +185,14 @@ func (h *shareHandler) readAssigned(
 		if err != nil {
 			return out, nil, err
 		}
-		if err := h.begin(&p.consumption, have.First); err != nil {
+		if err := h.begin(&p.consumption, have); err != nil {
 			return out, nil, err
 		}
 		if out, err = h.fill(&p.consumption, out, buffer); err != nil {
 			return out, nil, err
 		}
 		if p.ends[p.partition] = p.from; p.count > before {
-			given[p.partition] = p.from
+			given[p.partition] = p.after
 		}
 		skipped += p.skipped
 		if p.truncated = p.truncated || p.more; p.truncated || p.done() {
@@ -271,7 +272,7 @@ func (p *poll) appendEnd(out []byte) []byte {
 		out = append(out, `,"warnings":["another call with this member name has received the records; `+
 			`give each consumer a name of its own"]`...)
 	}
-	return append(out, '}')
+	return append(appendHolds(out, p.holds), '}')
 }
 
 type leftGroup struct {

@@ -61,7 +61,7 @@ func (h *consumeHandler) tail(req *transport.Request) error {
 	if f.next = log.Offset(offset); offset < 0 {
 		f.next = p.Next
 	}
-	if f.next < p.First {
+	if p.Deleted(f.next) > 0 {
 		return offsetGone(f.next, p.First)
 	}
 	return req.Stream(access.Consume, node.CoversTopic(access.Consume, t.Name), func(s *transport.Stream) {
@@ -106,7 +106,7 @@ func (f *tail) run() {
 			return
 		case transport.Heartbeat:
 			beat := strconv.AppendInt([]byte(`{"next_offset":`), int64(f.next), 10)
-			f.Event("heartbeat", append(beat, '}'))
+			f.Event("heartbeat", append(appendHolds(beat, f.node.Holds(f.topic.Name, f.partition)), '}'))
 			if !f.Flush() {
 				return
 			}
@@ -122,7 +122,7 @@ func (f *tail) fill() (found, open bool, err error) {
 		return false, true, deleted
 	}
 	if err != nil {
-		if p, gone := f.node.Partition(f.topic.Name, f.partition); gone == nil && f.next < p.First {
+		if p, gone := f.node.Partition(f.topic.Name, f.partition); gone == nil && p.Deleted(f.next) > 0 {
 			return false, true, offsetGone(f.next, p.First)
 		}
 		return false, true, err
@@ -132,6 +132,7 @@ func (f *tail) fill() (found, open bool, err error) {
 	for {
 		record, ok := records.Next()
 		if !ok {
+			f.next = max(f.next, frames.Next()) // past hidden records
 			return found, true, records.Err()
 		}
 		if f.Full() && !f.Flush() {

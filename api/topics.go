@@ -154,6 +154,9 @@ type describedPartition struct {
 	Bytes     int64        `json:"bytes"`
 	Leader    *string      `json:"leader"` // null while there is none
 	Schema    *topicSchema `json:"schema"` // null if the topic has none
+	// Hidden counts the offsets from First to Next that aborted transactions have taken.
+	Hidden int64     `json:"hidden,omitzero"`
+	HeldBy *bus.Hold `json:"held_by,omitempty"`
 }
 
 // topicSchema is the latest schema of a topic's values.
@@ -193,7 +196,7 @@ func (h *topicHandler) describe(req *transport.Request) (a describedTopic, err e
 	}
 	for _, p := range partitions {
 		a.Detail = append(a.Detail, describedPartition{
-			p.Partition, p.First, p.Next, p.Bytes, h.node.NameOf(all, leaders[p.Shard]), schema,
+			p.Partition, p.First, p.Next, p.Bytes, h.node.NameOf(all, leaders[p.Shard]), schema, p.Hidden, p.Hold(),
 		})
 	}
 	return a, nil

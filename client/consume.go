@@ -38,6 +38,7 @@ type Page struct {
 	Skipped   int64  // requested records that have been deleted
 	PastEnd   int64  // records by which the committed offset is past the end, see ResetGroup
 	Committed *int64 // offset of the last record that the group has processed; nil before its first commit
+	HeldBy    []Hold // set if there are no Records, and an open transaction withholds some
 }
 
 // Fetch reads records.
@@ -68,9 +69,10 @@ func (c *Client) Fetch(ctx context.Context, f Fetch) (Page, error) {
 		Skipped   int64
 		PastEnd   int64  `json:"past_end"`
 		Committed *int64 `json:"committed_offset"`
+		HeldBy    []Hold `json:"held_by"`
 	}](ctx, c, Path("broker", "consume", f.Topic, group, strconv.Itoa(f.Partition)), q)
 	return Page{Partition: f.Partition, Records: records(answer.Messages), Next: answer.Next, Skipped: answer.Skipped,
-		PastEnd: answer.PastEnd, Committed: answer.Committed}, err
+		PastEnd: answer.PastEnd, Committed: answer.Committed, HeldBy: answer.HeldBy}, err
 }
 
 // message is a record as nodes write it.

@@ -34,6 +34,7 @@ type Batch struct {
 	Assigned []int    // the member's partitions
 	Skipped  int64    // records that were deleted before the group had read them
 	PastEnd  int64    // records by which committed offsets are past the end, see ResetGroup; set if there are no Records
+	HeldBy   []Hold   // set if there are no Records, and open transactions withhold some
 }
 
 // Poll returns records from the partitions that are assigned to the member, beginning after the offsets that the group
@@ -54,10 +55,11 @@ func (m *Member) Poll(ctx context.Context, wait time.Duration) (Batch, error) {
 		Messages []message
 		Assigned []int
 		Skipped  int64
-		PastEnd  int64 `json:"past_end"`
+		PastEnd  int64  `json:"past_end"`
+		HeldBy   []Hold `json:"held_by"`
 	}](ctx, m.client, Request{Method: http.MethodGet, Path: m.path(), Query: q, Header: m.instance()})
 	return Batch{Records: records(answer.Messages), Assigned: answer.Assigned, Skipped: answer.Skipped,
-		PastEnd: answer.PastEnd}, err
+		PastEnd: answer.PastEnd, HeldBy: answer.HeldBy}, err
 }
 
 // instance returns the header by which nodes tell this member from another one with its name.

@@ -65,6 +65,7 @@ type Query struct {
 		Watermark *int64 `json:"watermark"`
 		Holds     bool   `json:"holds"`
 		Idle      bool   `json:"idle"`
+		HeldBy    *Hold  `json:"held_by,omitempty"`
 	} `json:"partitions"`
 	// CatchingUp is nil unless the query is over tables, and has yet to read a backlog and to write what follows from it.
 	CatchingUp *CatchUp `json:"catching_up"`

@@ -86,6 +86,8 @@ type Partition struct {
 	Next      int64  `json:"next_offset"`  // one past the newest record
 	Bytes     int64  `json:"bytes"`
 	Leader    string `json:"leader"`
+	Hidden    int64  `json:"hidden,omitzero"`   // offsets from First to Next that aborted transactions have taken
+	HeldBy    *Hold  `json:"held_by,omitempty"` // nil unless records from Next on are withheld
 }
 
 // Topic describes a topic.

@@ -32,6 +32,9 @@ func (m *Manager) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	case held >= 0:
 		return &s.Waiting[held]
 	}
+	if in := s.heldInput(); in.Hold != nil {
+		return new(monitor.TransactionWait(in.topic, in.Hold))
+	}
 	compiled, err := m.planOf(ctx, q)
 	if err != nil {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/engine"
+	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/sample"
 	"leat/queries/spec"
@@ -111,7 +112,7 @@ func (m *Manager) Preview(ctx context.Context, body []byte, records, limit int) 
 
 // startAtLast makes a source begin at its last records. gap describes the earlier ones; it is "" if there are none.
 func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap string, err error) {
-	start, err := sample.LastRecords(topics, s.Topic, records)
+	start, err := sample.Reader{Topics: topics, Records: topics}.LastRecords(s.Topic, records)
 	if err != nil {
 		return "", err
 	}
@@ -143,6 +144,10 @@ func (m *Manager) sourceGap(s *plan.Source, copying []string) string {
 			s.Topic)
 	}
 	if s.Writer == nil {
+		var held heldInput
+		if held.addTopic(m.config.Topics, s.Topic); held.Hold != nil {
+			return monitor.TransactionWait(s.Topic, held.Hold).Message
+		}
 		return ""
 	}
 	if q, err := m.catalogue.Find(s.Writer.Name); err == nil {

@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/monitor"
@@ -96,7 +97,7 @@ func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int6
 func (r *progressReader) deleted(partitions []PartitionStatus) (warnings spec.Warnings) {
 	for _, p := range partitions {
 		now, err := r.topics.Partition(p.Topic, p.Partition)
-		if lost := int64(now.First) - p.Offset; err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
+		if lost := now.Deleted(log.Offset(p.Offset)); err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
 			warnings = append(warnings, fmt.Sprintf("%d records of topic %q, partition %d, have been deleted before the "+
 				"query has read them: when it is resumed, it fails, and after another pause it continues without them",
 				lost, p.Topic, p.Partition))
@@ -136,11 +137,11 @@ func (r *progressReader) partitions(sources []plan.Source, saved *engine.Checkpo
 			if w := sources[i].Writer; w != nil {
 				s.Query = w.Name
 			}
-			if s.Lag = r.lag(topic, s.Partition, p); ages && s.Lag > 0 {
+			if s.Lag, s.HeldBy = r.lag(topic, s.Partition, p); ages && s.Lag > 0 {
 				s.LagMs = r.age(topic, s.Partition, p.Offset, &buf)
 			}
 			s.guided = p.Guided
-			s.Idle = p.Idle != nil && p.Idle.Offset == p.Offset && s.Lag == 0
+			s.Idle = p.Idle != nil && p.Idle.Offset == p.Offset && s.Lag == 0 && s.HeldBy == nil
 			watermark := p.Watermark(sources[i].WatermarkDelay())
 			if w := int64(watermark); watermark != dataflow.MinTime {
 				s.Watermark = &w
@@ -165,17 +166,17 @@ func (r *progressReader) partitions(sources []plan.Source, saved *engine.Checkpo
 	return list
 }
 
-// lag returns how many records are left to read; 0 if that is unknown.
-func (r *progressReader) lag(topic string, p int32, s engine.PartitionProgress) (records int64) {
+// lag returns how many records are left to read; 0 if that is unknown. held is the transaction that withholds further
+// ones, or nil.
+func (r *progressReader) lag(topic string, p int32, s engine.PartitionProgress) (records int64, held *bus.Hold) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {
-		return 0
+		return 0, nil
 	}
-	end := now.Next
-	if s.Stop != nil {
-		end = min(end, *s.Stop)
+	if s.Stop != nil && *s.Stop <= now.Next {
+		return max(0, int64(*s.Stop-s.Offset)), nil
 	}
-	return max(0, int64(end-s.Offset))
+	return max(0, int64(now.Next-s.Offset)), now.Hold()
 }
 
 // age returns the age of the first record from an offset on; 0 if it is unknown.

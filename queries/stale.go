@@ -24,12 +24,13 @@ import (
 //     query that writes it. Checkpoint.WholeMs cannot tell that, because an idle query commits no epochs.
 //   - A table that is being copied or has stopped is as old as the last cut that had it.
 //   - An input with changes that the query has not applied is as old as the first of them.
+//   - A topic in which a transaction has been open for a long time is as old as that transaction.
 //
-// Only queries that read the topics of a source, directly or through other queries, have an age.
+// Only queries that read such a topic or the topics of a source, directly or through other queries, have an age.
 
 // age is the age of one result.
 type age struct {
-	follows bool  // the query reads a source; if not, the other fields are zero
+	follows bool  // the query has an age; if not, the other fields are zero
 	first   bool  // the query has no result yet
 	asOfMs  int64 // see monitor.Stale
 	// cause is zero if the result is fresh. query names the other query that it is about, if it is about one.
@@ -90,7 +91,8 @@ func (g *ages) of(q *catalogue.Query) *age {
 	}
 	a := &age{}
 	g.queries[q.ID] = a
-	if !g.config.mayFollowSource(q) {
+	held := g.config.heldInput(q)
+	if !held.isOld(g.now) && !g.config.mayFollowSource(q) {
 		return a
 	}
 	saved, version, err := engine.LoadCheckpoint(g.config.Docs, q.Shard, q.ID)
@@ -109,6 +111,10 @@ func (g *ages) of(q *catalogue.Query) *age {
 		} else if ms != 0 {
 			unappliedMs = min(unappliedMs, ms)
 		}
+	}
+	if held.isOld(g.now) {
+		a.follows, a.asOfMs = true, min(a.asOfMs, held.StartedMs)
+		a.addCause(monitor.TransactionCause(held.topic, held.Hold), "")
 	}
 	if !a.follows {
 		*a = age{}

@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/log"
+	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/monitor"
@@ -105,6 +106,8 @@ type PartitionStatus struct {
 	Watermark *int64 `json:"watermark"` // null before the first event time
 	Holds     bool   `json:"holds"`
 	Idle      bool   `json:"idle"`
+	// HeldBy is the open transaction that withholds further records. Lag does not count these.
+	HeldBy *bus.Hold `json:"held_by,omitempty"`
 
 	guided bool // see engine.PartitionProgress
 }
@@ -289,6 +292,9 @@ func (m *Manager) addWaits(s *Status, q *catalogue.Query, r *queryRun, saved *en
 			!m.isJustClaimed(q) {
 			now.Waits = []monitor.Wait{monitor.StalledWait(q.Name)}
 		}
+	}
+	if in := s.heldInput(); s.State == stateRunning && in.isOld(m.config.Clock.Now()) {
+		now.Waits = append([]monitor.Wait{monitor.TransactionWait(in.topic, in.Hold)}, now.Waits...)
 	}
 	s.Error, s.Waiting, s.Warnings = cmp.Or(s.Error, now.Error), now.Waits, slices.Clip(s.Warnings)
 	s.Restoring = now.Restoring

@@ -222,6 +222,7 @@ func (d *DeadLetters) retry(
 	for range retryRecords {
 		r, ok := cursor.Next()
 		if !ok {
+			next = max(next, frames.Next()) // past hidden records
 			break
 		}
 		target := d.origin(&r, topic)
@@ -239,7 +240,7 @@ func (d *DeadLetters) retry(
 		appended += n
 	}
 	_, err = d.node.CommitGroup(ctx, g, next-1)
-	return appended, int64(p.Next - next), err
+	return appended, max(0, int64(p.Next-next)), err
 }
 
 // origin returns the partition that a dead letter comes from. Those of release 0.2 do not say it; they go where

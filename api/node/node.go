@@ -180,10 +180,20 @@ func (n *Node) PastEnd(topic, group string, partitions ...int32) (records int64,
 			return 0, err
 		}
 		if have, err := n.Partition(topic, p); ok && err == nil { // read after the commit
-			records += max(0, int64(committed+1-have.Next))
+			records += max(0, int64(committed+1-have.End()))
 		}
 	}
 	return records, nil
+}
+
+// Holds returns the open transactions that withhold records of partitions. It leaves out those that cannot be read.
+func (n *Node) Holds(topic string, partitions ...int32) (holds []*bus.Hold) {
+	for _, p := range partitions {
+		if have, err := n.Partition(topic, p); err == nil && have.HeldBy != nil {
+			holds = append(holds, have.Hold())
+		}
+	}
+	return holds
 }
 
 // AllMembers returns the nodes of the cluster; for a single node without a cluster, only this one.

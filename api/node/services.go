@@ -34,6 +34,8 @@ type Topics interface {
 	// partitions.
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+	// Lag returns how many records can be read from an offset on, according to the status of a partition.
+	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
 	// OffsetAtTime returns the offset of the first record whose append time is ms or later, or the end of the log.
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 	// Wait returns a channel that is closed once the partition's next offset is above after. It may be closed earlier,

@@ -214,6 +214,7 @@ func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
 				return err
 			}
 			if len(page.Records) == 0 {
+				p.noteHolds(page.HeldBy...)
 				if page.PastEnd > 0 && p.group != "" {
 					p.warnPastEnd(p.group, p.topic, page.PastEnd, partition)
 				}
@@ -306,6 +307,7 @@ func (p *recordPrinter) asMember(ctx context.Context) (err error) {
 			warned = true
 		}
 		if len(batch.Records) == 0 && !p.consumption.follow {
+			p.noteHolds(batch.HeldBy...)
 			return nil
 		}
 		left -= int64(len(batch.Records))

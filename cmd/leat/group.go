@@ -2,7 +2,9 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -64,6 +66,10 @@ how many records follow. Without a commit, all records follow.`,
 			if err != nil {
 				return err
 			}
+			lags, err := countedLags(cmd.Context(), c, topic, args[0])
+			if err != nil {
+				return err
+			}
 			partitions := []client.GroupProgress{}
 			g := &output.Table{Header: []string{"PARTITION", "COMMITTED", "NEXT", "LAG"}}
 			for _, p := range topic.Partitions {
@@ -74,8 +80,11 @@ how many records follow. Without a commit, all records follow.`,
 					return err
 				}
 				progress := client.GroupProgress{Partition: p.Partition, Committed: page.Committed, Next: p.Next,
-					Lag: p.Next - p.First}
-				if page.Committed != nil {
+					Lag: p.Next - p.First - p.Hidden}
+				s.noteHolds(page.HeldBy...)
+				if lag, ok := lags[p.Partition]; ok {
+					progress.Lag = lag
+				} else if page.Committed != nil {
 					progress.Lag = max(p.Next-max(*page.Committed+1, p.First), 0)
 				}
 				if page.PastEnd > 0 {
@@ -91,6 +100,29 @@ how many records follow. Without a commit, all records follow.`,
 				Partitions []client.GroupProgress `json:"partitions"`
 			}{true, args[0], topic.Topic, partitions}, g.Write)
 		}),
+	}
+}
+
+// countedLags returns the lag of a group by partition, as the node counts it. It asks only if the topic has hidden
+// records, because otherwise the lag follows from the offsets.
+func countedLags(ctx context.Context, c *client.Client, topic client.Topic, group string) (map[int]int64, error) {
+	if !slices.ContainsFunc(topic.Partitions, func(p client.Partition) bool { return p.Hidden > 0 }) {
+		return nil, nil
+	}
+	groups, err := c.Groups(ctx, topic.Topic)
+	lags := map[int]int64{}
+	if i := slices.IndexFunc(groups, func(g client.Group) bool { return g.Group == group }); i >= 0 {
+		for _, p := range groups[i].Partitions {
+			lags[p.Partition] = p.Lag
+		}
+	}
+	return lags, err
+}
+
+// noteHolds says on standard error which open transactions withhold records.
+func (s *session) noteHolds(holds ...client.Hold) {
+	for _, h := range holds {
+		fmt.Fprintf(s.err, "leat: %v; \"leat transactions list\" says more\n", h)
 	}
 }
 

@@ -100,6 +100,9 @@ func newTopicDescribe(s *session) *cobra.Command {
 			g := &output.Table{Header: []string{"PARTITION", "FIRST", "NEXT", "BYTES", "LEADER"}}
 			for _, p := range topic.Partitions {
 				g.Add(p.Partition, p.First, p.Next, p.Bytes, p.Leader)
+				if p.HeldBy != nil {
+					s.noteHolds(*p.HeldBy)
+				}
 			}
 			return s.answer(topic.JSON(), err, func(w io.Writer) error {
 				if topic.Source != "" {

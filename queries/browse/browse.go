@@ -140,7 +140,7 @@ func (m *Browser) browseFrom(b Request, p bus.Partition, share int) (log.Offset,
 		}
 		return from, nil
 	}
-	return max(p.First, p.Next-log.Offset(share)), nil
+	return output.StartOfLast(m.Topics, b.Topic, p, p.Next, int64(share))
 }
 
 // scan decodes records and keeps those that pass.
@@ -212,7 +212,7 @@ func (s *scan) read(ctx context.Context, topics Topics, p int32, from, end log.O
 		cursor := frames.Records(from)
 		for limit > 0 && from < end {
 			record, ok := cursor.Next()
-			if !ok {
+			if !ok || record.Offset >= end {
 				break
 			}
 			records = append(records, record)

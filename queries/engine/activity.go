@@ -82,6 +82,9 @@ func (j *Job) lull() Lull {
 		releasableBytes(j.graph, j.endless) == 0 || j.plan.Reads() != nil { // the remedy would be in the other query
 		return Lull{}
 	}
+	if slices.ContainsFunc(j.sources.readers, func(r *partitionReader) bool { return r.withheld }) {
+		return Lull{}
+	}
 	return Lull{
 		Waits: true, Watermark: w, Due: j.sources.highestWatermark().Plus(span), Idle: j.idle.allIdle,
 		NoRows: j.epoch.rows.Out == 0,
@@ -99,7 +102,8 @@ func (j *Job) hold() (h Hold) {
 		w := j.sources.times[i].Watermark(i)
 		highest = max(highest, w, j.sources.times[i].Reached(i))
 		idle := r.idleMs > 0 && r.quietAt == r.next
-		if w == lowest && !r.ready && !r.finished() && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
+		lacks := !r.ready && !r.withheld && !r.finished() // the status reports open transactions by itself
+		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
 			h = Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs, Guided: r.guided}
 			if r.source.Writer != nil {
 				h.Query = r.source.Writer.Name

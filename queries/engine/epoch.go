@@ -58,7 +58,7 @@ type epochOutput struct {
 	committed           [][3]log.Block // buffers of earlier epochs, the oldest first; the last ones may be in use
 	rows                RowCounts      // totals of the query, including this epoch
 	read                int            // rows since the last epoch
-	counted             bool           // rows has changed since the last epoch
+	counted             bool           // rows or an offset has changed since the last epoch
 	steps               stepWork       // since the last epoch
 }
 

@@ -89,13 +89,14 @@ func (d *idleDetector) check(ctx context.Context) error {
 	return nil
 }
 
-// atEnd reports whether a partition has been read to its end, as far as this node knows.
+// atEnd reports whether a partition has been read to its end, as far as this node knows. That includes the
+// records behind an open transaction, which would be late if the partition were ignored meanwhile.
 func (d *idleDetector) atEnd(r *partitionReader) (bool, error) {
 	p, err := d.topics.Partition(r.topic, r.partition)
 	if err != nil {
 		return false, fmt.Errorf("look at %s: %w", r, err)
 	}
-	return p.Next == r.next, nil
+	return p.End() == r.next, nil
 }
 
 // newMarkers returns the markers to commit with the next epoch, by source; nil for sources
@@ -118,7 +119,10 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*IdleMarker, error) {
 		if err != nil {
 			return nil, err
 		}
-		if idle[i] = end && r.quietAt == r.next; !idle[i] {
+		if !end {
+			r.quietAt = neverQuiet
+		}
+		if idle[i] = r.quietAt == r.next; !idle[i] {
 			w, active = min(w, d.times[i].Watermark(i)), true
 		}
 	}

@@ -385,6 +385,9 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	}
 	j.changes.pending = j.changes.pending || o.rows.Used > 0
 	j.takeOutput(o)
+	if r := j.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
+		j.epoch.counted = true
+	}
 	j.sources.cover(source)
 	ended, err := j.sources.endReadAgain(source)
 	j.changes.pending = ended || j.changes.pending

@@ -16,7 +16,7 @@ import (
 type SourceTopics interface {
 	Topic(name string) (bus.Topic, bool)
 	Partition(topic string, p int32) (bus.Partition, error)
-	// Read is log.Partition.Read.
+	// Read is log.Partition.ReadFiltered for the committed records.
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	// Wait returns a channel that is closed when Next is above after or the topic is deleted. It
 	// may be closed earlier.

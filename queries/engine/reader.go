@@ -23,6 +23,7 @@ type partitionReader struct {
 	limit     log.Offset  // where the current round ends, -1 if the reader follows no cuts
 	until     *log.Offset // where a recomputation ends; nil if there is none
 	compacted bool        // bus.Partition.Compacted at the last check
+	withheld  bool        // an open transaction withheld records at the last check
 	gap       bool        // it has passed offsets without records since limit was set
 	end       log.Offset  // end of the partition at the last check
 	cursor    log.Cursor  // unprocessed records that have been read, from next on
@@ -92,7 +93,7 @@ func (r *partitionReader) bound() log.Offset {
 	return bound
 }
 
-// skipTo moves past offsets whose records compaction has removed.
+// skipTo moves past offsets whose records are hidden, or have been removed by compaction.
 func (r *partitionReader) skipTo(next log.Offset) {
 	if next > r.next {
 		r.next, r.gap = next, true
@@ -111,7 +112,7 @@ func (r *partitionReader) hasRows(topics Topics) (bool, error) {
 	if p.Sealed {
 		r.stop = p.Next
 	}
-	r.end, r.compacted = p.Next, p.Compacted
+	r.end, r.compacted, r.withheld = p.Next, p.Compacted, p.Withheld > 0
 	return r.backlog() > 0, nil
 }
 
@@ -135,7 +136,9 @@ func (r *partitionReader) read(b *recordBatch, topics Topics, readBytes, rows, b
 		return fmt.Errorf("read %s from offset %d: %w", r, r.next, err)
 	}
 	r.buf = frames.Bytes()
-	r.cursor = frames.Records(r.next)
+	if r.cursor = frames.Records(r.next); frames.Empty() {
+		r.skipTo(min(frames.Next(), r.bound()))
+	}
 	return r.fill(b, rows, bytes)
 }
 

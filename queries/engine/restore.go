@@ -106,7 +106,7 @@ func (c *Checkpoint) skipDeleted(of *plan.Plan, topics Topics) error {
 				return err
 			}
 			c.Deferred.skipDeleted(i, number, list[number].Offset, p.First)
-			if lost := p.First - list[number].Offset; lost > 0 {
+			if lost := p.Deleted(list[number].Offset); lost > 0 {
 				c.Warnings = withWarning(c.Warnings, fmt.Sprintf("%d records of topic %q, partition %d, from offset %d on, were "+
 					"deleted before the query read them", lost, topic, number, list[number].Offset))
 				list[number].Offset = p.First

@@ -91,7 +91,9 @@ func (s *scratch) Partition(topic string, p int32) (bus.Partition, error) {
 	if ownLog(topic) {
 		return bus.Partition{Next: s.next[topic]}, nil
 	}
-	return s.SourceTopics.Partition(topic, p)
+	at, err := s.SourceTopics.Partition(topic, p)
+	at.Delayed = 0 // these runs do not wait for open transactions
+	return at, err
 }
 
 // Quiet implements Topics. It is not needed, because these runs have no idle timeout.

@@ -69,7 +69,7 @@ func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s Source
 		}
 		s.Partitions[i].Offset = start
 		if source.UntilEnd {
-			stop := max(start, p.Next)
+			stop := max(start, p.Acknowledged())
 			s.Partitions[i].Stop = &stop
 		}
 	}

@@ -238,7 +238,7 @@ func (u *upstream) noteEnds(l *link) error {
 		if err != nil {
 			return err
 		}
-		r.promise = &promise{from: at.Next, watermark: bound}
+		r.promise = &promise{from: at.End(), watermark: bound} // the writer's rows may be behind an open transaction
 	}
 	l.bounds = nil
 	return nil
@@ -255,7 +255,7 @@ func (u *upstream) addMarkers(markers []*IdleMarker) ([]*IdleMarker, error) {
 		if err != nil {
 			return nil, err
 		}
-		if at.Next > r.next && !r.guided {
+		if at.End() > r.next && !r.guided {
 			continue
 		}
 		if markers == nil {

@@ -34,6 +34,8 @@ type Bus struct {
 	judge   func(call int, t bus.Txn) Outcome
 	delayed []bus.Txn
 	biggest int
+
+	transactions map[*log.Partition]transactions
 }
 
 type docKey struct {
@@ -58,6 +60,7 @@ func New() *Bus {
 	return &Bus{
 		files: crashfs.New(0), topics: map[string]*topic{},
 		docs: map[docKey]bus.Doc{}, changed: map[uint64]chan struct{}{},
+		transactions: map[*log.Partition]transactions{},
 	}
 }
 
@@ -268,13 +271,12 @@ func (b *Bus) Partition(name string, p int32) (bus.Partition, error) {
 	if err != nil {
 		return bus.Partition{}, err
 	}
+	at, _ := b.committed(part)
 	b.mu.Lock()
-	deletions, compacted := t.deletions, t.compacted
+	at.Deletions, at.Compacted = t.deletions, t.compacted
 	b.mu.Unlock()
-	return bus.Partition{
-		Partition: p, First: part.First(), Next: part.Next(), Bytes: part.SizeBytes(), Shard: t.shard,
-		Deletions: deletions, Compacted: compacted, CompactedTo: part.RewrittenTo(),
-	}, nil
+	at.Partition, at.Bytes, at.Shard, at.CompactedTo = p, part.SizeBytes(), t.shard, part.RewrittenTo()
+	return at, nil
 }
 
 // RemoveDeletions says that compaction may have removed deletions before an offset of each partition.
@@ -300,7 +302,8 @@ func (b *Bus) Read(name string, p int32, from log.Offset, maxBytes int, buf []by
 	if err != nil {
 		return log.Frames{}, err
 	}
-	return part.Read(from, maxBytes, buf)
+	_, filter := b.committed(part)
+	return part.ReadFiltered(filter, from, maxBytes, buf, true)
 }
 
 // Wait implements engine.Topics.
@@ -308,6 +311,11 @@ func (b *Bus) Wait(name string, p int32, after log.Offset) (<-chan struct{}, err
 	_, part, err := b.partition(name, p)
 	if err != nil {
 		return nil, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if open := b.transactions[part].open; open != nil && after >= open.First {
+		after = part.Next() // the end of the transaction wakes the caller
 	}
 	return part.Wait(after), nil
 }

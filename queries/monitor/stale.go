@@ -12,7 +12,7 @@ import (
 	"leat/queries/source/store"
 )
 
-// Stale says that the result of a query does not follow its database at present, how old it is, and why.
+// Stale says that the result of a query does not follow its inputs at present, how old it is, and why.
 type Stale struct {
 	// AsOfMs is the time up to which the result has all changes, by the clocks of the nodes. AgeMs is the time since.
 	AsOfMs int64 `json:"as_of_ms"`
@@ -40,6 +40,7 @@ const (
 	staleSilent       = "source_silent"
 	staleCopying      = "table_copying"
 	staleSourceBehind = "source_behind"
+	staleTransaction  = "transaction_open"
 	staleBehind       = "query_behind"
 )
 
@@ -47,7 +48,7 @@ const (
 // precede those that pass by themselves, and causes precede their effects.
 func staleReasons() []string {
 	return []string{staleDeleting, staleFailed, stalePaused, staleWaiting, staleSourcePaused, staleFailing, staleStopped,
-		staleChanged, staleStarting, staleSilent, staleCopying, staleSourceBehind, staleBehind}
+		staleChanged, staleStarting, staleSilent, staleCopying, staleSourceBehind, staleTransaction, staleBehind}
 }
 
 // Precedes reports whether w explains a stale result better than another cause. A zero Wait is no cause.
@@ -67,6 +68,9 @@ func (w Wait) AsSourceWait() (_ Wait, ok bool) {
 // and errors of the database.
 func (s Stale) WithoutDetails() *Stale {
 	s.Query, s.Message = "", "the result does not follow its database at present"
+	if s.Reason == staleTransaction {
+		s.Message = "an open transaction holds back the newest records"
+	}
 	s.Advice = "the status of the query has the cause and the remedy; it needs a token with the scope query"
 	return &s
 }

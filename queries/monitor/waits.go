@@ -30,11 +30,13 @@ const (
 	waitLeader    = "leader"    // the shard of the query has no leader, so no node runs it
 	waitStart     = "start"     // the job waits for its shards, or restores its state
 	waitStalled   = "stalled"   // no epoch is committed, for none of the other reasons
+
+	waitTransaction = "transaction" // the open transaction of a producer withholds records
 )
 
-// WaitReasons returns the values of Wait.Reason that a Report can have.
+// WaitReasons returns the values of Wait.Reason that a status can have.
 func WaitReasons() []string {
-	return []string{waitPartition, waitSource, waitSink, waitError, waitLeader, waitStart, waitStalled}
+	return []string{waitPartition, waitSource, waitSink, waitError, waitLeader, waitStart, waitStalled, waitTransaction}
 }
 
 // How long a condition lasts before it is reported. Errors and a missing leader are reported at once.

@@ -81,8 +81,8 @@ func (s *scan) run(
 		if err != nil {
 			return next, consumed, fmt.Errorf("read %s/%d: %w", s.source.Topic, s.source.Partition, err)
 		}
-		if frames.Empty() {
-			return next, consumed, nil
+		if frames.Empty() { // only hidden records are left
+			return max(next, min(frames.Next(), r.End)), consumed, nil
 		}
 		buf = frames.Bytes()
 		cursor := frames.Records(next)
@@ -93,6 +93,10 @@ func (s *scan) run(
 				record, ok := cursor.Next()
 				if !ok {
 					more = false
+					break
+				}
+				if record.Offset >= r.End {
+					next = r.End
 					break
 				}
 				s.batch.Values = append(s.batch.Values, record.Value)

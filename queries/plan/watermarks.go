@@ -77,7 +77,7 @@ func (n Names) watermarkWarnings(ctx context.Context, in *stage) (warnings spec.
 		// An empty partition holds back every window, unless the query passes it.
 		var empty []string
 		for p := int32(0); p < s.topic.Partitions && !s.UntilEnd && s.IdleTimeout == 0; p++ {
-			if part, err := n.Topics.Partition(s.Topic, p); err == nil && part.Next == part.First &&
+			if part, err := n.Topics.Partition(s.Topic, p); err == nil && int64(part.End()-part.First) == part.Hidden &&
 				(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p, s.EventTime < 0)) {
 				empty = append(empty, fmt.Sprint(p))
 			}

@@ -33,7 +33,7 @@ const (
 
 // Last returns the last records of a topic, without those that cannot be read.
 func (n Reader) Last(topic string) (values [][]byte) {
-	start, err := LastRecords(n.Topics, topic, MaxRecords)
+	start, err := n.LastRecords(topic, MaxRecords)
 	if err != nil {
 		return nil
 	}
@@ -52,25 +52,31 @@ func (n Reader) Last(topic string) (values [][]byte) {
 
 // LastRecords returns the offsets from which to read the last records of a topic, the same number from each partition
 // if possible.
-func LastRecords(topics Topics, name string, records int64) (map[int32]log.Offset, error) {
-	topic, ok := topics.Topic(name)
+func (n Reader) LastRecords(name string, records int64) (map[int32]log.Offset, error) {
+	topic, ok := n.Topics.Topic(name)
 	if !ok {
 		return nil, fault.New(fault.NotFound, spec.CodeUnknownTopic, "source topic %q does not exist", name)
 	}
 	partitions := make([]bus.Partition, topic.Partitions)
 	for i := range partitions {
 		var err error
-		if partitions[i], err = topics.Partition(name, int32(i)); err != nil {
+		if partitions[i], err = n.Topics.Partition(name, int32(i)); err != nil {
 			return nil, fmt.Errorf("look at %s/%d: %w", name, i, err)
 		}
 	}
-	held := func(p bus.Partition) int64 { return int64(p.Next - p.First) }
+	held := func(p bus.Partition) int64 { return int64(p.Next-p.First) - p.Hidden }
 	slices.SortStableFunc(partitions, func(a, b bus.Partition) int { return cmp.Compare(held(a), held(b)) })
 	start := make(map[int32]log.Offset, len(partitions))
 	for i, p := range partitions { // partitions with few records leave their share to the others
 		take := min(held(p), records/int64(len(partitions)-i))
 		records -= take
-		start[p.Partition] = p.Next - log.Offset(take)
+		from, err := output.StartOfLast(n.Records, name, p, p.Next, take)
+		if err != nil {
+			return nil, fmt.Errorf("read %s/%d: %w", name, p.Partition, err)
+		}
+		if start[p.Partition] = from; take == held(p) { // only hidden records are before it
+			start[p.Partition] = p.First
+		}
 	}
 	return start, nil
 }
@@ -95,7 +101,10 @@ func (n Reader) newestValues(name string, each log.Offset) (values [][]byte, all
 		if err != nil {
 			continue
 		}
-		from := max(part.First, part.Next-each)
+		from, err := output.StartOfLast(n.Records, name, part, part.Next, int64(each))
+		if err != nil {
+			continue
+		}
 		all = all && from == part.First
 		for before := log.Offset(-1); before < from && from < part.Next && size < mostBytes; {
 			frames, err := n.Records.Read(name, p, from, maxBytes, nil)
@@ -125,7 +134,11 @@ func (n Reader) Outer(name string) (records []log.Record) {
 		if err != nil || part.Next == part.First {
 			continue
 		}
-		for _, from := range []log.Offset{part.First, part.Next - 1} {
+		last, err := output.StartOfLast(n.Records, name, part, part.Next, 1)
+		if err != nil {
+			continue
+		}
+		for _, from := range []log.Offset{part.First, last} {
 			frames, err := n.Records.Read(name, p, from, 1, nil)
 			if err != nil {
 				continue
@@ -149,15 +162,16 @@ type Kept struct {
 // Span reports whether they were appended over at least so many ms.
 func (k Kept) Span(ms int64) bool {
 	first, ok := output.TimeAt(k, k.Topic, k.At.Partition, k.At.First)
-	last, _ := output.TimeAt(k, k.Topic, k.At.Partition, k.At.Next-1)
-	return ok && last-first >= ms
+	from, err := output.StartOfLast(k, k.Topic, k.At, k.At.Next, 1)
+	last, _ := output.TimeAt(k, k.Topic, k.At.Partition, from)
+	return err == nil && ok && last-first >= ms
 }
 
 // BeginBefore reports whether some of them are before a start.
 func (k Kept) BeginBefore(start spec.Start) bool {
 	switch start.Kind {
 	case spec.StartLatest:
-		return k.At.Next > k.At.First
+		return int64(k.At.Next-k.At.First) > k.At.Hidden
 	case spec.StartOffset:
 		return start.Offsets[k.At.Partition] > k.At.First
 	case spec.StartTimestamp:

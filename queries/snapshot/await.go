@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/monitor"
 	"leat/queries/spec"
+	"leat/queries/sql/sqlstate"
 	"leat/queries/sqltable"
 )
 
@@ -28,15 +29,24 @@ const (
 type waiting struct {
 	*Reader
 	until     time.Time
+	writes    bool // see Patience
 	notices   *Notices
 	confirmed []uint64 // shards
 	awaited   []string // IDs of queries
 }
 
+// Patience says how Await waits for views and for the open transactions of producers.
+type Patience struct {
+	Most time.Duration
+	// Writes makes it an error if a transaction still withholds acknowledged records after that time. An UPDATE that has
+	// not seen them would overwrite them.
+	Writes bool
+}
+
 // Await returns when this node has the records that were acknowledged before the call, and the views among the tables
-// have processed them. It waits for views at most for the time most, and adds a notice for each that is behind.
-func (r *Reader) Await(ctx context.Context, tables []Table, most time.Duration, notices *Notices) (err error) {
-	w := waiting{Reader: r, until: time.Now().Add(most), notices: notices}
+// have processed them. It adds a notice for each table that is still behind when its patience ends.
+func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices *Notices) (err error) {
+	w := waiting{Reader: r, until: time.Now().Add(p.Most), writes: p.Writes, notices: notices}
 	for _, t := range tables {
 		switch t.Kind {
 		case sqltable.Namespace: // it may move, so it is confirmed when it is read
@@ -90,7 +100,7 @@ func (w *waiting) ends(ctx context.Context, topic bus.Topic) ([]log.Offset, erro
 			err = topics.Barrier(ctx, bus.MetaShard, topic.Name)
 		}
 		if err == nil {
-			at, err = topics.Partition(topic.Name, p)
+			at, err = w.awaitTransactions(ctx, topic.Name, p)
 		}
 		if ends[p] = at.Next; err == nil && topic.Owned {
 			var cut bus.Cut
@@ -102,6 +112,35 @@ func (w *waiting) ends(ctx context.Context, topic bus.Topic) ([]log.Offset, erro
 		}
 	}
 	return ends, nil
+}
+
+// awaitTransactions returns the status of a partition once its acknowledged records can be read. It does not wait for a
+// transaction that withholds only uncommitted records.
+func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) (bus.Partition, error) {
+	topics := w.config.Topics
+	at, err := topics.Partition(topic, p)
+	for goal := at.End(); err == nil && at.Delayed > 0 && at.Next < goal; at, err = topics.Partition(topic, p) {
+		if time.Now().After(w.until) {
+			why := monitor.TransactionWait(topic, at.Hold())
+			if w.writes {
+				return at, sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
+					WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
+			}
+			w.notices.add("the rows lack the newest changes, because %s; %s", why.Message, why.Advice)
+			break
+		}
+		moved, err := topics.Wait(topic, p, at.Next)
+		if err != nil {
+			return at, err
+		}
+		select {
+		case <-moved:
+		case <-time.After(time.Until(w.until)):
+		case <-ctx.Done():
+			return at, context.Cause(ctx)
+		}
+	}
+	return at, err
 }
 
 // awaitView waits for the queries that a view reads, and then for its own.

@@ -74,7 +74,7 @@ func (c *Catalog) isCompacted(topic string) (bool, error) {
 func (c *Catalog) rows(t bus.Topic) (n int64) {
 	for number := range t.Partitions {
 		p, _ := c.config.Topics.Partition(t.Name, number) // one that cannot be reached counts as empty
-		n += int64(p.Next - p.First)
+		n += int64(p.Next-p.First) - p.Hidden
 	}
 	return n
 }
@@ -91,8 +91,9 @@ func (c *Catalog) first(t bus.Topic) []byte {
 		if p, err := c.config.Topics.Partition(t.Name, number); err == nil && p.Next > p.First {
 			frames, _ := c.config.Topics.Read(t.Name, number, p.First, 1, nil) // the query reports that error
 			records := frames.Records(p.First)
-			r, _ := records.Next()
-			return r.Value
+			if r, ok := records.Next(); ok {
+				return r.Value
+			}
 		}
 	}
 	return nil

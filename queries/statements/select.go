@@ -72,7 +72,8 @@ func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ er
 }
 
 func (e *execution) await(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
-	return e.queries.Snapshots().Await(ctx, tables, min(e.config.Limits.Wait, e.Timeout/2), notices)
+	patience := snapshot.Patience{Most: min(e.config.Limits.Wait, e.Timeout/2), Writes: e.writes}
+	return e.queries.Snapshots().Await(ctx, tables, patience, notices)
 }
 
 // maxAttempts is how often a SELECT begins if compaction or retention removes its records before it has returned a row.

@@ -66,7 +66,8 @@ func (e *execution) subscribe(ctx context.Context, q bound, to Stream) (count in
 func (e *execution) confirmQuiet(ctx context.Context, table *sqltable.Definition) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeat)
 	defer cancel()
-	return e.queries.Snapshots().Await(ctx, []snapshot.Table{{Definition: table}}, 0, &snapshot.Notices{})
+	tables := []snapshot.Table{{Definition: table}}
+	return e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{}, &snapshot.Notices{})
 }
 
 func (e *execution) follow(ctx context.Context, table *sqltable.Definition, offset string) (*view.Subscription, error) {

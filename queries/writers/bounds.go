@@ -8,6 +8,7 @@ import (
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/output"
 	"leat/queries/plan"
 	"leat/queries/results"
 	"leat/queries/sink"
@@ -123,20 +124,21 @@ func (w *writer) recordsBefore(p int32, end log.Offset) (values [][]byte) {
 	if err != nil {
 		return nil
 	}
-	for _, n := range []log.Offset{lastRecords, 2, 1} {
-		from, next := max(at.First, end-n), log.Offset(0)
+	for _, n := range []int64{lastRecords, 2, 1} {
+		from, err := output.StartOfLast(topics, topic, at, end, n)
+		if err != nil {
+			return nil
+		}
 		frames, err := topics.Read(topic, p, from, lastRecordBytes, w.buf)
 		if err != nil {
 			return nil
 		}
 		w.buf, values = frames.Bytes(), values[:0]
 		cursor := frames.Records(from)
-		for r, ok := cursor.Next(); ok && next < end; r, ok = cursor.Next() {
-			if next = r.Offset + 1; next <= end {
-				values = append(values, r.Value)
-			}
+		for r, ok := cursor.Next(); ok && r.Offset < end; r, ok = cursor.Next() {
+			values = append(values, r.Value)
 		}
-		if next >= end {
+		if frames.Next() >= end {
 			return values
 		}
 	}
@@ -190,7 +192,7 @@ func (r *relay) advance(ctx context.Context, read []engine.PartitionProgress, se
 			if err != nil {
 				return err
 			}
-			ends[p] = at.Next
+			ends[p] = at.End() // the rows may be behind an open transaction
 		}
 		r.ends = ends
 	}

@@ -121,7 +121,7 @@ func (x *Index) Passes(ctx context.Context, topic string, p int32, byAppendTime 
 		}
 		source := &s.Version.Parsed.Sources[0]
 		at, err := x.topics.Partition(source.Topic, p)
-		if err != nil || at.Next > 0 || source.UntilEnd || source.IdleTimeout > 0 {
+		if err != nil || at.End() > 0 || source.UntilEnd || source.IdleTimeout > 0 {
 			return true
 		}
 		topic = source.Topic

@@ -84,6 +84,7 @@ const (
 	TooManyArguments                      = "54023"
 	ObjectNotInPrerequisiteState          = "55000"
 	CantChangeRuntimeParam                = "55P02"
+	LockNotAvailable                      = "55P03"
 	QueryCanceled                         = "57014"
 	AdminShutdown                         = "57P01"
 	CannotConnectNow                      = "57P03"

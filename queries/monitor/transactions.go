@@ -1,0 +1,29 @@
+package monitor
+
+import (
+	"fmt"
+
+	"leat/internal/usertext"
+	"leat/log/bus"
+	"leat/queries/output"
+	"leat/queries/spec"
+)
+
+// TransactionWait describes the open transaction that withholds records of a topic.
+func TransactionWait(topic string, h *bus.Hold) Wait {
+	return Wait{
+		Reason: waitTransaction,
+		Message: fmt.Sprintf("transaction %q has been open since %s, and holds back the newest records of topic %q "+
+			"(%s in partition %d)", output.Truncate(h.ID, maxWaitErrorBytes), spec.InstantText(h.StartedMs), topic,
+			usertext.Thousands(h.Records), h.Partition),
+		Advice: fmt.Sprintf(`reading continues when its producer ends it, or when it times out at %s; `+
+			`"leat transactions abort" ends it now and discards its records`, spec.InstantText(h.DeadlineMs)),
+	}
+}
+
+// TransactionCause is TransactionWait as the cause of a stale result.
+func TransactionCause(topic string, h *bus.Hold) Wait {
+	w := TransactionWait(topic, h)
+	w.Reason = staleTransaction
+	return w
+}
