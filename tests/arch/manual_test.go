@@ -48,7 +48,7 @@ func TestReleasedLinks(t *testing.T) {
 // TestNamedSections: a section that a message names by its page and its title in quotes exists.
 func TestNamedSections(t *testing.T) {
 	t.Parallel()
-	named := regexp.MustCompile(`\b(docs/[\w/-]+\.md), "([^"\n]+)"` + "`")
+	named := regexp.MustCompile(`(docs/[\w/-]+\.md), "([^"\n]+)"` + "`")
 	sections := 0
 	for file, text := range texts(t, ".go") {
 		for _, m := range named.FindAllStringSubmatch(text, -1) {
