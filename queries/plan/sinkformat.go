@@ -60,7 +60,7 @@ func (b *sinkBinder) formatFor(s *sink.Sink, row *codecs.Type) (f codecs.RowForm
 			types = []*codecs.Type{unknown, row}
 		}
 		for i := range types {
-			if b.spec.Rows.Changes == relation.Retract && s.Key == nil {
+			if b.spec.Rows.Changes == relation.Retract && s.Key == nil && !s.OmitsWithdrawals {
 				types[i] = withdrawable(types[i])
 			}
 		}

@@ -26,6 +26,8 @@ type Target struct {
 	Keys             []spec.Field      // parts of the key, as written
 	Format           codecs.FormatSpec // of the rows; without a Name they are JSON
 	Refuses          bool              // rows that it refuses become dead letters of the query
+	// OmitsWithdrawals means that the target does not get the records that withdraw a row. It has no Keys then.
+	OmitsWithdrawals bool
 	// Columns means that the members of the rows are columns, and that the key consists of them.
 	Columns bool
 	// MaxName is the number of bytes to which the name of a column is cut; 0 without Columns.
@@ -119,6 +121,9 @@ func (s *Sink) Text() string {
 	case s.Topic != "" && !s.Follow:
 		text += ", partition 0"
 	}
+	if s.OmitsWithdrawals {
+		text += ", without withdrawals"
+	}
 	return text + s.Manner
 }
 
@@ -127,6 +132,9 @@ func (s *Sink) Detail() map[string]any {
 	detail := map[string]any{s.Kind: s.Name}
 	if s.Format.Name != "" {
 		detail["format"] = s.Format.Name
+	}
+	if s.OmitsWithdrawals {
+		detail[Withdrawals.Name] = false
 	}
 	maps.Copy(detail, s.Settings)
 	return detail

@@ -28,11 +28,13 @@ var Kind = sink.Kind{
 			Value: `"${json}"`, Offers: []string{"json", "avro", "protobuf"}},
 		{Name: "schema", Doc: "a [subject or a schema](#schemas)",
 			Value: `"${}"`},
+		sink.Withdrawals,
 	},
 	Read: func(r *spec.Reader, n *spec.Node) sink.Target {
 		t := Target(r.TopicOf(n))
 		t.Keys = sink.ReadKeys(r, n, 1)
 		sink.ReadFormat(r, n, &t)
+		sink.ReadWithdrawals(r, n, &t)
 		return t
 	},
 }
@@ -365,6 +367,9 @@ func (t *writer) add(first log.Offset, values, keys [][]byte, room int) (rows, b
 	for i, value := range values {
 		if bytes >= room {
 			return i, bytes
+		}
+		if t.Sink.Omits(keys[i]) {
+			continue
 		}
 		key, err := t.keyOf(i)
 		if err != nil {

@@ -36,6 +36,7 @@ var Kind = sink.Kind{
 		{Name: "secret_env", Doc: "the node's environment variable with the key for signing requests. The node has to " +
 			"[allow it](../operations/security.md#webhooks)",
 			Value: `"${}"`},
+		sink.Withdrawals,
 	},
 	Read: readWebhook,
 }
@@ -98,10 +99,12 @@ func readWebhook(r *spec.Reader, n *spec.Node) sink.Target {
 		}
 	}
 	w.Headers = readHeaders(r, n.Member("headers"))
-	return sink.Target{
+	t := sink.Target{
 		Kind: "webhook", Name: w.Origin(), Address: w.URL, Refuses: true, Options: w,
 		Settings: map[string]any{"batch": w.Batch}, Manner: ", up to " + strconv.Itoa(w.Batch) + " rows at once",
 	}
+	sink.ReadWithdrawals(r, n, &t)
+	return t
 }
 
 func readHeaders(r *spec.Reader, n *spec.Node) map[string]string {
@@ -204,6 +207,9 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 	next := t.Saved
 	next.From = next.End
 	end, err := t.collect(next.From, min(to, full), sink.BatchBytes)
+	if err == nil && len(t.values) == 0 {
+		end, err = t.endOfOmitted(end, to)
+	}
 	if err != nil {
 		return err
 	}
@@ -215,6 +221,19 @@ func (t *writer) Write(ctx context.Context, to log.Offset) error {
 		return err
 	}
 	return t.post(ctx)
+}
+
+// endOfOmitted returns the end of the omitted records that begin at from, looking at no more than sink.BatchBytes.
+// They form one empty batch, because recording each of many withdrawals by itself would delay the next row.
+func (t *writer) endOfOmitted(from, to log.Offset) (end log.Offset, err error) {
+	end = from
+	pass := func(first log.Offset, _, keys [][]byte) {
+		for i := 0; i < len(keys) && end == first+log.Offset(i) && t.Sink.Omits(keys[i]); i++ {
+			end++
+		}
+	}
+	_, err = output.Scan(t.Logs, t.LogTopic(), from, to, sink.BatchBytes, &t.buf, pass)
+	return end, err
 }
 
 // Rest records that the last batch has been sent.
@@ -245,6 +264,9 @@ func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err
 	t.body, t.values, t.routes = t.body[:0], t.values[:0], t.routes[:0]
 	return output.Scan(t.Logs, t.LogTopic(), from, to, maxBytes, &t.buf, func(_ log.Offset, values, keys [][]byte) {
 		for i, value := range values {
+			if t.Sink.Omits(keys[i]) {
+				continue
+			}
 			t.values = append(t.values, append([]byte(nil), value...))
 			t.routes = append(t.routes, append([]byte(nil), output.Route(keys[i])...))
 		}
@@ -253,6 +275,9 @@ func (t *writer) collect(from, to log.Offset, maxBytes int) (end log.Offset, err
 
 // post sends the batch, and makes dead letters of its rows if the receiver refuses them.
 func (t *writer) post(ctx context.Context) error {
+	if len(t.values) == 0 { // all records of the batch are omitted
+		return nil
+	}
 	if t.to.Batch == 1 {
 		t.body = append(t.body, t.values[0]...)
 	} else {
@@ -271,7 +296,7 @@ func (t *writer) post(ctx context.Context) error {
 		return sink.ErrStopped(t.Saved.From, refusal)
 	}
 	next := t.Saved
-	next.Skipped += int64(next.End - next.From)
+	next.Skipped += int64(len(t.values))
 	next.LastSkip = &sink.Skip{Offset: next.From, Reason: refusal}
 	next.From = next.End
 	var letters log.Block
