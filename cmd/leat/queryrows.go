@@ -340,36 +340,64 @@ func (r rowRange) follow(ctx context.Context, s *session, queries client.Queries
 	}
 }
 
-// rowPrinter prints rows one at a time. Its columns become wider when a value does not fit.
+// rowPrinter prints rows without knowing the later ones. Its columns become wider when a value does not fit.
 type rowPrinter struct {
-	w      io.Writer
-	header []string
-	widths []int
+	w         io.Writer
+	header    []string
+	widths    []int
+	held      [][]string // the lines that have not been printed yet
+	heldBytes int
 }
 
-func (p *rowPrinter) print(row json.RawMessage) error {
-	g := output.RowTable([]json.RawMessage{row})
+// The rows that are held to be aligned with each other are printed when they reach one of these limits.
+const (
+	maxHeldLines = 1000
+	maxHeldBytes = 64 << 10
+)
+
+// print prints a row at once.
+func (p *rowPrinter) print(row json.RawMessage) error { return errors.Join(p.add(row), p.flush()) }
+
+// add holds a row until the next flush, so that its columns are also wide enough for the rows that follow it.
+func (p *rowPrinter) add(row json.RawMessage) error {
+	g := output.RowTable([]json.RawMessage{slices.Clone(row)})
 	timeColumns(g)
-	if strings.Join(g.Header, "\x00") != strings.Join(p.header, "\x00") {
-		p.header, p.widths = g.Header, make([]int, len(g.Header))
-		if err := p.line(g.Header, g.Rows[0]); err != nil {
+	newHeader := !slices.Equal(g.Header, p.header)
+	if newHeader || len(p.held) >= maxHeldLines || p.heldBytes+len(row) > maxHeldBytes {
+		if err := p.flush(); err != nil {
 			return err
 		}
 	}
-	return p.line(g.Rows[0], nil)
+	if newHeader {
+		p.header, p.widths = g.Header, make([]int, len(g.Header))
+		p.hold(g.Header)
+	}
+	p.hold(g.Rows[0])
+	p.heldBytes += len(row)
+	return nil
 }
 
-// line prints cells in columns that are also wide enough for the cells of next.
-func (p *rowPrinter) line(cells, next []string) error {
-	var b strings.Builder
+func (p *rowPrinter) hold(cells []string) {
+	line := make([]string, len(cells))
 	for i, cell := range cells {
-		cell = output.Printable(cell)
-		p.widths[i] = max(p.widths[i], len(cell))
-		if next != nil {
-			p.widths[i] = max(p.widths[i], len(next[i]))
-		}
-		fmt.Fprintf(&b, "%-*s  ", p.widths[i], cell)
+		line[i] = output.Printable(cell)
+		p.widths[i] = max(p.widths[i], len(line[i]))
 	}
-	_, err := fmt.Fprintf(p.w, "%s\n", strings.TrimRight(b.String(), " "))
-	return err
+	p.held = append(p.held, line)
+}
+
+// flush prints the lines that are held.
+func (p *rowPrinter) flush() error {
+	lines := p.held
+	p.held, p.heldBytes = nil, 0
+	for _, cells := range lines {
+		var b strings.Builder
+		for i, cell := range cells {
+			fmt.Fprintf(&b, "%-*s  ", p.widths[i], cell)
+		}
+		if _, err := fmt.Fprintln(p.w, strings.TrimRight(b.String(), " ")); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -131,7 +131,7 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 		return err
 	}
 	config.Output = engine.Output{
-		Results: put, Late: out.late.add, DeadLetters: out.dead.add, Committed: out.rows.w.Flush,
+		Results: put, Late: out.late.add, DeadLetters: out.dead.add, Committed: out.rows.flush,
 		Warned: func(warnings spec.Warnings) { out.warnings = warnings },
 	}
 	began := time.Now()
@@ -155,7 +155,7 @@ func (r fileRun) run(ctx context.Context, s *session, formatGiven bool) (err err
 		}
 		out.warnings = append(out.warnings, out.file.warnings()...)
 	}
-	return errors.Join(out.rows.w.Flush(), ended, out.sumUp(s, counts, time.Since(began)), err)
+	return errors.Join(out.rows.flush(), ended, out.sumUp(s, counts, time.Since(began)), err)
 }
 
 // execute runs the query. An interrupt stops a run over files at once. The records of a pipe cannot be read again, so
@@ -192,7 +192,7 @@ func unusable(counts engine.RowCounts, dead []json.RawMessage) error {
 }
 
 func (r fileRun) config(s *session) (filerun.Config, error) {
-	c := filerun.Config{Partitions: r.partitions, Clock: server.WallClock{}}
+	c := filerun.Config{Partitions: r.partitions, Clock: server.WallClock{}, AdHoc: true}
 	c.Options.StateLimit = server.FileRunStateBytes()
 	if r.partitions < 1 || r.partitions > filerun.MaxPartitions {
 		return c, usage("--partitions has to be from 1 to %d", filerun.MaxPartitions)
@@ -345,12 +345,21 @@ func newRowWriter(s *session, given bool) *rowWriter {
 func (w *rowWriter) put(row []byte) error {
 	switch {
 	case w.table != nil:
-		return w.table.print(row)
+		return w.table.add(row)
 	case w.yaml:
 		return output.WriteItem(w.w, output.FormatYAML, row)
 	}
 	_, err := w.w.Write(output.EscapeControls(row))
 	return errors.Join(err, w.w.WriteByte('\n'))
+}
+
+func (w *rowWriter) flush() error {
+	if w.table != nil {
+		if err := w.table.flush(); err != nil {
+			return err
+		}
+	}
+	return w.w.Flush()
 }
 
 // runOutput has the destinations for the rows of a run over files.

@@ -51,6 +51,8 @@ type Config struct {
 	Output  engine.Output
 	// Planned, if not nil, is called before the first row.
 	Planned func(*plan.Plan) error
+	// AdHoc accepts a spec whose state would grow without bound on a node. Options.StateLimit bounds it here.
+	AdHoc bool
 }
 
 // CodeInvalidInput is the code of an error about inputs that do not fit the query.
@@ -115,7 +117,7 @@ func Run(ctx context.Context, c Config) (engine.RowCounts, error) {
 	if err != nil {
 		return none, err
 	}
-	names := plan.Names{Topics: sources, Formats: tables.formats(), SQLTables: q.SQLPins()}
+	names := plan.Names{Topics: sources, Formats: tables.formats(), SQLTables: q.SQLPins(), Limited: c.AdHoc}
 	plan, _, problems := names.Compile(ctx, c.Spec)
 	if len(problems) > 0 {
 		return none, problems.Fault()

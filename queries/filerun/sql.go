@@ -31,7 +31,7 @@ type inputTables struct {
 // parse parses the spec as far as possible. The error is about an input, or else has the problems of a statement.
 func (t *inputTables) parse() (*plan.Query, error) {
 	t.opened = fileTopics{}
-	q, problems := plan.Names{SQLTables: t}.Parse(t.config.Spec)
+	q, problems := plan.Names{SQLTables: t, Limited: t.config.AdHoc}.Parse(t.config.Spec)
 	switch {
 	case q == nil:
 		return parse(nil), nil
@@ -109,7 +109,8 @@ func (t *inputTables) stage(r sqltable.Request) (*sqltable.Definition, error) {
 		}
 		samples[topic] = newFileTopic(f.topic, count(read, topic))
 	}
-	return plan.Names{Topics: samples, Formats: t.formats()}.StageTable(t.ctx, r, func(p *plan.Plan) ([][]byte, error) {
+	names := plan.Names{Topics: samples, Formats: t.formats(), Limited: t.config.AdHoc}
+	return names.StageTable(t.ctx, r, func(p *plan.Plan) ([][]byte, error) {
 		err := within(t.ctx, func() error {
 			err := t.opened.alignKeys(t.ctx, q.Query, t.formats())
 			for _, f := range samples {

@@ -158,7 +158,8 @@ func (b *binder) checkOver(o *spec.Over, op relation.Over) {
 				`[0, "1h"], or %s`, o.Values[i].Expr, asTable)
 		}
 	}
-	if !expires && o.Per != nil && b.root != nil && b.root.MaxStateBytes == 0 && b.root.MaxDiskBytes == 0 {
+	limited := b.root == nil || b.root.Limited || b.root.MaxStateBytes != 0 || b.root.MaxDiskBytes != 0
+	if !expires && o.Per != nil && !limited {
 		o.RefuseEndless(b.Reporter)
 	}
 }

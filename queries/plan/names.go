@@ -56,6 +56,8 @@ type Names struct {
 	Tables spec.SourceTables
 	// SQLTables finds the tables that "sql" names; nil: there are only the topics in the member "tables".
 	SQLTables sqltable.Resolver
+	// Limited is spec.Environment.Limited.
+	Limited bool
 	// Dialect is that of the stored query.
 	Dialect Dialect
 	// Keys is the rule by which the stored query finds its keys.

@@ -29,13 +29,14 @@ func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
 }
 
 // Parse parses the text of a query that may read others, and the topics of sources. It uses only Zones, Others, Tables,
-// SQLTables and Keys. The query is nil only if the text is SQL or not a JSON object.
+// SQLTables, Limited and Keys. The query is nil only if the text is SQL or not a JSON object.
 func (n Names) Parse(text []byte) (*Query, spec.Problems) {
 	return n.parse(text, lower.BindTo(n.SQLTables))
 }
 
 func (n Names) parse(text []byte, bind lower.Binder) (*Query, spec.Problems) {
-	return lower.Parse(text, spec.Environment{Zones: n.Zones, Others: n.Others, Tables: n.Tables}, bind, n.Keys == Keys04)
+	env := spec.Environment{Zones: n.Zones, Others: n.Others, Tables: n.Tables, Limited: n.Limited}
+	return lower.Parse(text, env, bind, n.Keys == Keys04)
 }
 
 // Members returns the members of queries that steps and sinks describe, in the order in which rows pass the steps.

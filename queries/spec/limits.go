@@ -41,7 +41,8 @@ func (p *Reader) size(n *Node) (bytes int64, ok bool) {
 	return bytes, err == nil
 }
 
-// limited reports whether the stage or its query has a limit on the size of the state.
+// limited reports whether the stage, its query or the run has a limit on the size of the state.
 func (p *parser) limited() bool {
-	return p.at.limit != nil || p.root.At.Member("max_state_bytes") != nil || p.root.At.Member("max_disk_bytes") != nil
+	return p.env.Limited || p.at.limit != nil ||
+		p.root.At.Member("max_state_bytes") != nil || p.root.At.Member("max_disk_bytes") != nil
 }

@@ -31,6 +31,8 @@ type Environment struct {
 	Tables SourceTables     // nil if there are none
 	Rows   Describer        // needed only for queries with stages
 	SQL    func(*Statement) // binds the member "sql"; needed only for queries that have it
+	// Limited means that the run ends and has a limit on its state, so the spec does not need one.
+	Limited bool
 }
 
 // Describer tells the parser about the rows of the stages that it has parsed, where these decide which members a
@@ -57,7 +59,7 @@ func Parse(text []byte, env Environment) (*Query, Problems) {
 	}
 	rules := codecs.ZoneRules{}
 	maps.Copy(rules, env.Zones)
-	q := &Query{doc: doc, At: doc.root, Zones: rules}
+	q := &Query{doc: doc, At: doc.root, Zones: rules, Limited: env.Limited}
 	g := &graph{Reader: &Reader{Reporter: report, zones: rules}, env: env, root: q}
 	g.parseQuery()
 	for _, stage := range q.AllStages() {

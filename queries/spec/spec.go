@@ -35,6 +35,7 @@ type Query struct {
 	ChangesEveryMs  int64            // minimum time between changes
 	MaxStateBytes   int64            // limit on the memory of the state; 0 = none of its own
 	MaxDiskBytes    int64            // limit on the keys and values of the state that can be on disk; 0 = none
+	Limited         bool             // Environment.Limited; set for the whole query
 	Results         bus.Retention    // retention of each log: results, late rows and dead letters
 	Zones           codecs.ZoneRules // rules of the time zones that it names
 
