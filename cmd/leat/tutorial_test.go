@@ -5,15 +5,17 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
+	"leat/client"
 	"leat/internal/testenv"
 )
 
 var (
 	savedFile   = regexp.MustCompile("(?i)save[^`]* as `([^`]+)`")
-	onlyReads   = regexp.MustCompile(`^(\./)?leat (kv get|query (list|show|view|results))|^curl .*/(view|results)\?`)
+	onlyReads   = regexp.MustCompile(`^(\./)?leat (kv get|sql 'SELECT|query (list|show|view|results))|^curl .*/(view|results)\?`)
 	anyBatch    = regexp.MustCompile(`"batch_id":\d+`)
 	manualPages = filepath.Join("..", "..", "docs")
 )
@@ -53,47 +55,113 @@ func (w *workplace) asClone(t *testing.T) {
 	}
 }
 
+// learner follows the tutorial, which has its reader restart the node with other flags.
+type learner struct {
+	*workplace
+	test *testing.T // the node runs until this test ends
+	data string
+	node *child
+}
+
+// restart replaces the node by one that is started with a command of the page.
+func (l *learner) restart(command string) {
+	l.node.Kill()
+	l.node = start(l.test, l.data, strings.Fields(strings.TrimPrefix(command, "./leat serve"))...)
+	l.url = l.node.url
+	l.env = append(l.env, "LEAT_SERVER="+l.url)
+}
+
 // TestFirstHour follows README.md and then docs/tutorial.md on one node, and compares what the commands print.
 func TestFirstHour(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	node := start(t, data)
-	w := workplaceOf(t, node)
-	w.asClone(t)
-	w.followReadme(t)
-	alone, withPostgres, found := strings.Cut(readPage(t, "tutorial.md"), "\n## Follow a table of Postgres\n")
+	l := &learner{workplaceOf(t, node), t, data, node}
+	l.asClone(t)
+	l.followReadme(t)
+	alone, rest, _ := strings.Cut(readPage(t, "tutorial.md"), "\n## Follow a table of Postgres\n")
+	withPostgres, withPsql, found := strings.Cut(rest, "\n## Ask with psql\n")
 	if !found {
-		t.Fatal("the tutorial has no part about Postgres")
+		t.Fatal("the tutorial lacks the part about Postgres or about psql")
 	}
-	if files, commands := w.follow(t, alone, nil); files < 3 || commands < 10 {
+	if files, commands := l.follow(t, alone, nil); files < 3 || commands < 10 {
 		t.Errorf("only %d files and %d commands", files, commands)
 	}
+	l.needsNoHand(t)
+	t.Run("Postgres", func(t *testing.T) { l.followPostgres(t, withPostgres) })
+	t.Run("psql", func(t *testing.T) { l.followPsql(t, withPsql) })
+}
 
-	t.Run("Postgres", func(t *testing.T) {
-		database := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "fsync=off")
-		// The windows are shorter than on the page, so that the test does not wait ten seconds for the first one.
-		page, cleanUp, _ := strings.Cut(strings.Replace(withPostgres, `"10s"`, `"1s"`, 1), "\n## Clean up\n")
-		lake := filepath.Join(w.dir, "lake")
-		w.follow(t, page, func(b block) {
-			if b.language == "sql" {
-				database.Query(t, b.text)
-				return
-			}
-			flags := strings.NewReplacer("./leat serve", "", "postgres:///bikes", database.Address, "bikes/lake", lake)
-			node.Kill()
-			w.url = start(t, data, strings.Fields(flags.Replace(b.text))...).url
-			w.env = append(w.env, "LEAT_SERVER="+w.url)
-		})
-		w.file(t, "all.json", []byte(`{"name":"all","source":{"topic":"t"},"select":{"station":"station"}}`))
-		testenv.Succeeds(t, "a Parquet file has the rows", func() error {
-			got := w.sh(t, `for f in lake/income/*.parquet; do leat query run all.json --input "$f"; done`)
-			if !strings.Contains(got, `{"station":"quay"}`) {
-				return fmt.Errorf("the files have\n%s", got)
-			}
-			return nil
-		})
-		w.follow(t, cleanUp, nil)
+func (l *learner) followPostgres(t *testing.T, page string) {
+	database := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "fsync=off")
+	// The windows are shorter than on the page, so that the test does not wait ten seconds for the first one.
+	page, cleanUp, _ := strings.Cut(strings.Replace(page, `"10s"`, `"1s"`, 1), "\n### Delete the source\n")
+	places := strings.NewReplacer("postgres:///bikes", database.Address, "bikes/lake", filepath.Join(l.dir, "lake"))
+	l.follow(t, page, func(b block) {
+		if b.language == "sql" {
+			database.Query(t, b.text)
+		} else {
+			l.restart(places.Replace(b.text))
+		}
 	})
+	l.file(t, "all.json", []byte(`{"name":"all","source":{"topic":"t"},"select":{"station":"station"}}`))
+	testenv.Succeeds(t, "a Parquet file has the rows", func() error {
+		got := l.sh(t, `for f in lake/income/*.parquet; do leat query run all.json --input "$f"; done`)
+		if !strings.Contains(got, `{"station":"quay"}`) {
+			return fmt.Errorf("the files have\n%s", got)
+		}
+		return nil
+	})
+	l.needsNoHand(t)
+	l.follow(t, cleanUp, nil)
+}
+
+func (l *learner) followPsql(t *testing.T, page string) {
+	testenv.Tool(t, "psql")
+	l.follow(t, strings.ReplaceAll(page, "5433", strconv.Itoa(testenv.Ports(l.test, 1))), func(b block) {
+		if strings.HasPrefix(b.text, "./leat serve") {
+			l.restart(b.text)
+		} else {
+			l.shows(t, strings.Replace(b.text, `\watch 1`, ";", 1), "INSERT 0 2")
+		}
+	})
+	l.shows(t, "leat sql 'SELECT station FROM available WHERE bikes > 0 ORDER BY 1' -o csv", "station\npark\nquay")
+	l.needsNoHand(t)
+}
+
+// needsNoHand waits until the console would list no query under "Needs a hand".
+func (w *workplace) needsNoHand(t *testing.T) {
+	t.Helper()
+	c := dial(t, w.url)
+	testenv.Succeeds(t, "no query needs a hand", func() error {
+		list, err := c.Queries().List(t.Context())
+		for _, q := range list.Queries {
+			if trouble := troubleOf(q); trouble != "" {
+				return fmt.Errorf("query %s %s: %+v", q.Name, trouble, q)
+			}
+		}
+		return err
+	})
+}
+
+// troubleOf has the conditions of troublesOf in console/src/queries.ts, without their thresholds. So it also finds a
+// partition that holds back the others before the node reports that, which takes a minute.
+func troubleOf(q client.Query) string {
+	switch {
+	case q.State != "running" || q.Stale != nil || len(q.Waiting) > 0 || q.StateWarning != "":
+		return "does not run freely"
+	case q.Rows.Late > 0 || q.Rows.Dead > 0 || q.Rows.FailedPanes > 0:
+		return "has left out rows"
+	}
+	for _, p := range q.Partitions {
+		for _, other := range q.Partitions {
+			behind := other.Watermark != nil && (p.Watermark == nil || *p.Watermark < *other.Watermark)
+			if behind && p.Holds && !p.Idle && !q.Table {
+				return "waits for a partition of " + p.Topic
+			}
+		}
+	}
+	return ""
 }
 
 // followReadme runs the commands of README.md, which have to give the rows that it shows for its query.
@@ -111,6 +179,12 @@ func (w *workplace) followReadme(t *testing.T) {
 		w.runExample(t, command)
 	}
 	w.shows(t, commands[len(commands)-1], byLanguage["text"])
+	w.file(t, "readme.sql", []byte(byLanguage["sql"]))
+	w.shows(t, "leat sql -f readme.sql", "CREATE TABLE\nCREATE MATERIALIZED VIEW")
+	inSQL := strings.ReplaceAll(w.sh(t, "leat sql 'SELECT * FROM revenue_sql ORDER BY region'"), ".000000Z", "Z")
+	if firstTable(inSQL) != firstTable(byLanguage["text"]) {
+		t.Errorf("the SQL of the README gives\n%s", inSQL)
+	}
 }
 
 // follow saves the files that a page has its reader save, and runs its commands. other gets the blocks of SQL and of
@@ -158,6 +232,7 @@ func (w *workplace) showsAll(t *testing.T, transcript string) (commands int) {
 func (w *workplace) shows(t *testing.T, command, want string) {
 	t.Helper()
 	plain := func(text string) string { // unlike normal, it keeps times, which are those of the page's records
+		text = strings.ReplaceAll(text, " \n", "\n") // psql ends its headings with a space
 		return anyBatch.ReplaceAllString(anyElapsed.ReplaceAllString(strings.TrimSpace(text), "in 0s"), `"batch_id":0`)
 	}
 	run := func() error {
