@@ -147,7 +147,7 @@ fuzz: ## CASES=100000 random queries against the oracle, STATEMENTS=20000 of SQL
 
 .PHONY: bench
 bench: ## measure the node against its ceilings, and write docs/benchmarks.md
-	$(GO) run ./tests/bench -write docs/benchmarks.md
+	$(GO) run ./tests/bench -write
 
 .PHONY: microbench
 microbench: ## the benchmarks of the packages

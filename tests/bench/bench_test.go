@@ -177,19 +177,8 @@ func TestTable(t *testing.T) {
 	t.Parallel()
 	r := row{"a thing", amount(123456) + " req/s", 1500 * time.Microsecond, 250 * time.Microsecond, "0.5 of b", false}
 	const want = "| a thing | 123 k req/s | 1.50 ms | 250 µs | 0.5 of b |\n"
-	b := report{out: io.Discard}
-	if b.add(row{what: "a detail", detail: true}, r); b.table.String() != want {
-		t.Errorf("%q", b.table.String())
-	}
-	const old = "| one | 1 |\n| a thing | old |\n| two | 2 |\n"
-	for measured, kept := range map[string]string{"new.\n\n": "new.\n\n", "": "old.\n\n"} {
-		document, err := replaceTable([]byte("prose\n"+tableBegin+"old.\n\n"+tableHead+old+tableEnd+"more\n"), measured, "| more | 4 |\n"+want)
-		if err != nil || string(document) != "prose\n"+tableBegin+kept+tableHead+"| one | 1 |\n"+want+"| two | 2 |\n| more | 4 |\n"+tableEnd+"more\n" {
-			t.Errorf("%q: %q, %v", measured, document, err)
-		}
-	}
-	if _, err := replaceTable([]byte("prose\n"), "", want); err == nil {
-		t.Error("a document without a place for the table was changed")
+	if r.String() != want {
+		t.Errorf("%q", r)
 	}
 }
 

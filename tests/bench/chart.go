@@ -2,51 +2,7 @@
 
 package main
 
-import (
-	"bytes"
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
-)
-
-// The document shows the chart and the table of the queries between these lines. chartFile is relative to the document.
-const (
-	chartBegin = "<!-- chart -->\n"
-	chartEnd   = "<!-- end of chart -->\n"
-	chartFile  = "images/nexmark.svg"
-)
-
-// writeChart writes the chart of the Nexmark queries, and shows it in a document above a table of their costs.
-func writeChart(path string, results []nexmarkResult) error {
-	document, err := os.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("write the chart: %w", err)
-	}
-	before, rest, found := bytes.Cut(document, []byte(chartBegin))
-	_, after, ended := bytes.Cut(rest, []byte(chartEnd))
-	if !found || !ended {
-		return fmt.Errorf("write the chart: %s has no lines %q and %q", path, chartBegin, chartEnd)
-	}
-	section := fmt.Sprintf("%s![Leat reaches %s](%s)\n\n%s%s", chartBegin, summary(results), chartFile,
-		costTable(results), chartEnd)
-	return errors.Join(os.WriteFile(filepath.Join(filepath.Dir(path), chartFile), chart(results), 0o644),
-		os.WriteFile(path, slices.Concat(before, []byte(section), after), 0o644))
-}
-
-// costTable returns a Markdown table with a row for each query.
-func costTable(results []nexmarkResult) string {
-	var table strings.Builder
-	table.WriteString("| query | times Flink | busy cores | written | for a byte of results | state written |\n" +
-		"|---|---|---|---|---|---|\n")
-	for _, r := range results {
-		fmt.Fprintf(&table, "| %s | %.1f | %.2f | %s | %s | %s |\n", r.name, r.ratio(), r.cost.busyCores(),
-			megabytes(r.cost.written), r.cost.perResultByte(), megabytes(r.cost.state))
-	}
-	return table.String()
-}
+import "fmt"
 
 // chart draws a bar for the ratio of each query, and a line where both engines are equal. It has a background of its
 // own, so that it looks the same on light and dark pages.

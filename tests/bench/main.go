@@ -13,7 +13,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -30,19 +29,20 @@ func main() {
 }
 
 type options struct {
-	dir      string
-	document string
-	binary   string
-	rows     string
-	queries  string
-	alone    bool
-	rounds   int
-	run      time.Duration
-	long     bool
-	records  int
-	release  string
-	scale    float64
-	level    time.Duration
+	dir     string
+	write   bool
+	only    string
+	binary  string
+	rows    string
+	queries string
+	alone   bool
+	rounds  int
+	run     time.Duration
+	long    bool
+	records int
+	release string
+	scale   float64
+	level   time.Duration
 }
 
 func command(ctx context.Context, args []string, out io.Writer) error {
@@ -51,10 +51,11 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.StringVar(&o.dir, "dir", "",
 		"where the data is kept while measuring (default: the system's temporary directory)")
-	flags.StringVar(&o.document, "write", "", "document whose table gets the rows")
+	flags.BoolVar(&o.write, "write", false, "record the rows, and update "+pageFile+" and "+readmeFile)
+	flags.StringVar(&o.only, "only", "", "with -write, record only the rows whose name contains this text")
 	flags.StringVar(&o.binary, "leat", "", "program to measure (default: built from the source)")
 	flags.StringVar(&o.rows, "rows", "",
-		"only the groups of rows whose name contains one of these, separated by commas")
+		"only these groups of rows, separated by commas; kafka stands for all groups that begin with kafka-")
 	flags.StringVar(&o.queries, "queries", "", "only these queries of Nexmark or TPC-H, like q5,q9")
 	flags.BoolVar(&o.alone, "alone", false, "measure the queries of Nexmark without Flink, to compare two programs")
 	flags.IntVar(&o.rounds, "rounds", 3, "how often each is measured, in turn")
@@ -72,11 +73,17 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	if noop {
 		return serveNoop(ctx)
 	}
-	if o.scale <= 0 || o.scale != 1 && o.document != "" {
+	if o.scale <= 0 || o.scale != 1 && o.write {
 		return errors.New("-scale has to be above 0, and 1 with -write")
 	}
-	if (o.queries != "" || o.alone) && o.document != "" {
+	if (o.queries != "" || o.alone) && o.write {
 		return errors.New("-write needs all queries beside Flink; leave out -queries and -alone")
+	}
+	if flags.NArg() > 0 {
+		return fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	}
+	if _, err := os.Stat(measurementsFile); o.write && err != nil {
+		return fmt.Errorf("-write has to run in the root of the repository: %w", err)
 	}
 	return measure(ctx, o, out)
 }
@@ -86,8 +93,8 @@ func (o *options) scaled(n int) int { return max(1, int(float64(n)*o.scale)) }
 
 // wants reports whether the flag -rows selects a group.
 func (o *options) wants(group string) bool {
-	return slices.ContainsFunc(strings.Split(o.rows, ","),
-		func(part string) bool { return strings.Contains(group, part) })
+	return o.rows == "" || slices.ContainsFunc(strings.Split(o.rows, ","),
+		func(part string) bool { return strings.HasPrefix(group+"-", part+"-") })
 }
 
 // settings are shared by all measurements of a run.
@@ -145,14 +152,12 @@ func measure(ctx context.Context, o options, out io.Writer) (err error) {
 			return err
 		}
 	}
-	b := &bench{settings: set, report: &report{out: out}, systems: &systems{settings: set}}
+	b := &bench{settings: set, report: &report{out: out, only: o.only}, systems: &systems{settings: set}}
 	defer b.stop()
 	if err := b.start(); err != nil {
 		return err
 	}
-	measured := fmt.Sprintf("%d processors, %s, medians of %d rounds of %v.\n\n", runtime.NumCPU(), runtime.Version(),
-		o.rounds, o.run)
-	fmt.Fprint(out, measured)
+	fmt.Fprintf(out, "%v, medians of %d rounds of %v.\n\n", thisMachine(), o.rounds, o.run)
 	fmt.Fprint(out, tableHead)
 	for _, group := range b.groups() {
 		if !o.wants(group.name) {
@@ -163,17 +168,17 @@ func measure(ctx context.Context, o options, out io.Writer) (err error) {
 			return fmt.Errorf("%s: %w: %s", group.name, err, lastLine(b.leat.log.String()))
 		}
 		fmt.Fprintf(os.Stderr, "%s took %v\n", group.name, time.Since(began).Round(time.Second))
+		if goal := goalOf(group.name); goal != "" {
+			fmt.Fprintf(os.Stderr, "goal of %s: %s\n", group.name, goal)
+		}
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 	}
-	if o.document == "" {
+	if !o.write {
 		return nil
 	}
-	if o.rows != "" {
-		measured = ""
-	}
-	return writeTable(o.document, measured, b.report.table.String())
+	return publish(b.report)
 }
 
 func lastLine(s string) string {

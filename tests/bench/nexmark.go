@@ -131,11 +131,11 @@ func (n *nexmarkBench) besideFlink(specs []nexmark.Spec, side string) error {
 			return fmt.Errorf("measure %s: %w", spec.Name, err)
 		}
 	}
-	n.report.add(row{what: "Nexmark beside Flink, all cores", against: summary(results)})
-	if n.document == "" {
-		return nil
+	all := row{what: "Nexmark beside Flink, all cores", against: summary(results)}
+	if n.report.add(all); n.report.collects(all) {
+		n.report.chart = chart(results)
 	}
-	return writeChart(n.document, results)
+	return nil
 }
 
 // nexmarkSpecs returns the queries with the given names, separated by commas, or all for "". They count exactly.

@@ -7,10 +7,8 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestSameResults(t *testing.T) {
@@ -67,34 +65,14 @@ func TestEachNexmarkQueryHasSQL(t *testing.T) {
 
 func TestChart(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	document := filepath.Join(dir, "benchmarks.md")
-	if err := os.Mkdir(filepath.Join(dir, "images"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(document, []byte("a\n"+chartBegin+"old\n"+chartEnd+"b\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	copies := queryCost{took: 2 * time.Second, cpu: 3 * time.Second, written: 900e6, results: 450e6}
-	joins := queryCost{took: time.Second, cpu: 2 * time.Second, written: 50e6, results: 100, state: 24e6}
-	if err := writeChart(document, []nexmarkResult{{"q0", 8e6, 1e6, copies}, {"q9", 1e3, 2e3, joins}}); err != nil {
-		t.Fatal(err)
-	}
-	const image = "![Leat reaches 2.0 of Flink SQL in the geometric mean of 2 queries, at least 0.5 (q9)](images/nexmark.svg)\n"
-	const table = `
-| query | times Flink | busy cores | written | for a byte of results | state written |
-|---|---|---|---|---|---|
-| q0 | 8.0 | 1.50 | 900 MB | 2.0 | 0.00 MB |
-| q9 | 0.5 | 2.00 | 50.0 MB |  | 24.0 MB |
-`
-	if text, err := os.ReadFile(document); string(text) != "a\n"+chartBegin+image+table+chartEnd+"b\n" {
-		t.Errorf("%q, %v", text, err)
+	results := []nexmarkResult{{name: "q0", leat: 8e6, flink: 1e6}, {name: "q9", leat: 1e3, flink: 2e3}}
+	if got := summary(results); got != "2.0 of Flink SQL in the geometric mean of 2 queries, at least 0.5 (q9)" {
+		t.Error(got)
 	}
 	var svg struct {
 		Texts []string `xml:"text"`
 	}
-	text, _ := os.ReadFile(filepath.Join(dir, chartFile))
-	if err := xml.Unmarshal(text, &svg); !strings.Contains(strings.Join(svg.Texts, "|"),
+	if err := xml.Unmarshal(chart(results), &svg); !strings.Contains(strings.Join(svg.Texts, "|"),
 		"q0|8.0|8.00 M|1.00 M|q9|0.5|1.00 k|2.00 k") {
 		t.Errorf("%q, %v", svg.Texts, err)
 	}

@@ -3,22 +3,19 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"io"
-	"os"
-	"slices"
 	"strings"
 	"time"
 )
 
-// row is one line of the table.
+// row is one line of the printed table. The page finds its figures by its name and by the words of its comparison.
 type row struct {
 	what     string
 	rate     string
 	p50, p99 time.Duration // 0 = not measured
 	against  string        // comparison with other rows
-	detail   bool          // the document has it in its text, not in the table
+	detail   bool          // it is printed, but not recorded
 }
 
 func rowOf(what, unit string, perAnswer float64, s series, against string) row {
@@ -69,85 +66,21 @@ func latency(d time.Duration) string {
 	}
 }
 
-// The generated part of the document is between these lines: a sentence on the machine and the run, then the table. The
-// rest is written by hand.
-const (
-	tableBegin = "<!-- make bench -->\n"
-	tableEnd   = "<!-- end -->\n"
-)
-
-// report prints rows, and collects those for the document.
+// report prints rows, and collects those that may be recorded.
 type report struct {
 	out   io.Writer
-	table strings.Builder
+	only  string // a row is collected only if its name contains this
+	rows  []row
+	chart []byte // of Nexmark; nil unless rows has its summary
 }
 
 func (p *report) add(rows ...row) {
 	for _, r := range rows {
 		fmt.Fprint(p.out, r)
-		if !r.detail {
-			p.table.WriteString(r.String())
+		if p.collects(r) {
+			p.rows = append(p.rows, r)
 		}
 	}
 }
 
-// writeTable updates the table of a document. A row replaces the one with the same name, or is added at the end.
-// measured, unless it is empty, replaces the sentence on the machine and the run.
-func writeTable(path, measured, rows string) error {
-	document, err := os.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("write the figures: %w", err)
-	}
-	changed, err := replaceTable(document, measured, rows)
-	if err == nil {
-		err = os.WriteFile(path, changed, 0o644)
-	}
-	if err != nil {
-		return fmt.Errorf("write the figures to %s: %w", path, err)
-	}
-	return nil
-}
-
-func replaceTable(document []byte, measured, rows string) ([]byte, error) {
-	before, rest, found := bytes.Cut(document, []byte(tableBegin))
-	old, after, ended := bytes.Cut(rest, []byte(tableEnd))
-	if !found || !ended {
-		return nil, fmt.Errorf("there are no lines %q and %q", strings.TrimSpace(tableBegin),
-			strings.TrimSpace(tableEnd))
-	}
-	where, oldRows, _ := strings.Cut(string(old), tableHead)
-	if measured == "" {
-		measured = where
-	}
-	rows = mergeRows(oldRows, rows)
-	return slices.Concat(before, []byte(tableBegin+measured+tableHead+rows+tableEnd), after), nil
-}
-
-// mergeRows returns the old rows, with those replaced whose first cell is that of a fresh row, followed by the
-// remaining fresh rows.
-func mergeRows(old, fresh string) string {
-	rows := make(map[string]string)
-	for row := range strings.Lines(fresh) {
-		rows[firstCell(row)] = row
-	}
-	var out strings.Builder
-	for row := range strings.Lines(old) {
-		name := firstCell(row)
-		if again, ok := rows[name]; ok {
-			row = again
-			delete(rows, name)
-		}
-		out.WriteString(row)
-	}
-	for row := range strings.Lines(fresh) {
-		if _, left := rows[firstCell(row)]; left {
-			out.WriteString(row)
-		}
-	}
-	return out.String()
-}
-
-func firstCell(row string) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " |")
-	return name
-}
+func (p *report) collects(r row) bool { return !r.detail && strings.Contains(r.what, p.only) }

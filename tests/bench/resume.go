@@ -26,8 +26,9 @@ func (o *options) stateSizes() [2]int64 {
 func (o *options) resumeRow(what string, small, large series) row {
 	sizes := o.stateSizes()
 	seconds := func(s series) string { return latency(time.Duration(float64(time.Second) / s.perSecond())) }
-	return row{what: fmt.Sprintf("%s to the next result row, %d MiB of state", what, sizes[1]>>20), rate: seconds(large),
-		against: fmt.Sprintf("%.2f times as long as with %d MiB, %s", small.ratio(large), sizes[0]>>20, seconds(small))}
+	return row{what: what + " to the next result row, with large state", rate: seconds(large),
+		against: fmt.Sprintf("%d MiB of state; %.2f times as long as with %d MiB, %s", sizes[1]>>20, small.ratio(large),
+			sizes[0]>>20, seconds(small))}
 }
 
 // settle waits until the nodes have brought their local copies up to date after a backlog.

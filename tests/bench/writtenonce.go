@@ -19,7 +19,7 @@ import (
 // appendedBytes is about how much each kind of large append writes.
 const appendedBytes = 200_000_000
 
-// writtenByAppends measures the bytes that a node writes for large appends. The goal is at most 1.3 times their size.
+// writtenByAppends measures the bytes that a node writes for large appends.
 func (b *bench) writtenByAppends() error {
 	const dir = "written-appends"
 	defer os.RemoveAll(filepath.Join(b.data, dir))

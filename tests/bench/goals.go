@@ -1,0 +1,33 @@
+//go:build linux
+
+package main
+
+// goalOf returns what the project aims at in a group of rows, or "" if it has no goal there. A run prints the goal
+// after the rows. The page for users has no goals.
+func goalOf(group string) string {
+	const release = "at least 0.9 of " + releaseName + ", which is built from the history of the repository"
+	const written = "at most 8 bytes for each byte of the table"
+	const resumed = "at most 1.5 times as long as with the small state"
+	return map[string]string{
+		"appends-written":        "at most 1.3 bytes for each byte of records",
+		"cores":                  "0.85 of the gain of independent queries, and at most 0.1 of the work serial",
+		"stages":                 "at least twice the rate of two queries",
+		"parquet":                "the writer has half the rate of DuckDB's COPY from the same JSON",
+		"nexmark-flink":          "8 times Flink in the geometric mean, and 3 times for each query",
+		"sql-nexmark":            "at least 0.9 of the specs",
+		"sql-tpch":               "at least 0.9 of the specs",
+		"sql-select":             "a scan has the speed of DuckDB, and a lookup takes at most twice as long as GET …/view",
+		"kafka-consumers":        "at least 0.9 of Apache Kafka, with one partition and with four",
+		"postgres-changes":       "0.8 of pg_recvlogical, and 3 times Debezium unless Postgres itself is too slow for that",
+		"postgres-copy":          "half the rate of COPY",
+		"postgres-view":          "at most 5 syncs and 5 ms",
+		"postgres-view-tables":   "the check of the catalogs adds at most one round trip and 2 ms",
+		"release-nodes":          release,
+		"release-source":         release,
+		"state-disk":             "memory of at most 3 times the limit, and at least 0.2 of the speed in memory",
+		"state-written-now":      written,
+		"state-written-postgres": written,
+		"state-start":            resumed,
+		"state-failover":         resumed,
+	}[group]
+}
