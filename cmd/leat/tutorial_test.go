@@ -125,7 +125,7 @@ func (l *learner) followPsql(t *testing.T, page string) {
 			l.shows(t, strings.Replace(b.text, `\watch 1`, ";", 1), "INSERT 0 2")
 		}
 	})
-	l.shows(t, "leat sql 'SELECT station FROM available WHERE bikes > 0 ORDER BY 1' -o csv", "station\npark\nquay")
+	l.shows(t, "leat sql 'SELECT DISTINCT station FROM available WHERE bikes > 0 ORDER BY 1' -o csv", "station\npark\nquay")
 	l.needsNoHand(t)
 }
 
