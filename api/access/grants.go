@@ -86,6 +86,12 @@ func Forbidden(scopes Scope, topic string) *fault.Error {
 	return lacking(scopes, "The token lacks the scope %s for topic %q", scopes, topic)
 }
 
+// ForbiddenTransaction returns the error for a token that lacks the scopes for a transactional ID.
+func ForbiddenTransaction(scopes Scope, id string) *fault.Error {
+	const quotedBytes = 256
+	return lacking(scopes, "The token lacks the scope %s for transactional ID %q", scopes, fault.Clip(id, quotedBytes))
+}
+
 func lacking(scopes Scope, format string, args ...any) *fault.Error {
 	if scopes != Metrics {
 		scopes &^= Metrics | View // clients of release 0.1 do not know these scopes

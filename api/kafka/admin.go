@@ -93,11 +93,6 @@ func (r *call) describeUsers(
 	return answer, nil
 }
 
-// listTransactions answers ListTransactions.
-func (r *call) listTransactions(*kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
-	return kmsg.NewPtrListTransactionsResponse(), nil
-}
-
 // listConfigResources answers ListConfigResources with the topics and nodes. Version 0 asks only for subscriptions to
 // the metrics of clients.
 func (r *call) listConfigResources(q *kmsg.ListConfigResourcesRequest) (*kmsg.ListConfigResourcesResponse, error) {

@@ -3,6 +3,7 @@ package kafka
 import (
 	"encoding/json"
 	"reflect"
+	"strconv"
 	"strings"
 	"time"
 
@@ -107,6 +108,9 @@ func nameOf(entry reflect.Value) string {
 		if name := reflect.Indirect(entry.FieldByName(field)); name.Kind() == reflect.String {
 			return name.String()
 		}
+	}
+	if producer := entry.FieldByName("ProducerID"); producer.IsValid() {
+		return "producer " + strconv.FormatInt(producer.Int(), 10)
 	}
 	return ""
 }

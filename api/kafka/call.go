@@ -21,7 +21,7 @@ import (
 // each of its entries (see decode), and writes the audit log. A handler has two duties:
 //
 //   - It checks the token with allow or sees wherever it acts on a topic that the request does not name, and with
-//     allowAny or checkMembers where it acts on something else.
+//     allowAny, allowID or checkMembers where it acts on something else.
 //   - It calls charge before it builds a part of the response whose size does not follow from the request's, such as
 //     records or the partitions of a topic.
 type call struct {

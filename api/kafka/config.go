@@ -39,6 +39,11 @@ type Topics interface {
 	ReadPacked(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+	// The reads above see committed records only. These three also see those of open and aborted transactions.
+	ReadUncommitted(topic string, p int32, from log.Offset, maxBytes int, buf []byte, packed bool) (log.Frames, error)
+	UncommittedAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
+	WaitUncommitted(topic string, p int32, after log.Offset) (<-chan struct{}, error)
+	Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error)
 	DeleteBefore(ctx context.Context, topic string, partition int32, before log.Offset) (records, freed int64, err error)
 }
 
@@ -81,6 +86,7 @@ type Node interface {
 	Topics
 	Settings
 	Offsets
+	Transactions
 	Cluster
 }
 

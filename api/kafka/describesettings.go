@@ -177,6 +177,9 @@ func (s *Server) staticSettings(of broker) (values []described) {
 	add("num.partitions", whole, strconv.Itoa(s.limits.DefaultPartitions))
 	add("offsets.topic.replication.factor", kmsg.ConfigTypeShort, strconv.Itoa(s.replicationFactor()))
 	add("socket.request.max.bytes", whole, strconv.Itoa(s.limits.RequestBytes))
+	add("transaction.max.timeout.ms", whole, strconv.Itoa(bus.MaxTransactionMs))
+	add("transaction.state.log.min.isr", whole, strconv.Itoa(s.replicationFactor()/2+1))
+	add("transaction.state.log.replication.factor", kmsg.ConfigTypeShort, strconv.Itoa(s.replicationFactor()))
 	return values
 }
 

@@ -46,8 +46,18 @@ func codeOf(err error) int16 {
 		return kerr.OutOfOrderSequenceNumber.Code
 	case "unknown_producer":
 		return kerr.UnknownProducerID.Code
-	case "producer_fenced":
+	case bus.CodeProducerFenced:
 		return kerr.InvalidProducerEpoch.Code
+	case bus.CodeProducerMismatch:
+		return kerr.InvalidProducerIDMapping.Code
+	case bus.CodeTransactionEnding:
+		return kerr.ConcurrentTransactions.Code
+	case bus.CodeTransactionState:
+		return kerr.InvalidTxnState.Code
+	case bus.CodeTransactionTimeout:
+		return kerr.InvalidTransactionTimeout.Code
+	case "unknown_transaction":
+		return kerr.TransactionalIDNotFound.Code
 	case "fenced":
 		return kerr.IllegalGeneration.Code
 	case "quota_exceeded", bus.CodeOwned:
@@ -82,11 +92,10 @@ func batchCode(err error) int16 {
 		return r.code
 	}
 	for cause, code := range map[error]int16{
-		recordbatch.ErrInvalid:       kerr.InvalidRecord.Code,
-		recordbatch.ErrTooLarge:      kerr.MessageTooLarge.Code,
-		recordbatch.ErrTransactional: kerr.TransactionalIDAuthorizationFailed.Code,
-		recordbatch.ErrCompression:   kerr.UnsupportedCompressionType.Code,
-		recordbatch.ErrBusy:          kerr.RequestTimedOut.Code,
+		recordbatch.ErrInvalid:     kerr.InvalidRecord.Code,
+		recordbatch.ErrTooLarge:    kerr.MessageTooLarge.Code,
+		recordbatch.ErrCompression: kerr.UnsupportedCompressionType.Code,
+		recordbatch.ErrBusy:        kerr.RequestTimedOut.Code,
 	} {
 		if errors.Is(err, cause) {
 			return code

@@ -47,7 +47,7 @@ func (r *call) fetch(request *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 		answer.ErrorCode = kerr.FetchSessionIDNotFound.Code
 		return answer, nil
 	}
-	f := fetching{readCall: readCall{call: r}, request: request}
+	f := fetching{readCall: readCall{call: r, level: r.isolation(request.IsolationLevel)}, request: request}
 	wait := time.Duration(min(max(f.request.MaxWaitMillis, 0), int32(maxTimeout.Milliseconds()))) * time.Millisecond
 	waiting, cancel := context.WithTimeout(r.polls, wait)
 	defer cancel()
@@ -109,29 +109,31 @@ func (f *fetching) fill(
 ) error {
 	from := log.Offset(asked.FetchOffset)
 	p, err := f.status(ctx, topic, asked.Partition)
-	if err == nil && from > p.Next { // this node may not have applied what the client has read elsewhere
+	if err == nil && from > p.End() { // this node may not have applied what the client has read elsewhere
 		p, err = f.latest(ctx, topic, asked.Partition)
 	}
 	if err != nil {
 		return err
 	}
-	if from < p.First || from > p.Next {
+	if from < p.First || from > p.End() {
 		return errOutOfRange
 	}
-	next := from
-	if from < p.Next {
+	next, stable := from, p.Next
+	if from < f.level.end(&p) {
 		batch, after, err := f.read(topic, &p, from, int(asked.PartitionMaxBytes))
 		if err != nil {
 			return err
 		}
-		out.RecordBatches, next = batch, after
+		out.RecordBatches, next = batch, after // the read may have found newer records than p has
+		if f.level.committed {
+			stable = max(stable, next)
+		}
 	}
-	end := int64(max(p.Next, next)) // the read may have found newer records
-	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = end, end, int64(p.First)
-	if next < p.Next {
+	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(max(p.End(), next)), int64(stable), int64(p.First)
+	if next < f.level.end(&p) {
 		f.urgent = true
 	} else if f.bytes < int(f.request.MinBytes) {
-		more, err := f.server.config.Node.Wait(topic, asked.Partition, next)
+		more, err := f.level.wait(topic, asked.Partition, next)
 		f.urgent, f.idle = f.urgent || err != nil, append(f.idle, more) // the next fetch gets the error
 	}
 	return nil

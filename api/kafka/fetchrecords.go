@@ -8,21 +8,20 @@ import (
 	"leat/log/bus"
 )
 
-// encode returns at least one record from an offset on as batches, and no more than fit into most bytes. A batch that
-// is stored as its producer sent it is returned whole, unless the client must not get its codec. The result may be a
-// part of f.buffer, see detach.
+// encode returns at least one record or marker from an offset on as batches, and no more than fit into most bytes. A
+// batch that is stored as its producer sent it is returned whole, unless the client must not get its codec. The result
+// may be a part of f.buffer, see detach.
 func (f *fetching) encode(topic string, p *bus.Partition, from log.Offset, most int) ([]byte, log.Offset, error) {
 	if f.buffer == nil {
 		f.buffer = f.server.buffers.Get().(*[]byte)
 	}
-	node := f.server.config.Node
-	for read := node.ReadPacked; ; read = node.Read {
-		frames, err := read(topic, p.Partition, from, max(most, 1), *f.buffer)
+	for packed := true; ; packed = false {
+		frames, err := f.level.read(topic, p.Partition, from, max(most, 1), *f.buffer, packed)
 		if err != nil {
 			return nil, 0, err
 		}
 		*f.buffer = frames.Bytes()
-		g := batches{from: from, most: most}
+		g := batches{from: from, to: frames.Next(), most: most}
 		if frames.Packed() {
 			g.excluded = f.excluded(topic)
 		} else {
@@ -36,7 +35,7 @@ func (f *fetching) encode(topic string, p *bus.Partition, from log.Offset, most 
 			return g.out, g.next, nil
 		}
 		if !g.unfit {
-			return []byte{}, p.Next, nil
+			return []byte{}, f.level.end(p), nil
 		}
 	}
 }
@@ -92,7 +91,7 @@ func (r *call) returnBuffers() {
 
 // batches gathers the records of one partition for an answer.
 type batches struct {
-	from     log.Offset
+	from, to log.Offset         // the offsets that were read, including hidden ones
 	most     int                // bytes, unless the first batch is larger
 	excluded recordbatch.Codecs // the client does not get these
 
@@ -118,6 +117,9 @@ func (g *batches) gather(records log.Cursor) error {
 		}
 		p, base, ok := records.NextPacked()
 		if !ok {
+			if _, more := records.Next(); !more {
+				g.passHidden()
+			}
 			return records.Err()
 		}
 		// A consumer ignores the records before its offset, but it would take skipped ones after that offset.
@@ -136,4 +138,16 @@ func (g *batches) gather(records log.Cursor) error {
 		g.next = base + log.Offset(p.Count)
 	}
 	return nil
+}
+
+// passHidden adds a marker if hidden offsets follow the last record. Without it, a consumer would never reach the end
+// of a partition whose last transaction was aborted. If the marker does not fit, the next fetch begins with it.
+func (g *batches) passHidden() {
+	if g.to <= max(g.from, g.next) {
+		return
+	}
+	if marker := recordbatch.Marker(g.to - 1); len(g.out) == 0 || len(g.out)+len(marker) <= g.most {
+		g.inPlace = g.inPlace && len(g.out)+len(marker) <= cap(g.out)
+		g.out, g.next = append(g.out, marker...), g.to
+	}
 }

@@ -117,6 +117,13 @@ func (n *troubledNode) Commits(ctx context.Context, places []bus.GroupOffset) ([
 	return n.Node.Commits(ctx, places)
 }
 
+func (n *troubledNode) StableCommits(ctx context.Context, places []bus.GroupOffset) ([]*bus.Commit, []bool, error) {
+	if _, err := n.Commits(ctx, places); err != nil {
+		return nil, nil, err
+	}
+	return n.Node.StableCommits(ctx, places)
+}
+
 // commitOf returns the request with which a member commits offset 1 in a partition of "t".
 func commitOf(m *kmsg.HeartbeatRequest, partition int32) *kmsg.OffsetCommitRequest {
 	q := example(kmsg.OffsetCommit, 7, "t", m.Group).(*kmsg.OffsetCommitRequest)

@@ -23,6 +23,8 @@ type Offsets interface {
 	SetCommit(ctx context.Context, g bus.GroupOffset, c bus.Commit, fence *bus.Fence) error
 	// Commits returns the latest commit at each place, nil where there is none.
 	Commits(ctx context.Context, places []bus.GroupOffset) ([]*bus.Commit, error)
+	// StableCommits is like Commits, and also reports where a transaction that has not ended has stored an offset.
+	StableCommits(ctx context.Context, places []bus.GroupOffset) (commits []*bus.Commit, pending []bool, err error)
 	DeleteCommit(ctx context.Context, g bus.GroupOffset) error
 	DeleteGroup(ctx context.Context, topic, group string) (known bool, err error)
 	Groups(topic, after string, limit int) ([]string, error)
@@ -77,12 +79,9 @@ func (r groupCall) commitOffsets(q *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommi
 func (r groupCall) commit(
 	ctx context.Context, m coordinator.Member, topic string, p *kmsg.OffsetCommitRequestTopicPartition,
 ) int16 {
-	if r.allow(topic) != nil {
-		return kerr.TopicAuthorizationFailed.Code
-	}
-	c := bus.Commit{Offset: log.Offset(max(p.Offset, 0) - nextToLast), Negative: min(p.Offset, 0)}
-	if c.Metadata = orEmpty(p.Metadata); len(c.Metadata) > maxCommitMetadata {
-		return kerr.OffsetMetadataTooLarge.Code
+	c, refusal := r.acceptCommit(topic, p.Offset, p.Metadata)
+	if refusal != 0 {
+		return refusal
 	}
 	g := bus.GroupOffset{Group: m.Group, Topic: topic, Partition: p.Partition}
 	// The fence fails if a generation has just begun, but also if the partition has moved or this node was behind.
@@ -96,14 +95,32 @@ func (r groupCall) commit(
 	return groupCode(err)
 }
 
+// acceptCommit converts an offset of a request to a commit. The error code is 0 unless it is refused.
+func (r groupCall) acceptCommit(topic string, offset int64, metadata *string) (bus.Commit, int16) {
+	c := bus.Commit{Offset: log.Offset(max(offset, 0) - nextToLast), Negative: min(offset, 0), Metadata: orEmpty(metadata)}
+	switch {
+	case r.allow(topic) != nil:
+		return c, kerr.TopicAuthorizationFailed.Code
+	case len(c.Metadata) > maxCommitMetadata:
+		return c, kerr.OffsetMetadataTooLarge.Code
+	}
+	return c, 0
+}
+
+// fenceOf returns the condition for a commit of a generation, which is nil if the generation is negative. again says
+// that the previous result was out of date.
+func (r groupCall) fenceOf(ctx context.Context, g bus.GroupOffset, generation int32, again bool) (*bus.Fence, error) {
+	shard, err := r.shardOf(ctx, g.Topic, g.Partition)
+	if err != nil || generation < 0 {
+		return nil, err
+	}
+	return generations{r.server.config.Node}.fence(ctx, shard, g.Group, generation, again)
+}
+
 // tryCommit stores a commit on the condition that its generation, unless that is negative, is still the group's.
 func (r groupCall) tryCommit(ctx context.Context, g bus.GroupOffset, c bus.Commit, generation int32, again bool) error {
 	node := r.server.config.Node
-	shard, err := r.shardOf(ctx, g)
-	var fence *bus.Fence
-	if err == nil && generation >= 0 {
-		fence, err = generations{node}.fence(ctx, shard, g.Group, generation, again)
-	}
+	fence, err := r.fenceOf(ctx, g, generation, again)
 	if err != nil {
 		return err
 	}
@@ -117,16 +134,16 @@ func (r groupCall) tryCommit(ctx context.Context, g bus.GroupOffset, c bus.Commi
 }
 
 // shardOf returns the shard of a partition that users can reach. It only waits if this node does not know it.
-func (r groupCall) shardOf(ctx context.Context, g bus.GroupOffset) (uint64, error) {
+func (r *call) shardOf(ctx context.Context, topic string, partition int32) (uint64, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	if t, _ := r.server.config.Node.Topic(g.Topic); !t.Internal {
-		if at, ok := r.server.config.Node.Locate(g.Topic, g.Partition); ok {
+	if t, _ := r.server.config.Node.Topic(topic); !t.Internal {
+		if at, ok := r.server.config.Node.Locate(topic, partition); ok {
 			return at.Shard, nil
 		}
 	}
-	p, err := r.partition(ctx, g.Topic, g.Partition)
+	p, err := r.partition(ctx, topic, partition)
 	return p.Shard, err
 }
 
@@ -167,7 +184,7 @@ func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRe
 	answer := kmsg.NewPtrOffsetFetchResponse()
 	if q.Version >= 8 {
 		for _, asked := range q.Groups {
-			found, err := r.groupOffsets(ctx, asked)
+			found, err := r.groupOffsets(ctx, asked, q.RequireStable)
 			if err != nil {
 				return nil, err
 			}
@@ -182,7 +199,7 @@ func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRe
 	for _, t := range q.Topics {
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
-	found, err := r.groupOffsets(ctx, asked)
+	found, err := r.groupOffsets(ctx, asked, q.RequireStable)
 	if answer.ErrorCode = found.ErrorCode; found.ErrorCode != 0 && q.Version < groupErrorFrom {
 		found.Topics = offsetsAsked(asked.Topics, func(string) int16 { return found.ErrorCode })
 	}
@@ -199,15 +216,15 @@ func (r groupCall) fetchOffsets(q *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchRe
 // groupOffsets returns the answer to OffsetFetch for one group. A failure is always that of the whole group, and is
 // NOT_COORDINATOR: Java's consumer gives up after any code for a partition, and older ones after most other codes.
 func (r groupCall) groupOffsets(
-	ctx context.Context, asked kmsg.OffsetFetchRequestGroup,
+	ctx context.Context, asked kmsg.OffsetFetchRequestGroup, stable bool,
 ) (out kmsg.OffsetFetchResponseGroup, err error) {
 	if out.Group, out.ErrorCode = asked.Group, r.checkGroup(asked.Group); out.ErrorCode != 0 {
 		return out, nil
 	}
 	if asked.Topics == nil {
-		out.Topics, err = r.allOffsets(ctx, asked.Group)
+		out.Topics, err = r.allOffsets(ctx, asked.Group, stable)
 	} else {
-		out.Topics, err = r.someOffsets(ctx, asked)
+		out.Topics, err = r.someOffsets(ctx, asked, stable)
 	}
 	if err != nil {
 		out.ErrorCode, out.Topics = kerr.NotCoordinator.Code, nil
@@ -221,20 +238,29 @@ func (r groupCall) groupOffsets(
 	return out, r.charge(size)
 }
 
-func (r groupCall) allOffsets(ctx context.Context, group string) (all []kmsg.OffsetFetchResponseGroupTopic, _ error) {
+func (r groupCall) allOffsets(
+	ctx context.Context, group string, stable bool,
+) (all []kmsg.OffsetFetchResponseGroupTopic, _ error) {
 	places, commits, err := r.allCommits(ctx, group, r.sees)
+	var pending []bool
+	if err == nil && stable {
+		commits, pending, err = r.server.config.Node.StableCommits(ctx, places)
+	}
+	if err != nil {
+		return nil, err
+	}
 	for i, g := range places {
 		if i == 0 || places[i-1].Topic != g.Topic {
 			all = append(all, kmsg.OffsetFetchResponseGroupTopic{Topic: g.Topic})
 		}
 		topic := &all[len(all)-1]
-		topic.Partitions = append(topic.Partitions, fetchedOffset(g.Partition, commits[i]))
+		topic.Partitions = append(topic.Partitions, fetchedOffset(g.Partition, commits[i], stable && pending[i]))
 	}
-	return all, err
+	return all, nil
 }
 
 func (r groupCall) someOffsets(
-	ctx context.Context, asked kmsg.OffsetFetchRequestGroup,
+	ctx context.Context, asked kmsg.OffsetFetchRequestGroup, stable bool,
 ) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
 	all := offsetsAsked(asked.Topics, func(topic string) int16 { return codeOf(r.allow(topic)) })
 	var places []bus.GroupOffset
@@ -251,10 +277,10 @@ func (r groupCall) someOffsets(
 			}
 		}
 	}
-	commits, err := r.server.config.Node.Commits(ctx, places)
+	commits, pending, err := r.server.config.Node.StableCommits(ctx, places)
 	for i, c := range commits {
 		for _, entry := range entries[places[i]] {
-			*entry = fetchedOffset(places[i].Partition, c)
+			*entry = fetchedOffset(places[i].Partition, c, stable && pending[i])
 		}
 	}
 	return all, err
@@ -265,7 +291,7 @@ func offsetsAsked(
 	asked []kmsg.OffsetFetchRequestGroupTopic, codeFor func(topic string) int16,
 ) (all []kmsg.OffsetFetchResponseGroupTopic) {
 	for _, t := range asked {
-		topic, none := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}, fetchedOffset(0, nil)
+		topic, none := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}, fetchedOffset(0, nil, false)
 		none.ErrorCode = codeFor(t.Topic)
 		for _, none.Partition = range t.Partitions {
 			topic.Partitions = append(topic.Partitions, none)
@@ -275,13 +301,19 @@ func offsetsAsked(
 	return all
 }
 
-// fetchedOffset returns the entry of a partition in the answer to OffsetFetch; c is nil if there is no commit.
-func fetchedOffset(partition int32, c *bus.Commit) kmsg.OffsetFetchResponseGroupTopicPartition {
+// fetchedOffset returns the entry of a partition in the answer to OffsetFetch; c is nil if there is no commit. If the
+// offset is unstable, the client asks again until the transaction that may change it has ended.
+func fetchedOffset(partition int32, c *bus.Commit, unstable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
+	var code int16
+	if unstable {
+		c, code = nil, kerr.UnstableOffsetCommit.Code
+	}
 	if c == nil {
 		c = &bus.Commit{Negative: -1}
 	}
 	return kmsg.OffsetFetchResponseGroupTopicPartition{
 		Partition: partition, Offset: cmp.Or(c.Negative, int64(c.Offset+nextToLast)), LeaderEpoch: -1, Metadata: &c.Metadata,
+		ErrorCode: code,
 	}
 }
 
@@ -345,7 +377,7 @@ func (r groupCall) deleteOffset(
 	ctx context.Context, g bus.GroupOffset, asked []kmsg.OffsetDeleteRequestTopicPartition,
 ) error {
 	node := r.server.config.Node
-	if _, err := r.shardOf(ctx, g); err != nil {
+	if _, err := r.shardOf(ctx, g.Topic, g.Partition); err != nil {
 		return err
 	}
 	err := node.DeleteCommit(ctx, g)

@@ -17,16 +17,12 @@ import (
 
 const (
 	maxGroupName     = 1 << 10
-	groupCoordinator = 0 // the type of coordinator for groups; 1 is that for transactions
-	needsIDFrom      = 4 // first version of JoinGroup in which a new member is given an ID before it joins
-	// textFrom is the first version of FindCoordinator in which clients show the text of INVALID_REQUEST. For older
-	// ones, such as librdkafka, only TRANSACTIONAL_ID_AUTHORIZATION_FAILED is a reason not to ask again.
-	textFrom         = 4
+	needsIDFrom      = 4          // first version of JoinGroup in which a new member is given an ID before it joins
 	skipsFrom        = 9          // first version of JoinGroup that understands a leader with nothing to divide
 	severalLeaveFrom = 3          // first version of LeaveGroup with a list of members
 	consumerProtocol = "consumer" // the protocol type of consumers; the workers of Kafka Connect have another one
-	// groupTimeout is how long a call about a group waits for a majority, as in Kafka. Clients wait 30 s for the answer,
-	// and a member's heartbeats queue behind it on the same connection.
+	// groupTimeout is how long a call to a coordinator waits for a majority, as in Kafka. Clients wait 30 s for the
+	// answer, and a member's heartbeats queue behind it on the same connection.
 	groupTimeout = 5 * time.Second
 )
 
@@ -64,13 +60,21 @@ func groupCode(err error) int16 {
 	return kerr.CoordinatorNotAvailable.Code
 }
 
-// checkGroup returns the error code for a group that the client cannot use on this node; 0 if it can.
-func (r groupCall) checkGroup(group string) int16 {
+// allowGroup returns the error code for a group that the client cannot use on any node; 0 if it can.
+func (r *call) allowGroup(group string) int16 {
 	switch {
 	case group == "" || len(group) > maxGroupName:
 		return kerr.InvalidGroupID.Code
 	case r.allowAny() != nil:
 		return kerr.GroupAuthorizationFailed.Code
+	}
+	return 0
+}
+
+// checkGroup returns the error code for a group that the client cannot use on this node; 0 if it can.
+func (r groupCall) checkGroup(group string) int16 {
+	if code := r.allowGroup(group); code != 0 {
+		return code
 	}
 	if _, here := r.server.groupStore.Term(group); !here {
 		return kerr.NotCoordinator.Code
@@ -78,7 +82,7 @@ func (r groupCall) checkGroup(group string) int16 {
 	return 0
 }
 
-// findCoordinator answers FindCoordinator: the node that keeps the members of a group.
+// findCoordinator answers FindCoordinator: the node that coordinates a group or a transactional ID.
 func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	answer := kmsg.NewPtrFindCoordinatorResponse()
 	keys := q.CoordinatorKeys
@@ -88,16 +92,9 @@ func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCo
 	for _, key := range keys {
 		found := kmsg.NewFindCoordinatorResponseCoordinator()
 		found.Key, found.NodeID, found.Port = key, -1, -1
-		if q.CoordinatorType != groupCoordinator {
-			found.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-			found.ErrorMessage = new("Leat does not support transactions")
-			if q.Version >= textFrom {
-				found.ErrorCode = kerr.InvalidRequest.Code
-			}
-		} else if b, ok := r.server.brokers.coordinator(r.server.config.Node.DataShard(key)); ok {
+		b, err := r.coordinatorOf(q.CoordinatorType, key)
+		if found.ErrorCode, found.ErrorMessage = codeOf(err), messageOf(err); err == nil {
 			found.NodeID, found.Host, found.Port = b.id, b.host, b.port
-		} else {
-			found.ErrorCode, found.ErrorMessage = kerr.CoordinatorNotAvailable.Code, new("The group's shard has no leader")
 		}
 		answer.Coordinators = append(answer.Coordinators, found)
 	}
@@ -107,6 +104,25 @@ func (r groupCall) findCoordinator(q *kmsg.FindCoordinatorRequest) (*kmsg.FindCo
 		answer.NodeID, answer.Host, answer.Port = found.NodeID, found.Host, found.Port
 	}
 	return answer, nil
+}
+
+// coordinatorOf returns the coordinator for a key of FindCoordinator.
+func (r groupCall) coordinatorOf(kind int8, key string) (broker, error) {
+	const ofGroup, ofTransaction = 0, 1
+	switch kind {
+	case ofGroup:
+	case ofTransaction:
+		if err := r.allowID(reading, key); err != nil {
+			return broker{}, err
+		}
+	default:
+		return broker{}, refuse(kerr.InvalidRequest.Code, "Only groups and transactions have coordinators")
+	}
+	b, ok := r.server.brokers.coordinator(r.server.config.Node.DataShard(key))
+	if !ok {
+		return b, refuse(kerr.CoordinatorNotAvailable.Code, "The coordinator's shard has no leader")
+	}
+	return b, nil
 }
 
 // joinGroup answers JoinGroup.

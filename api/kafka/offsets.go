@@ -22,7 +22,7 @@ const (
 func (r *call) listOffsets(q *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, readTimeout)
 	defer cancel()
-	answer, reader := kmsg.NewPtrListOffsetsResponse(), readCall{call: r}
+	answer, reader := kmsg.NewPtrListOffsetsResponse(), readCall{call: r, level: r.isolation(q.IsolationLevel)}
 	for _, asked := range q.Topics {
 		topic := kmsg.ListOffsetsResponseTopic{Topic: asked.Topic}
 		for _, p := range asked.Partitions {
@@ -49,7 +49,7 @@ func (r *readCall) findOffset(ctx context.Context, topic string, partition int32
 	p, err := r.latest(ctx, topic, partition)
 	switch {
 	case err != nil, at == atEnd:
-		return p.Next, -1, err
+		return r.level.end(&p), -1, err
 	case at == atUploaded:
 		return -1, -1, nil
 	case at == atLargest:
@@ -57,7 +57,7 @@ func (r *readCall) findOffset(ctx context.Context, topic string, partition int32
 	case at < 0:
 		return -1, -1, refuse(kerr.UnsupportedVersion.Code, "%d is neither a time nor a known place", at)
 	}
-	found, err := r.server.config.Node.OffsetAtTimestamp(ctx, topic, partition, at)
+	found, err := r.level.offsetAt(ctx, topic, partition, at)
 	return found.Offset, found.TimestampMs, err
 }
 
@@ -74,7 +74,7 @@ func (r *call) offsetsForEpochs(q *kmsg.OffsetForLeaderEpochRequest) (*kmsg.Offs
 			out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
 			have, err := reader.latest(ctx, asked.Topic, p.Partition)
 			if out.ErrorCode = readCode(err); err == nil {
-				out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, int64(have.Next)
+				out.LeaderEpoch, out.EndOffset = p.LeaderEpoch, int64(have.End())
 			}
 			topic.Partitions = append(topic.Partitions, out)
 		}

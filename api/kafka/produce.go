@@ -52,8 +52,8 @@ func (r *call) produce(q *produceRequest) (*kmsg.ProduceResponse, error) {
 		b := &batches[i]
 		b.answer = kmsg.NewProduceResponseTopicPartition()
 		b.answer.Partition, b.answer.BaseOffset = b.partition, -1
-		if q.TransactionID != nil {
-			b.answer.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+		if err := r.allowBatch(q.TransactionID, b.records); err != nil {
+			b.answer.ErrorCode, b.answer.ErrorMessage = codeOf(err), messageOf(err)
 			b.finish()
 			continue
 		}
@@ -79,6 +79,17 @@ func (r *call) produce(q *produceRequest) (*kmsg.ProduceResponse, error) {
 		topic.Partitions = append(topic.Partitions, batches[i].answer)
 	}
 	return answer, nil
+}
+
+// allowBatch returns an error for a transactional batch, unless its request has an ID that the token may use.
+func (r *call) allowBatch(id *string, records []byte) error {
+	switch {
+	case !recordbatch.Transactional(records):
+		return nil
+	case id == nil:
+		return refuse(kerr.TransactionalIDAuthorizationFailed.Code, "A transactional batch needs a transactional ID")
+	}
+	return r.allowID(r.served.scope, *id)
 }
 
 // readProduce decodes a Produce request. It may be much larger than other requests, so each partition is charged as it
@@ -116,6 +127,7 @@ func (r *call) append(ctx context.Context, b *pending) {
 		err = r.store(ctx, b, nil)
 	} else {
 		producer := &bus.Producer{ID: id, Epoch: epoch, Sequence: sequence}
+		producer.Transactional = recordbatch.Transactional(b.records)
 		b.tenure = r.tenureOf(b.topic, b.partition)
 		err = r.store(ctx, b, producer)
 		b.awaitEarlier()

@@ -17,12 +17,10 @@ import (
 // initProducerID answers InitProducerId. The number is random, so it is never given twice, not even after a restore
 // from a backup.
 func (r *call) initProducerID(q *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
-	answer := kmsg.NewPtrInitProducerIDResponse()
 	if q.TransactionalID != nil {
-		answer.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-		answer.ProducerID, answer.ProducerEpoch = -1, -1
-		return answer, nil
+		return r.initTransactor(q), nil
 	}
+	answer := kmsg.NewPtrInitProducerIDResponse()
 	var random [8]byte
 	_, _ = rand.Read(random[:]) // never fails
 	answer.ProducerID = int64(binary.BigEndian.Uint64(random[:]) >> 1)

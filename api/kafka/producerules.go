@@ -82,7 +82,7 @@ func (p produceRules) checkTimestamps(block *log.Block, nowMs int64) error {
 
 // appendTimeOf returns the time at which a record was appended, -1 if it can no longer be read.
 func (r *call) appendTimeOf(topic string, partition int32, offset log.Offset) int64 {
-	frames, err := r.server.config.Node.Read(topic, partition, offset, 1, nil)
+	frames, err := r.server.config.Node.ReadUncommitted(topic, partition, offset, 1, nil, false)
 	if err != nil {
 		return -1
 	}

@@ -22,6 +22,7 @@ var errNoLeader = fault.New(fault.Unavailable, "no_quorum", "The partition has n
 // that would delay the partitions of all other shards.
 type readCall struct {
 	*call
+	level     isolation        // only set for the calls that have one
 	confirmed map[uint64]error // outcome of Node.Confirm, by shard
 }
 

@@ -70,8 +70,9 @@ func newRig(t testing.TB, prepare func(*Server)) *rig {
 			*cluster.Documents
 			*cluster.Storage
 			*cluster.Admin
+			Transactions
 			*cluster.Leaders
-		}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin, node.Leaders},
+		}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin, s.Transactions, node.Leaders},
 		Gate:    gate.New(parseTokens(t, rigTokens), gate.Limits{Connections: rigConnections, RequestBytes: rigBudget, ResponseBytes: rigBudget}),
 		Address: g.address,
 		Limits:  Limits{RequestBytes: 2 << 20, DefaultPartitions: 1}, Logger: slog.New(slog.NewJSONHandler(g, nil)),
@@ -202,6 +203,7 @@ func example(key kmsg.Key, version int16, topic, group string) kmsg.Request {
 		"Records": batch, "Acks": int16(1), "TimeoutMillis": int32(30_000), "NumPartitions": int32(1),
 		"Count": int32(2), "ReplicationFactor": int16(1), "PartitionMaxBytes": int32(1 << 20),
 		"SessionTimeoutMillis": int32(60_000), "RebalanceTimeoutMillis": int32(60_000), "ProtocolType": "consumer",
+		"TransactionalID": "shop.writer", "TransactionalIDs": "shop.writer", "TransactionTimeoutMillis": int32(60_000),
 		"Metadata": (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil),
 	})
 	q.SetVersion(version)

@@ -82,7 +82,7 @@ func (r *call) screen(entry reflect.Value, list string) (keep bool) {
 // isRefusal reports whether an error code says that the token does not allow something.
 func isRefusal(code int16) bool {
 	return code == kerr.TopicAuthorizationFailed.Code || code == kerr.GroupAuthorizationFailed.Code ||
-		code == kerr.ClusterAuthorizationFailed.Code
+		code == kerr.ClusterAuthorizationFailed.Code || code == kerr.TransactionalIDAuthorizationFailed.Code
 }
 
 // eachEntry calls visit for the structs and strings in all lists of a struct, at any depth, with the name of the list.

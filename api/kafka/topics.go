@@ -209,10 +209,10 @@ func (r *call) deleteBefore(ctx context.Context, topic string, partition int32, 
 		return 0, err
 	}
 	if before == -1 {
-		before = p.Next
+		before = p.End()
 	}
-	if before < 0 || before > p.Next {
-		return 0, fault.New(fault.OutOfRange, "offset_out_of_range", "The partition ends at %d", p.Next)
+	if before < 0 || before > p.End() {
+		return 0, fault.New(fault.OutOfRange, "offset_out_of_range", "The partition ends at %d", p.End())
 	}
 	_, _, err = node.DeleteBefore(ctx, topic, partition, before)
 	return max(before, p.First), err

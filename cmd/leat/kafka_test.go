@@ -636,8 +636,8 @@ func TestKcat(t *testing.T) {
 		}
 		n.wantPartition(t, "keys", key, want)
 	}
-	transaction := exec.CommandContext(deadline(t), kcat, "-b", n.address(), "-P", "-t", "t", "-X", "transactional.id=a")
-	if out, err := transaction.CombinedOutput(); err == nil || !strings.Contains(string(out), "does not support transactions") {
-		t.Errorf("a transaction: %v, %s", err, out)
+	run("committed", "-P", "-t", "atomic", "-X", "transactional.id=a")
+	if got := run("", "-C", "-t", "atomic", "-c", "1"); got != "committed\n" {
+		t.Errorf("a transaction has written %q", got)
 	}
 }

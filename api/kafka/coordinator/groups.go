@@ -245,6 +245,21 @@ func (s *Groups) Committing(ctx context.Context, m Member) Code {
 	})
 }
 
+// Transacting is like Committing for offsets in a transaction. Producers may know only the name of the group, so one
+// that names no member always passes. The code is never Rebalancing, which is fatal to Java's producer.
+func (s *Groups) Transacting(ctx context.Context, m Member) Code {
+	return s.ask(ctx, m.Group, func(g *group) Code {
+		switch {
+		case m.Generation < 0 && (len(g.members) == 0 || m.ID == "" && m.Instance == ""):
+			return OK
+		case !g.exists():
+			return IllegalGeneration
+		}
+		_, code := g.findCurrent(m)
+		return code
+	})
+}
+
 // Fenced returns the code for a commit that was refused because the Store has a newer generation than the member's.
 func (s *Groups) Fenced(ctx context.Context, m Member) Code {
 	return s.ask(ctx, m.Group, func(g *group) Code {

@@ -40,12 +40,11 @@ const (
 
 // Errors of a batch. Clients get a different answer for each.
 var (
-	ErrCorrupt       = errors.New("the record batch is damaged") // perhaps in transit, so clients retry
-	ErrInvalid       = errors.New("the record batch is malformed")
-	ErrTransactional = errors.New("transactions are not supported")
-	ErrTooLarge      = errors.New("a record or the unpacked batch is over the limit")
-	ErrCompression   = errors.New("the compression type is not known")
-	ErrBusy          = errors.New("there is too little memory to unpack the batch at the moment")
+	ErrCorrupt     = errors.New("the record batch is damaged") // perhaps in transit, so clients retry
+	ErrInvalid     = errors.New("the record batch is malformed")
+	ErrTooLarge    = errors.New("a record or the unpacked batch is over the limit")
+	ErrCompression = errors.New("the compression type is not known")
+	ErrBusy        = errors.New("there is too little memory to unpack the batch at the moment")
 )
 
 // Batch describes a decoded batch.
@@ -176,8 +175,8 @@ func readHeader(header *kmsg.RecordBatch, src []byte) error {
 	if header.ProducerID >= 0 && header.FirstSequence < 0 {
 		return fmt.Errorf("%w: it has a producer but no sequence", ErrInvalid)
 	}
-	if header.Attributes&flagTransactional != 0 {
-		return ErrTransactional
+	if header.Attributes&flagTransactional != 0 && header.ProducerID < 0 {
+		return fmt.Errorf("%w: it is transactional but has no producer", ErrInvalid)
 	}
 	return nil
 }

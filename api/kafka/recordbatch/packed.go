@@ -29,9 +29,9 @@ func (k Keeping) keep(src []byte, header *kmsg.RecordBatch, d decoder) *log.Pack
 	size := len(d.rest.Src)
 	p := &log.Packed{Bytes: src, Count: int(header.NumRecords)}
 	p.UnpackedBytes = size + storedOverhead*p.Count
-	if k == (Keeping{}) || d.appendTime || header.Attributes&^compressionMask != 0 || !p.Valid() ||
-		k.Excluded.Contains(src) ||
-		p.Count == 1 && size < smallRecord || !isPortable(header.Records, int(header.Attributes), size) {
+	if k == (Keeping{}) || d.appendTime || header.Attributes&^(compressionMask|flagTransactional) != 0 ||
+		!p.Valid() || k.Excluded.Contains(src) ||
+		p.Count == 1 && size < smallRecord || !isPortable(header.Records, int(header.Attributes&compressionMask), size) {
 		return nil
 	}
 	var largestMs int64

@@ -17,6 +17,11 @@ func Producer(src []byte) (id int64, epoch int16, sequence int32) {
 	return header.ProducerID, header.ProducerEpoch, header.FirstSequence
 }
 
+// Transactional reports whether a batch claims to be a part of a transaction.
+func Transactional(src []byte) bool {
+	return len(src) >= headerBytes && src[magicAt] == magic && src[flagsAt]&flagTransactional != 0
+}
+
 // Count returns the number of records that a batch claims to have, 0 if src is no batch.
 func Count(src []byte) int32 {
 	if len(src) < headerBytes {

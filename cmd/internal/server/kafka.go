@@ -80,6 +80,7 @@ func asKafkaNode(s cluster.Services, l *cluster.Leaders) kafka.Node {
 		*cluster.Documents
 		*cluster.Storage
 		*cluster.Admin
+		kafka.Transactions
 		*cluster.Leaders
-	}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin, l}
+	}{s.Topics, s.Consumers, s.Documents, s.Storage, s.Admin, s.Transactions, l}
 }
