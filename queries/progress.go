@@ -97,7 +97,8 @@ func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int6
 func (r *progressReader) deleted(partitions []PartitionStatus) (warnings spec.Warnings) {
 	for _, p := range partitions {
 		now, err := r.topics.Partition(p.Topic, p.Partition)
-		if lost := now.Deleted(log.Offset(p.Offset)); err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
+		lost := now.Deleted(log.Offset(p.Offset))
+		if err == nil && p.Lag > 0 && lost > 0 && len(warnings) < engine.MaxWarnings {
 			warnings = append(warnings, fmt.Sprintf("%d records of topic %q, partition %d, have been deleted before the "+
 				"query has read them: when it is resumed, it fails, and after another pause it continues without them",
 				lost, p.Topic, p.Partition))

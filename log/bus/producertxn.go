@@ -3,8 +3,8 @@ package bus
 import "leat/log"
 
 // A producer with a transactional ID appends records to several partitions, and then commits or aborts all of them.
-// Unlike a Txn, such a transaction spans shards and takes many calls. Its records get their offsets at once, and readers
-// skip them if it is aborted.
+// Unlike a Txn, such a transaction spans shards and takes many calls. Its records get their offsets at once, and
+// readers skip them if it is aborted.
 
 // The codes of the errors that only transactions of producers have. All but CodeTransactionTimeout are Conflicts.
 const (

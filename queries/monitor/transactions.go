@@ -3,7 +3,6 @@ package monitor
 import (
 	"fmt"
 
-	"leat/internal/usertext"
 	"leat/log/bus"
 	"leat/queries/output"
 	"leat/queries/spec"
@@ -14,8 +13,8 @@ func TransactionWait(topic string, h *bus.Hold) Wait {
 	return Wait{
 		Reason: waitTransaction,
 		Message: fmt.Sprintf("transaction %q has been open since %s, and holds back the newest records of topic %q "+
-			"(%s in partition %d)", output.Truncate(h.ID, maxWaitErrorBytes), spec.InstantText(h.StartedMs), topic,
-			usertext.Thousands(h.Records), h.Partition),
+			"(%d in partition %d)", output.Truncate(h.ID, maxWaitErrorBytes), spec.InstantText(h.StartedMs), topic,
+			h.Records, h.Partition),
 		Advice: fmt.Sprintf(`reading continues when its producer ends it, or when it times out at %s; `+
 			`"leat transactions abort" ends it now and discards its records`, spec.InstantText(h.DeadlineMs)),
 	}
