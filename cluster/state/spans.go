@@ -150,16 +150,25 @@ func mergeSpans(all []span) []span {
 	return merged
 }
 
-// trimmed returns the set without the spans that end before an offset. A span that reaches it stays whole, so a reader
-// that stood at its beginning can tell that it has lost no record.
+// trimmed returns the set without the spans that end before an offset. A span that reaches it stays whole, and absorbs
+// the adjacent ones before it. So a reader that stood at their beginning can tell that it has lost no record.
 func (s spanSet) trimmed(first log.Offset) spanSet {
 	at, before := s.search(first), s.spans
 	var kept []span
+	var run span // of the last dropped spans that are adjacent
 	for i := 0; i <= at; i++ {
 		kept = s.decode(kept[:0], i)
 		s.spans -= len(kept)
+		for ; len(kept) > 0 && kept[0].to < first; kept = kept[1:] {
+			if kept[0].from != run.to {
+				run.from = kept[0].from
+			}
+			run.to = kept[0].to
+		}
 	}
-	kept = slices.DeleteFunc(kept, func(old span) bool { return old.to < first })
+	if len(kept) > 0 && kept[0].from == run.to {
+		kept[0].from = run.from
+	}
 	switch s.spans += len(kept); {
 	case s.spans == before:
 	case at == len(s.chunks):
