@@ -19,7 +19,8 @@ type Readiness interface{ Ready() error }
 
 // Config has the parts of a Server. The interfaces are required.
 type Config struct {
-	Node node.Services
+	Node         node.Services
+	Transactions Transactions
 	// Forwarding is the same node as Node, but forwards writes to the leader instead of returning NotLeader. It is used
 	// for requests whose body the client may not be able to send twice. If nil, Node is used.
 	Forwarding node.Services

@@ -31,8 +31,8 @@ func FuzzRequest(f *testing.F) {
 	topics := newFakeTopics(f)
 	server, err := New(Config{
 		Statements: newExecutor(f),
-		Sources:    noSources(),
-		Node:       fakeNode(topics, documents), Queries: newFakeQueries(),
+		Sources:    noSources(), Transactions: oneTransaction(),
+		Node: fakeNode(topics, documents), Queries: newFakeQueries(),
 		Schemas: registry.New(documents, registry.Limits{}), Readiness: &fakeReadiness{}, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
 		Limits: node.Limits{Limits: transport.Limits{BodyBytes: bodyBytes}, Partitions: 4, RecordBytes: 1 << 10, LongPoll: time.Millisecond},
 	})

@@ -58,7 +58,7 @@ func serve(t *testing.T, alter func(*Config)) *testServer {
 		Queries: s.queries, Browser: s.queries, Readiness: s.readiness, Clock: clockAt(fakeNowMs), URL: "http://127.0.0.1:1109",
 	}
 	config.Schemas = registry.New(s.documents, registry.Limits{})
-	config.Sources, config.Statements = noSources(), newExecutor(t)
+	config.Sources, config.Statements, config.Transactions = noSources(), newExecutor(t), oneTransaction()
 	if alter != nil {
 		alter(&config)
 	}

@@ -44,6 +44,8 @@ func metricTable() []metric {
 		{"leat_partition_bytes", "gauge", partition, "Size on disk."},
 		{"leat_partition_first_offset", "gauge", partition, "Offset of the first record."},
 		{"leat_partition_next_offset", "gauge", partition, "Offset of the next record."},
+		{"leat_partition_withheld_records", "gauge", partition, "Records that readers cannot see until a transaction ends."},
+		{"leat_partition_withheld_seconds", "gauge", partition, "Age of the transaction that withholds records, or 0."},
 		{"leat_produce_commit_seconds", "histogram", nil, "From the raft proposal until records are durable."},
 		{"leat_produce_parse_seconds", "histogram", nil, "Reading the request."},
 		{"leat_produce_queue_seconds", "histogram", nil, "Waiting for a raft proposal."},
@@ -215,7 +217,13 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 			number := strconv.Itoa(int(i))
 			gauge("leat_partition_bytes", p.Bytes, t.Name, number)
 			gauge("leat_partition_first_offset", int64(p.First), t.Name, number)
-			gauge("leat_partition_next_offset", int64(p.Next), t.Name, number)
+			gauge("leat_partition_next_offset", int64(p.End()), t.Name, number)
+			gauge("leat_partition_withheld_records", p.Withheld, t.Name, number)
+			var heldMs int64
+			if p.HeldBy != nil {
+				heldMs = max(c.now().UnixMilli()-p.HeldBy.StartedMs, 0)
+			}
+			gauge("leat_partition_withheld_seconds", heldMs/1000, t.Name, number)
 		}
 	}
 }

@@ -32,6 +32,8 @@ type handlers struct {
 	queries   *queries.Handler
 	sources   *sources.Handler
 	schemas   *schemas.Handler
+
+	transactions *transactionHandler
 }
 
 // route is one line of the table of routes.
@@ -144,6 +146,11 @@ func routeTable(h handlers) []route {
 			"Filter and count a range of a partition once."},
 		{"POST", "/broker/join", access.Query, nil, answers(h.once.Join).reads(queries.OnceJoin{}),
 			"Join ranges of two partitions once."},
+
+		{"GET", "/transactions", transactionReaders, []string{"limit"}, answers(h.transactions.list),
+			"List the open transactions of Kafka producers, the oldest first."},
+		{"POST", "/transactions/abort", access.Admin, nil, answersTo(namedTransaction(), h.transactions.abort),
+			"Abort an open transaction and fence its producer."},
 
 		{"GET", "/kv", access.KV, []string{"limit", "after"}, answers(h.keys.Namespaces), "List the namespaces."},
 		{"GET", "/kv/:namespace", access.KV, []string{"prefix", "limit", "after", "stale", "watch"},

@@ -77,6 +77,8 @@ func New(c Config) (*transport.Server, error) {
 		queries: queries.New(n, c.Queries, slots),
 		sources: sources.New(n, c.Sources),
 		schemas: schemas.New(c.Schemas),
+
+		transactions: &transactionHandler{node: n, transactions: c.Transactions, now: c.Clock},
 	})
 	routes := make([]transport.Route, len(table))
 	for i, r := range table {

@@ -38,6 +38,8 @@ func pathValues(schemaID string) *strings.Replacer {
 func routeTrials() []routeTrial {
 	return slices.Concat(nodeTrials(), recordTrials(), groupTrials(), keyTrials(), queryTrials(), schemaTrials(),
 		sourceTrials(), []routeTrial{
+			{request: "GET /transactions", has: `"truncated":false}`},
+			{request: "POST /transactions/abort", body: `{"transactional_id":"nobody"}`, status: http.StatusNotFound},
 			{request: "GET /metrics", own: true, has: `topic="flights"`},
 			{request: "GET /cluster", own: true, has: `"partitions":`},
 			{request: "GET /cluster/backup", own: true, has: "UA1545"},

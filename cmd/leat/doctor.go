@@ -22,11 +22,11 @@ func newDoctor(s *session) *cobra.Command {
 		Short: "Check whether a node can run on this machine, and the state of a running one",
 		Long: `Check what a node needs on this machine: settings, data directory, disk space and speed, open
 files, port and clock. If a node runs, check whether it answers, whether a source fails or retains
-much WAL, whether a query has failed or stands still, whether a sink has skipped rows, and whether
-the results of queries may fill the disk. With the scope admin, check whether scheduled backups
-succeed and, in a cluster, whether every member is ready, up to date and in the right state, how
-many more may fail, the leaders, versions, clocks and certificates, and whether the data directory
-belongs to this node.
+much WAL, whether a transaction holds back readers, whether a query has failed or stands still,
+whether a sink has skipped rows, and whether the results of queries may fill the disk. With the
+scope admin, check whether scheduled backups succeed and, in a cluster, whether every member is
+ready, up to date and in the right state, how many more may fail, the leaders, versions, clocks and
+certificates, and whether the data directory belongs to this node.
 
 Each line that is not ok says what to do. The exit code is 1 if a check fails; warnings do not
 count. The flags are those of "leat serve". Nothing is changed.

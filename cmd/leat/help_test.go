@@ -33,8 +33,12 @@ func commands(root *cobra.Command) []*cobra.Command {
 // TestExamplesOfHelpRun runs every example of every help text as it stands there.
 func TestExamplesOfHelpRun(t *testing.T) {
 	t.Parallel()
-	w := newWorkplace(t)
+	n := startKafka(t, t.TempDir(), 0)
+	w := workplaceOf(t, n.child)
 	w.reset(t)
+	producer := converse(t, n.address()).transactor("") // for "leat transactions abort"
+	producer.id = "billing-1"
+	producer.must(producer.started().addGroup("billing"))
 	for _, c := range commands(newRoot(&session{shell: osShell()})) {
 		lines := strings.Split(strings.TrimSpace(c.Example), "\n")
 		if lines[0] == "" {

@@ -110,7 +110,7 @@ Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
 	configurable(flags, configFlag, "LEAT_CONFIG")
 	root.AddCommand(newServe(s), newDemo(s), newTopic(s), newProduce(s), newConsume(s), newGroupCommands(s),
 		newQueue(s), newQuery(s), newSQL(s), newSource(s), newSchema(s), newKV(s), newCluster(s), newBackup(s),
-		newBench(s), newDoctor(s), newCompletion(s), newMan(), newVersion(s))
+		newTransactions(s), newBench(s), newDoctor(s), newCompletion(s), newMan(), newVersion(s))
 	addVersionFlag(root)
 	s.arguments(root)
 	return root

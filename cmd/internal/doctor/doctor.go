@@ -84,6 +84,7 @@ func (d *Doctor) Examine(ctx context.Context) []Finding {
 	found = append(found, d.checkServer(ctx))
 	found = append(found, d.checkResults(ctx)...)
 	found = append(found, d.checkSources(ctx)...)
+	found = append(found, d.checkTransactions(ctx)...)
 	found = append(found, d.checkQueries(ctx)...)
 	return append(found, d.checkCluster(ctx)...)
 }

@@ -89,7 +89,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Limits: statements.Limits{RecordBytes: limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	})
 	e.server, err = api.New(api.Config{
-		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node,
+		Node: asNode(front), Forwarding: asNode(own), Readiness: e.node, Transactions: own.Transactions,
 		Queries: e.manager, Sources: e.sources, Schemas: subjects, Formats: inline.Formats{},
 		Browser: &browse.Browser{Topics: own.Topics, Formats: newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: c.NodeID, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/client"
+	"leat/cmd/internal/output"
+
+	"github.com/spf13/cobra"
+)
+
+func newTransactions(s *session) *cobra.Command {
+	commands := []*cobra.Command{newTransactionList(s), newTransactionAbort(s)}
+	s.clientFlags(commands...)
+	return commandGroup("transactions", "List and abort the open transactions of Kafka's producers", commands...)
+}
+
+func newTransactionList(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the open transactions",
+		Long: `List the open transactions of Kafka's producers, the oldest first. A transaction is aborted when its
+age reaches its timeout. WITHHELD is the number of records that readers cannot see until it ends,
+including later records of other producers. With -o json, the list also has the partitions.`,
+		Example: "  leat transactions list\n  leat transactions list -o json",
+		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			list, err := c.Transactions(cmd.Context())
+			g := &output.Table{Header: []string{"ID", "STATE", "AGE", "TIMEOUT", "WITHHELD", "TOPICS"}}
+			for _, t := range list.Transactions {
+				var topics []string
+				for _, p := range t.Partitions {
+					topics = append(topics, p.Topic)
+				}
+				slices.Sort(topics)
+				age, timeout := time.Duration(t.AgeMs)*time.Millisecond, time.Duration(t.DeadlineMs-t.StartedMs)*time.Millisecond
+				g.Add(t.ID, t.State, age.Round(time.Second), timeout, t.Withheld,
+					cmp.Or(strings.Join(slices.Compact(topics), ", "), "-"))
+			}
+			if s.warn(list.Warnings...); list.Truncated {
+				s.warn(fmt.Sprintf("only the %d oldest transactions are listed", len(list.Transactions)))
+			}
+			return s.answer(list.JSON(), err, g.Write)
+		}),
+	}
+}
+
+func newTransactionAbort(s *session) *cobra.Command {
+	return &cobra.Command{
+		Use:   "abort TRANSACTIONAL_ID",
+		Short: "Abort an open transaction",
+		Long: `Abort the open transaction of a transactional ID, so that the readers of its partitions can continue.
+Its records and offsets are discarded, and its producer gets an error.
+
+Do not abort the transaction of a Flink job that will resume from a checkpoint. The job commits
+the transaction when it resumes, and does not write these records again.`,
+		Example: "  leat transactions abort billing-1",
+		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			done, err := c.AbortTransaction(cmd.Context(), args[0])
+			return s.answer(done.JSON(), err, line("the transaction of %q is aborted", args[0]))
+		}),
+	}
+}
