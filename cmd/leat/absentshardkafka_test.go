@@ -25,13 +25,15 @@ func tryKafkaCalls(t *testing.T, n *kafkaNode) []notedAnswer {
 		conversation: converse(t, n.address()), tried: make(map[int16]bool),
 		failed: regexp.MustCompile(`"ErrorCode":-?[1-9]`),
 		volatile: regexp.MustCompile(`^(Brokers|ControllerID|Leader|LeaderID|NodeID|Port|Replicas|ISR|TopicID|ProducerID|` +
-			`MemberID|ReplicationFactor|Generation|LogAppendTime|RecordBatches|Dir|TotalBytes|UsableBytes)$`),
+			`MemberID|ReplicationFactor|Generation|LogAppendTime|RecordBatches|Dir|TotalBytes|UsableBytes|` +
+			`StartTimestamp|LastTimestamp|TransactionalID)$`),
 	}
 	k.node()
 	k.topics()
 	k.tools()
 	k.records()
 	k.groups()
+	k.transactions()
 	k.deletions()
 	for key := range k.versions {
 		if !k.tried[key] {
@@ -103,7 +105,6 @@ func (k *kafkaTrial) tools() {
 	k.tryAny(&kmsg.DescribeClientQuotasRequest{})
 	k.tryAny(&kmsg.DescribeUserSCRAMCredentialsRequest{})
 	k.tryAny(&kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{Topic: trialTopic, Partitions: []int32{0}}}})
-	k.try(kmsg.NewPtrListTransactionsRequest())
 	k.try(kmsg.NewPtrListPartitionReassignmentsRequest())
 	k.try(&kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeTopic)}})
 }
@@ -169,6 +170,43 @@ func (k *kafkaTrial) groups() {
 	k.try(&kmsg.DescribeGroupsRequest{Groups: []string{trialGroup}})
 	k.try(&kmsg.ListGroupsRequest{})
 	k.try(&kmsg.LeaveGroupRequest{Group: trialGroup, Members: []kmsg.LeaveGroupRequestMember{{MemberID: member}}})
+}
+
+// transactions commits one transaction, and aborts another one as an operator.
+func (k *kafkaTrial) transactions() {
+	p := k.transactor(k.address).started() // a new ID, so that each run has the same epoch
+	write := func(sequence int32) {
+		p.must(p.addPartitions(trialTopic, 1))
+		request := p.batchRequest(trialTopic, sequence, batchOf("d"))
+		request.Topics[0].Partitions[0].Partition = 1
+		k.try(request)
+	}
+	write(0)
+	p.must(p.addGroup(trialGroup))
+	k.try(&kmsg.TxnOffsetCommitRequest{
+		TransactionalID: p.id, ProducerID: p.producer, Group: trialGroup, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{
+			{Topic: trialTopic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 3}}},
+		},
+	})
+	k.tryAny(&kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{Group: trialGroup}}})
+	k.try(&kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing"}, DurationFilterMillis: -1})
+	k.try(&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{p.id}})
+	k.try(&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{
+		{Topic: trialTopic, Partitions: []int32{1}},
+	}})
+	p.must(p.commit())
+	write(1)
+	p.must(p.writeMarker(trialTopic, 1, false))
+	p.awaitEnd()
+	k.try(listOffsetsRequest(trialTopic, 1, -1))
+	for _, request := range []*kmsg.FetchRequest{committedFetch(trialTopic, 0), fetchRequest(trialTopic, 0)} {
+		request.Topics[0].Partitions[0].Partition = 1
+		k.note("the records of transactions", k.consume(request))
+	}
+	for _, key := range []kmsg.Key{kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.WriteTxnMarkers} {
+		k.tried[key.Int16()] = true
+	}
 }
 
 func (k *kafkaTrial) deletions() {
