@@ -71,7 +71,7 @@ func calls() []served {
 		{key: kmsg.DescribeCluster, min: 0, max: 1, scope: access.Any, handle: typed((*call).describeCluster)},
 		{key: kmsg.DescribeProducers, min: 0, max: 0, scope: reading, handle: typed((*call).describeProducers)},
 		{key: kmsg.DescribeTransactions, min: 0, max: 0, scope: reading, handle: typed((*call).describeTransactions)},
-		{key: kmsg.ListTransactions, min: 0, max: 1, scope: reading, handle: typed((*call).listTransactions)},
+		{key: kmsg.ListTransactions, min: 0, max: 2, scope: reading, handle: typed((*call).listTransactions)},
 		{key: kmsg.ListConfigResources, min: 0, max: 1, scope: reading, handle: typed((*call).listConfigResources)},
 	}
 }

@@ -21,32 +21,25 @@ func (r *call) listTransactions(q *kmsg.ListTransactionsRequest) (*kmsg.ListTran
 	ctx, cancel := context.WithTimeout(r.ctx, groupTimeout)
 	defer cancel()
 	answer := kmsg.NewPtrListTransactionsResponse()
-	states, openOnly := make(map[bus.TransactionState]bool), len(q.StateFilters) > 0
-	for _, name := range q.StateFilters {
-		state := bus.TransactionState(name)
-		switch states[state] = true; state {
-		case bus.TransactionEmpty, bus.TransactionCommitted, bus.TransactionAborted:
-			openOnly = false
-		case bus.TransactionOngoing, bus.TransactionCommitting, bus.TransactionAborting:
-		case "Dead", "PrepareEpochFence": // only Kafka has these states
-		default:
-			answer.UnknownStateFilters = append(answer.UnknownStateFilters, name)
-		}
+	if err := r.reserve(patternExpansion * min(len(orEmpty(q.TransactionalIDPattern)), maxPatternBytes)); err != nil {
+		return nil, err
 	}
-	slices.Sort(q.ProducerIDFilters)
-	nowMs := time.Now().UnixMilli()
+	filter, valid := newTransactionFilter(q, time.Now().UnixMilli())
+	if !valid {
+		answer.ErrorCode = kerr.InvalidRegularExpression.Code
+		return answer, nil
+	}
+	answer.UnknownStateFilters = filter.unknownStates
 	for _, shard := range slices.Sorted(maps.Keys(r.server.groupStore.shards())) {
-		all, err := r.server.config.Node.ListTransactions(ctx, shard, openOnly)
-		if err != nil {
+		all, err := r.server.config.Node.ListTransactions(ctx, shard, filter.openOnly)
+		all = slices.DeleteFunc(all, func(t bus.Transaction) bool {
+			return ctx.Err() != nil || !r.sees(t.ID) || !filter.passes(&t) // a pattern can be slow
+		})
+		if err != nil || ctx.Err() != nil {
 			answer.ErrorCode, answer.TransactionStates = kerr.CoordinatorLoadInProgress.Code, nil // which tools retry
 			break
 		}
 		for _, t := range all {
-			_, named := slices.BinarySearch(q.ProducerIDFilters, t.Producer)
-			if !r.sees(t.ID) || len(states) > 0 && !states[t.State] || len(q.ProducerIDFilters) > 0 && !named ||
-				q.DurationFilterMillis >= 0 && nowMs-t.StartedMs <= q.DurationFilterMillis {
-				continue
-			}
 			if err := r.charge(groupEntryBytes + len(t.ID)); err != nil {
 				return nil, err
 			}
