@@ -147,6 +147,10 @@ func TestMovedPartitions(t *testing.T) {
 	alone := start(t, Config{Dir: t.TempDir()})
 	_, err := alone.CreateTopic(within(t, testenv.Patience), "moving", movingPartitions)
 	must(t, err)
+	_, err = alone.CreateTopic(within(t, testenv.Patience), "undecided", 3)
+	must(t, err)
+	alone.beginUncoordinated(t, "undecided", 1, "aborted").end(t, alone, false)
+	open := alone.beginUncoordinated(t, "undecided", 2, "open")
 	file := alone.backUp(t)
 	must(t, alone.stop())
 	k := &known{g: startGroup(t, 3, func(c *Config) { c.Restore = file })}
@@ -172,6 +176,7 @@ func TestMovedPartitions(t *testing.T) {
 		})
 		clients.Go(func() { seen[p] = k.g.nodes[1].follow(ctx, t, p) })
 	}
+	clients.Go(func() { open.endWhileMoving(ctx, t, k.g.nodes[2]) })
 	older := ""
 	clients.Go(func() { // the last of these backups may be of the moment when partitions move
 		for older == "" || ctx.Err() == nil && different(r.shardsOf(t, "moving")) == 1 {
@@ -198,6 +203,10 @@ func TestMovedPartitions(t *testing.T) {
 		k.g.restart(i)
 	}
 	k.check(written)
+	if shards := k.g.nodes[0].shardsOf(t, "undecided"); different(shards) == 1 {
+		t.Errorf("the partitions of the transaction are in %v", shards)
+	}
+	open.commitsWhole(t, k.g.nodes[0])
 }
 
 // follow reads a partition until ctx ends, by waiting for each next record. It returns the next offset.

@@ -168,6 +168,7 @@ func (r *running) values(t testing.TB, topic string, partition int32) []string {
 		if c.Err() != nil {
 			t.Fatalf("records: %v", c.Err())
 		}
+		from = frames.Next() // the read may end with hidden offsets
 	}
 	return got
 }

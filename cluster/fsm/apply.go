@@ -22,6 +22,8 @@ type applier struct {
 	digests *digests
 	stored  func(uint64, state.PartitionID) (*log.Payload, string) // Config.Stored
 
+	maxTxnRanges int // state.MaxTxnRanges, or less in tests
+
 	ops    []byte                           // encoded operations of the Update, for the state log
 	frames map[state.PartitionID]*openFrame // records that the current entry appends
 	order  []*openFrame                     // the values of frames, in order of their first append

@@ -89,7 +89,7 @@ func New(c Config) *Machine {
 	m.images.dir = m.dir
 	m.checkpoints = checkpointer{dir: m.dir, store: m.store, images: &m.images, boot: c.BootID}
 	m.apply = applier{dir: m.dir, store: m.store, digests: &m.digests, frames: make(map[state.PartitionID]*openFrame)}
-	m.apply.stored = c.Stored
+	m.apply.stored, m.apply.maxTxnRanges = c.Stored, state.MaxTxnRanges
 	return m
 }
 

@@ -113,7 +113,7 @@ func (a *applier) checkTxn(c *proposal.Append) proposal.Code {
 	switch {
 	case isOpen != c.Producer.Transactional || isOpen && open.Epoch != c.Producer.Epoch:
 		return proposal.TxnState
-	case isOpen && a.store.state.TxnRanges() >= state.MaxTxnRanges:
+	case isOpen && a.store.state.TxnRanges() >= a.maxTxnRanges:
 		return proposal.TxnLimit
 	}
 	return proposal.OK

@@ -34,6 +34,7 @@ type Snapshot struct {
 	logTimeMs int64
 	view      *state.View
 	parts     []snapshotPart
+	ahead     bool // some records are of entries after index, see Store.replayed
 }
 
 type snapshotPart struct {
@@ -76,7 +77,7 @@ func (s *Store) cut() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := &Snapshot{store: s, index: s.applied, logTimeMs: s.state.LogTimeMs(), view: s.state.Freeze()}
-	s.snapshots[now] = true
+	s.snapshots[now], now.ahead = true, len(s.replayed) > 0
 	for _, id := range s.state.Partitions() {
 		p := s.state.Partition(id)
 		now.parts = append(now.parts, snapshotPart{
@@ -95,6 +96,9 @@ func (s *Store) cut() *Snapshot {
 func (m *Machine) SaveSnapshot(cut any, to io.Writer, done <-chan struct{}) error {
 	c := cut.(*Snapshot)
 	defer c.Release()
+	if c.ahead { // the receiver would take these records for committed, and append them again with their entries
+		return fmt.Errorf("%w: entries are being applied again after a crash", sm.ErrSnapshotStreaming)
+	}
 	err := c.save(m.throttled(to, done), done)
 	if err == nil || errors.Is(err, sm.ErrSnapshotStopped) || errors.Is(err, sm.ErrSnapshotStreaming) {
 		return err

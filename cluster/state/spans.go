@@ -17,7 +17,7 @@ type span struct {
 }
 
 // spanSet is an immutable set of offsets, so readers and views need no lock to use it. Adjacent spans are merged unless
-// a marker separates them. All but the newest spans are delta-encoded, and take 3 to 6 bytes each.
+// a marker separates them. All but the newest spans are delta-encoded, and take about 5 bytes each.
 //
 // Versions of a set share the array of their chunks. Only the newest version may be added to.
 type spanSet struct {
