@@ -65,6 +65,7 @@ func Table() []Entry {
 			"It has up to 249 letters, digits, `.`, `_` and `-`, and begins with a letter, digit or `_`."},
 		{"invalid_transaction_state", "409", "The producer has no open transaction, or has committed it.",
 			"`GET /transactions` lists the open ones."},
+		{"invalid_transactional_id", "400", "The transactional ID is too long.", "It has up to 512 bytes."},
 		{"joined_lines", "400", "The records arrived on one line.", "Send files with `--data-binary @FILE`, not `-d`."},
 		{"kafka_group", "409", "The group has members over Kafka's protocol.",
 			"A group has members over one protocol: stop them, or use another group."},
