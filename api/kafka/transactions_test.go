@@ -17,6 +17,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/internal/testenv"
+	"leat/log"
 	"leat/log/bus"
 )
 
@@ -134,6 +135,25 @@ func TestIsolationLevels(t *testing.T) {
 	c.reads(committed, "[0 1 2 3 4] to 8, stable 8 of 8")
 	c.reads(uncommitted, "[0 1 2 3 4 5 6] to 8, stable 8 of 8")
 	c.wants("after the end", p.request(kmsg.Produce, 9), kerr.InvalidTxnState.Code)
+}
+
+// TestMarkerSkipsNoRecord tries all sizes of an answer. Some have room for a marker, but not for the next record.
+func TestMarkerSkipsNoRecord(t *testing.T) {
+	t.Parallel()
+	const count, end, roomForAll = 3, 10, 600
+	var block log.Block
+	for i := range int64(count) {
+		block.AddTimestamped(1000, nil, valueAt(i))
+	}
+	for most := range roomForAll + 1 {
+		g := batches{to: end, most: most}
+		err := g.gather(block.Records(0, 0))
+		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{},
+			&kmsg.FetchResponseTopicPartition{RecordBatches: g.out}, kgo.DefaultDecompressor(), nil)
+		if err != nil || next == end && (len(got.Records) < count || len(g.out) > most) || most == roomForAll && next != end {
+			t.Fatalf("%d of %d bytes have %d records and lead to offset %d: %v", len(g.out), most, len(got.Records), next, err)
+		}
+	}
 }
 
 func TestFencedProducerByVersion(t *testing.T) {
