@@ -97,6 +97,8 @@ func (r *call) describeProducers(q *kmsg.DescribeProducersRequest) (*kmsg.Descri
 			_, err := reader.latest(ctx, asked.Topic, p)
 			if err == nil {
 				producers, err = r.server.config.Node.Producers(ctx, asked.Topic, p)
+			} else if readCode(err) == kerr.UnknownTopicOrPartition.Code && !bus.ValidTopic(asked.Topic) {
+				err = checkTopicName(asked.Topic)
 			}
 			out := kmsg.DescribeProducersResponseTopicPartition{
 				Partition: p, ErrorCode: readCode(err), ErrorMessage: messageOf(err),
