@@ -26,7 +26,7 @@ func recordScenarios() []scenario {
 }
 
 func compareFeatures(c *conversation) {
-	c.differs("no transactions", "EndTxn is offered", c.offers(kmsg.EndTxn))
+	c.differs("KIP-890", "EndTxn can raise the epoch", commonVersions(c.t, c.address)[kmsg.EndTxn.Int16()] >= 5)
 	c.differs("KIP-848", "ConsumerGroupHeartbeat is offered", c.offers(kmsg.ConsumerGroupHeartbeat))
 
 	topic := c.topic("t", 1)

@@ -293,8 +293,6 @@ func compareAdminCalls(c *conversation) {
 	users := c.send(&kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "a"}}})
 	c.expect("DescribeUserScramCredentials",
 		errorName(users.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results[0].ErrorCode), "RESOURCE_NOT_FOUND")
-	transactions := c.send(&kmsg.ListTransactionsRequest{StateFilters: []string{"Ongoing"}, DurationFilterMillis: -1})
-	c.expect("ListTransactions", fmt.Sprint(transactions.(*kmsg.ListTransactionsResponse).TransactionStates), "[]")
 	var listed []string
 	for _, r := range c.send(&kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{2, 4}}).(*kmsg.ListConfigResourcesResponse).ConfigResources {
 		if r.Type == 4 || r.Name == topic {

@@ -90,17 +90,24 @@ func (c *conversation) deleteOffsets(group, topic string, partitions ...int32) s
 // fetchOffsets asks for the offsets of a group in partitions of a topic, or without a topic for all of them.
 func (c *conversation) fetchOffsets(group, topic string, partitions ...int32) kmsg.OffsetFetchResponseGroup {
 	c.t.Helper()
+	return c.send(offsetFetchRequest(group, topic, partitions...)).(*kmsg.OffsetFetchResponse).Groups[0]
+}
+
+func offsetFetchRequest(group, topic string, partitions ...int32) *kmsg.OffsetFetchRequest {
 	asked := kmsg.OffsetFetchRequestGroup{Group: group, MemberEpoch: -1}
 	if topic != "" {
 		asked.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: topic, Partitions: partitions}}
 	}
-	return c.send(&kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{asked}}).(*kmsg.OffsetFetchResponse).Groups[0]
+	return &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{asked}}
 }
 
 // offsets returns the answer of fetchOffsets as text, such as `NONE [0=7"metadata"]`.
 func (c *conversation) offsets(group, topic string, partitions ...int32) string {
 	c.t.Helper()
-	answer := c.fetchOffsets(group, topic, partitions...)
+	return offsetsOutcome(c.fetchOffsets(group, topic, partitions...))
+}
+
+func offsetsOutcome(answer kmsg.OffsetFetchResponseGroup) string {
 	var all []string
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {

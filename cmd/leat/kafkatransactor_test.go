@@ -23,12 +23,12 @@ type wireTransactor struct {
 	timeout  time.Duration
 }
 
-// transactor returns a producer that has not called InitProducerId yet. From then on the conversation sends Produce in
-// version 10, the last one before KIP-890. With later ones Kafka has other errors, and adds partitions by itself.
+// transactor returns a producer that has not called InitProducerId yet. From then on the conversation uses the
+// versions before KIP-890. With later ones Kafka has other errors, and adds partitions to a transaction by itself.
 func (c *conversation) transactor(short string) *wireTransactor {
 	c.t.Helper()
 	c.versions = maps.Clone(c.versions)
-	c.versions[kmsg.Produce.Int16()] = 10
+	c.versions[kmsg.Produce.Int16()], c.versions[kmsg.TxnOffsetCommit.Int16()] = 10, 3
 	p := &wireTransactor{conversation: c, id: c.name(short), producer: -1, epoch: -1, timeout: 10 * time.Minute}
 	request := &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{p.id}}
 	p.must(p.settled(func() string { // Kafka first has to create its topic for transactions
