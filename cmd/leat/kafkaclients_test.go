@@ -9,12 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"leat/internal/testenv"
@@ -128,6 +130,12 @@ func TestKafkaClientKafkajs(t *testing.T) {
 	c.run(t, "kafkajs", "", "node", "client.js", c.address())
 }
 
+// TestKafkaClientPython runs transactions with kafka-python, and with librdkafka in Confluent's package.
+func TestKafkaClientPython(t *testing.T) {
+	c := newKafkaClients(t, "kafka", pip("python"))
+	c.run(t, "python", "", "python3", "transactions.py", c.address())
+}
+
 // TestKafkaLibrdkafka uses it from Node.js. The package compiles it, which takes minutes.
 func TestKafkaLibrdkafka(t *testing.T) {
 	node, _ := exec.LookPath("node")
@@ -142,6 +150,7 @@ func TestKafkaClientJava(t *testing.T) {
 	c := newKafkaClients(t, "kafka", maven("java"))
 	t.Log(c.java(t, "", "Clients.java", c.address()))
 	c.tools(t)
+	c.transactionsTool(t)
 }
 
 // TestKafkaFranz runs those of franz-go's own tests that use a broker. The client skips what Leat does not serve, such as
@@ -153,7 +162,7 @@ func TestKafkaFranz(t *testing.T) {
 	}
 	n := startKafka(t, t.TempDir(), 0)
 	const (
-		run = "^Test(AddRemove|Client_|Consume|Direct|Group|HookPollStart$|Issue|Pause|Ping|UnknownGroup)"
+		run = "^Test(AddRemove|Client_|Consume|Direct|Group|HookPollStart$|Issue|Pause|Ping|Txn|UnknownGroup)"
 		// They need a topic __consumer_offsets, a compressed answer, and records above the default limit.
 		skip = "^Test(ConsumeRegex|ConsumeMaxDecompressBatchBytes|IssueFetchLargerThanBrokerMaxReadBytes)$"
 	)
@@ -318,4 +327,46 @@ func (c *kafkaClients) tools(t *testing.T) {
 			t.Errorf("%s %s prints\n%s\nwithout %q", step.tool, step.args, got, step.want)
 		}
 	}
+}
+
+// transactionsTool has franz-go commit a transaction, abort one and leave two open. Kafka's tool finds those two and
+// aborts them, after which a consumer gets the records behind them.
+func (c *kafkaClients) transactionsTool(t *testing.T) {
+	raw := converse(t, c.address())
+	topic := raw.topic("held", 1)
+	begin := func(id string) *kgo.Client {
+		producer := c.client(t, kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute))
+		record := &kgo.Record{Topic: topic, Value: []byte(id)}
+		if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(deadline(t), record).FirstErr()); err != nil {
+			t.Fatal(err)
+		}
+		return producer
+	}
+	open := []*kgo.Client{begin("first"), begin("second")}
+	if err := errors.Join(begin("aborted").EndTransaction(deadline(t), kgo.TryAbort),
+		begin("committed").EndTransaction(deadline(t), kgo.TryCommit)); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct{ args, want string }{
+		{"list", `first\s+1\s+\d+\s+Ongoing`},
+		{"describe --transactional-id first", `Ongoing\s+900000\s.*held-0`},
+		{"describe-producers --topic held --partition 0", `(?m)\d{13}\s+1\s*$`},
+		{"find-hanging --topic held --max-transaction-timeout 0", `Duration\(min\)\s*$`}, // the coordinator knows both
+		{"abort --topic held --partition 0 --start-offset 0", `^$`},
+		{"forceTerminateTransaction --transactionalId second", `^$`},
+	} {
+		args := "org.apache.kafka.tools.TransactionsCommand --bootstrap-server " + c.address() + " " + step.args
+		if got := c.java(t, "", strings.Fields(args)...); !regexp.MustCompile(step.want).MatchString(got) {
+			t.Errorf("%s prints\n%s\nwhich does not match %s", step.args, got, step.want)
+		}
+	}
+	for _, producer := range open {
+		if err := producer.EndTransaction(deadline(t), kgo.TryCommit); !errors.Is(err, kerr.ProducerFenced) {
+			t.Errorf("a commit after the tool has aborted the transaction: %v", err)
+		}
+	}
+	consumer := c.client(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	raw.expect("the first record", string(poll(t, consumer, 1)[0].Value), "committed")
+	raw.produce(topic, batchOf("later"))
+	raw.expect("the record behind the aborted end", string(poll(t, consumer, 1)[0].Value), "later")
 }

@@ -13,12 +13,18 @@ import (
 )
 
 // startKafkaCluster starts three nodes that serve Kafka's protocol. The first one that runs is the preferred leader.
-func startKafkaCluster(t *testing.T) (nodes []*kafkaNode) {
+func startKafkaCluster(t *testing.T) []*kafkaNode {
+	t.Helper()
+	return startKafkaNodes(t, [3]int{3, 2, 1})
+}
+
+// startKafkaNodes is startKafkaCluster with the priorities of the nodes. Those with the highest one share the shards.
+func startKafkaNodes(t *testing.T, priorities [3]int) (nodes []*kafkaNode) {
 	t.Helper()
 	port, dir := testenv.Ports(t, 9), t.TempDir()
 	var list []string
 	for i := range 3 {
-		list = append(list, fmt.Sprintf("n%d:127.0.0.1:%d:%d:%d", i, port+3*i, 3-i, port+3*i+1))
+		list = append(list, fmt.Sprintf("n%d:127.0.0.1:%d:%d:%d", i, port+3*i, priorities[i], port+3*i+1))
 	}
 	for i := range 3 {
 		id, kafka := fmt.Sprint("n", i), port+3*i+2

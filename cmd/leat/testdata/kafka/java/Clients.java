@@ -23,6 +23,7 @@ public class Clients {
             produce();
             consume(admin);
             share(admin);
+            transact(admin);
             refuse(admin);
         }
     }
@@ -73,6 +74,7 @@ public class Clients {
         own.put("group.id", group);
         own.put("auto.offset.reset", "earliest");
         own.put("enable.auto.commit", "false");
+        own.put("isolation.level", "read_committed");
         own.put("heartbeat.interval.ms", "300");
         own.put("partition.assignment.strategy", "org.apache.kafka.clients.consumer.CooperativeStickyAssignor");
         return new KafkaConsumer<>(own, new StringDeserializer(), new StringDeserializer());
@@ -134,16 +136,50 @@ public class Clients {
         check(!admin.listTopics().names().get().contains("java"), "the topic is deleted");
     }
 
+    static KafkaProducer<String, String> transactional() {
+        Map<String, Object> own = new HashMap<>(settings);
+        own.put("transactional.id", "java");
+        own.put("compression.type", "gzip");
+        var producer = new KafkaProducer<>(own, new StringSerializer(), new StringSerializer());
+        producer.initTransactions();
+        return producer;
+    }
+
+    /** Commits transactions 1 and 3, aborts 2, and leaves 4 open for a successor to abort. */
+    static void transact(Admin admin) throws Exception {
+        TopicPartition partition = new TopicPartition("transactions", 0);
+        admin.createTopics(List.of(new NewTopic(partition.topic(), 1, (short) 1))).all().get();
+        try (var producer = transactional(); var consumer = consumer("transactions")) {
+            for (int n = 1; n <= 4; n++) {
+                producer.beginTransaction();
+                for (int i = 0; i < 3; i++) producer.send(new ProducerRecord<>(partition.topic(), "" + n));
+                producer.sendOffsetsToTransaction(Map.of(partition, new OffsetAndMetadata(n)), consumer.groupMetadata());
+                producer.flush();
+                if (n % 2 == 1) producer.commitTransaction();
+                if (n == 2) producer.abortTransaction();
+            }
+            transactional().close();
+            try {
+                producer.commitTransaction();
+                check(false, "a producer commits after its successor has started");
+            } catch (ProducerFencedException e) {
+                check(true, "a successor fences a producer");
+            }
+            long committed = consumer.committed(Set.of(partition)).get(partition).offset();
+            check(committed == 3, "a group has the offset of the last committed transaction");
+            consumer.assign(List.of(partition));
+            consumer.seek(partition, 0);
+            long end = admin.listOffsets(Map.of(partition, OffsetSpec.latest())).all().get().get(partition).offset();
+            String values = "";
+            while (consumer.position(partition) < end) {
+                for (var r : consumer.poll(Duration.ofMillis(200))) values += r.value();
+            }
+            check(values.equals("111333"), "a consumer reaches an aborted end with the committed records: " + values);
+        }
+    }
+
     static void refuse(Admin admin) throws Exception {
         Map<String, Object> own = new HashMap<>(settings);
-        own.put("transactional.id", "t");
-        try (var producer = new KafkaProducer<>(own, new StringSerializer(), new StringSerializer())) {
-            producer.initTransactions();
-            check(false, "a transaction begins");
-        } catch (Exception e) {
-            check(e.getMessage().contains("does not support transactions"), "transactions are refused");
-        }
-        own = new HashMap<>(settings);
         own.put("group.protocol", "consumer");
         own.put("group.id", "new");
         try (var consumer = new KafkaConsumer<>(own, new StringDeserializer(), new StringDeserializer())) {

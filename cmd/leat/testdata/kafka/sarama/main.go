@@ -78,7 +78,10 @@ func run(brokers []string) error {
 	if err := admin.DeleteConsumerGroup("sarama"); err != nil {
 		return err
 	}
-	return admin.DeleteTopic("sarama")
+	if err := admin.DeleteTopic("sarama"); err != nil {
+		return err
+	}
+	return transact(ctx, brokers, admin, *config)
 }
 
 // reader passes on the values that a group reads.
