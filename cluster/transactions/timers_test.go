@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"leat/log/bus"
 )
@@ -76,11 +77,13 @@ func TestShardThatIsDownDelaysOnlyItsTransactions(t *testing.T) {
 		expect(t, r.AddGroup(t.Context(), p, "g"), bus.CodeTransactionEnding)
 		r.pass(timeoutMs)
 
-		reports := make(chan error, 1)
+		reports, began := make(chan error, 1), time.Now()
 		go r.other().Run(t.Context(), func(err error) { reports <- err })
 		<-reports
 		synctest.Wait()
-		r.shows("a", 51)
+		if r.shows("a", 51); time.Since(began) > timersEvery {
+			t.Errorf("the other transaction has waited for %v", time.Since(began))
+		}
 		r.pass(completionDelayMs)
 		for <-reports == nil {
 		}
