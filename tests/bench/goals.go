@@ -18,6 +18,7 @@ func goalOf(group string) string {
 		"sql-tpch":               "at least 0.9 of the specs",
 		"sql-select":             "a scan has the speed of DuckDB, and a lookup takes at most twice as long as GET …/view",
 		"kafka-consumers":        "at least 0.9 of Apache Kafka, with one partition and with four",
+		"kafka-transactions":     "at least 1.0 of Kafka with syncs",
 		"postgres-changes":       "0.8 of pg_recvlogical, and 3 times Debezium unless Postgres itself is too slow for that",
 		"postgres-copy":          "half the rate of COPY",
 		"postgres-view":          "at most 5 syncs and 5 ms",

@@ -56,6 +56,7 @@ func (b *bench) groups() []group {
 		{"sql-select", e.selects},
 		{"kafka-consumers", b.withKafka((*kafkaBench).consumers)},
 		{"kafka-producers", b.withKafka((*kafkaBench).producers)},
+		{"kafka-transactions", b.withKafka((*kafkaBench).transactions)},
 		{"postgres-changes", b.withPostgres((*sourceBench).changes)},
 		{"postgres-copy", b.withPostgres((*sourceBench).firstCopy)},
 		{"postgres-view", b.withPostgres((*sourceBench).toView)},

@@ -162,6 +162,8 @@ controller.listener.names=CONTROLLER
 listeners=PLAINTEXT://127.0.0.1:%[1]d,CONTROLLER://127.0.0.1:%[2]d
 log.dirs=%[3]s
 offsets.topic.replication.factor=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
 `, port, controller, filepath.Join(b.data, "kafka"))
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return "", 0, fmt.Errorf("configure Kafka: %w", err)

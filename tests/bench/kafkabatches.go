@@ -87,13 +87,27 @@ func (l *franzLoads) create(at broker, topic string, partitions int, synced bool
 func (l *franzLoads) produce(
 	at broker, topic string, codec kgo.CompressionCodec, more func(sent int) bool, answered func(sent time.Time),
 ) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(at.address), kgo.DefaultProduceTopic(topic),
-		kgo.ProducerBatchCompression(codec), kgo.MaxBufferedRecords(kafkaUnanswered),
-		kgo.MetadataMinAge(50*time.Millisecond))
+	client, err := at.producer(topic, codec)
 	if err != nil {
-		return fmt.Errorf("connect to %s: %w", at.name, err)
+		return err
 	}
 	defer client.Close()
+	return l.send(at, client, more, answered)
+}
+
+// producer returns a client that sends large batches to a topic.
+func (at broker) producer(topic string, codec kgo.CompressionCodec, options ...kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(at.address), kgo.DefaultProduceTopic(topic),
+		kgo.ProducerBatchCompression(codec), kgo.MaxBufferedRecords(kafkaUnanswered),
+		kgo.MetadataMinAge(50*time.Millisecond))...)
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", at.name, err)
+	}
+	return client, nil
+}
+
+// send is like produce, with a client that exists.
+func (l *franzLoads) send(at broker, client *kgo.Client, more func(sent int) bool, answered func(time.Time)) error {
 	ctx, fail := context.WithCancelCause(l.ctx)
 	defer fail(nil)
 	var answers sync.WaitGroup
@@ -108,8 +122,9 @@ func (l *franzLoads) produce(
 		answers.Add(1)
 		client.Produce(l.ctx, &kgo.Record{Value: l.values[i%len(l.values)], Context: sentAt{l.ctx, time.Now()}}, done)
 	}
+	err := client.Flush(l.ctx) // the last batches do not wait for more records
 	answers.Wait()
-	return context.Cause(ctx)
+	return errors.Join(err, context.Cause(ctx))
 }
 
 // sentAt carries the time at which a record was given to the client. Its timestamp has only milliseconds.
