@@ -57,7 +57,7 @@ func TestTransactions(t *testing.T) {
 	stopConsumer()
 
 	stop = b.load(r)
-	b.restore(f)
+	b.restore(f, r)
 	consumed, _ = b.consume()
 	b.goOn()
 	stop()
@@ -121,8 +121,9 @@ func (b *books) kill(f *fleet, r *rand.Rand, round int) time.Duration {
 }
 
 // restore makes a backup, lets the tellers go on, and then replaces the cluster by three nodes that start from the
-// backup. Only the commits that were acknowledged before the backup have to survive.
-func (b *books) restore(f *fleet) {
+// backup. Only the commits that were acknowledged before the backup have to survive. One transaction has records from
+// before and after the backup, and must not commit with only the former.
+func (b *books) restore(f *fleet, r *rand.Rand) {
 	b.goOn()
 	saved := make(map[*payment]bool)
 	b.locked(func() {
@@ -131,7 +132,14 @@ func (b *books) restore(f *fleet) {
 		}
 	})
 	file := filepath.Join(b.t.TempDir(), "backup")
-	if err := backUp(file, "--server", f.urls[0]); err != nil {
+	ctx, slow := b.t.Context(), &teller{books: b, r: r}
+	in, err := slow.connect(ctx, "slow", time.Hour)
+	defer in.close()
+	post := func() error {
+		_, err := slow.post(ctx, in, 0)
+		return err
+	}
+	if err := errors.Join(err, in.BeginTransaction(), post(), backUp(file, "--server", f.urls[0]), post()); err != nil {
 		b.t.Fatal(err)
 	}
 	b.goOn()
@@ -143,6 +151,9 @@ func (b *books) restore(f *fleet) {
 			x.acknowledged = saved[x]
 		}
 	})
+	if err := in.EndTransaction(ctx, kgo.TryCommit); !errors.Is(err, kerr.InvalidProducerIDMapping) {
+		b.t.Fatalf("the commit of a transaction that the backup has only a part of: %v", err)
+	}
 }
 
 func (b *books) decode(value []byte) (p posting) {
