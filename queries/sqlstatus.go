@@ -60,6 +60,9 @@ func sqlStatus(q *plan.Query) *SQLStatus {
 func roleOf(e relation.Expr, groups relation.Aggregate) string {
 	role, reads := "group", e.Reads()
 	for _, call := range groups.Calls {
+		if call.OfKey {
+			continue
+		}
 		if e.Yields(call.Column) {
 			return strings.TrimPrefix(call.Function.Fn, "numeric_") // the sum of bigint
 		}

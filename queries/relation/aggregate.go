@@ -23,6 +23,7 @@ type Call struct {
 	Column
 	Function expr.Aggregate
 	Scope    Expr // has no tree, but the Inputs of all expressions in Function
+	OfKey    bool // it only keeps how a key of the group is written, such as 1.50 for 1.5
 }
 
 func (a Aggregate) derive(inputs []*Node) Properties {

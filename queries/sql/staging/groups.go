@@ -22,6 +22,7 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 	}
 	names := labels{relation.WindowStart: true, relation.WindowEnd: true}
 	var written []logical.Output // the keys that cannot be restored from what is compared
+	asked := len(op.Calls)
 	for _, k := range op.Keys {
 		compared := scalar.Key(k.Expr)
 		key := s.output(names.add(k.Column.Name), compared)
@@ -35,8 +36,9 @@ func (s *stager) aggregate(op logical.Aggregate, r rows) rows {
 	if len(op.Keys) == 0 && (len(op.Calls) == 0 || r.node.OverTables()) {
 		count = s.AddCall(&op.Calls, "count")
 	}
-	for _, c := range op.Calls {
+	for i, c := range op.Calls {
 		call := s.call(c, names.add(c.Fn))
+		call.OfKey = i >= asked && written != nil
 		a.Calls, r.values[c.Column.Column] = append(a.Calls, call), s.namedCell(call.Column, c.Column)
 	}
 	for _, k := range written {
