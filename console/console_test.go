@@ -109,6 +109,29 @@ func TestCompletionsAreWhole(t *testing.T) {
 	}
 }
 
+// The SQL editor completes every function of the manual, and none twice.
+func TestSQLCompletionsAreWhole(t *testing.T) {
+	t.Parallel()
+	manual, err := os.ReadFile("../docs/sql/functions.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := functionList()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, served, _ := strings.Cut(string(list), `"sql":[`)
+	calls := regexp.MustCompile("(?m)(?:^\\| |<br>)`(\\w+)\\(").FindAllStringSubmatch(string(manual), -1)
+	if len(calls) < 100 {
+		t.Errorf("the manual has only %d functions", len(calls))
+	}
+	for _, c := range calls {
+		if n := strings.Count(served, `["`+c[1]+`",`); n != 1 {
+			t.Errorf("%s is completed %d times", c[1], n)
+		}
+	}
+}
+
 // The lock file works for everybody: it names no registry of its own, and every package has
 // a digest.
 func TestLockFile(t *testing.T) {

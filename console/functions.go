@@ -10,9 +10,10 @@ import (
 	"leat/queries/expr/functions"
 	"leat/queries/plan"
 	"leat/queries/spec"
+	"leat/queries/sql/scalar"
 )
 
-// functionsFile has what the editor completes in expressions, and the steps of queries. The node makes it from their
+// functionsFile has what the editors complete: functions, and the steps of queries. The node makes it from their
 // descriptions, so a new function or step needs no new build of the console.
 const functionsFile = "functions.json"
 
@@ -43,7 +44,11 @@ func functionList() ([]byte, error) {
 		Functions  []call   `json:"functions"`
 		Aggregates []call   `json:"aggregates"`
 		Steps      []member `json:"steps"`
-	}{Steps: membersOf(plan.Members())}
+		SQL        []call   `json:"sql"`
+	}{Steps: membersOf(plan.Members()), SQL: sqlForms()}
+	for _, f := range scalar.List() {
+		all.SQL = append(all.SQL, call{f.Name, f.Arguments, plainText(f.Doc)})
+	}
 	for _, f := range functions.All() {
 		all.Functions = append(all.Functions, call{f.Name, strings.TrimPrefix(f.Signature(), f.Name), plainText(f.Doc)})
 	}
@@ -55,6 +60,28 @@ func functionList() ([]byte, error) {
 		return nil, fmt.Errorf("list the functions: %w", err)
 	}
 	return text, nil
+}
+
+// sqlForms returns the calls that are part of the syntax of SQL, and so are not in its table of functions.
+func sqlForms() []call {
+	return []call{
+		{"coalesce", "(T, …)", "The first argument that is not null."},
+		{"nullif", "(T, T)", "Null if the arguments are equal, and otherwise the first one."},
+		{"greatest", "(T, …)", "The greatest argument that is not null."},
+		{"least", "(T, …)", "The least argument that is not null."},
+		{"now", "()", "The present time."},
+		{"row_number", "()", "With OVER: the number of the row in its partition."},
+		{"ntile", "(integer)", "With OVER: the number of the row's bucket, if all buckets have the same size."},
+		{"lag", "(T [, offset] [, default])", "With OVER: the value in an earlier row."},
+		{"lead", "(T [, offset] [, default])", "With OVER: the value in a later row."},
+		{"first_value", "(T)", "With OVER: the value in the first row of the frame."},
+		{"last_value", "(T)", "With OVER: the value in the last row of the frame."},
+		{"nth_value", "(T, integer)", "With OVER: the value in the given row of the frame."},
+		{"tumble", "(table, time, length)", "In FROM: windows that follow each other."},
+		{"hop", "(table, time, step, length)", "In FROM: windows that overlap."},
+		{"session", "(table, time, gap)", "In FROM: windows that end at a gap."},
+		{"as_of", "(table, time [, age])", "In a join: the row that was valid at that time."},
+	}
 }
 
 var link = regexp.MustCompile(`\[([^\]]+)\]\([^)]+\)`)

@@ -35,9 +35,9 @@ export const caller = (node, token) => async (method, path, body) => {
   return response.json()
 }
 
-/** A page that notes everything the browser complains of. settled() waits until it has all its data. */
+/** A page that notes everything the browser complains of. settled() waits until it has all its data. Animations are off, because each frame costs processor time. */
 export async function openPage(browser, options = {}) {
-  const context = await browser.newContext({ viewport: { width: 1600, height: 1000 }, timezoneId: 'UTC', locale: 'en-GB', ...options })
+  const context = await browser.newContext({ viewport: { width: 1600, height: 1000 }, timezoneId: 'UTC', locale: 'en-GB', reducedMotion: 'reduce', ...options })
   context.setDefaultTimeout(patience)
   const page = await context.newPage()
   const complaints = []
@@ -56,7 +56,9 @@ export async function openPage(browser, options = {}) {
 }
 
 export function launch() {
-  return chromium.launch({ timeout: patience, executablePath: process.env.CHROMIUM, args: process.getuid?.() === 0 ? ['--no-sandbox'] : [] })
+  // Without a graphics card, drawing directly is cheaper than emulating one.
+  const args = ['--disable-gpu', '--disable-software-rasterizer', '--disable-smooth-scrolling', ...(process.getuid?.() === 0 ? ['--no-sandbox'] : [])]
+  return chromium.launch({ timeout: patience, executablePath: process.env.CHROMIUM, args })
 }
 
 /** Looks again and again until the answer is the expected one, and fails with the last answer. */
@@ -73,9 +75,12 @@ export async function becomes(look, expected) {
 export async function tabTo(page, target) {
   await target.waitFor({ state: 'visible' })
   await becomes(() => target.isEnabled(), true) // the key passes over a button that is not
+  let handle = await target.elementHandle() // a locator would search the page again after each key
   for (let presses = 0; presses < 150; presses++) {
-    if (await target.evaluate((element) => element.getRootNode().activeElement === element)) return
-    await page.keyboard.press('Tab')
+    const [present, focused] = await handle.evaluate((element) => [element.isConnected, element.getRootNode().activeElement === element])
+    if (focused) return
+    if (!present) handle = await target.elementHandle()
+    else await page.keyboard.press('Tab')
   }
   throw new Error(`the tab key does not lead to ${target}`)
 }
@@ -87,9 +92,22 @@ export async function press(page, target, key = 'Enter') {
 
 /** What axe finds in the page. */
 export async function axeFaults(page) {
-  await page.evaluate(axeSource)
+  if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(axeSource) // compiling it costs more than a run
   const violations = await page.evaluate(async () => (await globalThis.axe.run(document, { resultTypes: ['violations'] })).violations)
   return violations.map(({ id, nodes }) => `${id}: ${nodes.slice(0, 3).map((node) => `${node.html.slice(0, 120)} (${node.any[0]?.message ?? ''})`).join(' | ')}`)
+}
+
+/** What is inaccessible or too wide in the page, in dark at 390 pixels or in light at 1440. */
+export async function layoutFaults(page) {
+  const faults = []
+  for (const [width, colorScheme] of [[390, 'dark'], [1440, 'light']]) {
+    await page.setViewportSize({ width, height: 900 })
+    await page.emulateMedia({ colorScheme })
+    faults.push(...(await axeFaults(page)))
+    const overflow = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth)
+    if (overflow !== 0) faults.push(`${overflow} pixels too wide at ${width}`)
+  }
+  return faults
 }
 
 /** Runs the checks in their order, and answers how many failed. */

@@ -1,6 +1,7 @@
 // Every page, with data, in the sizes and colours that readers have.
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { axeFaults, becomes, caller, launch, openPage, runChecks, startNode } from './browser.mjs'
 
@@ -44,7 +45,7 @@ const everyPage = Object.entries({
 })
 
 async function fits(width, colorScheme) {
-  const { page, complaints, settled } = await openPage(browser, { viewport: { width, height: 900 }, colorScheme, reducedMotion: 'reduce' })
+  const { page, complaints, settled } = await openPage(browser, { viewport: { width, height: 900 }, colorScheme })
   await page.addInitScript(() => sessionStorage.setItem('leat-token', 'pages'))
   const faults = []
   for (const [path, heading] of everyPage) {
@@ -62,6 +63,13 @@ async function fits(width, colorScheme) {
 
 check('every page is fit for all at 390 pixels, dark', () => fits(390, 'dark'))
 check('every page is fit for all at 1600 pixels, light', () => fits(1600, 'light'))
+
+check('the types of the console are those of the API', async () => {
+  writeFileSync(`${folder}/openapi.json`, JSON.stringify(await call('GET', '/openapi.json')))
+  const args = [`${folder}/openapi.json`, '-o', 'src/api/schema.d.ts', '--check']
+  const { status } = spawnSync('node_modules/.bin/openapi-typescript', args, { cwd: new URL('..', import.meta.url) })
+  assert.equal(status, 0, 'src/api/schema.d.ts does not fit the API: run make console')
+})
 
 const failed = await runChecks('pages', checks)
 await browser.close()

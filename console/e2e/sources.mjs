@@ -1,6 +1,6 @@
 // A source from its creation to its deletion, with a real database and the keyboard alone.
 import assert from 'node:assert/strict'
-import { axeFaults, becomes, caller, launch, openPage, press, runChecks, startNode, tabTo } from './browser.mjs'
+import { becomes, caller, launch, layoutFaults, openPage, press, runChecks, startNode, tabTo } from './browser.mjs'
 import { findPostgres, startPostgres } from './postgres.mjs'
 
 const [folder] = process.argv.slice(2)
@@ -27,8 +27,8 @@ process.on('exit', () => node.kill())
 const call = caller(node, 'sources')
 const browser = await launch()
 
-async function signedIn(token, options) {
-  const opened = await openPage(browser, { reducedMotion: 'reduce', ...options })
+async function signedIn(token) {
+  const opened = await openPage(browser)
   await opened.page.addInitScript((secret) => sessionStorage.setItem('leat-token', secret), token)
   return opened
 }
@@ -39,16 +39,7 @@ const button = (name) => page.getByRole('button', { name, exact: true })
 const confirm = (name) => press(page, page.getByRole('dialog').getByRole('button', { name, exact: true }))
 const tick = (name) => press(page, page.getByRole('checkbox', { name }), 'Space')
 const tables = () => page.getByRole('list', { name: 'Tables' }).locator('li .state').allInnerTexts()
-
-/** Fails if the page is inaccessible or too wide, in light at 1440 pixels or in dark at 390. */
-async function fits() {
-  for (const [width, colorScheme] of [[390, 'dark'], [1440, 'light']]) {
-    await page.setViewportSize({ width, height: 900 })
-    await page.emulateMedia({ colorScheme })
-    assert.deepEqual(await axeFaults(page), [])
-    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth), 0)
-  }
-}
+const fits = async () => assert.deepEqual(await layoutFaults(page), [])
 
 check('tables are chosen, and what stands in their way is shown with its SQL', async () => {
   await open('/')

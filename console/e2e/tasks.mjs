@@ -303,8 +303,32 @@ check('see that a node or a group is behind, or a disk fills: 0 clicks', async (
     const panel = page.locator('section', { has: page.getByRole('heading', { name: 'Nodes' }) })
     await panel.getByText('1 of 2 unreachable').waitFor()
     await panel.getByText('3.0 GB free of 100 GB').waitFor()
-    assert.equal(await panel.locator('.disk span').evaluate((bar) => bar.style.width), '3%')
+    assert.equal(await panel.locator('.disk span').evaluate((bar) => bar.style.width), '97%')
   })
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
+})
+
+check('find the transaction that holds readers back, and abort it: 2 clicks and a confirmation', async () => {
+  const open = { transactional_id: '<i>till/1</i>', started_ms: Date.now() - 20 * hour, deadline_ms: Date.now() + hour }
+  const partitions = [0, 1].map((partition) => ({ topic: 'orders', partition, withheld: 6 }))
+  const young = { ...open, age_ms: 900, partitions: [{ topic: 'sales', partition: 0, withheld: 1 }] }
+  const topic = await call('GET', '/broker/topics/orders')
+  const detail = topic.detail.map((p) => ({ ...p, next_offset: 50, hidden: 20, held_by: { ...open, records: 6 } }))
+  const aborted = []
+  await page.route('**/transactions?*', (route) => route.fulfill({ json: { transactions: [{ ...open, age_ms: 20 * hour, partitions }, young] } }))
+  await page.route('**/broker/topics/orders', (route) => route.fulfill({ json: aborted.length > 0 ? topic : { ...topic, detail } }))
+  await page.route('**/transactions/abort', (route) => (aborted.push(route.request().postDataJSON()), route.fulfill({ json: { ok: true } })))
+  const note = page.getByText('The transaction <i>till/1</i> has been open for 20 h, and holds back 12 records of orders.')
+  await page.goto(`${node.address}/#/groups`)
+  await note.waitFor()
+  await within(3, '/', async () => {
+    await page.locator('.attention li', { hasText: 'The transaction' }).getByRole('link').click() // there is only one
+    await page.getByText(/^60 records, /).waitFor()
+    await note.getByRole('button', { name: 'Abort' }).click()
+    await page.getByRole('dialog').getByRole('button', { name: 'Abort' }).click()
+    await note.waitFor({ state: 'detached' })
+  })
+  assert.deepEqual(aborted, [{ transactional_id: open.transactional_id }])
   await page.unrouteAll({ behavior: 'ignoreErrors' })
 })
 
@@ -374,6 +398,18 @@ check('the list holds still under the pointer, and says how many are new', async
   assert.match(await first(), /Nicht klingeln/)
   await button('2 new').click()
   await becomes(async () => (await first()).includes('90002'), true)
+})
+
+check('the next records replace those under the pointer, and a link into a gap opens no other record', async () => {
+  await page.goto(`${node.address}/#/topics/orders?partition=0&offset=0`)
+  await button('0 · 0').waitFor()
+  await button('Next 100').click()
+  await button('0 · 100').waitFor()
+  const json = await call('GET', '/broker/topics/orders/records?partition=0&offset=9&limit=1')
+  await page.route('**/orders/records?*', (route) => route.fulfill({ json }), { times: 1 })
+  await page.goto(`${node.address}/#/topics/orders?partition=0&offset=5&open=1`)
+  await page.getByText('There is no record at offset 5.').waitFor()
+  assert.equal(await page.getByRole('complementary').count(), 0)
 })
 
 check('a pasted JSON value is one record, and a link to a record opens it', async () => {

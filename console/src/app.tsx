@@ -25,6 +25,7 @@ import { Dialogs, Toast } from './ui/parts'
 type Section = { path: string; title: string; scopes: Scope[] }
 const sections: Section[] = [
   { path: 'queries', title: 'Queries', scopes: ['query'] },
+  { path: 'sql', title: 'SQL', scopes: ['query'] },
   { path: 'topics', title: 'Topics', scopes: ['consume', 'produce'] },
   { path: 'sources', title: 'Sources', scopes: sourceScopes },
   { path: 'groups', title: 'Groups', scopes: ['consume'] },
@@ -137,6 +138,8 @@ function Content({ path: [section, name, part] }: { path: string[] }) {
       if (name === undefined) return <Queries />
       if (part === 'edit') return <Later<Edited> key={`edit ${name}`} load={editor} props={{ name }} />
       return <Query key={name} name={name} />
+    case 'sql':
+      return <Later key="sql" load={sql} props={{}} />
     case 'topics':
       return name === undefined ? <Topics /> : <Topic key={name} name={name} />
     case 'sources':
@@ -155,6 +158,8 @@ function Content({ path: [section, name, part] }: { path: string[] }) {
   }
   return <h1>There is no such page</h1>
 }
+
+const sql = (): Promise<ComponentType> => import('./pages/sql').then((module) => module.Sql)
 
 type Edited = { name?: string }
 const editor = (): Promise<ComponentType<Edited>> => import('./pages/edit').then((module) => module.Edit)

@@ -27,8 +27,8 @@ export function isAbandoned({ lag, last_hour, members }: Behind): boolean {
 }
 
 export type Target = { kind: 'start' | 'end' | 'time' | 'offset'; time: string; partition: number; offset: number }
-/** What a reset does to a partition: the offset that comes next, before and after. */
-export type Move = { partition: number; from: number; to: number }
+/** What a reset does to a partition: the offset that comes next, before and after. With `gaps`, some offsets belong to aborted transactions. */
+export type Move = { partition: number; from: number; to: number; gaps: boolean }
 
 /** What a reset to a place would change. Nothing is written. */
 export async function movesOf(topic: string, group: string, target: Target, signal: AbortSignal): Promise<Move[]> {
@@ -36,12 +36,12 @@ export async function movesOf(topic: string, group: string, target: Target, sign
   const [{ detail }, committed] = await Promise.all([call('get', '/broker/topics/{topic}', { path, signal }), committedOf(topic, group, signal)])
   const parts = detail.filter((p) => target.kind !== 'offset' || p.partition === target.partition)
   return Promise.all(
-    parts.map(async ({ partition, first_offset, next_offset }) => {
+    parts.map(async ({ partition, first_offset, next_offset, hidden = 0 }) => {
       const to = { start: first_offset, end: next_offset, offset: Math.min(next_offset, Math.max(first_offset, target.offset)), time: next_offset }[target.kind]
       const from = committed.get(partition) ?? first_offset
-      if (target.kind !== 'time') return { partition, from, to }
+      if (target.kind !== 'time') return { partition, from, to, gaps: hidden > 0 }
       const { messages } = await call('get', '/broker/consume/{topic}/{group}/{partition}', { path: { topic, group: 'console', partition: String(partition) }, query: { from: target.time, limit: 1 } as object, signal })
-      return { partition, from, to: messages[0]?.offset ?? next_offset }
+      return { partition, from, to: messages[0]?.offset ?? next_offset, gaps: hidden > 0 }
     }),
   )
 }

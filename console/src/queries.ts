@@ -1,7 +1,7 @@
 import type { QueryProgress, QueryStatus } from './api/client'
 import { isObject, type Json, type JsonObject } from './api/json'
 import { deadOf, type Failures } from './api/logs'
-import { inputsOf, stagesOf } from './stages'
+import { inputsOf, queriesReadBy, stagesOf } from './stages'
 import { count, duration, localTime, percent, plural, short } from './ui/format'
 
 /** What needs a hand, in full and in a few words. */
@@ -18,6 +18,9 @@ export function specOf({ spec, sql }: QueryStatus): JsonObject {
 
 /** The topics that a query reads. */
 export const sourcesOf = (spec: JsonObject): string[] => [...new Set(inputsOf(spec).map((input) => text(input['topic'])).filter(Boolean))]
+
+/** The topics and the other queries that a query reads. */
+export const readsOf = (q: QueryStatus): string[] => [...sourcesOf(specOf(q)), ...queriesReadBy(specOf(q))]
 
 export type Sink = { kind: string; name: string; log: string }
 
@@ -78,6 +81,9 @@ export function windowHolder(q: QueryStatus): { name: string; why: string } | un
   return { name: `${first.topic}/${first.partition}`, why }
 }
 
+/** A message of the node, with its times in the reader's zone. Times in quotes are data, and stay as they are. */
+const inLocalTime = (message: string): string => message.replace(/(?<= )\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => localTime(Date.parse(time)))
+
 const manyLate = { rows: 100, share: 0.05 }
 
 /** What needs a hand, and which. */
@@ -90,13 +96,13 @@ export function troublesOf(q: QueryStatus): Trouble[] {
   if (stale) {
     const age = duration(stale.age_ms)
     const told = stale.reason === 'query_failed' && q.state === 'failed' // the first trouble has the error
-    const text = told ? `The result is stale, ${age} old.` : `The result is stale, ${age} old: ${stale.message}.`
-    found.push({ level: 'amber', text, brief: `stale, ${age} old`, ...(told ? {} : { remedy: `${capital(stale.advice)}.` }) })
+    const text = told ? `The result is stale, ${age} old.` : `The result is stale, ${age} old: ${inLocalTime(stale.message)}.`
+    found.push({ level: 'amber', text, brief: `stale, ${age} old`, ...(told ? {} : { remedy: `${capital(inLocalTime(stale.advice))}.` }) })
   }
   for (const { reason, message, advice } of q.waiting ?? []) {
     if (stale && (reason === 'source' || message === stale.message)) continue
     const fix = reason === 'partition' && !q.sql && advice.includes('add "idle_timeout"') ? { fix: 'idle_timeout' as const } : {}
-    found.push({ level: 'amber', text: capital(message), brief: reason === 'sink' ? 'its sink waits' : message, remedy: `${capital(advice)}.`, ...fix })
+    found.push({ level: 'amber', text: capital(message), brief: reason === 'sink' ? 'its sink waits' : reason === 'transaction' ? 'waits for a transaction' : message, remedy: `${capital(advice)}.`, ...fix })
   }
   if ((q.state === 'running' || q.state === 'completed') && allFail(q.rows)) {
     found.push({ level: 'red', text: `No row has come out, and ${count(deadOf(q.rows))} ${deadOf(q.rows) === 1 ? 'has' : 'have'} failed.`, brief: 'every row fails', remedy: 'The dead letters have the reasons.', fix: 'letters' })

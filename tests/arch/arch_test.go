@@ -157,7 +157,7 @@ var layers = map[string][]string{
 	"cluster/split":              {"cluster/fsm", "cluster/proposal", "cluster/reads", "cluster/state", "log/bus", "internal/fault", "internal/tick", "log"},
 	"cluster":                    {"cluster/transactions", "cluster/control", "internal/tick", "cluster/reads", "cluster/split", "cluster/backup", "cluster/disk", "cluster/host", "cluster/repair", "cluster/internal/durable", "cluster/internal/raftfault", "cluster/internal/wire", "cluster/state", "cluster/proposal", "cluster/fsm", "cluster/batch", "cluster/raftlog", "cluster/peer", "cluster/membership", "log", "log/compaction", "log/bus", "internal/fault"},
 	"client":                     {}, // what other programs import
-	"console":                    {"examples", "operators/aggregates", "queries/expr/functions", "queries/plan", "queries/spec"},
+	"console":                    {"examples", "operators/aggregates", "queries/expr/functions", "queries/plan", "queries/spec", "queries/sql/scalar"},
 	"api/jsonschema":             {},
 	"api/groups":                 {"log", "log/bus", "internal/fault", "internal/tick"},
 	"api":                        {"api/sources", "queries/source", "queries/source/store", "console", "api/access", "api/gate", "api/groups", "api/jsonschema", "api/httperror", "api/keys", "api/node", "api/queries", "api/records", "api/schemas", "api/transport", "cluster/kv", "queries", "queries/monitor", "queries/engine", "queries/oneshot", "codecs", "codecs/registry", "log", "log/bus", "internal/fault", "internal/usertext"},

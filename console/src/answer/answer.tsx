@@ -1,27 +1,48 @@
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useRef } from 'preact/hooks'
 import { call, type QueryStatus } from '../api/client'
-import { inlineJson, type Json, type JsonObject } from '../api/json'
+import type { Json } from '../api/json'
 import { useLive } from '../live'
 import { route, setParams } from '../route'
-import { count, figure, plural } from '../ui/format'
-import { Later } from '../ui/later'
+import { Choice } from '../ui/choice'
+import { count, plural } from '../ui/format'
 import { NoRows } from '../ui/norows'
 import { Panel, Problem, Time } from '../ui/parts'
+import { Chart } from './chart'
+import { loadCharted, type Charted } from './charted'
 import { LatestRows } from './latest'
+import { Lines } from './lines'
 import { Closed } from './load'
-import type { PlotProps } from './plot'
 import type { Shape } from './shape'
-import { addRows, boundOf, numberOf, plotted, valuesOf, type Plotted, type Windows } from './windows'
+import { addRows, boundOf, plotted, valuesOf, type Windows } from './windows'
 
-const plot = () => import('./plot').then((module) => module.Plot)
 const choices = [100, 500, 2000]
 
-/** What a query with groups says: its windows over time, or its groups side by side, and the newest row of each group. */
-export function Answer({ query, shape }: { query: QueryStatus; shape: Shape }) {
+/** The result of a query as a plot and, if its rows replace each other, as a table of the present ones. */
+export function Answer({ query, shape }: { query: QueryStatus; shape: Shape | undefined }) {
+  if (!shape || shape.start === '') return <WithoutWindows query={query} shape={shape} />
   return (
     <>
-      {shape.start !== '' && <OverTime query={query} shape={shape} />}
+      <OverTime query={query} shape={shape} />
       <LatestRows query={query} shape={shape} />
+    </>
+  )
+}
+
+function WithoutWindows({ query, shape }: { query: QueryStatus; shape: Shape | undefined }) {
+  const seen = useRef<{ version: string; charted: Charted | undefined } | undefined>(undefined)
+  const live = useLive(async (signal) => {
+    const version = `${query.results_from}/${query.rows.out}` // the rows are read again only when they have changed
+    if (seen.current?.version !== version) seen.current = { version, charted: await loadCharted(query, shape, signal) }
+    return seen.current
+  }, `chart/${query.name}`)
+  if (!live.data && live.error === undefined) return null // the order of the table depends on the plot
+  const charted = live.data?.charted
+  const aside = charted?.whole === false ? `the newest ${plural(charted.rows.length, 'row')}` : undefined
+  return (
+    <>
+      {charted && live.error !== undefined && <Problem error={live.error} />}
+      {charted && <Chart rows={charted.rows} axes={charted.axes} shape={shape} name={query.name} aside={aside} unordered />}
+      {shape && <LatestRows query={query} shape={shape} time={charted?.axes.time?.member} />}
     </>
   )
 }
@@ -73,6 +94,17 @@ function OverTime({ query, shape }: { query: QueryStatus; shape: Shape }) {
   const step = plotted(data.closed, data.open, shape, member, 2, 0).stepMs
   const before = shape.sessions ? undefined : spanBefore(step)
   const drawn = plotted(data.closed, data.open, shape, member, most, comparing && before ? before[0] : 0)
+  const when = (start: number) => {
+    const [row] = (data.open.get(start) ?? data.closed.get(start))?.values() ?? []
+    const until = boundOf(row?.[shape.end]) ?? start
+    return (
+      <>
+        <Time ms={start} />
+        {until > start && <> to <Time ms={until} /></>}
+        {data.open.has(start) && <span class="open"> still open</span>}
+      </>
+    )
+  }
   return (
     <Panel
       title={<Choice label="Aggregate" options={values.map((name) => [name, name])} chosen={member} choose={(of) => setParams({ of })} />}
@@ -88,67 +120,8 @@ function OverTime({ query, shape }: { query: QueryStatus; shape: Shape }) {
       }
     >
       {live.error !== undefined && <Problem error={live.error} />}
-      <Drawn drawn={drawn} dots={shape.sessions} name={`${member} of ${query.name}`} before={comparing ? before : undefined} closed={data.closed} open={data.open} end={shape.end} />
+      <Lines drawn={drawn} dots={shape.sessions} name={`${member} of ${query.name}`} before={comparing ? before : undefined} over={plural(drawn.starts.length, 'window')} when={when} />
       {query.rows.out === 0 && <NoRows query={query} />}
     </Panel>
   )
-}
-
-/** A few choices side by side, of which one counts. */
-function Choice(props: { label: string; options: [string, string][]; chosen: string; choose: (value: string) => void; after?: string }) {
-  return (
-    <span class="choice" role="group" aria-label={props.label}>
-      {props.options.map(([value, text]) => (
-        <button key={value} type="button" aria-pressed={value === props.chosen} onClick={() => props.choose(value)}>
-          {text}
-        </button>
-      ))}
-      {props.after !== undefined && <span class="quiet small">{props.after}</span>}
-    </span>
-  )
-}
-
-/** The plot, and under it the values of the window at the pointer or, without one, the newest. */
-function Drawn({ drawn, dots, name, before, closed, open, end }: { drawn: Plotted; dots: boolean; name: string; before: [ms: number, name: string] | undefined; closed: Windows; open: Windows; end: string }) {
-  const [at, setAt] = useState<number>()
-  const [chosen, setChosen] = useState<ReadonlyMap<string, boolean>>(new Map()) // whether the reader wants a line drawn
-  const { starts, lines, towering } = drawn
-  const hidden = useMemo(() => new Set(lines.map((line) => line.label).filter((label) => !(chosen.get(label) ?? label !== towering))), [drawn, chosen])
-  const index = at === undefined || at >= starts.length ? starts.length - 1 : at
-  const start = starts[index]!
-  const row = [...(open.get(start) ?? closed.get(start) ?? new Map<string, JsonObject>()).values()][0]
-  const until = boundOf(row?.[end]) ?? start
-  const toggle = (label: string) => setChosen(new Map(chosen).set(label, hidden.has(label)))
-  const props: PlotProps = { plotted: drawn, hidden, dots, point: setAt, label: `${name}: ${plural(lines.length, 'line')} over ${plural(starts.length, 'window')}` }
-  return (
-    <>
-      <Later<PlotProps> load={plot} props={props} />
-      <div class="legend">
-        <span class="when">
-          <Time ms={start} />
-          {until > start && (
-            <>
-              {' to '}
-              <Time ms={until} />
-            </>
-          )}
-          {open.has(start) && <span class="open"> still open</span>}
-        </span>
-        {lines.map((line, i) => (
-          <button key={line.label} type="button" class="plain" aria-pressed={!hidden.has(line.label)} onClick={() => toggle(line.label)}>
-            <i class="key" style={{ background: `var(--series-${i})` }} aria-hidden="true" />
-            <span class="group">{line.label}</span> <b>{shown(line.closed[index] ?? line.open[index], line.stored(start))}</b>
-            {before !== undefined && <span class="quiet">{shown(line.before[index], line.stored(start - before[0]))}</span>}
-          </button>
-        ))}
-      </div>
-      {towering !== undefined && !chosen.has(towering) && <p class="quiet small">The sum of the other groups is not drawn, because it would flatten these lines. Choose it above to draw it.</p>}
-      {before !== undefined && <p class="quiet small">Dotted lines, and the second numbers: the same time {before[1]}.</p>}
-    </>
-  )
-}
-
-/** A value of a line: with all its digits if a row has it, and rounded if it combines several groups. */
-function shown(drawn: number | null | undefined, stored: Json | undefined): string {
-  return drawn == null ? '–' : numberOf(stored) === null ? figure(drawn) : inlineJson(stored ?? null)
 }

@@ -13,11 +13,11 @@ const text = (value: Json | undefined): string => (value === undefined || value 
 const quoted = (cell: string): string => (/[",\r\n]|^\s|^\\\.$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell)
 const line = (cells: string[]): string => `${cells.map(quoted).join(',') || '""'}\r\n` // readers skip blank lines
 
-/** The rows as the text of a file. Numbers keep all their digits. CSV is for people, so its times are not numbers. */
-export function fileOf(rows: Json[], kind: FileKind): string {
+/** The rows as the text of a file. Numbers keep all their digits. CSV is for people, so its times are not numbers, unless its columns are declared. */
+export function fileOf(rows: Json[], kind: FileKind, declared?: string[]): string {
   if (kind === 'ndjson') return rows.map((row) => `${inlineJson(row)}\n`).join('')
-  const columns = columnsOf(rows, Infinity)
-  const times = new Set(columns.filter((name) => hasTimes(name, rows)))
+  const columns = declared ?? columnsOf(rows, Infinity)
+  const times = new Set(columns.filter((name) => !declared && hasTimes(name, rows)))
   const cell = (name: string, value: Json | undefined) => (typeof value === 'number' && times.has(name) ? exactTime(value) : text(value))
   const lines = rows.map((row) => (isObject(row) ? columns.map((name) => cell(name, memberOf(row, name))) : [text(row)]))
   return [columns.length > 0 ? columns.map(heading) : ['value'], ...lines].map(line).join('')

@@ -7,7 +7,7 @@ import { download, fileOf, type FileKind } from './export'
 const mostRows = 200_000 // a browser holds them all in memory
 
 /** Saves all rows that pages() gives, however many are shown. `command` reads more than a browser can hold. `note` says what is easily mistaken about the file. */
-export function ExportButtons({ name, pages, command, note }: { name: string; command: string; note?: string | undefined; pages: (signal: AbortSignal) => AsyncIterable<Json[]> | Json[][] }) {
+export function ExportButtons({ name, pages, command, note, columns }: { name: string; columns?: string[]; command: string; note?: string | undefined; pages: (signal: AbortSignal) => AsyncIterable<Json[]> | Json[][] }) {
   const [read, setRead] = useState<number>()
   const stop = useRef<AbortController | undefined>(undefined)
   useEffect(() => () => stop.current?.abort(), [])
@@ -21,7 +21,7 @@ export function ExportButtons({ name, pages, command, note }: { name: string; co
         setRead(rows.length)
         if (rows.length >= mostRows) break
       }
-      download(name, fileOf(rows, kind), kind)
+      download(name, fileOf(rows, kind, columns), kind)
       const saved = rows.length >= mostRows ? `The first ${count(rows.length)} rows are saved. The client reads all: ${command}` : `${plural(rows.length, 'row')} saved`
       if (note === undefined) tell(saved)
       else tellWarning(`${saved}. ${note}`)

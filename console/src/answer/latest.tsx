@@ -1,27 +1,21 @@
 import { useMemo, useRef } from 'preact/hooks'
-import { address, call, curl, isPassing, type QueryStatus } from '../api/client'
-import { inlineJson, isObject, type Json, type JsonObject } from '../api/json'
+import { address, curl, isPassing, type QueryStatus } from '../api/client'
+import { inlineJson, isObject, type Json } from '../api/json'
+import { mostRows, viewPages } from '../api/logs'
 import { useLive } from '../live'
 import { route, setParams } from '../route'
+import { Choice } from '../ui/choice'
 import { count, plural } from '../ui/format'
+import { Pager } from '../ui/pager'
 import { CopyCurl, Panel, Problem } from '../ui/parts'
 import { RowTable } from '../ui/rows'
+import { Bars } from './bars'
 import { ExportButtons } from './exportbuttons'
 import type { Shape } from './shape'
-import { labelOf, numberOf, valuesOf } from './windows'
+import { labelOf, valuesOf } from './windows'
 
 const perPage = 10
-const perCall = 1000
 const path = '/queries/{query}/view'
-
-async function* viewPages(name: string, order: string, signal: AbortSignal): AsyncGenerator<Json[]> {
-  for (let after: string | undefined; ; ) {
-    const answer = await call('get', path, { path: { query: name }, query: { order, limit: perCall, ...(after === undefined ? {} : { after }) }, signal })
-    yield (answer.rows ?? []) as Json[]
-    if (!answer.next) return
-    after = answer.next
-  }
-}
 
 const holds = (row: Json, wanted: string): boolean => (isObject(row) ? Object.values(row) : [row]).some((value) => (typeof value === 'string' ? value : inlineJson(value)).toLowerCase().includes(wanted))
 
@@ -35,15 +29,15 @@ async function collect(name: string, order: string, wanted: string, most: number
   for await (const page of viewPages(name, order, signal)) {
     looked += page.length
     rows.push(...(wanted === '' ? page : page.filter((row) => holds(row, wanted))))
-    if (rows.length > most) return { rows, looked, whole: page.length < perCall }
+    if (rows.length > most) return { rows, looked, whole: page.length < mostRows }
   }
   return { rows, looked, whole: true }
 }
 
-/** The newest row of each group, or the rows of a table as it stands, sorted by the node. */
-export function LatestRows({ query, shape }: { query: QueryStatus; shape: Shape }) {
+/** The newest row of each group, or the rows of a table as it stands, sorted by the node. `time` is the member that they are plotted by. */
+export function LatestRows({ query, shape, time }: { query: QueryStatus; shape: Shape; time?: string | undefined }) {
   const { params } = route.value
-  const [largest] = shape.start === '' ? shape.aggregates : []
+  const [largest] = time !== undefined ? [time] : shape.start === '' ? shape.aggregates : []
   const order = params.get('order') ?? (largest === undefined ? '' : `-${largest}`)
   const search = params.get('find') ?? ''
   const page = Math.max(0, Number(params.get('rows') ?? 1) - 1) || 0
@@ -73,13 +67,13 @@ export function LatestRows({ query, shape }: { query: QueryStatus; shape: Shape 
         <>
           <input type="search" data-search placeholder="Search  /" aria-label={`Search ${one}s`} value={search} onInput={(e) => setParams({ find: e.currentTarget.value, rows: undefined })} />
           <ExportButtons name={query.name} command={`leat query view ${query.name} --to FILE`} pages={(signal) => viewPages(query.name, order, signal)} />
-          <CopyCurl command={() => curl('get', address(path, { query: query.name }, { order, limit: perCall }))} />
+          <CopyCurl command={() => curl('get', address(path, { query: query.name }, { order, limit: mostRows }))} />
         </>
       }
     >
       {live.error !== undefined && <Problem error={live.error} />}
       <div class={live.data ? '' : 'stale'}>
-      {shape.start === '' && one === 'group' && wanted === '' && page === 0 && <Bars rows={found.rows} shape={shape} by={by} choose={(name) => setParams({ order: `-${name}`, rows: undefined })} />}
+      {shape.start === '' && time === undefined && one === 'group' && wanted === '' && page === 0 && <Ranking rows={found.rows} shape={shape} by={by} choose={(name) => setParams({ order: `-${name}`, rows: undefined })} />}
       {rows.length === 0 ? (
         <p class="empty">No {one} has “{search}” in it.</p>
       ) : (
@@ -91,17 +85,7 @@ export function LatestRows({ query, shape }: { query: QueryStatus; shape: Shape 
         />
       )}
       </div>
-      {(page > 0 || !last) && (
-        <p class="row pages">
-          <button type="button" disabled={page === 0} onClick={() => setParams({ rows: page === 1 ? undefined : String(page) })}>
-            Previous
-          </button>
-          {count(page * perPage + 1)} to {count(page * perPage + rows.length)}
-          <button type="button" disabled={last} onClick={() => setParams({ rows: String(page + 2) })}>
-            Next
-          </button>
-        </p>
-      )}
+      <Pager page={page} perPage={perPage} shown={rows.length} last={last} turn={(to) => setParams({ rows: to === 0 ? undefined : String(to + 1) })} />
     </Panel>
   )
 }
@@ -109,34 +93,13 @@ export function LatestRows({ query, shape }: { query: QueryStatus; shape: Shape 
 const shownBars = 12
 
 /** The groups side by side, by one of their numbers: the one that they are sorted by. */
-function Bars({ rows, shape, by, choose }: { rows: Json[]; shape: Shape; by: string; choose: (name: string) => void }) {
+function Ranking({ rows, shape, by, choose }: { rows: Json[]; shape: Shape; by: string; choose: (name: string) => void }) {
   const objects = rows.filter(isObject)
   const values = valuesOf(objects.slice(0, 100), shape)
-  const member = values.includes(by) ? by : undefined
-  const shown = member === undefined ? [] : objects.slice(0, shownBars).map((row: JsonObject) => ({ label: labelOf(row, shape.groups), value: numberOf(row[member]) ?? 0, text: inlineJson(row[member] ?? null) }))
-  const most = Math.max(...shown.map(({ value }) => Math.abs(value)), 1e-9)
   return (
-    <figure class="bars">
-      <figcaption class="choice" role="group" aria-label="Aggregate">
-        {values.map((name) => (
-          <button key={name} type="button" aria-pressed={name === member} onClick={() => choose(name)}>
-            {name}
-          </button>
-        ))}
-      </figcaption>
-      <ol>
-        {shown.map(({ label, value, text }) => (
-          <li key={label}>
-            <span class="group" title={label}>
-              {label}
-            </span>
-            <span class="track">
-              <span class={value < 0 ? 'below' : ''} style={{ width: `${(100 * Math.abs(value)) / most}%` }} />
-            </span>
-            <b>{text}</b>
-          </li>
-        ))}
-      </ol>
-    </figure>
+    <div class="ranking">
+      <Choice label="Aggregate" options={values.map((name) => [name, name])} chosen={by} choose={choose} />
+      {values.includes(by) && <Bars rows={objects.slice(0, shownBars)} groups={shape.groups} member={by} />}
+    </div>
   )
 }

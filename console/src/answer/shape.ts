@@ -28,11 +28,14 @@ function functionsOf(aggregate: Json | undefined): Map<string, string> {
   return new Map([...named, ...listed])
 }
 
-const together: Record<string, Together> = { count: 'sum', count_if: 'sum', sum: 'sum', max: 'greatest', min: 'least' }
+const together: Record<string, Together> = { count: 'sum', count_if: 'sum', sum: 'sum', max: 'greatest', max_all: 'greatest', min: 'least', min_all: 'least' }
+
+/** The shape of rows whose groups and aggregates are not known. */
+export const tableShape: Shape = { start: '', end: '', groups: [], aggregates: [], sessions: false, together: () => 'median', zero: () => false }
 
 /** Undefined for a query that gives rows one after the other: it has neither groups nor a table. */
 export function shapeOf(spec: JsonObject, isTable: boolean): Shape | undefined {
-  if (!('aggregate' in spec || 'group_by' in spec)) return isTable ? { start: '', end: '', groups: [], aggregates: [], sessions: false, together: () => 'sum', zero: () => false } : undefined
+  if (!('aggregate' in spec || 'group_by' in spec)) return isTable ? tableShape : undefined
   const { select } = spec
   // With "select" a member has another name, or is left out.
   const nameOf = (inner: string): string => (isObject(select) ? (Object.entries(select).find(([, text]) => expression(text) === inner)?.[0] ?? '') : inner)

@@ -4,6 +4,9 @@ import type { Shape, Together } from './shape'
 /** Rows by the start of their window, then by their group. */
 export type Windows = Map<number, Map<string, JsonObject>>
 
+/** What the values on a time axis are. 'clock' and 'hour' are times of day without a date. */
+export type TimeUnit = 'instant' | 'day' | 'month' | 'year' | 'clock' | 'hour'
+
 export const numberOf = (value: Json | undefined): number | null => (typeof value === 'number' ? value : value instanceof Exact ? Number(value.text) : null)
 
 /** The bound of a window in milliseconds. SQL writes it as a text. */
@@ -36,8 +39,8 @@ export function valuesOf(rows: Iterable<JsonObject>, shape: Shape): string[] {
 
 /** A line of the plot; its values stand beside the starts of the windows. `stored` has them as they are in the row of a window, if there is one. */
 export type Line = { label: string; closed: (number | null)[]; open: (number | null)[]; before: (number | null)[]; stored: (start: number) => Json | undefined }
-/** `fromZero` says that heights can be compared with each other. `towering` labels a sum of other groups that would flatten the real lines. */
-export type Plotted = { starts: number[]; lines: Line[]; stepMs: number; fromZero: boolean; towering: string | undefined }
+/** `fromZero` says that heights can be compared with each other. `towering` labels a sum of other groups that would flatten the real lines. `irregular` times have no step, so lines have no gaps. */
+export type Plotted = { starts: number[]; lines: Line[]; stepMs: number; irregular: boolean; fromZero: boolean; towering: string | undefined }
 
 export const mostLines = 7
 
@@ -57,6 +60,9 @@ function stepOf(starts: number[]): number {
   return step
 }
 
+/** The first and the last of the steps without any row stand for all of them. Steps such as months differ a little in length. */
+const emptyBetween = (from: number, to: number, stepMs: number): number[] => (to - from < 2.5 * stepMs ? [(from + to) / 2] : [from + stepMs, to - stepMs])
+
 /**
  * The lines of a member: one for each of the largest groups, and one for all others. `most` is how many windows are
  * drawn, and `agoMs` how far back the values are that each is compared with, 0 for none.
@@ -65,8 +71,9 @@ export function plotted(closed: Windows, open: Windows, shape: Shape, member: st
   const all = [...new Set([...closed.keys(), ...open.keys()])].sort((a, b) => a - b)
   const stepMs = stepOf(all)
   const shown = all.slice(-most)
-  // The first and the last of several windows without any row stand for all of them.
-  const starts = shown.flatMap((start, i) => (i > 0 && !shape.sessions && start - shown[i - 1]! > 1.5 * stepMs ? [...new Set([shown[i - 1]! + stepMs, start - stepMs]), start] : [start]))
+  const gaps = shown.map((start, i) => i > 0 && start - shown[i - 1]! > 1.5 * stepMs)
+  const irregular = shape.start === '' && 2 * gaps.filter(Boolean).length >= shown.length
+  const starts = shown.flatMap((start, i) => (gaps[i] && !shape.sessions && !irregular ? [...emptyBetween(shown[i - 1]!, start, stepMs), start] : [start]))
   const absent = shape.zero(member) && !shape.sessions ? 0 : null
   const valueAt = (windows: Windows, start: number, group: string) => numberOf(windows.get(start)?.get(group)?.[member])
   const orAbsent = (value: number | null) => value ?? absent
@@ -78,7 +85,8 @@ export function plotted(closed: Windows, open: Windows, shape: Shape, member: st
   const rest = ranked.slice(own.length)
   const how = shape.together(member)
   const groups: [string, (windows: Windows, start: number) => number | null][] = own.map((group) => [group, (windows, start) => valueAt(windows, start, group)])
-  if (rest.length > 0) groups.push([restOf[how].replace('#', String(rest.length)), (windows, start) => combine(rest.flatMap((group) => valueAt(windows, start, group) ?? []), how)])
+  const others = (windows: Windows, start: number) => [...(windows.get(start) ?? [])].flatMap(([group, row]) => (own.includes(group) ? [] : (numberOf(row[member]) ?? [])))
+  if (rest.length > 0) groups.push([restOf[how].replace('#', String(rest.length)), (windows, start) => combine(others(windows, start), how)])
   const opened = Math.min(...open.keys())
   const known = all[0] ?? 0 // what was before has not been read
   const lines = groups.map(([label, at], i): Line => {
@@ -92,5 +100,5 @@ export function plotted(closed: Windows, open: Windows, shape: Shape, member: st
   })
   const peaks = lines.map((line) => Math.max(0, ...[...line.closed, ...line.open].map((value) => Math.abs(value ?? 0))))
   const towers = rest.length > 0 && how === 'sum' && peaks.at(-1)! > 1.5 * Math.max(...peaks.slice(0, -1))
-  return { starts, lines, stepMs, fromZero: how === 'sum', towering: towers ? lines.at(-1)!.label : undefined }
+  return { starts, lines, stepMs, irregular, fromZero: how === 'sum', towering: towers ? lines.at(-1)!.label : undefined }
 }

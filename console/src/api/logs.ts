@@ -16,7 +16,7 @@ function lengthOf(log: LogName, query: QueryStatus): number {
   return log === 'results' ? rows.out : log === 'late' ? rows.late : deadOf(rows)
 }
 
-const mostRows = 1000 // of an answer
+export const mostRows = 1000 // of an answer
 const ends = new Map<string, number>() // by log: its end when it was last read
 
 /** The newest rows of a log, newest first; `first` is the offset of the newest. */
@@ -53,6 +53,16 @@ export async function* resultPages(query: QueryStatus, signal: AbortSignal): Asy
     if (rows.length === 0) return
     yield rows as Json[]
     offset = next_offset
+  }
+}
+
+/** The present rows of a query, in an order. */
+export async function* viewPages(name: string, order: string, signal: AbortSignal): AsyncGenerator<Json[]> {
+  for (let after: string | undefined; ; ) {
+    const answer = await call('get', '/queries/{query}/view', { path: { query: name }, query: { order, limit: mostRows, ...(after === undefined ? {} : { after }) }, signal })
+    yield (answer.rows ?? []) as Json[]
+    if (!answer.next) return
+    after = answer.next
   }
 }
 

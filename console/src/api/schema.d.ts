@@ -1754,6 +1754,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/transactions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * List the open transactions of Kafka producers, the oldest first.
+         * @description Needs a token with the scope admin or produce or consume, unless the server has no tokens.
+         */
+        get: operations["get_transactions"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/transactions/abort": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Abort an open transaction and fence its producer.
+         * @description Needs a token with the scope admin, unless the server has no tokens.
+         */
+        post: operations["post_transactions_abort"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
 }
 export type webhooks = Record<string, never>;
 export interface components {
@@ -1854,6 +1894,13 @@ export interface components {
             watermark: number | null;
         };
         QueryProgress: {
+            held_by?: {
+                deadline_ms: number;
+                partition: number;
+                records: number;
+                started_ms: number;
+                transactional_id: string;
+            };
             holds: boolean;
             idle: boolean;
             lag: number;
@@ -2231,6 +2278,13 @@ export interface operations {
                     "application/json": {
                         assigned: number[];
                         count: number;
+                        held_by?: {
+                            deadline_ms: number;
+                            partition: number;
+                            records: number;
+                            started_ms: number;
+                            transactional_id: string;
+                        }[];
                         messages: components["schemas"]["Message"][];
                         past_end?: number;
                         skipped?: number;
@@ -2317,6 +2371,13 @@ export interface operations {
                     "application/json": {
                         committed_offset: number | null;
                         count: number;
+                        held_by?: {
+                            deadline_ms: number;
+                            partition: number;
+                            records: number;
+                            started_ms: number;
+                            transactional_id: string;
+                        }[];
                         messages: components["schemas"]["Message"][];
                         next_offset: number;
                         past_end?: number;
@@ -2678,6 +2739,13 @@ export interface operations {
                 content: {
                     "application/json": {
                         count: number;
+                        held_by?: {
+                            deadline_ms: number;
+                            partition: number;
+                            records: number;
+                            started_ms: number;
+                            transactional_id: string;
+                        }[];
                         messages: {
                             attempt: number;
                             headers?: {
@@ -2937,6 +3005,14 @@ export interface operations {
                         detail: {
                             bytes: number;
                             first_offset: number;
+                            held_by?: {
+                                deadline_ms: number;
+                                partition: number;
+                                records: number;
+                                started_ms: number;
+                                transactional_id: string;
+                            };
+                            hidden?: number;
                             leader: string | null;
                             next_offset: number;
                             partition: number;
@@ -3075,6 +3151,13 @@ export interface operations {
                             partitions: {
                                 attempts?: number;
                                 committed_offset: number | null;
+                                held_by?: {
+                                    deadline_ms: number;
+                                    partition: number;
+                                    records: number;
+                                    started_ms: number;
+                                    transactional_id: string;
+                                };
                                 lag: number;
                                 leased?: number;
                                 member?: string | null;
@@ -6498,6 +6581,94 @@ export interface operations {
                         /** @constant */
                         ok: true;
                         required: boolean;
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    get_transactions: {
+        parameters: {
+            query?: {
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description List the open transactions of Kafka producers, the oldest first. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @constant */
+                        ok: true;
+                        transactions: {
+                            age_ms: number;
+                            deadline_ms: number;
+                            partitions: {
+                                partition: number;
+                                topic: string;
+                                withheld: number;
+                            }[];
+                            started_ms: number;
+                            state: string;
+                            transactional_id: string;
+                            withheld: number;
+                        }[];
+                        truncated: boolean;
+                        warnings?: string[];
+                    };
+                };
+            };
+            /** @description Refused. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Error"];
+                };
+            };
+        };
+    };
+    post_transactions_abort: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    transactional_id: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Abort an open transaction and fence its producer. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @constant */
+                        ok: true;
+                        transactional_id: string;
                     };
                 };
             };

@@ -4,12 +4,11 @@ import type { SyntaxNode } from '@lezer/common'
 import { isObject, type Json, type JsonObject } from '../api/json'
 import { groupedIn, membersOf as outputsOf } from '../stages'
 import { parseSpec } from '../written'
+import type { Call, Calls } from './calls'
 import { durations, grammar, named, ofWholeQuery, type Member } from './grammar'
 import { addedIn, inStage, pathAt, propertyAround, readsIn, treeOf, unquoted, type Read } from './outline'
 
 export type Field = { name: string; sample: string }
-type Call = [name: string, args: string, about: string]
-export type Calls = { functions: Call[]; aggregates: Call[]; steps: Member[] }
 /** What the node knows: its topics and namespaces, the fields of a topic, the functions of expressions, and the steps of queries. */
 export type Knowledge = { topics: () => Promise<string[]>; namespaces: () => Promise<string[]>; fields: (topic: string) => Promise<Field[]>; calls: () => Promise<Calls> }
 

@@ -1,6 +1,7 @@
 import type { Diagnostic } from '@codemirror/lint'
 import type { EditorState } from '@codemirror/state'
 import type { SyntaxNode } from '@lezer/common'
+import { codeUnits } from './editor'
 import { treeOf } from './outline'
 
 /** A problem as POST /queries/validate names it. Columns count characters, from 1. */
@@ -19,16 +20,6 @@ export function diagnosticOf(state: EditorState, problem: Problem): Diagnostic {
   const inner = inExpression.exec(problem.message)
   const range = token && inner ? insideString(state, token, Number(inner[1])) : { from, to: end }
   return { ...range, severity: 'error', message: problem.message.replace(inExpression, '') }
-}
-
-/** UTF-16 units of the first characters of a text. */
-function codeUnits(text: string, characters: number): number {
-  let units = 0
-  for (const character of text) {
-    if (characters-- <= 0) break
-    units += character.length
-  }
-  return units
 }
 
 /** The word at a column of the expression that a JSON string holds, escapes counted once. */

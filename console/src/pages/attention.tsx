@@ -7,13 +7,15 @@ import { shownState, troublesOf } from '../queries'
 import { link } from '../route'
 import { may } from '../session'
 import { lookOf, troublesOfSource, type Source } from '../sources'
-import { count, plural } from '../ui/format'
+import { count, duration, plural } from '../ui/format'
 import { Name, Panel, Problem, State } from '../ui/parts'
 import { Disk } from './cluster'
+import { useOverdueHolds, type Hold } from './transactions'
 
 const shown = 8
 const kinds = [
   ['source', 'sources'],
+  ['topic', 'topics'],
   ['query', 'queries'],
   ['group', 'groups'],
 ] as const
@@ -39,12 +41,19 @@ function needOfGroup(behind: Behind): Need[] {
   return why === undefined ? [] : [{ kind: 'group', name: behind.group, href: link(['groups'], { search: behind.group }), state: 'waiting', level: 'amber', text }]
 }
 
+/** The first hold of each topic is its oldest one. */
+function needOfTopic({ id, topic, records, ageMs }: Hold, index: number, all: Hold[]): Need[] {
+  const text = `The transaction ${id} has been open for ${duration(ageMs)}, and holds back ${plural(records, 'record')}.`
+  return all.findIndex((hold) => hold.topic === topic) < index ? [] : [{ kind: 'topic', name: topic, href: link(['topics', topic]), state: 'waiting', level: 'amber', text }]
+}
+
 const counted = (needs: Need[]) => kinds.map(([one, many]) => ({ one, many, n: needs.filter((need) => need.kind === one).length })).filter(({ n }) => n > 0)
 
 /** What is stuck, falls behind or is in danger; what has failed comes first. */
 export function Attention({ sources, queries }: { sources: Source[]; queries: QueryStatus[] }) {
   const groups = useLive(async (signal) => (may('consume') ? loadGroups(signal) : []), 'late groups', 10_000).data ?? []
-  const needs = [...sources.flatMap(needOfSource), ...queries.flatMap(needOfQuery), ...groups.flatMap(needOfGroup)].sort((a, b) => Number(b.level === 'red') - Number(a.level === 'red'))
+  const holds = useOverdueHolds().data ?? []
+  const needs = [...sources.flatMap(needOfSource), ...holds.flatMap(needOfTopic), ...queries.flatMap(needOfQuery), ...groups.flatMap(needOfGroup)].sort((a, b) => Number(b.level === 'red') - Number(a.level === 'red'))
   if (needs.length === 0) return null
   return (
     <Panel title="Needs a hand" aside={counted(needs).map(({ one, many, n }) => plural(n, one, many)).join(', ')}>

@@ -47,7 +47,7 @@ export function Cluster() {
             'Leads shards',
             'Keeps shards',
             right('Their records'),
-            'Free disk',
+            'Disk',
             right('Entries behind'),
             'Address',
           ]}
@@ -141,14 +141,14 @@ function Balance({ shards, done }: { shards: number; done: () => void }) {
   )
 }
 
-/** With less than its reserve free, a node refuses writes. */
+/** The bar fills with the used space. With less than its reserve free, a node refuses writes. */
 export function Disk({ free, total, reserve }: { free: number | undefined; total: number | undefined; reserve: number }) {
   if (free === undefined || total === undefined) return <>–</>
   const level = free < reserve ? 'state failed' : free < 2 * reserve ? 'state waiting' : ''
   return (
     <>
       <span class="disk" aria-hidden="true">
-        <span style={{ width: `${(100 * free) / total}%` }} />
+        <span style={{ width: `${(100 * (total - free)) / total}%` }} />
       </span>{' '}
       <span class={level}>
         {bytes(free)} <span class="quiet">free of {bytes(total)}</span>

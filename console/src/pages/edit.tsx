@@ -1,11 +1,14 @@
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import type { EditorState } from '@codemirror/state'
+import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
 import { call, curl, isPassing, Refusal } from '../api/client'
 import { inlineJson, isObject, memberOf, type Json } from '../api/json'
 import { payloadOf, textMember, type Failures } from '../api/logs'
-import type { Calls, Field, Knowledge } from '../editor/complete'
+import { loadCalls } from '../editor/calls'
+import type { Field, Knowledge } from '../editor/complete'
 import { Editor } from '../editor/editor'
 import { examples, starter } from '../editor/examples'
-import type { Problem as SpecProblem } from '../editor/problems'
+import { specLanguage } from '../editor/language'
+import { diagnosticOf, type Problem as SpecProblem } from '../editor/problems'
 import { loadFlights } from '../flights'
 import { useLive } from '../live'
 import { allFail, withIdleTimeout } from '../queries'
@@ -28,10 +31,7 @@ const pauseMs = 350
 /** What the node knows. The fields of a topic are asked once, or until the node finds some. */
 function knowledge(): Knowledge {
   const fields = new Map<string, Promise<Field[]>>()
-  // A newer node has more functions in a file of the same name.
-  const calls = fetch(new URL('console/functions.json', document.baseURI), { cache: 'no-cache' })
-    .then((file) => file.json() as Promise<Calls>)
-    .catch(() => ({ functions: [], aggregates: [], steps: [] }))
+  const calls = loadCalls()
   const ofTopic = async (topic: string): Promise<Field[]> => {
     const answer = await call('post', '/queries/preview', { query: { records: 50, limit: 50 }, body: { name: 'fields', source: { topic } } })
     const rows = answer.rows as Json[]
@@ -125,6 +125,8 @@ export function Edit({ name }: { name?: string }) {
   const [starting, setStarting] = useState(false)
   const known = useMemo(knowledge, [])
   const judged = useJudgement(text)
+  const problems = judged?.problems ?? none
+  const marks = useCallback((state: EditorState) => problems.map((problem) => diagnosticOf(state, problem)), [problems])
 
   const write = (next: string) => {
     setText(next)
@@ -202,7 +204,7 @@ export function Edit({ name }: { name?: string }) {
         <div class="columns">
           <div class="stack">
             <div class="panel editing">
-              <Editor key={written} text={text} change={setText} problems={judged?.problems ?? none} knowledge={known} submit={() => void start()} />
+              <Editor key={written} text={text} change={setText} label="Query spec" marks={marks} language={() => specLanguage(known)} submit={() => void start()} />
             </div>
             {renamed && <p class="note">{`The spec has another name. It starts the query ${other}, and ${name} stays as it is.`}</p>}
             <Findings judged={judged} />
@@ -389,4 +391,3 @@ function Choose({ choose, topics }: { choose: (text: string) => void; topics: ()
     </div>
   )
 }
-

@@ -1,6 +1,6 @@
 import type { QueryStatus } from '../api/client'
 import { rateOf } from '../api/history'
-import { lagOf, shownState, sinksOf, sourcesOf, specOf, troublesOf, type Sink } from '../queries'
+import { lagOf, readsOf, shownState, sinksOf, sourcesOf, specOf, troublesOf, type Sink } from '../queries'
 import { link } from '../route'
 import { queriesReadBy } from '../stages'
 import { plural, rate, short } from '../ui/format'
@@ -9,7 +9,7 @@ import { Name, State } from '../ui/parts'
 import { areaOf, type Area } from './areas'
 import { SourceItem, sourceNode, type Feed } from './flowsources'
 
-const topicWidth = 160 // with queries between them, five in a row fit beside the panels
+const topicWidth = 160
 const kinds: Record<string, string> = { kv: 'keys' }
 
 /** The text, followed by how fast the queries read if they do. */
@@ -46,7 +46,7 @@ export function FlowList({ areas, feeds }: { areas: Area[]; feeds: Feed[] }) {
             <a class="title" href={link(['queries', q.name])}>
               <State state={shownState(q)} iconOnly /> <Name text={q.name} />
             </a>
-            <div class="small">{[sourcesOf(specOf(q)).join(', '), ...(sinks.length > 0 ? [sinks.join(', ')] : [])].join(' → ')}</div>
+            <div class="small">{[readsOf(q).join(', '), ...(sinks.length > 0 ? [sinks.join(', ')] : [])].join(' → ')}</div>
             <div class="small quiet">
               {short(q.rows.in)} in · {short(q.rows.out)} out · {doing(q)}
             </div>

@@ -6,12 +6,14 @@ import { count, plural, short } from '../ui/format'
 import { Problem, State } from '../ui/parts'
 import { right, Table } from '../ui/table'
 import { Reset } from './reset'
+import { Holds, useOverdueHolds } from './transactions'
 
 /** Every group over all topics, the one that is furthest behind first. */
 export function Groups() {
   const { search, find } = listParams()
   const live = useLive((signal) => loadGroups(signal, search), `groups/${search}`, 2000)
   const [chosen, setChosen] = useState<Behind>()
+  const holds = useOverdueHolds() // the lag does not count the records that they hold back
   const found = live.data ?? live.old ?? [] // the old ones while the reader types
   return (
     <>
@@ -23,6 +25,7 @@ export function Groups() {
         </div>
       </div>
       {live.error !== undefined && <Problem error={live.error} />}
+      <Holds holds={holds.data?.filter(({ topic }) => found.some((group) => group.topic === topic)) ?? []} reload={holds.reload} />
       {live.data?.length === 0 && (
         <p class="panel empty">{search === '' ? 'No program has committed an offset yet. The page of a topic shows how to read it as a group.' : `No group or topic has “${search}” in its name.`}</p>
       )}

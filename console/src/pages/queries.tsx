@@ -2,9 +2,10 @@ import { call, type QueryStatus } from '../api/client'
 import { keepOnly, rateOf, record } from '../api/history'
 import { deadOf } from '../api/logs'
 import { useLive } from '../live'
-import { hasEventTime, lagMsOf, lagOf, shownState, sourcesOf, specOf, troublesOf } from '../queries'
+import { hasEventTime, lagMsOf, lagOf, readsOf, shownState, troublesOf } from '../queries'
 import { link, listParams } from '../route'
 import { count, duration, rate, short } from '../ui/format'
+import { Pager } from '../ui/pager'
 import { Problem, State } from '../ui/parts'
 import { right, Table } from '../ui/table'
 
@@ -23,8 +24,8 @@ export function Queries() {
   const live = useLive(loadQueries, 'queries')
   const { search, page: wanted, find, turn } = listParams()
   const found = (live.data ?? [])
-    .map((q) => ({ q, state: shownState(q), topics: sourcesOf(specOf(q)) }))
-    .filter(({ q, topics }) => [q.name, ...topics].some((text) => text.toLowerCase().includes(search.toLowerCase())))
+    .map((q) => ({ q, state: shownState(q), reads: readsOf(q) }))
+    .filter(({ q, reads }) => [q.name, ...reads].some((text) => text.toLowerCase().includes(search.toLowerCase())))
     .sort((a, b) => (urgency[a.state] ?? 0) - (urgency[b.state] ?? 0) || a.q.name.localeCompare(b.q.name))
   const page = Math.min(wanted, Math.max(0, Math.ceil(found.length / perPage) - 1)) // rows may have gone
   const shown = found.slice(page * perPage, (page + 1) * perPage)
@@ -65,31 +66,19 @@ export function Queries() {
               right('Dead letters'),
             ]}
           >
-            {shown.map(({ q, state, topics }) => (
-              <QueryRow key={q.name} query={q} state={state} topics={topics} />
+            {shown.map(({ q, state, reads }) => (
+              <QueryRow key={q.name} query={q} state={state} reads={reads} />
             ))}
           </Table>
         </div>
       )}
-      {live.data && live.data.length > 0 && found.length === 0 && <p class="empty">No query has “{search}” in its name or topics.</p>}
-      {found.length > perPage && (
-        <p class="row">
-          <button type="button" disabled={page === 0} onClick={() => turn(page - 1)}>
-            Previous
-          </button>
-          <span>
-            {page * perPage + 1} to {Math.min((page + 1) * perPage, found.length)} of {count(found.length)}
-          </span>
-          <button type="button" disabled={(page + 1) * perPage >= found.length} onClick={() => turn(page + 1)}>
-            Next
-          </button>
-        </p>
-      )}
+      {live.data && live.data.length > 0 && found.length === 0 && <p class="empty">No query has “{search}” in its name or inputs.</p>}
+      <Pager page={page} perPage={perPage} shown={Math.min(perPage, found.length - page * perPage)} last={(page + 1) * perPage >= found.length} total={found.length} turn={turn} />
     </>
   )
 }
 
-function QueryRow({ query: q, state, topics }: { query: QueryStatus; state: string; topics: string[] }) {
+function QueryRow({ query: q, state, reads }: { query: QueryStatus; state: string; reads: string[] }) {
   const rates = rateOf(q.name)
   const lag = lagOf(q)
   const trouble = troublesOf(q)[0]
@@ -102,7 +91,7 @@ function QueryRow({ query: q, state, topics }: { query: QueryStatus; state: stri
         <a href={link(['queries', q.name])}>{q.name}</a>
         {trouble && <div class="small quiet">{trouble.text}</div>}
       </td>
-      <td class="small roomy">{topics.join(', ')}</td>
+      <td class="small roomy">{reads.join(', ')}</td>
       <td class="right">{short(q.rows.in)}</td>
       <td class="right">{short(q.rows.out)}</td>
       <td class="right">{rates ? rate(rates.read) : '–'}</td>

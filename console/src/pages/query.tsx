@@ -81,7 +81,7 @@ export function Query({ name }: { name: string }) {
         </p>
       )}
       <div class="stack">
-        {shape && <Answer key={query.created_ms} query={query} shape={shape} />}
+        <Answer key={query.created_ms} query={query} shape={shape} />
         {!shape && rows}
         <div class="panel stack">
           <Ledger query={query} />
@@ -114,13 +114,13 @@ function Rebuild({ query }: { query: QueryStatus }) {
 
 function Missing({ name, error }: { name: string; error: unknown }) {
   return (
-    <>
+    <div class="stack">
       <h1>{name}</h1>
       <Problem error={error} />
       <p>
         <a href={link(['queries'])}>All queries</a>
       </p>
-    </>
+    </div>
   )
 }
 

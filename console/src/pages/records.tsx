@@ -25,7 +25,7 @@ export function Records({ topic }: { topic: Topic }) {
   )
 }
 
-/** How many records of `now` are newer than all of `then`, also those between them that neither has. */
+/** How many records of `now` are newer than all of `then`, also those between them that neither has. Only these are estimated from offsets, which may have gaps. */
 function newSince(then: BrowsedRecord[], now: BrowsedRecord[]): number {
   const last = (records: BrowsedRecord[]) => {
     const ends = new Map<number, number>()
@@ -33,6 +33,8 @@ function newSince(then: BrowsedRecord[], now: BrowsedRecord[]): number {
     return ends
   }
   const before = last(then)
+  const listed = now.filter(({ partition, offset }) => offset > (before.get(partition) ?? -1)).length
+  if (listed < shownRecords) return listed
   return [...last(now)].reduce((sum, [partition, end]) => sum + (before.has(partition) ? Math.max(0, end - before.get(partition)!) : now.filter((r) => r.partition === partition).length), 0)
 }
 
@@ -62,11 +64,13 @@ function Listed({ topic }: { topic: Topic }) {
   const [turn, setTurn] = useState(0) // draws the list anew
   const held = useRef<{ key: string; records: BrowsedRecord[] } | undefined>(undefined)
   const latest = live.data?.records ?? live.old?.records ?? []
-  if (!(pointed || opened) || held.current?.key !== key) held.current = { key, records: latest }
+  // While a list loads, the previous one is still shown. That one is neither held nor opened.
+  if (!(pointed || opened) || held.current?.key !== key) held.current = { key: live.data ? key : '', records: latest }
   const kept = held.current.records
   const fresh = newest ? newSince(kept, latest) : 0
   const records = newest ? [...kept].reverse() : kept
   const next = records.at(-1)
+  const missing = live.data !== undefined && offset !== undefined && filter === undefined && records.length > 0 && records[0]!.offset > Number(offset)
   const end = topic.detail.find((p) => p.partition === query.partition)?.next_offset ?? 0
   return (
     <div onPointerEnter={() => setPointed(true)} onPointerLeave={() => setPointed(false)}>
@@ -92,9 +96,10 @@ function Listed({ topic }: { topic: Topic }) {
         </span>
       </div>
       {live.error !== undefined && <Problem error={live.error} />}
+      {missing && params.has('open') && <p class="note">There is no record at offset {offset}. It has been deleted, or its transaction was aborted.</p>}
       <Warnings texts={live.data?.warnings} />
-      {live.data && records.length === 0 && <p class="empty">{filter !== undefined ? 'No record passes the filter.' : newest ? 'The topic has no records yet.' : 'There are no records from there on.'}</p>}
-      {records.length > 0 && <RecordTable key={key} topic={topic} records={records} opened={setOpened} first={params.has('open') ? records[0] : undefined} />}
+      {live.data && records.length === 0 && <p class="empty">{filter !== undefined ? 'No record passes the filter.' : newest ? `The topic has no ${topic.detail.some((p) => p.hidden || p.held_by) ? 'committed ' : ''}records yet.` : 'There are no records from there on.'}</p>}
+      {records.length > 0 && <RecordTable key={held.current.key} topic={topic} records={records} opened={setOpened} first={live.data && params.has('open') && !missing ? records[0] : undefined} />}
     </div>
   )
 }

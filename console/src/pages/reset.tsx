@@ -38,6 +38,7 @@ export function Reset({ group: { topic, group, members }, close }: { group: Behi
   )
   const moves = live.data?.moves ?? []
   const [again, skipped] = [sum(moves, ({ from, to }) => from - to), sum(moves, ({ from, to }) => to - from)]
+  const bound = moves.some(({ gaps }) => gaps) ? 'Up to ' : ''
   const confirm = async () => {
     setError(undefined)
     try {
@@ -78,8 +79,8 @@ export function Reset({ group: { topic, group, members }, close }: { group: Behi
       </div>
       <p role="status" class="preview">
         {!live.data && live.error === undefined && 'Looking…'}
-        {live.data && again > 0 && <b>{plural(again, 'record')} will be read again. </b>}
-        {live.data && skipped > 0 && <b>{plural(skipped, 'record')} will be left out. </b>}
+        {live.data && again > 0 && <b>{bound}{plural(again, 'record')} will be read again. </b>}
+        {live.data && skipped > 0 && <b>{bound}{plural(skipped, 'record')} will be left out. </b>}
         {live.data && again + skipped === 0 && 'Nothing changes.'}
         {moves.length === 1 && again + skipped > 0 && <span class="quiet">{`Offset ${count(moves[0]!.from)} becomes ${count(moves[0]!.to)}.`}</span>}
       </p>

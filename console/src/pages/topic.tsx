@@ -12,6 +12,7 @@ import { linesOf } from './produced'
 import { Records } from './records'
 import { Settings } from './settings'
 import { sizesOf } from './topics'
+import { Holds, holdsOf } from './transactions'
 
 type Show = 'records' | 'groups' | 'partitions' | 'settings' | 'produce'
 
@@ -63,6 +64,7 @@ export function Topic({ name }: { name: string }) {
           This topic has the rows of a table. Only the source <a href={link(['sources', topic.source])}>{topic.source}</a> writes it, and it is deleted when its table is removed from that source.
         </p>
       )}
+      <Holds holds={holdsOf(topic)} reload={live.reload} />
       {may('query') && <Neighbours topic={name} />}
       <section class="panel">
         <Tabs<Show> label="Topic" tabs={tabs} chosen={show} choose={(tab) => setParams({ show: tab === tabs[0]![0] ? undefined : tab })}>
@@ -86,7 +88,7 @@ async function groupsOf(topic: string, signal: AbortSignal) {
     groups.slice(0, lookedAtGroups).map(async ({ partitions }) => {
       const worst = [...partitions].sort((a, b) => b.lag - a.lag)[0]
       if (!worst || worst.lag === 0) return 0
-      const query = { partition: worst.partition, offset: worst.next_offset - worst.lag, limit: 1 }
+      const query = { partition: worst.partition, offset: (worst.committed_offset ?? -1) + 1, limit: 1 }
       const { records } = await call('get', '/broker/topics/{topic}/records', { path: { topic }, query, signal })
       return records[0] ? Math.max(0, Date.now() - records[0].time_ms) : 0
     }),
@@ -200,8 +202,10 @@ function leasesOf({ partitions }: Group): string {
 }
 
 function Partitions({ topic }: { topic: Described }) {
+  const aborted = topic.detail.some((p) => p.hidden)
+  const held = topic.detail.some((p) => p.held_by)
   return (
-    <Table label="Partitions" columns={['Partition', right('First offset'), right('Next offset'), right('Size'), 'Leader']}>
+    <Table label="Partitions" columns={['Partition', right('First offset'), right('Next offset'), aborted && right('Aborted offsets'), held && 'Held back', right('Size'), 'Leader']}>
       {topic.detail.map((p) => (
         <tr key={p.partition}>
           <td>
@@ -209,6 +213,8 @@ function Partitions({ topic }: { topic: Described }) {
           </td>
           <td class="right">{count(p.first_offset)}</td>
           <td class="right">{count(p.next_offset)}</td>
+          {aborted && <td class="right">{count(p.hidden ?? 0)}</td>}
+          {held && <td class="cell">{p.held_by ? `${plural(p.held_by.records, 'record')}, by ${p.held_by.transactional_id}` : '–'}</td>}
           <td class="right nowrap">{bytes(p.bytes)}</td>
           <td class="nowrap">{p.leader === null ? 'none' : `node ${p.leader}`}</td>
         </tr>

@@ -3,7 +3,8 @@ import { call, type Topic } from '../api/client'
 import { useLive } from '../live'
 import { link, listParams } from '../route'
 import { may } from '../session'
-import { bytes, count, plural } from '../ui/format'
+import { bytes, count } from '../ui/format'
+import { Pager } from '../ui/pager'
 import { Problem, submits, tell, Time } from '../ui/parts'
 import { right, Table } from '../ui/table'
 import { Import } from './import'
@@ -13,7 +14,7 @@ const byName = new Intl.Collator('en', { numeric: true }).compare // v9 before v
 
 export type Sizes = { records: number; bytes: number }
 export const sizesOf = (detail: Topic['detail']): Sizes => ({
-  records: detail.reduce((sum, p) => sum + p.next_offset - p.first_offset, 0),
+  records: detail.reduce((sum, p) => sum + p.next_offset - p.first_offset - (p.hidden ?? 0), 0),
   bytes: detail.reduce((sum, p) => sum + p.bytes, 0),
 })
 
@@ -60,7 +61,7 @@ export function Topics() {
         {shown.length === 0 ? (
           <p class="empty">{list.data ? (list.data.length > 0 ? `No topic has “${search}” in its name.` : 'There is no topic yet. A record that is sent to one makes it.') : 'Loading…'}</p>
         ) : (
-          <Table label="Topics" columns={['Topic', right('Partitions'), right('Records'), right('Size'), 'Created']}>
+          <Table label="Topics" class="middle" columns={['Topic', { title: 'Partitions', class: 'right roomy' }, right('Records'), right('Size'), { title: 'Created', class: 'roomy' }]}>
             {shown.map((t) => {
               const size = (sizes.data ?? sizes.old)?.get(t.topic)
               return (
@@ -68,10 +69,10 @@ export function Topics() {
                   <td class="name">
                     <a href={link(['topics', t.topic])}>{t.topic}</a>
                   </td>
-                  <td class="right">{t.partitions}</td>
+                  <td class="right roomy">{t.partitions}</td>
                   <td class="right">{size ? count(size.records) : '–'}</td>
                   <td class="right nowrap">{size ? bytes(size.bytes) : '–'}</td>
-                  <td>
+                  <td class="roomy">
                     <Time ms={t.created_ms} />
                   </td>
                 </tr>
@@ -79,17 +80,7 @@ export function Topics() {
             })}
           </Table>
         )}
-        {found.length > perPage && (
-          <p class="row">
-            <button type="button" disabled={page === 0} onClick={() => turn(page - 1)}>
-              Previous
-            </button>
-            {page * perPage + 1} to {Math.min((page + 1) * perPage, found.length)} of {plural(found.length, 'topic')}
-            <button type="button" disabled={(page + 1) * perPage >= found.length} onClick={() => turn(page + 1)}>
-              Next
-            </button>
-          </p>
-        )}
+        <Pager page={page} perPage={perPage} shown={Math.min(perPage, found.length - page * perPage)} last={(page + 1) * perPage >= found.length} total={found.length} turn={turn} />
       </div>
     </>
   )

@@ -58,8 +58,14 @@ function curve([first, ...rest]: Point[], down: boolean): string {
   return path
 }
 
-/** Runs from left to right. With `mayTurn`, it runs downwards if it would be cut off, and is narrower that way. */
-export function Graph({ nodes, edges, label, mayTurn = false }: { nodes: Node[]; edges: Edge[]; label: string; mayTurn?: boolean }) {
+const leastScale = 0.75 // smaller text is hard to read
+const longWidth = 1170 // pixels; a longer graph needs the whole width of its page
+
+/**
+ * Runs from left to right. If it would be cut off, it shrinks a little, or else runs downwards if it is narrower that
+ * way. With `turnsFirst`, it turns rather than shrinks.
+ */
+export function Graph({ nodes, edges, label, turnsFirst = false }: { nodes: Node[]; edges: Edge[]; label: string; turnsFirst?: boolean }) {
   const frame = useRef<HTMLDivElement>(null)
   const [room, setRoom] = useState(Infinity) // pixels
   useLayoutEffect(() => {
@@ -72,12 +78,13 @@ export function Graph({ nodes, edges, label, mayTurn = false }: { nodes: Node[];
     edges: edges.map((e) => [e.from, e.to, e.side === true]),
   })
   const across = useMemo(() => arrange(shape, false), [shape])
-  const turns = mayTurn && across.width > room
+  const turns = across.width * (turnsFirst ? 1 : leastScale) > room
   const down = useMemo(() => (turns ? arrange(shape, true) : undefined), [shape, turns])
   const plane = down && down.width < across.width ? down : across
+  const zoom = Math.max(leastScale, Math.min(1, Math.floor(room) / plane.width))
   return (
-    <div class="graph" ref={frame} role="group" aria-label={label} tabIndex={0}>
-      <div class="plane" style={{ width: `${plane.width}px`, height: `${plane.height}px` }}>
+    <div class={across.width > longWidth ? 'graph long' : 'graph'} ref={frame} role="group" aria-label={label} tabIndex={0}>
+      <div class="plane" style={{ width: `${plane.width}px`, height: `${plane.height}px`, zoom: String(zoom) }}>
         <svg width={plane.width} height={plane.height} aria-hidden="true">
           <defs>
             <marker id="arrow" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="7" markerHeight="7" markerUnits="userSpaceOnUse" orient="auto">

@@ -85,7 +85,7 @@ export function OperatorGraph({ plan, query }: { plan: PlanNode[]; query: QueryS
     const behind = (rows.failed_panes ?? 0) > rows.dead_lettered ? windows : undefined
     side('dead', behind ?? plan.findLast((n) => n.kind === 'source'), 'dead letters', deadOf(rows), 'dead')
   }
-  return <Graph nodes={nodes} edges={edges} mayTurn label={`Operators of ${query.name}; ${count(lagOf(query))} records to read`} />
+  return <Graph nodes={nodes} edges={edges} turnsFirst label={`Operators of ${query.name}; ${count(lagOf(query))} records to read`} />
 }
 
 const lagIn = (query: QueryStatus, topic: string | undefined): number => query.partitions.reduce((sum, p) => sum + (p.topic === topic ? p.lag : 0), 0)

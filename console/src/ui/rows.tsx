@@ -51,18 +51,23 @@ type TableProps = {
   pick?: (index: number) => void
   picked?: number | undefined
   sort?: Sort
+  /** The columns by their members, if the rows have declared ones. Their numbers are never shown as times. */
+  declared?: ReadonlyMap<string, { name: string; type: string }>
 }
+
+const roomyColumn = 220 // pixels; a few columns that are spread over a whole page are hard to read together
 
 /** Rows as a table of their members. Rows that are no objects have one column. */
 export function RowTable(props: TableProps) {
-  const { rows, lead = [], pick, sort } = props
-  const columns = useMemo(() => columnsOf(rows), [rows])
-  const times = useMemo(() => new Set(columns.filter((name) => hasTimes(name, rows))), [rows, columns])
+  const { rows, lead = [], pick, sort, declared } = props
+  const columns = useMemo(() => (declared ? [...declared.keys()] : columnsOf(rows)), [rows, declared])
+  const times = useMemo(() => new Set(columns.filter((name) => !declared && hasTimes(name, rows))), [rows, columns])
   const numeric = useMemo(() => new Set(columns.filter((name) => !times.has(name) && rows.some((row) => isObject(row) && isNumber(row[name])))), [rows, columns])
+  const few = lead.length === 0 && numeric.size > 0 && columns.length <= 3
   const plain = rows.some((row) => !isObject(row))
   return (
     <div class="scroll tall" tabIndex={0} role="region" aria-label={props.label}>
-      <table>
+      <table style={few ? { width: `min(100%, ${columns.length * roomyColumn}px)` } : {}}>
         <thead>
           <tr>
             {lead.map(({ title, right }) => (
@@ -78,8 +83,9 @@ export function RowTable(props: TableProps) {
                     <span aria-hidden="true">{sort.by === name ? (sort.descending ? ' ↓' : ' ↑') : ''}</span>
                   </button>
                 ) : (
-                  name
+                  (declared?.get(name)?.name ?? name)
                 )}
+                {declared && <span class="type">{declared.get(name)?.type}</span>}
               </th>
             ))}
             {plain && <th scope="col">value</th>}

@@ -30,7 +30,7 @@ otherwise. There are also ´CASE´, ´coalesce´, ´nullif´, ´greatest´, ´le
 
 func TestManual(t *testing.T) {
 	page := strings.ReplaceAll(manualHead, "´", "`")
-	for _, s := range append(sections(), section{"Rows", setFunctions()}, section{"Aggregates", aggregateFunctions}) {
+	for _, s := range documented() {
 		var rows [][2]string
 		for _, f := range s.functions {
 			switch {

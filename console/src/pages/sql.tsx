@@ -1,0 +1,210 @@
+import type { EditorState } from '@codemirror/state'
+import type { EditorView } from '@codemirror/view'
+import { useCallback, useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { curl, Refusal } from '../api/client'
+import { numberMember, textMember } from '../api/logs'
+import { Editor } from '../editor/editor'
+import { go, link } from '../route'
+import { Catalogue, type SqlTable } from '../sql/catalogue'
+import { isOneSelect, markAt, sqlLanguage } from '../sql/language'
+import { SqlResult } from '../sql/result'
+import { runSql, type Result } from '../sql/run'
+import { Tables } from '../sql/tables'
+import { plural, sentence } from '../ui/format'
+import { CopyCurl, Problem, submits, tell, tellWarning } from '../ui/parts'
+
+const draftKey = 'leat-draft/sql'
+
+/** `position` counts the characters of `text` from 1. It is less than 1 if the error has no place in that text. */
+type Failure = { error: unknown; text: string; position: number }
+/** `runs` counts the scripts that have ended. */
+type Outcome = { runs: number; result?: Result; failure?: Failure; cancelled?: boolean }
+
+/** Runs one script at a time. Leaving the page cancels it. */
+function useRunner(catalogue: Catalogue) {
+  const [outcome, setOutcome] = useState<Outcome>({ runs: 0 })
+  const [running, setRunning] = useState(false)
+  const stop = useRef<AbortController | undefined>(undefined)
+  const cancel = () => stop.current?.abort()
+  useEffect(() => cancel, [])
+  /** `prefix` is sent in front of the text of the editor. */
+  const run = async (text: string, prefix = ''): Promise<Result | undefined> => {
+    if (stop.current || text.trim() === '') return undefined
+    const { signal } = (stop.current = new AbortController())
+    setRunning(true)
+    const next: Omit<Outcome, 'runs'> = {}
+    try {
+      next.result = await runSql(prefix + text, signal)
+    } catch (error) {
+      const position = error instanceof Refusal ? (numberMember(error.detail, 'position') ?? 0) : 0
+      if (signal.aborted) next.cancelled = true
+      else next.failure = { error, text, position: position - Array.from(prefix).length }
+    }
+    stop.current = undefined
+    catalogue.forget()
+    setRunning(false)
+    setOutcome(({ runs }) => ({ ...next, runs: runs + 1 }))
+    return next.result
+  }
+  return { outcome, running, run, cancel }
+}
+
+/** Marks a failure as long as the editor has the text that failed. */
+function useMarks(failure: Failure | undefined, text: string) {
+  const marked = failure?.text === text && failure.position > 0 ? failure : undefined
+  return useCallback(
+    (state: EditorState) => (marked ? [markAt(state, marked.position, (marked.error as Error).message)] : []),
+    [marked],
+  )
+}
+
+function openStarted(name: string, created: Result): void {
+  if (created.warnings.length === 0) tell(`${name} started`)
+  else tellWarning([`${name} started.`, ...created.warnings.map(sentence)].join('\n'))
+  go(link(['queries', name]))
+}
+
+/** Runs statements once, and turns a SELECT into a continuous query. */
+export function Sql() {
+  const [text, setText] = useState(() => sessionStorage.getItem(draftKey) ?? '')
+  const [naming, setNaming] = useState(false)
+  const view = useRef<EditorView | undefined>(undefined)
+  const catalogue = useMemo(() => new Catalogue(), [])
+  const runner = useRunner(catalogue)
+  const { outcome, running, run } = runner
+  useLayoutEffect(() => sessionStorage.setItem(draftKey, text), [text])
+  const marks = useMarks(outcome.failure, text)
+  const insert = (name: string) => {
+    view.current?.dispatch(view.current.state.replaceSelection(name))
+    view.current?.focus()
+  }
+  const show = (table: SqlTable) => {
+    const select = `SELECT * FROM ${table.sql} LIMIT 100`
+    view.current?.dispatch({
+      changes: { from: 0, to: text.length, insert: select },
+      selection: { anchor: select.length },
+    })
+    view.current?.focus()
+    void run(select)
+  }
+  const start = async (name: string) => {
+    const created = await run(text, `CREATE MATERIALIZED VIEW "${name.replaceAll('"', '""')}" AS `)
+    if (created) openStarted(name, created)
+  }
+  return (
+    <>
+      <div class="head">
+        <h1>SQL</h1>
+      </div>
+      <div class="columns side sql">
+        <Tables catalogue={catalogue} version={outcome.runs} insert={insert} show={show} />
+        <div class="stack">
+          <div class="panel editing">
+            <Editor
+              label="SQL statement"
+              text={text}
+              change={setText}
+              language={() => sqlLanguage(catalogue)}
+              marks={marks}
+              submit={() => void run(text)}
+              view={view}
+            />
+          </div>
+          <Actions text={text} runner={runner} naming={naming} toggleNaming={() => setNaming(!naming)} />
+          {naming && <Naming text={text} running={running} start={start} />}
+          <div class={running ? 'stack stale' : 'stack'}>
+            <Ended key={outcome.runs} outcome={outcome} />
+          </div>
+        </div>
+      </div>
+    </>
+  )
+}
+
+type ActionProps = { text: string; runner: ReturnType<typeof useRunner>; naming: boolean; toggleNaming: () => void }
+
+function Actions({ text, runner: { running, run, cancel }, naming, toggleNaming }: ActionProps) {
+  const empty = text.trim() === ''
+  return (
+    <div class="row">
+      <button type="button" class="main" disabled={empty || running} title="Ctrl+Enter" onClick={() => void run(text)}>
+        Run
+      </button>
+      <button type="button" disabled={empty} aria-expanded={naming} onClick={toggleNaming}>
+        Make continuous
+      </button>
+      {!empty && <CopyCurl command={() => curl('post', 'sql', `${text}\n`)} />}
+      {running && (
+        <button type="button" onClick={cancel}>
+          Cancel
+        </button>
+      )}
+      <span class="quiet" role="status">
+        {running && 'Running…'}
+      </span>
+    </div>
+  )
+}
+
+/** Asks for the name of the continuous query. */
+function Naming({ text, running, start }: { text: string; running: boolean; start: (name: string) => Promise<void> }) {
+  const [name, setName] = useState('')
+  const field = useRef<HTMLInputElement>(null)
+  useLayoutEffect(() => field.current?.focus(), [])
+  if (!isOneSelect(text)) return <p class="note amber">Only a single SELECT can become a continuous query.</p>
+  return (
+    <form class="panel stack" onSubmit={submits(() => start(name.trim()))}>
+      <p>A continuous query keeps this result up to date as its tables change. In SQL, it is a materialized view.</p>
+      <div class="row bottom">
+        <label class="field">
+          Name
+          <input ref={field} required value={name} onInput={(event) => setName(event.currentTarget.value)} />
+        </label>
+        <button type="submit" class="main" disabled={running}>
+          Start
+        </button>
+      </div>
+    </form>
+  )
+}
+
+function Ended({ outcome: { result, failure, cancelled } }: { outcome: Outcome }) {
+  if (result) return <SqlResult result={result} />
+  if (failure) return <Failed {...failure} />
+  if (cancelled)
+    return (
+      <p class="note" role="alert">
+        Cancelled. A statement that writes may still have taken effect.
+      </p>
+    )
+  return (
+    <p class="empty">
+      Write a statement in the SQL of Postgres, and run it with Ctrl+Enter. Tab completes a name.
+      <br />
+      Numbers that are grouped by a time or a name are also plotted.
+    </p>
+  )
+}
+
+function Failed({ error, text, position }: Failure) {
+  if (!(error instanceof Refusal) || !('sqlstate' in error.detail)) return <Problem error={error} />
+  const lines = Array.from(text)
+    .slice(0, position - 1)
+    .join('')
+    .split('\n')
+  const completed = numberMember(error.detail, 'completed')
+  return (
+    <div class="note red" role="alert">
+      <p>
+        {position > 0 && (
+          <span class="mono small">
+            {lines.length}:{Array.from(lines.at(-1)!).length + 1}{' '}
+          </span>
+        )}
+        {sentence(error.message)} <span class="mono small">({textMember(error.detail, 'sqlstate')})</span>
+      </p>
+      <p>{textMember(error.detail, 'hint')}</p>
+      {completed !== undefined && <p>{plural(completed, 'statement')} before it took effect.</p>}
+    </div>
+  )
+}
