@@ -58,6 +58,8 @@ export async function openPage(browser, options = {}) {
 export function launch() {
   // Without a graphics card, drawing directly is cheaper than emulating one.
   const args = ['--disable-gpu', '--disable-software-rasterizer', '--disable-smooth-scrolling', ...(process.getuid?.() === 0 ? ['--no-sandbox'] : [])]
+  // Fewer processes and threads pass fewer messages, and pages live too briefly for optimized code to pay off.
+  args.push('--in-process-gpu', '--enable-features=NetworkServiceInProcess2', '--js-flags=--no-turbofan --no-maglev --single-threaded')
   return chromium.launch({ timeout: patience, executablePath: process.env.CHROMIUM, args })
 }
 

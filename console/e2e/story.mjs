@@ -23,6 +23,10 @@ const call = caller(node, 'story') // also after a restart, which keeps the addr
 async function write(text) {
   await tabTo(page, editor)
   await page.keyboard.press('Control+A')
+  await paste(text)
+}
+
+async function paste(text) {
   await page.evaluate((pasted) => {
     const data = new DataTransfer()
     data.setData('text/plain', pasted)
@@ -88,10 +92,10 @@ check('a mistake is marked under its characters', async () => {
 
 check('members are completed with what they are for', async () => {
   const offered = async (text, option) => {
-    await write(text)
-    await page.keyboard.press('Control+End')
-    for (let back = text.length - text.indexOf('|') - 1; back > 0; back--) await page.keyboard.press('ArrowLeft')
-    await page.keyboard.press('Backspace')
+    const [before, after] = text.split('|')
+    await write(after)
+    await page.keyboard.press('Control+Home')
+    await paste(before)
     const found = page.getByRole('option', { name: option })
     for (const end = Date.now() + patience; Date.now() < end && !(await found.isVisible()); ) {
       await page.keyboard.press('Control+Space') // again where a busy node gave no fields
