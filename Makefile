@@ -61,7 +61,11 @@ PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 SLOW_PACKAGES = ./cluster ./cmd/leat ./tests/torture ./queries/source/postgres ./tests/...
 
 # These tests of faults are long runs even with one round. make faults runs them in full, and make drills once.
-LONG_FAULTS = '^Test(BadMemory|Growth|Lossy|MembersUnderLoad|Parted|QueriesOutgrowMemory|SlowDisk|Snapshots|SourceFaults)$$'
+LONG_FAULT_NAMES = Test(BadMemory|Growth|Lossy|MembersUnderLoad|Parted|QueriesOutgrowMemory|SlowDisk|Snapshots|SourceFaults)
+LONG_FAULTS = '^$(LONG_FAULT_NAMES)$$'
+
+# make test skips those names in every package, so make drills has to run every package that has one of them.
+LONG_FAULT_PACKAGES = $(sort $(dir $(shell grep -rlwE --include='*_test.go' '^func $(LONG_FAULT_NAMES)' .)))
 
 # Most tests have a small heap, and would spend a third of their time on collecting garbage.
 FEWER_COLLECTIONS = -exec 'env GOGC=400'
@@ -81,7 +85,7 @@ test: ## pass the tests, except the long runs
 
 .PHONY: drills
 drills: ## one round of the tests of faults that are too long for make test
-	$(GO) test -vet=off $(FEWER_COLLECTIONS) -timeout 20m -run $(LONG_FAULTS) ./tests/torture
+	$(GO) test -vet=off $(FEWER_COLLECTIONS) -timeout 20m -run $(LONG_FAULTS) $(LONG_FAULT_PACKAGES)
 
 ZONES ?= /usr/share/zoneinfo/tzdata.zi
 
