@@ -85,8 +85,11 @@ const (
 	KindTxnStep    Kind = 40
 	KindTxnProduce Kind = 41 // as KindResumable: refused unless the producer has an open transaction in the partition
 
+	// KindAfter05 is never proposed. A node that supports it has a release after 0.5.
+	KindAfter05 Kind = 42
+
 	// LastKind is the highest kind of command that this version supports.
-	LastKind = KindTxnProduce
+	LastKind = KindAfter05
 )
 
 // begin appends the header of a command. end sets its length after the body has been appended.

@@ -1,0 +1,8 @@
+package queries
+
+import "context"
+
+// beside05 reports whether the cluster may still have a node of release 0.5 or earlier.
+func (c *ManagerConfig) beside05(ctx context.Context) bool {
+	return c.After05 != nil && !c.After05(ctx)
+}
