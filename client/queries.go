@@ -20,6 +20,9 @@ type Accepted struct {
 	Answer
 	Name     string   `json:"name"`
 	Warnings []string `json:"warnings"`
+	// Rebuilding says whether Rebuild has started or continued a rebuild. It is nil for other calls, and from nodes of
+	// release 0.5 or earlier.
+	Rebuilding *bool `json:"rebuilding,omitempty"`
 }
 
 // Create creates and starts a query from a JSON spec. Creating the same query again is not an error. The Error for an
@@ -40,9 +43,11 @@ func (q Queries) Edit(ctx context.Context, name string, spec []byte) (done Accep
 }
 
 // Rebuild replaces the spec of a query after the results of the new spec have been computed from the start. Until then
-// Query.Rebuild has the progress.
+// Query.Rebuild has the progress. The spec may be unchanged. During a rebuild with another spec, the spec that the
+// query runs with cancels that rebuild. Like Restart, the call is not repeated if its outcome is unknown.
 func (q Queries) Rebuild(ctx context.Context, name string, spec []byte) (done Accepted, err error) {
-	return q.send(ctx, http.MethodPut, Path("queries", name), url.Values{"state": {"rebuild"}}, spec)
+	return call[Accepted](ctx, q.client, Request{Method: http.MethodPut, Path: Path("queries", name),
+		Query: url.Values{"state": {"rebuild"}}, Body: spec})
 }
 
 func (q Queries) send(ctx context.Context, method, path string, query url.Values, spec []byte) (Accepted, error) {

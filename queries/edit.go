@@ -42,7 +42,7 @@ func (m *Manager) Edit(
 			return true, err
 		}
 		e.Text = writtenText(body)
-		ended = !existing && q.Rebuild != nil
+		ended = q.Rebuild != nil
 		return false, catalogue.Put(t, e)
 	})
 	if err != nil {

@@ -75,3 +75,9 @@ func (c *ManagerConfig) failureOf(q *catalogue.Query, generation uint64) (failur
 	}
 	return f, nil
 }
+
+// hasFailed reports whether the job of a version has failed. It is false if the status cannot be read.
+func (m *Manager) hasFailed(v *catalogue.Query) bool {
+	s, err := m.status(v, false)
+	return err == nil && s.State == stateFailed
+}

@@ -5,12 +5,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
+	"leat/queries/output"
+	"leat/queries/results"
 	"leat/queries/sink"
 	"leat/queries/sink/remote"
 	"leat/queries/spec"
@@ -26,9 +29,11 @@ import (
 // A keyed sink is swept after that, see package sweep.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
-// continues to run until the new one has caught up. Calling Rebuild with the spec of the current version cancels a
-// rebuild, unless the tables of a source have changed since. If there is no rebuild, it starts one only to correct the
-// keys or the arithmetic of release 0.4. existing is true if there is nothing to do.
+// continues to run until the new one has caught up. The spec may be the one that the query already has.
+//
+// During a rebuild, the spec of that rebuild lets it continue, and existing is true. The spec of the current version
+// cancels it, unless the tables of a source have changed since. If no rebuild is in progress after the call, one of the
+// warnings says so, see SaysNotRebuilt. A rebuild that has failed begins again if it gets its spec once more.
 //
 // Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "query_has_readers" if the spec would
 // break a query that reads this one.
@@ -48,20 +53,17 @@ func (m *Manager) Rebuild(
 		isNext := func(v *catalogue.Query) bool {
 			return spec.Differences(v.Spec, text) == nil && !m.isOutdated(ctx, v, next)
 		}
-		runs := isNext(q) && (q.Rebuild != nil || !corrects04(ctx, next, q))
-		builds := q.Rebuild != nil && isNext(q.Rebuild) && !corrects04(ctx, next, q.Rebuild)
-		if existing = runs && q.Rebuild == nil || builds; existing {
-			if !builds && dependsOn04(ctx, next, q) {
-				losses = spec.Warnings{notCorrected04}
-			}
+		building := m.rebuildOf(q)
+		builds := building != nil && isNext(building) && !corrects04(ctx, next, building)
+		if existing = builds && !m.hasFailed(building); existing {
 			return putText(t, q, body)
 		}
 		e, err := m.withoutRebuild(t, q)
 		if err != nil {
 			return true, err
 		}
-		if runs {
-			e.Text = writtenText(body)
+		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) {
+			e.Text, losses = writtenText(body), spec.Warnings{rebuildCancelled}
 		} else {
 			next, err := m.compileAgain(ctx, next, body)
 			if err != nil {
@@ -80,6 +82,9 @@ func (m *Manager) Rebuild(
 				return true, err
 			}
 			losses = append(m.losses().Warnings(q, built), m.retypedSince04(ctx, q, next)...)
+			if q.Paused {
+				losses = append(losses, "the query is paused, so the rebuild waits until it is resumed")
+			}
 		}
 		return false, catalogue.Put(t, e)
 	})
@@ -87,6 +92,24 @@ func (m *Manager) Rebuild(
 		return "", nil, false, err
 	}
 	return name, append(warnings, losses...), existing, nil
+}
+
+const (
+	notRebuilt       = "nothing is rebuilt"
+	rebuildCancelled = notRebuilt + ": the query already runs with this spec, so its rebuild with another is cancelled"
+)
+
+// SaysNotRebuilt reports whether a warning of Rebuild says that no rebuild is in progress after the call.
+func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, notRebuilt) }
+
+// rebuildOf returns the version that the status of a query shows as its rebuild, or nil. That is the current version
+// from the moment at which it replaces the old one until the results continue with its rows.
+func (m *Manager) rebuildOf(q *catalogue.Query) *catalogue.Query {
+	parts, err := results.PartsOf(m.config.Docs, q, output.Results)
+	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {
+		return q
+	}
+	return q.Rebuild
 }
 
 // withoutRebuild returns the entry of a query without its rebuild, which ends when the query gets another spec.

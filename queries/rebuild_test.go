@@ -54,9 +54,6 @@ func TestSemantics13Rebuild(t *testing.T) {
 			t.Fatal(existing, err)
 		}
 		<-next
-		if existing, err := m.rebuild(withSink(rebuiltSpec)); err != nil || !existing {
-			t.Errorf("the same again: %t, %v", existing, err)
-		}
 		mended := `{"k":"a","n":2,"window_start":0,"window_end":20}`
 		rows := m.wantResults(firstRow, secondRow, mended)
 		if rows.Run != old.Run || rows.Next != 3 {
@@ -211,9 +208,12 @@ func interruptRebuild(t *testing.T, n int, outcome fakebus.Outcome) (reached boo
 	one.stop()
 	b.Interfere(nil)
 	leaders.move("two")
-	if _, again := two.rebuild(withSink(rebuiltSpec)); again != nil {
-		t.Fatal(err, again)
+	if string(two.status("q").Spec) != withSink(rebuiltSpec) { // otherwise the request would start a second rebuild
+		if _, again := two.rebuild(withSink(rebuiltSpec)); again != nil {
+			t.Fatal(err, again)
+		}
 	}
+	settle()
 	querytest.Append(t, b, 0, `{"t":51,"k":"a"}`, `{"t":62,"k":"a"}`)
 	two.create(strings.Replace(rebuiltSpec, `"q"`, `"fresh"`, 1))
 	old := []string{`{"k":"a","n":3,"window_start":0,"window_end":10}`, secondRow,

@@ -111,10 +111,6 @@ func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	return next.ExactKeys && dependsOn04(ctx, next, v)
 }
 
-// notCorrected04 is the warning for a rebuild with the same spec whose plan would be that of release 0.4 again.
-const notCorrected04 = "nothing is rebuilt, because the query would get the keys and the arithmetic of release 0.4 " +
-	"again: either not all nodes are known to have a later release, or the spec relies on such a key"
-
 // retypedSince04 returns a warning for each member that has no type of times with the arithmetic of release 0.4, and
 // gets one by a rebuild. The readers of the results may not expect that from a spec in which the member is unchanged.
 func (m *Manager) retypedSince04(ctx context.Context, q *catalogue.Query, next *plan.Plan) (warnings spec.Warnings) {

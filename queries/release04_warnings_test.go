@@ -58,8 +58,11 @@ func TestWarningsAboutArithmetic04(t *testing.T) {
 			if !strings.Contains(got, c[1]) || strings.Contains(got, "release 0.4") != (c[1] != "") {
 				t.Errorf("%s: warnings %q, want %q", c[0], got, c[1])
 			}
-			if existing, err := s.rebuild(named(name, c[0])); err != nil || existing != (c[1] == "") {
+			if existing, err := s.rebuild(named(name, c[0])); err != nil || existing {
 				t.Errorf("%s: existing %t, error %v", c[0], existing, err)
+			}
+			if got := strings.Join(s.status(name).Warnings, "\n"); strings.Contains(got, "release 0.4") {
+				t.Errorf("%s: warnings after a rebuild: %q", c[0], got)
 			}
 		}
 	})
@@ -121,7 +124,7 @@ func TestNewQueriesWithArithmetic04(t *testing.T) {
 		text := named("q", `"source":`+timesTable+`,"aggregate":{"x":"max(span)"}`)
 		s.create(text)
 		_, warnings, _, err = s.Rebuild(t.Context(), []byte(text))
-		want("nothing is rebuilt", warnings, err)
+		want(afterUpgrade, warnings, err)
 		s.wantWarnings("q", afterUpgrade)
 		warnings, err = s.Validate(t.Context(), []byte(strings.Replace(text, "max(span)", "sum(span)", 1)))
 		want("span is a text in release 0.4", warnings, err)

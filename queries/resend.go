@@ -2,6 +2,7 @@ package queries
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"leat/codecs"
@@ -21,7 +22,7 @@ type resend uint8
 const (
 	resendCreate  resend = iota // changes nothing
 	resendEdit                  // stores the text, and ends a rebuild
-	resendRebuild               // like resendEdit; if the spec is that of the rebuild, the rebuild continues
+	resendRebuild               // like resendEdit, but a rebuild with this spec continues; it cannot start one
 )
 
 // sentAgain finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and the
@@ -35,9 +36,11 @@ func (m *Manager) sentAgain(
 		return "", nil, false, refusal
 	}
 	name = root.Member("name").Value.Str
+	var outcome string // the warning for resendRebuild if no rebuild is in progress afterwards
 	err = m.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		q, err := m.catalogue.Find(name)
-		if existing = false; err != nil {
+		existing, outcome = false, ""
+		if err != nil {
 			return true, nil
 		}
 		runs := spec.Differences(q.Spec, text) == nil
@@ -45,9 +48,15 @@ func (m *Manager) sentAgain(
 		switch existing = runs || builds; {
 		case !existing || call == resendCreate:
 			return true, nil
-		case builds || q.Rebuild == nil:
+		case builds:
+			return putText(t, q, body)
+		case q.Rebuild == nil && call == resendRebuild && fault.Retryable(refusal):
+			return true, refusal
+		case q.Rebuild == nil:
+			outcome = notRebuilt + ", because the spec is no longer valid"
 			return putText(t, q, body)
 		}
+		outcome = rebuildCancelled
 		e, err := m.withoutRebuild(t, q)
 		if err != nil {
 			return true, err
@@ -56,10 +65,12 @@ func (m *Manager) sentAgain(
 		return false, catalogue.Put(t, e)
 	})
 	switch {
-	case !existing:
+	case !existing || errors.Is(err, refusal):
 		return "", nil, false, refusal
 	case err != nil:
 		return "", nil, false, fmt.Errorf("store the text of query %q: %w", name, err)
+	case call == resendRebuild && outcome != "":
+		return name, append(refusalWarnings(refusal), outcome), true, nil
 	}
 	return name, refusalWarnings(refusal), true, nil
 }

@@ -3,6 +3,7 @@ package queries
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -67,6 +68,9 @@ func checkResend(t *testing.T, m *managed, members, reason string) {
 		name, warnings, existing, err := call(t.Context(), []byte(text))
 		if err != nil || name != "q" || !existing || !strings.Contains(strings.Join(warnings, "\n"), reason) {
 			t.Errorf("%s: %q, %q, %t, %v", verb, name, warnings, existing, err)
+		}
+		if slices.ContainsFunc(warnings, SaysNotRebuilt) != (verb == "rebuild") {
+			t.Errorf("%s: warnings %q", verb, warnings)
 		}
 		if q, _ := m.catalogue.Find("q"); q.ID != "1" || q.Rebuild != nil || (q.Text == text) != (verb != "create") {
 			t.Errorf("after %s: %+v", verb, q.Entry)

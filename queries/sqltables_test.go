@@ -94,9 +94,6 @@ func TestSQLKeepsItsTables(t *testing.T) {
 		}
 		s.check(s.send(s.Rebuild, text))
 		s.wantTable("q", `{"k":"a","top":20.5,"n":4}`, `{"k":"b","top":1,"n":1}`)
-		if _, _, existing, err := s.Rebuild(t.Context(), []byte(text)); !existing || err != nil {
-			t.Errorf("the query is rebuilt once more: %v", err)
-		}
 	})
 }
 

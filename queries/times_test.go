@@ -333,17 +333,16 @@ func TestRebuildCorrectsArithmetic(t *testing.T) {
 		{`"filter":"id == 1","select":{"x":"decimal(id) / 3000000"}`, `{"x":0}`, `{"x":0.000000333333}`},
 		{`"filter":"id == 1","select":{"x":"day ?? at"}`, `{"x":"2026-01-31"}`, `{"x":"2026-01-31T00:00:00.000000Z"}`},
 		{`"group_by":["span"],"aggregate":{"n":"count()"},"having":"n > 1"`, "", `{"span":"P1D","n":2}`},
-		{`"filter":"id == 1","select":{"x":"id / 4"}`, `{"x":0.25}`, ""},
+		{`"filter":"id == 1","select":{"x":"id / 4"}`, `{"x":0.25}`, `{"x":0.25}`},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, text := newTimesScene(t), named("q", `"source":`+timesTable+`,`+c.members)
 			s.storeAs04(text)
 			s.wantTable("q", strings.Fields(c.of04)...)
-			if existing, err := s.rebuild(text); err != nil || existing != (c.corrected == "") {
+			if existing, err := s.rebuild(text); err != nil || existing {
 				t.Fatalf("%s: existing %t, error %v", c.members, existing, err)
-			} else if !existing {
-				s.wantTable("q", c.corrected)
 			}
+			s.wantTable("q", c.corrected)
 		})
 	}
 }
@@ -359,7 +358,8 @@ func TestRebuildOfRelease04(t *testing.T) {
 		for x, want := range map[string]int{"day ?? at": 1, "string(day) ?? string(at)": 0} {
 			other := strings.NewReplacer("day ?? at", x, "id == 1", "id == 2").Replace(text)
 			_, warnings, _, err := s.Rebuild(t.Context(), []byte(other))
-			if err != nil || len(warnings) != want || want > 0 && !strings.Contains(warnings[0], `"x" had no type`) {
+			// The last warning says that the query is paused.
+			if err != nil || len(warnings) != want+1 || want > 0 && !strings.Contains(warnings[0], `"x" had no type`) {
 				t.Errorf("%s: warnings %q, error %v", x, warnings, err)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"time"
 
 	"leat/api/httperror"
@@ -33,6 +34,8 @@ type Created struct {
 	OK       transport.OK  `json:"ok"`
 	Name     string        `json:"name"`
 	Warnings spec.Warnings `json:"warnings"`
+	// Rebuilding is only set in the answer to state=rebuild. It says whether a rebuild has started or continues.
+	Rebuilding *bool `json:"rebuilding,omitempty"`
 }
 
 // Create answers POST /queries with Created: 201, or 200 if the same query was there.
@@ -108,6 +111,9 @@ func (h *Handler) createSpec(req *transport.Request, written, plain []byte, crea
 	status := http.StatusCreated
 	if existing {
 		status = http.StatusOK
+	}
+	if state, _ := req.Params.Get("state"); state == "rebuild" && req.Method() == http.MethodPut {
+		a.Rebuilding = new(existing && !slices.ContainsFunc(a.Warnings, queries.SaysNotRebuilt))
 	}
 	req.SetHeader("Location", "/queries/"+a.Name)
 	a.Warnings = transport.NotNil(append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...))

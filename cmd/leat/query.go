@@ -349,8 +349,9 @@ func newQueryEdit(s *session) *cobra.Command {
 open the current spec in your editor (VISUAL or EDITOR). A change that does not fit the existing
 state is refused.
 
---rebuild allows any change, because it computes the results again from the start. The old spec
-keeps running until the new one has caught up. "leat query show" shows the progress.`,
+--rebuild computes the results again from the start, with a changed or an unchanged spec. It
+allows any change. The old spec keeps running until the new one has caught up. "leat query show"
+shows the progress. To cancel a rebuild, send the old spec without --rebuild.`,
 		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --rebuild",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			send := func(spec []byte, err error) error {
@@ -379,9 +380,12 @@ keeps running until the new one has caught up. "leat query show" shows the progr
 func (s *session) sendSpec(ctx context.Context, c *client.Client, name string, spec []byte, rebuild bool) error {
 	change, outcome := client.Queries.Edit, "has the new spec"
 	if rebuild {
-		change, outcome = client.Queries.Rebuild, "is rebuilt with the new spec"
+		change, outcome = client.Queries.Rebuild, "is being rebuilt"
 	}
 	done, err := change(c.Queries(), ctx, name, spec)
+	if done.Rebuilding != nil && !*done.Rebuilding {
+		outcome = "has this spec, and is not being rebuilt"
+	}
 	return s.answer(done.JSON(), err, func(w io.Writer) error {
 		s.warn(done.Warnings...)
 		return line("query %s %s", name, outcome)(w)

@@ -146,7 +146,7 @@ func insteadOfStatement(node *ast.Node) string {
 		return `Declare the same records again with CREATE TABLE … WITH (topic = 'name'). ` +
 			`Change a materialized view with "leat query edit".`
 	case *ast.Node_RefreshMatViewStmt:
-		return "Leave it out: a materialized view is kept up to date."
+		return `Leave it out: a materialized view is kept up to date. "leat query edit NAME --rebuild" computes it again.`
 	case *ast.Node_TruncateStmt:
 		return "Write DELETE FROM for a table with a key, or drop the table and create it again."
 	case *ast.Node_MergeStmt:
