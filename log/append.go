@@ -22,10 +22,17 @@ type Batch struct {
 	// the segment refers to that file instead of getting a copy.
 	Stored   *Payload
 	StoredIn string
+	// Abandon, if it is not nil, keeps the payload file within one segment, so that it is freed with that segment. A full
+	// segment then still takes the batch if it has the file's earlier ones. If that segment has been sealed, the batch is
+	// copied, and Append calls Abandon to tell the writer of the file to begin another one.
+	Abandon func(file uint64)
+	// Damaged says that the blocks have the right counts and lengths, but not the right bytes. The frame gets a wrong
+	// checksum: its offsets are taken, and reads report damage.
+	Damaged bool
 }
 
 // Append writes a batch and returns the offset of its first record. When it returns, readers see the records; a later
-// Sync makes them durable. The blocks must be well formed, see Block.Check, and are not kept.
+// Sync makes them durable. The blocks must be well formed unless they are Damaged, see Block.Check. They are not kept.
 //
 // A batch that is refused (no records, a lower raft index, more than 256 MiB) changes nothing. After any other error
 // the partition takes no more writes.
@@ -39,7 +46,7 @@ func (p *Partition) Append(b Batch) (Offset, error) {
 	err := p.writable()
 	lastRaftIndex := p.layout.raftIndex
 	roll := p.layout.active == nil || p.rollNext || p.unpackedBytes >= unpackedShare*p.options.SegmentBytes ||
-		p.layout.segments[len(p.layout.segments)-1].sizeBytes >= p.options.SegmentBytes
+		p.layout.segments[len(p.layout.segments)-1].sizeBytes >= p.options.SegmentBytes && !p.linked.continuesWith(&b)
 	p.layout.mu.Unlock()
 	if err != nil {
 		return 0, err
@@ -56,7 +63,7 @@ func (p *Partition) Append(b Batch) (Offset, error) {
 		return 0, p.fail(err)
 	}
 	p.writeBehind(f.size)
-	if f.packed {
+	if f.packed && !b.Damaged {
 		p.unpackedBytes += unpackedBytes(b.Blocks)
 	}
 	return f.base, nil
@@ -85,6 +92,7 @@ func (f *frame) measure(b Batch, lastRaftIndex RaftIndex) error {
 		f.size += len(b.Blocks[i].Bytes)
 		f.headers, f.packed = f.headers || b.Blocks[i].Headers, f.packed || b.Blocks[i].Packed
 	}
+	f.packed = f.packed || b.Damaged // it may be packed, and then counts more records than would fit otherwise
 	payload := f.size - frameHeaderBytes
 	switch {
 	case payload > MaxBatchBytes:
@@ -98,12 +106,29 @@ func (f *frame) measure(b Batch, lastRaftIndex RaftIndex) error {
 	return nil
 }
 
+// lastLink is the payload file that a partition has last linked to, and the segment with that link.
+type lastLink struct {
+	file    uint64
+	segment Offset
+}
+
+// continuesWith reports whether a batch is in the same payload file, and that file has to stay within one segment.
+func (l lastLink) continuesWith(b *Batch) bool {
+	return b.Abandon != nil && b.Stored != nil && b.Stored.File == l.file
+}
+
 // put writes or links a frame at the end of the active segment s.
 func (p *Partition) put(s *segment, f frame, b *Batch) error {
 	file := p.layout.active.file
 	putFrameHeader(&p.out.header, f, b.Blocks)
-	if b.Stored != nil && !s.rewritten && b.Stored.equals(b.Blocks) {
+	switch {
+	case b.Damaged:
+		p.out.header[0] ^= 0xff // a byte of the checksum
+	case p.linked.continuesWith(b) && p.linked.segment != s.base:
+		b.Abandon(b.Stored.File)
+	case b.Stored != nil && !s.rewritten && b.Stored.equals(b.Blocks):
 		if linked, err := file.link(s.sizeBytes, &p.out.header, b.StoredIn, b.Stored); linked || err != nil {
+			p.linked = lastLink{file: b.Stored.File, segment: s.base}
 			return err
 		}
 	}

@@ -443,3 +443,73 @@ func TestSyncOfKnownLinks(t *testing.T) {
 		}
 	}
 }
+
+// TestPayloadFileStaysInOneSegment: otherwise a later segment would keep the records of a removed one on the disk.
+func TestPayloadFileStaysInOneSegment(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		between   func(*log.Partition) error // after every tenth batch
+		abandoned bool
+	}{
+		"segments fill up":    {between: func(*log.Partition) error { return nil }},
+		"segments are sealed": {between: (*log.Partition).Seal, abandoned: true},
+	} {
+		disk, abandoned := crashfs.New(1), false
+		p, w := mustOpen(t, disk, small()), payloadWriter{files: disk, dir: "/raft"}
+		for i := range 50 {
+			b := w.mustStore(t, one(log.RaftIndex(i+1), strings.Repeat("x", 60)))
+			b.Abandon = func(file uint64) { abandoned, w.end = file == w.number, 1000 }
+			mustAppend(t, p, b)
+			if i%10 == 9 {
+				check(t, c.between(p))
+			}
+		}
+		linked := map[string]int{}
+		for _, file := range linkFiles(t, disk) {
+			linked[filepath.Base(file)]++
+		}
+		for file, segments := range linked {
+			if file != "table" && segments > 1 {
+				t.Errorf("%s: %d segments link to %s", name, segments, file)
+			}
+		}
+		if linked["table"] < 4 || abandoned != c.abandoned || len(storedBytes(t, p)) < 50*100 {
+			t.Errorf("%s: %d segments have links, and a file was abandoned: %t", name, linked["table"], abandoned)
+		}
+	}
+}
+
+// TestDamagedBatch: its records are never read, and those after it keep their offsets. Another replica can repair it.
+func TestDamagedBatch(t *testing.T) {
+	t.Parallel()
+	disk, o := crashfs.New(1), small()
+	p, replica := mustOpen(t, disk, o), mustOpen(t, crashfs.New(2), o)
+	var want []byte
+	for i := range log.RaftIndex(9) {
+		b := one(2*i+1, strings.Repeat(fmt.Sprint(i), 200))
+		mustAppend(t, replica, b)
+		if i == 4 {
+			want = b.Blocks[0].Bytes
+			b.Damaged, b.Blocks[0].Bytes = true, make([]byte, len(want))
+		}
+		mustAppend(t, p, b)
+	}
+	o.Synced = mustSync(t, p)
+	p = mustOpen(t, disk.Crash(), o)
+	if _, err := p.Read(4, 1, nil); !isCorrupt(err) || fault.As(err).Detail["resume_offset"] != int64(5) {
+		t.Errorf("the read of the damaged batch: %v", err)
+	}
+	if frames, err := p.Read(5, 1, nil); err != nil || frames.Next() != 6 || p.Next() != 9 {
+		t.Errorf("the read after it: %v", err)
+	}
+	o.Repair = from(replica)
+	p = mustOpen(t, disk.Crash(), o)
+	if _, err := p.BlocksAt(9, false); !isCorrupt(err) {
+		t.Errorf("its blocks without a repair: %v", err)
+	}
+	for index, want := range map[log.RaftIndex][]byte{9: want, 8: nil, 18: nil} {
+		if got, err := p.BlocksAt(index, true); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("raft index %d has the blocks %q: %v", index, got, err)
+		}
+	}
+}

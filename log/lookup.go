@@ -196,6 +196,35 @@ func (r *reader) FindRaftIndex(m RaftIndex) (base Offset, count int, ok bool) {
 	}
 }
 
+// BlocksAt returns the bytes of the blocks in the first frame with raft index m, nil if there is no such frame. If
+// repair is true, it repairs damage like Read.
+func (r *reader) BlocksAt(m RaftIndex, repair bool) ([]byte, error) {
+	var found frame
+	for after := noSegment; found.raftIndex < m; {
+		at := r.layout.locateRaftIndex(m, after)
+		if at.s.sizeBytes == 0 {
+			return nil, nil
+		}
+		at.mends, after = repair, at.s.base
+		err := r.walk(at, func(x *index) int { return x.byRaftIndex(m) }, nil, func(f frame, _ int64) bool {
+			found = f
+			return f.raftIndex < m
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	if found.raftIndex != m {
+		return nil, nil
+	}
+	frames, err := r.ReadStored(found.base, 1, nil)
+	if err != nil || frames.Empty() {
+		return nil, err
+	}
+	stored := frames.Stored()
+	return stored[frameHeaderBytes:decodeFrame(stored).size], nil
+}
+
 // OffsetAfterRaftIndex returns the offset of the first record that was appended with a raft index above m. There has to
 // be such a record. If a damaged frame ends the search, the result is lower.
 func (r *reader) OffsetAfterRaftIndex(m RaftIndex) Offset {

@@ -11,7 +11,7 @@ type Options struct {
 	// others.
 	FS FS
 	// SegmentBytes is the length from which a new segment is created, 64 MiB by default, at most 2 GiB. A segment is
-	// longer by up to one frame.
+	// longer by up to one frame, or one payload file, see Batch.Abandon.
 	SegmentBytes int64
 	// IndexBytes is the distance between index entries, 16 KiB by default. A read in the middle of a segment scans up
 	// to that much to find its frame.
@@ -104,6 +104,7 @@ type Partition struct {
 	rollNext  bool   // the active segment is damaged: the next Append begins another one; guarded by writer
 	// unpackedBytes is the unpacked size of the batches appended to the active segment since Open; guarded by writer.
 	unpackedBytes int64
+	linked        lastLink // since Open; guarded by writer
 
 	// The rest is guarded by layout.mu.
 	failed   error    // the first failed write or sync

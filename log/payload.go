@@ -9,7 +9,8 @@ import (
 
 // A payload file has the records of large batches of one partition, without any headers. The raft log writes it, see
 // package raftlog, and segments refer to it, see links.go. Each of them has a hard link to the file, so the file system
-// frees it when the last one no longer needs it. Bytes that something refers to never change.
+// frees it when the last one no longer needs it. Bytes that something refers to never change, except that the
+// raft log restores them if they are damaged.
 
 const payloadSuffix = ".payload"
 
@@ -31,6 +32,9 @@ func ParsePayloadName(name string) (file uint64, ok bool) {
 	file, err := strconv.ParseUint(digits, 16, 64)
 	return file, ok && len(digits) == 16 && err == nil
 }
+
+// Matches reports whether data are the bytes that belong in the range.
+func (p *Payload) Matches(data []byte) bool { return p.equals([]Block{{Bytes: data}}) }
 
 // equals reports whether the range has exactly the bytes of the blocks.
 func (p *Payload) equals(blocks []Block) bool {

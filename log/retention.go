@@ -62,8 +62,7 @@ func (p *Partition) DropTrimmed(before Offset) (freedBytes int64, err error) {
 const sealShare = 64
 
 // sealTrimmed creates a new segment if at least half of the active one is trimmed, so that a log never keeps many more
-// trimmed bytes than other records, however long its segments are. One payload file may have further ones. Nothing
-// happens if the disk is full.
+// trimmed bytes than other records, however long its segments are. Nothing happens if the disk is full.
 func (p *Partition) sealTrimmed() error {
 	p.writer.Lock()
 	defer p.writer.Unlock()
