@@ -10,6 +10,7 @@ import (
 	"github.com/lni/dragonboat/v4/logger"
 
 	"leat/cluster/disk"
+	"leat/internal/fault"
 )
 
 // bridge ensures that dragonboat's messages are redirected to slog only once. Dragonboat's logger factory is global and
@@ -58,11 +59,11 @@ func (l *bridgeLogger) Warningf(format string, args ...any) { l.log(slog.LevelDe
 // Errorf logs at the error level.
 func (l *bridgeLogger) Errorf(format string, args ...any) { l.log(slog.LevelError, format, args) }
 
-// Panicf aborts the process on a disk error; otherwise it logs the message and panics. Dragonboat relies on Panicf not
-// returning, because an entry that could not be stored must not be acknowledged.
+// Panicf aborts the process on a disk error or damaged data; otherwise it logs the message and panics. Dragonboat
+// relies on Panicf not returning, because an entry that could not be stored must not be acknowledged.
 func (l *bridgeLogger) Panicf(format string, args ...any) {
 	for _, a := range args {
-		if err, ok := a.(error); ok && disk.Remedy(err) != "" {
+		if err, ok := a.(error); ok && (disk.Remedy(err) != "" || fault.KindOf(err) == fault.Corrupt) {
 			l.abort(err)
 		}
 	}

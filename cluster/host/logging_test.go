@@ -6,9 +6,11 @@ import (
 	"log/slog"
 	"syscall"
 	"testing"
+
+	"leat/internal/fault"
 )
 
-// TestPanicOfDiskError: when dragonboat panics with an error of the disk, abort gets it, once. Other panics stay.
+// TestPanicOfDiskError: when dragonboat panics with an error of the disk or damage, abort gets it, once. Other panics stay.
 func TestPanicOfDiskError(t *testing.T) {
 	t.Parallel()
 	var aborted []error
@@ -30,5 +32,10 @@ func TestPanicOfDiskError(t *testing.T) {
 	panics(fmt.Errorf("save raft state: %w", syscall.ENOSPC))
 	if len(aborted) != 1 || !errors.Is(aborted[0], syscall.ENOSPC) {
 		t.Errorf("aborted with %v", aborted)
+	}
+	l.abort = func(err error) { aborted = append(aborted, err) }
+	panics(fmt.Errorf("apply: %w", fault.New(fault.Corrupt, "raft_log_corrupt", "damaged")))
+	if len(aborted) != 2 {
+		t.Errorf("not aborted for damage: %v", aborted)
 	}
 }
