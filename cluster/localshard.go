@@ -12,8 +12,9 @@ import (
 // Code that serves clients has to work for any shard: it reads through shard.contents and writes through the router.
 type localShard struct {
 	*shard
-	machine *fsm.Machine
-	repairs *repair.Shard
+	machine  *fsm.Machine
+	repairs  *repair.Shard
+	payloads *payloads
 }
 
 // local returns the shard with its replica. ok is false if this node keeps none.

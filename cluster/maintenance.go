@@ -40,7 +40,6 @@ type maintenance struct {
 	topics  *Topics
 	raftLog *host.RaftLog
 	host    *dragonboat.NodeHost // set once raft runs
-	damage  int                  // places that were damaged or repaired at the last call of foundDamage
 }
 
 // run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
@@ -59,7 +58,7 @@ func (m *maintenance) run(ctx context.Context) error {
 		}
 		m.allowPayloads()
 		m.topics.shared.forgetTurns(m.shards.meta().store.Topics())
-		if m.foundDamage() || m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
+		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
 			m.compact(ctx)
 		}
 		if err := m.raftLog.Tend(); err != nil {
@@ -67,18 +66,6 @@ func (m *maintenance) run(ctx context.Context) error {
 		}
 	}
 	return m.checkpoint()
-}
-
-// foundDamage reports whether damaged records have been found or repaired since the last call. The raft log may share
-// their bytes, see raftlog.Block. A start would refuse these, unless the entries are before a snapshot.
-func (m *maintenance) foundDamage() bool {
-	before := m.damage
-	m.damage = 0
-	for _, s := range m.shards.here() {
-		damaged, repaired := s.repairs.Damaged()
-		m.damage += len(damaged) + 2*repaired // a repair counts although it takes a place off the list
-	}
-	return m.damage > before
 }
 
 // checkpoint writes a checkpoint of every shard that has changed since its last one.
@@ -102,13 +89,57 @@ func (m *maintenance) compact(ctx context.Context) {
 		if option.CompactionIndex == 0 {
 			option.CompactionOverhead = math.MaxUint64 // remove nothing
 		}
-		timeout, cancel := context.WithTimeout(ctx, proposeTimeout)
-		_, err := m.host.SyncRequestSnapshot(timeout, s.id, option)
-		cancel()
-		if err != nil && !errors.Is(err, dragonboat.ErrRejected) && ctx.Err() == nil {
-			m.config.Logger.Warn("raft log not compacted", "shard", s.id, "error", err)
+		m.snapshot(ctx, s, option)
+	}
+}
+
+// snapshot requests a snapshot of a shard. Raft rejects that if it has applied no entry since the last request.
+func (m *maintenance) snapshot(ctx context.Context, s *localShard, option dragonboat.SnapshotOption) (rejected bool) {
+	timeout, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	_, err := m.host.SyncRequestSnapshot(timeout, s.id, option)
+	rejected = errors.Is(err, dragonboat.ErrRejected)
+	if err != nil && !rejected && !errors.Is(err, dragonboat.ErrSystemBusy) && ctx.Err() == nil {
+		m.config.Logger.Warn("raft log not compacted", "shard", s.id, "error", err)
+	}
+	return rejected
+}
+
+// tendPayloads repairs damaged payload files until ctx ends. It removes the entries whose payloads cannot be repaired,
+// so that a node that lacks them gets a snapshot instead. It also removes entries that keep many obsolete payloads,
+// once no replica needs them.
+func (m *maintenance) tendPayloads(ctx context.Context) {
+	for range tick.Every(ctx, m.config.CheckpointEvery) {
+		for _, s := range m.shards.here() {
+			end := s.payloads.repairFound(ctx)
+			wasteful := m.raftLog.DB().LastWasteful(s.id, s.replica)
+			if wasteful > end && wasteful <= s.store.Applied() && m.allAnswer(s) && wasteful <= m.needed(s, 0) {
+				end = wasteful
+			}
+			if end > 0 && ctx.Err() == nil {
+				m.removeEntries(ctx, s, end)
+			}
 		}
 	}
+}
+
+// removeEntries makes one attempt to remove the entries of a shard up to end, which have been applied.
+func (m *maintenance) removeEntries(ctx context.Context, s *localShard, end uint64) {
+	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true} // removes all entries that the snapshot covers
+	if end < s.store.Applied() {
+		option.CompactionIndex = end
+	}
+	if m.snapshot(ctx, s, option) { // the shard is idle, so the next attempt needs a new entry
+		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+		defer cancel()
+		_, _ = m.topics.follow.call(ctx, s.shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
+	}
+}
+
+// allAnswer reports whether the status of all other replicas of a shard is known.
+func (m *maintenance) allAnswer(s *localShard) bool {
+	isSilent := func(other *remote) bool { return other.status.Load() == nil }
+	return !slices.ContainsFunc(m.peers.members().othersIn(s.id), isSilent)
 }
 
 // removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
@@ -130,8 +161,7 @@ func (m *maintenance) removable(s *localShard) uint64 {
 	if m.disk.Lack() == 0 {
 		return min(end, m.needed(s, first))
 	}
-	isSilent := func(other *remote) bool { return other.status.Load() == nil }
-	if applied == 0 || slices.ContainsFunc(m.peers.members().othersIn(s.id), isSilent) {
+	if applied == 0 || !m.allAnswer(s) {
 		return end
 	}
 	return max(end, min(applied-1, m.needed(s, first)))

@@ -186,7 +186,7 @@ func (n *Node) Run(ctx context.Context) error {
 // that is far behind can take hours to catch up.
 func (n *Node) tasks() []func(context.Context) {
 	tasks := []func(context.Context){
-		n.maintenance.expire, n.maintenance.watchDisk, n.Storage.enforce, n.Storage.compact,
+		n.maintenance.expire, n.maintenance.watchDisk, n.maintenance.tendPayloads, n.Storage.enforce, n.Storage.compact,
 		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions, n.watchOrphans,
 	}
 	for _, s := range n.shards.here() {

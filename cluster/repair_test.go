@@ -58,32 +58,6 @@ func startDamaged(t *testing.T) (g *group, want []string) {
 	return g, want
 }
 
-// TestRestartAfterARepairedPayload: the raft log shares the bytes of a large append, and a repair leaves them damaged.
-// The node starts again nevertheless.
-func TestRestartAfterARepairedPayload(t *testing.T) {
-	t.Parallel()
-	g := startGroup(t, 3, func(c *Config) { c.DataShards, c.CheckpointEvery = 1, 20*time.Millisecond })
-	g.createTopic("orders", 1)
-	var want []string
-	testenv.Eventually(t, "a record is in a payload file", func() bool {
-		want = append(want, fmt.Sprintf("record %d %s", len(want), strings.Repeat("x", 100_000)))
-		g.append("orders", 0, want[len(want)-1])
-		g.wantValues(1, "orders", 0, want)
-		return len(payloadFiles(filepath.Join(g.configs[1].Dir, "shards", "2"))) > 0
-	})
-	flip(t, g.configs[1].Dir, fmt.Sprintf("record %d ", len(want)-1))
-	g.wantValues(1, "orders", 0, want)
-	s := g.nodes[1].shards.findHere(firstDataShard)
-	damaged := s.store.Applied()
-	testenv.Eventually(t, "the node has taken a snapshot", func() bool {
-		snapshot, err := g.nodes[1].raftLog.DB().GetSnapshot(s.id, s.replica)
-		return err == nil && snapshot.Index >= damaged
-	})
-	g.stop(1)
-	g.restart(1)
-	g.wantValues(1, "orders", 0, want)
-}
-
 // TestRepairRecords: a node replaces damaged records by those of another one when they are read, and when it checks its
 // files in the background.
 func TestRepairRecords(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/batch"
+	"leat/cluster/host"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -29,6 +30,7 @@ type service struct {
 	config     *Config
 	filler     *Filler
 	backups    *backups
+	raftLog    *host.RaftLog
 }
 
 var errNotServing = errors.New("the node is starting or shutting down")
@@ -142,6 +144,18 @@ func (s *service) Records(r *repair.Range, a *repair.Run) error {
 		return errNotServing
 	}
 	return shard.repairs.Records(r, a)
+}
+
+// Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
+// is starting, because both may be waiting for each other. The shards are opened before the raft log.
+func (s *service) Blocks(r *BlocksRequest, blocks *[]byte) error {
+	if s.raftLog.DB() == nil {
+		return errNotServing
+	}
+	if shard := s.router.shards.findHere(r.Shard); shard != nil {
+		*blocks = shard.payloads.findHere(r, false)
+	}
+	return nil
 }
 
 // Reclaim frees the disk space of trimmed records, for a node that reads the shard at this one.

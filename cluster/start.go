@@ -101,7 +101,7 @@ func (n *Node) open(ctx context.Context) error {
 	n.control.Self, n.control.InitialShards = id.ReplicaID, id.DataShards
 	handler := &service{
 		router: n.Topics.router, leaders: n.Leaders, comparison: n.comparison, life: n.life, config: n.config,
-		filler: n.Filler, backups: &n.backups,
+		filler: n.Filler, backups: &n.backups, raftLog: n.raftLog,
 	}
 	if files, ok := n.config.FS.(disk.StatFS); ok && n.config.clustered() {
 		// The other nodes send entries and snapshots before Run. If this measurement fails, watchDisk reports it.
@@ -149,7 +149,7 @@ func (n *Node) restore(ctx context.Context, s *membership.Settings) error {
 		n.config.Logger.Warn("the backup is not restored, because the node already has data: to restore it, start with an "+
 			"empty data directory", "file", n.config.Restore, "dir", n.config.Dir)
 	}
-	machine := func(shard uint64) *fsm.Machine { return n.newMachine(shard, 0, nil) }
+	machine := func(shard uint64) *fsm.Machine { return n.newMachine(shard, 0, nil, nil) }
 	target := &backup.Target{
 		Settings: s, Shard: machine, RaftLog: n.raftLog.Open, Getenv: n.config.Getenv, Begin: begin, Keep: keep,
 	}
@@ -167,12 +167,12 @@ func (n *Node) replicaDir(shard, replica uint64) string {
 }
 
 // newMachine returns the state machine of a replica. It is not open yet.
-func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer) *fsm.Machine {
+func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer, payloads fsm.Payloads) *fsm.Machine {
 	return fsm.New(fsm.Config{
 		Shard: shard, Dir: n.replicaDir(shard, replica),
 		FS: n.files, SegmentBytes: disk.SegmentBytes(n.config.FS, n.config.Dir),
 		BootID: n.config.BootID, Throttle: host.Throttle, Repairer: repairer, Unpacker: n.config.Unpacker,
-		Stored: n.raftLog.Stored(shard, replica),
+		Payloads: payloads,
 	})
 }
 
@@ -188,14 +188,18 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 		return n.absentShard(id), nil
 	}
 	repairs := repair.New(n.shards.life(), id, n.peers.copies(), n.config.Logger)
-	m := n.newMachine(id, replica, repairs)
+	stored := &payloads{
+		shard: id, replica: replica, raftLog: n.raftLog, peers: n.peers, repairs: repairs, logger: n.config.Logger,
+	}
+	m := n.newMachine(id, replica, repairs, stored)
 	repairs.Use(m)
+	stored.store = m.Store()
 	if _, err := m.Open(nil); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
 	clock := batch.NewClock(n.config.Clock, n.peers.agreedMs, m.Store().LogTimeMs())
 	s := newShard(id, n.identity.ReplicaID, replica, m.Store(), clock, n.peers, n.readerOf(id))
-	s.kept = &localShard{shard: s, machine: m, repairs: repairs}
+	s.kept = &localShard{shard: s, machine: m, repairs: repairs, payloads: stored}
 	return s, nil
 }
 
@@ -286,6 +290,11 @@ func (n *Node) startRaft(ctx context.Context) error {
 	askOthers := func() error { return n.askOthers(ctx) }
 	for _, check := range []func() error{n.checkEnds, askOthers, n.noteRaftLog} {
 		if err := check(); err != nil {
+			return err
+		}
+	}
+	for _, s := range n.shards.here() {
+		if err := s.payloads.repairUnapplied(ctx); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,10 @@ type applier struct {
 	dir     *directory
 	store   *Store
 	digests *digests
-	stored  func(uint64, state.PartitionID) (*log.Payload, string) // Config.Stored
+
+	payloads Payloads            // may be nil
+	abandon  func(file uint64)   // payloads.Abandon, bound once because that allocates
+	lost     []state.PartitionID // of the current entry, see Payloads.Reread
 
 	maxTxnRanges int // state.MaxTxnRanges, or less in tests
 
@@ -48,9 +51,13 @@ type openFrame struct {
 func (a *applier) entry(entry *sm.Entry) ([]byte, error) {
 	defer a.freeCopied()
 	defer a.release()
+	cmd, err := a.intact(entry)
+	if err != nil {
+		return nil, err
+	}
 	var answers []byte
 	var failure error
-	malformed := proposal.Visit(entry.Cmd, a.tick, func(kind proposal.Kind, body []byte) error {
+	malformed := proposal.Visit(cmd, a.tick, func(kind proposal.Kind, body []byte) error {
 		code, answer, err := a.command(entry.Index, kind, body)
 		answers, failure = proposal.AppendAnswer(answers, code, answer), err
 		return err
@@ -70,6 +77,17 @@ func (a *applier) entry(entry *sm.Entry) ([]byte, error) {
 	return answers, a.writeFrames(entry.Index)
 }
 
+// intact returns the command of an entry, and sets lost.
+func (a *applier) intact(entry *sm.Entry) (cmd []byte, err error) {
+	if a.payloads != nil {
+		cmd, a.lost, err = a.payloads.Reread(entry.Index)
+	}
+	if cmd == nil {
+		cmd = entry.Cmd
+	}
+	return cmd, err
+}
+
 // writeFrames writes the records that the entry appends, as one frame per partition.
 func (a *applier) writeFrames(index uint64) error {
 	for _, f := range a.order {
@@ -79,8 +97,9 @@ func (a *applier) writeFrames(index uint64) error {
 			continue
 		}
 		f.batch.RaftIndex, f.batch.TimeMs = log.RaftIndex(index), a.store.state.LogTimeMs()
-		if a.stored != nil {
-			f.batch.Stored, f.batch.StoredIn = a.stored(index, f.id)
+		if a.payloads != nil {
+			f.batch.Stored, f.batch.StoredIn = a.payloads.Stored(index, f.id)
+			f.batch.Abandon, f.batch.Damaged = a.abandon, slices.Contains(a.lost, f.id)
 		}
 		base, err := f.log.Append(f.batch)
 		if err != nil {

@@ -13,8 +13,7 @@ import (
 // append appends a block to a partition. The result has the base offset, whether the block is a duplicate, and the
 // number of records.
 func (a *applier) append(index uint64, c *proposal.Append) (proposal.Code, []byte) {
-	// Release 0.1 could propose more than a log accepts. An error here would end the node at every start.
-	if c.Block.Count == 0 || len(c.Block.Bytes) > log.MaxBatchBytes || c.Block.Check() != nil {
+	if c.Block.Count == 0 || !a.isReadable(c) {
 		return proposal.Unreadable, nil
 	}
 	if code := a.store.writable(c.Partition); code != proposal.OK {
@@ -46,6 +45,12 @@ func (a *applier) append(index uint64, c *proposal.Append) (proposal.Code, []byt
 		a.do(state.Remember{ID: c.Partition, Key: c.Key, Entry: seen})
 	}
 	return proposal.OK, a.appended(base, false, c.Block.Count)
+}
+
+// isReadable reports whether a partition can take the block of an append.
+func (a *applier) isReadable(c *proposal.Append) bool {
+	// Release 0.1 could propose more than a log accepts. An error there would end the node at every start.
+	return len(c.Block.Bytes) <= log.MaxBatchBytes && (slices.Contains(a.lost, c.Partition) || c.Block.Check() == nil)
 }
 
 // lacksKeys reports whether the partition is compacted and one of the records has no key.
@@ -86,7 +91,7 @@ func (a *applier) transact(index uint64, c *proposal.Txn) (code proposal.Code, b
 		if code := a.store.writable(c.Appends[i].Partition); code != proposal.OK {
 			return code, nil, nil
 		}
-		if len(c.Appends[i].Block.Bytes) > log.MaxBatchBytes || c.Appends[i].Block.Check() != nil {
+		if !a.isReadable(&c.Appends[i]) {
 			return proposal.Unreadable, nil, nil
 		}
 		if a.lacksKeys(&c.Appends[i]) {

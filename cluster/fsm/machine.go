@@ -35,9 +35,20 @@ type Config struct {
 	// disk. applied returns how many bytes of entries the shard has applied. A write fails with an error once done is
 	// closed. nil = no limit.
 	Throttle func(to io.Writer, done <-chan struct{}, applied func() uint64) io.Writer
+	// Payloads has the records that the raft log has already written. If it is nil, all records are written again.
+	Payloads Payloads
+}
+
+// Payloads are the payload files of the replica's raft log, see log.Payload.
+type Payloads interface {
 	// Stored returns where a payload file in dir has the blocks that a raft entry proposes for a partition, or nil. It
-	// saves writing them again, and changes no result. If Stored is nil, all records are written.
-	Stored func(index uint64, id state.PartitionID) (at *log.Payload, dir string)
+	// saves writing them again, and changes no result.
+	Stored(index uint64, id state.PartitionID) (at *log.Payload, dir string)
+	// Abandon is log.Batch.Abandon.
+	Abandon(file uint64)
+	// Reread returns nil, unless raft may have read an entry from a damaged file. Then it returns the command to apply
+	// instead, and the partitions whose blocks in that command are still wrong. These blocks count as well formed.
+	Reread(index uint64) (cmd []byte, lost []state.PartitionID, err error)
 }
 
 // Repairer gets damaged records from the other replicas of the shard.
@@ -89,7 +100,10 @@ func New(c Config) *Machine {
 	m.images.dir = m.dir
 	m.checkpoints = checkpointer{dir: m.dir, store: m.store, images: &m.images, boot: c.BootID}
 	m.apply = applier{dir: m.dir, store: m.store, digests: &m.digests, frames: make(map[state.PartitionID]*openFrame)}
-	m.apply.stored, m.apply.maxTxnRanges = c.Stored, state.MaxTxnRanges
+	m.apply.payloads, m.apply.maxTxnRanges = c.Payloads, state.MaxTxnRanges
+	if c.Payloads != nil {
+		m.apply.abandon = c.Payloads.Abandon
+	}
 	return m
 }
 

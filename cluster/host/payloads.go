@@ -1,6 +1,8 @@
 package host
 
 import (
+	"fmt"
+	"math"
 	"unsafe"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
@@ -15,10 +17,20 @@ import (
 // refuses the data directory.
 func (s *RaftLog) AllowPayloads() { s.payloads.Store(true) }
 
-// blocks implements raftlog.Options.Blocks. It finds the records that an entry appends to partitions.
-func (s *RaftLog) blocks(e *pb.Entry) (blocks []raftlog.Block) {
-	const plain = 0 // dragonboat's first byte of a proposal that is not compressed
-	if !s.payloads.Load() || e.Type != pb.EncodedEntry || len(e.Cmd) == 0 || e.Cmd[0] != plain {
+// plain is dragonboat's first byte of a proposal that is not compressed.
+const plain = 0
+
+// blocks implements raftlog.Options.Blocks.
+func (s *RaftLog) blocks(e *pb.Entry) []raftlog.Block {
+	if !s.payloads.Load() {
+		return nil
+	}
+	return blocksOf(e)
+}
+
+// blocksOf finds the records that an entry appends to partitions.
+func blocksOf(e *pb.Entry) (blocks []raftlog.Block) {
+	if e.Type != pb.EncodedEntry || len(e.Cmd) == 0 || e.Cmd[0] != plain {
 		return nil
 	}
 	proposal.Appends(e.Cmd[1:], func(a *proposal.Append) {
@@ -38,12 +50,24 @@ func streamOf(id state.PartitionID) raftlog.Stream {
 	return raftlog.Stream{id.Topic, uint64(id.Partition)}
 }
 
-// Stored returns the function for fsm.Config.Stored of a replica.
-func (s *RaftLog) Stored(shard, replica uint64) func(uint64, state.PartitionID) (*log.Payload, string) {
-	return func(index uint64, id state.PartitionID) (*log.Payload, string) {
-		if db := s.db.Load(); db != nil {
-			return db.Payload(shard, replica, index, streamOf(id)), s.dir
-		}
-		return nil, ""
+// PartitionOf returns the partition whose records are in a stream.
+func PartitionOf(s raftlog.Stream) state.PartitionID {
+	return state.PartitionID{Topic: s[0], Partition: int32(s[1])}
+}
+
+// Stored implements fsm.Payloads.Stored for a replica.
+func (s *RaftLog) Stored(shard, replica, index uint64, id state.PartitionID) (*log.Payload, string) {
+	return s.DB().Payload(shard, replica, index, streamOf(id)), s.dir
+}
+
+// Proposal reads the proposal of an entry that has payloads. intact is false if it has wrong bytes.
+func (s *RaftLog) Proposal(shard, replica, index uint64) (p []byte, intact bool, err error) {
+	entries, _, err := s.DB().IterateEntries(nil, 0, shard, replica, index, index+1, math.MaxUint64)
+	if err != nil {
+		return nil, false, err
 	}
+	if len(entries) == 0 || blocksOf(&entries[0]) == nil {
+		return nil, false, fmt.Errorf("the raft log has no entry %d with records in shard %d", index, shard)
+	}
+	return entries[0].Cmd[1:], len(raftlog.Sendable(entries)) == 1, nil
 }

@@ -77,14 +77,17 @@ func (s *RaftLog) SizeBytes() int64 {
 	return 0
 }
 
-// Tend saves the index if enough has been written since the last time, so that starts remain fast, and verifies a part
-// of the log that the last start did not read.
+// Tend saves the index if enough has been written since the last time, so that starts remain fast. It also removes
+// unused payload files, and verifies a part of the log that the last start did not read.
 func (s *RaftLog) Tend() error {
 	db := s.db.Load()
 	if db.TailBytes() > IndexBytes {
 		if err := db.SaveIndex(); err != nil {
 			return err
 		}
+	}
+	if err := db.FreePayloads(); err != nil {
+		return err
 	}
 	_, err := db.VerifyNext(verifyBytes)
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
+	"leat/cluster/raftlog"
 	"leat/internal/tick"
 )
 
@@ -91,7 +92,10 @@ func (c *raftConn) SendMessageBatch(batch pb.MessageBatch) error {
 		if m.Type != pb.Replicate {
 			c.urgent.network.campaigns.note(&m)
 			urgent.Requests = append(urgent.Requests, m)
-		} else if c.flow(&m).admit(&m) {
+			continue
+		}
+		m.Entries = raftlog.Sendable(m.Entries) // raft sends the rest again, as if it had been lost
+		if c.flow(&m).admit(&m) {
 			entries.Requests = append(entries.Requests, m)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/lni/dragonboat/v4/raftio"
@@ -236,30 +237,62 @@ func (x *index) payload(id raftio.NodeInfo, index uint64, stream Stream) *log.Pa
 	return nil
 }
 
-// eachPiece calls visit for the pieces of all live entries.
-func (x *index) eachPiece(visit func(*piece)) {
+// payloadFiles returns the numbers of the payload files that live entries refer to.
+func (x *index) payloadFiles() map[uint64]bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	used := map[uint64]bool{}
 	for _, r := range x.replicas {
 		for i := range r.spans {
-			for k := range r.spans[i].pieces {
-				visit(&r.spans[i].pieces[k])
+			for _, c := range r.spans[i].pieces {
+				used[c.File] = true
 			}
 		}
 	}
-}
-
-// payloadFiles returns the numbers of the payload files that live entries refer to.
-func (x *index) payloadFiles() map[uint64]bool {
-	used := map[uint64]bool{}
-	x.eachPiece(func(c *piece) { used[c.File] = true })
 	return used
 }
 
-// payloadBytes returns how many bytes live entries have in payload files.
-func (x *index) payloadBytes() (n int64) {
-	x.eachPiece(func(c *piece) { n += c.Bytes })
-	return n
+// lastWasteful implements DB.LastWasteful. limit is the size of obsolete pieces that is tolerated.
+func (x *index) lastWasteful(shardID, replicaID uint64, limit int64) (last uint64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r := x.replicas[raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}]
+	if r == nil {
+		return 0
+	}
+	obsolete, total := map[uint64]int64{}, int64(0) // by file, the bytes before its first live piece
+	for i := range r.spans {
+		for _, c := range r.spans[i].pieces {
+			if _, known := obsolete[c.File]; !known {
+				obsolete[c.File] = c.Offset
+				total += c.Offset
+			}
+			if obsolete[c.File] > 0 {
+				last = r.spans[i].last
+			}
+		}
+	}
+	if total <= limit {
+		return 0
+	}
+	return last
+}
+
+// pieces returns the pieces of a replica's entries from first to last, in their order.
+func (x *index) pieces(id raftio.NodeInfo, first, last uint64) (all []Piece) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r := x.replicas[id]
+	if r == nil {
+		return nil
+	}
+	from := sort.Search(len(r.spans), func(i int) bool { return r.spans[i].last >= first })
+	for i := from; i < len(r.spans) && r.spans[i].first <= last; i++ {
+		for _, c := range r.spans[i].pieces {
+			all = append(all, Piece{Index: r.spans[i].first, Stream: c.stream, Payload: c.Payload})
+		}
+	}
+	return all
 }
 
 // entriesWithin returns how many of the newest entries of a replica take at most so many bytes together.

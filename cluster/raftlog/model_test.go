@@ -312,7 +312,7 @@ func checkIndex(t *testing.T, db *DB) {
 			}
 		}
 	}
-	bytes := db.index.payloadBytes()
+	bytes := payloadBytes(t, db)
 	for _, seg := range db.journal.segments {
 		if seg.spans != count[seg] || seg.users.Load() != 1 {
 			t.Errorf("segment %d counts %d spans and %d readers, has %d and none", seg.sequence, seg.spans, seg.users.Load()-1, count[seg])

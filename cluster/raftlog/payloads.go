@@ -16,9 +16,11 @@ import (
 )
 
 const (
-	// A payload file takes no more pieces once it has a segment's size divided by payloadShare. The segments of a
-	// partition keep a whole file for as long as they need any of it.
+	// A payload file takes no more pieces once it has a segment's size divided by payloadShare.
 	payloadShare = 8
+	// Nor does it once all files together have grown by a segment's size divided by windowShare since its creation. One
+	// live entry keeps a whole file. So this limits the obsolete pieces that a replica keeps, however many streams it has.
+	windowShare = 2
 	// pageBytes aligns the writes of different saves, so that none rewrites a page that the one before has synced.
 	pageBytes = 4 << 10
 )
@@ -28,7 +30,8 @@ const (
 //
 //   - A piece is written before the record that refers to it. The log counts as synced beyond that record only when the
 //     piece and the name of its file are durable too.
-//   - A piece never changes. A file takes no more pieces after a restart, so a torn end is never in the way.
+//   - A piece never changes, except that DB.Repair restores it. A file takes no more pieces after a restart, so a torn
+//     end is never in the way.
 //   - The name of a file is only removed when the records that made its entries obsolete are durable.
 //
 // No file stays open between saves, so the number of streams does not matter.
@@ -36,6 +39,7 @@ type payloads struct {
 	dir       string
 	fs        log.FS
 	fileBytes int64
+	window    int64                   // in bytes, see windowShare
 	blocks    func(*pb.Entry) []Block // Options.Blocks
 	least     sizes
 
@@ -45,6 +49,10 @@ type payloads struct {
 	files   map[uint64]*payloadFile
 	current map[streamID]*payloadFile // where the next pieces go
 	last    uint64                    // number of the newest file. It begins at random, so that none is used again
+	written int64                     // bytes of all pieces since the start
+
+	damage    damageList
+	repairing sync.Mutex // held by overwrite: a second Create of a missing file would empty it
 }
 
 type streamID struct {
@@ -55,12 +63,18 @@ type streamID struct {
 type payloadFile struct {
 	number uint64
 	end    int64 // where the next piece goes; belongs to the worker that saves the replica
-	saving bool  // the index does not have its newest pieces yet; guarded by payloads.mu
+
+	// The rest is guarded by payloads.mu.
+	size      int64 // bytes on the disk, in whole pages
+	born      int64 // payloads.written when it was created
+	saving    bool  // the index does not have its newest pieces yet
+	abandoned bool  // it takes no more pieces, and DB.Payload does not offer those that it has
 }
 
 func newPayloads(dir string, o Options) *payloads {
 	return &payloads{
-		dir: dir, fs: o.FS, fileBytes: o.SegmentBytes / payloadShare, last: rand.Uint64(),
+		dir: dir, fs: o.FS, last: rand.Uint64(),
+		fileBytes: o.SegmentBytes / payloadShare, window: o.SegmentBytes / windowShare,
 		blocks: o.Blocks, least: cmp.Or(o.least, leastSizes()),
 		files: map[uint64]*payloadFile{}, current: map[streamID]*payloadFile{},
 	}
@@ -100,7 +114,7 @@ func (p *payloads) write(updates []pb.Update) (placed placement, err error) {
 	for i := range updates {
 		u := &updates[i]
 		for _, s := range p.least.divide(u.EntriesToSave, p.blocks) {
-			f, file := p.open(streamID{raftio.NodeInfo{ShardID: u.ShardID, ReplicaID: u.ReplicaID}, s.stream})
+			f, file := p.open(streamID{raftio.NodeInfo{ShardID: u.ShardID, ReplicaID: u.ReplicaID}, s.stream}, s.bytes)
 			placed.files = append(placed.files, f)
 			if file == nil {
 				continue // the blocks stay in their entries
@@ -127,25 +141,57 @@ func (p *payloads) write(updates []pb.Update) (placed placement, err error) {
 	return placed, err
 }
 
-// open opens or creates the file for the next pieces of a stream. If that fails, for example because the process has no
-// descriptor left, it returns no log.File, and the next save begins another file.
-func (p *payloads) open(id streamID) (*payloadFile, log.File) {
+// open opens or creates the file for the next n bytes of a stream. If that fails, for example because the process has
+// no descriptor left, it returns no log.File, and the next save begins another file.
+func (p *payloads) open(id streamID, n int) (*payloadFile, log.File) {
 	p.mu.Lock()
 	f, open := p.current[id], p.fs.Open
-	if f == nil || f.end >= p.fileBytes {
+	if f == nil || f.abandoned || f.end >= p.fileBytes || p.written-f.born >= p.window {
 		p.last++
-		f, open = &payloadFile{number: p.last}, p.fs.Create
+		f, open = &payloadFile{number: p.last, born: p.written}, p.fs.Create
 		p.files[f.number], p.current[id] = f, f
 	}
 	f.saving = true
+	p.written += int64(n)
 	p.mu.Unlock()
 	file, err := open(log.PayloadName(p.dir, f.number))
 	if err != nil {
-		f.end = p.fileBytes
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.current, id)
 		return f, nil
 	}
 	return f, file
 }
+
+// abandon implements DB.AbandonPayload.
+func (p *payloads) abandon(number uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if f := p.files[number]; f != nil {
+		f.abandoned = true
+	}
+}
+
+// offers reports whether the state machine may link to a file.
+func (p *payloads) offers(number uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f := p.files[number]
+	return f != nil && !f.abandoned
+}
+
+// sizeBytes returns the size of all files, including the pieces of entries that have been removed.
+func (p *payloads) sizeBytes() (n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, f := range p.files {
+		n += f.size
+	}
+	return n
+}
+
+func wholePages(n int64) int64 { return (n + pageBytes - 1) / pageBytes * pageBytes }
 
 // add appends the shares of a stream to its file, each as one piece.
 func (placed *placement) add(f *payloadFile, file log.File, entries []pb.Entry, s *streamShares) error {
@@ -174,7 +220,7 @@ func (placed *placement) add(f *payloadFile, file log.File, entries []pb.Entry, 
 	if advised, ok := file.(log.Advised); ok { // the goroutine that syncs may have to wait for a processor
 		advised.StartWriting(f.end-int64(s.bytes), int64(s.bytes))
 	}
-	f.end = (f.end + pageBytes - 1) / pageBytes * pageBytes
+	f.end = wholePages(f.end)
 	return nil
 }
 
@@ -189,7 +235,7 @@ func (p *payloads) release(placed *placement) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, f := range placed.files {
-		f.saving = false
+		f.saving, f.size = false, f.end
 	}
 }
 
@@ -205,6 +251,7 @@ func (p *payloads) takeUnused(x *index) (names []string) {
 			}
 		}
 		maps.DeleteFunc(p.current, func(_ streamID, f *payloadFile) bool { return p.files[f.number] == nil })
+		p.damage.forget(func(file uint64) bool { return p.files[file] == nil })
 	}
 	p.mu.Unlock()
 	if len(names) > 0 {

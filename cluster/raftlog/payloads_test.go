@@ -40,6 +40,23 @@ func payloadNames(t *testing.T, db *DB) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".payload") })
 }
 
+// payloadBytes returns the size of the payload files on the disk.
+func payloadBytes(t *testing.T, db *DB) (n int64) {
+	t.Helper()
+	for _, name := range payloadNames(t, db) {
+		file, err := db.journal.fs.Open(filepath.Join(db.journal.dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		size, err := file.Size()
+		if err = errors.Join(err, file.Close()); err != nil {
+			t.Fatal(err)
+		}
+		n += wholePages(size)
+	}
+	return n
+}
+
 // checkPayloads checks that the log keeps exactly the payload files of live entries.
 func checkPayloads(t *testing.T, db *DB) {
 	t.Helper()
@@ -178,8 +195,8 @@ func TestGoldenLinkedRecord(t *testing.T) {
 	}
 }
 
-// TestDamagedPayload: a start refuses a piece that is known to have been synced, whatever is wrong with it. If that is
-// not known, it cuts off a piece that lacks something, and refuses one whose bytes are wrong.
+// TestDamagedPayload: an entry with a damaged piece is kept, withheld from other nodes, and whole again after a repair.
+// Only if a piece lacks something and is not known to have been synced, a start cuts its entry off.
 func TestDamagedPayload(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -192,38 +209,112 @@ func TestDamagedPayload(t *testing.T) {
 		"a missing end":     {func(p []byte) []byte { return p[:len(p)-1] }, "log_truncated", true},
 		"a missing file":    {nil, "log_truncated", true},
 	} {
-		for _, end := range []string{"closed", "followed", "last"} {
-			disk := crashfs.New(1)
-			o := withPayloads(disk, 0)
-			db := open(t, damagedDir, o)
-			save(t, db, update(1, 1, pb.State{Term: 1}, entries(1, 1, 1, 0)))
-			large := entries(1, 2, 2, 4000)
-			clear(large[0].Cmd[3990:]) // a block may end with zeros, as most batches of Kafka's producers do
-			save(t, db, update(1, 1, pb.State{Term: 1}, large))
-			file := log.PayloadName("", db.Payload(1, 1, 2, Stream{1}).File)
-			if end == "followed" {
-				save(t, db, update(1, 1, pb.State{Term: 1, Commit: 2}, nil))
-			}
-			if data, _ := readDisk(disk, file); c.damage != nil {
-				writeDisk(t, disk, file, c.damage(data))
-			} else if err := disk.Remove(filepath.Join(damagedDir, file)); err != nil {
-				t.Fatal(err)
-			}
-			_, _, err := db.IterateEntries(nil, 0, 1, 1, 1, 3, noLimit)
-			wantCode(t, err, c.code)
-			if end == "closed" {
-				shut(t, db)
-			}
-			db, err = Open(damagedDir, o)
-			if !c.torn || end != "last" {
-				if f := wantCode(t, err, c.code); f.Detail["file"] != filepath.Join(damagedDir, file) {
-					t.Errorf("%s, %s: %v", name, end, err)
+		for _, end := range []string{"running", "closed", "followed", "last"} {
+			t.Run(name+", "+end, func(t *testing.T) {
+				disk := crashfs.New(1)
+				o := withPayloads(disk, 0)
+				db, es := open(t, damagedDir, o), append(entries(1, 1, 1, 0), entries(1, 2, 2, 4000)...)
+				clear(es[1].Cmd[3990:]) // a block may end with zeros, as most batches of Kafka's producers do
+				save(t, db, update(1, 1, pb.State{Term: 1}, es[:1]))
+				save(t, db, update(1, 1, pb.State{Term: 1}, es[1:]))
+				file := log.PayloadName("", db.Payload(1, 1, 2, Stream{1}).File)
+				if end == "followed" {
+					save(t, db, update(1, 1, pb.State{Term: 1, Commit: 2}, nil))
 				}
-			} else if err != nil || len(iterate(t, db, 1, 1, 1, 3, noLimit)) != 1 || len(payloadNames(t, db)) > 0 ||
-				db.Torn() == "" {
-				t.Errorf("%s: the entry was not cut off: %v", name, err)
+				good, _ := readDisk(disk, file)
+				if c.damage != nil {
+					writeDisk(t, disk, file, c.damage(slices.Clone(good)))
+				} else if err := disk.Remove(filepath.Join(damagedDir, file)); err != nil {
+					t.Fatal(err)
+				}
+				if end == "closed" {
+					shut(t, db)
+				}
+				if end == "running" {
+					db.VerifyPayloads(1, 1, 2)
+				} else {
+					db = open(t, damagedDir, o)
+				}
+				if c.torn && end == "last" {
+					if len(iterate(t, db, 1, 1, 1, 3, noLimit)) != 1 || len(payloadNames(t, db)) > 0 || db.Torn() == "" {
+						t.Error("the entry was not cut off")
+					}
+					return
+				}
+				repairPayload(t, db, file, c.code, good)
+				if db = open(t, damagedDir, withPayloads(disk.Crash(), 0)); db.WasDamaged(1, 1, 2) ||
+					!equalEntries(Sendable(iterate(t, db, 1, 1, 1, 3, noLimit)), es) {
+					t.Error("the entries differ after a power cut")
+				}
+			})
+		}
+	}
+}
+
+// repairPayload checks that the second of two entries has a damaged piece in a file, and repairs it.
+func repairPayload(t *testing.T, db *DB, file, code string, good []byte) {
+	t.Helper()
+	damaged := db.Damaged(1, 1, 1, 2)
+	if len(damaged) != 1 || damaged[0].Index != 2 || wantCode(t, damaged[0].Err, code).Detail["file"] != filepath.Join(damagedDir, file) {
+		t.Fatalf("the damage is %+v", damaged)
+	}
+	if read := iterate(t, db, 1, 1, 1, 3, noLimit); len(read) != 2 || len(Sendable(read)) != 1 || db.Payload(1, 1, 2, Stream{1}) != nil {
+		t.Errorf("%d of %d entries may be sent, or the file is offered", len(Sendable(read)), len(read))
+	}
+	if db.Repair(damaged[0].Payload, make([]byte, len(good))) == nil {
+		t.Error("a repair with other bytes succeeds")
+	}
+	if err := db.Repair(damaged[0].Payload, good); err != nil {
+		t.Fatal(err)
+	}
+	if db.Damaged(1, 1, 1, 2) != nil || !db.WasDamaged(1, 1, 2) || db.WasDamaged(1, 1, 1) {
+		t.Error("the entry does not count as repaired")
+	}
+	if got, want := db.journal.payloads.sizeBytes(), payloadBytes(t, db); got != want {
+		t.Errorf("the payload files count as %d bytes, and have %d", got, want)
+	}
+}
+
+// TestManyStreams: the last entries of many streams do not keep all earlier ones on the disk. If they do, because the
+// files were written without that limit, LastWasteful says which entries to remove.
+func TestManyStreams(t *testing.T) {
+	t.Parallel()
+	const segment, streams, size, last = 1 << 20, 40, 2 * pageBytes, 12 * 40
+	for _, limited := range []bool{true, false} {
+		o := withPayloads(crashfs.New(1), segment)
+		o.Blocks = func(e *pb.Entry) []Block { return []Block{{Stream{e.Index % streams}, 0, len(e.Cmd)}} }
+		db := open(t, damagedDir, o)
+		if !limited {
+			db.journal.payloads.window = 1 << 40
+		}
+		for i := uint64(1); i <= last; i++ {
+			save(t, db, update(1, 1, pb.State{Term: 1}, entries(1, i, i, size)))
+		}
+		if err := db.RemoveEntriesTo(1, 1, last-streams); err != nil {
+			t.Fatal(err)
+		}
+		for _, db := range []*DB{db, open(t, damagedDir, o)} {
+			kept, wasteful := payloadBytes(t, db), db.LastWasteful(1, 1)
+			if limited && (kept > streams*size+segment/windowShare || wasteful != 0) || !limited && wasteful != last {
+				t.Errorf("limited %t: %d bytes are kept, and the last wasteful entry is %d", limited, kept, wasteful)
+			}
+			if got := db.SizeBytes() - db.journal.bytes.Load(); got != kept {
+				t.Errorf("limited %t: %d bytes of payload files count as %d", limited, kept, got)
 			}
 		}
+	}
+}
+
+// TestFreePayloads: the files of entries that were removed while another goroutine was freeing space do not remain.
+func TestFreePayloads(t *testing.T) {
+	t.Parallel()
+	db := open(t, damagedDir, withPayloads(crashfs.New(1), 0))
+	save(t, db, update(1, 1, pb.State{Term: 1}, entries(1, 1, 1, 1000)))
+	db.journal.reclaiming.Lock()
+	err := db.RemoveNodeData(1, 1)
+	db.journal.reclaiming.Unlock()
+	if err = errors.Join(err, db.FreePayloads()); err != nil || len(payloadNames(t, db)) > 0 {
+		t.Errorf("%v are left: %v", payloadNames(t, db), err)
 	}
 }
 

@@ -146,25 +146,23 @@ func readLinked(body []byte) (e pb.Entry, l layout, ok bool) {
 	return e, l, ok && used > 0 && between <= uint64(len(e.Cmd))
 }
 
-// assemble returns the whole command of an entry whose record has rest. It verifies the pieces.
-func (l *layout) assemble(files log.FS, dir string, rest []byte) ([]byte, error) {
-	cmd, end := make([]byte, int64(len(rest))+pieceBytes(l.pieces)), 0
-	parts := make([][][]byte, len(l.pieces))
+// assemble returns the whole command of an entry whose record has rest, and whether all pieces are intact.
+func (l *layout) assemble(p *payloads, rest []byte) (cmd []byte, intact bool) {
+	cmd, intact = make([]byte, int64(len(rest))+pieceBytes(l.pieces)), true
+	parts, end := make([][][]byte, len(l.pieces)), 0
 	for _, c := range l.cutouts {
 		rest = rest[copy(cmd[end:c.start], rest):]
 		parts[c.piece], end = append(parts[c.piece], cmd[c.start:c.end]), c.end
 	}
 	copy(cmd[end:], rest)
 	for i := range l.pieces {
-		if err := l.pieces[i].read(files, dir, parts[i]...); err != nil {
-			return nil, err
-		}
+		intact = p.read(l.pieces[i].Payload, parts[i]...) && intact
 	}
-	return cmd, nil
+	return cmd, intact
 }
 
-// read fills parts with the bytes of the piece, and verifies them.
-func (c *piece) read(files log.FS, dir string, parts ...[]byte) error {
+// readPiece fills parts with the bytes of a piece, and verifies them.
+func readPiece(files log.FS, dir string, c log.Payload, parts ...[]byte) error {
 	name := log.PayloadName(dir, c.File)
 	file, err := files.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -11,7 +11,7 @@ import (
 // IterateEntries appends the entries from low to high-1 that the log has without a gap, and verifies their checksums.
 // It stops after the entry whose upper size limit takes the sum above maxSize, or above Options.ReadBytes; 0 means no
 // limit. The sum that it returns is above maxSize in both cases: that tells the caller that there are more entries.
-// Damage is a fault Corrupt, raft_log_corrupt.
+// Damage in a segment is a fault Corrupt, raft_log_corrupt. An entry with a damaged payload is marked, see damage.go.
 //
 // Dragonboat asks for one entry with the limit 0 only to look up its term. That entry has only its index and its term.
 func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, high, maxSize uint64) (
@@ -112,15 +112,16 @@ func (r *entryReader) read(s *span, buf []byte) error {
 }
 
 // readLinked appends the entry of a span with a linked record.
-func (r *entryReader) readLinked(s *span, body []byte) (err error) {
+func (r *entryReader) readLinked(s *span, body []byte) error {
 	e, l, ok := readLinked(body)
 	if !ok {
 		return corrupt(s.seg.name, s.pos, "entry %d cannot be decoded", r.next)
 	}
+	intact := true
 	if r.payloads == nil {
 		e.Cmd = nil
-	} else if e.Cmd, err = l.assemble(r.payloads.fs, r.payloads.dir, e.Cmd); err != nil {
-		return err
+	} else if e.Cmd, intact = l.assemble(r.payloads, e.Cmd); !intact {
+		e.RespondedTo = damagedMark
 	}
 	r.add(e)
 	return nil

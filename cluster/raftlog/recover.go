@@ -45,6 +45,7 @@ func (r *recovery) run() error {
 	if err := r.readSegments(&saved); err != nil {
 		return err
 	}
+	r.measurePayloads()
 	if err := r.verifyNeeded(saved.end); err != nil {
 		return err
 	}
@@ -70,6 +71,21 @@ func (r *recovery) list() error {
 	}
 	slices.Sort(r.segments)
 	return nil
+}
+
+// measurePayloads finds the sizes of the payload files that entries refer to. It also adds those that are missing, so
+// that they can be repaired. A file that cannot be opened is reported when its pieces are read.
+func (r *recovery) measurePayloads() {
+	p := r.journal.payloads
+	for number := range r.index.payloadFiles() {
+		f := &payloadFile{number: number}
+		p.files[number] = f
+		if file, err := p.fs.Open(log.PayloadName(p.dir, number)); err == nil {
+			size, _ := file.Size()
+			f.size = wholePages(size)
+			_ = file.Close() // only read
+		}
+	}
 }
 
 // loadWatermark opens the watermark file, or creates it in an empty directory.

@@ -89,9 +89,9 @@ type DB struct {
 // Open opens the log in dir. It reads what was written after the index file was saved and what raft is about to read,
 // without an index file everything. VerifyNext verifies the rest.
 //
-// A torn write at the end of the log is cut off and copied to a file "*.torn" beside the segment. Other damage is a
-// fault Corrupt: raft_log_corrupt with the file and the offset of the byte, or log_truncated if the end of the log
-// is missing. Nothing is changed then.
+// A torn write at the end of the log is cut off and copied to a file "*.torn" beside the segment. Damaged payloads
+// are listed by Damaged. Other damage is a fault Corrupt: raft_log_corrupt with the file and the offset of the byte, or
+// log_truncated if the end of the log is missing. Nothing is changed then.
 func Open(dir string, o Options) (*DB, error) {
 	if o.FS == nil {
 		o.FS = log.OS()
@@ -122,15 +122,38 @@ func (db *DB) Name() string { return Name }
 // version.
 func (db *DB) BinaryFormat() uint32 { return plainVersion }
 
-// SizeBytes returns the length of the segment files without the zeros at their ends, plus the bytes that live entries
-// have in payload files.
-func (db *DB) SizeBytes() int64 { return db.journal.bytes.Load() + db.index.payloadBytes() }
+// SizeBytes returns the length of the segment files without the zeros at their ends, plus that of the payload files.
+func (db *DB) SizeBytes() int64 { return db.journal.bytes.Load() + db.journal.payloads.sizeBytes() }
 
 // Payload returns where a payload file in the directory of the log has all blocks of an entry for a stream, back to
-// back. It returns nil if they are in none, or not durable yet. The file keeps its name until the entry is removed or
-// replaced.
+// back. It returns nil if they are in none or not durable yet, or if the file is damaged or abandoned. The file keeps
+// its name until the entry is removed or replaced.
 func (db *DB) Payload(shardID, replicaID, index uint64, stream Stream) *log.Payload {
-	return db.index.payload(raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}, index, stream)
+	at := db.index.payload(raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}, index, stream)
+	if at == nil || !db.journal.payloads.offers(at.File) {
+		return nil
+	}
+	return at
+}
+
+// AbandonPayload makes the log write no more pieces to a payload file.
+func (db *DB) AbandonPayload(file uint64) { db.journal.payloads.abandon(file) }
+
+// LastWasteful returns 0, unless the entries of a replica keep payload files whose obsolete pieces are larger than a
+// segment. Then it returns the index up to which the entries have to be removed to free these files. The limit of
+// windowShare prevents that, but release 0.5 wrote files without it.
+func (db *DB) LastWasteful(shardID, replicaID uint64) uint64 {
+	return db.index.lastWasteful(shardID, replicaID, db.journal.segmentBytes)
+}
+
+// FreePayloads removes the payload files that no entry needs. Removing entries does so too, except while another
+// goroutine is freeing space.
+func (db *DB) FreePayloads() error {
+	if !db.journal.reclaiming.TryLock() {
+		return nil
+	}
+	defer db.journal.reclaiming.Unlock()
+	return db.journal.freePayloads()
 }
 
 // DurableIndex returns the last index of a replica that this node has synced, 0 for none. It falls when a new leader

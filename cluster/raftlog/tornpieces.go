@@ -70,8 +70,8 @@ func (s *scan) settleHeld() error {
 	return nil
 }
 
-// settle verifies piece k of an entry. If it is valid, settle writes it again and syncs it, see log.Rewrite. Otherwise
-// it reports that the piece is torn, or returns the fault for damage.
+// settle verifies piece k of an entry. Unless the piece is torn, settle writes it again and syncs it, see log.Rewrite.
+// Damage that no interrupted write explains is kept for a repair, because the entry may have been acknowledged.
 func (p *payloads) settle(l *layout, k int) (torn bool, err error) {
 	c := &l.pieces[k]
 	name := log.PayloadName(p.dir, c.File)
@@ -91,8 +91,6 @@ func (p *payloads) settle(l *layout, k int) (torn bool, err error) {
 		return false, fmt.Errorf("read %s: %w", name, err)
 	case checksum(0, data) != c.Checksum && l.lacksSector(k, data):
 		return true, nil
-	case checksum(0, data) != c.Checksum:
-		return false, corrupt(name, c.Offset, "the entry that begins here is damaged, and not by an interrupted write")
 	}
 	if _, err := file.WriteAt(data, c.Offset); err != nil {
 		return false, writeError(name, err)

@@ -14,6 +14,7 @@ type part struct {
 
 // verifyNeeded verifies the entries that raft is about to read, those after a replica's last snapshot, if the index
 // file covers them, and their pieces. The others are verified when they are read, and their records by VerifyNext.
+// A damaged piece is no error, see DB.Damaged.
 func (r *recovery) verifyNeeded(covered position) error {
 	var buf []byte
 	for _, id := range r.index.sortedIDs() {
@@ -29,9 +30,7 @@ func (r *recovery) verifyNeeded(covered position) error {
 			}
 			for _, c := range s.pieces {
 				buf = slices.Grow(buf[:0], int(c.Bytes))[:c.Bytes]
-				if err := c.read(r.journal.fs, r.journal.dir, buf); err != nil {
-					return err
-				}
+				r.journal.payloads.read(c.Payload, buf)
 			}
 			if !unread {
 				continue

@@ -145,7 +145,7 @@ var layers = map[string][]string{
 	"cluster/fsm":                {"cluster/internal/durable", "cluster/internal/raftfault", "cluster/internal/wire", "cluster/proposal", "cluster/state", "log", "log/bus", "internal/fault"},
 	"cluster/batch":              {"cluster/internal/raftfault", "cluster/proposal", "internal/fault"},
 	"cluster/raftlog":            {"log", "internal/fault"},
-	"cluster/peer":               {"internal/fault", "internal/tick"},
+	"cluster/peer":               {"cluster/raftlog", "internal/fault", "internal/tick"},
 	"cluster/repair":             {"cluster/fsm", "cluster/state", "internal/fault", "internal/tick", "log"},
 	"cluster/membership":         {"cluster/internal/durable", "cluster/peer", "internal/fault", "log", "log/bus"},
 	"cluster/backup":             {"internal/objectstore", "log/bus", "cluster/internal/durable", "cluster/split", "cluster/state", "cluster/fsm", "cluster/membership", "cluster/raftlog", "internal/fault", "internal/tick"},

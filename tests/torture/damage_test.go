@@ -68,7 +68,7 @@ func TestDamagedFiles(t *testing.T) {
 		file := f.damage(t, victim, kind, how.do, r)
 		became := w.restartDamaged(t, f, victim, file)
 		stop()
-		if became != whole || strings.HasPrefix(kind, "raft/") || f.isPayloadOfRaftLog(victim, file) { // the raft log is verified later, too
+		if became != whole || strings.HasPrefix(file, "raft/") && !strings.HasSuffix(file, ".payload") { // the raft log is verified later, too
 			f.rejoin(t, victim)
 		}
 		w.decide(t, f, w.round == rounds-1)

@@ -57,7 +57,7 @@ func TestFlippedBytes(t *testing.T) {
 			t.Errorf("with byte %d of %s flipped, node %d does not get its records from the others", at, file, victim)
 		}
 		// The raft log is verified later, too.
-		if became != whole || strings.HasSuffix(file, ".wal") || f.isPayloadOfRaftLog(victim, file) {
+		if became != whole || strings.HasSuffix(file, ".wal") {
 			f.rejoin(t, victim)
 		}
 		w.decide(t, f, w.round == rounds-1)
@@ -66,12 +66,6 @@ func TestFlippedBytes(t *testing.T) {
 	}
 	f.end(t)
 	f.sameRecords(t, len(f.nodes))
-}
-
-// isPayloadOfRaftLog reports whether a file of a node is a payload file to which its raft log still refers.
-func (f *fleet) isPayloadOfRaftLog(i int, file string) bool {
-	_, err := os.Stat(filepath.Join(f.dir, fmt.Sprintf("n%d", i), "raft", filepath.Base(file)))
-	return strings.HasSuffix(file, ".payload") && err == nil
 }
 
 // kindOf is the path of a file without its numbers.

@@ -1,0 +1,210 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"time"
+
+	"leat/cluster/fsm"
+	"leat/cluster/host"
+	"leat/cluster/proposal"
+	"leat/cluster/raftlog"
+	"leat/cluster/repair"
+	"leat/cluster/state"
+	"leat/internal/fault"
+	"leat/internal/tick"
+	"leat/log"
+)
+
+const (
+	// copyPatience is how long a node waits for a copy of a damaged payload that it has to apply, before it gives up and
+	// ends. The other nodes may be starting too.
+	copyPatience = 20 * time.Second
+	// copyTimeout bounds one call for such a copy, and copyPause is the time between two rounds of calls.
+	copyTimeout = 5 * time.Second
+	copyPause   = 200 * time.Millisecond
+)
+
+// payloads gives a replica access to the payload files of its raft log, and repairs them. It implements fsm.Payloads.
+type payloads struct {
+	shard, replica uint64
+	raftLog        *host.RaftLog
+	store          *fsm.Store
+	peers          *peers
+	repairs        *repair.Shard
+	logger         *slog.Logger
+}
+
+// BlocksRequest asks for the blocks that a raft entry appends to a partition, back to back.
+type BlocksRequest struct {
+	Shard, Index uint64
+	Partition    state.PartitionID
+	Payload      log.Payload // its size and checksum identify the blocks: the entry may differ until it is committed
+}
+
+// Stored implements fsm.Payloads.
+func (p *payloads) Stored(index uint64, id state.PartitionID) (*log.Payload, string) {
+	return p.raftLog.Stored(p.shard, p.replica, index, id)
+}
+
+// Abandon implements fsm.Payloads.
+func (p *payloads) Abandon(file uint64) { p.raftLog.DB().AbandonPayload(file) }
+
+// Reread implements fsm.Payloads.
+func (p *payloads) Reread(index uint64) (cmd []byte, lost []state.PartitionID, err error) {
+	if !p.raftLog.DB().WasDamaged(p.shard, p.replica, index) {
+		return nil, nil, nil
+	}
+	if _, err := p.repairForApply(p.peers.shards.life(), index, index); err != nil {
+		return nil, nil, err
+	}
+	cmd, intact, err := p.raftLog.Proposal(p.shard, p.replica, index)
+	if err != nil || intact {
+		return cmd, nil, err
+	}
+	for _, d := range p.damaged(index, index) {
+		if !p.mayLose(&d) {
+			return nil, nil, d.Err
+		}
+		lost = append(lost, host.PartitionOf(d.Stream))
+	}
+	if lost == nil { // it has been repaired since it was read
+		return p.Reread(index)
+	}
+	return cmd, lost, nil
+}
+
+func (p *payloads) damaged(first, last uint64) []raftlog.Damage {
+	return p.raftLog.DB().Damaged(p.shard, p.replica, first, last)
+}
+
+// repairUnapplied repairs the entries that the replica has yet to apply. It is called before raft starts: as the
+// leader, this node could neither send nor commit a damaged entry.
+func (p *payloads) repairUnapplied(ctx context.Context) error {
+	lost, err := p.repairForApply(ctx, p.store.Applied()+1, math.MaxUint64)
+	for _, d := range lost {
+		p.logger.Error("records are damaged and there is no other copy", "shard", p.shard, "error", d.Err)
+	}
+	return err
+}
+
+// repairForApply repairs the entries from first to last, and returns the damage that they are applied with. In a
+// cluster it waits for a copy, and there is no such damage.
+func (p *payloads) repairForApply(ctx context.Context, first, last uint64) (lost []raftlog.Damage, err error) {
+	for _, d := range p.damaged(first, last) {
+		err := p.repair(ctx, &d, false)
+		if err != nil && p.peers.network != nil {
+			err = p.awaitCopy(ctx, &d)
+		}
+		switch {
+		case err == nil:
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case p.mayLose(&d):
+			lost = append(lost, d)
+		default:
+			return nil, fmt.Errorf("entry %d of shard %d cannot be applied: %w; %v", d.Index, p.shard, d.Err, err)
+		}
+	}
+	return lost, nil
+}
+
+// awaitCopy tries to repair a piece until copyPatience has passed.
+func (p *payloads) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
+	p.logger.Warn("a payload file is damaged: waiting for a node that has its records", "shard", p.shard, "error", d.Err)
+	ctx, cancel := context.WithTimeout(ctx, copyPatience)
+	defer cancel()
+	err := errNoCopy
+	for err != nil && tick.Sleep(ctx, copyPause) == nil {
+		err = p.repair(ctx, d, false)
+	}
+	return err
+}
+
+// mayLose reports whether an entry may be applied although a piece is damaged, so that only its records are lost. That
+// is the best that a single node can do. But whether a compacted partition took the records depends on their keys, and
+// a wrong guess would change the offsets of all later ones.
+func (p *payloads) mayLose(d *raftlog.Damage) bool {
+	compaction, _, _, _ := p.store.Compaction(host.PartitionOf(d.Stream))
+	return p.peers.network == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
+}
+
+// repairFound tries to repair the damage that reads have found. It returns the last applied entry that may remain
+// damaged, or 0.
+func (p *payloads) repairFound(ctx context.Context) (unrepaired uint64) {
+	if len(p.damaged(0, math.MaxUint64)) == 0 {
+		return 0
+	}
+	// Later entries may be intact in raft's memory, and must not be replaced by what is on the disk.
+	applied := p.store.Applied()
+	p.raftLog.DB().VerifyPayloads(p.shard, p.replica, applied)
+	for _, d := range p.damaged(0, math.MaxUint64) {
+		err := p.repair(ctx, &d, true)
+		if err == nil {
+			continue
+		}
+		if left := p.damaged(0, applied); len(left) > 0 && ctx.Err() == nil {
+			unrepaired = left[len(left)-1].Index
+			p.logger.Warn("a payload file could not be repaired, so its entries are removed from the raft log",
+				"shard", p.shard, "damage", d.Err, "error", err)
+		}
+		break // the other pieces would probably wait for the same nodes
+	}
+	return unrepaired
+}
+
+var errNoCopy = errors.New("no other copy of the records was found")
+
+// repair makes one attempt to repair a piece. If repairRecords is true, it first has the partition repair or report the
+// same damage. That waits for the state machine, so Update must not ask for it.
+func (p *payloads) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
+	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
+	blocks := p.findHere(r, repairRecords)
+	if blocks == nil && p.peers.network != nil {
+		blocks = p.fetch(ctx, r)
+	}
+	if blocks == nil {
+		return errNoCopy
+	}
+	if err := p.raftLog.DB().Repair(d.Payload, blocks); err != nil {
+		return err
+	}
+	p.repairs.Restored(d.Err.Error())
+	return nil
+}
+
+// findHere returns the blocks of a request from the raft log or the partition, nil if neither has them intact.
+func (p *payloads) findHere(r *BlocksRequest, repairRecords bool) []byte {
+	var blocks []byte
+	if cmd, _, err := p.raftLog.Proposal(p.shard, p.replica, r.Index); err == nil {
+		proposal.Appends(cmd, func(a *proposal.Append) {
+			if a.Partition == r.Partition {
+				blocks = append(blocks, a.Block.Bytes...)
+			}
+		})
+	}
+	if partition, _ := p.store.Partition(r.Partition); partition != nil && !r.Payload.Matches(blocks) {
+		blocks, _ = partition.BlocksAt(log.RaftIndex(r.Index), repairRecords) // the partition reports its own damage
+	}
+	if !r.Payload.Matches(blocks) {
+		return nil
+	}
+	return blocks
+}
+
+// fetch returns the blocks of a request from another node, nil if none sends them. Release 0.5 refuses the call.
+func (p *payloads) fetch(ctx context.Context, r *BlocksRequest) []byte {
+	for _, node := range p.peers.copies().Names() {
+		call, cancel := context.WithTimeout(ctx, copyTimeout)
+		var blocks []byte
+		err := p.peers.network.CallLarge(call, node, "Blocks", r, &blocks)
+		cancel()
+		if err == nil && r.Payload.Matches(blocks) {
+			return blocks
+		}
+	}
+	return nil
+}
