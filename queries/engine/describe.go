@@ -17,7 +17,10 @@ func DescribeTable(topic string, t *tablestore.Table) *spec.SourceTable {
 		of.Width, declared[c.Name] = c.Width, c.Declared
 		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Name, Type: of})
 	}
-	return &spec.SourceTable{Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames, Declared: declared}
+	return &spec.SourceTable{
+		Topic: topic, Name: t.Name, Key: t.Key, Row: row, NewNames: t.NewNames, Declared: declared,
+		SchemaVersion: t.SchemaVersion,
+	}
 }
 
 // columnType returns the type that a column has in queries. Any column may be null, because constraints can be dropped.

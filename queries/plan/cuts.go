@@ -4,8 +4,17 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/codecs"
 	"leat/queries/spec"
 )
+
+// ReadsAny reports whether the query reads one of some columns of a table, by its name or as a part of whole rows.
+func (s *Source) ReadsAny(columns []string) bool {
+	return len(columns) > 0 && slices.ContainsFunc(s.Paths, func(path codecs.Path) bool {
+		steps := path.Steps()
+		return len(steps) == 0 || slices.Contains(columns, steps[0].Member)
+	})
+}
 
 // followed returns the names of the sources whose cuts a source of the plan follows, directly or through a query.
 func (s *Source) followed() []string {

@@ -34,7 +34,7 @@ func (r *Reader) Lookup(ctx context.Context, t Table) (rows log.Block, found boo
 	if t.Kind == sqltable.Source {
 		cut, err := r.cutOf(partitions[0].Shard, topic.Source())
 		at := cut.Topics[topic.ID]
-		if err != nil || !at.Whole || at.PendingColumns != nil {
+		if err != nil || !at.Whole || at.PendingColumns != nil || at.SchemaVersion != t.Described.SchemaVersion {
 			return rows, false, err
 		}
 		partitions[0].Next = at.End

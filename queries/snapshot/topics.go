@@ -37,23 +37,29 @@ type servedTopic struct {
 }
 
 func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, error) {
+	ends, err := r.sourceEnds(run.Plan, notices)
+	if err != nil {
+		return nil, err
+	}
 	all, _, err := r.config.Writers.Open(ctx, run.Plan, false)
 	if err != nil {
 		return nil, err
 	}
-	all, incomplete, err := engine.AtCuts(run.Plan, all, r.config.Docs)
+	results := *run.Plan // of other queries, which have cuts of their own
+	results.Sources = slices.DeleteFunc(slices.Clone(results.Sources), func(s plan.Source) bool { return s.Writer == nil })
+	all, _, err = engine.AtCuts(&results, all, r.config.Docs)
 	if err != nil {
 		return nil, err
 	}
 	t := &topics{SourceTopics: all, frozen: map[string]*frozenTopic{}, served: map[string]*servedTopic{}}
 	for i := range run.Plan.Sources {
 		s := &run.Plan.Sources[i]
-		if s.Writer == nil && slices.Contains(incomplete, s.Topic) {
-			notices.add(`table %q is being copied or has stopped, so its rows are not those of the database; `+
-				`"leat source list" says more`, s.Topic)
-		}
 		if err := t.freeze(s); err != nil {
 			return nil, err
+		}
+		if end, ok := ends[s.Topic]; ok && t.frozen[s.Topic] != nil {
+			at := &t.frozen[s.Topic].partitions[0]
+			at.Next = max(at.First, end)
 		}
 		if s.Writer == nil {
 			continue

@@ -18,6 +18,8 @@ type SourceTable struct {
 	NewNames map[string]string
 	// Declared has the types of the columns as the database writes them, by their names. It is not stored either.
 	Declared map[string]string
+	// SchemaVersion is the bus.TopicCut.SchemaVersion of the cuts that have these columns. It is not stored either.
+	SchemaVersion uint64
 }
 
 // storedTable is the stored form of a SourceTable.

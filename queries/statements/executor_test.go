@@ -60,19 +60,28 @@ func (b *watchedBus) Read(topic string, p int32, from log.Offset, maxBytes int, 
 // start starts a node that has the empty topic "in".
 func start(t testing.TB, limits Limits) *node {
 	n := newNode(t, querytest.Bus(t, nil), limits)
-	done := make(chan error)
-	go func() { done <- n.manager.Run(t.Context()) }()
-	t.Cleanup(func() { <-done })
+	n.run()
 	return n
 }
 
+// run runs the continuous queries until the test ends.
+func (n *node) run() {
+	done := make(chan error)
+	go func() { done <- n.manager.Run(n.t.Context()) }()
+	n.t.Cleanup(func() { <-done })
+}
+
 // newNode returns a node that runs no continuous queries.
-func newNode(t testing.TB, over *fakebus.Bus, limits Limits) *node {
+func newNode(t testing.TB, over *fakebus.Bus, limits Limits, adjust ...func(*queries.ManagerConfig)) *node {
 	b := &watchedBus{Bus: over}
-	m := queries.NewManager(queries.ManagerConfig{
+	config := queries.ManagerConfig{
 		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test",
 		StateBytes: 256 << 20,
-	})
+	}
+	for _, f := range adjust {
+		f(&config)
+	}
+	m := queries.NewManager(config)
 	return &node{New(Config{Queries: m, Log: b.SQL(), Limits: limits}), t, b, m}
 }
 

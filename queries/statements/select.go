@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -72,9 +73,11 @@ func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ er
 }
 
 func (e *execution) await(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
-	patience := snapshot.Patience{Most: min(e.config.Limits.Wait, e.Timeout/2), Writes: e.writes}
-	return e.queries.Snapshots().Await(ctx, tables, patience, notices)
+	return e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{Most: e.patience(), Writes: e.writes}, notices)
 }
+
+// patience returns how long a statement waits for its tables.
+func (e *execution) patience() time.Duration { return min(e.config.Limits.Wait, e.Timeout/2) }
 
 // maxAttempts is how often a SELECT begins if compaction or retention removes its records before it has returned a row.
 const maxAttempts = 3
@@ -155,9 +158,28 @@ func (e *execution) compute(
 	if err != nil {
 		return sqltable.ErrorOf(err)
 	}
-	return e.queries.Snapshots().Run(ctx, snapshot.Run{
-		Plan: plan, Tables: tables, MemoryBytes: e.config.Limits.MemoryBytes, Alone: len(e.running) == 1, Row: out.addJSON,
-	}, notices)
+	run := snapshot.Run{Plan: plan, Tables: tables, MemoryBytes: e.config.Limits.MemoryBytes, Row: out.addJSON}
+	return e.runPlan(ctx, run, notices)
+}
+
+// runPlan runs the plan of a statement that has been admitted. While it waits for the copy or the backfill of a table,
+// other statements may take its place.
+func (e *execution) runPlan(ctx context.Context, run snapshot.Run, notices *snapshot.Notices) error {
+	reader, until := e.queries.Snapshots(), time.Now().Add(e.patience())
+	for {
+		run.Alone = len(e.running) == 1
+		err := reader.Run(ctx, run, notices)
+		if !snapshot.IsIncomplete(err) {
+			return err
+		}
+		e.leave()
+		if err := reader.AwaitComplete(ctx, run.Plan, until); err != nil {
+			return err
+		}
+		if err := e.admit(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // projection evaluates the filter and the outputs of a sql.Simple for one row at a time.

@@ -2,9 +2,7 @@ package statements
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -17,7 +15,6 @@ import (
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/fakebus"
-	"leat/queries/source/store"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -124,42 +121,6 @@ func TestSelectWaitsForAllEpochsOfAWindow(t *testing.T) {
 				GROUP BY k, window_start;
 			TABLE v; INSERT INTO t VALUES (0, '1960-01-02'); SELECT count(*) FROM v`, "9000")
 	})
-}
-
-func TestSourceIsReadAtItsCut(t *testing.T) {
-	t.Parallel()
-	n := start(t, Limits{})
-	_, missing := n.bus.CreateOwned(t.Context(), "shop.t", fakebus.DataShard)
-	w, err := store.Open(t.Context(), store.Config{
-		Source: "shop", Shard: fakebus.DataShard, Tables: []string{"shop.t"}, Topics: n.bus, Docs: n.bus,
-		Logger: slog.New(slog.DiscardHandler),
-	})
-	if err := errors.Join(missing, err); err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	write := func(state store.State, v int, commits bool) {
-		w.Tables()[0].Describe(store.Table{Name: "public.t", State: state, Key: []string{"k"},
-			Columns: []store.Column{{Name: "k", Type: store.Int}, {Name: "v", Type: store.Int}}})
-		w.Tables()[0].Put(nil, []byte("1"), fmt.Appendf(nil, `{"k":1,"v":%d}`, v))
-		if err = w.Mark(nil); commits {
-			err = errors.Join(err, w.Commit(nil, 1000))
-		}
-		if err := errors.Join(err, w.Flush()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	const lookup, all = `SELECT v FROM shop.t WHERE k = 1`, `SELECT t.v, m.v FROM shop.t, m`
-	write(store.Following, 1, true)
-	write(store.Following, 2, false)
-	n.want(lookup, "1")
-	n.want(`CREATE MATERIALIZED VIEW m AS TABLE shop.t;`+all, "1|1")
-	write(store.Following, 3, true)
-	n.want(lookup, "3")
-	n.want(all, "3|3")
-	n.want(`DELETE FROM shop.t`, "42809 at shop.t")
-	write(store.Copying, 4, true)
-	n.want(lookup, `4; table "shop.t" is being copied…`)
 }
 
 func TestCompactionDuringASelectLosesNoRow(t *testing.T) {

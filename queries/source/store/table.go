@@ -51,6 +51,9 @@ type Table struct {
 	// LeftMs is the bus.Cut.ClockMs of the last cut that had the table before it left the cut. It is 0 if the table has
 	// never left it, or if release 0.4 has written the document. The TableWriter sets it.
 	LeftMs int64 `json:"left_ms,omitempty"`
+	// LeftVersion is the SchemaVersion that all rows had in that cut. It is 0 if some had yet to be backfilled, or if
+	// release 0.5 has written the document. The TableWriter sets it.
+	LeftVersion uint64 `json:"left_version,omitempty"`
 	// Detail belongs to the kind of the source.
 	Detail json.RawMessage `json:"detail,omitempty"`
 
@@ -59,6 +62,10 @@ type Table struct {
 	ID      string `json:"id,omitempty"`
 	Renamed string `json:"renamed,omitempty"`
 }
+
+// HasLastState reports whether a table that is not part of the cut has been part of it with its present columns and
+// key. The records before its bus.TopicCut.End then still show the state that it had there.
+func (t *Table) HasLastState() bool { return t.LeftMs != 0 && t.LeftVersion == t.SchemaVersion }
 
 // Column describes a member of the rows.
 type Column struct {

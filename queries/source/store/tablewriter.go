@@ -30,7 +30,8 @@ func (t *TableWriter) Table() Table { return t.table }
 // Describe replaces the description of the table. In any state but Following, the table leaves the cut with the next
 // mark. In state Following, it joins the next cut that is noted.
 func (t *TableWriter) Describe(table Table) {
-	table.Topic, table.SchemaVersion, table.LeftMs = t.table.Topic, t.table.SchemaVersion, t.table.LeftMs
+	table.Topic, table.SchemaVersion = t.table.Topic, t.table.SchemaVersion
+	table.LeftMs, table.LeftVersion = t.table.LeftMs, t.table.LeftVersion
 	if t.table.Columns != nil && !(slices.Equal(table.Columns, t.table.Columns) && slices.Equal(table.Key, t.table.Key)) {
 		table.SchemaVersion++
 	}
@@ -39,12 +40,17 @@ func (t *TableWriter) Describe(table Table) {
 	t.touch()
 }
 
-// noteLeaving sets Table.LeftMs if the table leaves the cut with the next mark.
+// noteLeaving sets Table.LeftMs and Table.LeftVersion if the table leaves the cut with the next mark.
 func (t *TableWriter) noteLeaving() {
 	t.w.mu.Lock()
 	defer t.w.mu.Unlock()
-	if !t.belongsToCut() && t.w.cut.Topics[t.id].Whole {
-		t.table.LeftMs, t.described = t.w.cut.ClockMs, true
+	last := t.w.cut.Topics[t.id]
+	if t.belongsToCut() || !last.Whole {
+		return
+	}
+	t.table.LeftMs, t.table.LeftVersion, t.described = t.w.cut.ClockMs, last.SchemaVersion, true
+	if len(last.PendingColumns) > 0 {
+		t.table.LeftVersion = 0
 	}
 }
 

@@ -1,0 +1,185 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine"
+	"leat/queries/monitor"
+	"leat/queries/plan"
+	"leat/queries/source"
+	"leat/queries/source/store"
+	"leat/queries/sql/sqlstate"
+	"leat/queries/tablechange"
+)
+
+// A statement reads the table of a source only up to an offset at which the table had a state of the database:
+//
+//  1. Usually that is its end in the newest cut, unless the statement reads a column that a backfill is rewriting.
+//  2. A table that has left the cut still has its last complete state, because compaction stops there. That state is
+//     used if it has the present columns. It is older than the other tables of the source, so a statement that also
+//     reads one of those waits for the end of the copy. There is nothing to wait for if the table has stopped.
+//
+// In all other cases the statement gets an incompleteError.
+
+// incompleteError says that a table of a source has no complete state that a statement could read.
+type incompleteError struct {
+	topic  bus.Topic
+	reason string
+	lasts  bool // waiting does not help
+}
+
+func (e *incompleteError) Error() string { return e.Unwrap().Error() }
+
+func (e *incompleteError) Unwrap() error {
+	return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState, "table %q cannot be read now, because %s", e.topic.Name,
+		e.reason).WithHint(`Run the statement again later; "leat source show %s" has the state of the table.`,
+		e.topic.Source())
+}
+
+// IsIncomplete reports whether Run has failed, before it returned a row, because the table of a source is being copied
+// or backfilled. The caller may call AwaitComplete, and then Run again.
+func IsIncomplete(err error) bool {
+	e, ok := errors.AsType[*incompleteError](err)
+	return ok && !e.lasts
+}
+
+// AwaitComplete returns when the tables of sources in a plan can be read. If they still cannot at the time until, it
+// fails with SQLSTATE 55000.
+func (r *Reader) AwaitComplete(ctx context.Context, p *plan.Plan, until time.Time) error {
+	for pause := time.Millisecond; ; pause = min(2*pause, longestLook) {
+		_, err := r.sourceEnds(p, new(Notices))
+		if !IsIncomplete(err) || time.Now().After(until) {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// sourceTable is the table of a source that a plan reads.
+type sourceTable struct {
+	input  *plan.Source
+	topic  bus.Topic
+	cut    bus.TopicCut
+	stored store.Table
+	next   log.Offset // of the topic, as far as this node can read it
+	joined bool       // the plan also reads another table of the source
+}
+
+// sourceEnds returns, by their topics, the offsets up to which a plan reads the tables of sources.
+func (r *Reader) sourceEnds(p *plan.Plan, notices *Notices) (map[string]log.Offset, error) {
+	tables, err := r.sourceTables(p)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range tables {
+		if e := t.check(); e != nil {
+			r.addSourceCause(e)
+			return nil, e
+		}
+	}
+	ends := map[string]log.Offset{}
+	for _, t := range tables {
+		if !t.cut.Whole {
+			notices.add(`table %q is stale: the rows are its last complete state, because %s; "leat source show %s" says more`,
+				t.topic.Name, t.absence(), t.topic.Source())
+		}
+		ends[t.topic.Name] = t.cut.End
+	}
+	return ends, nil
+}
+
+// sourceTables reads the cut of each source only once, so that its tables are at the same one.
+func (r *Reader) sourceTables(p *plan.Plan) (tables []sourceTable, _ error) {
+	cuts := map[string]bus.Cut{}
+	for i := range p.Sources {
+		topic, _ := r.config.Topics.Topic(p.Sources[i].Topic)
+		if !topic.Owned {
+			continue
+		}
+		at, err := r.config.Topics.Partition(topic.Name, 0)
+		cut, known := cuts[topic.Source()]
+		if err == nil && !known {
+			cut, err = r.cutOf(at.Shard, topic.Source())
+			cuts[topic.Source()] = cut
+		}
+		t := sourceTable{input: &p.Sources[i], topic: topic, cut: cut.Topics[topic.ID]}
+		if err == nil && at.Next < t.cut.End { // the cut has moved since
+			at, err = r.config.Topics.Partition(topic.Name, 0)
+		}
+		if err == nil {
+			t.stored, _, err = store.LoadTable(r.config.Docs, at.Shard, topic)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("find the last complete state of %q: %w", topic.Name, err)
+		}
+		t.next = at.Next
+		tables = append(tables, t)
+	}
+	for i, t := range tables {
+		tables[i].joined = slices.ContainsFunc(tables, func(other sourceTable) bool {
+			return other.topic.ID != t.topic.ID && other.topic.Source() == t.topic.Source()
+		})
+	}
+	return tables, nil
+}
+
+// check returns nil if the table can be read up to its end in the cut.
+func (t *sourceTable) check() *incompleteError {
+	var change tablechange.Change
+	change.Compare(t.input.Expects(), engine.DescribeTable(t.topic.Name, &t.stored))
+	e := &incompleteError{topic: t.topic}
+	stopped := t.stored.State == store.Stopped
+	switch {
+	case change.Effect != tablechange.Unaffected:
+		e.reason, e.lasts = "it has changed since the statement began: "+change.String(), true
+	case !t.cut.Whole && !t.stored.HasLastState():
+		e.reason, e.lasts = t.absence(), stopped
+	case !t.cut.Whole && t.joined && !stopped:
+		e.reason = t.absence() + ", and its last complete state is older than the other tables in the statement"
+	case t.cut.Whole && t.input.ReadsAny(t.cut.PendingColumns):
+		e.reason = "its rows are being written again for these changed columns: " + strings.Join(t.cut.PendingColumns, ", ")
+	case t.next < t.cut.End, t.cut.Whole && t.cut.SchemaVersion != 0 && t.cut.SchemaVersion != t.stored.SchemaVersion:
+		// The description may be newer than the cut. Or different replicas have answered, of which one is behind.
+		e.reason = "its newest changes have yet to arrive"
+	default:
+		return nil
+	}
+	return e
+}
+
+// absence says why the table is not part of the cut.
+func (t *sourceTable) absence() string {
+	switch t.stored.State {
+	case store.Stopped:
+		return "it has stopped"
+	case store.Following:
+		return "its source has yet to catch up with it"
+	}
+	return "it is being copied"
+}
+
+// addSourceCause adds to an error why the source makes no progress, if that is so.
+func (r *Reader) addSourceCause(e *incompleteError) {
+	if r.config.SourceProgress == nil {
+		return
+	}
+	progress, err := r.config.SourceProgress(e.topic.Source())
+	if err != nil { // the error is right without the cause
+		return
+	}
+	if cause := monitor.SourceCause(e.topic.Source(), &progress, r.config.Clock.Now()); cause.Reason != "" {
+		e.reason += "; " + cause.Message
+	}
+	e.lasts = e.lasts || progress.State == source.Paused
+}

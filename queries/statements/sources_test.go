@@ -1,0 +1,234 @@
+package statements
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/queries"
+	"leat/queries/fakebus"
+	"leat/queries/querytest"
+	"leat/queries/source"
+	"leat/queries/source/store"
+)
+
+// shop is a node with the source "shop", whose tables t and u the test writes.
+type shop struct {
+	*node
+	other  *node // it runs no queries
+	writer *store.Writer
+	paused atomic.Bool
+}
+
+const tableT, tableU = 0, 1
+
+func startShop(t *testing.T) *shop {
+	s, over := &shop{}, querytest.Bus(t, nil)
+	progress := func(c *queries.ManagerConfig) {
+		c.SourceProgress = func(name string) (p source.Progress, err error) {
+			p = source.Progress{State: source.Following, Shard: fakebus.DataShard, StoredMs: time.Now().UnixMilli()}
+			if s.paused.Load() {
+				p.State = source.Paused
+			}
+			p.Cut, err = store.LoadCut(over, p.Shard, name)
+			p.Cut.ClockMs = p.StoredMs // the database is idle
+			return p, err
+		}
+	}
+	s.node, s.other = newNode(t, over, Limits{Running: 1}, progress), newNode(t, over, Limits{}, progress)
+	s.run()
+	_, errT := over.CreateOwned(t.Context(), "shop.t", fakebus.DataShard)
+	_, errU := over.CreateOwned(t.Context(), "shop.u", fakebus.DataShard)
+	var err error
+	s.writer, err = store.Open(t.Context(), store.Config{
+		Source: "shop", Shard: fakebus.DataShard, Tables: []string{"shop.t", "shop.u"}, Topics: over, Docs: over,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	s.check(errors.Join(errT, errU, err))
+	t.Cleanup(s.writer.Close)
+	return s
+}
+
+func (s *shop) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// describe gives a table a state, and the key k and another column.
+func (s *shop) describe(table int, state store.State, column string, pending ...string) {
+	s.writer.Tables()[table].Describe(store.Table{
+		Name: "public.t", State: state, Key: []string{"k"}, PendingColumns: pending,
+		Columns: []store.Column{{Name: "k", Type: store.Int}, {Name: column, Type: store.Int}},
+	})
+}
+
+func (s *shop) put(table, k int, column string, v int) {
+	s.writer.Tables()[table].Put(nil, fmt.Append(nil, k), fmt.Appendf(nil, `{"k":%d,%q:%d}`, k, column, v))
+}
+
+func (s *shop) commit() {
+	s.t.Helper()
+	s.check(errors.Join(s.writer.Commit(nil, time.Now().UnixMilli()), s.writer.Flush()))
+}
+
+// fill gives both tables the rows 1|10 and 2|20.
+func (s *shop) fill(column string) {
+	for table := range 2 {
+		s.describe(table, store.Following, column)
+		s.put(table, 1, column, 10)
+		s.put(table, 2, column, 20)
+	}
+	s.commit()
+}
+
+// wantAfter is like want, and checks how long the statement takes in a bubble.
+func (n *node) wantAfter(least, most time.Duration, script, want string) {
+	n.t.Helper()
+	began := time.Now()
+	n.want(script, want)
+	if took := time.Since(began); took < least || took > most {
+		n.t.Errorf("%s has taken %v, want %v to %v", script, took, least, most)
+	}
+}
+
+func (n *node) wantAtOnce(script, want string) {
+	n.t.Helper()
+	n.wantAfter(0, 50*time.Millisecond, script, want)
+}
+
+func TestSourceIsReadAtItsCut(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	const lookup, all = `SELECT v FROM shop.t WHERE k = 1`, `SELECT t.v, m.v FROM shop.t JOIN m USING (k) WHERE k < 2`
+	s.fill("v")
+	s.put(tableT, 1, "v", 2)
+	s.check(errors.Join(s.writer.Mark(nil), s.writer.Flush()))
+	s.want(lookup, "10")
+	s.want(`CREATE MATERIALIZED VIEW m AS TABLE shop.t;`+all, "10|10")
+	s.put(tableT, 1, "v", 3)
+	s.commit()
+	s.want(lookup, "3")
+	s.want(all, "3|3")
+	s.want(`DELETE FROM shop.t`, "42809 at shop.t")
+}
+
+// The outcomes of a statement over a table that is not complete.
+const lastState, waits, fails = "last state", "waits", "fails at once"
+
+// wantReads checks the outcomes of the statements that read only shop.t, and of those that also read shop.u.
+func (s *shop) wantReads(alone, joined string) {
+	s.want(`CREATE TABLE kept (n bigint); CREATE TABLE e (k int, at timestamptz) WITH (event_time = 'at');
+		INSERT INTO e VALUES (1, '2030-01-01'); CREATE VIEW plain AS TABLE shop.t`, "CREATE VIEW")
+	for _, r := range []struct{ outcome, sql, last string }{
+		{alone, `SELECT sum(v) FROM shop.t`, "30"},
+		{alone, `SELECT v FROM shop.t WHERE k = 1`, "10"},
+		{alone, `SELECT v FROM shop.t WHERE k = 1`, "10"}, // with a kept plan
+		{alone, `SELECT * FROM plain WHERE k IN (1, 2) ORDER BY k`, "1|10; 2|20"},
+		{alone, `SELECT sum(a.v) FROM shop.t a JOIN shop.t b USING (k)`, "30"},
+		{alone, `INSERT INTO kept SELECT v FROM shop.t`, "INSERT 0 2"},
+		{alone, `SELECT v FROM e JOIN as_of(shop.t, e.at) t USING (k)`, "10"},
+		{joined, `SELECT sum(t.v) FROM shop.t JOIN shop.u USING (k)`, "30"},
+	} {
+		for _, n := range []*node{s.node, s.other} {
+			switch r.outcome {
+			case lastState:
+				n.wantAtOnce(r.sql, r.last+`; table "shop.t" is stale: the rows are its last complete state…`)
+			case waits:
+				n.wantAfter(5*time.Second, 6*time.Second, r.sql, "55000")
+			case fails:
+				n.wantAtOnce(r.sql, "55000")
+			}
+		}
+	}
+	s.wantAtOnce(`SELECT count(*) FROM shop.u`, "2…")
+}
+
+// TestIncompleteTablesAreNotShown: the row 1|10 is all that has been written again, with 11 in place of 10.
+func TestIncompleteTablesAreNotShown(t *testing.T) {
+	t.Parallel()
+	leave := func(state store.State, column string) func(*shop) {
+		return func(s *shop) {
+			s.fill("w") // so that the schema has had a version before
+			s.fill(column)
+			s.describe(tableT, state, "v")
+		}
+	}
+	backfill := func(s *shop) {
+		s.fill("w")
+		s.describe(tableT, store.Following, "v", "v", "w")
+	}
+	for name, c := range map[string]struct {
+		prepare       func(*shop)
+		alone, joined string
+	}{
+		"first copy": {func(s *shop) {
+			s.describe(tableT, store.Copying, "v")
+			s.describe(tableU, store.Following, "v")
+			s.put(tableU, 1, "v", 10)
+			s.put(tableU, 2, "v", 20)
+		}, waits, waits},
+		"second copy":             {leave(store.Copying, "v"), lastState, waits},
+		"before a second copy":    {leave(store.Waiting, "v"), lastState, waits},
+		"copy with other columns": {leave(store.Copying, "x"), waits, waits},
+		"stopped":                 {leave(store.Stopped, "v"), lastState, lastState},
+		"stopped after a change":  {leave(store.Stopped, "x"), fails, fails},
+		"backfill":                {backfill, waits, waits},
+		"backfill of a paused source": {func(s *shop) {
+			backfill(s)
+			s.paused.Store(true)
+		}, fails, fails},
+		"copy in place of a backfill": {func(s *shop) {
+			backfill(s)
+			s.commit()
+			s.describe(tableT, store.Copying, "v")
+		}, waits, waits},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := startShop(t)
+				c.prepare(s)
+				s.put(tableT, 1, "v", 11)
+				s.commit()
+				s.wantReads(c.alone, c.joined)
+			})
+		})
+	}
+}
+
+func TestSelectWaitsForABackfill(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startShop(t)
+		s.fill("w")
+		s.describe(tableT, store.Following, "w", "v", "w") // the source has seen the migration, and has yet to reach it
+		s.commit()
+		done := make(chan struct{}, 2)
+		wait := func(script, want string) {
+			go func() {
+				s.wantAfter(time.Second, 2*time.Second, script, want)
+				done <- struct{}{}
+			}()
+			synctest.Wait()
+		}
+		wait(`SELECT w FROM shop.t WHERE k = 1`, "55000") // the column will be gone
+		time.Sleep(time.Second)
+		s.describe(tableT, store.Following, "v", "v", "w")
+		s.put(tableT, 1, "v", 10)
+		s.commit()
+		wait(`SELECT sum(v) FROM shop.t`, "30")
+		s.wantAtOnce(`SELECT sum(k) FROM shop.t`, "3") // it reads no changed column, and gets the only place to run
+		time.Sleep(time.Second)
+		s.put(tableT, 2, "v", 20)
+		s.describe(tableT, store.Following, "v")
+		s.commit()
+		<-done
+		<-done
+	})
+}
