@@ -38,15 +38,19 @@ type age struct {
 	query string
 	// source is the first of the causes that concern a source as a whole.
 	source monitor.Wait
+	// stalled means that there is another cause, here or in a query that this one reads.
+	stalled bool
 }
 
 func (a *age) addCause(cause monitor.Wait, query string) {
 	if cause.Precedes(a.cause) {
 		a.cause, a.query = cause, query
 	}
-	if _, ok := cause.AsSourceWait(); ok && cause.Precedes(a.source) {
+	_, ofSource := cause.AsSourceWait()
+	if ofSource && cause.Precedes(a.source) {
 		a.source = cause
 	}
+	a.stalled = a.stalled || !ofSource && cause.Reason != ""
 }
 
 // stale returns nil unless the query has a result, and that is stale.
@@ -54,7 +58,9 @@ func (a *age) stale(now time.Time) *monitor.Stale {
 	if a.cause.Reason == "" || a.first {
 		return nil
 	}
-	s := &monitor.Stale{AsOfMs: a.asOfMs, AgeMs: max(0, now.UnixMilli()-a.asOfMs), Wait: a.cause, Query: a.query}
+	s := &monitor.Stale{
+		AsOfMs: a.asOfMs, AgeMs: max(0, now.UnixMilli()-a.asOfMs), Wait: a.cause, Query: a.query, Stalled: a.stalled,
+	}
 	if a.query != "" {
 		s.Message = `query "` + a.query + `", which it reads, is stale: ` + s.Message
 	}
@@ -289,7 +295,7 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 	if !theirs.follows {
 		return 0, nil
 	}
-	a.follows, a.asOfMs = true, min(a.asOfMs, theirs.asOfMs)
+	a.follows, a.asOfMs, a.stalled = true, min(a.asOfMs, theirs.asOfMs), a.stalled || theirs.stalled
 	a.addCause(theirs.cause, cmp.Or(theirs.query, writer.Name))
 	a.addCause(theirs.source, cmp.Or(theirs.query, writer.Name))
 	if in.followsCuts() {

@@ -20,6 +20,8 @@ type Stale struct {
 	Wait
 	// Query names the query at which the cause is, if that is another one that this query reads.
 	Query string `json:"query,omitempty"`
+	// Stalled is false if only sources are at fault, so that the query still applies the changes that its inputs have.
+	Stalled bool `json:"-"`
 }
 
 // StaleAfter is the age from which a result is stale although nothing has failed or been stopped. It is well above the

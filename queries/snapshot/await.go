@@ -32,7 +32,19 @@ type waiting struct {
 	writes    bool // see Patience
 	notices   *Notices
 	confirmed []uint64 // shards
-	awaited   []string // IDs of queries
+	awaited   []awaitedView
+	// futile is true while the inputs of a view are looked at that will not process them soon. Nothing is waited for then,
+	// but the notices about these inputs are still collected.
+	futile bool
+	// readers are the queries whose inputs are being awaited. Finding out whether one has failed takes longer than a
+	// lookup, so that is left until an input is behind.
+	readers []*catalogue.Query
+}
+
+// awaitedView is a call of awaitView.
+type awaitedView struct {
+	id     string // of the query
+	futile bool
 }
 
 // Patience says how Await waits for views and for the open transactions of producers.
@@ -44,17 +56,19 @@ type Patience struct {
 }
 
 // Await returns when this node has the records that were acknowledged before the call, and the views among the tables
-// have processed them. It adds a notice for each table that is still behind when its patience ends.
+// have processed them. It adds a notice for each table that is still behind when its patience ends. It does not wait
+// for a view that is paused, has failed, or is known to be stale for a reason that keeps it from processing them.
 func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices *Notices) (err error) {
 	w := waiting{Reader: r, until: time.Now().Add(p.Most), writes: p.Writes, notices: notices}
 	for _, t := range tables {
 		switch t.Kind {
 		case sqltable.Namespace: // it may move, so it is confirmed when it is read
 		case sqltable.Query:
-			if stale := r.config.Jobs.Stale(t.Writer.Name); stale != nil {
-				notices.add("view %q is stale: %s; %s", t.Writer.Name, stale.Message, stale.Advice)
-			}
+			stale := r.config.Jobs.Stale(t.Writer.Name)
+			w.noticeStale(t.Writer.Name, stale)
+			w.futile = stale != nil && stale.Stalled
 			err = w.awaitView(ctx, t.Writer)
+			w.futile = false
 		default:
 			topic, _ := r.config.Topics.Topic(t.Topic)
 			_, err = w.ends(ctx, topic)
@@ -65,6 +79,13 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 		}
 	}
 	return nil
+}
+
+// noticeStale does nothing if stale is nil.
+func (w *waiting) noticeStale(view string, stale *monitor.Stale) {
+	if stale != nil {
+		w.notices.add("view %q is stale: %s; %s", view, stale.Message, stale.Advice)
+	}
 }
 
 func (w *waiting) noticeSource(topic bus.Topic) {
@@ -120,7 +141,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 	topics := w.config.Topics
 	at, err := topics.Partition(topic, p)
 	for goal := at.End(); err == nil && at.Delayed > 0 && at.Next < goal; at, err = topics.Partition(topic, p) {
-		if time.Now().After(w.until) {
+		if w.futile && !w.writes || time.Now().After(w.until) {
 			why := monitor.TransactionWait(topic, at.Hold())
 			if w.writes {
 				return at, sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
@@ -145,10 +166,11 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 
 // awaitView waits for the queries that a view reads, and then for its own.
 func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
-	if slices.Contains(w.awaited, of.ID) {
+	call := awaitedView{of.ID, w.futile}
+	if slices.Contains(w.awaited, call) {
 		return nil
 	}
-	w.awaited = append(w.awaited, of.ID)
+	w.awaited = append(w.awaited, call)
 	q, err := w.version(of)
 	if err == nil {
 		err = w.confirm(ctx, q.Shard)
@@ -156,6 +178,8 @@ func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
 	if err != nil {
 		return err
 	}
+	w.futile = w.futile || q.Paused
+	defer func() { w.futile = call.futile }()
 	var goal [][]log.Offset
 	for _, input := range q.Parsed.Topics() {
 		ends, err := w.inputEnds(ctx, q, input)
@@ -164,14 +188,17 @@ func (w *waiting) awaitView(ctx context.Context, of *spec.Writer) error {
 		}
 		goal = append(goal, ends)
 	}
+	return w.awaitGoal(ctx, q, goal)
+}
+
+// awaitGoal waits until a query has processed its inputs up to goal.
+func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal [][]log.Offset) error {
 	var changed <-chan struct{}
 	for pause := firstLook; ; pause = min(2*pause, longestLook) {
 		if reached, err := w.hasReached(q, goal); reached || err != nil {
 			return err
 		}
-		if why := w.whyNotWait(q); why != "" {
-			w.notices.add(`view %q lacks the newest changes, because its query %s; "leat query show %[1]s" says more`,
-				q.Name, why)
+		if w.givesUp(q) {
 			return nil
 		}
 		if changed != nil {
@@ -201,7 +228,10 @@ func (w *waiting) inputEnds(ctx context.Context, q *catalogue.Query, input *spec
 			input.Writer.Name)
 		return nil, nil
 	}
-	if err := w.awaitView(ctx, input.Writer); err != nil {
+	w.readers = append(w.readers, q)
+	err = w.awaitView(ctx, input.Writer)
+	w.readers = w.readers[:len(w.readers)-1]
+	if err != nil {
 		return nil, err
 	}
 	saved, err := w.checkpoints.load(w.config.Docs, writer)
@@ -218,16 +248,26 @@ func (w *waiting) inputEnds(ctx context.Context, q *catalogue.Query, input *spec
 	return []log.Offset{at.Next}, err
 }
 
-func (w *waiting) whyNotWait(q *catalogue.Query) string {
+// givesUp reports whether the wait for a query that is behind has to end. A notice then says why.
+func (w *waiting) givesUp(q *catalogue.Query) bool {
+	why := "is behind"
 	switch {
 	case q.Paused:
-		return "is paused"
+		why = "is paused"
 	case w.config.Jobs.HasFailed(q):
-		return "has failed"
-	case time.Now().After(w.until):
-		return "is behind"
+		why = "has failed"
+	case w.futile, time.Now().After(w.until), slices.ContainsFunc(w.readers, w.config.Jobs.HasFailed):
+	default:
+		stale := w.config.Jobs.Stale(q.Name) // it may have become stale during the wait
+		if stale == nil || !stale.Stalled {
+			return false
+		}
+		w.noticeStale(q.Name, stale)
+		return true
 	}
-	return ""
+	w.notices.add(`view %q lacks the newest changes, because its query %s; "leat query show %[1]s" says more`,
+		q.Name, why)
+	return true
 }
 
 // hasReached reports whether a query has processed its inputs up to goal. If so, it notes the rows that the view lacks.

@@ -1,0 +1,78 @@
+package statements
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"leat/queries/source/store"
+)
+
+func TestStaleViewsAnswerAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, cause := range map[string]func(*shop){
+		"renamed column": func(s *shop) { s.describe(tableT, store.Following, "w") },
+		"backfill":       func(s *shop) { s.describe(tableT, store.Following, "v", "v") },
+		"second copy":    func(s *shop) { s.describe(tableT, store.Copying, "v") },
+		"stopped table":  func(s *shop) { s.describe(tableT, store.Stopped, "v") },
+		"paused query":   func(s *shop) { s.check(s.manager.Pause(s.t.Context(), "m")) },
+		"stopped table of a paused source": func(s *shop) {
+			s.describe(tableT, store.Stopped, "v")
+			s.paused.Store(true)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := startShop(t)
+				s.fill("v")
+				s.want(`CREATE MATERIALIZED VIEW m AS SELECT k, sum(t.v + u.v) AS v FROM shop.t JOIN shop.u USING (k) GROUP BY k;
+					CREATE MATERIALIZED VIEW reader AS SELECT sum(v) AS v FROM m; TABLE reader`, "60")
+				cause(s)
+				synctest.Wait()
+				s.put(tableT, 1, "v", 11)
+				s.put(tableU, 1, "v", 11)
+				s.commit()
+				s.wantAfter(0, 3*time.Second, `SELECT v FROM m WHERE k = 1`, `20; view "m" is stale…`) // it may not know yet
+				time.Sleep(time.Second)
+				for _, n := range []*node{s.node, s.other} {
+					for range 2 { // the second time with a kept plan
+						n.wantAtOnce(`SELECT v FROM m WHERE k = 1`, `20; view "m" is stale…`)
+					}
+					n.wantAtOnce(`SELECT sum(v) FROM m`, `60; view "m" is stale…`)
+					n.wantAtOnce(`TABLE reader`, `60; view "reader" is stale…`)
+				}
+			})
+		})
+	}
+}
+
+// TestViewOfAPausedSourceSeesOtherWrites: such a view is stale, but its query keeps up with what it gets.
+func TestViewOfAPausedSourceSeesOtherWrites(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startShop(t)
+		s.fill("v")
+		s.want(`CREATE TABLE own (k int PRIMARY KEY);
+			CREATE MATERIALIZED VIEW m AS SELECT sum(v) FROM shop.t JOIN own USING (k); TABLE m`, "NULL")
+		s.paused.Store(true)
+		time.Sleep(time.Second)
+		s.bus.commitTime.Store(int64(100 * time.Millisecond))
+		s.want(`INSERT INTO own VALUES (2); TABLE m`, `20; view "m" is stale…`)
+		s.bus.commitTime.Store(0)
+	})
+}
+
+func TestPausedViewDoesNotWaitForItsInputs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		n.want(`CREATE TABLE t (k int PRIMARY KEY);
+			CREATE MATERIALIZED VIEW a WITH (emit = '{"changes": {"every": "3s"}}') AS SELECT count(*) n FROM t;
+			CREATE MATERIALIZED VIEW b AS SELECT sum(n) FROM a; TABLE b`, "0")
+		if err := n.manager.Pause(t.Context(), "b"); err != nil {
+			t.Fatal(err)
+		}
+		n.wantAtOnce(`INSERT INTO t VALUES (1); TABLE b`, `0; view "a" lacks the newest changes…`)
+	})
+}
