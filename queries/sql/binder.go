@@ -24,6 +24,8 @@ type binder struct {
 	// systemTables counts the mentions of tables of the catalogue.
 	systemTables int
 	nowAt        int // the offset of the first now(); -1 if there is none
+	// labels is true if the tree is only for package astext, see label.
+	labels bool
 }
 
 // level binds one SELECT, without its subqueries.

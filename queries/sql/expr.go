@@ -10,6 +10,7 @@ import (
 	"github.com/sqlc-dev/oliphant/ast"
 
 	"leat/codecs"
+	"leat/queries/sql/astext"
 	"leat/queries/sql/logical"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -70,10 +71,7 @@ func (l *level) anyExpr(n *ast.Node) *scalar.Expr {
 	case *ast.Node_SubLink:
 		return l.subquery(node.SubLink)
 	case *ast.Node_CollateClause:
-		if name := lastName(node.CollateClause.Collname); !slices.Contains([]string{"C", "POSIX", "default"}, name) {
-			placeOf(n).unsupported("collation "+name, "Text is sorted by its bytes; ORDER BY lower(x) ignores case.")
-		}
-		return l.expr(node.CollateClause.Arg)
+		return l.collate(node.CollateClause, placeOf(n))
 	case *ast.Node_RowExpr:
 		placeOf(n).unsupported("a row as a value", "Use a column for each field, or jsonb_build_array(a, b).")
 	case *ast.Node_NamedArgExpr:
@@ -83,6 +81,17 @@ func (l *level) anyExpr(n *ast.Node) *scalar.Expr {
 	}
 	placeOf(n).unsupported("this kind of expression", "For documents, use the operators and functions of jsonb.")
 	return nil
+}
+
+func (l *level) collate(c *ast.CollateClause, at place) *scalar.Expr {
+	switch name := lastName(c.Collname); name {
+	case "C", "POSIX":
+		return l.label(astext.CollateC, l.expr(c.Arg))
+	case "default":
+	default:
+		at.unsupported("collation "+name, "Text is sorted by its bytes; ORDER BY lower(x) ignores case.")
+	}
+	return l.expr(c.Arg)
 }
 
 func (l *level) exprs(nodes []*ast.Node) (list []*scalar.Expr) {
@@ -127,7 +136,7 @@ func (l *level) cast(c *ast.TypeCast) *scalar.Expr {
 	}
 	array := c.Arg.GetAArrayExpr()
 	if array == nil || !to.Array {
-		return l.castTo(l.expr(c.Arg), to, at)
+		return l.label(astext.Cast, l.castTo(l.expr(c.Arg), to, at))
 	}
 	elements := l.exprs(array.Elements)
 	if elements == nil {

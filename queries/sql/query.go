@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sqlc-dev/oliphant/ast"
+
 	"leat/codecs"
 	"leat/queries/relation"
 	"leat/queries/sql/logical"
@@ -79,6 +81,9 @@ type Query struct {
 	timed   *logical.Node // root after UseEventTime, without Early
 	listed  bool          // the statement is VALUES
 	staging staging.Statement
+	// statement and options are the arguments of Bind.
+	statement *ast.SelectStmt
+	options   Options
 }
 
 // Output is a column of the result. Its Name may repeat with Options.Once, but Member is unique in the JSON of a row.
@@ -98,11 +103,8 @@ type Order struct {
 // are those of the catalog, or a *sqlstate.Error.
 func Bind(s *Select, o Options) (_ *Query, err error) {
 	defer logical.Recover(&err)
-	q := &Query{Limit: -1, listed: s.node.ValuesLists != nil}
-	b := &binder{Planner: &q.planner, Options: o, statement: s.node, views: map[*Table]*named{}, nowAt: -1}
-	if b.bound = q; o.Settings.Zone() != nil {
-		b.Zone = &scalar.Zone{Location: o.Settings.Zone(), Literals: o.Literals}
-	}
+	q := &Query{Limit: -1, listed: s.node.ValuesLists != nil, statement: s.node, options: o}
+	b := q.newBinder()
 	r := b.query(s.node, nil)
 	if top, is := r.rows.Op.(logical.TopN); is && o.Once && len(top.Order)+len(top.Partition)+len(r.order) == 0 &&
 		top.Offset == 0 {
@@ -138,11 +140,21 @@ func Bind(s *Select, o Options) (_ *Query, err error) {
 		return nil, b.Zone.Refuse("a materialized view that depends on the zone of the session")
 	}
 	q.checkSubscription()
+	q.warnAboutTexts()
 	if b.nowAt >= 0 && q.Uses == nil { // such a query would end at once
 		place(b.nowAt).unsupported("now() in a continuous query without tables",
 			"Use CREATE VIEW, or store the rows in a table.")
 	}
 	return q, nil
+}
+
+func (q *Query) newBinder() *binder {
+	o := q.options
+	b := &binder{Planner: &q.planner, Options: o, statement: q.statement, bound: q, views: map[*Table]*named{}, nowAt: -1}
+	if zone := o.Settings.Zone(); zone != nil {
+		b.Zone = &scalar.Zone{Location: zone, Literals: o.Literals}
+	}
+	return b
 }
 
 // outputs sets Columns and Order, and returns the members of the rows.

@@ -25,6 +25,7 @@ func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Defini
 		return nil, err
 	}
 	d := sqltable.OfResults(sqltable.Query, w)
+	d.Origins = (&lineage{Catalog: l.Catalog}).ofQuery(q)
 	if d.Rows = int64(results.Next); d.NeedsSample() {
 		rows := append(l.newest(output.View.Topic(w.ID)), l.newest(w.Topic())...)
 		if len(rows) == 0 { // it may be new, or wait for its first window
@@ -53,13 +54,14 @@ type recentQuery struct {
 }
 
 // find returns the table of a query if it still holds, or nil. Further results make a sample and the estimate of the
-// rows out of date. That is ignored for a second, unless the sample was small.
+// rows out of date. That is ignored for a second, unless the sample was small. The origins of its columns may
+// change without further results.
 func (r *recentQueries) find(name string, now recentQuery) *sqltable.Definition {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch then := r.byName[name]; {
 	case then.revision != now.revision:
-	case then.end == now.end && then.end > 0,
+	case then.end == now.end && then.end > 0 && then.table.Writer.Sources == nil,
 		now.at.Sub(then.at) < time.Second && (then.end >= sqltable.SampleRows || !then.table.NeedsSample()):
 		return then.table
 	}

@@ -37,12 +37,19 @@ func (l *lookup) source(t bus.Topic) (*sqltable.Definition, error) {
 			`the columns of %q are not known yet; "leat source list" shows how far its source is`, t.Name)))
 	}
 	d := sqltable.OfSource(described)
-	d.Rows = l.rows(t)
-	if at, err := l.config.Topics.Partition(t.Name, 0); err == nil {
-		table, _, _ := store.LoadTable(l.config.Docs, at.Shard, t) // the estimate does without it
-		d.Rows = max(d.Rows, table.Estimated)                      // the copy may just have begun
+	table, err := l.storedTable(t)
+	d.Rows = max(l.rows(t), table.Estimated) // the copy may just have begun
+	d.Origins = originsOf(t.Name, table.Columns)
+	return d, err
+}
+
+// storedTable returns the description of the table in the topic of a source.
+func (c *Catalog) storedTable(t bus.Topic) (table store.Table, _ error) {
+	at, err := c.config.Topics.Partition(t.Name, 0)
+	if err == nil {
+		table, _, err = store.LoadTable(c.config.Docs, at.Shard, t)
 	}
-	return d, nil
+	return table, err
 }
 
 // declared completes a declaration with what its topic has now.

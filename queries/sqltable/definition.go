@@ -66,6 +66,8 @@ type Definition struct {
 	// Writer and Described are what a Query and a Source have been defined from. A stored query has them elsewhere.
 	Writer    *spec.Writer      `json:"-"`
 	Described *spec.SourceTable `json:"-"`
+	// Origins is sql.Table.Origins. It is not stored, because it affects only warnings.
+	Origins map[string]sqltype.Origin `json:"-"`
 }
 
 // Column is a column of a table.

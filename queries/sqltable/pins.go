@@ -23,7 +23,8 @@ func (c *Catalog) Pins() *Pins {
 	p := &Pins{Planner: sql.PlannerVersion, Tables: map[string]*Definition{}}
 	for name, e := range c.entries {
 		stored := *e.found
-		if stored.Writer, stored.Described = nil, nil; stored.Kind == Stage {
+		stored.Writer, stored.Described, stored.Origins = nil, nil, nil
+		if stored.Kind == Stage {
 			name = stored.Name
 		}
 		p.Tables[name] = &stored
@@ -97,6 +98,7 @@ func (p *Pins) Extended(present Resolver) Resolver {
 		}
 		both := d.clone()
 		both.addColumns(now)
+		both.Origins = now.Origins
 		return both, nil
 	})
 }

@@ -46,7 +46,7 @@ func (e *execution) keepPlan(ctx context.Context, s *sql.Select) *keptPlan {
 		return nil
 	}
 	simple := k.Simple()
-	if simple == nil || simple.Table == nil || k.Momentary || k.Order != nil || k.Limit == 0 || k.Warnings != nil {
+	if simple == nil || simple.Table == nil || k.Momentary || k.Order != nil || k.Limit == 0 {
 		return nil
 	}
 	table := snapshot.Table{Definition: k.catalog.Definition(simple.Table), Needed: map[int][]codecs.Value{}}
@@ -143,6 +143,7 @@ func (k *keptPlan) answer(ctx context.Context, e *execution) (tag string, err er
 	if err := e.to.Columns(k.columns); err != nil {
 		return "", err
 	}
+	e.notify(k.Warnings...)
 	e.notify(notices...)
 	if err := k.project.addRecords(table.Definition, rows, k.out); err != nil && !errors.Is(err, errEnough) {
 		return "", err

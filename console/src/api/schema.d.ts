@@ -2100,9 +2100,12 @@ export interface components {
         SourceTable: {
             columns: {
                 array?: boolean;
+                collation?: string;
                 declared: string;
+                family?: string;
                 meaning?: string;
                 name: string;
+                nondeterministic?: boolean;
                 not_null?: boolean;
                 precision?: number;
                 scale?: number;

@@ -27,6 +27,7 @@ func schemaTests() []sharedTest {
 		{name: "changes go to the table that a partition belongs to now", alone: true, run: testCachedPartitions},
 		{name: "no cut is from a time when another table had the name", run: testBorrowedName},
 		{name: "tables that release 0.4 has stored continue", run: testShapesOf04},
+		{name: "columns of release 0.5 get their families without a copy", run: testColumnsOf05},
 		{name: "a table with a problem stops alone and recovers", run: testStoppedTables},
 		{name: "the user's publication is never changed", run: testNamedPublication},
 		{name: "columns change without a copy", run: testFollowedMigrations},

@@ -83,7 +83,29 @@ type Column struct {
 	Scale     int `json:"scale,omitempty"`
 	// Width is the number of characters to which a Text is filled with spaces, or 0 if it is not.
 	Width int `json:"width,omitempty"`
+
+	// Family is set for each Text without a Meaning, unless release 0.5 or earlier has described the column.
+	Family Family `json:"family,omitempty"`
+	// Collation names the collation of a Text, which may be the default of the database. It is absent if the collation
+	// sorts by bytes. Nondeterministic means that different texts may be equal in it.
+	Collation        string `json:"collation,omitempty"`
+	Nondeterministic bool   `json:"nondeterministic,omitempty"`
 }
+
+// Family says how the database compares the values of a type that is stored as Text.
+type Family string
+
+const (
+	FamilyText   Family = "text"   // by the collation of the column
+	FamilyEnum   Family = "enum"   // by the positions of the labels
+	FamilyCitext Family = "citext" // by the collation of the column, without regard to case
+	// FamilyCanonical has types such as money, whose values are equal exactly if the database prints them alike. They have
+	// an order of their own, and literals may spell them in other ways. So do the next two.
+	FamilyCanonical Family = "canonical"
+	FamilyRange     Family = "range" // of integers, dates or timestamps
+	FamilyInet      Family = "inet"
+	FamilyOther     Family = "other" // nothing is known, as for composite types and those of extensions
+)
 
 // Type says how the values of a column are written in JSON. A value that does not fit that form, such as NaN or a date
 // of infinity, is a string with the text of the database.

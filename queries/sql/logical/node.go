@@ -62,13 +62,15 @@ func (n *Node) position(id scalar.ColumnID) int {
 }
 
 // reads returns the columns that the expressions of an operation read.
-func reads(op Op) Set {
-	var all []*scalar.Expr
+func reads(op Op) Set { return Reads(Exprs(op)...) }
+
+// Exprs returns the expressions of an operation over its inputs.
+func Exprs(op Op) (all []*scalar.Expr) {
 	op.rewrite(func(e *scalar.Expr) *scalar.Expr {
 		all = append(all, e)
 		return e
 	})
-	return Reads(all...)
+	return all
 }
 
 // Set is a set of columns, in ascending order. It is immutable.

@@ -24,6 +24,8 @@ type Table struct {
 	// that are needed, see Equalities.
 	Constants func(columns []int, needed map[int][]codecs.Value) ([][]codecs.Value, error)
 	Empty     bool // Constants never returns a row
+	// Origins has the columns that Postgres would not treat as plain text, by their names.
+	Origins map[string]sqltype.Origin
 }
 
 // TableColumn is a column of a Table.

@@ -54,6 +54,16 @@ func ascendingKeys(list ...*Expr) (keys []SortKey) {
 	return keys
 }
 
+// TupleParts returns the sort keys and the carried values of a tuple. ok is false for any other expression, and
+// for nil.
+func (e *Expr) TupleParts() (keys, values []*Expr, ok bool) {
+	if e == nil || e.Op != OpCall || !strings.HasPrefix(e.Name, "tuple") {
+		return nil, nil, false
+	}
+	n := strings.Count(e.Name, "_asc") + strings.Count(e.Name, "_desc")
+	return e.Args[:n], e.Args[n:], true
+}
+
 func (k SortKey) suffix() string {
 	text := "_asc"
 	if k.Descending {

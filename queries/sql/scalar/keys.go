@@ -62,6 +62,18 @@ func standIn(name string, e *Expr, convert unary, t sqltype.Type) *Expr {
 	return newCall(function{name: name, eval: convert, safe: true, hidden: true}, t, e)
 }
 
+// IsHidden reports whether e is a conversion that the statement does not name, and that keeps the meaning of a value.
+func (e *Expr) IsHidden() bool { return e.fn != nil && e.fn.hidden }
+
+// Labeled returns a call with a name that has the values of e. It stays a call even if e is a constant.
+func Labeled(name string, e *Expr) *Expr {
+	same := infallible(func(v codecs.Value) codecs.Value { return v })
+	return &Expr{
+		Op: OpCall, Type: e.Type, Name: name, Args: []*Expr{e},
+		fn: &function{name: name, eval: same, safe: true}, eval: same, below: e.Size(), canFail: e.canFail,
+	}
+}
+
 // Key returns the expression by which rows are grouped or joined in place of e, after expr.Expr.Key has been applied to
 // it. It is e itself for nearly all types.
 func Key(e *Expr) *Expr { return standIn("key of", e, keyOf(e.Type), e.Type) }

@@ -81,3 +81,45 @@ func testColumns(t *testing.T, d *database) {
 		}
 	}
 }
+
+// testFamilies: how a column is compared follows from its base type, and from its own collation or that of the database.
+func testFamilies(t *testing.T, d *database) {
+	d.run(`CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad'); CREATE TYPE pair AS (a int, b text);
+		CREATE COLLATION german (provider = icu, locale = 'de');
+		CREATE COLLATION caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+		CREATE DOMAIN moods AS mood[]; CREATE DOMAIN email AS citext; CREATE DOMAIN word AS text COLLATE german`)
+	columns := [][2]string{
+		{"int", ""}, {"uuid", ""}, {"text", "text"}, {"name", "text"}, {`char(2) COLLATE "POSIX"`, "text"},
+		{"mood", "enum"}, {"moods", "enum"}, {"citext", "citext"}, {"email[]", "citext"}, {"money", "canonical"},
+		{"cidr", "canonical"}, {"inet", "inet"}, {"tstzrange", "range"}, {"int8multirange", "range"}, {"numrange", "other"},
+		{"pair", "other"}, {"varchar(9) COLLATE german", "text german"}, {"word[]", "text german"},
+		{"text COLLATE caseless", "text caseless nondeterministic"},
+	}
+	var definitions []string
+	for i, c := range columns {
+		definitions = append(definitions, fmt.Sprintf("c%d %s", i, c[0]))
+	}
+	d.run("CREATE TABLE t (" + strings.Join(definitions, ",") + ")")
+	conn := d.session("app")
+	check := func(i int, want string) {
+		t.Helper()
+		c := d.describe(conn, "t")[0].Columns[i]
+		got := strings.TrimSpace(fmt.Sprint(c.Family, " ", c.Collation))
+		if c.Nondeterministic {
+			got += " nondeterministic"
+		}
+		if got != want {
+			t.Errorf("%s is %q, want %q", columns[i][0], got, want)
+		}
+	}
+	for i, c := range columns {
+		check(i, c[1])
+	}
+	// The machine may have no other locale. A session that has begun does not mind that.
+	for locale, want := range map[string]string{"en_US.UTF-8": "text en_US.UTF-8", "C.utf8": "text"} {
+		d.run("UPDATE pg_database SET datcollate = '" + locale + "' WHERE datname = current_database()")
+		check(2, want)
+		check(4, "text")
+	}
+	d.run("UPDATE pg_database SET datcollate = 'C' WHERE datname = current_database()")
+}

@@ -22,7 +22,8 @@ func TestWithPostgres(t *testing.T) {
 		name string
 		run  func(*testing.T, *database)
 	}{
-		{"columns", testColumns}, {"names", testNames}, {"identity", testIdentity}, {"locks", testLocks},
+		{"columns", testColumns}, {"families", testFamilies},
+		{"names", testNames}, {"identity", testIdentity}, {"locks", testLocks},
 		{"refusals", testRefusals}, {"foreign owner", testForeignOwner}, {"browse", testBrowse}, {"access", testAccess},
 		{"pooler", testPooler}, {"defaults of the role", testRoleDefaults}, {"advice", testAdvice},
 	} {

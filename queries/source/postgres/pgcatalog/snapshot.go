@@ -93,6 +93,11 @@ type attribute struct {
 	Modifier               int32
 	NotNull, Readable      bool
 	Generated              string // "s" for stored, "v" for virtual, or ""
+	// Collation is the zero value if the type has none, or if it sorts by bytes.
+	Collation struct {
+		Name             string
+		Nondeterministic bool
+	}
 
 	omitted          bool // by the spec
 	listed, unlisted bool // by the column list of the publication; both are false if there is none

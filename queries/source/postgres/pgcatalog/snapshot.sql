@@ -25,6 +25,11 @@ WITH RECURSIVE path AS (
     || ARRAY(SELECT rngsubtype FROM pg_range WHERE t.typtype IN ('r', 'm') AND t.oid IN (rngtypid, rngmultitypid))
     || ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = t.typrelid AND attnum > 0))
   FROM types JOIN pg_type t USING (oid)
+), database AS MATERIALIZED (
+  -- The columns of pg_database depend on the version. Before 15, the only provider is libc.
+  SELECT coalesce(d->>'datlocprovider', 'c') AS provider,
+    coalesce(d->>'datlocale', d->>'daticulocale', d->>'datcollate') AS locale
+  FROM (SELECT to_json(pg_database) AS d FROM pg_database WHERE datname = current_database()) own
 ), publication AS (
   SELECT p.*, p.xmin AS version FROM pg_publication p WHERE pubname = $3::name
 )
@@ -40,7 +45,7 @@ SELECT json_build_object(
   'types', (SELECT json_agg(json_build_object(
     'oid', t.oid::bigint, 'base', t.typbasetype::bigint, 'modifier', t.typtypmod, 'delimiter', ascii(t.typdelim::text),
     'element', CASE WHEN t.typtype <> 'd' AND t.typoutput = 'array_out'::regproc THEN t.typelem::bigint END,
-    'kind', t.typtype, 'attributes', (SELECT relnatts FROM pg_class WHERE oid = t.typrelid),
+    'name', t.typname, 'kind', t.typtype, 'attributes', (SELECT relnatts FROM pg_class WHERE oid = t.typrelid),
     'labels', (SELECT json_agg(json_build_object('oid', e.oid::bigint, 'version', e.xmin::text::bigint, 'text', enumlabel))
       FROM pg_enum e WHERE enumtypid = t.oid),
     'parts', CASE WHEN t.typtype = 'c' THEN (SELECT json_agg(atttypid::bigint ORDER BY attnum)
@@ -88,6 +93,14 @@ SELECT json_build_object(
       'name', attname, 'quoted', quote_ident(attname), 'number', attnum, 'type', atttypid::bigint,
       'modifier', atttypmod, 'declared', format_type(atttypid, atttypmod), 'notNull', attnotnull,
       'generated', attgenerated, 'version', xmin::text::bigint,
+      -- The built-in provider and the C locales sort by code points, as the bytes of UTF-8 do.
+      'collation', (SELECT json_build_object('name', name, 'nondeterministic', NOT deterministic) FROM (
+          SELECT collname::text, collprovider::text, collcollate::text, collisdeterministic
+          FROM pg_collation WHERE oid = attcollation AND collprovider <> 'd'
+          UNION ALL SELECT locale, provider, locale, true FROM database, pg_collation l
+          WHERE l.oid = attcollation AND collprovider = 'd'
+        ) own(name, provider, locale, deterministic)
+        WHERE provider = 'i' OR provider = 'c' AND locale !~* '^(C|POSIX)([.]|$)'),
       -- The function is newer than the statement's snapshot, and returns NULL for a column that has just been dropped.
       'readable', has_column_privilege(c.oid, attnum, 'SELECT') IS NOT FALSE
     ) ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) END,

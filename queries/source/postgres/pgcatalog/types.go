@@ -10,6 +10,7 @@ import (
 // dataType is a row of pg_type.
 type dataType struct {
 	OID        uint32
+	Name       string   // typname
 	Base       uint32   // of a domain
 	Modifier   int32    // that a domain gives to its base type
 	Element    uint32   // of an array
@@ -38,6 +39,9 @@ func (s *snapshot) columnOf(a attribute) Column {
 	text.Type, c.Meaning = formOf(t.OID)
 	text.Money = t.OID == moneyOID
 	c.Name, c.Declared, c.NotNull, c.Type, c.Array, c.Text = a.Name, a.Declared, a.NotNull, text.Type, text.Array, text
+	if c.Type == store.Text && c.Meaning == "" {
+		c.Family, c.Collation, c.Nondeterministic = s.familyOf(t), a.Collation.Name, a.Collation.Nondeterministic
+	}
 	if c.Type == store.Decimal {
 		c.Precision, c.Scale = digitsOf(modifier)
 	}
@@ -88,6 +92,31 @@ func formOf(oid uint32) (store.Type, store.Meaning) {
 		return store.Text, store.UUID
 	}
 	return store.Text, ""
+}
+
+// familyOf returns the family of a type that is written as text, and is not a domain.
+func (s *snapshot) familyOf(t dataType) store.Family {
+	switch t.OID {
+	case pgtype.TextOID, pgtype.VarcharOID, pgtype.BPCharOID, pgtype.NameOID, pgtype.QCharOID:
+		return store.FamilyText
+	case pgtype.InetOID:
+		return store.FamilyInet
+	case moneyOID, pgtype.CIDROID, pgtype.MacaddrOID, pgtype.Macaddr8OID:
+		return store.FamilyCanonical
+	}
+	switch {
+	case t.Kind == "e":
+		return store.FamilyEnum
+	case t.Kind == "b" && t.Name == "citext":
+		return store.FamilyCitext
+	case (t.Kind == "r" || t.Kind == "m") && len(t.Parts) == 1:
+		// The bounds of other ranges may be equal although their texts differ, as 1.0 and 1.00 do.
+		bound, _ := s.baseType(t.Parts[0], -1)
+		if form, _ := formOf(bound.OID); form == store.Int || form == store.Date || form == store.Timestamp {
+			return store.FamilyRange
+		}
+	}
+	return store.FamilyOther
 }
 
 // digitsOf returns the digits of a numeric in all and after the point, or 0 and 0 if they are not fixed. The declared

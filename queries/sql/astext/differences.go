@@ -1,0 +1,90 @@
+package astext
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/queries/sql/sqltype"
+)
+
+// difference is an operation on a column whose result may be another one in Postgres.
+type difference struct {
+	origin    sqltype.Origin
+	operation sqltype.Operations // a single one
+	collated  bool               // the cause is the collation of the column, and not its type
+}
+
+// differences is a set with at most one element for each column. It is immutable.
+type differences []difference
+
+// maxDifferences limits the warnings of a statement, and with that the work for each expression.
+const maxDifferences = 8
+
+func (list differences) with(others differences) differences {
+	if len(list) == 0 {
+		return others
+	}
+	for _, d := range others {
+		known := slices.ContainsFunc(list, func(other difference) bool {
+			return other.origin.Table == d.origin.Table && other.origin.Column == d.origin.Column
+		})
+		if !known && len(list) < maxDifferences {
+			list = append(slices.Clip(list), d)
+		}
+	}
+	return list
+}
+
+// in returns the differences in the result of some operations on v, including those of v itself.
+func (v value) in(operations sqltype.Operations) differences {
+	var ofCollation sqltype.Operations
+	if v.origin.Nondeterministic {
+		ofCollation = sqltype.Ordering | sqltype.Equality | sqltype.Patterns
+	} else if v.origin.Collation != "" {
+		ofCollation = sqltype.Ordering
+	}
+	d := difference{origin: v.origin, operation: operations & v.origin.Differs}
+	if d.operation == 0 {
+		d.operation, d.collated = operations&ofCollation, true
+	}
+	if d.operation == 0 {
+		return v.differences
+	}
+	d.operation &= -d.operation // the first of them
+	return v.differences.with(differences{d})
+}
+
+func (list differences) warnings() (warnings []string) {
+	for _, d := range list {
+		warnings = append(warnings, d.String())
+	}
+	return warnings
+}
+
+// String returns the warning about the difference.
+func (d difference) String() string {
+	o := d.origin
+	cause, remedy := "type "+o.Declared, "cast the column to text"
+	if d.collated {
+		cause, remedy = fmt.Sprintf("collation %q", o.Collation), `add COLLATE "C"`
+	}
+	effect, advice := "", "if that is intended, "+remedy
+	switch d.operation {
+	case sqltype.Ordering:
+		effect = "it is sorted and compared by its bytes"
+	case sqltype.Equality:
+		effect = "two values are equal only if their bytes are"
+	case sqltype.Literals, sqltype.Addresses:
+		effect = "it equals a value only if that is spelled exactly as Postgres prints it"
+	case sqltype.Patterns:
+		effect = "patterns and searches match its exact characters"
+	case sqltype.Bounds:
+		effect = "lower() and upper() change the case of that text, and do not return bounds"
+	case sqltype.Functions:
+		effect = "functions and casts get that text"
+	case sqltype.Conversion:
+		effect, advice = "converting it to text adds no netmask", "concat() gives the same text in both"
+	}
+	return fmt.Sprintf("the result may differ from that of Postgres: column %q of %q has the %s, but is read as plain "+
+		"text, so %s; %s", o.Column, o.Table, cause, effect, advice)
+}
