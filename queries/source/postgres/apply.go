@@ -166,7 +166,9 @@ func (r *run) firstChange() error {
 	case r.expectsLast || x.LSN < p.LSN:
 		return r.startOver(otherHistory)
 	default:
-		*p = position{Origin: p.Origin, LSN: x.LSN, Last: x.commit, Partial: true, Unverified: p.Unverified}
+		*p = position{
+			Origin: p.Origin, LSN: x.LSN, Last: x.commit, Partial: true, Unverified: p.Unverified, Switchover: p.Switchover,
+		}
 	}
 	return nil
 }

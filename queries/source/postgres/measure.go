@@ -22,6 +22,7 @@ func (k *Kind) Measure(ctx context.Context, s source.Source, stored json.RawMess
 	if err != nil {
 		return h, err
 	}
+	h.Warnings = k.switchoverWarnings(ctx, s, p.Switchover) // it may take a while, and h.ClockMs has to be recent
 	c, err := k.openControl(ctx, s.Connection)
 	if err != nil {
 		return h, err

@@ -36,6 +36,8 @@ type position struct {
 	Unverified []uint32 `json:"unverified,omitempty"`
 	// Publication is the OID of the publication that the source has used or created last, until a new slot has an Origin.
 	Publication uint32 `json:"publication,omitempty"`
+	// Switchover is the last change of the primary that the source has noticed.
+	Switchover switchover `json:"switchover,omitzero"`
 }
 
 // publication returns the OID of the publication that the source with a slot has used or created last, or 0.

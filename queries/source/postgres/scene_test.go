@@ -97,7 +97,12 @@ func (s *scene) check(err error) {
 
 func (s *scene) session() *pgconn.PgConn {
 	s.Helper()
-	conn, err := pgconn.Connect(s.Context(), s.server.Address+"&search_path="+s.schema)
+	return s.sessionOn(s.server)
+}
+
+func (s *scene) sessionOn(server *testenv.Postgres) *pgconn.PgConn {
+	s.Helper()
+	conn, err := pgconn.Connect(s.Context(), server.Address+"&search_path="+s.schema)
 	s.check(err)
 	s.Cleanup(func() { disconnect(conn) })
 	return conn

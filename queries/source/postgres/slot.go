@@ -114,6 +114,7 @@ func (r *run) prepareSlot(publication uint32) error {
 	if r.position.Origin == nil {
 		return r.createSlot(now)
 	}
+	r.noteSwitchover(now)
 	reason, err := r.findGap(ctx, now, system.XLogPos, s)
 	if err != nil {
 		return err
@@ -196,7 +197,7 @@ func (r *run) abandonSlot(reason string) error {
 			r.copyAgain(t, reason)
 		}
 	}
-	r.position = position{Publication: r.position.publication(r.slot)}
+	r.position = position{Publication: r.position.publication(r.slot), Switchover: r.position.Switchover}
 	if err := r.Writer.Mark(r.position); err != nil {
 		return err
 	}
@@ -236,7 +237,7 @@ func (r *run) createSlot(at *origin) error {
 			if err != nil {
 				return fmt.Errorf("create the slot %s: %w", r.slot, err)
 			}
-			r.position = position{Origin: at, LSN: parseLSN(created.ConsistentPoint)}
+			r.position = position{Origin: at, LSN: parseLSN(created.ConsistentPoint), Switchover: r.position.Switchover}
 			return nil
 		case <-time.After(r.config.Tick):
 			if err := r.reportBlockers("to create its slot", `unnest(pg_blocking_pids($1::int))`, process); err != nil {

@@ -28,6 +28,7 @@ func slotTests() []sharedTest {
 		{name: "the transaction that blocks a new slot is named", alone: true, run: testBlockedSlot},
 		{name: "the standby that holds back the stream is named", alone: true, run: testMissingStandby},
 		{name: "crashes, restores and failovers of the database", run: testOtherHistories},
+		{name: "the slot that a switchover leaves on the old primary is reported", run: testSwitchover},
 	}...)
 }
 
@@ -287,13 +288,16 @@ func testOtherHistories(t *testing.T, another *testenv.Postgres) {
 // loseSlot lets a paused source fall behind by more than max_slot_wal_keep_size.
 func (s *scene) loseSlot() {
 	s.pause()
-	s.wantWarning("")
+	const reminders = 1 // of the last failover
+	if warnings := s.measure().Warnings; len(warnings) != reminders {
+		s.Fatalf("the warnings are %q", warnings)
+	}
 	s.config.MuchWALBytes = 1
 	if s.wantWarning("resume the source"); s.measure().LeftBytes == nil {
 		s.Fatal("the room that is left is unknown")
 	}
 	s.config.MuchWALBytes = 0
-	for s.measure().Warnings == nil {
+	for len(s.measure().Warnings) == reminders {
 		s.sql("UPDATE orders SET total = total + 1; SELECT pg_switch_wal()")
 	}
 	if s.wantWarning("soon give it up"); s.measure().LagBytes < 16<<20 {

@@ -1,0 +1,131 @@
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/internal/usertext"
+	"leat/queries/source"
+)
+
+// After a switchover, the old primary usually continues as a standby, and keeps the slot of the source. Nobody reads
+// that slot any more, so it retains WAL until the disk is full. The new primary knows nothing of it.
+
+const (
+	// switchoverReminder is how long the status warns about an old primary that the source cannot examine.
+	switchoverReminder = 24 * time.Hour
+	// standbyTimeout limits the time for which a server that is down delays a measurement.
+	standbyTimeout = 2 * time.Second
+)
+
+// switchover is a change of the primary, planned or not. The zero value means that there has been none.
+type switchover struct {
+	TimeMs int64 `json:"time_ms"` // when the source noticed it, by the clock of its node
+	LSN    lsn   `json:"lsn"`     // position.LSN at that time; the slot on the old primary has not passed it
+}
+
+// noteSwitchover remembers that the database is on a later timeline than the stored position.
+func (r *run) noteSwitchover(now *origin) {
+	was := r.position.Origin
+	if was.Slot != now.Slot || was.System != now.System || was.Timeline >= now.Timeline {
+		return
+	}
+	r.position.Switchover = switchover{TimeMs: time.Now().UnixMilli(), LSN: r.position.LSN}
+	r.Logger.Warn("the database has a new primary; drop the slot on the old one, or it retains WAL there", "slot", r.slot)
+}
+
+// switchoverWarnings warns about the slots that a switchover has left on the servers in the address of the connection.
+// If the old primary may be another server, it only reminds of the slot for some time.
+func (k *Kind) switchoverWarnings(ctx context.Context, s source.Source, last switchover) (warnings []string) {
+	if last.TimeMs == 0 {
+		return nil
+	}
+	servers, name := k.serversOf(s.Connection), slotName(s)
+	slots := make([]leftSlot, len(servers))
+	var asking sync.WaitGroup
+	for i, server := range servers {
+		asking.Go(func() { slots[i] = k.findLeftSlot(ctx, s.Connection, server, name, last.LSN) })
+	}
+	asking.Wait()
+	for i, slot := range slots {
+		if slot.exists {
+			warnings = append(warnings, fmt.Sprintf("the standby %s still has the slot %s from the time when it was the "+
+				"primary. The slot retains %s of WAL, and will fill the disk. Run on that standby only: %s", servers[i], name,
+				usertext.Size(slot.retainedBytes), dropSlotSQL(name)))
+		}
+	}
+	examined := len(slots) > 0 && !slices.ContainsFunc(slots, func(slot leftSlot) bool { return !slot.known })
+	at := time.UnixMilli(last.TimeMs)
+	if warnings != nil || examined || time.Since(at) > switchoverReminder {
+		return warnings
+	}
+	return []string{fmt.Sprintf("the database has had a new primary since %s. If the old primary runs again, its slot %s "+
+		"retains WAL until the disk is full. Run on the old primary only: %s This warning ends after a day",
+		at.UTC().Format(time.RFC3339), name, dropSlotSQL(name))}
+}
+
+// serversOf returns host:port of each server in the address of a connection, or nil if that has only one.
+func (k *Kind) serversOf(connection string) []string {
+	config, err := k.settings(connection)
+	if err != nil { // the measurement fails for the same reason
+		return nil
+	}
+	var servers []string
+	for _, t := range targetsOf(config) {
+		if !slices.Contains(servers, serverOf(t)) {
+			servers = append(servers, serverOf(t))
+		}
+	}
+	if len(servers) == 1 {
+		return nil
+	}
+	return servers
+}
+
+// targetsOf returns all that a connection tries. A server may occur twice, with and without TLS.
+func targetsOf(c *pgconn.Config) []*pgconn.FallbackConfig {
+	return append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
+}
+
+func serverOf(t *pgconn.FallbackConfig) string {
+	return net.JoinHostPort(t.Host, strconv.Itoa(int(t.Port)))
+}
+
+// leftSlot is what a server says about the slot that a switchover may have left there.
+type leftSlot struct {
+	known, exists bool
+	retainedBytes int64
+}
+
+// leftSlotSQL returns the WAL that the slot $1 retains on a standby, unless the slot has passed the position $2. Then
+// it is a copy that Postgres or a cluster manager keeps up to date for the next failover.
+const leftSlotSQL = `
+SELECT greatest(pg_last_wal_replay_lsn() - restart_lsn, 0) FROM pg_replication_slots s
+WHERE slot_name = $1 AND pg_is_in_recovery() AND confirmed_flush_lsn <= $2::pg_lsn
+	AND to_jsonb(s)->>'synced' IS DISTINCT FROM 'true' AND ` + invalidSQL + ` IS NULL`
+
+func (k *Kind) findLeftSlot(ctx context.Context, connection, server, name string, upTo lsn) leftSlot {
+	ctx, cancel := context.WithTimeout(ctx, standbyTimeout)
+	defer cancel()
+	conn, err := k.dial(ctx, connection, func(c *pgconn.Config) {
+		targets := slices.DeleteFunc(targetsOf(c), func(t *pgconn.FallbackConfig) bool { return serverOf(t) != server })
+		c.Host, c.Port, c.TLSConfig, c.Fallbacks = targets[0].Host, targets[0].Port, targets[0].TLSConfig, targets[1:]
+		c.ValidateConnect = nil
+	})
+	if err != nil { // an old primary is often down, which is no error of the source
+		return leftSlot{}
+	}
+	defer disconnect(conn)
+	rows, err := query(ctx, conn, leftSlotSQL, name, upTo.String())
+	if err != nil || len(rows) == 0 {
+		return leftSlot{known: err == nil}
+	}
+	return leftSlot{known: true, exists: true, retainedBytes: number(rows[0][0])}
+}
