@@ -106,7 +106,7 @@ func (g *ages) of(q *catalogue.Query) *age {
 		return a
 	}
 	a.asOfMs = g.now.UnixMilli()
-	a.first = saved.Whole != nil && *saved.Whole == 0 && saved.WholeMs == 0 && saved.CatchUp != nil
+	a.first = saved.AwaitsFirstCut()
 	unappliedMs, sources := a.asOfMs, plan.SourcesOf(q.Parsed)
 	for i := range min(len(sources), len(saved.Sources)) {
 		in := input{Source: &sources[i], query: q, saved: &saved, read: &saved.Sources[i]}

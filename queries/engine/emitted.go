@@ -24,3 +24,8 @@ func (c *Checkpoint) HasEmitted(ends [][]log.Offset) bool {
 	}
 	return true
 }
+
+// AwaitsFirstCut reports whether the query follows cuts and has yet to reach one, so that it has no result.
+func (c *Checkpoint) AwaitsFirstCut() bool {
+	return c.Whole != nil && *c.Whole == 0 && c.WholeMs == 0 && c.CatchUp != nil
+}

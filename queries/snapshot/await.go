@@ -29,7 +29,7 @@ const (
 type waiting struct {
 	*Reader
 	until     time.Time
-	writes    bool // see Patience
+	patience  Patience
 	notices   *Notices
 	confirmed []uint64 // shards
 	awaited   []awaitedView
@@ -53,13 +53,16 @@ type Patience struct {
 	// Writes makes it an error if a transaction still withholds acknowledged records after that time. An UPDATE that has
 	// not seen them would overwrite them.
 	Writes bool
+	// Populated makes it an error if a view has no result after that time, because a table that it reads is being copied
+	// or backfilled. The database may never have had the state that the empty view shows.
+	Populated bool
 }
 
 // Await returns when this node has the records that were acknowledged before the call, and the views among the tables
 // have processed them. It adds a notice for each table that is still behind when its patience ends. It does not wait
 // for a view that is paused, has failed, or is known to be stale for a reason that keeps it from processing them.
 func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices *Notices) (err error) {
-	w := waiting{Reader: r, until: time.Now().Add(p.Most), writes: p.Writes, notices: notices}
+	w := waiting{Reader: r, until: time.Now().Add(p.Most), patience: p, notices: notices}
 	for _, t := range tables {
 		switch t.Kind {
 		case sqltable.Namespace: // it may move, so it is confirmed when it is read
@@ -141,9 +144,9 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 	topics := w.config.Topics
 	at, err := topics.Partition(topic, p)
 	for goal := at.End(); err == nil && at.Delayed > 0 && at.Next < goal; at, err = topics.Partition(topic, p) {
-		if w.futile && !w.writes || time.Now().After(w.until) {
+		if w.futile && !w.patience.Writes || time.Now().After(w.until) {
 			why := monitor.TransactionWait(topic, at.Hold())
-			if w.writes {
+			if w.patience.Writes {
 				return at, sqlstate.Errorf(sqlstate.LockNotAvailable, "nothing was written, because %s", why.Message).
 					WithHint(`Repeat the statement when the transaction has ended; "leat transactions list" shows it.`)
 			}
@@ -199,7 +202,7 @@ func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal [][]lo
 			return err
 		}
 		if w.givesUp(q) {
-			return nil
+			return w.checkPopulated(q)
 		}
 		if changed != nil {
 			select {
@@ -256,7 +259,8 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 		why = "is paused"
 	case w.config.Jobs.HasFailed(q):
 		why = "has failed"
-	case w.futile, time.Now().After(w.until), slices.ContainsFunc(w.readers, w.config.Jobs.HasFailed):
+	case time.Now().After(w.until):
+	case w.futile, w.readsUnpopulated(q), slices.ContainsFunc(w.readers, w.config.Jobs.HasFailed): // waiting is of no use
 	default:
 		stale := w.config.Jobs.Stale(q.Name) // it may have become stale during the wait
 		if stale == nil || !stale.Stalled {
@@ -268,6 +272,53 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 	w.notices.add(`view %q lacks the newest changes, because its query %s; "leat query show %[1]s" says more`,
 		q.Name, why)
 	return true
+}
+
+// readsUnpopulated reports whether a query reads one that has no result, and is paused or has failed.
+func (w *waiting) readsUnpopulated(q *catalogue.Query) bool {
+	for i := range q.Reads {
+		writer, err := w.version(&q.Reads[i])
+		if err != nil { // inputEnds has added a notice
+			continue
+		}
+		saved, _ := w.checkpoints.load(w.config.Docs, writer) // hasReached has returned the error
+		if saved != nil && saved.CatchUp == nil {
+			continue
+		}
+		if writer.Paused || w.config.Jobs.HasFailed(writer) || w.readsUnpopulated(writer) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkPopulated implements Patience.Populated for a query that is behind.
+func (w *waiting) checkPopulated(q *catalogue.Query) error {
+	saved, err := w.checkpoints.load(w.config.Docs, q)
+	if err != nil || !w.patience.Populated || w.futile || saved != nil && !saved.AwaitsFirstCut() {
+		return err
+	}
+	for _, input := range q.Parsed.Topics() {
+		topic, _ := w.config.Topics.Topic(input.Topic)
+		if !topic.Owned || input.Table == nil {
+			continue
+		}
+		at, err := w.config.Topics.Partition(topic.Name, 0)
+		if err != nil {
+			return err
+		}
+		cut, err := w.cutOf(at.Shard, topic.Source())
+		if err != nil {
+			return err
+		}
+		if part := cut.Topics[topic.ID]; !part.Whole || part.PendingColumns != nil {
+			return sqlstate.Errorf(sqlstate.ObjectNotInPrerequisiteState,
+				"view %q has no result yet, because table %q is being copied or backfilled, or has stopped",
+				q.Name, topic.Name).
+				WithHint(`Run the statement again later; "leat source show %s" has the state of the table.`, topic.Source())
+		}
+	}
+	return nil
 }
 
 // hasReached reports whether a query has processed its inputs up to goal. If so, it notes the rows that the view lacks.

@@ -73,7 +73,8 @@ func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ er
 }
 
 func (e *execution) await(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
-	return e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{Most: e.patience(), Writes: e.writes}, notices)
+	patience := snapshot.Patience{Most: e.patience(), Writes: e.writes, Populated: true}
+	return e.queries.Snapshots().Await(ctx, tables, patience, notices)
 }
 
 // patience returns how long a statement waits for its tables.

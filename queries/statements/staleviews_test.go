@@ -76,3 +76,22 @@ func TestPausedViewDoesNotWaitForItsInputs(t *testing.T) {
 		n.wantAtOnce(`INSERT INTO t VALUES (1); TABLE b`, `0; view "a" lacks the newest changes…`)
 	})
 }
+
+func TestViewWithoutAResultIsNotShown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := startShop(t)
+		s.describe(tableT, store.Copying, "v")
+		s.put(tableT, 1, "v", 10)
+		s.commit()
+		s.want(`CREATE MATERIALIZED VIEW m AS TABLE shop.t; CREATE MATERIALIZED VIEW reader AS TABLE m`, "CREATE…")
+		for _, script := range []string{`SELECT count(*) FROM m`, `SELECT v FROM m WHERE k = 1`, `TABLE reader`} {
+			s.other.wantAfter(5*time.Second, 6*time.Second, script, "55000")
+		}
+		s.check(s.manager.Pause(t.Context(), "m"))
+		s.wantAtOnce(`TABLE reader`, `SELECT 0; view "m" lacks the newest changes, because its query is paused…`)
+		s.check(s.manager.Resume(t.Context(), "m"))
+		s.fill("v")
+		s.want(`SELECT sum(v) FROM reader`, "30")
+	})
+}

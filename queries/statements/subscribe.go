@@ -75,7 +75,8 @@ func (e *execution) follow(ctx context.Context, table *sqltable.Definition, offs
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	var notices snapshot.Notices
-	if err := e.await(ctx, []snapshot.Table{{Definition: table}}, &notices); err != nil {
+	tables := []snapshot.Table{{Definition: table}}
+	if err := e.queries.Snapshots().Await(ctx, tables, snapshot.Patience{Most: e.patience()}, &notices); err != nil {
 		return nil, err
 	}
 	e.notify(notices...)
