@@ -233,6 +233,9 @@ func TestPayloadWithoutACopy(t *testing.T) {
 	g.restart(2)
 	g.write()
 	g.level()
+	if snapshot, err := g.nodes[2].raftLog.DB().GetSnapshot(firstDataShard, g.nodes[2].ID()); err != nil || snapshot.Index == 0 {
+		t.Errorf("the node has caught up without a snapshot: %v", err)
+	}
 }
 
 // TestStartWaitsForACopy: a node that has to apply a damaged entry does not start until another node has sent it. That
