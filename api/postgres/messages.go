@@ -139,18 +139,7 @@ func (c *conn) query(m *pgproto3.Query) error {
 
 func (c *conn) parse(m *pgproto3.Parse) error {
 	c.script = m.Query
-	types := make([]sqltype.Type, len(m.ParameterOIDs))
-	for i, oid := range m.ParameterOIDs {
-		if oid == pgtype.JSONOID {
-			oid = pgtype.JSONBOID
-		}
-		var known bool
-		if types[i], known = sqltype.OfOID(oid); !known && oid != 0 && oid != pgtype.UnknownOID {
-			return sqlstate.Errorf(sqlstate.UndefinedObject, "the type with OID %d of parameter $%d does not exist", oid, i+1).
-				WithHint("Send the value as text.")
-		}
-	}
-	err := c.session.Prepare(c.ctx, m.Name, m.Query, types)
+	err := c.session.Prepare(c.ctx, m.Name, m.Query, m.ParameterOIDs)
 	if err == nil {
 		c.send(&pgproto3.ParseComplete{})
 	}
@@ -248,11 +237,7 @@ func (c *conn) describe(m *pgproto3.Describe) error {
 	if err != nil {
 		return err
 	}
-	oids := make([]uint32, len(statement.Params))
-	for i, t := range statement.Params {
-		oids[i] = t.OID()
-	}
-	c.send(&pgproto3.ParameterDescription{ParameterOIDs: oids})
+	c.send(&pgproto3.ParameterDescription{ParameterOIDs: statement.ParamOIDs})
 	c.describeRows(columns, nil)
 	return nil
 }

@@ -43,8 +43,8 @@ type Transaction struct {
 // Prepare is PREPARE.
 type Prepare struct {
 	Name   string
-	Params []sqltype.Type
-	Text   string // of the statement, which begins at the offset TextAt
+	Params []uint32 // the OIDs of the declared types
+	Text   string   // of the statement, which begins at the offset TextAt
 	TextAt int
 }
 
@@ -99,9 +99,7 @@ func (r *reader) sessionCommand(node *ast.Node) any {
 		at := r.find(0, "as").End()
 		p := &Prepare{Name: n.PrepareStmt.Name, Text: r.Text[at:], TextAt: at}
 		for _, name := range n.PrepareStmt.Argtypes {
-			t, err := typeOf(name.GetTypeName())
-			r.fail(0, err)
-			p.Params = append(p.Params, t.Plain())
+			p.Params = append(p.Params, r.parameterOID(name.GetTypeName()))
 		}
 		return p
 	case *ast.Node_ExecuteStmt:
@@ -137,6 +135,18 @@ func (r *reader) sessionCommand(node *ast.Node) any {
 		}
 	}
 	return r.command(node)
+}
+
+func (r *reader) parameterOID(name *ast.TypeName) uint32 {
+	switch isJSON := builtinName(name.Names) == "json"; {
+	case isJSON && name.ArrayBounds != nil:
+		return sqltype.JSONArrayOID
+	case isJSON:
+		return sqltype.JSONOID
+	}
+	t, err := typeOf(name)
+	r.fail(0, err)
+	return t.OID()
 }
 
 const forwardAdvice = "A cursor only moves forward. Declare it again to start over."

@@ -177,7 +177,8 @@ func (r *reader) numeric() string {
 
 func (r *reader) array(t sqltype.Type) codecs.Value {
 	dimensions, hasNull, oid := r.int(4), r.int(4), uint32(r.int(4))
-	if r.require(dimensions >= 0 && hasNull&^1 == 0); r.err == nil && oid != t.Element().OID() {
+	r.require(dimensions >= 0 && hasNull&^1 == 0)
+	if element, _ := sqltype.OfParameter(oid); r.err == nil && element != t.Element().Plain() {
 		r.err = sqlstate.Errorf(sqlstate.DatatypeMismatch, "binary data has array element type %d instead of %s", oid,
 			t.Element())
 	}

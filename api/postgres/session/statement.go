@@ -15,15 +15,18 @@ import (
 // Statement is a prepared statement. It is immutable. It has no syntax tree, because drivers prepare hundreds of
 // statements on each connection, and a tree is many times as large as its text.
 type Statement struct {
-	Text    string
-	Params  []sqltype.Type
-	columns []statements.Column
-	bytes   int64
+	Text   string
+	Params []sqltype.Type
+	// ParamOIDs describes the parameters to the client. Drivers insist on the types that they have declared, so it has
+	// json where Params has jsonb.
+	ParamOIDs []uint32
+	columns   []statements.Column
+	bytes     int64
 }
 
-// Prepare parses and describes a statement. The one with the name "" is replaced. The types of the parameters are
-// inferred where they are missing or Unknown.
-func (s *Session) Prepare(ctx context.Context, name, text string, params []sqltype.Type) error {
+// Prepare parses and describes a statement. The one with the name "" is replaced. declared has the OIDs of the
+// types of parameters. The types are inferred where they are missing, 0 or unknown.
+func (s *Session) Prepare(ctx context.Context, name, text string, declared []uint32) error {
 	if name == "" {
 		s.CloseStatement("")
 	} else if s.statements[name] != nil {
@@ -32,13 +35,14 @@ func (s *Session) Prepare(ctx context.Context, name, text string, params []sqlty
 	statement := &Statement{Text: strings.Clone(text)}
 	p, err := s.usable(ctx, statement)
 	if err == nil {
-		statement.Params, err = p.ParamTypes(params)
+		statement.Params, err = paramTypes(p, declared)
 	}
 	if err == nil {
 		statement.columns, err = s.config.Executor.Describe(ctx, s.request(nil), p.Statement, statement.Params)
 	}
 	if err == nil {
-		statement.bytes = int64(256 + len(name) + len(text) + 32*len(statement.Params) + 128*len(statement.columns))
+		statement.ParamOIDs = paramOIDs(statement.Params, declared)
+		statement.bytes = int64(256 + len(name) + len(text) + 36*len(statement.Params) + 128*len(statement.columns))
 		err = s.keep(statement.bytes)
 	}
 	if err != nil {
@@ -47,6 +51,29 @@ func (s *Session) Prepare(ctx context.Context, name, text string, params []sqlty
 	}
 	s.statements[strings.Clone(name)] = statement
 	return nil
+}
+
+func paramTypes(p *statements.Prepared, declared []uint32) ([]sqltype.Type, error) {
+	types := make([]sqltype.Type, len(declared))
+	for i, oid := range declared {
+		var known bool
+		if types[i], known = sqltype.OfParameter(oid); !known && oid != 0 {
+			return nil, sqlstate.Errorf(sqlstate.UndefinedObject, "the type with OID %d of parameter $%d does not exist", oid,
+				i+1).WithHint("Send the value as text.")
+		}
+	}
+	return p.ParamTypes(types)
+}
+
+func paramOIDs(types []sqltype.Type, declared []uint32) []uint32 {
+	oids := make([]uint32, len(types))
+	copy(oids, declared)
+	for i, oid := range oids {
+		if oid == 0 || oid == sqltype.Of(sqltype.Unknown).OID() {
+			oids[i] = types[i].OID()
+		}
+	}
+	return oids
 }
 
 // Statement returns a prepared statement.

@@ -57,6 +57,20 @@ func OfOID(oid uint32) (Type, bool) {
 	return numbered[max(at, 0)], at >= 0
 }
 
+// The OIDs of json and its array. Only a parameter can be declared with them.
+const (
+	JSONOID      = 114
+	JSONArrayOID = 199
+)
+
+// OfParameter is like OfOID, for the declared type of a parameter. A value of the type json is read as jsonb.
+func OfParameter(oid uint32) (Type, bool) {
+	if oid == JSONOID || oid == JSONArrayOID {
+		return Type{Base: JSONB, Array: oid == JSONArrayOID}, true
+	}
+	return OfOID(oid)
+}
+
 // Length returns the bytes of a value in Postgres. It is negative if they vary.
 func (t Type) Length() int16 {
 	if t.Array {
